@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "err.h"
+#include "mem.h"
 
 size_t text_utf8_size(struct slice s)
 {
@@ -303,6 +304,15 @@ void text_percent_decode(struct buf *b, struct slice s)
             buf_append_byte(b, s.data[i]);
         }
     }
+}
+
+char *text_url_without_user(const char *url)
+{
+    /* The last "@", because a password may have a "/" that is not encoded. */
+    const char *host = strstr(url, "://");
+    const char *at = host ? strrchr(host, '@') : NULL;
+    return at ? mem_printf("%.*s%s", (int)(host + 3 - url), url, at + 1)
+              : mem_strdup(url);
 }
 
 void text_base64(struct buf *b, struct slice s)

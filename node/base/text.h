@@ -71,6 +71,10 @@ void text_hex(const uint8_t *bytes, size_t size, char *ret_text);
  * digits stays. */
 void text_percent_decode(struct buf *b, struct slice s);
 
+/* "https://USER:PASSWORD@HOST/PATH" without the user and the password, for
+ * logs; other texts stay as they are. The caller frees it. */
+char *text_url_without_user(const char *url);
+
 /* Standard base64 with padding. Decoding accepts both alphabets, with or
  * without padding; ERR_INVALID. */
 void text_base64(struct buf *b, struct slice s);

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "internal.h"
 
 extern char **environ;
@@ -39,9 +40,11 @@ static char *config_env_unquote(const char *name, const char *value)
     if (!is_quoted) {
         return mem_strdup(value);
     }
+    char *shown = text_url_without_user(value);
     log_warn("the quotes around the value of an environment variable are "
              "left out",
-             LOG_STR("variable-name", name), LOG_STR("variable-value", value));
+             LOG_STR("variable-name", name), LOG_STR("variable-value", shown));
+    free(shown);
     return mem_printf("%.*s", (int)size - 2, value + 1);
 }
 
@@ -55,9 +58,11 @@ static int config_env_use(struct config *c, const struct flag *f,
                    (int)reason.size, (const char *)reason.data);
     } else {
         c->origins[f - flag_table] = CONFIG_FROM_ENV;
+        char *shown = text_url_without_user(value);
         log_info("recognized and used environment variable",
                  LOG_STR("variable-name", name),
-                 LOG_STR("variable-value", value));
+                 LOG_STR("variable-value", shown));
+        free(shown);
     }
     buf_release(&reason);
     return err;

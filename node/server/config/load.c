@@ -185,7 +185,9 @@ static void config_load_log_arguments(int argc, char **argv)
         if (i) {
             buf_append_byte(&b, ',');
         }
-        text_json_string(&b, slice_str(argv[i]));
+        char *shown = text_url_without_user(argv[i]);
+        text_json_string(&b, slice_str(shown));
+        free(shown);
     }
     buf_append_str(&b, "]");
     log_info("Running: ", LOG_RAW("args", buf_text(&b)));
