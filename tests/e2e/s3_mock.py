@@ -2,6 +2,8 @@
 
     s3_mock.py PORT FOLDER SEED [RULE...]     objects are files in FOLDER/objects
 
+It listens on 127.0.0.1, or on the address in the variable S3_ADDRESS.
+
 A rule is NAME=VALUE. The file FOLDER/rules, if it exists, replaces the rules of the command line
 from the next request on. These have the share of requests that fail, from 0 to 1:
 
@@ -17,7 +19,7 @@ from the next request on. These have the share of requests that fail, from 0 to 
 These change the store's behaviour:
 
     delete=no     requests with the method DELETE get 403 AccessDenied
-    compare=no    the headers If-Match and If-None-Match are ignored
+    ignore=NAME   the header If-Match or If-None-Match is ignored
     style=host    requests with the bucket in the path get 403 SecondLevelDomainForbidden
     put_s=2       seconds that an object or a part takes
     parts=1000    the greatest number of a part
@@ -267,7 +269,7 @@ class Store(http.server.BaseHTTPRequestHandler):
                 return
         os.makedirs(os.path.dirname(to), exist_ok=True)
         with lock:
-            is_current = self.rules.get("compare") == "no" or self.is_current()
+            is_current = self.is_current()
             if is_current:
                 os.rename(self.body, to)
         if is_current:
@@ -281,6 +283,7 @@ class Store(http.server.BaseHTTPRequestHandler):
 
     def is_current(self):
         exists = os.path.isfile(self.path_of)
+        del self.headers[self.rules.get("ignore", "")]
         if self.headers.get("If-None-Match") == "*" and exists:
             return False
         match = self.headers.get("If-Match")
@@ -339,4 +342,5 @@ class Store(http.server.BaseHTTPRequestHandler):
     do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = handle_request
 
 
-http.server.ThreadingHTTPServer(("127.0.0.1", PORT), Store).serve_forever()
+ADDRESS = os.environ.get("S3_ADDRESS", "127.0.0.1")
+http.server.ThreadingHTTPServer((ADDRESS, PORT), Store).serve_forever()

@@ -31,8 +31,6 @@ struct witness_key {
     struct buf body;
 };
 
-static void witness_key_begin(struct witness_key *k);
-
 static void witness_key_finish(struct witness_key *k, int err,
                                struct slice value,
                                const struct witness_version *version,
@@ -86,11 +84,10 @@ static void witness_key_on_response(void *ctx,
         r->err == 0 && r->status == 200
             ? json_loadb((const char *)r->body.data, r->body.size, 0, NULL)
             : NULL;
-    if (root == NULL && r->status == 401 && k->token) {
-        free(k->token); /* it has expired */
+    if (root == NULL) {
+        /* The token may have expired, so the next attempt logs in again. */
+        free(k->token);
         k->token = NULL;
-        witness_key_begin(k);
-    } else if (root == NULL) {
         witness_key_fail(k, r);
     } else if (k->replaces) {
         bool has_replaced = json_is_true(json_object_get(root, "succeeded"));
@@ -228,8 +225,8 @@ int witness_key_open(struct loop *loop, const char *url,
     struct buf name = BUF_INIT(HTTPCLIENT_URL_BYTES_MAX);
     struct buf key = BUF_INIT(HTTPCLIENT_URL_BYTES_MAX * 2);
     if (path[0] == '\0' || path[1] == '\0') {
-        *ret_why = mem_printf("the URL has no key: write %s%s", url,
-                              path[0] ? "cofre/witness" : "/cofre/witness");
+        *ret_why =
+            mem_strdup("the URL has no key: add one, such as /cofre/witness");
         return ERR_INVALID;
     }
     const char *server = at ? at + 1 : host;

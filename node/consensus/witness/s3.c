@@ -2,7 +2,8 @@
  * The witness as an object in S3. Its versions are named by their ETags, and
  * conditional writes (If-None-Match, If-Match) make a replacement atomic. Some
  * servers ignore these headers, so the first state of a witness is written
- * twice: a server that accepts the second write cannot be used.
+ * again with each of them and a condition that is false: a server that accepts
+ * such a write cannot be used.
  */
 #include <stdlib.h>
 #include <time.h>
@@ -12,7 +13,11 @@
 #include "httpclient/httpclient.h"
 #include "internal.h"
 
-enum { S3_RESPONSE_BYTES_MAX = 64 << 10 };
+enum { S3_RESPONSE_BYTES_MAX = 64 << 10, S3_PROBES = 2 };
+
+/* Conditions that are false for an object that exists. */
+static const char *const s3_probes[S3_PROBES] = {
+    "If-None-Match: *", "If-Match: \"00000000000000000000000000000000\""};
 
 struct witness_s3 {
     struct witness_storage base;
@@ -22,8 +27,8 @@ struct witness_s3 {
     char *url;
     char host[HTTPCLIENT_HOST_BYTES_MAX];
     /* The operation under way. */
-    bool verifies;     /* write the object a second time */
-    bool is_verifying; /* this is the second time */
+    bool verifies;
+    uint32_t probes_sent;
     struct buf bytes;
 };
 
@@ -88,11 +93,20 @@ static char *witness_s3_why(const struct witness_s3 *s,
                       (const char *)code);
 }
 
+/* A 404 is also the response to a bucket that does not exist. */
+static bool witness_s3_lacks_object(const struct httpclient_response *r)
+{
+    static const char code[] = "<Code>NoSuchBucket<";
+    return r->err == 0 && r->status == 404 &&
+           !(r->body.size &&
+             memmem(r->body.data, r->body.size, code, sizeof code - 1));
+}
+
 static void witness_s3_on_read(void *ctx, const struct httpclient_response *r)
 {
     struct witness_s3 *s = ctx;
     struct witness_version version = {""};
-    if (r->err == 0 && r->status == 404) {
+    if (witness_s3_lacks_object(r)) {
         s->done.read(s->done.ctx, 0, slice_of(NULL, 0), &version, NULL);
         return;
     }
@@ -120,23 +134,22 @@ static void witness_s3_on_written(void *ctx,
     struct witness_s3 *s = ctx;
     char *why = NULL;
     bool has_written = r->err == 0 && r->status / 100 == 2;
-    /* 409: another write is under way; 404: the object was deleted. */
-    bool was_refused = r->err == 0 && (r->status == 412 || r->status == 409 ||
-                                       r->status == 404);
+    /* 409: another write is under way. */
+    bool was_refused = witness_s3_lacks_object(r) ||
+                       (r->err == 0 && (r->status == 412 || r->status == 409));
     int err = has_written ? 0 : was_refused ? ERR_EXISTS : ERR_IO;
-    if (has_written && s->verifies && !s->is_verifying) {
-        s->is_verifying = true;
-        witness_s3_send(s, "PUT", "If-None-Match: *", buf_slice(&s->bytes),
-                        witness_s3_on_written);
-        return;
-    }
-    if (s->is_verifying && err != ERR_IO) {
+    if (s->probes_sent && err != ERR_IO) {
         err = has_written ? ERR_UNSUPPORTED : 0;
     }
+    if (err == 0 && s->verifies && s->probes_sent < S3_PROBES) {
+        witness_s3_send(s, "PUT", s3_probes[s->probes_sent++],
+                        buf_slice(&s->bytes), witness_s3_on_written);
+        return;
+    }
     if (err == ERR_UNSUPPORTED) {
-        why = mem_printf("%s ignores the header If-None-Match, which a witness "
-                         "needs",
-                         s->host);
+        const char *probe = s3_probes[s->probes_sent - 1];
+        why = mem_printf("%s ignores the header %.*s, which a witness needs",
+                         s->host, (int)strcspn(probe, ":"), probe);
     } else if (err == ERR_IO) {
         why = witness_s3_why(s, r);
     }
@@ -152,7 +165,7 @@ static void witness_s3_replace(struct witness_storage *base,
     char *condition = seen->text[0] ? mem_printf("If-Match: %s", seen->text)
                                     : mem_strdup("If-None-Match: *");
     s->verifies = verifies;
-    s->is_verifying = false;
+    s->probes_sent = 0;
     buf_reset(&s->bytes, WITNESS_STATE_BYTES_MAX);
     buf_append(&s->bytes, bytes.data, bytes.size);
     witness_s3_send(s, "PUT", condition, buf_slice(&s->bytes),

@@ -8,8 +8,8 @@
 #include "internal.h"
 
 enum {
-    /* Replacements by other members, or lost responses, after which a request
-     * fails. */
+    /* Replacements by other members, or failures of the storage, after which a
+     * request fails. */
     WITNESS_ATTEMPTS_MAX = 5,
 };
 
@@ -41,6 +41,9 @@ struct witness {
     bool is_late; /* ignore the result of the operation under way */
     /* The state to be reported once it is stored. */
     struct raft_witness_state next;
+    /* The stored witness because of which the last creation was refused, and
+     * the term of this creation. */
+    uint64_t refusing_id, refused_term;
     char *error;
 };
 
@@ -160,7 +163,11 @@ static void witness_decide(struct witness *w, bool has,
         if (has && state->id == w->job.id && (state->vote || state->set_term)) {
             /* An earlier attempt, whose response was lost, has succeeded. */
             witness_finish(w, 0, RAFT_WITNESS_GRANTED, state);
-        } else if (has && state->term > w->job.term) {
+        } else if (has && state->term > w->job.term &&
+                   (state->id != w->refusing_id ||
+                    w->job.term != w->refused_term)) {
+            w->refusing_id = state->id;
+            w->refused_term = w->job.term;
             witness_finish(w, ERR_REFUSED, RAFT_WITNESS_GRANTED, state);
         } else {
             w->next = (struct raft_witness_state){.id = w->job.id,
@@ -224,7 +231,11 @@ static void witness_on_read(void *ctx, int err, struct slice bytes,
         return;
     }
     witness_note_error(w, why);
-    witness_finish(w, ERR_IO, RAFT_WITNESS_FAILED, NULL);
+    if (err == ERR_CORRUPT) {
+        witness_finish(w, ERR_IO, RAFT_WITNESS_FAILED, NULL);
+    } else {
+        witness_retry(w);
+    }
 }
 
 static void witness_on_replaced(void *ctx, int err, const char *why)
@@ -238,9 +249,10 @@ static void witness_on_replaced(void *ctx, int err, const char *why)
         witness_finish(w, 0, RAFT_WITNESS_GRANTED, &stored);
         return;
     }
-    if (err != ERR_EXISTS) {
-        witness_note_error(w, why);
-    }
+    witness_note_error(w,
+                       err == ERR_EXISTS
+                           ? "the storage refuses each replacement as outdated"
+                           : why);
     if (err == ERR_UNSUPPORTED) {
         witness_finish(w, err, RAFT_WITNESS_FAILED, NULL);
     } else {

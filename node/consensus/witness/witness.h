@@ -28,8 +28,8 @@ struct witness_callbacks {
                      enum raft_witness_answer answer,
                      const struct raft_witness_state *state);
     /* The result of witness_create(). 0: the storage has the state;
-     * ERR_REFUSED: it has the state of a witness with a higher term, which
-     * another leader has created; ERR_UNSUPPORTED: the storage replaces the
+     * ERR_REFUSED: it has the state of a witness with a higher term, see
+     * witness_create(); ERR_UNSUPPORTED: the storage replaces the
      * state without comparing its version; ERR_TIMEOUT; ERR_IO. */
     void (*created)(void *ctx, uint64_t id, int err);
     /* The result of witness_check(). `state` is NULL if the storage has none.
@@ -51,7 +51,10 @@ void witness_close(struct witness *w);
 /* Requests are executed one after the other. A new request replaces one of the
  * same kind that has not begun. */
 void witness_ask(struct witness *w, const struct raft_witness_request *rq);
-/* Stores the first state of a new witness, in place of any other. */
+/* Stores the first state of a new witness, in place of any other. A state with
+ * a higher term is replaced only by a second call with the same `term`. It may
+ * be that of a later leader; if the caller still leads afterwards, it is one
+ * that an earlier cluster has left. */
 void witness_create(struct witness *w, uint64_t id, uint64_t term);
 /* Reads the state. */
 void witness_check(struct witness *w);

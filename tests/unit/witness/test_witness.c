@@ -168,6 +168,12 @@ static void test_replaced(void **state)
     create(w, ID + 1, 5);
     assert_int_equal(created_err, 0);
     assert_int_equal(ask(w, RAFT_WITNESS_VOTE, A, 6, 5), RAFT_WITNESS_MISSING);
+    /* A new cluster, whose terms begin again, finds the state of an old one. */
+    create(w, ID, 2);
+    assert_int_equal(created_err, ERR_REFUSED);
+    create(w, ID, 2);
+    assert_int_equal(created_err, 0);
+    assert_int_equal(ask(w, RAFT_WITNESS_VOTE, A, 3, 2), RAFT_WITNESS_GRANTED);
     witness_close(w);
 }
 
