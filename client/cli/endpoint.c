@@ -121,20 +121,40 @@ static void endpoint_check_all(struct health *all, size_t count,
  * query. */
 static void endpoint_explain(struct cli *x, struct health *all, size_t count)
 {
-    const struct health *witness = NULL;
-    for (size_t i = 0; i < count && witness == NULL; i++) {
-        witness = all[i].is_healthy ? &all[i] : NULL;
+    const struct health *healthy = NULL;
+    for (size_t i = 0; i < count && healthy == NULL; i++) {
+        healthy = all[i].is_healthy ? &all[i] : NULL;
     }
-    for (size_t i = 0; witness && i < count; i++) {
+    for (size_t i = 0; healthy && i < count; i++) {
         const char *text =
             all[i].is_healthy || cli_emulates_etcd(x)
                 ? NULL
-                : mending_query(x, witness->client, witness->endpoint,
+                : mending_query(x, healthy->client, healthy->endpoint,
                                 all[i].endpoint);
         if (text) {
             snprintf(all[i].error, sizeof all[i].error, "%s", text);
         }
     }
+}
+
+/* Prints what a healthy member reports of the witness. The exit status does not
+ * depend on it, because the cluster still accepts writes. */
+static void health_warn_of_witness(const struct health *h)
+{
+    struct cofre_reply *reply = NULL;
+    Pb__StatusRequest request = PB__STATUS_REQUEST__INIT;
+    if (h->is_healthy &&
+        cli_try_call(h->client, &request.base, &reply) == COFRE_OK) {
+        const Pb__StatusResponse *m = CLI_MESSAGE(Pb__StatusResponse, reply);
+        for (size_t i = 0; i < m->n_errors; i++) {
+            if (slice_starts(slice_str(m->errors[i]),
+                             slice_str("the witness "))) {
+                fflush(stdout);
+                fprintf(stderr, "Warning: %s: %s\n", h->endpoint, m->errors[i]);
+            }
+        }
+    }
+    cofre_reply_free(reply);
 }
 
 static void health_json(const struct health_queue *q)
@@ -223,6 +243,9 @@ static void run_health(struct cli *x, int argc, char **argv)
     }
     for (size_t i = 0; i < count; i++) {
         all_healthy &= all[i].is_healthy;
+        if (pflag_bool(&x->flags, "cluster") && !cli_emulates_etcd(x)) {
+            health_warn_of_witness(&all[i]);
+        }
         cofre_close(all[i].client);
     }
     free(all);

@@ -59,20 +59,19 @@ static const char *mending_find_text(struct cli *x, struct slice answer)
     return found;
 }
 
-const char *mending_query(struct cli *x, struct cofre *healthy,
-                          const char *witness, const char *endpoint)
+const char *mending_query(struct cli *x, struct cofre *healthy, const char *via,
+                          const char *endpoint)
 {
     struct tls_config tls;
     struct buf answer = BUF_INIT(ANSWER_BYTES_MAX);
     uint64_t id = mending_member_at(healthy, endpoint);
-    bool is_secure = strstr(witness, "://")
-                         ? strncmp(witness, "https://", 8) == 0
-                         : cli_tls_config(x, &tls);
+    bool is_secure = strstr(via, "://") ? strncmp(via, "https://", 8) == 0
+                                        : cli_tls_config(x, &tls);
     const struct http_request request = {
         .method = "GET",
         .url = arena_printf(
             &x->flags.arena, "%s://%s/ui/status?member=%" PRIu64,
-            is_secure ? "https" : "http", mending_place_of(witness), id),
+            is_secure ? "https" : "http", mending_place_of(via), id),
         .ca_file = pflag_text(&x->flags, "cacert"),
         .timeout_ms = TIMEOUT_MS,
     };

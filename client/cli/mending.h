@@ -4,10 +4,10 @@
 
 #include "cli.h"
 
-/* Asks the healthy member at `witness`, of which `healthy` is a client, for the
+/* Asks the healthy member at `via`, of which `healthy` is a client, for the
  * state of the member at `endpoint`. Returns its message about the repair, in
  * the flags' arena; NULL: there is none. */
-const char *mending_query(struct cli *x, struct cofre *healthy,
-                          const char *witness, const char *endpoint);
+const char *mending_query(struct cli *x, struct cofre *healthy, const char *via,
+                          const char *endpoint);
 
 #endif

@@ -16,6 +16,7 @@
 #include "replica/replica.h"
 #include "server.h"
 #include "wal/wal.h"
+#include "witness.h"
 
 enum {
     /* Raft's log in memory: entries beyond those that followers need, and with
@@ -235,12 +236,7 @@ struct node {
     struct loop_signals start_signals; /* until on_term and on_int are set */
 
     struct node_witness *witness;
-    struct node_witness_support {
-        uint64_t ids[MEMBERS_MAX]; /* voters that support a witness */
-        uint32_t count;
-        uint64_t requested; /* the voter that is being queried; 0: none */
-        bool was_reported;
-    } witness_support;
+    struct node_witness_support witness_support;
     struct node_publish *publish;
     struct node_cluster_version *version;
     struct node_corruption *corruption;
@@ -373,8 +369,6 @@ void node_conf_of_members(const struct node *n, struct raft_conf_state *ret);
  * flush. */
 void node_stage_member_row(struct node *n, const struct member *m);
 void node_stage_conf_state(struct node *n);
-/* Key of the witness's id, in hexadecimal, in KVDB_META; absent without one. */
-#define NODE_WITNESS_ROW "cofreWitness"
 
 /* mend.c: the store is damaged. Renames it and restarts the process
  * immediately. Returns when there is no other source for a store. Any thread.
@@ -416,22 +410,6 @@ void node_publish_installed(struct node *n);
 void node_publish_version(struct node *n, struct version_number to);
 void node_set_cluster_version(struct node *n, const char *version);
 void node_ready(struct node *n);
-
-/* witness.c: node_witness_tick() runs every heartbeat interval. */
-int node_witness_start(struct node *n);
-void node_witness_tick(struct node *n, uint64_t now_ms);
-void node_witness_stop(struct node *n); /* after replica_stop() */
-/* Why the next failure would stop writes; NULL: it would not. */
-const char *node_witness_trouble(struct node *n);
-/* Whether the witness could replace a member now. Only if --witness is set. */
-bool node_witness_is_available(const struct node *n);
-/* The callback of the replica. */
-void node_witness_ask(void *ctx, const struct raft_witness_request *rq);
-
-/* witness_support.c: whether all other voters can use a witness. Sends a query
- * if that is unknown, and returns false until all have confirmed it. */
-#define NODE_WITNESS_PATH "/cofre/witness"
-bool node_witness_is_supported(struct node *n);
 
 /* cluster_version.c */
 void node_version_start(struct node *n);

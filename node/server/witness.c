@@ -14,13 +14,22 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "internal.h"
 #include "proto/proto.h"
 
 enum {
-    /* Election timeouts between two checks of the storage: a minute. */
+    /* Election timeouts between two checks of the storage: a minute. After a
+     * failure the pause begins at one, and doubles up to this number. */
     WITNESS_CHECK_INTERVAL = 60,
     WITNESS_TROUBLE_MAX = 600,
+};
+
+/* When a request to the storage is due. */
+struct witness_schedule {
+    uint64_t last_ms; /* time of the previous request */
+    uint32_t pause;   /* election timeouts after it; 0: due at once */
+    uint32_t failures_in_row;
 };
 
 struct node_witness {
@@ -29,8 +38,11 @@ struct node_witness {
     struct replica_proposal proposal;
     bool is_proposing;
     bool is_creating;
-    uint64_t next_ms;       /* next call of witness_upkeep() */
-    uint64_t next_check_ms; /* 0: as soon as possible */
+    uint64_t next_ms; /* next call of witness_upkeep() */
+    struct witness_schedule check, creation;
+    uint64_t checked_id; /* the configured witness at the last check */
+    /* Why this leader could not create a witness; NULL: it has not failed. */
+    char *creation_error;
     /* The last check has found no state of the configured witness. */
     bool is_missing;
     bool is_reachable;
@@ -43,6 +55,34 @@ struct node_witness {
     char trouble[WITNESS_TROUBLE_MAX]; /* see node_witness_trouble() */
 };
 
+/* Whether the request is due; if so, the caller must make it. */
+static bool witness_schedule_take(struct witness_schedule *s,
+                                  const struct node *n, uint64_t now_ms)
+{
+    if (now_ms < s->last_ms + s->pause * n->config->election_timeout_ms) {
+        return false;
+    }
+    s->last_ms = now_ms;
+    s->pause = WITNESS_CHECK_INTERVAL;
+    return true;
+}
+
+static void witness_schedule_retry(struct witness_schedule *s)
+{
+    s->pause = 1U << s->failures_in_row;
+    if (s->pause < WITNESS_CHECK_INTERVAL) {
+        s->failures_in_row++;
+    } else {
+        s->pause = WITNESS_CHECK_INTERVAL;
+    }
+}
+
+bool node_witness_is_needed(const struct node *n)
+{
+    uint32_t voters = raft_conf(replica_raft(n->replica))->voter_count;
+    return n->config->witness[0] && voters > 0 && voters % 2 == 0;
+}
+
 /* ---- Raft's requests ---- */
 
 void node_witness_ask(void *ctx, const struct raft_witness_request *rq)
@@ -53,14 +93,31 @@ void node_witness_ask(void *ctx, const struct raft_witness_request *rq)
     }
 }
 
-/* Why the witness could not complete a majority; NULL: it can. */
+/* Why the witness could not complete a majority; NULL: no cause is known. */
 static const char *witness_trouble(const struct node_witness *w)
 {
-    const char *error = witness_error(w->storage);
-    return !w->is_reachable ? error ? error : "no response"
-           : w->is_missing  ? "its state is missing; do all members reach the "
-                              "same storage?"
-                            : NULL;
+    const struct node *n = w->node;
+    if (w->storage == NULL) {
+        return n->members.witness ? "--witness is not set here" : NULL;
+    }
+    if (n->members.witness == 0 && !node_witness_is_needed(n)) {
+        return NULL;
+    }
+    if (!w->is_reachable) {
+        const char *error = witness_error(w->storage);
+        return error ? error : "no response";
+    }
+    if (n->members.witness == 0) {
+        bool lacks_support =
+            replica_status(n->replica)->role == RAFT_LEADER &&
+            members_find(&n->members, n->witness_support.lacking);
+        return lacks_support ? "a member is an etcd, or an older version of "
+                               "cofre; the log names it"
+                             : w->creation_error;
+    }
+    return w->is_missing ? "its state is missing; do all members, and no other "
+                           "cluster, use the same storage?"
+                         : NULL;
 }
 
 /* Logs each cause of trouble once, and its end. */
@@ -77,25 +134,6 @@ static void witness_log(struct node_witness *w)
     }
     free(w->reported);
     w->reported = trouble ? mem_strdup(trouble) : NULL;
-}
-
-static void witness_on_answered(void *ctx,
-                                const struct raft_witness_request *rq,
-                                enum raft_witness_answer answer,
-                                const struct raft_witness_state *state)
-{
-    struct node_witness *w = ctx;
-    if (answer == RAFT_WITNESS_OLD_LOG && state) {
-        w->newer = *state;
-    } else if (answer == RAFT_WITNESS_GRANTED &&
-               rq->kind == RAFT_WITNESS_RECORD) {
-        w->record = *rq;
-    }
-    w->is_reachable = answer != RAFT_WITNESS_FAILED;
-    w->is_missing = answer == RAFT_WITNESS_MISSING;
-    witness_log(w);
-    replica_witness_answered(w->node->replica, rq, answer,
-                             state ? state->term : 0);
 }
 
 /* The names of the other voters that do not respond to this leader. */
@@ -133,39 +171,75 @@ static void witness_explain_waiting(struct node_witness *w,
     uint64_t entries =
         s->set_index > now->last_index ? s->set_index - now->last_index : 1;
     snprintf(w->trouble, sizeof w->trouble,
-             "waits for %s, which has newer data since %s, at least %" PRIu64
-             " entries; if these are lost for good, cofre-recover continues "
-             "without them",
+             "the witness makes this member wait for %s, which has newer data "
+             "since %s or earlier, at least %" PRIu64
+             " entries; if it is lost for good, cofre-recover continues here, "
+             "and these writes are lost",
              names.size ? buf_text(&names) : "another member", since, entries);
     buf_release(&names);
 }
 
+/* Notes the result of a check, or of a request that has read the state. */
+static void witness_note_storage(struct node_witness *w, bool is_reachable,
+                                 bool is_missing)
+{
+    w->is_reachable = is_reachable;
+    w->is_missing = is_missing;
+    if (!is_reachable || is_missing) {
+        witness_schedule_retry(&w->check);
+    } else {
+        w->check.failures_in_row = 0;
+    }
+    witness_log(w);
+}
+
+static void witness_on_answered(void *ctx,
+                                const struct raft_witness_request *rq,
+                                enum raft_witness_answer answer,
+                                const struct raft_witness_state *state)
+{
+    struct node_witness *w = ctx;
+    bool is_record = rq->kind == RAFT_WITNESS_RECORD;
+    if (answer == RAFT_WITNESS_OLD_LOG && !is_record) {
+        w->newer = *state;
+        witness_explain_waiting(w, replica_status(w->node->replica));
+        log_warn("this member cannot lead", LOG_STR("reason", w->trouble));
+    } else if (answer == RAFT_WITNESS_GRANTED && is_record) {
+        w->record = *rq;
+    }
+    witness_note_storage(w, answer != RAFT_WITNESS_FAILED,
+                         answer == RAFT_WITNESS_MISSING);
+    replica_witness_answered(w->node->replica, rq, answer,
+                             state ? state->term : 0);
+}
+
+/* cofrectl and the console recognize these texts by their first words. */
 const char *node_witness_trouble(struct node *n)
 {
     struct node_witness *w = n->witness;
-    if (w == NULL || n->members.witness == 0) {
+    if (w == NULL) {
         return NULL;
     }
     const struct raft_status *now = replica_status(n->replica);
-    const char *trouble =
-        w->storage ? witness_trouble(w) : "it is not set here";
-    struct buf names = BUF_INIT(WITNESS_TROUBLE_MAX);
+    const char *trouble = witness_trouble(w);
     if (now->waits_for_newer) {
         witness_explain_waiting(w, now);
     } else if (now->uses_witness) {
+        struct buf names = BUF_INIT(WITNESS_TROUBLE_MAX);
         witness_silent_names(n, &names);
         snprintf(w->trouble, sizeof w->trouble,
                  "the witness replaces %s; writes stop if another member fails",
                  names.size ? buf_text(&names) : "a member that has returned");
+        buf_release(&names);
     } else if (trouble) {
         snprintf(w->trouble, sizeof w->trouble,
-                 "the witness %s is not available, so writes stop if a member "
+                 "the witness is not available, so writes stop if a member "
                  "fails: %s",
-                 w->place ? w->place : "", trouble);
+                 trouble);
+    } else {
+        return NULL;
     }
-    buf_release(&names);
-    return now->waits_for_newer || now->uses_witness || trouble ? w->trouble
-                                                                : NULL;
+    return w->trouble;
 }
 
 bool node_witness_is_available(const struct node *n)
@@ -205,15 +279,35 @@ static void witness_propose(struct node_witness *w, uint64_t id)
     }
 }
 
+/* `error` is NULL after a success, and when this member stops leading. */
+static void witness_note_creation(struct node_witness *w, const char *error)
+{
+    free(w->creation_error);
+    w->creation_error = error ? mem_strdup(error) : NULL;
+    if (error == NULL) {
+        w->creation = (struct witness_schedule){0};
+    }
+    witness_log(w);
+}
+
 static void witness_on_created(void *ctx, uint64_t id, int err)
 {
     struct node_witness *w = ctx;
     w->is_creating = false;
-    w->is_reachable = err == 0 || err == ERR_REFUSED;
-    w->is_missing = false;
-    witness_log(w);
     if (err == 0) {
+        w->is_reachable = true;
+        witness_note_creation(w, NULL);
         witness_propose(w, id);
+        return;
+    }
+    witness_schedule_retry(&w->creation);
+    if (err == ERR_REFUSED) {
+        log_warn("the storage has the witness of an earlier or another "
+                 "cluster; it will be replaced",
+                 LOG_STR("witness", w->place));
+    } else {
+        const char *error = witness_error(w->storage);
+        witness_note_creation(w, error ? error : "no response");
     }
 }
 
@@ -239,13 +333,13 @@ static uint32_t witness_count_voters(const struct node *n, bool *ret_respond)
     return voters;
 }
 
-static void witness_upkeep(struct node_witness *w)
+static void witness_upkeep(struct node_witness *w, uint64_t now_ms)
 {
     struct node *n = w->node;
     bool all_respond;
     uint32_t voters = witness_count_voters(n, &all_respond);
-    bool is_wanted = w->storage && voters > 0 && voters % 2 == 0 &&
-                     !replica_removes_witness(n->replica);
+    bool is_wanted =
+        node_witness_is_needed(n) && !replica_removes_witness(n->replica);
     /* A change needs a majority in which the witness may not count. */
     if (!all_respond || w->is_proposing || w->is_creating ||
         raft_conf_change_pending(replica_raft(n->replica))) {
@@ -264,7 +358,8 @@ static void witness_upkeep(struct node_witness *w)
                  LOG_STR("what-to-do", "set --witness on both to storage that "
                                        "both reach"));
     } else if (n->members.witness == 0 && is_wanted &&
-               node_witness_is_supported(n)) {
+               node_witness_is_supported(n) &&
+               witness_schedule_take(&w->creation, n, now_ms)) {
         w->is_creating = true;
         witness_create(w->storage, witness_new_id(n),
                        replica_status(n->replica)->term);
@@ -277,50 +372,56 @@ static void witness_on_checked(void *ctx, int err,
                                const struct raft_witness_state *state)
 {
     struct node_witness *w = ctx;
-    w->is_reachable = err == 0;
-    w->is_missing = err == 0 && w->node->members.witness != 0 &&
-                    (state == NULL || state->id != w->node->members.witness);
-    witness_log(w);
+    uint64_t id = w->checked_id;
+    witness_note_storage(w, err == 0,
+                         err == 0 && id != 0 &&
+                             id == w->node->members.witness &&
+                             (state == NULL || state->id != id));
+}
+
+static void witness_check_storage(struct node_witness *w, uint64_t now_ms)
+{
+    struct node *n = w->node;
+    /* A new witness is checked at once, which shows a member whose storage is
+     * not that of the leader. */
+    if (w->checked_id != n->members.witness) {
+        w->checked_id = n->members.witness;
+        w->check = (struct witness_schedule){0};
+        w->is_missing = false;
+    }
+    if (!witness_schedule_take(&w->check, n, now_ms)) {
+        return;
+    }
+    const struct raft_status *now = replica_status(n->replica);
+    if (now->uses_witness) {
+        /* The other member reports by this index how much it lacks, should it
+         * return alone. */
+        w->record.index = now->last_index;
+        witness_ask(w->storage, &w->record);
+    } else {
+        witness_check(w->storage);
+    }
 }
 
 void node_witness_tick(struct node *n, uint64_t now_ms)
 {
     struct node_witness *w = n->witness;
-    uint64_t interval = n->config->election_timeout_ms;
     if (w == NULL) {
         return;
     }
     if (w->storage) {
         witness_tick(w->storage, now_ms);
+        witness_check_storage(w, now_ms);
     }
     if (now_ms < w->next_ms) {
         return;
     }
-    w->next_ms = now_ms + interval;
+    w->next_ms = now_ms + n->config->election_timeout_ms;
     if (replica_status(n->replica)->role == RAFT_LEADER) {
-        witness_upkeep(w);
+        witness_upkeep(w, now_ms);
+    } else if (w->creation_error) {
+        witness_note_creation(w, NULL);
     }
-    if (w->storage && now_ms >= w->next_check_ms) {
-        w->next_check_ms = now_ms + interval * WITNESS_CHECK_INTERVAL;
-        if (replica_status(n->replica)->uses_witness) {
-            /* Tells the other member, should it return alone, how much it
-             * lacks. */
-            w->record.index = replica_status(n->replica)->last_index;
-            witness_ask(w->storage, &w->record);
-        } else {
-            witness_check(w->storage);
-        }
-    }
-}
-
-/* The place for logs and clients: "https://USER:PASSWORD@HOST/KEY" without the
- * user and the password. The caller frees it. */
-static char *witness_place_text(const char *place)
-{
-    const char *host = strstr(place, "://");
-    const char *at = host ? strrchr(place, '@') : NULL;
-    return at ? mem_printf("%.*s%s", (int)(host + 3 - place), place, at + 1)
-              : mem_strdup(place);
 }
 
 int node_witness_start(struct node *n)
@@ -339,7 +440,7 @@ int node_witness_start(struct node *n)
     if (n->config->witness[0] == '\0') {
         return 0;
     }
-    w->place = witness_place_text(n->config->witness);
+    w->place = text_url_without_user(n->config->witness);
     int err = witness_open(n->loop, n->config->witness, &callbacks, &w->storage,
                            &why);
     if (err) {
@@ -354,6 +455,7 @@ void node_witness_stop(struct node *n)
 {
     if (n->witness) {
         witness_close(n->witness->storage);
+        free(n->witness->creation_error);
         free(n->witness->reported);
         free(n->witness->place);
         free(n->witness);

@@ -26,8 +26,9 @@ static void witness_support_answered(void *ctx, int err, int status,
     s->requested = 0;
     if (err == 0 && status == 200 && m && s->count < MEMBERS_MAX) {
         s->ids[s->count++] = m->id;
-    } else if (err == 0 && status == 404 && m && !s->was_reported) {
-        s->was_reported = true;
+        s->lacking = 0;
+    } else if (err == 0 && status == 404 && m && s->lacking != m->id) {
+        s->lacking = m->id;
         log_warn("the witness is not used, because a member does not support "
                  "it: it is an etcd, or an older version of cofre",
                  LOG_STR("member", m->name), LOG_ID("member-id", m->id));

@@ -19,6 +19,11 @@ load chart
     [ "$status" != 0 ]
 }
 
+@test "two replicas with a witness" {
+    has "$(render --set replicas=2 --set witness=s3://bucket/name)" \
+        "name: ETCD_WITNESS, value: s3://bucket/name"
+}
+
 @test "as a part of another chart, switched on by a condition" {
     local parent=$BATS_TEST_TMPDIR/parent
     mkdir -p "$parent/charts"

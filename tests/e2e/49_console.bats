@@ -68,6 +68,17 @@ keep_picture() { # NAME
         page.state().members[2].status.errors = ["mending, 40 %: it is coming"];
         return page.sentence()[1];
     })')" "m3 replaces its damaged store by a copy: 40 %"
+    has "$(js 'return import("./cluster.js").then((page) => {
+        page.state().members[2].status.errors = ["the witness is not available, so writes stop if a member fails: no response"];
+        return page.sentence()[1];
+    })')" "m3 cannot use the witness, so writes stop if a member fails: no response"
+    has "$(js 'return import("./cluster.js").then((page) => {
+        const { own } = page.state();
+        own.errors = ["the witness makes this member wait for m2, which has newer data since noon or earlier, at least 7 entries"];
+        const text = page.sentence()[1];
+        own.errors = [];
+        return text;
+    })')" "m2 has newer data since noon or earlier, at least 7 entries: start it."
     # A member other than the one that serves the page.
     node_kill 3
     wait_for 30 page_has "m3 has not answered for"

@@ -8,15 +8,19 @@ teardown() {
     cluster_stop
 }
 
-# Starts two members and waits until both have the witness in their configuration.
+# Starts the members and waits until each of them could use the witness.
 pair_start() {
+    local i
     cluster_start
-    wait_for 30 has_witness 1
-    wait_for 30 has_witness 2
+    for i in $(members); do wait_for 60 has_witness "$i"; done
 }
 
 has_witness() { # member
-    grep -q 'switched to witness' "$DIR/$1.log"
+    curl -s "$(node_url "$1")/metrics" | grep -x 'cofre_witness_available 1'
+}
+
+health_has() { # TEXT
+    has "$(ctl endpoint health --cluster 2>&1)" "$1"
 }
 
 writes() { # member key
@@ -24,7 +28,7 @@ writes() { # member key
 }
 
 waits_for_other() { # member
-    grep -q 'another member may have newer entries' "$DIR/$1.log"
+    grep -q 'this member cannot lead.*cofre-recover continues here' "$DIR/$1.log"
 }
 
 other() { # member
@@ -35,7 +39,7 @@ both_fail_in_turn() {
     local first second
     first=$(leader)
     second=$(other "$first")
-    writes "$first" a
+    wait_for 30 writes "$first" a
     node_kill "$second"
     wait_for 30 writes "$first" b
     node_start "$second"
@@ -51,7 +55,7 @@ both_fail_in_turn() {
 leader_fails() {
     local first
     first=$(leader)
-    writes "$first" a
+    wait_for 30 writes "$first" a
     node_kill "$first"
     wait_for 60 writes "$(other "$first")" b
 }
@@ -79,18 +83,61 @@ is_complete() { # leader follower
     node_start "$down"
     wait_for 30 waits_for_other "$down"
     ctl_on "$down" endpoint status -w json |
-        grep -E "waits for m$up, which has newer data since 20[0-9T:-]+Z, at least [1-9]"
+        grep -E "wait for m$up, which has newer data since 20[0-9T:-]+Z or earlier, at least [1-9]"
     run ! writes "$down" d
     node_start "$up"
     wait_for 30 writes "$down" d
     [ "$(ctl_on "$down" get c --print-value-only)" = value ]
 }
 
+@test "a share that is not mounted is reported, and an earlier cluster's state is replaced" {
+    local nas=$BATS_TEST_TMPDIR/nas
+    cluster_init 2 --witness "$nas/share"
+    cluster_start
+    wait_for 30 health_has "writes stop if a member fails: $nas/share: cannot be created"
+    ctl endpoint health --cluster
+    curl -s "$(node_url 1)/metrics" | grep -x 'cofre_witness_available 0'
+    wait_for 30 writes 1 a
+    mkdir -p "$nas.new/share"
+    echo '{"format":1,"witness":"abc","term":1000}' >"$nas.new/share/1"
+    mv "$nas.new" "$nas"
+    wait_for 90 has_witness 1
+    wait_for 90 has_witness 2
+    run ! health_has witness
+}
+
+@test "a member with another storage than the leader's reports it" {
+    cluster_init 2
+    node_start 1 --witness "$BATS_TEST_TMPDIR/one"
+    node_start 2 --witness "$BATS_TEST_TMPDIR/two"
+    wait_for 30 health_has "its state is missing"
+}
+
+@test "four members survive the failure of two, and the log of a pair recommends a witness" {
+    cluster_init 4 --witness "$BATS_TEST_TMPDIR/share"
+    pair_start
+    local first
+    first=$(leader)
+    wait_for 30 writes "$first" a
+    node_kill "$first"
+    node_kill $((first % 4 + 1))
+    wait_for 60 writes $(((first + 1) % 4 + 1)) b
+    cluster_stop
+    cluster_init 2
+    cluster_start
+    wait_for 30 grep -q 'a witness prevents that' "$DIR/1.log" "$DIR/2.log"
+}
+
 @test "an object in S3" {
     need_s3
     cluster_init 2 --witness s3://bucket/cofre/witness
     s3_start
-    pair_start
+    mv "$DIR/s3/bucket" "$DIR/bucket"
+    cluster_start
+    wait_for 30 health_has NoSuchBucket
+    mv "$DIR/bucket" "$DIR/s3/bucket"
+    wait_for 90 has_witness 1
+    wait_for 90 has_witness 2
     leader_fails
 }
 
@@ -103,9 +150,11 @@ is_complete() { # leader follower
 
 @test "an S3 server that ignores the conditions of writes is refused" {
     cluster_init 2 --witness s3://bucket/cofre/witness
-    mock_start compare=no
+    mock_start ignore=If-None-Match
     cluster_start
-    wait_for 30 grep -q 'ignores the header If-None-Match' "$DIR/1.log" "$DIR/2.log"
+    wait_for 30 health_has 'ignores the header If-None-Match'
+    mock_rules ignore=If-Match
+    wait_for 90 health_has 'ignores the header If-Match'
     run ! has_witness 1
 }
 
@@ -117,9 +166,9 @@ is_complete() { # leader follower
     COFRE=$etcd node_start 2
     node_start 1 --witness "$BATS_TEST_TMPDIR/share"
     wait_for 30 node_healthy 1
-    ctl_on 1 move-leader "$(ctl_on 1 endpoint status -w json |
-        jq '.[0].Status.header.member_id' | xargs printf '%x')" || true
+    wait_for 30 ctl move-leader "$(ctl_on 1 member list | awk -F', ' '$3 == "m1" { print $1 }')"
     wait_for 30 grep -q 'does not support it.*"member":"m2"' "$DIR/1.log"
+    wait_for 30 health_has "an etcd"
     run ! has_witness 1
 }
 
@@ -136,8 +185,12 @@ is_complete() { # leader follower
     wait_for 15 "${ctl[@]}" user add root:secret
     "${ctl[@]}" user grant-role root root
     "${ctl[@]}" auth enable
-    echo "--witness=http://root:secret@127.0.0.1:$port/pair/witness" >"$DIR/flags"
-    pair_start
+    local place=http://root:secret@127.0.0.1:$port/pair/witness
+    node_start 1 --witness "$place"
+    ETCD_WITNESS=$place node_start 2
+    wait_for 60 has_witness 1
+    wait_for 60 has_witness 2
     leader_fails
+    run ! grep secret "$DIR/1.log" "$DIR/2.log"
     "${ctl[@]}" --user root:secret get pair/witness --print-value-only | jq -e .record
 }

@@ -307,7 +307,9 @@ const struct flag flag_table[] = {
      FLAG_INT, FLAG_WORKS, 0, FLAGS_CLUSTER},
     {"downgrade-check-time", "5s", "leader period of downgrade-finished check",
      AT(ignored_duration_ns), FLAG_DURATION, FLAG_WARNS, 0},
-    {"witness", "", "folder shared by all members, replaces a third one",
+    {"witness", "",
+     "storage that replaces the third member of a pair: a shared folder, "
+     "s3://BUCKET/NAME, or https://HOST:2379/KEY",
      AT(witness), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
     {"force-new-cluster", "false", "drop other members, start single-member",
      AT(force_new_cluster), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_CLUSTER},

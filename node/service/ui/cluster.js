@@ -102,6 +102,11 @@ function mendingOf(status) {
     return status?.errors?.find((text) => text.startsWith("mending"));
 }
 
+/* The named groups of the first of the status's `errors` that matches. */
+function errorOf(status, pattern) {
+    return status?.errors?.map((text) => pattern.exec(text)).find(Boolean)?.groups;
+}
+
 /* [CSS class, text]. The class is "bad", "warn" or "". */
 export function sentence() {
     const { members, own } = seen;
@@ -112,6 +117,10 @@ export function sentence() {
     }
     if (!own || Date.now() - seen.answeredAt > 3 * STEP) {
         return ["bad", say("noAnswer", { seconds: seconds(seen.answeredAt) })];
+    }
+    const newer = errorOf(own, /^the witness .* wait for (?<names>.*), which .* since (?<since>.*) or earlier, at least (?<count>\d+)/u);
+    if (newer) {
+        return ["bad", say("waitsForNewer", newer)];
     }
     if (!Number(own.leader ?? 0)) {
         return ["bad", say("noLeader", { needed: Math.floor(voters / 2) + 1, count: voters })];
@@ -130,6 +139,12 @@ export function sentence() {
     if (mending) {
         const { percent } = /, (?<percent>\d+) %/.exec(mendingOf(mending.status))?.groups ?? { percent: 0 };
         return ["warn", say("mending", { name: mending.name, percent })];
+    }
+    for (const { name, status } of members) {
+        const witness = errorOf(status, /^the witness is not available[^:]*: (?<cause>.*)/u);
+        if (witness) {
+            return ["warn", say("noWitness", { name, ...witness })];
+        }
     }
     const percent = Math.round(100 * own.dbSize / own.dbSizeQuota);
     if (percent >= 80) {
