@@ -97,7 +97,9 @@ static void hooks_on_read_index(struct replica_read *read, int err)
     struct hooks_transfer *t = container_of(read, struct hooks_transfer, read);
     struct node *n = t->all->node;
     t->is_reading = false;
-    if (err == ERR_TIMEOUT) { /* without a majority nothing is posted */
+    /* Without a majority nothing is posted. A read also fails in the pass in
+     * which this member has become the leader. */
+    if (err && err != ERR_CLOSED) {
         t->is_reading = true;
         replica_read(n->replica, &t->read);
         return;
