@@ -177,3 +177,15 @@ int64_t at_revision(struct cli *x, const struct history *h, const char *text)
     }
     return revision;
 }
+
+int64_t at_revision_of_flag(struct cli *x, const char *text)
+{
+    struct history h;
+    if (*text == '\0') {
+        return 0;
+    }
+    at_query_history(x, &h);
+    int64_t revision = at_revision(x, &h, text);
+    times_release(&h.times);
+    return revision;
+}

@@ -25,6 +25,9 @@ void at_explain_missing_times(const struct history *h);
 /* Returns the revision that `text` names. If its state cannot be read, ends the
  * process with the reason and the available revisions. */
 int64_t at_revision(struct cli *x, const struct history *h, const char *text);
+/* As at_revision() for the value of --at, with a query of the times; 0: the
+ * value is "". */
+int64_t at_revision_of_flag(struct cli *x, const char *text);
 /* Ends the process because the server has compacted `revision`. */
 _Noreturn void at_refuse_compacted(const struct history *h, int64_t revision);
 /* Appends a revision's time as "2026-12-24 14:05:30 CET", or as two such times

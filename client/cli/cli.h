@@ -379,6 +379,7 @@ extern const struct cli_command cli_import;
 extern const struct cli_command cli_history;
 extern const struct cli_command cli_top;
 extern const struct cli_command cli_copy;
+extern const struct cli_command cli_diff;
 extern const struct cli_command cli_du;
 extern const struct cli_command cli_hook;
 extern const struct cli_command cli_hook_list;

@@ -18,9 +18,10 @@ enum { NAMES_MAX = 200, REQUESTS_MAX = 100, PAGE_KEYS = 50 };
 static const struct {
     const char *path;
     int keys;
-} key_commands[] = {{"get", 2},  {"put", 1},     {"del", 2},     {"watch", 2},
-                    {"edit", 1}, {"history", 1}, {"export", 1},  {"du", 1},
-                    {"undo", 1}, {"copy", 1},    {"hook add", 1}};
+} key_commands[] = {{"get", 2},    {"put", 1},  {"del", 2},
+                    {"watch", 2},  {"edit", 1}, {"history", 1},
+                    {"export", 1}, {"du", 1},   {"undo", 1},
+                    {"copy", 1},   {"diff", 2}, {"hook add", 1}};
 
 void cli_complete_keys_paths(struct buf *out)
 {

@@ -138,6 +138,7 @@ static void run_du(struct cli *x, int argc, char **argv)
         cli_progress_is_shown(x) ? cli_count_keys(x->client, prefix) : 0);
     struct cli_scan scan = {
         .x = x, .prefix = prefix, .visit = du_visit, .ctx = &d};
+    scan.client = x->client;
     cli_scan(&scan);
     cli_progress_end();
     while (d.depth > 1) {

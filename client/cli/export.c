@@ -1,9 +1,10 @@
-/* cofrectl export: prints the keys below a prefix as YAML, all of one revision.
- */
+/* cofrectl export: prints the keys below a prefix as YAML or JSON, all of one
+ * revision. */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "at.h"
+#include "base/text.h"
 #include "pairs.h"
 #include "scan.h"
 
@@ -20,8 +21,48 @@ struct export_run {
     size_t cut;      /* bytes to remove from each key */
     uint64_t leased; /* keys that were left out */
     struct buf out;
-    struct pairs_writer *writer;
+    struct pairs_writer *writer; /* NULL: the format is JSON */
+    uint64_t json_pairs;
 };
+
+/* import reads JSON as YAML, which refuses or changes some characters that JSON
+ * does not need to escape. */
+static void export_json_string(struct buf *out, struct slice text)
+{
+    struct buf json = BUF_INIT(SIZE_MAX);
+    size_t size;
+    text_json_string(&json, text);
+    for (struct slice s = buf_slice(&json); s.size; s = slice_from(s, size)) {
+        int32_t c = text_utf8_decode(s, &size);
+        if (pairs_is_unprintable(c)) {
+            buf_printf(out, "\\u%04x", (unsigned)c);
+        } else {
+            buf_append(out, s.data, size);
+        }
+    }
+    buf_release(&json);
+}
+
+static void export_write(struct export_run *e, struct slice key,
+                         struct slice value)
+{
+    if (e->writer) {
+        pairs_write(e->writer, key, value);
+        return;
+    }
+    if (!text_is_utf8(key) || !text_is_utf8(value)) {
+        struct buf name = BUF_INIT(SIZE_MAX);
+        text_quote(&name, key);
+        cli_exit(CLI_EXIT_ERROR,
+                 "%s or its value is not UTF-8, which JSON requires; YAML, the "
+                 "default format, takes all bytes",
+                 buf_text(&name));
+    }
+    buf_append_str(&e->out, e->json_pairs++ ? ",\n  " : "{\n  ");
+    export_json_string(&e->out, key);
+    buf_append_str(&e->out, ": ");
+    export_json_string(&e->out, value);
+}
 
 static void export_add(void *ctx, const struct cofre_kv *kv)
 {
@@ -30,8 +71,8 @@ static void export_add(void *ctx, const struct cofre_kv *kv)
     if (kv->lease && !pflag_bool(&e->x->flags, "leased")) {
         e->leased++;
     } else if (key.size > e->cut) {
-        pairs_write(e->writer, slice_from(key, e->cut),
-                    slice_of(kv->value.data, kv->value.size));
+        export_write(e, slice_from(key, e->cut),
+                     slice_of(kv->value.data, kv->value.size));
     }
     if (e->out.size >= OUTPUT_BYTES) {
         fwrite(e->out.data, 1, e->out.size, stdout);
@@ -48,19 +89,18 @@ static void run_export(struct cli *x, int argc, char **argv)
         cli_exit(CLI_EXIT_BAD_ARGS,
                  "export takes one prefix, and \"\" for all keys");
     }
-    cli_begin(x, CLI_SIMPLE);
-    cli_connect(x, true);
-    if (*at) {
-        struct history h;
-        at_query_history(x, &h);
-        scan.revision = at_revision(x, &h, at);
-        times_release(&h.times);
-    }
+    cli_begin(x, CLI_SIMPLE | CLI_JSON);
+    scan.client = cli_connect(x, true);
+    scan.revision = at_revision_of_flag(x, at);
     e.cut = pflag_bool(&x->flags, "relative") ? strlen(argv[0]) : 0;
-    e.writer = pairs_writer_new(&e.out);
+    e.writer = x->format == CLI_JSON ? NULL : pairs_writer_new(&e.out);
     scan.prefix = argv[0];
     cli_scan(&scan);
-    pairs_writer_end(e.writer);
+    if (e.writer) {
+        pairs_writer_end(e.writer);
+    } else {
+        buf_append_str(&e.out, e.json_pairs ? "\n}\n" : "{}\n");
+    }
     cli_print_buf(&e.out);
     if (e.leased) {
         fprintf(stderr,
@@ -79,7 +119,7 @@ const struct cli_command cli_export = {
     .details = "Prints the keys with this prefix as YAML, sorted, all of one "
                "revision.\n\n"
                "  export app/ > app.yaml\n"
-               "  diff <(export app/ --at 1h) <(export app/)\n"
+               "  export app/ -w json > app.json\n"
                "  export app/ | cofrectl --endpoints other:2379 import -",
     .group = "Key-value commands",
     .flags = export_flags,

@@ -256,10 +256,7 @@ void cli_run_get(struct cli *x, int argc, char **argv)
     }
     cli_connect(x, true);
     if (*at) {
-        struct history h;
-        at_query_history(x, &h);
-        request.revision = at_revision(x, &h, at);
-        times_release(&h.times);
+        request.revision = at_revision_of_flag(x, at);
     }
     if (pflag_bool(&x->flags, "stream")) {
         get_streamed(x, &request);

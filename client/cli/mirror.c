@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "cli.h"
+#include "destination.h"
 #include "hooks/hooks.h"
 #include "progress.h"
 #include "scan.h"
@@ -27,6 +28,7 @@ enum {
 
 struct mirror {
     struct cli *x;
+    const char *command;
     struct cofre *to;
     const char *prefix;
     const char *to_prefix;
@@ -64,7 +66,7 @@ static void mirror_report_failure(void *ctx, const struct cofre_failure *f)
     struct mirror *m = ctx;
     if (strcmp(m->last_failure, f->text) != 0) {
         snprintf(m->last_failure, sizeof m->last_failure, "%s", f->text);
-        fprintf(stderr, "make-mirror: destination %s: %s\n", f->target,
+        fprintf(stderr, "%s: destination %s: %s\n", m->command, f->target,
                 f->text);
     }
 }
@@ -240,40 +242,6 @@ static void mirror_follow(struct mirror *m, int64_t from)
     }
 }
 
-static struct cofre *open_destination(struct mirror *m, const char *endpoints)
-{
-    struct cli *x = m->x;
-    struct pflag_set *f = &x->flags;
-    struct cofre_config config = {
-        .endpoints = endpoints,
-        .dial_timeout_ms = (uint64_t)pflag_int(f, "dial-timeout") / 1000000,
-        .ca_file = pflag_text(f, "dest-cacert"),
-        .cert_file = pflag_text(f, "dest-cert"),
-        .key_file = pflag_text(f, "dest-key"),
-        .use_tls = !pflag_bool(f, "dest-insecure-transport"),
-        .on_failed = mirror_report_failure,
-        .ctx = m,
-    };
-    const char *user = pflag_text(f, "dest-user");
-    const char *colon = strchr(user, ':');
-    if (*user) {
-        config.user = user;
-        config.password = pflag_text(f, "dest-password");
-        if (!*config.password && colon) {
-            config.user =
-                arena_printf(&f->arena, "%.*s", (int)(colon - user), user);
-            config.password = colon + 1;
-        } else if (!*config.password) {
-            config.password = cli_read_secret(x, "Destination Password: ");
-        }
-    }
-    struct cofre *c = NULL;
-    if (cofre_open(&config, &c) != COFRE_OK) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "%s", cofre_open_error());
-    }
-    return c;
-}
-
 /* Reads the flags that both commands have, and connects to both clusters. */
 static void mirror_open(struct mirror *m, struct cli *x, const char *prefix,
                         const char *destination)
@@ -296,13 +264,16 @@ static void mirror_open(struct mirror *m, struct cli *x, const char *prefix,
         cli_exit(CLI_EXIT_BAD_ARGS, "--max-txn-ops must be at least 1");
     }
     cli_begin(x, CLI_TEXT_ONLY);
-    m->to = open_destination(m, destination);
+    m->to = destination_open(
+        x, (struct cofre_config){.endpoints = destination,
+                                 .on_failed = mirror_report_failure,
+                                 .ctx = m});
     cli_connect(x, false);
 }
 
 static void run_make_mirror(struct cli *x, int argc, char **argv)
 {
-    static struct mirror m;
+    static struct mirror m = {.command = "make-mirror"};
     pthread_t reporter;
     if (argc != 1) {
         cli_exit(CLI_EXIT_BAD_ARGS,
@@ -317,12 +288,16 @@ static void run_make_mirror(struct cli *x, int argc, char **argv)
 
 static void run_copy(struct cli *x, int argc, char **argv)
 {
-    static struct mirror m;
+    static struct mirror m = {.command = "copy"};
     if (argc != 2) {
         cli_refuse_usage(x, "copy takes a prefix, \"\" for all keys, and a "
                             "destination");
     }
     mirror_open(&m, x, argv[0], argv[1]);
+    /* Later failures are retried without limit, as make-mirror does. */
+    destination_check(x, x->client);
+    cofre_set_call_timeout(x->client, 0);
+    destination_check(x, m.to);
     int64_t revision = copy_all(&m);
     cofre_close(m.to);
     printf("%" PRId64 " keys copied, as at revision %" PRId64 "\n",
@@ -334,16 +309,9 @@ static const struct pflag mirror_flags[] = {
     {"prefix", PFLAG_STRING, "", "copy only keys that begin with this prefix"},
     {"rev", PFLAG_INT, "0",
      "begin with the changes of this revision (0: copy everything first)"},
-    {"dest-cacert", PFLAG_STRING, "", "as --cacert, for the destination"},
-    {"dest-cert", PFLAG_STRING, "", "as --cert, for the destination"},
-    {"dest-insecure-transport", PFLAG_BOOL, "true",
-     "connect to the destination without TLS"},
-    {"dest-key", PFLAG_STRING, "", "as --key, for the destination"},
-    {"dest-password", PFLAG_STRING, "",
-     "password for the destination; --dest-user then holds the name alone"},
+    DESTINATION_FLAGS,
     {"dest-prefix", PFLAG_STRING, "",
      "prefix in the destination, instead of the source's"},
-    {"dest-user", PFLAG_STRING, "", "name[:password] for the destination"},
     {"max-txn-ops", PFLAG_INT, "128", "most changes in one transaction"},
     {"no-dest-prefix", PFLAG_BOOL, "false",
      "write the keys without the prefix"},

@@ -57,6 +57,13 @@ static bool pairs_is_word(struct slice s)
     return true;
 }
 
+bool pairs_is_unprintable(int32_t c)
+{
+    return (c < 0x20 && c != '\n' && c != '\t') || (c >= 0x7f && c < 0xa0) ||
+           c == 0x2028 || c == 0x2029 || c == 0xfeff || c == 0xfffe ||
+           c == 0xffff;
+}
+
 /* Whether the text can be written as indented lines: YAML would change other
  * line ends than "\n". */
 static bool pairs_is_block(struct slice s)
@@ -66,8 +73,7 @@ static bool pairs_is_block(struct slice s)
         size_t size;
         int32_t c = text_utf8_decode(s, &size);
         has_lines |= c == '\n';
-        if ((c < 0x20 && c != '\n' && c != '\t') || (c >= 0x7f && c < 0xa0) ||
-            c == 0x2028 || c == 0x2029 || c == 0xfeff) {
+        if (pairs_is_unprintable(c)) {
             return false;
         }
         s = slice_from(s, size);

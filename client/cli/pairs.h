@@ -11,6 +11,9 @@
 #include "base/arena.h"
 #include "base/buf.h"
 
+/* Whether YAML keeps this character only as an escape sequence. */
+bool pairs_is_unprintable(int32_t c);
+
 struct pairs_writer;
 /* Appends to `out`, which the caller may empty between two calls. */
 struct pairs_writer *pairs_writer_new(struct buf *out);

@@ -168,6 +168,7 @@ const struct cli_command cli_root = {
                                                     &cli_hook,
                                                     &cli_du,
                                                     &cli_copy,
+                                                    &cli_diff,
                                                     NULL},
 };
 

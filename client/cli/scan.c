@@ -27,10 +27,10 @@ void cli_scan(struct cli_scan *s)
     do {
         struct cofre_reply *page;
         uint64_t bytes = 1;
-        if (cofre_get(s->x->client, (struct cofre_bytes){next.data, next.size},
+        if (cofre_get(s->client, (struct cofre_bytes){next.data, next.size},
                       &options, &page) != COFRE_OK) {
             cli_exit(CLI_EXIT_ERROR, "%s",
-                     cli_error_text(s->x->client, &s->x->flags.arena));
+                     cli_error_text(s->client, &s->x->flags.arena));
         }
         if (options.revision == 0) {
             options.revision = cofre_reply_header(page).revision;

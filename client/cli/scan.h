@@ -6,6 +6,7 @@
 
 struct cli_scan {
     struct cli *x;
+    struct cofre *client;
     const char *prefix;
     int64_t revision; /* 0: the newest; cli_scan() sets it */
     /* Called for each key in order; `kv` is valid during the call. */

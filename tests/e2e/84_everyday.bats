@@ -83,6 +83,11 @@ time.sleep(600)'
     run on_terminal "$COFRECTL" --command-timeout 1h --endpoints \
         "127.0.0.1:$(<"$DIR/refusing.log")" get a
     has "$output" "connection refused"
+    run on_terminal "$COFRECTL" --command-timeout 1h copy app/ \
+        "127.0.0.1:$(<"$DIR/refusing.log")"
+    has "$output" "connection refused"
+    # A script waits for the destination, but not for ever.
+    run ! "$COFRECTL" --command-timeout 1s copy app/ "127.0.0.1:$(<"$DIR/refusing.log")"
     kill "$(<"$DIR/refusing.pid")"
 }
 
@@ -115,6 +120,11 @@ time.sleep(600)'
     "$COFRECTL" export bytes/ --relative 2>/dev/null | "$COFRECTL" import - --to copy/
     "$COFRECTL" get copy/lines --raw | cmp - <(printf 'one\r\n  two\n\n')
     cmp <("$COFRECTL" get 'copy/a b' --raw) <("$COFRECTL" get 'bytes/a b' --raw)
+    run ! "$COFRECTL" export bytes/ -w json
+    has "$output" '"bytes/a b" or its value is not UTF-8'
+    printf 'a\302\205b\177\n"\360\237\224\221' | "$COFRECTL" put text/odd
+    "$COFRECTL" export text/ --relative -w json | "$COFRECTL" import - --to json/
+    is "0 new, 0 changed, 0 deleted" "$("$COFRECTL" diff text/ json/)"
 }
 
 @test "an edit is refused if the key has changed meanwhile, and the text is kept" {
