@@ -469,7 +469,7 @@ $(BUILD)/weather/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/weath
 $(BUILD)/weather/clients: $(patsubst %,$(BUILD)/rel/tests/weather/%.o,clients sessions check spoil) $(call archives,rel,client)
 	$(call link,rel,$(CLIENT_LIBS))
 weather: all $(BUILD)/weather/cofre $(BUILD)/weather/clients
-	@BUILD=$(abspath $(BUILD)) tests/weather/weather.sh $(MINUTES) $(SEED)
+	@BUILD=$(abspath $(BUILD)) tests/weather/weather.sh $(MINUTES) $(SEED) $(ONLY)
 
 # Benchmark: programs and the script that runs them beside etcd.
 BENCH_METERED := $(addprefix $(BUILD)/bench/,beside calls connections fanout keepalive kubernetes large stream)

@@ -33,8 +33,8 @@ TEST_PACKAGES="bats etcd-client jq curl cppcheck clang-format shellcheck procps
 # `make proof`.
 FUZZ_PACKAGES="clang libclang-rt-14-dev llvm"
 CRASH_PACKAGES="libfuse3-dev e2fsprogs xfsprogs btrfs-progs"
-WEATHER_PACKAGES="curl iproute2 jq nftables"
-BENCH_PACKAGES="curl jq nghttp2-client"
+WEATHER_PACKAGES="curl iproute2 jq nftables python3"
+BENCH_PACKAGES="curl jq nghttp2-client python3"
 ARM64_PACKAGES="qemu-user-static"
 PROOF_PACKAGES="$FUZZ_PACKAGES $CRASH_PACKAGES $WEATHER_PACKAGES $BENCH_PACKAGES
     $ARM64_PACKAGES debootstrap spin dnsmasq-base chromium chromium-driver

@@ -106,27 +106,59 @@ is_complete() {
     done
 }
 
-# Measures how long no write succeeds after one member of a pair with a witness is
-# killed: the leader and the follower in turn.
-pair() { # name binary
-    local i kills=${KILLS:-50} lead prober count=2
-    members "$1" "$2" --witness "$work/witness"
+# pair_kills NAME BINARY WITNESS KILLS: kills the leader and the follower of a pair in
+# turn. Writes to $work/gaps how long no write succeeded, and to $work/asked by how many
+# lines $work/requests grew until the killed member was started again.
+pair_kills() {
+    local i lead prober before count=2
+    members "$1" "$2" --witness "$3"
     : >"$work/gaps"
-    for ((i = 0; i < kills; i++)); do
+    : >"$work/asked"
+    touch "$work/requests"
+    for ((i = 0; i < $4; i++)); do
         until is_complete; do sleep 0.1; done
         until_leader
-        "$BUILD/bench/gap" "$(all_ports)" 5000 >"$work/gap" &
+        "$BUILD/bench/gap" "$(all_ports)" 6000 >"$work/gap" &
         prober=$!
         sleep 0.5
         lead=$(((lead + i) % 2))
+        before=$(wc -l <"$work/requests")
         end "${pids_of[lead]}"
         wait "$prober"
         cat "$work/gap" >>"$work/gaps"
+        echo $(($(wc -l <"$work/requests") - before)) >>"$work/asked"
         member "$1" "$2" "$lead"
         wait_healthy "127.0.0.1:${ports[lead]}"
     done
-    percentiles "$1: no write, pair with a witness" "$work/gaps"
     members_end
+}
+
+pair_puts() { # NAME BINARY [FLAG...]
+    local lead count=2
+    members "$@"
+    [ $# = 2 ] || until is_complete; do sleep 0.1; done
+    until_leader
+    "$BUILD/bench/load" "127.0.0.1:${ports[lead]}" "$KEYS" 256
+    bodies put
+    checked_puts "$1 x2 put (both)" "${ports[lead]}" 16x32 "${pids_of[@]}"
+    members_end
+}
+
+# A pair with a witness: the pause after a failure, the requests to the witness, and the
+# cost of a put.
+pair() { # name binary
+    local port
+    pair_kills "$1" "$2" "$work/witness" "${KILLS:-50}"
+    percentiles "$1: no write, pair with a witness" "$work/gaps"
+    port=$(free_port)
+    python3 "$top/tests/e2e/s3_mock.py" "$port" "$work" 1 2>"$work/s3.log" &
+    pids+=($!)
+    AWS_ENDPOINT_URL=http://127.0.0.1:$port AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=secret \
+        pair_kills "$1-s3" "$2" s3://bucket/witness 10
+    echo "$1: requests to the witness, leader and follower killed in turn:" \
+        "$(xargs <"$work/asked")"
+    pair_puts "$1" "$2"
+    pair_puts "$1-witness" "$2" --witness "$work/puts-witness"
 }
 
 # puts_for PORT COMMAND...: runs the command. Sets `puts` to the puts per second

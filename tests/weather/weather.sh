@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Injects random failures into a cluster while clients use it: first with three cofre members, then
-# with two and a witness, then with three cofre and two etcd members.
-#   weather.sh MINUTES SEED
+# with two and a witness in a folder and in S3, then with three cofre and two etcd members.
+#   weather.sh MINUTES SEED [pairs]     "pairs": only the clusters with a witness
 set -euo pipefail
 
 here=$(cd "${0%/*}" && pwd)
@@ -16,7 +16,9 @@ export COFRECTL=$BUILD/cofrectl ETCDCTL_COMMAND_TIMEOUT=3s
 . "$here/../e2e/hosts.bash"
 passed=0 failed=0
 pids=() kinds=() state=new
-witness= # a folder; empty: none
+witness=    # folder or s3; empty: none
+failures=0  # in the current cluster
+S3_HOST=101 # the last number of the S3 server's address
 
 say() {
     printf '%7d s  %s\n' "$SECONDS" "$*"
@@ -67,9 +69,15 @@ names_end() {
 member_start() { # NUMBER
     local i=$1 list program=$BUILD/weather/cofre
     [ "${kinds[i]}" = cofre ] || program=$ETCD
+    local place=''
+    case $witness in
+    folder) place=$work/mount.$i/witness ;;
+    s3) place=s3://bucket/witness ;;
+    esac
     list=$(for j in "${!kinds[@]}"; do printf ',m%d=%s' "$j" "$(peer_url "$j")"; done)
     # Every second node has I/O threads. An etcd warns about variables that it does not know.
-    ETCD_WITNESS=$witness COFRE_CLOCK=$work/clock.$i ETCD_IO_THREADS=$((2 - i % 2)) ip netns exec "$TAG-$i" "$program" --name "m$i" \
+    ETCD_WITNESS=$place COFRE_CLOCK=$work/clock.$i ETCD_IO_THREADS=$((2 - i % 2)) \
+        ip netns exec "$TAG-$i" "$program" --name "m$i" \
         --data-dir "$work/$i/data" \
         --listen-client-urls "http://$NET.$i:2379" \
         --advertise-client-urls "http://$NET.$i:2379" \
@@ -196,9 +204,81 @@ promoted() { # NUMBER OTHER
         ask "$2" member list 2>/dev/null | grep "^$id" | grep -q 'false$'
 }
 
-happen() {
-    local n=${#pids[@]} i=$((RANDOM % ${#pids[@]} + 1)) length=$((RANDOM % 5 + 1))
-    [ $((RANDOM % 2)) = 0 ] || i=$(leader)
+# ---- failures of a pair with a witness ----
+
+# Each member reaches the folder by a link of its own, which stands for the mount of a share.
+storage_connect() { # NUMBER
+    ln -sfn "$work/nas" "$work/mount.$1"
+    heal "$1"
+}
+
+storage_disconnect() { # NUMBER
+    rm "$work/mount.$1"
+    cut_way "$1" $S3_HOST
+}
+
+storage_start() {
+    mkdir "$work/nas" "$work/s3"
+    storage_connect 1
+    storage_connect 2
+    in_ns hub ip addr add "$NET.$S3_HOST/24" dev br0
+    S3_ADDRESS=$NET.$S3_HOST in_ns hub /usr/bin/python3 "$here/../e2e/s3_mock.py" 9000 \
+        "$work/s3" "$RANDOM" faulty=0.1 >"$work/s3/log" 2>&1 &
+    export AWS_ENDPOINT_URL=http://$NET.$S3_HOST:9000
+    export AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=secret
+}
+
+# Whether the witness could replace either member.
+pair_is_complete() {
+    local i
+    for i in 1 2; do
+        has_lines 2 '^cofre_witness_\(available 1\|in_use 0\)$' \
+            in_ns hub curl -s --max-time 2 "http://$NET.$i:2379/metrics" || return 1
+    done
+}
+
+goes_on_alone() { # NUMBER
+    wait_for 30 serves "$1" || wrong "member $1 does not continue with the witness"
+}
+
+happen_to_pair() { # NUMBER
+    local i=$1 other=$((3 - $1))
+    wait_for 60 pair_is_complete || wrong "the witness does not become available"
+    case $((RANDOM % 4)) in
+    0)
+        say "member $i is killed, and stays away"
+        end KILL "$i"
+        goes_on_alone $other
+        member_start "$i"
+        ;;
+    1)
+        say "member $i is cut off, also from the witness"
+        storage_disconnect "$i"
+        split "$i"
+        goes_on_alone $other
+        heal $other
+        storage_connect "$i"
+        ;;
+    2)
+        say "member $i sleeps until the other has taken over"
+        kill -STOP "${pids[i]}"
+        goes_on_alone $other
+        kill -CONT "${pids[i]}"
+        ;;
+    3)
+        say "member $i loses the witness"
+        storage_disconnect "$i"
+        sleep 1
+        wait_for 30 serves "$i" || wrong "member $i depends on the witness"
+        storage_connect "$i"
+        ;;
+    esac
+}
+
+# ---- the next failure ----
+
+happen_to_any() { # NUMBER
+    local i=$1 length=$((RANDOM % 5 + 1))
     case $((RANDOM % 13)) in
     0)
         say "member $i is cut off"
@@ -257,6 +337,17 @@ happen() {
         ask "$i" snapshot save "$work/backup" >/dev/null 2>&1 || true
         ;;
     esac
+}
+
+happen() {
+    local n=${#pids[@]} i=$((RANDOM % ${#pids[@]} + 1))
+    [ $((RANDOM % 2)) = 0 ] || i=$(leader)
+    if [ -n "$witness" ] && [ $((RANDOM % 3)) != 0 ]; then
+        happen_to_pair "$i"
+    else
+        happen_to_any "$i"
+    fi
+    failures=$((failures + 1))
     for ((i = 1; i <= n; i++)); do
         runs "$i" || had_no_room "$i" || wrong "member $i has ended by itself"
         wait_for 60 back "$i" || wrong "member $i does not come back"
@@ -300,7 +391,8 @@ judge() { # TEXT COMMAND...
 cluster() { # SECONDS KIND...
     local length=$1 i=0 kind endpoints='' until
     shift
-    kinds=() pids=() state=new
+    kinds=() pids=() state=new failures=0
+    local name="$*${witness:+, witness in $witness}"
     rm -f "$work"/log.*
     for kind; do i=$((i + 1)) && kinds[i]=$kind; done
     for i in "${!kinds[@]}"; do
@@ -319,10 +411,10 @@ cluster() { # SECONDS KIND...
         happen
         sleep 0.$((RANDOM % 10))
     done
-    judge "$*: what clients saw fits one history" wait $clients
+    judge "$name: what clients saw during $failures failures fits one history" wait $clients
     cat "$work/clients"
-    judge "$*: the members agree" wait_for 30 hashes_agree "${!pids[@]}"
-    judge "$*: they defragment in peace" defragment_in_peace
+    judge "$name: the members agree" wait_for 30 hashes_agree "${!pids[@]}"
+    judge "$name: they defragment in peace" defragment_in_peace
     stop_all
 }
 
@@ -334,15 +426,18 @@ ETCD=$("$here/../lib/peers.sh" etcd)
 hub_start
 for i in 1 2 3 4 5; do host_start "$i"; done
 names_begin 1 2 3 4 5
-seconds=$(($1 * 20))
-cluster $seconds cofre cofre cofre
-witness=$work/witness
-cluster $seconds cofre cofre
-witness=
-if [ -n "$ETCD" ]; then
-    cluster $seconds cofre cofre etcd cofre etcd
+storage_start
+if [ "${3:-}" = pairs ]; then
+    for witness in folder s3; do cluster $(($1 * 30)) cofre cofre; done
 else
-    echo "weather: no etcd here to take part"
+    cluster $(($1 * 20)) cofre cofre cofre
+    for witness in folder s3; do cluster $(($1 * 10)) cofre cofre; done
+    witness=
+    if [ -n "$ETCD" ]; then
+        cluster $(($1 * 20)) cofre cofre etcd cofre etcd
+    else
+        echo "weather: no etcd here to take part"
+    fi
 fi
 echo "weather: $passed passed, $failed failed"
 [ $failed = 0 ]
