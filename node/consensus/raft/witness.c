@@ -21,6 +21,13 @@
  *   - it is of the same term, and all members that have voted for the candidate
  *     are in the recorded replication set.
  *
+ * The published algorithm numbers the replication sets of a term (subterms) and
+ * stores this number in each entry. Here a new set needs a new term, so the
+ * term does what the subterm does there, and entries keep etcd's format. The
+ * price is an election when a member returns, and that a set cannot follow a
+ * further failure: with four members, the two of the set are needed until a
+ * third one has caught up.
+ *
  * Why a leader of term U has every entry that was committed in a term T < U.
  * With a majority of members on either side, both majorities share a member, as
  * in Raft. Otherwise let the commit or the election have been completed by the
