@@ -20,8 +20,8 @@ load chart
 }
 
 @test "two replicas with a witness" {
-    has "$(render --set replicas=2 --set witness=s3://bucket/name)" \
-        "name: ETCD_WITNESS, value: s3://bucket/name"
+    has "$(render --set replicas=2 --set witness=s3://bucket/name |
+        grep -A1 ETCD_WITNESS)" "value: s3://bucket/name"
 }
 
 @test "as a part of another chart, switched on by a condition" {
