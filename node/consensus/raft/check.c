@@ -16,7 +16,8 @@ static void raft_check_log(const struct raft *r)
      * them. */
     assert(l->base_index <= l->applied || r->incoming.index);
     assert(l->applied <= l->applying);
-    assert(l->applying <= l->commit && l->applying <= l->stable);
+    assert(l->applying <= l->commit && l->applying <= l->persisting);
+    assert(l->applying <= l->stable || r->config.unstable_bytes_max);
     assert(l->commit <= last);
     assert(l->stable <= l->persisting && l->persisting <= last);
     assert(l->base_term <= raft_log_last_term(l));
@@ -62,7 +63,7 @@ static void check_follower(const struct raft *r, const struct raft_peer *p)
 {
     uint64_t last = raft_log_last(&r->log);
     assert(p->match < p->next && p->next <= last + 1);
-    assert(p->inflight_count <= p->inflight_max);
+    assert(p->inflight_count <= r->config.inflight_max);
     assert(p->state == RAFT_REPLICATE || p->inflight_count == 0);
     assert((p->state == RAFT_SNAPSHOT) == (p->pending_snapshot != 0));
     assert(p->read_acked <= r->read_round);

@@ -62,6 +62,35 @@ static void set_leader(struct raft *r, uint64_t leader)
     }
 }
 
+static void raft_election_draw_timeout(struct raft *r)
+{
+    r->election_timeout =
+        r->config.election_ticks +
+        (uint32_t)rng_below(&r->rng, r->config.election_ticks);
+}
+
+void raft_set_election_ticks(struct raft *r, uint32_t election_ticks,
+                             uint32_t timeout_ticks)
+{
+    assert(election_ticks > r->config.heartbeat_ticks);
+    assert(timeout_ticks == 0 || timeout_ticks >= election_ticks);
+    if (election_ticks != r->config.election_ticks) {
+        r->config.election_ticks = election_ticks;
+        raft_election_draw_timeout(r);
+    }
+    if (timeout_ticks && r->role == RAFT_FOLLOWER && r->leader) {
+        r->election_timeout = timeout_ticks;
+    }
+}
+
+void raft_suspect_leader(struct raft *r)
+{
+    if (r->role == RAFT_FOLLOWER && r->leader &&
+        r->election_elapsed < r->config.election_ticks) {
+        r->election_elapsed = r->config.election_ticks;
+    }
+}
+
 /* Resets all state that belongs to one term or one election. */
 static void raft_election_reset(struct raft *r, uint64_t term)
 {
@@ -71,9 +100,7 @@ static void raft_election_reset(struct raft *r, uint64_t term)
     }
     r->election_elapsed = 0;
     r->heartbeat_elapsed = 0;
-    r->election_timeout =
-        r->config.election_ticks +
-        (uint32_t)rng_below(&r->rng, r->config.election_ticks);
+    raft_election_draw_timeout(r);
     r->transferee = 0;
     r->leaving = false;
     r->is_campaign_deferred = false;
@@ -108,6 +135,18 @@ void raft_election_leader_active(struct raft *r, uint64_t leader)
     set_leader(r, leader);
 }
 
+/* The leader that has transferred its leadership had the same log as this
+ * member, so it is not probed. It may have given up because of a slow disk, and
+ * its clients would wait until that disk has synced the probe. */
+static void raft_election_resume_predecessor(struct raft *r)
+{
+    struct raft_peer *p = raft_progress_find(r, r->predecessor);
+    if (p && r->predecessor_term + 1 == r->term) {
+        p->state = RAFT_REPLICATE;
+        p->assumed_match = raft_log_last(&r->log);
+    }
+}
+
 static void become_leader(struct raft *r)
 {
     raft_witness_elected(r);
@@ -118,6 +157,7 @@ static void become_leader(struct raft *r)
     self->match = r->log.stable;
     self->state = RAFT_REPLICATE;
     self->recent_active = true;
+    raft_election_resume_predecessor(r);
     /* The log may contain a conf change of an earlier term that is not applied
      * yet. So no new one is accepted until this term's first entry is applied.
      */

@@ -22,7 +22,7 @@ enum {
  *   stable      the caller has reported up to this index as durable
  *   persisting  raft_ready() has returned up to this index in `entries`
  *
- *   base_index <= applied <= applying <= min(commit, stable)
+ *   base_index <= applied <= applying <= min(commit, persisting)
  *   stable <= persisting <= last
  *
  * raft_check() asserts this order. While a snapshot is being installed,
@@ -63,9 +63,15 @@ struct raft_peer {
     uint64_t pending_snapshot; /* index of the snapshot being sent; 0: none */
     uint64_t read_acked;       /* newest read round that it has confirmed */
     uint32_t silent_ticks;     /* leader: ticks since its last response */
-    /* Ring with the last index of each unanswered MSG_APP, oldest first. */
-    uint64_t *inflight;
-    uint32_t inflight_max;
+    /* The follower is assumed to have the log up to this index, until it
+     * responds; 0: no assumption. See raft_election_resume_predecessor(). */
+    uint64_t assumed_match;
+    /* Ring of the unanswered MSG_APP, oldest first. */
+    struct raft_inflight {
+        uint64_t last; /* index of the message's last entry */
+        uint64_t bytes;
+    } * inflight;
+    uint64_t inflight_bytes;
     uint32_t inflight_head;
     uint32_t inflight_count;
 };
@@ -90,6 +96,7 @@ struct raft_write {
     uint64_t index;  /* last entry; lowered when the log is truncated */
     uint64_t term;   /* term in its hard state */
     uint64_t commit; /* durable commit index once this write is done */
+    uint64_t bytes;  /* memory of its entries */
 };
 
 /* The witness as this member sees it; reset with each election. See witness.c.
@@ -142,6 +149,9 @@ struct raft {
     /* MSG_TIMEOUT_NOW arrived before a committed conf change was applied; the
      * election starts once it is. */
     bool is_campaign_deferred;
+    /* The leader that has sent MSG_TIMEOUT_NOW, and the term that it led. */
+    uint64_t predecessor;
+    uint64_t predecessor_term;
     /* Until this index is applied, the leader accepts no conf change. */
     uint64_t pending_conf_index;
     uint64_t uncommitted_bytes;
@@ -177,6 +187,7 @@ struct raft {
     uint32_t write_head;
     uint32_t write_count;
     uint32_t write_capacity;
+    uint64_t write_bytes; /* sum over `writes` */
 
     struct raft_note {
         char *text;
@@ -215,17 +226,19 @@ bool raft_log_up_to_date(const struct raft_log *l, uint64_t index,
 
 /* progress.c */
 void raft_progress_init(struct raft_peer *p, uint64_t id, bool is_learner,
-                        uint64_t next, uint32_t inflight_max);
+                        uint64_t next);
 void raft_progress_release(struct raft_peer *p);
 void raft_progress_reset(struct raft_peer *p, uint64_t next);
 void raft_progress_to_probe(struct raft_peer *p);
 void raft_progress_to_replicate(struct raft_peer *p);
 void raft_progress_to_snapshot(struct raft_peer *p, uint64_t index);
-bool raft_progress_blocked(const struct raft_peer *p);
-/* Records that a MSG_APP was sent whose last entry is `last`; 0: no entries. */
-void raft_progress_sent(struct raft_peer *p, uint64_t last);
+bool raft_progress_blocked(const struct raft *r, const struct raft_peer *p);
+/* Records that this MSG_APP is being sent. */
+void raft_progress_sent(const struct raft *r, struct raft_peer *p,
+                        const struct raft_message *m);
 /* Handle the follower's response. False: it is stale and must be ignored. */
-bool raft_progress_accepted(struct raft_peer *p, uint64_t index);
+bool raft_progress_accepted(const struct raft *r, struct raft_peer *p,
+                            uint64_t index);
 bool raft_progress_rejected(struct raft_peer *p, uint64_t index, uint64_t hint);
 struct raft_peer *raft_progress_find(const struct raft *r, uint64_t id);
 

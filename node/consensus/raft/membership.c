@@ -98,8 +98,7 @@ static void raft_membership_add_peer(struct raft *r, struct raft_peer *to,
         to->is_learner = is_learner;
         return;
     }
-    raft_progress_init(to, id, is_learner, raft_log_last(&r->log) + 1,
-                       r->config.inflight_max);
+    raft_progress_init(to, id, is_learner, raft_log_last(&r->log) + 1);
     if (id == r->config.id) {
         to->match = r->log.stable;
         to->state = RAFT_REPLICATE;

@@ -11,10 +11,12 @@ void raft_message_release(struct raft_message *m)
     }
     free(m->entries);
     bytes_unref(m->context);
+    bytes_unref(m->health);
     free(m->snapshot);
     m->entry_count = 0;
     m->entries = NULL;
     m->context = NULL;
+    m->health = NULL;
     m->snapshot = NULL;
 }
 

@@ -7,8 +7,9 @@
  *     '- needs a snapshot -> SNAPSHOT -- arrived or failed ----'
  *
  * PROBE: one MSG_APP at a time; the next one follows the response to it or to
- * a heartbeat. REPLICATE: up to inflight_max unanswered MSG_APP. SNAPSHOT: no
- * MSG_APP until the snapshot has arrived or failed.
+ * a heartbeat. REPLICATE: up to inflight_max unanswered MSG_APP, with up to
+ * inflight_bytes_max. SNAPSHOT: no MSG_APP until the snapshot has arrived or
+ * failed.
  */
 #include <assert.h>
 #include <stdlib.h>
@@ -16,14 +17,13 @@
 #include "internal.h"
 
 void raft_progress_init(struct raft_peer *p, uint64_t id, bool is_learner,
-                        uint64_t next, uint32_t inflight_max)
+                        uint64_t next)
 {
     *p = (struct raft_peer){.id = id,
                             .is_learner = is_learner,
                             .recent_active = true,
                             .must_send = true,
-                            .next = next,
-                            .inflight_max = inflight_max};
+                            .next = next};
 }
 
 void raft_progress_release(struct raft_peer *p)
@@ -39,6 +39,8 @@ static void move_to(struct raft_peer *p, enum raft_progress_state state)
     p->pending_snapshot = 0;
     p->inflight_head = 0;
     p->inflight_count = 0;
+    p->inflight_bytes = 0;
+    p->assumed_match = 0;
     p->sent_commit = 0;
 }
 
@@ -55,9 +57,10 @@ void raft_progress_reset(struct raft_peer *p, uint64_t next)
 
 void raft_progress_to_probe(struct raft_peer *p)
 {
-    uint64_t snapshot = p->pending_snapshot;
+    uint64_t likely =
+        p->state == RAFT_SNAPSHOT ? p->pending_snapshot : p->assumed_match;
     move_to(p, RAFT_PROBE);
-    p->next = (p->match > snapshot ? p->match : snapshot) + 1;
+    p->next = (p->match > likely ? p->match : likely) + 1;
 }
 
 void raft_progress_to_replicate(struct raft_peer *p)
@@ -72,53 +75,49 @@ void raft_progress_to_snapshot(struct raft_peer *p, uint64_t index)
     p->pending_snapshot = index;
 }
 
-bool raft_progress_blocked(const struct raft_peer *p)
+bool raft_progress_blocked(const struct raft *r, const struct raft_peer *p)
 {
+    uint64_t bytes_max = r->config.inflight_bytes_max;
     switch (p->state) {
     case RAFT_PROBE:
         return p->paused;
     case RAFT_REPLICATE:
-        return p->inflight_count >= p->inflight_max;
+        return p->inflight_count >= r->config.inflight_max ||
+               (bytes_max && p->inflight_bytes >= bytes_max);
     case RAFT_SNAPSHOT:
         break;
     }
     return true;
 }
 
-static void raft_progress_inflight_add(struct raft_peer *p, uint64_t last)
+void raft_progress_sent(const struct raft *r, struct raft_peer *p,
+                        const struct raft_message *m)
 {
-    assert(p->inflight_count < p->inflight_max);
-    if (p->inflight == NULL) {
-        p->inflight = mem_alloc(p->inflight_max * sizeof *p->inflight);
-    }
-    uint32_t at = (p->inflight_head + p->inflight_count) % p->inflight_max;
-    p->inflight[at] = last;
-    p->inflight_count++;
-}
-
-static void raft_progress_inflight_free(struct raft_peer *p, uint64_t index)
-{
-    while (p->inflight_count && p->inflight[p->inflight_head] <= index) {
-        p->inflight_head = (p->inflight_head + 1) % p->inflight_max;
-        p->inflight_count--;
-    }
-}
-
-void raft_progress_sent(struct raft_peer *p, uint64_t last)
-{
+    uint32_t capacity = r->config.inflight_max;
     p->must_send = false;
     if (p->state == RAFT_PROBE) {
         p->paused = true;
         return;
     }
     assert(p->state == RAFT_REPLICATE);
-    if (last) {
-        p->next = last + 1;
-        raft_progress_inflight_add(p, last);
+    if (m->entry_count == 0) {
+        return;
     }
+    assert(p->inflight_count < capacity);
+    if (p->inflight == NULL) {
+        p->inflight = mem_alloc(capacity * sizeof *p->inflight);
+    }
+    struct raft_inflight sent = {
+        .last = m->index + m->entry_count,
+        .bytes = raft_entries_bytes(m->entries, m->entry_count),
+    };
+    p->inflight[(p->inflight_head + p->inflight_count++) % capacity] = sent;
+    p->inflight_bytes += sent.bytes;
+    p->next = sent.last + 1;
 }
 
-bool raft_progress_accepted(struct raft_peer *p, uint64_t index)
+bool raft_progress_accepted(const struct raft *r, struct raft_peer *p,
+                            uint64_t index)
 {
     bool news = index > p->match;
     if (news) {
@@ -128,7 +127,11 @@ bool raft_progress_accepted(struct raft_peer *p, uint64_t index)
     if (p->next <= index) {
         p->next = index + 1;
     }
-    raft_progress_inflight_free(p, index);
+    while (p->inflight_count && p->inflight[p->inflight_head].last <= index) {
+        p->inflight_bytes -= p->inflight[p->inflight_head].bytes;
+        p->inflight_head = (p->inflight_head + 1) % r->config.inflight_max;
+        p->inflight_count--;
+    }
     return news || (index == p->match && p->state == RAFT_PROBE);
 }
 

@@ -15,8 +15,9 @@
  *
  * Several writes may be under way; they become durable in order. The leader
  * sends entries before its own write is durable, and counts itself towards the
- * majority once it is (dissertation 10.2.1). Committed entries are handed out
- * only when they are durable on this member too.
+ * majority once it is (dissertation 10.2.1). Committed entries are durable on a
+ * majority, so they may be handed out while this member still writes them: see
+ * raft_config.unstable_bytes_max.
  *
  * The rules are those of Ongaro's dissertation (3 basics, 4 membership, 6.4
  * read index, 9.6 pre-vote, 3.10 transfer). Messages and answers are those of
@@ -47,6 +48,9 @@ struct raft_entry {
      * never sent to other members. */
     uint64_t cookie;
 };
+
+/* The sum of the sizes of the entries' data. */
+uint64_t raft_entries_bytes(const struct raft_entry *entries, uint64_t count);
 
 /* The numbers are raftpb's. raft_step() refuses types that no member sends
  * (HUP, BEAT, UNREACHABLE, SNAP_STATUS, CHECK_QUORUM). */
@@ -108,11 +112,13 @@ struct raft_message {
     uint32_t entry_count;
     struct raft_entry *entries; /* owned, each with its data */
     struct bytes *context;      /* one reference or NULL */
+    /* A report of health/, which Raft ignores; one reference or NULL. */
+    struct bytes *health;
     /* Owned; only MSG_SNAP. The store snapshot is sent separately. */
     struct raft_snapshot_meta *snapshot;
 };
 
-/* Releases entries, context and snapshot, but not the struct itself. */
+/* Releases the owned fields, but not the struct itself. */
 void raft_message_release(struct raft_message *m);
 /* False for types that etcd's raft uses only inside one member, such as
  * MSG_HUP. */
@@ -196,7 +202,13 @@ struct raft_config {
     /* Entry bytes in one MSG_APP; it carries at least one entry. */
     uint32_t message_bytes_max;
     uint32_t inflight_max;          /* unanswered MSG_APP to one follower */
+    uint64_t inflight_bytes_max;    /* entry bytes in them; 0: no limit */
     uint64_t uncommitted_bytes_max; /* 0: no limit; beyond: ERR_DROPPED */
+    /* While less than this many bytes are being written to the log, committed
+     * entries are handed out before they are durable on this member, so that
+     * its disk does not delay responses. The caller must not persist their
+     * effects before the log has them. 0: only durable entries. */
+    uint64_t unstable_bytes_max;
     /* Entry bytes in memory. Beyond this, applied entries that no active
      * follower needs are dropped, oldest first. 0: no limit. */
     uint64_t log_bytes_max;
@@ -247,7 +259,8 @@ struct raft_ready {
      */
     struct raft_message *after_persist;
     uint32_t after_persist_count;
-    const struct raft_entry *committed; /* durable and committed, in order */
+    /* In order. To be applied after the write of `entries` has begun. */
+    const struct raft_entry *committed;
     uint64_t committed_count;
     const struct raft_read_state *reads;
     uint32_t read_count;
@@ -305,6 +318,15 @@ void raft_free(struct raft *r);
 /* Advances the election and heartbeat timers; call once per heartbeat interval.
  */
 void raft_tick(struct raft *r);
+
+/* Replaces raft_config.election_ticks. `timeout_ticks`, at least as many,
+ * replaces the random election timeout while this member follows its current
+ * leader; 0: the timeout stays random. */
+void raft_set_election_ticks(struct raft *r, uint32_t election_ticks,
+                             uint32_t timeout_ticks);
+/* A follower acts as if election_ticks had passed since the leader's last
+ * message, until the next one arrives. */
+void raft_suspect_leader(struct raft *r);
 
 /* Starts an election without waiting for the timeout; used when a cluster of
  * one member starts. */

@@ -19,7 +19,7 @@ static struct raft_write *write_at(const struct raft *r, uint32_t i)
     return &r->writes[(r->write_head + i) % r->write_capacity];
 }
 
-static void push_write(struct raft *r, uint64_t index)
+static void push_write(struct raft *r, uint64_t index, uint64_t bytes)
 {
     if (r->write_count == r->write_capacity) {
         uint32_t capacity = r->write_capacity ? r->write_capacity * 2 : 8;
@@ -37,7 +37,9 @@ static void push_write(struct raft *r, uint64_t index)
         .index = index,
         .term = r->term,
         .commit = r->synced_hard_state.commit,
+        .bytes = bytes,
     };
+    r->write_bytes += bytes;
 }
 
 void raft_ready_truncated(struct raft *r, uint64_t index)
@@ -50,13 +52,20 @@ void raft_ready_truncated(struct raft *r, uint64_t index)
     }
 }
 
-/* The index up to which entries may be applied. They must also be durable here,
- * so that the store is never ahead of this member's log, and a restart needs no
- * special case. */
+/* The index up to which entries may be applied. Entries wait until they are
+ * durable on this member in three cases. After a conf change: a crash must not
+ * undo a configuration by which majorities were counted. After a snapshot: the
+ * caller writes and applies them only when it has installed the snapshot. When
+ * the disk is far behind: the memory for unwritten effects is limited. */
 static uint64_t appliable(const struct raft *r)
 {
     const struct raft_log *l = &r->log;
-    return l->commit < l->stable ? l->commit : l->stable;
+    bool waits_for_disk = l->last_conf_index > l->stable ||
+                          r->incoming.index != 0 ||
+                          r->write_bytes >= r->config.unstable_bytes_max;
+    uint64_t index =
+        waits_for_disk && l->stable < l->commit ? l->stable : l->commit;
+    return index > l->applying ? index : l->applying;
 }
 
 static bool raft_ready_hard_state_differs(const struct raft *r,
@@ -160,9 +169,13 @@ void raft_ready(struct raft *r, struct raft_ready *ret_ready)
     }
     if (ready.hard_state_changed || ready.entry_count || ready.snapshot ||
         ready.after_persist_count) {
-        push_write(r, ready.entry_count ? r->log.persisting
-                      : ready.snapshot  ? ready.snapshot->index
-                                        : 0);
+        uint64_t bytes = raft_entries_bytes(ready.entries, ready.entry_count) +
+                         ready.entry_count * sizeof *ready.entries;
+        push_write(r,
+                   ready.entry_count ? r->log.persisting
+                   : ready.snapshot  ? ready.snapshot->index
+                                     : 0,
+                   bytes);
     }
     *ret_ready = ready;
 }
@@ -177,6 +190,7 @@ void raft_persisted(struct raft *r, uint64_t index, uint64_t term)
     (void)index;
     r->write_head = (r->write_head + 1) % r->write_capacity;
     r->write_count--;
+    r->write_bytes -= w.bytes;
     assert(w.index <= raft_log_last(l));
     if (w.index > l->stable) {
         l->stable = w.index;
@@ -206,7 +220,8 @@ uint64_t raft_waited_for(const struct raft *r, bool also_silent)
         }
         uint64_t index = p->state == RAFT_SNAPSHOT ? p->pending_snapshot
                          : p->state == RAFT_PROBE  ? p->next - 1
-                                                   : p->match;
+                         : p->match                ? p->match
+                                                   : p->assumed_match;
         least = index < least ? index : least;
     }
     return least;

@@ -15,16 +15,22 @@ static uint64_t data_size(const struct raft_entry *e)
     return e->data ? e->data->size : 0;
 }
 
+uint64_t raft_entries_bytes(const struct raft_entry *entries, uint64_t count)
+{
+    uint64_t size = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        size += data_size(&entries[i]);
+    }
+    return size;
+}
+
 /* ---- proposing ---- */
 
 static bool raft_replication_fits(const struct raft *r,
                                   const struct raft_entry *entries,
                                   uint32_t count)
 {
-    uint64_t size = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        size += data_size(&entries[i]);
-    }
+    uint64_t size = raft_entries_bytes(entries, count);
     return r->config.uncommitted_bytes_max == 0 || size == 0 ||
            r->uncommitted_bytes == 0 ||
            r->uncommitted_bytes + size <= r->config.uncommitted_bytes_max;
@@ -128,9 +134,9 @@ static bool send_append(struct raft *r, struct raft_peer *p, bool with_entries)
             raft_replication_fitting(r, p->next, raft_log_last(&r->log));
         m.entries = raft_replication_copy(r, p->next, m.entry_count);
     }
-    raft_message_send(r, &m);
     p->sent_commit = r->log.commit;
-    raft_progress_sent(p, m.entry_count ? prev + m.entry_count : 0);
+    raft_progress_sent(r, p, &m);
+    raft_message_send(r, &m);
     return true;
 }
 
@@ -142,7 +148,7 @@ static void flush_peer(struct raft *r, struct raft_peer *p)
         if (p->state == RAFT_SNAPSHOT) {
             return;
         }
-        if (raft_progress_blocked(p)) {
+        if (raft_progress_blocked(r, p)) {
             /* The window is full. The response to an empty MSG_APP shows
              * whether the messages in it were lost. */
             if (p->must_send && p->state == RAFT_REPLICATE) {
@@ -362,7 +368,8 @@ static void rejected(struct raft *r, struct raft_peer *p,
 static void raft_replication_accepted(struct raft *r, struct raft_peer *p,
                                       uint64_t index)
 {
-    if (index > raft_log_last(&r->log) || !raft_progress_accepted(p, index)) {
+    if (index > raft_log_last(&r->log) ||
+        !raft_progress_accepted(r, p, index)) {
         return;
     }
     if (p->state == RAFT_PROBE ||

@@ -115,6 +115,8 @@ static void timeout_now(struct raft *r, const struct raft_message *m)
               "] received MsgTimeoutNow from %" PRIx64
               " and starts an election to get leadership.",
               r->config.id, r->term, m->from);
+    r->predecessor = m->from;
+    r->predecessor_term = r->term;
     raft_election_start(r, true);
 }
 

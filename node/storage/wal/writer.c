@@ -312,8 +312,31 @@ static bool wal_writer_fits(const struct wal *w, const struct group *g,
                             const struct wal_batch *b)
 {
     size_t bytes = g->bytes + b->records.size;
-    return g->count < WAL_GROUP_BATCHES_MAX && bytes < WAL_RECORD_SIZE_MAX &&
+    return bytes < WAL_RECORD_SIZE_MAX &&
            w->writer.end + frame_bytes(bytes) <= w->writer.file_bytes;
+}
+
+/* More batches than one write can name arrive during a slow sync. They are
+ * copied to the end of the last one: with a sync for each
+ * WAL_GROUP_BATCHES_MAX of them, the log would fall ever further behind. */
+static void wal_writer_add_batch(struct wal *w, struct group *g,
+                                 struct wal_batch *b)
+{
+    g->bytes += b->records.size;
+    if (g->count < WAL_GROUP_BATCHES_MAX) {
+        g->batches[g->count++] = b;
+        return;
+    }
+    struct wal_batch *last = g->batches[g->count - 1];
+    buf_append_slice(&last->records, buf_slice(&b->records));
+    last->state_after = b->state_after;
+    last->number = b->number;
+    if (b->has_conf) {
+        last->has_conf = true;
+        buf_reset(&last->conf, 0);
+        buf_append_slice(&last->conf, buf_slice(&b->conf));
+    }
+    wal_writer_recycle(w, b);
 }
 
 static void wal_writer_write_batches(struct wal *w, struct letter *first)
@@ -340,8 +363,7 @@ static void wal_writer_write_batches(struct wal *w, struct letter *first)
         if (!wal_writer_fits(w, &g, b)) {
             wal_writer_flush(w, &g);
         }
-        g.batches[g.count++] = b;
-        g.bytes += b->records.size;
+        wal_writer_add_batch(w, &g, b);
     }
     wal_writer_flush(w, &g);
 }

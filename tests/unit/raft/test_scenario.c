@@ -120,6 +120,10 @@ static void option(struct play *p, const char *name, uint64_t value)
         p->config.check_quorum = value;
     } else if (strcmp(name, "inflight_max") == 0) {
         p->config.inflight_max = (uint32_t)value;
+    } else if (strcmp(name, "inflight_bytes_max") == 0) {
+        p->config.inflight_bytes_max = value;
+    } else if (strcmp(name, "unstable_bytes_max") == 0) {
+        p->config.unstable_bytes_max = value;
     } else if (strcmp(name, "message_bytes_max") == 0) {
         p->config.message_bytes_max = (uint32_t)value;
     } else if (strcmp(name, "uncommitted_bytes_max") == 0) {
