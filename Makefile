@@ -46,8 +46,9 @@ IN_storage := wal kvdb snapshot mvcc v2entry
 USES_mvcc := kvdb snapshot
 USES_v2entry := proto
 
-IN_consensus := raft replica formation peer witness
-USES_replica := proto raft
+IN_consensus := raft health replica formation peer witness
+USES_health := proto raft
+USES_replica := proto raft health
 USES_formation := replica
 USES_peer := proto net http1 raft snapshot
 USES_witness := net httpclient raft
@@ -339,8 +340,8 @@ RUNS ?= 2000
 SEED ?= 1
 JOBS ?= $(shell nproc)
 FLIPS ?= 1000
-SIM_SERVER := replica_callbacks conf store committed witness start/boot_log start/boot_replica snapshot_in snapshot_out repair/mend_help
-SIM_MODULES := formation proto net http1 raft replica wal snapshot kvdb mvcc lease auth watch apply peer witness
+SIM_SERVER := replica_callbacks conf store committed health witness start/boot_log start/boot_replica snapshot_in snapshot_out repair/mend_help
+SIM_MODULES := formation proto net http1 raft health replica wal snapshot kvdb mvcc lease auth watch apply peer witness
 define simulator
 $(BUILD)/sim.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/sim/*.c)) $(SIM_SERVER:%=$(BUILD)/$(1)/node/server/%.o) $(call archives,$(1),$(SIM_MODULES)) | $(LLHTTP)
 	$$(call link,$(1),$(LLHTTP) $$(NODE_LIBS))
@@ -408,16 +409,20 @@ down clean-data:
 	@BUILD=$(BUILD) deploy/up.sh $@
 test proof:
 	@BUILD=$(BUILD) tests/all.sh $@
+FAULT_PROGRAMS := $(BUILD)/faults/slow_disk $(BUILD)/faults/far_link
 # All programs that the suites of `make test` and `make proof` run. They are built first, so that parallel suites do not build anything.
 test-programs: all libraries $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san \
   $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights) $(BUILD)/crash/flips
 proof-programs: test-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/sim.bug $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
   $(addprefix $(BUILD)/tls/,probe hold silent) $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
-  $(BUILD)/bench/load
+  $(BUILD)/bench/load $(BUILD)/bench/steady $(FAULT_PROGRAMS)
+# Programs that make a disk slow and a network distant.
+$(FAULT_PROGRAMS): $(BUILD)/faults/%: $(BUILD)/rel/tests/faults/%.o $(BUILD)/rel/libbase.a
+	$(call link,rel,-lpthread)
 lint:
 	@deploy/deps.sh test || true
 	@BUILD=$(BUILD) tests/lint.sh
-e2e: all $(BUILD)/tls/hold $(BUILD)/tls/silent
+e2e: all $(BUILD)/tls/hold $(BUILD)/tls/silent $(BUILD)/bench/steady $(FAULT_PROGRAMS)
 	@BUILD=$(BUILD) tests/e2e.sh
 test-k8s: all
 	@BUILD=$(BUILD) tests/k8s.sh
@@ -468,11 +473,11 @@ $(BUILD)/weather/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/weath
 	$(call link,rel,$(NODE_LIBS))
 $(BUILD)/weather/clients: $(patsubst %,$(BUILD)/rel/tests/weather/%.o,clients sessions check spoil) $(call archives,rel,client)
 	$(call link,rel,$(CLIENT_LIBS))
-weather: all $(BUILD)/weather/cofre $(BUILD)/weather/clients
+weather: all $(BUILD)/faults/slow_disk $(BUILD)/weather/cofre $(BUILD)/weather/clients
 	@BUILD=$(abspath $(BUILD)) tests/weather/weather.sh $(MINUTES) $(SEED) $(ONLY)
 
 # Benchmark: programs and the script that runs them beside etcd.
-BENCH_METERED := $(addprefix $(BUILD)/bench/,beside calls connections fanout keepalive kubernetes large stream)
+BENCH_METERED := $(addprefix $(BUILD)/bench/,beside calls connections fanout keepalive kubernetes large steady stream)
 $(BENCH_METERED): $(BUILD)/rel/tests/bench/meter.o
 $(BUILD)/bench/kubernetes: $(patsubst %,$(BUILD)/rel/tests/bench/kube_%.o,compact store watch)
 $(BUILD)/bench/load $(BUILD)/bench/gap $(BENCH_METERED): $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o $(call archives,rel,grpc proto)
@@ -481,7 +486,7 @@ $(BUILD)/bench/mvcc_store: $(BUILD)/rel/tests/bench/mvcc_store.o $(call archives
 	$(call link,rel,-llmdb -lcrypto -lpthread)
 $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o
 	$(call link,rel,-lnghttp2)
-bench: all $(addprefix $(BUILD)/bench/,floor body load gap free_port) $(BENCH_METERED)
+bench: all $(FAULT_PROGRAMS) $(addprefix $(BUILD)/bench/,floor body load gap free_port) $(BENCH_METERED)
 	@BUILD=$(abspath $(BUILD)) tests/bench/bench.sh $(BENCH)
 # Measures memory, files and disk of one node during 10 million calls, 100,000 connections and 1,000 defragmentations.
 soak: all $(addprefix $(BUILD)/bench/,load calls free_port)

@@ -65,10 +65,11 @@ struct top {
     struct top_sums all;
     double seconds; /* time over which the members have counted */
     struct top_list tables[TOP_TABLES];
-    struct top_things answers;  /* Pbload__Answer */
-    struct top_things watchers; /* Pbload__Watcher */
-    struct top_things owners;   /* Pbload__Owner */
-    struct top_things slow;     /* Pbload__Slow */
+    struct top_things answers;      /* Pbload__Answer */
+    struct top_things watchers;     /* Pbload__Watcher */
+    struct top_things owners;       /* Pbload__Owner */
+    struct top_things slow;         /* Pbload__Slow */
+    struct top_things slow_members; /* Pbload__SlowMember, each member once */
     uint64_t leases;
 };
 

@@ -157,6 +157,26 @@ static struct top_things top_ask_gather(struct top *t, const char *field)
     return all;
 }
 
+/* Each member reports all slow members. */
+static struct top_things top_ask_slow_members(struct top *t)
+{
+    struct top_things all = top_ask_gather(t, "slow_members");
+    size_t kept = 0;
+    for (size_t i = 0; i < all.count; i++) {
+        const Pbload__SlowMember *it = all.items[i];
+        size_t k = 0;
+        while (k < kept &&
+               ((const Pbload__SlowMember *)all.items[k])->id != it->id) {
+            k++;
+        }
+        if (k == kept) {
+            all.items[kept++] = it;
+        }
+    }
+    all.count = kept;
+    return all;
+}
+
 static void top_merge_members(struct top *t)
 {
     t->all = (struct top_sums){0};
@@ -177,6 +197,7 @@ static void top_merge_members(struct top *t)
     t->watchers = top_ask_gather(t, "watchers");
     t->owners = top_ask_gather(t, "owners");
     t->slow = top_ask_gather(t, "slow");
+    t->slow_members = top_ask_slow_members(t);
     for (size_t i = 0; i < t->member_count; i++) {
         const Pbload__SummaryResponse *s = t->members[i].summary;
         double seconds = s ? (double)s->span_ms / 1000 : 0;

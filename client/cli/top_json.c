@@ -91,6 +91,13 @@ static void put_things(struct buf *out, const char *name,
     buf_append_byte(out, ']');
 }
 
+static void top_json_put_slow_member(struct buf *out, const void *thing)
+{
+    const Pbload__SlowMember *m = thing;
+    buf_printf(out, "\"member_id\":%llu,\"cause\":", (unsigned long long)m->id);
+    cli_json_string(out, slice_str(m->cause));
+}
+
 static void top_json_put_members(const struct top *t, struct buf *out)
 {
     const char *separator = "";
@@ -129,5 +136,6 @@ void top_json(struct top *t, struct buf *out)
     put_things(out, "watchers", &t->watchers, put_watcher);
     put_things(out, "owners", &t->owners, put_owner);
     put_things(out, "slow", &t->slow, put_slow);
+    put_things(out, "slow_members", &t->slow_members, top_json_put_slow_member);
     buf_printf(out, ",\"leases\":%llu}\n", (unsigned long long)t->leases);
 }

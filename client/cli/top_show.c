@@ -330,6 +330,15 @@ static void share_lines(size_t lines, size_t first, size_t end,
     }
 }
 
+/* On a screen, slow members get at most a quarter of the lines. */
+static size_t top_show_slow_member_lines(const struct top *t,
+                                         const struct top_style *style)
+{
+    size_t count = t->slow_members.count;
+    return style->height && count > style->height / 4 ? style->height / 4
+                                                      : count;
+}
+
 static void show_head(struct top *t, struct page *p)
 {
     struct buf text = BUF_INIT(SIZE_MAX);
@@ -357,6 +366,11 @@ static void show_head(struct top *t, struct page *p)
     top_text(p->out, buf_slice(&text), p->style->width);
     buf_append_byte(p->out, '\n');
     buf_release(&text);
+    for (size_t i = 0; i < top_show_slow_member_lines(t, p->style); i++) {
+        const Pbload__SlowMember *m = t->slow_members.items[i];
+        buf_append_str(&p->line, "SLOW");
+        top_show_end_line(p, slice_str(m->cause), true);
+    }
     top_show_put_sums(p, &t->all);
     top_show_end_line(p, slice_str("all"), false);
 }
@@ -377,7 +391,8 @@ void top_show(struct top *t, const struct top_style *style, struct buf *out)
     counts[TOP_TABLES + 1] = t->watchers.count;
     counts[TOP_TABLES + 2] = t->owners.count;
     counts[TOP_TABLES + 3] = t->slow.count;
-    size_t lines = style->height > HEAD_LINES ? style->height - HEAD_LINES : 0;
+    size_t head = HEAD_LINES + top_show_slow_member_lines(t, style);
+    size_t lines = style->height > head ? style->height - head : 0;
     if (style->height == 0) {
         for (int i = 0; i < SECTIONS; i++) {
             rows[i] = counts[i] < style->rows ? counts[i] : style->rows;

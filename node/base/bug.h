@@ -36,6 +36,9 @@
     X(CACHE_BELIEVED) /* reads pages that a failed sync left in memory */   \
     X(TORN_TAKEN) /* replays a torn frame */                                \
     X(FLUSH_AHEAD) /* stores an applied index that is one too high */       \
+    X(FLUSH_BEFORE_LOG) /* flushes entries that the log has not synced */   \
+    X(MOVE_TO_LAGGING) /* transfers leadership to a follower far behind */  \
+    X(MOVE_WITHOUT_REST) /* transfers leadership again and again */         \
     X(WATCH_FORGOTTEN) /* never catches up watchers that are behind */      \
     X(WATCH_GAP) /* skips events that a snapshot brought */                 \
     X(LEASE_MISPLACED) /* keeps a lease in the heap at its old time */      \

@@ -151,6 +151,7 @@ int node_services_start(struct node *n)
                       .forward_promote = node_forward_promote,
                       .connected_ms = node_connected_ms,
                       .trouble = node_trouble,
+                      .describe_slowness = node_health_describe,
                       .next_request_id = api_callbacks_next_request_id,
                       .cluster_version = api_callbacks_cluster_version,
                       .downgrade = node_downgrade,

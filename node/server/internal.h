@@ -9,6 +9,7 @@
 #include "config/config.h"
 #include "formation/formation.h"
 #include "grpc/grpc.h"
+#include "health.h"
 #include "load/load.h"
 #include "net/net.h"
 #include "pages/pages.h"
@@ -23,6 +24,7 @@ enum {
        those that a follower needs to catch up. */
     NODE_LOG_BYTES_MAX = 32 << 20,
     NODE_LOG_BYTES_WAITED_MAX = 256 << 20,
+    NODE_UNSTABLE_BYTES_MAX = 32 << 20,     /* applied before they are synced */
     NODE_UNCOMMITTED_BYTES_MAX = 128 << 20, /* for uncommitted proposals */
     NODE_FLUSH_INTERVAL_MS = 5000, /* longest time between flushes to LMDB */
     NODE_TRIM_INTERVAL_MS = 2000,  /* between checks for memory to free */
@@ -235,6 +237,7 @@ struct node {
     uv_signal_t on_term, on_int;
     struct loop_signals start_signals; /* until on_term and on_int are set */
 
+    struct node_health health;
     struct node_witness *witness;
     struct node_witness_support witness_support;
     struct node_publish *publish;
@@ -532,6 +535,7 @@ void node_log_times(void *ctx, uint64_t index, uint64_t *ret_written_ms,
  * whole metric with one series. */
 void node_metric(struct buf *out, const char *kind, const char *name,
                  const char *help);
+void node_metric_label(struct buf *out, struct slice value);
 void node_gauge(struct buf *out, const char *name, const char *help,
                 double value);
 void node_counter(struct buf *out, const char *name, const char *help,

@@ -102,7 +102,7 @@ static void replica_callbacks_apply_one(void *ctx, const struct raft_entry *e,
         /* The first entry of a new leader. Every earlier entry is applied, so
          * the leases' remaining times can start here. */
         lease_promote(n->lessor, loop_clock_ms(n->loop),
-                      n->config->election_timeout_ms);
+                      health_overlap_ms(replica_health(n->replica)));
     }
     mvcc_end(n->mvcc, e->index, e->term);
 }

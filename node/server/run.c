@@ -29,9 +29,16 @@ static void run_on_tick(void *ctx)
 {
     struct node *n = ctx;
     uint64_t now = loop_now_ms(n->loop);
+    const struct health_status *timing =
+        health_status(replica_health(n->replica));
+    uint32_t interval_ms = timing->heartbeat_ms;
     node_measure_tick(n);
     node_look_ahead_tick(n);
     replica_tick(n->replica, now);
+    if (timing->heartbeat_ms != interval_ms) {
+        timer_start(n->tick, timing->heartbeat_ms, timing->heartbeat_ms);
+    }
+    node_health_tick(n);
     node_witness_tick(n, now);
     node_no_leader_tick(n, now);
     if (!n->repair.lacks_store) {
@@ -69,6 +76,12 @@ static void on_wal(void *ctx)
     histogram_observe(&n->wal_fsync, stats.fsync_ns_last);
     histogram_observe(&n->wal_write, stats.write_ns_last);
     if (n->replica) {
+        /* A slow disk may block the write instead of the sync. */
+        uint64_t ns = stats.fsync_ns_last > stats.write_ns_last
+                          ? stats.fsync_ns_last
+                          : stats.write_ns_last;
+        health_synced(replica_health(n->replica), loop_now_ms(n->loop),
+                      ns / 1000 + 1);
         node_log_synced(n, wal_durable(n->wal));
         replica_persisted(n->replica, wal_durable(n->wal));
     }

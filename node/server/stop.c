@@ -134,8 +134,12 @@ void node_stop(struct node *n)
              LOG_STR("data-dir", c->data_dir));
     struct stop *s = mem_zalloc(sizeof *s);
     s->node = n;
+    health_resign(replica_health(n->replica));
     s->successors = (struct successors){
-        .self = n->id, .is_connected = stop_is_connected, .ctx = n};
+        .self = n->id,
+        .preferred = health_status(replica_health(n->replica))->successor,
+        .is_connected = stop_is_connected,
+        .ctx = n};
     if (replica_status(n->replica)->role != RAFT_LEADER ||
         !stop_transfer_next(s)) {
         log_info("skipped leadership transfer; local server is not leader "

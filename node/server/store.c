@@ -155,9 +155,21 @@ static int store_connect_apply(struct node *n)
     return apply_new(&ac, &n->apply);
 }
 
+/* Entries are applied while this member's log still writes them. Their effects
+ * must not reach the store first: a start replays the log from the store's
+ * index. */
+static void store_wait_for_log(void *ctx)
+{
+    const struct node *n = ctx;
+    if (n->wal && !HAS_BUG(FLUSH_BEFORE_LOG)) {
+        wal_wait(n->wal);
+    }
+}
+
 int node_store_open(struct node *n)
 {
     struct kvdb_config kc = boot_kvdb_config(n);
+    kc.before_flush = store_wait_for_log;
     n->db_seen = (struct kvdb_stats){0};
     int err = kvdb_open(&kc, &n->db);
     if (err) {

@@ -19,7 +19,8 @@ uint64_t successor_next(struct successors *s, const struct raft_progress *all,
         if (p->id != s->self && !p->is_learner &&
             !successor_was_returned(s, p->id) &&
             s->is_connected(s->ctx, p->id) &&
-            (best == NULL || p->match > best->match)) {
+            (best == NULL || p->id == s->preferred ||
+             (best->id != s->preferred && p->match > best->match))) {
             best = p;
         }
     }

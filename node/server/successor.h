@@ -6,6 +6,7 @@
 
 struct successors {
     uint64_t self;
+    uint64_t preferred; /* returned first if it is connected; 0: none */
     /* Raft considers a stopped member active for an election timeout, but its
      * connection closes immediately. */
     bool (*is_connected)(void *ctx, uint64_t id);

@@ -10,7 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/err.h"
 #include "base/file.h"
+#include "server/repair/mend.h"
 #include "sim.h"
 
 enum { LOSS_PERMILLE = 200, COPY_PERMILLE = 300 };
@@ -126,4 +128,57 @@ void sim_damage_store(struct sim *s, struct sim_member *m)
                sim_chance(&s->faults, COPY_PERMILLE)) {
         store_copy(m, "", ".old");
     }
+}
+
+/* ---- members without a store ---- */
+
+/* Decides how a member without a store continues. Corresponds to
+ * node_repair_choose() in mend.c. */
+void sim_damage_choose(struct sim *s, struct sim_member *m,
+                       struct boot_log *log)
+{
+    struct node *n = &m->node;
+    m->lacks_store = false;
+    if (access(n->paths.store, F_OK) == 0 || boot_log_is_empty(log)) {
+        return;
+    }
+    m->was_mended = true;
+    if (boot_log_is_complete(log) && log->base_index == 0) {
+        return;
+    }
+    m->log_base = log->base_index;
+    if (sim_damage_is_mendable(s, m)) {
+        m->lacks_store = n->repair.lacks_store = true;
+        boot_log_without_store(log);
+        n->repair.log_base = log->store_least;
+    }
+}
+
+/* Requests a store from a random member. Corresponds to mend_snapshot.c, which
+ * uses HTTP. */
+void sim_damage_request_store(struct sim *s, struct sim_member *m)
+{
+    /* Also a member that was removed and has not stopped yet. */
+    struct sim_member *from = &s->members[sim_pick(&s->net, s->member_count)];
+    struct raft_message entries;
+    if (!from->alive || from->node.repair.lacks_store) {
+        return;
+    }
+    if (m->node.install || !sim_chance(&s->net, 100) ||
+        !sim_net_is_up(s, m->place, from->place)) {
+        return;
+    }
+    s->running = from;
+    struct raft *helper = replica_raft(from->node.replica);
+    int err =
+        node_snapshot_request(&from->node, m->id, m->node.repair.log_base);
+    if (err == ERR_AGAIN &&
+        raft_give_committed(replica_raft(m->node.replica),
+                            replica_status(from->node.replica)->commit,
+                            &entries)) {
+        err = raft_take_committed(helper, &entries);
+        sim_trace(s, "m%" PRIu32 " takes committed entries of m%" PRIu32 ": %s",
+                  from->place, m->place, err_name(err));
+    }
+    s->running = m;
 }

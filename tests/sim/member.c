@@ -8,7 +8,6 @@
 
 #include "base/err.h"
 #include "kvdb/internal.h"
-#include "server/repair/mend.h"
 #include "sim.h"
 
 struct sim_member *sim_member_of_id(struct sim *s, uint64_t id)
@@ -50,6 +49,9 @@ static void configure(struct sim *s, struct sim_member *m)
         .snapshot_catchup_entries = keeps[s->seed / 3 % 4],
         .heartbeat_interval_ms = SIM_TICK_MS,
         .election_timeout_ms = SIM_TICK_MS * SIM_ELECTION_TICKS,
+        .timing_given = s->seed % 7 == 0 && m->place % 2 == 0,
+        .leader_priority =
+            s->seed % 11 < 3 && !s->has_slow_phase ? m->place % 3 : 1,
         .pre_vote = s->seed % 3 != 0,
         .max_learners = 2,
         .strict_reconfig_check = s->seed % 4 != 0,
@@ -146,7 +148,9 @@ static uint64_t persist(void *ctx, const struct raft_ready *ready)
     }
     if (m->write_due == 0) {
         uint32_t delay = s->is_calm ? 2 : s->weather.write_delay_max_ms;
-        m->write_due = s->now + 1 + sim_pick(&s->disk, delay);
+        uint64_t ms = sim_pick(&s->disk, delay) + sim_slow_sync_ms(s, m);
+        m->write_due = s->now + 1 + ms;
+        m->write_us = 1 + 1000 * (s->is_calm ? sim_slow_sync_ms(s, m) : ms);
     }
     return m->callbacks.persist(m->callbacks.ctx, ready);
 }
@@ -161,6 +165,7 @@ static void apply(void *ctx, const struct raft_entry *e,
         return;
     }
     m->callbacks.apply(m->callbacks.ctx, e, p);
+    lease_check(m->node.lessor); /* a later entry may hide a violation */
     sim_model_applied(s, m, e);
 }
 
@@ -203,58 +208,6 @@ static int open_log(struct node *n, struct boot_log *log)
     return wal_open(&wc, &replay, &who, &n->wal);
 }
 
-/* ---- members without a store ---- */
-
-/* Decides how a member without a store continues. Corresponds to
- * node_repair_choose() in mend.c. */
-static void choose(struct sim *s, struct sim_member *m, struct boot_log *log)
-{
-    struct node *n = &m->node;
-    m->lacks_store = false;
-    if (access(n->paths.store, F_OK) == 0 || boot_log_is_empty(log)) {
-        return;
-    }
-    m->was_mended = true;
-    if (boot_log_is_complete(log) && log->base_index == 0) {
-        return;
-    }
-    m->log_base = log->base_index;
-    if (sim_damage_is_mendable(s, m)) {
-        m->lacks_store = n->repair.lacks_store = true;
-        boot_log_without_store(log);
-        n->repair.log_base = log->store_least;
-    }
-}
-
-/* Requests a store from a random member. Corresponds to mend_snapshot.c, which
- * uses HTTP. */
-static void ask_for_store(struct sim *s, struct sim_member *m)
-{
-    /* Also a member that was removed and has not stopped yet. */
-    struct sim_member *from = &s->members[sim_pick(&s->net, s->member_count)];
-    struct raft_message entries;
-    if (!from->alive || from->node.repair.lacks_store) {
-        return;
-    }
-    if (m->node.install || !sim_chance(&s->net, 100) ||
-        !sim_net_is_up(s, m->place, from->place)) {
-        return;
-    }
-    s->running = from;
-    struct raft *helper = replica_raft(from->node.replica);
-    int err =
-        node_snapshot_request(&from->node, m->id, m->node.repair.log_base);
-    if (err == ERR_AGAIN &&
-        raft_give_committed(replica_raft(m->node.replica),
-                            replica_status(from->node.replica)->commit,
-                            &entries)) {
-        err = raft_take_committed(helper, &entries);
-        sim_trace(s, "m%" PRIu32 " takes committed entries of m%" PRIu32 ": %s",
-                  from->place, m->place, err_name(err));
-    }
-    s->running = m;
-}
-
 static int open_replica(struct sim *s, struct sim_member *m,
                         struct boot_log *log)
 {
@@ -263,6 +216,10 @@ static int open_replica(struct sim *s, struct sim_member *m,
     rc.raft.message_bytes_max = 64u << s->seed % 9;
     rc.raft.inflight_max = 1 + (uint32_t)(s->seed % 17);
     rc.raft.check_quorum = s->seed % 5 != 0; /* safety does not depend on it */
+    rc.raft.inflight_bytes_max = s->seed % 13 ? 0 : 2000;
+    rc.raft.unstable_bytes_max =
+        s->seed % 19 < 3 ? s->seed % 19 * 1000 : rc.raft.unstable_bytes_max;
+    rc.health.time_divisor = SIM_TIME_DIVISOR;
     rc.request_timeout_ms = 1500;
     node_replica_callbacks(&m->node, &m->callbacks);
     struct replica_callbacks callbacks = m->callbacks;
@@ -290,7 +247,7 @@ static int boot(struct sim *s, struct sim_member *m)
         err = node_snapshot_finish(n, log.installed);
     }
     if (err == 0) {
-        choose(s, m, &log);
+        sim_damage_choose(s, m, &log);
         err = node_store_open(n);
     }
     if (err == 0 && boot_log_has_gap(&log, n)) {
@@ -301,6 +258,10 @@ static int boot(struct sim *s, struct sim_member *m)
     }
     if (err == 0) {
         err = open_replica(s, m, &log);
+    }
+    if (err == 0 && log.is_behind_store) {
+        sim_fail(s, "m%" PRIu32 " has a store that is ahead of its log",
+                 m->place);
     }
     boot_log_release(&log);
     return err;
@@ -502,12 +463,15 @@ static void tick(struct sim *s, struct sim_member *m)
 {
     struct node *n = &m->node;
     /* The clocks of the members run at slightly different rates. */
-    m->next_tick = s->now + SIM_TICK_MS - 1 + sim_pick(&s->faults, 3);
+    uint64_t drift = sim_pick(&s->faults, 3);
     replica_tick(n->replica, sim_member_now(s, m));
+    m->next_tick = s->now - 1 + drift +
+                   health_status(replica_health(n->replica))->heartbeat_ms;
+    node_health_tick(n);
     node_witness_tick(n, sim_member_now(s, m));
     watch_tick(n->watch, sim_member_now(s, m));
     if (n->repair.lacks_store) {
-        ask_for_store(s, m);
+        sim_damage_request_store(s, m);
         return;
     }
     if (lease_is_primary(n->lessor)) {
@@ -526,6 +490,8 @@ static void write_log(struct sim *s, struct sim_member *m)
 {
     m->write_due = 0;
     wal_run(m->node.wal);
+    health_synced(replica_health(m->node.replica), sim_member_now(s, m),
+                  m->write_us);
     replica_persisted(m->node.replica, wal_durable(m->node.wal));
     if (m->has_voted && !s->is_calm &&
         sim_chance(&s->faults, s->weather.voter_permille)) {

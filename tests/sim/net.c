@@ -44,7 +44,7 @@ void sim_net_send(struct sim *s, struct sim_member *from,
                   uint64_t snapshot_bytes)
 {
     struct sim_member *to = sim_member_of_id(s, m->to);
-    if (to == NULL) {
+    if (to == NULL || sim_slow_drops(s, m)) {
         if (snapshot) {
             unlink(snapshot);
             free(snapshot);

@@ -213,12 +213,6 @@ struct kvdb_config boot_kvdb_config(struct node *n)
     };
 }
 
-void boot_sync_log(struct wal *w)
-{
-    wal_submit(w, true);
-    wal_run(w);
-}
-
 /* Ids of the clients' operations are small, see sim_op_of(). */
 uint64_t node_next_request_id(struct node *n)
 {

@@ -24,6 +24,7 @@ enum {
     SIM_MEMBERS_MAX = 12, /* including removed members */
     SIM_TICK_MS = 10,
     SIM_ELECTION_TICKS = 10,
+    SIM_TIME_DIVISOR = 100 / SIM_TICK_MS, /* a real tick has 100 ms */
     SIM_KEYS = 20,
     SIM_WATCHERS = 6,
     SIM_OPS_WAITING_MAX = 24,
@@ -116,6 +117,7 @@ struct sim_member {
     uint32_t life;     /* incremented by each start */
     uint64_t next_tick;
     uint64_t write_due; /* 0: no write is pending */
+    uint64_t write_us;  /* duration that the pending write reports */
     uint64_t restart_at;
     uint64_t leave_at;
     uint64_t frozen_until;   /* the process is suspended */
@@ -280,6 +282,12 @@ struct sim_witness {
                    */
 };
 
+/* See slow.c. */
+struct sim_slow {
+    uint64_t began_ms; /* 0: the phase is not under way */
+    uint64_t lagging;  /* id of the member that gets no entries */
+};
+
 struct sim {
     uint64_t seed;
     struct rng net, disk, clients, faults;
@@ -290,6 +298,8 @@ struct sim {
     struct rng shares; /* the same for the witness */
     bool has_witness;
     struct sim_witness witness;
+    bool has_slow_phase;
+    struct sim_slow slow;
     struct sim_weather weather;
     uint32_t no_faults; /* SIM_NO_* bits: kinds of faults that are disabled */
     uint64_t storm_ms;  /* duration of the phase with faults */
@@ -382,6 +392,9 @@ void sim_damage_store(struct sim *s, struct sim_member *m);
  * another member could send one. If none can and the lost store still exists,
  * puts that back and returns false. */
 bool sim_damage_is_mendable(struct sim *s, struct sim_member *m);
+void sim_damage_choose(struct sim *s, struct sim_member *m,
+                       struct boot_log *log);
+void sim_damage_request_store(struct sim *s, struct sim_member *m);
 /* Whether any member lacks a store. */
 bool sim_damage_is_open(const struct sim *s);
 
@@ -391,6 +404,13 @@ void sim_tasks_drop(struct sim *s, struct sim_member *m);
 
 /* witness.c: the storage of the witness, which all members reach */
 void sim_witness_step(struct sim *s);
+
+/* slow.c */
+/* Checks the transfers of leadership. False: the phase is over. */
+bool sim_slow_step(struct sim *s);
+/* The duration of the member's next sync; 0: its disk is not slow. */
+uint32_t sim_slow_sync_ms(const struct sim *s, const struct sim_member *m);
+bool sim_slow_drops(const struct sim *s, const struct raft_message *m);
 
 /* disk.c */
 void sim_disk_use(void);

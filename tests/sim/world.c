@@ -317,6 +317,19 @@ static void run_calm(struct sim *s)
              s->acked - acked);
 }
 
+/* The phase of slow.c has no other faults. */
+static void run_slow(struct sim *s)
+{
+    uint32_t write_permille = s->weather.write_permille;
+    s->is_calm = true;
+    s->weather.write_permille = 100;
+    do {
+        step(s);
+    } while (!s->failure[0] && sim_slow_step(s));
+    s->is_calm = false;
+    s->weather.write_permille = write_permille;
+}
+
 /* ---- comparison of HashKV on all members ---- */
 
 struct hashing {
@@ -367,6 +380,8 @@ static void bootstrap(struct sim *s)
     uint32_t count = 1 + (uint32_t)sim_pick(&s->faults, 5);
     if (s->has_witness) {
         count = s->seed % 32 < 4 ? 4 : 2;
+    } else if (s->has_slow_phase) {
+        count = 3 + count % 3;
     }
     struct buf text = BUF_INIT(1 << 16);
     struct members *all = &s->founders;
@@ -407,12 +422,17 @@ int sim_run(struct sim *s)
     world = s;
     seed_streams(s);
     s->has_witness = s->seed % 4 == 1;
+    s->has_slow_phase = s->seed % 32 == 2;
     sim_model_init(&s->model);
     sim_disk_use();
     draw_weather(s);
     draw_weather_of_witness(s);
     bootstrap(s);
-    while (s->now < s->storm_ms && !s->failure[0]) {
+    if (s->has_slow_phase) {
+        run_slow(s);
+    }
+    uint64_t storm_end = s->now + s->storm_ms;
+    while (s->now < storm_end && !s->failure[0]) {
         step(s);
     }
     if (!s->failure[0]) {

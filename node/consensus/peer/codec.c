@@ -129,7 +129,8 @@ size_t peer_message_size(const struct raft_message *m)
     if (m->snapshot) {
         size += bytes_size(PBR_MESSAGE_SNAPSHOT, snapshot_size(m->snapshot));
     }
-    return size + shared_size(PBR_MESSAGE_CONTEXT, m->context);
+    return size + shared_size(PBR_MESSAGE_CONTEXT, m->context) +
+           shared_size(PBR_MESSAGE_HEALTH, m->health);
 }
 
 uint8_t *peer_put_message(const struct raft_message *m, uint8_t *at)
@@ -152,7 +153,8 @@ uint8_t *peer_put_message(const struct raft_message *m, uint8_t *at)
     }
     at = proto_u64(at, PBR_MESSAGE_REJECT, m->reject);
     at = proto_u64(at, PBR_MESSAGE_REJECT_HINT, m->reject_hint);
-    return put_shared(at, PBR_MESSAGE_CONTEXT, m->context);
+    at = put_shared(at, PBR_MESSAGE_CONTEXT, m->context);
+    return put_shared(at, PBR_MESSAGE_HEALTH, m->health);
 }
 
 void peer_encode_message(const struct raft_message *m, struct buf *out)
@@ -368,6 +370,9 @@ static int decode_child(const struct proto_field *f, struct raft_message *m,
         return decode_snapshot(f->bytes, m);
     case PBR_MESSAGE_CONTEXT:
         set_bytes(&m->context, f->bytes);
+        return 0;
+    case PBR_MESSAGE_HEALTH:
+        set_bytes(&m->health, f->bytes);
         return 0;
     default:
         return 0;

@@ -32,6 +32,7 @@ struct read_batch {
 
 struct replica {
     struct raft *raft;
+    struct health *health;
     struct replica_config config;
     struct replica_callbacks callbacks;
     struct raft_status status;  /* at the end of the last pass */
@@ -49,6 +50,8 @@ struct replica {
     struct list proposals; /* the same, oldest first, so by deadline */
     /* Followers' conf changes that arrived while another one was pending. */
     struct list early;
+    struct list held_proposals; /* see held.c; oldest first */
+    uint64_t held_bytes;
     /* See replica_proposals_snapshot_installed(). */
     struct replica_read barrier_read;
     uint64_t barrier_ms;   /* start of barrier_read; 0: it is not running */
@@ -63,7 +66,7 @@ struct replica {
     uint64_t last_sequence;
 };
 
-/* Proposals */
+/* ---- proposals ---- */
 void replica_proposals_retry(struct replica *r);
 void replica_proposals_expire(struct replica *r);
 struct replica_proposal *replica_proposals_take(struct replica *r,
@@ -71,8 +74,18 @@ struct replica_proposal *replica_proposals_take(struct replica *r,
 void replica_proposals_close(struct replica *r);
 void replica_proposals_snapshot_installed(struct replica *r);
 void replica_early_step(struct replica *r);
+/* Passes another member's MSG_PROP to Raft, now or after a pending conf change.
+ * Takes over its contents. */
+void replica_step_proposal(struct replica *r, struct raft_message *m);
 
-/* Reads */
+/* held.c */
+/* Takes over the contents of a MSG_PROP if it has to wait for the next leader.
+ * False: it need not wait, or too many do. */
+bool replica_held_add(struct replica *r, struct raft_message *m);
+/* Passes the proposals on if there is a leader, and drops expired ones. */
+void replica_held_release(struct replica *r);
+
+/* ---- reads ---- */
 void replica_reads_begin(struct replica *r);
 void replica_reads_answered(struct replica *r,
                             const struct raft_read_state *states,

@@ -206,9 +206,9 @@ static bool replica_message_waits(struct replica *r,
     return false;
 }
 
-void replica_step(struct replica *r, struct raft_message *m)
+void replica_step_proposal(struct replica *r, struct raft_message *m)
 {
-    if (m->type != RAFT_MSG_PROP || !replica_message_waits(r, m)) {
+    if (!replica_message_waits(r, m)) {
         raft_step(r->raft, m);
         return;
     }

@@ -23,11 +23,14 @@ int replica_new(const struct replica_config *config,
     }
     r->config = *config;
     r->callbacks = *callbacks;
+    r->health = health_new(&config->health, r->raft, (uint32_t)config->tick_ms,
+                           config->raft.election_ticks);
     list_init(&r->proposals);
     list_init(&r->batches);
     list_init(&r->new_reads);
     list_init(&r->persists);
     list_init(&r->early);
+    list_init(&r->held_proposals);
     /* Responses to requests from before a restart must not match new ones. */
     r->next_request = config->raft.seed << 20;
     raft_get_status(r->raft, &r->status);
@@ -81,6 +84,7 @@ void replica_free(struct replica *r)
         free(r->held.after_persist);
     }
     idmap_release(&r->by_id);
+    health_free(r->health);
     raft_free(r->raft);
     free(r);
 }
@@ -89,6 +93,7 @@ void replica_stop(struct replica *r)
 {
     r->stopping = true;
     replica_proposals_close(r);
+    replica_held_release(r);
     replica_reads_fail(r, ERR_CLOSED);
 }
 
@@ -127,10 +132,21 @@ void replica_tick(struct replica *r, uint64_t now_ms)
     if (r->leaderless_since_ms == 0 && r->status.leader == 0) {
         r->leaderless_since_ms = now_ms ? now_ms : 1;
     }
+    health_tick(r->health, now_ms, !list_empty(&r->persists));
     raft_tick(r->raft);
     replica_proposals_retry(r);
     replica_proposals_expire(r);
     replica_reads_expire(r);
+}
+
+void replica_step(struct replica *r, struct raft_message *m)
+{
+    if (m->type != RAFT_MSG_PROP) {
+        health_receive(r->health, m);
+        raft_step(r->raft, m);
+    } else if (!replica_held_add(r, m)) {
+        replica_step_proposal(r, m);
+    }
 }
 
 /* The write is durable: its messages may be sent. */
@@ -253,6 +269,9 @@ static void handle_ready(struct replica *r)
         r->callbacks.witness(r->callbacks.ctx, &rq);
     }
     replica_reads_answered(r, ready.reads, ready.read_count);
+    for (uint32_t i = 0; i < ready.message_count; i++) {
+        health_attach(r->health, r->now_ms, &ready.messages[i]);
+    }
     if (ready.message_count) {
         r->callbacks.send(r->callbacks.ctx, ready.messages,
                           ready.message_count);
@@ -272,18 +291,29 @@ static void handle_ready(struct replica *r)
 void replica_pass(struct replica *r, uint64_t now_ms)
 {
     r->now_ms = now_ms;
+    health_received(r->health, now_ms);
+    replica_held_release(r);
     replica_reads_begin(r);
-    while (!r->installing && raft_has_ready(r->raft)) {
-        handle_ready(r);
-        replica_early_step(r);
-        replica_reads_begin(r);
-    }
-    note_changes(r);
+    /* A new leader gets the waiting proposals in the pass that finds it. */
+    do {
+        while (!r->installing && raft_has_ready(r->raft)) {
+            handle_ready(r);
+            replica_early_step(r);
+            replica_reads_begin(r);
+        }
+        note_changes(r);
+    } while (!r->installing && raft_has_ready(r->raft));
     replica_reads_serve(r);
 }
 
 void replica_transfer(struct replica *r, uint64_t to)
 {
+    raft_transfer_leader(r->raft, to);
+}
+
+void replica_move_leader(struct replica *r, uint64_t to)
+{
+    health_operator_moves(r->health, to);
     raft_transfer_leader(r->raft, to);
 }
 
@@ -315,6 +345,11 @@ void replica_witness_answered(struct replica *r,
 struct raft *replica_raft(struct replica *r)
 {
     return r->raft;
+}
+
+struct health *replica_health(struct replica *r)
+{
+    return r->health;
 }
 
 const struct raft_status *replica_status(struct replica *r)

@@ -19,6 +19,7 @@
 
 #include "base/buf.h"
 #include "base/list.h"
+#include "health/health.h"
 #include "raft/raft.h"
 
 /* ---- membership ---- */
@@ -220,7 +221,8 @@ struct replica_callbacks {
 
 struct replica_config {
     struct raft_config raft;
-    uint64_t tick_ms;            /* heartbeat interval */
+    struct health_config health;
+    uint64_t tick_ms;            /* heartbeat interval at the start */
     uint64_t request_timeout_ms; /* 5 s + 2 election timeouts */
 };
 
@@ -232,7 +234,8 @@ void replica_free(struct replica *r);
 /* Ends all waiting proposals and reads with ERR_CLOSED. */
 void replica_stop(struct replica *r);
 
-/* To be called every tick_ms; now_ms is monotonic. */
+/* To be called every health_status.heartbeat_ms, which this call may change;
+ * now_ms is monotonic. */
 void replica_tick(struct replica *r, uint64_t now_ms);
 /* To be called at the end of each pass of the event loop: persists, sends and
  * applies what raft_ready() returns, and completes proposals and reads. */
@@ -272,6 +275,8 @@ void replica_read_cancel(struct replica *r, struct replica_read *rd);
 
 /* Asks the leader to transfer leadership to `to`. */
 void replica_transfer(struct replica *r, uint64_t to);
+/* The same on the leader, for an operator: see health_operator_moves(). */
+void replica_move_leader(struct replica *r, uint64_t to);
 /* See raft_get_progress(). */
 uint32_t replica_progress(struct replica *r, struct raft_progress *ret,
                           uint32_t capacity);
@@ -288,6 +293,7 @@ void replica_witness_answered(struct replica *r,
  * removal of the witness. */
 bool replica_removes_witness(struct replica *r);
 struct raft *replica_raft(struct replica *r);
+struct health *replica_health(struct replica *r);
 const struct raft_status *replica_status(struct replica *r);
 /* Single fields of the status, since every request needs them. */
 bool replica_is_learner(const struct replica *r);

@@ -16,6 +16,7 @@ enum {
     CONFIG_FLAGS_MAX = 160,
     CONFIG_WHY_MAX = 4 << 20, /* an error text may quote a value of 1 MiB */
     CONFIG_SNAPSHOT_COUNT = 10000,
+    CONFIG_PRIORITY_MAX = 1000,
 };
 
 /* Bits of config.gates that have an effect. */
@@ -65,6 +66,8 @@ struct config {
     uint64_t snapshot_catchup_entries;
     uint64_t heartbeat_interval_ms;
     uint64_t election_timeout_ms;
+    bool timing_given; /* one of these two is set, so neither adapts */
+    uint64_t leader_priority;
     bool initial_election_tick_advance;
     struct url_list listen_peer_urls;
     struct url_list listen_client_urls;

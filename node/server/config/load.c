@@ -194,15 +194,23 @@ static void config_load_log_arguments(int argc, char **argv)
     buf_release(&b);
 }
 
-/* Listen URLs from a file do not require advertised URLs, as in etcd. */
-static void config_load_note_client_urls(struct config *c)
+static enum config_origin config_load_origin(const struct config *c,
+                                             const char *flag)
 {
-    uint8_t listen =
-        c->origins[flag_find("listen-client-urls", 18) - flag_table];
+    return c->origins[flag_find(flag, strlen(flag)) - flag_table];
+}
+
+static void config_load_note_origins(struct config *c)
+{
+    /* Listen URLs from a file do not require advertised URLs, as in etcd. */
+    enum config_origin listen = config_load_origin(c, "listen-client-urls");
     c->listen_client_given =
         listen != CONFIG_FROM_DEFAULT && listen != CONFIG_FROM_FILE;
     c->advertise_client_given =
-        c->origins[flag_find("advertise-client-urls", 21) - flag_table];
+        config_load_origin(c, "advertise-client-urls") != CONFIG_FROM_DEFAULT;
+    c->timing_given =
+        config_load_origin(c, "heartbeat-interval") != CONFIG_FROM_DEFAULT ||
+        config_load_origin(c, "election-timeout") != CONFIG_FROM_DEFAULT;
 }
 
 /* Removes trailing slashes, since paths are made by appending "/name". */
@@ -280,7 +288,7 @@ enum config_action config_load(int argc, char **argv, struct config *c,
     } else {
         err = config_load_read_sources(c, &why);
     }
-    config_load_note_client_urls(c);
+    config_load_note_origins(c);
     if (err == 0) {
         err = config_open_log(c, &why);
     }

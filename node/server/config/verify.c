@@ -8,7 +8,7 @@
 #include "internal.h"
 #include "net/net.h"
 
-enum { BCRYPT_MIN = 4, BCRYPT_DEFAULT = 10 };
+enum { BCRYPT_MIN = 4, BCRYPT_DEFAULT = 10, PRIORITY_DEFAULT = 1 };
 
 static bool config_verify_is_ip(const char *host)
 {
@@ -223,6 +223,13 @@ int config_verify(struct config *c, struct buf *why)
                  LOG_UINT("default-cost", BCRYPT_DEFAULT),
                  LOG_UINT("given-cost", c->bcrypt_cost));
         c->bcrypt_cost = BCRYPT_DEFAULT;
+    }
+    if (err == 0 && c->leader_priority > CONFIG_PRIORITY_MAX) {
+        log_warn("--leader-priority is out of bounds; the default is used",
+                 LOG_UINT("given", c->leader_priority),
+                 LOG_UINT("highest", CONFIG_PRIORITY_MAX),
+                 LOG_UINT("default", PRIORITY_DEFAULT));
+        c->leader_priority = PRIORITY_DEFAULT;
     }
     if (err == 0 && strcmp(c->name, "default") == 0) {
         log_warn("it isn't recommended to use default name, please set a "

@@ -251,7 +251,12 @@ void node_measure_tick(struct node *n)
 {
     struct node_measures *m = n->measures;
     uint64_t now = loop_now_ms(n->loop);
-    uint64_t expected = 2 * n->config->heartbeat_interval_ms;
+    uint64_t interval = health_status(replica_health(n->replica))->heartbeat_ms;
+    /* An interval below the configured one does not make a delay a fault. */
+    if (interval < n->config->heartbeat_interval_ms) {
+        interval = n->config->heartbeat_interval_ms;
+    }
+    uint64_t expected = 2 * interval;
     uint64_t passed = now - m->ticked_ms;
     bool leads = replica_status(n->replica)->role == RAFT_LEADER;
     if (m->ticked_ms && leads && passed > expected && n->members.count > 1) {
@@ -259,8 +264,7 @@ void node_measure_tick(struct node *n)
         log_warn(
             "leader failed to send out heartbeat on time; took too long, "
             "leader is overloaded likely from slow disk",
-            LOG_DURATION("heartbeat-interval",
-                         n->config->heartbeat_interval_ms * MS_NS),
+            LOG_DURATION("heartbeat-interval", interval * MS_NS),
             LOG_DURATION("expected-duration", expected * MS_NS),
             LOG_DURATION("exceeded-duration", (passed - expected) * MS_NS));
     }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "server/audit.h"
 #include "server/repair/mend.h"
 
@@ -11,6 +12,25 @@ static void metrics_put(struct buf *out, const char *kind, const char *name,
 {
     buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n%s %.17g\n", name, help, name,
                kind, name, value);
+}
+
+/* Escapes control characters and invalid UTF-8 as \x1b. */
+void node_metric_label(struct buf *out, struct slice name)
+{
+    while (name.size) {
+        size_t size = 1;
+        int32_t c = text_utf8_decode(name, &size);
+        if (c < 0x20 || c == 0x7f) {
+            size = 1;
+            buf_printf(out, "\\\\x%02x", name.data[0]);
+        } else {
+            if (c == '"' || c == '\\') {
+                buf_append_byte(out, '\\');
+            }
+            buf_append(out, name.data, size);
+        }
+        name = slice_from(name, size);
+    }
 }
 
 void node_gauge(struct buf *out, const char *name, const char *help,
@@ -349,6 +369,7 @@ void node_metrics(void *ctx, struct buf *out)
     put_peers(n, out);
     put_lost(n, out);
     put_snapshots_from(n, out);
+    node_metrics_health(n, out);
     node_metrics_work(n, out);
     node_metrics_load(n, out);
     node_metrics_hooks(n, out);

@@ -6,29 +6,9 @@
 #include <stdlib.h>
 
 #include "auth/auth.h"
-#include "base/text.h"
 #include "server/internal.h"
 
 enum { PREFIXES = 10 };
-
-/* Escapes control characters and invalid UTF-8 as \x1b. */
-static void metrics_load_put_label(struct buf *out, struct slice name)
-{
-    while (name.size) {
-        size_t size = 1;
-        int32_t c = text_utf8_decode(name, &size);
-        if (c < 0x20 || c == 0x7f) {
-            size = 1;
-            buf_printf(out, "\\\\x%02x", name.data[0]);
-        } else {
-            if (c == '"' || c == '\\') {
-                buf_append_byte(out, '\\');
-            }
-            buf_append(out, name.data, size);
-        }
-        name = slice_from(name, size);
-    }
-}
 
 /* Moves the rows with the highest load to the front. */
 static uint32_t metrics_load_sort(struct load_row *rows, uint32_t count)
@@ -75,7 +55,7 @@ void node_metrics_load(struct node *n, struct buf *out)
         node_metric(out, "gauge", metrics[m].name, metrics[m].help);
         for (uint32_t i = 0; i < count; i++) {
             buf_printf(out, "%s{prefix=\"", metrics[m].name);
-            metrics_load_put_label(out, rows[i].name);
+            node_metric_label(out, rows[i].name);
             buf_printf(out, "\"} %g\n",
                        metrics_load_value_of(&rows[i].sums, m) / seconds);
         }

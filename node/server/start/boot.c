@@ -19,7 +19,6 @@
 enum {
     LOCK_WAIT_MS = 5000,
     LOCK_POLL_MS = 50,
-    LOG_POLL_US = 200,
     /* less free space than this counts as a full disk */
     DISK_FULL_BYTES = 1 << 20,
 };
@@ -128,14 +127,6 @@ static int boot_check_self(const struct node *n, const struct members *ms,
         return ERR_INVALID;
     }
     return 0;
-}
-
-void boot_sync_log(struct wal *w)
-{
-    uint64_t sequence = wal_submit(w, true);
-    while (wal_durable(w) < sequence) {
-        usleep(LOG_POLL_US);
-    }
 }
 
 static bool boot_is_joining(const struct node *n)

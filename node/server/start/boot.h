@@ -169,7 +169,7 @@ int boot_join(struct node *n, const struct members *own,
               const struct member *self);
 int boot_check_learners(const struct node *n, int64_t count);
 
-/* boot.c */
+/* boot_replica.c */
 /* Blocks until all submitted records are durable. Only for a member that does
  * not serve: at start, and while a snapshot replaces the store. */
 void boot_sync_log(struct wal *w);

@@ -18,6 +18,12 @@ int boot_refuse(const char *what, const char *path, const char *why)
     return ERR_INVALID;
 }
 
+void boot_sync_log(struct wal *w)
+{
+    wal_submit(w, true);
+    wal_wait(w);
+}
+
 void boot_first_entries(struct wal *w, const struct members *ms,
                         struct boot_log *log)
 {
@@ -75,13 +81,25 @@ void boot_replica_config(const struct node *n, uint64_t seed,
                 .pre_vote = c->pre_vote,
                 .check_quorum = true,
                 .message_bytes_max = 1 << 20,
-                .inflight_max = 512,
+                /* A follower whose syncs take a second still gets every entry
+                 * immediately. */
+                .inflight_max = 4096,
+                .inflight_bytes_max = 512 << 20,
+                .unstable_bytes_max = NODE_UNSTABLE_BYTES_MAX,
                 .uncommitted_bytes_max = NODE_UNCOMMITTED_BYTES_MAX,
                 .log_bytes_max = NODE_LOG_BYTES_MAX,
                 .log_bytes_waited_max = NODE_LOG_BYTES_WAITED_MAX,
                 .seed = seed,
                 .has_debug_notes =
                     log_enabled(LOG_LEVEL_DEBUG, "/consensus/raft/"),
+            },
+        .health =
+            {
+                .priority = (uint32_t)c->leader_priority,
+                .can_lead = !n->repair.lacks_store,
+                /* Without pre-vote, a single late follower deposes the leader.
+                 */
+                .adapts_timing = !c->timing_given && c->pre_vote,
             },
         .tick_ms = c->heartbeat_interval_ms,
         .request_timeout_ms = config_request_timeout_ms(c),

@@ -51,6 +51,8 @@ struct api_callbacks {
     /* An error that an operator has to resolve, for StatusResponse.errors;
      * NULL: none. May be NULL. */
     const char *(*trouble)(void *ctx);
+    /* Appends why the member is slow; nothing if it is not. May be NULL. */
+    void (*describe_slowness)(void *ctx, uint64_t member, struct buf *out);
     uint64_t (*next_request_id)(void *ctx);
     /* The cluster version, such as "3.7.0"; NULL until it is decided. */
     const char *(*cluster_version)(void *ctx);

@@ -246,8 +246,8 @@ void api_move_leader(struct grpc_call *call, struct slice message)
     } else {
         struct move_call *move = api_call_new_sized(call, sizeof *move);
         move->target = target;
+        replica_move_leader(a->config.replica, target);
         if (!leader_moved(&move->base.wait)) {
-            replica_transfer(a->config.replica, target);
             api_wait_for(a, &move->base.wait, leader_moved);
         }
     }

@@ -208,6 +208,28 @@ static void list_owners(struct api *a, struct arena *arena,
     }
 }
 
+static void list_slow_members(struct api *a, struct arena *arena,
+                              Pbload__SummaryResponse *r)
+{
+    const struct api_callbacks *callbacks = &a->config.callbacks;
+    const struct members *ms = a->config.members;
+    struct buf text = BUF_INIT(SIZE_MAX);
+    r->slow_members =
+        arena_alloc(arena, (ms->count + 1) * sizeof *r->slow_members);
+    for (uint32_t i = 0; callbacks->describe_slowness && i < ms->count; i++) {
+        buf_reset(&text, SIZE_MAX);
+        callbacks->describe_slowness(callbacks->ctx, ms->list[i].id, &text);
+        if (text.size) {
+            Pbload__SlowMember *m = arena_alloc(arena, sizeof *m);
+            pbload__slow_member__init(m);
+            m->id = ms->list[i].id;
+            m->cause = arena_strdup(arena, buf_text(&text));
+            r->slow_members[r->n_slow_members++] = m;
+        }
+    }
+    buf_release(&text);
+}
+
 void api_load_summary(struct grpc_call *call, struct slice message)
 {
     struct api *a = api_of(call);
@@ -220,6 +242,7 @@ void api_load_summary(struct grpc_call *call, struct slice message)
     Pbload__SummaryResponse r = PBLOAD__SUMMARY_RESPONSE__INIT;
     api_header_pb(a, mvcc_revision(a->mvcc), &header);
     r.header = &header;
+    list_slow_members(a, arena, &r);
     if (l) {
         r.span_ms = load_span_ms(l, api_now_ms(a));
         r.clients = list_rows(l, LOAD_BY_CLIENT, arena, &r.n_clients);

@@ -74,6 +74,7 @@ struct kvdb {
     } retired[KVDB_RETIRED_MAX];
     uint32_t retired_count;
     void (*notify)(void *ctx);
+    void (*before_flush)(void *ctx);
     void (*fatal)(void *ctx, int err, const char *text);
     void *ctx;
 };

@@ -59,6 +59,9 @@ struct kvdb_config {
     /* Called on the store thread after each step of a job, so that the loop
      * calls kvdb_poll(). */
     void (*notify)(void *ctx);
+    /* Called on the store thread before the first step of a job with staged
+     * rows, which is a flush. It may block. May be NULL. */
+    void (*before_flush)(void *ctx);
     /* Called on the store thread after a failed write or sync, and on any
      * thread after a failed assertion of LMDB. Nothing is written from then on.
      * `text` is for the operator. */
@@ -198,7 +201,7 @@ struct kvdb_job {
     bool staged;
     struct kvdb_stage *stage; /* private to kvdb */
     int err;                  /* private to kvdb */
-    bool is_long;             /* private to kvdb */
+    bool is_long, has_begun;  /* private to kvdb */
 };
 void kvdb_submit(struct kvdb *db, struct kvdb_job *job);
 /* Loop thread: renews the loop's read transaction if anything was committed,

@@ -416,6 +416,7 @@ int kvdb_open(const struct kvdb_config *config, struct kvdb **ret_db)
     db->no_fsync = config->no_fsync;
     db->no_thread = config->no_thread;
     db->notify = config->notify;
+    db->before_flush = config->before_flush;
     db->fatal = config->fatal;
     db->ctx = config->ctx;
     db->last = &db->first;

@@ -140,14 +140,12 @@ static void requeue(struct kvdb *db, struct kvdb_job *job)
     }
 }
 
-static struct letter *dequeue(struct kvdb *db)
+static void dequeue(struct kvdb *db)
 {
-    struct letter *l = db->first;
-    db->first = l->next;
+    db->first = db->first->next;
     if (db->first == NULL) {
         db->last = &db->first;
     }
-    return l;
 }
 
 static void finish_job(struct kvdb *db, struct kvdb_job *job, int err)
@@ -184,7 +182,13 @@ bool kvdb_run(struct kvdb *db)
     if (!receive_jobs(db)) {
         return false;
     }
-    struct kvdb_job *job = job_of(dequeue(db));
+    struct kvdb_job *job = job_of(db->first);
+    if (job->staged && !job->has_begun && db->before_flush &&
+        !atomic_load(&db->closing)) {
+        db->before_flush(db->ctx);
+    }
+    job->has_begun = true;
+    dequeue(db);
     if (atomic_load(&db->closing)) {
         finish_job(db, job, ERR_CANCELED);
         return true;
@@ -276,7 +280,7 @@ void kvdb_submit(struct kvdb *db, struct kvdb_job *job)
 {
     job->stage = job->staged ? kvdb_stage_detach(db) : NULL;
     job->err = 0;
-    job->is_long = false;
+    job->is_long = job->has_begun = false;
     db->job_count++;
     mailbox_post(&db->inbox, &job->letter);
 }

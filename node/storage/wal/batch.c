@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/err.h"
 #include "base/mem.h"
@@ -54,6 +55,7 @@ void wal_post(struct wal *w)
     w->building = NULL;
     b->number = w->submitted;
     b->state_after = w->state;
+    atomic_store(&w->posted, b->number);
     mailbox_post(&w->inbox, &b->letter);
 }
 
@@ -124,6 +126,18 @@ uint64_t wal_submit(struct wal *w, bool sync)
 uint64_t wal_durable(struct wal *w)
 {
     return atomic_load_explicit(&w->durable, memory_order_acquire);
+}
+
+void wal_wait(struct wal *w)
+{
+    enum { POLL_US = 200 };
+    uint64_t number = atomic_load(&w->posted);
+    if (w->config.no_thread && wal_durable(w) < number) {
+        wal_run(w);
+    }
+    while (!w->config.no_thread && wal_durable(w) < number) {
+        usleep(POLL_US);
+    }
 }
 
 void wal_rotate(struct wal *w)

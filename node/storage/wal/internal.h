@@ -14,7 +14,7 @@
 #include "wal/wal.h"
 
 enum {
-    WAL_GROUP_BATCHES_MAX = 256,      /* batches in one frame */
+    WAL_GROUP_BATCHES_MAX = 256,      /* buffers in one write */
     WAL_SPARE_BATCHES_MAX = 4,        /* empty batches kept for reuse */
     WAL_SPARE_BYTES_MAX = 128 * 1024, /* capacity that a spare batch keeps */
     WAL_BATCH_BYTES_MAX = 64 * 1024 * 1024, /* a larger batch is split */
@@ -70,7 +70,8 @@ struct wal {
     /* Shared. */
     struct mailbox inbox;
     struct mailbox returned;
-    atomic_uint spare_count; /* batches in `returned` and `spare` */
+    atomic_uint spare_count;     /* batches in `returned` and `spare` */
+    atomic_uint_fast64_t posted; /* number of the last batch in `inbox` */
     atomic_uint_fast64_t durable;
     atomic_uint_fast64_t fsync_count;
     atomic_uint_fast64_t fsync_ns_total;

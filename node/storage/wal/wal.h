@@ -123,6 +123,9 @@ void wal_snapshot(struct wal *w, uint64_t index, uint64_t term,
  * commit index. */
 uint64_t wal_submit(struct wal *w, bool sync);
 uint64_t wal_durable(struct wal *w);
+/* Any thread: blocks until all batches that were submitted with `sync` before
+ * this call are durable. After a failed write it never returns. */
+void wal_wait(struct wal *w);
 
 /* Allows the writer thread to delete segments whose entries are all older than
  * both `index` and the index of the last wal_snapshot(). The segment that is

@@ -60,7 +60,7 @@ void replica_read_cancel(struct replica *r, struct replica_read *rd)
 {
     list_remove(&rd->link);
 }
-void replica_transfer(struct replica *r, uint64_t to)
+void replica_move_leader(struct replica *r, uint64_t to)
 {
 }
 uint32_t replica_progress(struct replica *r, struct raft_progress *ret,

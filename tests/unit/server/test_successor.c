@@ -24,6 +24,15 @@ static void connected_ones_in_turn(void **state)
     assert_int_equal(successor_next(&s, all, 5), 3);
     assert_int_equal(successor_next(&s, all, 5), 2);
     assert_int_equal(successor_next(&s, all, 5), 0);
+
+    s.returned_count = 0;
+    s.preferred = 2;
+    assert_int_equal(successor_next(&s, all, 5), 2);
+    assert_int_equal(successor_next(&s, all, 5), 3);
+
+    s.returned_count = 0;
+    s.preferred = down;
+    assert_int_equal(successor_next(&s, all, 5), 3);
 }
 
 int main(void)

@@ -101,6 +101,35 @@ static void test_append_reopen(void **state)
     fixture_free(f);
 }
 
+/* However many batches arrive during a slow sync, the next one covers them. */
+static void test_many_batches_one_sync(void **state)
+{
+    struct fixture *f = fixture_new(0);
+    struct wal *w;
+    struct wal_stats stats;
+    uint64_t last = 0;
+    f->config.no_thread = true;
+    f->config.no_fsync = false;
+    assert_int_equal(wal_create(&f->config, &identity, &w), 0);
+    for (uint64_t index = 1; index <= 3000; index++) {
+        put_entry(w, &want, 1, index, slice_str("entry"));
+        if (index == 2000) {
+            wal_snapshot(w, index, 1, slice_str("conf"));
+            note_snapshot(&want, index, 1, slice_str("conf"));
+        }
+        last = wal_submit(w, true);
+    }
+    wal_wait(w);
+    wal_get_stats(w, &stats);
+    assert_int_equal(stats.fsync_count, 1);
+    assert_int_equal(wal_durable(w), last);
+    put_entry(w, &want, 1, 3001, slice_str("next frame"));
+    wal_submit(w, true);
+    reopen(f, &w);
+    wal_close(w);
+    fixture_free(f);
+}
+
 /* A batch that needs no sync is written with the next batch that needs one, or
  * when the log is closed. */
 static void test_lazy_submit(void **state)
@@ -463,6 +492,7 @@ int main(void)
         cmocka_unit_test(test_unreadable),
         cmocka_unit_test_setup(test_empty, reset),
         cmocka_unit_test_setup(test_append_reopen, reset),
+        cmocka_unit_test_setup(test_many_batches_one_sync, reset),
         cmocka_unit_test_setup(test_lazy_submit, reset),
         cmocka_unit_test_setup(test_overwrite, reset),
         cmocka_unit_test_setup(test_many_segments, reset),

@@ -1,0 +1,94 @@
+/* Metrics of health/. Each member exports the measurements of all members, so
+ * that any one of them shows which member is slow. */
+#include <inttypes.h>
+
+#include "server/internal.h"
+
+/* One series for each member, see struct health_member. */
+static const struct {
+    const char *name;
+    const char *help;
+    size_t offset;
+    double per_second;
+} figures[] = {
+#define FIGURE(field) offsetof(struct health_member, field)
+    {"cofre_member_fsync_seconds",
+     "Current duration of a sync of the member's log.", FIGURE(fsync_now_us),
+     1e6},
+    {"cofre_member_fsync_median_seconds",
+     "Median duration of a sync in the last minute.", FIGURE(fsync_median_us),
+     1e6},
+    {"cofre_member_fsync_worst_seconds", "Longest sync in the last minute.",
+     FIGURE(fsync_worst_us), 1e6},
+    {"cofre_member_stall_worst_seconds",
+     "Longest stall of the member's event loop in the last minute.",
+     FIGURE(stall_worst_ms), 1e3},
+    {"cofre_member_round_trip_median_seconds",
+     "Median round-trip time from the leader in the last minute.",
+     FIGURE(rtt_median_ms), 1e3},
+    {"cofre_member_round_trip_worst_seconds",
+     "Longest round trip from the leader in the last minute.",
+     FIGURE(rtt_worst_ms), 1e3},
+#undef FIGURE
+};
+
+/* Leaves the list of labels open. */
+static void metrics_health_begin_series(struct buf *out, const char *name,
+                                        const struct member *m)
+{
+    buf_printf(out, "%s{member=\"%" PRIx64 "\",name=\"", name, m->id);
+    node_metric_label(out, slice_str(m->name));
+    buf_append_byte(out, '"');
+}
+
+static void metrics_health_put_slow(const struct health *h,
+                                    const struct members *ms, struct buf *out)
+{
+    static const char name[] = "cofre_member_slow_seconds";
+    static const char *const causes[HEALTH_CAUSES] = {
+        [HEALTH_CAUSE_DISK] = "disk",
+        [HEALTH_CAUSE_STALL] = "stall",
+        [HEALTH_CAUSE_NETWORK] = "network",
+    };
+    node_metric(out, "gauge", name,
+                "Duration of the sync, stall or round trip that makes a member "
+                "slow; absent for the others.");
+    for (uint32_t i = 0; i < ms->count; i++) {
+        uint64_t us;
+        enum health_cause cause = health_cause(h, ms->list[i].id, &us);
+        if (cause != HEALTH_CAUSE_NONE) {
+            metrics_health_begin_series(out, name, &ms->list[i]);
+            buf_printf(out, ",cause=\"%s\"} %g\n", causes[cause],
+                       (double)us / 1e6);
+        }
+    }
+}
+
+void node_metrics_health(struct node *n, struct buf *out)
+{
+    const struct health *h = replica_health(n->replica);
+    const struct health_status *now = health_status(h);
+    const struct members *ms = node_known_members(n);
+    node_gauge(out, "cofre_heartbeat_interval_seconds",
+               "Heartbeat interval in force.", now->heartbeat_ms / 1e3);
+    node_gauge(out, "cofre_election_timeout_seconds",
+               "Election timeout in force.", now->election_ms / 1e3);
+    node_counter(out, "cofre_leadership_transfers_total",
+                 "Transfers that this member has begun because of its disk or "
+                 "a priority.",
+                 (double)now->transfer_count);
+    for (size_t f = 0; f < sizeof figures / sizeof *figures; f++) {
+        node_metric(out, "gauge", figures[f].name, figures[f].help);
+        for (uint32_t i = 0; i < ms->count; i++) {
+            const struct health_member *m = health_member(h, ms->list[i].id);
+            uint32_t value;
+            if (m) {
+                memcpy(&value, (const char *)m + figures[f].offset,
+                       sizeof value);
+                metrics_health_begin_series(out, figures[f].name, &ms->list[i]);
+                buf_printf(out, "} %g\n", value / figures[f].per_second);
+            }
+        }
+    }
+    metrics_health_put_slow(h, ms, out);
+}
