@@ -3,7 +3,7 @@
 # (floor.c) in one run: requests/s, server CPU per request, p50/p99, memory,
 # fdatasyncs.
 #   tests/bench/bench.sh [one] [three] [keys] [api] [threads] [beside] [tls]
-#       [users] [failover] [pair] [catchup] [compaction] [kubernetes]  (default: all)
+#       [users] [failover] [pair] [catchup] [compaction] [kubernetes] [slow_disk] [frozen_leader] [far]  (default: all)
 # The server runs on core 0, the load on core 1. ETCD names the etcd for the
 # comparison ("": none); by default it is found or built by tests/lib/peers.sh.
 # SCALE is the number of machines of the Kubernetes cluster (default: 5000),
@@ -31,6 +31,8 @@ N=${N:-100000}
 . "$here/users.sh"
 # shellcheck source=tests/bench/kubernetes.sh
 . "$here/kubernetes.sh"
+# shellcheck source=tests/bench/slow.sh
+. "$here/slow.sh"
 
 echo "cofre bench on $(date -u +%F), $(nproc) cores, $(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1), $N requests a row"
 etcd=$(find_etcd || true)
@@ -85,13 +87,18 @@ for what; do
         [ -z "$etcd" ] || kubernetes etcd "$etcd"
         ;;
     pair) pair cofre "$BUILD/cofre" ;;
-    failover | catchup | compaction)
+    far) unshare --net "$0" far_inside ;;
+    far_inside)
+        far_network cofre "$BUILD/cofre" "${ROUND_TRIP_MS:-80}" "${LOSS:-5}"
+        [ -z "$etcd" ] || far_network etcd "$etcd" "${ROUND_TRIP_MS:-80}" "${LOSS:-5}"
+        ;;
+    failover | catchup | compaction | slow_disk | frozen_leader)
         echo
         "$what" cofre "$BUILD/cofre"
         [ -z "$etcd" ] || "$what" etcd "$etcd"
         ;;
     *)
-        echo "usage: bench.sh [one] [three] [keys] [api] [threads] [beside] [tls] [users] [failover] [pair] [catchup] [compaction] [kubernetes]" >&2
+        echo "usage: bench.sh [one] [three] [keys] [api] [threads] [beside] [tls] [users] [failover] [pair] [catchup] [compaction] [kubernetes] [slow_disk] [frozen_leader] [far]" >&2
         exit 2
         ;;
     esac

@@ -1,7 +1,8 @@
 /*
  * Measures the longest time without an acknowledged write. Each member has one
- * writer, which sends one put after the other and repeats it after RETRY_MS.
- *   gap HOST:PORT,HOST:PORT,... MILLISECONDS
+ * writer, which sends one put after the other and repeats it after RETRY_MS
+ * (100).
+ *   gap HOST:PORT,HOST:PORT,... MILLISECONDS [RETRY_MS]
  * Prints the gap in ms and the count of acknowledged puts.
  */
 #include <stdio.h>
@@ -12,7 +13,7 @@
 #include "grpc/grpc.h"
 #include "proto/rpc.pb-c.h"
 
-enum { WRITERS_MAX = 16, RETRY_MS = 100, PAUSE_MS = 5, DIAL_MS = 200 };
+enum { WRITERS_MAX = 16, PAUSE_MS = 5, DIAL_MS = 200 };
 
 struct writer {
     struct grpc_channel *channel;
@@ -25,7 +26,7 @@ static struct {
     struct loop *loop;
     struct writer writers[WRITERS_MAX];
     int writer_count;
-    uint64_t last_ns, gap_ns, acked;
+    uint64_t retry_ms, last_ns, gap_ns, acked;
 } gap;
 
 static void put(void *ctx);
@@ -61,7 +62,7 @@ static void put(void *ctx)
     rq.key = (ProtobufCBinaryData){(size_t)n, (uint8_t *)key};
     rq.value = rq.key;
     struct grpc_client_call *c = grpc_client_start(
-        w->channel, "/etcdserverpb.KV/Put", NULL, RETRY_MS, &handler, w);
+        w->channel, "/etcdserverpb.KV/Put", NULL, gap.retry_ms, &handler, w);
     grpc_client_send(c, &rq.base);
     grpc_client_half_close(c);
 }
@@ -90,10 +91,12 @@ static int add_writer(const char *address)
 
 int main(int argc, char **argv)
 {
-    if (argc != 3) {
-        fputs("usage: gap HOST:PORT,HOST:PORT,... MILLISECONDS\n", stderr);
+    if (argc != 3 && argc != 4) {
+        fputs("usage: gap HOST:PORT,HOST:PORT,... MILLISECONDS [RETRY_MS]\n",
+              stderr);
         return 2;
     }
+    gap.retry_ms = argc == 4 ? strtoull(argv[3], NULL, 10) : 100;
     loop_new(&gap.loop);
     for (char *rest, *it = strtok_r(argv[1], ",", &rest); it;
          it = strtok_r(NULL, ",", &rest)) {

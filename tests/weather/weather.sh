@@ -77,7 +77,8 @@ member_start() { # NUMBER
     list=$(for j in "${!kinds[@]}"; do printf ',m%d=%s' "$j" "$(peer_url "$j")"; done)
     # Every second node has I/O threads. An etcd warns about variables that it does not know.
     ETCD_WITNESS=$place COFRE_CLOCK=$work/clock.$i ETCD_IO_THREADS=$((2 - i % 2)) \
-        ip netns exec "$TAG-$i" "$program" --name "m$i" \
+        ip netns exec "$TAG-$i" "$BUILD/faults/slow_disk" "$work/delay.$i" \
+        "$program" --name "m$i" \
         --data-dir "$work/$i/data" \
         --listen-client-urls "http://$NET.$i:2379" \
         --advertise-client-urls "http://$NET.$i:2379" \
@@ -171,6 +172,25 @@ fill_disk() { # NUMBER
     rm "$work/$1/full"
     wait_for 30 back "$1" || true
     ask "$1" alarm disarm >/dev/null || true
+}
+
+# Half of the time the member is killed meanwhile, when it has answered for entries that its
+# own log has not synced.
+slow_disk() { # NUMBER SECONDS
+    local delays=(100 500 3000)
+    echo "${delays[RANDOM % 3]}" >"$work/delay.$1"
+    sleep "$2"
+    [ $((RANDOM % 2)) = 0 ] || restart KILL "$1"
+    rm "$work/delay.$1"
+}
+
+stall() { # NUMBER
+    for _ in 1 2 3 4 5; do
+        kill -STOP "${pids[$1]}"
+        sleep 0.$((RANDOM % 9 + 1))
+        kill -CONT "${pids[$1]}"
+        sleep 0.2
+    done
 }
 
 step_clock() { # NUMBER
@@ -279,7 +299,7 @@ happen_to_pair() { # NUMBER
 
 happen_to_any() { # NUMBER
     local i=$1 length=$((RANDOM % 5 + 1))
-    case $((RANDOM % 13)) in
+    case $((RANDOM % 16)) in
     0)
         say "member $i is cut off"
         split "$i"
@@ -335,6 +355,14 @@ happen_to_any() { # NUMBER
     12)
         say "member $i hands a backup out"
         ask "$i" snapshot save "$work/backup" >/dev/null 2>&1 || true
+        ;;
+    13 | 14)
+        say "the disk of member $i is slow"
+        slow_disk "$i" $((length + 2))
+        ;;
+    15)
+        say "member $i stalls again and again"
+        stall "$i"
         ;;
     esac
 }
