@@ -9,6 +9,9 @@
 #include "base/text.h"
 #include "cli.h"
 #include "mending.h"
+#include "top.h"
+
+enum { WARNING_COLUMNS = 1000 };
 
 const struct pflag cli_cluster_flag[] = {
     {"cluster", PFLAG_BOOL, "false",
@@ -157,6 +160,32 @@ static void health_warn_of_witness(const struct health *h)
     cofre_reply_free(reply);
 }
 
+/* Each member has the measurements of all, so one response suffices. An etcd
+ * has none, and with users enabled only root gets them. */
+static void health_warn_of_slow_members(const struct health *all, size_t count)
+{
+    Pbload__SummaryRequest request = PBLOAD__SUMMARY_REQUEST__INIT;
+    bool is_answered = false;
+    for (size_t i = 0; i < count && !is_answered; i++) {
+        struct cofre_reply *reply = NULL;
+        cofre_set_failed(all[i].client, NULL, NULL);
+        is_answered =
+            all[i].is_healthy &&
+            cli_try_call(all[i].client, &request.base, &reply) == COFRE_OK;
+        const Pbload__SummaryResponse *m =
+            is_answered ? CLI_MESSAGE(Pbload__SummaryResponse, reply) : NULL;
+        for (size_t k = 0; m && k < m->n_slow_members; k++) {
+            struct buf text = BUF_INIT(SIZE_MAX);
+            top_text(&text, slice_str(m->slow_members[k]->cause),
+                     WARNING_COLUMNS);
+            fflush(stdout);
+            fprintf(stderr, "Warning: %s\n", buf_text(&text));
+            buf_release(&text);
+        }
+        cofre_reply_free(reply);
+    }
+}
+
 static void health_json(const struct health_queue *q)
 {
     struct buf out = BUF_INIT(SIZE_MAX);
@@ -241,9 +270,13 @@ static void run_health(struct cli *x, int argc, char **argv)
     } else {
         health_lines(x, &queue);
     }
+    bool warns = pflag_bool(&x->flags, "cluster") && !cli_emulates_etcd(x);
+    if (warns) {
+        health_warn_of_slow_members(all, count);
+    }
     for (size_t i = 0; i < count; i++) {
         all_healthy &= all[i].is_healthy;
-        if (pflag_bool(&x->flags, "cluster") && !cli_emulates_etcd(x)) {
+        if (warns) {
             health_warn_of_witness(&all[i]);
         }
         cofre_close(all[i].client);

@@ -79,6 +79,10 @@ keep_picture() { # NAME
         own.errors = [];
         return text;
     })')" "m2 has newer data since noon or earlier, at least 7 entries: start it."
+    node_signal 2 STOP
+    sleep 1
+    node_signal 2 CONT
+    wait_for 20 page_has "m2 stalled for "
     # A member other than the one that serves the page.
     node_kill 3
     wait_for 30 page_has "m3 has not answered for"

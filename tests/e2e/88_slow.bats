@@ -52,7 +52,7 @@ logs_have() { # PATTERN
     wait_for 10 names_cause ctl top --once
     wait_for 10 names_cause ctl top --once -w json
     wait_for 10 names_cause cat "$DIR/$new.log"
-    wait_for 10 metrics_have "$new" "^cofre_member_slow_seconds{.*name=\"m$old\",cause=\"disk\"}"
+    wait_for 10 metrics_have "$new" "^cofre_member_slow_seconds{.*name=\"m$old\",cause=\"disk\"} .*[1-9]"
     # A slow member is healthy.
     ctl endpoint health --cluster
     rm "$DIR/$old.delay"

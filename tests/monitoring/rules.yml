@@ -183,6 +183,22 @@ tests:
         exp_samples:
           - { labels: '{alertname="CofreSlowLog"}', value: 1 }
           - { labels: '{alertname="CofreSlowStore"}', value: 1 }
+  - name: a slow member that two others report
+    interval: 1m
+    input_series:
+      - { series: 'cofre_member_slow_seconds{job="cofre",instance="a",member="2",name="b",cause="disk"}', values: 0.43x150 }
+      - { series: 'cofre_member_slow_seconds{job="cofre",instance="c",member="2",name="b",cause="disk"}', values: 0.41x150 }
+      - { series: 'cofre_member_slow_seconds{job="cofre",instance="a",member="3",name="c",cause="stall"}', values: 0x117 1 1 }
+    alert_rule_test:
+      - eval_time: 2h
+        alertname: CofreSlowMember
+        exp_alerts:
+          - exp_labels: { severity: warning, job: cofre, name: b, cause: disk }
+            exp_annotations:
+              summary: "b is slow; cause: disk, 430ms"
+              description: >-
+                The time is that of a sync of its log (disk), of a pause of its
+                process (stall), or of a round trip from the leader (network).
   - name: a quota that is nearly full
     interval: 1m
     input_series:

@@ -82,6 +82,17 @@ groups:
             Members lose each other, or a disk or processor keeps them from
             answering in time.
 
+      # Each member reports all, so `instance` would name the wrong one.
+      - alert: CofreSlowMember
+        expr: max by (namespace, job, cofre_cluster, name, cause) (cofre_member_slow_seconds) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.name }} is slow; cause: {{ $labels.cause }}, {{ $value | humanizeDuration }}"
+          description: >-
+            The time is that of a sync of its log (disk), of a pause of its
+            process (stall), or of a round trip from the leader (network).
+
       - alert: CofreSlowLog
         expr: >-
           histogram_quantile(0.99, sum by (namespace, job, cofre_cluster, instance, le)
@@ -91,8 +102,8 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a sync of the log"
           description: >-
-            Every write waits for this. Give the log (`--wal-dir`) a faster disk,
-            or one that it shares with nobody.
+            Writes wait for the disks of a majority. Give the log (`--wal-dir`) a
+            faster disk, or one that it shares with nobody.
 
       - alert: CofreSlowStore
         expr: >-

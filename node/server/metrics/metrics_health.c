@@ -52,14 +52,14 @@ static void metrics_health_put_slow(const struct health *h,
     };
     node_metric(out, "gauge", name,
                 "Duration of the sync, stall or round trip that makes a member "
-                "slow; absent for the others.");
+                "slow; 0: it is not slow for this cause.");
     for (uint32_t i = 0; i < ms->count; i++) {
         uint64_t us;
         enum health_cause cause = health_cause(h, ms->list[i].id, &us);
-        if (cause != HEALTH_CAUSE_NONE) {
+        for (int k = HEALTH_CAUSE_DISK; k < HEALTH_CAUSES; k++) {
             metrics_health_begin_series(out, name, &ms->list[i]);
-            buf_printf(out, ",cause=\"%s\"} %g\n", causes[cause],
-                       (double)us / 1e6);
+            buf_printf(out, ",cause=\"%s\"} %g\n", causes[k],
+                       k == (int)cause ? (double)us / 1e6 : 0);
         }
     }
 }

@@ -13,6 +13,7 @@ const seen = {
     answeredAt: Date.now(),
     needsLogin: false,
     changes: undefined,
+    slow: [],          /* {id, cause, seconds} */
     recent: { requests: [], read_ms: [], sync_ms: [] },
 };
 
@@ -33,12 +34,23 @@ function isConnected(numbers, id) {
         name === "etcd_network_active_peers" && labels.includes(`Remote="${hex}"`) && value > 0);
 }
 
+/* The value of a metric for each member: {id, cause, seconds}. */
+function ofMembers(numbers, metric) {
+    return numbers.filter(({ name }) => name === metric).map(({ labels, value }) => ({
+        id: String(BigInt(`0x${/^member="(\w+)"/u.exec(labels)[1]}`)),
+        cause: /,cause="(\w+)"$/u.exec(labels)?.[1],
+        seconds: value,
+    }));
+}
+
 async function lookAtMembers(numbers) {
     const own = await call("maintenance/status");
     const list = (await call("cluster/member/list", { linearizable: false })).members
         .sort((a, b) => (a.name ?? "").localeCompare(b.name ?? "", undefined, { numeric: true }));
     const statuses = await Promise.all(list.map((member) =>
         member.ID === own.header.member_id ? own : statusOf(member.ID).catch(() => null)));
+    const syncs = ofMembers(numbers, "cofre_member_fsync_seconds");
+    seen.slow = ofMembers(numbers, "cofre_member_slow_seconds").filter((one) => one.seconds > 0);
     seen.members = list.map((member, at) => {
         const old = seen.members.find(({ id }) => id === member.ID);
         const hasContact = Boolean(statuses[at]) || isConnected(numbers, member.ID);
@@ -47,6 +59,7 @@ async function lookAtMembers(numbers) {
             name: member.name || member.ID,
             isLearner: Boolean(member.isLearner),
             status: statuses[at],
+            syncSeconds: syncs.find(({ id }) => id === member.ID)?.seconds,
             hasContact,
             lostAt: hasContact ? 0 : old?.lostAt || Date.now(),
         };
@@ -82,6 +95,10 @@ export function begin(show) {
 
 function seconds(since) {
     return Math.round((Date.now() - since) / 1000);
+}
+
+function milliseconds(value) {
+    return `${value.toFixed(value < 1 ? 2 : 1)} ms`;
 }
 
 function alarmed(kind) {
@@ -150,8 +167,12 @@ export function sentence() {
     if (percent >= 80) {
         return ["warn", say("nearlyFull", { percent })];
     }
-    const leader = members.find(({ id }) => id === own.leader)?.name;
-    return ["", say(members.length > 1 ? "allWell" : "alone", { count: members.length, leader })];
+    const nameOf = (member) => members.find(({ id }) => id === member)?.name;
+    const leader = nameOf(own.leader);
+    const slow = seen.slow.map(({ id, cause, seconds: time }) =>
+        say(`slow_${cause}`, { name: nameOf(id), time: milliseconds(1000 * time) }));
+    const answering = say(members.length > 1 ? "allWell" : "alone", { count: members.length, leader });
+    return [slow.length ? "warn" : "", [answering, ...slow].join(" ")];
 }
 
 /* ---- the view ---- */
@@ -175,13 +196,13 @@ function card(member, actions) {
             [say("size"), bytes(status.dbSize)],
             [say("inUse"), bytes(status.dbSizeInUse)],
             [say("lag"), say("entries", { count: newest - Number(status.raftAppliedIndex) })],
+            [say("sync"), member.syncSeconds ? milliseconds(1000 * member.syncSeconds) : "–"],
         ]) : make("p", { class: "quiet" }, member.hasContact ? say("unknown") : ""),
         status ? make("meter", { max: String(status.dbSizeQuota), value: String(status.dbSize), "aria-label": say("size") }) : null,
         actions ? actions(member) : null);
 }
 
 export function view(actions) {
-    const milliseconds = (value) => `${value.toFixed(value < 1 ? 2 : 1)} ms`;
     return make("div", {},
         make("h1", {}, say("cluster")),
         make("div", { class: "cards" }, ...(seen.own ? seen.members : []).map((member) => card(member, actions))),
