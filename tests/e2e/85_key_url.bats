@@ -56,8 +56,7 @@ is_watched() {
 
 @test "a list of 30,000 names comes in pages, and skips what is in folders" {
     ctl put many/a/1 x
-    seq -f 'many/b/%05g' 30000 | split -l 100 --filter "
-        { echo; sed 's/.*/put & x/'; echo; echo; } | $COFRECTL --endpoints $(endpoints) txn >/dev/null"
+    seq -f 'many/b/%05g: x' 30000 | ctl import - >/dev/null
     ctl put many/c x
     is "a/ b/ c " "$(curl -s "$(node_url 1)/kv/many/" | tr '\n' ' ')"
     is 30002 "$(curl -s "$(node_url 1)/kv/many/?recurse" | wc -l)"
@@ -98,10 +97,12 @@ is_watched() {
 @test "a lock is taken and released" {
     local url lock
     url=$(node_url 1)
-    lock=$(curl -sf -X POST "$url/kv/locks/job?lock&ttl=60s")
+    lock=$(curl -sf -X POST "$url/kv/locks/job?lock&ttl=600s")
     has "$lock" /kv/locks/job/
     run kv --max-time 1 -X POST "$url/kv/locks/job?lock&ttl=60s"
     has "$output" 000
+    # The client that has given up leaves the queue, and does not get the lock later.
+    wait_for 10 has_lines 1 '^locks/job/' ctl get --prefix locks/job/ --keys-only
     is " 204" "$(kv -X DELETE "$url$lock")"
     has "$(kv -X POST "$url/kv/locks/job?lock&ttl=60s")" " 200"
 }
