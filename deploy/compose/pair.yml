@@ -7,60 +7,29 @@
 name: cofre-pair
 
 x-node: &node
-  image: ${COFRE_IMAGE:-cofre:latest}
-  build: ../..
-  command: [cofre-start]
-  restart: unless-stopped
-  stop_grace_period: 20s
-  user: "10001:10001"
-  read_only: true
-  cap_drop: [ALL]
-  security_opt: ["no-new-privileges:true"]
-  healthcheck:
-    test: [CMD, /usr/local/bin/cofrectl, endpoint, health]
-    interval: 5s
-    timeout: 6s
-    retries: 6
-    start_period: 10s
-
-x-environment: &environment
-  COFRE_WITNESS: ${COFRE_WITNESS:-/witness}
-  ETCD_DATA_DIR: /var/lib/cofre/data
-  TMPDIR: /var/lib/cofre
-  ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
-  ETCD_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
-  ETCD_INITIAL_CLUSTER_TOKEN: cofre-pair
-  ETCD_INITIAL_CLUSTER: cofre1=http://cofre1:2380,cofre2=http://cofre2:2380
-  ETCD_LOG_LEVEL: ${ETCD_LOG_LEVEL:-info}
-  AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID:-}
-  AWS_SECRET_ACCESS_KEY: ${AWS_SECRET_ACCESS_KEY:-}
-  AWS_SESSION_TOKEN: ${AWS_SESSION_TOKEN:-}
-  AWS_REGION: ${AWS_REGION:-}
-  AWS_ENDPOINT_URL: ${AWS_ENDPOINT_URL:-}
+  environment:
+    COFRE_WITNESS: ${COFRE_WITNESS:-/witness}
+    ETCD_INITIAL_CLUSTER: cofre1=http://cofre1:2380,cofre2=http://cofre2:2380
+  volumes: ["${WITNESS_VOLUME:-witness}:/witness"]
 
 services:
   cofre1:
     <<: *node
-    hostname: cofre1
-    environment:
-      <<: *environment
-      ETCD_NAME: cofre1
-      ETCD_INITIAL_ADVERTISE_PEER_URLS: http://cofre1:2380
-      ETCD_ADVERTISE_CLIENT_URLS: http://cofre1:2379
-    ports: ["127.0.0.1:${COFRE_PORT1:-2379}:2379"]
-    volumes: ["data1:/var/lib/cofre", "${WITNESS_VOLUME:-witness}:/witness"]
+    extends: { file: ../../compose.yml, service: cofre1 }
   cofre2:
     <<: *node
-    hostname: cofre2
+    extends: { file: ../../compose.yml, service: cofre2 }
+
+  backup:
+    extends: { file: ../../compose.yml, service: backup }
     environment:
-      <<: *environment
-      ETCD_NAME: cofre2
-      ETCD_INITIAL_ADVERTISE_PEER_URLS: http://cofre2:2380
-      ETCD_ADVERTISE_CLIENT_URLS: http://cofre2:2379
-    ports: ["127.0.0.1:${COFRE_PORT2:-22379}:2379"]
-    volumes: ["data2:/var/lib/cofre", "${WITNESS_VOLUME:-witness}:/witness"]
+      ETCDCTL_ENDPOINTS: cofre1:2379,cofre2:2379
+
+networks:
+  cofre: {}
 
 volumes:
+  backups: {}
   data1: {}
   data2: {}
   witness: {}
