@@ -46,7 +46,7 @@ teardown() {
 configure() { # port of the backups' metrics
     sed -e "s/cofre1:2379/127.0.0.1:$(<"$DIR/1.client")/" \
         -e "s/cofre2:2379/127.0.0.1:$(<"$DIR/2.client")/" \
-        -e "s/cofre3:2379/127.0.0.1:$(<"$DIR/3.client")/" \
+        -e "s/cofre3:2379/127.0.0.1:$(<"$DIR/3.client")\", \"127.0.0.1:$(<"$DIR/4.client")/" \
         "$ROOT/deploy/monitoring/nodes.yml" >"$DIR/nodes.yml"
     sed -e "s/1[0-9]*s/1s/; s,/etc/prometheus/nodes,$DIR/nodes,; s,/etc/prometheus/,$FILES/," \
         -e "s/dns_sd_configs/static_configs/" \
@@ -75,17 +75,18 @@ metrics() {
     port=$(free_port)
     backups=$(free_port)
     URL=http://127.0.0.1:$port
-    # With TLS between members there are metrics of certificates.
-    PEER_SCHEME=https cluster_init 3 --peer-auto-tls
+    # Certificates, a witness and a webhook have metrics only where they are used.
+    PEER_SCHEME=https cluster_init 4 --peer-auto-tls --witness "$BATS_TEST_TMPDIR/witness"
     PEER_SCHEME=https cluster_start
     ctl put /a 1
+    ctl hook add unused/ "$URL/unused"
     background backup "$COFRECTL" --endpoints="$(endpoints)" \
         backup save "$DIR/backups" --every 1h --metrics-port "$backups"
     configure "$backups"
     "$PROMTOOL" check config "$DIR/prometheus.yml"
     background prometheus "$PROMETHEUS" --config.file="$DIR/prometheus.yml" \
         --storage.tsdb.path="$DIR/tsdb" --web.listen-address="127.0.0.1:$port"
-    wait_for 30 is_there 'count(up == 1) == 4'
+    wait_for 30 is_there 'count(up == 1) == 5'
     [ "$(metrics | wc -l)" -gt 20 ]
     for name in $(metrics); do
         wait_for 20 is_there "$name" || {
