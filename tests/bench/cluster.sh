@@ -161,7 +161,7 @@ pair() { # name binary
         pair_kills "$1-s3" "$2" s3://bucket/witness 10
     echo "$1: requests to the witness, leader and follower killed in turn:" \
         "$(xargs <"$work/asked")"
-    pair_puts "$1" "$2"
+    pair_puts "$1-plain" "$2"
     pair_puts "$1-witness" "$2" --witness "$work/puts-witness"
 }
 

@@ -3,9 +3,15 @@
 work=$(mktemp -d)
 pids=()
 
-# end PID...: kills the processes, and discards the shell's messages about it.
+# end PID...: kills the processes, and discards the shell's messages about it. Only
+# children of this script are killed: the id of one that has ended long ago may now be
+# that of any process or thread.
 end() {
-    kill -9 "$@" 2>/dev/null || true
+    local pid
+    for pid; do
+        ! grep -qsxE "PPid:.($$|$BASHPID)" "/proc/$pid/status" ||
+            kill -9 "$pid" 2>/dev/null || true
+    done
     wait "$@" 2>/dev/null || true
 }
 
