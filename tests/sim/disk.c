@@ -220,6 +220,19 @@ static int reserve(int fd, off_t offset, off_t size)
     return ftruncate(fd, offset + size) == 0 ? 0 : errno;
 }
 
+/* The seed decides whether small frames are written as whole sectors. The real
+ * file stays in the page cache, which holds the simulated disk. */
+static uint32_t sector_bytes(int fd)
+{
+    static const uint32_t sizes[] = {0, SECTOR, WAL_IO_BLOCK_SIZE};
+    return sizes[sim_world()->seed / 5 % 3];
+}
+
+static int set_direct(int fd, bool is_on)
+{
+    return 0;
+}
+
 void sim_disk_use(void)
 {
     static const struct wal_io faulty = {
@@ -227,6 +240,8 @@ void sim_disk_use(void)
         .fdatasync = sync_noting,
         .fallocate = reserve,
         .drop_cache = drop_cache,
+        .sector_bytes = sector_bytes,
+        .set_direct = set_direct,
     };
     wal_io = &faulty;
 }

@@ -10,6 +10,7 @@
 
 #include "base/mailbox.h"
 #include "wal/codec.h"
+#include "wal/direct.h"
 #include "wal/segment.h"
 #include "wal/wal.h"
 
@@ -40,7 +41,8 @@ struct wal_writer {
     int fd;
     uint64_t end;        /* offset of the next frame */
     uint64_t file_bytes; /* size of the segment that is being written */
-    int next_fd;         /* preallocated next segment, or -1 */
+    struct wal_direct direct;
+    int next_fd; /* preallocated next segment, or -1 */
     uint64_t next_bytes;
     bool prepare_failed; /* preallocation failed; retried when it is needed */
     uint64_t frame_number;
@@ -97,6 +99,8 @@ int wal_replay_segments(struct wal *w, const struct wal_replay *replay);
  * appending to the last one. */
 int wal_verify_segments(struct wal *w);
 
+/* Prepares w->writer for frames, after its `fd` has become another segment. */
+void wal_writer_use_segment(struct wal *w);
 /* The writer thread's body. */
 void *wal_writer_main(void *w);
 /* Writes these batches, then deletes and prepares segments as needed. */

@@ -6,16 +6,61 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/err.h"
 #include "base/file.h"
+
+/* Only ext4 and XFS are known to overwrite sectors in place. The unit is the
+ * device's physical sector: for a smaller write the device would read the rest
+ * first, and write as much. */
+static uint32_t wal_io_sector_bytes(int fd)
+{
+    struct statfs fs;
+    struct stat st;
+    if (fstatfs(fd, &fs) < 0 || fstat(fd, &st) < 0 ||
+        (fs.f_type != EXT4_SUPER_MAGIC && fs.f_type != XFS_SUPER_MAGIC)) {
+        return 0;
+    }
+    /* A partition has the queue of its parent. */
+    static const char *const queues[] = {"queue", "../queue"};
+    unsigned long bytes = 0;
+    for (size_t i = 0; i < 2 && bytes == 0; i++) {
+        char path[96];
+        struct buf text = BUF_INIT(4096);
+        snprintf(path, sizeof path,
+                 "/sys/dev/block/%u:%u/%s/physical_block_size",
+                 major(st.st_dev), minor(st.st_dev), queues[i]);
+        if (file_read(path, &text) == 0) {
+            bytes = strtoul(buf_text(&text), NULL, 10);
+        }
+        buf_release(&text);
+    }
+    return bytes && WAL_IO_BLOCK_SIZE % bytes == 0 ? (uint32_t)bytes
+                                                   : WAL_IO_BLOCK_SIZE;
+}
+
+static int wal_io_set_direct(int fd, bool is_on)
+{
+    int flags = fcntl(fd, F_GETFL);
+    return flags < 0 ? -1
+                     : fcntl(fd, F_SETFL,
+                             is_on ? flags | O_DIRECT : flags & ~O_DIRECT);
+}
 
 const struct wal_io wal_io_system = {
     .pwritev = pwritev,
     .fdatasync = fdatasync,
     .fallocate = posix_fallocate,
     .drop_cache = file_drop_cache,
+    .sector_bytes = wal_io_sector_bytes,
+    .set_direct = wal_io_set_direct,
 };
 
 const struct wal_io *wal_io = &wal_io_system;

@@ -5,11 +5,15 @@
 #ifndef WAL_IO_H
 #define WAL_IO_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 #include <sys/uio.h>
 
 #include "base/slice.h"
+
+/* The size of a block of the file system, and the largest one of a sector. */
+enum { WAL_IO_BLOCK_SIZE = 4096 };
 
 struct wal_io {
     ssize_t (*pwritev)(int fd, const struct iovec *iov, int count,
@@ -17,6 +21,10 @@ struct wal_io {
     int (*fdatasync)(int fd);
     int (*fallocate)(int fd, off_t offset, off_t size); /* returns an errno */
     int (*drop_cache)(int fd);
+    /* The unit for direct writes to the file, a power of two up to
+     * WAL_IO_BLOCK_SIZE; 0: they save nothing on its file system. */
+    uint32_t (*sector_bytes)(int fd);
+    int (*set_direct)(int fd, bool is_on); /* O_DIRECT; 0 or -1 */
 };
 
 /* &wal_io_system, unless a test has replaced it before it opens a log. */

@@ -111,6 +111,7 @@ void wal_close(struct wal *w)
     mailbox_release(&w->returned);
     mailbox_release(&w->inbox);
     wal_segments_release(&w->writer.segments);
+    wal_direct_release(&w->writer.direct);
     buf_release(&w->writer.conf);
     free(w->dir);
     free(w);
@@ -119,6 +120,7 @@ void wal_close(struct wal *w)
 static int wal_start(struct wal *w)
 {
     w->state = w->writer.state;
+    wal_writer_use_segment(w);
     atomic_store(&w->segment_count, w->writer.segments.count);
     if (w->config.no_thread) {
         return 0;

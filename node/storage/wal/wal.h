@@ -4,7 +4,7 @@
  * describes the format. One writer thread appends the batches that the loop
  * submits, and calls fdatasync once for all that have arrived since the
  * previous call (group commit). Under load it delays the next group, so that
- * one sync serves more entries.
+ * one sync serves more entries. Small groups bypass the page cache (direct.h).
  *
  * On the path of a Put: replica -> wal_entry() ... wal_submit() on the loop
  * thread -> writer thread: write, fdatasync -> `notify` -> the loop reads

@@ -102,6 +102,14 @@ static int prepare_for(struct wal *w, uint64_t need)
     return 0;
 }
 
+/* Without syncs the page cache joins small frames, which is cheaper still. */
+void wal_writer_use_segment(struct wal *w)
+{
+    if (!w->config.no_fsync) {
+        wal_direct_begin_segment(&w->writer.direct, w->writer.fd);
+    }
+}
+
 static int switch_segment(struct wal *w, uint64_t need)
 {
     struct wal_writer *wr = &w->writer;
@@ -129,6 +137,7 @@ static int switch_segment(struct wal *w, uint64_t need)
     wr->next_fd = -1;
     wr->end = end;
     wr->file_bytes = wr->next_bytes;
+    wal_writer_use_segment(w);
     wal_segments_add(
         &wr->segments,
         (struct wal_segment){header.sequence, header.state.last_index + 1});
@@ -192,14 +201,18 @@ static void delete_released(struct wal *w)
 
 static int timed_write(struct wal *w, struct iovec *iov, int count)
 {
+    struct wal_writer *wr = &w->writer;
     uint64_t began_ns = clock_now_ns();
-    int err = wal_io_write(w->writer.fd, iov, count, w->writer.end);
+    int err = wal_direct_append(&wr->direct, wr->fd, wr->file_bytes, iov, count,
+                                wr->end);
     int saved = errno;
     atomic_store(&w->write_ns_last, clock_now_ns() - began_ns);
     errno = saved;
     return err;
 }
 
+/* A direct write waits for the device, which otherwise the sync does. So its
+ * time counts as that of the sync, by which operators judge a disk. */
 static int timed_sync(struct wal *w)
 {
     if (w->config.no_fsync || HAS_BUG(NO_SYNC)) {
@@ -209,6 +222,9 @@ static int timed_sync(struct wal *w)
     int err = wal_io_sync(w->writer.fd);
     int saved = errno;
     uint64_t ns = clock_now_ns() - began_ns;
+    if (w->writer.direct.is_on) {
+        ns += atomic_load(&w->write_ns_last);
+    }
     atomic_fetch_add(&w->fsync_count, 1);
     atomic_fetch_add(&w->fsync_ns_total, ns);
     atomic_store(&w->fsync_ns_last, ns);

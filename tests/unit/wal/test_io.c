@@ -51,12 +51,15 @@ static int test_fallocate(int fd, off_t offset, off_t size)
     return posix_fallocate(fd, offset, size);
 }
 
-static const struct wal_io test_io = {test_pwritev, test_fdatasync,
-                                      test_fallocate};
+static struct wal_io test_io;
 
 static int setup(void **state)
 {
     (void)state;
+    test_io = wal_io_system;
+    test_io.pwritev = test_pwritev;
+    test_io.fdatasync = test_fdatasync;
+    test_io.fallocate = test_fallocate;
     wal_io = &test_io;
     writes_left = syncs_left = reserves_left = 1000000;
     failure = EIO;
