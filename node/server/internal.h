@@ -7,6 +7,7 @@
 #include "base/histogram.h"
 #include "base/unread.h"
 #include "config/config.h"
+#include "flush_rule.h"
 #include "formation/formation.h"
 #include "grpc/grpc.h"
 #include "health.h"
@@ -26,8 +27,8 @@ enum {
     NODE_LOG_BYTES_WAITED_MAX = 256 << 20,
     NODE_UNSTABLE_BYTES_MAX = 32 << 20,     /* applied before they are synced */
     NODE_UNCOMMITTED_BYTES_MAX = 128 << 20, /* for uncommitted proposals */
-    NODE_FLUSH_INTERVAL_MS = 5000, /* longest time between flushes to LMDB */
-    NODE_TRIM_INTERVAL_MS = 2000,  /* between checks for memory to free */
+    NODE_FLUSH_TICK_MS = 1000,    /* between calls of node_flush_tick() */
+    NODE_TRIM_INTERVAL_MS = 2000, /* between checks for memory to free */
 
     /* At most this many of the pool's four threads prefetch. */
     NODE_PREFETCHERS = 3,
@@ -216,6 +217,7 @@ struct node {
 
     uint64_t request_ids; /* counter in the lower 48 bits of an id */
     uint64_t request_prefix;
+    struct flush_rule flush_rule;
     bool flushing;
     bool ready; /* published, and the cluster version is known */
     bool stopping;
@@ -289,6 +291,11 @@ int node_store_open(struct node *n);
 void node_store_close(struct node *n);
 /* Freezes the delta and commits it to LMDB, unless it is empty. */
 void node_flush(struct node *n);
+/* The events of flush_rule.h: an entry is about to be applied, a batch of
+ * entries was applied, a second has passed. The last two may start a flush. */
+void node_flush_add_entry(struct node *n, const struct raft_entry *e);
+void node_flush_end_batch(struct node *n);
+void node_flush_tick(struct node *n);
 /* Asserts the order of indexes: entries released from the log <= flushed ones,
  * and applied entries <= the commit index. */
 void node_store_check(const struct node *n);

@@ -91,6 +91,7 @@ static void replica_callbacks_apply_one(void *ctx, const struct raft_entry *e,
     if (e->index <= mvcc_applied_index(n->mvcc)) {
         return; /* covered by the snapshot that was just installed */
     }
+    node_flush_add_entry(n, e);
     if (e->type == RAFT_ENTRY_NORMAL && e->data) {
         replica_callbacks_apply_normal(n, e, p);
         return;
@@ -161,25 +162,13 @@ void node_offer_snapshot(struct node *n)
     }
 }
 
-/* The number of entries triggers a flush only if --snapshot-count is set, since
- * larger flushes cost less. */
-static bool replica_callbacks_wants_flush(const struct node *n)
-{
-    uint64_t count = n->config->snapshot_count;
-    return mvcc_wants_flush(n->mvcc) ||
-           (count != CONFIG_SNAPSHOT_COUNT &&
-            mvcc_applied_index(n->mvcc) - mvcc_durable_index(n->mvcc) >= count);
-}
-
 static void replica_callbacks_applied(void *ctx)
 {
     struct node *n = ctx;
     node_check_joined(n);
     api_applied(n->api);
     node_offer_snapshot(n);
-    if (replica_callbacks_wants_flush(n)) {
-        node_flush(n);
-    }
+    node_flush_end_batch(n);
 }
 
 static void replica_callbacks_install(void *ctx,

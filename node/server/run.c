@@ -55,7 +55,7 @@ static void run_on_tick(void *ctx)
 
 static void run_on_flush_timer(void *ctx)
 {
-    node_flush(ctx);
+    node_flush_tick(ctx);
 }
 
 static void run_on_trim_timer(void *ctx)
@@ -120,7 +120,7 @@ static void run_start_timers(struct node *n)
     n->tick = timer_new(n->loop, run_on_tick, n);
     timer_start(n->tick, tick, tick);
     n->flush_timer = timer_new(n->loop, run_on_flush_timer, n);
-    timer_start(n->flush_timer, NODE_FLUSH_INTERVAL_MS, NODE_FLUSH_INTERVAL_MS);
+    timer_start(n->flush_timer, NODE_FLUSH_TICK_MS, NODE_FLUSH_TICK_MS);
     n->trim_timer = timer_new(n->loop, run_on_trim_timer, n);
     timer_start(n->trim_timer, NODE_TRIM_INTERVAL_MS, NODE_TRIM_INTERVAL_MS);
     node_space_start(n);

@@ -269,10 +269,47 @@ static void store_flushed(void *ctx, int err)
 
 void node_flush(struct node *n)
 {
-    if (n->flushing ||
-        mvcc_durable_index(n->mvcc) == mvcc_applied_index(n->mvcc)) {
+    if (n->flushing) {
         return;
     }
-    n->flushing = true;
-    mvcc_flush(n->mvcc, store_flushed, n);
+    n->flush_rule = (struct flush_rule){0};
+    if (mvcc_durable_index(n->mvcc) != mvcc_applied_index(n->mvcc)) {
+        n->flushing = true;
+        mvcc_flush(n->mvcc, store_flushed, n);
+    }
+}
+
+void node_flush_add_entry(struct node *n, const struct raft_entry *e)
+{
+    flush_rule_add_entry(&n->flush_rule, bytes_slice(e->data).size,
+                         store_clock_ms, n);
+}
+
+/* The number of entries triggers a flush only if --snapshot-count is set, since
+ * larger flushes cost less. */
+void node_flush_end_batch(struct node *n)
+{
+    uint64_t count = n->config->snapshot_count;
+    if (flush_rule_end_batch(&n->flush_rule, store_clock_ms(n)) ||
+        mvcc_wants_flush(n->mvcc, n->flush_rule.old_bytes) ||
+        (count != CONFIG_SNAPSHOT_COUNT &&
+         mvcc_applied_index(n->mvcc) - mvcc_durable_index(n->mvcc) >= count)) {
+        node_flush(n);
+    }
+}
+
+/* A repair ends only when the store has the entries. And a start reads the
+ * members from the store, so it should have a change of them soon. */
+void node_flush_tick(struct node *n)
+{
+    if (n->mvcc == NULL) {
+        return; /* a snapshot is being installed */
+    }
+    bool is_urgent = n->log_is_damaged || n->repair.has_damaged_file ||
+                     n->conf_index > mvcc_durable_index(n->mvcc);
+    /* A running flush has the older part of the changes. */
+    uint64_t bytes = n->flushing ? 0 : mvcc_delta_bytes(n->mvcc);
+    if (flush_rule_tick(&n->flush_rule, bytes, is_urgent)) {
+        node_flush(n);
+    }
 }

@@ -27,7 +27,7 @@ const struct flag flag_table[] = {
      AT(store_scrub_period_ns), FLAG_DURATION, FLAG_WORKS, 0, FLAGS_STORE},
     {"snapshot-count", "10000",
      "applied entries after which the store is written, if not the default: "
-     "it is written by size and age at the latest",
+     "it is written by size, replay time and age at the latest",
      AT(snapshot_count), FLAG_UINT, FLAG_WORKS, CONFIG_SNAPSHOT_COUNT,
      FLAGS_STORE},
     {"snapshot-catchup-entries", "5000",

@@ -388,9 +388,10 @@ void mvcc_flush(struct mvcc *m, void (*done)(void *ctx, int err), void *ctx)
     mvcc_flush_if_pending(m);
 }
 
-bool mvcc_wants_flush(const struct mvcc *m)
+bool mvcc_wants_flush(const struct mvcc *m, uint64_t old_bytes)
 {
-    return m->frozen == NULL && m->active->bytes >= m->flush_bytes;
+    uint64_t extra = old_bytes < m->flush_bytes ? old_bytes : m->flush_bytes;
+    return m->frozen == NULL && m->active->bytes >= m->flush_bytes + extra;
 }
 
 uint64_t mvcc_durable_index(const struct mvcc *m)

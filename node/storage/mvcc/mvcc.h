@@ -209,8 +209,11 @@ uint64_t mvcc_durable_term(const struct mvcc *m);
 uint64_t mvcc_applied_index(const struct mvcc *m);
 uint64_t mvcc_applied_term(const struct mvcc *m);
 uint64_t mvcc_delta_bytes(const struct mvcc *m);
-/* True when the delta is large enough for a flush and no flush runs. */
-bool mvcc_wants_flush(const struct mvcc *m);
+/* True when the delta is large enough for a flush and no flush runs.
+ * `old_bytes`, the size that it had some seconds ago, raises the limit up to
+ * twice its value: under load a second delta fills during the flush, and a
+ * delta that grows slowly can use the memory of both. */
+bool mvcc_wants_flush(const struct mvcc *m, uint64_t old_bytes);
 /* Freezes the delta and the staged rows and commits them in the background;
  * `done` (may be NULL) runs on the loop when they are durable. A call during a
  * flush starts another one after it; further calls until then share that

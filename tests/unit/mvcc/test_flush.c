@@ -165,7 +165,7 @@ static void test_staged(void **state)
 static int puts_until_flush(struct fixture *f, int stride)
 {
     int count = 0;
-    while (!mvcc_wants_flush(f->m)) {
+    while (!mvcc_wants_flush(f->m, 0)) {
         char key[16];
         snprintf(key, sizeof key, "key-%06d", count++ * stride % 20000);
         fixture_put(f, key, "v");
@@ -195,6 +195,27 @@ static void test_size_learned(void **state)
     puts_until_flush(&f, 1);
     int again = puts_until_flush(&f, 1);
     assert_true(again < spread - spread / 4);
+    fixture_close(&f);
+}
+
+/* Old bytes raise the limit of the delta, at most to twice its value. */
+static void test_slow_delta_is_larger(void **state)
+{
+    enum { LIMIT = 100 << 10 };
+    static const uint64_t old_bytes[] = {0, LIMIT / 2, LIMIT, 10 * LIMIT};
+    static const uint64_t wanted[] = {LIMIT, LIMIT * 3 / 2, 2 * LIMIT,
+                                      2 * LIMIT};
+    struct fixture f;
+    fixture_new(&f);
+    mvcc_close(f.m);
+    struct mvcc_config config = {.db = f.db, .flush_bytes_max = LIMIT};
+    assert_int_equal(mvcc_open(&config, &f.m), 0);
+    for (size_t i = 0; i < 4; i++) {
+        while (!mvcc_wants_flush(f.m, old_bytes[i])) {
+            fixture_put(&f, "key", "v");
+        }
+        assert_in_range(mvcc_delta_bytes(f.m), wanted[i], wanted[i] + 1000);
+    }
     fixture_close(&f);
 }
 
@@ -263,9 +284,13 @@ static void test_empty_entry(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_disk_full), cmocka_unit_test(test_corrupt_record),
-        cmocka_unit_test(test_staged),    cmocka_unit_test(test_size_learned),
-        cmocka_unit_test(test_queue),     cmocka_unit_test(test_empty_entry),
+        cmocka_unit_test(test_disk_full),
+        cmocka_unit_test(test_corrupt_record),
+        cmocka_unit_test(test_staged),
+        cmocka_unit_test(test_size_learned),
+        cmocka_unit_test(test_slow_delta_is_larger),
+        cmocka_unit_test(test_queue),
+        cmocka_unit_test(test_empty_entry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
