@@ -3,11 +3,13 @@
 # (floor.c) in one run: requests/s, server CPU per request, p50/p99, memory,
 # fdatasyncs.
 #   tests/bench/bench.sh [one] [three] [keys] [api] [threads] [beside] [tls]
-#       [users] [failover] [pair] [catchup] [compaction] [kubernetes] [slow_disk] [frozen_leader] [far]  (default: all)
+#       [users] [failover] [pair] [catchup] [compaction] [kubernetes] [slow_disk] [frozen_leader] [far]
+#       [wear]  (default: all)
 # The server runs on core 0, the load on core 1. ETCD names the etcd for the
 # comparison ("": none); by default it is found or built by tests/lib/peers.sh.
 # SCALE is the number of machines of the Kubernetes cluster (default: 5000),
-# MINUTES the duration of its load (2), N the number of requests per row
+# MINUTES the duration of its load and of those of `wear` (2), SECTOR the sector
+# size of the device for `wear` (512), N the number of requests per row
 # (100000; expensive requests are fewer), KILLS the number of killed leaders
 # (50). h2load counts gRPC errors as successes, so rows of writes are checked by
 # the store's revision. Our own load programs check every response.
@@ -33,11 +35,13 @@ N=${N:-100000}
 . "$here/kubernetes.sh"
 # shellcheck source=tests/bench/slow.sh
 . "$here/slow.sh"
+# shellcheck source=tests/bench/wear.sh
+. "$here/wear.sh"
 
 echo "cofre bench on $(date -u +%F), $(nproc) cores, $(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1), $N requests a row"
 etcd=$(find_etcd || true)
 [ -n "$etcd" ] || echo "no etcd to compare with: set ETCD=, or install go"
-[ $# -gt 0 ] || set -- one three keys api threads beside tls users failover pair catchup compaction kubernetes
+[ $# -gt 0 ] || set -- one three keys api threads beside tls users failover pair catchup compaction kubernetes wear
 for what; do
     case $what in
     one)
@@ -92,13 +96,13 @@ for what; do
         far_network cofre "$BUILD/cofre" "${ROUND_TRIP_MS:-80}" "${LOSS:-5}"
         [ -z "$etcd" ] || far_network etcd "$etcd" "${ROUND_TRIP_MS:-80}" "${LOSS:-5}"
         ;;
-    failover | catchup | compaction | slow_disk | frozen_leader)
+    failover | catchup | compaction | slow_disk | frozen_leader | wear)
         echo
         "$what" cofre "$BUILD/cofre"
         [ -z "$etcd" ] || "$what" etcd "$etcd"
         ;;
     *)
-        echo "usage: bench.sh [one] [three] [keys] [api] [threads] [beside] [tls] [users] [failover] [pair] [catchup] [compaction] [kubernetes] [slow_disk] [frozen_leader] [far]" >&2
+        echo "usage: bench.sh [one] [three] [keys] [api] [threads] [beside] [tls] [users] [failover] [pair] [catchup] [compaction] [kubernetes] [slow_disk] [frozen_leader] [far] [wear]" >&2
         exit 2
         ;;
     esac

@@ -2,6 +2,7 @@
 # shellcheck shell=bash disable=SC2154 # set by those who source it
 work=$(mktemp -d)
 pids=()
+mounts=()
 
 # end PID...: kills the processes, and discards the shell's messages about it. Only
 # children of this script are killed: the id of one that has ended long ago may now be
@@ -17,6 +18,7 @@ end() {
 
 cleanup() {
     [ "${#pids[@]}" = 0 ] || end "${pids[@]}"
+    [ "${#mounts[@]}" = 0 ] || umount --quiet --lazy "${mounts[@]}" || true
     rm -rf "$work"
 }
 trap cleanup EXIT

@@ -112,7 +112,7 @@ static double put_many(struct bench *b, uint64_t count, uint64_t keys,
         }
         put_s += now_s(CLOCK_THREAD_CPUTIME_ID) - start;
         kvdb_poll(b->db);
-        if (mvcc_wants_flush(b->m)) {
+        if (mvcc_wants_flush(b->m, 0)) {
             mvcc_flush(b->m, NULL, NULL);
         }
         while (mvcc_delta_bytes(b->m) > 24u << 20) {

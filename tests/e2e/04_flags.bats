@@ -284,7 +284,7 @@ commits() {
         '$1 == "etcd_disk_backend_commit_duration_seconds_count" { print $2 }'
 }
 
-# By default the store is flushed every few seconds at most.
+# By default a hundred small puts cause no flush.
 @test "--snapshot-count: number of entries after which the store is written" {
     local i before
     start_good --snapshot-count=10

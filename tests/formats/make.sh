@@ -49,8 +49,8 @@ ctl put --lease="$lease" leased "kept alive" >/dev/null
 learner=$(ctl member add gone --learner \
     --peer-urls "http://127.0.0.1:$(free_port)" | awk '{ print $2; exit }')
 ctl member remove "$learner" >/dev/null
-# Flushes the previous writes to the store. The following ones are only in the
-# log.
+# An idle node flushes the previous writes to the store. The following ones are
+# only in the log.
 ctl defrag >/dev/null
 sleep 7
 for i in $(seq 1 30); do ctl put "b/$i" "only in the log $i"; done >/dev/null
