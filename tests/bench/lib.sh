@@ -10,11 +10,10 @@ mounts=()
 end() {
     local pid
     for pid; do
-        ! grep -qsxE "PPid:.($$|$BASHPID)" "/proc/$pid/status" ||
-            kill -9 "$pid" 2>/dev/null || true
+        ! grep -qsxE "PPid:.($$|$BASHPID)" "/proc/$pid/status" || kill -9 "$pid" || true
     done
-    wait "$@" 2>/dev/null || true
-}
+    wait "$@" || true
+} 2>/dev/null
 
 cleanup() {
     [ "${#pids[@]}" = 0 ] || end "${pids[@]}"
