@@ -178,7 +178,11 @@ static void snapshot_in_repair_store(struct node_install *in)
         snapshot_in_end(in);
         return;
     }
-    if (!snapshot_in_is_in_log(in)) {
+    if (snapshot_in_is_in_log(in)) {
+        /* The entries may not be durable yet, and the store must never be ahead
+         * of the log. */
+        boot_sync_log(n->wal);
+    } else {
         snapshot_in_write_record(n, in);
     }
     if (snapshot_in_replace_store(n, in->index) != 0) {
