@@ -118,6 +118,19 @@ waits_for_a_word() {
     wait_for 15 holds 3 three
 }
 
+@test "a member that restarts during the request for its repair raises no alarm" {
+    background mock /usr/bin/python3 "$ROOT/tests/e2e/differing_mock.py" \
+        "$(<"$DIR/3.peer")" "$DIR/restarts"
+    node_start 1 --corrupt-check-time=200ms
+    node_start 2 --corrupt-check-time=200ms
+    checked_again() { [ "$(grep -c 'refused /members/hashkv' "$DIR/mock.log")" -ge 3 ]; }
+    wait_for 30 checked_again
+    is "" "$(alarms)"
+    # A member that continues with its wrong store does.
+    returns_unrepaired() { rm -f "$DIR/restarts" && has_alarm CORRUPT; }
+    wait_for 30 returns_unrepaired
+}
+
 @test "members that hold the same raise no alarm" {
     rm -rf "$DIR/3.data"
     cp -r "$DIR/right/3.data" "$DIR/"

@@ -34,6 +34,7 @@ struct node_corruption {
     int64_t agreed_revision;
     /* Since when members differ without a majority; 0: they do not. */
     uint64_t undecided_ms, compaction_undecided_ms;
+    uint64_t unanswered; /* gave no response to the last request for a repair */
     void (*first_done)(struct node *n, int err);
 };
 
@@ -54,6 +55,14 @@ static void corruption_raise_alarms(struct node *n, const uint64_t *ids,
     }
 }
 
+/* Starts the next check after AGAIN_MS, and the following ones after the usual
+ * period. */
+static void corruption_retry_soon(struct timer *t, int64_t period_ns)
+{
+    uint64_t ms = (uint64_t)period_ns / 1000000;
+    timer_start(t, AGAIN_MS, ms || period_ns == 0 ? ms : 1);
+}
+
 /* ---- a member that differs from a majority ---- */
 
 struct repair_request {
@@ -61,15 +70,35 @@ struct repair_request {
     uint64_t member;
 };
 
+/* A member that gives no response may be restarting for its repair already. The
+ * alarm would stop all writes, so the hashes are compared once more. */
 static void corruption_repair_answered(void *ctx, int err, int status,
                                        const char *cluster_id,
                                        struct slice body)
 {
     struct repair_request *v = ctx;
-    if ((err || status != 202) && corruption_leads(v->node)) {
-        corruption_raise_alarms(v->node, &v->member, 1);
-    }
+    struct node *n = v->node;
+    struct node_corruption *c = n->corruption;
+    uint64_t id = v->member;
     free(v);
+    if (!corruption_leads(n)) {
+        return;
+    }
+    bool checks_again = err && c->unanswered != id;
+    c->unanswered = checks_again ? id : 0;
+    if (checks_again) {
+        c->agreed_revision = 0;
+        if (c->periodic) {
+            corruption_retry_soon(c->periodic,
+                                  n->config->corrupt_check_time_ns);
+        }
+        if (c->compactions) {
+            corruption_retry_soon(c->compactions,
+                                  n->config->compact_hash_check_time_ns);
+        }
+    } else if (err || status != 202) {
+        corruption_raise_alarms(n, &id, 1);
+    }
 }
 
 static void corruption_request_repair(struct node *n, uint64_t id)
@@ -130,14 +159,6 @@ static bool corruption_should_retry(struct node *n, bool is_undecided,
                  LOG_ID("local-member-id", n->id));
     }
     return now < *since_ms + WAIT_MS;
-}
-
-/* Starts the next check after AGAIN_MS, and the following ones after the usual
- * period. */
-static void corruption_retry_soon(struct timer *t, int64_t period_ns)
-{
-    uint64_t ms = (uint64_t)period_ns / 1000000;
-    timer_start(t, AGAIN_MS, ms || period_ns == 0 ? ms : 1);
 }
 
 /* Ends a check that cannot be completed. ERR_CANCELED and ERR_CLOSED mean that
