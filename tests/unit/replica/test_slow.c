@@ -350,6 +350,22 @@ static void the_highest_priority_leads_even_with_a_slow_disk(void **state)
     site_end();
 }
 
+/* The preferred member is reachable for 20 s of each half minute. */
+static void a_flapping_favourite_leads_ever_less_often(void **state)
+{
+    struct host *first = start_led_by(1, prefer_host_3);
+    uint64_t term = 0;
+    site.put_period_ms = 1000;
+    for (int i = 0; i < 40; i++) {
+        term = i == 20 ? replica_term(first->replica) : term;
+        site_run(20 * SECOND);
+        host_of(3)->frozen_until_ms = site.now_ms + 10 * SECOND;
+        site_run(10 * SECOND);
+    }
+    assert_in_range(replica_term(first->replica) - term, 0, 2);
+    site_end();
+}
+
 static void a_member_that_stops_gets_no_leadership(void **state)
 {
     start_led_by(1, prefer_host_3);
@@ -431,6 +447,7 @@ int main(void)
         cmocka_unit_test(the_rest_period_grows),
         cmocka_unit_test(unsynced_entries_are_applied_up_to_a_limit),
         cmocka_unit_test(the_highest_priority_leads_even_with_a_slow_disk),
+        cmocka_unit_test(a_flapping_favourite_leads_ever_less_often),
         cmocka_unit_test(a_member_that_stops_gets_no_leadership),
         cmocka_unit_test(priorities_that_exclude_all_count_as_equal),
         cmocka_unit_test(move_leader_holds_for_an_hour),
