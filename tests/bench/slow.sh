@@ -11,7 +11,7 @@ slow_members() { # name binary
 }
 
 term() {
-    ctl "127.0.0.1:${ports[${1:-0}]}" endpoint status -w json |
+    ctl "127.0.0.1:${ports[0]}" endpoint status -w json |
         sed 's/.*"raftTerm":\([0-9]*\).*/\1/'
 }
 
@@ -83,6 +83,7 @@ frozen_leader() { # name binary
 
 # Runs in a network namespace of its own, where far_link is the only link.
 far_network() { # name binary ROUND_TRIP_MS LOSS_PERCENT
+    # shellcheck disable=SC2034 # members() reads peer_host
     local lead link peer_host=10.97.47.2 peer_listen=10.97.47.1 GAP_RETRY_MS=$((4 * $3))
     ip link set lo up
     ip tuntap add far mode tun
