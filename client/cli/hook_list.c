@@ -20,7 +20,7 @@ struct hook_view {
     struct cli *x;
     const char *name;
     json_t *row, *progress; /* NULL: there is none */
-    int64_t revision;       /* of the store */
+    int64_t revision;       /* the store's revision */
     int64_t delivered;
     uint64_t behind; /* changes that the target does not have */
     bool is_compacted, is_over;

@@ -16,7 +16,7 @@
 
 struct lock_claim {
     struct slice name, key, value;
-    int64_t revision;          /* of the key's creation */
+    int64_t revision;          /* the key's create_revision */
     struct who_change *caller; /* only for holders */
 };
 

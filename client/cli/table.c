@@ -10,7 +10,7 @@
 
 enum { COLUMN_MIN = 8 }; /* columns are not made narrower than this */
 
-static size_t width_max; /* of a table; 0: no limit */
+static size_t width_max; /* columns of a table; 0: no limit */
 
 void cli_table_fit(size_t width)
 {

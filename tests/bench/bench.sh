@@ -3,8 +3,8 @@
 # (floor.c) in one run: requests/s, server CPU per request, p50/p99, memory,
 # fdatasyncs.
 #   tests/bench/bench.sh [one] [three] [keys] [api] [threads] [beside] [tls]
-#       [users] [failover] [pair] [catchup] [compaction] [kubernetes] [slow_disk] [frozen_leader] [far]
-#       [wear]  (default: all)
+#       [users] [failover] [pair] [catchup] [compaction] [kubernetes]
+#       [wear] [slow_disk] [frozen_leader] [far]  (default: all but the last three)
 # The server runs on core 0, the load on core 1. ETCD names the etcd for the
 # comparison ("": none); by default it is found or built by tests/lib/peers.sh.
 # SCALE is the number of machines of the Kubernetes cluster (default: 5000),

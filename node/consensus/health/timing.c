@@ -217,9 +217,11 @@ void health_timing_tick(struct health *h, const struct raft_status *now,
     }
     if (rank) {
         /* A leader steps down at most two election timeouts after the last
-         * response of a majority. */
+         * response of a majority. A leader that stalls counts no ticks, so a
+         * timeout below the default does not shorten this time. */
         t->overlap_until_ms =
-            h->order.arrived_ms + 2 * (uint64_t)t->election_ms;
+            h->order.arrived_ms +
+            2 * timing_max(t->election_ms, DEFAULT_ELECTION_MS);
     }
     t->has_rank = rank != 0;
     uint32_t heartbeat_ms =

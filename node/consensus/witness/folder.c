@@ -56,7 +56,7 @@ struct witness_folder {
     struct witness_storage_done done;
     struct loop *loop;
     char *path;
-    struct rng names; /* of temporary files, which differ between members */
+    struct rng names;         /* draws unique names for temporary files */
     struct folder_work *work; /* under way; NULL: none */
 };
 

@@ -150,7 +150,7 @@ void hook_encode_gap(struct hook *h)
 
 struct hook_state_page {
     struct hook *hook;
-    struct slice end; /* of the prefix */
+    struct slice end; /* the prefix's range_end */
     uint32_t count;
     bool has_more;
 };

@@ -62,7 +62,7 @@ struct hooks_post {
 
 /* Outcome of a POST. */
 struct hooks_result {
-    int status;              /* of the HTTP response; 0: there was none */
+    int status;              /* HTTP status; 0: there was no response */
     const char *cause;       /* if `status` is 0: the reason */
     const char *location;    /* header Location; "": none */
     uint64_t retry_after_ms; /* header Retry-After; 0: none */

@@ -17,7 +17,7 @@ struct hook_row {
 };
 struct hook_progress {
     int64_t revision;     /* everything up to here was delivered */
-    int64_t mod_revision; /* of the key; 0: there is none */
+    int64_t mod_revision; /* 0: the key does not exist */
     char *error;          /* NULL: the last POST succeeded */
     int64_t since_s;
 };

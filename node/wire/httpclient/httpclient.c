@@ -40,13 +40,13 @@ struct httpclient_call {
     /* Without its texts. `body` is the part that was not sent yet. */
     struct httpclient_request request;
     struct httpclient_target target;
-    struct buf head; /* of the request */
+    struct buf head; /* the request's head */
     bool is_head_sent;
     struct dial *dial; /* while connecting */
     struct conn *conn; /* while connected */
     struct timer *timer;
     struct http1 http;
-    struct buf body; /* of the response */
+    struct buf body; /* the response's body */
     int err; /* the request itself is malformed, and `cause` has the reason */
     bool is_head_request; /* the response has no body */
     bool is_complete;     /* the parser has read a whole response */

@@ -36,7 +36,7 @@ struct httpclient_call;
 
 enum {
     HTTPCLIENT_URL_BYTES_MAX = 2048,
-    HTTPCLIENT_HEAD_BYTES_MAX = 32 << 10, /* of a request or a response */
+    HTTPCLIENT_HEAD_BYTES_MAX = 32 << 10, /* applies in both directions */
 };
 
 /* Valid during the callback. */

@@ -85,6 +85,9 @@ static void a_rack_replaces_a_dead_leader_within_500_ms(void **state)
         assert_election_ms(250);
         leader->frozen_until_ms = forever;
         assert_in_range(site_run_until_replaced(leader, MINUTE), 200, 499);
+        assert_in_range(
+            health_overlap_ms(replica_health(site_leader()->replica)), 1450,
+            2000);
         site_run(SECOND);
         assert_int_equal(status_of(site_leader())->election_ms, 1000);
         site_end();

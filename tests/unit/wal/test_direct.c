@@ -14,7 +14,7 @@ static struct {
     uint32_t sector_bytes; /* as reported to the log */
     uint32_t alignment;    /* as required */
     bool refuses_direct;
-    int direct_errno; /* of direct writes; 0: they succeed */
+    int direct_errno; /* 0: direct writes succeed */
     ino_t direct_inode;
     uint64_t direct_writes, cached_writes, bytes;
 } disk;

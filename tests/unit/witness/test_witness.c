@@ -13,7 +13,7 @@
 enum { ID = 0xabc, A = 1, B = 2 };
 
 static struct loop *loop;
-static char *dir; /* of this test */
+static char *dir; /* this test's folder */
 static char *path;
 
 /* The last results. */
@@ -163,7 +163,7 @@ static void test_replaced(void **state)
 {
     struct witness *w = open_witness(path);
     create(w, ID, 5);
-    create(w, ID + 1, 4); /* of a leader that was replaced */
+    create(w, ID + 1, 4); /* a replaced leader creates one */
     assert_int_equal(created_err, ERR_REFUSED);
     create(w, ID + 1, 5);
     assert_int_equal(created_err, 0);
