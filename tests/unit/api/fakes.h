@@ -431,7 +431,8 @@ static inline int world_new(void **state)
         .request_timeout_ms = 7000,
         .strict_reconfig = true,
         .callbacks = {fake_keepalive, NULL, fake_promote, fake_connected, NULL,
-                      fake_id, fake_version, fake_downgrade, NULL},
+                      .next_request_id = fake_id,
+                      .cluster_version = fake_version, fake_downgrade, NULL},
     };
     fake.api = api_new(&config);
     api_set_joined(fake.api);
