@@ -196,7 +196,11 @@ static bool join_broadcasts(struct hub_broadcast *b)
     {
         struct hub_broadcast *other =
             container_of(it, struct hub_broadcast, in_group);
-        if (other == b || !b->is_live || !other->is_live) {
+        /* Broadcasts are created in the order of the list. */
+        if (!b->is_live || !other->is_created) {
+            break;
+        }
+        if (other == b || !other->is_live) {
             continue;
         }
         if (hub_moves_to_other(b, other)) {

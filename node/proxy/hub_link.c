@@ -115,17 +115,13 @@ void hub_broadcast_drop(struct hub_broadcast *b)
 }
 
 /* Whether a new or returning watcher may join this broadcast instead of getting
- * its own. Not while another watcher of its stream waits for "created": clients
- * are answered in order. If the member has not answered yet, the broadcast must
+ * its own. If the member has not answered yet, the broadcast must
  * begin where the watcher does; the member's check of the token then counts for
  * both. Later the broadcast must have caught up and not be ahead of the
  * watcher, and a watcher with a token cannot join, since no member would check
  * its token. */
 static bool may_join(const struct hub_watcher *w, const struct hub_broadcast *b)
 {
-    if (w->stream->created_pending > !w->is_created_sent) {
-        return false;
-    }
     if (!b->is_created) {
         return b->next == w->next;
     }
@@ -138,13 +134,18 @@ void hub_subscribe(struct hub_watcher *w)
     struct hub_link *l = w->stream->link;
     struct hub_group *g = group_of(l, w->key, w->end);
     struct hub_broadcast *found = NULL;
+    /* Clients are answered in order, so no watcher joins while another one of
+     * its stream waits for "created". Each of these has its own broadcast, and
+     * a burst of them must not be searched. */
+    bool must_wait = w->stream->created_pending > !w->is_created_sent;
     list_each(it, safe, &g->broadcasts)
     {
         struct hub_broadcast *b =
             container_of(it, struct hub_broadcast, in_group);
-        if (found == NULL && may_join(w, b)) {
-            found = b;
+        if (must_wait || found) {
+            break;
         }
+        found = may_join(w, b) ? b : NULL;
     }
     if (found == NULL) {
         found = hub_broadcast_new(l, g, w->next);

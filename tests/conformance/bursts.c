@@ -41,8 +41,12 @@ static void on_guard(void *ctx)
 
 static void wait_for(const int *count, int wanted, const bool *has_ended)
 {
-    timer_start(t.guard, WAIT_MS, 0);
+    int seen = -1;
     while (*count < wanted && !t.timed_out && !(has_ended && *has_ended)) {
+        if (*count != seen) { /* the limit is for a time without progress */
+            seen = *count;
+            timer_start(t.guard, WAIT_MS, 0);
+        }
         uv_run(loop_uv(t.loop), UV_RUN_ONCE);
     }
     timer_stop(t.guard);
