@@ -224,7 +224,8 @@ end_lanes() {
 }
 trap 'kill "${lanes[@]}" 2>/dev/null || true; wait || true; cleanup' EXIT
 
-flags=(--watch-progress-notify-interval 200ms)
+# The rows need one leader. With adaptive timeouts a busy machine could cause an election.
+flags=(--watch-progress-notify-interval 200ms --election-timeout 1000)
 if [ $# = 0 ]; then
     run table --coverage "$top/docs/api.md" "$here"/rows/*.rows \
         "$here"/rows/own/*.rows

@@ -56,6 +56,7 @@ static const struct {
     const char *rule, *reason;
 } rows[] = {
     {"grpc.md 1.0: health", "a proxy has no health service"},
+    {"semantics-kv.md 3: names are searched", "a proxy has no store to search"},
     {"grpc.md 1.1: a message that says it is longer than the limit",
      "a proxy takes 4 MiB"},
     {"grpc.md 1.1: one byte over the limit", "a proxy takes 4 MiB"},

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Failures of members during writes: acknowledged writes are kept, and writes resume.
 load helper
+export ADAPTIVE=1
 
 setup() {
     cluster_init 3

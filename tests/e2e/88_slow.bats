@@ -2,6 +2,7 @@
 # Slow disks, stalls and priorities. tests/unit/replica/test_slow.c checks the
 # durations in simulated time.
 load helper
+export ADAPTIVE=1
 
 setup() {
     cluster_init 3
@@ -52,7 +53,7 @@ logs_have() { # PATTERN
     wait_for 10 names_cause ctl top --once
     wait_for 10 names_cause ctl top --once -w json
     wait_for 10 names_cause cat "$DIR/$new.log"
-    wait_for 10 metrics_have "$new" "^cofre_member_slow_seconds{.*name=\"m$old\",cause=\"disk\"} .*[1-9]"
+    wait_for 10 metrics_have "$new" "^cofre_member_slow_seconds{cause=\"disk\",.*name=\"m$old\"} .*[1-9]"
     # A slow member is healthy.
     ctl endpoint health --cluster
     rm "$DIR/$old.delay"

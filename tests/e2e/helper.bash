@@ -43,11 +43,14 @@ cluster_init() {
     printf '%s\n' "$@" >"$DIR/flags"
 }
 
-# node_start I [FLAG...]: starts member I and writes its process id to $DIR/I.pid.
+# node_start I [FLAG...]: starts member I and writes its process id to $DIR/I.pid. Without
+# ADAPTIVE=1 its timeouts are fixed: with the shortest ones, the first stall on a busy
+# machine would cause an election.
 node_start() {
     local i=$1 flags
     shift
     mapfile -t flags < <(sed '/^$/d' "$DIR/flags")
+    [ -n "${ADAPTIVE:-}" ] || flags=(--election-timeout 1000 "${flags[@]}")
     # Members with an even number run with I/O threads, so that both modes are tested.
     ETCD_IO_THREADS=${ETCD_IO_THREADS:-$((2 - i % 2))} \
         "$COFRE" --name "m$i" --data-dir "$DIR/$i.data" \

@@ -32,13 +32,18 @@ static const struct {
 #undef FIGURE
 };
 
-/* Leaves the list of labels open. */
-static void metrics_health_begin_series(struct buf *out, const char *name,
-                                        const struct member *m)
+/* Labels are in alphabetical order, as etcd's. `cause` may be NULL. */
+static void metrics_health_put_series(struct buf *out, const char *name,
+                                      const char *cause, const struct member *m,
+                                      double value)
 {
-    buf_printf(out, "%s{member=\"%" PRIx64 "\",name=\"", name, m->id);
+    buf_printf(out, "%s{", name);
+    if (cause) {
+        buf_printf(out, "cause=\"%s\",", cause);
+    }
+    buf_printf(out, "member=\"%" PRIx64 "\",name=\"", m->id);
     node_metric_label(out, slice_str(m->name));
-    buf_append_byte(out, '"');
+    buf_printf(out, "\"} %g\n", value);
 }
 
 static void metrics_health_put_slow(const struct health *h,
@@ -57,9 +62,8 @@ static void metrics_health_put_slow(const struct health *h,
         uint64_t us;
         enum health_cause cause = health_cause(h, ms->list[i].id, &us);
         for (int k = HEALTH_CAUSE_DISK; k < HEALTH_CAUSES; k++) {
-            metrics_health_begin_series(out, name, &ms->list[i]);
-            buf_printf(out, ",cause=\"%s\"} %g\n", causes[k],
-                       k == (int)cause ? (double)us / 1e6 : 0);
+            metrics_health_put_series(out, name, causes[k], &ms->list[i],
+                                      k == (int)cause ? (double)us / 1e6 : 0);
         }
     }
 }
@@ -85,8 +89,9 @@ void node_metrics_health(struct node *n, struct buf *out)
             if (m) {
                 memcpy(&value, (const char *)m + figures[f].offset,
                        sizeof value);
-                metrics_health_begin_series(out, figures[f].name, &ms->list[i]);
-                buf_printf(out, "} %g\n", value / figures[f].per_second);
+                metrics_health_put_series(out, figures[f].name, NULL,
+                                          &ms->list[i],
+                                          value / figures[f].per_second);
             }
         }
     }

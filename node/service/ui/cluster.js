@@ -37,8 +37,8 @@ function isConnected(numbers, id) {
 /* The value of a metric for each member: {id, cause, seconds}. */
 function ofMembers(numbers, metric) {
     return numbers.filter(({ name }) => name === metric).map(({ labels, value }) => ({
-        id: String(BigInt(`0x${/^member="(\w+)"/u.exec(labels)[1]}`)),
-        cause: /,cause="(\w+)"$/u.exec(labels)?.[1],
+        id: String(BigInt(`0x${/member="(\w+)"/u.exec(labels)[1]}`)),
+        cause: /^cause="(\w+)"/u.exec(labels)?.[1],
         seconds: value,
     }));
 }
