@@ -89,8 +89,11 @@ void cli_progress_begin(const struct cli *x, const char *what, uint64_t total)
     atomic_store(&line.done, 0);
     atomic_store(&line.fd, -1);
     line.begin_ns = clock_now_ns();
+    /* The thread would end if it read is_running before this assignment. */
+    pthread_mutex_lock(&line.mutex);
     line.is_running =
         pthread_create(&line.thread, NULL, progress_run, NULL) == 0;
+    pthread_mutex_unlock(&line.mutex);
 }
 
 void cli_progress_add(uint64_t count)
