@@ -10,7 +10,7 @@ struct node;
 struct node_health {
     uint64_t connected_leader; /* 0: none, or this member leads */
     uint32_t election_ms;      /* 0: before the first tick */
-    uint32_t obstacles;        /* bit set of those that were logged */
+    uint32_t obstacles;        /* bit set of the logged obstacles */
     uint64_t transfer_count;
     struct node_slow_member {
         uint64_t id;

@@ -25,7 +25,7 @@ enum {
        those that a follower needs to catch up. */
     NODE_LOG_BYTES_MAX = 32 << 20,
     NODE_LOG_BYTES_WAITED_MAX = 256 << 20,
-    NODE_UNSTABLE_BYTES_MAX = 32 << 20,     /* applied before they are synced */
+    NODE_UNSTABLE_BYTES_MAX = 32 << 20,     /* for applied, unsynced entries */
     NODE_UNCOMMITTED_BYTES_MAX = 128 << 20, /* for uncommitted proposals */
     NODE_FLUSH_TICK_MS = 1000,    /* between calls of node_flush_tick() */
     NODE_TRIM_INTERVAL_MS = 2000, /* between checks for memory to free */

@@ -43,8 +43,8 @@ struct health_peer {
     uint64_t table_due_ms; /* next report with all members */
     uint64_t echo_ms;      /* sent_ms of a new response; 0: none */
     struct health_series *rtt;
-    uint32_t unreported_ticks; /* it has responded without a report */
-    uint64_t fit_ms;           /* it has been fit to lead since; 0: it is not */
+    uint32_t unreported_ticks; /* ticks of responses without a report */
+    uint64_t fit_ms;           /* start of its fitness to lead; 0: unfit */
     uint32_t rank; /* position in the order of succession; 0: none */
 };
 
@@ -60,7 +60,7 @@ struct health {
     struct health_series fsyncs, stalls;
     uint64_t summarized_s;
     uint32_t last_fsyncs_us[3]; /* newest first */
-    uint32_t writing_ms;        /* at least so long the current sync has run */
+    uint32_t writing_ms;        /* lower bound of the current sync's age */
     bool was_writing;           /* the same sync ran at the previous tick */
     uint64_t slow_since_ms;     /* 0: the disk is fast now */
     uint64_t fast_since_ms;     /* 0: the disk is slow now */
@@ -86,7 +86,7 @@ struct health {
 
     struct health_timing {
         uint32_t election_ms;  /* in force */
-        uint64_t lowerable_ms; /* a lower one has sufficed since; 0: no */
+        uint64_t lowerable_ms; /* since when less suffices; 0: it does not */
         uint32_t peaks_ms[2];  /* worst delays of this and the last period */
         uint64_t peak_period;  /* number of this period */
         uint64_t overlap_until_ms; /* see health_overlap_ms() */

@@ -34,7 +34,9 @@ struct node_corruption {
     int64_t agreed_revision;
     /* Since when members differ without a majority; 0: they do not. */
     uint64_t undecided_ms, compaction_undecided_ms;
-    uint64_t unanswered; /* gave no response to the last request for a repair */
+    /* The member that gave no response to the last request for a repair; 0:
+     * none. */
+    uint64_t unanswered;
     void (*first_done)(struct node *n, int err);
 };
 
