@@ -45,6 +45,7 @@ struct s3 {
     _Atomic(char *) open_upload;
     unsigned pause_us; /* between the first two attempts of a request */
     bool has_answered; /* the server has responded to a request */
+    bool was_repeated; /* the last request took more than one attempt */
     bool is_versioning_reported; /* the message about the bucket's versioning
                                     was printed */
 };

@@ -228,6 +228,7 @@ static int s3_send_with_retries(struct s3 *s, struct http_request *r,
         int status = http_send(r, answer);
         free(url);
         s->has_answered = s->has_answered || status > 0;
+        s->was_repeated = tries > 1;
         bool has_switched = s3_switch_style(s, status, answer);
         if (s3_is_success(status, answer) ||
             (!has_switched && !s3_is_transient(s, status, answer) &&

@@ -29,9 +29,13 @@ static const uint64_t part_size_default = (uint64_t)64 << 20;
 struct upload {
     struct s3 *s;
     FILE *file;
+    const char *name;
     char *object;  /* its path below the bucket's URL */
     char *id;      /* UploadId of the multipart upload, percent-encoded */
     uint64_t size; /* bytes of the parts that were sent */
+    /* CreateMultipartUpload was repeated, and each attempt may have created an
+     * upload */
+    bool may_have_duplicates;
     struct buf answer;
     struct buf parts; /* body of CompleteMultipartUpload */
     struct buf *why;
@@ -121,6 +125,7 @@ static int s3_upload_begin_parts(struct upload *u)
     struct slice id = {0};
     int err = s3_send(u->s, &r, mem_printf("%s?uploads=", u->object),
                       S3_EMPTY_SHA256, NULL, &u->answer, u->why);
+    u->may_have_duplicates = u->s->was_repeated;
     struct slice rest = buf_slice(&u->answer);
     if (err == 0 && !s3_next_element(&rest, "UploadId", &id)) {
         buf_printf(u->why, "%s: the server takes no uploads in parts",
@@ -211,16 +216,25 @@ static int s3_upload_complete(struct upload *u)
     return err;
 }
 
-/* Aborts the multipart upload, since stored parts are billed until then. */
-static void s3_upload_abort(struct upload *u)
+/* Completes the multipart upload if `err` is 0, and aborts it otherwise.
+ * Uploads that cannot be aborted now are removed by leftovers.h. */
+static int s3_upload_end_parts(struct upload *u, int err)
 {
     struct buf ignored = BUF_INIT(u->why->max);
-    struct http_request r = {.method = "DELETE"};
-    u->s->is_hurried = true; /* leftovers.h has another attempt */
-    s3_send(u->s, &r, mem_printf("%s?uploadId=%s", u->object, u->id),
-            S3_EMPTY_SHA256, NULL, &u->answer, &ignored);
-    u->s->is_hurried = false;
+    err = err ? err : s3_upload_complete(u);
+    if (err) {
+        /* Stored parts are billed until the upload is aborted. */
+        struct http_request r = {.method = "DELETE"};
+        u->s->is_hurried = true;
+        s3_send(u->s, &r, mem_printf("%s?uploadId=%s", u->object, u->id),
+                S3_EMPTY_SHA256, NULL, &u->answer, &ignored);
+        u->s->is_hurried = false;
+    } else if (u->may_have_duplicates) {
+        free(atomic_exchange(&u->s->open_upload, NULL));
+        s3_abort_uploads(u->s, u->name, 0, &ignored);
+    }
     buf_release(&ignored);
+    return err;
 }
 
 static int s3_upload_multipart(struct upload *u, uint64_t size, uint64_t part)
@@ -237,11 +251,7 @@ static int s3_upload_multipart(struct upload *u, uint64_t size, uint64_t part)
         err = s3_upload_send_part(u, number, now);
         size -= now;
     }
-    err = err ? err : s3_upload_complete(u);
-    if (err) {
-        s3_upload_abort(u);
-    }
-    return err;
+    return s3_upload_end_parts(u, err);
 }
 
 static struct upload upload_of(struct s3 *s, const char *name, FILE *file,
@@ -250,6 +260,7 @@ static struct upload upload_of(struct s3 *s, const char *name, FILE *file,
     return (struct upload){
         .s = s,
         .file = file,
+        .name = name,
         .object = s3_object_path(s, name),
         .answer = BUF_INIT(S3_ANSWER_MAX),
         .parts = BUF_INIT(STREAM_PARTS_MAX * (ETAG_SIZE_MAX + 128)),
@@ -363,10 +374,7 @@ int s3_upload_stream(struct s3 *s, const char *name, int fd,
             text_hex(digest, size, sum);
             err = finish(ctx, sum, why);
         }
-        err = err ? err : s3_upload_complete(&u);
-        if (err) {
-            s3_upload_abort(&u);
-        }
+        err = s3_upload_end_parts(&u, err);
     }
     EVP_MD_CTX_free(all);
     s3_upload_release(&u);

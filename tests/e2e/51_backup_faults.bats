@@ -44,7 +44,7 @@ is_same_backup() { # FILE
     ctl backup fetch "$TO" "$DIR/out"
     is_same_backup "$DIR/out"
     is "" "$(find "$DIR/uploads" -type f)"
-    [ "$(requests ' (0|400|500|503)')" -gt 5 ]
+    [ "$(requests ' (0 [a-z]+|400|500|503)$')" -gt 3 ]
 }
 
 @test "a part whose connection is reset is sent again, and only this part" {
@@ -55,6 +55,17 @@ is_same_backup() { # FILE
     ctl backup save "$TO"
     is 1 "$(requests 'POST .*uploads=.* 200')"
     is 3 "$(requests 'PUT .*partNumber=.* 200')"
+}
+
+@test "an upload that is created without a response is aborted" {
+    put_mb 6
+    mock_start begin=lost
+    export COFRE_S3_PART_MIB=5
+    ctl backup save "$TO"
+    ctl put a 1
+    ctl backup save "$TO" --stream
+    is 2 "$(requests '^POST .*uploads= .* lost$')"
+    is "" "$(find "$DIR/uploads" -type f)"
 }
 
 @test "an upload that is completed without a response counts" {

@@ -23,6 +23,7 @@ These change the store's behaviour:
     style=host    requests with the bucket in the path get 403 SecondLevelDomainForbidden
     put_s=2       seconds that an object or a part takes
     parts=1000    the greatest number of a part
+    begin=lost    a multipart upload is created without a response, if there is no other one
     end=lost      a multipart upload is completed without a response
 
 All requests get 503 while FOLDER/away exists, and no rule applies while FOLDER/calm exists.
@@ -128,6 +129,10 @@ class Store(http.server.BaseHTTPRequestHandler):
         kinds = [k for k in KINDS if (k != "cut" or is_object) and (k != "late" or is_end)]
         if is_end and self.rules.get("end") == "lost" and \
                 os.path.isdir(os.path.join(UPLOADS, self.query["uploadId"])):
+            return "lost"
+        if self.command == "POST" and "uploads" in self.query and \
+                self.rules.get("begin") == "lost" and \
+                not (os.path.isdir(UPLOADS) and os.listdir(UPLOADS)):
             return "lost"
         with lock:
             for kind in kinds:
