@@ -337,6 +337,8 @@ some_are_back() {
     has "${lines[0]}" "Times are missing, because no endpoint has recorded them"
     run -0 through p undo --prefix app/ --at "$MARK"
     has "${lines[0]}" "Times are missing"
+    # An age names the state at the beginning of a second.
+    wait_for 5 second_is_over "$(($(date +%s) + 1))"
     run -0 "$COFRECTL" --endpoints="$(address p),$(endpoints)" undo --prefix app/ --at 0s
     is "Nothing to do: all is as at revision $(revision)." "$output"
     run -0 "$COFRECTL" --endpoints="$(address p),$(endpoints)" history app/wrong
