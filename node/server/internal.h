@@ -51,6 +51,7 @@ struct node_paths {
     char *removed;  /* <member>/removed: the cluster has removed this member */
     char *times;    /* <member>/times: the time of each revision */
     char *callers;  /* <member>/callers: the client of each change */
+    char *witness;  /* <member>/witness: see witness_seen.c */
     char *member_list; /* <member>/members: peers that can send a store */
     char *formation;   /* <data-dir>/formation: see node_host.volume */
     char *restored;    /* <member>/restored: see repair/restored.c */
@@ -241,6 +242,7 @@ struct node {
 
     struct node_health health;
     struct node_witness *witness;
+    struct node_notes *witness_seen; /* NULL: --witness is not set */
     struct node_witness_support witness_support;
     struct node_publish *publish;
     struct node_cluster_version *version;

@@ -90,9 +90,14 @@ void node_notes_open(struct node_notes *f, struct node *n, const char *path,
         notes_log(path, kind, "cannot read ", "; starting with an empty list",
                   LOG_STR("error", strerror(failure)));
     } else if (!failure && kind->decode(list, buf_slice(&bytes)) != 0) {
-        notes_log(path, kind, "",
-                  " are damaged; keeping those before the damage",
-                  LOG_INT("last-revision", kind->revision(list)));
+        if (kind->revision) {
+            notes_log(path, kind, "",
+                      " are damaged; keeping those before the damage",
+                      LOG_INT("last-revision", kind->revision(list)));
+        } else {
+            notes_log(path, kind, "", " are damaged; ignoring the file",
+                      LOG_UINT("bytes", bytes.size));
+        }
     }
     buf_release(&bytes);
 }

@@ -1,7 +1,8 @@
 /*
  * Files beside the store with information that a member can do without: the
- * time of each revision, and the client of each change. A thread of the pool
- * writes them. Errors are logged, and have no other effect.
+ * time of each revision, the client of each change, and the last state of the
+ * witness. A thread of the pool writes them. Errors are logged, and have no
+ * other effect.
  */
 #ifndef SERVER_NOTES_H
 #define SERVER_NOTES_H
@@ -22,7 +23,8 @@ struct node_notes_kind {
     bool (*encode)(void *list, int64_t now_s, struct buf *out);
     /* Writing has failed: the next encode() must append the whole list. */
     void (*encode_again)(void *list);
-    int64_t (*revision)(const void *list); /* the newest one */
+    /* The newest revision. NULL: the file is a single record. */
+    int64_t (*revision)(const void *list);
 };
 
 struct node_notes {

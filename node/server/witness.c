@@ -115,9 +115,14 @@ static const char *witness_trouble(const struct node_witness *w)
                                "cofre; the log names it"
                              : w->creation_error;
     }
-    return w->is_missing ? "its state is missing; do all members, and no other "
-                           "cluster, use the same storage?"
-                         : NULL;
+    if (!w->is_missing) {
+        return NULL;
+    }
+    return witness_is_rolled_back(w->storage)
+               ? "its storage was restored from an older copy; it is replaced "
+                 "when all members run"
+               : "its state is missing; do all members, and no other cluster, "
+                 "use the same storage?";
 }
 
 /* Logs each cause of trouble once, and its end. */
@@ -311,8 +316,8 @@ static void witness_on_created(void *ctx, uint64_t id, int err)
     }
 }
 
-/* A number that no earlier witness of this cluster has had: a leader creates at
- * most one witness at the same last index. */
+/* An odd number that no earlier witness of this cluster has had: a leader
+ * creates at most one witness at the same last index. */
 static uint64_t witness_new_id(const struct node *n)
 {
     const struct raft_status *now = replica_status(n->replica);
@@ -399,7 +404,7 @@ static void witness_check_storage(struct node_witness *w, uint64_t now_ms)
         w->record.index = now->last_index;
         witness_ask(w->storage, &w->record);
     } else {
-        witness_check(w->storage);
+        witness_check(w->storage, w->checked_id);
     }
 }
 
@@ -412,6 +417,7 @@ void node_witness_tick(struct node *n, uint64_t now_ms)
     if (w->storage) {
         witness_tick(w->storage, now_ms);
         witness_check_storage(w, now_ms);
+        node_witness_seen_save(n);
     }
     if (now_ms < w->next_ms) {
         return;
@@ -447,13 +453,16 @@ int node_witness_start(struct node *n)
         log_error("the witness cannot be used", LOG_STR("witness", w->place),
                   LOG_STR("error", why));
         free(why);
+        return err;
     }
-    return err;
+    node_witness_seen_open(n, w->storage);
+    return 0;
 }
 
 void node_witness_stop(struct node *n)
 {
     if (n->witness) {
+        node_witness_seen_close(n);
         witness_close(n->witness->storage);
         free(n->witness->creation_error);
         free(n->witness->reported);

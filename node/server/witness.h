@@ -31,6 +31,13 @@ bool node_witness_is_available(const struct node *n);
 /* The callback of the replica. */
 void node_witness_ask(void *ctx, const struct raft_witness_request *rq);
 
+/* witness_seen.c: keeps the newest state of the witness that this member has
+ * seen in a file, so that it refuses an older copy also after a restart. */
+struct witness;
+void node_witness_seen_open(struct node *n, struct witness *storage);
+void node_witness_seen_save(struct node *n);
+void node_witness_seen_close(struct node *n); /* also if it was not opened */
+
 /* witness_support.c: whether all other voters can use a witness. Sends a query
  * if that is unknown, and returns false until all have confirmed it. */
 #define NODE_WITNESS_PATH "/cofre/witness"

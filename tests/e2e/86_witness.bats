@@ -90,6 +90,31 @@ is_complete() { # leader follower
     [ "$(ctl_on "$down" get c --print-value-only)" = value ]
 }
 
+@test "an older copy of the witness is refused, also after a restart, and then replaced" {
+    local share=$BATS_TEST_TMPDIR/share up down
+    cluster_init 2 --witness "$share"
+    pair_start
+    up=$(leader)
+    down=$(other "$up")
+    cp -a "$share" "$share.copy"
+    node_kill "$down"
+    wait_for 30 writes "$up" a
+    node_kill "$up"
+    node_start "$down"
+    wait_for 30 grep -q record "$DIR/$down.data/member/witness"
+    node_kill "$down"
+    rm -r "$share"
+    mv "$share.copy" "$share"
+    node_start "$down"
+    wait_for 30 grep -q 'has no vote of the witness.*its state is missing' "$DIR/$down.log"
+    grep -q 'restored from an older copy' "$DIR/$down.log"
+    run ! writes "$down" b
+    node_start "$up"
+    wait_for 90 has_witness "$up"
+    wait_for 90 has_witness "$down"
+    is value "$(ctl_on "$down" get a --print-value-only)"
+}
+
 @test "a share that is not mounted is reported, and an earlier cluster's state is replaced" {
     local nas=$BATS_TEST_TMPDIR/nas
     cluster_init 2 --witness "$nas/share"
@@ -156,6 +181,19 @@ is_complete() { # leader follower
     mock_rules ignore=If-Match
     wait_for 90 health_has 'ignores the header If-Match'
     run ! has_witness 1
+}
+
+@test "a member verifies the storage again when it starts" {
+    cluster_init 2 --witness s3://bucket/cofre/witness
+    mock_start
+    pair_start
+    mock_rules ignore=If-Match
+    node_kill 1
+    node_start 1
+    wait_for 30 grep -q 'not available.*ignores the header If-Match' "$DIR/1.log"
+    run ! has_witness 1
+    mock_rules
+    wait_for 90 has_witness 1
 }
 
 @test "an etcd in the pair: its name is in the log, and there is no witness" {

@@ -105,6 +105,8 @@ struct sim_member {
     char *url;
     const struct members *founders; /* NULL: the member was added later */
     struct members joined;          /* member list received when it was added */
+    struct witness *witness;        /* of the running process; NULL: none */
+    char witness_seen[512];         /* content of the file of witness_seen.c */
     bool exists;
     bool alive;
     bool is_leaving;             /* the member has applied its own removal */

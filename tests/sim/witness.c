@@ -1,7 +1,8 @@
 /*
  * The storage of the witness. Requests take time, get lost before or after they
  * have taken effect, and find the storage unreachable. Its content is deleted
- * at any time, and replaced by an older copy while no leader counts on it.
+ * at any time, and replaced by an older copy while no leader counts on it, or
+ * when all members have seen a newer state.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -80,8 +81,12 @@ static void witness_execute(struct sim *s, struct sim_storage *t)
     } else if (t->replaces && t->version != (w->bytes ? w->version : 0)) {
         t->err = ERR_EXISTS;
     } else if (t->replaces) {
-        free(w->older);
-        w->older = w->bytes;
+        if (w->bytes && strcmp(w->bytes, t->bytes) == 0) {
+            free(w->bytes);
+        } else {
+            free(w->older);
+            w->older = w->bytes;
+        }
         w->bytes = t->bytes;
         t->bytes = NULL;
         w->version++;
@@ -158,7 +163,50 @@ int witness_storage_open(struct loop *loop, const char *place,
     return 0;
 }
 
+/* ---- the members' files of witness_seen.c ---- */
+
+void node_witness_seen_open(struct node *n, struct witness *storage)
+{
+    struct sim_member *m = container_of(n, struct sim_member, node);
+    m->witness = storage;
+    witness_seen_decode(storage, slice_str(m->witness_seen));
+}
+
+void node_witness_seen_save(struct node *n)
+{
+    struct sim_member *m = container_of(n, struct sim_member, node);
+    struct buf bytes = BUF_INIT(sizeof m->witness_seen);
+    witness_seen_encode(m->witness, &bytes);
+    if (bytes.size) {
+        snprintf(m->witness_seen, sizeof m->witness_seen, "%s",
+                 buf_text(&bytes));
+    }
+    buf_release(&bytes);
+}
+
+void node_witness_seen_close(struct node *n)
+{
+    container_of(n, struct sim_member, node)->witness = NULL;
+}
+
 /* ---- faults ---- */
+
+/* Whether each member knows that the copy is older than the witness's state. */
+static bool witness_copy_is_refused(const struct sim *s)
+{
+    struct raft_witness_state copy, seen;
+    witness_state_decode(slice_str(s->witness.older), &copy);
+    for (uint32_t i = 0; i < s->member_count; i++) {
+        const struct sim_member *m = &s->members[i];
+        if (m->exists && !m->is_gone &&
+            (witness_state_decode(slice_str(m->witness_seen), &seen) != 0 ||
+             seen.id != copy.id ||
+             (seen.term <= copy.term && seen.set_term <= copy.set_term))) {
+            return false;
+        }
+    }
+    return true;
+}
 
 /* Whether the state may get lost: not once the removal of a member was
  * proposed. A single voter, whose other member was removed after a failure,
@@ -211,7 +259,8 @@ static void witness_faults(struct sim *s)
         sim_trace(s, "witness deleted");
     }
     if (w->older && sim_chance(&s->shares, WITNESS_RESTORED_PERMILLE) &&
-        witness_may_go(s) && witness_may_return(s)) {
+        witness_may_go(s) &&
+        (witness_may_return(s) || witness_copy_is_refused(s))) {
         free(w->bytes);
         w->bytes = w->older;
         w->older = NULL;

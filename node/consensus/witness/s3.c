@@ -1,9 +1,9 @@
 /*
  * The witness as an object in S3. Its versions are named by their ETags, and
  * conditional writes (If-None-Match, If-Match) make a replacement atomic. Some
- * servers ignore these headers, so the first state of a witness is written
- * again with each of them and a condition that is false: a server that accepts
- * such a write cannot be used.
+ * servers ignore these headers, so a replacement that verifies the storage is
+ * repeated with each of them and a condition that is false: a server that
+ * accepts such a write cannot be used.
  */
 #include <stdlib.h>
 #include <time.h>

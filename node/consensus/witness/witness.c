@@ -11,6 +11,9 @@ enum {
     /* Replacements by other members, or failures of the storage, after which a
      * request fails. */
     WITNESS_ATTEMPTS_MAX = 5,
+    /* Id of the state that replaces an older copy, so that members that cannot
+     * recognize the copy do not use it either. Ids of witnesses are odd. */
+    WITNESS_ID_REVOKED = 2,
 };
 
 enum witness_job_kind {
@@ -24,7 +27,8 @@ struct witness_job {
     bool is_set;
     uint64_t deadline_ms;
     struct raft_witness_request request; /* WITNESS_ASK */
-    uint64_t id, term;                   /* WITNESS_CREATE */
+    uint64_t id;                         /* WITNESS_CREATE, WITNESS_CHECK */
+    uint64_t term;                       /* WITNESS_CREATE */
 };
 
 struct witness {
@@ -44,6 +48,13 @@ struct witness {
     /* The stored witness because of which the last creation was refused, and
      * the term of this creation. */
     uint64_t refusing_id, refused_term;
+    /* The newest state that this member has read or written; id 0: none. */
+    struct raft_witness_state seen;
+    bool is_seen_encoded;
+    bool is_rolled_back; /* the last state that was read is a revoked one */
+    /* The witness whose state this member has replaced with `verifies`. */
+    uint64_t verified_id;
+    bool is_unsafe; /* the last verification has ended with ERR_UNSUPPORTED */
     char *error;
 };
 
@@ -130,10 +141,56 @@ void witness_create(struct witness *w, uint64_t id, uint64_t term)
     witness_add(w, WITNESS_CREATE, &job);
 }
 
-void witness_check(struct witness *w)
+void witness_check(struct witness *w, uint64_t id)
 {
-    const struct witness_job job = {0};
+    const struct witness_job job = {.id = id};
     witness_add(w, WITNESS_CHECK, &job);
+}
+
+/* ---- older copies of the state ---- */
+
+/* Terms only grow, so a lower one shows that the storage was restored from a
+ * copy. */
+static bool witness_is_older(const struct witness *w,
+                             const struct raft_witness_state *s)
+{
+    return s->id == w->seen.id &&
+           (s->term < w->seen.term || s->set_term < w->seen.set_term);
+}
+
+/* Notes a state that the storage has. */
+static void witness_see(struct witness *w, const struct raft_witness_state *s)
+{
+    w->is_rolled_back = s->id == WITNESS_ID_REVOKED;
+    if (!w->is_rolled_back && (s->id != w->seen.id || s->term > w->seen.term ||
+                               s->set_term > w->seen.set_term)) {
+        w->seen = *s;
+        w->is_seen_encoded = false;
+    }
+}
+
+bool witness_is_rolled_back(const struct witness *w)
+{
+    return w->is_rolled_back;
+}
+
+void witness_seen_encode(struct witness *w, struct buf *out)
+{
+    if (w->seen.id && !w->is_seen_encoded) {
+        witness_state_encode(&w->seen, out);
+        w->is_seen_encoded = true;
+    }
+}
+
+void witness_seen_encode_again(struct witness *w)
+{
+    w->is_seen_encoded = false;
+}
+
+int witness_seen_decode(struct witness *w, struct slice bytes)
+{
+    w->is_seen_encoded = true;
+    return witness_state_decode(bytes, &w->seen);
 }
 
 /* ---- results of the storage ---- */
@@ -145,7 +202,7 @@ static void witness_replace(struct witness *w,
     witness_state_encode(&w->next, &bytes);
     w->is_busy = true;
     w->storage->replace(w->storage, seen, buf_slice(&bytes),
-                        w->kind == WITNESS_CREATE);
+                        w->kind != WITNESS_ASK);
     buf_release(&bytes);
 }
 
@@ -154,9 +211,22 @@ static void witness_decide(struct witness *w, bool has,
                            const struct raft_witness_state *state,
                            const struct witness_version *version)
 {
+    if (has && witness_is_older(w, state)) {
+        w->next = (struct raft_witness_state){.id = WITNESS_ID_REVOKED};
+        witness_replace(w, version);
+        return;
+    }
     w->next = *state;
+    w->is_rolled_back = false;
+    if (has) {
+        witness_see(w, state);
+    }
     if (w->kind == WITNESS_CHECK) {
-        witness_finish(w, 0, RAFT_WITNESS_GRANTED, has ? state : NULL);
+        if (has && state->id == w->job.id && w->verified_id != state->id) {
+            witness_replace(w, version);
+        } else {
+            witness_finish(w, 0, RAFT_WITNESS_GRANTED, has ? state : NULL);
+        }
         return;
     }
     if (w->kind == WITNESS_CREATE) {
@@ -174,6 +244,10 @@ static void witness_decide(struct witness *w, bool has,
                                                   .term = w->job.term};
             witness_replace(w, version);
         }
+        return;
+    }
+    if (w->is_unsafe) {
+        witness_finish(w, ERR_UNSUPPORTED, RAFT_WITNESS_FAILED, NULL);
         return;
     }
     enum raft_witness_answer answer =
@@ -244,8 +318,17 @@ static void witness_on_replaced(void *ctx, int err, const char *why)
     if (witness_is_late(w)) {
         return;
     }
+    if (err == 0 && w->next.id == WITNESS_ID_REVOKED) {
+        witness_retry(w); /* the job itself is still to be done */
+        return;
+    }
     if (err == 0) {
         struct raft_witness_state stored = w->next;
+        witness_see(w, &stored);
+        if (w->kind != WITNESS_ASK) {
+            w->verified_id = stored.id;
+            w->is_unsafe = false;
+        }
         witness_finish(w, 0, RAFT_WITNESS_GRANTED, &stored);
         return;
     }
@@ -254,6 +337,7 @@ static void witness_on_replaced(void *ctx, int err, const char *why)
                            ? "the storage refuses each replacement as outdated"
                            : why);
     if (err == ERR_UNSUPPORTED) {
+        w->is_unsafe = true;
         witness_finish(w, err, RAFT_WITNESS_FAILED, NULL);
     } else {
         witness_retry(w);

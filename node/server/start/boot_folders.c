@@ -65,6 +65,7 @@ void boot_name_paths(struct node *n)
     p->removed = mem_printf("%s/removed", p->member);
     p->times = mem_printf("%s/times", p->member);
     p->callers = mem_printf("%s/callers", p->member);
+    p->witness = mem_printf("%s/witness", p->member);
     p->formation = mem_printf("%s/formation", c->data_dir);
     p->restored = mem_printf("%s/" RESTORE_MARK, p->member);
     p->outdated = mem_printf("%s/outdated", p->member);

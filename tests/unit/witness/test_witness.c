@@ -123,7 +123,7 @@ static void test_rules(void **state)
     assert_int_equal(ask(b, RAFT_WITNESS_VOTE, B, 3, 2), RAFT_WITNESS_OLD_LOG);
     assert_int_equal(ask(b, RAFT_WITNESS_PRE_VOTE, B, 4, 3),
                      RAFT_WITNESS_GRANTED);
-    witness_check(b);
+    witness_check(b, 0);
     await();
     assert_int_equal(checked.term, 2);
     assert_int_equal(checked.set_term, 2);
@@ -177,11 +177,60 @@ static void test_replaced(void **state)
     witness_close(w);
 }
 
+/* Replaces the state as the restoration of a backup does. */
+static void restore(const char *bytes)
+{
+    char *command = mem_printf("rm '%s'/*", path);
+    char *file = mem_printf("%s/1", path);
+    assert_int_equal(system(command), 0);
+    assert_int_equal(file_put(file, slice_str(bytes)), 0);
+    free(command);
+    free(file);
+}
+
+static void test_older_copy(void **state)
+{
+    static const char copy[] = "{\"format\":1,\"witness\":\"abc\",\"term\":2}";
+    struct witness *a = open_witness(path), *b = open_witness(path);
+    struct buf seen = BUF_INIT(WITNESS_STATE_BYTES_MAX);
+    create(a, ID, 2);
+    assert_int_equal(ask(a, RAFT_WITNESS_RECORD, A, 2, 0),
+                     RAFT_WITNESS_GRANTED);
+    assert_int_equal(ask(b, RAFT_WITNESS_VOTE, B, 3, 2), RAFT_WITNESS_OLD_LOG);
+    /* B refuses the copy, also after a restart. */
+    witness_seen_encode(b, &seen);
+    witness_close(b);
+    b = open_witness(path);
+    assert_int_equal(witness_seen_decode(b, buf_slice(&seen)), 0);
+    restore(copy);
+    assert_int_equal(ask(b, RAFT_WITNESS_VOTE, B, 3, 2), RAFT_WITNESS_MISSING);
+    assert_true(witness_is_rolled_back(b));
+    /* Then a member that has seen nothing refuses it, too. */
+    witness_close(a);
+    a = open_witness(path);
+    assert_int_equal(ask(a, RAFT_WITNESS_VOTE, A, 3, 2), RAFT_WITNESS_MISSING);
+    assert_true(witness_is_rolled_back(a));
+    /* The same copy is restored again. */
+    restore(copy);
+    witness_check(b, ID);
+    await();
+    assert_int_not_equal(checked.id, ID);
+    /* A new witness may have any term. */
+    create(a, ID + 1, 2);
+    witness_check(b, ID + 1);
+    await();
+    assert_int_equal(checked.id, ID + 1);
+    assert_false(witness_is_rolled_back(b));
+    buf_release(&seen);
+    witness_close(a);
+    witness_close(b);
+}
+
 static void test_bad_storage(void **state)
 {
     char *file = mem_printf("%s/7", path);
     struct witness *w = open_witness(path);
-    witness_check(w);
+    witness_check(w, 0);
     await();
     assert_int_equal(checked_err, 0);
     assert_int_equal(checked.id, 0);
@@ -209,7 +258,7 @@ static void test_timeout(void **state)
 {
     struct witness *w = open_witness(path);
     create(w, ID, 1);
-    witness_check(w);
+    witness_check(w, 0);
     witness_tick(w, loop_now_ms(loop) + 2 * WITNESS_TIMEOUT_MS);
     await();
     assert_int_equal(checked_err, ERR_TIMEOUT);
@@ -244,6 +293,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_rules, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_race, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_replaced, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_older_copy, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_bad_storage, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_timeout, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_places, set_up, tear_down),
