@@ -145,7 +145,7 @@ FIELDS := $(BUILD)/gen/proto/fields.h
 # closure(m): m and all modules that it may use, in any order, because archives are linked as a group
 closure = $(sort $(1) $(foreach m,$(1),$(call closure,$(USES_$(m)))))
 
-.PHONY: model all libraries install package release deps up down clean-data test proof test-programs proof-programs lint unit sim sim-bugs fuzz fuzz-seeds parsers e2e diff conformance tls tsan crash flips weather soak storm bench test-k8s layers clean help FORCE \
+.PHONY: model all libraries install package release deps up down clean-data test proof test-programs proof-programs lint unit sim sim-bugs sim-witness fuzz fuzz-seeds parsers e2e diff conformance tls tsan crash flips weather soak storm bench test-k8s layers clean help FORCE \
   $(addprefix packages-,test fuzz crash weather bench)
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -350,8 +350,14 @@ endef
 $(foreach f,rel san bug,$(eval $(call simulator,$(f))))
 sim: $(BUILD)/sim.rel $(BUILD)/sim.san
 	@tests/sim.sh runs $(BUILD) $(RUNS) $(SEED) $(JOBS)
-sim-bugs: $(BUILD)/sim.bug
+sim-bugs: $(BUILD)/sim.bug $(BUILD)/witness_runs
 	@tests/sim.sh bugs $(BUILD) $(JOBS)
+# Raft alone with a witness: a unit test without the sanitizers, with the injectable bugs. cmocka has no static library.
+$(BUILD)/witness_runs: private LDFLAGS_bug :=
+$(BUILD)/witness_runs: $(patsubst %,$(BUILD)/bug/tests/unit/raft/%.o,test_witness_runs cluster) $(call archives,bug,raft)
+	$(call link,bug,-lcmocka -lpthread -lm)
+sim-witness: $(BUILD)/witness_runs
+	@WITNESS_RUNS=$(RUNS) WITNESS_SEED=$(SEED) $<
 
 # Fuzzing: tests/fuzz/NAME.c is a target. FUZZ_NAME lists the modules that it links, WITH_NAME files of tests/fuzz/lib, WRAP_NAME functions that it replaces. make fuzz TIME=seconds for each; TARGETS='wal json' runs two.
 FUZZ_audit := audit
@@ -414,7 +420,7 @@ FAULT_PROGRAMS := $(BUILD)/faults/slow_disk $(BUILD)/faults/far_link
 # All programs that the suites of `make test` and `make proof` run. They are built first, so that parallel suites do not build anything.
 test-programs: all libraries $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san \
   $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights) $(BUILD)/crash/flips
-proof-programs: test-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/sim.bug $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
+proof-programs: test-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/sim.bug $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
   $(addprefix $(BUILD)/tls/,probe hold silent) $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
   $(BUILD)/bench/load $(BUILD)/bench/steady $(FAULT_PROGRAMS)
 # Programs that make a disk slow and a network distant.

@@ -67,6 +67,16 @@ bugs() {
             found=$((found + 1))
         fi
     done
+    for bug in $("$build/sim.bug" --list-bugs | grep '^WITNESS_'); do
+        if ! WITNESS_BUG=$bug "$build/witness_runs" >"$log" 2>&1 &&
+            grep -q 'seed [0-9]' "$log"; then
+            echo "$bug, Raft alone: $(grep -m1 -o 'seed [0-9].*' "$log")"
+            found=$((found + 1))
+        else
+            echo "$bug: not found by Raft alone"
+            missed=$((missed + 1))
+        fi
+    done
     echo "sim-bugs: $found passed, $missed failed"
     [[ $missed == 0 && $found -gt 0 ]]
 }

@@ -231,6 +231,17 @@ bool cluster_deliver_one(struct cluster *c)
 
 /* ---- the witness ---- */
 
+void cluster_set_witness(struct cluster *c, uint64_t witness)
+{
+    c->witness = (struct raft_witness_state){.id = witness};
+    for (uint64_t i = 1; i <= CLUSTER_MAX; i++) {
+        struct cluster_node *n = &c->nodes[i];
+        if (n->raft) {
+            raft_apply_witness(n->raft, witness, &n->conf);
+        }
+    }
+}
+
 static void ask_witness(struct cluster *c, struct cluster_node *n,
                         const struct raft_witness_request *rq)
 {
@@ -363,7 +374,9 @@ bool cluster_pass(struct cluster *c, uint64_t id)
         apply(n, &committed[i]);
     }
     entries_free(committed, count);
-    if (has_request) {
+    if (has_request && c->witness_queue) {
+        c->witness_queue(c->witness_ctx, &request);
+    } else if (has_request) {
         ask_witness(c, n, &request);
     }
     take_notes(c, n);

@@ -64,6 +64,9 @@ struct cluster {
     /* The witness; witness_cut: requests of this member get no response. */
     struct raft_witness_state witness;
     bool witness_cut[CLUSTER_MAX + 1];
+    /* Takes the requests to the witness; NULL: they are answered at once. */
+    void (*witness_queue)(void *ctx, const struct raft_witness_request *rq);
+    void *witness_ctx;
     struct buf *trace; /* delivered messages; NULL: not recorded */
     bool notes;        /* the trace also has the texts that Raft logs */
 };
@@ -93,6 +96,9 @@ bool cluster_deliver_one(struct cluster *c);
 void cluster_settle(struct cluster *c);
 /* Ticks one member, or all running ones (id 0), and settles after each tick. */
 void cluster_tick(struct cluster *c, uint64_t id, uint32_t ticks);
+
+/* A new witness, which all running members know. 0: none. */
+void cluster_set_witness(struct cluster *c, uint64_t witness);
 
 void cluster_isolate(struct cluster *c, uint64_t id);
 void cluster_heal(struct cluster *c);

@@ -137,18 +137,6 @@ static void option(struct play *p, const char *name, uint64_t value)
     }
 }
 
-/* witness ID: a new witness, which all running members know. 0: none. */
-static void set_witness(struct play *p, uint64_t witness)
-{
-    p->c->witness = (struct raft_witness_state){.id = witness};
-    for (uint64_t i = 1; i <= CLUSTER_MAX; i++) {
-        struct cluster_node *n = &p->c->nodes[i];
-        if (n->raft) {
-            raft_apply_witness(n->raft, witness, &n->conf);
-        }
-    }
-}
-
 static bool set_up(struct play *p, char **w)
 {
     uint64_t id = number(w[1]);
@@ -158,7 +146,7 @@ static bool set_up(struct play *p, char **w)
         cluster_bootstrap(p->c, (uint32_t)id, (uint32_t)number(w[2]),
                           &p->config);
     } else if (strcmp(w[0], "witness") == 0) {
-        set_witness(p, id);
+        cluster_set_witness(p->c, id);
     } else if (strcmp(w[0], "start-empty") == 0) {
         cluster_start_empty(p->c, id);
     } else if (strcmp(w[0], "crash") == 0) {
