@@ -9,12 +9,13 @@
 
 #include "bar.h"
 #include "base/clock.h"
+#include "base/thread.h"
 
 enum { FIRST_MS = 1000, REPEAT_MS = 200 };
 
 static struct {
     pthread_mutex_t mutex; /* protects the next three fields */
-    pthread_cond_t ended;
+    pthread_cond_t ended;  /* initialized while `is_running` */
     bool is_running;
     bool is_visible;
     pthread_t thread;
@@ -23,8 +24,7 @@ static struct {
     atomic_uint_least64_t done;
     atomic_int fd; /* -1: none */
     uint64_t begin_ns;
-} line = {.mutex = PTHREAD_MUTEX_INITIALIZER,
-          .ended = PTHREAD_COND_INITIALIZER};
+} line = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 static void progress_draw(void)
 {
@@ -53,14 +53,10 @@ static void progress_draw(void)
 
 static void *progress_run(void *ctx)
 {
-    uint64_t wait_ms = FIRST_MS;
+    int64_t wait_ms = FIRST_MS;
     pthread_mutex_lock(&line.mutex);
     while (line.is_running) {
-        struct timespec until;
-        clock_gettime(CLOCK_REALTIME, &until);
-        uint64_t ns = (uint64_t)until.tv_nsec + wait_ms * 1000000;
-        until.tv_sec += (time_t)(ns / 1000000000);
-        until.tv_nsec = (long)(ns % 1000000000);
+        struct timespec until = thread_deadline(CLOCK_MONOTONIC, wait_ms);
         if (pthread_cond_timedwait(&line.ended, &line.mutex, &until) ==
                 ETIMEDOUT &&
             line.is_running) {
@@ -91,8 +87,9 @@ void cli_progress_begin(const struct cli *x, const char *what, uint64_t total)
     line.begin_ns = clock_now_ns();
     /* The thread would end if it read is_running before this assignment. */
     pthread_mutex_lock(&line.mutex);
+    thread_cond_init(&line.ended);
     line.is_running =
-        pthread_create(&line.thread, NULL, progress_run, NULL) == 0;
+        thread_start(&line.thread, "progress", progress_run, NULL) == 0;
     pthread_mutex_unlock(&line.mutex);
 }
 
@@ -111,10 +108,11 @@ void cli_progress_end(void)
     pthread_mutex_lock(&line.mutex);
     bool was_running = line.is_running;
     line.is_running = false;
-    pthread_cond_signal(&line.ended);
     pthread_mutex_unlock(&line.mutex);
     if (was_running) {
+        pthread_cond_signal(&line.ended);
         pthread_join(line.thread, NULL);
+        pthread_cond_destroy(&line.ended);
     }
     if (line.is_visible) {
         fputs("\r\033[K", stderr);

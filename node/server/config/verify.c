@@ -8,7 +8,7 @@
 #include "internal.h"
 #include "net/net.h"
 
-enum { BCRYPT_MIN = 4, BCRYPT_DEFAULT = 10, PRIORITY_DEFAULT = 1 };
+enum { BCRYPT_MIN = 4, BCRYPT_DEFAULT = 10 };
 
 static bool config_verify_is_ip(const char *host)
 {
@@ -228,8 +228,9 @@ int config_verify(struct config *c, struct buf *why)
         log_warn("--leader-priority is out of bounds; the default is used",
                  LOG_UINT("given", c->leader_priority),
                  LOG_UINT("highest", CONFIG_PRIORITY_MAX),
-                 LOG_UINT("default", PRIORITY_DEFAULT));
-        c->leader_priority = PRIORITY_DEFAULT;
+                 LOG_STR("default", config_default("leader-priority")));
+        text_parse_u64(config_default("leader-priority"), 10,
+                       &c->leader_priority);
     }
     if (err == 0 && strcmp(c->name, "default") == 0) {
         log_warn("it isn't recommended to use default name, please set a "
