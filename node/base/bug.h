@@ -39,6 +39,8 @@
     X(FLUSH_BEFORE_LOG) /* flushes entries that the log has not synced */   \
     X(MOVE_TO_LAGGING) /* transfers leadership to a follower far behind */  \
     X(MOVE_WITHOUT_REST) /* transfers leadership again and again */         \
+    X(PROPOSAL_ANY_TERM) /* a later leader accepts a repeated proposal */   \
+    X(PROPOSAL_AFTER_SNAPSHOT) /* repeats one that a snapshot contains */   \
     X(WATCH_FORGOTTEN) /* never catches up watchers that are behind */      \
     X(WATCH_GAP) /* skips events that a snapshot brought */                 \
     X(LEASE_MISPLACED) /* keeps a lease in the heap at its old time */      \

@@ -156,6 +156,9 @@ int raft_propose(struct raft *r, enum raft_entry_type type, struct bytes *data,
     struct raft_message m = {
         .type = RAFT_MSG_PROP,
         .to = r->leader,
+        .term = type == RAFT_ENTRY_NORMAL && !HAS_BUG(PROPOSAL_ANY_TERM)
+                    ? r->term
+                    : 0,
         .entry_count = 1,
         .entries = mem_dup(&e, sizeof e),
     };

@@ -362,7 +362,9 @@ int raft_take_committed(struct raft *r, struct raft_message *m);
 /*
  * Proposes one entry; a reference to `data` is taken. The leader appends it to
  * its log. A follower forwards it to the leader as MSG_PROP without the cookie;
- * the proposer then recognises its entry by the content. While
+ * the proposer then recognises its entry by the content. A normal entry gets
+ * the current term or is lost: its message has this term, and every member,
+ * also an etcd, ignores messages of older terms. While
  * raft_conf_change_pending(), a conf change is replaced by an empty normal
  * entry. ERR_DROPPED: no leader, leadership is being transferred, or too many
  * uncommitted bytes.

@@ -95,7 +95,8 @@ static int raft_step_propose(struct raft *r, struct raft_message *m)
     if (r->role == RAFT_LEADER) {
         return raft_replication_propose(r, m->entries, m->entry_count);
     }
-    if (r->leader == 0 || r->leader == m->from) {
+    /* An etcd panics when it has to forward a proposal that has a term. */
+    if (r->leader == 0 || r->leader == m->from || m->term != 0) {
         raft_note(
             r, "%" PRIx64 " no leader at term %" PRIu64 "; dropping proposal",
             r->config.id, r->term);

@@ -1,7 +1,9 @@
 /*
  * Proposals of other members that arrive while leadership changes. Raft would
  * drop them, and their clients would wait for the request timeout. They have
- * not been appended anywhere, so they may go to the next leader.
+ * not been appended anywhere, so they may go to the next leader. A proposal
+ * with a term waits only for the end of a transfer that fails; in a new term
+ * its proposer repeats it.
  */
 #include <stdlib.h>
 
@@ -50,7 +52,8 @@ void replica_held_release(struct replica *r)
         struct held_proposal *p =
             container_of(r->held_proposals.next, struct held_proposal, link);
         const struct raft_status *now = replica_status(r);
-        if (r->stopping || r->now_ms >= p->deadline_ms) {
+        bool is_outdated = p->message.term && p->message.term != now->term;
+        if (r->stopping || r->now_ms >= p->deadline_ms || is_outdated) {
             raft_message_release(&p->message);
         } else if (replica_held_must_wait(now)) {
             return;

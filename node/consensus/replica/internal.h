@@ -71,6 +71,8 @@ void replica_proposals_retry(struct replica *r);
 void replica_proposals_expire(struct replica *r);
 struct replica_proposal *replica_proposals_take(struct replica *r,
                                                 const struct raft_entry *e);
+/* The first entry of `term` has been applied: proposes lost entries again. */
+void replica_proposals_term_applied(struct replica *r, uint64_t term);
 void replica_proposals_close(struct replica *r);
 void replica_proposals_snapshot_installed(struct replica *r);
 void replica_early_step(struct replica *r);

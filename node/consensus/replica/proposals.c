@@ -4,6 +4,7 @@
  */
 #include <stdlib.h>
 
+#include "base/bug.h"
 #include "base/err.h"
 #include "internal.h"
 
@@ -101,15 +102,21 @@ static void try_propose(struct replica *r, struct replica_proposal *p)
     int err = raft_propose(r->raft, p->type, p->data, p->id);
     p->proposed = err == 0;
     if (p->proposed) {
-        p->term = r->status.term;
+        p->term = raft_term(r->raft);
     }
-    if (p->proposed && p->type == RAFT_ENTRY_NORMAL) {
-        bytes_unref(p->data);
-        p->data = NULL;
-    } else if (p->proposed) {
+    if (p->proposed && p->type != RAFT_ENTRY_NORMAL) {
         struct raft_status now;
         raft_get_status(r->raft, &now);
         p->is_forwarded = now.role != RAFT_LEADER;
+    }
+}
+
+/* A normal entry without its data is never proposed again. */
+static void proposal_drop_data(struct replica_proposal *p)
+{
+    if (p->type == RAFT_ENTRY_NORMAL) {
+        bytes_unref(p->data);
+        p->data = NULL;
     }
 }
 
@@ -144,6 +151,7 @@ int replica_propose_leading(struct replica *r, struct replica_proposal *p)
         remove_proposal(r, p);
         return ERR_NOT_LEADER;
     }
+    proposal_drop_data(p);
     return 0;
 }
 
@@ -179,12 +187,28 @@ void replica_requeue(struct replica *r, struct raft_message *m)
         const struct raft_entry *e = &m->entries[i];
         struct replica_proposal *p =
             idmap_get(&r->by_id, r->callbacks.request_id(r->callbacks.ctx, e));
-        if (p && p->proposed && p->data == NULL && !p->is_successor) {
-            p->data = bytes_ref(e->data);
+        /* With another term the entry has been proposed again meanwhile. */
+        if (p && p->type == RAFT_ENTRY_NORMAL && p->data &&
+            p->term == m->term) {
             p->proposed = false;
         }
     }
     raft_message_release(m);
+}
+
+/* A normal entry is appended in the term of its proposal or not at all (see
+ * raft_propose()), and terms never decrease in the log. So the pending entries
+ * of earlier terms are lost, and repeating them cannot apply one twice. */
+void replica_proposals_term_applied(struct replica *r, uint64_t term)
+{
+    list_each(link, next, &r->proposals)
+    {
+        struct replica_proposal *p = proposal_of(link);
+        if (p->type == RAFT_ENTRY_NORMAL && p->data && p->proposed &&
+            p->term < term) {
+            try_propose(r, p);
+        }
+    }
 }
 
 /* ---- followers' conf changes that arrive while another one is pending ---- */
@@ -284,9 +308,16 @@ static void on_barrier_read(struct replica_read *rd, int err)
  * here, so their proposers would wait for the whole request timeout. A
  * linearizable read finds these proposals: they are older than the read and
  * still pending after it. They end with ERR_TIMEOUT, since their result is
- * unknown. */
+ * unknown, and for the same reason they are not proposed again. */
 void replica_proposals_snapshot_installed(struct replica *r)
 {
+    list_each(link, next, &r->proposals)
+    {
+        struct replica_proposal *p = proposal_of(link);
+        if (p->proposed && !HAS_BUG(PROPOSAL_AFTER_SNAPSHOT)) {
+            proposal_drop_data(p);
+        }
+    }
     if (r->barrier_ms == 0 && !list_empty(&r->proposals)) {
         r->barrier_ms = r->now_ms;
         r->barrier_read = (struct replica_read){.done = on_barrier_read};

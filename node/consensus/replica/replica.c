@@ -218,7 +218,10 @@ static void apply_committed(struct replica *r, const struct raft_entry *entries,
         struct replica_proposal *p = replica_proposals_take(r, &entries[i]);
         r->callbacks.apply(r->callbacks.ctx, &entries[i], p);
         raft_applied(r->raft, entries[i].index);
-        r->applied_term = entries[i].term;
+        if (entries[i].term != r->applied_term) {
+            r->applied_term = entries[i].term;
+            replica_proposals_term_applied(r, r->applied_term);
+        }
         if (p) {
             p->done(p, 0);
         }

@@ -250,7 +250,8 @@ void replica_installed(struct replica *r,
                        const struct raft_snapshot_meta *meta);
 
 /* Proposes an entry, and calls `done` when it is applied here. While there is
- * no leader, the proposal is queued until its deadline. */
+ * no leader, the proposal is queued until its deadline. A normal entry that a
+ * failed leader has lost is proposed again. */
 void replica_propose(struct replica *r, struct replica_proposal *p);
 /* Proposes an entry that only the current leader may propose, such as revoking
  * an expired lease: if it were queued for the next leader, it could revoke a

@@ -1,0 +1,49 @@
+#!/usr/bin/env bats
+# A write that a failed leader has lost is proposed again, and takes effect once.
+load helper
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+leads() { # MEMBER
+    local id
+    id=$(ctl_on "$1" member list | awk -F', ' -v name="m$1" '$3 == name { print $1 }')
+    ctl move-leader "$id"
+    [ "$(leader)" = "$1" ]
+}
+
+# Member 2 forwards a put to member 1, which reads it only after it was replaced. A busy machine
+# may need more than the request timeout for the election, so the caller tries again.
+put_survives_leader() {
+    local status=0
+    KEY=k$((++attempts))
+    leads 1 || return 1
+    node_signal 1 STOP
+    ctl_on 2 put "$KEY" value --command-timeout=30s || status=$?
+    node_signal 1 CONT
+    return "$status"
+}
+
+is_applied_once() {
+    wait_for 30 put_survives_leader
+    wait_for 30 ctl_on 1 put later value
+    is 1 "$(ctl_on 1 get "$KEY" -w json | jq '.kvs[0].version')"
+}
+
+# bats test_tags=first
+@test "a put through a follower succeeds although the leader freezes" {
+    cluster_init 3
+    cluster_start
+    is_applied_once
+}
+
+@test "the same with an etcd as the leader" {
+    [ -n "${ETCD:-}" ] || skip "no stock etcd"
+    cluster_init 3
+    COFRE=$ETCD node_start 1
+    node_start 2
+    COFRE=$ETCD node_start 3
+    is_applied_once
+}
