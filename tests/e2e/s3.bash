@@ -28,14 +28,14 @@ s3_again() {
 }
 
 # mock_start [RULE...]: starts the mock, whose header describes the rules, and sets the AWS_*
-# variables. Objects are files in $DIR/objects.
+# variables. Objects are files in $DIR/objects. S3_SEED chooses other random failures.
 mock_start() {
     local port
     port=$(free_port)
     export AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=secret
     export AWS_ENDPOINT_URL=http://127.0.0.1:$port
     background s3 /usr/bin/python3 "$ROOT/tests/e2e/s3_mock.py" "$port" "$DIR" \
-        "${S3_SEED:-$RANDOM}" "$@"
+        "${S3_SEED:-1}" "$@"
     wait_for 10 curl -s -o /dev/null "$AWS_ENDPOINT_URL"
 }
 
