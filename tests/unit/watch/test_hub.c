@@ -154,6 +154,21 @@ static void periodic_progress(void **state)
     assert_true(f.count > 0);
 }
 
+/* The notifications alone fill the stream of a client that does not read. */
+static void progress_fills_a_stream(void **state)
+{
+    create((struct watch_create){.key = S("a"), .progress_notify = true});
+    create((struct watch_create){.key = S("b"), .progress_notify = true});
+    f.count = 0;
+    f.full = true;
+    for (uint64_t ms = 1200; ms < 12000; ms += 1200) {
+        watch_tick(f.hub, ms);
+    }
+    expect("0@1 0 0");
+    expect("1@1 0 0");
+    assert_int_equal(f.count, 0);
+}
+
 static void one_encoding_for_all(void **state)
 {
     create((struct watch_create){.key = S("a")});
@@ -414,6 +429,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(progress_before_the_history_was_told),
         TEST(periodic_progress),
+        TEST(progress_fills_a_stream),
         TEST(one_encoding_for_all),
         TEST(catch_up_in_slices),
         TEST(one_history_for_all),
