@@ -7,7 +7,9 @@ set -euo pipefail
 log=$(mktemp)
 BY_CHECK='check[a-z_]*: Assertion'
 trap 'rm -f "$log"' EXIT
-BUGS_RUNS=1000 # number of seeds within which each injected bug must be found
+# Number of seeds within which each injected bug must be found. The search ends at the first
+# failure; the rarest bugs show in about one seed of 1,500.
+BUGS_RUNS=5000
 BUGS_STORM_MS=5000 # longer than the storms that seeds draw
 # Bugs that an assertion of the member must find before the model does.
 CHECKED=' FLUSH_AHEAD LOG_RELEASED_EARLY WATCH_FORGOTTEN LEASE_MISPLACED LEASE_SHARES_KEY '
