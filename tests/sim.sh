@@ -8,7 +8,7 @@ log=$(mktemp)
 BY_CHECK='check[a-z_]*: Assertion'
 trap 'rm -f "$log"' EXIT
 # Number of seeds within which each injected bug must be found. The search ends at the first
-# failure; the rarest bugs show in about one seed of 1,500.
+# failure; the rarest bugs need more than 1,000 seeds.
 BUGS_RUNS=5000
 BUGS_STORM_MS=5000 # longer than the storms that seeds draw
 # Bugs that an assertion of the member must find before the model does.

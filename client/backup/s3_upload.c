@@ -29,10 +29,10 @@ static const uint64_t part_size_default = (uint64_t)64 << 20;
 struct upload {
     struct s3 *s;
     FILE *file;
-    const char *name;
-    char *object;  /* its path below the bucket's URL */
-    char *id;      /* UploadId of the multipart upload, percent-encoded */
-    uint64_t size; /* bytes of the parts that were sent */
+    const char *name; /* the object's name below the prefix */
+    char *object;     /* the object's path below the bucket's URL */
+    char *id;         /* UploadId of the multipart upload, percent-encoded */
+    uint64_t size;    /* bytes of the parts that were sent */
     /* CreateMultipartUpload was repeated, and each attempt may have created an
      * upload */
     bool may_have_duplicates;

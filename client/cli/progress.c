@@ -15,7 +15,7 @@ enum { FIRST_MS = 1000, REPEAT_MS = 200 };
 
 static struct {
     pthread_mutex_t mutex; /* protects the next three fields */
-    pthread_cond_t ended;  /* initialized while `is_running` */
+    pthread_cond_t ended;  /* exists only while the thread does */
     bool is_running;
     bool is_visible;
     pthread_t thread;

@@ -40,7 +40,7 @@
     X(MOVE_TO_LAGGING) /* transfers leadership to a follower far behind */  \
     X(MOVE_WITHOUT_REST) /* transfers leadership again and again */         \
     X(PROPOSAL_ANY_TERM) /* a later leader accepts a repeated proposal */   \
-    X(PROPOSAL_AFTER_SNAPSHOT) /* repeats one that a snapshot contains */   \
+    X(PROPOSAL_AFTER_SNAPSHOT) /* repeats an entry of a snapshot */         \
     X(WATCH_FORGOTTEN) /* never catches up watchers that are behind */      \
     X(WATCH_GAP) /* skips events that a snapshot brought */                 \
     X(LEASE_MISPLACED) /* keeps a lease in the heap at its old time */      \

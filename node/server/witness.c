@@ -118,7 +118,7 @@ static const char *witness_trouble(const struct node_witness *w)
     if (!w->is_missing) {
         return NULL;
     }
-    return witness_is_rolled_back(w->storage)
+    return witness_is_revoked(w->storage)
                ? "its storage was restored from an older copy; it is replaced "
                  "when all members run"
                : "its state is missing; do all members, and no other cluster, "

@@ -36,7 +36,8 @@ void node_witness_ask(void *ctx, const struct raft_witness_request *rq);
 struct witness;
 void node_witness_seen_open(struct node *n, struct witness *storage);
 void node_witness_seen_save(struct node *n);
-void node_witness_seen_close(struct node *n); /* also if it was not opened */
+/* Does nothing if the file was not opened. */
+void node_witness_seen_close(struct node *n);
 
 /* witness_support.c: whether all other voters can use a witness. Sends a query
  * if that is unknown, and returns false until all have confirmed it. */

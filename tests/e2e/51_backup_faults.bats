@@ -44,7 +44,7 @@ is_same_backup() { # FILE
     ctl backup fetch "$TO" "$DIR/out"
     is_same_backup "$DIR/out"
     is "" "$(find "$DIR/uploads" -type f)"
-    [ "$(requests ' (0 [a-z]+|400|500|503)$')" -gt 0 ]
+    [ "$(requests ' (0 [a-z]+|400|500|503)$')" -gt 5 ]
 }
 
 @test "a part whose connection is reset is sent again, and only this part" {

@@ -204,7 +204,7 @@ is_complete() { # leader follower
     COFRE=$etcd node_start 2
     node_start 1 --witness "$BATS_TEST_TMPDIR/share"
     wait_for 30 node_healthy 1
-    wait_for 30 ctl move-leader "$(ctl_on 1 member list | awk -F', ' '$3 == "m1" { print $1 }')"
+    wait_for 30 ctl move-leader "$(id_of 1)"
     wait_for 30 grep -q 'does not support it.*"member":"m2"' "$DIR/1.log"
     wait_for 30 health_has "an etcd"
     run ! has_witness 1

@@ -7,19 +7,14 @@ teardown() {
     cluster_stop
 }
 
-leads() { # MEMBER
-    local id
-    id=$(ctl_on "$1" member list | awk -F', ' -v name="m$1" '$3 == name { print $1 }')
-    ctl move-leader "$id"
-    [ "$(leader)" = "$1" ]
-}
-
-# Member 2 forwards a put to member 1, which reads it only after it was replaced. A busy machine
-# may need more than the request timeout for the election, so the caller tries again.
+# Member 2 forwards a put to member 1, which reads the proposal only after another member was
+# elected. A busy machine may need more than the request timeout for the election, so the caller
+# tries again.
 put_survives_leader() {
     local status=0
     KEY=k$((++attempts))
-    leads 1 || return 1
+    ctl move-leader "$(id_of 1)"
+    is_leader 1 || return 1
     node_signal 1 STOP
     ctl_on 2 put "$KEY" value --command-timeout=30s || status=$?
     node_signal 1 CONT

@@ -233,6 +233,14 @@ leader() {
     [ -n "$lead" ] && echo "$lead"
 }
 
+id_of() { # member
+    ctl member list | grep "127.0.0.1:$(<"$DIR/$1.peer")" | cut -d, -f1
+}
+
+is_leader() {
+    [ "$(leader)" = "$1" ]
+}
+
 # Installs cofre below $DIR/usr. A lock serializes parallel test files, because the first
 # one may have to build the client library.
 install_there() {

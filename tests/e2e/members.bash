@@ -23,14 +23,6 @@ start_cluster() {
     all_connected
 }
 
-id_of() { # member
-    ctl member list | grep "127.0.0.1:$(<"$DIR/$1.peer")" | cut -d, -f1
-}
-
-is_leader() {
-    [ "$(leader)" = "$1" ]
-}
-
 # Whether a member accepts membership changes. It rejects them until it has been connected to all
 # others for five seconds. This invalid change is then rejected for another reason.
 allows_changes() { # member

@@ -105,7 +105,7 @@ struct sim_member {
     char *url;
     const struct members *founders; /* NULL: the member was added later */
     struct members joined;          /* member list received when it was added */
-    struct witness *witness;        /* of the running process; NULL: none */
+    struct witness *witness;        /* NULL: the member does not run */
     char witness_seen[512];         /* content of the file of witness_seen.c */
     bool exists;
     bool alive;

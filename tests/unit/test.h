@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -15,6 +16,14 @@
 /* Ends a test that hangs. A busy machine may be a hundred times slower than an
  * idle one, so no test fails by this time alone. */
 enum { HANG_MS = 300000 };
+
+/* Returns the number in an environment variable, or `fallback` if the variable
+ * is not set. */
+static inline uint64_t test_env_number(const char *variable, uint64_t fallback)
+{
+    const char *text = getenv(variable);
+    return text ? strtoull(text, NULL, 10) : fallback;
+}
 
 /* What cmocka has said must be in the log when a sanitizer ends the process. */
 __attribute__((constructor)) static inline void print_at_once(void)

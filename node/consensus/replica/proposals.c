@@ -111,8 +111,13 @@ static void try_propose(struct replica *r, struct replica_proposal *p)
     }
 }
 
-/* A normal entry without its data is never proposed again. */
-static void proposal_drop_data(struct replica_proposal *p)
+/* Whether the entry is proposed again if a leader loses it. */
+static bool proposal_is_repeatable(const struct replica_proposal *p)
+{
+    return p->type == RAFT_ENTRY_NORMAL && p->data;
+}
+
+static void proposal_forbid_repetition(struct replica_proposal *p)
 {
     if (p->type == RAFT_ENTRY_NORMAL) {
         bytes_unref(p->data);
@@ -151,7 +156,7 @@ int replica_propose_leading(struct replica *r, struct replica_proposal *p)
         remove_proposal(r, p);
         return ERR_NOT_LEADER;
     }
-    proposal_drop_data(p);
+    proposal_forbid_repetition(p);
     return 0;
 }
 
@@ -187,9 +192,8 @@ void replica_requeue(struct replica *r, struct raft_message *m)
         const struct raft_entry *e = &m->entries[i];
         struct replica_proposal *p =
             idmap_get(&r->by_id, r->callbacks.request_id(r->callbacks.ctx, e));
-        /* With another term the entry has been proposed again meanwhile. */
-        if (p && p->type == RAFT_ENTRY_NORMAL && p->data &&
-            p->term == m->term) {
+        /* If the terms differ, the entry was proposed again meanwhile. */
+        if (p && proposal_is_repeatable(p) && p->term == m->term) {
             p->proposed = false;
         }
     }
@@ -204,8 +208,7 @@ void replica_proposals_term_applied(struct replica *r, uint64_t term)
     list_each(link, next, &r->proposals)
     {
         struct replica_proposal *p = proposal_of(link);
-        if (p->type == RAFT_ENTRY_NORMAL && p->data && p->proposed &&
-            p->term < term) {
+        if (proposal_is_repeatable(p) && p->proposed && p->term < term) {
             try_propose(r, p);
         }
     }
@@ -315,7 +318,7 @@ void replica_proposals_snapshot_installed(struct replica *r)
     {
         struct replica_proposal *p = proposal_of(link);
         if (p->proposed && !HAS_BUG(PROPOSAL_AFTER_SNAPSHOT)) {
-            proposal_drop_data(p);
+            proposal_forbid_repetition(p);
         }
     }
     if (r->barrier_ms == 0 && !list_empty(&r->proposals)) {

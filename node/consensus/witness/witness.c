@@ -50,8 +50,8 @@ struct witness {
     uint64_t refusing_id, refused_term;
     /* The newest state that this member has read or written; id 0: none. */
     struct raft_witness_state seen;
-    bool is_seen_encoded;
-    bool is_rolled_back; /* the last state that was read is a revoked one */
+    bool is_seen_encoded; /* the host has received `seen` */
+    bool is_revoked;      /* the last read has found WITNESS_ID_REVOKED */
     /* The witness whose state this member has replaced with `verifies`. */
     uint64_t verified_id;
     bool is_unsafe; /* the last verification has ended with ERR_UNSUPPORTED */
@@ -149,7 +149,7 @@ void witness_check(struct witness *w, uint64_t id)
 
 /* ---- older copies of the state ---- */
 
-/* Terms only grow, so a lower one shows that the storage was restored from a
+/* Terms only grow, so a lower term shows that the storage was restored from a
  * copy. */
 static bool witness_is_older(const struct witness *w,
                              const struct raft_witness_state *s)
@@ -158,20 +158,20 @@ static bool witness_is_older(const struct witness *w,
            (s->term < w->seen.term || s->set_term < w->seen.set_term);
 }
 
-/* Notes a state that the storage has. */
-static void witness_see(struct witness *w, const struct raft_witness_state *s)
+static void witness_note_state(struct witness *w,
+                               const struct raft_witness_state *s)
 {
-    w->is_rolled_back = s->id == WITNESS_ID_REVOKED;
-    if (!w->is_rolled_back && (s->id != w->seen.id || s->term > w->seen.term ||
-                               s->set_term > w->seen.set_term)) {
+    w->is_revoked = s->id == WITNESS_ID_REVOKED;
+    if (!w->is_revoked && (s->id != w->seen.id || s->term > w->seen.term ||
+                           s->set_term > w->seen.set_term)) {
         w->seen = *s;
         w->is_seen_encoded = false;
     }
 }
 
-bool witness_is_rolled_back(const struct witness *w)
+bool witness_is_revoked(const struct witness *w)
 {
-    return w->is_rolled_back;
+    return w->is_revoked;
 }
 
 void witness_seen_encode(struct witness *w, struct buf *out)
@@ -217,9 +217,9 @@ static void witness_decide(struct witness *w, bool has,
         return;
     }
     w->next = *state;
-    w->is_rolled_back = false;
+    w->is_revoked = false;
     if (has) {
-        witness_see(w, state);
+        witness_note_state(w, state);
     }
     if (w->kind == WITNESS_CHECK) {
         if (has && state->id == w->job.id && w->verified_id != state->id) {
@@ -324,7 +324,7 @@ static void witness_on_replaced(void *ctx, int err, const char *why)
     }
     if (err == 0) {
         struct raft_witness_state stored = w->next;
-        witness_see(w, &stored);
+        witness_note_state(w, &stored);
         if (w->kind != WITNESS_ASK) {
             w->verified_id = stored.id;
             w->is_unsafe = false;

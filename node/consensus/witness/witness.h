@@ -59,8 +59,8 @@ void witness_ask(struct witness *w, const struct raft_witness_request *rq);
 void witness_create(struct witness *w, uint64_t id, uint64_t term);
 /* Reads the state. The first check that finds the witness `id` also writes the
  * state back, which proves that this member may write, and that the storage
- * compares versions. If it does not, the check ends with ERR_UNSUPPORTED, and
- * Raft's requests fail until a later check succeeds. */
+ * compares versions. If the storage does not, the check ends with
+ * ERR_UNSUPPORTED, and Raft's requests fail until a later check succeeds. */
 void witness_check(struct witness *w, uint64_t id);
 /* Ends a request after its timeout. To be called every heartbeat interval. */
 void witness_tick(struct witness *w, uint64_t now_ms);
@@ -68,10 +68,10 @@ void witness_tick(struct witness *w, uint64_t now_ms);
  * not. */
 const char *witness_error(const struct witness *w);
 
-/* A member that reads an older state than one that it has seen revokes the
- * witness, which is then missing for all members. True: the last request has
- * found a revoked witness. */
-bool witness_is_rolled_back(const struct witness *w);
+/* A member that reads a state with lower terms than an earlier state had
+ * revokes the witness, which is then missing for all members. True: the last
+ * request has found a revoked witness. */
+bool witness_is_revoked(const struct witness *w);
 /* Appends the newest state that this member has seen, if it has changed since
  * the last call, or after witness_seen_encode_again(). The host stores these
  * bytes, and passes them to witness_seen_decode() at the next start.

@@ -225,12 +225,13 @@ int config_verify(struct config *c, struct buf *why)
         c->bcrypt_cost = BCRYPT_DEFAULT;
     }
     if (err == 0 && c->leader_priority > CONFIG_PRIORITY_MAX) {
-        log_warn("--leader-priority is out of bounds; the default is used",
-                 LOG_UINT("given", c->leader_priority),
-                 LOG_UINT("highest", CONFIG_PRIORITY_MAX),
-                 LOG_STR("default", config_default("leader-priority")));
+        uint64_t given = c->leader_priority;
         text_parse_u64(config_default("leader-priority"), 10,
                        &c->leader_priority);
+        log_warn("--leader-priority is out of bounds; the default is used",
+                 LOG_UINT("given", given),
+                 LOG_UINT("highest", CONFIG_PRIORITY_MAX),
+                 LOG_UINT("default", c->leader_priority));
     }
     if (err == 0 && strcmp(c->name, "default") == 0) {
         log_warn("it isn't recommended to use default name, please set a "

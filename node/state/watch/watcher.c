@@ -309,8 +309,8 @@ static void progress_of(struct watch_stream *s, int64_t revision)
         if (w->progress_notify && !w->had_events &&
             watcher_is_current(w, revision)) {
             struct watch_response r = {.revision = revision, .watch_id = w->id};
-            /* The round is completed, or the last watchers would never get a
-             * notification. */
+            /* The loop continues on a full stream, since the last watchers
+             * would otherwise never get a notification. */
             if (!s->emit(s->ctx, &r)) {
                 watch_stream_block(s);
             }

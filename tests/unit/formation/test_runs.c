@@ -441,12 +441,6 @@ static void calm_down(struct world *w)
     }
 }
 
-static uint64_t number_of(const char *variable, uint64_t otherwise)
-{
-    const char *text = getenv(variable);
-    return text ? strtoull(text, NULL, 10) : otherwise;
-}
-
 static void describe(const struct world *w)
 {
     for (uint32_t i = 0; i < w->host_count; i++) {
@@ -470,9 +464,9 @@ static void describe(const struct world *w)
 static void each_seed(void (*run)(struct world *w))
 {
     struct world *w = mem_alloc(sizeof *w);
-    uint64_t first = number_of("FORMATION_SEED", 1);
+    uint64_t first = test_env_number("FORMATION_SEED", 1);
     uint64_t runs =
-        getenv("FORMATION_SEED") ? 1 : number_of("FORMATION_RUNS", RUNS);
+        getenv("FORMATION_SEED") ? 1 : test_env_number("FORMATION_RUNS", RUNS);
     for (uint64_t seed = first; seed < first + runs; seed++) {
         begin(w, seed);
         run(w);

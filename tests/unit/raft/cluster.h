@@ -97,7 +97,7 @@ void cluster_settle(struct cluster *c);
 /* Ticks one member, or all running ones (id 0), and settles after each tick. */
 void cluster_tick(struct cluster *c, uint64_t id, uint32_t ticks);
 
-/* A new witness, which all running members know. 0: none. */
+/* Configures a new witness on all running members; 0 removes the witness. */
 void cluster_set_witness(struct cluster *c, uint64_t witness);
 
 void cluster_isolate(struct cluster *c, uint64_t id);

@@ -24,10 +24,10 @@ enum {
     TERMS_MAX = 1024,
 };
 
-/* A request to the witness that its member has not got an answer to. */
+/* A pending request to the witness. */
 struct request {
     struct raft_witness_request rq;
-    bool is_orphan; /* the member has crashed since */
+    bool is_orphan; /* the sender has crashed after the request */
     bool is_executed;
     enum raft_witness_answer answer;
     uint64_t term;
@@ -51,7 +51,7 @@ static bool chance(struct run *r, uint32_t percent)
     return rng_below(&r->rng, 100) < percent;
 }
 
-static uint32_t pick(struct run *r, uint32_t count)
+static uint32_t draw_below(struct run *r, uint32_t count)
 {
     return (uint32_t)rng_below(&r->rng, count);
 }
@@ -75,7 +75,7 @@ static void step_witness(struct run *r)
     if (r->request_count == 0) {
         return;
     }
-    struct request *q = &r->requests[pick(r, r->request_count)];
+    struct request *q = &r->requests[draw_below(r, r->request_count)];
     bool fails = !r->is_calm && chance(r, 8);
     if (!q->is_executed && !fails) {
         q->answer = raft_witness_decide(&r->c->witness, &q->rq);
@@ -139,8 +139,8 @@ static bool all_are_past(struct run *r, uint64_t index)
 static void inject_fault(struct run *r)
 {
     struct cluster *c = r->c;
-    uint64_t id = 1 + pick(r, r->voters);
-    switch (pick(r, 8)) {
+    uint64_t id = 1 + draw_below(r, r->voters);
+    switch (draw_below(r, 8)) {
     case 0:
         if (c->nodes[id].raft) {
             cluster_crash(c, id);
@@ -150,9 +150,9 @@ static void inject_fault(struct run *r)
         }
         break;
     case 1:
-        c->cut[id][1 + pick(r, r->voters)] = true;
+        c->cut[id][1 + draw_below(r, r->voters)] = true;
         break;
-    case 2: /* two halves, of which each reaches the witness */
+    case 2: /* a partition into two halves, which both reach the witness */
         for (uint64_t a = 1; a <= r->voters; a++) {
             for (uint64_t b = 1; b <= r->voters; b++) {
                 c->cut[a][b] = (a + id) % r->voters * 2 / r->voters !=
@@ -179,7 +179,7 @@ static void step_network(struct run *r)
 {
     struct cluster *c = r->c;
     if (c->net_count > 1 && !r->is_calm && chance(r, 10)) {
-        uint32_t other = pick(r, c->net_count);
+        uint32_t other = draw_below(r, c->net_count);
         struct cluster_mail first = c->net[0];
         c->net[0] = c->net[other];
         c->net[other] = first;
@@ -202,7 +202,7 @@ static void run_tick(struct run *r)
         }
     }
     for (uint32_t i = 0; i < STEPS_PER_TICK * r->voters; i++) {
-        uint64_t id = 1 + pick(r, r->voters);
+        uint64_t id = 1 + draw_below(r, r->voters);
         cluster_pass(c, id);
         if (!c->nodes[id].disk_held && chance(r, 70)) {
             cluster_write_one(c, id);
@@ -216,7 +216,7 @@ static void run_tick(struct run *r)
 }
 
 /* Returns whether a leader has committed entries with the witness. */
-static bool run_seed(uint64_t seed)
+static bool run_witness_seed(uint64_t seed)
 {
     struct run r = {.seed = seed,
                     .rng = {seed},
@@ -230,7 +230,7 @@ static bool run_seed(uint64_t seed)
     cluster_set_witness(r.c, WITNESS_ID);
     r.c->witness_queue = queue_request;
     r.c->witness_ctx = &r;
-    uint32_t fault_percent = 5 + pick(&r, 25);
+    uint32_t fault_percent = 5 + draw_below(&r, 25);
     for (uint32_t tick = 0; tick < STORM_TICKS; tick++) {
         if (chance(&r, fault_percent)) {
             inject_fault(&r);
@@ -258,20 +258,14 @@ static bool run_seed(uint64_t seed)
     return r.has_used_witness;
 }
 
-static uint64_t number_of(const char *variable, uint64_t fallback)
-{
-    const char *text = getenv(variable);
-    return text ? strtoull(text, NULL, 10) : fallback;
-}
-
 static void test_runs(void **state)
 {
-    uint64_t first = number_of("WITNESS_SEED", 1), used = 0;
-    uint64_t runs = number_of("WITNESS_RUNS", RUNS);
+    uint64_t first = test_env_number("WITNESS_SEED", 1), used = 0;
+    uint64_t runs = test_env_number("WITNESS_RUNS", RUNS);
     const char *bug = getenv("WITNESS_BUG");
     assert_true(bug == NULL || bug_set(bug));
     for (uint64_t seed = first; seed < first + runs; seed++) {
-        used += run_seed(seed);
+        used += run_witness_seed(seed);
     }
     print_message("%" PRIu64 " of %" PRIu64 " runs have used the witness\n",
                   used, runs);

@@ -204,12 +204,12 @@ static void test_older_copy(void **state)
     assert_int_equal(witness_seen_decode(b, buf_slice(&seen)), 0);
     restore(copy);
     assert_int_equal(ask(b, RAFT_WITNESS_VOTE, B, 3, 2), RAFT_WITNESS_MISSING);
-    assert_true(witness_is_rolled_back(b));
+    assert_true(witness_is_revoked(b));
     /* Then a member that has seen nothing refuses it, too. */
     witness_close(a);
     a = open_witness(path);
     assert_int_equal(ask(a, RAFT_WITNESS_VOTE, A, 3, 2), RAFT_WITNESS_MISSING);
-    assert_true(witness_is_rolled_back(a));
+    assert_true(witness_is_revoked(a));
     /* The same copy is restored again. */
     restore(copy);
     witness_check(b, ID);
@@ -220,7 +220,7 @@ static void test_older_copy(void **state)
     witness_check(b, ID + 1);
     await();
     assert_int_equal(checked.id, ID + 1);
-    assert_false(witness_is_rolled_back(b));
+    assert_false(witness_is_revoked(b));
     buf_release(&seen);
     witness_close(a);
     witness_close(b);
