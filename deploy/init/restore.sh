@@ -4,9 +4,10 @@
 # folder or s3://BUCKET/PREFIX with backups. Of several backups the newest is used, or, with @TIME
 # at the end, the state at that time.
 #
-# All nodes need the setting, so that none of them forms an empty cluster. The one whose name sorts
-# first restores the backup as a cluster of one member, and the others join it. A node with data
-# ignores the setting.
+# All nodes need the setting, so that none of them forms an empty cluster. Each node executes this
+# program once to learn the state that it can restore, which it gets in COFRE_RESTORE_STATE. The
+# node with the newest state executes it again, which restores a cluster of one member, and the
+# others join it. A node with data ignores the setting.
 set -eu
 library=${COFRE_LIBRARY:-/usr/local/lib/cofre}
 # shellcheck source=deploy/init/log.sh
@@ -44,7 +45,6 @@ if [ -e "$restoring" ]; then
     rm -rf "$restoring"
     exec cofre "$@"
 fi
-say "restores $COFRE_RESTORE"
 mkdir "$restoring"
 backup=$COFRE_RESTORE
 at=
@@ -54,6 +54,21 @@ case $backup in
     backup=${backup%@*}
     ;;
 esac
+if [ -z "${COFRE_RESTORE_STATE:-}" ]; then
+    COFRE_RESTORE_STATE='0 0'
+    if [ -f "$backup" ]; then
+        restore_try snapshot status "$backup" -w json
+        COFRE_RESTORE_STATE="$(echo "$why" | sed 's/.*"revision":\([0-9]*\).*/\1/') 0"
+    elif why=$(cofrectl backup list "$backup" -w json 2>&1) && [ "$why" != '[]' ]; then
+        COFRE_RESTORE_STATE=$(echo "$why" |
+            sed 's/.*"time":\([0-9]*\),"revision":\([0-9]*\).*/\2 \1/')
+    fi
+    rm -rf "$restoring"
+    export COFRE_RESTORE_STATE
+    exec cofre "$@"
+fi
+unset COFRE_RESTORE_STATE
+say "restores $COFRE_RESTORE"
 if [ ! -f "$backup" ]; then
     restore_try backup fetch "$backup" "$restoring/backup.db" --at="$at"
     backup=$restoring/backup.db

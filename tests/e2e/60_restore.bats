@@ -84,6 +84,16 @@ revision() { # NUMBER
     wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
 }
 
+@test "the host with the newest backup restores, whatever its name" {
+    on 1 backup save "$DIR/of3"
+    on 1 put /newest 1
+    on 1 backup save "$DIR/of2"
+    lose_all
+    local i
+    for i in 1 2 3; do start "$i" COFRE_HOSTS="$(all 3)" COFRE_RESTORE="$DIR/of$i"; done
+    for i in 1 2 3; do wait_for 60 value "$i" /newest 1; done
+}
+
 ended() { # NUMBER
     ! kill -0 "$(<"$DIR/$1.pid")" 2>/dev/null || return 1
     rm "$DIR/$1.pid"

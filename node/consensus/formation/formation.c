@@ -160,9 +160,95 @@ static void formation_choose(struct formation *f,
     f->founders = round->present;
 }
 
-static enum formation_action formation_form(struct formation *f,
-                                            const struct formation_round *round,
-                                            uint64_t now_ms, struct buf *why)
+static const struct formation_backup *
+formation_backup_of(const struct formation *f,
+                    const struct formation_report *reports, uint32_t host)
+{
+    return &f->expected->list[host] == f->self ? &f->backup
+                                               : &reports[host].backup;
+}
+
+/* The host with the highest revision. Of equal ones it is that with the latest
+ * time, and then that whose name sorts first. */
+static uint32_t formation_find_newest(const struct formation *f,
+                                      const struct formation_report *reports)
+{
+    const struct member *hosts = f->expected->list;
+    uint32_t best = 0;
+    for (uint32_t i = 1; i < f->expected->count; i++) {
+        const struct formation_backup *a = formation_backup_of(f, reports, i);
+        const struct formation_backup *b =
+            formation_backup_of(f, reports, best);
+        if (a->revision != b->revision ? a->revision > b->revision
+            : a->time_s != b->time_s
+                ? a->time_s > b->time_s
+                : strcmp(hosts[i].name, hosts[best].name) < 0) {
+            best = i;
+        }
+    }
+    return best;
+}
+
+/* Decides which founder restores. All hosts have answered in this round: one
+ * that has not may be restoring. */
+static enum formation_action
+formation_restore(const struct formation *f,
+                  const struct formation_report *reports, struct buf *why)
+{
+    const struct member *hosts = f->expected->list;
+    const char *unread = NULL;
+    if (f->backup.state != FORMATION_BACKUP_READ) {
+        return FORMATION_READ_BACKUPS;
+    }
+    for (uint32_t i = 0; i < f->expected->count; i++) {
+        const struct formation_backup *b = formation_backup_of(f, reports, i);
+        if (b->state == FORMATION_BACKUP_UNREPORTED) {
+            if (formation_is_first(f)) {
+                return FORMATION_RESTORE;
+            }
+            buf_append_str(why,
+                           "waits for the first host to restore the backup");
+            return FORMATION_WAIT;
+        }
+        unread = b->state == FORMATION_BACKUP_UNREAD ? hosts[i].name : unread;
+    }
+    if (unread) {
+        buf_printf(why, "waits for %s to read its backups", unread);
+        return FORMATION_WAIT;
+    }
+    uint32_t best = formation_find_newest(f, reports);
+    const struct formation_backup *newest =
+        formation_backup_of(f, reports, best);
+    for (uint32_t i = 0; i < f->expected->count; i++) {
+        const struct formation_backup *b = formation_backup_of(f, reports, i);
+        /* Within one history a later state has no lower revision. */
+        if (newest->time_s && b->revision && b->time_s > newest->time_s) {
+            buf_printf(why,
+                       "the backups of %s end at revision %" PRId64
+                       ", and those of %s later, at revision %" PRId64
+                       ": they are of different clusters. Move the unwanted "
+                       "ones away, and restart their host",
+                       hosts[best].name, newest->revision, hosts[i].name,
+                       b->revision);
+            return FORMATION_WAIT;
+        }
+    }
+    if (&hosts[best] == f->self) {
+        return FORMATION_RESTORE;
+    }
+    if (newest->revision) {
+        buf_printf(why, "waits for %s to restore revision %" PRId64,
+                   hosts[best].name, newest->revision);
+    } else {
+        buf_append_str(why, "no host has a backup; waits for one");
+    }
+    return FORMATION_WAIT;
+}
+
+static enum formation_action
+formation_form(struct formation *f, const struct formation_report *reports,
+               const struct formation_round *round, uint64_t now_ms,
+               struct buf *why)
 {
     if (round->differing.size) {
         buf_append_str(why, "these have another list of nodes, token or "
@@ -188,13 +274,7 @@ static enum formation_action formation_form(struct formation *f,
     if (!f->restores) {
         return FORMATION_FOUND;
     }
-    if (formation_is_first(f)) {
-        return FORMATION_RESTORE;
-    }
-    if (why->size == 0) {
-        buf_append_str(why, "waits for the first host to restore the backup");
-    }
-    return FORMATION_WAIT;
+    return why->size ? FORMATION_WAIT : formation_restore(f, reports, why);
 }
 
 /* ---- a running cluster ---- */
@@ -314,7 +394,7 @@ void formation_decide(struct formation *f,
     } else if (ret->why.size == 0) {
         struct formation_round round;
         formation_look(f, reports, &round);
-        ret->action = formation_form(f, &round, now_ms, &ret->why);
+        ret->action = formation_form(f, reports, &round, now_ms, &ret->why);
         buf_release(&round.missing);
         buf_release(&round.differing);
     }

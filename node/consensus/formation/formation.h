@@ -13,6 +13,10 @@
  * learn the founders from each other. Only a founder starts a new cluster, so a
  * volume that is attached later, empty or with data, cannot lead to a second
  * one.
+ *
+ * If the cluster begins with a backup, each founder then reads its backups and
+ * reports the state that it can restore. The host with the newest state makes a
+ * cluster of one member from it, and the others join.
  */
 #ifndef FORMATION_FORMATION_H
 #define FORMATION_FORMATION_H
@@ -31,6 +35,20 @@ struct formation_volumes {
     uint32_t count;
 };
 
+enum formation_backup_state {
+    FORMATION_BACKUP_UNREPORTED, /* cofre 0.1: it expects the host whose name
+                                    sorts first to restore */
+    FORMATION_BACKUP_UNREAD,     /* the host has not read its backups yet */
+    FORMATION_BACKUP_READ,
+};
+
+/* The state of the store that a host can restore. */
+struct formation_backup {
+    enum formation_backup_state state;
+    int64_t revision; /* 0: the host has no backup */
+    int64_t time_s;   /* Unix time; 0: not known */
+};
+
 /* What a host reports of itself. */
 struct formation_report {
     enum formation_state state;
@@ -40,6 +58,7 @@ struct formation_report {
     uint64_t volume;  /* random number of the data directory; 0: not reported */
     struct formation_volumes founders; /* the volumes that formed the cluster */
     char *expects;                     /* WAITING: see formation_expect() */
+    struct formation_backup backup;    /* WAITING */
     /* MEMBER: */
     uint64_t member_id;     /* 0: not reported */
     struct members members; /* `cluster_id` is set, too */
@@ -65,6 +84,7 @@ struct formation {
     const struct member *self; /* this host's element of `expected` */
     char *expects;
     bool restores; /* the new cluster begins with a backup */
+    struct formation_backup backup;
     uint64_t volume;
     struct formation_volumes founders; /* empty: not chosen yet */
     uint64_t began_ms;
@@ -85,10 +105,11 @@ void formation_expect(const struct members *expected, const char *token,
 
 enum formation_action {
     FORMATION_WAIT,
-    FORMATION_FOUND,   /* start as one of the first members */
-    FORMATION_RESTORE, /* make a cluster of one member from the backup */
-    FORMATION_ADD,     /* have the cluster add this host as a learner */
-    FORMATION_REPLACE, /* the same, in place of member `old` */
+    FORMATION_FOUND,        /* start as one of the first members */
+    FORMATION_READ_BACKUPS, /* set formation.backup */
+    FORMATION_RESTORE,      /* make a cluster of one member from the backup */
+    FORMATION_ADD,          /* have the cluster add this host as a learner */
+    FORMATION_REPLACE,      /* the same, in place of member `old` */
 };
 
 struct formation_decision {

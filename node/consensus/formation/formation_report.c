@@ -28,6 +28,14 @@ void formation_report_encode(const struct formation_report *r, struct buf *out)
     if (r->state == FORMATION_WAITING) {
         buf_append_str(out, ",\"expects\":");
         text_json_string(out, slice_str(r->expects));
+        if (r->backup.state == FORMATION_BACKUP_UNREAD) {
+            buf_append_str(out, ",\"backup\":null");
+        } else if (r->backup.state == FORMATION_BACKUP_READ) {
+            buf_printf(out,
+                       ",\"backup\":{\"revision\":%" PRId64 ",\"time\":%" PRId64
+                       "}",
+                       r->backup.revision, r->backup.time_s);
+        }
         buf_append_str(out, "}\n");
         return;
     }
@@ -74,6 +82,14 @@ static int formation_read_waiting(const json_t *root,
     }
     r->state = FORMATION_WAITING;
     r->expects = mem_strdup(expects);
+    const json_t *backup = json_object_get(root, "backup");
+    r->backup = (struct formation_backup){
+        .state = backup == NULL           ? FORMATION_BACKUP_UNREPORTED
+                 : json_is_object(backup) ? FORMATION_BACKUP_READ
+                                          : FORMATION_BACKUP_UNREAD,
+        .revision = json_integer_value(json_object_get(backup, "revision")),
+        .time_s = json_integer_value(json_object_get(backup, "time")),
+    };
     return 0;
 }
 

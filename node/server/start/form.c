@@ -48,6 +48,21 @@ static void form_list_hosts(struct config *c)
     c->initial_cluster = buf_detach_text(&list);
 }
 
+/* The program of NODE_RESTORE_PROGRAM sets this variable to "REVISION TIME"
+ * when it has read the backups. If it is set, the program restores them. */
+static struct formation_backup form_read_backup(void)
+{
+    const char *text = getenv("COFRE_RESTORE_STATE");
+    struct formation_backup b = {.state = FORMATION_BACKUP_UNREAD};
+    if (text && text[0]) {
+        char *time_text;
+        b.state = FORMATION_BACKUP_READ;
+        b.revision = strtoll(text, &time_text, 10);
+        b.time_s = strtoll(time_text, NULL, 10);
+    }
+    return b;
+}
+
 static int form_begin(struct form *f)
 {
     struct node *n = f->node;
@@ -81,6 +96,7 @@ static int form_begin(struct form *f)
     }
     const char *restore = getenv(NODE_RESTORE);
     s->restores = restore && restore[0];
+    s->backup = form_read_backup();
     formation_expect(&f->expected, c->initial_cluster_token, s->restores,
                      &expects);
     s->expects = buf_detach_text(&expects);
@@ -123,6 +139,7 @@ static void form_on_request(void *ctx, const char *method, const char *path,
         .volume = f->state.volume,
         .expects = f->state.expects,
         .founders = f->state.founders,
+        .backup = f->state.backup,
     };
     formation_report_encode(&r, &json);
     peer_answer(rq, 200, "application/json", buf_slice(&json));
@@ -356,7 +373,7 @@ static int form_replace(struct form *f, const struct formation_decision *d)
     return result == REPLACED ? 0 : result == NOT_STORED ? ERR_IO : ERR_AGAIN;
 }
 
-/* The program that restores the backup then starts the node again. */
+/* The program that reads or restores the backup then starts the node again. */
 static int form_restore(struct form *f)
 {
     struct node *n = f->node;
@@ -398,6 +415,7 @@ static int form_step(struct form *f)
                           : "forms a new cluster",
                 LOG_STR("initial-cluster", f->node->config->initial_cluster));
             break;
+        case FORMATION_READ_BACKUPS:
         case FORMATION_RESTORE:
             err = form_restore(f);
             break;

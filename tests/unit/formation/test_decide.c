@@ -206,16 +206,68 @@ static void founders(void **state)
     end(&s);
 }
 
-static void backup(void **state)
+/* Host b has read its backups, and the founders agree. */
+static void begin_restore(struct situation *s, const int64_t revisions[HOSTS],
+                          const int64_t times_s[HOSTS])
+{
+    begin(s);
+    s->f.restores = true;
+    s->f.backup.state = FORMATION_BACKUP_UNREAD;
+    assert_int_equal(decide(s, 1, ""), FORMATION_WAIT);
+    assert_int_equal(decide(s, 2, ""), FORMATION_READ_BACKUPS);
+    for (int i = 0; i < HOSTS; i++) {
+        s->reports[i].backup = (struct formation_backup){
+            FORMATION_BACKUP_READ, revisions[i], times_s[i]};
+    }
+    s->f.backup = s->reports[SELF].backup;
+}
+
+static void newest_backup_restores(void **state)
+{
+    static const struct {
+        int64_t revisions[HOSTS], times_s[HOSTS];
+        const char *why; /* "": b restores */
+    } all[] = {
+        {{0, 7, 0}, {0, 50, 0}, ""},
+        {{6, 7, 5}, {40, 50, 30}, ""},
+        {{7, 7, 7}, {40, 50, 50}, ""},
+        {{6, 7, 0}, {40, 0, 0}, ""},
+        {{7, 7, 7}, {50, 50, 50}, "waits for a to restore revision 7"},
+        {{0, 7, 8}, {0, 50, 60}, "waits for c to restore revision 8"},
+        {{0, 0, 0}, {0, 0, 0}, "no host has a backup"},
+        {{0, 7, 2},
+         {0, 50, 60},
+         "backups of b end at revision 7, and those of c later, at revision 2"},
+    };
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        struct situation s;
+        begin_restore(&s, all[i].revisions, all[i].times_s);
+        assert_int_equal(decide(&s, 3, all[i].why),
+                         *all[i].why ? FORMATION_WAIT : FORMATION_RESTORE);
+        end(&s);
+    }
+}
+
+static void restore_needs_all_reports(void **state)
 {
     struct situation s;
-    begin(&s);
-    s.f.restores = true;
-    decide(&s, 1, "");
-    assert_int_equal(decide(&s, 2, "waits for the first host to restore"),
+    begin_restore(&s, (int64_t[]){0, 7, 0}, (int64_t[]){0, 50, 0});
+    s.reports[2].backup.state = FORMATION_BACKUP_UNREAD;
+    assert_int_equal(decide(&s, 3, "waits for c to read"), FORMATION_WAIT);
+    s.reports[2].state = FORMATION_SILENT;
+    assert_int_equal(decide(&s, 4, "waits for c"), FORMATION_WAIT);
+    end(&s);
+}
+
+static void first_host_restores_with_older_versions(void **state)
+{
+    struct situation s;
+    begin_restore(&s, (int64_t[]){5, 7, 0}, (int64_t[]){40, 50, 0});
+    s.reports[2].backup.state = FORMATION_BACKUP_UNREPORTED;
+    assert_int_equal(decide(&s, 3, "waits for the first host to restore"),
                      FORMATION_WAIT);
     s.f.self = &s.expected.list[0];
-    assert_int_equal(decide(&s, 3, ""), FORMATION_RESTORE);
+    assert_int_equal(decide(&s, 4, ""), FORMATION_RESTORE);
     end(&s);
 }
 
@@ -303,8 +355,12 @@ static void reports_as_json(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(without_data),    cmocka_unit_test(founders),
-        cmocka_unit_test(backup),          cmocka_unit_test(with_data),
+        cmocka_unit_test(without_data),
+        cmocka_unit_test(founders),
+        cmocka_unit_test(newest_backup_restores),
+        cmocka_unit_test(restore_needs_all_reports),
+        cmocka_unit_test(first_host_restores_with_older_versions),
+        cmocka_unit_test(with_data),
         cmocka_unit_test(reports_as_json),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
