@@ -40,6 +40,10 @@ PROOF_PACKAGES="$FUZZ_PACKAGES $CRASH_PACKAGES $WEATHER_PACKAGES $BENCH_PACKAGES
     $ARM64_PACKAGES debootstrap spin dnsmasq-base chromium chromium-driver
     systemd-container rpm fish mandoc skopeo zsh libevent-dev libglib2.0-dev
     python3-venv"
+# Reverse proxies, behind which the tests put a node. Their packages would install and start
+# services, so they are only unpacked, into the build folder; PROXY_LIBRARIES are installed.
+PROXY_PACKAGES="nginx nginx-common apache2 haproxy"
+PROXY_LIBRARIES="apache2-bin media-types libpcre2-8-0 liblua5.3-0 libopentracing-c-wrapper0"
 
 # Debian's static libmicrohttpd depends on GnuTLS. Therefore it is built here from Debian's
 # source package, without HTTPS.
@@ -272,13 +276,32 @@ build_mhd() { # folder for the results
     unpack_source "$work" libmicrohttpd "$MHD_VERSION" "$MHD_ORIG" \
         "$MHD_ORIG_SHA256" "$MHD_DEBIAN" "$MHD_DEBIAN_SHA256"
     SUITES=
-    # After each request libmicrohttpd overwrites the connection's memory with zeros, as a
-    # precaution. It has 1 MiB, for large headers, of which few requests use more than 1 KiB.
-    zeroing='if (pool->size > copy_bytes)'
-    grep -qF "$zeroing" "$work/src/src/microhttpd/memorypool.c" ||
+    # libmicrohttpd overwrites the unused memory of a connection with zeros, which makes it
+    # resident. It has 1 MiB, for large headers, of which few requests use more than 1 KiB.
+    # madvise() has the same result, and returns the pages to the system. The pages that each
+    # request uses, the first of a block and the last of the pool, stay.
+    pool=$work/src/src/microhttpd/memorypool.c
+    [ "$(grep -c '^ *memset (' "$pool")" = 4 ] ||
         die "libmicrohttpd has changed: see build_mhd() in deploy/deps.sh"
-    sed -i "s/$zeroing/if (!pool->is_mmap \&\& pool->size > copy_bytes)/" \
-        "$work/src/src/microhttpd/memorypool.c"
+    sed -i 's/^\( *\)memset (/\1pool_fill (pool, /
+        /^#include "memorypool.h"/a static void pool_fill (struct MemoryPool *, void *, int, size_t);' \
+        "$pool"
+    cat >>"$pool" <<'CODE'
+    static void pool_fill (struct MemoryPool *pool, void *block, int byte, size_t size)
+    {
+      const uintptr_t page = MHD_sys_page_size_, from = (uintptr_t) block, to = from + size;
+      const uintptr_t last = (uintptr_t) pool->memory + pool->size - 1;
+      const uintptr_t begin = from - from % page + page, end = (to < last ? to : last) / page * page;
+      if (byte || ! pool->is_mmap || end <= begin
+          || 0 != madvise ((void *) begin, end - begin, MADV_DONTNEED))
+      {
+        memset (block, byte, size);
+        return;
+      }
+      memset (block, 0, begin - from);
+      memset ((void *) end, 0, to - end);
+    }
+CODE
     # Debian's patch changes a Makefile.am, for which make would run automake.
     find "$work/src" -name Makefile.in -exec touch {} +
     (
@@ -449,6 +472,26 @@ build_archives() {
     rm -rf "$out"
 }
 
+unpack_proxies() {
+    [ ! -d "$BUILD/proxies" ] || return 0
+    mkdir -p "$BUILD"
+    work=$(mktemp -d "$(cd "$BUILD" && pwd)/proxies.XXXXXX")
+    say "unpacking: $PROXY_PACKAGES"
+    private_apt "$work" deb
+    # shellcheck disable=SC2086 # words
+    (cd "$work" && APT_CONFIG=$PWD/apt/apt.conf apt-get -q download $PROXY_PACKAGES) \
+        >>"$work/apt/log" 2>&1 || {
+        tail -5 "$work/apt/log" >&2
+        rm -rf "$work"
+        die "these packages cannot be had here: $PROXY_PACKAGES"
+    }
+    for package in "$work"/*.deb; do
+        dpkg -x "$package" "$work/root"
+    done
+    mv -T "$work/root" "$BUILD/proxies"
+    rm -rf "$work"
+}
+
 case ${1:-build} in
 flags) hardened_flags ;;
 packages) echo $BUILD_PACKAGES ;;
@@ -473,7 +516,8 @@ test)
     ;;
 proof)
     # shellcheck disable=SC2086 # words
-    install_packages $PROOF_PACKAGES
+    install_packages $PROOF_PACKAGES $PROXY_LIBRARIES
+    unpack_proxies
     ;;
 fuzz)
     # shellcheck disable=SC2086 # words
