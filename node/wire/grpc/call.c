@@ -7,11 +7,11 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "grpc/local.h"
 #include "grpc/relay.h"
 
-struct grpc_call *grpc_call_new(struct grpc_conn *gc)
+struct grpc_call *grpc_call_new_of(struct grpc_server *s)
 {
-    struct grpc_server *s = gc->server;
     struct grpc_call *c = s->free_calls;
     struct arena arena = {0};
     if (c) {
@@ -21,14 +21,18 @@ struct grpc_call *grpc_call_new(struct grpc_conn *gc)
     } else {
         c = mem_zalloc((s->front ? 2 : 1) * sizeof *c);
     }
-    *c = (struct grpc_call){.server = s,
-                            .conn = gc,
-                            .arena = arena,
-                            .waited_ms = conn_waited_ms(gc->conn),
-                            .refs = 1};
+    *c = (struct grpc_call){.server = s, .arena = arena, .refs = 1};
     h2_stream_init(&c->stream);
     wheel_node_init(&c->deadline);
     s->call_count++;
+    return c;
+}
+
+struct grpc_call *grpc_call_new(struct grpc_conn *gc)
+{
+    struct grpc_call *c = grpc_call_new_of(gc->server);
+    c->conn = gc;
+    c->waited_ms = conn_waited_ms(gc->conn);
     return c;
 }
 
@@ -192,7 +196,7 @@ struct slice grpc_call_find(const struct grpc_call *c, struct slice key)
     return value;
 }
 
-/* NULL: the connection is closed. */
+/* NULL: the call has no connection. */
 static const struct grpc_peer *grpc_call_peer_of(const struct grpc_call *c)
 {
     return c->front ? c->peer : c->conn ? grpc_peer_of(c->conn) : NULL;
@@ -207,11 +211,10 @@ const char *grpc_call_remote(const struct grpc_call *c)
 struct slice grpc_call_address(const struct grpc_call *c)
 {
     const struct grpc_peer *p = grpc_call_peer_of(c);
-    if (p == NULL) {
-        return (struct slice){NULL, 0};
+    if (c->local) {
+        return grpc_address_in(grpc_call_metadata(c, GRPC_CLIENT_KEY));
     }
-    return *p->remote ? p->address
-                      : grpc_address_in(grpc_call_metadata(c, GRPC_CLIENT_KEY));
+    return p ? p->address : (struct slice){NULL, 0};
 }
 
 struct slice grpc_call_common_name(const struct grpc_call *c)
@@ -236,7 +239,7 @@ uint64_t grpc_call_deadline_ns(const struct grpc_call *c)
 
 bool grpc_call_alive(const struct grpc_call *c)
 {
-    return (c->conn || c->front) && !c->is_finished;
+    return (c->conn || c->front || c->local) && !c->is_finished;
 }
 
 struct grpc_call *grpc_call_ref(struct grpc_call *c)
@@ -284,6 +287,9 @@ void *grpc_call_meter(const struct grpc_call *c)
 
 size_t grpc_call_queued(const struct grpc_call *c)
 {
+    if (c->local) {
+        return grpc_local_queued(c->local);
+    }
     return c->front
                ? (size_t)(c->sent_bytes - h2_stream_taken(&c->front->stream))
                : c->stream.queued;
@@ -295,6 +301,8 @@ void grpc_call_on_drain(struct grpc_call *c, size_t low,
     c->resume = resume;
     if (c->front) {
         grpc_back_watch_drain(c, low);
+    } else if (c->local) {
+        grpc_local_watch_drain(c->local, low);
     } else {
         h2_stream_watch_drain(&c->stream, low);
     }

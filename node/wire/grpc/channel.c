@@ -7,6 +7,7 @@
 
 #include "base/err.h"
 #include "grpc/client.h"
+#include "grpc/local.h"
 
 static void grpc_link_retire(struct grpc_link *k)
 {
@@ -181,45 +182,17 @@ static void grpc_channel_on_dialed(void *ctx, struct conn *conn, int err)
                                .events = &events,
                                .ctx = k};
     k->h2 = h2_conn_new(&config);
-    if (!ch->local) { /* the local server always answers */
-        k->greeting = timer_new(ch->loop, grpc_channel_on_silence, k);
-        timer_start(k->greeting, ch->dial_timeout_ms, 0);
-    }
+    k->greeting = timer_new(ch->loop, grpc_channel_on_silence, k);
+    timer_start(k->greeting, ch->dial_timeout_ms, 0);
     grpc_keepalive_begin(k, ch);
     conn_set_handler(conn, &handler, k);
     conn_want_flush(conn);
     ch->link = k;
 }
 
-static void grpc_channel_on_pair_error(void *ctx)
-{
-    grpc_channel_fail_waiting(ctx, ERR_IO);
-}
-
-/* Connects immediately, but reports a failure later: no callback runs inside
- * grpc_client_start(). */
-static void grpc_channel_connect_local(struct grpc_channel *ch)
-{
-    struct conn *ours = NULL, *theirs = NULL;
-    if (conn_pair(ch->loop, &ours, &theirs) == 0) {
-        /* Calls name their client in GRPC_CLIENT_KEY. */
-        conn_set_remote(theirs, "");
-        grpc_server_accept_here(ch->local, theirs);
-        grpc_channel_on_dialed(ch, ours, 0);
-        grpc_channel_open_waiting(ch);
-        return;
-    }
-    if (ch->pair_error == NULL) {
-        ch->pair_error = timer_new(ch->loop, grpc_channel_on_pair_error, ch);
-    }
-    timer_start(ch->pair_error, 0, 0);
-}
-
 void grpc_channel_connect(struct grpc_channel *ch)
 {
-    if (ch->local) {
-        grpc_channel_connect_local(ch);
-    } else if (!ch->dial) {
+    if (!ch->dial) {
         ch->dial =
             net_dial_tls(ch->loop, &ch->address, ch->tls, ch->dial_timeout_ms,
                          grpc_channel_on_dialed, ch);
@@ -266,9 +239,7 @@ struct grpc_channel *grpc_channel_new_local(struct loop *l,
     struct grpc_channel *ch = mem_zalloc(sizeof *ch);
     ch->loop = l;
     ch->local = server;
-    ch->unread = grpc_unread_of(server);
     list_init(&ch->calls);
-    snprintf(ch->authority, sizeof ch->authority, "localhost");
     return ch;
 }
 
@@ -283,6 +254,14 @@ void grpc_channel_pause(struct grpc_channel *ch, bool paused)
     if (ch->link) {
         conn_pause(ch->link->conn, paused);
     }
+    ch->is_paused = paused;
+    if (ch->local && !paused) {
+        list_each(it, next, &ch->calls)
+        {
+            grpc_local_wake(
+                container_of(it, struct grpc_client_call, link)->local);
+        }
+    }
 }
 
 void grpc_channel_free(struct grpc_channel *ch)
@@ -292,8 +271,6 @@ void grpc_channel_free(struct grpc_channel *ch)
     }
     net_dial_cancel(ch->dial);
     ch->dial = NULL;
-    timer_free(ch->pair_error);
-    ch->pair_error = NULL;
     struct grpc_link *k = ch->link;
     if (k) {
         grpc_link_retire(k);

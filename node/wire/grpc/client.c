@@ -9,19 +9,26 @@
 
 #include "base/endian.h"
 #include "base/err.h"
-#include "grpc/internal.h"
+#include "grpc/local.h"
 
 static struct grpc_client_call *grpc_client_call_of(struct h2_stream *st)
 {
     return container_of(st, struct grpc_client_call, stream);
 }
 
-/* A local server counts its output only until it is in the socket. */
-static void grpc_client_count_unread(struct grpc_client_call *c)
+void grpc_client_trim(struct grpc_client_call *c)
 {
-    size_t bytes = c->reader.body.capacity;
-    unread_count_used(c->unread, (int64_t)bytes - (int64_t)c->unread_bytes);
-    c->unread_bytes = bytes;
+    if (!grpc_reader_is_cut(&c->reader)) {
+        buf_release(&c->reader.body);
+    }
+}
+
+/* Call it after output was queued. */
+static void grpc_client_flush(struct grpc_client_call *c)
+{
+    if (c->local) {
+        grpc_local_wake(c->local);
+    }
 }
 
 static void grpc_client_free_call(struct grpc_client_call *c)
@@ -32,7 +39,6 @@ static void grpc_client_free_call(struct grpc_client_call *c)
         h2_chunk_free(chunk);
     }
     buf_release(&c->reader.body);
-    grpc_client_count_unread(c);
     arena_release(&c->arena);
     free(c);
 }
@@ -46,6 +52,8 @@ static void grpc_client_forget(struct grpc_client_call *c)
     c->channel = NULL;
     if (!c->is_open) {
         grpc_client_free_call(c);
+    } else if (c->local) {
+        grpc_local_wake(c->local); /* closes it */
     } else if (!c->stream.is_ended || !c->stream.is_remote_done) {
         h2_stream_reset(&c->stream, NGHTTP2_CANCEL);
     } /* else grpc_client_close() frees it */
@@ -99,7 +107,6 @@ void grpc_client_data(struct h2_stream *st, struct slice data)
         int rc =
             grpc_reader_next(&c->reader, &data, INT32_MAX, &flag, &message);
         if (rc == 0) {
-            grpc_client_count_unread(c);
             return;
         }
         if (rc < 0 || flag != 0) {
@@ -338,18 +345,22 @@ grpc_client_start(struct grpc_channel *ch, const char *path,
                   const char *const *metadata, uint64_t deadline_ms,
                   const struct grpc_client_handler *h, void *ctx)
 {
-    struct grpc_client_call *c = mem_zalloc(sizeof *c);
+    struct grpc_client_call *c = mem_zalloc(
+        sizeof *c + (ch->local ? 0 : GRPC_CLIENT_HEADERS_MAX * sizeof *c->nv));
     c->channel = ch;
-    c->unread = ch->unread;
     c->handler = h;
     c->ctx = ctx;
     h2_stream_init(&c->stream);
     list_append(&ch->calls, &c->link);
-    grpc_client_add_headers(c, path, metadata, deadline_ms);
     if (deadline_ms) {
         c->deadline = timer_new(ch->loop, grpc_client_on_deadline, c);
         timer_start(c->deadline, deadline_ms, 0);
     }
+    if (ch->local) {
+        grpc_local_open(c, path, metadata, deadline_ms);
+        return c;
+    }
+    grpc_client_add_headers(c, path, metadata, deadline_ms);
     if (ch->link && ch->link->greeting) {
         return c; /* opened after the server's SETTINGS */
     }
@@ -370,6 +381,7 @@ void grpc_client_send(struct grpc_client_call *c,
     put_be32(chunk->data + 1, (uint32_t)size);
     protobuf_c_message_pack(message, chunk->data + GRPC_PREFIX_BYTES);
     h2_stream_write(&c->stream, chunk);
+    grpc_client_flush(c);
 }
 
 void grpc_client_send_bytes(struct grpc_client_call *c, struct slice message)
@@ -382,11 +394,13 @@ void grpc_client_send_bytes(struct grpc_client_call *c, struct slice message)
         memcpy(chunk->data + GRPC_PREFIX_BYTES, message.data, message.size);
     }
     h2_stream_write(&c->stream, chunk);
+    grpc_client_flush(c);
 }
 
 void grpc_client_half_close(struct grpc_client_call *c)
 {
     h2_stream_end(&c->stream, NULL, 0);
+    grpc_client_flush(c);
 }
 
 void grpc_client_cancel(struct grpc_client_call *c)

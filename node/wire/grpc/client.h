@@ -29,8 +29,7 @@ struct grpc_channel {
     struct loop *loop;
     struct net_address address;
     struct grpc_server *local; /* NULL: connects to `address` */
-    struct unread *unread;     /* counts incomplete responses; may be NULL */
-    struct timer *pair_error;  /* reports that conn_pair() has failed */
+    bool is_paused;            /* with `local`: responses are not handed over */
     uint64_t dial_timeout_ms;
     uint64_t keepalive_ms; /* 0: no keepalive */
     uint64_t keepalive_timeout_ms;
@@ -51,10 +50,8 @@ struct grpc_client_call {
     void *ctx;
     struct arena arena; /* the request's headers, the status' text */
     struct grpc_reader reader;
-    struct unread *unread;
-    size_t unread_bytes; /* counted in `unread` */
+    struct grpc_local *local; /* NULL: the call uses HTTP/2 */
     struct timer *deadline;
-    nghttp2_nv nv[GRPC_CLIENT_HEADERS_MAX];
     size_t nv_count;
     bool is_open;
     bool is_too_large; /* its headers exceed the server's limit */
@@ -64,10 +61,8 @@ struct grpc_client_call {
     enum grpc_code code;
     char *text;
     enum grpc_end end;
+    nghttp2_nv nv[]; /* GRPC_CLIENT_HEADERS_MAX; a local call has none */
 };
-
-/* The count of a server's unread responses; may be NULL. */
-struct unread *grpc_unread_of(const struct grpc_server *s);
 
 /* Handlers for the events of a client's HTTP/2 streams, for channel.c. */
 void grpc_client_header(struct h2_stream *st, struct slice name,
@@ -77,6 +72,8 @@ void grpc_client_data(struct h2_stream *st, struct slice data);
 void grpc_client_end(struct h2_stream *st);
 void grpc_client_close(struct h2_stream *st, uint32_t code);
 
+/* Frees the memory of the last message, unless another one has begun. */
+void grpc_client_trim(struct grpc_client_call *c);
 /* Opens the call's stream on the channel's link. */
 void grpc_client_open(struct grpc_client_call *c);
 /* Calls on_status, once; the call may be freed afterwards. */

@@ -289,8 +289,8 @@ struct grpc_channel *grpc_channel_new(struct loop *l,
 /* Metadata in which this process names the client for which it makes a call, as
  * in conn_remote(). It is ignored on other connections. */
 #define GRPC_CLIENT_KEY "x-forwarded-for"
-/* A channel to a server in this process, through a socket pair. The server must
- * outlive it. */
+/* A channel to a server on the same loop, whose calls need no socket. The
+ * server must outlive it. */
 struct grpc_channel *grpc_channel_new_local(struct loop *l,
                                             struct grpc_server *server);
 /* Uses TLS for future connections. */

@@ -72,6 +72,7 @@ struct grpc_call {
     uint64_t waited_ms;          /* see grpc_call_waited_ms() */
     struct grpc_peer *peer;      /* with I/O threads; else see conn->peer */
     struct grpc_conn *conn;      /* NULL once the stream is closed */
+    struct grpc_local *local;    /* local.c; NULL: the call came by HTTP/2 */
     struct grpc_call *front;     /* the half with the stream; see relay.h */
     struct grpc_front *io_front; /* the I/O thread with the connection */
     /* Bidi streams: memory for the current message. */
@@ -140,6 +141,9 @@ struct grpc_server {
     const struct grpc_method **slots;       /* hash table of paths */
     uint32_t slot_mask;
     struct list conns;
+    struct list locals;       /* calls of this process, see local.c */
+    struct list ready_locals; /* those with something to hand over */
+    struct timer *local_timer;
     struct grpc_call *free_calls;
     uint32_t free_call_count;
     uint32_t call_count; /* calls in use */
@@ -181,6 +185,8 @@ const char *grpc_methods_missing(const struct grpc_server *s, struct arena *a,
 
 /* call.c */
 struct grpc_call *grpc_call_new(struct grpc_conn *gc);
+/* The same without a connection. */
+struct grpc_call *grpc_call_new_of(struct grpc_server *s);
 /* Marks the call as finished and reports its status to on_handled, once. */
 void grpc_call_settle(struct grpc_call *c, enum grpc_code code);
 void grpc_call_settle_at(struct grpc_call *c, enum grpc_code code,
@@ -232,8 +238,10 @@ void grpc_server_report_drained(struct grpc_server *s);
 /* Frees the server, after grpc_server_free(), when no call is left. */
 void grpc_server_release(struct grpc_server *s);
 
-/* unread.c; run it as soon as there is no room for responses. */
-void grpc_unread_check(void *server);
+/* unread.c */
+/* Call it after output was queued: starts the checks if there is no room. */
+void grpc_unread_watch(struct grpc_server *s);
+void grpc_unread_check(void *server); /* the callback of unread_timer */
 
 /* deadline.c */
 void grpc_deadline_set(struct grpc_call *c, uint64_t timeout_ns);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/endian.h"
+#include "grpc/local.h"
 #include "grpc/relay.h"
 
 static const nghttp2_nv status_200 = GRPC_NV(":status", "200");
@@ -72,6 +73,10 @@ static void grpc_reply_put_chunk(struct grpc_call *c, struct h2_chunk *chunk)
 {
     if (c->front) {
         grpc_back_write(c, chunk);
+        return;
+    }
+    if (c->local) {
+        grpc_local_write(c->local, chunk);
         return;
     }
     if (!c->stream.is_responded) {
@@ -243,6 +248,10 @@ void grpc_finish(struct grpc_call *c, enum grpc_code code, const char *text)
     grpc_call_settle(c, code);
     if (c->front) {
         grpc_back_finish(c, code, text);
+        return;
+    }
+    if (c->local) {
+        grpc_local_finish(c->local, text);
         return;
     }
     if (c->stream.is_responded) {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/err.h"
+#include "grpc/local.h"
 #include "grpc/relay.h"
 
 /* ---- events of a connection ---- */
@@ -39,12 +40,8 @@ static void grpc_server_on_drain(struct h2_stream *st)
 static void grpc_server_on_output(void *ctx)
 {
     struct grpc_conn *gc = ctx;
-    struct grpc_server *s = gc->server;
     conn_want_flush(gc->conn);
-    if (!s->is_short && !unread_has_room(s->config.unread)) {
-        s->is_short = true;
-        timer_start(s->unread_timer, UNREAD_CHECK_MS, 0);
-    }
+    grpc_unread_watch(gc->server);
 }
 
 static void grpc_server_leave(struct grpc_conn *gc, uint32_t code,
@@ -226,6 +223,9 @@ struct grpc_server *grpc_server_new(struct loop *l,
         s->partial_bytes_max = (size_t)config->unread->max;
     }
     list_init(&s->conns);
+    list_init(&s->locals);
+    list_init(&s->ready_locals);
+    s->local_timer = timer_new(l, grpc_local_on_timer, s);
     wheel_init(&s->wheel, loop_now_ms(l));
     s->wheel_timer = timer_new(l, grpc_deadline_fire, s);
     s->trim_timer = timer_new(l, grpc_call_trim_slowly, s);
@@ -311,6 +311,7 @@ void grpc_server_stop(struct grpc_server *s, enum grpc_code code,
     s->is_stopping = true;
     s->drained = drained;
     s->drained_ctx = ctx;
+    grpc_local_finish_all(s, code, text);
     bool is_idle = list_empty(&s->conns);
     s->stop_timer = timer_new(
         s->loop,
@@ -351,6 +352,9 @@ void grpc_server_free(struct grpc_server *s)
         conn_close(gc->conn, false);
         grpc_server_free_conn(gc);
     }
+    s->is_stopping = true;
+    grpc_local_close_all(s);
+    timer_free(s->local_timer);
     s->is_freed = true; /* from now on calls are not recycled */
     grpc_call_trim(s, 0);
     timer_free(s->wheel_timer);

@@ -2,12 +2,14 @@
  * Closes connections whose clients do not read, when all unread responses
  * together exceed their limit (base/unread.h).
  */
-#include "grpc/client.h"
-#include "grpc/internal.h"
+#include "grpc/local.h"
 
-struct unread *grpc_unread_of(const struct grpc_server *s)
+void grpc_unread_watch(struct grpc_server *s)
 {
-    return s->config.unread;
+    if (!s->is_short && !unread_has_room(s->config.unread)) {
+        s->is_short = true;
+        timer_start(s->unread_timer, UNREAD_CHECK_MS, 0);
+    }
 }
 
 void grpc_unread_check(void *server)
@@ -26,5 +28,6 @@ void grpc_unread_check(void *server)
             conn_close(gc->conn, false);
         }
     }
+    grpc_local_close_stalled(s);
     timer_start(s->unread_timer, UNREAD_CHECK_MS, 0);
 }

@@ -1,5 +1,5 @@
-/* Connects two parts of this process by a socket pair, such as the JSON gateway
- * with the gRPC server. */
+/* Connects two parts of this process by a socket pair, such as a request over
+ * HTTP/2 with the server of HTTP/1.1. */
 #include <sys/socket.h>
 #include <unistd.h>
 

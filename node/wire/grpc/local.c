@@ -1,0 +1,269 @@
+/*
+ * Calls of a client to a server on the same loop, without a socket or HTTP/2.
+ * Each side only queues its messages. They are handed over from a timer, so
+ * that no callback of one side runs inside a function of the other:
+ *
+ *   grpc_client_send() -> client->stream -> grpc_receive_data() -> method
+ *   on_message <- grpc_client_data() <- local->first <- grpc_send()
+ */
+#include "grpc/local.h"
+
+#include <stdlib.h>
+
+#include "grpc/client.h"
+
+struct grpc_local {
+    struct grpc_server *server;
+    struct list link;       /* in server->locals */
+    struct list ready_link; /* in server->ready_locals if it has work */
+    struct grpc_client_call *client;
+    struct grpc_call *call;
+    const char *path;       /* in the call's arena */
+    struct h2_chunk *first; /* responses that the client has not got */
+    struct h2_chunk **last;
+    size_t queued;      /* bytes in them */
+    uint64_t delivered; /* bytes that the client has got */
+    struct unread_conn unread;
+    size_t low;       /* see grpc_call_on_drain() */
+    bool is_watched;  /* the method waits for `low` */
+    bool is_started;  /* the server has seen the call */
+    bool is_received; /* the server has seen the end of the requests */
+    const char *text; /* of the status, in the call's arena */
+};
+
+void grpc_local_wake(struct grpc_local *l)
+{
+    struct grpc_server *s = l->server;
+    if (list_empty(&s->ready_locals)) {
+        timer_start(s->local_timer, 0, 0);
+    }
+    if (list_empty(&l->ready_link)) {
+        list_append(&s->ready_locals, &l->ready_link);
+    }
+}
+
+/* ---- the client's side ---- */
+
+void grpc_local_open(struct grpc_client_call *client, const char *path,
+                     const char *const *metadata, uint64_t deadline_ms)
+{
+    struct grpc_server *s = client->channel->local;
+    struct grpc_local *l = mem_zalloc(sizeof *l);
+    struct grpc_call *c = grpc_call_new_of(s);
+    l->server = s;
+    l->client = client;
+    l->call = c;
+    l->path = arena_strdup(&c->arena, path);
+    l->last = &l->first;
+    list_init(&l->ready_link);
+    list_append(&s->locals, &l->link);
+    client->local = c->local = l;
+    client->is_open = true;
+    c->method = grpc_methods_find(s, slice_str(path));
+    if (deadline_ms) { /* the client's timer enforces it */
+        c->deadline_ns = loop_now_ns(s->loop) + deadline_ms * 1000000;
+    }
+    for (size_t i = 0; metadata && metadata[i]; i += 2) {
+        struct grpc_header *h = arena_alloc(&c->arena, sizeof *h);
+        h->name = slice_str(arena_strdup(&c->arena, metadata[i]));
+        h->value = slice_str(arena_strdup(&c->arena, metadata[i + 1]));
+        h->next = c->metadata;
+        c->metadata = h;
+    }
+    grpc_local_wake(l);
+}
+
+/* ---- the server's side ---- */
+
+static size_t grpc_local_chunk_bytes(const struct h2_chunk *chunk)
+{
+    return chunk->size + (chunk->tail ? chunk->tail->size : 0);
+}
+
+void grpc_local_write(struct grpc_local *l, struct h2_chunk *chunk)
+{
+    chunk->next = NULL;
+    chunk->unread = h2_chunk_memory(chunk);
+    *l->last = chunk;
+    l->last = &chunk->next;
+    l->queued += grpc_local_chunk_bytes(chunk);
+    l->unread.bytes += chunk->unread;
+    unread_report(l->server->config.unread, &l->unread);
+    grpc_unread_watch(l->server);
+    grpc_local_wake(l);
+}
+
+void grpc_local_finish(struct grpc_local *l, const char *text)
+{
+    l->text = arena_strdup(&l->call->arena, text ? text : "");
+    grpc_local_wake(l);
+}
+
+size_t grpc_local_queued(const struct grpc_local *l)
+{
+    return l->queued;
+}
+
+void grpc_local_watch_drain(struct grpc_local *l, size_t low)
+{
+    l->low = low;
+    l->is_watched = true;
+}
+
+/* ---- between the two ---- */
+
+/* Frees both sides. A client that has no status yet learns of a lost call. */
+static void grpc_local_close(struct grpc_local *l)
+{
+    struct grpc_call *c = l->call;
+    bool is_late = c->deadline_ns &&
+                   loop_now_ns(l->server->loop) + 1000000 >= c->deadline_ns;
+    grpc_call_settle(c, is_late ? GRPC_DEADLINE_EXCEEDED : GRPC_CANCELED);
+    grpc_call_end(c);
+    h2_chunks_free(l->first, NULL);
+    l->unread.bytes = 0;
+    unread_report(l->server->config.unread, &l->unread);
+    list_remove(&l->link);
+    list_remove(&l->ready_link);
+    c->local = NULL;
+    grpc_call_unref(c);
+    l->client->local = NULL;
+    grpc_client_close(&l->client->stream, H2_LOST);
+    free(l);
+}
+
+static void grpc_local_start(struct grpc_local *l)
+{
+    struct grpc_call *c = l->call;
+    l->is_started = true;
+    if (l->server->is_stopping) {
+        grpc_finish(c, GRPC_UNAVAILABLE, "the server is stopping");
+    } else if (c->method == NULL) {
+        grpc_finish(
+            c, GRPC_UNIMPLEMENTED,
+            grpc_methods_missing(l->server, &c->arena, slice_str(l->path)));
+    } else if (c->method->kind == GRPC_BIDI_STREAM) {
+        grpc_call_begin(c);
+    }
+}
+
+static void grpc_local_pass_requests(struct grpc_local *l)
+{
+    struct h2_stream *from = &l->client->stream;
+    if (!l->is_started) {
+        grpc_local_start(l);
+    }
+    struct h2_chunk *first = from->first;
+    from->first = NULL;
+    from->last = &from->first;
+    from->queued = 0;
+    for (const struct h2_chunk *it = first; it; it = it->next) {
+        grpc_receive_data(&l->call->stream, slice_of(it->data, it->size));
+    }
+    h2_chunks_free(first, NULL);
+    if (from->is_ended && !l->is_received) {
+        l->is_received = true;
+        grpc_receive_end(&l->call->stream);
+    }
+}
+
+/* False after the client has canceled the call, and while it is paused. */
+static bool grpc_local_is_reading(const struct grpc_local *l)
+{
+    return l->client->channel && !l->client->channel->is_paused;
+}
+
+static void grpc_local_pass_responses(struct grpc_local *l)
+{
+    struct grpc_call *c = l->call;
+    struct grpc_client_call *client = l->client;
+    bool was_above = l->queued > l->low;
+    while (l->first && grpc_local_is_reading(l)) {
+        struct h2_chunk *chunk = l->first;
+        l->first = chunk->next;
+        l->last = l->first ? l->last : &l->first;
+        l->queued -= grpc_local_chunk_bytes(chunk);
+        l->delivered += grpc_local_chunk_bytes(chunk);
+        l->unread.bytes -= chunk->unread;
+        if (chunk->size) {
+            grpc_client_data(&client->stream,
+                             slice_of(chunk->data, chunk->size));
+        }
+        if (chunk->tail && chunk->tail->size) {
+            grpc_client_data(&client->stream, bytes_slice(chunk->tail));
+        }
+        h2_chunk_free(chunk);
+    }
+    grpc_client_trim(client);
+    unread_report(l->server->config.unread, &l->unread);
+    if (l->is_watched && was_above && l->queued <= l->low &&
+        grpc_call_alive(c)) {
+        l->is_watched = false;
+        c->resume(c);
+    }
+}
+
+static void grpc_local_run(struct grpc_local *l)
+{
+    if (l->client->channel) {
+        grpc_local_pass_requests(l);
+        grpc_local_pass_responses(l);
+    }
+    if (l->text && l->first == NULL) {
+        grpc_client_report(l->client, GRPC_ANSWERED, l->call->code, l->text);
+    }
+    if (l->client->channel == NULL) {
+        grpc_local_close(l);
+    }
+}
+
+/* Calls that get work meanwhile run in the next pass of the loop. */
+void grpc_local_on_timer(void *server)
+{
+    struct grpc_server *s = server;
+    struct list now;
+    list_init(&now);
+    list_move_all(&now, &s->ready_locals);
+    while (!list_empty(&now)) {
+        struct list *it = now.next;
+        list_remove(it);
+        grpc_local_run(container_of(it, struct grpc_local, ready_link));
+    }
+    if (list_empty(&s->ready_locals)) {
+        timer_stop(s->local_timer);
+    }
+}
+
+/* ---- all calls of a server ---- */
+
+void grpc_local_finish_all(struct grpc_server *s, enum grpc_code code,
+                           const char *text)
+{
+    list_each(it, next, &s->locals)
+    {
+        grpc_finish(container_of(it, struct grpc_local, link)->call, code,
+                    text);
+    }
+}
+
+void grpc_local_close_stalled(struct grpc_server *s)
+{
+    list_each(it, next, &s->locals)
+    {
+        struct grpc_local *l = container_of(it, struct grpc_local, link);
+        if (unread_is_stalled(s->config.unread, &l->unread, l->delivered)) {
+            struct slice client = grpc_call_metadata(l->call, GRPC_CLIENT_KEY);
+            unread_log_closed(s->config.unread,
+                              client.data ? (const char *)client.data : "",
+                              l->unread.bytes);
+            grpc_local_close(l);
+        }
+    }
+}
+
+void grpc_local_close_all(struct grpc_server *s)
+{
+    while (!list_empty(&s->locals)) {
+        grpc_local_close(container_of(s->locals.next, struct grpc_local, link));
+    }
+}
