@@ -118,8 +118,12 @@ static int s3_place_check(const struct s3_place *s, const char *url,
                           const char *region, const char *style,
                           struct buf *why)
 {
-    if (strncasecmp(url, "s3://", 5) != 0 || !*bucket ||
-        strlen(url) > SETTING_MAX) {
+    const char *host = strstr(url, "://"), *at = strchr(url, '@');
+    if (host && at && memchr(host + 1, ':', strcspn(host + 3, "/") + 2)) {
+        buf_append_str(why, "the URL of a bucket has no keys: set "
+                            "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+    } else if (strncasecmp(url, "s3://", 5) != 0 || !*bucket ||
+               strlen(url) > SETTING_MAX) {
         buf_printf(why, "\"%s\": write s3://bucket or s3://bucket/prefix", url);
     } else if (!*endpoint && strspn(bucket, "abcdefghijklmnopqrstuvwxyz"
                                             "0123456789.-") != strlen(bucket)) {

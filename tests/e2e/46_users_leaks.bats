@@ -186,3 +186,41 @@ gateway_needs() {
     cluster_start
     is 00000000 "$(cat "/proc/$(<"$DIR/1.pid")/coredump_filter")"
 }
+
+# Prints the log, each page and the metrics of a node that has started.
+everything_shown() {
+    local path
+    wait_for 15 node_healthy 1 || return
+    for path in debug/vars debug/requests metrics version health 'readyz?verbose' ui/recent.json; do
+        curl -s "$(node_url 1)/$path"
+    done
+    node_stop 1
+    cat "$DIR/1.log"
+}
+
+@test "no log, page, metric or error message has a secret setting" {
+    local closed shown
+    closed=127.0.0.1:$(free_port)
+    cluster_init 1 --log-level debug
+    export AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=1-canary AWS_SESSION_TOKEN=2-canary \
+        AWS_ENDPOINT_URL=http://$closed HTTPS_PROXY=http://u:3-canary@$closed NO_PROXY='' no_proxy=''
+    node_start 1 --discovery-password 4-canary --discovery-password=5-canary \
+        --witness "https://u:6-canary@$closed/w"
+    shown=$(everything_shown)
+    has "$shown" '"--discovery-password=(hidden)"'
+    ETCD_DISCOVERY_PASSWORD='"7-canary"' ETCD_ROOT_PASSWORD=8-canary \
+        ETCD_WITNESS=https://u:9,@-canary@$closed/w node_start 1
+    shown+=$(everything_shown)
+    node_start 1 --witness s3://bucket/w
+    shown+=$(everything_shown)
+    # Settings that are refused.
+    printf 'listen-client-urls: ftp://u:10-canary@h\ndiscovery-password: 11-canary\n' >config.yml
+    for flag in --discovery-pasword=12-canary --config-file=config.yml \
+        --witness={s3,ftp}://u:13-canary@bucket/w --witness=https://u:a/15-canary@h/w --listen-peer-urls=http://u:14-canary@h/path; do
+        run timeout 60 "$COFRE" --listen-client-urls "$(node_url 1)" --advertise-client-urls "$(node_url 1)" \
+            --listen-peer-urls "$(peer_url 1)" "$flag"
+        [[ $status == [12] ]]
+        shown+=$output
+    done
+    is "" "$(grep -F -- -canary <<<"$shown")"
+}

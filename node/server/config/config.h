@@ -160,6 +160,7 @@ struct config {
     uint8_t origins[CONFIG_FLAGS_MAX];
     bool listen_client_given; /* by a flag or variable */
     bool advertise_client_given;
+    char *shown_arguments; /* the command line as JSON, without secrets */
 };
 
 enum config_action {

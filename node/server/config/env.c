@@ -5,7 +5,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "internal.h"
 
 extern char **environ;
@@ -40,11 +39,9 @@ static char *config_env_unquote(const char *name, const char *value)
     if (!is_quoted) {
         return mem_strdup(value);
     }
-    char *shown = text_url_without_user(value);
     log_warn("the quotes around the value of an environment variable are "
              "left out",
-             LOG_STR("variable-name", name), LOG_STR("variable-value", shown));
-    free(shown);
+             LOG_STR("variable-name", name));
     return mem_printf("%.*s", (int)size - 2, value + 1);
 }
 
@@ -52,18 +49,18 @@ static int config_env_use(struct config *c, const struct flag *f,
                           const char *name, const char *value, struct buf *why)
 {
     struct buf reason = BUF_INIT(CONFIG_WHY_MAX);
+    char *shown = flag_shown_value(f, value);
     int err = flag_set(c, f, value, &reason);
     if (err) {
-        buf_printf(why, "invalid value \"%s\" for %s: %.*s", value, name,
+        buf_printf(why, "invalid value \"%s\" for %s: %.*s", shown, name,
                    (int)reason.size, (const char *)reason.data);
     } else {
         c->origins[f - flag_table] = CONFIG_FROM_ENV;
-        char *shown = text_url_without_user(value);
         log_info("recognized and used environment variable",
                  LOG_STR("variable-name", name),
                  LOG_STR("variable-value", shown));
-        free(shown);
     }
+    free(shown);
     buf_release(&reason);
     return err;
 }
@@ -85,7 +82,7 @@ static int config_env_read_variable(struct config *c, const char *entry,
     } else if (f == NULL) {
         if (strcmp(name, "ETCD_UNSUPPORTED_ARCH") != 0) {
             log_warn("unrecognized environment variable",
-                     LOG_STR("environment-variable", entry));
+                     LOG_STR("environment-variable", name));
         }
     } else if (eq[1] == '\0') {
         /* Compose files pass a setting that is not set as an empty one. */

@@ -53,6 +53,7 @@ struct flag {
     enum flag_use use;
     uint64_t zero_means; /* value stored for 0; 0: no replacement */
     enum flag_group group;
+    bool is_secret; /* see flag_shown_value() */
 };
 
 extern const struct flag flag_table[];
@@ -63,6 +64,14 @@ const struct flag *flag_find(const char *name, size_t size);
  * parser in `why`. */
 int flag_set(struct config *c, const struct flag *f, const char *value,
              struct buf *why);
+/* The text without the users and passwords of its URLs; the caller frees it. */
+char *config_without_logins(const char *value);
+/* The value as it may be logged, which the caller frees: without the users and
+ * passwords of URLs, and hidden if the flag is secret. With `f` NULL it is
+ * hidden, too, since the name of a secret may be mistyped. */
+char *flag_shown_value(const struct flag *f, const char *value);
+/* The arguments as a JSON array with such values, which the caller frees. */
+char *config_shown_arguments(int argc, char **argv);
 /* The usage text, which is also a part of --help. */
 void flag_print_usage(int fd);
 void flag_print_help(int fd);

@@ -9,7 +9,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "internal.h"
 
 /* Old flags of etcd, which are accepted and ignored without a warning. */
@@ -56,12 +55,16 @@ void config_release(struct config *c)
             *(char **)field = NULL;
         }
     }
+    free(c->shown_arguments);
+    c->shown_arguments = NULL;
 }
 
 /* Prints `text`, which it frees, and the usage. */
 static int config_load_usage_error(int *ret_status, char *text)
 {
-    fprintf(stderr, "%s\n", text);
+    char *shown = config_without_logins(text);
+    fprintf(stderr, "%s\n", shown);
+    free(shown);
     free(text);
     flag_print_usage(STDERR_FILENO);
     *ret_status = 2;
@@ -112,10 +115,12 @@ static int config_load_parse_flag(struct config *c, char **argv, int argc,
         } else if (flag_set(c, f, value, &why) != 0) {
             const char *what = f->type == FLAG_BOOL ? "boolean value" : "value";
             const char *where = f->type == FLAG_BOOL ? "" : "flag ";
+            char *shown = flag_shown_value(f, value);
             err = config_load_usage_error(
                 ret_status,
-                mem_printf("invalid %s \"%s\" for %s-%s: %.*s", what, value,
+                mem_printf("invalid %s \"%s\" for %s-%s: %.*s", what, shown,
                            where, name, (int)why.size, (const char *)why.data));
+            free(shown);
         } else {
             c->origins[f - flag_table] = CONFIG_FROM_FLAG;
         }
@@ -175,23 +180,6 @@ static void config_load_warn_ignored(const struct config *c)
         log_warn(text);
         free(text);
     }
-}
-
-static void config_load_log_arguments(int argc, char **argv)
-{
-    struct buf b = BUF_INIT(SIZE_MAX);
-    buf_append_byte(&b, '[');
-    for (int i = 0; i < argc; i++) {
-        if (i) {
-            buf_append_byte(&b, ',');
-        }
-        char *shown = text_url_without_user(argv[i]);
-        text_json_string(&b, slice_str(shown));
-        free(shown);
-    }
-    buf_append_str(&b, "]");
-    log_info("Running: ", LOG_RAW("args", buf_text(&b)));
-    buf_release(&b);
 }
 
 static enum config_origin config_load_origin(const struct config *c,
@@ -292,7 +280,8 @@ enum config_action config_load(int argc, char **argv, struct config *c,
     if (err == 0) {
         err = config_open_log(c, &why);
     }
-    config_load_log_arguments(argc, argv);
+    c->shown_arguments = config_shown_arguments(argc, argv);
+    log_info("Running: ", LOG_RAW("args", c->shown_arguments));
     if (err == 0) {
         err = config_verify(c, &why);
     }
@@ -300,7 +289,9 @@ enum config_action config_load(int argc, char **argv, struct config *c,
         config_load_warn_ignored(c);
         config_load_derive(c);
     } else {
-        log_warn("failed to verify flags", LOG_SLICE("error", buf_slice(&why)));
+        char *shown = config_without_logins(buf_text(&why));
+        log_warn("failed to verify flags", LOG_STR("error", shown));
+        free(shown);
         *ret_status = 1;
     }
     buf_release(&why);

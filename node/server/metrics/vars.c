@@ -1,34 +1,8 @@
 /* /debug/vars: the process and Raft's state as one JSON object. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <sys/resource.h>
-#include <unistd.h>
 
-#include "base/text.h"
 #include "server/internal.h"
-
-enum { CMDLINE_BYTES_MAX = 64 << 10 };
-
-static void put_cmdline(struct buf *out)
-{
-    struct buf text = BUF_INIT(CMDLINE_BYTES_MAX);
-    FILE *f = fopen("/proc/self/cmdline", "re");
-    if (f && buf_reserve(&text, text.max) == 0) {
-        text.size = fread(text.data, 1, text.max, f);
-    }
-    if (f) {
-        fclose(f);
-    }
-    buf_append_str(out, "\"cmdline\": [");
-    for (size_t at = 0; at < text.size;) {
-        size_t n = strnlen((char *)text.data + at, text.size - at);
-        buf_append_str(out, at ? "," : "");
-        text_json_string(out, slice_of(text.data + at, n));
-        at += n + 1;
-    }
-    buf_append_str(out, "]");
-    buf_release(&text);
-}
 
 static void put_progress(struct node *n, struct buf *out)
 {
@@ -69,8 +43,7 @@ void node_vars_json(void *ctx, struct buf *out)
     struct node *n = ctx;
     struct rlimit files = {0};
     getrlimit(RLIMIT_NOFILE, &files);
-    buf_append_str(out, "{\n");
-    put_cmdline(out);
+    buf_printf(out, "{\n\"cmdline\": %s", n->config->shown_arguments);
     buf_printf(out, ",\n\"file_descriptor_limit\": %" PRIu64 ",\n",
                (uint64_t)files.rlim_cur);
     buf_printf(out, "\"memstats\": {\"Sys\":%" PRIu64 "},\n",
