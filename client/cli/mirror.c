@@ -19,7 +19,6 @@
 #include "scan.h"
 
 enum {
-    PAGE_KEYS = 1000,
     BATCH_BYTES_MAX = 512 << 10,
     REPORT_S = 30,
     RETRY_US = 250000,
@@ -137,16 +136,12 @@ _Noreturn static void source_failed(struct mirror *m)
              cli_error_text(m->x->client, &m->x->flags.arena));
 }
 
-static struct cofre_reply *mirror_read_page(struct mirror *m,
-                                            struct cofre_bytes from,
-                                            struct cofre_bytes end,
-                                            int64_t revision)
+static void mirror_read_page(struct mirror *m, struct cli_page *page,
+                             struct cofre_bytes from, struct cofre_bytes end,
+                             int64_t revision)
 {
-    struct cofre_reply *reply = NULL;
-    struct cofre_get_options options = {
-        .range_end = end, .limit = PAGE_KEYS, .revision = revision};
     int code;
-    while ((code = cofre_get(m->x->client, from, &options, &reply)) !=
+    while ((code = cli_page_read(page, m->x->client, from, end, revision)) !=
            COFRE_OK) {
         /* On a terminal a source that refuses connections is reported. */
         bool is_refused = code == COFRE_UNAVAILABLE && revision == 0 &&
@@ -156,7 +151,6 @@ static struct cofre_reply *mirror_read_page(struct mirror *m,
         }
         usleep(RETRY_US);
     }
-    return reply;
 }
 
 /* Copies all keys page by page. All pages are read at the revision of the first
@@ -169,7 +163,7 @@ static int64_t copy_all(struct mirror *m)
     struct cofre_bytes end = {end_bytes, cofre_prefix_end(prefix, end_bytes)};
     struct buf from = BUF_INIT(SIZE_MAX);
     int64_t revision = 0;
-    size_t count;
+    struct cli_page page = {0};
     buf_append(&from, prefix.data, prefix.size);
     if (from.size == 0) {
         buf_append_byte(&from, 0);
@@ -179,24 +173,18 @@ static int64_t copy_all(struct mirror *m)
                            ? cli_count_keys(m->x->client, m->prefix)
                            : 0);
     do {
-        struct cofre_reply *page = mirror_read_page(
-            m, (struct cofre_bytes){from.data, from.size}, end, revision);
-        if (revision == 0) {
-            revision = cofre_reply_header(page).revision;
-        }
-        count = cofre_reply_kv_count(page);
-        for (size_t i = 0; i < count; i++) {
-            struct cofre_kv kv = cofre_reply_kv(page, i);
-            mirror_add_to_batch(m, &kv, false);
-            if (i + 1 == count) {
-                from.size = 0;
-                buf_append(&from, kv.key.data, kv.key.size);
-                buf_append_byte(&from, 0);
-            }
+        mirror_read_page(m, &page, (struct cofre_bytes){from.data, from.size},
+                         end, revision);
+        revision = revision ? revision : page.store_revision;
+        for (size_t i = 0; i < page.count; i++) {
+            mirror_add_to_batch(m, &page.kvs[i], false);
         }
         send_batch(m);
-        cofre_reply_free(page);
-    } while (count == PAGE_KEYS);
+        if (page.has_more) {
+            cli_page_next(&page, &from);
+        }
+    } while (page.has_more);
+    cli_page_release(&page);
     cli_progress_end();
     buf_release(&from);
     return revision;

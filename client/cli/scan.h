@@ -4,6 +4,28 @@
 
 #include "cli.h"
 
+/* Some MiB of consecutive keys. Zeroed before its first use. */
+struct cli_page {
+    struct cofre_kv *kvs;
+    size_t count;
+    bool has_more;          /* keys may follow; then `count` is not 0 */
+    int64_t store_revision; /* the newest one when the page was read */
+    /* private to scan.c: */
+    struct arena arena;
+    size_t capacity;
+    int64_t limit; /* keys in a Range; 0: RangeStream is used */
+};
+
+/* Replaces the page by the keys from `first` on, at `revision` or, with 0, at
+ * page->store_revision. An empty `end` names one key. Returns a code of
+ * cofre.h. */
+int cli_page_read(struct cli_page *page, struct cofre *c,
+                  struct cofre_bytes first, struct cofre_bytes end,
+                  int64_t revision);
+/* Sets `ret` to the key that follows a page with keys. */
+void cli_page_next(const struct cli_page *page, struct buf *ret);
+void cli_page_release(struct cli_page *page);
+
 struct cli_scan {
     struct cli *x;
     struct cofre *client;

@@ -1,24 +1,18 @@
 /* Compares a range of keys at two revisions, by a merge of two sorted readers.
  */
+#include "scan.h"
 #include "undo.h"
 
 #include <stdlib.h>
 
 #include "base/mem.h"
 
-enum {
-    PAGE_KEYS_FIRST = 100,
-    PAGE_KEYS_MAX = 10000,
-    PAGE_BYTES = 4 << 20, /* intended size of a response */
-};
-
 struct reader {
     struct undo *u;
     const struct history *history;
     int64_t revision;
-    struct cofre_reply *reply; /* the current page; NULL: none yet */
+    struct cli_page page;
     size_t at, count;
-    int64_t page_keys;
     struct buf next; /* first key of the next page */
     bool is_past;    /* reads u->past instead of the server */
 };
@@ -26,35 +20,16 @@ struct reader {
 static void reader_init(struct reader *r, struct undo *u,
                         const struct history *h, int64_t revision)
 {
-    *r = (struct reader){.u = u,
-                         .history = h,
-                         .revision = revision,
-                         .page_keys = PAGE_KEYS_FIRST};
+    *r = (struct reader){
+        .u = u, .history = h, .revision = revision, .page.has_more = true};
     buf_init(&r->next, INT32_MAX);
     buf_append(&r->next, u->first.data, u->first.size);
 }
 
 static void reader_release(struct reader *r)
 {
-    cofre_reply_free(r->reply);
+    cli_page_release(&r->page);
     buf_release(&r->next);
-}
-
-/* Sets the next page's first key and number of keys, which depends on the
- * average size in this page. */
-static void undo_reader_plan_page(struct reader *r)
-{
-    size_t bytes = 0;
-    for (size_t i = 0; i < r->count; i++) {
-        struct cofre_kv kv = cofre_reply_kv(r->reply, i);
-        bytes += kv.key.size + kv.value.size + 32;
-    }
-    int64_t fit = PAGE_BYTES / (int64_t)(bytes / r->count);
-    r->page_keys = fit < 1 ? 1 : fit > PAGE_KEYS_MAX ? PAGE_KEYS_MAX : fit;
-    struct cofre_kv last = cofre_reply_kv(r->reply, r->count - 1);
-    buf_reset(&r->next, r->next.capacity);
-    buf_append(&r->next, last.key.data, last.key.size);
-    buf_append_byte(&r->next, 0);
 }
 
 void undo_refuse_compacted(const struct undo *u, const struct history *h,
@@ -70,15 +45,8 @@ void undo_refuse_compacted(const struct undo *u, const struct history *h,
 static void undo_look_read_page(struct reader *r)
 {
     struct cofre *c = r->u->x->client;
-    struct cofre_get_options options = {
-        .range_end = r->u->end,
-        .limit = r->page_keys,
-        .revision = r->revision,
-    };
-    cofre_reply_free(r->reply);
-    r->reply = NULL;
     struct cofre_bytes first = {r->next.data, r->next.size};
-    if (cofre_get(c, first, &options, &r->reply) != COFRE_OK) {
+    if (cli_page_read(&r->page, c, first, r->u->end, r->revision) != COFRE_OK) {
         const char *text = cli_error_text(c, &r->u->arena);
         if (strstr(text, "has been compacted")) {
             undo_refuse_compacted(r->u, r->history, r->revision);
@@ -86,9 +54,9 @@ static void undo_look_read_page(struct reader *r)
         cli_exit(CLI_EXIT_ERROR, "%s; nothing was written", text);
     }
     r->at = 0;
-    r->count = cofre_reply_kv_count(r->reply);
-    if (r->count) {
-        undo_reader_plan_page(r);
+    r->count = r->page.count;
+    if (r->page.has_more) {
+        cli_page_next(&r->page, &r->next);
     }
 }
 
@@ -100,14 +68,13 @@ static bool undo_reader_peek(struct reader *r, struct cofre_kv *ret)
         *ret = r->at < r->count ? r->u->past[r->at] : (struct cofre_kv){0};
         return r->at < r->count;
     }
-    bool is_one = r->u->end.size == 0;
-    if (r->reply == NULL || (r->at == r->count && r->count && !is_one)) {
+    if (r->at == r->count && r->page.has_more) {
         undo_look_read_page(r);
     }
     if (r->at == r->count) {
         return false;
     }
-    *ret = cofre_reply_kv(r->reply, r->at);
+    *ret = r->page.kvs[r->at];
     return true;
 }
 
@@ -193,8 +160,7 @@ void undo_find_differences(struct undo *u, const struct history *h)
     old.is_past = u->depot != NULL;
     bool has_old = undo_reader_peek(&old, &was);
     if (u->seen == 0) {
-        u->seen =
-            u->depot ? h->revision : cofre_reply_header(old.reply).revision;
+        u->seen = u->depot ? h->revision : old.page.store_revision;
     }
     reader_init(&now, u, h, u->seen);
     bool has_now = undo_reader_peek(&now, &is);
