@@ -1,11 +1,12 @@
 #!/usr/bin/env bats
 # A key is a URL: everyday tasks with curl.
 load helper
+load key_url
 load users
 load proxy
 
 setup_file() {
-    cluster_init 1 --max-request-bytes=100000
+    cluster_init 1 --max-request-bytes=100000 --cors https://named.example:443
     cluster_start
 }
 
@@ -17,24 +18,8 @@ teardown() {
     show_logs
 }
 
-kv() { # CURL-ARG...: the body and the status, in one line
-    curl -sS --globoff --path-as-is --max-time 60 -w ' %{http_code}' "$@" | tr -s '\n ' ' '
-}
-
-is_watched() {
-    (($(curl -s "$(node_url 1)/metrics" | awk '/^etcd_debugging_mvcc_watcher_total/ { print $2 }') > 0))
-}
-
 @test "each task of the list" {
-    local task expected words
-    cd "$ROOT"
-    while IFS='|' read -r task expected; do
-        case $task in "#"* | "") continue ;; esac
-        eval "words=(${task//KV/$(node_url 1)/kv})"
-        run kv "${words[@]}"
-        echo "$task: $output"
-        has " $output" "$expected"
-    done <"$ROOT/tests/e2e/key_url.txt"
+    run_tasks "$(node_url 1)"
 }
 
 @test "a file is stored byte for byte, and served so that no browser executes it" {
@@ -66,10 +51,10 @@ is_watched() {
 @test "a request waits for the next change, and for one after a revision" {
     local url
     url=$(node_url 1)/kv/waited
-    { wait_for 30 is_watched && curl -s -d first "$url"; } &
+    { wait_for 30 has_watchers 1 && curl -s -d first "$url"; } &
     run kv "$url?wait"
     is "first 200" "$output"
-    tag=$(curl -sI "$url" | tr -d '\r' | sed -n 's/^ETag: "\(.*\)"$/\1/p')
+    tag=$(etag_of "$url")
     curl -s -d second "$url"
     is "second 200" "$(kv "$url?wait&after=$tag")"
     curl -s -X DELETE "$url"
@@ -81,17 +66,105 @@ is_watched() {
 @test "an event stream continues where it was cut" {
     local url
     url=$(node_url 1)/kv/stream/
-    curl -s -d 1 "${url}a" -D "$DIR/head"
-    from=$(tr -d '\r' <"$DIR/head" | sed -n 's/^ETag: "\(.*\)"$/\1/p')
+    from=$(etag_of -d 1 "${url}a")
     curl -s -d 2 "${url}a"
     curl -s -X DELETE "${url}a"
-    # sed ends at the deletion, and curl within a minute after it.
-    output=$(sed '/^event: delete/q' < <(curl -sN --max-time 60 -H 'Accept: text/event-stream' \
-        -H "Last-Event-ID: $from" "$url"))
+    # An EventSource repeats its first URL.
+    follow resumed -H "Last-Event-ID: $from" "$url?after=1"
+    wait_for 10 logged resumed '^event: delete'
+    node_kill resumed
+    output=$(<"$DIR/resumed.log")
     has "$output" "data: {\"key\":\"stream/a\",\"revision\":$((from + 1)),\"value\":\"2\"}"
     has "$output" "id: $((from + 1))"
     has "$output" "event: delete"
     [[ $output != *"\"revision\":$from,"* ]]
+}
+
+@test "a request waits although the last change of its key is compacted" {
+    local url tag
+    url=$(node_url 1)/kv/quiet
+    tag=$(etag_of -d old "$url")
+    ctl put other 1
+    ctl compaction "$(etag_of -d 2 "$(node_url 1)/kv/other")"
+    has "$(kv "$url?rev=$tag")" "has been compacted 410"
+    wait_for 30 has_watchers 0
+    background waiter curl -s "$url?wait&after=$tag"
+    wait_for 30 has_watchers 1
+    curl -s -d new "$url"
+    wait_for 10 logged waiter .
+    is new "$(<"$DIR/waiter.log")"
+}
+
+@test "an event stream begins with an id, and reports positions that it cannot continue from" {
+    local url now position
+    url=$(node_url 1)/kv/stream/
+    now=$(etag_of -d 1 "${url}b")
+    follow first "$url"
+    wait_for 10 logged first "^id: $now\(@\|$\)"
+    curl -s -d 1 "${url%/}%2F"
+    wait_for 10 logged first '"key":"stream/"'
+    node_kill first
+    for position in 1 $((now + 1000)) 9223372036854775807; do
+        run curl -s --max-time 60 -H 'Accept: text/event-stream' -H "Last-Event-ID: $position" "$url"
+        is 0 "$status"
+        has "$output" "event: compacted"
+    done
+    has "$output" "id: $((now + 1))"
+}
+
+@test "a condition counts behind any number of headers" {
+    local headers=() i
+    for i in $(seq 200); do headers+=(-H "X-$i: $(printf '%0200d' 0)"); done
+    is "the key has changed 412" "$(kv "${headers[@]}" -H 'If-Match: "1"' -d x "$(node_url 1)/kv/guarded")"
+}
+
+@test "a body that is too large is refused in place of 100 Continue" {
+    local path
+    for path in kv/huge v3/kv/put health; do
+        run curl -si --max-time 60 -X POST -H 'Expect: 100-continue' -H 'Content-Length: 10000000000' \
+            "$(node_url 1)/$path"
+        has "${lines[0]}" "HTTP/1.1 413"
+    done
+}
+
+@test "a page of another origin cannot call the API" {
+    local url path put='{"key":"eHNpdGU="}'
+    url=$(node_url 1)
+    for path in v3 v3beta; do
+        has "$(kv -H 'Origin: http://elsewhere' -d "$put" "$url/$path/kv/put")" " 403"
+    done
+    has "$(kv -H 'Origin: null' -d "$put" "$url/v3/kv/put")" " 403"
+    has "$(kv -H 'Sec-Fetch-Site: same-site' -d "$put" "$url/v3/kv/put")" " 403"
+    has "$(kv -H 'Origin: http://elsewhere' -H 'Connection: Upgrade' -H 'Upgrade: websocket' \
+        "$url/v3/kv/put")" " 403"
+    is "no such key 404" "$(kv "$url/kv/xsite")"
+    has "$(kv -H "Origin: $url" -d "$put" "$url/v3/kv/put")" " 200"
+    # A proxy has replaced the header Host.
+    has "$(kv -H 'Origin: https://front' -H 'Sec-Fetch-Site: same-origin' -d "$put" "$url/v3/kv/put")" " 200"
+    has "$(kv -H 'Origin: https://named.example' -H 'Sec-Fetch-Site: cross-site' -d "$put" \
+        "$url/v3/kv/put")" " 200"
+}
+
+@test "the lifetime of a lock begins at its grant, and can be renewed" {
+    local url first second lease
+    url=$(node_url 1)
+    first=$(curl -sf -X POST "$url/kv/locks/slow?lock&ttl=600s")
+    # The lease is renewed after a third of its lifetime, and at the grant.
+    renewals() { metric 'grpc_server_handled_total{grpc_code="OK",grpc_method="LeaseKeepAlive"'; }
+    renewed() { (($(renewals) > before)); }
+    before=$(renewals)
+    background second curl -s -X POST "$url/kv/locks/slow?lock&ttl=9s"
+    wait_for 15 renewed
+    before=$(renewals)
+    curl -sf -X DELETE "$url$first"
+    wait_for 10 logged second /kv/locks/slow/
+    renewed
+    second=$(<"$DIR/second.log")
+    lease=${second##*/}
+    has "$(ctl lease timetolive "$lease" --keys)" "${second#/kv/}"
+    is " 204" "$(kv -X POST "$url$second?renew")"
+    ctl lease revoke "$lease"
+    is "no such key 404" "$(kv -X POST "$url$second?renew")"
 }
 
 @test "a lock is taken and released" {
@@ -119,6 +192,9 @@ is_watched() {
     url=http://127.0.0.1:$(<"$DIR/front.port")/kv/proxied
     is " 204" "$(kv -d blue "$url?ttl=60s")"
     is "blue 200" "$(kv "$url")"
+    is "a/ b/ c 200" "$(kv "${url%proxied}many/")"
+    is "1 200" "$(kv -X POST "$url-count?increment")"
+    has "$(kv -X POST "$url-lock?lock&ttl=60s")" " 200"
     has "$(kv "$url?at=1h")" "known to members, not to a proxy 400"
 }
 

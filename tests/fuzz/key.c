@@ -52,6 +52,10 @@ static void run(struct slice input)
     if (status == 0) {
         size_t from = 0, to = 10;
         check_name(&arena, &r);
+        CHECK(r.after.revision >= -1);
+        CHECK(key_evaluate(&r.conditions, false, 17, 1) != KEY_NOT_MODIFIED);
+        CHECK(key_has_conditions(&r.conditions) ||
+              key_evaluate(&r.conditions, true, 17, 1) != KEY_FAILED);
         CHECK(r.range == NULL ||
               key_find_range(r.range, 10, &from, &to) != 206 ||
               (from < to && to <= 10));

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "internal.h"
 
 /* Whether the comma-separated list contains `item`. */
@@ -30,30 +31,51 @@ static const char *admin_access_header(struct admin_request *rq,
     return MHD_lookup_connection_value(rq->conn, MHD_HEADER_KIND, name);
 }
 
-/* Whether a page of this origin may send requests and read the responses. That
- * all origins may is the default of --cors; for keys, which a browser can write
- * without asking, it does not count. */
-static bool access_is_origin_allowed(const struct admin_request *rq,
-                                     const char *origin)
+/* Whether --cors names the origin. Browsers leave the usual port out, which
+ * etcd's flag requires. */
+static bool access_is_origin_named(const struct admin_request *rq,
+                                   const char *origin)
 {
     const char *list = rq->admin->config.cors;
     if (list == NULL || origin == NULL) {
         return false;
     }
-    return gateway_is_key_path(rq->path)
-               ? access_is_named(list, slice_str(origin))
-               : access_is_listed(list, slice_str(origin));
+    char *with_port =
+        mem_printf("%s:%d", origin, strncmp(origin, "https:", 6) ? 80 : 443);
+    bool is_named = access_is_named(list, slice_str(origin)) ||
+                    access_is_named(list, slice_str(with_port));
+    free(with_port);
+    return is_named;
 }
 
-/* A browser names the origin of the page with each write. */
+/* Whether a browser has sent the request for a page of another origin. Browsers
+ * send Sec-Fetch-Site only to localhost and over TLS. Otherwise the origin is
+ * compared with the host, which a proxy may have moved to another header. */
+static bool access_is_cross_site(struct admin_request *rq, const char *origin)
+{
+    const char *site = admin_access_header(rq, "Sec-Fetch-Site");
+    const char *forwarded = admin_access_header(rq, "X-Forwarded-Host");
+    if (site) {
+        return strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0;
+    }
+    const char *host = origin ? strstr(origin, "://") : NULL;
+    return origin &&
+           !(host && (strcasecmp(host + 3, rq->host) == 0 ||
+                      (forwarded && strcasecmp(host + 3, forwarded) == 0)));
+}
+
+/* A browser sends forms and opens websockets without a preflight request, so
+ * these must be refused here. That all origins may read responses is the
+ * default of --cors, and does not count. */
 static bool access_is_foreign(struct admin_request *rq)
 {
     const char *origin = admin_access_header(rq, "Origin");
-    const char *host = origin ? strstr(origin, "://") : NULL;
-    return gateway_is_key_path(rq->path) && origin &&
-           strcmp(rq->method, "GET") != 0 && strcmp(rq->method, "HEAD") != 0 &&
-           !(host && strcasecmp(host + 3, rq->host) == 0) &&
-           !access_is_origin_allowed(rq, origin);
+    bool is_read =
+        (strcmp(rq->method, "GET") == 0 || strcmp(rq->method, "HEAD") == 0) &&
+        !admin_websocket_is_wanted(rq);
+    return !is_read && admin_exchange_is_wanted(rq->port, rq->path) &&
+           access_is_cross_site(rq, origin) &&
+           !access_is_origin_named(rq, origin);
 }
 
 static void access_add_cors(struct admin_request *rq, struct MHD_Response *r)
@@ -63,17 +85,49 @@ static void access_add_cors(struct admin_request *rq, struct MHD_Response *r)
     if (list == NULL) {
         return;
     }
-    bool is_any = !gateway_is_key_path(rq->path) &&
-                  access_is_listed(list, (struct slice){NULL, 0});
-    if (!is_any && !access_is_origin_allowed(rq, origin)) {
+    bool is_key = gateway_is_key_path(rq->path);
+    bool is_any = !is_key && access_is_listed(list, (struct slice){NULL, 0});
+    if (!is_any && strstr(list, "://")) {
+        MHD_add_response_header(r, "Vary", "Origin");
+    }
+    if (!is_any && !access_is_origin_named(rq, origin)) {
         return;
     }
     MHD_add_response_header(r, "Access-Control-Allow-Methods",
                             "POST, GET, OPTIONS, PUT, DELETE");
     MHD_add_response_header(r, "Access-Control-Allow-Origin",
                             is_any ? "*" : origin);
-    MHD_add_response_header(r, "Access-Control-Allow-Headers",
-                            "accept, content-type, authorization");
+    MHD_add_response_header(
+        r, "Access-Control-Allow-Headers",
+        is_key ? "accept, content-type, authorization, cache-control, "
+                 "if-match, if-none-match, if-modified-since, "
+                 "if-unmodified-since, if-range, range, last-event-id"
+               : "accept, content-type, authorization");
+    if (is_key) {
+        MHD_add_response_header(r, "Access-Control-Expose-Headers",
+                                "ETag, Content-Range");
+    }
+}
+
+bool admin_access_is_expecting(struct admin_request *rq)
+{
+    const char *expect = admin_access_header(rq, "Expect");
+    return expect && strcasecmp(expect, "100-continue") == 0;
+}
+
+/* A client that does not wait would not read an early response; its body is
+ * read and dropped. */
+static bool access_announces_too_much(struct admin_request *rq)
+{
+    const char *length = admin_access_header(rq, "Content-Length");
+    uint64_t size = 0;
+    if (!admin_access_is_expecting(rq) || length == NULL ||
+        text_parse_u64(length, 10, &size) != 0) {
+        return false;
+    }
+    return admin_exchange_is_wanted(rq->port, rq->path)
+               ? gateway_is_too_large(rq->admin->config.gateway, rq->path, size)
+               : size > ADMIN_BODY_MAX;
 }
 
 static struct slice access_host_name(const char *host)
@@ -192,6 +246,7 @@ void admin_access_read(struct admin_request *rq, const char *path)
     /* The key itself may contain what decoding would change: %2F, ".." */
     rq->path = mem_strdup(
         gateway_is_key_path(target) ? target : access_skip_host(path, &host));
+    admin_exchange_normalize_path(rq);
 }
 
 enum admin_access admin_access_check(struct admin_request *rq)
@@ -209,6 +264,9 @@ enum admin_access admin_access_check(struct admin_request *rq)
     }
     if (access_is_foreign(rq)) {
         return ADMIN_ACCESS_ORIGIN;
+    }
+    if (access_announces_too_much(rq)) {
+        return ADMIN_ACCESS_TOO_LARGE;
     }
     if (gateway_is_key_path(rq->path)) {
         return ADMIN_ACCESS_OK; /* each byte is part of the key */
@@ -235,8 +293,11 @@ enum MHD_Result admin_access_answer(struct admin_request *rq)
     case ADMIN_ACCESS_ORIGIN:
         return admin_reply_copy(
             rq, 403, plain,
-            slice_str("pages of this origin may not write keys; --cors names "
-                      "those that may\n"));
+            slice_str("pages of this origin may not send this request; --cors "
+                      "names those that may\n"));
+    case ADMIN_ACCESS_TOO_LARGE:
+        return admin_reply_copy(rq, 413, plain,
+                                slice_str("the request is too large\n"));
     case ADMIN_ACCESS_REDIRECT:
         return admin_reply_copy(rq, 307, place, slice_str(""));
     case ADMIN_ACCESS_TOO_MANY:

@@ -19,15 +19,10 @@ static void admin_begin(struct admin_request *rq)
     rq->access = admin_access_check(rq);
     if (rq->access == ADMIN_ACCESS_OK &&
         admin_exchange_is_wanted(rq->port, rq->path)) {
-        if (rq->is_spare) {
-            rq->access = ADMIN_ACCESS_TOO_MANY;
-            return;
-        }
-        admin_exchange_normalize_path(rq);
         rq->is_websocket =
             !gateway_is_key_path(rq->path) && admin_websocket_is_wanted(rq);
-        if (!rq->is_websocket) {
-            admin_exchange_begin(rq);
+        if (rq->is_websocket ? rq->is_spare : !admin_exchange_begin(rq)) {
+            rq->access = ADMIN_ACCESS_TOO_MANY;
         }
     }
 }
@@ -75,8 +70,11 @@ enum MHD_Result admin_on_request(void *cls, struct MHD_Connection *conn,
     if (rq->method == NULL) {
         admin_access_read(rq, path);
         rq->method = mem_strdup(method);
+        rq->is_http_1_0 = strcmp(version, MHD_HTTP_VERSION_1_0) == 0;
         admin_begin(rq);
-        return MHD_YES;
+        return rq->access != ADMIN_ACCESS_OK && admin_access_is_expecting(rq)
+                   ? admin_access_answer(rq)
+                   : MHD_YES;
     }
     if (rq->exchange) {
         return admin_exchange_request(rq, body, body_size);
@@ -106,7 +104,8 @@ void admin_request_free(struct admin_request *rq)
         unread_report(rq->admin->config.unread, &x->unread);
         buf_release(&x->upload);
         buf_release(&x->out);
-        admin_headers_release(&x->headers);
+        free(x->headers.list);
+        free(x->answer_headers);
         free(x);
     }
     admin_websocket_free(rq->websocket);

@@ -5,6 +5,7 @@
  * starts only after the end of the request body, as in etcd, because
  * libmicrohttpd supports nothing else.
  */
+#include <netinet/in.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -32,7 +33,7 @@ bool admin_exchange_is_wanted(const struct admin_port *port, const char *path)
 {
     return !port->metrics_only && port->admin->config.gateway &&
            (strncmp(path, prefix, sizeof prefix - 1) == 0 ||
-            gateway_is_key_path(path) || exchange_old_prefix_size(path));
+            gateway_is_key_path(path));
 }
 
 /* ---- both threads, with the mutex held ---- */
@@ -66,19 +67,25 @@ static void admin_exchange_post(struct admin_request *rq)
 
 /* ---- HTTP thread ---- */
 
-void admin_exchange_begin(struct admin_request *rq)
+bool admin_exchange_begin(struct admin_request *rq)
 {
     struct admin_exchange *x = mem_zalloc(sizeof *x);
+    admin_headers_read(&x->headers, rq->conn, NULL);
+    if (rq->is_spare &&
+        gateway_may_last(rq->method, rq->path, x->headers.list)) {
+        free(x->headers.list);
+        free(x);
+        return false;
+    }
     rq->exchange = x;
     x->owner = rq;
     buf_init(&x->upload, ADMIN_UPLOAD_BYTES_MAX);
     buf_init(&x->out, INT32_MAX);
-    admin_headers_init(&x->headers);
     list_init(&x->link);
-    admin_headers_read(&x->headers, rq->conn);
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(rq->conn, MHD_CONNECTION_INFO_CONNECTION_FD);
     x->fd = info ? info->connect_fd : -1;
+    return true;
 }
 
 void admin_exchange_normalize_path(struct admin_request *rq)
@@ -91,15 +98,37 @@ void admin_exchange_normalize_path(struct admin_request *rq)
     }
 }
 
+static size_t exchange_unsent(const struct admin_exchange *x)
+{
+    return x->out.size - x->out_at;
+}
+
+/* The sent part of a stream is removed when it is the larger one, so that each
+ * byte is moved once at most. */
 static void exchange_consume(struct admin_request *rq, size_t size)
 {
     struct admin_exchange *x = rq->exchange;
-    buf_consume(&x->out, size);
+    x->out_at += size;
+    if (x->out_at >= exchange_unsent(x)) {
+        buf_consume(&x->out, x->out_at);
+        x->out_at = 0;
+    }
     if (x->out.size == 0) {
         buf_release(&x->out);
     }
-    if (x->out.size <= ADMIN_OUT_LOW) {
+    if (exchange_unsent(x) <= ADMIN_OUT_LOW) {
         admin_exchange_post(rq); /* resume the gateway if it is paused */
+    }
+}
+
+/* With HTTP/1.0, which nginx uses by default, a stream is complete when the
+ * connection is closed. Only a reset tells the client that it is not. */
+static void exchange_reset_connection(const struct admin_request *rq)
+{
+    const struct sockaddr none = {.sa_family = AF_UNSPEC};
+    if (rq->is_http_1_0) {
+        /* This fails on a Unix socket, which has no reset. */
+        (void)!connect(rq->exchange->fd, &none, sizeof none);
     }
 }
 
@@ -112,7 +141,8 @@ static ssize_t exchange_read_response(void *cls, uint64_t position, char *to,
     struct admin_exchange *x = rq->exchange;
     ssize_t n = 0;
     pthread_mutex_lock(&rq->admin->mutex);
-    size_t at = x->is_stream ? 0 : (size_t)position;
+    size_t at = x->is_stream ? x->out_at : (size_t)position;
+    room = room < ADMIN_BLOCK_BYTES ? room : ADMIN_BLOCK_BYTES;
     if (x->out.size > at && !x->is_lost) {
         size_t left = x->out.size - at;
         n = (ssize_t)(left < room ? left : room);
@@ -121,11 +151,10 @@ static ssize_t exchange_read_response(void *cls, uint64_t position, char *to,
         if (x->is_stream) {
             exchange_consume(rq, (size_t)n);
         }
-    } else if (x->is_lost) {
-        n = MHD_CONTENT_READER_END_WITH_ERROR;
-    } else if (x->is_over) {
+    } else if (x->is_over && !x->is_cut && !x->is_lost) {
         n = MHD_CONTENT_READER_END_OF_STREAM;
-    } else if (rq->admin->stopping) {
+    } else if (x->is_over || x->is_lost || rq->admin->stopping) {
+        exchange_reset_connection(rq);
         n = MHD_CONTENT_READER_END_WITH_ERROR;
     } else {
         exchange_suspend(rq);
@@ -140,9 +169,15 @@ static enum MHD_Result respond(struct admin_request *rq)
     if (!x->has_head) {
         return MHD_NO; /* lost before the head: only close the connection */
     }
-    uint64_t size = x->is_stream ? MHD_SIZE_UNKNOWN : x->out.size;
+    /* A short response leaves in one packet with its head. */
+    if (!x->is_stream && x->out.size <= ADMIN_BLOCK_BYTES) {
+        return admin_reply_copy(rq, rq->status, x->answer_headers,
+                                buf_slice(&x->out));
+    }
     struct MHD_Response *r = MHD_create_response_from_callback(
-        size, ADMIN_BLOCK_BYTES, exchange_read_response, rq, NULL);
+        x->is_stream ? MHD_SIZE_UNKNOWN : x->out.size,
+        x->is_stream ? ADMIN_STREAM_BLOCK_BYTES : ADMIN_BLOCK_BYTES,
+        exchange_read_response, rq, NULL);
     return admin_reply(rq, rq->status, x->answer_headers, r);
 }
 
@@ -203,9 +238,7 @@ static void admin_exchange_on_head(void *ctx, int status,
     struct admin_request *rq = ctx;
     struct admin_exchange *x = rq->exchange;
     pthread_mutex_lock(&rq->admin->mutex);
-    for (size_t i = 0; i < 2 * ADMIN_ANSWER_HEADERS_MAX && headers[i]; i++) {
-        x->answer_headers[i] = arena_strdup(&x->headers.arena, headers[i]);
-    }
+    x->answer_headers = admin_headers_copy(headers);
     rq->status = status;
     x->is_stream = is_stream;
     x->has_head = true;
@@ -226,7 +259,7 @@ static void admin_exchange_on_body(void *ctx, struct slice data)
     if (!x->is_stream) {
         buf_trim(&x->out);
     }
-    size_t size = x->out.size;
+    size_t size = exchange_unsent(x);
     x->unread.bytes = x->out.capacity;
     if (x->is_upload_over && admin_exchange_is_ready(x)) {
         admin_exchange_resume(rq);
@@ -246,7 +279,7 @@ static void admin_exchange_on_end(void *ctx, bool is_complete)
     x->call = NULL;
     pthread_mutex_lock(&rq->admin->mutex);
     x->is_over = true;
-    x->is_lost |= !is_complete;
+    x->is_cut = !is_complete;
     if (x->is_upload_over) {
         admin_exchange_resume(rq);
     }
@@ -268,6 +301,8 @@ static void admin_exchange_hand_over(struct admin_request *rq,
         x->call =
             gateway_start(rq->admin->config.gateway, rq->method, rq->path,
                           x->headers.remote, x->headers.list, &handler, rq);
+        free(x->headers.list);
+        x->headers.list = NULL;
     }
     if (x->call && upload.size) {
         gateway_body(x->call, upload);
@@ -301,11 +336,13 @@ void admin_exchange_poll(struct admin_request *rq)
     struct buf upload = x->upload;
     buf_init(&x->upload, ADMIN_UPLOAD_BYTES_MAX);
     bool is_upload_over = x->is_upload_over, is_completed = x->is_completed;
-    bool is_low = x->out.size <= ADMIN_OUT_LOW;
+    bool is_low = exchange_unsent(x) <= ADMIN_OUT_LOW;
+    x->unread.bytes = x->out.capacity;
     if (!is_upload_over && !a->stopping) {
         admin_exchange_resume(rq); /* `upload` is empty again */
     }
     pthread_mutex_unlock(&a->mutex);
+    unread_report(a->config.unread, &x->unread);
     if (is_completed) {
         if (x->call) {
             gateway_cancel(x->call);

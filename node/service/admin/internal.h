@@ -7,7 +7,6 @@
 #include <stdatomic.h>
 
 #include "admin.h"
-#include "base/arena.h"
 #include "base/list.h"
 #include "base/mailbox.h"
 #include "base/unread.h"
@@ -15,21 +14,19 @@
 enum {
     ADMIN_BODY_MAX = 4 << 20, /* bytes of a response, except the gateway's */
     ADMIN_EXCLUDES_MAX = 16,
-    ADMIN_HEADERS_MAX = 64, /* request headers passed to the gateway */
-    ADMIN_HEADER_BYTES_MAX = 32 << 10,
-    ADMIN_ANSWER_HEADERS_MAX = 8,
     /* Request body that the loop has not taken yet. */
     ADMIN_UPLOAD_BYTES_MAX = 1 << 20,
     /* Unsent bytes of a stream at which the gateway pauses, and at which it
      * resumes. */
     ADMIN_OUT_HIGH = 256 << 10,
     ADMIN_OUT_LOW = 64 << 10,
-    ADMIN_BLOCK_BYTES = 64 << 10, /* size of the pieces of a response */
+    /* Size of the pieces of a response. libmicrohttpd allocates a buffer for
+     * each response, which it uses for a stream only with HTTP/1.0. */
+    ADMIN_BLOCK_BYTES = 64 << 10,
+    ADMIN_STREAM_BLOCK_BYTES = 2 << 10,
+    ADMIN_REMOTE_BYTES = 112, /* a client's address as text */
     ADMIN_HANGUP_POLL_MS = 500,
-    /* Default of connections_max: a quarter of the open files that the process
-     * may have, within these bounds. */
-    ADMIN_CONNECTIONS_MIN = 4096,
-    ADMIN_CONNECTIONS_MAX = 65536,
+    ADMIN_CONNECTIONS_MAX = 65536, /* default of connections_max */
     /* Memory of a connection, most of it for request headers. Pages that are
      * not used need no memory. */
     ADMIN_MEMORY_BYTES = 1 << 20,
@@ -39,10 +36,11 @@ enum {
 enum admin_access {
     ADMIN_ACCESS_OK,
     ADMIN_ACCESS_HOST,     /* the host is not in host_whitelist */
-    ADMIN_ACCESS_ORIGIN,   /* a page of another origin may not write keys */
+    ADMIN_ACCESS_ORIGIN,   /* a page of another origin may not call the API */
     ADMIN_ACCESS_OPTIONS,  /* a CORS preflight request, answered for any path */
     ADMIN_ACCESS_REDIRECT, /* redirect to the normalized path */
     ADMIN_ACCESS_TOO_MANY, /* too many connections for this request */
+    ADMIN_ACCESS_TOO_LARGE, /* the announced body would be refused */
 };
 
 /* One libmicrohttpd daemon and its connections. */
@@ -50,10 +48,15 @@ struct admin_port {
     struct admin *admin;
     struct MHD_Daemon *daemon;
     bool metrics_only;
-    uint32_t connections; /* open connections; HTTP thread */
-    /* Connections including those just handed over. */
-    atomic_uint_fast32_t taken;
-    bool is_full; /* loop thread */
+    /* Connections within the limit, and their files; HTTP thread. */
+    uint32_t connections;
+    uint64_t files;
+    uint64_t files_max; /* three quarters of the limit of open files */
+    /* Connections that were handed over and are not within the limit: spare
+     * ones, and those that the HTTP thread has not seen yet. */
+    atomic_uint_fast32_t others;
+    atomic_uint_fast32_t room; /* for connections within the limit */
+    bool is_full;              /* loop thread */
 };
 
 struct admin {
@@ -74,18 +77,17 @@ struct admin {
     bool stopping;
 };
 
-/* headers.c: request headers, up to the limits above. */
+/* headers.c: copies of headers. */
 struct admin_headers {
-    const char *list[2 * ADMIN_HEADERS_MAX + 1]; /* name, value ..., NULL */
-    size_t count;
-    const char *remote; /* address of the client, as from conn_remote() */
-    struct arena arena;
+    const char **list; /* name, value ..., NULL; NULL: there are none */
+    char remote[ADMIN_REMOTE_BYTES]; /* address of the client, as from
+                                        conn_remote() */
 };
-void admin_headers_init(struct admin_headers *h);
-void admin_headers_release(struct admin_headers *h);
-void admin_headers_add(struct admin_headers *h, const char *name,
-                       const char *value);
-void admin_headers_read(struct admin_headers *h, struct MHD_Connection *conn);
+/* Copies the request's headers, after an Authorization unless that is NULL. */
+void admin_headers_read(struct admin_headers *h, struct MHD_Connection *conn,
+                        const char *authorization);
+/* Copies a list of headers into one allocation, which the caller frees. */
+const char **admin_headers_copy(const char *const *list);
 
 /* A request for the gateway, used by the HTTP thread and the loop at the same
  * time. The loop frees it, after the HTTP thread has posted is_completed. */
@@ -96,12 +98,14 @@ struct admin_exchange {
     bool is_upload_over; /* the request body is complete */
     bool is_completed;   /* the HTTP thread no longer uses it */
     bool is_lost; /* the response cannot be completed: close the connection */
-    bool is_over; /* the response is complete in `out` */
+    bool is_over; /* the rest of the response is in `out` */
+    bool is_cut;  /* it is incomplete, which the client must notice */
     bool has_head;
     bool is_stream;
     struct buf upload;
     struct buf out;
-    size_t sent; /* bytes of the response that libmicrohttpd has taken */
+    size_t out_at; /* bytes at the front of `out` that are sent */
+    size_t sent;   /* bytes of the response that libmicrohttpd has taken */
 
     /* Written before `letter` is posted for the first time: */
     struct admin_headers headers;
@@ -115,7 +119,7 @@ struct admin_exchange {
     bool is_begun;
     bool is_body_end_sent;
     bool is_paused;
-    const char *answer_headers[2 * ADMIN_ANSWER_HEADERS_MAX + 1];
+    const char **answer_headers; /* written before `has_head` is set */
 };
 
 /* Lives from the head of a request to its end. The HTTP thread writes the first
@@ -135,6 +139,7 @@ struct admin_request {
     char *location; /* for ADMIN_ACCESS_REDIRECT */
     bool is_spare;  /* see port.c */
     bool is_tls;
+    bool is_http_1_0;
     bool is_posted_to_loop;
     bool verbose;
     bool serializable;
@@ -179,7 +184,8 @@ void admin_port_take(struct admin_port *port, struct conn *c, bool is_tls);
 bool admin_port_is_spare(struct MHD_Connection *conn);
 bool admin_port_is_tls(struct MHD_Connection *conn);
 /* The client's address, as from conn_remote(). */
-const char *admin_port_remote(struct MHD_Connection *conn, struct arena *arena);
+void admin_port_remote(struct MHD_Connection *conn,
+                       char ret[ADMIN_REMOTE_BYTES]);
 
 /* route.c */
 void admin_read_query(struct admin_request *rq);
@@ -202,7 +208,9 @@ enum MHD_Result admin_reply_copy(struct admin_request *rq, int status,
                                  const char *const *headers, struct slice body);
 /* Requests that need nothing from the loop: recognized by their head ... */
 enum admin_access admin_access_check(struct admin_request *rq);
-/* ... and answered when their body is complete. */
+/* Whether the client waits for 100 Continue before it sends the body. */
+bool admin_access_is_expecting(struct admin_request *rq);
+/* ... and answered when their body is complete, or in place of 100 Continue. */
 enum MHD_Result admin_access_answer(struct admin_request *rq);
 
 /* exchange.c: requests under /v3/ and GATEWAY_KEY_PREFIX */
@@ -210,7 +218,8 @@ bool admin_exchange_is_wanted(const struct admin_port *port, const char *path);
 /* HTTP thread */
 /* Replaces /v3beta/ or /v3alpha/ in the path by /v3/. */
 void admin_exchange_normalize_path(struct admin_request *rq);
-void admin_exchange_begin(struct admin_request *rq);
+/* False: the request may not use its spare connection; there is no exchange. */
+bool admin_exchange_begin(struct admin_request *rq);
 enum MHD_Result admin_exchange_request(struct admin_request *rq,
                                        const char *body, size_t *body_size);
 void admin_exchange_completed(struct admin_request *rq);

@@ -1,8 +1,8 @@
 /*
  * Limits the connections of a port. Streams of the gateway may occupy all
  * connections for days, so some beyond the limit are reserved for requests that
- * are answered immediately: a healthy member must not be restarted because its
- * probe could not connect.
+ * do not wait: a healthy member must not be restarted because its probe could
+ * not connect, and the change that the streams wait for must get through.
  *
  * The limit is checked here and not by libmicrohttpd, which would close further
  * connections without an answer.
@@ -16,15 +16,20 @@
 #include "internal.h"
 #include "net/net.h"
 
-enum { IDLE_TIMEOUT_S = 300, SPARE_TIMEOUT_S = 10 };
+enum {
+    IDLE_TIMEOUT_S = 300,
+    SPARE_TIMEOUT_S = 10,
+    TLS_FILES = 3, /* the socket, and a pair for the decrypted bytes */
+};
 
-static uint32_t connections_max(const struct admin_port *port)
+/* The number of further connections that are within the limit. */
+static uint32_t port_room(const struct admin_port *port)
 {
     uint32_t max = port->admin->config.connections_max;
-    uint64_t files = net_files_max() / 4;
-    files = files < ADMIN_CONNECTIONS_MAX ? files : ADMIN_CONNECTIONS_MAX;
-    files = files > ADMIN_CONNECTIONS_MIN ? files : ADMIN_CONNECTIONS_MIN;
-    return max ? max : (uint32_t)files;
+    uint64_t room = (max ? max : ADMIN_CONNECTIONS_MAX) - port->connections;
+    uint64_t files =
+        port->files_max > port->files ? port->files_max - port->files : 0;
+    return (uint32_t)(files < room ? files : room);
 }
 
 /* A connection is marked as spare when it is opened, by setting its context. */
@@ -32,16 +37,22 @@ static void on_connection(void *cls, struct MHD_Connection *conn,
                           void **context, enum MHD_ConnectionNotificationCode c)
 {
     struct admin_port *port = cls;
-    if (c == MHD_CONNECTION_NOTIFY_CLOSED) {
+    uint32_t files = admin_port_is_tls(conn) ? TLS_FILES : 1;
+    if (c == MHD_CONNECTION_NOTIFY_CLOSED && *context) {
+        atomic_fetch_sub(&port->others, 1);
+    } else if (c == MHD_CONNECTION_NOTIFY_CLOSED) {
         port->connections--;
-        atomic_fetch_sub(&port->taken, 1);
-        return;
-    }
-    if (++port->connections > connections_max(port)) {
+        port->files -= files;
+    } else if (port_room(port) == 0) {
         *context = port;
         MHD_set_connection_option(conn, MHD_CONNECTION_OPTION_TIMEOUT,
                                   (unsigned)SPARE_TIMEOUT_S);
+    } else {
+        port->connections++;
+        port->files += files;
+        atomic_fetch_sub(&port->others, 1);
     }
+    atomic_store(&port->room, port_room(port));
 }
 
 bool admin_port_is_spare(struct MHD_Connection *conn)
@@ -89,20 +100,22 @@ bool admin_port_is_tls(struct MHD_Connection *conn)
     return port_tls_client(port_address_of(conn)) != NULL;
 }
 
-const char *admin_port_remote(struct MHD_Connection *conn, struct arena *arena)
+void admin_port_remote(struct MHD_Connection *conn,
+                       char ret[ADMIN_REMOTE_BYTES])
 {
-    char text[sizeof((struct sockaddr_un *)0)->sun_path + 1] = "";
     const struct sockaddr_storage *address = port_address_of(conn);
     const char *behind = port_tls_client(address);
+    snprintf(ret, ADMIN_REMOTE_BYTES, "%s", behind ? behind : "");
     if (behind == NULL && address) {
-        net_address_text(address, sizeof *address, text, sizeof text);
+        net_address_text(address, sizeof *address, ret, ADMIN_REMOTE_BYTES);
     }
-    return arena_strdup(arena, behind ? behind : text);
 }
 
 int admin_port_open(struct admin *a, struct admin_port *port)
 {
     port->admin = a;
+    port->files_max = net_files_max() / 4 * 3;
+    atomic_store(&port->room, port_room(port));
     port->daemon = MHD_start_daemon(
         MHD_USE_EPOLL_INTERNAL_THREAD | MHD_USE_NO_LISTEN_SOCKET |
             MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE | MHD_USE_ITC,
@@ -124,7 +137,7 @@ static void admin_port_refuse(struct admin_port *port, struct conn *c)
     if (!port->is_full) {
         port->is_full = true;
         log_warn("refusing HTTP connections: too many are open",
-                 LOG_INT("limit", connections_max(port) + ADMIN_SPARE_MAX));
+                 LOG_UINT("open-files-limit", net_files_max()));
     }
 }
 
@@ -134,12 +147,13 @@ void admin_port_take(struct admin_port *port, struct conn *c, bool is_tls)
 {
     struct sockaddr_storage peer = {0}, behind_tls = {0};
     socklen_t size = sizeof peer;
-    uint32_t taken = atomic_load(&port->taken);
-    if (taken >= connections_max(port) + ADMIN_SPARE_MAX) {
+    uint64_t others = atomic_load(&port->others);
+    uint64_t room = atomic_load(&port->room);
+    if (others >= room + ADMIN_SPARE_MAX) {
         admin_port_refuse(port, c);
         return;
     }
-    port->is_full &= taken >= connections_max(port);
+    port->is_full &= others >= room;
     port_write_tls_address(&behind_tls, conn_remote(c));
     int fd = conn_plain_fd(c);
     if (fd < 0) {
@@ -151,10 +165,10 @@ void admin_port_take(struct admin_port *port, struct conn *c, bool is_tls)
         close(fd);
         return;
     }
-    atomic_fetch_add(&port->taken, 1);
+    atomic_fetch_add(&port->others, 1);
     /* Pass the full size, since admin_port_is_tls() reads the path. */
     if (MHD_add_connection(port->daemon, fd, (struct sockaddr *)&peer,
                            sizeof peer) != MHD_YES) {
-        atomic_fetch_sub(&port->taken, 1);
+        atomic_fetch_sub(&port->others, 1);
     }
 }

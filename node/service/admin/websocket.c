@@ -86,7 +86,7 @@ void admin_websocket_free(struct admin_websocket *ws)
     if (ws->fd >= 0) {
         close(ws->fd);
     }
-    admin_headers_release(&ws->headers);
+    free(ws->headers.list);
     frame_decoder_release(&ws->decoder);
     free(ws->path);
     buf_release(&ws->early);
@@ -134,20 +134,17 @@ static enum MHD_Result refuse_upgrade(struct admin_request *rq, int status,
 static const char bearer[] = "Bearer, ";
 
 /* Browsers can set no other header for a websocket, so the token is passed as
- * the second of two protocols. */
-static bool websocket_take_token(struct admin_request *rq,
-                                 struct admin_websocket *ws)
+ * the second of two protocols. True: the client has offered the first. */
+static bool websocket_read_headers(struct admin_request *rq,
+                                   struct admin_websocket *ws)
 {
     const char *protocol = admin_websocket_header(rq, "Sec-WebSocket-Protocol");
-    if (strncmp(protocol, "Bearer", sizeof "Bearer" - 1) != 0) {
-        return false;
-    }
-    if (strncmp(protocol, bearer, sizeof bearer - 1) == 0) {
-        char *value = mem_printf("Bearer %s", protocol + sizeof bearer - 1);
-        admin_headers_add(&ws->headers, "Authorization", value);
-        free(value);
-    }
-    return true;
+    char *value = strncmp(protocol, bearer, sizeof bearer - 1) == 0
+                      ? mem_printf("Bearer %s", protocol + sizeof bearer - 1)
+                      : NULL;
+    admin_headers_read(&ws->headers, rq->conn, value);
+    free(value);
+    return strncmp(protocol, "Bearer", sizeof "Bearer" - 1) == 0;
 }
 
 static struct admin_websocket *websocket_new(struct admin_request *rq)
@@ -161,7 +158,6 @@ static struct admin_websocket *websocket_new(struct admin_request *rq)
     buf_init(&ws->line, INT32_MAX);
     buf_init(&ws->out, SIZE_MAX);
     list_init(&ws->link);
-    admin_headers_init(&ws->headers);
     return ws;
 }
 
@@ -178,8 +174,7 @@ enum MHD_Result admin_websocket_answer(struct admin_request *rq)
         return refuse_upgrade(rq, 400, "Bad Request\n");
     }
     struct admin_websocket *ws = websocket_new(rq);
-    bool has_token = websocket_take_token(rq, ws);
-    admin_headers_read(&ws->headers, rq->conn);
+    bool has_token = websocket_read_headers(rq, ws);
     struct MHD_Response *r = MHD_create_response_for_upgrade(on_upgrade, ws);
     if (r == NULL) {
         admin_websocket_free(ws);

@@ -48,7 +48,7 @@ void gateway_stream_error_json(struct buf *out, enum grpc_code code,
 void gateway_call_head(struct gateway_call *c, enum grpc_code code,
                        const char *text, bool is_stream, bool has_content)
 {
-    const char *headers[7] = {NULL};
+    const char *headers[9] = {NULL};
     size_t n = 0;
     if (has_content) {
         headers[n++] = "Content-Type";
@@ -57,6 +57,10 @@ void gateway_call_head(struct gateway_call *c, enum grpc_code code,
     if (has_content && code == GRPC_OK) {
         headers[n++] = "Grpc-Metadata-Content-Type";
         headers[n++] = "application/grpc";
+    }
+    if (is_stream) {
+        headers[n++] = GATEWAY_UNBUFFERED_NAME;
+        headers[n++] = GATEWAY_UNBUFFERED_VALUE;
     }
     if (code == GRPC_UNAUTHENTICATED) {
         headers[n++] = "WWW-Authenticate";
@@ -68,11 +72,11 @@ void gateway_call_head(struct gateway_call *c, enum grpc_code code,
 
 static void gateway_free_call(struct gateway_call *c)
 {
+    gateway_key_free(c->key);
     if (c->rpc) {
         grpc_client_cancel(c->rpc);
     }
     grpc_channel_free(c->channel);
-    gateway_key_free(c->key);
     gateway_metadata_release(&c->metadata);
     buf_release(&c->body);
     buf_release(&c->answer);
@@ -140,15 +144,8 @@ void gateway_call_open(struct gateway_call *c)
 {
     static const struct grpc_client_handler handler = {gateway_on_message,
                                                        gateway_on_status};
-    struct grpc_channel *ch = c->gateway->channel;
-    if (c->route->kind != GRPC_UNARY) {
-        /* A channel of its own, so that a slow reader pauses no other call. */
-        c->channel = grpc_channel_new_local(c->gateway->config.loop,
-                                            c->gateway->config.server);
-        ch = c->channel;
-    }
     c->was_sent = true;
-    c->rpc = grpc_client_start(ch, c->route->rpc, c->metadata.list,
+    c->rpc = grpc_client_start(c->channel, c->route->rpc, c->metadata.list,
                                c->deadline_ms, &handler, c);
 }
 
@@ -260,6 +257,34 @@ static void gateway_check_timeout(struct gateway_call *c)
     }
 }
 
+/* As JSON a message grows by base64 and field names, but never to six times its
+ * size. */
+static size_t gateway_body_bytes_max(const struct gateway *g, const char *path)
+{
+    return (size_t)g->config.message_bytes_max *
+           (gateway_is_key_path(path) ? 1 : 6);
+}
+
+bool gateway_is_too_large(const struct gateway *g, const char *path,
+                          uint64_t size)
+{
+    const struct gateway_route *route = gateway_route_find(path);
+    return size > gateway_body_bytes_max(g, path) &&
+           !(route && route->kind == GRPC_BIDI_STREAM);
+}
+
+bool gateway_may_last(const char *method, const char *path,
+                      const char *const *headers)
+{
+    if (gateway_is_key_path(path)) {
+        return gateway_key_may_last(method, path, headers);
+    }
+    const struct gateway_route *route = gateway_route_find(path);
+    return route && (route->kind != GRPC_UNARY ||
+                     strcmp(route->rpc, RPC_PATH(Lock, Lock)) == 0 ||
+                     strcmp(route->rpc, RPC_PATH(Election, Campaign)) == 0);
+}
+
 struct gateway_call *gateway_start(struct gateway *g, const char *method,
                                    const char *path, const char *remote,
                                    const char *const *headers,
@@ -269,16 +294,14 @@ struct gateway_call *gateway_start(struct gateway *g, const char *method,
     c->gateway = g;
     c->handler = h;
     c->ctx = ctx;
-    c->route = gateway_route_find(path);
-    /* As JSON a message grows by base64 and field names, but never to six times
-     * its size. */
-    buf_init(&c->body, (size_t)g->config.message_bytes_max * 6);
+    c->channel = grpc_channel_new_local(g->config.loop, g->config.server);
+    buf_init(&c->body, gateway_body_bytes_max(g, path));
     buf_init(&c->answer, GATEWAY_JSON_BYTES_MAX);
     gateway_metadata_read(&c->metadata, remote, headers);
     if (gateway_is_key_path(path)) {
-        c->body.max = g->config.message_bytes_max;
         gateway_key_start(c, method, path, headers);
     } else {
+        c->route = gateway_route_find(path);
         gateway_check_route(c, method);
     }
     gateway_check_timeout(c);
@@ -287,11 +310,8 @@ struct gateway_call *gateway_start(struct gateway *g, const char *method,
 
 void gateway_pause(struct gateway_call *c, bool paused)
 {
-    if (c->channel) {
-        grpc_channel_pause(c->channel, paused);
-    } else if (c->key) {
-        gateway_key_pause(c, paused);
-    }
+    c->is_paused = paused;
+    grpc_channel_pause(c->channel, paused);
 }
 
 void gateway_cancel(struct gateway_call *c)
@@ -303,7 +323,7 @@ struct gateway *gateway_new(const struct gateway_config *config)
 {
     struct gateway *g = mem_zalloc(sizeof *g);
     g->config = *config;
-    g->channel = grpc_channel_new_local(config->loop, config->server);
+    g->turns = gateway_turns_new(config->loop);
     /* Larger than the limit, so that the server refuses a message that is too
      * large with its own error text. */
     buf_init(&g->wire, (size_t)config->message_bytes_max * 6);
@@ -314,7 +334,7 @@ struct gateway *gateway_new(const struct gateway_config *config)
 void gateway_free(struct gateway *g)
 {
     if (g) {
-        grpc_channel_free(g->channel);
+        gateway_turns_free(g->turns);
         buf_release(&g->wire);
         gateway_logins_free(g->logins);
         free(g);

@@ -1,8 +1,8 @@
 /*
  * The JSON gateway: converts HTTP requests under /v3/ to gRPC calls to this
- * process's own server, over a socket pair, and the responses to JSON. So
- * checks, error texts, metrics and limits are those of gRPC. The detour costs
- * little, since this path is rarely used. The gateway has no HTTP connection:
+ * process's own server, without a socket, and the responses to JSON. So checks,
+ * error texts, metrics and limits are those of gRPC. The gateway has no HTTP
+ * connection:
  * admin passes it headers and bodies and takes the responses. Loop thread only.
  *
  * On the way of a PUT by curl: admin -> gateway_start(), gateway_body(),
@@ -17,6 +17,8 @@
 /* Requests under it read and write single keys. */
 #define GATEWAY_KEY_PREFIX "/kv/"
 bool gateway_is_key_path(const char *path);
+
+enum { GATEWAY_ANSWER_HEADERS_MAX = 12 };
 
 struct gateway;
 struct gateway_call;
@@ -36,7 +38,10 @@ struct gateway_config {
     uint32_t message_bytes_max; /* gRPC's limit for a request */
     /* The times of revisions; NULL: this process does not record them. */
     const struct gateway_times *times;
-    void *ctx; /* passed to the functions of `times` */
+    /* Identifies the history to which the revisions belong; 0 or NULL:
+     * unknown. */
+    uint64_t (*history)(void *ctx);
+    void *ctx; /* passed to `history` and to the functions of `times` */
 };
 
 /* Callbacks for the response: `head` once, `body` any number of times, `end`
@@ -55,6 +60,14 @@ struct gateway_handler {
 struct gateway *gateway_new(const struct gateway_config *config);
 /* Only when no call is open. */
 void gateway_free(struct gateway *g);
+
+/* Any thread, with arguments as for gateway_start(): whether a body of this
+ * size would be refused, and whether the response may take any time, as that of
+ * a watch or a lock. */
+bool gateway_is_too_large(const struct gateway *g, const char *path,
+                          uint64_t size);
+bool gateway_may_last(const char *method, const char *path,
+                      const char *const *headers);
 
 /* Starts a request. `path` begins with /v3/, or with /kv/; then it is the
  * request's target as received, with the query. `headers` (name, value ...,

@@ -6,14 +6,16 @@
 #include "pbjson/pbjson.h"
 
 enum {
-    GATEWAY_METADATA_MAX = 40,         /* entries per call */
-    GATEWAY_METADATA_BYTES = 64 << 10, /* names and values together */
     /* Memory that a buffer keeps after its use. */
     GATEWAY_KEPT_BYTES = 64 << 10,
     /* Limit for the JSON of one response: base64 of the largest message, and
      * field names. */
     GATEWAY_JSON_BYTES_MAX = INT32_MAX,
 };
+
+/* A header without which nginx collects the parts of a stream. */
+#define GATEWAY_UNBUFFERED_NAME "X-Accel-Buffering"
+#define GATEWAY_UNBUFFERED_VALUE "no"
 
 struct gateway_route {
     const char *path;
@@ -29,8 +31,9 @@ const struct gateway_route *gateway_route_find(const char *path);
 /* metadata.c: a call's deadline and metadata, from HTTP headers. */
 struct gateway_metadata {
     struct arena arena;
-    const char *list[2 * GATEWAY_METADATA_MAX + 1];
-    size_t count; /* number of names and values together */
+    const char **list; /* name, value ..., NULL */
+    size_t count;      /* number of names and values together */
+    size_t capacity;
     bool has_timeout;
     uint64_t timeout_ns;
     /* An invalid grpc-timeout as received; NULL: valid. */
@@ -38,18 +41,20 @@ struct gateway_metadata {
 };
 void gateway_metadata_read(struct gateway_metadata *m, const char *remote,
                            const char *const *headers);
-/* Sends this token, which takes precedence over the header Authorization. */
-void gateway_metadata_set_token(struct gateway_metadata *m, const char *token);
+/* Adds or replaces an entry. Both texts must live as long as `m`. */
+void gateway_metadata_set(struct gateway_metadata *m, const char *name,
+                          const char *value);
 void gateway_metadata_release(struct gateway_metadata *m);
 
 struct key_logins;
+struct key_turns;
 struct gateway_key;
 
 struct gateway {
     struct gateway_config config;
-    struct grpc_channel *channel; /* for unary calls */
-    struct buf wire;              /* the request that is being encoded */
+    struct buf wire; /* the request that is being encoded */
     struct key_logins *logins;
+    struct key_turns *turns;
 };
 
 struct gateway_call {
@@ -67,6 +72,7 @@ struct gateway_call {
     int open_watches;  /* /v3/watch: created and not canceled */
     bool was_canceled; /* one of the watches was canceled */
     bool was_sent;     /* the gRPC call was started */
+    bool is_paused;    /* see gateway_pause() */
     bool has_head;     /* handler->head was called */
     bool is_failed;    /* the response cannot be converted to JSON */
     /* An error that is found without a call to the server; 0: none. */
@@ -74,7 +80,7 @@ struct gateway_call {
     const char *early_text;
     uint64_t deadline_ms;         /* 0: none */
     struct grpc_client_call *rpc; /* NULL: not started, or ended */
-    struct grpc_channel *channel; /* a stream's own channel; NULL: unary */
+    struct grpc_channel *channel; /* its own, so that it pauses alone */
 };
 
 /* stream.c */
@@ -88,11 +94,14 @@ void gateway_key_start(struct gateway_call *c, const char *method,
                        const char *target, const char *const *headers);
 void gateway_key_body_end(struct gateway_call *c);
 void gateway_key_free(struct gateway_key *k); /* NULL is fine */
-/* key_list.c: pauses a list between two pages. */
-void gateway_key_pause(struct gateway_call *c, bool paused);
+bool gateway_key_may_last(const char *method, const char *target,
+                          const char *const *headers);
+/* key_turn.c */
+struct key_turns *gateway_turns_new(struct loop *l);
+void gateway_turns_free(struct key_turns *all);
 /* key_login.c */
 struct key_logins *gateway_logins_new(void);
-void gateway_logins_free(struct key_logins *logins);
+void gateway_logins_free(struct key_logins *all);
 
 /* gateway.c */
 /* Starts the gRPC call, without a message. */

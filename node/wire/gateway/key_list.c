@@ -1,7 +1,8 @@
 /*
- * Lists the names below a folder, in pages, all at one revision. Without
- * `recurse` a name ends at its first slash, and the keys behind that slash are
- * skipped: the next page begins after them.
+ * Lists the names below a folder, all at one revision. RangeStream limits each
+ * of its messages in bytes, and pauses with the HTTP client. Without `recurse`
+ * a name ends at its first slash, and the keys behind that slash are skipped:
+ * another call begins after them.
  */
 #include "base/err.h"
 #include "base/text.h"
@@ -9,19 +10,18 @@
 #include "proto/proto.h"
 
 enum {
-    PAGE_KEYS_MIN = 16,
-    PAGE_KEYS_MAX = 1000,
-    PAGE_BYTES = 1 << 20, /* smaller pages follow one that is larger */
+    /* A list that is shorter is one response with a length. */
+    PART_BYTES = 64 << 10,
+    /* Keys in a Range, for an etcd behind a proxy that has no RangeStream. */
+    PAGE_KEYS = 1000,
+    PAGE_KEYS_WITH_VALUES = 16,
 };
 
-/* The first key below a folder is longer than the folder's name, which may be a
- * key, too. */
+/* The first of all keys is "\0". */
 struct slice key_folder_begin(struct gateway_call *c)
 {
     struct slice name = c->key->request.name;
-    uint8_t *to = arena_zalloc(&c->metadata.arena, name.size + 1);
-    memcpy(to, name.data, name.size);
-    return slice_of(to, name.size + 1);
+    return name.size ? name : slice_of("", 1);
 }
 
 /* The range of a folder ends before the character after '/'; that of all keys
@@ -94,102 +94,134 @@ static void key_list_add(struct gateway_call *c, struct key_pair pair)
         key_list_begin_next(k, pair.key, 0);
     }
     k->has_folder = slash != NULL;
+    if (pair.key.size == above && !k->request.is_json) {
+        return; /* no line can name the key that is equal to the folder */
+    }
     (k->request.is_json ? key_list_put_json : key_list_put_line)(c, &pair,
                                                                  slash);
     k->names++;
 }
 
-/* ---- pages ---- */
-
-static void key_list_take_page(struct gateway_call *c, struct slice message)
-{
-    struct gateway_key *k = c->key;
-    struct proto_field f;
-    k->is_last = true;
-    while (proto_next(&message, &f) == 1) {
-        struct key_pair pair;
-        if (f.number == RANGE_RESPONSE_HEADER && k->store_revision == 0) {
-            k->store_revision = key_read_header(f.bytes);
-        } else if (f.number == RANGE_RESPONSE_KVS &&
-                   key_read_pair(f.bytes, &pair) == 0) {
-            key_list_add(c, pair);
-        } else if (f.number == RANGE_RESPONSE_MORE) {
-            k->is_last = f.value == 0;
-        }
-    }
-}
+/* ---- the calls ---- */
 
 static const char *key_list_type(const struct gateway_call *c)
 {
     return c->key->request.is_json ? "application/json" : KEY_TEXT;
 }
 
-static void key_list_ask(struct gateway_call *c);
-
-static void key_list_page_over(struct gateway_call *c)
+static void key_list_send_part(struct gateway_call *c)
 {
-    struct gateway_key *k = c->key;
-    if (k->is_last && k->request.is_json) {
-        buf_append_str(&c->answer, k->names ? "]\n" : "[]\n");
-    }
     if (!c->has_head) {
-        key_add_revision(c, k->store_revision);
-    }
-    if (!c->has_head && k->is_last) {
-        key_answer(c, 200, key_list_type(c), buf_slice(&c->answer));
-        return;
-    }
-    if (!c->has_head) {
+        key_add_revision(c, c->key->revision);
         key_begin_stream(c, key_list_type(c));
     }
     c->handler->body(c->ctx, buf_slice(&c->answer));
-    if (k->is_last) {
-        gateway_call_end(c, true);
-        return;
-    }
-    /* Behind a folder few keys may be needed before the next one. */
-    k->limit = c->answer.size > PAGE_BYTES ? k->limit / 4 + 1
-               : k->has_folder             ? PAGE_KEYS_MIN
-                                           : k->limit * 2;
-    k->limit = k->limit < PAGE_KEYS_MAX ? k->limit : PAGE_KEYS_MAX;
-    buf_reset(&c->answer, GATEWAY_KEPT_BYTES);
-    k->is_waiting = k->is_paused;
-    if (!k->is_paused) {
-        key_list_ask(c);
+    buf_reset(&c->answer, 2 * PART_BYTES);
+}
+
+static void key_list_take_keys(struct gateway_call *c, struct slice message)
+{
+    struct proto_field f;
+    c->key->has_more = false;
+    while (proto_next(&message, &f) == 1) {
+        struct key_pair pair;
+        if (f.number == RANGE_RESPONSE_KVS &&
+            key_read_pair(f.bytes, &pair) == 0) {
+            key_list_add(c, pair);
+        } else if (f.number == RANGE_RESPONSE_MORE) {
+            c->key->has_more = f.value != 0;
+        }
+        if (c->answer.size >= PART_BYTES) {
+            key_list_send_part(c);
+        }
     }
 }
 
-static void key_list_ask(struct gateway_call *c)
+static void key_list_finish(struct gateway_call *c)
 {
-    static const struct key_step step = {
-        RPC_PATH(KV, Range), key_list_take_page, key_list_page_over, NULL};
+    if (c->key->request.is_json) {
+        buf_append_str(&c->answer, c->key->names ? "]\n" : "[]\n");
+    }
+    if (c->has_head) {
+        key_list_send_part(c);
+        gateway_call_end(c, true);
+    } else {
+        key_add_revision(c, c->key->revision);
+        key_answer(c, 200, key_list_type(c), buf_slice(&c->answer));
+    }
+}
+
+static void key_list_ask(struct gateway_call *c, const struct key_step *step,
+                         uint64_t limit)
+{
     const struct gateway_key *k = c->key;
     struct buf *m = key_message(c);
-    /* Later pages are of the revision of the first one. */
-    int64_t revision =
-        k->request.revision ? k->request.revision : k->store_revision;
     proto_add_bytes(m, RANGE_REQUEST_KEY, buf_slice(&k->next));
     proto_add_bytes(m, RANGE_REQUEST_RANGE_END, key_folder_end(c));
-    proto_add_u64(m, RANGE_REQUEST_LIMIT, (uint64_t)k->limit);
-    proto_add_u64(m, RANGE_REQUEST_REVISION, (uint64_t)revision);
+    proto_add_u64(m, RANGE_REQUEST_LIMIT, limit);
+    proto_add_u64(m, RANGE_REQUEST_REVISION, (uint64_t)k->revision);
     proto_add_u64(m, RANGE_REQUEST_KEYS_ONLY, !k->request.has_values);
-    key_call(c, &step);
+    key_call(c, step);
+}
+
+static void key_list_next_page(struct gateway_call *c)
+{
+    static const struct key_step step = {
+        RPC_PATH(KV, Range), key_list_take_keys, key_list_next_page};
+    if (c->key->has_more) {
+        key_list_ask(c, &step,
+                     c->key->request.has_values ? PAGE_KEYS_WITH_VALUES
+                                                : PAGE_KEYS);
+    } else {
+        key_list_finish(c);
+    }
+}
+
+static void key_list_failed(struct gateway_call *c, enum grpc_code code,
+                            const char *text)
+{
+    if (code == GRPC_UNIMPLEMENTED) {
+        c->key->has_more = true;
+        key_list_next_page(c);
+    } else {
+        key_fail(c, code, text);
+    }
+}
+
+static void key_list_take_message(struct gateway_call *c, struct slice message)
+{
+    const struct key_step *step = c->key->step;
+    struct proto_field f;
+    bool is_last = false;
+    if (proto_next(&message, &f) == 1) {
+        struct slice range = f.bytes;
+        key_list_take_keys(c, range);
+        is_last =
+            proto_next(&range, &f) == 1 && f.number == RANGE_RESPONSE_HEADER;
+    }
+    if (c->key->has_folder && !is_last) {
+        key_interrupt(c);
+        key_list_ask(c, step, 0);
+    }
 }
 
 void key_list(struct gateway_call *c)
 {
-    c->key->limit = PAGE_KEYS_MIN;
-    c->key->next.size = 0;
-    buf_append_slice(&c->key->next, key_folder_begin(c));
-    key_list_ask(c);
-}
-
-void gateway_key_pause(struct gateway_call *c, bool paused)
-{
+    static const struct key_step step = {RPC_PATH(KV, RangeStream),
+                                         key_list_take_message, key_list_finish,
+                                         key_list_failed};
     struct gateway_key *k = c->key;
-    k->is_paused = paused;
-    if (!paused && k->is_waiting) {
-        k->is_waiting = false;
-        key_list_ask(c);
+    k->revision = k->request.revision ? k->request.revision : k->store_revision;
+    enum key_verdict verdict =
+        key_evaluate(&k->request.conditions, true, k->revision, 0);
+    if (verdict == KEY_NOT_MODIFIED) {
+        key_add_revision(c, k->revision);
     }
+    if (key_answer_verdict(c, verdict)) {
+        return;
+    }
+    c->answer.size = k->next.size = k->names = 0;
+    k->has_folder = false;
+    buf_append_slice(&k->next, key_folder_begin(c));
+    key_list_ask(c, &step, 0);
 }

@@ -2,7 +2,8 @@
  * Names and passwords of Authorization: Basic become tokens, which are kept for
  * later requests: verifying a password takes a member a tenth of a second. A
  * token that the server no longer accepts, after a change of the password for
- * example, is replaced once.
+ * example, is replaced. Simultaneous requests with one password take turns, so
+ * that all but the first find its token.
  */
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -16,18 +17,23 @@
 #include "key.h"
 #include "proto/proto.h"
 
-enum { LOGINS_MAX = 64, DIGEST_SIZE = 32 };
+enum {
+    LOGINS_MAX = 16384, /* beyond it the least recently used token is dropped */
+    DIGEST_SIZE = 32,
+};
 
 struct key_login {
+    struct table_link link;
+    struct list use;
     uint8_t digest[DIGEST_SIZE]; /* hash of `secret`, name and password */
-    char *token;                 /* NULL: unused */
+    char token[];
 };
 
 struct key_logins {
     uint8_t secret[DIGEST_SIZE];
     bool has_secret;
-    struct key_login list[LOGINS_MAX];
-    uint32_t next; /* replaced by the next login */
+    struct table table;
+    struct list by_use; /* the least recently used one is first */
 };
 
 /* The digest stands for the password, which is not kept in memory. */
@@ -53,46 +59,66 @@ static struct key_login *key_login_find(struct gateway_call *c)
     struct key_logins *all = c->gateway->logins;
     uint8_t digest[DIGEST_SIZE];
     key_login_digest(all, c->key->request.basic, digest);
-    for (size_t i = 0; i < LOGINS_MAX; i++) {
-        struct key_login *l = &all->list[i];
-        if (l->token && CRYPTO_memcmp(l->digest, digest, sizeof digest) == 0) {
+    uint64_t hash = table_hash(slice_of(digest, sizeof digest));
+    for (struct table_link *it = table_find(&all->table, hash); it;
+         it = table_next(it)) {
+        struct key_login *l = container_of(it, struct key_login, link);
+        if (CRYPTO_memcmp(l->digest, digest, sizeof digest) == 0) {
+            list_remove(&l->use);
+            list_append(&all->by_use, &l->use);
             return l;
         }
     }
     return NULL;
 }
 
-void key_login_forget(struct gateway_call *c)
+static void key_login_drop(struct key_logins *all, struct key_login *l)
 {
-    struct key_login *l = key_login_find(c);
-    if (l) {
-        free(l->token);
-        l->token = NULL;
-    }
+    table_remove(&all->table, &l->link);
+    list_remove(&l->use);
+    free(l);
+}
+
+static void key_login_drop_oldest(struct key_logins *all)
+{
+    key_login_drop(all, container_of(all->by_use.next, struct key_login, use));
 }
 
 static void key_login_take_token(struct gateway_call *c, struct slice message)
 {
     struct key_logins *all = c->gateway->logins;
+    struct slice token = slice_str("");
     struct proto_field f;
     while (proto_next(&message, &f) == 1) {
-        if (f.number == AUTHENTICATE_RESPONSE_TOKEN) {
-            key_login_forget(c);
-            struct key_login *l = &all->list[all->next++ % LOGINS_MAX];
-            free(l->token);
-            l->token = mem_printf("%.*s", (int)f.bytes.size,
-                                  (const char *)f.bytes.data);
-            key_login_digest(all, c->key->request.basic, l->digest);
-            gateway_metadata_set_token(&c->metadata, l->token);
-        }
+        token = f.number == AUTHENTICATE_RESPONSE_TOKEN ? f.bytes : token;
     }
+    if (all->table.count == LOGINS_MAX) {
+        key_login_drop_oldest(all);
+    }
+    struct key_login *l = mem_zalloc(sizeof *l + token.size + 1);
+    memcpy(l->token, token.data, token.size);
+    key_login_digest(all, c->key->request.basic, l->digest);
+    table_add(&all->table, &l->link,
+              table_hash(slice_of(l->digest, DIGEST_SIZE)));
+    list_append(&all->by_use, &l->use);
+    c->key->token = arena_strdup(&c->metadata.arena, l->token);
+}
+
+static void key_logged_in(struct gateway_call *c)
+{
+    key_turn_leave(c->key);
+    if (c->key->token) {
+        c->key->logins++;
+        gateway_metadata_set(&c->metadata, "token", c->key->token);
+    }
+    key_act(c);
 }
 
 static void key_login_failed(struct gateway_call *c, enum grpc_code code,
                              const char *text)
 {
     if (code == GRPC_FAILED_PRECONDITION) {
-        key_act(c); /* the cluster has no users */
+        key_logged_in(c); /* the cluster has no users */
     } else if (code == GRPC_INVALID_ARGUMENT) {
         key_refuse(c, 401, text);
     } else {
@@ -100,19 +126,26 @@ static void key_login_failed(struct gateway_call *c, enum grpc_code code,
     }
 }
 
-void key_login(struct gateway_call *c)
+/* False: there is no token for the password of the request. */
+static bool key_login_reuse(struct gateway_call *c)
+{
+    const struct key_login *known = key_login_find(c);
+    if (known) {
+        c->key->token = arena_strdup(&c->metadata.arena, known->token);
+        key_logged_in(c);
+    }
+    return known != NULL;
+}
+
+static void key_login_on_turn(struct gateway_call *c)
 {
     static const struct key_step step = {RPC_PATH(Auth, Authenticate),
-                                         key_login_take_token, key_act,
+                                         key_login_take_token, key_logged_in,
                                          key_login_failed};
-    const struct key_login *known = key_login_find(c);
-    c->key->is_login_old = known != NULL;
-    if (known) {
-        gateway_metadata_set_token(&c->metadata, known->token);
-        key_act(c);
+    if (key_login_reuse(c)) {
         return;
     }
-    struct buf plain = BUF_INIT(GATEWAY_METADATA_BYTES);
+    struct buf plain = BUF_INIT(SIZE_MAX);
     int err = text_parse_base64(slice_str(c->key->request.basic), &plain);
     struct slice all = buf_slice(&plain);
     const uint8_t *colon = all.size ? memchr(all.data, ':', all.size) : NULL;
@@ -131,15 +164,39 @@ void key_login(struct gateway_call *c)
     buf_release(&plain);
 }
 
-struct key_logins *gateway_logins_new(void)
+void key_login(struct gateway_call *c)
 {
-    return mem_zalloc(sizeof(struct key_logins));
+    uint8_t digest[DIGEST_SIZE];
+    if (!key_login_reuse(c)) {
+        key_login_digest(c->gateway->logins, c->key->request.basic, digest);
+        key_turn_take(c, KEY_TURN_LOGIN, slice_of(digest, sizeof digest),
+                      key_login_on_turn);
+    }
 }
 
-void gateway_logins_free(struct key_logins *logins)
+void key_login_again(struct gateway_call *c)
 {
-    for (size_t i = 0; i < LOGINS_MAX; i++) {
-        free(logins->list[i].token);
+    struct key_login *l = key_login_find(c);
+    /* Another request may have replaced the token already. */
+    if (l && strcmp(l->token, c->key->token) == 0) {
+        key_login_drop(c->gateway->logins, l);
     }
-    free(logins);
+    c->key->token = NULL;
+    key_login(c);
+}
+
+struct key_logins *gateway_logins_new(void)
+{
+    struct key_logins *all = mem_zalloc(sizeof *all);
+    list_init(&all->by_use);
+    return all;
+}
+
+void gateway_logins_free(struct key_logins *all)
+{
+    while (!list_empty(&all->by_use)) {
+        key_login_drop_oldest(all);
+    }
+    table_release(&all->table);
+    free(all);
 }

@@ -59,29 +59,27 @@ static bool key_parse_ttl(const char *value, int64_t *ret)
     return *ret > 0;
 }
 
-static bool key_parse_revision(const char *value, int64_t least, int64_t *ret)
-{
-    return text_parse_i64(value, 10, ret) == 0 && *ret >= least;
-}
-
 static bool key_set_wait(struct key_request *r, const char *value)
 {
     bool is_on;
     bool is_valid = key_parse_flag(value, &is_on);
     r->action = is_on && r->action == KEY_READ ? KEY_WAIT : r->action;
+    r->is_impatient = !is_on;
     return is_valid;
 }
 
-/* It implies `wait`. */
+/* It implies `wait`. An EventSource reconnects with its first URL, so
+ * Last-Event-ID takes precedence. */
 static bool key_set_after(struct key_request *r, const char *value)
 {
+    struct key_position replaced;
     r->action = r->action == KEY_READ ? KEY_WAIT : r->action;
-    return key_parse_revision(value, 0, &r->after);
+    return key_parse_position(value, r->is_resumed ? &replaced : &r->after);
 }
 
 static bool key_set_rev(struct key_request *r, const char *value)
 {
-    return key_parse_revision(value, 1, &r->revision);
+    return text_parse_i64(value, 10, &r->revision) == 0 && r->revision > 0;
 }
 
 static bool key_set_at(struct key_request *r, const char *value)
@@ -120,12 +118,18 @@ static bool key_set_lock(struct key_request *r, const char *value)
     return is_valid;
 }
 
+static bool key_set_renew(struct key_request *r, const char *value)
+{
+    r->action = KEY_RENEW;
+    return *value == 0;
+}
+
 static const struct key_parameter {
     const char *name;
     int verbs;
     bool (*take)(struct key_request *r, const char *value);
 } parameters[] = {
-    {"wait", READS, key_set_wait},
+    {"wait", READS | POSTS, key_set_wait},
     {"after", READS, key_set_after},
     {"rev", READS, key_set_rev},
     {"at", READS, key_set_at},
@@ -134,6 +138,7 @@ static const struct key_parameter {
     {"ttl", PUTS | POSTS, key_set_ttl},
     {"increment", POSTS, key_set_increment},
     {"lock", POSTS, key_set_lock},
+    {"renew", POSTS, key_set_renew},
 };
 
 static const struct key_parameter *key_find_parameter(struct slice name,
@@ -180,65 +185,57 @@ static const char *key_read_query(struct arena *arena, const char *query,
 
 /* ---- headers ---- */
 
-/* Reads the revision of an ETag, as in "17", or *. Proxies that compress
- * responses change "17" to W/"17". */
-static bool key_parse_etag(const char *text, struct key_match *ret)
+/* Returns false if a list of ETags is malformed. */
+static bool key_read_condition(struct arena *arena, const char *name,
+                               const char *value, struct key_conditions *c)
 {
-    char digits[24] = "";
-    text += strncmp(text, "W/", 2) == 0 ? 2 : 0;
-    size_t quote = *text == '"', size = strspn(text + quote, "0123456789");
-    ret->kind = strcmp(text, "*") == 0 ? KEY_EXISTS : KEY_REVISION;
-    if (ret->kind == KEY_EXISTS) {
-        return true;
+    if (strcasecmp(name, "if-match") == 0) {
+        return key_tags_add(arena, &c->match, value);
     }
-    if (size == 0 || size >= sizeof digits ||
-        strcmp(text + quote + size, quote ? "\"" : "") != 0) {
-        return false;
+    if (strcasecmp(name, "if-none-match") == 0) {
+        return key_tags_add(arena, &c->none_match, value);
     }
-    memcpy(digits, text + quote, size);
-    return text_parse_i64(digits, 10, &ret->revision) == 0;
-}
-
-static const char *key_read_authorization(const char *value)
-{
-    static const char basic[] = "Basic ";
-    return strncasecmp(value, basic, sizeof basic - 1) == 0
-               ? value + sizeof basic - 1
-               : NULL;
+    if (strcasecmp(name, "if-unmodified-since") == 0) {
+        c->unmodified_since = arena_strdup(arena, value);
+    } else if (strcasecmp(name, "if-modified-since") == 0) {
+        c->modified_since = arena_strdup(arena, value);
+    } else if (strcasecmp(name, "if-range") == 0) {
+        c->range = arena_strdup(arena, value);
+    }
+    return true;
 }
 
 /* Returns 0 or the HTTP status of an error. */
-static int key_read_header_line(const char *name, const char *value,
-                                bool is_write, struct key_request *r,
-                                const char **ret_why)
+static int key_read_header_line(struct arena *arena, const char *name,
+                                const char *value, bool is_write,
+                                struct key_request *r, const char **ret_why)
 {
-    if (strcasecmp(name, "if-match") == 0 &&
-        !key_parse_etag(value, &r->match)) {
-        *ret_why = "If-Match takes the ETag of a response, as in \"17\", or *";
+    static const char basic[] = "Basic ";
+    if (!key_read_condition(arena, name, value, &r->conditions)) {
+        *ret_why = "If-Match and If-None-Match take ETags of responses, as in "
+                   "\"17\", or *";
         return 400;
     }
-    if (strcasecmp(name, "if-none-match") == 0 &&
-        !key_parse_etag(value, &r->none_match)) {
-        *ret_why =
-            "If-None-Match takes the ETag of a response, as in \"17\", or *";
-        return 400;
-    }
-    if (strcasecmp(name, "last-event-id") == 0 && r->after < 0 &&
-        !key_parse_revision(value, 0, &r->after)) {
-        *ret_why = "Last-Event-ID is the id of an event, a number";
-        return 400;
+    if (strcasecmp(name, "last-event-id") == 0 && *value) {
+        r->is_resumed = true;
+        if (!key_parse_position(value, &r->after)) {
+            *ret_why = "Last-Event-ID is the id of an event";
+            return 400;
+        }
     }
     if (strcasecmp(name, "accept") == 0) {
-        r->is_json = strcasestr(value, "application/json") != NULL;
+        r->is_json |= strcasestr(value, "application/json") != NULL;
         if (strcasestr(value, "text/event-stream") && !is_write) {
             r->action = KEY_FOLLOW;
         }
     }
     if (strcasecmp(name, "range") == 0) {
-        r->range = value;
+        r->range = arena_strdup(arena, value);
     }
     if (strcasecmp(name, "authorization") == 0) {
-        r->basic = key_read_authorization(value);
+        r->basic = strncasecmp(value, basic, sizeof basic - 1) == 0
+                       ? arena_strdup(arena, value + sizeof basic - 1)
+                       : NULL;
     }
     if (is_write && strcasecmp(name, "content-encoding") == 0 &&
         strcasecmp(value, "identity") != 0) {
@@ -284,9 +281,9 @@ static int key_read_method(const char *method, struct key_request *r)
 /* Finds parts of a request that contradict each other. NULL: none. */
 static const char *key_check(const struct key_request *r)
 {
-    bool has_match = r->match.kind || r->none_match.kind;
-    if (r->is_folder && (r->action == KEY_WRITE || r->action == KEY_INCREMENT ||
-                         r->action == KEY_LOCK)) {
+    bool is_primitive = r->action == KEY_INCREMENT || r->action == KEY_LOCK ||
+                        r->action == KEY_RENEW;
+    if (r->is_folder && (r->action == KEY_WRITE || is_primitive)) {
         return "the URL names no key: it ends in a slash; a slash that ends a "
                "key is written %2F";
     }
@@ -296,17 +293,16 @@ static const char *key_check(const struct key_request *r)
     if (r->is_folder && r->action == KEY_DELETE && !r->is_recursive) {
         return "add ?recurse to delete all keys below this URL";
     }
-    if (has_match &&
-        (r->is_folder || r->action == KEY_INCREMENT || r->action == KEY_LOCK ||
-         r->action == KEY_WAIT || r->action == KEY_FOLLOW)) {
-        return "If-Match and If-None-Match are for reading, writing and "
-               "deleting one key";
+    if (key_has_conditions(&r->conditions) &&
+        (is_primitive || (r->is_folder && r->action == KEY_DELETE))) {
+        return "conditions are for reading, and for writing and deleting one "
+               "key";
     }
     if (r->action == KEY_LOCK && r->ttl_s == 0) {
         return "a lock needs a lifetime: add &ttl=60s";
     }
-    if (r->action == KEY_INCREMENT && r->ttl_s) {
-        return "increment keeps the lifetime of the key, so it takes no ttl";
+    if ((r->action == KEY_INCREMENT || r->action == KEY_RENEW) && r->ttl_s) {
+        return "increment and renew keep the ttl of the key, so they take none";
     }
     if ((r->revision || r->at) && r->action != KEY_READ) {
         return "rev and at read the past, which does not change: they exclude "
@@ -323,7 +319,7 @@ int key_request_read(struct arena *arena, const char *method,
                      struct key_request *ret, const char **ret_why)
 {
     struct key_request *r = ret;
-    *r = (struct key_request){.after = -1};
+    *r = (struct key_request){.after.revision = -1};
     int verb = key_read_method(method, r);
     if (verb == 0) {
         *ret_why = "a key is read by GET, written by PUT and deleted by DELETE";
@@ -338,7 +334,7 @@ int key_request_read(struct arena *arena, const char *method,
         return 400;
     }
     for (size_t i = 0; headers[i]; i += 2) {
-        int status = key_read_header_line(headers[i], headers[i + 1],
+        int status = key_read_header_line(arena, headers[i], headers[i + 1],
                                           verb != READS, r, ret_why);
         if (status) {
             return status;

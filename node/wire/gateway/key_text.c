@@ -11,19 +11,28 @@ static const char special[] = " \"#%<>?[\\]^`{|}";
  * UTF-8 as %XX. */
 static void key_put_text(struct buf *out, struct slice s, const char *encoded)
 {
+    static const char digits[] = "0123456789ABCDEF";
+    if (s.size == 0 || buf_reserve(out, 3 * s.size) != 0) {
+        return;
+    }
+    uint8_t *to = out->data + out->size;
     while (s.size) {
-        size_t size;
-        int32_t c = text_utf8_decode(s, &size);
+        size_t size = 1;
+        int32_t c = s.data[0] < 0x80 ? s.data[0] : text_utf8_decode(s, &size);
         bool is_plain = c >= 0x20 && !(c >= 0x7f && c < 0xa0) &&
                         !(c < 0x80 && strchr(encoded, c));
-        if (is_plain) {
-            buf_append(out, s.data, size);
-        }
-        for (size_t i = 0; i < size && !is_plain; i++) {
-            buf_printf(out, "%%%02X", s.data[i]);
+        for (size_t i = 0; i < size; i++) {
+            if (is_plain) {
+                *to++ = s.data[i];
+            } else {
+                *to++ = '%';
+                *to++ = (uint8_t)digits[s.data[i] >> 4];
+                *to++ = (uint8_t)digits[s.data[i] & 15];
+            }
         }
         s = slice_from(s, size);
     }
+    out->size = (size_t)(to - out->data);
 }
 
 void key_put_name(struct buf *out, struct slice name)
@@ -91,6 +100,8 @@ int key_read_pair(struct slice message, struct key_pair *ret)
             ret->value = f.bytes;
         } else if (f.number == KEY_VALUE_MOD_REVISION) {
             ret->revision = (int64_t)f.value;
+        } else if (f.number == KEY_VALUE_LEASE) {
+            ret->lease = (int64_t)f.value;
         }
     }
     return rc;

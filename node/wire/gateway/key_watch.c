@@ -1,9 +1,17 @@
-/* Waits for the next change, or sends all changes as server-sent events. */
+/*
+ * Waits for the next change, or sends all changes as server-sent events. Both
+ * begin with a linearizable read. After it this member has every revision that
+ * a client can have seen, so a later one is of another history.
+ */
 #include "base/err.h"
 #include "base/text.h"
 #include "key.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
+
+/* Below the timeouts of proxies for a silent response: 50 s in Debian's
+ * HAProxy, 60 s in nginx. */
+enum { HEARTBEAT_MS = 10000 };
 
 struct key_watch_event {
     struct key_pair pair;
@@ -24,10 +32,10 @@ static struct key_watch_event key_watch_read_event(struct slice message)
     return e;
 }
 
-static void key_watch_close(struct gateway_call *c)
+static uint64_t key_watch_history(const struct gateway_call *c)
 {
-    grpc_client_cancel(c->rpc);
-    c->rpc = NULL;
+    const struct gateway_config *config = &c->gateway->config;
+    return config->history ? config->history(config->ctx) : 0;
 }
 
 /* ---- wait: the newest change is the response ---- */
@@ -45,15 +53,14 @@ static void key_watch_answer_change(struct gateway_call *c, struct slice events)
         struct key_watch_event e = key_watch_read_event(f.bytes);
         k->store_revision = e.pair.revision;
         k->revision = e.is_delete ? 0 : e.pair.revision;
-        if (k->request.is_folder) {
-            key_put_name(&c->answer, slice_from(e.pair.key, above));
-            buf_append_byte(&c->answer, '\n');
-        } else {
+        if (!k->request.is_folder) {
             c->answer.size = 0;
             buf_append_slice(&c->answer, e.pair.value);
+        } else if (e.pair.key.size > above) {
+            key_put_name(&c->answer, slice_from(e.pair.key, above));
+            buf_append_byte(&c->answer, '\n');
         }
     }
-    key_watch_close(c);
     if (k->request.is_folder) {
         key_add_revision(c, k->store_revision);
         key_answer(c, 200, KEY_TEXT, buf_slice(&c->answer));
@@ -62,32 +69,66 @@ static void key_watch_answer_change(struct gateway_call *c, struct slice events)
     }
 }
 
-/* The changes after the given revision are compacted: the state of the key is
- * the response, since it may have changed. */
-static void key_watch_answer_compacted(struct gateway_call *c)
+static void key_watch_refuse_position(struct gateway_call *c)
 {
-    key_watch_close(c);
-    if (c->key->request.is_folder) {
-        key_refuse(c, 410,
-                   "the changes after this revision are no longer stored; read "
-                   "the keys again");
-    } else {
-        key_read(c);
-    }
+    key_refuse(c, 410,
+               "the changes after this revision are not stored; read the keys "
+               "again");
 }
 
 /* ---- follow ---- */
 
-/* An event's id is the revision up to which the client has everything, so only
- * the last event of a revision has one. */
-static void key_watch_end_event(struct buf *out, int64_t revision, bool is_last)
+/* An id is the revision up to which the client has everything. */
+static void key_watch_put_id(struct gateway_call *c, int64_t revision)
 {
-    if (revision && is_last) {
-        buf_printf(out, "id: %lld\n", (long long)revision);
+    uint64_t history = key_watch_history(c);
+    c->key->request.after.revision = revision;
+    buf_printf(&c->answer, "id: %lld", (long long)revision);
+    if (history) {
+        buf_printf(&c->answer, "@%llx", (unsigned long long)history);
     }
-    if (revision) {
-        buf_append_byte(out, '\n');
+    buf_append_byte(&c->answer, '\n');
+}
+
+/* Only the last event of a revision has an id. */
+static void key_watch_end_event(struct gateway_call *c, int64_t revision,
+                                bool is_last)
+{
+    if (is_last) {
+        key_watch_put_id(c, revision);
     }
+    buf_append_byte(&c->answer, '\n');
+}
+
+static void key_watch_flush(struct gateway_call *c)
+{
+    c->handler->body(c->ctx, buf_slice(&c->answer));
+    buf_release(&c->answer);
+}
+
+/* The response to the progress request moves the id of a quiet stream forward,
+ * so that it does not fall behind a compaction. */
+static void key_watch_on_heartbeat(void *ctx)
+{
+    struct gateway_call *c = ctx;
+    if (!c->is_paused) {
+        struct buf *m = key_message(c);
+        proto_add_message(m, WATCH_REQUEST_PROGRESS_REQUEST, slice_str(""));
+        grpc_client_send_bytes(c->rpc, buf_slice(m));
+        c->handler->body(c->ctx, slice_str(":\n\n"));
+    }
+}
+
+/* The first id lets a client resume that has not got an event yet. */
+static void key_watch_begin_events(struct gateway_call *c)
+{
+    struct gateway_key *k = c->key;
+    key_begin_stream(c, KEY_EVENTS);
+    c->answer.size = 0;
+    key_watch_end_event(c, k->request.after.revision, true);
+    key_watch_flush(c);
+    k->timer = timer_new(c->gateway->config.loop, key_watch_on_heartbeat, c);
+    timer_start(k->timer, HEARTBEAT_MS, HEARTBEAT_MS);
 }
 
 static void key_watch_send_events(struct gateway_call *c, struct slice message)
@@ -104,7 +145,9 @@ static void key_watch_send_events(struct gateway_call *c, struct slice message)
             continue;
         }
         struct key_watch_event e = key_watch_read_event(f.bytes);
-        key_watch_end_event(out, last, e.pair.revision != last);
+        if (last) {
+            key_watch_end_event(c, last, e.pair.revision != last);
+        }
         last = e.pair.revision;
         buf_printf(out, "event: %s\ndata: {", e.is_delete ? "delete" : "put");
         text_json_field(out, "key", e.pair.key);
@@ -117,21 +160,23 @@ static void key_watch_send_events(struct gateway_call *c, struct slice message)
     }
     /* Without events the response says that the client has everything up to
      * here. */
-    key_watch_end_event(out, last ? last : revision, true);
-    c->handler->body(c->ctx, buf_slice(out));
-    buf_reset(out, GATEWAY_KEPT_BYTES);
+    if (last || revision > c->key->request.after.revision) {
+        key_watch_end_event(c, last ? last : revision, true);
+        key_watch_flush(c);
+    }
 }
 
-/* The client reconnects, and continues with the oldest change that is still
- * stored. */
-static void key_watch_end_compacted(struct gateway_call *c, int64_t compacted)
+/* The client reconnects, and continues with the changes of `next`. */
+static void key_watch_end_compacted(struct gateway_call *c, int64_t next)
 {
+    if (!c->has_head) {
+        key_begin_stream(c, KEY_EVENTS);
+    }
     c->answer.size = 0;
-    buf_printf(&c->answer,
-               "event: compacted\ndata: {\"revision\":%lld}\nid: %lld\n\n",
-               (long long)compacted, (long long)compacted - 1);
-    key_watch_close(c);
-    c->handler->body(c->ctx, buf_slice(&c->answer));
+    buf_printf(&c->answer, "event: compacted\ndata: {\"revision\":%lld}\n",
+               (long long)next);
+    key_watch_end_event(c, next - 1, true);
+    key_watch_flush(c);
     gateway_call_end(c, true);
 }
 
@@ -172,7 +217,6 @@ static void key_watch_canceled(struct gateway_call *c, struct slice reason)
         strstr(text, "code = PermissionDenied")  ? GRPC_PERMISSION_DENIED
         : strstr(text, "code = Unauthenticated") ? GRPC_UNAUTHENTICATED
                                                  : GRPC_INVALID_ARGUMENT;
-    key_watch_close(c);
     key_fail(c, code, desc ? desc + sizeof mark - 1 : text);
 }
 
@@ -181,16 +225,15 @@ static void key_watch_on_message(struct gateway_call *c, struct slice message)
     struct key_watch_message m = key_watch_read(message);
     bool is_follow = c->key->request.action == KEY_FOLLOW;
     if (is_follow && m.is_created && !m.is_canceled) {
-        /* Older changes may follow, so this response confirms no revision. The
-         * comment lets proxies forward the head. */
-        key_begin_stream(c, "text/event-stream");
-        c->handler->body(c->ctx, slice_str(":\n\n"));
-        return;
-    }
-    if (m.compacted && is_follow) {
+        key_watch_begin_events(c);
+    } else if (m.compacted && is_follow) {
         key_watch_end_compacted(c, m.compacted);
+    } else if (m.compacted && c->key->request.is_folder) {
+        key_watch_refuse_position(c);
     } else if (m.compacted) {
-        key_watch_answer_compacted(c);
+        c->key->is_compacted = true;
+        key_interrupt(c);
+        key_watch(c);
     } else if (m.is_canceled) {
         key_watch_canceled(c, m.reason);
     } else if (is_follow) {
@@ -206,28 +249,60 @@ static void key_watch_over(struct gateway_call *c)
     key_fail(c, GRPC_UNAVAILABLE, "the member is stopping");
 }
 
-void key_watch(struct gateway_call *c)
+/* Watches the changes after request.after. Without a leader the member would
+ * not learn of any, so then it ends the watch. */
+static void key_watch_open(struct gateway_call *c)
 {
-    static const struct key_step step = {
-        RPC_PATH(Watch, Watch), key_watch_on_message, key_watch_over, NULL};
+    static const struct key_step step = {RPC_PATH(Watch, Watch),
+                                         key_watch_on_message, key_watch_over,
+                                         .stays_open = true};
     const struct key_request *r = &c->key->request;
     struct buf *m = key_message(c);
     size_t mark;
-    if (c->channel == NULL) { /* so that a slow reader pauses no other call */
-        c->channel = grpc_channel_new_local(c->gateway->config.loop,
-                                            c->gateway->config.server);
-    }
+    buf_release(&c->answer);
+    gateway_metadata_set(&c->metadata, "hasleader", "true");
     proto_begin(m, WATCH_REQUEST_CREATE_REQUEST, &mark);
     proto_add_bytes(m, WATCH_CREATE_REQUEST_KEY,
                     r->is_folder ? key_folder_begin(c) : r->name);
     if (r->is_folder) {
         proto_add_bytes(m, WATCH_CREATE_REQUEST_RANGE_END, key_folder_end(c));
     }
-    /* 0: from now on */
     proto_add_u64(m, WATCH_CREATE_REQUEST_START_REVISION,
-                  (uint64_t)(r->after + 1));
+                  (uint64_t)(r->after.revision + 1));
     proto_add_u64(m, WATCH_CREATE_REQUEST_PROGRESS_NOTIFY,
                   r->action == KEY_FOLLOW);
     proto_end(m, mark);
     key_call(c, &step);
+}
+
+static void key_watch_place(struct gateway_call *c)
+{
+    struct gateway_key *k = c->key;
+    struct key_position *after = &k->request.after;
+    uint64_t history = key_watch_history(c);
+    bool is_foreign = after->revision > k->store_revision ||
+                      (after->history && history && after->history != history);
+    bool is_value = k->request.action == KEY_WAIT && !k->request.is_folder;
+    if (after->revision < 0) {
+        after->revision = k->store_revision;
+    }
+    if (is_value && (is_foreign || k->revision > after->revision ||
+                     (k->revision == 0 && k->is_compacted))) {
+        key_answer_state(c); /* the key has changed, or may have */
+    } else if (is_foreign && k->request.action == KEY_FOLLOW) {
+        key_watch_end_compacted(c, k->store_revision + 1);
+    } else if (is_foreign) {
+        key_watch_refuse_position(c);
+    } else {
+        if (is_value && k->revision) { /* it has not changed up to now */
+            after->revision = k->store_revision;
+        }
+        key_watch_open(c);
+    }
+}
+
+void key_watch(struct gateway_call *c)
+{
+    const struct key_request *r = &c->key->request;
+    key_look_up(c, r->action == KEY_WAIT && !r->is_folder, key_watch_place);
 }

@@ -1,5 +1,6 @@
 /* Converts HTTP headers to the metadata and the deadline of the gRPC call. */
 #include <ctype.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #include "base/mem.h"
@@ -74,21 +75,29 @@ static bool gateway_metadata_is_value(const char *value)
     return true;
 }
 
+static void gateway_metadata_append(struct gateway_metadata *m,
+                                    const char *name, const char *value)
+{
+    if (m->count + 3 > m->capacity) {
+        m->capacity = m->capacity ? 2 * m->capacity : 32;
+        m->list = mem_realloc(m->list, m->capacity * sizeof *m->list);
+    }
+    m->list[m->count++] = name;
+    m->list[m->count++] = value;
+    m->list[m->count] = NULL;
+}
+
 static void gateway_metadata_add(struct gateway_metadata *m, const char *prefix,
                                  const char *name, const char *value)
 {
-    if (m->count == 2 * GATEWAY_METADATA_MAX ||
-        !gateway_metadata_is_value(value) ||
-        m->arena.used + strlen(name) + strlen(value) > GATEWAY_METADATA_BYTES) {
+    if (!gateway_metadata_is_value(value)) {
         return;
     }
     char *key = arena_printf(&m->arena, "%s%s", prefix, name);
     for (char *p = key; *p; p++) {
         *p = (char)tolower((unsigned char)*p);
     }
-    m->list[m->count++] = key;
-    m->list[m->count++] = arena_strdup(&m->arena, value);
-    m->list[m->count] = NULL;
+    gateway_metadata_append(m, key, arena_strdup(&m->arena, value));
 }
 
 /* Parses grpc-timeout: up to eight digits and a unit. */
@@ -124,7 +133,8 @@ void gateway_metadata_read(struct gateway_metadata *m, const char *remote,
     static const char custom[] = "grpc-metadata-";
     arena_init(&m->arena);
     /* This comes first, because only the first value of a name counts. */
-    gateway_metadata_add(m, "", GRPC_CLIENT_KEY, remote);
+    gateway_metadata_append(m, GRPC_CLIENT_KEY,
+                            arena_strdup(&m->arena, remote));
     for (size_t i = 0; headers[i]; i += 2) {
         const char *name = headers[i], *value = headers[i + 1];
         if (strcasecmp(name, "grpc-timeout") == 0) {
@@ -143,21 +153,20 @@ void gateway_metadata_read(struct gateway_metadata *m, const char *remote,
     }
 }
 
-void gateway_metadata_set_token(struct gateway_metadata *m, const char *token)
+void gateway_metadata_set(struct gateway_metadata *m, const char *name,
+                          const char *value)
 {
-    static const char name[] = "token";
-    size_t i = 0;
-    while (i < m->count && strcmp(m->list[i], name) != 0) {
-        i += 2;
+    for (size_t i = 0; i < m->count; i += 2) {
+        if (strcmp(m->list[i], name) == 0) {
+            m->list[i + 1] = value;
+            return;
+        }
     }
-    i = i < 2 * GATEWAY_METADATA_MAX ? i : i - 2;
-    m->list[i] = name;
-    m->list[i + 1] = arena_strdup(&m->arena, token);
-    m->count = i + 2 > m->count ? i + 2 : m->count;
-    m->list[m->count] = NULL;
+    gateway_metadata_append(m, name, value);
 }
 
 void gateway_metadata_release(struct gateway_metadata *m)
 {
     arena_release(&m->arena);
+    free(m->list);
 }

@@ -95,6 +95,7 @@ void gateway_stream_body(struct gateway_call *c, bool is_end)
         gateway_call_open(c);
     }
     c->is_body_complete = true;
+    buf_release(&c->body);
     if (!gateway_stream_end_if_unwatched(c)) {
         grpc_client_half_close(c->rpc); /* a watch goes on after it */
     }
@@ -120,7 +121,7 @@ void gateway_stream_message(struct gateway_call *c, struct slice message)
         gateway_call_head(c, GRPC_OK, "", true, true);
     }
     c->handler->body(c->ctx, buf_slice(out));
-    buf_reset(out, GATEWAY_KEPT_BYTES);
+    buf_release(out);
     if (gateway_stream_is_watch(c) &&
         gateway_stream_has_field(message, WATCH_RESPONSE_CANCELED)) {
         c->was_canceled = true;

@@ -55,7 +55,7 @@ static void metadata(void **state)
     done(&a);
 }
 
-/* More headers than a call may have: only the first ones are forwarded. */
+/* No header is dropped, however many precede it. */
 static void many_headers(void **state)
 {
     const char *headers[201];
@@ -65,10 +65,13 @@ static void many_headers(void **state)
         headers[2 * i] = names[i];
         headers[2 * i + 1] = "v";
     }
+    headers[198] = "Authorization";
     headers[200] = NULL;
     struct answer a;
     ask(&a, "/v3/kv/range", "{}", headers);
     assert_int_equal(a.status, 200);
+    assert_string_equal(fixture->metadata,
+                        "authorization=v;grpcgateway-authorization=v;");
     done(&a);
 }
 

@@ -34,7 +34,20 @@ static const struct row rows[] = {
     {"DELETE", "/kv/a/?recurse", {NULL}, 0, "a/", KEY_DELETE},
     {"PUT", "/kv/a", {"if-match", "W/\"17\""}, 0, "a", KEY_WRITE},
     {"PUT", "/kv/a", {"If-None-Match", "*"}, 0, "a", KEY_WRITE},
-    {"PUT", "/kv/a", {"If-Match", "\"x\""}, 400, NULL, 0},
+    {"PUT", "/kv/a", {"If-Match", "\"x\", \"3\""}, 0, "a", KEY_WRITE},
+    {"GET", "/kv/a/", {"If-None-Match", "\"3\""}, 0, "a/", KEY_READ},
+    {"GET", "/kv/a?wait", {"If-None-Match", "\"3\""}, 0, "a", KEY_WAIT},
+    {"GET", "/kv/a?after=%2217-gzip%22", {NULL}, 0, "a", KEY_WAIT},
+    {"GET", "/kv/a?after=17@9f", {NULL}, 0, "a", KEY_WAIT},
+    {"POST", "/kv/a?lock&ttl=5&wait=false", {NULL}, 0, "a", KEY_LOCK},
+    {"POST", "/kv/a?renew", {NULL}, 0, "a", KEY_RENEW},
+    {"POST", "/kv/a?renew&ttl=5", {NULL}, 400, NULL, 0},
+    {"GET", "/kv/a?after=-1", {NULL}, 400, NULL, 0},
+    {"GET", "/kv/a?after=17@", {NULL}, 400, NULL, 0},
+    {"GET", "/kv/a?after=9223372036854775808", {NULL}, 400, NULL, 0},
+    {"DELETE", "/kv/a/?recurse", {"If-Match", "*"}, 400, NULL, 0},
+    {"POST", "/kv/a?increment", {"If-Unmodified-Since", "x"}, 400, NULL, 0},
+    {"PUT", "/kv/a", {"If-Match", "x"}, 400, NULL, 0},
     {"PUT", "/kv/a", {"If-Match", "\"17"}, 400, NULL, 0},
     {"PUT", "/kv/a", {"If-Match", "99999999999999999999"}, 400, NULL, 0},
     {"PUT", "/kv/a", {"Content-Encoding", "gzip"}, 415, NULL, 0},
@@ -140,10 +153,70 @@ static void ranges(void **state)
     }
 }
 
+#define BEFORE "Sun, 06 Nov 1994 08:49:36 GMT"
+#define THEN "Sun, 06 Nov 1994 08:49:37 GMT"
+
+/* The key was last changed in revision 17, at THEN. */
+static void preconditions(void **state)
+{
+    static const struct {
+        const char *method;
+        const char *headers[2 * HEADERS_MAX + 1];
+        enum key_verdict verdict;
+    } all[] = {
+        {"PUT", {"If-Match", "\"3\", \"a,b\" ,W/\"17\""}, KEY_PROCEED},
+        {"PUT", {"If-Match", "\"17\"", "If-Match", "\"3\""}, KEY_PROCEED},
+        {"PUT", {"If-Match", "\"17-gzip\""}, KEY_PROCEED},
+        {"PUT", {"If-Match", "\"17-x\", \"170\""}, KEY_FAILED},
+        {"PUT", {"If-Match", ""}, KEY_FAILED},
+        {"PUT", {"If-None-Match", "*"}, KEY_FAILED},
+        {"GET", {"If-None-Match", "\"3\", \"17\""}, KEY_NOT_MODIFIED},
+        {"GET", {"If-None-Match", "*", "If-Match", "3"}, KEY_FAILED},
+        {"PUT", {"If-Unmodified-Since", THEN}, KEY_PROCEED},
+        {"PUT", {"If-Unmodified-Since", BEFORE}, KEY_FAILED},
+        {"PUT",
+         {"If-Unmodified-Since", "Sunday, 06-Nov-94 08:49:36 GMT"},
+         KEY_FAILED},
+        {"PUT",
+         {"If-Unmodified-Since", "Sun Nov  6 08:49:36 1994"},
+         KEY_FAILED},
+        {"PUT", {"If-Unmodified-Since", "yesterday"}, KEY_PROCEED},
+        {"PUT", {"If-Unmodified-Since", BEFORE, "If-Match", "17"}, KEY_PROCEED},
+        {"GET", {"If-Modified-Since", THEN}, KEY_NOT_MODIFIED},
+        {"GET", {"If-Modified-Since", BEFORE}, KEY_PROCEED},
+        {"PUT", {"If-Modified-Since", THEN}, KEY_PROCEED},
+        {"GET", {"If-Modified-Since", THEN, "If-None-Match", "3"}, KEY_PROCEED},
+        {"GET", {"If-Range", "\"17\""}, KEY_PROCEED},
+        {"GET", {"If-Range", "\"3\""}, KEY_PROCEED_WHOLE},
+        {"GET", {"If-Range", "W/\"17\""}, KEY_PROCEED_WHOLE},
+        {"GET", {"If-Range", "\"17-gzip\""}, KEY_PROCEED_WHOLE},
+        {"GET", {"If-Range", THEN}, KEY_PROCEED_WHOLE},
+    };
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        struct arena arena;
+        struct key_request r;
+        const char *why;
+        arena_init(&arena);
+        assert_int_equal(key_request_read(&arena, all[i].method, "/kv/a",
+                                          all[i].headers, &r, &why),
+                         0);
+        if (key_evaluate(&r.conditions, r.action == KEY_READ, 17, 784111777) !=
+            all[i].verdict) {
+            fail_msg("%s %s: %s", all[i].method, all[i].headers[0],
+                     all[i].headers[1]);
+        }
+        arena_release(&arena);
+    }
+    /* A proxy does not know the time, so the key may have changed. */
+    const struct key_conditions since = {.unmodified_since = THEN};
+    assert_int_equal(key_evaluate(&since, false, 17, 0), KEY_FAILED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(heads), cmocka_unit_test(lifetimes_are_rounded_up),
-        cmocka_unit_test(names_as_text), cmocka_unit_test(ranges)};
+        cmocka_unit_test(names_as_text), cmocka_unit_test(ranges),
+        cmocka_unit_test(preconditions)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
