@@ -46,6 +46,7 @@ struct api *api_new(const struct api_config *config)
     list_init(&a->reads);
     list_init(&a->waiting_reads);
     list_init(&a->detached);
+    list_init(&a->resets);
     list_init(&a->calls);
     buf_init(&a->scratch, APPLY_BODY_BYTES_MAX);
     encode_ids(a);

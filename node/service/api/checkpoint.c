@@ -24,20 +24,63 @@ static uint8_t *api_checkpoint_encode(uint8_t *to, int64_t lease,
         proto_head(to, LEASE_CHECKPOINT_REQUEST_CHECKPOINTS, one.size), one);
 }
 
+/* A checkpoint with the remaining TTL 0, which restores the whole TTL. */
+struct api_reset {
+    struct list link;
+    struct api *api;
+    int64_t lease;
+    bool is_proposed; /* false: its proposal has failed */
+    struct replica_proposal proposal;
+};
+
+static void api_reset_free(struct api_reset *r)
+{
+    idmap_take(&r->api->resets_by_lease, (uint64_t)r->lease);
+    list_remove(&r->link);
+    free(r);
+}
+
+static void api_reset_done(struct replica_proposal *p, int err)
+{
+    struct api_reset *r = container_of(p, struct api_reset, proposal);
+    r->is_proposed = false;
+    if (err == 0) {
+        api_reset_free(r);
+    }
+}
+
 int api_renew(struct api *a, int64_t lease, int64_t *ret_ttl_s)
 {
     bool checkpoint;
-    int err = lease_renew(a->config.lessor, lease, api_clock_ms(a), ret_ttl_s,
+    int64_t ttl_s;
+    struct api_reset *r = idmap_get(&a->resets_by_lease, (uint64_t)lease);
+    int err = lease_renew(a->config.lessor, lease, api_clock_ms(a), &ttl_s,
                           &checkpoint);
-    if (err == 0 && (checkpoint || a->checkpoint_busy)) {
-        /* The log has a shorter remaining TTL for this lease, or will have it
-         * from the pending checkpoint. 0 restores the whole TTL. */
+    if (err) {
+        return err;
+    }
+    if (r == NULL && !checkpoint && !a->checkpoint_busy) {
+        *ret_ttl_s = ttl_s;
+        return 0;
+    }
+    /* The log has a shorter remaining TTL for this lease, or may get it from
+     * the pending checkpoint. The next leader would use it, so the client must
+     * not rely on the renewal before the reset is committed. */
+    if (r == NULL) {
+        r = mem_alloc(sizeof *r);
+        *r = (struct api_reset){.api = a, .lease = lease};
+        list_append(&a->resets, &r->link);
+        idmap_put(&a->resets_by_lease, (uint64_t)lease, r);
+    }
+    if (!r->is_proposed) {
         uint8_t message[CHECKPOINT_FIELD_BYTES_MAX];
         uint8_t *end = api_checkpoint_encode(message, lease, 0);
-        api_propose_detached(a, NULL, ENTRY_LEASE_CHECKPOINT,
-                             slice_of(message, (size_t)(end - message)));
+        r->is_proposed =
+            api_propose_leading(a, &r->proposal, ENTRY_LEASE_CHECKPOINT,
+                                slice_of(message, (size_t)(end - message)),
+                                api_reset_done) == 0;
     }
-    return err;
+    return ERR_BUSY;
 }
 
 static void checkpointed(struct replica_proposal *p, int err)
@@ -79,4 +122,13 @@ void api_checkpoint_stop(struct api *a)
     if (a->checkpoint_busy) {
         replica_propose_cancel(a->config.replica, &a->checkpoint);
     }
+    list_each(it, next, &a->resets)
+    {
+        struct api_reset *r = container_of(it, struct api_reset, link);
+        if (r->is_proposed) {
+            replica_propose_cancel(a->config.replica, &r->proposal);
+        }
+        api_reset_free(r);
+    }
+    idmap_release(&a->resets_by_lease);
 }

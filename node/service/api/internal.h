@@ -6,6 +6,7 @@
 
 #include "api.h"
 #include "base/err.h"
+#include "base/idmap.h"
 #include "base/unread.h"
 #include "compactor.h"
 #include "parts.h"
@@ -133,6 +134,8 @@ struct api {
     struct replica_proposal checkpoint;
     bool checkpoint_busy;
     uint64_t checkpoint_next_ms;
+    struct list resets; /* of checkpoints; renewals wait for them */
+    struct idmap resets_by_lease;
     struct api_compactor compactor;
     struct replica_proposal compaction;
     struct apply_out compaction_out;

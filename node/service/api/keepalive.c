@@ -118,6 +118,9 @@ static bool keepalive_try_renewal(struct renewal *r)
         /* Its revocation is proposed; TTL 0 once that is applied. */
         return false;
     }
+    if (err == ERR_BUSY) {
+        return false; /* until the reset of its checkpoint is applied */
+    }
     if (err == ERR_LEASE_NOT_FOUND && s->applied < s->commit) {
         return false; /* its grant may be committed but not applied yet */
     }

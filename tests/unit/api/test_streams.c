@@ -218,8 +218,8 @@ static int64_t left_at_next_leader(int64_t id)
     return info.remaining_s;
 }
 
-/* The remainder goes through the log; a renewal takes it back, each one, even
- * when another one's is still under way. */
+/* The remainder goes through the log. A renewal resets it, and is answered only
+ * when a new leader would know that. */
 static void checkpoints_go_through_the_log(void **state)
 {
     struct grpc_call c;
@@ -237,8 +237,13 @@ static void checkpoints_go_through_the_log(void **state)
     keep(&c, 5);
     keep(&c, 6);
     confirm_reads(0);
-    assert_int_equal(count_of(&fake.proposals), 2);
+    assert_int_equal(count_of(&fake.proposals), 1);
+    assert_int_equal(c.count, 0);
     commit_all();
+    kept(&c, 0, 5, 1000);
+    confirm_reads(0);
+    commit_all();
+    kept(&c, 1, 6, 1000);
     assert_int_equal(left_at_next_leader(5), 1000);
     assert_int_equal(left_at_next_leader(6), 1000);
     call_end(&c);
