@@ -46,7 +46,20 @@
     X(LEASE_MISPLACED) /* keeps a lease in the heap at its old time */      \
     X(LEASE_SHARES_KEY) /* leaves a key with two leases */                  \
     X(LEASE_KEYS_LOST) /* forgets in a restart which keys leases have */    \
-    X(LEASE_KEEPS_KEY) /* keeps a moved key at its old lease */
+    X(LEASE_KEEPS_KEY) /* keeps a moved key at its old lease */             \
+    /* The simulator of tests/life has to find those that begin with LIFE_. */ \
+    X(LIFE_HISTORY_IGNORED) /* exchanges messages with another history */   \
+    X(LIFE_CONTRADICTION_IGNORED) /* follows a contradicting leader */      \
+    X(LIFE_COPY_TRUSTED) /* does not compare the witness's storage */       \
+    X(LIFE_RENAME_TRUSTED) /* relies on RENAME_NOREPLACE of a share */      \
+    X(LIFE_WITNESS_UNREVOKED) /* a recovery leaves the witness valid */     \
+    X(LIFE_STALL_IGNORED) /* waits for a follower whose disk hangs */       \
+    X(LIFE_VOTE_DISCARDED) /* does not wait for a slow witness */           \
+    X(LIFE_WITNESS_ID_DERIVED) /* derives the witness's id from the log */  \
+    X(LIFE_SINGLE_WAITS) /* a single voter needs a lost witness */          \
+    X(LIFE_NO_DEADLINE) /* holds a conf change without a deadline */        \
+    X(LIFE_SIGNAL_LOST) /* forgets a signal that arrived in the start */    \
+    X(LIFE_SHORT_LOG_SERVED) /* accepts a log that ends before the store */
 /* clang-format on */
 
 enum bug {

@@ -44,6 +44,7 @@ static void set_leader(struct raft *r, uint64_t leader)
         return;
     }
     r->leader = leader;
+    r->has_recent_term = true;
     if (old == 0) {
         raft_note(r,
                   "raft.node: %" PRIx64 " elected leader %" PRIx64
@@ -199,9 +200,22 @@ static void request_votes(struct raft *r, bool pre, bool transfer)
     }
 }
 
+/* See raft_config.skipped_terms_max. A member that has granted the pre-vote has
+ * vouched for the term. */
+static uint64_t raft_election_draw_skipped_terms(struct raft *r)
+{
+    if (r->conf.witness == 0 || r->has_recent_term ||
+        r->config.skipped_terms_max == 0 ||
+        (r->config.pre_vote && r->witness.vote != RAFT_VOTE_GRANTED)) {
+        return 0;
+    }
+    r->has_recent_term = true;
+    return rng_below(&r->rng, r->config.skipped_terms_max + 1);
+}
+
 static void raft_election_campaign(struct raft *r, bool transfer)
 {
-    raft_election_reset(r, r->term + 1);
+    raft_election_reset(r, r->term + 1 + raft_election_draw_skipped_terms(r));
     set_leader(r, 0);
     raft_election_become(r, RAFT_CANDIDATE);
     r->vote = r->config.id;
@@ -318,8 +332,15 @@ void raft_election_applied(struct raft *r)
 void raft_election_tick(struct raft *r)
 {
     r->election_elapsed++;
-    if (r->election_elapsed >= r->election_timeout && promotable(r)) {
-        r->election_elapsed = 0;
+    if (r->election_elapsed < r->election_timeout || !promotable(r)) {
+        return;
+    }
+    r->election_elapsed = 0;
+    if (r->witness.answer_ticks) {
+        /* A new election would discard the witness's answer. Members that have
+         * returned meanwhile may still decide this one. */
+        request_votes(r, r->role == RAFT_PRE_CANDIDATE, false);
+    } else {
         raft_election_start(r, false);
     }
 }

@@ -72,7 +72,9 @@ static bool raft_install_is_needed(struct raft *r,
 void raft_install_receive(struct raft *r, const struct raft_message *m)
 {
     raft_election_leader_active(r, m->from);
-    if (m->snapshot == NULL) {
+    if (m->snapshot == NULL ||
+        raft_replication_contradicts(r, m, m->snapshot->index,
+                                     m->snapshot->term)) {
         return;
     }
     const struct raft_snapshot_meta *s = m->snapshot;

@@ -63,6 +63,8 @@ struct raft_peer {
     uint64_t pending_snapshot; /* index of the snapshot being sent; 0: none */
     uint64_t read_acked;       /* newest read round that it has confirmed */
     uint32_t silent_ticks;     /* leader: ticks since its last response */
+    /* Leader: ticks for which it has lacked entries without any progress. */
+    uint32_t stalled_ticks;
     /* The follower is assumed to have the log up to this index, until it
      * responds; 0: no assumption. See raft_election_resume_predecessor(). */
     uint64_t assumed_match;
@@ -106,8 +108,11 @@ struct raft_witness {
     /* Leader: the witness has recorded request.members as the replication set
      * of this term. */
     bool has_record;
-    bool is_waiting; /* `request` is unanswered */
-    bool is_new;     /* raft_ready() has not returned `request` yet */
+    bool is_waiting; /* `request` was not granted, and is not repeated */
+    /* Ticks for which an answer to `request` is still expected; 0: it has
+     * arrived, or is overdue. */
+    uint32_t answer_ticks;
+    bool is_new; /* raft_ready() has not returned `request` yet */
     struct raft_witness_request request;
     uint32_t pause_ticks; /* until the next request, after a failed one */
     /* Leader: ticks for which the members alone have had no majority. */
@@ -141,7 +146,13 @@ struct raft {
     struct raft_witness_request witness_refused;
     struct raft_witness_request ready_witness; /* in the last ready */
 
-    uint64_t lost_index; /* see struct raft_status */
+    uint32_t stall_ticks, answer_ticks; /* see raft_set_witness_ticks() */
+    /* Since its start this member has known a leader, or has skipped terms. */
+    bool has_recent_term;
+
+    /* See struct raft_status. */
+    uint64_t lost_index;
+    uint64_t contradicted_index, contradicted_by;
     uint64_t transferee;
     /* This leader was removed from the configuration. It continues to lead,
      * without accepting requests, until another member takes over. */
@@ -240,6 +251,8 @@ void raft_progress_sent(const struct raft *r, struct raft_peer *p,
 bool raft_progress_accepted(const struct raft *r, struct raft_peer *p,
                             uint64_t index);
 bool raft_progress_rejected(struct raft_peer *p, uint64_t index, uint64_t hint);
+/* See raft_progress.is_silent. */
+bool raft_progress_has_failed(const struct raft *r, const struct raft_peer *p);
 struct raft_peer *raft_progress_find(const struct raft *r, uint64_t id);
 
 /* quorum.c */
@@ -285,6 +298,11 @@ uint32_t raft_replication_fitting(const struct raft *r, uint64_t from,
  */
 struct raft_entry *raft_replication_copy(const struct raft *r, uint64_t from,
                                          uint32_t count);
+/* Whether the entry `index` of `term`, of which the leader's message `m`
+ * speaks, differs from one that is committed here. Sets r->contradicted_index
+ * if the leader has committed it, too. */
+bool raft_replication_contradicts(struct raft *r, const struct raft_message *m,
+                                  uint64_t index, uint64_t term);
 /* True when indexes are contiguous and terms never decrease. */
 bool raft_replication_is_sound(const struct raft_message *m);
 /* Appends the entries of `m` that the log lacks, after truncating entries that

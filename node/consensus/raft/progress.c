@@ -122,6 +122,7 @@ bool raft_progress_accepted(const struct raft *r, struct raft_peer *p,
     bool news = index > p->match;
     if (news) {
         p->match = index;
+        p->stalled_ticks = 0;
         p->paused = false;
     }
     if (p->next <= index) {
@@ -151,6 +152,15 @@ bool raft_progress_rejected(struct raft_peer *p, uint64_t index, uint64_t hint)
     p->next = next > p->match ? next : p->match + 1;
     p->paused = false;
     return true;
+}
+
+/* Heartbeats are answered without a write, so a member whose disk hangs still
+ * responds. Without a witness the leader could do nothing about it. */
+bool raft_progress_has_failed(const struct raft *r, const struct raft_peer *p)
+{
+    return p->silent_ticks >= r->config.election_ticks ||
+           (r->conf.witness != 0 && r->stall_ticks != 0 &&
+            p->stalled_ticks >= r->stall_ticks && !HAS_BUG(LIFE_STALL_IGNORED));
 }
 
 struct raft_peer *raft_progress_find(const struct raft *r, uint64_t id)

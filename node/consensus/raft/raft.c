@@ -193,10 +193,13 @@ void raft_get_status(const struct raft *r, struct raft_status *ret_status)
     ret_status->transferee = r->transferee;
     ret_status->is_learner = raft_is_learner(r);
     ret_status->lost_index = r->lost_index;
+    ret_status->contradicted_index = r->contradicted_index;
+    ret_status->contradicted_by = r->contradicted_by;
     ret_status->uses_witness = r->witness.has_record;
     ret_status->waits_for_newer =
         r->leader == 0 && r->witness_refused.term != 0 &&
-        r->witness_refused.log_term == raft_log_last_term(&r->log);
+        r->witness_refused.log_term == raft_log_last_term(&r->log) &&
+        r->witness_refused.index == raft_log_last(&r->log);
 }
 
 bool raft_is_learner(const struct raft *r)
@@ -226,7 +229,7 @@ uint32_t raft_get_progress(const struct raft *r, struct raft_progress *ret,
                 p->state == RAFT_SNAPSHOT ? p->pending_snapshot : 0,
             .state = p->state,
             .recent_active = p->recent_active || p->id == r->config.id,
-            .is_silent = p->silent_ticks >= r->config.election_ticks,
+            .is_silent = raft_progress_has_failed(r, p),
             .is_learner = p->is_learner,
         };
     }

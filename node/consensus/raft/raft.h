@@ -143,7 +143,7 @@ struct raft_witness_request {
     uint64_t from;    /* the candidate or leader */
     uint64_t term;
     uint64_t log_term; /* votes: term of the candidate's last entry */
-    uint64_t index;    /* RECORD: the leader's last index */
+    uint64_t index;    /* last index of the candidate or leader */
     /* Votes: the members that have voted for the candidate. RECORD: the
      * replication set, which has every entry that the witness helps to commit
      * in this term. Ids are ascending. */
@@ -163,6 +163,14 @@ struct raft_witness_state {
      * the time of the record in seconds since 1970; 0: unknown. */
     uint64_t set_index;
     int64_t set_time_s;
+    /* An entry that a leader has reported as committed; index 0: none. */
+    uint64_t commit_term;
+    uint64_t commit_index;
+    /* Id of a witness that a forced recovery has revoked; 0: none. */
+    uint64_t revoked;
+    /* Raft ignores the following; 0: not set. See witness/witness.h. */
+    uint64_t nonce;
+    uint64_t history_id;
 };
 
 enum raft_witness_answer {
@@ -176,6 +184,8 @@ enum raft_witness_answer {
     RAFT_WITNESS_MISSING,
     /* The storage did not respond; the request may have taken effect. */
     RAFT_WITNESS_FAILED,
+    /* Another member has continued alone by a forced recovery. */
+    RAFT_WITNESS_REVOKED,
 };
 
 enum raft_conf_change_type {
@@ -215,6 +225,11 @@ struct raft_config {
     /* Beyond this, entries after raft_waited_for() are dropped too, although a
      * follower needs them. At least log_bytes_max. */
     uint64_t log_bytes_waited_max;
+    /* A member that has not heard of a leader since its start, and campaigns
+     * with the witness, skips up to this many terms. If its log was reverted to
+     * an older copy, it would otherwise repeat a term, and other entries would
+     * get the same index and term. */
+    uint32_t skipped_terms_max;
     uint64_t seed; /* for the random election timeout */
     /* Also queue messages of level debug: each vote and each rejected message,
      * with the reason. */
@@ -287,6 +302,11 @@ struct raft_status {
      * before: it was replaced by an older copy, or a disk has lost synced
      * writes. The member must not vote or acknowledge any more. 0: none. */
     uint64_t lost_index;
+    /* A leader has committed another entry at this index than this member has:
+     * one of them continues an older copy of the log. The member must not serve
+     * any more. 0: none. */
+    uint64_t contradicted_index;
+    uint64_t contradicted_by; /* id of that leader */
     /* This leader commits entries with the witness instead of a member that
      * does not respond. */
     bool uses_witness;
@@ -304,7 +324,9 @@ struct raft_progress {
     uint64_t pending_snapshot; /* index of the snapshot being sent; 0: none */
     enum raft_progress_state state;
     bool recent_active;
-    bool is_silent; /* no response for an election timeout */
+    /* No response for an election timeout; with a witness also no progress of
+     * `match`, see raft_set_witness_ticks(). */
+    bool is_silent;
     bool is_learner;
 };
 
@@ -324,6 +346,12 @@ void raft_tick(struct raft *r);
  * leader; 0: the timeout stays random. */
 void raft_set_election_ticks(struct raft *r, uint32_t election_ticks,
                              uint32_t timeout_ticks);
+/* With a witness, a follower counts as failed when it lacks entries and its
+ * match index has not advanced for `stall_ticks`; 0: never. Candidates and
+ * leaders wait up to `answer_ticks` for the witness's answer, even if the
+ * election timeout is shorter. Both are 0 at first. */
+void raft_set_witness_ticks(struct raft *r, uint32_t stall_ticks,
+                            uint32_t answer_ticks);
 /* A follower acts as if election_ticks had passed since the leader's last
  * message, until the next one arrives. */
 void raft_suspect_leader(struct raft *r);

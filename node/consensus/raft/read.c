@@ -195,5 +195,11 @@ void raft_read_answered(struct raft *r, const struct raft_message *m)
         m->entries[0].data->size != sizeof(uint64_t)) {
         return;
     }
+    /* A read index is an entry of the leader's term. If the entries committed
+     * here reach it and end in an earlier term, they are not the leader's. */
+    if (m->index <= r->log.commit && raft_term_at(r, r->log.commit) < r->term &&
+        !HAS_BUG(LIFE_CONTRADICTION_IGNORED) && !HAS_BUG(READ_BEFORE_TERM)) {
+        return;
+    }
     push_state(r, m->index, get_be64(m->entries[0].data->data));
 }

@@ -301,10 +301,44 @@ static void refuse_entries(struct raft *r, const struct raft_message *m)
     raft_message_send(r, &answer);
 }
 
+/* Terms never decrease in a log, so even an entry that has left memory cannot
+ * have had a later term than the base. A leader that has not committed its
+ * entry may merely be an outdated one, of which this member has not learned
+ * because it got the commit index by raft_take_committed(). */
+bool raft_replication_contradicts(struct raft *r, const struct raft_message *m,
+                                  uint64_t index, uint64_t term)
+{
+    uint64_t own;
+    if (index == 0 || index > r->log.commit ||
+        HAS_BUG(LIFE_CONTRADICTION_IGNORED) ||
+        (raft_log_term(&r->log, index, &own) ? term == own
+                                             : term <= r->log.base_term)) {
+        return false;
+    }
+    if (m->commit >= index || m->type == RAFT_MSG_SNAP) {
+        r->contradicted_index = index;
+        r->contradicted_by = m->from;
+    }
+    return true;
+}
+
+static bool append_contradicts(struct raft *r, const struct raft_message *m)
+{
+    bool contradicts =
+        raft_replication_contradicts(r, m, m->index, m->log_term);
+    for (uint32_t i = 0; !contradicts && i < m->entry_count &&
+                         m->entries[i].index <= r->log.commit;
+         i++) {
+        contradicts = raft_replication_contradicts(r, m, m->entries[i].index,
+                                                   m->entries[i].term);
+    }
+    return contradicts;
+}
+
 int raft_replication_append(struct raft *r, struct raft_message *m)
 {
     raft_election_leader_active(r, m->from);
-    if (!raft_replication_is_sound(m)) {
+    if (!raft_replication_is_sound(m) || append_contradicts(r, m)) {
         return ERR_PROTOCOL;
     }
     if (m->index < r->log.commit) {
@@ -418,7 +452,11 @@ void raft_replication_tick(struct raft *r)
     r->election_elapsed++;
     r->heartbeat_elapsed++;
     for (uint32_t i = 0; i < r->peer_count; i++) {
-        r->peers[i].silent_ticks += r->peers[i].id != r->config.id;
+        struct raft_peer *p = &r->peers[i];
+        if (p->id != r->config.id) {
+            p->silent_ticks++;
+            p->stalled_ticks += p->match < raft_log_last(&r->log);
+        }
     }
     if (r->election_elapsed >= r->config.election_ticks) {
         r->election_elapsed = 0;

@@ -20,6 +20,9 @@
  *   - the candidate's last entry is of a later term than the record, or
  *   - it is of the same term, and all members that have voted for the candidate
  *     are in the recorded replication set.
+ * It also refuses a candidate that lacks the last entry that a leader has
+ * reported as committed. That is not needed while disks keep their data, but
+ * stops a member whose log was reverted to an older copy.
  *
  * The published algorithm numbers the replication sets of a term (subterms) and
  * stores this number in each entry. Here a new set needs a new term, so the
@@ -75,7 +78,10 @@ static enum raft_witness_answer
 witness_decide_vote(struct raft_witness_state *s,
                     const struct raft_witness_request *rq)
 {
-    if (rq->log_term < s->set_term ||
+    bool lacks_committed =
+        rq->log_term < s->commit_term ||
+        (rq->log_term == s->commit_term && rq->index < s->commit_index);
+    if (lacks_committed || rq->log_term < s->set_term ||
         (rq->log_term == s->set_term && s->set_term != 0 &&
          !witness_set_contains(s, rq))) {
         return RAFT_WITNESS_OLD_LOG;
@@ -114,7 +120,8 @@ raft_witness_decide(struct raft_witness_state *s,
                     const struct raft_witness_request *rq)
 {
     if (s->id != rq->witness) {
-        return RAFT_WITNESS_MISSING;
+        return s->revoked == rq->witness ? RAFT_WITNESS_REVOKED
+                                         : RAFT_WITNESS_MISSING;
     }
     if (rq->term < s->term && !HAS_BUG(WITNESS_TERM_IGNORED)) {
         return RAFT_WITNESS_OLD_TERM;
@@ -147,12 +154,12 @@ static void witness_request(struct raft *r, enum raft_witness_kind kind)
         .term = r->term + (kind == RAFT_WITNESS_PRE_VOTE),
         .log_term =
             kind == RAFT_WITNESS_RECORD ? 0 : raft_log_last_term(&r->log),
-        .index = kind == RAFT_WITNESS_RECORD ? raft_log_last(&r->log) : 0,
+        .index = raft_log_last(&r->log),
     };
     for (uint32_t i = 0; i < r->peer_count; i++) {
         const struct raft_peer *p = &r->peers[i];
         bool is_in = kind == RAFT_WITNESS_RECORD
-                         ? p->silent_ticks < r->config.election_ticks
+                         ? !raft_progress_has_failed(r, p)
                          : p->vote == RAFT_VOTE_GRANTED;
         if (is_in && !p->is_learner) {
             rq->members[rq->member_count++] = p->id;
@@ -160,13 +167,15 @@ static void witness_request(struct raft *r, enum raft_witness_kind kind)
     }
     r->witness.is_waiting = true;
     r->witness.is_new = true;
+    r->witness.answer_ticks =
+        HAS_BUG(LIFE_VOTE_DISCARDED) ? 0 : r->answer_ticks;
 }
 
 static bool witness_same_vote(const struct raft_witness_request *a,
                               const struct raft_witness_request *b)
 {
     return a->witness == b->witness && a->log_term == b->log_term &&
-           a->member_count == b->member_count &&
+           a->index == b->index && a->member_count == b->member_count &&
            memcmp(a->members, b->members,
                   a->member_count * sizeof a->members[0]) == 0;
 }
@@ -190,6 +199,7 @@ static void witness_request_vote(struct raft *r)
     if (r->witness_refused.term != 0 &&
         witness_same_vote(&r->witness.request, &r->witness_refused)) {
         r->witness.is_new = false; /* stays unanswered in this election */
+        r->witness.answer_ticks = 0;
     }
 }
 
@@ -202,6 +212,7 @@ void raft_witness_elected(struct raft *r)
         struct raft_peer *p = &r->peers[i];
         bool is_silent = has_vote && p->vote != RAFT_VOTE_GRANTED;
         p->silent_ticks = is_silent ? r->config.election_ticks : 0;
+        p->stalled_ticks = is_silent ? r->stall_ticks : 0;
     }
 }
 
@@ -211,7 +222,7 @@ static bool witness_may_record(const struct raft *r)
 {
     for (uint32_t i = 0; i < r->peer_count; i++) {
         const struct raft_peer *p = &r->peers[i];
-        if (!p->is_learner && p->silent_ticks < r->config.election_ticks &&
+        if (!p->is_learner && !raft_progress_has_failed(r, p) &&
             p->match < r->term_first_index) {
             return false;
         }
@@ -227,7 +238,7 @@ static uint32_t witness_count_active(const struct raft *r,
     uint32_t active = 0, complete = 0;
     for (uint32_t i = 0; i < r->peer_count; i++) {
         const struct raft_peer *p = &r->peers[i];
-        if (!p->is_learner && p->silent_ticks < r->config.election_ticks) {
+        if (!p->is_learner && !raft_progress_has_failed(r, p)) {
             active++;
             complete += p->match >= r->witness.commit;
         }
@@ -255,6 +266,13 @@ static void witness_lead(struct raft *r)
     }
 }
 
+void raft_set_witness_ticks(struct raft *r, uint32_t stall_ticks,
+                            uint32_t answer_ticks)
+{
+    r->stall_ticks = stall_ticks;
+    r->answer_ticks = answer_ticks;
+}
+
 void raft_witness_tick(struct raft *r)
 {
     struct raft_witness *w = &r->witness;
@@ -262,6 +280,7 @@ void raft_witness_tick(struct raft *r)
         return;
     }
     w->pause_ticks -= w->pause_ticks > 0;
+    w->answer_ticks -= w->answer_ticks > 0;
     if (r->role == RAFT_LEADER) {
         witness_lead(r);
     } else if (r->role != RAFT_FOLLOWER && !w->is_waiting &&
@@ -295,7 +314,7 @@ bool raft_witness_is_active(const struct raft *r)
     uint32_t complete;
     return r->conf.witness != 0 &&
            witness_count_active(r, &complete) + 1 >= raft_quorum_size(r) &&
-           (r->witness.has_record ||
+           (r->witness.has_record || r->witness.answer_ticks ||
             r->witness.lacking_ticks < 2 * r->config.election_ticks);
 }
 
@@ -327,6 +346,7 @@ static void witness_refused(struct raft *r,
         [RAFT_WITNESS_OLD_LOG] = "another member may have newer entries",
         [RAFT_WITNESS_MISSING] = "its state is missing",
         [RAFT_WITNESS_FAILED] = "its storage did not respond",
+        [RAFT_WITNESS_REVOKED] = "a forced recovery has revoked it",
     };
     raft_note(r, "%" PRIx64 " has no %s of the witness at term %" PRIu64 ": %s",
               r->config.id, rq->kind == RAFT_WITNESS_RECORD ? "record" : "vote",
@@ -335,9 +355,10 @@ static void witness_refused(struct raft *r,
         raft_election_become_follower(r, term, 0);
         return;
     }
-    if (answer == RAFT_WITNESS_OLD_LOG && rq->kind == RAFT_WITNESS_RECORD) {
-        /* The record of this term has another replication set, which cannot
-         * change: only a new term can have a new one. */
+    if ((answer == RAFT_WITNESS_OLD_LOG || answer == RAFT_WITNESS_REVOKED) &&
+        rq->kind == RAFT_WITNESS_RECORD) {
+        /* The record of this term has another replication set, which only a new
+         * term can replace; or it is void. */
         raft_election_become_follower(r, r->term, 0);
         return;
     }
@@ -359,9 +380,19 @@ void raft_witness_answered(struct raft *r,
         [RAFT_WITNESS_RECORD] = RAFT_LEADER,
     };
     struct raft_witness *w = &r->witness;
-    if (!w->is_waiting || r->role != roles[rq->kind] ||
+    bool is_expected =
+        w->is_waiting || (w->has_record && answer == RAFT_WITNESS_REVOKED);
+    if (!is_expected || r->role != roles[rq->kind] ||
         rq->term != w->request.term || rq->witness != r->conf.witness) {
         return;
+    }
+    w->answer_ticks = 0;
+    /* After the removal of its other member, a single voter asks the witness
+     * only so that the removed member cannot win the witness's vote with the
+     * old configuration. A witness without a state votes for nobody. */
+    if (answer == RAFT_WITNESS_MISSING && r->conf.voter_count == 1 &&
+        !HAS_BUG(LIFE_SINGLE_WAITS)) {
+        answer = RAFT_WITNESS_GRANTED;
     }
     if (answer != RAFT_WITNESS_GRANTED) {
         witness_refused(r, rq, answer, term);

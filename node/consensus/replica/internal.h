@@ -9,6 +9,10 @@
 
 enum {
     READ_RETRY_MS = 500, /* timeout of one request for a read index */
+    /* See raft_set_witness_ticks(). The first is above the sync of a slow disk,
+     * the second above the time after which witness/ reports a failure. */
+    STALL_MS = 3000,
+    WITNESS_ANSWER_MS = 120000,
 };
 
 /* One ready whose write is not durable yet. */
@@ -48,9 +52,9 @@ struct replica {
 
     struct idmap by_id;    /* pending proposals by request id */
     struct list proposals; /* the same, oldest first, so by deadline */
-    /* Followers' conf changes that arrived while another one was pending. */
-    struct list early;
-    struct list held_proposals; /* see held.c; oldest first */
+    /* See held.c; oldest first. */
+    struct list held_proposals; /* wait for a leader */
+    struct list held_changes;   /* wait for replica_change_waits() */
     uint64_t held_bytes;
     /* See replica_proposals_snapshot_installed(). */
     struct replica_read barrier_read;
@@ -75,16 +79,15 @@ struct replica_proposal *replica_proposals_take(struct replica *r,
 void replica_proposals_term_applied(struct replica *r, uint64_t term);
 void replica_proposals_close(struct replica *r);
 void replica_proposals_snapshot_installed(struct replica *r);
-void replica_early_step(struct replica *r);
-/* Passes another member's MSG_PROP to Raft, now or after a pending conf change.
- * Takes over its contents. */
-void replica_step_proposal(struct replica *r, struct raft_message *m);
+/* Whether this leader cannot accept the conf change `data` yet. */
+bool replica_change_waits(struct replica *r, const struct bytes *data);
 
 /* held.c */
-/* Takes over the contents of a MSG_PROP if it has to wait for the next leader.
- * False: it need not wait, or too many do. */
-bool replica_held_add(struct replica *r, struct raft_message *m);
-/* Passes the proposals on if there is a leader, and drops expired ones. */
+/* Passes another member's MSG_PROP to Raft, now or when it can be accepted.
+ * Takes over its contents. */
+void replica_held_step(struct replica *r, struct raft_message *m);
+/* Passes on the proposals that need not wait any more, and drops expired ones.
+ */
 void replica_held_release(struct replica *r);
 
 /* ---- reads ---- */

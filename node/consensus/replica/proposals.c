@@ -65,7 +65,7 @@ replica_witness_change(const struct replica *r, const struct member_change *c)
  * certain: other voters would not be in the replication set that the witness
  * has recorded.
  */
-static bool replica_change_waits(struct replica *r, const struct bytes *data)
+bool replica_change_waits(struct replica *r, const struct bytes *data)
 {
     struct member_change c;
     struct raft_status now;
@@ -214,59 +214,6 @@ void replica_proposals_term_applied(struct replica *r, uint64_t term)
     }
 }
 
-/* ---- followers' conf changes that arrive while another one is pending ---- */
-
-struct early {
-    struct list link;
-    struct raft_message message;
-};
-
-static bool replica_message_waits(struct replica *r,
-                                  const struct raft_message *m)
-{
-    for (uint32_t i = 0; i < m->entry_count; i++) {
-        if (m->entries[i].type != RAFT_ENTRY_NORMAL &&
-            replica_change_waits(r, m->entries[i].data)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-void replica_step_proposal(struct replica *r, struct raft_message *m)
-{
-    if (!replica_message_waits(r, m)) {
-        raft_step(r->raft, m);
-        return;
-    }
-    struct early *e = mem_alloc(sizeof *e);
-    e->message = *m;
-    *m = (struct raft_message){0};
-    list_append(&r->early, &e->link);
-}
-
-static struct early *replica_early_first(const struct replica *r)
-{
-    return container_of(r->early.next, struct early, link);
-}
-
-static void replica_early_pop(struct early *e, struct raft_message *ret_message)
-{
-    *ret_message = e->message;
-    list_remove(&e->link);
-    free(e);
-}
-
-void replica_early_step(struct replica *r)
-{
-    while (!list_empty(&r->early) &&
-           !replica_message_waits(r, &replica_early_first(r)->message)) {
-        struct raft_message m;
-        replica_early_pop(replica_early_first(r), &m);
-        raft_step(r->raft, &m);
-    }
-}
-
 void replica_proposals_retry(struct replica *r)
 {
     list_each(link, next, &r->proposals)
@@ -373,11 +320,6 @@ struct replica_proposal *replica_proposals_take(struct replica *r,
 
 void replica_proposals_close(struct replica *r)
 {
-    while (!list_empty(&r->early)) {
-        struct raft_message m;
-        replica_early_pop(replica_early_first(r), &m);
-        raft_message_release(&m);
-    }
     while (!list_empty(&r->proposals)) {
         finish_proposal(r, proposal_of(r->proposals.next), ERR_CLOSED);
     }

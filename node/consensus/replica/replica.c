@@ -29,7 +29,7 @@ int replica_new(const struct replica_config *config,
     list_init(&r->batches);
     list_init(&r->new_reads);
     list_init(&r->persists);
-    list_init(&r->early);
+    list_init(&r->held_changes);
     list_init(&r->held_proposals);
     /* Responses to requests from before a restart must not match new ones. */
     r->next_request = config->raft.seed << 20;
@@ -126,6 +126,19 @@ static void note_changes(struct replica *r)
     r->callbacks.changed(r->callbacks.ctx, &before, now);
 }
 
+/* The length of a tick follows the network, these two durations do not. */
+static void replica_set_witness_ticks(struct replica *r)
+{
+    const struct health_status *timing = health_status(r->health);
+    uint32_t divisor = r->config.health.time_divisor;
+    uint32_t tick_ms = timing->heartbeat_ms * (divisor ? divisor : 1);
+    uint32_t stall_ticks = STALL_MS / tick_ms;
+    uint32_t election_ticks = timing->election_ms / timing->heartbeat_ms;
+    raft_set_witness_ticks(
+        r->raft, stall_ticks > election_ticks ? stall_ticks : election_ticks,
+        WITNESS_ANSWER_MS / tick_ms);
+}
+
 void replica_tick(struct replica *r, uint64_t now_ms)
 {
     r->now_ms = now_ms;
@@ -133,6 +146,7 @@ void replica_tick(struct replica *r, uint64_t now_ms)
         r->leaderless_since_ms = now_ms ? now_ms : 1;
     }
     health_tick(r->health, now_ms, !list_empty(&r->persists));
+    replica_set_witness_ticks(r);
     raft_tick(r->raft);
     replica_proposals_retry(r);
     replica_proposals_expire(r);
@@ -144,8 +158,8 @@ void replica_step(struct replica *r, struct raft_message *m)
     if (m->type != RAFT_MSG_PROP) {
         health_receive(r->health, m);
         raft_step(r->raft, m);
-    } else if (!replica_held_add(r, m)) {
-        replica_step_proposal(r, m);
+    } else {
+        replica_held_step(r, m);
     }
 }
 
@@ -301,7 +315,7 @@ void replica_pass(struct replica *r, uint64_t now_ms)
     do {
         while (!r->installing && raft_has_ready(r->raft)) {
             handle_ready(r);
-            replica_early_step(r);
+            replica_held_release(r);
             replica_reads_begin(r);
         }
         note_changes(r);

@@ -483,7 +483,7 @@ static void step_snapshot(uint64_t index)
     m.snapshot = mem_zalloc(sizeof *m.snapshot);
     *m.snapshot = (struct raft_snapshot_meta){
         .index = index,
-        .term = 4,
+        .term = 5,
         .conf = {.voter_count = 2, .voters = {SELF, OTHER}}};
     replica_step(rig.r, &m);
     pass();
