@@ -46,10 +46,11 @@ IN_storage := wal kvdb snapshot mvcc v2entry
 USES_mvcc := kvdb snapshot
 USES_v2entry := proto
 
-IN_consensus := raft health replica formation peer witness
+IN_consensus := raft health replica formation lifecycle peer witness
 USES_health := proto raft
 USES_replica := proto raft health
 USES_formation := replica
+USES_lifecycle := formation
 USES_peer := proto net http1 raft snapshot
 USES_witness := net httpclient raft
 
@@ -60,7 +61,7 @@ USES_watch := proto mvcc
 USES_apply := proto v2entry mvcc lease auth kvdb
 
 IN_restore := restore
-USES_restore := proto v2entry snapshot kvdb mvcc wal raft replica
+USES_restore := proto v2entry snapshot kvdb mvcc wal raft replica lifecycle
 
 IN_service := times callers load hooks audit api admin
 USES_hooks := proto mvcc watch
@@ -145,7 +146,7 @@ FIELDS := $(BUILD)/gen/proto/fields.h
 # closure(m): m and all modules that it may use, in any order, because archives are linked as a group
 closure = $(sort $(1) $(foreach m,$(1),$(call closure,$(USES_$(m)))))
 
-.PHONY: model all libraries install package release deps up down clean-data test proof test-programs proof-programs lint unit sim sim-bugs sim-witness fuzz fuzz-seeds parsers e2e diff conformance tls tsan crash flips weather soak storm bench test-k8s layers clean help FORCE \
+.PHONY: model all libraries install package release deps up down clean-data test proof test-programs proof-programs lint unit sim life sim-bugs sim-witness fuzz fuzz-seeds parsers e2e diff conformance tls tsan crash flips weather soak storm bench test-k8s layers clean help FORCE \
   $(addprefix packages-,test fuzz crash weather bench)
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -341,7 +342,7 @@ RUNS ?= 2000
 SEED ?= 1
 JOBS ?= $(shell nproc)
 FLIPS ?= 1000
-SIM_SERVER := replica_callbacks conf store flush_rule committed health witness start/boot_log start/boot_replica snapshot_in snapshot_out repair/mend_help
+SIM_SERVER := replica_callbacks conf store flush_rule committed health witness witness_upkeep start/boot_log start/boot_replica snapshot_in snapshot_out repair/mend_help
 SIM_MODULES := formation proto net http1 raft health replica wal snapshot kvdb mvcc lease auth watch apply peer witness
 define simulator
 $(BUILD)/sim.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/sim/*.c)) $(SIM_SERVER:%=$(BUILD)/$(1)/node/server/%.o) $(call archives,$(1),$(SIM_MODULES)) | $(LLHTTP)
@@ -349,9 +350,18 @@ $(BUILD)/sim.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/sim/*.c)) $
 endef
 $(foreach f,rel san bug,$(eval $(call simulator,$(f))))
 sim: $(BUILD)/sim.rel $(BUILD)/sim.san
-	@tests/sim.sh runs $(BUILD) $(RUNS) $(SEED) $(JOBS)
-sim-bugs: $(BUILD)/sim.bug $(BUILD)/witness_runs
+	@tests/sim.sh runs sim $(BUILD) $(RUNS) $(SEED) $(JOBS)
+sim-bugs: $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/witness_runs
 	@tests/sim.sh bugs $(BUILD) $(JOBS)
+# The simulator of a cluster's whole life, which runs all of server/: make life RUNS=n SEED=first. REPLACES(name) in its files replaces a function.
+define life_simulator
+$(BUILD)/life.$(1): private WRAPPED := $(shell sed -n 's/^REPLACES(\(.*\));$$/\1/p' tests/life/*.c)
+$(BUILD)/life.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/life/*.c)) $(call archives,$(1),server) | $(LLHTTP)
+	$$(call link,$(1),$(LLHTTP) $$(NODE_LIBS))
+endef
+$(foreach f,rel san bug,$(eval $(call life_simulator,$(f))))
+life: $(BUILD)/life.rel $(BUILD)/life.san
+	@tests/sim.sh runs life $(BUILD) $(RUNS) $(SEED) $(JOBS)
 # Raft alone with a witness: a unit test without the sanitizers, with the injectable bugs. cmocka has no static library.
 $(BUILD)/witness_runs: private LDFLAGS_bug :=
 $(BUILD)/witness_runs: $(patsubst %,$(BUILD)/bug/tests/unit/raft/%.o,test_witness_runs cluster) $(call archives,bug,raft)

@@ -76,7 +76,8 @@ replica_await_cluster() {
 
 # Whether the folder has data of a replica that has not left the cluster and was not removed.
 replica_is_member() { # FOLDER
-    [ -e "$1/member/store.mdb" ] && [ ! -e "$1/left" ] && [ ! -e "$1/member/removed" ]
+    [ -e "$1/member/store.mdb" ] && [ ! -e "$1/left" ] && [ ! -e "$1/member/removed" ] &&
+        ! grep -qs '"phase":"removed"' "$1/member/state"
 }
 
 # Takes over the data of a member whose container has been removed, because compose gives the

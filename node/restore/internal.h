@@ -53,11 +53,11 @@ int restore_copy_store(const char *from, const char *to);
 struct mvcc_snapshot *restore_open_snapshot(const struct restore_store *s);
 
 /* ---- members.c ---- */
-/* Replaces the members in the store at `store`. With `is_new_cluster`, they
- * form a new cluster, so the cluster's version is deleted and will be
- * negotiated again. */
+/* Replaces the members in the store at `store`. With `ret_history_id` they form
+ * a new cluster: the cluster's version, witness and history are deleted, and
+ * the id of that history is returned; 0: it had none. */
 int restore_write_members(const char *store, const struct members *ms,
-                          bool is_new_cluster);
+                          uint64_t *ret_history_id);
 
 /* ---- map.c: maps a whole file into memory ---- */
 /* ERR_NOT_FOUND, ERR_IO. */

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "internal.h"
 #include "kvdb/kvdb.h"
+#include "lifecycle/lifecycle.h"
 
 struct edit {
     struct kvdb_job job;
@@ -48,7 +49,7 @@ static void stage_all(struct kvdb *db, const struct members *ms)
 }
 
 int restore_write_members(const char *store, const struct members *ms,
-                          bool is_new_cluster)
+                          uint64_t *ret_history_id)
 {
     const struct kvdb_config config = {.path = store};
     struct edit edit = {
@@ -59,7 +60,15 @@ int restore_write_members(const char *store, const struct members *ms,
         return restore_fail(err, "%s: %s", store, kvdb_error_text());
     }
     stage_all(db, ms);
-    if (is_new_cluster) {
+    if (ret_history_id) {
+        struct slice key = slice_str(LIFECYCLE_HISTORY_ROW), row;
+        char id[24] = "";
+        if (kvdb_get(db, KVDB_META, key, &row) == 0) {
+            snprintf(id, sizeof id, "%.*s", (int)row.size,
+                     (const char *)row.data);
+        }
+        *ret_history_id = strtoull(id, NULL, 16);
+        kvdb_stage_del(db, KVDB_META, key);
         kvdb_stage_del(db, KVDB_CLUSTER, slice_str("clusterVersion"));
         kvdb_stage_del(db, KVDB_META, slice_str("cofreWitness"));
     }

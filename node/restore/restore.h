@@ -16,9 +16,6 @@
 
 #include "base/slice.h"
 
-/* File beside the store, with the revision at which the restore ended. */
-#define RESTORE_MARK "restored"
-
 struct restore_options {
     const char *snapshot;
     const char *data_dir;

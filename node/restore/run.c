@@ -27,6 +27,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "internal.h"
+#include "lifecycle/lifecycle.h"
 #include "mvcc/mvcc.h"
 #include "replica/replica.h"
 #include "snapshot/snapshot.h"
@@ -181,17 +182,24 @@ static int restore_run_make_store(struct restore *r)
     if (err != 0) {
         return restore_run_explain(r, err);
     }
-    char text[32];
-    int size = snprintf(text, sizeof text, "%" PRId64 "\n", revision);
-    char *mark = mem_printf("%s/" RESTORE_MARK, r->part);
-    int number = file_put(mark, slice_of(text, (size_t)size));
-    free(mark);
-    if (number) {
-        return restore_fail(number == ENOSPC ? ERR_NO_SPACE : ERR_IO,
-                            "cannot write to %s: %s", r->part,
-                            strerror(number));
+    struct lifecycle state = {
+        .history.parting_revision = revision - r->o->bump_revision,
+        .restored_revision = revision,
+    };
+    err = restore_write_members(r->store, &r->members, &state.history.parent);
+    if (err) {
+        return err;
     }
-    return restore_write_members(r->store, &r->members, true);
+    struct buf json = BUF_INIT(1 << 20);
+    char *path = mem_printf("%s/" LIFECYCLE_FILE, r->part);
+    lifecycle_encode(&state, &json);
+    int number = file_put(path, buf_slice(&json));
+    free(path);
+    buf_release(&json);
+    return number ? restore_fail(number == ENOSPC ? ERR_NO_SPACE : ERR_IO,
+                                 "cannot write to %s: %s", r->part,
+                                 strerror(number))
+                  : 0;
 }
 
 /* ---- the log ---- */

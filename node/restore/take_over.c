@@ -258,7 +258,7 @@ static int restore_take_over_make_store(struct taking *t)
     int err = mvcc_restore(t->snapshot, store, &how, &revision);
     err = err ? restore_fail_snapshot(err, t->snapshot) : 0;
     if (err == 0 && !t->has_members) {
-        err = restore_write_members(store, &t->members, false);
+        err = restore_write_members(store, &t->members, NULL);
     }
     free(store);
     return err;

@@ -35,6 +35,14 @@ static const char *api_callbacks_cluster_version(void *ctx)
     return n->cluster_version;
 }
 
+static void api_callbacks_identify_history(void *ctx, Pbt__TimesResponse *r)
+{
+    const struct history *h = &((const struct node *)ctx)->state.history;
+    r->history_id = h->id;
+    r->parent_history_id = h->parent;
+    r->parting_revision = h->parting_revision;
+}
+
 /* An id consists of the member id, the start's time in ms and a counter, so ids
  * are unique across restarts. */
 static void api_callbacks_seed_request_ids(struct node *n)
@@ -156,6 +164,7 @@ int node_services_start(struct node *n)
                       .cluster_version = api_callbacks_cluster_version,
                       .downgrade = node_downgrade,
                       .times = node_times,
+                      .identify_history = api_callbacks_identify_history,
                       .log_times = node_log_times,
                       .query_history = node_query_history,
                       .ctx = n},

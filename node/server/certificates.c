@@ -288,21 +288,6 @@ struct tls *node_dial_tls(void *ctx, const struct url *url)
     return url->tls ? n->dial_tls : NULL;
 }
 
-bool node_get(struct node *n, const char *peer_url, const char *path,
-              uint64_t timeout_ms,
-              void (*done)(void *ctx, int err, int status,
-                           const char *cluster_id, struct slice body),
-              void *ctx)
-{
-    struct url url;
-    if (url_parse(peer_url, &url) != 0) {
-        return false;
-    }
-    peer_fetch(n->loop, &url, node_dial_tls(n, &url), "GET", path, NULL,
-               (struct slice){NULL, 0}, timeout_ms, done, ctx);
-    return true;
-}
-
 /* From now on, peers must have a certificate for the domain of the SRV records:
  * a forged record could name any host with a certificate of a public CA. Peers
  * that the log names may use their own host names. */

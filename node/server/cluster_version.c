@@ -125,9 +125,9 @@ static void cluster_version_query_member(struct node_cluster_version *v,
     struct version_query *q = &v->queries[v->query_count++];
     v->waiting++;
     q->round = v;
-    q->exchange = peer_fetch(v->node->loop, &url, node_dial_tls(v->node, &url),
-                             "GET", "/version", NULL, slice_of(NULL, 0),
-                             QUERY_TIMEOUT_MS, cluster_version_answered, q);
+    q->exchange =
+        node_fetch(v->node, &url, "GET", "/version", NULL, slice_of(NULL, 0),
+                   QUERY_TIMEOUT_MS, cluster_version_answered, q);
 }
 
 static void cluster_version_begin(struct node_cluster_version *v)

@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "internal.h"
+#include "proto/proto.h"
 
 void node_conf_of_members(const struct node *n, struct raft_conf_state *ret)
 {
@@ -186,6 +187,27 @@ static void conf_change(struct node *n, const struct member_change *c)
     }
 }
 
+bool node_propose_setting(struct node *n, const char *key, const char *value,
+                          struct replica_proposal *p)
+{
+    const struct member *self = members_find(&n->members, n->id);
+    if (self == NULL) {
+        return false;
+    }
+    struct buf json = BUF_INIT(1 << 20);
+    uint64_t request = node_next_request_id(n);
+    member_change_setting_json(self, key, value, &json);
+    *p = (struct replica_proposal){
+        .id = request,
+        .type = RAFT_ENTRY_CONF_CHANGE,
+        .data = proto_conf_change(request, RAFT_CONF_UPDATE_NODE, n->id,
+                                  buf_slice(&json)),
+        .done = p->done,
+    };
+    buf_release(&json);
+    return replica_propose_leading(n->replica, p) == 0;
+}
+
 /* An invalid entry ends the process, because other members may have been able
  * to apply it. */
 int node_conf_decode(const struct raft_entry *e, struct member_change *ret)
@@ -213,6 +235,10 @@ void node_apply_conf(struct node *n, const struct raft_entry *e,
         n->conf_index = e->index;
         conf_change(n, &c);
         node_stage_conf_state(n);
+        struct history history;
+        if (history_decode(c.history, &history) == 0) {
+            node_history_adopt(n, &history);
+        }
         if (c.raise_revision) {
             n->raised_index = e->index;
             mvcc_raise_revision(n->mvcc, c.raise_revision);

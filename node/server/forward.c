@@ -155,10 +155,9 @@ static void forward_attempt(void *ctx)
     }
     uint64_t now_ms = loop_now_ms(n->loop);
     uint64_t left = f->deadline_ms > now_ms ? f->deadline_ms - now_ms : 1;
-    struct peer_exchange *x =
-        peer_fetch(n->loop, &url, node_dial_tls(n, &url), "POST", f->path,
-                   f->body ? "application/protobuf" : NULL,
-                   bytes_slice(f->body), left, forward_answered, f);
+    struct peer_exchange *x = node_fetch(
+        n, &url, "POST", f->path, f->body ? "application/protobuf" : NULL,
+        bytes_slice(f->body), left, forward_answered, f);
     if (f->token) {
         peer_fetch_field(x, "Authorization", f->token);
     }

@@ -7,16 +7,18 @@
 #include "base/histogram.h"
 #include "base/unread.h"
 #include "config/config.h"
+#include "fetch.h"
 #include "flush_rule.h"
-#include "formation/formation.h"
 #include "grpc/grpc.h"
 #include "health.h"
+#include "history.h"
 #include "load/load.h"
 #include "net/net.h"
 #include "pages/pages.h"
 #include "peer/peer.h"
 #include "replica/replica.h"
 #include "server.h"
+#include "state.h"
 #include "wal/wal.h"
 #include "witness.h"
 
@@ -42,25 +44,16 @@ struct node_paths {
     char *store;   /* <member>/store.mdb */
     char *damaged; /* <member>/store.damaged.mdb: kept until the store is
                       repaired */
-    char *differs; /* <member>/store.differs: marks a store that must not be
-                      rebuilt from the log */
     char *blank; /* <member>/store.new.blank.mdb: empty, open while the store is
                     missing */
-    char *incoming; /* <member>/store.new.mdb: a snapshot being installed */
-    char *snap;     /* <member>/snap: snapshots being received */
-    char *removed;  /* <member>/removed: the cluster has removed this member */
-    char *times;    /* <member>/times: the time of each revision */
-    char *callers;  /* <member>/callers: the client of each change */
-    char *witness;  /* <member>/witness: see witness_seen.c */
+    char *incoming;    /* <member>/store.new.mdb: a snapshot being installed */
+    char *snap;        /* <member>/snap: snapshots being received */
+    char *times;       /* <member>/times: the time of each revision */
+    char *callers;     /* <member>/callers: the client of each change */
+    char *witness;     /* <member>/witness: see witness_seen.c */
     char *member_list; /* <member>/members: peers that can send a store */
-    char *formation;   /* <data-dir>/formation: see node_host.volume */
-    char *restored;    /* <member>/restored: see repair/restored.c */
-    char *outdated; /* <member>/outdated: the log lacks entries that this member
-                       has acknowledged; it is to be replaced */
-    char *yields;   /* <data-dir>/yields: this node gives its data up to join
-                       another cluster, see form_yield() */
-    char *replaced; /* <member>/replaced: progress of a replacement, see
-                       replace.h */
+    char *state;       /* <member>/state: see state.h */
+    char *early_state; /* <data-dir>/state: the same before <member> exists */
 };
 
 /* Repair of a damaged store: see mend.h. */
@@ -94,20 +87,15 @@ struct node_repair {
 
 /* Replacement of this member after its log was damaged: see replace.h. */
 struct node_replace {
-    bool is_under_way; /* until the new member has been promoted */
-    bool was_voter;    /* else it stays a learner */
     bool is_requesting;
     uint64_t next_request_ms;
 };
 
 /* Identity and neighbours of this host; see formation/formation.h. */
 struct node_host {
-    struct formation_volumes founders;
-    uint64_t process; /* random, new at each start */
-    uint64_t volume;  /* random, kept in paths.formation; 0: there is none */
+    uint64_t process;     /* random, new at each start */
     bool log_was_written; /* at start, the log had writes that were not applied
                              yet */
-    int64_t restored_revision; /* `snapshot restore` ended there; 0: none */
     /* NULL without --initial-cluster-state=auto. */
     struct node_neighbours *neighbours;
 };
@@ -138,6 +126,8 @@ struct node {
     struct loop *loop;
     uint64_t id;
     uint64_t cluster_id;
+    struct lifecycle state;
+    struct node_history *history; /* NULL: before its first use */
 
     uint32_t io_threads;
     struct wal *wal;
@@ -237,13 +227,12 @@ struct node {
     } removal;
     int exit_status;
     int signal;
-    uv_signal_t on_term, on_int;
-    struct loop_signals start_signals; /* until on_term and on_int are set */
+    bool is_started; /* a signal stops the member in order */
 
     struct node_health health;
     struct node_witness *witness;
     struct node_notes *witness_seen; /* NULL: --witness is not set */
-    struct node_witness_support witness_support;
+    struct witness_verify witness_verify;
     struct node_publish *publish;
     struct node_cluster_version *version;
     struct node_corruption *corruption;
@@ -279,7 +268,7 @@ struct node {
     uint32_t method_count;
 };
 
-/* boot.c: opens log and store, and creates the replica, as the configuration
+/* start.c: opens log and store, and creates the replica, as the configuration
  * says. Logs every error; on failure the process must exit with status 1. */
 int node_boot(struct node *n);
 /* boot_replica.c: call it when the entries known to be committed are applied. A
@@ -329,6 +318,8 @@ void node_hooks_start(struct node *n);
 void node_hooks_tick(struct node *n);
 void node_hooks_stop(struct node *n);
 void node_metrics_hooks(struct node *n, struct buf *out);
+/* random.c: never returns 0. */
+uint64_t node_random(void);
 /* threads.c */
 /* Sets n->io_threads. False: the system allows fewer threads than a start
  * needs; that has been logged. */
@@ -364,6 +355,10 @@ int node_admin_start(struct node *n);
  */
 void node_apply_conf(struct node *n, const struct raft_entry *e,
                      struct replica_proposal *p);
+/* Proposes member_change_setting_json(); the caller has set p->done. False:
+ * this member does not lead, or the change has to wait. */
+bool node_propose_setting(struct node *n, const char *key, const char *value,
+                          struct replica_proposal *p);
 /* Ends the process when the entry is invalid. The caller releases ret->member.
  */
 int node_conf_decode(const struct raft_entry *e, struct member_change *ret);
@@ -473,7 +468,7 @@ void node_recent_free(struct node *n); /* after replica_stop() */
 /* The callback of `admin`. */
 void node_recent_json(void *ctx, struct buf *out);
 /* neighbours.c: the expected hosts that are not members of this cluster */
-#define NODE_HOST_PATH "/cofre/host"
+#define NODE_HOST_PATH PEER_HOST_PATH
 void node_host_answer(struct node *n, struct peer_request *rq);
 void node_neighbours_start(struct node *n);
 void node_neighbours_stop(struct node *n);
@@ -513,7 +508,8 @@ void node_committed_answer(struct node *n, struct slice body,
 void node_removed(void *ctx);
 /* The same, as soon as a majority of the remaining voters has the removal. */
 void node_removed_soon(struct node *n);
-/* stop.c: from now on SIGTERM and SIGINT call node_stop(). */
+/* stop.c: from now on SIGTERM and SIGINT end a start that waits, and call
+ * node_stop() once n->is_started. */
 void node_signals_start(struct node *n);
 /* Transfers the leadership, then node_stop_clients(). */
 void node_stop(struct node *n);
@@ -574,13 +570,6 @@ void node_tls_for_discovered(struct node *n);
 void node_release_certificates(struct node *n);
 /* TLS settings for a connection to a peer's URL; NULL: plain. */
 struct tls *node_dial_tls(void *node, const struct url *url);
-/* Sends a GET to another host, see peer_fetch(). False: the URL is invalid, and
- * `done` is not called. */
-bool node_get(struct node *n, const char *peer_url, const char *path,
-              uint64_t timeout_ms,
-              void (*done)(void *ctx, int err, int status,
-                           const char *cluster_id, struct slice body),
-              void *ctx);
 void node_metrics_certificates(struct node *n, struct buf *out);
 
 /* listen.c */

@@ -12,6 +12,7 @@ int main(int argc, char **argv)
 {
     struct config c;
     int status = 1;
+    loop_end_at_signals(false);
     program_setup();
     /* If the log goes to a pipe, its reader may end before the node does. */
     signal(SIGPIPE, SIG_IGN);

@@ -88,7 +88,6 @@ void node_member_status(void *ctx, const char *token, uint64_t id,
     }
     struct status_request *q = mem_alloc(sizeof *q);
     *q = (struct status_request){n, done, done_ctx};
-    peer_fetch(n->loop, &url, node_dial_tls(n, &url), "GET", NODE_STATUS_PATH,
-               NULL, (struct slice){NULL, 0}, TIMEOUT_MS,
-               member_status_answered, q);
+    node_fetch(n, &url, "GET", NODE_STATUS_PATH, NULL, (struct slice){NULL, 0},
+               TIMEOUT_MS, member_status_answered, q);
 }

@@ -15,7 +15,6 @@
 #include <time.h>
 
 #include "base/err.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "internal.h"
@@ -75,14 +74,16 @@ static struct formation_report neighbours_own_report(struct node *n)
     struct formation_report r = {
         .state = FORMATION_MEMBER,
         .process = n->host.process,
-        .volume = n->host.volume,
-        .founders = n->host.founders,
+        .volume = n->state.volume,
+        .founders = n->state.founders,
         .member_id = n->id,
+        .knows_histories = true,
+        .history = n->state.history,
         .members = *node_known_members(n),
         .has_leader = replica_has_leader(n->replica),
         .was_written = node_was_written(n),
         .revision = n->mvcc ? mvcc_revision(n->mvcc) : 0,
-        .restored_revision = n->host.restored_revision,
+        .restored_revision = n->state.restored_revision,
         .changed_s = last.to_s,
     };
     r.members.cluster_id = n->cluster_id;
@@ -115,9 +116,11 @@ static void neighbours_log_conflict(const struct neighbour *o,
               "clusters have data",
               LOG_STR("host", o->host->name),
               LOG_ID("its-cluster-id", r->members.cluster_id),
+              LOG_ID("its-history-id", r->history.id),
               LOG_INT("its-revision", r->revision),
               LOG_STR("its-last-change", changed),
               LOG_ID("cluster-id", n->cluster_id),
+              LOG_ID("history-id", node_history_id(n)),
               LOG_INT("revision", mvcc_revision(n->mvcc)),
               LOG_STR("what-to-do",
                       "on each host whose data are to give way, run: "
@@ -141,7 +144,7 @@ static void neighbours_give_way(struct neighbour *o)
              "cluster has no data: restarts to join that of the host",
              LOG_STR("host", o->host->name),
              LOG_ID("cluster-id", n->cluster_id));
-    if (file_mark(n->paths.yields) == 0) {
+    if (node_state_enter(n, LIFECYCLE_YIELDING) == 0) {
         n->restarts = true;
         node_stop(n);
     }
@@ -279,6 +282,15 @@ static void neighbours_end_request(struct node *n)
     }
 }
 
+static bool neighbours_may_log_move(struct node *n)
+{
+    uint64_t *logged_ms = &n->host.neighbours->move.logged_ms;
+    uint64_t now = loop_now_ms(n->loop);
+    bool is_due = *logged_ms == 0 || now - *logged_ms >= LOG_INTERVAL_MS;
+    *logged_ms = is_due ? now : *logged_ms;
+    return is_due;
+}
+
 static void neighbours_on_old_url(void *ctx, int err, int status,
                                   const char *cluster_id, struct slice body)
 {
@@ -286,13 +298,10 @@ static void neighbours_on_old_url(void *ctx, int err, int status,
     struct node_neighbours *all = n->host.neighbours;
     struct formation_report r;
     if (err == 0 && status == 200 && formation_report_decode(body, &r) == 0) {
-        uint64_t now = loop_now_ms(n->loop);
         if (r.member_id == n->id && r.process != n->host.process &&
             r.members.cluster_id == n->cluster_id) {
             all->move.is_refused = true;
-            if (all->move.logged_ms == 0 ||
-                now - all->move.logged_ms >= LOG_INTERVAL_MS) {
-                all->move.logged_ms = now;
+            if (neighbours_may_log_move(n)) {
                 log_error(
                     "another process runs as this member at its former address",
                     LOG_ID("local-member-id", n->id),
@@ -348,13 +357,37 @@ static bool neighbours_has_moved(const struct node *n, const struct member *m)
     return own->count != m->peer_url_count;
 }
 
+/* A volume that was moved to another member's host cannot get that member's URL
+ * while it is listed. */
+static bool neighbours_is_url_taken(struct node *n)
+{
+    const struct url_list *own = &n->config->initial_advertise_peer_urls;
+    const struct member *other = NULL;
+    for (uint32_t i = 0; i < n->members.count; i++) {
+        const struct member *m = &n->members.list[i];
+        other = m->id != n->id && member_has_url(m, own->urls[0]) ? m : other;
+    }
+    if (other && neighbours_may_log_move(n)) {
+        char *command = mem_printf("if its data are gone for good, run: "
+                                   "cofrectl member remove %" PRIx64,
+                                   other->id);
+        log_error("this member runs at the peer URL of another member",
+                  LOG_ID("local-member-id", n->id),
+                  LOG_STR("peer-url", own->urls[0]),
+                  LOG_STR("what-to-do", command));
+        free(command);
+    }
+    return other != NULL;
+}
+
 static void neighbours_check_urls(struct node *n)
 {
     struct node_neighbours *all = n->host.neighbours;
     const struct url_list *own = &n->config->initial_advertise_peer_urls;
     const struct member *self = members_find(&n->members, n->id);
     if (all->move.is_under_way || self == NULL || self->peer_url_count == 0 ||
-        !replica_has_leader(n->replica) || !neighbours_has_moved(n, self)) {
+        !replica_has_leader(n->replica) || !neighbours_has_moved(n, self) ||
+        neighbours_is_url_taken(n)) {
         return;
     }
     all->move.is_under_way = true;
@@ -407,7 +440,10 @@ static void neighbours_on_tick(void *ctx)
     }
     neighbours_set_plain(n);
     neighbours_check_urls(n);
-    neighbours_poll(n);
+    /* A member that is joining cannot know whether its cluster has data. */
+    if (n->has_joined) {
+        neighbours_poll(n);
+    }
 }
 
 void node_neighbours_start(struct node *n)

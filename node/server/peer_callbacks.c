@@ -94,6 +94,8 @@ void node_peers_start(struct node *n)
                       .removed = peer_removed,
                       .is_removed = peer_is_removed,
                       .other_cluster = peer_other_cluster,
+                      .history = node_history_text,
+                      .compare_history = node_history_compare,
                       .members_json = node_members_json,
                       .version_json = node_version_json,
                       .request = node_peer_request,

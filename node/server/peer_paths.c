@@ -58,6 +58,8 @@ static void peer_paths_answer_renewal(struct peer_request *rq, int64_t id,
 {
     if (err == ERR_LEASE_NOT_FOUND || err == ERR_AGAIN) {
         node_answer(rq, 404, "lease not found\n");
+    } else if (err == ERR_BUSY) { /* the follower repeats the request */
+        node_answer(rq, 503, "the renewal is not committed yet\n");
     } else if (err) {
         node_answer(rq, 400, "not a primary lessor\n");
     } else {
@@ -283,7 +285,7 @@ void node_peer_request(void *ctx, const char *method, const char *path,
     } else if (strcmp(path, NODE_HOST_PATH) == 0 && !post) {
         node_host_answer(n, rq);
     } else if (strcmp(path, NODE_WITNESS_PATH) == 0 && !post) {
-        node_answer(rq, 200, "supported\n");
+        node_witness_verify_answer(n, body, rq);
     } else if (strcmp(path, "/downgrade/enabled") == 0 && !post) {
         node_answer(rq, 200, "false");
     } else {

@@ -68,9 +68,9 @@ void node_query_history(void *ctx, const ProtobufCMessage *request,
         if (m->id != n->id && m->peer_url_count &&
             url_parse(m->peer_urls[0], &url) == 0) {
             q->pending++;
-            peer_fetch(n->loop, &url, node_dial_tls(n, &url), "POST",
-                       NODE_HISTORY_PATH, protobuf_type, bytes_slice(body),
-                       ANSWER_TIMEOUT_MS, query_history_answered, q);
+            node_fetch(n, &url, "POST", NODE_HISTORY_PATH, protobuf_type,
+                       bytes_slice(body), ANSWER_TIMEOUT_MS,
+                       query_history_answered, q);
         }
     }
     bytes_unref(body);

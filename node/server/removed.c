@@ -3,10 +3,7 @@
  * would start elections and serve stale data. First it sends the entry of the
  * removal to the remaining voters, until a majority has it: see committed.c.
  */
-#include <string.h>
-
 #include "base/err.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "internal.h"
 
@@ -30,12 +27,7 @@ void node_removed(void *ctx)
     log_warn("data-dir used by this member must be removed",
              LOG_STR("data-dir", n->config->data_dir));
     /* With --initial-cluster-state=auto the next start sets the data aside. */
-    int number = file_mark(n->paths.removed);
-    if (number) {
-        log_warn("cannot create the mark of this member's removal",
-                 LOG_STR("path", n->paths.removed),
-                 LOG_STR("error", strerror(number)));
-    }
+    node_state_enter(n, LIFECYCLE_REMOVED);
     n->exit_status = 0;
     node_stop_clients(n);
 }
@@ -67,9 +59,8 @@ static void removed_send_entries(struct node *n,
     node_committed_encode(n, &m, &body);
     raft_message_release(&m);
     other->is_informing = true;
-    peer_fetch(n->loop, &url, node_dial_tls(n, &url), "POST", PEER_ENTRIES_PATH,
-               "application/octet-stream", buf_slice(&body), REQUEST_TIMEOUT_MS,
-               removed_on_answer, other);
+    node_fetch(n, &url, "POST", PEER_ENTRIES_PATH, "application/octet-stream",
+               buf_slice(&body), REQUEST_TIMEOUT_MS, removed_on_answer, other);
     buf_release(&body);
 }
 

@@ -5,6 +5,7 @@
  */
 
 #include "audit.h"
+#include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "server/repair/corruption.h"
@@ -48,6 +49,7 @@ static void run_on_tick(void *ctx)
         node_hooks_tick(n);
         node_recent_tick(n, now);
         node_publish_check(n);
+        node_history_tick(n, now);
     }
     admin_tick(n->admin, now);
     logfile_tick();
@@ -191,10 +193,8 @@ static int server_start(struct node *n)
     node_measures_new(n);
     int err = node_read_certificates(n);
     err = err ? err : run_read_auth_token(n);
-    loop_stop_on_signals(n->loop, &n->start_signals);
-    err = err ? err : node_form(n);
+    node_signals_start(n);
     err = err ? err : node_boot(n);
-    err = err ? err : node_formed(n);
     if (err) {
         return err;
     }
@@ -213,7 +213,12 @@ static int server_start(struct node *n)
     if (err) {
         return err;
     }
-    node_signals_start(n);
+    /* A signal that has arrived meanwhile stops the member in the first pass.
+     */
+    n->is_started = true;
+    if (HAS_BUG(LIFE_SIGNAL_LOST)) {
+        n->signal = loop_caught_signal();
+    }
     node_corruption_new(n);
     /* Apply the entries known to be committed: the first entries of a new
      * member name the members. */
@@ -238,6 +243,7 @@ static void run_close(struct node *n)
     }
     node_hooks_stop(n);
     node_witness_stop(n);
+    node_history_stop(n);
     node_times_close(n);
     node_audit_close(n);
     node_callers_close(n);

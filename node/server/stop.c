@@ -154,26 +154,25 @@ void node_stop(struct node *n)
     timer_start(s->timer, TRANSFER_POLL_MS, TRANSFER_POLL_MS);
 }
 
-static void stop_on_signal(uv_signal_t *h, int signal)
+static void stop_on_signal(void *ctx)
 {
-    struct node *n = h->data;
-    if (n->signal || n->stopping) {
+    struct node *n = ctx;
+    if (n->signal) {
         return;
     }
-    n->signal = signal;
-    log_info("received signal; shutting down",
-             LOG_STR("signal", signal == SIGTERM ? "terminated" : "interrupt"));
-    node_stop(n);
+    /* Also a member that stops in order to restart must end. */
+    n->signal = loop_caught_signal();
+    if (!n->is_started) {
+        loop_stop(n->loop);
+    } else if (!n->stopping && !n->restarts) {
+        log_info("received signal; shutting down",
+                 LOG_STR("signal",
+                         n->signal == SIGTERM ? "terminated" : "interrupt"));
+        node_stop(n);
+    }
 }
 
 void node_signals_start(struct node *n)
 {
-    uv_loop_t *uv = loop_uv(n->loop);
-    uv_signal_stop(&n->start_signals.on_term);
-    uv_signal_stop(&n->start_signals.on_int);
-    n->on_term.data = n->on_int.data = n;
-    uv_signal_init(uv, &n->on_term);
-    uv_signal_init(uv, &n->on_int);
-    uv_signal_start(&n->on_term, stop_on_signal, SIGTERM);
-    uv_signal_start(&n->on_int, stop_on_signal, SIGINT);
+    loop_catch_signals(waker_new(n->loop, stop_on_signal, n));
 }

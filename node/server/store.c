@@ -189,6 +189,9 @@ int node_store_open(struct node *n)
     if (err == 0) {
         err = store_read_downgrade(n);
     }
+    if (err == 0) {
+        node_history_stage(n);
+    }
     if (err == 0 && n->lessor == NULL) {
         int64_t ticks = (int64_t)(n->config->election_timeout_ms /
                                   n->config->heartbeat_interval_ms);

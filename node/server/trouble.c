@@ -6,5 +6,6 @@ const char *node_trouble(void *ctx)
 {
     struct node *n = ctx;
     const char *trouble = node_neighbours_trouble(n);
+    trouble = trouble ? trouble : node_history_trouble(n);
     return trouble ? trouble : node_witness_trouble(n);
 }

@@ -1,11 +1,6 @@
-/*
- * The witness of --witness: passes Raft's requests to its storage, and adds or
- * removes it, which is a change of the configuration like any other. The leader
- * adds it when the number of voters is even and all of them respond, and
- * removes it when their number is odd, or when the storage has lost its state.
- * It never counts towards a majority before the change is applied.
- */
-#include "witness/witness.h"
+/* The witness of --witness: passes Raft's requests to its storage, checks the
+ * storage, and reports its trouble. witness_upkeep.c has the leader's part. */
+#include "witness_internal.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -13,51 +8,16 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "base/table.h"
 #include "base/text.h"
-#include "internal.h"
-#include "proto/proto.h"
 
 enum {
     /* Election timeouts between two checks of the storage: a minute. After a
      * failure the pause begins at one, and doubles up to this number. */
     WITNESS_CHECK_INTERVAL = 60,
-    WITNESS_TROUBLE_MAX = 600,
 };
 
-/* When a request to the storage is due. */
-struct witness_schedule {
-    uint64_t last_ms; /* time of the previous request */
-    uint32_t pause;   /* election timeouts after it; 0: due at once */
-    uint32_t failures_in_row;
-};
-
-struct node_witness {
-    struct node *node;
-    struct witness *storage; /* NULL: --witness is not set */
-    struct replica_proposal proposal;
-    bool is_proposing;
-    bool is_creating;
-    uint64_t next_ms; /* next call of witness_upkeep() */
-    struct witness_schedule check, creation;
-    uint64_t checked_id; /* the configured witness at the last check */
-    /* Why this leader could not create a witness; NULL: it has not failed. */
-    char *creation_error;
-    /* The last check has found no state of the configured witness. */
-    bool is_missing;
-    bool is_reachable;
-    struct raft_witness_request record; /* the last one that was granted */
-    /* The state because of which the witness has refused its vote. */
-    struct raft_witness_state newer;
-    bool was_recommended; /* the log has recommended a witness */
-    char *reported;       /* the trouble that was logged last; NULL: none */
-    char *place;          /* --witness without a password */
-    char trouble[WITNESS_TROUBLE_MAX]; /* see node_witness_trouble() */
-};
-
-/* Whether the request is due; if so, the caller must make it. */
-static bool witness_schedule_take(struct witness_schedule *s,
-                                  const struct node *n, uint64_t now_ms)
+bool witness_schedule_take(struct witness_schedule *s, const struct node *n,
+                           uint64_t now_ms)
 {
     if (now_ms < s->last_ms + s->pause * n->config->election_timeout_ms) {
         return false;
@@ -67,7 +27,7 @@ static bool witness_schedule_take(struct witness_schedule *s,
     return true;
 }
 
-static void witness_schedule_retry(struct witness_schedule *s)
+void witness_schedule_retry(struct witness_schedule *s)
 {
     s->pause = 1U << s->failures_in_row;
     if (s->pause < WITNESS_CHECK_INTERVAL) {
@@ -81,6 +41,11 @@ bool node_witness_is_needed(const struct node *n)
 {
     uint32_t voters = raft_conf(replica_raft(n->replica))->voter_count;
     return n->config->witness[0] && voters > 0 && voters % 2 == 0;
+}
+
+struct witness *node_witness_storage(struct node *n)
+{
+    return n->witness ? n->witness->storage : NULL;
 }
 
 /* ---- Raft's requests ---- */
@@ -107,16 +72,12 @@ static const char *witness_trouble(const struct node_witness *w)
         const char *error = witness_error(w->storage);
         return error ? error : "no response";
     }
-    if (n->members.witness == 0) {
-        bool lacks_support =
-            replica_status(n->replica)->role == RAFT_LEADER &&
-            members_find(&n->members, n->witness_support.lacking);
-        return lacks_support ? "a member is an etcd, or an older version of "
-                               "cofre; the log names it"
-                             : w->creation_error;
+    if (n->members.witness == 0 || !w->is_missing) {
+        return w->creation_error;
     }
-    if (!w->is_missing) {
-        return NULL;
+    if (w->is_recovered) {
+        return "another member has continued alone by a forced recovery; this "
+               "member joins it when they are connected";
     }
     return witness_is_revoked(w->storage)
                ? "its storage was restored from an older copy; it is replaced "
@@ -125,8 +86,7 @@ static const char *witness_trouble(const struct node_witness *w)
                  "use the same storage?";
 }
 
-/* Logs each cause of trouble once, and its end. */
-static void witness_log(struct node_witness *w)
+void witness_log(struct node_witness *w)
 {
     const char *trouble = witness_trouble(w);
     if (trouble && (w->reported == NULL || strcmp(trouble, w->reported) != 0)) {
@@ -173,8 +133,9 @@ static void witness_explain_waiting(struct node_witness *w,
         strftime(since, sizeof since, "%Y-%m-%dT%H:%M:%SZ",
                  gmtime_r(&at, &utc));
     }
-    uint64_t entries =
-        s->set_index > now->last_index ? s->set_index - now->last_index : 1;
+    uint64_t index =
+        s->set_index > s->commit_index ? s->set_index : s->commit_index;
+    uint64_t entries = index > now->last_index ? index - now->last_index : 1;
     snprintf(w->trouble, sizeof w->trouble,
              "the witness makes this member wait for %s, which has newer data "
              "since %s or earlier, at least %" PRIu64
@@ -184,10 +145,13 @@ static void witness_explain_waiting(struct node_witness *w,
     buf_release(&names);
 }
 
-/* Notes the result of a check, or of a request that has read the state. */
-static void witness_note_storage(struct node_witness *w, bool is_reachable,
-                                 bool is_missing)
+void witness_note_storage(struct node_witness *w, bool is_reachable,
+                          uint64_t id, const struct raft_witness_state *state)
 {
+    bool is_missing = is_reachable && id != 0 &&
+                      id == w->node->members.witness &&
+                      (state == NULL || state->id != id);
+    w->is_recovered = is_missing && state && state->revoked == id;
     w->is_reachable = is_reachable;
     w->is_missing = is_missing;
     if (!is_reachable || is_missing) {
@@ -212,8 +176,7 @@ static void witness_on_answered(void *ctx,
     } else if (answer == RAFT_WITNESS_GRANTED && is_record) {
         w->record = *rq;
     }
-    witness_note_storage(w, answer != RAFT_WITNESS_FAILED,
-                         answer == RAFT_WITNESS_MISSING);
+    witness_note_storage(w, answer != RAFT_WITNESS_FAILED, rq->witness, state);
     replica_witness_answered(w->node->replica, rq, answer,
                              state ? state->term : 0);
 }
@@ -252,122 +215,35 @@ bool node_witness_is_available(const struct node *n)
     return n->members.witness != 0 && witness_trouble(n->witness) == NULL;
 }
 
-/* ---- changes of the configuration ---- */
+/* ---- revocation by a forced recovery ---- */
 
-static void witness_on_applied(struct replica_proposal *p, int err)
-{
-    struct node_witness *w = container_of(p, struct node_witness, proposal);
-    w->is_proposing = false;
-}
-
-static void witness_propose(struct node_witness *w, uint64_t id)
-{
-    struct node *n = w->node;
-    const struct member *self = members_find(&n->members, n->id);
-    if (self == NULL || w->is_proposing) {
-        return;
-    }
-    struct buf json = BUF_INIT(1 << 20);
-    uint64_t request = node_next_request_id(n);
-    member_change_witness_json(self, id, &json);
-    w->proposal = (struct replica_proposal){
-        .id = request,
-        .type = RAFT_ENTRY_CONF_CHANGE,
-        .data = proto_conf_change(request, RAFT_CONF_UPDATE_NODE, n->id,
-                                  buf_slice(&json)),
-        .done = witness_on_applied,
-    };
-    buf_release(&json);
-    w->is_proposing = true;
-    if (replica_propose_leading(n->replica, &w->proposal) != 0) {
-        w->is_proposing = false; /* the next upkeep tries again */
-    }
-}
-
-/* `error` is NULL after a success, and when this member stops leading. */
-static void witness_note_creation(struct node_witness *w, const char *error)
-{
-    free(w->creation_error);
-    w->creation_error = error ? mem_strdup(error) : NULL;
-    if (error == NULL) {
-        w->creation = (struct witness_schedule){0};
-    }
-    witness_log(w);
-}
-
-static void witness_on_created(void *ctx, uint64_t id, int err)
+static void witness_on_revoked(void *ctx, int err)
 {
     struct node_witness *w = ctx;
-    w->is_creating = false;
-    if (err == 0) {
-        w->is_reachable = true;
-        witness_note_creation(w, NULL);
-        witness_propose(w, id);
+    struct node *n = w->node;
+    w->is_revoking = false;
+    if (err) {
+        const char *error = witness_error(w->storage);
+        witness_schedule_retry(&w->revocation);
+        log_warn("cannot revoke the witness yet; do not start the removed "
+                 "members, which could lead with it",
+                 LOG_STR("witness", w->place),
+                 LOG_STR("error", error ? error : "no response"));
         return;
     }
-    witness_schedule_retry(&w->creation);
-    if (err == ERR_REFUSED) {
-        log_warn("the storage has the witness of an earlier or another "
-                 "cluster; it will be replaced",
-                 LOG_STR("witness", w->place));
-    } else {
-        const char *error = witness_error(w->storage);
-        witness_note_creation(w, error ? error : "no response");
-    }
+    log_info("revoked the witness of the cluster before the recovery",
+             LOG_ID("witness-id", n->state.revoked_witness));
+    n->state.revoked_witness = 0;
+    node_state_save(n);
 }
 
-/* An odd number that no earlier witness of this cluster has had: a leader
- * creates at most one witness at the same last index. */
-static uint64_t witness_new_id(const struct node *n)
-{
-    const struct raft_status *now = replica_status(n->replica);
-    return table_hash_u64(n->id ^ now->term, now->last_index) | 1;
-}
-
-/* The number of voters; *ret_respond: all of them respond to this leader. */
-static uint32_t witness_count_voters(const struct node *n, bool *ret_respond)
-{
-    struct raft_progress all[MEMBERS_MAX];
-    uint32_t count = replica_progress(n->replica, all, MEMBERS_MAX);
-    uint32_t voters = 0, silent = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        voters += !all[i].is_learner;
-        silent += !all[i].is_learner && all[i].is_silent;
-    }
-    *ret_respond = silent == 0;
-    return voters;
-}
-
-static void witness_upkeep(struct node_witness *w, uint64_t now_ms)
+static void witness_revoke_if_due(struct node_witness *w, uint64_t now_ms)
 {
     struct node *n = w->node;
-    bool all_respond;
-    uint32_t voters = witness_count_voters(n, &all_respond);
-    bool is_wanted =
-        node_witness_is_needed(n) && !replica_removes_witness(n->replica);
-    /* A change needs a majority in which the witness may not count. */
-    if (!all_respond || w->is_proposing || w->is_creating ||
-        raft_conf_change_pending(replica_raft(n->replica))) {
-        return;
-    }
-    if (n->members.witness != 0 && (!is_wanted || w->is_missing)) {
-        log_info(is_wanted ? "the witness has lost its state; it is replaced"
-                           : "the witness is removed from the cluster",
-                 LOG_ID("witness-id", n->members.witness));
-        witness_propose(w, 0);
-    } else if (n->members.witness == 0 && voters == 2 && w->storage == NULL &&
-               !w->was_recommended) {
-        w->was_recommended = true;
-        log_info("writes stop if one of the two members fails; a witness "
-                 "prevents that",
-                 LOG_STR("what-to-do", "set --witness on both to storage that "
-                                       "both reach"));
-    } else if (n->members.witness == 0 && is_wanted &&
-               node_witness_is_supported(n) &&
-               witness_schedule_take(&w->creation, n, now_ms)) {
-        w->is_creating = true;
-        witness_create(w->storage, witness_new_id(n),
-                       replica_status(n->replica)->term);
+    if (n->state.revoked_witness && !w->is_revoking &&
+        witness_schedule_take(&w->revocation, n, now_ms)) {
+        w->is_revoking = true;
+        witness_revoke(w->storage, n->state.revoked_witness);
     }
 }
 
@@ -377,11 +253,8 @@ static void witness_on_checked(void *ctx, int err,
                                const struct raft_witness_state *state)
 {
     struct node_witness *w = ctx;
-    uint64_t id = w->checked_id;
-    witness_note_storage(w, err == 0,
-                         err == 0 && id != 0 &&
-                             id == w->node->members.witness &&
-                             (state == NULL || state->id != id));
+    witness_note_storage(w, err == 0, w->checked_id, state);
+    node_witness_verify_checked(w->node, state);
 }
 
 static void witness_check_storage(struct node_witness *w, uint64_t now_ms)
@@ -394,11 +267,24 @@ static void witness_check_storage(struct node_witness *w, uint64_t now_ms)
         w->check = (struct witness_schedule){0};
         w->is_missing = false;
     }
+    const struct raft_status *now = replica_status(n->replica);
+    bool all_respond = false;
+    witness_count_voters(n, &all_respond);
+    bool stamps = now->role == RAFT_LEADER && n->members.witness != 0 &&
+                  all_respond && !now->uses_witness;
+    if (stamps && w->activity != WITNESS_IDLE) {
+        return;
+    }
+    if (stamps && witness_is_unverified(w)) {
+        w->check.pause = 0;
+    }
     if (!witness_schedule_take(&w->check, n, now_ms)) {
         return;
     }
-    const struct raft_status *now = replica_status(n->replica);
-    if (now->uses_witness) {
+    now = replica_status(n->replica);
+    if (stamps) {
+        witness_stamp(w->storage, witness_new_stamp(w, n->members.witness));
+    } else if (now->uses_witness) {
         /* The other member reports by this index how much it lacks, should it
          * return alone. */
         w->record.index = now->last_index;
@@ -416,7 +302,11 @@ void node_witness_tick(struct node *n, uint64_t now_ms)
     }
     if (w->storage) {
         witness_tick(w->storage, now_ms);
+        witness_revoke_if_due(w, now_ms);
         witness_check_storage(w, now_ms);
+        if (w->activity == WITNESS_VERIFYING) {
+            witness_continue_verifying(w);
+        }
         node_witness_seen_save(n);
     }
     if (now_ms < w->next_ms) {
@@ -437,6 +327,8 @@ int node_witness_start(struct node *n)
         .answered = witness_on_answered,
         .created = witness_on_created,
         .checked = witness_on_checked,
+        .stamped = witness_on_stamped,
+        .revoked = witness_on_revoked,
         .ctx = w,
     };
     char *why = NULL;
@@ -444,6 +336,10 @@ int node_witness_start(struct node *n)
     w->is_reachable = true;
     n->witness = w;
     if (n->config->witness[0] == '\0') {
+        if (n->state.revoked_witness) {
+            log_warn("cannot revoke the witness without --witness; do not "
+                     "start the removed members, which could lead with it");
+        }
         return 0;
     }
     w->place = text_url_without_user(n->config->witness);

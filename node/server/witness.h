@@ -11,11 +11,34 @@ struct node;
 /* Key of the witness's id, in hexadecimal, in KVDB_META; absent without one. */
 #define NODE_WITNESS_ROW "cofreWitness"
 
-struct node_witness_support {
-    uint64_t ids[MEMBERS_MAX]; /* voters that support a witness */
-    uint32_t count;
-    uint64_t requested; /* the voter that is being queried; 0: none */
-    uint64_t lacking;   /* a voter that does not support it; 0: none */
+struct peer_request;
+struct witness;
+struct witness_stamp;
+
+enum witness_verify_result {
+    WITNESS_VERIFY_PENDING,
+    WITNESS_VERIFY_SAME,        /* all voters have read the nonce */
+    WITNESS_VERIFY_COPY,        /* one has this witness with another nonce */
+    WITNESS_VERIFY_MISSING,     /* one has not found this witness */
+    WITNESS_VERIFY_UNSUPPORTED, /* one is an etcd, or an older cofre */
+    WITNESS_VERIFY_SILENT,      /* one has not answered */
+};
+
+/* Private to witness_verify.c. */
+struct witness_verify {
+    uint64_t id, nonce;
+    uint64_t began_ms, next_ms;
+    uint64_t member_id; /* the voter that was asked last; 0: none yet */
+    bool is_confirmed;  /* that voter has read the nonce */
+    bool is_requesting;
+    bool is_outdated; /* the request under way is for an earlier nonce */
+    enum witness_verify_result result;
+    /* The leader's last request to this member. */
+    struct witness_verify_read {
+        uint64_t id, nonce;
+        int status; /* of the answer; 0: there was no request */
+        bool is_repeated;
+    } read;
 };
 
 /* witness.c: node_witness_tick() runs every heartbeat interval. */
@@ -28,20 +51,33 @@ const char *node_witness_trouble(struct node *n);
 bool node_witness_is_needed(const struct node *n);
 /* Whether the witness could replace a member now. Only if --witness is set. */
 bool node_witness_is_available(const struct node *n);
+struct witness *node_witness_storage(struct node *n); /* NULL: it is not set */
 /* The callback of the replica. */
 void node_witness_ask(void *ctx, const struct raft_witness_request *rq);
 
 /* witness_seen.c: keeps the newest state of the witness that this member has
  * seen in a file, so that it refuses an older copy also after a restart. */
-struct witness;
 void node_witness_seen_open(struct node *n, struct witness *storage);
 void node_witness_seen_save(struct node *n);
 /* Does nothing if the file was not opened. */
 void node_witness_seen_close(struct node *n);
 
-/* witness_support.c: whether all other voters can use a witness. Sends a query
- * if that is unknown, and returns false until all have confirmed it. */
+/* witness_verify.c: whether all voters use the same storage. */
 #define NODE_WITNESS_PATH "/cofre/witness"
-bool node_witness_is_supported(struct node *n);
+/* The leader has stored `stamp`. */
+void node_witness_verify_begin(struct node *n,
+                               const struct witness_stamp *stamp);
+/* Continues the verification; every heartbeat interval. *ret_member: the voter
+ * that the result is about. */
+enum witness_verify_result node_witness_verify_poll(struct node *n,
+                                                    uint64_t *ret_member);
+/* Whether a voter has connected since the last verification began. It may have
+ * been restarted with another storage. */
+bool node_witness_verify_is_due(struct node *n);
+/* The leader's request, and the result of each check of the storage. */
+void node_witness_verify_answer(struct node *n, struct slice body,
+                                struct peer_request *rq);
+void node_witness_verify_checked(struct node *n,
+                                 const struct raft_witness_state *state);
 
 #endif

@@ -88,7 +88,7 @@ endpoint() { # NUMBER
     write_end any
     # As if the containers had been killed before their nodes learned of the removal: the next
     # container with the number 4 takes over the data of a member, not these.
-    on 1 sh -c 'rm -f /var/lib/cofre/cofre-*/member/removed'
+    on 1 sh -c 'sed -i s/removed/normal/ /var/lib/cofre/cofre-*/member/state'
 }
 
 @test "three at once, down and up: the nodes find their data" {

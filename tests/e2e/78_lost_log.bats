@@ -52,7 +52,7 @@ fill() {
     [ "$before" != "$(ctl member list)" ]
     wait_for 15 same_contents 1 2
     wait_for 15 same_contents 1 3
-    [ ! -e "$DIR/$member.data/member/replaced" ]
+    is normal "$(phase_of "$member")"
     [ ! -e "$DIR/$member.data/member/wal/damaged" ]
     # It is a full member again: it votes, and restarts normally.
     node_kill $((member % 3 + 1))
@@ -147,7 +147,7 @@ stays_out_when_removed() {
         xargs printf '%x') 1" >"$DIR/$member.data/member/replaced"
     node_start "$member"
     wait_for 20 waits_for_a_place "$member" "another member is joining"
-    wait_for 40 test ! -e "$DIR/$member.data/member/replaced"
+    wait_for 40 is_in_phase "$member" outdated
     stays_out_when_removed
 }
 

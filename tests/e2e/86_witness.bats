@@ -205,7 +205,7 @@ is_complete() { # leader follower
     node_start 1 --witness "$BATS_TEST_TMPDIR/share"
     wait_for 30 node_healthy 1
     wait_for 30 ctl move-leader "$(id_of 1)"
-    wait_for 30 grep -q 'does not support it.*"member":"m2"' "$DIR/1.log"
+    wait_for 30 grep -q 'm2 is an etcd.*does not support it' "$DIR/1.log"
     wait_for 30 health_has "an etcd"
     run ! has_witness 1
 }

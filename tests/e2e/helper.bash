@@ -237,6 +237,15 @@ id_of() { # member
     ctl member list | grep "127.0.0.1:$(<"$DIR/$1.peer")" | cut -d, -f1
 }
 
+# The phase in the state of a member's data directory.
+phase_of() { # member
+    jq -r .phase "$DIR/$1.data/member/state"
+}
+
+is_in_phase() { # member phase
+    [ "$(phase_of "$1")" = "$2" ]
+}
+
 is_leader() {
     [ "$(leader)" = "$1" ]
 }

@@ -221,9 +221,50 @@ uint64_t node_next_request_id(struct node *n)
            ++n->request_ids;
 }
 
-bool node_witness_is_supported(struct node *n)
+uint64_t node_random(void)
 {
-    return true;
+    return rng_next(&sim_world()->shares) | 1;
+}
+
+/* A run has one history and one storage of the witness; tests/life has more. */
+uint64_t node_history_id(const struct node *n)
+{
+    return 0;
+}
+
+void node_history_adopt(struct node *n, const struct history *h)
+{
+}
+
+void node_history_stage(struct node *n)
+{
+}
+
+int node_state_save(const struct node *n)
+{
+    return 0;
+}
+
+void node_witness_verify_begin(struct node *n,
+                               const struct witness_stamp *stamp)
+{
+}
+
+enum witness_verify_result node_witness_verify_poll(struct node *n,
+                                                    uint64_t *ret_member)
+{
+    *ret_member = 0;
+    return WITNESS_VERIFY_SAME;
+}
+
+bool node_witness_verify_is_due(struct node *n)
+{
+    return false;
+}
+
+void node_witness_verify_checked(struct node *n,
+                                 const struct raft_witness_state *state)
+{
 }
 
 void node_times_tick(struct node *n)

@@ -71,10 +71,11 @@ void formation_expect(const struct members *expected, const char *token,
     }
 }
 
-static bool formation_is_first(const struct formation *f)
+static bool formation_is_first(const struct formation *f,
+                               const struct member *host)
 {
     for (uint32_t i = 0; i < f->expected->count; i++) {
-        if (strcmp(f->expected->list[i].name, f->self->name) < 0) {
+        if (strcmp(f->expected->list[i].name, host->name) < 0) {
             return false;
         }
     }
@@ -89,23 +90,19 @@ struct formation_round {
     struct buf differing; /* the same for hosts that expect another cluster */
     struct formation_volumes present; /* volumes of all hosts without data */
     const struct formation_volumes
-        *heard;        /* a list of founders that has this volume */
-    uint32_t agreeing; /* hosts that know that they are founders */
-    bool is_learning;  /* a founder does not know it yet */
+        *heard; /* a list of founders that has this volume */
 };
 
+/* The first host has the newest list of founders. */
 static void formation_count_waiting(const struct formation *f,
+                                    const struct member *host,
                                     const struct formation_report *r,
                                     struct formation_round *round)
 {
     round->present.list[round->present.count++] = r->volume;
-    if (round->heard == NULL && formation_has_volume(&r->founders, f->volume)) {
+    if ((round->heard == NULL || formation_is_first(f, host)) &&
+        formation_has_volume(&r->founders, f->volume)) {
         round->heard = &r->founders;
-    }
-    if (formation_has_volume(&r->founders, r->volume)) {
-        round->agreeing++;
-    } else if (formation_has_volume(&f->founders, r->volume)) {
-        round->is_learning = true;
     }
 }
 
@@ -116,7 +113,6 @@ static void formation_look(const struct formation *f,
     *ret = (struct formation_round){
         .missing = BUF_INIT(WHY_MAX),
         .differing = BUF_INIT(WHY_MAX),
-        .agreeing = 1,
     };
     for (uint32_t i = 0; i < f->expected->count; i++) {
         const struct member *host = &f->expected->list[i];
@@ -131,7 +127,7 @@ static void formation_look(const struct formation *f,
         } else if (strcmp(r->expects, f->expects) != 0) {
             buf_printf(&ret->differing, " %s (%s)", host->name, r->expects);
         } else {
-            formation_count_waiting(f, r, ret);
+            formation_count_waiting(f, host, r, ret);
         }
     }
 }
@@ -158,6 +154,29 @@ static void formation_choose(struct formation *f,
         return;
     }
     f->founders = round->present;
+}
+
+/* Whether a majority of the hosts are founders by the same list, and no founder
+ * that answers has yet to learn it. The list determines the id of the history.
+ */
+static bool formation_is_agreed(const struct formation *f,
+                                const struct formation_report *reports)
+{
+    uint32_t agreeing = 1;
+    for (uint32_t i = 0; i < f->expected->count; i++) {
+        const struct formation_report *r = &reports[i];
+        if (&f->expected->list[i] == f->self || r->state != FORMATION_WAITING ||
+            strcmp(r->expects, f->expects) != 0 ||
+            !formation_has_volume(&f->founders, r->volume)) {
+            continue;
+        }
+        if (!formation_is_equal(&r->founders, &f->founders)) {
+            return false;
+        }
+        agreeing++;
+    }
+    return formation_has_volume(&f->founders, f->volume) &&
+           agreeing * 2 > f->expected->count;
 }
 
 static const struct formation_backup *
@@ -203,7 +222,7 @@ formation_restore(const struct formation *f,
     for (uint32_t i = 0; i < f->expected->count; i++) {
         const struct formation_backup *b = formation_backup_of(f, reports, i);
         if (b->state == FORMATION_BACKUP_UNREPORTED) {
-            if (formation_is_first(f)) {
+            if (formation_is_first(f, f->self)) {
                 return FORMATION_RESTORE;
             }
             buf_append_str(why,
@@ -250,6 +269,7 @@ formation_form(struct formation *f, const struct formation_report *reports,
                const struct formation_round *round, uint64_t now_ms,
                struct buf *why)
 {
+    const struct formation_volumes before = f->founders;
     if (round->differing.size) {
         buf_append_str(why, "these have another list of nodes, token or "
                             "COFRE_RESTORE:");
@@ -258,16 +278,14 @@ formation_form(struct formation *f, const struct formation_report *reports,
     } else if (round->missing.size) {
         buf_append_str(why, "no data here, and no cluster answers; waits for");
         buf_append_slice(why, buf_slice(&round->missing));
-    } else if (formation_is_first(f)) {
+    } else if (formation_is_first(f, f->self)) {
         formation_choose(f, round, now_ms, why);
     }
-    if (!formation_is_first(f) && round->heard) {
+    if (!formation_is_first(f, f->self) && round->heard) {
         f->founders = *round->heard;
     }
-    bool is_agreed = formation_has_volume(&f->founders, f->volume) &&
-                     !round->is_learning &&
-                     round->agreeing * 2 > f->expected->count;
-    f->agreed = is_agreed ? f->agreed + 1 : 0;
+    f->agreed = formation_is_equal(&before, &f->founders) ? f->agreed : 0;
+    f->agreed = formation_is_agreed(f, reports) ? f->agreed + 1 : 0;
     if (f->agreed < AGREED_MIN) {
         return FORMATION_WAIT;
     }
@@ -355,8 +373,10 @@ formation_join(const struct formation *f,
 {
     const struct member *m = formation_find_self(f, &d->cluster->members);
     /* A founder is listed before it has run. The others may have started before
-     * it has learned that it is one. */
-    if (m && !m->is_learner && m->name[0] && m->client_url_count == 0 &&
+     * it has learned that it is one. With another list it would found another
+     * cluster. */
+    if (m && d->cluster->members.cluster_id == f->expected->cluster_id &&
+        !m->is_learner && m->name[0] && m->client_url_count == 0 &&
         (formation_has_volume(&f->founders, f->volume) ||
          formation_has_volume(&d->cluster->founders, f->volume))) {
         return FORMATION_FOUND;

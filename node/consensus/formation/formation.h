@@ -12,7 +12,7 @@
  * directories that exist at this time, by their random numbers. The others
  * learn the founders from each other. Only a founder starts a new cluster, so a
  * volume that is attached later, empty or with data, cannot lead to a second
- * one.
+ * one. The founders also determine the id of the cluster's history.
  *
  * If the cluster begins with a backup, each founder then reads its backups and
  * reports the state that it can restore. The host with the newest state makes a
@@ -34,6 +34,39 @@ struct formation_volumes {
     uint64_t list[MEMBERS_MAX];
     uint32_t count;
 };
+
+/* The numbers as JSON strings between commas. */
+void formation_volumes_encode(const struct formation_volumes *v,
+                              struct buf *out);
+
+/*
+ * A history is one sequence of entries. The ids of cluster and members derive
+ * from URLs and token, so two foundings on the same hosts have equal ones; the
+ * id of a history is random. A restore or a forced recovery begins a new
+ * history, which is the child of the previous one.
+ */
+struct history {
+    uint64_t id;              /* 0: not known, or not chosen yet */
+    uint64_t parent;          /* 0: none, or not known */
+    int64_t parting_revision; /* the last one that is also the parent's */
+};
+
+enum { HISTORY_TEXT_SIZE = 16 + 1 + 16 + 1 + 19 + 1 };
+/* "ID PARENT REVISION", the ids in hexadecimal. ERR_INVALID. */
+void history_encode(const struct history *h, char ret_text[HISTORY_TEXT_SIZE]);
+int history_decode(const char *text, struct history *ret);
+
+/* What `other` is to `own`. */
+enum history_relation {
+    HISTORY_SAME, /* also if one of the ids is not known */
+    HISTORY_PARENT,
+    HISTORY_CHILD,
+    HISTORY_UNRELATED,
+};
+enum history_relation history_compare(const struct history *own,
+                                      const struct history *other);
+/* The id of the history that these volumes found; not 0. */
+uint64_t history_id_of_founders(const struct formation_volumes *founders);
 
 enum formation_backup_state {
     FORMATION_BACKUP_UNREPORTED, /* cofre 0.1: it expects the host whose name
@@ -62,9 +95,11 @@ struct formation_report {
     /* MEMBER: */
     uint64_t member_id;     /* 0: not reported */
     struct members members; /* `cluster_id` is set, too */
-    bool has_leader;        /* true if not reported */
-    bool was_written;       /* the cluster has stored keys or users; true if not
-                               reported */
+    bool knows_histories;   /* false: an etcd, or cofre 0.1 */
+    struct history history;
+    bool has_leader;  /* true if not reported */
+    bool was_written; /* the cluster has stored keys or users; true if not
+                         reported */
     int64_t revision;
     int64_t restored_revision; /* 0: not restored from a snapshot */
     int64_t changed_s;         /* Unix time of the last change; 0: not known */

@@ -1,11 +1,25 @@
 /* Compares the clusters of two hosts that are expected to belong to one. */
 #include "formation/formation.h"
 
+/* A forced recovery of `child` has removed the member that `parent` is of. That
+ * member learns it from its peers, and joins again. */
+static bool formation_was_left_behind(const struct formation_report *parent,
+                                      const struct formation_report *child)
+{
+    return history_compare(&parent->history, &child->history) ==
+               HISTORY_CHILD &&
+           members_find(&child->members, parent->member_id) == NULL;
+}
+
 static bool formation_is_separate(const struct formation_report *a,
                                   const struct formation_report *b)
 {
     if (a->members.cluster_id != b->members.cluster_id) {
         return true;
+    }
+    if (history_compare(&a->history, &b->history) != HISTORY_SAME) {
+        return !formation_was_left_behind(a, b) &&
+               !formation_was_left_behind(b, a);
     }
     /* Ids derive from URLs, so hosts that were first known as "localhost" have
      * equal ones. */
@@ -29,12 +43,20 @@ enum formation_relation formation_compare(const struct formation_report *own,
                : own->was_written                     ? FORMATION_STAYS
                                                       : FORMATION_YIELDS;
     }
+    /* Two foundings by the same hosts: only one with a majority can add the
+     * hosts of the other. */
+    if (own->members.cluster_id == other->members.cluster_id &&
+        own->members.count > 1 && !(own->has_leader && other->has_leader)) {
+        return other->has_leader ? FORMATION_YIELDS : FORMATION_STAYS;
+    }
     /* Both are empty: any order will do that all hosts of both clusters agree
      * on. */
     bool yields = own->members.count != other->members.count
                       ? own->members.count < other->members.count
                   : own->members.cluster_id != other->members.cluster_id
                       ? own->members.cluster_id > other->members.cluster_id
+                  : own->history.id && other->history.id
+                      ? own->history.id > other->history.id
                       : own->volume > other->volume;
     return yields ? FORMATION_YIELDS : FORMATION_STAYS;
 }

@@ -9,8 +9,8 @@
 #include "base/text.h"
 #include "formation/formation.h"
 
-static void formation_put_volumes(struct buf *out,
-                                  const struct formation_volumes *v)
+void formation_volumes_encode(const struct formation_volumes *v,
+                              struct buf *out)
 {
     for (uint32_t i = 0; i < v->count; i++) {
         buf_printf(out, "%s\"%" PRIx64 "\"", i ? "," : "", v->list[i]);
@@ -23,7 +23,7 @@ void formation_report_encode(const struct formation_report *r, struct buf *out)
                "{\"process\":\"%" PRIx64 "\",\"volume\":\"%" PRIx64
                "\",\"founders\":[",
                r->process, r->volume);
-    formation_put_volumes(out, &r->founders);
+    formation_volumes_encode(&r->founders, out);
     buf_append_byte(out, ']');
     if (r->state == FORMATION_WAITING) {
         buf_append_str(out, ",\"expects\":");
@@ -38,6 +38,11 @@ void formation_report_encode(const struct formation_report *r, struct buf *out)
         }
         buf_append_str(out, "}\n");
         return;
+    }
+    if (r->knows_histories) {
+        char history[HISTORY_TEXT_SIZE];
+        history_encode(&r->history, history);
+        buf_printf(out, ",\"history\":\"%s\"", history);
     }
     buf_printf(out,
                ",\"cluster\":\"%" PRIx64 "\",\"member\":\"%" PRIx64
@@ -97,7 +102,9 @@ static int formation_read_member(const json_t *root, const char *members,
                                  struct formation_report *r)
 {
     int err = members_from_json(slice_str(members), &r->members);
+    const char *history = json_string_value(json_object_get(root, "history"));
     r->state = FORMATION_MEMBER;
+    r->knows_histories = history && history_decode(history, &r->history) == 0;
     r->member_id = formation_read_number(json_object_get(root, "member"));
     r->members.cluster_id =
         formation_read_number(json_object_get(root, "cluster"));

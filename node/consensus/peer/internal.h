@@ -296,5 +296,11 @@ void peers_later(struct peers *peers);
 bool peers_take(struct peers *peers, struct raft_message *m);
 /* Appends the X- fields that identify this member. */
 void peers_put_identity(const struct peers *peers, struct buf *out);
+/* Appends PEER_HISTORY_FIELD, which is a part of the identity. */
+void peers_put_history(const struct peers *peers, struct buf *out);
+/* Compares that field of a request or response of member `from`. */
+enum peer_history peers_compare_history(const struct peers *peers,
+                                        uint64_t from, const struct http1 *http,
+                                        bool is_accepted);
 
 #endif

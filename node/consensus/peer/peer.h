@@ -26,6 +26,20 @@ struct peers;
 /* A peer's HTTP request that has no response yet. */
 struct peer_request;
 
+/* Header fields: the sender's member id in hexadecimal, and the identity of its
+ * history, which only cofre sends. */
+#define PEER_FROM_FIELD "X-Server-From"
+#define PEER_HISTORY_FIELD "X-Cofre-History"
+/* This path is answered whatever history the sender has. */
+#define PEER_HOST_PATH "/cofre/host"
+
+enum peer_history {
+    PEER_HISTORY_SAME,
+    PEER_HISTORY_OTHER, /* the request is answered with 412 */
+    /* A forced recovery of this member has removed the sender: 410. */
+    PEER_HISTORY_LEFT_BEHIND,
+};
+
 struct peer_callbacks {
     /* Set by a host without data, which has no cluster yet; then only `request`
      * and `tls` are used besides. Called when a member of a cluster sends a
@@ -49,6 +63,13 @@ struct peer_callbacks {
     /* A peer answered 412: it belongs to another cluster. */
     void (*other_cluster)(void *ctx, uint64_t id);
     bool (*is_removed)(void *ctx, uint64_t id);
+    /* The value of PEER_HISTORY_FIELD, borrowed. NULL: no field is sent, and
+     * none is compared. */
+    const char *(*history)(void *ctx);
+    /* Compares it with `text` of member `from`, "" if that has sent none.
+     * `is_accepted`: that member has accepted this one's stream. */
+    enum peer_history (*compare_history)(void *ctx, uint64_t from,
+                                         const char *text, bool is_accepted);
     /* Bodies of GET /members and GET /version. */
     void (*members_json)(void *ctx, struct buf *out);
     void (*version_json)(void *ctx, struct buf *out);

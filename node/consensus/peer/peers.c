@@ -442,15 +442,38 @@ bool peer_is_active(struct peers *peers, uint64_t id)
     return p && p->is_active;
 }
 
+void peers_put_history(const struct peers *peers, struct buf *out)
+{
+    const struct peer_callbacks *callbacks = &peers->config.callbacks;
+    if (callbacks->history) {
+        buf_printf(out, PEER_HISTORY_FIELD ": %s\r\n",
+                   callbacks->history(callbacks->ctx));
+    }
+}
+
+enum peer_history peers_compare_history(const struct peers *peers,
+                                        uint64_t from, const struct http1 *http,
+                                        bool is_accepted)
+{
+    const struct peer_callbacks *callbacks = &peers->config.callbacks;
+    return callbacks->history
+               ? callbacks->compare_history(
+                     callbacks->ctx, from,
+                     http1_field(http, PEER_HISTORY_FIELD), is_accepted)
+               : PEER_HISTORY_SAME;
+}
+
 void peers_put_identity(const struct peers *peers, struct buf *out)
 {
     buf_printf(out,
-               "X-Server-From: %" PRIx64 "\r\n"
+               PEER_FROM_FIELD
+               ": %" PRIx64 "\r\n"
                "X-Server-Version: " ETCD_VERSION "\r\n"
                "X-Min-Cluster-Version: " PEER_MIN_CLUSTER_VERSION "\r\n"
                "X-Etcd-Cluster-ID: %s\r\n"
                "X-PeerURLs: %s\r\n",
                peers->config.self, peers->cluster_text, peers->config.own_urls);
+    peers_put_history(peers, out);
 }
 
 uint32_t peer_get_stats(const struct peers *peers, struct peer_stats *ret,

@@ -85,6 +85,26 @@ static bool is_of_cluster(const struct peer_server *s)
                   s->peers->cluster_text) == 0;
 }
 
+static bool parse_id(const char *text, uint64_t *ret)
+{
+    return text_parse_u64(text, 16, ret) == 0;
+}
+
+/* False: the sender has another history, and the response has been sent. */
+static bool check_history(struct peer_server *s)
+{
+    uint64_t from = 0;
+    parse_id(http1_field(&s->http, PEER_FROM_FIELD), &from);
+    enum peer_history history =
+        peers_compare_history(s->peers, from, &s->http, false);
+    if (history == PEER_HISTORY_LEFT_BEHIND) {
+        peer_server_text(s, 410, "removed member", false);
+    } else if (history == PEER_HISTORY_OTHER) {
+        peer_server_text(s, 412, "history ID mismatch", false);
+    }
+    return history == PEER_HISTORY_SAME;
+}
+
 /* False: the sender has an incompatible version or belongs to another cluster,
  * and the response has been sent. */
 static bool check_sender(struct peer_server *s)
@@ -97,12 +117,7 @@ static bool check_sender(struct peer_server *s)
         peer_server_text(s, 412, "cluster ID mismatch", false);
         return false;
     }
-    return true;
-}
-
-static bool parse_id(const char *text, uint64_t *ret)
-{
-    return text_parse_u64(text, 16, ret) == 0;
+    return check_history(s);
 }
 
 /* The sender is alive: reconnects soon if it is a known peer, and otherwise
@@ -110,7 +125,7 @@ static bool parse_id(const char *text, uint64_t *ret)
 static uint64_t note_sender(struct peer_server *s)
 {
     uint64_t from = 0;
-    if (!parse_id(http1_field(&s->http, "X-Server-From"), &from)) {
+    if (!parse_id(http1_field(&s->http, PEER_FROM_FIELD), &from)) {
         return 0;
     }
     struct peer *p = peers_find(s->peers, from);
@@ -248,6 +263,9 @@ static void finish_other(struct peer_server *s)
     if (strcmp(path_of(s), "/members/hashkv") == 0 &&
         *http1_field(&s->http, "X-Etcd-Cluster-ID") && !is_of_cluster(s)) {
         peer_server_text(s, 412, "cluster ID mismatch", false);
+        return;
+    }
+    if (strcmp(path_of(s), PEER_HOST_PATH) != 0 && !check_history(s)) {
         return;
     }
     const struct peer_callbacks *callbacks = &s->peers->config.callbacks;

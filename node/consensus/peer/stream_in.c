@@ -125,6 +125,10 @@ static int peer_stream_in_on_head(void *ctx, const struct http1 *http)
     struct peer_instream *s = ctx;
     struct peers *peers = s->peer->peers;
     int status = http1_status(http);
+    if (status == 200 && peers_compare_history(peers, s->peer->id, http,
+                                               true) != PEER_HISTORY_SAME) {
+        return ERR_REFUSED;
+    }
     if (status == 200) {
         s->status = 0;
         attach(s);

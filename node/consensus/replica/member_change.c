@@ -2,8 +2,8 @@
  * Checks and applies a membership change. Pure, so that every member gets the
  * same result.
  */
-#include <inttypes.h>
 #include <jansson.h>
+#include <stdio.h>
 
 #include "base/err.h"
 #include "base/text.h"
@@ -15,28 +15,36 @@
 static int64_t member_change_read_raise(struct slice json)
 {
     json_t *root = json_loadb((const char *)json.data, json.size, 0, NULL);
-    int64_t by = json_integer_value(json_object_get(root, "raiseRevision"));
+    int64_t by = json_integer_value(json_object_get(root, MEMBER_CHANGE_RAISE));
     json_decref(root);
     return by > 0 ? by : 0;
 }
 
-static const char witness_key[] = "witness";
-
-void member_change_witness_json(const struct member *self, uint64_t witness,
-                                struct buf *out)
+void member_change_setting_json(const struct member *self, const char *key,
+                                const char *value, struct buf *out)
 {
     member_to_json(self, false, out);
     out->size--; /* the closing brace */
-    buf_printf(out, ",\"%s\":\"%" PRIx64 "\"}", witness_key, witness);
+    buf_printf(out, ",\"%s\":\"%s\"}", key, value);
 }
 
-static void member_change_read_witness(struct slice json,
-                                       struct member_change *c)
+static void member_change_read_settings(struct slice json,
+                                        struct member_change *c)
 {
     /* The member's id may exceed jansson's integers. */
     json_t *root = json_loadb((const char *)json.data, json.size,
                               JSON_DECODE_INT_AS_REAL, NULL);
-    const char *id = json_string_value(json_object_get(root, witness_key));
+    const char *id =
+        json_string_value(json_object_get(root, MEMBER_CHANGE_WITNESS));
+    const char *history =
+        json_string_value(json_object_get(root, MEMBER_CHANGE_HISTORY));
+    const char *raise =
+        json_string_value(json_object_get(root, MEMBER_CHANGE_RAISE));
+    uint64_t by;
+    if (raise && text_parse_u64(raise, 10, &by) == 0 && by <= INT64_MAX) {
+        c->raise_revision = (int64_t)by;
+    }
+    snprintf(c->history, sizeof c->history, "%s", history ? history : "");
     c->sets_witness = id && text_parse_u64(id, 16, &c->witness) == 0;
     json_decref(root);
 }
@@ -54,7 +62,7 @@ int member_change_decode(struct slice data, struct member_change *ret_change)
         err = member_from_json(proto_slice(cc->context), &c.member, &promote);
         c.promote = promote && c.type == RAFT_CONF_ADD_NODE;
         if (c.type == RAFT_CONF_UPDATE_NODE) {
-            member_change_read_witness(proto_slice(cc->context), &c);
+            member_change_read_settings(proto_slice(cc->context), &c);
         }
         err = err || c.member.id != cc->node_id ? ERR_CORRUPT : 0;
     } else if (cc->has_context) {

@@ -106,13 +106,17 @@ struct member_change {
     struct member member; /* only the id is set for REMOVE_NODE */
     /* REMOVE_NODE by a member that continues alone: added to the revision of
      * the store, because the removed members may have acknowledged more
-     * entries. Otherwise 0. */
+     * entries. UPDATE_NODE: the same for a log that has lost its end. Otherwise
+     * 0. */
     int64_t raise_revision;
     /* UPDATE_NODE that also replaces the witness. Its member is the proposer,
      * unchanged: an etcd, which ignores the witness, applies it without any
      * effect. */
     bool sets_witness;
     uint64_t witness; /* 0: none */
+    /* The same for the identity of the history, as history_encode() writes it;
+     * "": the change has none. */
+    char history[64];
 };
 enum {
     /* A member counts as healthy when it has been connected for this
@@ -145,9 +149,13 @@ int member_change_check_strict(const struct members *ms,
 /* Decodes the data of a conf change entry. ERR_CORRUPT: it is malformed, or its
  * member does not match its id. */
 int member_change_decode(struct slice data, struct member_change *ret_change);
-/* The JSON of an UPDATE_NODE that replaces the witness; `self` proposes it. */
-void member_change_witness_json(const struct member *self, uint64_t witness,
-                                struct buf *out);
+/* The JSON of an UPDATE_NODE that has a setting of the cluster; `self` proposes
+ * it. `key` is one of the following; a witness is a hexadecimal id. */
+#define MEMBER_CHANGE_WITNESS "witness"
+#define MEMBER_CHANGE_HISTORY "history"
+#define MEMBER_CHANGE_RAISE "raiseRevision"
+void member_change_setting_json(const struct member *self, const char *key,
+                                const char *value, struct buf *out);
 /* Carries out a change that member_change_check() has accepted. */
 void member_change_apply(struct members *ms,
                          const struct member_change *change);

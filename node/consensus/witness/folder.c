@@ -3,15 +3,22 @@
  * NAS. Each version of the state is a file of its own, whose name is the number
  * of the version. A new version is written under a temporary name, synced, and
  * then gets its number by link(), which fails if another member was faster. NFS
- * and local file systems execute this atomically; where link() is not
- * supported, as on most SMB shares, a rename that replaces nothing does the
- * same.
+ * and local file systems execute this atomically.
+ *
+ * Most SMB shares have no link(). Linux's client accepts RENAME_NOREPLACE, but
+ * checks the name itself and asks the server to replace it; only O_EXCL is
+ * atomic there. So a version is claimed by creating its file empty, and then
+ * filled. A reader that finds an empty newest version, whose writer may have
+ * crashed, supersedes it: the reader claims the next number first, and then
+ * fills it with the newest version that is not empty. A writer fills its file
+ * first, and then verifies that the next number is free. Thus either the reader
+ * copies the writer's bytes, or the writer does not report a success.
  *
  * A client of NFS may show an outdated list of the folder. So a read continues
  * with the following numbers until one does not exist, and a replacement relies
- * on the server alone. Old versions are kept for a long time: if they were
- * deleted soon, a member that was suspended could link its outdated version
- * under a free number.
+ * on the server alone. Old versions are deleted, so a member that was suspended
+ * for long may get a number that has become free again; it recognizes that by
+ * the much higher numbers in the folder.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -25,6 +32,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/bug.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/rng.h"
@@ -32,6 +40,9 @@
 
 enum {
     FOLDER_VERSIONS_KEPT = 1000,
+    /* A reader waits this often and this long for an empty version. */
+    FOLDER_WAITS_MAX = 10,
+    FOLDER_WAIT_US = 50000,
     FOLDER_TEMPORARY_S = 24 * 3600, /* age at which left files are deleted */
 };
 
@@ -128,6 +139,71 @@ static int folder_read_version(struct folder_work *k, uint64_t version)
     return 0;
 }
 
+/* Gives a file the permissions of the folder, because the members may run as
+ * different users. The owner of the folder decides who may use it. */
+static int folder_create(const struct folder_work *k, const char *path)
+{
+    struct stat st;
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    if (fd >= 0 && stat(k->path, &st) == 0) {
+        fchmod(fd, st.st_mode & 0666); /* without effect on some shares */
+    }
+    return fd;
+}
+
+/* Writes k->bytes to a new file, and closes it. 0 or an errno. */
+static int folder_fill(const struct folder_work *k, int fd)
+{
+    int number =
+        file_write(fd, buf_slice(&k->bytes)) == 0 && fsync(fd) == 0 ? 0 : errno;
+    return close(fd) != 0 && number == 0 ? errno : number;
+}
+
+/* Creates the empty file of a version. The descriptor, or -1 and errno. */
+static int folder_claim(const struct folder_work *k, uint64_t version)
+{
+    char *path = folder_file(k, version);
+    int fd = folder_create(k, path), number = errno;
+    free(path);
+    errno = number;
+    return fd;
+}
+
+/* Fills the claimed `version`. 0 or an errno; EBUSY: a reader has superseded
+ * it, with these bytes or with older ones. */
+static int folder_fill_claim(const struct folder_work *k, int fd,
+                             uint64_t version)
+{
+    char *next = folder_file(k, version + 1);
+    int number = folder_fill(k, fd);
+    if (number == 0) {
+        number = access(next, F_OK) == 0 ? EBUSY : errno == ENOENT ? 0 : errno;
+    }
+    free(next);
+    return number;
+}
+
+/* The newest version, k->version, is empty: makes the next one of the newest
+ * that is not. 0 or an errno. */
+static int folder_supersede(struct folder_work *k)
+{
+    uint64_t claimed = k->version + 1;
+    int number = 0, fd = folder_claim(k, claimed);
+    if (fd < 0) {
+        return errno;
+    }
+    for (uint64_t v = k->version; v > 0 && !number && !k->bytes.size; v--) {
+        number = folder_read_version(k, v);
+    }
+    if (number) {
+        close(fd);
+        return number;
+    }
+    k->version = claimed;
+    number = folder_fill_claim(k, fd, claimed);
+    return number == 0 && file_sync_folder(k->path) != 0 ? errno : number;
+}
+
 static void folder_read(struct folder_work *k)
 {
     uint64_t newest;
@@ -135,27 +211,46 @@ static void folder_read(struct folder_work *k)
         return;
     }
     int err = newest ? folder_read_version(k, newest) : 0;
-    while (err == 0) {
-        err = folder_read_version(k, k->version + 1);
+    for (uint32_t waits = 0;; waits++) {
+        while (err == 0) {
+            err = folder_read_version(k, k->version + 1);
+        }
+        if (err != ENOENT || k->version == 0 || k->bytes.size) {
+            break;
+        }
+        if (waits == FOLDER_WAITS_MAX) {
+            err = folder_supersede(k);
+            break;
+        }
+        usleep(FOLDER_WAIT_US); /* the writer usually fills it soon */
+        err = folder_read_version(k, k->version);
     }
-    if (err != ENOENT) {
+    if (err != ENOENT && err != 0) {
         errno = err;
         folder_fail(k, "the state cannot be read");
     }
 }
 
-static int folder_name(const char *from, const char *to)
+/* Makes `temporary`, which has k->bytes, the file of `version`. 0 or an errno;
+ * EEXIST: another member was faster. */
+static int folder_name(const struct folder_work *k, const char *temporary,
+                       uint64_t version)
 {
-    if (link(from, to) == 0) {
-        return 0;
+    char *path = folder_file(k, version);
+    int number = link(temporary, path) == 0 ? 0 : errno;
+    bool has_no_links = number == EPERM || number == EOPNOTSUPP ||
+                        number == ENOSYS || number == EMLINK;
+    if (has_no_links && HAS_BUG(LIFE_RENAME_TRUSTED)) {
+        number = renameat2(AT_FDCWD, temporary, AT_FDCWD, path,
+                           RENAME_NOREPLACE) == 0
+                     ? 0
+                     : errno;
+    } else if (has_no_links) {
+        int fd = folder_claim(k, version);
+        number = fd < 0 ? errno : folder_fill_claim(k, fd, version);
     }
-    if (errno != EPERM && errno != EOPNOTSUPP && errno != ENOSYS &&
-        errno != EMLINK) {
-        return errno;
-    }
-    return renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0
-               ? 0
-               : errno;
+    free(path);
+    return number;
 }
 
 static void folder_drop_oldest(const struct folder_work *k)
@@ -167,53 +262,27 @@ static void folder_drop_oldest(const struct folder_work *k)
     }
 }
 
-/* Whether a second file could take an existing name. */
-static bool folder_replaces_existing(const struct folder_work *k,
-                                     const char *existing)
-{
-    char *probe = mem_printf("%s/%s.probe", k->path, k->temporary);
-    int fd = open(probe, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
-    bool replaces = fd >= 0 && folder_name(probe, existing) == 0;
-    if (fd >= 0) {
-        close(fd);
-    }
-    unlink(probe);
-    free(probe);
-    return replaces;
-}
-
-/* Gives a file the permissions of the folder, because the members may run as
- * different users. The owner of the folder decides who may use it. */
-static void folder_share(const struct folder_work *k, int fd)
-{
-    struct stat st;
-    if (fd >= 0 && stat(k->path, &st) == 0) {
-        fchmod(fd, st.st_mode & 0666); /* without effect on some shares */
-    }
-}
-
 static void folder_replace(struct folder_work *k)
 {
     char *temporary = mem_printf("%s/%s", k->path, k->temporary);
-    char *next = folder_file(k, k->version + 1);
-    int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
-    folder_share(k, fd);
-    if (fd < 0 || file_write(fd, buf_slice(&k->bytes)) != 0 || fsync(fd) != 0) {
+    uint64_t next = k->version + 1, newest;
+    int fd = folder_create(k, temporary);
+    int err = fd < 0 ? errno : folder_fill(k, fd);
+    if (err) {
+        errno = err;
         folder_fail(k, "cannot be written");
-    }
-    if (fd >= 0 && close(fd) != 0 && k->err == 0) {
-        folder_fail(k, "cannot be written");
-    }
-    int err = k->err ? 0 : folder_name(temporary, next);
-    if (err == EEXIST) {
+    } else if ((err = folder_name(k, temporary, next)) == EEXIST) {
         k->err = ERR_EXISTS;
     } else if (err) {
         errno = err;
         folder_fail(k, "cannot name a new version");
-    } else if (k->err == 0 && file_sync_folder(k->path) != 0) {
+    } else if (file_sync_folder(k->path) != 0) {
         folder_fail(k, "cannot be synced");
+    } else if (folder_newest(k, &newest) == 0 &&
+               newest > next + FOLDER_VERSIONS_KEPT / 2) {
+        k->err = ERR_EXISTS;
     }
-    if (k->err == 0 && k->verifies && folder_replaces_existing(k, next)) {
+    if (k->err == 0 && k->verifies && folder_name(k, temporary, next) == 0) {
         k->err = ERR_UNSUPPORTED;
         k->why = mem_printf("%s: its file system replaces existing files "
                             "although it must not",
@@ -224,7 +293,6 @@ static void folder_replace(struct folder_work *k)
         folder_drop_oldest(k);
     }
     free(temporary);
-    free(next);
 }
 
 static void folder_run(struct lookup *q)

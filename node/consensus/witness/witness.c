@@ -16,19 +16,22 @@ enum {
     WITNESS_ID_REVOKED = 2,
 };
 
+/* In the order of priority. */
 enum witness_job_kind {
     WITNESS_ASK,
+    WITNESS_REVOKE,
     WITNESS_CREATE,
+    WITNESS_STAMP,
     WITNESS_CHECK,
     WITNESS_JOBS
 };
 
 struct witness_job {
     bool is_set;
-    uint64_t deadline_ms;
     struct raft_witness_request request; /* WITNESS_ASK */
-    uint64_t id;                         /* WITNESS_CREATE, WITNESS_CHECK */
-    uint64_t term;                       /* WITNESS_CREATE */
+    /* All other kinds have stamp.id; WITNESS_CHECK may have a nonce to find. */
+    struct witness_stamp stamp;
+    uint64_t term; /* WITNESS_CREATE */
 };
 
 struct witness {
@@ -42,7 +45,8 @@ struct witness {
     uint32_t attempts;
     /* The storage works, perhaps for a job that has already failed. */
     bool is_busy;
-    bool is_late; /* ignore the result of the operation under way */
+    uint64_t deadline_ms; /* of that operation */
+    bool is_late;         /* ignore the result of the operation under way */
     /* The state to be reported once it is stored. */
     struct raft_witness_state next;
     /* The stored witness because of which the last creation was refused, and
@@ -72,7 +76,13 @@ static void witness_report(struct witness *w, enum witness_job_kind kind,
                     state);
         break;
     case WITNESS_CREATE:
-        c->created(c->ctx, job->id, err);
+        c->created(c->ctx, job->stamp.id, err);
+        break;
+    case WITNESS_STAMP:
+        c->stamped(c->ctx, err, state);
+        break;
+    case WITNESS_REVOKE:
+        c->revoked(c->ctx, err);
         break;
     default:
         c->checked(c->ctx, err, state);
@@ -103,6 +113,7 @@ static void witness_note_error(struct witness *w, const char *why)
 static void witness_read(struct witness *w)
 {
     w->is_busy = true;
+    w->deadline_ms = w->now_ms + WITNESS_TIMEOUT_MS;
     w->storage->read(w->storage);
 }
 
@@ -125,7 +136,6 @@ static void witness_add(struct witness *w, enum witness_job_kind kind,
 {
     w->waiting[kind] = *job;
     w->waiting[kind].is_set = true;
-    w->waiting[kind].deadline_ms = w->now_ms + WITNESS_TIMEOUT_MS;
     witness_begin(w);
 }
 
@@ -135,16 +145,34 @@ void witness_ask(struct witness *w, const struct raft_witness_request *rq)
     witness_add(w, WITNESS_ASK, &job);
 }
 
-void witness_create(struct witness *w, uint64_t id, uint64_t term)
+void witness_create(struct witness *w, const struct witness_stamp *stamp,
+                    uint64_t term)
 {
-    const struct witness_job job = {.id = id, .term = term};
+    const struct witness_job job = {.stamp = *stamp, .term = term};
     witness_add(w, WITNESS_CREATE, &job);
+}
+
+void witness_stamp(struct witness *w, const struct witness_stamp *stamp)
+{
+    const struct witness_job job = {.stamp = *stamp};
+    witness_add(w, WITNESS_STAMP, &job);
+}
+
+void witness_find_nonce(struct witness *w, uint64_t id, uint64_t nonce)
+{
+    const struct witness_job job = {.stamp = {.id = id, .nonce = nonce}};
+    witness_add(w, WITNESS_CHECK, &job);
 }
 
 void witness_check(struct witness *w, uint64_t id)
 {
-    const struct witness_job job = {.id = id};
-    witness_add(w, WITNESS_CHECK, &job);
+    witness_find_nonce(w, id, 0);
+}
+
+void witness_revoke(struct witness *w, uint64_t id)
+{
+    const struct witness_job job = {.stamp.id = id};
+    witness_add(w, WITNESS_REVOKE, &job);
 }
 
 /* ---- older copies of the state ---- */
@@ -201,58 +229,83 @@ static void witness_replace(struct witness *w,
     struct buf bytes = BUF_INIT(WITNESS_STATE_BYTES_MAX);
     witness_state_encode(&w->next, &bytes);
     w->is_busy = true;
+    w->deadline_ms = w->now_ms + WITNESS_TIMEOUT_MS;
     w->storage->replace(w->storage, seen, buf_slice(&bytes),
                         w->kind != WITNESS_ASK);
     buf_release(&bytes);
 }
 
-/* Decides on the state that was read. `has` false: none is stored. */
-static void witness_decide(struct witness *w, bool has,
-                           const struct raft_witness_state *state,
-                           const struct witness_version *version)
+static void witness_apply_stamp(struct raft_witness_state *s,
+                                const struct witness_stamp *stamp)
 {
-    if (has && witness_is_older(w, state)) {
-        w->next = (struct raft_witness_state){.id = WITNESS_ID_REVOKED};
+    s->nonce = stamp->nonce;
+    s->history_id = stamp->history_id;
+    /* The stamp of a deposed leader may arrive late. */
+    if (stamp->commit_term > s->commit_term ||
+        (stamp->commit_term == s->commit_term &&
+         stamp->commit_index > s->commit_index)) {
+        s->commit_term = stamp->commit_term;
+        s->commit_index = stamp->commit_index;
+    }
+}
+
+/* In the following functions `state` is what was read; its id is 0 if nothing
+ * is stored. w->next is a copy of it. */
+
+static void witness_decide_creation(struct witness *w,
+                                    const struct raft_witness_state *state,
+                                    const struct witness_version *version)
+{
+    const struct witness_job *job = &w->job;
+    if (state->id == job->stamp.id && (state->vote || state->set_term)) {
+        /* An earlier attempt, whose response was lost, has succeeded. */
+        witness_finish(w, 0, RAFT_WITNESS_GRANTED, state);
+    } else if (state->term > job->term &&
+               (state->id != w->refusing_id || job->term != w->refused_term)) {
+        w->refusing_id = state->id;
+        w->refused_term = job->term;
+        witness_finish(w, ERR_REFUSED, RAFT_WITNESS_GRANTED, state);
+    } else {
+        w->next = (struct raft_witness_state){
+            .id = job->stamp.id, .term = job->term, .revoked = state->revoked};
+        witness_apply_stamp(&w->next, &job->stamp);
         witness_replace(w, version);
-        return;
     }
-    w->next = *state;
-    w->is_revoked = false;
-    if (has) {
-        witness_note_state(w, state);
+}
+
+/* WITNESS_CHECK, WITNESS_STAMP and WITNESS_REVOKE. */
+static void witness_decide_upkeep(struct witness *w,
+                                  const struct raft_witness_state *state,
+                                  const struct witness_version *version)
+{
+    const struct witness_stamp *stamp = &w->job.stamp;
+    bool writes = state->id != 0 && state->id == stamp->id;
+    if (writes && w->kind == WITNESS_REVOKE) {
+        w->next = (struct raft_witness_state){.id = WITNESS_ID_REVOKED,
+                                              .revoked = stamp->id};
+    } else if (writes && w->kind == WITNESS_STAMP) {
+        witness_apply_stamp(&w->next, stamp);
+    } else if (writes) {
+        writes = w->verified_id != state->id ||
+                 (stamp->nonce && stamp->nonce != state->nonce);
     }
-    if (w->kind == WITNESS_CHECK) {
-        if (has && state->id == w->job.id && w->verified_id != state->id) {
-            witness_replace(w, version);
-        } else {
-            witness_finish(w, 0, RAFT_WITNESS_GRANTED, has ? state : NULL);
-        }
-        return;
+    if (writes) {
+        witness_replace(w, version);
+    } else {
+        witness_finish(w, 0, RAFT_WITNESS_GRANTED, state->id ? state : NULL);
     }
-    if (w->kind == WITNESS_CREATE) {
-        if (has && state->id == w->job.id && (state->vote || state->set_term)) {
-            /* An earlier attempt, whose response was lost, has succeeded. */
-            witness_finish(w, 0, RAFT_WITNESS_GRANTED, state);
-        } else if (has && state->term > w->job.term &&
-                   (state->id != w->refusing_id ||
-                    w->job.term != w->refused_term)) {
-            w->refusing_id = state->id;
-            w->refused_term = w->job.term;
-            witness_finish(w, ERR_REFUSED, RAFT_WITNESS_GRANTED, state);
-        } else {
-            w->next = (struct raft_witness_state){.id = w->job.id,
-                                                  .term = w->job.term};
-            witness_replace(w, version);
-        }
-        return;
-    }
+}
+
+static void witness_decide_request(struct witness *w,
+                                   const struct raft_witness_state *state,
+                                   const struct witness_version *version)
+{
     if (w->is_unsafe) {
         witness_finish(w, ERR_UNSUPPORTED, RAFT_WITNESS_FAILED, NULL);
         return;
     }
     enum raft_witness_answer answer =
-        has ? raft_witness_decide(&w->next, &w->job.request)
-            : RAFT_WITNESS_MISSING;
+        raft_witness_decide(&w->next, &w->job.request);
     if (w->next.set_term != state->set_term) {
         w->next.set_time_s = time(NULL);
     }
@@ -260,7 +313,30 @@ static void witness_decide(struct witness *w, bool has,
         memcmp(&w->next, state, sizeof *state) != 0) {
         witness_replace(w, version);
     } else {
-        witness_finish(w, 0, answer, has ? state : NULL);
+        witness_finish(w, 0, answer, state->id ? state : NULL);
+    }
+}
+
+static void witness_decide(struct witness *w,
+                           const struct raft_witness_state *state,
+                           const struct witness_version *version)
+{
+    if (state->id && witness_is_older(w, state)) {
+        w->next = (struct raft_witness_state){.id = WITNESS_ID_REVOKED};
+        witness_replace(w, version);
+        return;
+    }
+    w->next = *state;
+    w->is_revoked = false;
+    if (state->id) {
+        witness_note_state(w, state);
+    }
+    if (w->kind == WITNESS_ASK) {
+        witness_decide_request(w, state, version);
+    } else if (w->kind == WITNESS_CREATE) {
+        witness_decide_creation(w, state, version);
+    } else {
+        witness_decide_upkeep(w, state, version);
     }
 }
 
@@ -301,7 +377,7 @@ static void witness_on_read(void *ctx, int err, struct slice bytes,
     }
     /* Bytes that cannot be parsed may be replaced by a new witness. */
     if (err == 0 || (err == ERR_CORRUPT && w->kind == WITNESS_CREATE)) {
-        witness_decide(w, err == 0 && bytes.size > 0, &state, version);
+        witness_decide(w, &state, version);
         return;
     }
     witness_note_error(w, why);
@@ -345,22 +421,27 @@ static void witness_on_replaced(void *ctx, int err, const char *why)
 }
 
 /* While the storage still works for a job that has failed, the following jobs
- * wait, and may fail without having begun. */
+ * wait, and fail without having begun after each further timeout. */
 void witness_tick(struct witness *w, uint64_t now_ms)
 {
     w->now_ms = now_ms;
+    if (!w->is_busy || now_ms < w->deadline_ms) {
+        return;
+    }
+    w->deadline_ms = now_ms + WITNESS_TIMEOUT_MS;
+    if (w->job.is_set) {
+        w->is_late = true;
+        witness_note_error(w, "no response");
+        witness_finish(w, ERR_TIMEOUT, RAFT_WITNESS_FAILED, NULL);
+        return;
+    }
     for (uint32_t i = 0; i < WITNESS_JOBS; i++) {
         struct witness_job job = w->waiting[i];
-        if (job.is_set && job.deadline_ms <= now_ms) {
+        if (job.is_set) {
             w->waiting[i].is_set = false;
             witness_report(w, (enum witness_job_kind)i, &job, ERR_TIMEOUT,
                            RAFT_WITNESS_FAILED, NULL);
         }
-    }
-    if (w->job.is_set && w->job.deadline_ms <= now_ms) {
-        w->is_late = w->is_busy;
-        witness_note_error(w, "no response");
-        witness_finish(w, ERR_TIMEOUT, RAFT_WITNESS_FAILED, NULL);
     }
 }
 

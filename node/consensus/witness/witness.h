@@ -5,8 +5,9 @@
  * replaces the state unless another member has replaced it meanwhile.
  * raft/witness.c explains the algorithm.
  *
- * The storage may be slow, full or unreachable. No function blocks, and a
- * request that takes longer than WITNESS_TIMEOUT_MS fails. Loop thread only.
+ * The storage may be slow, full or unreachable. No function blocks. A request
+ * fails when one read or replacement takes longer than WITNESS_TIMEOUT_MS. Loop
+ * thread only.
  */
 #ifndef WITNESS_WITNESS_H
 #define WITNESS_WITNESS_H
@@ -16,7 +17,7 @@
 #include "raft/raft.h"
 
 enum {
-    WITNESS_TIMEOUT_MS = 5000,
+    WITNESS_TIMEOUT_MS = 15000,
     WITNESS_STATE_BYTES_MAX = 16 << 10,
 };
 
@@ -33,10 +34,24 @@ struct witness_callbacks {
      * witness_create(); ERR_UNSUPPORTED: the storage replaces the
      * state without comparing its version; ERR_TIMEOUT; ERR_IO. */
     void (*created)(void *ctx, uint64_t id, int err);
-    /* The result of witness_check(). `state` is NULL if the storage has none.
-     */
+    /* The result of witness_check() or witness_find_nonce(). `state` is NULL if
+     * the storage has none. */
     void (*checked)(void *ctx, int err, const struct raft_witness_state *state);
+    /* The same for witness_stamp(). */
+    void (*stamped)(void *ctx, int err, const struct raft_witness_state *state);
+    /* The result of witness_revoke(). */
+    void (*revoked)(void *ctx, int err);
     void *ctx;
+};
+
+/* What the leader stores beside the votes. */
+struct witness_stamp {
+    uint64_t id; /* of the witness */
+    /* Random. A member that reads it uses the same storage, and not a copy. */
+    uint64_t nonce;
+    uint64_t history_id; /* 0: the cluster has none */
+    /* A committed entry; see struct raft_witness_state. */
+    uint64_t commit_term, commit_index;
 };
 
 /* `place` is the path of a folder, s3://BUCKET/NAME, or the URL of a key in
@@ -56,12 +71,22 @@ void witness_ask(struct witness *w, const struct raft_witness_request *rq);
  * a higher term is replaced only by a second call with the same `term`. It may
  * be that of a later leader; if the caller still leads afterwards, it is one
  * that an earlier cluster has left. */
-void witness_create(struct witness *w, uint64_t id, uint64_t term);
+void witness_create(struct witness *w, const struct witness_stamp *stamp,
+                    uint64_t term);
 /* Reads the state. The first check that finds the witness `id` also writes the
  * state back, which proves that this member may write, and that the storage
  * compares versions. If the storage does not, the check ends with
  * ERR_UNSUPPORTED, and Raft's requests fail until a later check succeeds. */
 void witness_check(struct witness *w, uint64_t id);
+/* As witness_check(), but stores `stamp` if the storage has this witness. */
+void witness_stamp(struct witness *w, const struct witness_stamp *stamp);
+/* As witness_check(), but a state of the witness `id` with another nonce is
+ * written back. A read may be answered from a cache, a replacement cannot; so
+ * the state that is reported with another nonce is really the newest. */
+void witness_find_nonce(struct witness *w, uint64_t id, uint64_t nonce);
+/* Replaces the state of the witness `id`, if the storage has it, by one that
+ * answers its requests with RAFT_WITNESS_REVOKED. */
+void witness_revoke(struct witness *w, uint64_t id);
 /* Ends a request after its timeout. To be called every heartbeat interval. */
 void witness_tick(struct witness *w, uint64_t now_ms);
 /* Why the last request failed, for example "Permission denied"; NULL: it did

@@ -117,8 +117,8 @@ static void corruption_request_repair(struct node *n, uint64_t id)
     log_warn("a member holds something else than the majority; requesting the "
              "repair of its store",
              LOG_ID("local-member-id", n->id), LOG_ID("member-id", id));
-    peer_fetch(n->loop, &url, node_dial_tls(n, &url), "POST", NODE_DIFFERS_PATH,
-               NULL, (struct slice){NULL, 0}, REPAIR_REQUEST_TIMEOUT_MS,
+    node_fetch(n, &url, "POST", NODE_DIFFERS_PATH, NULL,
+               (struct slice){NULL, 0}, REPAIR_REQUEST_TIMEOUT_MS,
                corruption_repair_answered, v);
 }
 

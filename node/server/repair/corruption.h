@@ -77,9 +77,6 @@ void node_corruption_first(struct node *n,
                            void (*done)(struct node *n, int err));
 
 /* ---- restored.c ---- */
-/* Sets n->host.restored_revision. True: this member was restored, and is not
- * compared yet. */
-bool node_restored_read(struct node *n);
 void node_restored_start(struct node *n);
 void node_restored_stop(struct node *n);
 

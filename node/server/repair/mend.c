@@ -67,8 +67,7 @@ void node_repair_choose(struct node *n, struct boot_log *log)
 {
     struct node_repair *m = &n->repair;
     bool has_store = access(n->paths.store, F_OK) == 0;
-    m->log_is_complete =
-        boot_log_is_complete(log) && access(n->paths.differs, F_OK) != 0;
+    m->log_is_complete = boot_log_is_complete(log) && !n->state.store_differs;
     m->has_no_source = getenv(NO_SOURCE) != NULL;
     unsetenv(NO_SOURCE);
     node_members_file_read(n, &n->joined);
@@ -206,7 +205,10 @@ void node_repair_tick(struct node *n)
         return;
     }
     n->repair.has_damaged_file = false;
-    unlink(n->paths.differs);
+    if (n->state.store_differs) {
+        n->state.store_differs = false;
+        node_state_save(n);
+    }
     n->repair.repaired_s = time(NULL);
     log_warn("the store is mended; check the disk",
              LOG_STR("path", n->paths.store),
@@ -223,7 +225,8 @@ void node_repair_tick(struct node *n)
  * rebuilt from it. */
 void node_repair_diverged(struct node *n)
 {
-    if (file_mark(n->paths.differs) == 0) {
+    n->state.store_differs = true;
+    if (node_state_save(n) == 0) {
         n->repair.log_is_complete = false;
         kvdb_note_damage(NULL, "it holds something else than the stores of a "
                                "majority of the members");

@@ -134,8 +134,7 @@ static void mend_snapshot_post(struct node *n, const char *path,
         return;
     }
     n->repair.is_requesting = true;
-    peer_fetch(n->loop, &url, node_dial_tls(n, &url), "POST", path, type, body,
-               REQUEST_TIMEOUT_MS, done, n);
+    node_fetch(n, &url, "POST", path, type, body, REQUEST_TIMEOUT_MS, done, n);
 }
 
 static void mend_snapshot_entries_answered(void *ctx, int err, int status,

@@ -92,10 +92,9 @@ static void peer_hash_request_one(struct peer_hash_round *r,
         snprintf(body, sizeof body, "{\"revision\":%" PRId64 "}", r->revision);
     snprintf(cluster, sizeof cluster, "%" PRIx64, r->node->cluster_id);
     *a = (struct peer_hash_request){.round = r, .answer = answer};
-    a->exchange =
-        peer_fetch(r->node->loop, &url, node_dial_tls(r->node, &url), "GET",
-                   path, "application/json", slice_of(body, (size_t)size),
-                   ASK_TIMEOUT_MS, peer_hash_answered, a);
+    a->exchange = node_fetch(r->node, &url, "GET", path, "application/json",
+                             slice_of(body, (size_t)size), ASK_TIMEOUT_MS,
+                             peer_hash_answered, a);
     peer_fetch_field(a->exchange, "X-Etcd-Cluster-ID", cluster);
     r->waiting++;
 }

@@ -3,9 +3,9 @@
 #include "replace.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/err.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "server/start/restart.h"
 
@@ -121,11 +121,25 @@ void node_replace_answer(struct node *n, bool is_retry, struct slice body,
     member_release(&old);
 }
 
-/* ---- a log that lacks acknowledged entries ---- */
+/* ---- a log that is not the cluster's ---- */
 
 void node_replace_check(struct node *n)
 {
     const struct raft_status *now = replica_status(n->replica);
+    if (n->state.phase == LIFECYCLE_REMOVED) {
+        return; /* the member stops, and its data are not used again */
+    }
+    if (now->contradicted_index) {
+        log_error(NODE_CONTRADICTED, LOG_ID("local-member-id", n->id),
+                  LOG_ID("leader-id", now->contradicted_by),
+                  LOG_UINT("index", now->contradicted_index),
+                  LOG_UINT("commit-index", now->commit),
+                  LOG_STR("path", n->paths.member),
+                  LOG_STR("what-to-do", NODE_CONTRADICTED_HELP));
+        node_state_enter(n, LIFECYCLE_CONTRADICTED);
+        log_flush(LOG_FLUSH_MS);
+        _exit(1);
+    }
     if (now->lost_index == 0) {
         return;
     }
@@ -137,7 +151,7 @@ void node_replace_check(struct node *n)
         LOG_UINT("acknowledged-index", now->lost_index),
         LOG_STR("path", n->config->data_dir));
     /* Nothing that was received in this pass is answered. */
-    if (file_mark(n->paths.outdated) == 0) {
+    if (node_state_enter(n, LIFECYCLE_OUTDATED) == 0) {
         log_flush(LOG_FLUSH_MS);
         restart_now();
     }
@@ -156,17 +170,21 @@ void node_replace_request_promotion(struct node *n)
 {
     struct node_replace *r = &n->replace;
     const struct member *self = members_find(&n->members, n->id);
-    if (!r->is_under_way || n->stopping || self == NULL || r->is_requesting) {
+    if (n->state.phase != LIFECYCLE_LEARNER || n->stopping || self == NULL ||
+        r->is_requesting) {
         return;
     }
-    if (!self->is_learner || (!r->was_voter && mvcc_durable_index(n->mvcc))) {
-        r->is_under_way = false;
-        replacement_delete(n);
-        log_info("the replacement of this member is complete; its damaged log "
-                 "is deleted",
+    bool is_promoted = n->state.is_promoted;
+    if (!self->is_learner || (!is_promoted && mvcc_durable_index(n->mvcc))) {
+        log_info(replacement_delete(n)
+                     ? "the replacement of this member is complete; its "
+                       "damaged log is deleted"
+                     : "this member has joined the cluster",
                  LOG_STR("path", n->paths.wal),
                  LOG_ID("local-member-id", n->id));
-    } else if (r->was_voter && replica_has_leader(n->replica) &&
+        n->state.is_promoted = false;
+        node_state_enter(n, LIFECYCLE_NORMAL);
+    } else if (is_promoted && replica_has_leader(n->replica) &&
                loop_now_ms(n->loop) >= r->next_request_ms) {
         r->is_requesting = true;
         node_forward_promote(n, n->id, "", replace_on_promotion, n);

@@ -13,29 +13,14 @@
  *     -> the files that were moved aside are deleted
  *
  * The other members agree only while they are a majority without this one, and
- * replace one member at a time. The file `replaced` in the member's folder
- * records the state, so that the next start continues after a crash.
+ * replace one member at a time. The phases of lifecycle/lifecycle.h record the
+ * progress, so that the next start continues after a crash. A host that has
+ * lost its volume is replaced in the same way.
  */
 #ifndef SERVER_REPLACE_H
 #define SERVER_REPLACE_H
 
 #include "server/start/boot.h"
-
-enum replace_state {
-    REPLACE_NONE,
-    REPLACE_REQUESTED, /* a request was sent, and may have succeeded */
-    /* the learner was added; the old log may still be in place */
-    REPLACE_ADDED,
-    REPLACE_LOG_CREATED, /* the old files were moved, and the new log exists */
-};
-
-struct replacement {
-    enum replace_state state;
-    /* identity of the new member in the states ADDED and LOG_CREATED, otherwise
-     * of the old member */
-    struct wal_identity who;
-    bool was_voter;
-};
 
 #define NODE_REPLACE_PATH "/cofre/replace"
 
@@ -50,57 +35,59 @@ enum {
 };
 
 /* ---- replace_file.c ---- */
-void replacement_read(const struct node *n, struct replacement *ret);
-/* Writes the file; REPLACE_NONE deletes it. 0 or errno. */
-int replacement_write(const struct node *n, const struct replacement *r);
-/* Writes paths.member_list, the members that get requests. 0 or errno. */
+/* Writes paths.member_list, the members that get requests. Logs the error. */
 int replacement_write_members(const struct node *n, const struct members *ms);
-/* `r`, in the state ADDED, and the member list with the new member: the next
- * node_boot() creates its log. 0 or errno. */
-int replacement_write_added(const struct node *n, const struct members *ms,
-                            const struct replacement *r);
+/* The cluster, whose members are now `ms`, has added this host as member `id`:
+ * enters LIFECYCLE_ADDED. Logs the error. */
+int replacement_note_added(struct node *n, const struct members *ms,
+                           uint64_t id);
 /* Moves the log's files to wal/damaged/, and the store to paths.damaged. 0 or
  * errno. */
 int replacement_move_files(const struct node *n);
-/* Deletes wal/damaged/ and the state file. */
-void replacement_delete(const struct node *n);
+/* Deletes wal/damaged/. False: there was none. */
+bool replacement_delete(const struct node *n);
 
 /* ---- boot_replace.c ---- */
 enum replace_result {
-    REPLACED,      /* recorded in *ret; node_boot() continues */
+    REPLACED,      /* the phase is LIFECYCLE_ADDED */
     REMOVED,       /* the cluster has removed the member before */
     NOT_SUPPORTED, /* all members are etcds or old versions */
     NOT_STORED,    /* the state file cannot be written; logged */
     RETRY,
 };
-/* Requests to replace member `old`, whose log is damaged or lost. NULL: no
+/* Requests to replace member n->id, whose log is damaged or lost. NULL: no
  * other member is known. `waiting` is a static text for the log. */
 struct replace_attempt;
-struct replace_attempt *boot_replace_begin(struct node *n,
-                                           const struct wal_identity *old,
-                                           const char *waiting);
-/* Sends one request to each member, until one has replaced `old`. */
-enum replace_result boot_replace_round(struct replace_attempt *a,
-                                       struct replacement *ret);
+struct replace_attempt *boot_replace_begin(struct node *n, const char *waiting);
+/* Sends one request to each member, until one has made the replacement. */
+enum replace_result boot_replace_round(struct replace_attempt *a);
 void boot_replace_end(struct replace_attempt *a); /* NULL is fine */
 
-/* The log of member `old` is damaged: sends requests until another member has
- * replaced it, and logs why it waits. ERR_NOT_FOUND: no member could do so. */
-int boot_replace(struct node *n, const struct wal_identity *old,
-                 const char *damage, struct replacement *ret);
+/* The log is damaged: sends requests until another member has replaced this
+ * one, and logs why it waits. ERR_NOT_FOUND: no member could do so. */
+int boot_replace(struct node *n, const char *damage);
 
-/* Moves the old log and store aside, and creates the log of r->who. Logs the
- * error. */
-int boot_replace_log(struct node *n, struct replacement *r,
-                     const struct wal_config *config);
+/* Moves the old log and store aside, and creates the log of the added member.
+ * Logs the error. */
+int boot_replace_log(struct node *n);
 
 /* ---- replace.c ---- */
 /* Answers a request for a replacement. `is_retry`: an earlier request may have
  * succeeded although its answer was lost. */
 void node_replace_answer(struct node *n, bool is_retry, struct slice body,
                          struct peer_request *rq);
+#define NODE_CONTRADICTED                                                     \
+    "a leader has committed other entries than this member has: the cluster " \
+    "has continued from an older copy of a data directory, such as the "      \
+    "snapshot of a virtual machine. Only this member may have some "          \
+    "acknowledged writes"
+#define NODE_CONTRADICTED_HELP                                                 \
+    "to keep the cluster's data, move this member's folder away and start it " \
+    "again; to keep this member's, stop the others, move their data away, "    \
+    "and start it once with --force-new-cluster"
 /* Before each pass: restarts the process for a replacement if Raft has found
- * that this member has lost acknowledged entries. */
+ * that this member has lost acknowledged entries, and ends it if its committed
+ * entries are contradicted. */
 void node_replace_check(struct node *n);
 /* Every NODE_TRIM_INTERVAL_MS: requests the promotion of a learner that was a
  * voter, and ends the replacement when it is promoted. */

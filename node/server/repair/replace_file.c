@@ -1,8 +1,7 @@
-/* The state file of a replacement, and the damaged files that are moved
- * damaged_dir. */
+/* The files of a replacement: the member list, and the damaged log and store,
+ * which are moved aside. */
 #include <dirent.h>
 #include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,59 +10,24 @@
 #include "base/file.h"
 #include "replace.h"
 
-enum { TEXT_BYTES_MAX = 256 };
-
-static const char *const replace_state_names[] = {
-    [REPLACE_REQUESTED] = "asked",
-    [REPLACE_ADDED] = "given",
-    [REPLACE_LOG_CREATED] = "begun",
-};
-
-void replacement_read(const struct node *n, struct replacement *ret)
-{
-    struct buf text = BUF_INIT(TEXT_BYTES_MAX);
-    char word[16];
-    int votes;
-    *ret = (struct replacement){0};
-    if (file_read(n->paths.replaced, &text) == 0 &&
-        sscanf(buf_text(&text), "%15s %" SCNx64 " %" SCNx64 " %d", word,
-               &ret->who.member_id, &ret->who.cluster_id, &votes) == 4) {
-        ret->was_voter = votes;
-        for (int i = REPLACE_REQUESTED; i <= REPLACE_LOG_CREATED; i++) {
-            if (strcmp(word, replace_state_names[i]) == 0) {
-                ret->state = (enum replace_state)i;
-            }
-        }
-    }
-    buf_release(&text);
-}
-
-int replacement_write(const struct node *n, const struct replacement *r)
-{
-    char text[TEXT_BYTES_MAX];
-    if (r->state == REPLACE_NONE) {
-        return unlink(n->paths.replaced) == 0 || errno == ENOENT ? 0 : errno;
-    }
-    int size = snprintf(text, sizeof text, "%s %" PRIx64 " %" PRIx64 " %d\n",
-                        replace_state_names[r->state], r->who.member_id,
-                        r->who.cluster_id, r->was_voter);
-    return file_put(n->paths.replaced, slice_of(text, (size_t)size));
-}
-
 int replacement_write_members(const struct node *n, const struct members *ms)
 {
     struct buf json = BUF_INIT(1 << 20);
     members_to_json(ms, &json);
     int number = file_put(n->paths.member_list, buf_slice(&json));
     buf_release(&json);
-    return number;
+    return number ? boot_refuse("cannot write the member list",
+                                n->paths.member_list, strerror(number))
+                  : 0;
 }
 
-int replacement_write_added(const struct node *n, const struct members *ms,
-                            const struct replacement *r)
+int replacement_note_added(struct node *n, const struct members *ms,
+                           uint64_t id)
 {
-    int number = replacement_write_members(n, ms);
-    return number ? number : replacement_write(n, r);
+    int err = replacement_write_members(n, ms);
+    n->state.member_id = id;
+    n->state.cluster_id = ms->cluster_id;
+    return err ? err : node_state_enter(n, LIFECYCLE_ADDED);
 }
 
 /* The log's files move into a sub-folder, because the log's folder itself may
@@ -111,18 +75,19 @@ int replacement_move_files(const struct node *n)
     return number;
 }
 
-void replacement_delete(const struct node *n)
+bool replacement_delete(const struct node *n)
 {
     char *damaged_dir = replacement_log_path(n);
     DIR *folder = opendir(damaged_dir);
     struct dirent *item;
+    bool had_log = false;
     while (folder && (item = readdir(folder)) != NULL) {
-        unlinkat(dirfd(folder), item->d_name, 0);
+        had_log |= unlinkat(dirfd(folder), item->d_name, 0) == 0;
     }
     if (folder) {
         closedir(folder);
         rmdir(damaged_dir);
     }
     free(damaged_dir);
-    unlink(n->paths.replaced);
+    return had_log;
 }

@@ -1,25 +1,19 @@
 /*
  * A new cluster whose members were restored from different snapshots: the ids
- * are equal, so that Raft works, and the data are not. The file `restored` in
- * the member's folder has the revision at which `snapshot restore` ended. After
- * the first start, each member compares this revision with those of the others,
- * once. One that differs from a majority gets another store; without a majority
- * the alarm CORRUPT refuses all writes. If all are equal, the leader compares
- * the hashes.
+ * are equal, so that Raft works, and the data are not. The state of the data
+ * directory has the revision at which `snapshot restore` ended. After the first
+ * start, each member compares this revision with those of the others, once. One
+ * that differs from a majority gets another store; without a majority the alarm
+ * CORRUPT refuses all writes. If all are equal, the leader compares the hashes.
  */
-#include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/err.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "corruption.h"
 #include "mend.h"
 
-enum { TICK_MS = 500, REQUEST_TIMEOUT_MS = 2000, TEXT_MAX = 64 };
-
-#define CHECKED "checked"
+enum { TICK_MS = 500, REQUEST_TIMEOUT_MS = 2000 };
 
 struct restored_member {
     struct node *node;
@@ -45,7 +39,7 @@ static void restored_on_answer(void *ctx, int err, int status,
     /* An etcd or an older version has no report: only hashes can be compared.
      */
     o->has_answered = true;
-    o->revision = o->node->host.restored_revision;
+    o->revision = o->node->state.restored_revision;
     if (status == 200 && formation_report_decode(body, &r) == 0) {
         o->revision = r.restored_revision;
         o->has_answered = r.state == FORMATION_MEMBER;
@@ -64,12 +58,10 @@ void node_restored_stop(struct node *n)
 
 static void restored_end(struct node *n, int64_t revision)
 {
-    char text[TEXT_MAX];
-    int size =
-        snprintf(text, sizeof text, "%" PRId64 " " CHECKED "\n", revision);
     node_restored_stop(n);
-    n->host.restored_revision = revision;
-    file_put(n->paths.restored, slice_of(text, (size_t)size));
+    n->state.restored_revision = revision;
+    n->state.is_restore_compared = true;
+    node_state_save(n);
 }
 
 /* All other members have answered. `revisions` begins with that of this
@@ -120,7 +112,7 @@ static void restored_send(struct node *n, struct restored_member *o,
 static void restored_on_tick(void *ctx)
 {
     struct node *n = ctx;
-    int64_t revisions[MEMBERS_MAX] = {n->host.restored_revision};
+    int64_t revisions[MEMBERS_MAX] = {n->state.restored_revision};
     uint32_t count = 1, missing = 0;
     if (n->stopping || !replica_has_leader(n->replica)) {
         return;
@@ -145,19 +137,9 @@ static void restored_on_tick(void *ctx)
     }
 }
 
-bool node_restored_read(struct node *n)
-{
-    struct buf text = BUF_INIT(TEXT_MAX);
-    file_read(n->paths.restored, &text);
-    n->host.restored_revision = strtoll(buf_text(&text), NULL, 10);
-    bool is_checked = strstr(buf_text(&text), CHECKED) != NULL;
-    buf_release(&text);
-    return n->host.restored_revision > 0 && !is_checked;
-}
-
 void node_restored_start(struct node *n)
 {
-    if (node_restored_read(n)) {
+    if (n->state.restored_revision && !n->state.is_restore_compared) {
         n->restored = mem_zalloc(sizeof *n->restored);
         n->restored->timer = timer_new(n->loop, restored_on_tick, n);
         timer_start(n->restored->timer, 0, TICK_MS);

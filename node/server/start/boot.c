@@ -1,7 +1,7 @@
 /*
- * Opens log and store, and creates the replica. Nothing is deleted here:
- * inconsistent data is refused with a message that names its path and the
- * remedy.
+ * The steps of a start that open log and store, and create the replica. Nothing
+ * is deleted here: inconsistent data is refused with a message that names its
+ * path and the remedy.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -11,10 +11,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "server/audit.h"
-#include "server/repair/corruption.h"
 #include "server/repair/mend.h"
-#include "server/repair/replace.h"
 
 enum {
     LOCK_WAIT_MS = 5000,
@@ -73,7 +70,7 @@ struct kvdb_config boot_kvdb_config(struct node *n)
     };
 }
 
-static struct wal_config boot_wal_config(struct node *n)
+struct wal_config boot_wal_config(struct node *n)
 {
     return (struct wal_config){
         .dir = n->paths.wal,
@@ -168,8 +165,8 @@ static int boot_read_initial_cluster(struct node *n,
     return err;
 }
 
-static int boot_create_log(struct node *n, const struct members *ms,
-                           struct boot_log *log)
+static int boot_create_log_of(struct node *n, const struct members *ms,
+                              struct boot_log *log)
 {
     const bool has_store = access(n->paths.store, F_OK) == 0;
     if (!has_store && errno != ENOENT) {
@@ -201,6 +198,26 @@ static int boot_create_log(struct node *n, const struct members *ms,
     if (err == 0 && !joins) {
         boot_first_entries(n->wal, ms, log);
     }
+    return err;
+}
+
+int boot_create_log(struct node *n, struct boot_log *log)
+{
+    struct members ms;
+    int err = boot_discover(n);
+    err = err ? err : boot_read_initial_cluster(n, &ms);
+    if (err) {
+        return err;
+    }
+    log_info("Initialize and start etcd server",
+             LOG_STR("data-dir", n->config->data_dir),
+             LOG_STR("dir-type", "empty"));
+    node_log_settings(n, false);
+    err = boot_make_folders(n);
+    if (err == 0) {
+        err = boot_create_log_of(n, &ms, log);
+    }
+    members_release(&ms);
     return err;
 }
 
@@ -256,46 +273,6 @@ static int boot_wait_for_lock(struct node *n, const struct wal_config *config,
     return err;
 }
 
-/* Replaces this member when its log is damaged, or continues a replacement that
- * an earlier start had begun. Otherwise returns `err`, the result of opening
- * the log. */
-static int boot_replace_damaged_log(struct node *n,
-                                    const struct wal_config *config,
-                                    struct boot_log *log, int err,
-                                    struct wal_identity *who,
-                                    struct replacement *r)
-{
-    bool is_outdated = err == 0 && r->state < REPLACE_ADDED &&
-                       access(n->paths.outdated, F_OK) == 0;
-    const char *damage =
-        is_outdated ? "it lacks entries that this member has acknowledged"
-                    : wal_error_text();
-    err = is_outdated ? ERR_CORRUPT : err;
-    bool is_old = err == 0 && who->member_id != r->who.member_id;
-    bool is_cut_off = r->state == REPLACE_ADDED &&
-                      (is_old || err == ERR_CORRUPT || err == ERR_NOT_FOUND);
-    if (!is_cut_off && err != ERR_CORRUPT) {
-        return err;
-    }
-    wal_close(n->wal);
-    n->wal = NULL;
-    err = is_cut_off ? 0 : boot_replace(n, who, damage, r);
-    if (err == ERR_NOT_FOUND && is_outdated) {
-        return boot_refuse("this data directory is older than what its member "
-                           "has acknowledged",
-                           n->paths.wal,
-                           "remove the member from the cluster, and add it "
-                           "again with an empty "
-                           "data directory");
-    }
-    err = err ? err : boot_replace_log(n, r, config);
-    if (err == 0) {
-        boot_log_clear(log);
-        *who = r->who;
-    }
-    return err;
-}
-
 /* `snapshot restore` without --wal-dir makes a log inside the data directory. A
  * start with the old --wal-dir would apply the old log to the restored store.
  */
@@ -304,7 +281,8 @@ static int boot_check_restored_log(struct node *n)
     char *own = mem_printf("%s/wal", n->paths.member);
     char *text = mem_printf("%s and %s", own, n->paths.wal);
     int err =
-        n->config->wal_dir[0] && node_restored_read(n) && wal_exists(own) == 1
+        n->config->wal_dir[0] && n->state.restored_revision &&
+                !n->state.is_restore_compared && wal_exists(own) == 1
             ? boot_refuse("the restored data have a log of their own, and "
                           "--wal-dir has an older one",
                           text,
@@ -316,41 +294,44 @@ static int boot_check_restored_log(struct node *n)
     return err;
 }
 
-static int boot_reopen_log(struct node *n, struct boot_log *log)
+int boot_open_log(struct node *n, struct boot_log *log)
 {
+    log_info("server has already been initialized",
+             LOG_STR("data-dir", n->config->data_dir),
+             LOG_STR("dir-type", "member"));
+    node_log_settings(n, true);
     if (boot_check_restored_log(n) != 0) {
         return ERR_INVALID;
     }
     struct wal_config wc = boot_wal_config(n);
-    struct wal_identity who;
-    struct replacement r;
-    replacement_read(n, &r);
+    struct wal_identity who = {0};
     int err = boot_wait_for_lock(n, &wc, log, &who);
-    err = boot_replace_damaged_log(n, &wc, log, err, &who, &r);
-    if (err) {
-        return err == ERR_INVALID ? err /* already logged */
-                                  : boot_refuse("cannot open the log",
-                                                n->paths.wal, wal_error_text());
-    }
     n->id = who.member_id;
     n->cluster_id = who.cluster_id;
-    n->replace = (struct node_replace){.is_under_way = r.state >= REPLACE_ADDED,
-                                       .was_voter = r.was_voter};
-    return boot_is_joining(n) || n->replace.is_under_way ||
+    if (err == ERR_INVALID) { /* of wal_open(), so not logged yet */
+        return boot_refuse("cannot open the log", n->paths.wal,
+                           wal_error_text());
+    }
+    /* The log of a member that joins is empty until the leader fills it. */
+    return err || boot_is_joining(n) || n->state.phase != LIFECYCLE_NORMAL ||
                    !boot_log_is_empty(log)
-               ? 0
+               ? err
                : boot_write_first_entries_again(n, log);
 }
 
 /* A store that cannot be opened, or that ends before the log begins, is
  * repaired: node_repair_restart() does not return if that is possible. */
-static int boot_open_store(struct node *n, bool has_log, struct boot_log *log)
+int boot_open_store(struct node *n, bool had_log, struct boot_log *log)
 {
-    if (has_log) {
+    int err = node_snapshot_finish(n, log->installed);
+    if (err) {
+        return err;
+    }
+    if (had_log) {
         node_repair_choose(n, log);
     }
-    int err = node_store_open(n);
-    if (err == ERR_CORRUPT && has_log) {
+    err = node_store_open(n);
+    if (err == ERR_CORRUPT && had_log) {
         node_repair_restart(n, "it cannot be opened");
     } else if (err == 0 && boot_log_has_gap(log, n)) {
         node_repair_restart(n, "it ends before the log begins");
@@ -358,101 +339,14 @@ static int boot_open_store(struct node *n, bool has_log, struct boot_log *log)
     return err;
 }
 
-static int boot_start_replica(struct node *n, struct boot_log *log)
+int boot_start_replica(struct node *n, struct boot_log *log)
 {
     struct replica_config rc;
     struct replica_callbacks callbacks;
-    boot_replica_config(n, loop_now_ns(n->loop) ^ n->id, &rc);
+    boot_replica_config(n, node_random(), &rc);
     node_replica_callbacks(n, &callbacks);
     if (!n->repair.lacks_store) {
         node_measure_callbacks(n, &callbacks);
     }
     return boot_replica(n, log, &rc, &callbacks);
-}
-
-static int boot_open_log(struct node *n, bool has_log, struct boot_log *log)
-{
-    if (has_log) {
-        log_info("server has already been initialized",
-                 LOG_STR("data-dir", n->config->data_dir),
-                 LOG_STR("dir-type", "member"));
-        node_log_settings(n, true);
-        return boot_reopen_log(n, log);
-    }
-    struct members ms;
-    int err = boot_discover(n);
-    err = err ? err : boot_read_initial_cluster(n, &ms);
-    if (err) {
-        return err;
-    }
-    log_info("Initialize and start etcd server",
-             LOG_STR("data-dir", n->config->data_dir),
-             LOG_STR("dir-type", "empty"));
-    node_log_settings(n, false);
-    err = boot_make_folders(n);
-    if (err == 0) {
-        err = boot_create_log(n, &ms, log);
-    }
-    members_release(&ms);
-    return err;
-}
-
-/* 1: the member has been initialized; 0: not; else an error. A replacement may
- * have set the old log aside without having created the next one. */
-static int boot_is_initialized(const struct node *n)
-{
-    struct replacement r;
-    int has_log = wal_exists(n->paths.wal);
-    replacement_read(n, &r);
-    return has_log == 0 ? r.state == REPLACE_ADDED : has_log;
-}
-
-int node_boot(struct node *n)
-{
-    struct boot_log log;
-    int err = node_audit_open(n);
-    err = err ? err : boot_take_over(n);
-    int has_log = err ? 0 : boot_is_initialized(n);
-    if (err == 0 && has_log) {
-        /* first, because its error names the folder's owner */
-        err = boot_make_folders(n);
-    }
-    if (err == 0 && has_log < 0) {
-        err =
-            boot_refuse("cannot open the log", n->paths.wal, wal_error_text());
-    }
-    if (err) {
-        return err;
-    }
-    /* --force-new-cluster may make this node a member again. Otherwise the
-     * peers report the removal again. */
-    unlink(n->paths.removed);
-    /* A store received from another member may be older than the flushes that
-     * the log records, so keep more entries. */
-    bool has_own_store = access(n->paths.store, F_OK) == 0 &&
-                         access(n->paths.damaged, F_OK) != 0;
-    boot_log_init(
-        &log, has_own_store ? n->config->snapshot_catchup_entries : UINT64_MAX,
-        has_own_store ? NODE_LOG_BYTES_MAX : NODE_LOG_BYTES_WAITED_MAX);
-    err = boot_open_log(n, has_log, &log);
-    if (err == 0) {
-        err = node_snapshot_finish(n, log.installed);
-    }
-    if (err == 0) {
-        err = boot_open_store(n, has_log, &log);
-    }
-    if (err == 0 && n->config->force_new_cluster) {
-        err = boot_force_new(n, &log);
-    }
-    if (err == 0) {
-        n->host.log_was_written =
-            n->repair.lacks_store ||
-            boot_log_has_writes(&log, mvcc_durable_index(n->mvcc));
-        log_info(has_log ? "restarting local member" : "starting local member",
-                 LOG_ID("local-member-id", n->id),
-                 LOG_ID("cluster-id", n->cluster_id));
-        err = boot_start_replica(n, &log);
-    }
-    boot_log_release(&log);
-    return err;
 }

@@ -59,6 +59,9 @@ void boot_log_without_store(struct boot_log *log);
 bool boot_log_has_writes(const struct boot_log *log, uint64_t index);
 /* Whether entries between the store and the log's first one are missing. */
 bool boot_log_has_gap(const struct boot_log *log, const struct node *n);
+/* Whether the store has entries after the log's last one. A flush waits for the
+ * log, so the log has lost entries that were synced. */
+bool boot_log_is_short(const struct boot_log *log, const struct node *n);
 /* The state from which Raft starts, given the open store. It borrows entries
  * from `log`. ERR_CORRUPT: boot_log_has_gap(). */
 int boot_log_restore(struct boot_log *log, const struct node *n,
@@ -66,11 +69,27 @@ int boot_log_restore(struct boot_log *log, const struct node *n,
 /* Index of the last entry up to `applied` that raised the revision; 0: none. */
 uint64_t boot_log_raised_index(const struct boot_log *log, uint64_t applied);
 
+/* start.c */
+bool boot_is_automatic(const struct node *n); /* --initial-cluster-state=auto */
+
+/* boot.c: the steps of a start that open files. They log their errors. */
 struct kvdb_config boot_kvdb_config(struct node *n);
+struct wal_config boot_wal_config(struct node *n);
+/* Creates the log of a new member, as --initial-cluster and its state say. */
+int boot_create_log(struct node *n, struct boot_log *log);
+/* Sets the member's ids as far as the log has them. Errors of wal_open() are
+ * not logged; ERR_INVALID is. */
+int boot_open_log(struct node *n, struct boot_log *log);
+/* `had_log`: the log existed before this start. */
+int boot_open_store(struct node *n, bool had_log, struct boot_log *log);
+int boot_start_replica(struct node *n, struct boot_log *log);
 
 /* boot_folders.c */
 void boot_name_paths(struct node *n);
 int boot_make_folders(struct node *n);
+/* Renames the member's folders, so that the host has no data any more. Logs
+ * `why` with the new path, or the error. */
+int boot_set_aside(struct node *n, const char *why);
 /* Converts the data directory of an etcd, if there is one, to this member's
  * formats. */
 int boot_take_over(struct node *n);
@@ -93,6 +112,9 @@ int boot_check_identity(struct node *n);
 /* From the configuration. `seed`: for random election timeouts. */
 void boot_replica_config(const struct node *n, uint64_t seed,
                          struct replica_config *ret);
+/* For a log that is_behind_store: records the store's index as that of a
+ * snapshot, so that the next entries follow it. The caller syncs the log. */
+void boot_record_store(struct node *n, struct boot_log *log);
 /* Creates n->replica from the log and the open store. Logs the error. */
 int boot_replica(struct node *n, struct boot_log *log,
                  const struct replica_config *config,
@@ -131,13 +153,11 @@ int boot_fetch(struct node *n, const char *at, const char *method,
  * starts the node again. */
 #define NODE_RESTORE "COFRE_RESTORE"
 #define NODE_RESTORE_PROGRAM "COFRE_RESTORE_PROGRAM"
-bool boot_is_automatic(const struct node *n);
-/* Before node_boot(): returns when this host has data or has decided how to
- * begin. Logs errors. */
-int node_form(struct node *n);
-/* After node_boot(). May restart the process without its data: see
- * node_paths.yields. */
-int node_formed(struct node *n);
+/* Returns when this host is a founder, or in the phase LIFECYCLE_ADDED. Logs
+ * errors. */
+int boot_form(struct node *n);
+/* For a host that has data: gives it a volume that is no founder. */
+int boot_leave_founders(struct node *n);
 
 /* boot_call.c */
 struct boot_client {
@@ -176,7 +196,7 @@ void boot_sync_log(struct wal *w);
 
 /* boot_force.c */
 /* --force-new-cluster: appends entries that remove all other members and make
- * this one a voter. */
+ * this one a voter, as the beginning of a new history. */
 int boot_force_new(struct node *n, struct boot_log *log);
 
 #endif

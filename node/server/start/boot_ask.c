@@ -12,8 +12,8 @@ enum { ASK_TIMEOUT_MS = 10000, ANSWER_BYTES_MAX = 1 << 20 };
 void boot_run_loop(struct node *n)
 {
     loop_run(n->loop);
-    if (n->start_signals.number) {
-        exit(loop_exit_by_signal(n->start_signals.number));
+    if (n->signal) {
+        exit(loop_exit_by_signal(n->signal));
     }
 }
 
@@ -67,8 +67,7 @@ int boot_fetch(struct node *n, const char *at, const char *method,
     if (err) {
         return err;
     }
-    peer_fetch(n->loop, &url, node_dial_tls(n, &url), method, path,
-               json ? "application/json" : NULL,
+    node_fetch(n, &url, method, path, json ? "application/json" : NULL,
                json ? slice_str(json) : (struct slice){NULL, 0}, ASK_TIMEOUT_MS,
                boot_ask_answered, &q);
     boot_run_loop(n);

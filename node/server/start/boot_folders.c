@@ -1,14 +1,16 @@
 /* Creates the member's folders, or refuses to start and names the missing
- * permission; converts the data directory of an etcd. */
+ * permission; sets them aside; converts the data directory of an etcd. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "boot.h"
 #include "restore/restore.h"
 
@@ -56,20 +58,15 @@ void boot_name_paths(struct node *n)
                            : mem_printf("%s/wal", p->member);
     p->store = mem_printf("%s/store.mdb", p->member);
     p->damaged = mem_printf("%s/store.damaged.mdb", p->member);
-    p->differs = mem_printf("%s/store.differs", p->member);
     p->blank = mem_printf("%s/store.new.blank.mdb", p->member);
     p->member_list = mem_printf("%s/members", p->member);
-    p->replaced = mem_printf("%s/replaced", p->member);
     p->incoming = mem_printf("%s/store.new.mdb", p->member);
     p->snap = mem_printf("%s/snap", p->member);
-    p->removed = mem_printf("%s/removed", p->member);
     p->times = mem_printf("%s/times", p->member);
     p->callers = mem_printf("%s/callers", p->member);
     p->witness = mem_printf("%s/witness", p->member);
-    p->formation = mem_printf("%s/formation", c->data_dir);
-    p->restored = mem_printf("%s/" RESTORE_MARK, p->member);
-    p->outdated = mem_printf("%s/outdated", p->member);
-    p->yields = mem_printf("%s/yields", c->data_dir);
+    p->state = mem_printf("%s/" LIFECYCLE_FILE, p->member);
+    p->early_state = mem_printf("%s/" LIFECYCLE_FILE, c->data_dir);
 }
 
 int boot_make_folders(struct node *n)
@@ -94,6 +91,39 @@ int boot_make_folders(struct node *n)
         if (access(old[i], R_OK | W_OK) != 0 && errno != ENOENT) {
             err = boot_folders_refuse(old[i], errno);
         }
+    }
+    return err;
+}
+
+/* ---- old data ---- */
+
+static int boot_folders_rename(const char *path, const char *end)
+{
+    char *to = mem_printf("%s.%s", path, end);
+    int number = rename(path, to) == 0 || errno == ENOENT ? 0 : errno;
+    if (number) {
+        log_error("cannot set old data aside", LOG_STR("path", path),
+                  LOG_STR("error", strerror(number)),
+                  LOG_STR("what-to-do", "move or delete the folder's files"));
+    }
+    free(to);
+    return number ? ERR_IO : 0;
+}
+
+/* The member's folder is last, since it has the state that asks for this. */
+int boot_set_aside(struct node *n, const char *why)
+{
+    char end[TEXT_STAMP_SIZE + 8] = "removed-";
+    text_stamp(time(NULL), end + strlen(end));
+    int err =
+        n->config->wal_dir[0] ? boot_folders_rename(n->paths.wal, end) : 0;
+    unlink(n->paths.early_state);
+    err = err ? err : boot_folders_rename(n->paths.member, end);
+    if (err == 0) {
+        char *to = mem_printf("%s.%s", n->paths.member, end);
+        log_warn(why, LOG_STR("path", to));
+        free(to);
+        file_sync_folder(n->config->data_dir);
     }
     return err;
 }

@@ -2,10 +2,12 @@
  * --force-new-cluster: the other members are lost for good, and this member
  * continues alone, with its ids and its whole log. Uncommitted entries are
  * kept, too: the log does not always have the newest commit index, so any of
- * them may have been committed and acknowledged.
+ * them may have been committed and acknowledged. The removed members may have
+ * more, so a new history begins, and their witness is revoked.
  */
 #include <unistd.h>
 
+#include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "boot.h"
@@ -79,7 +81,7 @@ static int boot_force_remove_others(struct node *n, struct boot_log *log,
                                     const struct members *ms)
 {
     char json[64];
-    snprintf(json, sizeof json, "{\"raiseRevision\":%lld}",
+    snprintf(json, sizeof json, "{\"" MEMBER_CHANGE_RAISE "\":%lld}",
              (long long)MVCC_REVISIONS_LOST_MAX);
     uint32_t left = ms->count - 1;
     int err = 0;
@@ -93,11 +95,42 @@ static int boot_force_remove_others(struct node *n, struct boot_log *log,
     return err;
 }
 
+static int boot_force_set(struct node *n, struct boot_log *log,
+                          const struct member *self, const char *key,
+                          const char *value)
+{
+    struct buf json = BUF_INIT(1 << 20);
+    member_change_setting_json(self, key, value, &json);
+    int err = boot_force_append(n, log, RAFT_CONF_UPDATE_NODE, n->id,
+                                buf_slice(&json));
+    buf_release(&json);
+    return err;
+}
+
+/* The state comes before the entries, so that they never belong to the old
+ * history; a start after a crash finds the phase, and completes them. */
+static int boot_force_begin_history(struct node *n, const struct members *ms)
+{
+    struct lifecycle *s = &n->state;
+    if (s->phase == LIFECYCLE_FORCING) {
+        return 0;
+    }
+    /* Entries after the store may be common, too, but are not applied yet. */
+    s->history = (struct history){.id = node_random(),
+                                  .parent = s->history.id,
+                                  .parting_revision = mvcc_revision(n->mvcc)};
+    s->is_promoted = false;
+    if (ms->witness && !HAS_BUG(LIFE_WITNESS_UNREVOKED)) {
+        s->revoked_witness = ms->witness;
+    }
+    node_history_stage(n);
+    return node_state_enter(n, LIFECYCLE_FORCING);
+}
+
 static int boot_force_rewrite(struct node *n, struct boot_log *log,
                               const struct members *ms)
 {
     const struct member *self = members_find(ms, n->id);
-    int err = 0;
     if (self == NULL) {
         return boot_force_fail(
             n,
@@ -108,7 +141,12 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
             "start another member with --force-new-cluster, or "
             "restore a snapshot");
     }
-    if (self->is_learner) {
+    int err = boot_force_begin_history(n, ms);
+    bool has_lost_entries = log->is_behind_store;
+    if (err == 0 && has_lost_entries) {
+        boot_record_store(n, log);
+    }
+    if (err == 0 && self->is_learner) {
         /* First, because the cluster must always have a voter. */
         char json[96];
         snprintf(json, sizeof json,
@@ -117,8 +155,15 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
         err = boot_force_append(n, log, RAFT_CONF_ADD_NODE, n->id,
                                 slice_str(json));
     }
-    if (err == 0) {
+    if (err == 0 && ms->count > 1) {
         err = boot_force_remove_others(n, log, ms);
+    } else if (err == 0 && has_lost_entries) {
+        char by[24];
+        snprintf(by, sizeof by, "%lld", (long long)MVCC_REVISIONS_LOST_MAX);
+        err = boot_force_set(n, log, self, MEMBER_CHANGE_RAISE, by);
+    }
+    if (err == 0 && ms->count == 1 && ms->witness) {
+        err = boot_force_set(n, log, self, MEMBER_CHANGE_WITNESS, "0");
     }
     if (err) {
         return err;
@@ -128,7 +173,7 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
     }
     wal_hard_state(n->wal, log->hard.term, log->hard.vote, log->hard.commit);
     boot_sync_log(n->wal);
-    return 0;
+    return node_state_enter(n, LIFECYCLE_NORMAL);
 }
 
 int boot_force_new(struct node *n, struct boot_log *log)

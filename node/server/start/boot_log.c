@@ -213,6 +213,12 @@ bool boot_log_has_gap(const struct boot_log *log, const struct node *n)
     return !log->lacks_store && mvcc_durable_index(n->mvcc) < log->base_index;
 }
 
+bool boot_log_is_short(const struct boot_log *log, const struct node *n)
+{
+    return !log->lacks_store &&
+           mvcc_durable_index(n->mvcc) > boot_log_last_index(log);
+}
+
 int boot_log_restore(struct boot_log *log, const struct node *n,
                      struct raft_restore *ret_restore)
 {
@@ -223,8 +229,8 @@ int boot_log_restore(struct boot_log *log, const struct node *n,
         return ERR_CORRUPT; /* entries between store and log are missing */
     }
     if (applied > last) {
-        /* A crash has cut the log's end, so the store is ahead. All that a
-         * store holds was committed. */
+        /* The start continues with the store alone, by --force-new-cluster or
+         * --unsafe-no-fsync. All that a store holds was committed. */
         while (log->first < log->count) {
             boot_log_drop_last(log);
         }

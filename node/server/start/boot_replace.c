@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "base/err.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "server/repair/mend.h"
 #include "server/repair/replace.h"
@@ -21,10 +20,9 @@ enum {
 
 struct replace_attempt {
     struct node *node;
-    struct members all;        /* the members that get the requests */
-    const char *waiting;       /* log message while no request has succeeded */
-    struct replacement before; /* state to restore after a refusal */
-    struct replacement requested; /* state during a request */
+    struct members all;  /* the members that get the requests */
+    const char *waiting; /* log message while no request has succeeded */
+    enum lifecycle_phase before; /* entered again after a refusal */
     bool is_uncertain;     /* a request without an answer may have succeeded */
     uint64_t uncertain_ms; /* time of the last such request */
     struct member self;    /* the member to be replaced; borrows from `all` */
@@ -103,10 +101,8 @@ static enum replace_result boot_replace_request(struct replace_attempt *a,
                                                 const struct member *whom)
 {
     struct boot_response r;
-    int number =
-        a->is_uncertain ? 0 : replacement_write(a->node, &a->requested);
-    if (number) {
-        boot_replace_log_reason(a, whom, slice_str(strerror(number)));
+    if (!a->is_uncertain &&
+        node_state_enter(a->node, LIFECYCLE_REQUESTED) != 0) {
         return RETRY;
     }
     int err = boot_fetch(a->node, whom->peer_urls[0], "POST",
@@ -116,38 +112,17 @@ static enum replace_result boot_replace_request(struct replace_attempt *a,
     enum replace_result answer = boot_replace_read_answer(a, whom, err, &r);
     boot_replace_note_status(a, err, r.status);
     if (!a->is_uncertain && answer != REPLACED) {
-        replacement_write(a->node, &a->before);
+        node_state_enter(a->node, a->before);
     }
     buf_release(&r.body);
     return answer;
 }
 
-static int boot_replace_store(struct replace_attempt *a,
-                              struct replacement *ret)
+struct replace_attempt *boot_replace_begin(struct node *n, const char *waiting)
 {
-    const struct member *new = boot_replace_find_new(&a->now, &a->self);
-    *ret = (struct replacement){
-        .state = REPLACE_ADDED,
-        .who = {new->id, a->now.cluster_id},
-        .was_voter = a->requested.was_voter,
-    };
-    return replacement_write_added(a->node, &a->now, ret);
-}
-
-static int boot_replace_refuse(const struct node *n, int number)
-{
-    return boot_refuse("cannot write the state of this member's replacement",
-                       n->paths.replaced, strerror(number));
-}
-
-struct replace_attempt *boot_replace_begin(struct node *n,
-                                           const struct wal_identity *old,
-                                           const char *waiting)
-{
+    struct lifecycle *s = &n->state;
     struct members all;
     struct buf json = BUF_INIT(1 << 20);
-    n->id = old->member_id;
-    n->cluster_id = old->cluster_id;
     node_members_file_read(n, &all);
     const struct member *self = members_find(&all, n->id);
     if (self == NULL || all.count == 1) {
@@ -163,24 +138,19 @@ struct replace_attempt *boot_replace_begin(struct node *n,
         .self = *self,
         .json = buf_detach_text(&json),
     };
-    replacement_read(n, &a->before);
-    if (a->before.state == REPLACE_REQUESTED) {
+    a->before = s->phase;
+    if (s->phase == LIFECYCLE_REQUESTED) {
         a->is_uncertain = true;
         a->uncertain_ms = loop_clock_ms(n->loop);
-        /* The state before the request is not recorded. A learner that was a
-         * voter had been replaced before, and waits for its promotion. */
-        a->before.state = self->is_learner && a->before.was_voter
-                              ? REPLACE_LOG_CREATED
-                              : REPLACE_NONE;
+        /* The phase before the request is not recorded; in this one the log is
+         * not used either. */
+        a->before = LIFECYCLE_OUTDATED;
     }
+    s->member_id = n->id;
+    s->cluster_id = n->cluster_id;
     /* A learner may be a voter that was replaced and is not promoted yet. With
      * --initial-cluster-state=auto, every member becomes a voter. */
-    a->requested = (struct replacement){
-        .state = REPLACE_REQUESTED,
-        .who = *old,
-        .was_voter =
-            !self->is_learner || a->before.was_voter || boot_is_automatic(n),
-    };
+    s->is_promoted |= !self->is_learner || boot_is_automatic(n);
     return a;
 }
 
@@ -193,8 +163,7 @@ void boot_replace_end(struct replace_attempt *a)
     }
 }
 
-enum replace_result boot_replace_round(struct replace_attempt *a,
-                                       struct replacement *ret)
+enum replace_result boot_replace_round(struct replace_attempt *a)
 {
     uint32_t not_supported = 0, count = 0;
     for (uint32_t i = 0; i < a->all.count; i++) {
@@ -204,12 +173,10 @@ enum replace_result boot_replace_round(struct replace_attempt *a,
         }
         enum replace_result answer = boot_replace_request(a, m);
         if (answer == REPLACED) {
-            int number = boot_replace_store(a, ret);
+            int err = replacement_note_added(
+                a->node, &a->now, boot_replace_find_new(&a->now, &a->self)->id);
             members_release(&a->now);
-            if (number) {
-                boot_replace_refuse(a->node, number);
-            }
-            return number ? NOT_STORED : REPLACED;
+            return err ? NOT_STORED : REPLACED;
         }
         if (answer == REMOVED) {
             return REMOVED;
@@ -220,15 +187,10 @@ enum replace_result boot_replace_round(struct replace_attempt *a,
     return not_supported == count ? NOT_SUPPORTED : RETRY;
 }
 
-int boot_replace(struct node *n, const struct wal_identity *old,
-                 const char *damage, struct replacement *ret)
+int boot_replace(struct node *n, const char *damage)
 {
-    struct replace_attempt *a =
-        n->config->force_new_cluster
-            ? NULL
-            : boot_replace_begin(n, old,
-                                 "the log is damaged, and this member waits "
-                                 "for its replacement");
+    struct replace_attempt *a = boot_replace_begin(
+        n, "the log is damaged, and this member waits for its replacement");
     if (a == NULL) {
         return ERR_NOT_FOUND;
     }
@@ -237,12 +199,12 @@ int boot_replace(struct node *n, const struct wal_identity *old,
               LOG_STR("path", n->paths.wal), LOG_ID("local-member-id", n->id),
               LOG_STR("damage", damage));
     enum replace_result answer;
-    while ((answer = boot_replace_round(a, ret)) == RETRY) {
+    while ((answer = boot_replace_round(a)) == RETRY) {
         boot_pause(n, ROUND_PAUSE_MS);
     }
     boot_replace_end(a);
     if (answer == REMOVED) {
-        file_mark(n->paths.removed);
+        node_state_enter(n, LIFECYCLE_REMOVED);
         return boot_refuse("the cluster has removed this member",
                            n->config->data_dir,
                            "delete the data directory; to have the member "
@@ -253,28 +215,31 @@ int boot_replace(struct node *n, const struct wal_identity *old,
                                      : ERR_INVALID;
 }
 
-int boot_replace_log(struct node *n, struct replacement *r,
-                     const struct wal_config *config)
+int boot_replace_log(struct node *n)
 {
+    const struct wal_config config = boot_wal_config(n);
+    const struct wal_identity who = {n->state.member_id, n->state.cluster_id};
+    wal_close(n->wal);
+    n->wal = NULL;
+    n->id = who.member_id;
+    n->cluster_id = who.cluster_id;
     int number = replacement_move_files(n);
     if (number) {
         return boot_refuse("cannot move the damaged log aside", n->paths.wal,
                            strerror(number));
     }
-    int err = wal_create(config, &r->who, &n->wal);
+    int err = wal_create(&config, &who, &n->wal);
     if (err) {
         return boot_refuse("cannot create the log", n->paths.wal,
                            wal_error_text());
     }
-    unlink(n->paths.outdated);
-    r->state = REPLACE_LOG_CREATED;
-    number = replacement_write(n, r);
-    if (number) {
-        return boot_replace_refuse(n, number);
+    n->state.store_differs = false;
+    err = node_state_enter(n, LIFECYCLE_LEARNER);
+    if (err) {
+        return err;
     }
     log_info("this member has a new id, and is a learner until it has caught "
              "up; its former files, if there are any, were moved aside",
-             LOG_STR("path", n->paths.wal),
-             LOG_ID("local-member-id", r->who.member_id));
+             LOG_STR("path", n->paths.wal), LOG_ID("local-member-id", n->id));
     return 0;
 }

@@ -89,6 +89,7 @@ void boot_replica_config(const struct node *n, uint64_t seed,
                 .uncommitted_bytes_max = NODE_UNCOMMITTED_BYTES_MAX,
                 .log_bytes_max = NODE_LOG_BYTES_MAX,
                 .log_bytes_waited_max = NODE_LOG_BYTES_WAITED_MAX,
+                .skipped_terms_max = 1 << 20,
                 .seed = seed,
                 .has_debug_notes =
                     log_enabled(LOG_LEVEL_DEBUG, "/consensus/raft/"),
@@ -106,6 +107,18 @@ void boot_replica_config(const struct node *n, uint64_t seed,
     };
 }
 
+void boot_record_store(struct node *n, struct boot_log *log)
+{
+    const uint8_t mark = BOOT_MARK_INSTALL;
+    if (log->hard.term < log->base_term) {
+        log->hard = (struct raft_hard_state){.term = log->base_term};
+    }
+    log->hard.commit = log->base_index;
+    wal_snapshot(n->wal, log->base_index, log->base_term, slice_of(&mark, 1));
+    wal_hard_state(n->wal, log->hard.term, log->hard.vote, log->hard.commit);
+    log->is_behind_store = false;
+}
+
 int boot_replica(struct node *n, struct boot_log *log,
                  const struct replica_config *config,
                  const struct replica_callbacks *callbacks)
@@ -118,13 +131,7 @@ int boot_replica(struct node *n, struct boot_log *log,
                            "and add it again with an empty data directory");
     }
     if (log->is_behind_store) {
-        /* The log ends before the store's index. Record that index as that of a
-         * snapshot, so that the next entries follow it. */
-        const uint8_t mark = BOOT_MARK_INSTALL;
-        const struct raft_hard_state *hard = &restore.hard;
-        wal_snapshot(n->wal, restore.snapshot.index, restore.snapshot.term,
-                     slice_of(&mark, 1));
-        wal_hard_state(n->wal, hard->term, hard->vote, hard->commit);
+        boot_record_store(n, log);
         boot_sync_log(n->wal);
     } else if (log->hard.commit < restore.hard.commit) {
         /* Entries that the store has are committed, even beyond the commit

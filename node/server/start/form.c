@@ -85,9 +85,14 @@ static int form_begin(struct form *f)
     }
     struct formation *s = &f->state;
     struct buf expects = BUF_INIT(WHY_MAX);
-    form_read_volume(n);
-    s->founders = n->host.founders;
-    s->volume = n->host.volume;
+    /* Other parts of the state may be of data that an operator has deleted. */
+    if (n->state.phase != LIFECYCLE_REQUESTED) {
+        n->state = (struct lifecycle){.volume = n->state.volume,
+                                      .founders = n->state.founders};
+    }
+    n->state.volume = n->state.volume ? n->state.volume : node_random();
+    s->founders = n->state.founders;
+    s->volume = n->state.volume;
     s->expected = &f->expected;
     for (uint32_t i = 0; i < f->expected.count; i++) {
         if (strcmp(f->expected.list[i].name, c->name) == 0) {
@@ -101,7 +106,7 @@ static int form_begin(struct form *f)
                      &expects);
     s->expects = buf_detach_text(&expects);
     s->began_ms = loop_clock_ms(n->loop);
-    return form_write_volume(n);
+    return node_state_save(n);
 }
 
 static void form_release_reports(struct form *f)
@@ -119,6 +124,7 @@ static void form_end(struct form *f)
     members_release(&f->expected);
     member_release(&f->caller_host);
     free(f->state.expects);
+    free(f->replacing_list);
     free(f->logged);
 }
 
@@ -312,20 +318,18 @@ static int form_add(struct form *f, const struct formation_report *cluster)
     struct node *n = f->node;
     struct buf why = BUF_INIT(WHY_MAX);
     struct members all;
-    struct replacement r = {.state = REPLACE_ADDED, .was_voter = true};
+    uint64_t id;
     if (!f->has_asked) {
         f->has_asked = true;
         log_info("asks the cluster to add this host as a learner",
                  LOG_ID("cluster-id", cluster->members.cluster_id));
     }
-    int err =
-        form_add_member(n, &cluster->members, &r.who.member_id, &all, &why);
+    int err = form_add_member(n, &cluster->members, &id, &all, &why);
     if (err == 0) {
-        r.who.cluster_id = all.cluster_id;
+        n->state.history = cluster->history;
+        n->state.is_promoted = true;
         err = boot_make_folders(n);
-        if (err == 0 && replacement_write_added(n, &all, &r) != 0) {
-            err = ERR_IO;
-        }
+        err = err ? err : replacement_note_added(n, &all, id);
         members_release(&all);
     } else {
         form_log(f, mem_printf("the cluster has not added this host: %s",
@@ -340,28 +344,30 @@ static int form_replace(struct form *f, const struct formation_decision *d)
 {
     struct node *n = f->node;
     const struct members *ms = &d->cluster->members;
-    if (f->replacing == NULL || f->replaced_id != d->old->id) {
-        const struct wal_identity old = {d->old->id, ms->cluster_id};
+    struct buf list = BUF_INIT(WHY_MAX * MEMBERS_MAX);
+    members_to_json(ms, &list);
+    /* The requests go to the URLs in the list, which may change meanwhile. */
+    if (boot_keep_reason(&f->replacing_list, buf_detach_text(&list)) ||
+        f->replacing == NULL) {
         int err = boot_make_folders(n);
-        if (err == 0 && replacement_write_members(n, ms) != 0) {
-            err = ERR_IO;
-        }
+        err = err ? err : replacement_write_members(n, ms);
         if (err) {
             return err;
         }
+        n->id = d->old->id;
+        n->cluster_id = ms->cluster_id;
+        n->state.history = d->cluster->history;
         log_warn("the data of this node are lost: has the cluster replace it",
-                 LOG_ID("lost-member-id", old.member_id),
-                 LOG_ID("cluster-id", old.cluster_id));
+                 LOG_ID("lost-member-id", n->id),
+                 LOG_ID("cluster-id", n->cluster_id));
         boot_replace_end(f->replacing);
-        f->replaced_id = old.member_id;
         f->replacing = boot_replace_begin(
-            n, &old,
+            n,
             "the data of this node are lost, and it waits for its replacement");
     }
-    struct replacement r;
     struct buf why = BUF_INIT(WHY_MAX);
     enum replace_result result =
-        f->replacing ? boot_replace_round(f->replacing, &r) : NOT_SUPPORTED;
+        f->replacing ? boot_replace_round(f->replacing) : NOT_SUPPORTED;
     if (result == NOT_SUPPORTED &&
         form_remove_member(n, ms, d->old->id, &why) != 0) {
         form_log(f, mem_printf("the cluster has not removed the lost member: "
@@ -371,6 +377,20 @@ static int form_replace(struct form *f, const struct formation_decision *d)
     buf_release(&why);
     /* After a removal the next round adds this host. */
     return result == REPLACED ? 0 : result == NOT_STORED ? ERR_IO : ERR_AGAIN;
+}
+
+/* `cluster`: the report of a founder that has started; NULL: none has. */
+static int form_found(struct node *n, const struct formation_report *cluster)
+{
+    log_info(cluster ? "starts as one of the first members"
+                     : "forms a new cluster",
+             LOG_STR("initial-cluster", n->config->initial_cluster));
+    n->state.history =
+        cluster ? cluster->history
+                : (struct history){history_id_of_founders(&n->state.founders)};
+    n->state.is_promoted = false;
+    int err = boot_make_folders(n);
+    return err ? err : node_state_enter(n, LIFECYCLE_NORMAL);
 }
 
 /* The program that reads or restores the backup then starts the node again. */
@@ -398,8 +418,8 @@ static int form_step(struct form *f)
     form_collect(f);
     formation_decide(&f->state, f->reports, loop_clock_ms(f->node->loop), &d);
     if (memcmp(&before, &f->state.founders, sizeof before) != 0) {
-        f->node->host.founders = f->state.founders;
-        err = form_write_volume(f->node);
+        f->node->state.founders = f->state.founders;
+        err = node_state_save(f->node);
     }
     if (d.why.size) {
         form_log(f, mem_strdup(buf_text(&d.why)));
@@ -410,10 +430,7 @@ static int form_step(struct form *f)
             err = ERR_AGAIN;
             break;
         case FORMATION_FOUND:
-            log_info(
-                d.cluster ? "starts as one of the first members"
-                          : "forms a new cluster",
-                LOG_STR("initial-cluster", f->node->config->initial_cluster));
+            err = form_found(f->node, d.cluster);
             break;
         case FORMATION_READ_BACKUPS:
         case FORMATION_RESTORE:
@@ -431,7 +448,9 @@ static int form_step(struct form *f)
     return err;
 }
 
-static int form_without_data(struct node *n)
+/* ---- interface ---- */
+
+int boot_form(struct node *n)
 {
     struct form f = {.node = n};
     int err = form_begin(&f);
@@ -447,70 +466,18 @@ static int form_without_data(struct node *n)
     return err;
 }
 
-/* ---- interface ---- */
-
-bool boot_is_automatic(const struct node *n)
+/* With its data this host is a member. If it loses log and store, it must not
+ * be one of the founders again. */
+int boot_leave_founders(struct node *n)
 {
-    return strcmp(n->config->initial_cluster_state, "auto") == 0 &&
-           !n->config->force_new_cluster;
-}
-
-int node_form(struct node *n)
-{
-    n->host.process = form_random(n);
-    if (!boot_is_automatic(n)) {
+    struct lifecycle *s = &n->state;
+    bool needs_volume = s->volume == 0;
+    for (uint32_t i = 0; i < s->founders.count; i++) {
+        needs_volume |= s->founders.list[i] == s->volume;
+    }
+    if (!needs_volume) {
         return 0;
     }
-    int err = access(n->paths.removed, F_OK) == 0
-                  ? form_set_aside(n, "the cluster has removed this node; its "
-                                      "old data are kept aside")
-                  : 0;
-    if (err == 0 && !form_has_data(n)) {
-        return form_without_data(n);
-    }
-    form_read_volume(n);
-    form_continue_joining(n);
-    return err;
-}
-
-/* The node was about to join another cluster when it stopped. It gives its data
- * up only if nothing was written in the meantime, or if the operator has
- * decided it (cofre-recover --join). */
-static int form_yield(struct node *n)
-{
-    struct buf by = BUF_INIT(WHY_MAX);
-    file_read(n->paths.yields, &by);
-    bool is_ordered = strcmp(buf_text(&by), "by command\n") == 0;
-    buf_release(&by);
-    unlink(n->paths.yields);
-    if (!is_ordered && node_was_written(n)) {
-        log_warn("this node has data by now, and keeps them",
-                 LOG_STR("path", n->paths.member));
-        return 0;
-    }
-    node_storage_close(n);
-    int err = form_set_aside(n, "this node gives up its own cluster to join "
-                                "that of another host; its data are kept "
-                                "aside");
-    if (err == 0) {
-        log_flush(LOG_FLUSH_MS);
-        restart_now();
-    }
-    return err;
-}
-
-int node_formed(struct node *n)
-{
-    int err = 0;
-    if (boot_is_automatic(n)) {
-        /* With its data this host is a member. If it loses them, it must not be
-         * one of the founders again. */
-        for (uint32_t i = 0; i < n->host.founders.count; i++) {
-            if (n->host.founders.list[i] == n->host.volume) {
-                n->host.volume = form_random(n);
-            }
-        }
-        err = form_write_volume(n);
-    }
-    return err == 0 && access(n->paths.yields, F_OK) == 0 ? form_yield(n) : err;
+    s->volume = node_random();
+    return node_state_save(n);
 }

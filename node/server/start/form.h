@@ -16,9 +16,9 @@ struct form {
     struct member caller_host;      /* name and URLs of `caller` */
     /* Requests to the member whose volume this host has lost; NULL: none. */
     struct replace_attempt *replacing;
-    uint64_t replaced_id;
-    bool has_asked; /* the request to be added was logged */
-    char *logged;   /* the last reason for waiting */
+    char *replacing_list; /* JSON of the members that get them */
+    bool has_asked;       /* the request to be added was logged */
+    char *logged;         /* the last reason for waiting */
 };
 
 /* form_change.c: changes the member list through the client URLs of the
@@ -31,22 +31,5 @@ int form_add_member(struct node *n, const struct members *to, uint64_t *ret_id,
                     struct members *ret_all, struct buf *why);
 int form_remove_member(struct node *n, const struct members *to, uint64_t id,
                        struct buf *why);
-
-/* form_data.c */
-/* Whether the data directory has data, also of an etcd, or those of an
- * interrupted conversion. */
-bool form_has_data(const struct node *n);
-/* Renames the member's folders, so that the host has no data any more. Logs the
- * new path, or the error. */
-int form_set_aside(struct node *n, const char *why);
-/* Reads volume and founders from paths.formation, also as earlier versions
- * wrote it; without the file, chooses a random volume. */
-void form_read_volume(struct node *n);
-uint64_t form_random(const struct node *n); /* not 0 */
-/* Earlier versions recorded the joining of a learner in the files `joining` and
- * `learner`: has it promoted as after a replacement. */
-void form_continue_joining(struct node *n);
-/* Logs the error. */
-int form_write_volume(const struct node *n);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "net/net.h"
 
 #define VARIABLE "COFRE_RESTART_REASON"
 #define NO_REASON "----------------" /* as long as a number in hexadecimal */
@@ -53,21 +54,28 @@ bool restart_reason(uint64_t *ret_number)
     return has_reason;
 }
 
-/* Signals that are blocked stay so after execv(), so unblock them. */
-_Noreturn void restart_as(const char *program)
+/* Signals that are blocked stay so after execv(), so all are unblocked. This
+ * program unblocks SIGTERM and SIGINT itself, once it handles them. */
+static _Noreturn void restart_execute(const char *program, bool is_own)
 {
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
+    loop_end_at_signals(is_own);
     if (arguments && arguments[0]) {
         execv(program, arguments);
     }
     _exit(1); /* the service manager starts it again */
 }
 
+_Noreturn void restart_as(const char *program)
+{
+    restart_execute(program, false);
+}
+
 _Noreturn void restart_now(void)
 {
-    restart_as("/proc/self/exe");
+    restart_execute("/proc/self/exe", true);
 }
 
 _Noreturn void restart_with(uint64_t number)

@@ -19,6 +19,7 @@
 #include "lease/lease.h"
 #include "load/load.h"
 #include "mvcc/mvcc.h"
+#include "proto/times.pb-c.h"
 #include "replica/replica.h"
 #include "times/times.h"
 #include "watch/watch.h"
@@ -62,6 +63,8 @@ struct api_callbacks {
     /* The time of each revision up to the current one, borrowed until the next
      * tick. The callback may be NULL: times are not recorded. */
     const struct times *(*times)(void *ctx);
+    /* Sets the fields of the history's identity. May be NULL. */
+    void (*identify_history)(void *ctx, Pbt__TimesResponse *r);
     /* When the entry at `index` was written to the write-ahead log, and when it
      * was synced, on the loop's clock. Both stay unchanged if that is no longer
      * known. The callback may be NULL. */
@@ -156,9 +159,10 @@ void api_follow_rights(struct api *a);
  * have their events already, from watch_notify(). */
 void api_applied(struct api *a);
 
-/* Renews a lease on the leader; errors as of lease_renew(). Proposes a
- * checkpoint if the log holds a shorter remaining TTL. The caller has confirmed
- * leadership with replica_read(). */
+/* Renews a lease on the leader; errors as of lease_renew(). ERR_BUSY: the
+ * log holds a shorter remaining TTL, whose reset is proposed; call again when
+ * entries are applied. The caller has confirmed leadership with replica_read().
+ */
 int api_renew(struct api *a, int64_t lease, int64_t *ret_ttl_s);
 
 /* For another member, which has checked the client's permission: appends the

@@ -45,5 +45,8 @@ void api_times_list(struct grpc_call *call, struct slice message)
         add_spans(callbacks->times(callbacks->ctx), request->after_revision,
                   grpc_call_arena(call), &r);
     }
+    if (callbacks->identify_history) {
+        callbacks->identify_history(callbacks->ctx, &r);
+    }
     grpc_reply(call, &r.base);
 }

@@ -55,6 +55,17 @@ struct loop_signals {
     uv_signal_t on_int;
 };
 void loop_stop_on_signals(struct loop *l, struct loop_signals *s);
+/* From now on SIGTERM and SIGINT wake `w`, which must live as long as the
+ * process. Unlike libuv's handlers, these do not lose a signal while no loop
+ * runs. */
+struct waker;
+void loop_catch_signals(struct waker *w);
+int loop_caught_signal(void); /* its number; 0: none has arrived */
+/* From now on SIGTERM and SIGINT end the process at once, also process 1 of a
+ * container; one that was caught or blocked before does so now. `blocks`: they
+ * are blocked instead, so that they stay pending during execv().
+ * Async-signal-safe. */
+void loop_end_at_signals(bool blocks);
 /* For the end of main: ends the process by the signal itself, so that a
  * supervisor sees the reason. Process 1 of a container cannot be ended this
  * way; then 0 is returned, to exit with. */

@@ -48,7 +48,7 @@ static struct formation_report member_report(uint64_t id)
 static void begin(struct situation *s)
 {
     static const char *const names[HOSTS] = {"a", "b", "c"};
-    *s = (struct situation){0};
+    *s = (struct situation){.expected.cluster_id = 9};
     for (uint64_t i = 0; i < HOSTS; i++) {
         char url[32];
         snprintf(url, sizeof url, "http://%s:1", names[i]);

@@ -145,14 +145,20 @@ static bool is_stored(const struct world *w, int cluster)
 
 /* The ids and the first entries derive from the list of hosts, so founders that
  * have the same list start the same cluster. */
-static void found(struct world *w, struct host *h)
+static int cluster_of_list(struct world *w, const struct host *h)
 {
-    const struct formation_volumes *founders = &h->f.founders;
     int c = 0;
     while (c < w->cluster_count &&
            (w->clusters[c].expects != h->f.expects || !is_stored(w, c))) {
         c++;
     }
+    return c;
+}
+
+static void found(struct world *w, struct host *h)
+{
+    const struct formation_volumes *founders = &h->f.founders;
+    int c = cluster_of_list(w, h);
     if (c == w->cluster_count) {
         assert_in_range(c, 0, CLUSTERS - 1);
         w->cluster_count++;
@@ -251,6 +257,8 @@ static void step_without_data(struct world *w, struct host *h)
         caller = report_of(w, h->caller);
         h->f.caller = &caller;
     }
+    (h->f.expects == of_first ? &w->expected_first : &w->expected)->cluster_id =
+        100 + (uint64_t)cluster_of_list(w, h);
     formation_decide(&h->f, reports, w->now_ms, &d);
     snprintf(h->why, sizeof h->why, "%s", buf_text(&d.why));
     h->stored_founders = h->f.founders;

@@ -104,7 +104,7 @@ static enum raft_witness_answer ask(struct witness *w,
 
 static void create(struct witness *w, uint64_t id, uint64_t term)
 {
-    witness_create(w, id, term);
+    witness_create(w, &(struct witness_stamp){.id = id}, term);
     await();
 }
 

@@ -1,0 +1,111 @@
+/*
+ * The life of a data directory, and the next step of a process that starts on
+ * it. Pure: server/start/start.c executes the steps, server/state.c keeps the
+ * state in one file that is replaced atomically. node/server/README.md has the
+ * diagram of the phases.
+ *
+ * Each step that cannot be repeated is preceded by a change of the phase, so
+ * that a start after a crash continues where the previous one has ended.
+ */
+#ifndef LIFECYCLE_LIFECYCLE_H
+#define LIFECYCLE_LIFECYCLE_H
+
+#include "formation/formation.h"
+
+/* Name of the file, in the member's folder. */
+#define LIFECYCLE_FILE "state"
+/* Key in the store's table `meta` with the id of the history in hexadecimal.
+ * Backups carry it; the store's own member never reads it. */
+#define LIFECYCLE_HISTORY_ROW "cofreHistory"
+
+enum lifecycle_phase {
+    LIFECYCLE_NORMAL, /* nothing is under way */
+    /* The log lacks entries that this member has acknowledged. */
+    LIFECYCLE_OUTDATED,
+    /* A request to replace the member was sent, and may have succeeded. */
+    LIFECYCLE_REQUESTED,
+    /* The cluster has added `member_id`; the old log may still be in place. */
+    LIFECYCLE_ADDED,
+    /* The log of `member_id` exists; the member waits for its promotion. */
+    LIFECYCLE_LEARNER,
+    /* A forced recovery has a new history; the log may lack its entries. */
+    LIFECYCLE_FORCING,
+    /* The host gives its cluster up, unless that is written to meanwhile. */
+    LIFECYCLE_YIELDING,
+    /* The same by an operator's command, whatever the cluster has. */
+    LIFECYCLE_ABANDONED,
+    LIFECYCLE_REMOVED, /* the cluster has removed the member */
+    /* A leader has committed other entries than this member has. */
+    LIFECYCLE_CONTRADICTED,
+    LIFECYCLE_PHASES,
+};
+
+struct lifecycle {
+    enum lifecycle_phase phase;
+    struct history history;
+    uint64_t volume; /* random number of the data directory; 0: none yet */
+    struct formation_volumes founders;
+    /* ADDED: the new member. REQUESTED: the member to be replaced. */
+    uint64_t member_id, cluster_id;
+    bool is_promoted; /* the member requests its promotion as a learner */
+    /* `snapshot restore` ended at this revision; 0: not restored. */
+    int64_t restored_revision;
+    bool is_restore_compared; /* with the other members: repair/restored.c */
+    /* The store differs from that of a majority, so the log must not be used to
+     * rebuild it. */
+    bool store_differs;
+    uint64_t revoked_witness; /* id of a witness to be revoked; 0: none */
+};
+
+/* Changes the phase, and asserts that the transition exists. */
+void lifecycle_enter(struct lifecycle *s, enum lifecycle_phase phase);
+const char *lifecycle_phase_name(enum lifecycle_phase phase);
+
+/* The content of the file, a JSON object. ERR_CORRUPT: it is not one of a
+ * state; ERR_UNSUPPORTED: a later version has written it. */
+void lifecycle_encode(const struct lifecycle *s, struct buf *out);
+int lifecycle_decode(struct slice json, struct lifecycle *ret);
+
+enum lifecycle_log {
+    LIFECYCLE_LOG_ABSENT,
+    LIFECYCLE_LOG_UNREAD,
+    LIFECYCLE_LOG_OPEN,
+    LIFECYCLE_LOG_DAMAGED,
+    LIFECYCLE_LOG_SHORT, /* it is open, and ends before the store */
+};
+
+/* The flags of this start, and what its steps have found so far. */
+struct lifecycle_facts {
+    bool is_automatic; /* --initial-cluster-state=auto */
+    bool forces;       /* --force-new-cluster; cleared by LIFECYCLE_FORCE */
+    bool has_store_file;
+    enum lifecycle_log log;
+    uint64_t log_member_id; /* of an open log */
+    bool is_founder;        /* result of LIFECYCLE_FORM */
+    /* There is no other member, or none of them supports replacements. */
+    bool is_irreplaceable;
+    bool is_store_open;
+    bool was_written; /* the open store or log has keys, users or roles */
+};
+
+enum lifecycle_step {
+    LIFECYCLE_SET_ASIDE,  /* rename the member's folder, and begin again */
+    LIFECYCLE_FORM,       /* formation_decide(), until it founds or joins */
+    LIFECYCLE_CREATE_LOG, /* as --initial-cluster and its state say */
+    LIFECYCLE_OPEN_LOG,
+    LIFECYCLE_MARK_OUTDATED, /* enter that phase, and restart the process */
+    LIFECYCLE_REPLACE,       /* have the cluster replace this member */
+    LIFECYCLE_BEGIN_LOG, /* move old files aside, and create the added member's
+                            log */
+    LIFECYCLE_OPEN_STORE,
+    LIFECYCLE_RESUME, /* leave a phase whose cause no longer holds */
+    LIFECYCLE_FORCE,  /* continue alone, as a new history */
+    LIFECYCLE_SERVE,
+    LIFECYCLE_REFUSE_LOG,          /* it is damaged, short or outdated */
+    LIFECYCLE_REFUSE_CONTRADICTED, /* only an operator can choose a side */
+};
+
+enum lifecycle_step lifecycle_decide(const struct lifecycle *s,
+                                     const struct lifecycle_facts *f);
+
+#endif

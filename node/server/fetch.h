@@ -1,0 +1,21 @@
+/* HTTP requests to other members and hosts. Loop thread only. */
+#ifndef SERVER_FETCH_H
+#define SERVER_FETCH_H
+
+#include "peer/peer.h"
+
+struct node;
+
+/* See peer_fetch(). */
+typedef void node_fetch_done(void *ctx, int err, int status,
+                             const char *cluster_id, struct slice body);
+struct peer_exchange *node_fetch(struct node *n, const struct url *url,
+                                 const char *method, const char *path,
+                                 const char *content_type, struct slice body,
+                                 uint64_t timeout_ms, node_fetch_done *done,
+                                 void *ctx);
+/* Sends a GET. False: the URL is invalid, and `done` is not called. */
+bool node_get(struct node *n, const char *peer_url, const char *path,
+              uint64_t timeout_ms, node_fetch_done *done, void *ctx);
+
+#endif

@@ -1,0 +1,253 @@
+/* Executes the steps of lifecycle_decide(), from the start of the process until
+ * the member has a replica. */
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "restart.h"
+#include "server/audit.h"
+#include "server/repair/replace.h"
+
+struct start {
+    struct node *node;
+    struct lifecycle_facts facts;
+    struct boot_log log;
+    bool had_log; /* the log was not created by LIFECYCLE_CREATE_LOG */
+};
+
+bool boot_is_automatic(const struct node *n)
+{
+    return strcmp(n->config->initial_cluster_state, "auto") == 0 &&
+           !n->config->force_new_cluster;
+}
+
+/* Reads the state, and looks which files the data directory has. */
+static int start_look(struct start *s)
+{
+    struct node *n = s->node;
+    int has_log = wal_exists(n->paths.wal);
+    n->state = (struct lifecycle){0};
+    /* First, because its error names the folder's owner. */
+    int err = has_log ? boot_make_folders(n) : 0;
+    if (err == 0 && has_log < 0) {
+        err =
+            boot_refuse("cannot open the log", n->paths.wal, wal_error_text());
+    }
+    s->facts = (struct lifecycle_facts){
+        .is_automatic = boot_is_automatic(n),
+        .forces = n->config->force_new_cluster,
+        .has_store_file = access(n->paths.store, F_OK) == 0,
+        .log = has_log ? LIFECYCLE_LOG_UNREAD : LIFECYCLE_LOG_ABSENT,
+    };
+    /* A store received from another member may be older than the flushes that
+     * the log records, so keep more entries. */
+    bool has_own_store =
+        s->facts.has_store_file && access(n->paths.damaged, F_OK) != 0;
+    boot_log_init(
+        &s->log,
+        has_own_store ? n->config->snapshot_catchup_entries : UINT64_MAX,
+        has_own_store ? NODE_LOG_BYTES_MAX : NODE_LOG_BYTES_WAITED_MAX);
+    return err ? err : node_state_load(n);
+}
+
+/* Modules keep parts of a store that was open, so the process begins again. */
+static _Noreturn void start_again(void)
+{
+    log_flush(LOG_FLUSH_MS);
+    restart_now();
+}
+
+static int start_set_aside(struct start *s)
+{
+    struct node *n = s->node;
+    node_storage_close(n);
+    int err = boot_set_aside(
+        n, n->state.phase == LIFECYCLE_REMOVED
+               ? "the cluster has removed this node; its old data are kept "
+                 "aside"
+               : "this node gives up its own cluster to join that of another "
+                 "host; its data are kept aside");
+    if (err == 0 && s->facts.is_store_open) {
+        start_again();
+    }
+    return err ? err : start_look(s);
+}
+
+static int start_form(struct start *s)
+{
+    int err = boot_form(s->node);
+    s->facts.is_founder = s->node->state.phase != LIFECYCLE_ADDED;
+    return err;
+}
+
+static int start_create_log(struct start *s)
+{
+    struct node *n = s->node;
+    if (!s->facts.is_founder && !s->facts.has_store_file) {
+        /* The state may be that of data which an operator has deleted. */
+        n->state = (struct lifecycle){0};
+        unlink(n->paths.state);
+    }
+    s->facts.log = LIFECYCLE_LOG_OPEN;
+    return boot_create_log(n, &s->log);
+}
+
+static int start_open_log(struct start *s)
+{
+    struct node *n = s->node;
+    s->had_log = true;
+    int err = boot_open_log(n, &s->log);
+    s->facts.log_member_id = n->id;
+    s->facts.log = err ? LIFECYCLE_LOG_DAMAGED : LIFECYCLE_LOG_OPEN;
+    /* A crash while the old log was moved aside may have left a part of it. */
+    bool is_damaged = err == ERR_CORRUPT || (err == ERR_NOT_FOUND &&
+                                             n->state.phase == LIFECYCLE_ADDED);
+    if (err == 0 || is_damaged || err == ERR_INVALID /* already logged */) {
+        return is_damaged ? 0 : err;
+    }
+    return boot_refuse("cannot open the log", n->paths.wal, wal_error_text());
+}
+
+static int start_replace(struct start *s)
+{
+    struct node *n = s->node;
+    int err = boot_replace(
+        n, s->facts.log == LIFECYCLE_LOG_DAMAGED
+               ? wal_error_text()
+               : "it lacks entries that this member has acknowledged");
+    s->facts.is_irreplaceable = err == ERR_NOT_FOUND;
+    return err == ERR_NOT_FOUND ? 0 : err;
+}
+
+static int start_begin_log(struct start *s)
+{
+    if (s->facts.log == LIFECYCLE_LOG_ABSENT) {
+        node_log_settings(s->node, true);
+    }
+    boot_log_clear(&s->log);
+    s->had_log = true;
+    s->facts.log = LIFECYCLE_LOG_OPEN;
+    return boot_replace_log(s->node);
+}
+
+static int start_open_store(struct start *s)
+{
+    struct node *n = s->node;
+    int err = boot_open_store(n, s->had_log, &s->log);
+    if (err) {
+        return err;
+    }
+    n->host.log_was_written =
+        n->repair.lacks_store ||
+        boot_log_has_writes(&s->log, mvcc_durable_index(n->mvcc));
+    s->facts.is_store_open = true;
+    s->facts.was_written = node_was_written(n);
+    /* Without syncs a power failure may cut the log anywhere. */
+    if (boot_log_is_short(&s->log, n) && !n->config->unsafe_no_fsync) {
+        s->facts.log = LIFECYCLE_LOG_SHORT;
+        s->facts.is_irreplaceable = n->members.count <= 1;
+    }
+    return 0;
+}
+
+static int start_mark_outdated(struct node *n)
+{
+    log_error("the log ends before the store: it is an older copy, or the disk "
+              "has lost writes",
+              LOG_STR("path", n->paths.wal),
+              LOG_UINT("store-index", mvcc_durable_index(n->mvcc)));
+    int err = node_state_enter(n, LIFECYCLE_OUTDATED);
+    if (err == 0) {
+        start_again();
+    }
+    return err;
+}
+
+static int start_resume(struct node *n)
+{
+    if (n->state.phase == LIFECYCLE_YIELDING) {
+        log_warn("this node has data by now, and keeps them",
+                 LOG_STR("path", n->paths.member));
+    }
+    bool is_learner = n->state.phase == LIFECYCLE_ADDED || n->state.is_promoted;
+    return node_state_enter(n,
+                            is_learner ? LIFECYCLE_LEARNER : LIFECYCLE_NORMAL);
+}
+
+static int start_refuse_log(const struct start *s)
+{
+    const struct node *n = s->node;
+    if (s->facts.log == LIFECYCLE_LOG_DAMAGED) {
+        return boot_refuse("cannot open the log", n->paths.wal,
+                           wal_error_text());
+    }
+    if (s->facts.log == LIFECYCLE_LOG_SHORT) {
+        return boot_refuse(
+            "the log ends before the store, so it has lost acknowledged writes",
+            n->paths.wal,
+            "put the whole log back, or restore a backup; or start once with "
+            "--force-new-cluster, which continues with the store alone");
+    }
+    return boot_refuse(
+        "this data directory is older than what its member has acknowledged",
+        n->paths.wal,
+        "remove the member from the cluster, and add it again with an empty "
+        "data directory");
+}
+
+static int start_execute(struct start *s, enum lifecycle_step step)
+{
+    struct node *n = s->node;
+    switch (step) {
+    case LIFECYCLE_SET_ASIDE:
+        return start_set_aside(s);
+    case LIFECYCLE_FORM:
+        return start_form(s);
+    case LIFECYCLE_CREATE_LOG:
+        return start_create_log(s);
+    case LIFECYCLE_OPEN_LOG:
+        return start_open_log(s);
+    case LIFECYCLE_MARK_OUTDATED:
+        return start_mark_outdated(n);
+    case LIFECYCLE_REPLACE:
+        return start_replace(s);
+    case LIFECYCLE_BEGIN_LOG:
+        return start_begin_log(s);
+    case LIFECYCLE_OPEN_STORE:
+        return start_open_store(s);
+    case LIFECYCLE_RESUME:
+        return start_resume(n);
+    case LIFECYCLE_FORCE:
+        s->facts.forces = false;
+        s->facts.log = LIFECYCLE_LOG_OPEN;
+        return boot_force_new(n, &s->log);
+    case LIFECYCLE_SERVE:
+        log_info(s->had_log ? "restarting local member"
+                            : "starting local member",
+                 LOG_ID("local-member-id", n->id),
+                 LOG_ID("cluster-id", n->cluster_id));
+        int err = s->facts.is_automatic ? boot_leave_founders(n) : 0;
+        return err ? err : boot_start_replica(n, &s->log);
+    case LIFECYCLE_REFUSE_LOG:
+        return start_refuse_log(s);
+    case LIFECYCLE_REFUSE_CONTRADICTED:
+        break;
+    }
+    return boot_refuse(NODE_CONTRADICTED, n->paths.member,
+                       NODE_CONTRADICTED_HELP);
+}
+
+int node_boot(struct node *n)
+{
+    struct start s = {.node = n};
+    n->host.process = node_random();
+    int err = node_audit_open(n);
+    err = err ? err : boot_take_over(n);
+    err = err ? err : start_look(&s);
+    while (err == 0 && n->replica == NULL) {
+        err = start_execute(&s, lifecycle_decide(&n->state, &s.facts));
+    }
+    boot_log_release(&s.log);
+    return err;
+}
