@@ -1,6 +1,6 @@
 #!/bin/bash
-# Runs the simulator; called by the Makefile.
-#   tests/sim.sh runs BUILD RUNS SEED JOBS
+# Runs the simulators; called by the Makefile.
+#   tests/sim.sh runs sim|life BUILD RUNS SEED JOBS
 #   tests/sim.sh bugs BUILD JOBS
 set -euo pipefail
 
@@ -10,6 +10,7 @@ trap 'rm -f "$log"' EXIT
 # Number of seeds within which each injected bug must be found. The search ends at the first
 # failure; the rarest bugs need more than 1,000 seeds.
 BUGS_RUNS=5000
+LIFE_BUGS_RUNS=1000
 BUGS_STORM_MS=5000 # longer than the storms that seeds draw
 # Bugs that an assertion of the member must find before the model does.
 CHECKED=' FLUSH_AHEAD LOG_RELEASED_EARLY WATCH_FORGOTTEN LEASE_MISPLACED LEASE_SHARES_KEY '
@@ -17,44 +18,44 @@ SAME_RUNS=10 # number of seeds that are run in both builds
 SAN_SHARE=5  # 1/SAN_SHARE of the runs is repeated under the sanitizers
 
 # Checks that a seed leads to the same run in both builds, by the hash of its trace.
-same() { # BUILD FIRST_SEED
+same() { # PROGRAM FIRST_SEED
     local seed a b
     for ((seed = $2; seed < $2 + SAME_RUNS; seed++)); do
-        a=$("$1/sim.rel" --seed "$seed" | sed -n 1p)
-        b=$("$1/sim.san" --seed "$seed" | sed -n 1p)
+        a=$("$1.rel" --seed "$seed" | sed -n 1p)
+        b=$("$1.san" --seed "$seed" 2>/dev/null | sed -n 1p)
         if [[ $a != "$b" || $a != *" hash "* ]]; then
-            printf 'sim: seed %s is two runs:\n%s\n%s\n' "$seed" "$a" "$b" >&2
+            printf '%s: seed %s is two runs:\n%s\n%s\n' "${1##*/}" "$seed" "$a" "$b" >&2
             exit 1
         fi
     done
-    echo "sim: $SAME_RUNS seeds have the same trace in both builds"
+    echo "${1##*/}: $SAME_RUNS seeds have the same trace in both builds"
 }
 
 runs() {
-    local build=$1 runs=$2 seed=$3 jobs=$4
+    local name=$1 build=$2 runs=$3 seed=$4 jobs=$5
     local passed=0 failed=0 line status=0
     one() {
         echo "== $*"
         "$@" 2>&1 | tee "$log" || status=1
-        line=$(grep '^sim: ' "$log" | tail -n1)
-        [[ $line =~ ^sim:\ ([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]] || {
-            echo "sim: $1 ended without a count" >&2
+        line=$(grep "^$name: " "$log" | tail -n1)
+        [[ $line =~ ^$name:\ ([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]] || {
+            echo "$name: $1 ended without a count" >&2
             exit 1
         }
         passed=$((passed + BASH_REMATCH[1]))
         failed=$((failed + BASH_REMATCH[2]))
     }
-    same "$build" "$seed"
-    one "$build/sim.rel" --runs "$runs" --from "$seed" --jobs "$jobs"
-    one "$build/sim.san" --runs $(((runs + SAN_SHARE - 1) / SAN_SHARE)) \
+    same "$build/$name" "$seed"
+    one "$build/$name.rel" --runs "$runs" --from "$seed" --jobs "$jobs"
+    one "$build/$name.san" --runs $(((runs + SAN_SHARE - 1) / SAN_SHARE)) \
         --from "$seed" --jobs "$jobs"
-    echo "sim: $passed passed, $failed failed"
+    echo "$name: $passed passed, $failed failed"
     [[ $failed == 0 && $status == 0 ]]
 }
 
 bugs() {
     local build=$1 jobs=$2 bug found=0 missed=0
-    for bug in $("$build/sim.bug" --list-bugs); do
+    for bug in $("$build/sim.bug" --list-bugs | grep -v '^LIFE_'); do
         if "$build/sim.bug" --bug "$bug" --runs $BUGS_RUNS --jobs "$jobs" \
             --storm $BUGS_STORM_MS --until-failure --no-shrinking >"$log" 2>&1; then
             echo "$bug: not found in $BUGS_RUNS seeds"
@@ -77,6 +78,16 @@ bugs() {
         else
             echo "$bug: not found by Raft alone"
             missed=$((missed + 1))
+        fi
+    done
+    for bug in $("$build/sim.bug" --list-bugs | grep '^LIFE_'); do
+        if "$build/life.bug" --bug "$bug" --runs $LIFE_BUGS_RUNS --jobs "$jobs" \
+            --until-failure >"$log" 2>&1; then
+            echo "$bug: not found in $LIFE_BUGS_RUNS seeds"
+            missed=$((missed + 1))
+        else
+            echo "$bug: $(grep -m1 '^seed' "$log")"
+            found=$((found + 1))
         fi
     done
     echo "sim-bugs: $found passed, $missed failed"

@@ -1,0 +1,466 @@
+/* The faults of a run: failures of machines, and mistakes of the operator. Most
+ * of them last long, so that the cluster has to work in spite of them. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "life.h"
+
+enum {
+    FAULT_MS_MAX = 100 * SECOND,
+    LATENCY_MS_MAX = 10 * SECOND,
+    AIM_MS = 20,
+};
+
+static struct host *faults_pick_host(void)
+{
+    return &world.hosts[life_pick(world.host_count)];
+}
+
+static uint64_t faults_pick_duration_ms(void)
+{
+    return life_chance(50) ? life_pick(3 * SECOND) : life_pick(FAULT_MS_MAX);
+}
+
+static char *faults_new_path(struct host *h)
+{
+    return mem_printf("%s.%" PRIu32, h->dir, h->copies++);
+}
+
+/* ---- machines ---- */
+
+static bool fault_CRASH(struct host *h)
+{
+    bool is_all = life_chance(15);
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        if (is_all || h->number == i) {
+            host_kill(&world.hosts[i], faults_pick_duration_ms());
+        }
+    }
+    return true;
+}
+
+/* These two are noted when they strike. */
+static bool fault_CRASH_AT_SYNC(struct host *h)
+{
+    h->syncs_until_crash = 1 + (uint32_t)life_pick(20);
+    return false;
+}
+
+static bool fault_SIGNAL(struct host *h)
+{
+    host_signal(h);
+    h->syncs_until_signal = (uint32_t)life_pick(6);
+    return false;
+}
+
+static void faults_heal(void *ctx)
+{
+    memset(world.cut, 0, sizeof world.cut);
+    life_trace("the links are healed");
+}
+
+static void faults_cut(const struct host *h, const struct host *only)
+{
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        if (i != h->number && (only == NULL || i == only->number)) {
+            world.cut[i][h->number] = world.cut[h->number][i] = true;
+            life_trace("%s is cut from h%" PRIu32, h->name, i);
+        }
+    }
+}
+
+static bool fault_CUT(struct host *h)
+{
+    faults_cut(h, life_chance(70) ? NULL : faults_pick_host());
+    life_after(faults_pick_duration_ms(), NULL, faults_heal, NULL);
+    return world.host_count > 1;
+}
+
+static bool fault_DISK_HANGS(struct host *h)
+{
+    h->hangs_until_ms = world.now_ms + faults_pick_duration_ms();
+    life_trace("the disk of %s hangs until %" PRIu64, h->name,
+               h->hangs_until_ms);
+    return true;
+}
+
+static bool fault_LOG_DAMAGED(struct host *h)
+{
+    host_kill(h, life_pick(3 * SECOND));
+    world.needs_operator = true;
+    life_trace("the log of %s is damaged", h->name);
+    return disk_damage_log(h);
+}
+
+/* ---- older copies of volumes ---- */
+
+struct older_copy {
+    struct host *host;
+    struct lineage *lineage;
+    uint64_t made_ms, member_id, last_index;
+    char *from, *path;
+};
+
+static struct older_copy *faults_copy(struct host *h, const char *part)
+{
+    const struct node *n = host_node(h);
+    if (n == NULL || checks_lineage(n) == NULL) {
+        return NULL;
+    }
+    struct older_copy *c = mem_alloc(sizeof *c);
+    *c = (struct older_copy){h,
+                             checks_lineage(n),
+                             world.now_ms - SECOND,
+                             n->id,
+                             replica_status(n->replica)->last_index,
+                             mem_printf("%s%s", h->dir, part),
+                             faults_new_path(h)};
+    disk_copy(c->from, c->path);
+    return c;
+}
+
+/* The other hosts are down or cut off at first, so that the copy leads. */
+static void faults_revert_volume(void *ctx)
+{
+    struct older_copy *c = ctx;
+    if (world.is_calm) {
+        return;
+    }
+    life_trace("the volume of %s is reverted to %" PRIu64, c->host->name,
+               c->made_ms);
+    life_note(FAULT_VOLUME_REVERTED);
+    for (uint32_t i = 0; life_chance(50) && i < world.host_count; i++) {
+        host_kill(&world.hosts[i], 5 * SECOND + life_pick(30 * SECOND));
+    }
+    host_kill(c->host, 0);
+    disk_copy(c->path, c->from);
+    checks_excuse(c->lineage, c->made_ms);
+    world.needs_operator = true;
+}
+
+static bool fault_VOLUME_REVERTED(struct host *h)
+{
+    struct older_copy *c = faults_copy(h, "");
+    if (c) {
+        life_after(life_pick(FAULT_MS_MAX), NULL, faults_revert_volume, c);
+    }
+    return false;
+}
+
+/* Only a log that ends before the store can be recognized. */
+static void faults_revert_log(void *ctx)
+{
+    struct older_copy *c = ctx;
+    const struct node *n = host_node(c->host);
+    if (world.is_calm || n == NULL || n->id != c->member_id ||
+        checks_lineage(n) != c->lineage ||
+        mvcc_durable_index(n->mvcc) <= c->last_index) {
+        return;
+    }
+    life_trace("the log of %s is reverted to %" PRIu64, c->host->name,
+               c->made_ms);
+    life_note(FAULT_LOG_REVERTED);
+    host_kill(c->host, 0);
+    disk_copy(c->path, c->from);
+    world.needs_operator = true;
+}
+
+static bool fault_LOG_REVERTED(struct host *h)
+{
+    struct older_copy *c = faults_copy(h, "/member/wal");
+    if (c) {
+        life_after(life_pick(FAULT_MS_MAX), NULL, faults_revert_log, c);
+    }
+    return false;
+}
+
+/* Two processes with one member id vote and acknowledge independently. */
+static bool fault_VOLUME_CLONED(struct host *h)
+{
+    struct host *to = faults_pick_host();
+    struct older_copy *c = to != h ? faults_copy(h, "") : NULL;
+    if (c) {
+        life_trace("the volume of %s is cloned to %s", h->name, to->name);
+        host_kill(to, 0);
+        disk_copy(c->path, to->dir);
+        checks_excuse(c->lineage, c->made_ms);
+        c->lineage->is_unchecked = world.needs_operator = true;
+    }
+    return c;
+}
+
+/* ---- missing volumes ---- */
+
+static void faults_mount_volume(void *ctx)
+{
+    struct host *h = ctx;
+    if (h->hidden && !world.is_calm) {
+        life_trace("%s gets its old volume back", h->name);
+        host_kill(h, life_pick(3 * SECOND));
+        disk_remove(h->dir);
+        rename(h->hidden, h->dir);
+        h->hidden = NULL;
+    }
+}
+
+static bool fault_VOLUME_MISSING(struct host *h)
+{
+    bool is_all = life_chance(40);
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        struct host *each = &world.hosts[i];
+        if ((is_all || each == h) && each->hidden == NULL) {
+            life_trace("%s starts without its volume", each->name);
+            host_kill(each, life_pick(3 * SECOND));
+            each->hidden = faults_new_path(each);
+            rename(each->dir, each->hidden);
+            life_after(life_pick(2 * FAULT_MS_MAX), NULL, faults_mount_volume,
+                       each);
+        }
+    }
+    return world.needs_operator = true;
+}
+
+/* ---- the operator ---- */
+
+static void faults_complete_list(void *ctx)
+{
+    struct host *h = ctx;
+    if (h->is_alone) {
+        h->is_alone = false;
+        host_kill(h, 0);
+    }
+}
+
+static bool fault_LIST_DIFFERS(struct host *h)
+{
+    life_trace("%s gets a list of itself alone", h->name);
+    h->is_alone = true;
+    host_kill(h, 0);
+    life_after(faults_pick_duration_ms(), NULL, faults_complete_list, h);
+    return world.needs_operator = true;
+}
+
+static bool fault_STATIC_FLAGS(struct host *h)
+{
+    return false; /* see faults_begin() */
+}
+
+static bool fault_REINSTALL(struct host *h)
+{
+    life_trace("all hosts are installed anew");
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        operator_wipe(&world.hosts[i], life_pick(3 * SECOND));
+    }
+    return true;
+}
+
+/* The others return later, perhaps without a link to the recovered host. */
+static bool fault_RECOVER(struct host *h)
+{
+    if (host_node(h) == NULL) {
+        return false;
+    }
+    for (uint32_t i = 0; life_chance(80) && i < world.host_count; i++) {
+        if (i != h->number) {
+            host_kill(&world.hosts[i], life_pick(40 * SECOND));
+        }
+    }
+    if (life_chance(60)) {
+        faults_cut(h, NULL);
+        life_after(life_pick(FAULT_MS_MAX), NULL, faults_heal, NULL);
+    }
+    operator_recover(h);
+    return world.needs_operator = true;
+}
+
+static bool fault_RESTORE(struct host *h)
+{
+    if (life_chance(50) && operator_restore()) {
+        return world.needs_operator = true;
+    }
+    operator_back_up(h);
+    return false;
+}
+
+static bool fault_REMOVE(struct host *h)
+{
+    const struct node *n = host_node(h);
+    if (n == NULL || n->members.count < 2) {
+        return false;
+    }
+    operator_remove(h, n->members.list[life_pick(n->members.count)].id);
+    return true;
+}
+
+/* ---- the share ---- */
+
+static bool fault_SHARE_SLOW(struct host *h)
+{
+    return false; /* see faults_begin() */
+}
+
+static bool fault_SHARE_SMB(struct host *h)
+{
+    return false; /* see share.c */
+}
+
+static bool fault_SHARE_DOWN(struct host *h)
+{
+    world.share_down_until_ms = world.now_ms + faults_pick_duration_ms();
+    life_trace("the share is down until %" PRIu64, world.share_down_until_ms);
+    return true;
+}
+
+static bool fault_SHARE_EMPTIED(struct host *h)
+{
+    life_trace("the share is emptied");
+    disk_remove(share_path(0));
+    return world.has_lost_share = true;
+}
+
+/* A single voter has a witness only for a moment, which a random time would
+ * hardly meet. */
+static void faults_aim_at_single_voter(void *ctx)
+{
+    for (uint32_t i = 0; i < world.host_count && !world.is_calm; i++) {
+        struct host *h = &world.hosts[i];
+        const struct node *n = host_node(h);
+        if (n && n->members.witness && n->members.count == 1 &&
+            life_chance(10)) {
+            host_kill(h, 0);
+            fault_SHARE_EMPTIED(h);
+            life_note(FAULT_SHARE_EMPTIED);
+        }
+    }
+    if (!world.is_calm) {
+        life_after(AIM_MS, NULL, faults_aim_at_single_voter, NULL);
+    }
+}
+
+/* docs/clusters.md forbids this while a host is down or disconnected. */
+static void faults_revert_share(void *ctx)
+{
+    const struct node *first = host_node(&world.hosts[0]);
+    struct raft_witness_state state;
+    bool is_allowed = !world.is_calm && first && share_read(0, &state);
+    for (uint32_t i = 0; is_allowed && i < world.host_count; i++) {
+        const struct node *n = host_node(&world.hosts[i]);
+        is_allowed = n && n->members.witness == state.id &&
+                     replica_status(n->replica)->last_term > state.set_term &&
+                     replica_status(n->replica)->last_term >= state.term &&
+                     replica_status(n->replica)->last_term ==
+                         replica_term(first->replica) &&
+                     replica_has_leader(n->replica);
+    }
+    if (is_allowed) {
+        life_trace("the share is reverted");
+        life_note(FAULT_SHARE_REVERTED);
+        disk_copy(ctx, share_path(0));
+        world.has_lost_share = true;
+    }
+}
+
+static bool fault_SHARE_REVERTED(struct host *h)
+{
+    char *copy = faults_new_path(h);
+    disk_copy(share_path(0), copy);
+    life_after(life_pick(FAULT_MS_MAX), NULL, faults_revert_share, copy);
+    return false;
+}
+
+static bool fault_SHARE_COPIED(struct host *h)
+{
+    if (access(share_path(1), F_OK) == 0) {
+        return false;
+    }
+    life_trace("%s is switched to a copy of the share", h->name);
+    disk_copy(share_path(0), share_path(1));
+    h->share = 1;
+    host_kill(h, 0);
+    world.copy_unseen_ms = world.now_ms;
+    return true;
+}
+
+static bool fault_SHARE_UNSET(struct host *h)
+{
+    h->lacks_witness = !h->lacks_witness;
+    life_trace("%s is started %s --witness", h->name,
+               h->lacks_witness ? "without" : "with");
+    host_kill(h, 0);
+    return true;
+}
+
+/* ---- the schedule ---- */
+
+static void faults_on_due(void *ctx)
+{
+    /* True: the fault has occurred. */
+    static bool (*const faults[FAULT_KINDS])(struct host * h) = {
+#define FAULT_FUNCTION(name) fault_##name,
+        FAULTS(FAULT_FUNCTION)
+#undef FAULT_FUNCTION
+    };
+    const uint64_t *pause_ms = ctx;
+    if (world.is_calm || world.kinds == 0) {
+        return;
+    }
+    enum fault kind;
+    do {
+        kind = (enum fault)life_pick(FAULT_KINDS);
+    } while (!life_has(kind));
+    if (faults[kind](faults_pick_host())) {
+        life_note(kind);
+    }
+    life_after(life_pick(*pause_ms), NULL, faults_on_due, ctx);
+}
+
+void faults_begin(void)
+{
+    static uint64_t pause_ms;
+    pause_ms = (10 + life_pick(50)) * SECOND;
+    if (!world.has_witness) {
+        world.kinds &= (1u << FAULT_SHARE_SLOW) - 1;
+    }
+    if (life_has(FAULT_SHARE_SLOW)) {
+        life_note(FAULT_SHARE_SLOW);
+        world.share_latency_ms =
+            life_pick(life_chance(70) ? 2 * SECOND : LATENCY_MS_MAX);
+    }
+    if (life_has(FAULT_SHARE_EMPTIED)) {
+        faults_aim_at_single_voter(NULL);
+    }
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        struct host *h = &world.hosts[i];
+        h->is_static = life_has(FAULT_STATIC_FLAGS);
+        h->syncs_until_crash =
+            life_has(FAULT_CRASH_AT_SYNC) ? (uint32_t)life_pick(40) : 0;
+        h->syncs_until_signal =
+            life_has(FAULT_SIGNAL) ? (uint32_t)life_pick(40) : 0;
+    }
+    if (life_has(FAULT_STATIC_FLAGS)) {
+        life_note(FAULT_STATIC_FLAGS);
+    }
+    life_trace("%" PRIu32 " hosts, faults %" PRIx32 ", share latency %" PRIu64,
+               world.host_count, world.kinds, world.share_latency_ms);
+    life_after(life_pick(pause_ms), NULL, faults_on_due, &pause_ms);
+}
+
+/* The operator also corrects the settings. */
+void faults_end(void)
+{
+    life_trace("the faults end");
+    world.is_calm = true;
+    faults_heal(NULL);
+    world.share_down_until_ms = 0;
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        struct host *h = &world.hosts[i];
+        if (h->is_alone || h->lacks_witness || h->share ||
+            (h->process &&
+             strcmp(h->process->config.initial_cluster_state, "auto") != 0)) {
+            host_kill(h, 0);
+        }
+        h->is_alone = h->lacks_witness = h->is_static = false;
+        h->share = h->syncs_until_crash = h->syncs_until_signal = 0;
+        h->hangs_until_ms = h->start_ms = 0;
+    }
+}

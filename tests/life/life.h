@@ -1,0 +1,273 @@
+/*
+ * The simulator of a cluster's whole life. Each host runs the node's own
+ * server_run() as a coroutine, from the flags to the end of the process:
+ * formation, start, replacement, recovery, and the witness in a folder. The
+ * linker replaces only the event loop, the connections between members, the
+ * clients' ports, the threads of log and store, and some system calls. An
+ * operator makes mistakes and follows the manual; checks.c has the invariants.
+ *
+ * Each process of the simulator runs one seed, and frees no memory.
+ */
+#ifndef LIFE_LIFE_H
+#define LIFE_LIFE_H
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <ucontext.h>
+
+#include "base/err.h"
+#include "base/rng.h"
+#include "server/internal.h"
+
+/* Declares the replacement of a function. The Makefile passes each name to the
+ * linker's --wrap, and the compiler verifies the type. */
+#define REPLACES(name) __typeof__(name) __wrap_##name, __real_##name
+
+enum {
+    HOSTS_MAX = 5,
+    SHARES_MAX = 2, /* the NAS, and a copy of it */
+    WRITES_MAX = 4096,
+    HISTORIES_MAX = 64,
+    SECOND = 1000,
+};
+
+/* clang-format off */
+#define FAULTS(X)                                                             \
+    X(CRASH)          /* a process is killed, or its host loses power */      \
+    X(CRASH_AT_SYNC)  /* the same within a start; renames get lost */         \
+    X(SIGNAL)         /* SIGTERM, also within a start */                      \
+    X(CUT)            /* a link, or all links of a host */                    \
+    X(DISK_HANGS)                                                             \
+    X(LOG_DAMAGED)    /* garbage in a sector, or a misdirected write */       \
+    X(LOG_REVERTED)   /* an older copy of the log beside the store */         \
+    X(VOLUME_MISSING) /* on one host or on all; it may return later */        \
+    X(VOLUME_REVERTED)                                                        \
+    X(VOLUME_CLONED)                                                          \
+    X(LIST_DIFFERS)   /* a host is started with a list of itself alone */     \
+    X(STATIC_FLAGS)   /* the first start is without `auto` */                 \
+    X(REINSTALL)                                                              \
+    X(RECOVER)        /* --force-new-cluster, although others may run */      \
+    X(RESTORE)                                                                \
+    X(REMOVE)         /* member remove */                                     \
+    X(SHARE_SLOW)                                                             \
+    X(SHARE_DOWN)                                                             \
+    X(SHARE_EMPTIED)                                                          \
+    X(SHARE_REVERTED)                                                         \
+    X(SHARE_COPIED)   /* and only one host is switched to the copy */         \
+    X(SHARE_SMB)      /* it has no hard links */                              \
+    X(SHARE_UNSET)    /* a host is started without --witness */
+/* clang-format on */
+enum fault {
+#define FAULT_ENUM(name) FAULT_##name,
+    FAULTS(FAULT_ENUM)
+#undef FAULT_ENUM
+        FAULT_KINDS
+};
+
+struct process;
+
+struct host {
+    uint32_t number;
+    char *name, *url;
+    char *dir;               /* the data directory */
+    struct process *process; /* NULL: none runs */
+    uint64_t start_ms;       /* the supervisor starts the next process then */
+    uint64_t hangs_until_ms; /* the disk completes no write */
+    /* Settings of the next start. */
+    bool is_static, is_alone, forces, lacks_witness;
+    uint32_t share;
+    uint32_t syncs_until_crash, syncs_until_signal; /* 0: never */
+    char *hidden;               /* a volume that is not mounted; NULL: none */
+    bool has_refused;           /* its last start has ended with an error */
+    uint64_t recovered_witness; /* configured at its last recovery */
+    uint32_t copies;            /* names the folders of this host */
+};
+
+struct event;
+
+struct coroutine {
+    ucontext_t beginning;
+    bool has_run, is_next;
+    void *registers[5]; /* of __builtin_setjmp() */
+    const void *stack;
+    size_t stack_bytes;
+};
+
+struct loop {
+    struct process *process;
+};
+
+struct process {
+    struct host *host;
+    bool is_alive;
+    uint64_t began_ms;
+    struct coroutine coroutine;
+    struct config config;
+    struct loop loop;
+    struct event *inbox;
+    struct waker *wakers[8];
+    uint32_t waker_count;
+    struct pass_hook *hook;
+    bool stops_loop;
+    struct waker *signal_waker;
+    int signal;
+    uint64_t signal_ms;
+    struct node *node;   /* from the end of the start to the stop; else NULL */
+    struct peers *peers; /* NULL: the peer port is closed */
+    bool listens;
+    struct wal *wal;
+    bool is_writing; /* a write of the log is scheduled */
+    struct kvdb *db;
+    struct kvdb_damage damage;  /* `what` is empty if there is none */
+    bool has_store_source;      /* see node_fault_handle() */
+    struct renaming *renamings; /* not synced yet, newest first */
+    char *created; /* the last file that this process has put on the share */
+    uint32_t share;
+};
+
+/* What the checks know of one history. */
+struct lineage {
+    uint64_t id;
+    struct applied {
+        int64_t revision;     /* 0: the slot is free */
+        uint64_t digest;      /* of its entry */
+    } applied[WRITES_MAX];    /* a hash table */
+    uint64_t acknowledged_ms; /* of the last write */
+    uint64_t healthy_ms;      /* since when it has had a healthy majority;
+                                 UINT64_MAX: it has none */
+    /* A member has lost acknowledged entries without being able to know, so the
+     * history may have two branches. */
+    bool may_branch;
+    uint64_t lossy_since_ms; /* later writes may be lost then */
+    bool is_unchecked;       /* two leaders may even have had the same term */
+    uint64_t revoked_ms; /* a recovery must have revoked its witness by then */
+    uint64_t revoked_witness;
+};
+
+struct write {
+    struct replica_proposal proposal;
+    struct apply_out out;
+    struct process *process;
+    uint64_t sent_ms, acknowledged_ms;
+    struct lineage *lineage; /* that has acknowledged it; NULL: none */
+    uint64_t member_id;      /* that has acknowledged it */
+    bool is_durable;         /* in the log of that member */
+    bool is_appended;        /* a removal: some log has its entry */
+};
+
+struct world {
+    uint64_t seed;
+    bool verbose;
+    struct rng rng;
+    uint64_t now_ms;
+    uint64_t hash; /* of the trace */
+    char *dir;
+    struct host hosts[HOSTS_MAX];
+    uint32_t host_count;
+    struct process *running; /* NULL: the simulator itself */
+    bool cut[HOSTS_MAX][HOSTS_MAX];
+    uint32_t kinds;    /* bits of the faults that this run may have */
+    uint32_t occurred; /* and of those that it has had */
+    uint64_t fault_ms; /* when a process was last killed */
+    bool is_calm;      /* the faults have ended */
+    /* So many data are gone or apart that only a command can help. */
+    bool needs_operator;
+    bool has_witness, adapts_timing;
+    uint64_t share_latency_ms, share_down_until_ms;
+    bool has_lost_share;     /* the witness's state was deleted or reverted */
+    uint64_t copy_unseen_ms; /* see checks_copy(); 0: there is no such copy */
+    struct write writes[WRITES_MAX];
+    uint32_t write_count;
+    struct lineage *lineages[HISTORIES_MAX];
+    uint32_t lineage_count;
+};
+
+extern struct world world;
+
+/* world.c */
+uint64_t life_pick(uint64_t count); /* a random number below `count` */
+bool life_chance(uint32_t percent);
+bool life_has(enum fault kind); /* whether this run may have the fault */
+void life_note(enum fault kind);
+/* Adds an event to the run's hash, and prints it when verbose. */
+void life_trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
+_Noreturn void life_fail(const char *format, ...)
+    __attribute__((format(printf, 1, 2)));
+struct event {
+    struct event *next; /* in an inbox */
+    uint64_t due_ms, order;
+    struct process *process;
+    void (*run)(void *ctx);
+    void *ctx;
+};
+/* Calls `run` after `delay_ms`: on the loop of `p` if that is still alive, or
+ * outside of all processes if `p` is NULL. */
+void life_after(uint64_t delay_ms, struct process *p, void (*run)(void *ctx),
+                void *ctx);
+void life_run_until(uint64_t until_ms);
+void life_run(void);
+
+/* process.c */
+void process_supervise(void *ctx); /* starts the processes that are due */
+/* Continues the coroutine until it waits or ends. */
+void process_resume(struct process *p);
+void process_wait(void); /* returns to the simulator, until the next event */
+/* The running process ends; the next one starts after `pause_ms`. */
+_Noreturn void process_end(const char *how, uint64_t pause_ms);
+/* Kills the host's process, if there is one; the next one starts after
+ * `pause_ms`. */
+void host_kill(struct host *h, uint64_t pause_ms);
+void host_signal(struct host *h);
+/* The node of a host if it has a store and does not stop; otherwise NULL. */
+struct node *host_node(const struct host *h);
+
+/* net.c */
+struct host *net_host_of(const char *url); /* NULL: none has it */
+bool net_is_up(const struct host *a, const struct host *b);
+
+/* disk.c */
+void disk_copy(const char *from, const char *to);
+void disk_remove(const char *path);
+void disk_lose_renames(struct process *p); /* at a power failure */
+/* Changes a sector of the host's log that valid records follow. False: the log
+ * is too short. */
+bool disk_damage_log(const struct host *h);
+void disk_use(void);
+
+/* share.c */
+char *share_path(uint32_t number);
+bool share_read(uint32_t number, struct raft_witness_state *ret);
+
+/* faults.c */
+void faults_begin(void);
+void faults_end(void);
+
+/* operator.c */
+void operator_recover(struct host *h);
+void operator_wipe(struct host *h, uint64_t pause_ms);
+void operator_remove(struct host *through, uint64_t id);
+void operator_back_up(struct host *h);
+bool operator_restore(void); /* false: there is no backup */
+/* After the faults: follows the manual until all hosts are one cluster. */
+void operator_repair(void);
+
+/* clients.c */
+void clients_begin(void);
+struct write *clients_new_write(struct process *p);
+/* Proposes `rq`; its id is the number of the write. */
+void clients_propose(struct write *w, Pb__InternalRaftRequest *rq,
+                     void (*done)(struct replica_proposal *p, int err));
+struct write *clients_write_of(uint64_t request_id); /* NULL: not a client's */
+
+/* locks.c */
+void locks_begin(void);
+
+/* checks.c */
+struct lineage *checks_lineage(const struct node *n); /* NULL: it has no id */
+/* A linearizable read that began at `began_ms` may be served by `p` now. */
+void checks_read(struct process *p, uint64_t began_ms);
+/* The log of a member of `l` is replaced by its state at `since_ms`. */
+void checks_excuse(struct lineage *l, uint64_t since_ms);
+void checks_begin(void);
+
+#endif

@@ -1,0 +1,254 @@
+/* The commands of an operator, and how the operator makes one cluster of all
+ * hosts when the faults have ended. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "api/internal.h"
+#include "base/file.h"
+#include "life.h"
+#include "proto/proto.h"
+#include "restore/restore.h"
+
+enum {
+    /* The cluster gets this time, and this many requests to the share, before
+     * each action of the operator. */
+    PATIENCE_MS = 60 * SECOND,
+    PATIENCE_REQUESTS = 20,
+    ACTIONS_MAX = 6,
+    LOOK_MS = SECOND,
+    RESTART_MS = 5 * SECOND,
+};
+
+void operator_wipe(struct host *h, uint64_t pause_ms)
+{
+    life_trace("the operator deletes the data of %s", h->name);
+    host_kill(h, pause_ms);
+    disk_remove(h->dir);
+    h->hidden = NULL;
+    h->forces = h->has_refused = false;
+}
+
+void operator_recover(struct host *h)
+{
+    const struct node *n = host_node(h);
+    life_trace("the operator recovers %s", h->name);
+    h->recovered_witness = n ? n->members.witness : 0;
+    h->forces = true;
+    host_kill(h, 0);
+}
+
+/* ---- member remove ---- */
+
+static void operator_on_removed(struct replica_proposal *p, int err)
+{
+    life_trace("the removal ends: %s", err_name(err));
+}
+
+static void operator_send_removal(void *ctx)
+{
+    struct write *w = ctx;
+    struct node *n = host_node(w->process->host);
+    const struct member_change c = {.type = RAFT_CONF_REMOVE_NODE,
+                                    .member.id = w->member_id};
+    if (n && api_check_strict(n->api, &c) == 0) {
+        w->proposal.type = RAFT_ENTRY_CONF_CHANGE;
+        w->proposal.data = proto_conf_change(w->proposal.id, (int)c.type,
+                                             c.member.id, slice_str(""));
+        w->proposal.repeats = true;
+        w->proposal.done = operator_on_removed;
+        replica_propose(n->replica, &w->proposal);
+    }
+}
+
+void operator_remove(struct host *through, uint64_t id)
+{
+    struct write *w = clients_new_write(through->process);
+    life_trace("the operator removes %" PRIx64 " through %s", id,
+               through->name);
+    w->member_id = id;
+    life_after(0, through->process, operator_send_removal, w);
+}
+
+/* ---- backup and restore ---- */
+
+static char *operator_backup_path(void)
+{
+    return mem_printf("%s/backup", world.dir);
+}
+
+static int operator_append(void *ctx, struct slice bytes)
+{
+    return buf_append_slice(ctx, bytes);
+}
+
+static void operator_on_snapshot(void *ctx, struct mvcc_snapshot *s, int err)
+{
+    struct buf bytes = BUF_INIT(64 << 20);
+    const struct snapshot_sink sink = {operator_append, &bytes};
+    uint64_t size;
+    if (err) {
+        return;
+    }
+    if (snapshot_measure(mvcc_snapshot_source(s), &size) != 0 ||
+        snapshot_write(mvcc_snapshot_source(s), size, &sink) != 0 ||
+        file_put(operator_backup_path(), buf_slice(&bytes)) != 0) {
+        life_fail("a backup cannot be written");
+    }
+    mvcc_snapshot_close(s);
+}
+
+static void operator_open_snapshot(void *ctx)
+{
+    const struct node *n = host_node(ctx);
+    if (n && n->has_joined) {
+        mvcc_snapshot_open(n->mvcc, operator_on_snapshot, NULL);
+    }
+}
+
+void operator_back_up(struct host *h)
+{
+    if (h->process) {
+        life_after(0, h->process, operator_open_snapshot, h);
+    }
+}
+
+/* Either as COFRE_RESTORE does it, on one host, or on each with the whole list.
+ * The operator may overlook a host. */
+bool operator_restore(void)
+{
+    struct buf list = BUF_INIT(4096);
+    uint32_t count = life_chance(50) ? 1 : world.host_count;
+    if (access(operator_backup_path(), F_OK) != 0) {
+        return false;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        buf_printf(&list, "%s%s=%s", i ? "," : "", world.hosts[i].name,
+                   world.hosts[i].url);
+    }
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        struct host *h = &world.hosts[i];
+        const struct restore_options o = {
+            .snapshot = operator_backup_path(),
+            .data_dir = h->dir,
+            .name = h->name,
+            .initial_cluster = buf_text(&list),
+            .token = "etcd-cluster",
+            .advertise_peer_urls = h->url,
+            .skip_hash_check = true,
+            .bump_revision = 1000000,
+        };
+        if (i > 0 && life_chance(10)) {
+            continue;
+        }
+        operator_wipe(h, life_pick(3 * SECOND));
+        if (i < count && restore_run(&o) != 0) {
+            life_fail("the restore fails: %s", restore_error_text());
+        }
+    }
+    life_trace("the operator has restored %" PRIu32 " hosts", count);
+    return true;
+}
+
+/* ---- after the faults ---- */
+
+/* The leader that has the most hosts as members; NULL: there is none. */
+static struct host *operator_find_leader(void)
+{
+    struct host *best = NULL;
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        const struct node *n = host_node(&world.hosts[i]);
+        if (n && replica_status(n->replica)->role == RAFT_LEADER &&
+            (best == NULL ||
+             n->members.count > host_node(best)->members.count)) {
+            best = &world.hosts[i];
+        }
+    }
+    return best;
+}
+
+static bool operator_follows(const struct host *h, const struct node *leader)
+{
+    const struct node *n = host_node(h);
+    const struct member *m = n ? members_find(&leader->members, n->id) : NULL;
+    return m && net_host_of(m->peer_urls[0]) == h &&
+           node_history_id(n) == node_history_id(leader) &&
+           replica_status(n->replica)->leader == leader->id &&
+           replica_term(n->replica) == replica_term(leader->replica);
+}
+
+static bool operator_is_content(void)
+{
+    const struct host *h = operator_find_leader();
+    const struct node *leader = h ? host_node(h) : NULL;
+    const struct lineage *l = leader ? checks_lineage(leader) : NULL;
+    bool is_content = l && l->acknowledged_ms + 2 * LOOK_MS > world.now_ms &&
+                      leader->members.count == world.host_count &&
+                      world.has_witness == (leader->members.witness != 0);
+    for (uint32_t i = 0; is_content && i < world.host_count; i++) {
+        const struct node *n = host_node(&world.hosts[i]);
+        is_content = operator_follows(&world.hosts[i], leader) &&
+                     n->state.phase == LIFECYCLE_NORMAL &&
+                     !replica_is_learner(n->replica) &&
+                     mvcc_revision(n->mvcc) == mvcc_revision(leader->mvcc);
+    }
+    return is_content;
+}
+
+/* A start with `auto` corrects the URL of a volume that has moved. */
+static void operator_restart(void *ctx)
+{
+    host_kill(ctx, 0);
+}
+
+/* With a leader the other hosts give their data up. Without one the host with
+ * the longest log recovers, or a new cluster is installed. */
+static void operator_act(void)
+{
+    struct host *kept = operator_find_leader();
+    bool has_leader = kept;
+    for (uint32_t i = 0; !has_leader && i < world.host_count; i++) {
+        struct host *h = &world.hosts[i];
+        const struct node *n = host_node(h);
+        if (n && members_find(&n->members, n->id) &&
+            (kept == NULL ||
+             replica_status(n->replica)->last_index >
+                 replica_status(host_node(kept)->replica)->last_index)) {
+            kept = h;
+        }
+    }
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        struct host *h = &world.hosts[i];
+        if (h != kept &&
+            !(has_leader && operator_follows(h, host_node(kept)))) {
+            operator_wipe(h, 2 * RESTART_MS);
+        }
+    }
+    if (kept && !(has_leader && operator_follows(kept, host_node(kept)))) {
+        operator_recover(kept); /* also a leader with another host's volume */
+        life_after(RESTART_MS, NULL, operator_restart, kept);
+    }
+}
+
+void operator_repair(void)
+{
+    for (uint32_t actions = 0;; actions++) {
+        uint64_t until_ms = world.now_ms + PATIENCE_MS +
+                            PATIENCE_REQUESTS * world.share_latency_ms;
+        while (world.now_ms < until_ms) {
+            life_run_until(world.now_ms + LOOK_MS);
+            if (operator_is_content()) {
+                for (uint32_t i = 0; i < world.host_count; i++) {
+                    checks_read(world.hosts[i].process, world.now_ms);
+                }
+                return;
+            }
+        }
+        if (!(world.needs_operator || world.has_lost_share) ||
+            actions == ACTIONS_MAX) {
+            life_fail("the hosts have not become one cluster %s",
+                      actions ? "by commands" : "without a command");
+        }
+        operator_act();
+    }
+}

@@ -1,0 +1,397 @@
+/* Processes as coroutines: their start, their ends, and what they get from the
+ * system. A process that ends is abandoned with all its memory and files, as
+ * after SIGKILL. */
+#include <signal.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/mman.h>
+#include <sys/random.h>
+#include <time.h>
+#include <unistd.h>
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/common_interface_defs.h>
+#endif
+
+#include "base/log.h"
+#include "life.h"
+#include "server/repair/mend.h"
+#include "server/start/restart.h"
+
+enum {
+    STACK_BYTES = 1 << 20,
+    ARGUMENTS_MAX = 24,
+    SUPERVISOR_MS = 100,
+    RESTART_MS = 2 * SECOND, /* after a process has ended by itself */
+    EPOCH_S = 1800000000,    /* Unix time at the beginning of a run */
+};
+
+/* ---- coroutines ---- */
+
+static struct coroutine simulator = {.has_run = true};
+
+static __attribute__((noinline, no_sanitize_address)) void
+process_jump(struct coroutine *to)
+{
+    if (to->has_run) {
+        __builtin_longjmp(to->registers, 1);
+    }
+    to->has_run = true;
+    setcontext(&to->beginning);
+}
+
+/* AddressSanitizer must know which stack is in use. */
+static void process_note_arrival(void)
+{
+#ifdef __SANITIZE_ADDRESS__
+    bool is_process = world.running && !simulator.is_next;
+    __sanitizer_finish_switch_fiber(NULL, is_process ? &simulator.stack : NULL,
+                                    is_process ? &simulator.stack_bytes : NULL);
+#endif
+}
+
+/* swapcontext() would make a system call for each event. */
+static __attribute__((noinline, no_sanitize_address)) void
+process_switch(struct coroutine *from, struct coroutine *to)
+{
+    if (__builtin_setjmp(from->registers) == 0) {
+#ifdef __SANITIZE_ADDRESS__
+        void *fake_stack;
+        simulator.is_next = to == &simulator;
+        __sanitizer_start_switch_fiber(&fake_stack, to->stack, to->stack_bytes);
+#endif
+        process_jump(to);
+    }
+    process_note_arrival();
+}
+
+void process_resume(struct process *p)
+{
+    world.running = p;
+    process_switch(&simulator, &p->coroutine);
+    world.running = NULL;
+}
+
+void process_wait(void)
+{
+    process_switch(&world.running->coroutine, &simulator);
+}
+
+static void process_abandon(struct process *p, uint64_t pause_ms)
+{
+    p->is_alive = false;
+    p->host->process = NULL;
+    p->host->start_ms = world.now_ms + pause_ms;
+}
+
+void process_end(const char *how, uint64_t pause_ms)
+{
+    life_trace("%s %s", world.running->host->name, how);
+    process_abandon(world.running, pause_ms);
+    process_wait();
+    abort();
+}
+
+void host_kill(struct host *h, uint64_t pause_ms)
+{
+    if (h->process) {
+        life_trace("%s is killed", h->name);
+        world.fault_ms = world.now_ms;
+        disk_lose_renames(h->process);
+        process_abandon(h->process, pause_ms);
+    }
+    h->start_ms = world.now_ms + pause_ms;
+}
+
+void host_signal(struct host *h)
+{
+    struct process *p = h->process;
+    if (p && p->signal == 0) {
+        life_trace("%s gets SIGTERM", h->name);
+        life_note(FAULT_SIGNAL);
+        p->signal = SIGTERM;
+        p->signal_ms = world.now_ms;
+        waker_wake(p->signal_waker);
+    }
+}
+
+struct node *host_node(const struct host *h)
+{
+    struct node *n = h->process ? h->process->node : NULL;
+    return n && !n->stopping && !n->restarts && !n->repair.lacks_store ? n
+                                                                       : NULL;
+}
+
+/* ---- the start ---- */
+
+static char *process_list_hosts(const struct host *self)
+{
+    struct buf list = BUF_INIT(4096);
+    buf_append_str(&list, "--initial-cluster=");
+    for (uint32_t i = 0, count = 0; i < world.host_count; i++) {
+        const struct host *h = &world.hosts[i];
+        if (h == self || !self->is_alone) {
+            buf_printf(&list, "%s%s=%s", count++ ? "," : "", h->name, h->url);
+        }
+    }
+    return buf_detach_text(&list);
+}
+
+static _Noreturn void process_exit(int status)
+{
+    world.running->host->has_refused = status != 0;
+    process_end(status ? "ends with an error" : "ends", RESTART_MS);
+}
+
+static void process_main(void)
+{
+    struct process *p = world.running;
+    struct host *h = p->host;
+    process_note_arrival();
+    char *argv[ARGUMENTS_MAX] = {
+        mem_strdup("cofre"),
+        mem_printf("--name=%s", h->name),
+        mem_printf("--data-dir=%s", h->dir),
+        mem_printf("--initial-advertise-peer-urls=%s", h->url),
+        mem_printf("--listen-peer-urls=%s", h->url),
+        mem_printf("--advertise-client-urls=http://192.0.2.%" PRIu32 ":2379",
+                   h->number + 1),
+        process_list_hosts(h),
+        mem_printf("--initial-cluster-state=%s", h->is_static ? "new" : "auto"),
+        mem_printf("--force-new-cluster=%s", h->forces ? "true" : "false"),
+        mem_printf("--snapshot-count=%d", world.seed % 2 ? 15 : 100),
+        mem_printf("--snapshot-catchup-entries=%d", world.seed % 3 ? 5000 : 10),
+        mem_strdup("--webhook-targets=none"),
+    };
+    int argc = 12, status = 1;
+    if (!world.adapts_timing) {
+        argv[argc++] = mem_strdup("--election-timeout=1000");
+    }
+    if (world.has_witness && !h->lacks_witness) {
+        argv[argc++] = mem_printf("--witness=%s", share_path(h->share));
+    }
+    if (config_load(argc, argv, &p->config, &status) != CONFIG_RUN) {
+        life_fail("the flags of %s are refused", h->name);
+    }
+    process_exit(server_run(&p->config));
+}
+
+static void process_start(struct host *h)
+{
+    struct process *p = mem_zalloc(sizeof *p);
+    *p = (struct process){
+        .host = h,
+        .is_alive = true,
+        .began_ms = world.now_ms,
+        .loop.process = p,
+        .share = h->share,
+    };
+    struct coroutine *c = &p->coroutine;
+    void *stack = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE,
+                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
+    h->process = p;
+    c->stack = stack;
+    c->stack_bytes = STACK_BYTES;
+    getcontext(&c->beginning);
+    c->beginning.uc_stack = (stack_t){.ss_sp = stack, .ss_size = STACK_BYTES};
+    makecontext(&c->beginning, process_main, 0);
+    life_trace("%s starts", h->name);
+    process_resume(p);
+}
+
+void process_supervise(void *ctx)
+{
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        struct host *h = &world.hosts[i];
+        if (h->process == NULL && h->start_ms <= world.now_ms &&
+            h->hangs_until_ms <= world.now_ms) {
+            process_start(h);
+        }
+    }
+    life_after(SUPERVISOR_MS, NULL, process_supervise, NULL);
+}
+
+/* The last step of a start; HTTP/1.1 for clients is not simulated. */
+REPLACES(node_admin_start);
+int __wrap_node_admin_start(struct node *n)
+{
+    struct host *h = world.running->host;
+    world.running->node = n;
+    h->has_refused = h->forces = h->is_static = false;
+    return 0;
+}
+
+/* ---- ends ---- */
+
+REPLACES(exit);
+void __wrap_exit(int status)
+{
+    if (world.running) {
+        process_exit(status);
+    }
+    __real_exit(status);
+    abort();
+}
+
+REPLACES(_exit);
+void __wrap__exit(int status)
+{
+    if (world.running) {
+        process_exit(status);
+    }
+    __real__exit(status);
+    abort();
+}
+
+REPLACES(log_exit);
+void __wrap_log_exit(void)
+{
+    life_fail("%s has logged a fatal error", world.running->host->name);
+}
+
+REPLACES(restart_now);
+void __wrap_restart_now(void)
+{
+    if (world.running->signal) {
+        process_exit(0);
+    }
+    process_end("restarts", 0);
+}
+
+REPLACES(restart_prepare);
+void __wrap_restart_prepare(void)
+{
+}
+
+/* ---- the system ---- */
+
+REPLACES(getrandom);
+ssize_t __wrap_getrandom(void *to, size_t size, unsigned flags)
+{
+    for (size_t i = 0; i < size; i++) {
+        ((uint8_t *)to)[i] = (uint8_t)life_pick(256);
+    }
+    return (ssize_t)size;
+}
+
+REPLACES(time);
+time_t __wrap_time(time_t *ret)
+{
+    time_t now = EPOCH_S + (time_t)(world.now_ms / SECOND);
+    return ret ? *ret = now : now;
+}
+
+REPLACES(clock_gettime);
+int __wrap_clock_gettime(clockid_t clock, struct timespec *ret)
+{
+    if (world.running == NULL) {
+        return __real_clock_gettime(clock, ret); /* threads of a restore */
+    }
+    *ret = (struct timespec){EPOCH_S + (time_t)(world.now_ms / SECOND),
+                             (long)(world.now_ms % SECOND) * 1000000};
+    return 0;
+}
+
+REPLACES(usleep);
+int __wrap_usleep(useconds_t us)
+{
+    return world.running ? 0 : __real_usleep(us);
+}
+
+/* An abandoned process would keep its locks. */
+REPLACES(flock);
+int __wrap_flock(int fd, int operation)
+{
+    return 0;
+}
+
+REPLACES(node_has_threads);
+bool __wrap_node_has_threads(struct node *n)
+{
+    n->io_threads = 1;
+    return true;
+}
+
+/* mend_fault.c has the state of its signal handler in static variables. */
+REPLACES(node_fault_handle);
+void __wrap_node_fault_handle(const struct node *n, bool has_source)
+{
+    world.running->has_store_source = has_source;
+}
+
+REPLACES(node_fault_has_source);
+bool __wrap_node_fault_has_source(void)
+{
+    return world.running->has_store_source;
+}
+
+REPLACES(node_fault_set_aside);
+int __wrap_node_fault_set_aside(void)
+{
+    const char *dir = world.running->host->dir;
+    return rename(mem_printf("%s/member/store.mdb", dir),
+                  mem_printf("%s/member/store.damaged.mdb", dir)) == 0
+               ? 0
+               : errno;
+}
+
+/* kvdb has one record of damage for the whole process. */
+REPLACES(kvdb_note_damage);
+int __wrap_kvdb_note_damage(const void *place, const char *format, ...)
+{
+    struct kvdb_damage *d = &world.running->damage;
+    snprintf(d->what, sizeof d->what, "%s", format);
+    return ERR_CORRUPT;
+}
+
+REPLACES(kvdb_damage);
+const struct kvdb_damage *__wrap_kvdb_damage(void)
+{
+    return world.running->damage.what[0] ? &world.running->damage : NULL;
+}
+
+/* With the node's settings of malloc() each start would clear megabytes. */
+REPLACES(mem_keep_freed);
+void __wrap_mem_keep_freed(void)
+{
+}
+
+/* These would measure the simulator's own memory and page faults. */
+REPLACES(node_trim_memory);
+void __wrap_node_trim_memory(struct node *n)
+{
+}
+
+REPLACES(node_look_ahead_tick);
+void __wrap_node_look_ahead_tick(struct node *n)
+{
+}
+
+/* ---- the log ---- */
+
+REPLACES(log_detach);
+void __wrap_log_detach(void)
+{
+}
+
+REPLACES(log_write);
+void __wrap_log_write(enum log_level level, const char *logger,
+                      const char *file, int line, const char *message,
+                      const struct log_field *fields, int count)
+{
+    if (!world.verbose && level < LOG_LEVEL_FATAL) {
+        return;
+    }
+    printf("%8.3f   %s: %s", (double)world.now_ms / SECOND,
+           world.running ? world.running->host->name : "", message);
+    for (int i = 0; i < count && i < 8; i++) {
+        const struct log_field *f = &fields[i];
+        if (f->kind == LOG_KIND_STR || f->kind == LOG_KIND_RAW) {
+            printf(" %s=%.*s", f->key, (int)f->text.size,
+                   f->text.size ? (const char *)f->text.data : "");
+        } else {
+            printf(f->kind == LOG_KIND_ID ? " %s=%" PRIx64 : " %s=%" PRId64,
+                   f->key, f->number);
+        }
+    }
+    printf("\n");
+}
