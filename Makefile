@@ -132,8 +132,8 @@ LDFLAGS_fuzz := -fsanitize=fuzzer,address,undefined -Wl,--wrap=__sanitizer_cov_t
 NODE_LIBS := -L$(BUILD)/deps/lib -lnghttp2 -lprotobuf-c -llmdb -lmicrohttpd -ljansson -lyaml -lz -lssl -lcrypto \
              -lcrypt -l:libuv_a.a -lpthread -lm -ldl -lrt
 CLIENT_LIBS := -L$(BUILD)/deps/lib -lnghttp2 -lprotobuf-c -llmdb -ljansson -lz -lssl -lcrypto -l:libuv_a.a -lpthread -lm -ldl -lrt
-# cofrectl needs libcurl for HTTPS requests, for example to a store for backups, and libmicrohttpd for its own metrics. No node links libcurl.
-LIBS_backup := -lcurl -lmicrohttpd
+# cofrectl needs libcurl for HTTPS requests, for example to a store for backups, libmicrohttpd for its own metrics, and zstd for backups. No node links libcurl.
+LIBS_backup := -lcurl -lmicrohttpd -lzstd
 # libyaml is for files of keys and values.
 LIBS_cli := $(LIBS_backup) -lyaml
 CLI_LIBS := $(LIBS_cli) $(CLIENT_LIBS)
@@ -328,6 +328,7 @@ $(BUILD)/san/tests/unit/raft/libcluster.a: $(BUILD)/san/tests/unit/raft/cluster.
 	@rm -f $@ && $(AR) rcs $@ $^
 $(UNIT_BIN_raft): $(BUILD)/san/tests/unit/raft/libcluster.a
 $(BUILD)/san/tests/unit/raft/test_scenario.o: CPPFLAGS += -DSCENARIO_DIR='"$(CURDIR)/tests/unit/raft/scenarios"'
+$(BUILD)/san/tests/unit/backup/test_model: private WRAPPED := time
 $(BUILD)/san/tests/unit/kvdb/test_ahead: private WRAPPED := machine_page_bytes madvise
 $(BUILD)/san/tests/unit/server/test_hooks: private WRAPPED := hooks_new replica_read replica_status httpclient_send
 $(BUILD)/san/tests/unit/kvdb/test_defrag: private WRAPPED := kvdb_find_map
@@ -370,6 +371,7 @@ sim-witness: $(BUILD)/witness_runs
 	@WITNESS_RUNS=$(RUNS) WITNESS_SEED=$(SEED) $<
 
 # Fuzzing: tests/fuzz/NAME.c is a target. FUZZ_NAME lists the modules that it links, WITH_NAME files of tests/fuzz/lib, WRAP_NAME functions that it replaces. make fuzz TIME=seconds for each; TARGETS='wal json' runs two.
+FUZZ_age := backup
 FUZZ_audit := audit
 FUZZ_changes := backup
 FUZZ_cofrectl := cli

@@ -41,6 +41,7 @@ x-access: &access
 x-environment: &environment
   <<: *access
   COFRE_RESTORE: ${COFRE_RESTORE:-}
+  COFRE_RESTORE_IDENTITY: ${COFRE_RESTORE_IDENTITY:-}
   ETCD_DATA_DIR: /var/lib/cofre/data
   # For temporary files of cofrectl, because the root file system is read-only.
   TMPDIR: /var/lib/cofre
@@ -101,15 +102,22 @@ services:
       - --follow=${BACKUP_FOLLOW:-true}
       - --keep=${BACKUP_KEEP:-48}
       - --prove=${BACKUP_PROVE:-true}
+      - --compress=${BACKUP_COMPRESS:-false}
+      - --encrypt-to=${BACKUP_ENCRYPT_TO:-}
       - --metrics-port=2382
     environment:
       <<: *access
       ETCDCTL_ENDPOINTS: cofre1:2379,cofre2:2379,cofre3:2379
-      # For backups until they are uploaded to S3, and for the node that verifies each one.
-      TMPDIR: /backups
+      # For backups until they are encrypted or uploaded, and for the node that verifies each one.
+      # It is the image's volume, so that no plain text is written beside encrypted backups.
+      TMPDIR: /var/lib/cofre
     volumes: ["${BACKUP_VOLUME:-backups}:/backups"]
-    # Replaces the image's data volume, because this container has no data.
-    tmpfs: /var/lib/cofre
+    healthcheck:
+      test: [CMD, wget, -q, -O, /dev/null, -Y, "off", "http://127.0.0.1:2382/health"]
+      interval: 5s
+      timeout: 6s
+      retries: 3
+      start_period: 60s
     restart: unless-stopped
     networks: [cofre]
     user: "10001:10001"

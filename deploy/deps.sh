@@ -18,17 +18,17 @@ cache=${XDG_CACHE_HOME:-${HOME:-/nonexistent}/.cache}/cofre/deps
 
 # Their libraries are linked into the programs.
 LINKED_PACKAGES="libc6-dev libnghttp2-dev libprotobuf-c-dev libssl-dev liblmdb-dev
-    libuv1-dev libjansson-dev libyaml-dev zlib1g-dev libcrypt-dev"
+    libuv1-dev libjansson-dev libyaml-dev zlib1g-dev libzstd-dev libcrypt-dev"
 BUILD_PACKAGES="$LINKED_PACKAGES gcc make binutils dpkg-dev patch xz-utils
     protobuf-c-compiler node-llhttp busybox-static ca-certificates libcmocka-dev pkg-config"
 # Packages of the target architecture. They are unpacked into the build folder and not
 # installed.
 CROSS_PACKAGES="libnghttp2-dev libprotobuf-c-dev libssl-dev liblmdb-dev
-    libuv1-dev libjansson-dev libyaml-dev zlib1g-dev libcrypt-dev libc6-dev
+    libuv1-dev libjansson-dev libyaml-dev zlib1g-dev libzstd-dev libcrypt-dev libc6-dev
     busybox-static libssl3"
 RELEASE_PACKAGES="rpm jq git python3"
 TEST_PACKAGES="bats etcd-client jq curl cppcheck clang-format shellcheck procps
-    iproute2 openssl mypy"
+    iproute2 openssl mypy age zstd"
 # Suites that can run alone have separate lists, so that they do not install all packages of
 # `make proof`.
 FUZZ_PACKAGES="clang libclang-rt-14-dev llvm"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "base/mem.h"
 #include "base/text.h"
 #include "base/varint.h"
 
@@ -21,22 +22,24 @@ static void append_utc(struct buf *out, time_t at)
     buf_append_str(out, text);
 }
 
-void changes_make_name(struct changes_piece *p)
+void changes_make_name(struct change_file *p)
 {
     struct buf name = BUF_INIT(CHANGES_NAME_SIZE);
     buf_append_str(&name, "changes-");
     append_utc(&name, p->chain);
     buf_append_byte(&name, '-');
     append_utc(&name, p->until);
-    buf_printf(&name, "-%" PRId64 "-%" PRId64 ".gz", p->first, p->last);
+    buf_printf(&name, "-%" PRId64 "-%" PRId64, p->first, p->last);
+    label_append(&p->label, &name);
+    buf_append_str(&name, p->is_encrypted ? ".gz.age" : ".gz");
     snprintf(p->name, sizeof p->name, "%s", buf_text(&name));
     buf_release(&name);
 }
 
-bool changes_parse_name(const char *name, struct changes_piece *ret)
+bool changes_parse_name(const char *name, struct change_file *ret)
 {
     struct tm chain = {0}, until = {0};
-    struct changes_piece p = {0};
+    struct change_file p = {0};
     char *end;
     if (strncmp(name, "changes-", 8) != 0 ||
         strlen(name) >= CHANGES_NAME_SIZE) {
@@ -50,7 +53,8 @@ bool changes_parse_name(const char *name, struct changes_piece *ret)
     p.chain = timegm(&chain);
     p.until = timegm(&until);
     p.first = strtoll(rest, &end, 10);
-    p.last = *end == '-' ? strtoll(end + 1, NULL, 10) : 0;
+    p.last = *end == '-' ? strtoll(end + 1, &end, 10) : 0;
+    p.is_encrypted = strcmp(label_parse(end, &p.label), ".gz.age") == 0;
     /* Accept only names that changes_make_name() can produce. */
     changes_make_name(&p);
     if (strcmp(p.name, name) != 0 || p.first < 1 || p.last < p.first - 1) {
@@ -84,6 +88,25 @@ void changes_add(struct buf *plain, const struct restore_change *c)
         plain, 'c',
         (int64_t[]){c->revision, c->sub, c->is_delete, (int64_t)c->kv.size}, 4);
     buf_append_slice(plain, c->kv);
+}
+
+void changes_add_event(struct buf *plain, const Pb__Event *event, uint32_t sub)
+{
+    const Pb__KeyValue *kv = event->kv;
+    bool is_delete = event->type == PB__EVENT__EVENT_TYPE__DELETE;
+    Pb__KeyValue kept = *kv;
+    kept.mod_revision = is_delete ? 0 : kv->mod_revision;
+    size_t size = pb__key_value__get_packed_size(&kept);
+    uint8_t *packed = mem_alloc(size + 1);
+    pb__key_value__pack(&kept, packed);
+    const struct restore_change c = {
+        .revision = kv->mod_revision,
+        .sub = sub,
+        .is_delete = is_delete,
+        .kv = slice_of(packed, size),
+    };
+    changes_add(plain, &c);
+    free(packed);
 }
 
 void changes_add_lease(struct buf *plain, int64_t id, int64_t ttl_s)

@@ -1,18 +1,18 @@
 /*
  * The format of the changes that were made since a backup. They are stored in
- * pieces, each a file of a depot. A chain consists of a full backup and the
- * pieces after it, without a gap. The name of a piece has the time of the
- * chain's full backup, which identifies the chain; the time before which all
- * changes are stored; and the piece's first and last revision:
+ * change files. A chain consists of a full backup and the change files after
+ * it, without a gap. The name of a change file has the time of the chain's full
+ * backup, which identifies the chain; the time before which all changes are
+ * stored; the first and the last revision; and a label (label.h):
  *
- *   changes-20261219T000000Z-20261219T010203Z-4712-4800.gz
+ *   changes-20261219T000000Z-20261219T010203Z-4712-4800LABEL.gz
  *
- * Pieces may overlap. An empty piece (4801-4800) records that there was no
- * change up to its time.
+ * An encrypted one ends in .gz.age. Change files may overlap. An empty one
+ * (4801-4800) records that there was no change up to its time.
  *
- * The content is compressed by gzip, which adds a checksum. Concatenated pieces
- * are a valid piece. Each begins with "cofre changes 1\n", followed by records
- * of a letter and numbers as in varint.h:
+ * The content is compressed by gzip, which adds a checksum. Concatenated change
+ * files are a valid change file. Each begins with "cofre changes 1\n", followed
+ * by records of a letter and numbers as in varint.h:
  *
  *   c  revision, sub, is_delete, size; the KeyValue    a change
  *   l  id, ttl_s                                       a lease
@@ -24,32 +24,38 @@
 #include <time.h>
 
 #include "base/buf.h"
+#include "label.h"
+#include "proto/kv.pb-c.h"
 #include "restore/restore.h"
 #include "times/times.h"
 
 enum {
-    CHANGES_NAME_SIZE = 128,
-    CHANGES_PLAIN_MAX = 1 << 30, /* bytes of an uncompressed piece */
+    CHANGES_NAME_SIZE = 160,
+    CHANGES_PLAIN_MAX = 1 << 30, /* bytes of an uncompressed change file */
 };
 
-struct changes_piece {
+struct change_file {
     char name[CHANGES_NAME_SIZE];
     time_t chain; /* Unix time of the chain's full backup, which identifies the
                      chain */
     time_t until; /* all changes before this second are stored */
     int64_t first, last; /* revisions; first == last + 1: no change */
-    uint64_t size;       /* bytes */
-    bool is_expired;     /* no longer needed; set by thin_choose() */
+    struct label label;
+    bool is_encrypted;
+    uint64_t size;   /* bytes */
+    bool is_expired; /* no longer needed; set by retention_choose() */
 };
 
 /* Sets p->name from the other fields. */
-void changes_make_name(struct changes_piece *p);
-/* False: `name` is not that of a piece. */
-bool changes_parse_name(const char *name, struct changes_piece *ret);
+void changes_make_name(struct change_file *p);
+/* False: `name` is not that of a change file. */
+bool changes_parse_name(const char *name, struct change_file *ret);
 
 /* ---- writing: into a buffer that begins with changes_begin() ---- */
 void changes_begin(struct buf *plain);
 void changes_add(struct buf *plain, const struct restore_change *c);
+/* `sub` is the number of the event within its revision, from 0. */
+void changes_add_event(struct buf *plain, const Pb__Event *event, uint32_t sub);
 void changes_add_lease(struct buf *plain, int64_t id, int64_t ttl_s);
 void changes_add_time(struct buf *plain, const struct times_span *s);
 

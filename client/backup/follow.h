@@ -1,27 +1,46 @@
 /*
- * backup save --follow: a thread that watches all keys of the cluster and
- * stores the changes in the depot every few seconds. It continues the depot's
- * newest chain (changes.h). If that is impossible, because there is no chain,
- * the next changes are compacted, or the depot belongs to another cluster, it
- * requests a full backup, which starts a new chain.
+ * backup save --follow: watches all keys of the cluster and stores the changes
+ * every few seconds. It continues the newest chain of the repository
+ * (changes.h) if the cluster verifiably continues its history. Otherwise it
+ * asks for a full backup, which starts a new chain. It also asks for one when
+ * users or roles have changed, since no watch reports those.
+ *
+ * One thread calls these functions; follow_thread.h runs them beside the full
+ * backups.
  */
 #ifndef CLIENT_BACKUP_FOLLOW_H
 #define CLIENT_BACKUP_FOLLOW_H
 
-#include "cofre.h"
-#include "depot.h"
+#include "change_writer.h"
+#include "save.h"
 
-struct follow;
+enum { FOLLOW_INTERVAL_MS = 2000 }; /* between two change files */
 
-/* Starts the thread, which owns the depot, open for writing, and the client.
- * NULL: the thread could not be created; errno has the reason. */
-struct follow *follow_start(struct depot *d, struct cofre *c);
-/* Sleeps for `seconds`, and the first time also until it is known whether the
- * depot has a chain that can continue. Returns early with true when a full
- * backup is needed. */
-bool follow_pause(struct follow *f, int64_t seconds);
-/* Starts a new chain with the full backup `b`. Does nothing if none was needed.
- */
-void follow_begin(struct follow *f, const struct depot_backup *b);
+struct follow {
+    /* Why a full backup is needed; NULL: none is. */
+    const char *backup_reason;
+    bool has_chain;         /* false with a `backup_reason`: steps do nothing */
+    int64_t start_revision; /* this process follows the chain after it */
+    struct change_writer writer;
+
+    /* Private. */
+    struct source *source;
+    bool is_watching;
+    /* For revision writer.newest, until writer.newest_change is known. */
+    struct label start_label;
+    uint64_t users; /* their version in the newest backup */
+    /* The times of the changes as far as they are known without the server:
+     * they were made before they arrived, and after writer.until. An etcd does
+     * not record times. */
+    struct times arrivals;
+};
+
+void follow_init(struct follow *f, struct repository *d, struct source *s);
+void follow_release(struct follow *f);
+/* Collects changes for one interval, and stores them. Changes that could not be
+ * stored are kept for the next step. */
+int follow_step(struct follow *f, struct buf *why);
+/* To be called after each full backup of the same job. */
+void follow_on_backup(struct follow *f, const struct save_result *r);
 
 #endif

@@ -1,54 +1,155 @@
 #include "history.h"
 
-#include <time.h>
+#include <openssl/rand.h>
+#include <stdlib.h>
 
-#include "proto/proto.h"
-#include "proto/rpc.pb-c.h"
-#include "proto/times.pb-c.h"
+#include "base/err.h"
 
-static void take_times(const Pbt__TimesResponse *m, struct history *ret)
+int backup_history_compare(struct source *s, const struct source_state *state,
+                    int64_t revision, const struct label *label,
+                    struct buf *record, enum backup_history_relation *ret,
+                    struct buf *why)
 {
-    ret->now_s = m->now_s;
-    ret->compact_revision = m->compact_revision;
-    for (size_t i = 0; i < m->n_spans && i < TIMES_SPANS_MAX; i++) {
-        const Pbt__Span *s = m->spans[i];
-        if (s->revision > times_revision(&ret->times)) {
-            /* keep spans separate: times_add() must not merge them */
-            ret->times.sealed = ret->times.count;
-            times_add(&ret->times, s->revision, s->from_s, s->to_s);
+    *ret = BACKUP_HISTORY_OTHER;
+    if (state->revision < revision ||
+        (label->id && label->id != label_id(state->history_id))) {
+        return 0;
+    }
+    int err = source_first_change(s, revision, record, why);
+    if (err) {
+        return err;
+    }
+    /* The changes are compared also if the IDs are equal: a cluster keeps its
+     * ID when all its disks are set back to an earlier copy. */
+    struct slice change = buf_slice(record);
+    bool has_none = slice_eq_str(change, LABEL_NO_RECORD);
+    enum label_change kind = label->change_kind;
+    if (kind == LABEL_CHANGE_NONE && change.size) {
+        *ret = has_none ? BACKUP_HISTORY_SAME : BACKUP_HISTORY_OTHER;
+    } else if (kind == LABEL_CHANGE_UNKNOWN || change.size == 0 || has_none) {
+        *ret = label->id ? BACKUP_HISTORY_SAME : BACKUP_HISTORY_UNKNOWN;
+    } else if (label_hash(change, kind) == label->change) {
+        *ret = kind == LABEL_CHANGE_WHOLE ? BACKUP_HISTORY_SAME : BACKUP_HISTORY_LIKELY;
+    }
+    return 0;
+}
+
+int backup_history_read_label(struct repository *d, struct repository_list *list,
+                       struct recovery_point *p, struct buf *why)
+{
+    struct buf plain = BUF_INIT(CHANGES_PLAIN_MAX);
+    struct buf record = BUF_INIT(CHANGES_PLAIN_MAX);
+    struct changes_record r;
+    int err = 0;
+    if (p->label.is_set) {
+        return 0;
+    }
+    for (size_t i = list->change_count; i > 0 && !err && !record.size; i--) {
+        const struct change_file *f = &list->changes[i - 1];
+        if (f->label.is_set || f->chain != p->chain || f->last != p->revision) {
+            continue;
+        }
+        buf_reset(&plain, plain.max);
+        err = recovery_fetch_changes(d, list, f, &plain, why);
+        struct slice rest = buf_slice(&plain);
+        while (!err && !record.size && changes_next(&rest, &r) == 0) {
+            if (r.kind == CHANGES_CHANGE && r.change.revision == p->revision) {
+                changes_add(&record, &r.change);
+            }
         }
     }
+    label_set_change(&p->label,
+                     p->revision > 1 ? buf_slice(&record)
+                                     : slice_str(LABEL_NO_RECORD),
+                     false);
+    buf_release(&plain);
+    buf_release(&record);
+    return err;
 }
 
-/* For servers without cofre's Times service: every response has the current
- * revision in its header. */
-static int history_ask_revision(struct cofre *c, int64_t *ret)
+/* Whether the cluster continues the history whose last state is `last`. */
+static int backup_history_continues(struct repository *d, struct repository_list *list,
+                             struct source *s, const struct source_state *state,
+                             int64_t bump_revision, struct recovery_point *last,
+                             enum backup_history_relation *ret, struct buf *why)
 {
-    Pb__StatusRequest request = PB__STATUS_REQUEST__INIT;
-    struct cofre_reply *reply = NULL;
-    int code = cofre_call(c, RPC_PATH(Maintenance, Status), &request.base,
-                          &pb__status_response__descriptor, &reply);
-    *ret = code == COFRE_OK ? cofre_reply_header(reply).revision : 0;
-    cofre_reply_free(reply);
-    return code;
+    struct buf record = BUF_INIT(CHANGES_PLAIN_MAX);
+    size_t why_size = why->size;
+    *ret = BACKUP_HISTORY_OTHER;
+    if (bump_revision > last->revision) {
+        return 0;
+    }
+    int err = backup_history_read_label(d, list, last, why);
+    if (err == ERR_CORRUPT) { /* it must not prevent new backups */
+        why->size = why_size;
+        err = 0;
+    }
+    err = err ? err
+              : backup_history_compare(s, state, last->revision, &last->label, &record,
+                                ret, why);
+    /* The ID of a restored cluster is new, and does not come from an upgrade.
+     */
+    if (*ret == BACKUP_HISTORY_UNKNOWN && state->is_restored) {
+        *ret = BACKUP_HISTORY_OTHER;
+    }
+    buf_release(&record);
+    return err;
 }
 
-int history_query(struct cofre *c, int64_t after, struct history *ret)
+static int backup_history_identify_in(struct repository *d,
+                               struct repository_list *list, struct source *s,
+                               const struct source_state *state,
+                               int64_t bump_revision, uint64_t *ret_history,
+                               struct buf *why)
 {
-    Pbt__TimesRequest request = PBT__TIMES_REQUEST__INIT;
-    struct cofre_reply *reply = NULL;
-    request.after_revision = after;
-    *ret = (struct history){.now_s = time(NULL)};
-    times_init(&ret->times);
-    int code = cofre_call(c, RPC_PATH(Times, List), &request.base,
-                          &pbt__times_response__descriptor, &reply);
-    if (code == COFRE_UNIMPLEMENTED) {
-        return history_ask_revision(c, &ret->revision);
+    size_t count;
+    struct recovery_point *all = recovery_last_states(list, &count);
+    uint64_t newest = count ? all[count - 1].label.history : 0;
+    bool is_restored = state->is_restored || bump_revision > 0;
+    bool is_continued = false, were_empty = true;
+    int err = 0;
+    for (size_t i = count; i > 0 && !err; i--) {
+        enum backup_history_relation relation;
+        err = backup_history_continues(d, list, s, state, bump_revision, &all[i - 1],
+                                &relation, why);
+        if (i == count && relation != BACKUP_HISTORY_OTHER) {
+            is_continued = true;
+            break;
+        }
+        if (relation <= BACKUP_HISTORY_LIKELY && !recovery_is_empty(&all[i - 1])) {
+            /* An earlier cluster is back, or, without an ID, was restored. It replaces empty ones without doubt, but not those that were written to in the meantime. */
+is_restored = were_empty || (is_restored && !all[i - 1].label.id);
+break;
+        }
+        were_empty &= recovery_is_empty(&all[i - 1]);
     }
-    if (code == COFRE_OK) {
-        ret->revision = cofre_reply_header(reply).revision;
-        take_times((const void *)cofre_reply_message(reply), ret);
-        cofre_reply_free(reply);
+    free(all);
+    /* Two clusters that begin at once in one repository get the same position,
+     * and different random bits. */
+    uint32_t bits;
+    if (RAND_bytes((uint8_t *)&bits, sizeof bits) != 1) {
+        abort();
     }
-    return code;
+    uint64_t position = (newest >> HISTORY_POSITION_SHIFT) + 1;
+    *ret_history = is_continued ? newest
+                                : position << HISTORY_POSITION_SHIFT |
+                                      (is_restored ? HISTORY_RESTORED : 0) |
+                                      (bits & HISTORY_RANDOM_MASK);
+    return err;
+}
+
+int backup_history_identify(struct repository *d, struct source *s,
+                     const struct source_state *state, int64_t bump_revision,
+                     uint64_t *ret_history, struct buf *why)
+{
+    struct repository_list list = {0};
+    int err = repository_list(d, &list, why);
+    if (!err) {
+        do {
+            err = backup_history_identify_in(d, &list, s, state, bump_revision,
+                                      ret_history, why);
+        } while (err == ERR_AGAIN);
+    }
+    repository_list_release(&list);
+    return err;
 }

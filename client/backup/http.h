@@ -1,6 +1,6 @@
 /*
  * A blocking HTTP client based on libcurl, for S3, the Kubernetes API, and the
- * node that backup drill starts. Each call opens a new connection. There is no
+ * node that backup prove starts. Each call opens a new connection. There is no
  * limit on the total time as long as bytes are transferred.
  *
  * Proxies are configured by the usual environment variables (https_proxy,

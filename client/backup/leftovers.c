@@ -16,33 +16,35 @@
 #define NOTE_PREFIX ".cofre-storing-"
 enum {
     ABANDONED_S = 24 * 3600, /* older leftovers belong to no running command */
-    NOTE_MAX_S = 30 * 24 * 3600, /* the depot of an older note is not in use */
+    NOTE_MAX_S =
+        30 * 24 * 3600, /* the repository of an older note is not in use */
 };
 
-/* ---- the depot's files ---- */
+/* ---- the repository's files ---- */
 
 struct leftovers_files {
-    struct depot_backup *backups, *sums;
+    struct repository_backup *backups, *sums;
     size_t backup_count, sum_count;
 };
 
-static void leftovers_add(struct depot_backup **all, size_t *count,
-                          const struct depot_backup *b)
+static void leftovers_add(struct repository_backup **all, size_t *count,
+                          const struct repository_backup *b)
 {
     *all = mem_realloc(*all, (*count + 1) * sizeof **all);
     (*all)[(*count)++] = *b;
 }
 
-static void leftovers_add_file(void *ctx, const struct depot_file *f)
+static void leftovers_add_file(void *ctx, const struct repository_file *f)
 {
     struct leftovers_files *files = ctx;
-    struct depot_backup b;
-    size_t size = strlen(f->name), end = strlen(DEPOT_SUM_END);
-    if (depot_parse_name(f->name, &b)) {
+    struct repository_backup b;
+    size_t size = strlen(f->name), end = strlen(REPOSITORY_SUM_END);
+    if (repository_parse_name(f->name, &b)) {
         leftovers_add(&files->backups, &files->backup_count, &b);
-    } else if (size > end && strcmp(f->name + size - end, DEPOT_SUM_END) == 0) {
+    } else if (size > end &&
+               strcmp(f->name + size - end, REPOSITORY_SUM_END) == 0) {
         char *name = strndup(f->name, size - end);
-        if (depot_parse_name(name, &b)) {
+        if (repository_parse_name(name, &b)) {
             b.made = f->stored;
             leftovers_add(&files->sums, &files->sum_count, &b);
         }
@@ -52,18 +54,18 @@ static void leftovers_add_file(void *ctx, const struct depot_file *f)
 
 /* Removes the checksum of `name`, or, if that is NULL, those that were stored
  * before `before`, unless the backup exists. */
-static int leftovers_remove_sums(struct depot *d, const char *name,
+static int leftovers_remove_sums(struct repository *d, const char *name,
                                  time_t before, struct buf *why)
 {
     struct leftovers_files files = {0};
     int err = d->driver->list(d->ctx, leftovers_add_file, &files, why);
     for (size_t i = 0; !err && i < files.sum_count; i++) {
-        const struct depot_backup *sum = &files.sums[i];
+        const struct repository_backup *sum = &files.sums[i];
         bool is_chosen = name ? strcmp(sum->name, name) == 0
                               : sum->made && sum->made < before;
-        if (is_chosen &&
-            !depot_has_backup(files.backups, files.backup_count, sum->name)) {
-            char *file = mem_printf("%s" DEPOT_SUM_END, sum->name);
+        if (is_chosen && !repository_has_backup(
+                             files.backups, files.backup_count, sum->name)) {
+            char *file = mem_printf("%s" REPOSITORY_SUM_END, sum->name);
             err = d->driver->remove(d->ctx, file, why);
             free(file);
         }
@@ -81,9 +83,10 @@ static bool leftovers_is_final(int err)
 
 /* `name` NULL: those of all backups, stored before `before`. False: try again
  * later. */
-static bool leftovers_remove(struct depot *d, const char *name, time_t before)
+static bool leftovers_remove(struct repository *d, const char *name,
+                             time_t before)
 {
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     int err = d->driver->abort_uploads
                   ? d->driver->abort_uploads(d->ctx, name, before, &why)
                   : 0;
@@ -94,24 +97,24 @@ static bool leftovers_remove(struct depot *d, const char *name, time_t before)
 
 /* ---- notes ---- */
 
-/* Reads the name of a backup of this depot. False: the note has none. */
-static bool leftovers_read_note(const struct depot *d, int fd,
-                                struct depot_backup *ret)
+/* Reads the name of a backup of this repository. False: the note has none. */
+static bool leftovers_read_note(const struct repository *d, int fd,
+                                struct repository_backup *ret)
 {
     char text[4096];
     ssize_t size = read(fd, text, sizeof text - 1);
     text[size > 0 ? size : 0] = 0;
     size_t place = strlen(d->text);
     return strncmp(text, d->text, place) == 0 && text[place] == '\n' &&
-           depot_parse_name(text + place + 1, ret);
+           repository_parse_name(text + place + 1, ret);
 }
 
 /* Handles the notes of processes that have ended. */
-static void leftovers_visit_notes(struct depot *d)
+static void leftovers_visit_notes(struct repository *d)
 {
     struct dirent *e;
     struct stat st;
-    struct depot_backup b;
+    struct repository_backup b;
     DIR *dir = opendir(d->scratch);
     while (dir && (e = readdir(dir))) {
         if (strncmp(e->d_name, NOTE_PREFIX, strlen(NOTE_PREFIX)) != 0) {
@@ -138,7 +141,7 @@ static void leftovers_visit_notes(struct depot *d)
 }
 
 /* The process has no time for many attempts, and the next command continues. */
-static void leftovers_hurry(struct depot *d, bool is_hurried)
+static void leftovers_hurry(struct repository *d, bool is_hurried)
 {
     if (d->driver->hurry) {
         d->driver->hurry(d->ctx, is_hurried);
@@ -150,17 +153,17 @@ static void leftovers_hurry(struct depot *d, bool is_hurried)
 static void leftovers_on_signal(void *ctx)
 {
     struct leftovers_note *n = ctx;
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
-    leftovers_hurry(n->depot, true);
-    n->depot->driver->abort_uploads(n->depot->ctx, n->name, 0, &why);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    leftovers_hurry(n->repository, true);
+    n->repository->driver->abort_uploads(n->repository->ctx, n->name, 0, &why);
     buf_release(&why);
 }
 
 /* Without a note the leftovers of a crash are removed after a day. */
 static void leftovers_write_note(struct leftovers_note *n)
 {
-    char *text = mem_printf("%s\n%s", n->depot->text, n->name);
-    n->path = mem_printf("%s/" NOTE_PREFIX "XXXXXX", n->depot->scratch);
+    char *text = mem_printf("%s\n%s", n->repository->text, n->name);
+    n->path = mem_printf("%s/" NOTE_PREFIX "XXXXXX", n->repository->scratch);
     n->fd = mkostemp(n->path, O_CLOEXEC);
     if (n->fd >= 0 && (flock(n->fd, LOCK_EX) != 0 ||
                        file_write(n->fd, slice_str(text)) != 0)) {
@@ -169,10 +172,10 @@ static void leftovers_write_note(struct leftovers_note *n)
     free(text);
 }
 
-void leftovers_begin(struct leftovers_note *n, struct depot *d,
+void leftovers_begin(struct leftovers_note *n, struct repository *d,
                      const char *name)
 {
-    *n = (struct leftovers_note){.depot = d, .name = name, .fd = -1};
+    *n = (struct leftovers_note){.repository = d, .name = name, .fd = -1};
     leftovers_hurry(d, true);
     leftovers_remove(d, NULL, time(NULL) - ABANDONED_S);
     if (d->driver->abort_uploads) {
@@ -186,9 +189,9 @@ void leftovers_begin(struct leftovers_note *n, struct depot *d,
 void leftovers_end(struct leftovers_note *n, bool is_stored)
 {
     scratch_at_signal(NULL, NULL);
-    leftovers_hurry(n->depot, true);
-    bool is_done = is_stored || leftovers_remove(n->depot, n->name, 0);
-    leftovers_hurry(n->depot, false);
+    leftovers_hurry(n->repository, true);
+    bool is_done = is_stored || leftovers_remove(n->repository, n->name, 0);
+    leftovers_hurry(n->repository, false);
     if (n->fd >= 0) {
         if (is_done) {
             unlink(n->path);

@@ -11,6 +11,15 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct backup_metrics current;
 static time_t followed_until; /* 0: without --follow */
 
+static bool fails[BACKUP_PARTS];
+
+void backup_health_set(enum backup_part part, bool works)
+{
+    pthread_mutex_lock(&lock);
+    fails[part] = !works;
+    pthread_mutex_unlock(&lock);
+}
+
 void backup_metrics_set(const struct backup_metrics *m)
 {
     pthread_mutex_lock(&lock);
@@ -71,6 +80,14 @@ static enum MHD_Result metrics_answer(void *ctx, struct MHD_Connection *c,
     }
     if (strcmp(path, "/metrics") == 0) {
         metrics_write_all(&out);
+    } else if (strcmp(path, "/health") == 0) {
+        pthread_mutex_lock(&lock);
+        bool works = !fails[BACKUP_PART_FULL] && !fails[BACKUP_PART_CHANGES];
+        pthread_mutex_unlock(&lock);
+        buf_append_str(&out,
+                       works ? "ok\n"
+                             : "backups fail; the job's log has the cause\n");
+        status = works ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
     } else {
         buf_append_str(&out, "metrics are at /metrics\n");
         status = MHD_HTTP_NOT_FOUND;

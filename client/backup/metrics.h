@@ -1,7 +1,9 @@
-/* Metrics for Prometheus, so that an alert can report outdated backups. */
+/* The state of a running backup job over HTTP: /metrics for Prometheus, and
+ * /health, which fails while a part of the job does. */
 #ifndef CLIENT_BACKUP_METRICS_H
 #define CLIENT_BACKUP_METRICS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <time.h>
 
@@ -12,10 +14,14 @@ struct backup_metrics {
     int64_t newest_revision;
     uint64_t failures;
 };
-/* Starts a thread that serves the metrics at /metrics on this port. ERR_IO. */
+/* Starts a thread that serves both paths on this port. ERR_IO. */
 int backup_metrics_serve(uint16_t port);
 void backup_metrics_set(const struct backup_metrics *m);
-/* Sets the time before which all changes are in the depot. Thread-safe. */
+/* Sets the time before which all changes are in the repository. Thread-safe. */
 void backup_metrics_follow(time_t until);
+
+enum backup_part { BACKUP_PART_FULL, BACKUP_PART_CHANGES, BACKUP_PARTS };
+/* Thread-safe. */
+void backup_health_set(enum backup_part part, bool works);
 
 #endif

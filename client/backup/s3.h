@@ -38,7 +38,7 @@ struct s3 {
     char *key_id, *secret, *token, *ca_file; /* "": not set */
     /* bytes; larger files are uploaded in parts; 0: the default */
     uint64_t part_size;
-    bool is_hurried; /* see depot_driver.hurry */
+    bool is_hurried; /* see repository_driver.hurry */
     bool is_patient; /* a multipart upload would be lost: wait for minutes */
     /* path and query of the multipart upload that is not complete; NULL: none.
      * A thread that ends the process takes it. */
@@ -83,10 +83,12 @@ time_t s3_time(struct slice text);
 int s3_upload(struct s3 *s, const char *name, const char *path,
               struct buf *why);
 /* Uploads the bytes read from `fd` until end of file. Each part is buffered in
- * a temporary file. `finish` is called with the SHA-256 of all bytes before the
- * upload is completed; if it returns an error, no object appears. */
+ * a temporary file. `finish` is called with the SHA-256 and the number of all
+ * bytes before the upload is completed; if it returns an error, no object
+ * appears. */
 int s3_upload_stream(struct s3 *s, const char *name, int fd,
-                     int (*finish)(void *ctx, const char *sum, struct buf *why),
+                     int (*finish)(void *ctx, const char *sum, uint64_t size,
+                                   struct buf *why),
                      void *ctx, struct buf *why);
 
 /* s3_uploads.c: aborts the multipart uploads of objects whose names begin with

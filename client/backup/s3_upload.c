@@ -351,7 +351,8 @@ static int send_stream(struct upload *u, int fd, EVP_MD_CTX *all)
 }
 
 int s3_upload_stream(struct s3 *s, const char *name, int fd,
-                     int (*finish)(void *ctx, const char *sum, struct buf *why),
+                     int (*finish)(void *ctx, const char *sum, uint64_t size,
+                                   struct buf *why),
                      void *ctx, struct buf *why)
 {
     uint8_t digest[EVP_MAX_MD_SIZE];
@@ -372,7 +373,7 @@ int s3_upload_stream(struct s3 *s, const char *name, int fd,
         if (err == 0) {
             EVP_DigestFinal_ex(all, digest, &size);
             text_hex(digest, size, sum);
-            err = finish(ctx, sum, why);
+            err = finish(ctx, sum, u.size, why);
         }
         err = s3_upload_end_parts(&u, err);
     }

@@ -5,16 +5,20 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <limits.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/err.h"
 #include "base/mem.h"
 
 /* Prefix of all names, by which a later command finds abandoned files. */
@@ -24,6 +28,11 @@ enum { ABANDONED_S = 24 * 3600, REMOVE_TRIES_MAX = 1000 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static char *kept[SCRATCH_MAX];
+static int locks[SCRATCH_MAX]; /* descriptor of a kept directory, or -1 */
+/* The cleaner is a child process that waits for the end of a pipe, and then
+ * removes the paths in `shared`, a copy of `kept`. NULL: it does not run. */
+static char (*shared)[PATH_MAX];
+static pid_t cleaner;
 static pid_t child;
 static void (*at_signal)(void *ctx);
 static void *at_signal_ctx;
@@ -49,6 +58,22 @@ static void remove_all(const char *path)
     }
 }
 
+/* A command holds a lock on its directories, and sets their sticky bit once it
+ * has the lock. */
+static bool scratch_is_abandoned(int folder, const char *name,
+                                 const struct stat *st)
+{
+    if (!S_ISDIR(st->st_mode) || !(st->st_mode & S_ISVTX)) {
+        return st->st_mtime < time(NULL) - ABANDONED_S;
+    }
+    int fd = openat(folder, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    bool is_unlocked = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0;
+    if (fd >= 0) {
+        close(fd);
+    }
+    return is_unlocked;
+}
+
 /* Removes files that killed processes have left in the directory. */
 static void remove_abandoned(const char *folder)
 {
@@ -58,7 +83,8 @@ static void remove_abandoned(const char *folder)
     while (dir && (e = readdir(dir))) {
         if (strncmp(e->d_name, NAME_PREFIX, strlen(NAME_PREFIX)) == 0 &&
             fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
-            st.st_uid == geteuid() && st.st_mtime < time(NULL) - ABANDONED_S) {
+            st.st_uid == geteuid() &&
+            scratch_is_abandoned(dirfd(dir), e->d_name, &st)) {
             char *path = mem_printf("%s/%s", folder, e->d_name);
             remove_all(path);
             free(path);
@@ -76,6 +102,47 @@ static void remove_kept(void)
             remove_all(kept[i]);
         }
     }
+    if (cleaner > 0) {
+        kill(cleaner, SIGKILL);
+        waitpid(cleaner, NULL, 0);
+    }
+}
+
+_Noreturn static void scratch_run_cleaner(int pipe_fd)
+{
+    enum { FDS_MAX = 1024 };
+    char byte;
+    setsid(); /* a signal to the command's process group does not reach it */
+    dup2(pipe_fd, STDIN_FILENO);
+    for (int fd = STDIN_FILENO + 1; fd < FDS_MAX; fd++) {
+        close(fd);
+    }
+    while (read(STDIN_FILENO, &byte, 1) < 0 && errno == EINTR) {
+    }
+    for (size_t i = 0; i < SCRATCH_MAX; i++) {
+        if (shared[i][0]) {
+            remove_all(shared[i]);
+        }
+    }
+    _exit(0);
+}
+
+/* Without the cleaner, files remain until the next command. */
+static void scratch_start_cleaner(void)
+{
+    int ends[2];
+    void *memory =
+        mmap(NULL, SCRATCH_MAX * sizeof *shared, PROT_READ | PROT_WRITE,
+             MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (memory == MAP_FAILED || pipe2(ends, O_CLOEXEC) != 0) {
+        return;
+    }
+    shared = memory;
+    cleaner = fork();
+    if (cleaner == 0) {
+        scratch_run_cleaner(ends[0]);
+    }
+    close(ends[0]);
 }
 
 /* ---- signals ---- */
@@ -115,11 +182,17 @@ static void choose_signals(void)
 
 void scratch_guard(bool is_service)
 {
+    static bool is_started;
     pthread_t thread;
+    if (is_started) {
+        return;
+    }
+    is_started = true;
     is_sigterm_normal = is_service;
     atexit(remove_kept);
     choose_signals();
     pthread_sigmask(SIG_BLOCK, &signals, NULL);
+    scratch_start_cleaner();
     if (pthread_create(&thread, NULL, await_signal, NULL) != 0) {
         pthread_sigmask(SIG_UNBLOCK, &signals, NULL);
         return;
@@ -182,6 +255,13 @@ static char *scratch_keep(char *path, bool is_made, struct buf *why)
     }
     assert(i < SCRATCH_MAX);
     kept[i] = path;
+    if (shared) {
+        snprintf(shared[i], sizeof *shared, "%s", path);
+    }
+    locks[i] = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (locks[i] >= 0 && flock(locks[i], LOCK_EX) == 0) {
+        fchmod(locks[i], S_ISVTX | S_IRWXU);
+    }
     return path;
 }
 
@@ -216,10 +296,43 @@ char *scratch_folder_make_in(const char *folder, struct buf *why)
 void scratch_remove(char *path)
 {
     pthread_mutex_lock(&lock);
-    for (size_t i = 0; i < SCRATCH_MAX; i++) {
-        kept[i] = kept[i] == path ? NULL : kept[i];
-    }
     remove_all(path);
+    for (size_t i = 0; i < SCRATCH_MAX; i++) {
+        if (kept[i] != path) {
+            continue;
+        }
+        kept[i] = NULL;
+        if (shared) {
+            shared[i][0] = 0;
+        }
+        if (locks[i] >= 0) {
+            close(locks[i]);
+        }
+    }
     pthread_mutex_unlock(&lock);
     free(path);
+}
+
+int scratch_unnamed_open(struct scratch_unnamed *u, const char *folder,
+                         struct buf *why)
+{
+    int fd = -1;
+    char *path = scratch_file_make(folder, &fd, why);
+    if (!path) {
+        return ERR_IO;
+    }
+    scratch_remove(path);
+    if (!(u->file = fdopen(fd, "w+"))) {
+        abort(); /* no memory */
+    }
+    snprintf(u->path, sizeof u->path, "/proc/self/fd/%d", fd);
+    return 0;
+}
+
+void scratch_unnamed_close(struct scratch_unnamed *u)
+{
+    if (u->file) {
+        fclose(u->file);
+        u->file = NULL;
+    }
 }

@@ -1,19 +1,22 @@
 /*
  * Temporary files and directories of a command. They are removed when the
  * process exits, also after SIGHUP, SIGINT or SIGTERM: a thread waits for these
- * signals, because removing directories is not async-signal-safe. Files left by
- * a crash are removed after a day, by the next command that creates a temporary
- * file in the same directory.
+ * signals, because removing directories is not async-signal-safe. After SIGKILL
+ * or a crash a child process removes them. If that is killed, too, the next
+ * command that creates a temporary file in the same directory removes
+ * directories at once, and files after a day.
  */
 #ifndef CLIENT_BACKUP_SCRATCH_H
 #define CLIENT_BACKUP_SCRATCH_H
 
+#include <stdio.h>
 #include <sys/types.h>
 
 #include "base/buf.h"
 
 /* Starts the thread that handles these signals; call it before any other thread
- * starts. `is_service`: SIGTERM is a normal end with exit status 0. */
+ * starts. `is_service`: SIGTERM is a normal end with exit status 0. Further
+ * calls do nothing. */
 void scratch_guard(bool is_service);
 
 /* Returns $TMPDIR, or /tmp if it is not set. */
@@ -28,6 +31,17 @@ char *scratch_folder_make(struct buf *why);
 char *scratch_folder_make_in(const char *folder, struct buf *why);
 /* Removes the file or directory, if it still exists, and frees the path. */
 void scratch_remove(char *path);
+
+/* A temporary file without a name, which nothing can leave behind. It is for
+ * the plain content of encrypted backups. */
+struct scratch_unnamed {
+    FILE *file;    /* NULL: not open */
+    char path[32]; /* opens the file again, in this process */
+};
+/* ERR_IO: `why` has the reason. */
+int scratch_unnamed_open(struct scratch_unnamed *u, const char *folder,
+                         struct buf *why);
+void scratch_unnamed_close(struct scratch_unnamed *u);
 
 /* Sets the child process to kill after a signal, before the files are removed;
  * 0: none. */

@@ -13,16 +13,17 @@ enum {
 
 /* Takes the times from any endpoint that has them: each member records them for
  * itself, and an etcd or an older cofre does not. */
-static void at_query_others(struct cli *x, struct history *ret)
+static void at_query_others(struct cli *x, struct revision_times *ret)
 {
     size_t count;
     char **endpoints = cli_endpoints(x, &count);
     for (size_t i = 0; count > 1 && i < count && ret->times.count == 0; i++) {
-        struct history other;
+        struct revision_times other;
         struct cofre *c = cli_open_one(x, endpoints[i]);
         cofre_set_call_timeout(c, ANSWER_MS);
         cofre_set_failed(c, NULL, NULL);
-        if (history_query(c, 0, &other) == COFRE_OK && other.times.count) {
+        if (revision_times_query(c, 0, &other) == COFRE_OK &&
+            other.times.count) {
             other.revision =
                 other.revision > ret->revision ? other.revision : ret->revision;
             *ret = other; /* ret->times is empty and owns no memory */
@@ -31,16 +32,16 @@ static void at_query_others(struct cli *x, struct history *ret)
     }
 }
 
-void at_query_history(struct cli *x, struct history *ret)
+void at_query_history(struct cli *x, struct revision_times *ret)
 {
-    if (history_query(x->client, 0, ret) != COFRE_OK) {
+    if (revision_times_query(x->client, 0, ret) != COFRE_OK) {
         cli_exit(CLI_EXIT_ERROR, "%s",
                  cli_error_text(x->client, &x->flags.arena));
     }
     at_query_others(x, ret);
 }
 
-void at_explain_missing_times(const struct history *h)
+void at_explain_missing_times(const struct revision_times *h)
 {
     if (h->times.count == 0) {
         fprintf(stderr, "Times are missing, because no endpoint has recorded "
@@ -58,7 +59,8 @@ static void append_time(int64_t at_s, struct buf *out)
     buf_append_str(out, text);
 }
 
-void at_time_text(const struct history *h, int64_t revision, struct buf *out)
+void at_time_text(const struct revision_times *h, int64_t revision,
+                  struct buf *out)
 {
     struct times_span s;
     if (times_of(&h->times, revision, &s) != 0) {
@@ -74,7 +76,7 @@ void at_time_text(const struct history *h, int64_t revision, struct buf *out)
 }
 
 /* "revision 12, 2026-12-24 14:05:30 CET" */
-static const char *at_name_of(const struct history *h, int64_t revision)
+static const char *at_name_of(const struct revision_times *h, int64_t revision)
 {
     static char text[160];
     struct buf when = BUF_INIT(128);
@@ -85,7 +87,8 @@ static const char *at_name_of(const struct history *h, int64_t revision)
     return text;
 }
 
-_Noreturn void at_refuse_compacted(const struct history *h, int64_t revision)
+_Noreturn void at_refuse_compacted(const struct revision_times *h,
+                                   int64_t revision)
 {
     if (h->compact_revision == 0) {
         cli_exit(CLI_EXIT_ERROR,
@@ -99,7 +102,7 @@ _Noreturn void at_refuse_compacted(const struct history *h, int64_t revision)
              at_name_of(h, h->compact_revision));
 }
 
-static int64_t at_revision_at(const struct history *h, int64_t at_s)
+static int64_t at_revision_at(const struct revision_times *h, int64_t at_s)
 {
     struct times_state s;
     if (h->times.count == 0) {
@@ -161,7 +164,8 @@ void at_check(const char *text)
     }
 }
 
-int64_t at_revision(struct cli *x, const struct history *h, const char *text)
+int64_t at_revision(struct cli *x, const struct revision_times *h,
+                    const char *text)
 {
     struct at at = at_read(text, h->now_s);
     at_resolve_age(&at, h->now_s);
@@ -180,7 +184,7 @@ int64_t at_revision(struct cli *x, const struct history *h, const char *text)
 
 int64_t at_revision_of_flag(struct cli *x, const char *text)
 {
-    struct history h;
+    struct revision_times h;
     if (*text == '\0') {
         return 0;
     }

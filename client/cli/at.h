@@ -6,7 +6,7 @@
 #ifndef CLIENT_CLI_AT_H
 #define CLIENT_CLI_AT_H
 
-#include "backup/history.h"
+#include "backup/revision_times.h"
 #include "base/at_parse.h"
 #include "cli.h"
 
@@ -17,21 +17,24 @@ struct at at_read(const char *text, int64_t now_s);
  * an extra argument, whose error would mislead. */
 void at_check(const char *text);
 
-/* Like history_query() for all revisions, but a failure ends the process. If
- * the server has no times, queries the other endpoints. */
-void at_query_history(struct cli *x, struct history *ret);
+/* Like revision_times_query() for all revisions, but a failure ends the
+ * process. If the server has no times, queries the other endpoints. */
+void at_query_history(struct cli *x, struct revision_times *ret);
 /* Prints why the output has no times, if no endpoint has them. */
-void at_explain_missing_times(const struct history *h);
+void at_explain_missing_times(const struct revision_times *h);
 /* Returns the revision that `text` names. If its state cannot be read, ends the
  * process with the reason and the available revisions. */
-int64_t at_revision(struct cli *x, const struct history *h, const char *text);
+int64_t at_revision(struct cli *x, const struct revision_times *h,
+                    const char *text);
 /* As at_revision() for the value of --at, with a query of the times; 0: the
  * value is "". */
 int64_t at_revision_of_flag(struct cli *x, const char *text);
 /* Ends the process because the server has compacted `revision`. */
-_Noreturn void at_refuse_compacted(const struct history *h, int64_t revision);
+_Noreturn void at_refuse_compacted(const struct revision_times *h,
+                                   int64_t revision);
 /* Appends a revision's time as "2026-12-24 14:05:30 CET", or as two such times
  * if it is known only within these bounds. Appends nothing if it is unknown. */
-void at_time_text(const struct history *h, int64_t revision, struct buf *out);
+void at_time_text(const struct revision_times *h, int64_t revision,
+                  struct buf *out);
 
 #endif

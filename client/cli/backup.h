@@ -3,24 +3,66 @@
 #define CLIENT_CLI_BACKUP_H
 
 #include "at.h"
-#include "backup/depot.h"
+#include "backup/recovery.h"
+#include "backup/scratch.h"
+
+#define BACKUP_IDENTITY_FLAG                                               \
+    {                                                                      \
+        "identity", PFLAG_STRING, "",                                      \
+            "file with the private key of encrypted backups (-: standard " \
+            "input)"                                                       \
+    }
+
+/* ---- backup_keys.c ---- */
+extern const struct cli_command cli_backup_keygen;
+/* The keys of --encrypt-to and of --identity; NULL: the flag is not given. They
+ * end the process if it is invalid. */
+const struct age_keys *backup_recipients(struct cli *x);
+const struct age_keys *backup_identities(struct cli *x);
+
+/* ---- backup_open.c: these end the process on failure ---- */
+_Noreturn void backup_refuse(const struct buf *why);
+
+/* An argument that says where backups are. */
+struct backup_place {
+    struct repository *repository; /* limited to the history that is named */
+    struct repository_backup
+        backup; /* the one that is named; else its name is "" */
+};
+/* `where` is a folder or s3://bucket/prefix. The name of a backup or of a
+ * history may follow. */
+void backup_place_open(struct cli *x, const char *where,
+                       struct backup_place *ret);
+/* The folder or URL in `where`, without such a name. */
+const char *backup_folder_of(struct cli *x, const char *where);
+/* Parses --at; an age becomes a time. */
+struct at backup_read_at(const char *text);
+/* True if `where` is a regular file. */
+bool backup_is_file(const char *where);
+
+/* A state that has been read. */
+struct backup_state {
+    struct recovery_point point;
+    const char *text; /* for messages: its origin, revision and time */
+    const char
+        *where; /* names its history if there are several; else as given */
+};
+/* Writes a plain backup to the empty file `into`. `at` is the value of --at;
+ * "": the last state. */
+void backup_copy(struct cli *x, const char *where, const char *at, FILE *into,
+                 struct backup_state *ret);
+/* Returns a path at which this process can read the plain content of `file`:
+ * the file itself, or a temporary one in `folder`. */
+const char *backup_decode(struct cli *x, const char *file, const char *folder);
+/* Creates a temporary file without a name, which lasts until it is closed or
+ * the process ends. */
+void backup_open_unnamed(struct scratch_unnamed *u, const char *folder);
 
 /* ---- backup_fetch.c ---- */
-extern const struct cli_command cli_backup_fetch, cli_backup_prove;
-/* Ends the process with this error. */
-_Noreturn void backup_refuse(const struct buf *why);
-/* Opens a depot for reading, or ends the process. */
-struct depot *backup_depot(const char *where);
-/* Creates a temporary file in `folder`; remove it by scratch_remove(). */
-FILE *backup_part(const char *folder, char **ret_path);
-/* Copies a backup to the open file. `where` names a backup, or a depot, whose
- * newest backup is taken. `at`: the value of --at, a past state of the depot;
- * "": not given. Returns a description for messages; *ret has the name that the
- * copy would have in a depot. Ends the process on failure. */
-const char *backup_copy(struct cli *x, const char *where, const char *at,
-                        FILE *into, struct depot_backup *ret);
+extern const struct cli_command cli_backup_fetch, cli_backup_prove,
+    cli_host_restorable;
 
-/* ---- backup_drill.c ---- */
+/* ---- backup_prove.c ---- */
 struct backup_facts {
     int64_t revision;
     int64_t key_count;
@@ -35,16 +77,10 @@ struct backup_facts {
  * directory. ERR_CORRUPT: the content differs, or the node cannot start. Any
  * other error: the test could not be made. After an error `why` has one line of
  * text. */
-int backup_drill(struct cli *x, const char *path, struct backup_facts *ret,
+int backup_prove(struct cli *x, const char *path, struct backup_facts *ret,
                  struct buf *why);
 
-/* ---- backup_stream.c ---- */
-/* Streams one node's snapshot to a depot that supports streams. Sets name,
- * revision and size of `b`. The snapshot may contain later revisions than its
- * name, which is set before the transfer. */
-int backup_stream(struct cli *x, const char *endpoint, struct depot *d,
-                  struct depot_backup *b, struct buf *why);
-
+/* ---- backup_save.c ---- */
 extern const struct cli_command cli_backup_save;
 
 #endif

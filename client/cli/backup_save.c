@@ -1,7 +1,4 @@
-/*
- * backup save: saves one backup, or one per interval. A linearizable read
- * before each backup ensures that it contains all writes acknowledged before.
- */
+/* backup save: saves one backup, or one per interval. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -10,19 +7,27 @@
 
 #include "at.h"
 #include "backup.h"
-#include "backup/follow.h"
+#include "backup/follow_thread.h"
 #include "backup/metrics.h"
+#include "backup/retention.h"
 #include "backup/scratch.h"
-#include "backup/thin.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "progress.h"
-#include "restore/restore.h"
 
-enum { RETRY_S = 60, PORT_MAX = 65535 };
+enum {
+    /* The pause after a failure doubles between these. */
+    RETRY_S_MIN = 2,
+    RETRY_S_MAX = 60,
+    PORT_MAX = 65535,
+};
 
 static const struct pflag save_flags[] = {
+    {"compress", PFLAG_BOOL, "false", "compress each backup with zstd"},
+    {"encrypt-to", PFLAG_LIST, "",
+     "encrypt in the age format to these public keys (age1...), or to those in "
+     "these files"},
     {"every", PFLAG_DURATION, "0s",
      "go on until SIGTERM, with a backup at this interval (0: only one)"},
     {"follow", PFLAG_BOOL, "false",
@@ -33,7 +38,7 @@ static const struct pflag save_flags[] = {
     {"keep-for", PFLAG_STRING, "",
      "instead of --keep: keep what the states of this time need: 7d, 12h"},
     {"metrics-port", PFLAG_INT, "0",
-     "with --every: tell Prometheus at this port how old the newest backup is "
+     "with --every: serve /metrics for Prometheus, and /health, at this port "
      "(0: no)"},
     {"prove", PFLAG_BOOL, "false",
      "start a node on each backup before it counts, as backup prove does"},
@@ -42,165 +47,103 @@ static const struct pflag save_flags[] = {
      "for it"},
     {NULL}};
 
-struct save {
+struct save_job {
     struct cli *x;
-    struct depot *depot;
+    struct repository *repository;
     char **endpoints;
-    int64_t keep;
-    int64_t keep_s; /* --keep-for in seconds; 0: not given */
+    struct save_options options;
+    struct retention_rule retention;
     int64_t every_s;
-    struct follow *follow; /* NULL: without --follow */
-    bool proves;
-    bool streams;
+    struct follow_thread *follow; /* NULL: without --follow */
+    /* The last backup has failed although the cluster answered. */
+    bool has_failed;
     struct backup_metrics metrics;
 };
 
 /* ---- one backup ---- */
 
-/* Downloads the snapshot of one node to `fd`. */
-static int fetch_from(struct cli *x, const char *endpoint, int fd,
-                      struct buf *why)
+static struct source *backup_save_connect(struct cli *x, const char *endpoints)
 {
-    struct cofre_snapshot snapshot;
-    struct cofre_reply *reply = NULL;
-    struct cofre *c = cli_open_one(x, endpoint);
-    cofre_set_failed(c, NULL, NULL);
-    int code = cofre_get(c, COFRE_STR("backup"), NULL, &reply);
-    cofre_reply_free(reply);
-    if (code == COFRE_OK) {
-        cofre_set_call_timeout(c, 0);
-        cli_progress_begin(x, "receiving the backup", 0);
-        cli_progress_watch_file(fd);
-        code = cofre_snapshot(c, fd, NULL, NULL, &snapshot);
-        cli_progress_end();
-    }
-    if (code != COFRE_OK) {
-        buf_printf(why, "%s%s: %s", why->size ? "; " : "", endpoint,
-                   cli_error_text(c, &x->flags.arena));
-    }
-    cofre_close(c);
-    return code == COFRE_OK ? 0 : ERR_UNAVAILABLE;
+    uint64_t timeout_ms =
+        (uint64_t)pflag_int(&x->flags, "command-timeout") / 1000000;
+    return source_new(cli_open_one(x, endpoints), timeout_ms);
 }
 
-static int backup_save_fetch(struct save *s, int fd, struct buf *why)
+static int backup_save_prove(void *ctx, const char *path, struct buf *why)
 {
-    int err = ERR_UNAVAILABLE;
-    for (char **e = s->endpoints; *e && err; e++) {
-        if (ftruncate(fd, 0) != 0 || lseek(fd, 0, SEEK_SET) != 0) {
-            buf_printf(why, "%s: %s", depot_scratch(s->depot), strerror(errno));
-            return ERR_IO;
-        }
-        err = fetch_from(s->x, *e, fd, why);
-    }
-    if (!err && fsync(fd) != 0) {
-        buf_printf(why, "%s: %s", depot_scratch(s->depot), strerror(errno));
-        err = ERR_IO;
-    }
-    if (!err) {
-        buf_reset(why, why->max);
-    }
-    return err;
-}
-
-static int backup_save_verify(struct save *s, char *part,
-                              struct restore_status *ret, struct buf *why)
-{
+    struct save_job *s = ctx;
     struct backup_facts facts;
-    int err = restore_status_read(part, depot_scratch(s->depot), ret);
-    if (err) {
-        buf_append_str(why, restore_error_text());
-        return err;
-    }
-    return s->proves ? backup_drill(s->x, part, &facts, why) : 0;
+    return backup_prove(s->x, path, &facts, why);
 }
 
-static void backup_save_print_result(struct save *s,
-                                     const struct depot_backup *b,
-                                     const char *content)
+static void backup_save_on_stage(void *ctx, enum save_stage stage, int fd)
 {
-    struct buf size = BUF_INIT(64);
-    cli_human_bytes(&size, b->size);
-    printf("Saved %s/%s: revision %" PRId64 "%s, %.*s%s\n",
-           depot_text(s->depot), b->name, b->revision, content, (int)size.size,
-           (const char *)size.data, s->proves ? ", proved" : "");
+    struct save_job *s = ctx;
+    /* The first backup may take long, and the job is healthy meanwhile. */
+    backup_health_set(BACKUP_PART_FULL, !s->has_failed);
+    cli_progress_end();
+    cli_progress_begin(s->x,
+                       stage == SAVE_RECEIVING   ? "receiving the backup"
+                       : stage == SAVE_VERIFYING ? "verifying the backup"
+                                                 : "storing the backup",
+                       0);
+    if (fd >= 0) {
+        cli_progress_watch_file(fd);
+    }
+}
+
+static void backup_save_print_result(const struct save_job *s,
+                                     const struct save_result *r)
+{
+    struct buf text = BUF_INIT(256);
+    if (r->key_count < 0) {
+        buf_append_str(&text, " or later, ");
+    } else {
+        buf_printf(&text, ", %" PRId64 " keys, ", r->key_count);
+    }
+    cli_human_bytes(&text, r->backup.size);
+    printf("Saved %s/%s: revision %" PRId64 "%s%s\n",
+           repository_text(s->repository), r->backup.name, r->backup.revision,
+           buf_text(&text), s->options.prove ? ", proved" : "");
     fflush(stdout);
-    buf_release(&size);
+    buf_release(&text);
 }
 
-static int stream_one(struct save *s, struct depot_backup *ret, struct buf *why)
+/* Tries each endpoint. The caller releases ret->change. */
+static int backup_save_one(struct save_job *s, struct save_result *ret,
+                           struct buf *why)
 {
+    struct buf reason = BUF_INIT(REPOSITORY_WHY_MAX);
     int err = ERR_UNAVAILABLE;
-    for (char **e = s->endpoints; *e && err == ERR_UNAVAILABLE; e++) {
-        buf_append_str(why, why->size ? "; " : "");
-        cli_progress_begin(s->x, "storing the backup", 0);
-        err = backup_stream(s->x, *e, s->depot, ret, why);
+    *ret = (struct save_result){0};
+    for (char **e = s->endpoints;
+         *e && err == ERR_UNAVAILABLE && ret->stage <= SAVE_RECEIVING; e++) {
+        struct source *source = backup_save_connect(s->x, *e);
+        buf_release(&ret->change);
+        buf_reset(&reason, reason.max);
+        err = save_backup(s->repository, source, &s->options, ret, &reason);
         cli_progress_end();
+        source_free(source);
+        buf_append_str(why, why->size ? "; " : "");
+        if (err == ERR_UNAVAILABLE && ret->stage <= SAVE_RECEIVING) {
+            buf_printf(why, "%s: ", *e);
+        }
+        buf_append_slice(why, buf_slice(&reason));
     }
+    buf_release(&reason);
     if (!err) {
         buf_reset(why, why->max);
-        backup_save_print_result(s, ret, " or later");
+        backup_save_print_result(s, ret);
     }
     return err;
 }
 
-static int save_one(struct save *s, struct depot_backup *ret, struct buf *why)
+static int backup_save_remove_old(struct save_job *s, const char *newest,
+                                  struct buf *why)
 {
-    struct restore_status status = {0};
-    int fd = -1;
-    ret->time = ret->made = time(NULL);
-    if (s->streams) {
-        return stream_one(s, ret, why);
-    }
-    char *part = scratch_file_make(depot_scratch(s->depot), &fd, why);
-    if (!part) {
-        return ERR_IO;
-    }
-    int err = backup_save_fetch(s, fd, why);
-    close(fd);
-    if (!err) {
-        err = backup_save_verify(s, part, &status, why);
-    }
-    if (!err) {
-        ret->revision = status.revision;
-        ret->size = status.bytes;
-        cli_progress_begin(s->x, "storing the backup", 0);
-        err = depot_store(s->depot, part, ret, why);
-        cli_progress_end();
-    }
-    scratch_remove(part);
-    if (!err) {
-        char keys[64];
-        snprintf(keys, sizeof keys, ", %" PRId64 " keys", status.key_count);
-        backup_save_print_result(s, ret, keys);
-    }
-    return err;
-}
-
-/* Removes expired backups, but never `newest`. */
-static int remove_old(struct save *s, const char *newest, struct buf *why)
-{
-    struct depot_list list;
-    if (s->keep == 0 && s->keep_s == 0) {
-        return 0;
-    }
-    int err = depot_list(s->depot, &list, why);
-    if (err) {
-        return err;
-    }
-    const struct thin_rule rule = {s->keep, s->keep_s, time(NULL), newest};
-    thin_choose(&list, &rule);
-    for (size_t i = 0; !err && i < list.count; i++) {
-        if (list.all[i].is_expired) {
-            err = depot_remove(s->depot, list.all[i].name, why);
-        }
-    }
-    for (size_t i = 0; !err && i < list.piece_count; i++) {
-        if (list.pieces[i].is_expired) {
-            err = depot_remove_piece(s->depot, list.pieces[i].name, why);
-        }
-    }
-    depot_list_release(&list);
-    return err;
+    s->retention.now = time(NULL);
+    s->retention.newest = newest;
+    return retention_apply(s->repository, &s->retention, why);
 }
 
 /* ---- backups at intervals ---- */
@@ -219,7 +162,7 @@ static void backup_save_print_error(const char *what, struct buf *why)
     buf_reset(why, why->max);
 }
 
-static void note_newest(struct save *s, const struct depot_backup *b)
+static void note_newest(struct save_job *s, const struct repository_backup *b)
 {
     s->metrics.newest_s = b->made;
     s->metrics.newest_bytes = (int64_t)b->size;
@@ -230,7 +173,7 @@ static void note_newest(struct save *s, const struct depot_backup *b)
 /* Returns the seconds from now until the backup after the one of `last` is due:
  * one interval at most, also when a wrong clock has dated `last` in the future.
  */
-static int64_t seconds_until_due(const struct save *s, time_t last)
+static int64_t seconds_until_due(const struct save_job *s, time_t last)
 {
     int64_t wait = last + s->every_s - time(NULL);
     return wait < 0 ? 0 : wait > s->every_s ? s->every_s : wait;
@@ -238,21 +181,21 @@ static int64_t seconds_until_due(const struct save *s, time_t last)
 
 /* Returns the seconds until the first backup: after a restart it is due one
  * interval after the newest one. */
-static int64_t first_wait(struct save *s)
+static int64_t first_wait(struct save_job *s)
 {
-    struct depot_list list;
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct repository_list list;
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     int64_t wait = 0;
-    if (depot_list(s->depot, &list, &why) != 0) {
+    if (repository_list(s->repository, &list, &why) != 0) {
         backup_save_print_error("", &why);
         return 0;
     }
     if (list.count) {
-        const struct depot_backup *newest = &list.all[list.count - 1];
+        const struct repository_backup *newest = &list.all[list.count - 1];
         wait = seconds_until_due(s, newest->made);
         note_newest(s, newest);
     }
-    depot_list_release(&list);
+    repository_list_release(&list);
     buf_release(&why);
     return wait;
 }
@@ -264,61 +207,73 @@ static void pause_s(int64_t seconds)
     }
 }
 
-_Noreturn static void save_at_intervals(struct save *s)
+_Noreturn static void save_at_intervals(struct save_job *s)
 {
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
-    int64_t wait = first_wait(s);
-    bool has_failed = false;
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    int64_t wait = first_wait(s), retry_s = 0;
     if (wait > 0) {
         backup_save_print_next("The newest backup is young enough; next one",
                                wait);
+        backup_health_set(BACKUP_PART_FULL, true);
     }
     for (;;) {
-        struct depot_backup b = {0};
-        if (s->follow && !has_failed) {
-            follow_pause(s->follow, wait);
+        struct save_result r;
+        if (s->follow && retry_s == 0) {
+            follow_thread_pause(s->follow, wait);
         } else {
             pause_s(wait);
         }
         time_t begin = time(NULL);
-        has_failed = save_one(s, &b, &why) != 0;
-        if (has_failed) {
+        int err = backup_save_one(s, &r, &why);
+        s->has_failed = err && (s->has_failed || r.stage > SAVE_CONNECTING);
+        backup_health_set(BACKUP_PART_FULL, !err);
+        if (err) {
             s->metrics.failures++;
             backup_metrics_set(&s->metrics);
             backup_save_print_error("no backup: ", &why);
-            wait = s->every_s < RETRY_S ? s->every_s : RETRY_S;
+            retry_s = retry_s ? 2 * retry_s : RETRY_S_MIN;
+            retry_s = retry_s < RETRY_S_MAX ? retry_s : RETRY_S_MAX;
+            wait = s->every_s < retry_s ? s->every_s : retry_s;
             backup_save_print_next("Trying again", wait);
-            continue;
+        } else {
+            note_newest(s, &r.backup);
+            if (s->follow) {
+                follow_thread_on_backup(s->follow, &r);
+            }
+            if (backup_save_remove_old(s, r.backup.name, &why) != 0) {
+                backup_save_print_error("older backups are still there: ",
+                                        &why);
+            }
+            retry_s = 0;
+            wait = seconds_until_due(s, begin);
+            backup_save_print_next("Next backup", wait);
         }
-        note_newest(s, &b);
-        if (s->follow) {
-            follow_begin(s->follow, &b);
-        }
-        if (remove_old(s, b.name, &why) != 0) {
-            backup_save_print_error("older backups are still there: ", &why);
-        }
-        wait = seconds_until_due(s, begin);
-        backup_save_print_next("Next backup", wait);
+        buf_release(&r.change);
     }
 }
 
 /* ---- the command ---- */
 
-static void read_flags(struct save *s)
+static void read_flags(struct save_job *s)
 {
     struct pflag_set *f = &s->x->flags;
     int64_t every_ns = pflag_int(f, "every");
     int64_t port = pflag_int(f, "metrics-port");
-    s->keep = pflag_int(f, "keep");
-    s->proves = pflag_bool(f, "prove");
-    s->streams = pflag_bool(f, "stream");
+    s->retention.keep = pflag_int(f, "keep");
+    s->options = (struct save_options){
+        .codec = {pflag_bool(f, "compress"), backup_recipients(s->x)},
+        .streams = pflag_bool(f, "stream"),
+        .prove = pflag_bool(f, "prove") ? backup_save_prove : NULL,
+        .on_stage = backup_save_on_stage,
+        .ctx = s,
+    };
     s->every_s = every_ns / 1000000000;
     s->metrics.every_s = s->every_s;
-    if (s->streams && s->proves) {
+    if (s->options.streams && s->options.prove) {
         cli_exit(CLI_EXIT_BAD_ARGS, "--prove needs the whole backup in TMPDIR: "
                                     "leave out --stream, or use backup prove");
     }
-    if (s->keep < 0) {
+    if (s->retention.keep < 0) {
         cli_exit(CLI_EXIT_BAD_ARGS, "--keep must not be negative");
     }
     if (every_ns < 0 || (every_ns > 0 && s->every_s < 1)) {
@@ -330,11 +285,11 @@ static void read_flags(struct save *s)
     struct at age;
     if (*keep_for) {
         if (at_parse(keep_for, 0, &age, &reason) != 0 || age.kind != AT_AGE ||
-            age.number < 1 || s->keep) {
+            age.number < 1 || s->retention.keep) {
             cli_exit(CLI_EXIT_BAD_ARGS, "--keep-for takes a time such as 7d or "
                                         "12h, and no --keep beside it");
         }
-        s->keep_s = age.number;
+        s->retention.keep_s = age.number;
     }
     if (pflag_bool(f, "follow") && !s->every_s) {
         cli_exit(CLI_EXIT_BAD_ARGS,
@@ -348,27 +303,22 @@ static void read_flags(struct save *s)
     }
 }
 
-/* Starts --follow, whose thread needs its own depot and client. */
-static struct follow *start_follow(struct cli *x, const char *where)
+static struct repository *backup_save_open(const struct save_job *s,
+                                           const char *where)
 {
-    struct depot *d = NULL;
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
-    if (depot_open(where, true, &d, &why) != 0) {
-        cli_exit(CLI_EXIT_INVALID_INPUT, "%.*s", (int)why.size,
-                 (const char *)why.data);
+    struct repository *d = NULL;
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    if (repository_open(where, true, &d, &why) != 0) {
+        cli_exit(CLI_EXIT_INVALID_INPUT, "%s", buf_text(&why));
     }
-    struct follow *f =
-        follow_start(d, cli_open_one(x, pflag_text(&x->flags, "endpoints")));
-    if (!f) {
-        cli_exit(CLI_EXIT_ERROR, "no thread: %s", strerror(errno));
-    }
-    return f;
+    repository_set_keys(d, s->options.codec.recipients, NULL);
+    return d;
 }
 
 static void backup_save_run_save(struct cli *x, int argc, char **argv)
 {
-    struct save s = {.x = x};
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct save_job s = {.x = x};
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     size_t count = 0;
     if (argc != 1) {
         cli_refuse_usage(x, "backup save needs one argument: a folder or "
@@ -378,37 +328,42 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
     read_flags(&s);
     s.endpoints = cli_endpoints(x, &count);
     scratch_guard(s.every_s > 0);
-    if (depot_open(argv[0], true, &s.depot, &why) != 0) {
-        cli_exit(CLI_EXIT_INVALID_INPUT, "%.*s", (int)why.size,
-                 (const char *)why.data);
-    }
-    if (s.streams && !depot_takes_streams(s.depot)) {
+    s.repository = backup_save_open(&s, argv[0]);
+    if (s.options.streams && !repository_takes_streams(s.repository)) {
         cli_exit(CLI_EXIT_BAD_ARGS, "--stream is for S3: a folder takes the "
                                     "backup without room in TMPDIR");
     }
     int64_t port = pflag_int(&x->flags, "metrics-port");
     backup_metrics_set(&s.metrics);
+    backup_health_set(BACKUP_PART_FULL, false);
     if (port && backup_metrics_serve((uint16_t)port) != 0) {
         cli_exit(CLI_EXIT_ERROR, "--metrics-port %" PRId64 ": %s", port,
                  strerror(errno));
     }
     if (pflag_bool(&x->flags, "follow")) {
-        s.follow = start_follow(x, argv[0]);
+        s.retention.every_s = s.every_s;
+        s.follow = follow_thread_start(
+            backup_save_open(&s, argv[0]),
+            backup_save_connect(x, pflag_text(&x->flags, "endpoints")));
+        if (!s.follow) {
+            cli_exit(CLI_EXIT_ERROR, "no thread: %s", strerror(errno));
+        }
     }
     if (s.every_s) {
         save_at_intervals(&s);
     }
-    struct depot_backup b = {0};
-    int err = save_one(&s, &b, &why);
+    struct save_result r;
+    int err = backup_save_one(&s, &r, &why);
+    buf_release(&r.change);
     if (err) {
         cli_exit(CLI_EXIT_ERROR, "no backup: %.*s", (int)why.size,
                  (const char *)why.data);
     }
-    if (remove_old(&s, b.name, &why) != 0) {
+    if (backup_save_remove_old(&s, r.backup.name, &why) != 0) {
         cli_exit(CLI_EXIT_ERROR, "older backups are still there: %.*s",
                  (int)why.size, (const char *)why.data);
     }
-    depot_close(s.depot);
+    repository_close(s.repository);
     buf_release(&why);
 }
 
@@ -421,7 +376,7 @@ const struct cli_command cli_backup_save = {
         "or prefix holds\nthe backups of one cluster.\n\n"
         "  backup save /backups --every 1h --keep 48\n"
         "  backup save /backups --every 1h --follow --keep-for 7d\n"
-        "  backup save s3://bucket/cofre\n\n"
+        "  backup save s3://bucket/cofre --compress --encrypt-to age1...\n\n"
         "For S3 the variables of Amazon's tools count: AWS_ACCESS_KEY_ID, "
         "AWS_SECRET_ACCESS_KEY,\nAWS_SESSION_TOKEN, AWS_REGION, "
         "AWS_ENDPOINT_URL, AWS_CA_BUNDLE.",

@@ -33,7 +33,7 @@ static const struct pflag history_flags[] = {
 
 struct reading {
     struct cli *x;
-    const struct history *history;
+    const struct revision_times *history;
     struct cofre_bytes first, end;
     int64_t from;      /* first revision to print */
     int64_t compacted; /* oldest revision of the server; 0: unknown */
@@ -281,7 +281,7 @@ static bool history_must_watch_all(struct cli *x)
 
 static void run_history(struct cli *x, int argc, char **argv)
 {
-    struct history h;
+    struct revision_times h;
     struct reading r = {.x = x, .history = &h};
     ProtobufCBinaryData first, end = {0};
     at_check(pflag_text(&x->flags, "since"));

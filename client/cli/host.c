@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup.h"
 #include "base/container.h"
 #include "base/err.h"
 #include "base/file.h"
@@ -241,4 +242,4 @@ const struct cli_command cli_host = {
         CLI_COMMAND(&cli_host, "data-dir", "[options]",
                     "Prints the default data directory of a node here",
                     data_dir_flags, host_run_data_dir),
-        NULL}};
+        &cli_host_restorable, NULL}};

@@ -137,7 +137,7 @@ static struct who_change *lock_list_query_callers(struct lock_table *t)
 }
 
 static void lock_list_print(const struct lock_table *t, size_t i,
-                            const struct history *h)
+                            const struct revision_times *h)
 {
     const struct lock_claim *c = &t->list[i];
     struct buf out = BUF_INIT(SIZE_MAX);
@@ -178,7 +178,7 @@ void cli_lock_list(struct cli *x, const char *prefix)
 {
     struct lock_table t = {.x = x, .prefix = prefix};
     Pb__LeaseLeasesRequest request = PB__LEASE_LEASES_REQUEST__INIT;
-    struct history h;
+    struct revision_times h;
     struct cofre_reply *reply = cli_call(x, &request.base, NULL);
     const Pb__LeaseLeasesResponse *m =
         CLI_MESSAGE(Pb__LeaseLeasesResponse, reply);

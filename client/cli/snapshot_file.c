@@ -22,6 +22,7 @@ static const struct pflag restore_flags[] = {
      "old cluster have seen (with --mark-compacted)"},
     {"data-dir", PFLAG_STRING, "",
      "data directory to make (default: <name>.etcd)"},
+    BACKUP_IDENTITY_FLAG,
     {"initial-advertise-peer-urls", PFLAG_STRING, "http://localhost:2380",
      "this member's peer URLs"},
     {"initial-cluster", PFLAG_STRING, "default=http://localhost:2380",
@@ -219,42 +220,43 @@ static void read_options(struct cli *x, const char *file,
     check_urls(x, o->advertise_peer_urls);
 }
 
-/* Returns the snapshot's path. If `where` is a depot, its backup is copied to
- * the temporary file *ret_part first. */
-static const char *find_snapshot(struct cli *x, const char *where,
-                                 char **ret_part)
+/* Returns the path of the plain snapshot, which may be a temporary file. */
+static const char *find_snapshot(struct cli *x, const char *where)
 {
     struct stat st;
-    struct depot_backup b;
-    const char *text = pflag_text(&x->flags, "at");
-    bool is_depot = strncasecmp(where, "s3:", 3) == 0 ||
-                    (stat(where, &st) == 0 && S_ISDIR(st.st_mode));
-    if (!is_depot && !*text) {
-        return where;
+    struct backup_state state;
+    struct scratch_unnamed copy;
+    const char *at = pflag_text(&x->flags, "at");
+    bool is_repository =
+        strncasecmp(where, "s3:", 3) == 0 ||
+        (stat(where, &st) == 0
+             ? S_ISDIR(st.st_mode)
+             : strstr(where, "/" RECOVERY_HISTORY_PREFIX) != NULL);
+    if (!is_repository && !*at) {
+        return backup_decode(x, where, scratch_place());
     }
     scratch_guard(false);
-    FILE *into = backup_part(scratch_place(), ret_part);
-    const char *name = backup_copy(x, where, text, into, &b);
-    fclose(into);
-    fprintf(stderr, "Fetched %s\n", name);
-    return *ret_part;
+    backup_open_unnamed(&copy, scratch_place());
+    backup_copy(x, where, at, copy.file, &state);
+    fprintf(stderr, "Fetched %s\n", state.text);
+    return arena_strdup(&x->flags.arena, copy.path);
 }
 
 static void run_restore(struct cli *x, int argc, char **argv)
 {
     struct restore_options o;
-    char *part = NULL;
+
     at_check(pflag_text(&x->flags, "at"));
     if (argc != 1) {
         cli_exit(CLI_EXIT_BAD_ARGS,
                  "snapshot restore requires exactly one argument");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
-    read_options(x, find_snapshot(x, argv[0], &part), &o);
+    read_options(x, find_snapshot(x, argv[0]), &o);
     const char *wal_dir =
         *o.wal_dir ? o.wal_dir
                    : arena_printf(&x->flags.arena, "%s/member/wal", o.data_dir);
-    log_info("restoring snapshot", LOG_STR("path", o.snapshot),
+    log_info("restoring snapshot", LOG_STR("path", argv[0]),
              LOG_STR("wal-dir", wal_dir), LOG_STR("data-dir", o.data_dir));
     if (o.bump_revision > 0) {
         log_info("bumping latest revision",
@@ -263,11 +265,8 @@ static void run_restore(struct cli *x, int argc, char **argv)
     if (restore_run(&o) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s", restore_error_text());
     }
-    log_info("restored snapshot", LOG_STR("path", o.snapshot),
+    log_info("restored snapshot", LOG_STR("path", argv[0]),
              LOG_STR("wal-dir", wal_dir), LOG_STR("data-dir", o.data_dir));
-    if (part) {
-        scratch_remove(part);
-    }
 }
 
 #define STATUS_COMMAND(above)                                             \

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "backup.h"
 #include "base/text.h"
 
 enum { LISTED_MAX = 20 }; /* printed keys of each kind; JSON output has all */
@@ -19,6 +20,7 @@ static const struct pflag undo_flags[] = {
      "the state as these backups have it: a folder or s3://bucket/prefix where "
      "the changes were followed"},
     {"from-key", PFLAG_BOOL, "false", "the key and all keys after it"},
+    BACKUP_IDENTITY_FLAG,
     {"prefix", PFLAG_BOOL, "false", "all keys with this prefix"},
     {"seen", PFLAG_INT, "0",
      "the revision of an earlier look: what others have changed after it is "
@@ -49,8 +51,8 @@ static void append_word(struct buf *out, const char *word)
 static bool is_repeated(const struct pflag_value *v)
 {
     static const char *const own[] = {
-        "at",  "force",    "seen",           "yes",  "write-out",
-        "hex", "password", "auth-jwt-token", "user", "from"};
+        "at",       "force",          "seen", "yes",  "write-out", "hex",
+        "password", "auth-jwt-token", "user", "from", "identity"};
     for (size_t i = 0; i < sizeof own / sizeof *own; i++) {
         if (strcmp(v->flag->name, own[i]) == 0) {
             return false;
@@ -86,9 +88,13 @@ static char *undo_make_command(const struct undo *u, int64_t revision,
     if (seen) {
         buf_printf(&out, " --seen %" PRId64, seen);
     }
-    if (seen && u->depot) {
+    if (seen && u->repository) {
         buf_append_str(&out, " --from ");
-        append_word(&out, u->depot);
+        append_word(&out, u->repository);
+        if (*pflag_text(f, "identity")) {
+            buf_append_str(&out, " --identity ");
+            append_word(&out, pflag_text(f, "identity"));
+        }
     }
     buf_append_str(&out, is_written ? " --yes" : "");
     buf_append_str(&out, pflag_bool(f, "prefix") ? " --prefix" : "");
@@ -175,11 +181,11 @@ static const char *keys_word(uint64_t n)
     return n == 1 ? "key" : "keys";
 }
 
-static void print_preview(const struct undo *u, const struct history *h)
+static void print_preview(const struct undo *u, const struct revision_times *h)
 {
     struct tally t = undo_count(u, false);
     struct buf when = BUF_INIT(128);
-    if (!u->depot) {
+    if (!u->repository) {
         at_time_text(h, u->revision, &when);
     }
     undo_print_kind(u, UNDO_CREATE, "comes back  ");
@@ -322,7 +328,7 @@ static void check_words(struct cli *x, int argc)
 
 /* True if the server has compacted the state that `text`, the value of --at,
  * names. */
-static bool undo_is_compacted(const struct history *h, const char *text)
+static bool undo_is_compacted(const struct revision_times *h, const char *text)
 {
     struct at at = at_read(text, h->now_s);
     struct times_state s = {.revision = at.number};
@@ -341,7 +347,7 @@ static void run_undo(struct cli *x, int argc, char **argv)
                      .words = argv,
                      .word_count = argc,
                      .seen = pflag_int(&x->flags, "seen")};
-    struct history h;
+    struct revision_times h;
     bool is_written = pflag_bool(&x->flags, "yes");
     check_words(x, argc);
     cli_begin(x, CLI_SIMPLE | CLI_JSON);
@@ -350,7 +356,7 @@ static void run_undo(struct cli *x, int argc, char **argv)
     cli_connect(x, true);
     at_query_history(x, &h);
     if (*pflag_text(&x->flags, "from")) {
-        u.depot = pflag_text(&x->flags, "from");
+        u.repository = pflag_text(&x->flags, "from");
         undo_read_past(&u);
     } else if (undo_is_compacted(&h, pflag_text(&x->flags, "at"))) {
         undo_refuse_compacted(&u, &h, h.compact_revision);

@@ -43,7 +43,7 @@ struct undo {
     size_t count, capacity;
     uint64_t total; /* keys that exist at either revision */
     /* With --from: the range in the backup, sorted by key. */
-    const char *depot; /* --from; NULL: not given */
+    const char *repository; /* --from; NULL: not given */
     struct cofre_kv *past;
     size_t past_count, past_capacity;
     /* IDs of the existing leases, sorted; read when first needed. */
@@ -57,13 +57,14 @@ struct undo {
     const char *error; /* NULL: none */
 };
 
-/* undo_past.c: reads u->revision and u->past from the depot. */
+/* undo_past.c: reads u->revision and u->past from the repository. */
 void undo_read_past(struct undo *u);
 /* undo_look.c: fills u->keys, sorted by key. */
-void undo_find_differences(struct undo *u, const struct history *h);
+void undo_find_differences(struct undo *u, const struct revision_times *h);
 /* Ends the process because the server has compacted the state to restore. */
 _Noreturn void undo_refuse_compacted(const struct undo *u,
-                                     const struct history *h, int64_t revision);
+                                     const struct revision_times *h,
+                                     int64_t revision);
 /* undo_write.c: writes the keys in state UNDO_OPEN. Afterwards each key is
  * UNDO_WRITTEN or UNDO_SKIPPED, or u->error has the reason. */
 void undo_write(struct undo *u);

@@ -9,7 +9,7 @@
 
 struct reader {
     struct undo *u;
-    const struct history *history;
+    const struct revision_times *history;
     int64_t revision;
     struct cli_page page;
     size_t at, count;
@@ -18,7 +18,7 @@ struct reader {
 };
 
 static void reader_init(struct reader *r, struct undo *u,
-                        const struct history *h, int64_t revision)
+                        const struct revision_times *h, int64_t revision)
 {
     *r = (struct reader){
         .u = u, .history = h, .revision = revision, .page.has_more = true};
@@ -32,7 +32,7 @@ static void reader_release(struct reader *r)
     buf_release(&r->next);
 }
 
-void undo_refuse_compacted(const struct undo *u, const struct history *h,
+void undo_refuse_compacted(const struct undo *u, const struct revision_times *h,
                            int64_t revision)
 {
     fflush(stdout);
@@ -152,15 +152,15 @@ static bool undo_look_has_changed(struct undo *u, const struct cofre_kv *was,
              (was->lease == 0 || undo_lease_exists(u, was->lease))));
 }
 
-void undo_find_differences(struct undo *u, const struct history *h)
+void undo_find_differences(struct undo *u, const struct revision_times *h)
 {
     struct reader old, now;
     struct cofre_kv was, is;
     reader_init(&old, u, h, u->revision);
-    old.is_past = u->depot != NULL;
+    old.is_past = u->repository != NULL;
     bool has_old = undo_reader_peek(&old, &was);
     if (u->seen == 0) {
-        u->seen = u->depot ? h->revision : old.page.store_revision;
+        u->seen = u->repository ? h->revision : old.page.store_revision;
     }
     reader_init(&now, u, h, u->seen);
     bool has_now = undo_reader_peek(&now, &is);

@@ -1,4 +1,4 @@
-/* undo --from: reads the past state of a range from a depot of backups. */
+/* undo --from: reads the past state of a range from a repository of backups. */
 #include <stdlib.h>
 
 #include "backup.h"
@@ -29,17 +29,25 @@ static bool undo_past_add(void *ctx, const struct restore_key *k)
 
 void undo_read_past(struct undo *u)
 {
-    struct depot_backup b;
-    char *part = NULL;
+    struct backup_state state;
+    struct scratch_unnamed copy;
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     scratch_guard(false);
-    FILE *into = backup_part(scratch_place(), &part);
-    backup_copy(u->x, u->depot, pflag_text(&u->x->flags, "at"), into, &b);
-    fclose(into);
-    u->revision = b.revision;
+    backup_open_unnamed(&copy, scratch_place());
+    backup_copy(u->x, u->repository, pflag_text(&u->x->flags, "at"), copy.file,
+                &state);
+    u->revision = state.point.revision;
+    /* The printed command has a revision, which several histories may have. */
+    u->repository = state.where;
+    char *folder = scratch_folder_make(&why);
+    if (!folder) {
+        backup_refuse(&why);
+    }
     if (restore_read_range(
-            part, scratch_place(), slice_of(u->first.data, u->first.size),
+            copy.path, folder, slice_of(u->first.data, u->first.size),
             slice_of(u->end.data, u->end.size), undo_past_add, u) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s", restore_error_text());
     }
-    scratch_remove(part);
+    scratch_remove(folder);
+    scratch_unnamed_close(&copy);
 }

@@ -26,6 +26,9 @@ void cofre_imitate_etcd(struct cofre *c);
  * unknown name, if no server has answered before. Without this function calls
  * wait for the servers until their deadline. */
 void cofre_fail_when_refused(struct cofre *c);
+/* Lets the watcher end when it loses a stream that a server had accepted,
+ * instead of resuming it. */
+void cofre_watcher_never_resume(struct cofre_watcher *w);
 /* True if a server with this version sends a requested progress notification
  * only when all events up to its revision were delivered. */
 bool cofre_progress_is_exact(const char *version);

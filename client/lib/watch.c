@@ -36,6 +36,7 @@ struct cofre_watcher {
     struct timer *resume;
     uint64_t resume_ms;
     bool was_accepted;
+    bool never_resumes;
     size_t refusals; /* by learners, before the first response */
     struct client_login login;
     bool is_paused;
@@ -253,7 +254,8 @@ static void watch_message(void *ctx, struct slice message)
 static void watch_resume(struct cofre_watcher *w, int code, const char *text)
 {
     struct cofre *c = w->client;
-    if (!client_may_resume(c, code, text,
+    if ((w->never_resumes && w->was_accepted) ||
+        !client_may_resume(c, code, text,
                            w->was_accepted ? NULL : &w->refusals)) {
         watch_end(w, code, text);
         return;
@@ -351,6 +353,11 @@ void cofre_watcher_on_end(struct cofre_watcher *w,
                           void (*on_end)(void *ctx, int code, const char *text))
 {
     w->on_end = on_end;
+}
+
+void cofre_watcher_never_resume(struct cofre_watcher *w)
+{
+    w->never_resumes = true;
 }
 
 /* Pausing closes the stream, so that the server buffers nothing; resuming opens

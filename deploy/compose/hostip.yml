@@ -54,6 +54,7 @@ services:
       ETCD_LEADER_PRIORITY: ${ETCD_LEADER_PRIORITY:-1}
       ETCD_LOG_LEVEL: ${ETCD_LOG_LEVEL:-info}
       COFRE_RESTORE: ${COFRE_RESTORE:-}
+      COFRE_RESTORE_IDENTITY: ${COFRE_RESTORE_IDENTITY:-}
       # For temporary files of cofrectl, because the root file system is read-only.
       TMPDIR: /var/lib/cofre
       ETCDCTL_USER: ${ETCDCTL_USER:-}

@@ -28,6 +28,8 @@ Further variables:
   COFRE_RESTORE=''
     a backup that a new cluster begins with: a file, a folder, or s3://BUCKET/PREFIX;
     with @2026-12-24T14:05:30Z behind a folder or prefix, the state of that time
+  COFRE_RESTORE_IDENTITY=''
+    for encrypted backups: the private key, or a file that has it
   COFRE_WITNESS=''
     storage that both hosts of a pair reach: a folder on a NAS, s3://BUCKET/NAME, or
     https://HOST:2379/KEY of another cluster; writes then continue when one host fails

@@ -1,13 +1,16 @@
 #!/bin/sh
 # Restores a backup into a data directory, and starts the node; the node executes this program with
 # its own arguments when a new cluster is to begin with a backup. COFRE_RESTORE is a file, or a
-# folder or s3://BUCKET/PREFIX with backups. Of several backups the newest is used, or, with @TIME
-# at the end, the state at that time.
+# folder or s3://BUCKET/PREFIX with backups. Their last state is used, or, with @TIME at the end,
+# the state at that time. COFRE_RESTORE_IDENTITY is the private key of encrypted backups, or a file
+# that has it.
 #
 # All nodes need the setting, so that none of them forms an empty cluster. Each node executes this
 # program once to learn the state that it can restore, which it gets in COFRE_RESTORE_STATE. The
 # node with the newest state executes it again, which restores a cluster of one member, and the
 # others join it. A node with data ignores the setting.
+#
+# With COFRE_RESTORE_ONLY it only fills the data directory, as the job of the chart does.
 set -eu
 library=${COFRE_LIBRARY:-/usr/local/lib/cofre}
 # shellcheck source=deploy/init/log.sh
@@ -21,15 +24,49 @@ url=$ETCD_INITIAL_ADVERTISE_PEER_URLS
 member=$data/member
 wal=${ETCD_WAL_DIR:-$member/wal}
 restoring=$data/restoring
+is_only=${COFRE_RESTORE_ONLY:-}
 
-# Runs cofrectl with temporary files next to the data, because containers and the systemd
-# service cannot write to /tmp. If it fails, ends the script with the last line of its output.
-restore_try() { # WORD...
-    why=$(TMPDIR=$restoring cofrectl "$@" 2>&1) || {
-        rm -rf "$restoring"
-        refuse "COFRE_RESTORE=$COFRE_RESTORE:" \
-            "$(echo "$why" | sed 's/^Error: //' | tail -n 1)"
-    }
+# Runs cofrectl on the backups, and sets $output. Its temporary files are next to the data, because
+# containers and the systemd service cannot write to /tmp.
+restore_run() { # WORD...
+    identity=${COFRE_RESTORE_IDENTITY:-}
+    case $identity in *AGE-SECRET-KEY-*) identity=- ;; esac
+    output=$(printf '%s\n' "${COFRE_RESTORE_IDENTITY:-}" |
+        TMPDIR=$restoring cofrectl "$@" --at="$at" --identity="$identity" -- "$backup" 2>&1)
+}
+
+restore_error() {
+    echo "COFRE_RESTORE=$COFRE_RESTORE: $(echo "$output" | sed 's/^Error: //' | tail -n 1)" |
+        sed 's/--identity/COFRE_RESTORE_IDENTITY/'
+}
+
+restore_fail() {
+    rm -rf "$restoring"
+    refuse "$(restore_error)"
+}
+
+# Sets COFRE_RESTORE_STATE. While the backups are of several clusters, it waits for the operator.
+restore_read_state() {
+    # Without a handler, process 1 of a container ignores these signals.
+    trap 'exit 0' TERM INT
+    until restore_run host restorable; do
+        case $? in
+        8) # Another host may have backups. If none has, the first one reports it and ends.
+            warn "$(restore_error)"
+            output='0 0'
+            break
+            ;;
+        7) # A job fails, so that Helm reports it.
+            [ -z "$is_only" ] || restore_fail
+            warn "$(restore_error)"
+            ;;
+        *) restore_fail ;;
+        esac
+        sleep 5 &
+        wait "$!"
+    done
+    trap - TERM INT
+    COFRE_RESTORE_STATE=$(echo "$output" | tail -n 1)
 }
 
 own_entries() {
@@ -43,9 +80,10 @@ if [ -e "$restoring" ]; then
     # its contents can be deleted.
     rm -rf "$member" "$wal" 2>/dev/null || true
     rm -rf "$restoring"
-    exec cofre "$@"
+    [ -n "$is_only" ] || exec cofre "$@"
 fi
-mkdir "$restoring"
+[ -z "$is_only" ] || [ ! -e "$member" ] || exit 0
+mkdir -p "$restoring"
 backup=$COFRE_RESTORE
 at=
 case $backup in
@@ -55,29 +93,25 @@ case $backup in
     ;;
 esac
 if [ -z "${COFRE_RESTORE_STATE:-}" ]; then
-    COFRE_RESTORE_STATE='0 0'
-    if [ -f "$backup" ]; then
-        restore_try snapshot status "$backup" -w json
-        COFRE_RESTORE_STATE="$(echo "$why" | sed 's/.*"revision":\([0-9]*\).*/\1/') 0"
-    elif why=$(cofrectl backup list "$backup" -w json 2>&1) && [ "$why" != '[]' ]; then
-        COFRE_RESTORE_STATE=$(echo "$why" |
-            sed 's/.*"time":\([0-9]*\),"revision":\([0-9]*\).*/\2 \1/')
+    restore_read_state
+    if [ -z "$is_only" ]; then
+        rm -rf "$restoring"
+        export COFRE_RESTORE_STATE
+        exec cofre "$@"
     fi
-    rm -rf "$restoring"
-    export COFRE_RESTORE_STATE
-    exec cofre "$@"
 fi
+revision=${COFRE_RESTORE_STATE%% *}
 unset COFRE_RESTORE_STATE
 say "restores $COFRE_RESTORE"
-if [ ! -f "$backup" ]; then
-    restore_try backup fetch "$backup" "$restoring/backup.db" --at="$at"
-    backup=$restoring/backup.db
-fi
-restore_try snapshot restore "$backup" --data-dir="$restoring/data" \
+restore_run snapshot restore --data-dir="$restoring/data" \
     --name="$ETCD_NAME" --initial-cluster="$(own_entries)" \
     --initial-advertise-peer-urls="$url" \
     --initial-cluster-token="${ETCD_INITIAL_CLUSTER_TOKEN:-etcd-cluster}" \
-    --bump-revision="$restore_bump" --mark-compacted
+    --bump-revision="$restore_bump" --mark-compacted || restore_fail
+lost=$(echo "$output" | sed -n 's/^Warning: //p')
+[ -z "$lost" ] || warn "$lost"
+fetched=$(echo "$output" | sed -n 's/^Fetched //p')
+say "has restored ${fetched:-revision $revision of $backup}"
 if [ -n "${ETCD_WAL_DIR:-}" ]; then
     mkdir -p "$wal"
     mv "$restoring"/data/member/wal/* "$wal/"
@@ -86,4 +120,4 @@ fi
 mv "$restoring/data/member" "$member"
 sync
 rm -rf "$restoring"
-exec cofre "$@"
+[ -n "$is_only" ] || exec cofre "$@"

@@ -30,8 +30,9 @@ busybox=$(sed -n '1s/.* //p' "$work/busybox")
 service() { # ROOT PREFIX
     units=$1$2/lib
     mkdir -p "$units/systemd/system" "$units/sysusers.d" "$units/tmpfiles.d"
-    sed "s,@PREFIX@,$2," "$here/deploy/systemd/cofre.service" \
-        >"$units/systemd/system/cofre.service"
+    for unit in cofre.service cofre-backup.service; do
+        sed "s,@PREFIX@,$2," "$here/deploy/systemd/$unit" >"$units/systemd/system/$unit"
+    done
     cp "$here/deploy/systemd/sysusers.conf" "$units/sysusers.d/cofre.conf"
     cp "$here/deploy/systemd/tmpfiles.conf" "$units/tmpfiles.d/cofre.conf"
     mkdir -p "$1$2/share/doc/cofre"

@@ -151,11 +151,17 @@ backup:
   every: 1h
   # The number of backups that are kept.
   keep: 48
+  # Compresses each backup with zstd.
+  compress: false
+  # Encrypts backups and changes to these public keys, `age1...`.
+  encryptTo: []
   # `s3://BUCKET/PREFIX`; empty: a volume.
   to: ""
   # For S3, a secret with `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and,
   # where needed, `AWS_REGION` and `AWS_ENDPOINT_URL`.
   existingSecret: ""
+  # For S3 without a secret, a service account with a role, as in EKS.
+  serviceAccountName: ""
   # An existing claim; empty: the chart makes one, which is kept when the
   # release is uninstalled.
   existingClaim: ""
@@ -170,15 +176,16 @@ startFromSnapshot:
   # A new cluster begins with a backup, or a snapshot of an etcd. Nodes that have
   # data ignore it.
   enabled: false
-  # The claim that has the backup. All machines with pods must be able to mount
-  # it; otherwise install with one replica.
+  # The claim that has the backup.
   existingClaim: ""
   # The backup's path on the claim, or `s3://BUCKET/PREFIX`. If it is a folder,
-  # the newest backup in it is used; empty: the claim's top folder.
+  # its last state is used; empty: the claim's top folder.
   snapshotFilename: ""
   # Restores the state of this time, `2026-12-24T14:05:30Z`, if `backup.follow`
-  # has stored the changes; empty: the newest backup.
+  # has stored the changes; empty: the last state.
   at: ""
+  # For encrypted backups, a secret whose key `identity` has the private key.
+  identitySecret: ""
   # For S3, a secret as for backups.
   existingSecret: ""
 defrag:

@@ -9,6 +9,7 @@
 
 #include "err.h"
 #include "file.h"
+#include "text.h"
 
 enum { FILE_SIZE_MAX = 64 << 20 };
 
@@ -21,24 +22,6 @@ void pem_first_error(struct buf *why)
 }
 
 /* ---- bytes ---- */
-
-/* Removes a byte order mark, and converts UTF-16 to ASCII, which is enough for
- * PEM. */
-static void pem_drop_byte_order_mark(struct buf *text)
-{
-    const uint8_t *d = text->data;
-    if (text->size >= 3 && memcmp(d, "\xef\xbb\xbf", 3) == 0) {
-        buf_consume(text, 3);
-    } else if (text->size >= 2 && (memcmp(d, "\xff\xfe", 2) == 0 ||
-                                   memcmp(d, "\xfe\xff", 2) == 0)) {
-        size_t low = d[0] == 0xff ? 0 : 1;
-        size_t count = text->size / 2 - 1;
-        for (size_t i = 0; i < count; i++) {
-            text->data[i] = text->data[2 + 2 * i + low];
-        }
-        text->size = count;
-    }
-}
 
 /* Removes blanks at the beginning of lines. OpenSSL requires that a block's
  * lines are not indented, as they are after copying from a YAML file. */
@@ -72,7 +55,7 @@ int pem_load(const char *path, struct buf *ret_text, struct buf *why)
 {
     int err = pem_read_bytes(path, ret_text, why);
     if (err == 0) {
-        pem_drop_byte_order_mark(ret_text);
+        text_drop_byte_order_mark(ret_text);
         if (ret_text->size && ret_text->data[0] != PEM_DER_BEGIN) {
             pem_trim_lines(ret_text);
         }

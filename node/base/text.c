@@ -382,3 +382,19 @@ bool text_ends_with(const char *text, const char *end)
     size_t size = strlen(text), end_size = strlen(end);
     return size >= end_size && strcmp(text + size - end_size, end) == 0;
 }
+
+void text_drop_byte_order_mark(struct buf *text)
+{
+    const uint8_t *d = text->data;
+    if (text->size >= 3 && memcmp(d, "\xef\xbb\xbf", 3) == 0) {
+        buf_consume(text, 3);
+    } else if (text->size >= 2 && (memcmp(d, "\xff\xfe", 2) == 0 ||
+                                   memcmp(d, "\xfe\xff", 2) == 0)) {
+        size_t low = d[0] == 0xff ? 0 : 1;
+        size_t count = text->size / 2 - 1;
+        for (size_t i = 0; i < count; i++) {
+            text->data[i] = text->data[2 + 2 * i + low];
+        }
+        text->size = count;
+    }
+}

@@ -15,6 +15,10 @@ bool text_is_utf8(struct slice s);
  * in *ret_size; -1 and size 1 for a byte that starts no valid character. */
 int32_t text_utf8_decode(struct slice s, size_t *ret_size);
 
+/* For the content of a file that should be ASCII: removes a byte order mark,
+ * and converts UTF-16, as `>` writes it in a Windows shell. */
+void text_drop_byte_order_mark(struct buf *text);
+
 /* Compares two strings, for qsort(). */
 int text_order(const void *a, const void *b);
 bool text_ends_with(const char *text, const char *end);

@@ -23,6 +23,7 @@ struct restore_count {
     int64_t compacted; /* revision of the last finished compaction; -1: none */
     int64_t live;      /* number of existing keys */
     bool empty_key;    /* there is a record without a key (mvcc_restore()) */
+    int64_t empty_key_revision;
 };
 /* To be called for each record of a snapshot in order. ERR_CORRUPT. */
 int restore_count_record(struct restore_count *c, struct slice rev,

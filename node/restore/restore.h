@@ -47,8 +47,12 @@ struct restore_status {
     uint32_t hash; /* CRC-32C over all buckets */
     int64_t revision;
     int64_t key_count; /* without deleted keys */
-    uint64_t bytes;    /* size without the SHA-256 at the end */
-    char version[32];  /* etcd's version of the store's format; "" before 3.6 */
+    /* The revision to which the last restore has raised the store; 0: none has.
+     * Its record has no key, so clients do not see it; `key_count` includes it,
+     * as etcdutl does. */
+    int64_t bump_revision;
+    uint64_t bytes;   /* size without the SHA-256 at the end */
+    char version[32]; /* etcd's version of the store's format; "" before 3.6 */
 };
 /* Reads the whole snapshot, and so verifies its structure. `scratch` is a
  * folder for a temporary store, which is only needed if the snapshot has an

@@ -85,6 +85,7 @@ int restore_count_record(struct restore_count *c, struct slice rev,
     *ret_revision = main;
     if (empty) {
         c->empty_key = !tombstone;
+        c->empty_key_revision = main;
     } else if (main <= c->compacted) {
         c->live += !tombstone;
     } else {
@@ -160,6 +161,7 @@ static int restore_status_read_all(struct snapshot_reader *r,
         err = restore_count_keys(snapshot, scratch, &c.live);
     }
     st->key_count = c.live + c.empty_key;
+    st->bump_revision = c.empty_key ? c.empty_key_revision : 0;
     st->bytes = snapshot_reader_bytes(r);
     return err;
 }

@@ -56,14 +56,15 @@ ctl() {
 
 @test "the changes between two backups, in each format that they had" {
     local sample at hash count=0
-    for sample in "$ROOT"/tests/formats/depot/*.tar.xz; do
-        tar -C "$DIR" -xJf "$sample"
+    for sample in "$ROOT"/tests/formats/backups/*.tar.xz; do
+        mkdir "$DIR/backups"
+        tar -C "$DIR/backups" --strip-components=1 -xJf "$sample"
         while read -r at hash; do
-            "$COFRECTL" backup fetch "$DIR/depot" "$DIR/x.db" --at "$at"
+            "$COFRECTL" backup fetch "$DIR/backups" "$DIR/x.db" --at "$at"
             is "$hash" "$("$COFRECTL" snapshot hashkv "$DIR/x.db" | cut -d, -f1)"
             count=$((count + 1))
         done <"${sample%.tar.xz}.txt"
-        rm -r "$DIR/depot"
+        rm -r "$DIR/backups"
     done
     [ "$count" -gt 3 ]
 }

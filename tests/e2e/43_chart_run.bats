@@ -28,11 +28,13 @@ setup() {
 teardown() {
     local i
     [ ! -e api.pid ] || kill "$(cat api.pid)"
-    for i in 0 1 2 3 4; do
+    [ ! -e objects.pid ] || kill "$(cat objects.pid)"
+    for i in 0 1 2 3 4 backup; do
         [ -n "${BATS_TEST_COMPLETED:-}${BATS_TEST_SKIPPED:-}" ] ||
             docker logs --tail 15 "$TAG-$i" 2>&1 | cut -c1-300
         docker rm -fv "$TAG-$i" >/dev/null 2>&1 || true
     done
+    docker volume rm -f "$TAG-data" "$TAG-backups" >/dev/null
 }
 
 # The domain of the pods.
@@ -40,8 +42,8 @@ DOMAIN=t-cofre-peers.ns.svc.cluster.local
 
 # Writes the container's flags to the file args, and its variables with plain values
 # to the file variables.
-render_pod() { # SETTING,...
-    render --set "$1" -s templates/statefulset.yaml \
+render_pod() { # SETTING,... [FLAG...]
+    render --set "$@" -s templates/statefulset.yaml \
         -s templates/configmap.yaml >set.yaml
     sed -n '/ args:$/,/ env:$/s/^ *- --/--/p' set.yaml >args
     sed -n '/ env:$/,/ ports:$/p' set.yaml |
@@ -51,12 +53,14 @@ render_pod() { # SETTING,...
 }
 
 run_pods() { # NUMBER...
-    local i args
+    local i args volume
     mkdir -p secret credentials snapshot
     for i; do
         mapfile -t args < <(sed "s/\$(POD_NAME)/t-cofre-$i/g" args)
         sed "s/\$(POD_NAME)/t-cofre-$i/g" variables >"env.$i"
-        docker run -d --name "$TAG-$i" --network "$TAG" --read-only \
+        volume=()
+        [ "$i" != 0 ] || [ -z "${HAS_CLAIM:-}" ] || volume=(-v "$TAG-data:/var/lib/cofre")
+        docker run -d --name "$TAG-$i" --network "$TAG" --read-only "${volume[@]}" \
             --restart always \
             --network-alias "t-cofre-$i.$DOMAIN" --user 10001:10001 \
             --env-file "env.$i" -e "POD_NAME=t-cofre-$i" \
@@ -260,4 +264,89 @@ users_are_on() {
     run_pods 0 1 2
     wait_for 90 has_voters 3
     is yes "$(in_pod 2 etcdctl get /kept --print-value-only)"
+}
+
+# Runs the Deployment that follows the changes.
+run_backup_pod() { # SETTING,...
+    local command
+    render --set "$1" -s templates/backup.yaml >backup.yaml
+    mapfile -t command < <(sed -n '/ command:$/,/ env:$/s/^ *- //p' backup.yaml | tr -d '"')
+    docker run -d --name "$TAG-backup" --network "$TAG" --read-only --user 10001:10001 \
+        --tmpfs /tmp -v "$TAG-backups:/backups" -e "ETCDCTL_ENDPOINTS=t-cofre-0.$DOMAIN:2379" \
+        -e ETCDCTL_USER=root:r00t "$COFRE_IMAGE" "${command[@]}" >/dev/null
+    has "$(<backup.yaml)" "httpGet: { path: /health, port: 2382 }"
+    wait_for 60 in_pod backup wget -q -O- http://127.0.0.1:2382/health
+}
+
+run_restore_job() { # SETTING,...
+    render --set "$1" --dry-run=server -s templates/restore.yaml >job.yaml
+    has "$(<job.yaml)" "name: data-t-cofre-0"
+    has "$(<job.yaml)" "secretKeyRef: { name: key, key: identity"
+    awk '/- name:/ { name = $3 } / value:/ { gsub(/"/, "", $2); print name "=" $2 }' \
+        job.yaml >job.env
+    # shellcheck disable=SC2046 # the words of the command
+    docker run --rm --network none --read-only --user 10001:10001 --env-file job.env \
+        -e "COFRE_RESTORE_IDENTITY=$(<backup.key)" -v "$TAG-backups:/snapshot:ro" \
+        -v "$TAG-data:/var/lib/cofre" "$COFRE_IMAGE" \
+        $(sed -n 's/.*command: \[\(.*\)\]/\1/p' job.yaml | tr -d ,)
+}
+
+is_backed_up() { # TEXT
+    docker exec -i "$TAG-backup" cofrectl backup fetch /backups /backups/state --identity - \
+        <backup.key || return 1
+    in_pod backup grep -q "$1" /backups/state
+}
+
+@test "all is lost twice; one install restores three pods with users from a claim for one machine" {
+    local round values=auth.rbac.create=true,auth.rbac.rootPassword=r00t
+    values+=,backup.enabled=true,backup.follow=true,backup.compress=true
+    values+=,backup.encryptTo[0]=$("$COFRECTL" backup keygen backup.key)
+    render_pod "$values,replicas=1"
+    echo ETCDCTL_PASSWORD=r00t >>variables
+    run_pods 0
+    wait_for 30 users_are_on
+    api_objects_start
+    api_has PersistentVolumeClaim c '"spec": {"accessModes": ["ReadWriteOnce"]}'
+    values+=,startFromSnapshot.enabled=true,startFromSnapshot.existingClaim=c
+    values+=,startFromSnapshot.identitySecret=key
+    for round in 1 2; do
+        run_backup_pod "$values"
+        in_pod 0 etcdctl put "/round/$round" "written-$round"
+        wait_for 30 is_backed_up "written-$round"
+        docker rm -fv "$TAG"-{0,1,2,backup}
+        docker volume rm -f "$TAG-data"
+        run_restore_job "$values"
+        render_pod "$values" --dry-run=server
+        run ! grep "claimName: c" set.yaml
+        echo ETCDCTL_PASSWORD=r00t >>variables
+        HAS_CLAIM=1 run_pods 0 1 2
+        wait_for 90 has_voters 3
+        is "$round" "$(in_pod 2 etcdctl get --prefix /round/ | grep -c written)"
+    done
+    users_are_on
+}
+
+@test "no job restores where the pods can mount the claim, or may have data" {
+    local values=startFromSnapshot.enabled=true,startFromSnapshot.existingClaim=c
+    local once='"spec": {"accessModes": ["ReadWriteOnce"]}'
+    kinds_are() { # NUMBER OF JOBS AND CLAIMS, NUMBER OF MOUNTS, FLAG...
+        render --set "$values" --dry-run=server "${@:3}" >all.yaml
+        is "$1" "$(grep -cE '^kind: (Job|PersistentVolumeClaim)$' all.yaml)"
+        is "$2" "$(grep -c 'claimName: c,' all.yaml)"
+    }
+    api_objects_start
+    api_has PersistentVolumeClaim c '"spec": {"accessModes": ["ReadWriteMany"]}'
+    kinds_are 0 1
+    api_has PersistentVolumeClaim c "$once"
+    kinds_are 2 1
+    # An earlier job has failed.
+    api_has PersistentVolumeClaim data-t-cofre-0 "$once"
+    kinds_are 1 1
+    api_has PersistentVolumeClaim data-t-cofre-2 "$once"
+    kinds_are 0 1
+    api_has StatefulSet t-cofre '"spec": {"replicas": 3}, "status": {}'
+    kinds_are 0 1 --is-upgrade
+    api_has StatefulSet t-cofre '"spec": {"replicas": 3}, "status": {},
+        "metadata": {"annotations": {"cofre/restored-by-job": "true"}}'
+    kinds_are 0 0 --is-upgrade
 }

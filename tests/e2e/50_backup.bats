@@ -47,7 +47,7 @@ end_service() {
     has "$line" "Saved $TO/cofre-"
     has "$line" ": revision 5, 2 keys, "
     name=$(basename "$(backups)")
-    [[ $name =~ ^cofre-[0-9]{8}T[0-9]{6}Z-5\.db$ ]]
+    [[ $name =~ ^cofre-[0-9]{8}T[0-9]{6}Z-5-1n[0-9a-f]{6}(-[icu][0-9a-f]+)+\.db$ ]]
     is 600 "$(stat -c %a "$TO/$name")"
     (cd "$TO" && sha256sum -c "$name.sha256")
     is 2 "$(find "$TO" -type f | wc -l)"
@@ -101,7 +101,8 @@ end_service() {
     is 2 "$(ctl backup list "$TO" | wc -l)"
     is "3
 4" "$(ctl backup list "$TO" -w json | jq '.[].revision')"
-    [ -e "$TO/cofre-mine.db" ] && [ -e "$TO/notes" ]
+    [ -e "$TO/cofre-mine.db" ]
+    [ -e "$TO/notes" ]
     # When no new backup is made, no old one is removed.
     node_kill 1
     run -1 ctl --command-timeout=1s backup save "$TO" --keep 1
@@ -113,7 +114,7 @@ end_service() {
 make_clock_ahead() { # HOURS
     local old new
     old=$(basename "$(backups)")
-    new=cofre-$(date -u -d "$1 hours" +%Y%m%dT%H%M%SZ)-${old##*-}
+    new=cofre-$(date -u -d "$1 hours" +%Y%m%dT%H%M%SZ)-${old#*Z-}
     mv "$TO/$old" "$TO/$new"
     mv "$TO/$old.sha256" "$TO/$new.sha256"
     # The same clock has dated the file.

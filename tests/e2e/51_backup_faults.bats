@@ -103,7 +103,7 @@ newest_revision() {
     ctl endpoint status -w json | jq '.[0].Status.header.revision'
 }
 
-# Whether the depot has the state of this revision.
+# Whether the repository has the state of this revision.
 reaches() { # revision
     ctl backup fetch "$TO" "$DIR/reached.db" --at "$1"
 }
@@ -154,7 +154,7 @@ fetch_held() { # WHAT FILE FLAG...
 }
 
 @test "a follower continues although another one has just replaced the newest changes" {
-    local old
+    local old start
     mock_start
     follow
     ctl put a 1
@@ -165,8 +165,9 @@ fetch_held() { # WHAT FILE FLAG...
     background service "$COFRECTL" --endpoints="$(endpoints)" backup save "$TO" --every 1h --follow
     wait_for 10 test -e "$DIR/held.list"
     # The new file has another second in its name.
-    old=$(find "$DIR/objects" -name 'changes-*Z-1-2.gz')
-    mv "$old" "${old:0:-9}$(((${old: -9:1} + 1) % 10))${old: -8}"
+    old=$(find "$DIR/objects" -name 'changes-*Z-[12]-2-*.gz')
+    start=${old%Z-*}
+    mv "$old" "${start:0:-1}$(((${start: -1} + 1) % 10))${old#"$start"}"
     rm "$DIR/hold.list"
     wait_for 30 grep "The changes after revision 2" "$DIR/service.log"
     run ! grep "A whole backup is needed" "$DIR/service.log"
@@ -177,9 +178,10 @@ fetch_held() { # WHAT FILE FLAG...
     mock_start
     ctl backup save "$TO"
     old=$(find "$DIR/objects" -name '*.db')
-    fetch_held list "$DIR/newest.db"
     ctl put a 1
-    ctl backup save "$TO"
+    ctl backup save "$DIR/later"
+    fetch_held list "$DIR/newest.db"
+    cp "$DIR"/later/* "${old%/*}"
     rm "$old" "$old.sha256" "$DIR/hold.list"
     wait "$(<"$DIR/fetch.pid")"
     is_same_backup "$DIR/newest.db"

@@ -51,6 +51,7 @@ said() { # TEXT
     said ', proved'
     # Also by hand, in a container whose root file system is read-only.
     compose --profile backup exec -T backup cofrectl backup prove /backups
+    wait_for 30 said 'The changes after'
     compose --profile backup restart backup
     wait_for 60 said 'The newest backup is young enough'
     is "$list" "$(backup_list)"
@@ -60,21 +61,39 @@ said() { # TEXT
         "$(compose --profile backup ps -aq backup)")"
 }
 
-@test "all nodes have lost their data: the cluster is restored from the backup" {
-    compose exec -T cofre1 etcdctl put /late 1
-    compose --profile backup start backup
-    compose --profile backup exec -T backup cofrectl backup save /backups
-    compose --profile backup stop
-    compose rm -f
-    docker volume rm "${TAG}"_data{1,2,3}
-    COFRE_RESTORE=/backups compose up -d --no-build
-    wait_for 90 restored
-    # cofre2 joins as a learner, and learners do not answer this.
-    wait_for 60 has_lines 3 started compose exec -T cofre2 etcdctl member list
+# Runs the commands of a section of the manual, with this test's image and volumes.
+by_manual() { # HEADING
+    local commands
+    commands=$(awk -v heading="$1" '/^#/ { is_here = $0 == "## " heading }
+        is_here && /^    .*docker/' "$ROOT/docs/backups.md" |
+        sed "s/docker compose/compose/; s/ up / up --no-build /; s/cofre_data/${TAG}_data/g")
+    [ -n "$commands" ]
+    eval "$commands"
 }
 
-restored() {
-    is 1 "$(compose exec -T cofre3 etcdctl get /late --print-value-only)"
+is_backed_up() { # TEXT
+    compose --profile backup exec -T backup cofrectl backup fetch /backups /var/lib/cofre/state \
+        --identity - <<<"$COFRE_RESTORE_IDENTITY" || return 1
+    compose --profile backup exec -T backup grep -q "$1" /var/lib/cofre/state
+}
+
+@test "all data are lost twice: the manual's commands restore them, and backups go on" {
+    local round key=$BATS_TEST_TMPDIR/backup.key
+    export BACKUP_COMPRESS=true BACKUP_ENCRYPT_TO COFRE_RESTORE_IDENTITY
+    BACKUP_ENCRYPT_TO=$("$COFRECTL" backup keygen "$key")
+    by_manual "Make backups"
+    COFRE_RESTORE_IDENTITY=$(<"$key")
+    for round in 1 2; do
+        compose exec -T cofre1 etcdctl put "/round/$round" "written-$round"
+        wait_for 30 is_backed_up "written-$round"
+        by_manual "Restore after a total loss"
+        wait_for 60 has_lines "$round" written \
+            compose exec -T cofre3 etcdctl get --prefix /round/
+        has "$(compose logs 2>&1)" "has restored revision "
+        wait_for 60 said '.db.zst.age: revision .*, proved'
+    done
+    # cofre2 joins as a learner, and learners do not answer this.
+    wait_for 60 has_lines 3 started compose exec -T cofre2 etcdctl member list
 }
 
 # Every file that the services mount must exist.
@@ -140,7 +159,7 @@ files() {
 
 # Prints each value of a variable, once for each node.
 values() { # VARIABLE
-    jq -r --arg name "$1" '.services[] | select(.healthcheck) | .environment[$name]' config |
+    jq -r --arg name "$1" '.services[] | select(.healthcheck and .command[1] != "backup") | .environment[$name]' config |
         sort -u
 }
 
@@ -157,7 +176,7 @@ values() { # VARIABLE
         is revision "$(values ETCD_AUTO_COMPACTION_MODE)"
         is 5000 "$(values ETCD_AUTO_COMPACTION_RETENTION)"
         is warn "$(values ETCD_LOG_LEVEL)"
-        is "$(jq '[.services[] | select(.healthcheck)] | length' config)" \
+        is "$(jq '[.services[] | select(.healthcheck and .command[1] != "backup")] | length' config)" \
             "$(jq -r '.services[].volumes[]? | .source? // .' config | grep -c ^/srv/own)"
         is /backups "$(jq -r '.services.backup.command[3]' config)"
     done
@@ -170,6 +189,6 @@ values() { # VARIABLE
     for file in $(files | grep -v certificates); do
         echo "$file"
         compose -f "$file" --profile backup config --format json |
-            jq -e '[.services[] | select(.healthcheck)] | all(.networks | has("cofre"))'
+            jq -e '[.services[] | select(.healthcheck and .command[1] != "backup")] | all(.networks | has("cofre"))'
     done
 }

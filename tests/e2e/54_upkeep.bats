@@ -33,7 +33,7 @@ commands() { # HEADING
 
 @test "backups" {
     one_node
-    commands 'Make backups' >run
+    commands 'One backup' >run
     is 4 "$(wc -l <run)"
     run -0 bash -e run
     has "$output" "Saved backups/cofre-"

@@ -151,3 +151,18 @@ ended() { # NUMBER
     start 1 HostIP="$NET.1" COFRE_RESTORE="$DIR/backups@$before" TMPDIR=/nowhere
     wait_for 30 value 1 /then 2
 }
+
+@test "backups of two clusters: the node names both and waits" {
+    host_end 1
+    rm -rf "$DIR/1" "$DIR/1.log"
+    start 1 HostIP="$NET.1"
+    wait_for 30 on 1 put /other 1
+    on 1 backup save "$DIR/backups"
+    host_end 1
+    rm -rf "$DIR/1"
+    start 1 HostIP="$NET.1" COFRE_RESTORE="$DIR/backups"
+    wait_for 30 grep "name one of them: .*history-1n.* or .*history-2n" "$DIR/1.log"
+    "$COFRECTL" backup remove "$(grep -o "$DIR/backups/history-2n[0-9a-f]*" "$DIR/1.log")"
+    wait_for 30 value 1 /then 3
+    grep "has restored revision 4 (20" "$DIR/1.log"
+}

@@ -208,6 +208,33 @@ says() { # NUMBER TEXT: in the log of the service
     remove_all 1
 }
 
+is_backed_up() { # KEY TEXT
+    inside 1 cofrectl backup fetch /var/lib/cofre/backups /opt/state --identity "$1" || return 1
+    inside 1 grep -q "$2" /opt/state
+}
+
+@test "all data are lost twice: the encrypted backups of cofre-backup restore them" {
+    local round key=/var/lib/cofre/backup.key
+    install_package 1
+    inside 1 sh -c "printf '%s\n' BACKUP_ENCRYPT_TO=\$(cofrectl backup keygen $key) \
+        BACKUP_COMPRESS=true >/etc/default/cofre && chown cofre $key"
+    inside 1 systemctl enable --now cofre cofre-backup
+    inside 1 sh -c "printf '%s\n' COFRE_RESTORE=/var/lib/cofre/backups \
+        COFRE_RESTORE_IDENTITY=$key >>/etc/default/cofre"
+    for round in 1 2; do
+        inside 1 cofrectl put "round/$round" "written-$round"
+        wait_for 60 is_backed_up "$key" "written-$round"
+        inside 1 systemctl stop cofre
+        inside 1 rm -r /var/lib/cofre/data
+        inside 1 systemctl start cofre
+        wait_for 30 value 1 "round/$round" "written-$round"
+    done
+    value 1 round/1 written-1
+    says 1 "has restored revision 1000000003 (20"
+    remove_all 1
+    run ! inside 1 systemctl is-active cofre-backup
+}
+
 @test "the rpm: install, upgrade, remove" {
     local before
     command -v rpm >/dev/null || skip "no rpm here"

@@ -33,7 +33,7 @@ newest_revision() {
     ctl endpoint status -w json | jq '[.[].Status.header.revision] | max'
 }
 
-# Whether the depot has the state of this revision.
+# Whether the repository has the state of this revision.
 reaches() { # revision
     ctl backup fetch "$TO" "$DIR/reached.db" --at "$1"
 }
@@ -127,7 +127,7 @@ EOF
     ctl compact 4
     ctl put a 4
     follow
-    wait_for 30 grep "changes are compacted that the depot does not have" \
+    wait_for 30 grep "changes are compacted that the backups do not have" \
         "$DIR/service.log"
     ctl put a 5
     wait_for 30 reaches 6

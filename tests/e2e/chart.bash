@@ -23,6 +23,22 @@ render() { # FLAG...
     "$HELM" template t "$CHART" --namespace ns --kube-version 1.30.0 "$@"
 }
 
+# Starts an API server, in which `render --dry-run=server` finds the objects of api_has. The test
+# ends it by the file objects.pid in the current folder.
+api_objects_start() {
+    local port
+    port=$(free_port)
+    mkdir objects
+    /usr/bin/python3 "$ROOT/tests/e2e/api_objects.py" "$port" objects >objects.log 2>&1 3>&- &
+    echo $! >objects.pid
+    export KUBECONFIG=$PWD/kubeconfig HELM_KUBEAPISERVER=http://127.0.0.1:$port
+    wait_for 10 curl -s -o /dev/null "$HELM_KUBEAPISERVER"
+}
+
+api_has() { # KIND NAME FIELDS
+    echo "{\"apiVersion\": \"v1\", \"kind\": \"$1\", $3}" >"objects/$2.json"
+}
+
 # shellcheck disable=SC2154 # run sets them
 refuses() { # TEXT SETTING
     run render --set "$2"

@@ -6,7 +6,7 @@
 
 One writer makes all changes, so it knows each revision. It puts and deletes keys,
 and grants and revokes leases, as two users, and compacts the revisions that the
-depot has. Every change depends on the previous one, so a call without a response
+repository has. Every change depends on the previous one, so a call without a response
 can be repeated. The only revision without a call is that of the one lease that
 expires. FOLDER/model has a line for each revision. ENDPOINTS and COFRECTL are
 environment variables.
@@ -106,11 +106,11 @@ def cofrectl(*words):
 # ---- the writer ----
 
 class Writer:
-    def __init__(self, folder, seed, depot):
+    def __init__(self, folder, seed, repository):
         self.drawn = random.Random(seed)
         self.client = Client()
         self.model = open(os.path.join(folder, "model"), "w", buffering=1)
-        self.depot = depot
+        self.repository = repository
         self.number = 0  # number of the newest change
         self.leased = {}  # key: lease
         self.ending = None  # the only lease that may expire
@@ -195,8 +195,8 @@ class Writer:
             self.ended_at = time.time() + (10 if ttl == 1 else self.drawn.random())
 
     def compact(self):
-        """Compacts only revisions that the depot has."""
-        listed = cofrectl("backup", "list", self.depot, "-w", "json")
+        """Compacts only revisions that the repository has."""
+        listed = cofrectl("backup", "list", self.repository, "-w", "json")
         if listed.returncode:
             return
         known = max([b.get("each_second_until", 0) for b in json.loads(listed.stdout)] or [0])
@@ -208,8 +208,8 @@ class Writer:
                 assert "compacted" in str(refused), refused
 
 
-def write(folder, seed, depot):
-    writer = Writer(folder, seed, depot)
+def write(folder, seed, repository):
+    writer = Writer(folder, seed, repository)
     compact_at = time.time() + COMPACT_S
     while not os.path.exists(os.path.join(folder, "stop")):
         writer.write()
@@ -317,42 +317,42 @@ def check_history(model, oldest):
     return len(rows)
 
 
-def check(folder, seed, depot, count):
+def check(folder, seed, repository, count):
     model, client, drawn = Model(folder), Client(), random.Random(seed)
     refusal = cofrectl("undo", "--prefix", "app/", "--at", "1").stderr
     oldest = re.search(r"oldest state that can be had is revision (\d+)", refusal)
     assert oldest, refusal
     oldest = int(oldest.group(1))
     changes = check_history(model, oldest)
-    done = {"store": 0, "depot": 0}
+    done = {"store": 0, "repository": 0}
     for _ in range(int(count)):
-        source = drawn.choice(("store", "depot"))
+        source = drawn.choice(("store", "repository"))
         first = oldest if source == "store" else model.first
         second = drawn.randint(model.settled_s(first), int(model.all[-1][1]))
         is_time = drawn.random() < 0.5 and model.settled_s(first) < second
         revision = drawn.randint(first, model.last)
         got, latest = go_back(model, client, utc(second) if is_time else str(revision),
-                              ["--from", depot] if source == "depot" else [])
+                              ["--from", repository] if source == "repository" else [])
         if is_time:
             model.check_time(second, got, latest)
         assert is_time or got == revision, (got, revision)
         done[source] += 1
     assert min(done.values()) > 0, done
-    print(f"{done['store']} states from the store, {done['depot']} from the depot, "
+    print(f"{done['store']} states from the store, {done['repository']} from the repository, "
           f"{changes} changes of the history")
 
 
-def damage(folder, seed, depot, files):
+def damage(folder, seed, repository, files):
     """The error must name the damaged file, and all states that do not need it can
     still be restored."""
     model, client, drawn = Model(folder), Client(), random.Random(seed)
-    pieces = []
+    change_files = []
     for name in os.listdir(files):
-        match = re.fullmatch(r"changes-\w+-\w+-(\d+)-(\d+)\.gz", name)
+        match = re.fullmatch(r"changes-\w+-\w+-(\d+)-(\d+)-[\w-]+\.gz", name)
         first, last = map(int, match.groups()) if match else (0, 0)
         if model.first < first <= last <= model.last:
-            pieces.append((name, first, last))
-    name, first, last = drawn.choice(sorted(pieces))
+            change_files.append((name, first, last))
+    name, first, last = drawn.choice(sorted(change_files))
     path = os.path.join(files, name)
     with open(path, "rb") as file:
         whole = file.read()
@@ -361,18 +361,18 @@ def damage(folder, seed, depot, files):
         file.write(whole[:at] + bytes([whole[at] ^ 0x20]) + whole[at + 1:])
     outcomes = {"named": 0, "right": 0}
     for revision in [first - 1, last] + [drawn.randint(model.first, model.last) for _ in range(10)]:
-        words = ["undo", "--prefix", "app/", "--at", str(revision), "--from", depot]
+        words = ["undo", "--prefix", "app/", "--at", str(revision), "--from", repository]
         done = cofrectl(*words)
         if done.returncode:
             assert name in done.stderr and "damaged" in done.stderr, done.stderr
             assert revision >= first, f"{revision} does not need {name}"
             outcomes["named"] += 1
         else:
-            go_back(model, client, str(revision), ["--from", depot])
+            go_back(model, client, str(revision), ["--from", repository])
             outcomes["right"] += 1
     with open(path, "wb") as file:
         file.write(whole)
-    go_back(model, client, str(last), ["--from", depot])
+    go_back(model, client, str(last), ["--from", repository])
     assert min(outcomes.values()) > 0, outcomes
     print(f"{name} damaged: {outcomes['right']} states as they were, "
           f"{outcomes['named']} refused with its name")

@@ -4,8 +4,8 @@
  * be valid for signing; an error must become a line of text.
  */
 #include "backup/s3.h"
-#include "backup/depot.h"
 #include "backup/http.h"
+#include "backup/repository.h"
 #include "base/err.h"
 #include "fuzz.h"
 
@@ -29,14 +29,14 @@ int http_send(const struct http_request *r, struct buf *answer)
     return requests == 1 ? answer_status : 200;
 }
 
-static void on_name(void *ctx, const struct depot_file *f)
+static void on_name(void *ctx, const struct repository_file *f)
 {
     const char *name = f->name;
-    struct depot_backup b;
+    struct repository_backup b;
     CHECK(strchr(name, '/') == NULL);
     CHECK(*name == 0 ||
           memmem(answer_body.data, answer_body.size, name, strlen(name)));
-    if (depot_parse_name(name, &b)) {
+    if (repository_parse_name(name, &b)) {
         CHECK(strcmp(b.name, name) == 0);
     }
     *(size_t *)ctx += strlen(name);
@@ -45,13 +45,13 @@ static void on_name(void *ctx, const struct depot_file *f)
 static void run(struct slice input)
 {
     static void *s3;
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     size_t bytes = 0;
     if (s3 == NULL) {
         setenv("AWS_ENDPOINT_URL", "http://localhost:9000", 1);
         setenv("AWS_ACCESS_KEY_ID", "id", 1);
         setenv("AWS_SECRET_ACCESS_KEY", "secret", 1);
-        CHECK(depot_s3_open("s3://bucket/a b", &s3, &why) == 0);
+        CHECK(repository_s3_open("s3://bucket/a b", &s3, &why) == 0);
         ((struct s3 *)s3)->pause_us = 0;
     }
     answer_body = input;
@@ -59,13 +59,13 @@ static void run(struct slice input)
     requests = 0;
     /* A response with status 200 may contain an error. A request is repeated
      * after some errors, and then succeeds. */
-    int err = depot_s3_driver.list(s3, on_name, &bytes, &why);
+    int err = repository_s3_driver.list(s3, on_name, &bytes, &why);
     CHECK(err == 0 ? why.size == 0 : why.size > 0);
     CHECK(requests <= 2 && bytes <= input.size);
     answer_status = 403;
     requests = 0;
     buf_reset(&why, why.max);
-    err = depot_s3_driver.list(s3, on_name, &bytes, &why);
+    err = repository_s3_driver.list(s3, on_name, &bytes, &why);
     CHECK(err == 0 ? requests == 2 : requests == 1 && why.size > 0);
     buf_release(&why);
 }

@@ -23,7 +23,7 @@ systemd-tmpfiles --create cofre.conf
 
 %preun
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
-    systemctl --no-reload disable --now cofre
+    systemctl --no-reload disable --now cofre-backup cofre
 fi
 
 %postun
@@ -32,6 +32,7 @@ fi
 # /var/lib/cofre, also after a removal.
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
+    systemctl --no-block try-restart cofre-backup || true
     case $1,$(systemctl is-active cofre || true) in
     0,*) ;;
     *,active | *,activating) systemctl --no-block restart cofre ;;
@@ -42,6 +43,7 @@ fi
 /usr/bin/*
 /usr/lib/cofre
 /usr/lib/systemd/system/cofre.service
+/usr/lib/systemd/system/cofre-backup.service
 /usr/lib/sysusers.d/cofre.conf
 /usr/lib/tmpfiles.d/cofre.conf
 /usr/share/doc/cofre

@@ -34,7 +34,8 @@
 {{- end -}}
 
 {{/* The pod of a job that is a client of the cluster. Given a dict: context, name,
-command (a list), and, where needed, envFrom (a secret), claim and mountPath. */}}
+command (a list), and, where needed, envFrom (a secret), claim and mountPath,
+serviceAccountName, and healthPort. */}}
 {{- define "cofre.clientPod" -}}
 {{- $ := .context -}}
 {{- $hasSecret := include "cofre.hasSecret" $.Values.auth.client -}}
@@ -47,6 +48,9 @@ metadata:
     {{- merge $own (include "cofre.commonLabels" $ | fromYaml) | toYaml | nindent 4 }}
 spec:
   {{- with include "cofre.imagePullSecrets" $ }}{{ . | trim | nindent 2 }}{{ end }}
+  {{- with .serviceAccountName }}
+  serviceAccountName: {{ toYaml . }}
+  {{- end }}
   automountServiceAccountToken: false
   enableServiceLinks: false
   restartPolicy: {{ .restartPolicy | default "Never" }}
@@ -71,6 +75,10 @@ spec:
       envFrom:
         - secretRef: { name: {{ toYaml . }} }
       {{- end }}
+      {{- with .healthPort }}
+      readinessProbe:
+        httpGet: { path: /health, port: {{ . }} }
+      {{- end }}
       resources: {{- $.Values.backup.resources | default (merge (dict "requests" (dict "cpu" "50m" "memory" "64Mi")) ($.Values.resources | default dict)) | toYaml | nindent 8 }}
       {{- with include "cofre.containerSecurityContext" $ }}
       securityContext: {{- . | nindent 8 }}
@@ -84,7 +92,7 @@ spec:
         - { name: claim, mountPath: {{ .mountPath }} }
         {{- end }}
   volumes:
-    # Where a backup lies on its way to S3.
+    # Where a backup lies until it is encrypted or uploaded.
     - { name: tmp, emptyDir: {} }
     {{- if $hasSecret }}
     - name: client-certificates
@@ -115,8 +123,7 @@ spec:
 - { name: ETCD_WITNESS, value: {{ toYaml . }} }
 {{- end }}
 {{- if $start.enabled }}
-- name: COFRE_RESTORE
-  value: {{ ternary "" "/snapshot/" (hasPrefix "s3://" $start.snapshotFilename) }}{{ $start.snapshotFilename }}{{ with $start.at }}@{{ . }}{{ end }}
+{{ include "cofre.restoreEnvironment" . }}
 {{- end }}
 {{- if .Values.auth.rbac.create }}
 - name: COFRE_USERS

@@ -5,7 +5,10 @@
 {{- $own := printf "%s-backup" $name }}
 {{- $claim := ternary "" (.existingClaim | default $own) (ne .to "") }}
 {{- $job := include "cofre.cronJobName" (list $name "backup") }}
-{{- $pod := dict "context" $ "name" "backup" "claim" $claim "mountPath" "/backups" "envFrom" .existingSecret "command" (list "cofrectl" "backup" "save" (.to | default "/backups") "--keep" (toString .keep)) }}
+{{- $command := list "cofrectl" "backup" "save" (.to | default "/backups") "--keep" (toString .keep) }}
+{{- if .compress }}{{ $command = append $command "--compress" }}{{ end }}
+{{- range .encryptTo }}{{ $command = append $command (printf "--encrypt-to=%s" .) }}{{ end }}
+{{- $pod := dict "context" $ "name" "backup" "claim" $claim "mountPath" "/backups" "envFrom" .existingSecret "serviceAccountName" .serviceAccountName "command" $command }}
 {{- if eq $claim $own }}
 {{- $found := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $own }}
 apiVersion: v1
@@ -56,7 +59,7 @@ spec:
       app.kubernetes.io/name: cofre-backup
       app.kubernetes.io/instance: {{ toYaml $.Release.Name }}
   template:
-    {{- include "cofre.clientPod" (merge (dict "restartPolicy" "Always" "command" (concat $pod.command (list "--every" .every "--follow"))) $pod) | nindent 4 }}
+    {{- include "cofre.clientPod" (merge (dict "restartPolicy" "Always" "healthPort" 2382 "command" (concat $pod.command (list "--every" .every "--follow" "--metrics-port=2382"))) $pod) | nindent 4 }}
 {{- else }}
 apiVersion: batch/v1
 kind: CronJob

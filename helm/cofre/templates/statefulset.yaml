@@ -7,12 +7,14 @@
 {{- $probed := ternary "metrics" "client" (ne "" (include "cofre.hasMetricsPort" .)) }}
 {{- $folders := include "cofre.secretFolders" . | trim }}
 {{- $start := .Values.startFromSnapshot }}
+{{- $byJob := include "cofre.isRestoredByJob" . }}
+{{- $mountsBackups := and $start.enabled $start.existingClaim (not $byJob) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ toYaml $name }}
   labels: {{- include "cofre.labels" . | nindent 4 }}
-  {{- include "cofre.annotations" (list . dict) }}
+  {{- include "cofre.annotations" (list . (ternary (dict "cofre/restored-by-job" "true") dict (ne $byJob ""))) }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "cofre.peersService" . | toYaml }}
@@ -161,7 +163,7 @@ spec:
             {{- $side := splitList " " . | first }}
             - { name: {{ $side }}-certificates, mountPath: /certificates/{{ $side }}, readOnly: true }
             {{- end }}
-            {{- if and $start.enabled $start.existingClaim }}
+            {{- if $mountsBackups }}
             - { name: snapshot, mountPath: /snapshot, readOnly: true }
             {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
@@ -183,7 +185,7 @@ spec:
         - name: {{ first $words }}-certificates
           secret: { secretName: {{ last $words | toYaml }}, defaultMode: 0440 }
         {{- end }}
-        {{- if and $start.enabled $start.existingClaim }}
+        {{- if $mountsBackups }}
         - name: snapshot
           persistentVolumeClaim: { claimName: {{ toYaml $start.existingClaim }}, readOnly: true }
         {{- end }}
@@ -201,14 +203,7 @@ spec:
         annotations: {{- toYaml . | nindent 10 }}
         {{- end }}
       spec:
-        accessModes: {{- toYaml .accessModes | nindent 10 }}
         {{- $claims := dig "spec" "volumeClaimTemplates" list $set }}
-        {{- with include "cofre.storageClass" (list $ .storageClass (get (first $claims | default dict) "spec")) }}{{ . | trim | nindent 8 }}{{ end }}
-        {{- with .selector }}
-        selector: {{- toYaml . | nindent 10 }}
-        {{- end }}
-        resources:
-          requests:
-            storage: {{ .size }}
+        {{- include "cofre.dataClaim" (list $ (get (first $claims | default dict) "spec")) | nindent 8 }}
   {{- end }}
   {{- end }}

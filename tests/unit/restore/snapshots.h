@@ -12,7 +12,7 @@
 struct row {
     const char *bucket; /* rows are in order of their buckets' names */
     uint8_t key[600];
-    size_t key_size;
+    size_t key_size; /* 0: no record, only its bucket */
     const char *value;
     size_t value_size;
 };
@@ -56,6 +56,9 @@ static inline int made_record(void *ctx, struct slice *ret_key,
         return ERR_NOT_FOUND;
     }
     const struct row *r = &m->rows[m->next++];
+    if (r->key_size == 0) {
+        return made_record(ctx, ret_key, ret_value);
+    }
     *ret_key = slice_of(r->key, r->key_size);
     *ret_value = slice_of(r->value, r->value_size);
     return 0;
@@ -66,18 +69,24 @@ static inline int to_file(void *ctx, struct slice bytes)
     return fwrite(bytes.data, 1, bytes.size, ctx) == bytes.size ? 0 : ERR_IO;
 }
 
-static inline void make_snapshot(const char *path, const struct row *rows,
-                                 size_t count)
+/* Closes the file. */
+static inline void write_snapshot(FILE *f, const struct row *rows, size_t count)
 {
     struct made m = {rows, count, 0, ""};
     const struct snapshot_source source = {made_rewind, made_bucket,
                                            made_record, &m};
     uint64_t bytes;
-    FILE *f = fopen(path, "w");
+
     const struct snapshot_sink sink = {to_file, f};
     assert_int_equal(snapshot_measure(&source, &bytes), 0);
     assert_int_equal(snapshot_write(&source, bytes, &sink), 0);
     assert_int_equal(fclose(f), 0);
+}
+
+static inline void make_snapshot(const char *path, const struct row *rows,
+                                 size_t count)
+{
+    write_snapshot(fopen(path, "w"), rows, count);
 }
 
 static inline struct row text_row(const char *bucket, const char *key,

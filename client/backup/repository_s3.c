@@ -1,15 +1,15 @@
-/* The driver for depots in an S3 bucket. */
+/* The driver for repositories in an S3 bucket. */
 #include <stdlib.h>
 
 #include "base/err.h"
-#include "depot.h"
+#include "repository.h"
 #include "s3.h"
 
 enum {
     PAGES_MAX = 10000, /* pages of a listing, of 1,000 objects each */
 };
 
-static char *depot_s3_list_path(const struct s3 *s, struct slice more)
+static char *repository_s3_list_path(const struct s3 *s, struct slice more)
 {
     struct buf url = BUF_INIT(1 << 16);
     char *token = s3_plain_text(more);
@@ -25,12 +25,12 @@ static char *depot_s3_list_path(const struct s3 *s, struct slice more)
     return buf_detach_text(&url);
 }
 
-/* Calls `add` for each object of a ListObjectsV2 response. Names in a depot
- * have no character that XML escapes, so keys need no decoding. */
-static void depot_s3_add_objects(struct slice answer,
-                                 void (*add)(void *depot_s3_list,
-                                             const struct depot_file *f),
-                                 void *to)
+/* Calls `add` for each object of a ListObjectsV2 response. Names in a
+ * repository have no character that XML escapes, so keys need no decoding. */
+static void repository_s3_add_objects(
+    struct slice answer,
+    void (*add)(void *repository_s3_list, const struct repository_file *f),
+    void *to)
 {
     struct slice object, key, size, date;
     while (s3_next_element(&answer, "Contents", &object)) {
@@ -42,7 +42,7 @@ static void depot_s3_add_objects(struct slice answer,
             const char *name = slash ? slash + 1 : (const char *)key.data;
             char *copy = strndup(name, (size_t)(end - name));
             bool has_date = s3_next_element(&all, "LastModified", &date);
-            add(to, &(struct depot_file){
+            add(to, &(struct repository_file){
                         copy, strtoull((const char *)size.data, NULL, 10),
                         has_date ? s3_time(date) : 0});
             free(copy);
@@ -50,10 +50,10 @@ static void depot_s3_add_objects(struct slice answer,
     }
 }
 
-static int depot_s3_list(void *ctx,
-                         void (*add)(void *depot_s3_list,
-                                     const struct depot_file *f),
-                         void *to, struct buf *why)
+static int repository_s3_list(void *ctx,
+                              void (*add)(void *repository_s3_list,
+                                          const struct repository_file *f),
+                              void *to, struct buf *why)
 {
     struct s3 *s = ctx;
     struct buf answer = BUF_INIT(S3_ANSWER_MAX), last = BUF_INIT(S3_ANSWER_MAX);
@@ -69,12 +69,12 @@ static int depot_s3_list(void *ctx,
             break;
         }
         struct http_request r = {.method = "GET"};
-        err = s3_send(s, &r, depot_s3_list_path(s, more), S3_EMPTY_SHA256, NULL,
-                      &answer, why);
+        err = s3_send(s, &r, repository_s3_list_path(s, more), S3_EMPTY_SHA256,
+                      NULL, &answer, why);
         if (err) {
             break;
         }
-        depot_s3_add_objects(buf_slice(&answer), add, to);
+        repository_s3_add_objects(buf_slice(&answer), add, to);
         /* `more` points into the page it was read from: keep that page until
          * the next request is sent. */
         struct buf page = answer;
@@ -89,22 +89,22 @@ static int depot_s3_list(void *ctx,
     return err;
 }
 
-static int depot_s3_put(void *ctx, const char *name, const char *path,
-                        struct buf *why)
+static int repository_s3_put(void *ctx, const char *name, const char *path,
+                             struct buf *why)
 {
     return s3_upload(ctx, name, path, why);
 }
 
 static int put_stream(void *ctx, const char *name, int fd,
                       int (*finish)(void *finish_ctx, const char *sum,
-                                    struct buf *why),
+                                    uint64_t size, struct buf *why),
                       void *finish_ctx, struct buf *why)
 {
     return s3_upload_stream(ctx, name, fd, finish, finish_ctx, why);
 }
 
-static int depot_s3_get(void *ctx, const char *name, FILE *into,
-                        struct buf *why)
+static int repository_s3_get(void *ctx, const char *name, FILE *into,
+                             struct buf *why)
 {
     struct buf answer = BUF_INIT(S3_ANSWER_MAX);
     struct http_request r = {.method = "GET", .into = into};
@@ -116,7 +116,8 @@ static int depot_s3_get(void *ctx, const char *name, FILE *into,
 
 /* In a bucket with versioning DELETE only adds a delete marker, and the old
  * version still takes space. */
-static void depot_s3_report_versioning(struct s3 *s, struct buf *delete_marker)
+static void repository_s3_report_versioning(struct s3 *s,
+                                            struct buf *delete_marker)
 {
     if (!s->is_versioning_reported &&
         strcmp(buf_text(delete_marker), "true") == 0) {
@@ -128,7 +129,7 @@ static void depot_s3_report_versioning(struct s3 *s, struct buf *delete_marker)
     }
 }
 
-static int depot_s3_remove(void *ctx, const char *name, struct buf *why)
+static int repository_s3_remove(void *ctx, const char *name, struct buf *why)
 {
     struct buf answer = BUF_INIT(S3_ANSWER_MAX);
     struct buf delete_marker = BUF_INIT(64);
@@ -145,14 +146,14 @@ static int depot_s3_remove(void *ctx, const char *name, struct buf *why)
     } else {
         buf_append_slice(why, buf_slice(&reason));
     }
-    depot_s3_report_versioning(ctx, &delete_marker);
+    repository_s3_report_versioning(ctx, &delete_marker);
     buf_release(&delete_marker);
     buf_release(&reason);
     buf_release(&answer);
     return err;
 }
 
-int depot_s3_open(const char *url, void **ret_ctx, struct buf *why)
+int repository_s3_open(const char *url, void **ret_ctx, struct buf *why)
 {
     struct s3 *s;
     int err = s3_open(url, &s, why);
@@ -160,14 +161,14 @@ int depot_s3_open(const char *url, void **ret_ctx, struct buf *why)
     return err;
 }
 
-static int depot_s3_abort_uploads(void *ctx, const char *name, time_t before,
-                                  struct buf *why)
+static int repository_s3_abort_uploads(void *ctx, const char *name,
+                                       time_t before, struct buf *why)
 {
-    return s3_abort_uploads(ctx, name ? name : DEPOT_NAME_BEGIN,
+    return s3_abort_uploads(ctx, name ? name : REPOSITORY_NAME_BEGIN,
                             name ? 0 : before, why);
 }
 
-static void depot_s3_hurry(void *ctx, bool is_hurried)
+static void repository_s3_hurry(void *ctx, bool is_hurried)
 {
     struct s3 *s = ctx;
     s->is_hurried = is_hurried;
@@ -178,13 +179,13 @@ static void close_s3(void *ctx)
     s3_close(ctx);
 }
 
-const struct depot_driver depot_s3_driver = {
-    .list = depot_s3_list,
-    .put = depot_s3_put,
+const struct repository_driver repository_s3_driver = {
+    .list = repository_s3_list,
+    .put = repository_s3_put,
     .put_stream = put_stream,
-    .get = depot_s3_get,
-    .remove = depot_s3_remove,
-    .abort_uploads = depot_s3_abort_uploads,
-    .hurry = depot_s3_hurry,
+    .get = repository_s3_get,
+    .remove = repository_s3_remove,
+    .abort_uploads = repository_s3_abort_uploads,
+    .hurry = repository_s3_hurry,
     .close = close_s3,
 };

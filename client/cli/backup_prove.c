@@ -35,13 +35,13 @@ enum { NO_PROGRAM = 127 }; /* exit status: cofre was not found */
 _Noreturn static void become_node(pid_t parent)
 {
     char *const words[] = {"cofre",
-                           "--name=drill",
+                           "--name=prove",
                            "--data-dir=data",
                            "--listen-client-urls=unix://c",
                            "--advertise-client-urls=unix://c",
                            "--listen-peer-urls=unix://p",
                            "--initial-advertise-peer-urls=unix://p",
-                           "--initial-cluster=drill=unix://p",
+                           "--initial-cluster=prove=unix://p",
                            NULL};
     char path[4096];
     const char *search = getenv("PATH");
@@ -94,11 +94,11 @@ static void append_log(struct buf *out)
 /* ---- queries ---- */
 
 /* Returns the node's revision; -1: it has no leader yet. */
-static int64_t backup_drill_query_revision(void)
+static int64_t backup_prove_query_revision(void)
 {
     struct buf text = BUF_INIT(ANSWER_MAX);
     struct http_request r = {
-        .method = "GET", .url = "http://drill/metrics", .socket = "c"};
+        .method = "GET", .url = "http://prove/metrics", .socket = "c"};
     int64_t revision = -1;
     if (http_send(&r, &text) == 200 &&
         cli_metric(buf_text(&text), "etcd_server_has_leader") > 0) {
@@ -111,7 +111,7 @@ static int64_t backup_drill_query_revision(void)
 
 /* Counts the node's keys at a revision. Sets -1 if authentication is enabled
  * and the flags name no user who may read all keys. */
-static int backup_drill_query_count(struct cli *x, int64_t revision,
+static int backup_prove_query_count(struct cli *x, int64_t revision,
                                     int64_t *ret_count, struct buf *why)
 {
     static uint8_t zero[1];
@@ -139,13 +139,13 @@ static int backup_drill_query_count(struct cli *x, int64_t revision,
     return code == COFRE_OK || needs_user ? 0 : ERR_CORRUPT;
 }
 
-static int backup_drill_query_hash(int64_t revision, uint32_t *ret_hash,
+static int backup_prove_query_hash(int64_t revision, uint32_t *ret_hash,
                                    struct buf *why)
 {
     struct buf answer = BUF_INIT(ANSWER_MAX);
     char *body = mem_printf("{\"revision\":%" PRId64 "}", revision);
     struct http_request r = {.method = "GET",
-                             .url = "http://drill/members/hashkv",
+                             .url = "http://prove/members/hashkv",
                              .socket = "p",
                              .body = slice_str(body)};
     int status = http_send(&r, &answer);
@@ -173,7 +173,7 @@ static int await_leader(pid_t node, int64_t *ret_revision, struct buf *why)
     siginfo_t end = {0};
     clock_gettime(CLOCK_MONOTONIC, &begin);
     do {
-        *ret_revision = backup_drill_query_revision();
+        *ret_revision = backup_prove_query_revision();
         if (*ret_revision >= 0) {
             return 0;
         }
@@ -197,7 +197,7 @@ static int await_leader(pid_t node, int64_t *ret_revision, struct buf *why)
 
 /* Compares at the backup's revision, because leases that expire during the test
  * delete keys at later revisions. */
-static int backup_drill_compare(struct cli *x, const struct backup_facts *f,
+static int backup_prove_compare(struct cli *x, const struct backup_facts *f,
                                 int64_t revision, int64_t *ret_count,
                                 struct buf *why)
 {
@@ -210,8 +210,8 @@ static int backup_drill_compare(struct cli *x, const struct backup_facts *f,
                    f->revision, revision);
         return ERR_CORRUPT;
     }
-    if ((err = backup_drill_query_hash(f->revision, &hash, why)) != 0 ||
-        (err = backup_drill_query_count(x, f->revision, ret_count, why)) != 0) {
+    if ((err = backup_prove_query_hash(f->revision, &hash, why)) != 0 ||
+        (err = backup_prove_query_count(x, f->revision, ret_count, why)) != 0) {
         return err;
     }
     if (hash != f->hash) {
@@ -246,7 +246,7 @@ static int start_and_compare(struct cli *x, struct backup_facts *f,
     scratch_child(node);
     int err = await_leader(node, &revision, why);
     if (!err) {
-        err = backup_drill_compare(x, f, revision, &count, why);
+        err = backup_prove_compare(x, f, revision, &count, why);
     }
     f->is_counted = count >= 0;
     scratch_child(0);
@@ -269,19 +269,19 @@ static int read_facts(const char *path, struct backup_facts *ret,
         return err;
     }
     ret->revision = status.revision;
-    ret->key_count = status.key_count;
+    ret->key_count = status.key_count - (status.bump_revision > 0);
     ret->hash = hash.hash;
     return 0;
 }
 
-int backup_drill(struct cli *x, const char *path, struct backup_facts *ret,
+int backup_prove(struct cli *x, const char *path, struct backup_facts *ret,
                  struct buf *why)
 {
     struct restore_options o = {.snapshot = path,
                                 .data_dir = "data",
-                                .name = "drill",
-                                .initial_cluster = "drill=unix://p",
-                                .token = "drill",
+                                .name = "prove",
+                                .initial_cluster = "prove=unix://p",
+                                .token = "prove",
                                 .advertise_peer_urls = "unix://p"};
     /* Socket paths are limited to 107 bytes: change to the directory and use
      * relative paths. */

@@ -1,7 +1,8 @@
 /*
  * Restoration of past states. A model writes and deletes keys, some with
- * leases, for hours of simulated time, and the changes are saved to a depot as
- * from a cluster. The state restored for any second must equal the model's.
+ * leases, for hours of simulated time, and the changes are saved to a
+ * repository as from a cluster. The state restored for any second must equal
+ * the model's.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,9 +10,9 @@
 
 #include "../restore/snapshots.h"
 
-#include "backup/moment.h"
-#include "backup/pieces.h"
-#include "backup/thin.h"
+#include "backup/change_writer.h"
+#include "backup/recovery.h"
+#include "backup/retention.h"
 #include "base/mem.h"
 #include "base/rng.h"
 
@@ -27,7 +28,7 @@ struct model {
 };
 
 static struct rng rng;
-static struct depot *depot;
+static struct repository *repository;
 static struct buf why;
 /* the state after each revision, from FIRST_REVISION on */
 static struct model *past;
@@ -40,16 +41,16 @@ static int draw(int n)
 
 static int setup(void **state)
 {
-    buf_init(&why, DEPOT_WHY_MAX);
-    return system("rm -rf depot") == 0 &&
-                   depot_open("depot", true, &depot, &why) == 0
+    buf_init(&why, REPOSITORY_WHY_MAX);
+    return system("rm -rf repository") == 0 &&
+                   repository_open("repository", true, &repository, &why) == 0
                ? 0
                : -1;
 }
 
 static int teardown(void **state)
 {
-    depot_close(depot);
+    repository_close(repository);
     buf_release(&why);
     free(past);
     past = NULL;
@@ -65,7 +66,7 @@ static void keep_past(const struct model *m)
 
 /* ---- the cluster ---- */
 
-static void tell(struct pieces *p, const struct model *m, int key,
+static void tell(struct change_writer *p, const struct model *m, int key,
                  bool is_delete)
 {
     char name[8], value[16];
@@ -84,11 +85,11 @@ static void tell(struct pieces *p, const struct model *m, int key,
         kv.version = m->keys[key].version;
         kv.lease = m->keys[key].lease;
     }
-    pieces_take(p, &event);
+    change_writer_take(p, &event);
 }
 
 /* One revision: a few keys are written or deleted. */
-static void change(struct model *m, struct pieces *p)
+static void change(struct model *m, struct change_writer *p)
 {
     int first = draw(KEYS), count = 1 + draw(3);
     m->revision++;
@@ -109,13 +110,14 @@ static void change(struct model *m, struct pieces *p)
     keep_past(m);
 }
 
-static void store(struct pieces *p, const struct model *m, struct times *times)
+static void store(struct change_writer *p, const struct model *m,
+                  struct times *times)
 {
     int64_t ttl_s[1000];
     for (size_t i = 0; i < p->lease_count; i++) {
         ttl_s[i] = 10 + p->leases[i];
     }
-    assert_int_equal(pieces_store(p, m->now_s, times, ttl_s, &why), 0);
+    assert_int_equal(change_writer_store(p, m->now_s, times, ttl_s, &why), 0);
     times_release(times);
     times_init(times);
 }
@@ -180,25 +182,26 @@ static void is_state(const char *snapshot, const struct model *m)
     }
 }
 
-static int find(const struct at *at, struct moment *m, struct depot_list *list)
+static int find(const struct at *at, struct recovery_point *m,
+                struct repository_list *list)
 {
     buf_reset(&why, why.max);
-    assert_int_equal(depot_list(depot, list, &why), 0);
-    return moment_find(depot, list, at, m, &why);
+    assert_int_equal(repository_list(repository, list, &why), 0);
+    return recovery_find(repository, list, at, m, &why);
 }
 
 static void has_state(const struct at *at, const struct model *expected)
 {
-    struct depot_list list;
-    struct moment m;
+    struct repository_list list;
+    struct recovery_point m;
     assert_int_equal(find(at, &m, &list), 0);
     assert_int_equal(m.revision, expected->revision);
     assert_int_equal(m.revision_latest, expected->revision);
     FILE *copy = open_copy();
-    assert_int_equal(moment_fetch(depot, &list, &m, copy, &why), 0);
+    assert_int_equal(recovery_fetch(repository, &list, &m, copy, &why), 0);
     fclose(copy);
     is_state("copy.db", expected);
-    depot_list_release(&list);
+    repository_list_release(&list);
 }
 
 /* The state of the model when the second `at_s` began. */
@@ -213,11 +216,11 @@ static const struct model *model_at(int64_t at_s)
 
 static void is_refused(const struct at *at, const char *text)
 {
-    struct depot_list list;
-    struct moment m;
+    struct repository_list list;
+    struct recovery_point m;
     assert_int_equal(find(at, &m, &list), ERR_NOT_FOUND);
     assert_non_null(strstr(buf_text(&why), text));
-    depot_list_release(&list);
+    repository_list_release(&list);
 }
 
 /* ---- full backups ---- */
@@ -236,34 +239,34 @@ static void save_first(int64_t time)
          .value_size = 4},
         number_row("consistent_index", 4711, bytes),
     };
-    struct depot_backup b = {.time = time, .revision = 1};
+    struct repository_backup b = {.time = time, .revision = 1};
     make_snapshot("copy.db", rows, 3);
-    assert_int_equal(depot_store(depot, "copy.db", &b, &why), 0);
+    assert_int_equal(repository_store(repository, "copy.db", &b, &why), 0);
 }
 
 static void save_next(const struct model *m)
 {
-    struct depot_list list;
-    struct moment at;
-    struct depot_backup b = {.time = m->now_s, .revision = m->revision};
+    struct repository_list list;
+    struct recovery_point at;
+    struct repository_backup b = {.time = m->now_s, .revision = m->revision};
     assert_int_equal(find(&(struct at){AT_REVISION, m->revision}, &at, &list),
                      0);
     FILE *copy = open_copy();
-    assert_int_equal(moment_fetch(depot, &list, &at, copy, &why), 0);
+    assert_int_equal(recovery_fetch(repository, &list, &at, copy, &why), 0);
     fclose(copy);
-    assert_int_equal(depot_store(depot, "copy.db", &b, &why), 0);
-    depot_list_release(&list);
+    assert_int_equal(repository_store(repository, "copy.db", &b, &why), 0);
+    repository_list_release(&list);
 }
 
 /* Several hours with bursts of changes, restarts of the follower, and a full
  * backup every hour. */
-static void live(struct model *m, struct pieces *p)
+static void live(struct model *m, struct change_writer *p)
 {
     struct times times;
     times_init(&times);
     save_first(m->now_s);
     keep_past(m);
-    pieces_begin(p, m->now_s, m->now_s, m->revision);
+    change_writer_begin(p, m->now_s, m->now_s, m->revision);
     int64_t saved_s = m->now_s;
     for (int i = 0; i < STEPS; i++) {
         int64_t at_s = m->now_s;
@@ -279,7 +282,7 @@ static void live(struct model *m, struct pieces *p)
         }
         if (draw(300) == 0) {
             store(p, m, &times);
-            pieces_begin(p, p->chain, p->until, p->last);
+            change_writer_begin(p, p->chain, p->until, p->last);
         }
         if (m->now_s - saved_s > 3600) {
             store(p, m, &times);
@@ -287,7 +290,7 @@ static void live(struct model *m, struct pieces *p)
             saved_s = m->now_s;
         }
     }
-    m->now_s += 60; /* stores an empty piece */
+    m->now_s += 60; /* stores an empty change file */
     store(p, m, &times);
     times_release(&times);
 }
@@ -295,9 +298,9 @@ static void live(struct model *m, struct pieces *p)
 static void any_second(void **state)
 {
     struct model m = {.revision = FIRST_REVISION, .now_s = START_S};
-    struct pieces p;
+    struct change_writer p;
     rng.state = 7;
-    pieces_init(&p, depot);
+    change_writer_init(&p, repository);
     live(&m, &p);
     for (int i = 0; i < 200; i++) {
         int64_t at_s = START_S + 1 + draw((int)(m.now_s - START_S));
@@ -310,20 +313,20 @@ static void any_second(void **state)
     is_refused(&(struct at){AT_TIME, START_S - 1}, "each second from");
     is_refused(&(struct at){AT_TIME, m.now_s + 1}, "each second from");
     is_refused(&(struct at){AT_REVISION, m.revision + 1}, "revisions 1 to");
-    pieces_release(&p);
+    change_writer_release(&p);
 }
 
 /* ---- damaged and missing files ---- */
 
-/* Ten consecutive pieces of ten seconds, each with a change. */
-static void ten_pieces(struct model *m, struct pieces *p)
+/* Ten consecutive change files of ten seconds, each with a change. */
+static void ten_files(struct model *m, struct change_writer *p)
 {
     struct times times;
     times_init(&times);
-    pieces_init(p, depot);
+    change_writer_init(p, repository);
     save_first(m->now_s);
     keep_past(m);
-    pieces_begin(p, m->now_s, m->now_s, m->revision);
+    change_writer_begin(p, m->now_s, m->now_s, m->revision);
     for (int i = 0; i < 10; i++) {
         change(m, p);
         times_add(&times, m->revision, m->now_s + 5, m->now_s + 5);
@@ -334,26 +337,26 @@ static void ten_pieces(struct model *m, struct pieces *p)
     times_release(&times);
 }
 
-static char *nth_piece(size_t n)
+static char *nth_file(size_t n)
 {
-    struct depot_list list;
-    assert_int_equal(depot_list(depot, &list, &why), 0);
-    assert_true(n < list.piece_count);
-    char *path = mem_printf("depot/%s", list.pieces[n].name);
-    depot_list_release(&list);
+    struct repository_list list;
+    assert_int_equal(repository_list(repository, &list, &why), 0);
+    assert_true(n < list.change_count);
+    char *path = mem_printf("repository/%s", list.changes[n].name);
+    repository_list_release(&list);
     return path;
 }
 
-/* The error names the damaged piece, and states that do not need this piece can
- * be restored. */
-static void damaged_piece(void **state)
+/* The error names the damaged change file, and states that do not need this
+ * change file can be restored. */
+static void damaged_file(void **state)
 {
     struct model m = {.revision = FIRST_REVISION, .now_s = START_S};
-    struct pieces p;
-    struct depot_list list;
-    struct moment at;
-    ten_pieces(&m, &p);
-    char *path = nth_piece(5);
+    struct change_writer p;
+    struct repository_list list;
+    struct recovery_point at;
+    ten_files(&m, &p);
+    char *path = nth_file(5);
     FILE *f = fopen(path, "r+");
     assert_int_equal(fseek(f, -9, SEEK_END), 0);
     int c = fgetc(f);
@@ -363,27 +366,29 @@ static void damaged_piece(void **state)
     has_state(&(struct at){AT_TIME, START_S + 50}, model_at(START_S + 50));
     assert_int_equal(find(&(struct at){AT_REVISION, 9}, &at, &list), 0);
     FILE *copy = open_copy();
-    assert_int_equal(moment_fetch(depot, &list, &at, copy, &why), ERR_CORRUPT);
+    assert_int_equal(recovery_fetch(repository, &list, &at, copy, &why),
+                     ERR_CORRUPT);
     assert_non_null(strstr(buf_text(&why), path));
     fclose(copy);
-    depot_list_release(&list);
+    repository_list_release(&list);
     free(path);
-    pieces_release(&p);
+    change_writer_release(&p);
 }
 
-/* No state after a missing piece can be restored, and the error names the gap.
+/* No state after a missing change file can be restored, and the error names the
+ * gap.
  */
-static void lost_piece(void **state)
+static void lost_file(void **state)
 {
     struct model m = {.revision = FIRST_REVISION, .now_s = START_S};
-    struct pieces p;
-    ten_pieces(&m, &p);
-    char *path = nth_piece(5);
+    struct change_writer p;
+    ten_files(&m, &p);
+    char *path = nth_file(5);
     assert_int_equal(unlink(path), 0);
     free(path);
     has_state(&(struct at){AT_TIME, START_S + 50}, model_at(START_S + 50));
     is_refused(&(struct at){AT_TIME, START_S + 70}, "(revisions 1 to 6)");
-    pieces_release(&p);
+    change_writer_release(&p);
 }
 
 /* The cluster was restored from its first backup and writes other changes under
@@ -391,46 +396,47 @@ static void lost_piece(void **state)
 static void another_line(void **state)
 {
     struct model old = {.revision = FIRST_REVISION, .now_s = START_S}, new;
-    struct pieces p;
+    struct change_writer p;
     new = old;
-    ten_pieces(&old, &p);
-    pieces_release(&p);
+    ten_files(&old, &p);
+    change_writer_release(&p);
     const struct model then = *model_at(START_S + 70);
     past_count = 0;
     new.now_s = START_S + 1000;
-    ten_pieces(&new, &p);
+    ten_files(&new, &p);
     has_state(&(struct at){AT_TIME, START_S + 70}, &then);
     has_state(&(struct at){AT_TIME, START_S + 1070}, model_at(START_S + 1070));
     is_refused(&(struct at){AT_TIME, START_S + 500}, ", and from ");
-    pieces_release(&p);
+    change_writer_release(&p);
 }
 
 /* ---- deletion of old backups ---- */
 
 static void thin(int64_t keep, int64_t keep_s, int64_t now_s)
 {
-    struct depot_list list;
-    assert_int_equal(depot_list(depot, &list, &why), 0);
-    thin_choose(&list, &(struct thin_rule){keep, keep_s, now_s, "none"});
+    struct repository_list list;
+    assert_int_equal(repository_list(repository, &list, &why), 0);
+    retention_choose(&list,
+                     &(struct retention_rule){keep, keep_s, now_s, "none"});
     for (size_t i = 0; i < list.count; i++) {
         if (list.all[i].is_expired) {
-            depot_remove(depot, list.all[i].name, &why);
+            repository_remove(repository, list.all[i].name, &why);
         }
     }
-    for (size_t i = 0; i < list.piece_count; i++) {
-        if (list.pieces[i].is_expired) {
-            depot_remove_piece(depot, list.pieces[i].name, &why);
+    for (size_t i = 0; i < list.change_count; i++) {
+        if (list.changes[i].is_expired) {
+            repository_remove_changes(repository, list.changes[i].name, &why);
         }
     }
-    depot_list_release(&list);
+    repository_list_release(&list);
 }
 
 static size_t backup_count(void)
 {
-    struct depot_list list;
-    assert_int_equal(depot_list(depot, &list, &why), 0);
+    struct repository_list list;
+    assert_int_equal(repository_list(repository, &list, &why), 0);
     size_t count = list.count;
-    depot_list_release(&list);
+    repository_list_release(&list);
     return count;
 }
 
@@ -439,9 +445,9 @@ static void thinned(void **state)
 {
     enum { KEPT_S = 3600 };
     struct model m = {.revision = FIRST_REVISION, .now_s = START_S};
-    struct pieces p;
+    struct change_writer p;
     rng.state = 11;
-    pieces_init(&p, depot);
+    change_writer_init(&p, repository);
     live(&m, &p);
     size_t before = backup_count();
     thin(0, m.now_s - START_S, m.now_s);
@@ -455,16 +461,16 @@ static void thinned(void **state)
     thin(1, 0, m.now_s);
     assert_int_equal(backup_count(), 1);
     is_refused(&(struct at){AT_TIME, START_S + 10}, "each second from");
-    pieces_release(&p);
+    change_writer_release(&p);
 }
 
 /* Some days later one backup per day remains, and the newest one. */
 static void one_a_day(void **state)
 {
     struct model m = {.revision = FIRST_REVISION, .now_s = START_S};
-    struct pieces p;
+    struct change_writer p;
     rng.state = 13;
-    pieces_init(&p, depot);
+    change_writer_init(&p, repository);
     live(&m, &p);
     assert_true(backup_count() > 2);
     thin(0, 30 * 24 * 3600, m.now_s + 3 * 24 * 3600);
@@ -473,7 +479,7 @@ static void one_a_day(void **state)
         int64_t at_s = START_S + 1 + draw((int)(m.now_s - START_S));
         has_state(&(struct at){AT_TIME, at_s}, model_at(at_s));
     }
-    pieces_release(&p);
+    change_writer_release(&p);
 }
 
 static void names(void **state)
@@ -487,9 +493,9 @@ static void names(void **state)
         "changes-",
         "",
     };
-    struct changes_piece p = {
+    struct change_file p = {
         .chain = START_S, .until = START_S + 9, .first = 4712, .last = 4711};
-    struct changes_piece again;
+    struct change_file again;
     changes_make_name(&p);
     assert_true(changes_parse_name(p.name, &again));
     assert_int_equal(again.chain, p.chain);
@@ -505,8 +511,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(any_second, setup, teardown),
-        cmocka_unit_test_setup_teardown(damaged_piece, setup, teardown),
-        cmocka_unit_test_setup_teardown(lost_piece, setup, teardown),
+        cmocka_unit_test_setup_teardown(damaged_file, setup, teardown),
+        cmocka_unit_test_setup_teardown(lost_file, setup, teardown),
         cmocka_unit_test_setup_teardown(another_line, setup, teardown),
         cmocka_unit_test_setup_teardown(thinned, setup, teardown),
         cmocka_unit_test_setup_teardown(one_a_day, setup, teardown),

@@ -1,4 +1,4 @@
-/* The driver for depots in a directory. */
+/* The driver for repositories in a directory. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -10,14 +10,14 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/pace.h"
-#include "depot.h"
+#include "repository.h"
 
 struct folder {
     char *path;
 };
 
-static int depot_folder_explain(const char *path, const char *name,
-                                struct buf *why)
+static int repository_folder_explain(const char *path, const char *name,
+                                     struct buf *why)
 {
     int number = errno;
     bool is_denied = number == EACCES || number == EPERM;
@@ -36,22 +36,22 @@ static int depot_folder_explain(const char *path, const char *name,
                                                 : ERR_IO;
 }
 
-int depot_folder_open(const char *path, bool for_writing, void **ret_ctx,
-                      struct buf *why)
+int repository_folder_open(const char *path, bool for_writing, void **ret_ctx,
+                           struct buf *why)
 {
     struct stat st;
     if (for_writing && mkdir(path, 0700) != 0 && errno != EEXIST) {
-        return depot_folder_explain(path, "", why);
+        return repository_folder_explain(path, "", why);
     }
     if (stat(path, &st) != 0) {
-        return depot_folder_explain(path, "", why);
+        return repository_folder_explain(path, "", why);
     }
     if (!S_ISDIR(st.st_mode)) {
         errno = ENOTDIR;
-        return depot_folder_explain(path, "", why);
+        return repository_folder_explain(path, "", why);
     }
     if (for_writing && access(path, W_OK | X_OK) != 0) {
-        return depot_folder_explain(path, "", why);
+        return repository_folder_explain(path, "", why);
     }
     struct folder *f = mem_zalloc(sizeof *f);
     f->path = mem_strdup(path);
@@ -66,23 +66,23 @@ static void close_folder(void *ctx)
     free(f);
 }
 
-static int depot_folder_list(void *ctx,
-                             void (*add)(void *depot_folder_list,
-                                         const struct depot_file *f),
-                             void *to, struct buf *why)
+static int repository_folder_list(void *ctx,
+                                  void (*add)(void *repository_folder_list,
+                                              const struct repository_file *f),
+                                  void *to, struct buf *why)
 {
     struct folder *f = ctx;
     struct dirent *e;
     struct stat st;
     DIR *dir = opendir(f->path);
     if (!dir) {
-        return depot_folder_explain(f->path, "", why);
+        return repository_folder_explain(f->path, "", why);
     }
     while ((e = readdir(dir))) {
         if (fstatat(dirfd(dir), e->d_name, &st, 0) == 0 &&
             S_ISREG(st.st_mode)) {
-            add(to, &(struct depot_file){e->d_name, (uint64_t)st.st_size,
-                                         st.st_mtime});
+            add(to, &(struct repository_file){e->d_name, (uint64_t)st.st_size,
+                                              st.st_mtime});
         }
     }
     closedir(dir);
@@ -90,7 +90,7 @@ static int depot_folder_list(void *ctx,
 }
 
 /* Only the owner of a file may date it; without the date nothing else fails. */
-static void depot_folder_date(void *ctx, const char *name, time_t stored)
+static void repository_folder_date(void *ctx, const char *name, time_t stored)
 {
     struct folder *f = ctx;
     char *path = mem_printf("%s/%s", f->path, name);
@@ -100,28 +100,28 @@ static void depot_folder_date(void *ctx, const char *name, time_t stored)
     free(path);
 }
 
-static int depot_folder_put(void *ctx, const char *name, const char *path,
-                            struct buf *why)
+static int repository_folder_put(void *ctx, const char *name, const char *path,
+                                 struct buf *why)
 {
     struct folder *f = ctx;
     char *to = mem_printf("%s/%s", f->path, name);
     int err = 0;
     if (rename(path, to) != 0 || file_sync_name(to) != 0) {
-        err = depot_folder_explain(f->path, name, why);
+        err = repository_folder_explain(f->path, name, why);
     }
     free(to);
     return err;
 }
 
-static int depot_folder_get(void *ctx, const char *name, FILE *into,
-                            struct buf *why)
+static int repository_folder_get(void *ctx, const char *name, FILE *into,
+                                 struct buf *why)
 {
     struct folder *f = ctx;
     char *path = mem_printf("%s/%s", f->path, name), block[1 << 16];
     FILE *from = fopen(path, "re");
     free(path);
     if (!from) {
-        return depot_folder_explain(f->path, name, why);
+        return repository_folder_explain(f->path, name, why);
     }
     int err = 0;
     struct pace pace = {0};
@@ -134,29 +134,29 @@ static int depot_folder_get(void *ctx, const char *name, FILE *into,
         }
     }
     if (!err && ferror(from)) {
-        err = depot_folder_explain(f->path, name, why);
+        err = repository_folder_explain(f->path, name, why);
     }
     fclose(from);
     return err;
 }
 
-static int depot_folder_remove_file(void *ctx, const char *name,
-                                    struct buf *why)
+static int repository_folder_remove_file(void *ctx, const char *name,
+                                         struct buf *why)
 {
     struct folder *f = ctx;
     char *path = mem_printf("%s/%s", f->path, name);
     int err = unlink(path) == 0 || errno == ENOENT
                   ? 0
-                  : depot_folder_explain(f->path, name, why);
+                  : repository_folder_explain(f->path, name, why);
     free(path);
     return err;
 }
 
-const struct depot_driver depot_folder_driver = {
-    .list = depot_folder_list,
-    .date = depot_folder_date,
-    .put = depot_folder_put,
-    .get = depot_folder_get,
-    .remove = depot_folder_remove_file,
+const struct repository_driver repository_folder_driver = {
+    .list = repository_folder_list,
+    .date = repository_folder_date,
+    .put = repository_folder_put,
+    .get = repository_folder_get,
+    .remove = repository_folder_remove_file,
     .close = close_folder,
 };

@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "../test.h"
-#include "backup/depot.h"
 #include "backup/http.h"
+#include "backup/repository.h"
 #include "backup/s3.h"
 #include "base/err.h"
 
@@ -66,11 +66,11 @@ int http_send(const struct http_request *r, struct buf *answer)
 
 static int setup(void **state)
 {
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     setenv("AWS_ENDPOINT_URL", "http://localhost:9000", 1);
     setenv("AWS_ACCESS_KEY_ID", "id", 1);
     setenv("AWS_SECRET_ACCESS_KEY", "secret", 1);
-    int err = depot_s3_open("s3://bucket/a", &s3, &why);
+    int err = repository_s3_open("s3://bucket/a", &s3, &why);
     if (!err) {
         ((struct s3 *)s3)->pause_us = 1;
     }
@@ -80,12 +80,12 @@ static int setup(void **state)
 
 static int teardown(void **state)
 {
-    depot_s3_driver.close(s3);
+    repository_s3_driver.close(s3);
     replies = NULL;
     return 0;
 }
 
-static void on_name(void *list, const struct depot_file *f)
+static void on_name(void *list, const struct repository_file *f)
 {
     buf_printf(list, "%s %d\n", f->name, (int)f->size);
 }
@@ -93,12 +93,12 @@ static void on_name(void *list, const struct depot_file *f)
 /* An incomplete entry must not get the name or size of the next one. */
 static void incomplete_entries(void **state)
 {
-    struct buf names = BUF_INIT(4096), why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf names = BUF_INIT(4096), why = BUF_INIT(REPOSITORY_WHY_MAX);
     body = "<Contents><Key>a/1</Key></Contents>"
            "<Contents><Size>2</Size></Contents>"
            "<Contents><Size>3</Size><Key>a/3</Key></Contents>"
            "<Contents><Key>a/4</Key><Size>4</Size>";
-    assert_int_equal(depot_s3_driver.list(s3, on_name, &names, &why), 0);
+    assert_int_equal(repository_s3_driver.list(s3, on_name, &names, &why), 0);
     assert_string_equal(buf_text(&names), "3 3\n");
     buf_release(&names);
     buf_release(&why);
@@ -119,18 +119,19 @@ static void order_of_backups(void **state)
         "<Size>1</Size></Contents>"
         "<Contents><Key>a/cofre-20201224T123000Z-9.db</Key>"
         "<Size>1</Size></Contents>"};
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
-    struct depot_list list;
-    struct depot *depot;
-    assert_int_equal(depot_open("s3://bucket/a", false, &depot, &why), 0);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    struct repository_list list;
+    struct repository *repository;
+    assert_int_equal(repository_open("s3://bucket/a", false, &repository, &why),
+                     0);
     for (size_t i = 0; i < 2; i++) {
         body = lists[i];
-        assert_int_equal(depot_list(depot, &list, &why), 0);
+        assert_int_equal(repository_list(repository, &list, &why), 0);
         assert_int_equal(list.count, 2);
         assert_int_equal(list.all[1].revision, 9);
-        depot_list_release(&list);
+        repository_list_release(&list);
     }
-    depot_close(depot);
+    repository_close(repository);
     buf_release(&why);
 }
 
@@ -141,7 +142,7 @@ static int put_hello(struct buf *why)
     fclose(f);
     asked = 0;
     buf_reset(why, SIZE_MAX);
-    int err = depot_s3_driver.put(s3, "x.db", "backup", why);
+    int err = repository_s3_driver.put(s3, "x.db", "backup", why);
     unlink("backup");
     return err;
 }
@@ -158,7 +159,7 @@ static void retries(void **state)
         {ERR_UNAVAILABLE, "refused"},
         {200, "<Error><Code>InternalError</Code></Error>"},
         {0}};
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     body = "";
     replies = passing;
     assert_int_equal(put_hello(&why), 0);
@@ -174,7 +175,7 @@ static void final_errors(void **state)
     static const struct reply busy = {503, NULL};
     const struct reply always_busy[] = {busy, busy, busy, busy, busy,
                                         busy, busy, busy, busy, {0}};
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     /* A wrong address is reported at once. */
     replies = (const struct reply[]){{ERR_UNAVAILABLE, "refused"}, {0}};
     assert_int_equal(put_hello(&why), ERR_UNAVAILABLE);
@@ -190,7 +191,7 @@ static void final_errors(void **state)
     /* Google Cloud Storage: already deleted */
     replies = (const struct reply[]){{404, ""}, {0}};
     buf_reset(&why, SIZE_MAX);
-    assert_int_equal(depot_s3_driver.remove(s3, "x.db", &why), 0);
+    assert_int_equal(repository_s3_driver.remove(s3, "x.db", &why), 0);
     assert_int_equal(why.size, 0);
     buf_release(&why);
 }
@@ -202,7 +203,7 @@ static int put_in_parts(struct buf *why)
     fclose(f);
     requests[0] = 0;
     buf_reset(why, SIZE_MAX);
-    int err = depot_s3_driver.put(s3, "x.db", "backup", why);
+    int err = repository_s3_driver.put(s3, "x.db", "backup", why);
     unlink("backup");
     return err;
 }
@@ -217,7 +218,7 @@ static void parts(void **state)
                               "POST ?uploadId=a%2Fb 216\n";
     static const struct reply begun = {200, "<UploadId>a/b</UploadId>"};
     static const struct reply part = {200, ""};
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     char with_end[sizeof all + 100];
     snprintf(with_end, sizeof with_end, "%sDELETE ?uploadId=a%%2Fb 0\n", all);
     body = "";
@@ -259,7 +260,7 @@ static void completed_without_response(void **state)
                                  {ERR_CLOSED, "reset"},
                                  {404, "<Code>NoSuchUpload</Code>"},
                                  {0}};
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     body = "";
     etag = "\"x\"";
     length = "11534336";
@@ -280,7 +281,7 @@ static void long_outage(void **state)
     enum { ATTEMPTS = 14 };
     struct reply outage[ATTEMPTS + 3] = {{200, "<UploadId>a</UploadId>"},
                                          {200, ""}};
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     for (int i = 0; i < ATTEMPTS; i++) {
         outage[i + 2] = (struct reply){ERR_UNAVAILABLE, "refused"};
     }
@@ -294,7 +295,7 @@ static void long_outage(void **state)
 /* Some stores accept only 1,000 parts. */
 static void many_parts(void **state)
 {
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     ((struct s3 *)s3)->part_size = 1 << 10;
     body = "";
     etag = "\"x\"";
@@ -308,14 +309,14 @@ static void many_parts(void **state)
 /* A download that was interrupted requests only the rest. */
 static void resumed_download(void **state)
 {
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     char text[16] = "";
     FILE *into = fmemopen(text, sizeof text, "w");
     assert_non_null(into);
     body = "0123456789";
     replies = (const struct reply[]){{ERR_CLOSED, body}, {0}};
     asked = 0;
-    assert_int_equal(depot_s3_driver.get(s3, "x.db", into, &why), 0);
+    assert_int_equal(repository_s3_driver.get(s3, "x.db", into, &why), 0);
     assert_int_equal(asked, 2);
     fclose(into);
     assert_string_equal(text, body);
@@ -333,17 +334,17 @@ static int setup_parts(void **state)
 static void url_of(const char *endpoint, const char *region, const char *style,
                    const char *want)
 {
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     void *store;
     setenv("AWS_ENDPOINT_URL", endpoint, 1);
     setenv("AWS_REGION", region, 1);
     setenv("COFRE_S3_STYLE", style, 1);
-    assert_int_equal(depot_s3_open("s3://b/p", &store, &why), 0);
-    assert_int_equal(depot_s3_driver.remove(store, "x", &why), 0);
+    assert_int_equal(repository_s3_open("s3://b/p", &store, &why), 0);
+    assert_int_equal(repository_s3_driver.remove(store, "x", &why), 0);
     assert_string_equal(url, want);
-    depot_s3_driver.close(store);
+    repository_s3_driver.close(store);
     setenv("COFRE_S3_STYLE", "virtual", 1);
-    assert_int_equal(depot_s3_open("s3://b/p", &store, &why), ERR_INVALID);
+    assert_int_equal(repository_s3_open("s3://b/p", &store, &why), ERR_INVALID);
     assert_non_null(strstr(buf_text(&why), "COFRE_S3_STYLE"));
     buf_release(&why);
     unsetenv("COFRE_S3_STYLE");
@@ -368,26 +369,27 @@ static void forbidden_path_style(void **state)
 {
     static const struct reply forbidden[] = {
         {403, "<Error><Code>SecondLevelDomainForbidden</Code></Error>"}, {0}};
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     void *store;
     setenv("AWS_ENDPOINT_URL", "https://s3.example.com", 1);
-    assert_int_equal(depot_s3_open("s3://b/p", &store, &why), 0);
+    assert_int_equal(repository_s3_open("s3://b/p", &store, &why), 0);
     body = "";
     for (int i = 0; i < 2; i++) {
         asked = 0;
         replies = i == 0 ? forbidden : NULL;
-        assert_int_equal(depot_s3_driver.remove(store, "x", &why), 0);
+        assert_int_equal(repository_s3_driver.remove(store, "x", &why), 0);
         assert_string_equal(url, "https://b.s3.example.com/p/x");
         assert_int_equal(asked, 2 - i);
     }
-    depot_s3_driver.close(store);
+    repository_s3_driver.close(store);
     /* The host name of an address cannot have a bucket. */
     setenv("AWS_ENDPOINT_URL", "https://10.0.0.1", 1);
-    assert_int_equal(depot_s3_open("s3://b/p", &store, &why), 0);
+    assert_int_equal(repository_s3_open("s3://b/p", &store, &why), 0);
     replies = forbidden;
-    assert_int_equal(depot_s3_driver.remove(store, "x", &why), ERR_REFUSED);
+    assert_int_equal(repository_s3_driver.remove(store, "x", &why),
+                     ERR_REFUSED);
     assert_non_null(strstr(buf_text(&why), "COFRE_S3_STYLE=host"));
-    depot_s3_driver.close(store);
+    repository_s3_driver.close(store);
     buf_release(&why);
 }
 
@@ -396,18 +398,19 @@ static void other_partitions(void **state)
 {
     static const char *const regions[] = {"eusc-de-east-1", "us-iso-east-1",
                                           "us-isob-east-1", "eu-isoe-west-1"};
-    struct buf why = BUF_INIT(DEPOT_WHY_MAX);
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     void *store;
     for (size_t i = 0; i < sizeof regions / sizeof *regions; i++) {
         setenv("AWS_REGION", regions[i], 1);
         setenv("AWS_ENDPOINT_URL", "", 1);
         buf_reset(&why, why.max);
-        assert_int_equal(depot_s3_open("s3://b", &store, &why), ERR_INVALID);
+        assert_int_equal(repository_s3_open("s3://b", &store, &why),
+                         ERR_INVALID);
         assert_non_null(strstr(buf_text(&why), regions[i]));
         assert_non_null(strstr(buf_text(&why), "AWS_ENDPOINT_URL"));
         setenv("AWS_ENDPOINT_URL", "https://s3.example.com", 1);
-        assert_int_equal(depot_s3_open("s3://b", &store, &why), 0);
-        depot_s3_driver.close(store);
+        assert_int_equal(repository_s3_open("s3://b", &store, &why), 0);
+        repository_s3_driver.close(store);
     }
     unsetenv("AWS_REGION");
     buf_release(&why);

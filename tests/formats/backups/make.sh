@@ -1,6 +1,6 @@
 #!/bin/bash
 # Makes a sample of the format in which the changes between two backups are kept:
-#   tests/formats/depot/make.sh NUMBER [COFRE [COFRECTL]]
+#   tests/formats/backups/make.sh NUMBER [COFRE [COFRECTL]]
 # NUMBER.txt lists the hash of each tenth revision. 30_formats.bats reads it.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -13,11 +13,11 @@ trap 'kill $(jobs -p) 2>/dev/null; wait; rm -rf "$work"' EXIT
     --initial-advertise-peer-urls $peer --initial-cluster default=$peer \
     --log-level error &
 ctl() { "$cofrectl" --endpoints "$url" "$@" >/dev/null; }
-reaches() { "$cofrectl" backup fetch "$work/depot" "$work/x" --at "$1" >/dev/null; }
+reaches() { "$cofrectl" backup fetch "$work/backups" "$work/x" --at "$1" >/dev/null; }
 until ctl put first 1; do sleep 0.1; done
-"$cofrectl" --endpoints "$url" backup save "$work/depot" --every 1h --follow \
+"$cofrectl" --endpoints "$url" backup save "$work/backups" --every 1h --follow \
     >/dev/null &
-until [ -e "$work/depot" ] && ls "$work"/depot/*.db; do sleep 0.1; done
+until [ -e "$work/backups" ] && ls "$work"/backups/*.db; do sleep 0.1; done
 lease=$("$cofrectl" --endpoints "$url" lease grant 3600 | cut -d' ' -f2)
 for i in {1..20}; do
     ctl put "key/$((i % 7))" "value $i"
@@ -32,4 +32,4 @@ for ((at = 10; at <= last; at += 10)); do
     reaches "$at"
     echo "$at $("$cofrectl" snapshot hashkv "$work/x" | cut -d, -f1)"
 done >"$here/$number.txt"
-tar -C "$work" -cJf "$here/$number.tar.xz" depot
+tar -C "$work" -cJf "$here/$number.tar.xz" backups

@@ -1,0 +1,263 @@
+#include "change_writer.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "grpc/grpc.h"
+
+enum {
+    SMALL_BYTES =
+        8
+        << 20, /* uncompressed size above which a change file is due at once */
+    JOIN_S = 600, /* small change files are joined after this time, or above: */
+    JOIN_BYTES = 2 << 20,  /* compressed size */
+    JOIN_PLAIN = 64 << 20, /* uncompressed size */
+    JOIN_COUNT = 2,        /* fewer small change files are not worth joining */
+    EMPTY_INTERVAL_S = 30, /* between two empty change files */
+    REFUSAL_S = 24 * 3600, /* pause after the repository has refused to remove a
+                              change file */
+    PACKED_MAX = INT32_MAX, /* compressed size of a change file */
+};
+
+void change_writer_init(struct change_writer *p, struct repository *d)
+{
+    *p = (struct change_writer){.repository = d};
+    buf_init(&p->changes, CHANGES_PLAIN_MAX);
+    buf_init(&p->joined, PACKED_MAX);
+    buf_init(&p->newest_change, CHANGES_PLAIN_MAX);
+}
+
+static void change_writer_reset_joined(struct change_writer *p, time_t now)
+{
+    buf_reset(&p->joined, JOIN_BYTES);
+    idmap_release(&p->known_leases);
+    p->known_leases = (struct idmap){0};
+    p->joined_plain = 0;
+    p->joined_at = now;
+    p->small.count = 0;
+}
+
+/* True if the repository removes change files, so that it is useful to join
+ * them. */
+static bool change_writer_may_remove(const struct change_writer *p)
+{
+    return p->until >= p->removes_from;
+}
+
+void change_writer_begin(struct change_writer *p, time_t chain, time_t until,
+                         int64_t last)
+{
+    p->chain = chain;
+    p->until = until;
+    p->last = p->newest = last;
+    p->newest_sub = 0;
+    p->lease_count = 0;
+    p->empty_file.name[0] = 0;
+    buf_reset(&p->changes, SMALL_BYTES);
+    buf_reset(&p->newest_change, SMALL_BYTES);
+    change_writer_reset_joined(p, until);
+}
+
+void change_writer_release(struct change_writer *p)
+{
+    buf_release(&p->changes);
+    buf_release(&p->joined);
+    buf_release(&p->newest_change);
+    idmap_release(&p->known_leases);
+    free(p->leases);
+    free(p->small.all);
+    free(p->replaced.all);
+}
+
+/* ---- collecting ---- */
+
+static void change_writer_add_lease(struct change_writer *p, int64_t id)
+{
+    if (idmap_get(&p->known_leases, (uint64_t)id)) {
+        return;
+    }
+    if (p->lease_count == p->lease_room) {
+        p->lease_room = p->lease_room ? 2 * p->lease_room : 64;
+        p->leases = mem_realloc(p->leases, p->lease_room * sizeof *p->leases);
+    }
+    p->leases[p->lease_count++] = id;
+    idmap_put(&p->known_leases, (uint64_t)id, p);
+}
+
+void change_writer_take(struct change_writer *p, const Pb__Event *event)
+{
+    const Pb__KeyValue *kv = event->kv;
+    if (kv->mod_revision <= p->last) {
+        return;
+    }
+    size_t start = p->changes.size;
+    if (kv->mod_revision != p->newest) {
+        p->newest = kv->mod_revision;
+        p->newest_sub = 0;
+    }
+    changes_add_event(&p->changes, event, p->newest_sub++);
+    if (p->newest_sub == 1) {
+        buf_reset(&p->newest_change, SMALL_BYTES);
+        buf_append_slice(&p->newest_change,
+                         slice_from(buf_slice(&p->changes), start));
+    }
+    if (kv->lease) {
+        change_writer_add_lease(p, kv->lease);
+    }
+}
+
+bool change_writer_are_many(const struct change_writer *p)
+{
+    return p->changes.size > SMALL_BYTES;
+}
+
+/* ---- storing ---- */
+
+/* Appends the times of the revisions from p->last to p->newest. p->last is
+ * included because it may have been made after p->until. */
+static void change_writer_add_times(const struct change_writer *p,
+                                    const struct times *t, struct buf *out)
+{
+    int64_t known = p->last;
+    struct times_span base = {.to_s = p->until}; /* the store was empty */
+    if (p->last < 1 || times_of(t, p->last, &base) == 0) {
+        base.revision = p->last;
+        changes_add_time(out, &base);
+    }
+    for (uint32_t i = 0; i < t->count && known < p->newest; i++) {
+        struct times_span s = t->spans[i];
+        s.revision = s.revision < p->newest ? s.revision : p->newest;
+        if (s.revision > known) {
+            changes_add_time(out, &s);
+            known = s.revision;
+        }
+    }
+}
+
+static void change_writer_pack(const struct change_writer *p,
+                               const struct times *times, const int64_t *ttl_s,
+                               struct buf *ret)
+{
+    struct buf head = BUF_INIT(CHANGES_PLAIN_MAX);
+    changes_begin(&head);
+    change_writer_add_times(p, times, &head);
+    for (size_t i = 0; i < p->lease_count; i++) {
+        changes_add_lease(&head, p->leases[i], ttl_s[i]);
+    }
+    const struct slice parts[] = {buf_slice(&head), buf_slice(&p->changes)};
+    grpc_gzip_pack(parts, 2, ret);
+    buf_release(&head);
+}
+
+static void change_file_list_add(struct change_file_list *list,
+                                 const struct change_file *file)
+{
+    if (list->count == list->room) {
+        list->room = list->room ? 2 * list->room : 64;
+        list->all = mem_realloc(list->all, list->room * sizeof *list->all);
+    }
+    list->all[list->count++] = *file;
+}
+
+/* Removes the change files that others have replaced. After a failure the next
+ * call continues, unless the repository refuses removals. */
+static void change_writer_remove_replaced(struct change_writer *p)
+{
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    struct change_file_list *list = &p->replaced;
+    int err = 0;
+    while (list->count && !err) {
+        err = repository_remove_changes(p->repository,
+                                        list->all[list->count - 1].name, &why);
+        list->count -= !err;
+    }
+    if (err == ERR_DENIED) {
+        p->removes_from = p->until + REFUSAL_S;
+        list->count = 0;
+        change_writer_reset_joined(p, p->until);
+    }
+    buf_release(&why);
+}
+
+/* Replaces the small change files by a joined one. If that fails they remain:
+ * another attempt would send the same changes again. */
+static void change_writer_join(struct change_writer *p)
+{
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    struct change_file whole = {.chain = p->chain,
+                                .until = p->until,
+                                .first = p->joined_first,
+                                .last = p->last,
+                                .label = p->joined_label};
+    if (p->small.count >= JOIN_COUNT &&
+        repository_store_changes(p->repository, buf_slice(&p->joined), &whole,
+                                 &why) == 0) {
+        for (size_t i = 0; i < p->small.count; i++) {
+            change_file_list_add(&p->replaced, &p->small.all[i]);
+        }
+    }
+    change_writer_reset_joined(p, p->until);
+    buf_release(&why);
+}
+
+/* Discards the collected changes, which are in the repository as `change file`.
+ */
+static void change_writer_add_small(struct change_writer *p,
+                                    const struct change_file *file,
+                                    const struct buf *packed)
+{
+    if (change_writer_may_remove(p)) {
+        p->joined_first = p->small.count ? p->joined_first : file->first;
+        change_file_list_add(&p->small, file);
+        buf_append_slice(&p->joined, buf_slice(packed));
+        p->joined_plain += p->changes.size;
+        p->joined_label = file->label;
+    }
+    buf_reset(&p->changes, SMALL_BYTES);
+
+    p->lease_count = 0;
+}
+
+int change_writer_store(struct change_writer *p, time_t until,
+                        const struct times *times, const int64_t *ttl_s,
+                        struct buf *why)
+{
+    bool is_empty = p->changes.size == 0;
+    if (is_empty && !p->is_new && until - p->until < EMPTY_INTERVAL_S) {
+        return 0;
+    }
+    struct buf packed = BUF_INIT(PACKED_MAX);
+    struct change_file file = {.chain = p->chain,
+                               .until = until > p->until ? until : p->until,
+                               .first = p->last + 1,
+                               .last = p->newest,
+                               .label = p->label};
+    label_set_change(&file.label, buf_slice(&p->newest_change),
+                     repository_encrypts(p->repository));
+    change_writer_pack(p, times, ttl_s, &packed);
+    int err =
+        repository_store_changes(p->repository, buf_slice(&packed), &file, why);
+    if (!err) {
+        p->last = file.last;
+        p->until = file.until;
+        p->is_new = false;
+        if (!is_empty) {
+            change_writer_add_small(p, &file, &packed);
+        }
+        /* This change file replaces the previous empty one. */
+        if (p->empty_file.name[0] && change_writer_may_remove(p)) {
+            change_file_list_add(&p->replaced, &p->empty_file);
+        }
+        p->empty_file = is_empty ? file : (struct change_file){0};
+    }
+    buf_release(&packed);
+    bool is_due = p->until - p->joined_at >= JOIN_S ||
+                  p->joined.size >= JOIN_BYTES || p->joined_plain >= JOIN_PLAIN;
+    if (!err && is_due) {
+        change_writer_join(p);
+    }
+    change_writer_remove_replaced(p);
+    return err;
+}

@@ -1,0 +1,301 @@
+#include "codec.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+#include <zstd.h>
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/pace.h"
+#include "base/thread.h"
+
+#define ZSTD_MAGIC "\x28\xb5\x2f\xfd"
+enum {
+    BLOCK_SIZE = 256 << 10,
+    PIPE_SIZE = 1 << 20,
+    /* The fastest regular level: a backup should not take longer for it. */
+    COMPRESSION_LEVEL = 1,
+    REASON_MAX = 1024,
+};
+
+/* ---- sinks ---- */
+
+struct codec_file {
+    int fd;
+    struct pace pace;
+    int number; /* errno of a failed write; 0: none */
+};
+
+static int codec_write_file(void *ctx, struct slice bytes)
+{
+    struct codec_file *f = ctx;
+    if (pace_write(&f->pace, f->fd, bytes) != 0) {
+        f->number = errno;
+        return errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : ERR_IO;
+    }
+    return 0;
+}
+
+static int codec_write_buf(void *ctx, struct slice bytes)
+{
+    return buf_append_slice(ctx, bytes);
+}
+
+static int codec_write_age(void *ctx, struct slice bytes)
+{
+    return age_writer_add(ctx, bytes);
+}
+
+/* ---- encoding ---- */
+
+/* Empty `bytes` end the frame. `block` has BLOCK_SIZE bytes. */
+static int codec_compress(ZSTD_CCtx *z, struct slice bytes, uint8_t *block,
+                          struct byte_sink sink)
+{
+    ZSTD_inBuffer in = {bytes.data, bytes.size, 0};
+    size_t left;
+    int err;
+    do {
+        ZSTD_outBuffer out = {block, BLOCK_SIZE, 0};
+        left = ZSTD_compressStream2(z, &out, &in,
+                                    bytes.size ? ZSTD_e_continue : ZSTD_e_end);
+        if (ZSTD_isError(left)) {
+            abort(); /* no memory */
+        }
+        err = out.pos ? sink.write(sink.ctx, slice_of(block, out.pos)) : 0;
+    } while (!err && (bytes.size ? in.pos < in.size : left > 0));
+    return err;
+}
+
+static void *codec_pipe_run(void *ctx)
+{
+    struct codec_pipe *p = ctx;
+    struct codec_file out = {.fd = p->out_fd}, copy = {.fd = p->copy_fd};
+    struct byte_sink sink = {codec_write_file, &out};
+    struct age_writer *age = NULL;
+    ZSTD_CCtx *z = NULL;
+    uint8_t *blocks = mem_alloc(2 * BLOCK_SIZE);
+    if (p->codec.recipients) {
+        age = age_writer_new(p->codec.recipients, sink);
+        sink = (struct byte_sink){codec_write_age, age};
+    }
+    if (p->codec.compresses) {
+        if (!(z = ZSTD_createCCtx())) {
+            abort(); /* no memory */
+        }
+        ZSTD_CCtx_setParameter(z, ZSTD_c_compressionLevel, COMPRESSION_LEVEL);
+        ZSTD_CCtx_setParameter(z, ZSTD_c_checksumFlag, 1);
+    }
+    int err = 0;
+    for (ssize_t size = 1; !err && size > 0;) {
+        size = read(p->read_fd, blocks, BLOCK_SIZE);
+        if (size < 0) {
+            p->number = errno;
+            err = ERR_IO;
+            break;
+        }
+        struct slice bytes = slice_of(blocks, (size_t)size);
+        err = copy.fd >= 0 ? codec_write_file(&copy, bytes) : 0;
+        err = err ? err
+              : z ? codec_compress(z, bytes, blocks + BLOCK_SIZE, sink)
+                  : sink.write(sink.ctx, bytes);
+    }
+    if (!err && age) {
+        age_writer_end(age);
+    }
+    p->number = p->number ? p->number : out.number ? out.number : copy.number;
+    close(p->read_fd);
+
+    ZSTD_freeCCtx(z);
+    age_writer_free(age);
+    free(blocks);
+    return NULL;
+}
+
+int codec_pipe_start(struct codec_pipe *p, const struct codec *c, int out_fd,
+                     int copy_fd)
+{
+    int ends[2];
+    int number = pipe2(ends, O_CLOEXEC) == 0 ? 0 : errno;
+    if (number == 0) {
+        /* A smaller pipe works as well, with more switches between threads. */
+        fcntl(ends[1], F_SETPIPE_SZ, PIPE_SIZE);
+        *p = (struct codec_pipe){.fd = ends[1],
+                                 .codec = *c,
+                                 .read_fd = ends[0],
+                                 .out_fd = out_fd,
+                                 .copy_fd = copy_fd};
+        number = thread_start(&p->thread, "encode", codec_pipe_run, p);
+        if (number) {
+            close(ends[0]);
+            close(ends[1]);
+        }
+    }
+
+    return number;
+}
+
+int codec_pipe_end(struct codec_pipe *p)
+{
+    close(p->fd);
+    pthread_join(p->thread, NULL);
+    return p->number;
+}
+
+int codec_encrypt(const struct age_keys *recipients, struct slice plain,
+                  struct buf *out)
+{
+    struct age_writer *w =
+        age_writer_new(recipients, (struct byte_sink){codec_write_buf, out});
+    int err = age_writer_add(w, plain);
+    err = err ? err : age_writer_end(w);
+    age_writer_free(w);
+    return err;
+}
+
+/* ---- decoding ---- */
+
+/* Decompresses if the first bytes are those of zstd, and else passes them on.
+ * They arrive in one piece: a block of the file, or a chunk of age. */
+struct codec_unpacker {
+    struct byte_sink sink;
+    struct buf *reason;
+    bool has_begun;
+    ZSTD_DCtx *z;  /* NULL: not compressed */
+    bool in_frame; /* the last frame is incomplete */
+    uint8_t *block;
+};
+
+static int codec_unpack(void *ctx, struct slice bytes)
+{
+    struct codec_unpacker *u = ctx;
+    if (!u->has_begun && slice_starts(bytes, slice_str(ZSTD_MAGIC))) {
+        if (!(u->z = ZSTD_createDCtx())) {
+            abort(); /* no memory */
+        }
+        u->block = mem_alloc(BLOCK_SIZE);
+    }
+    u->has_begun = true;
+    if (!u->z) {
+        return u->sink.write(u->sink.ctx, bytes);
+    }
+    ZSTD_inBuffer in = {bytes.data, bytes.size, 0};
+    int err = 0;
+    for (bool has_more = false; !err && (in.pos < in.size || has_more);) {
+        ZSTD_outBuffer out = {u->block, BLOCK_SIZE, 0};
+        size_t left = ZSTD_decompressStream(u->z, &out, &in);
+        if (ZSTD_isError(left)) {
+            buf_printf(u->reason, "zstd: %s", ZSTD_getErrorName(left));
+            return ERR_CORRUPT;
+        }
+        u->in_frame = left > 0;
+        has_more = u->in_frame && out.pos == out.size;
+        err = u->sink.write(u->sink.ctx, slice_of(u->block, out.pos));
+    }
+    return err;
+}
+
+static bool codec_begins_with(int fd, const char *magic)
+{
+    char start[sizeof AGE_ARMOR_MAGIC];
+    size_t size = strlen(magic);
+    return pread(fd, start, size, 0) == (ssize_t)size &&
+           memcmp(start, magic, size) == 0;
+}
+
+bool codec_is_encoded(int fd)
+{
+    return codec_begins_with(fd, AGE_MAGIC) ||
+           codec_begins_with(fd, AGE_ARMOR_MAGIC) ||
+           codec_begins_with(fd, ZSTD_MAGIC);
+}
+
+int codec_require_key(const struct age_keys *identities, const char *name,
+                      struct buf *why)
+{
+    if (!identities) {
+        buf_printf(
+            why,
+            "%s is encrypted: name the file with its private key by --identity",
+            name);
+    }
+    return identities ? 0 : ERR_DENIED;
+}
+
+/* Releases `reason`, and returns `err`. */
+static int codec_explain(int err, const char *name, struct buf *reason,
+                         struct buf *why)
+{
+    if (err) {
+        buf_printf(why, "%s %s: %s", name,
+                   err == ERR_CORRUPT ? "is damaged" : "cannot be read",
+                   reason->size ? buf_text(reason) : err_text(err));
+    }
+    buf_release(reason);
+    return err;
+}
+
+int codec_decode_file(const struct age_keys *identities, const char *name,
+                      int in_fd, int out_fd, struct buf *why)
+{
+    if (codec_begins_with(in_fd, AGE_MAGIC) &&
+        codec_require_key(identities, name, why) != 0) {
+        return ERR_DENIED;
+    }
+    struct buf reason = BUF_INIT(REASON_MAX);
+    struct codec_file out = {.fd = out_fd};
+    struct codec_unpacker u = {.sink = {codec_write_file, &out},
+                               .reason = &reason};
+    struct age_reader *age = NULL;
+    uint8_t *block = mem_alloc(BLOCK_SIZE);
+    int err = 0;
+    if (codec_begins_with(in_fd, AGE_ARMOR_MAGIC)) {
+        buf_append_str(&reason, "it has the ASCII armor of age -a: decrypt it "
+                                "with age -d first");
+        err = ERR_DENIED;
+    } else if (codec_begins_with(in_fd, AGE_MAGIC)) {
+        age = age_reader_new(identities, (struct byte_sink){codec_unpack, &u},
+                             &reason);
+    }
+    ssize_t size;
+    for (off_t at = 0; !err && (size = pread(in_fd, block, BLOCK_SIZE, at));
+         at += size) {
+        if (size < 0) {
+            buf_append_str(&reason, strerror(errno));
+            err = ERR_IO;
+        } else {
+            struct slice bytes = slice_of(block, (size_t)size);
+            err = age ? age_reader_add(age, bytes) : codec_unpack(&u, bytes);
+        }
+    }
+    err = err || !age ? err : age_reader_end(age);
+    if (!err && u.in_frame) {
+        buf_append_str(&reason, "its compressed content is truncated");
+        err = ERR_CORRUPT;
+    }
+    if (out.number) {
+        buf_printf(&reason, "writing the copy: %s", strerror(out.number));
+    }
+    age_reader_free(age);
+    ZSTD_freeDCtx(u.z);
+    free(u.block);
+    free(block);
+    return codec_explain(err, name, &reason, why);
+}
+
+int codec_decrypt(const struct age_keys *identities, const char *name,
+                  struct slice bytes, struct buf *out, struct buf *why)
+{
+    if (codec_require_key(identities, name, why) != 0) {
+        return ERR_DENIED;
+    }
+    struct buf reason = BUF_INIT(REASON_MAX);
+    struct age_reader *age = age_reader_new(
+        identities, (struct byte_sink){codec_write_buf, out}, &reason);
+    int err = age_reader_add(age, bytes);
+    err = err ? err : age_reader_end(age);
+    age_reader_free(age);
+    return codec_explain(err, name, &reason, why);
+}

@@ -1,0 +1,148 @@
+#include "retention.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "recovery.h"
+
+enum { DAY_S = 24 * 3600 };
+
+/* True if the states after backup `b` can also be reconstructed from `a`. */
+static bool retention_replaces(const struct recovery_window *all, size_t count,
+                               const struct repository_backup *a,
+                               const struct repository_backup *b)
+{
+    bool is_complete = false;
+    for (const struct recovery_window *w = all; w < all + count; w++) {
+        if (recovery_is_base(b, w)) {
+            if (!recovery_is_base(a, w)) {
+                return false;
+            }
+            is_complete = true;
+        }
+    }
+    return is_complete && a->users == b->users;
+}
+
+/* States between two backups are reconstructed from the earlier one. It
+ * therefore expires only when the later one is too old as well, or when another
+ * backup of the same day replaces it. */
+static void retention_by_time(struct repository_list *list,
+                              const struct retention_rule *rule)
+{
+    size_t count;
+    struct recovery_window *all = recovery_windows(list, &count);
+    const struct repository_backup *kept = NULL; /* of the same history */
+    for (size_t i = 0; i + 1 < list->count; i++) {
+        struct repository_backup *b = &list->all[i];
+        if (b[1].label.history != b->label.history) {
+            kept = NULL;
+        } else if (kept) {
+            b->is_expired = b->time <= rule->now - DAY_S &&
+                            b->time / DAY_S == kept->time / DAY_S &&
+                            retention_replaces(all, count, kept, b);
+            kept = b->is_expired ? kept : b;
+        } else {
+            b->is_expired = b[1].made <= rule->now - rule->keep_s;
+            kept = b->is_expired ? NULL : b;
+        }
+    }
+    free(all);
+}
+
+static void retention_by_count(struct repository_list *list,
+                               const struct retention_rule *rule)
+{
+    bool is_expired = false;
+    for (int64_t newer = 0; (size_t)newer < list->count; newer++) {
+        struct repository_backup *b =
+            &list->all[list->count - 1 - (size_t)newer];
+        bool is_in_period =
+            rule->every_s && newer / 2 < rule->keep &&
+            (rule->now - b->made) / rule->every_s < rule->keep - 1;
+        is_expired |= newer >= rule->keep && !is_in_period;
+        b->is_expired = is_expired;
+    }
+}
+
+/* No state can be reconstructed from the changes before the oldest backup that
+ * is kept of their history. */
+static void retention_choose_changes(struct repository_list *list,
+                                     const struct recovery_point *last)
+{
+    const struct repository_backup *oldest = list->all;
+    while (oldest->label.history != last->label.history || oldest->is_expired) {
+        oldest++;
+    }
+    for (size_t i = 0; i < list->change_count; i++) {
+        struct change_file *f = &list->changes[i];
+        if (f->label.history != last->label.history) {
+            continue;
+        }
+        bool is_earlier = f->until < oldest->made;
+        if (f->label.is_set) {
+            f->is_expired = f->last < oldest->revision + is_earlier;
+        } else { /* its revisions may be those of another cluster */
+            f->is_expired = is_earlier && (f->chain != last->chain ||
+                                           f->last <= oldest->revision);
+        }
+    }
+}
+
+void retention_choose(struct repository_list *list,
+                      const struct retention_rule *rule)
+{
+    size_t count;
+    struct recovery_point *last = recovery_last_states(list, &count);
+    if (rule->keep) {
+        retention_by_count(list, rule);
+    } else {
+        retention_by_time(list, rule);
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        struct repository_backup *b = &list->all[i];
+        if (i + 1 == list->count || b[1].label.history != b->label.history ||
+            strcmp(b->name, rule->newest) == 0) {
+            b->is_expired = false;
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        retention_choose_changes(list, &last[i]);
+    }
+    free(last);
+}
+
+/* The oldest files go first, so that an interruption leaves later states whole.
+ */
+int retention_remove(struct repository *d, const struct repository_list *list,
+                     struct buf *why)
+{
+    int err = 0;
+    for (size_t i = 0; !err && i < list->count; i++) {
+        if (list->all[i].is_expired) {
+            err = repository_remove(d, list->all[i].name, why);
+        }
+    }
+    for (size_t i = 0; !err && i < list->change_count; i++) {
+        if (list->changes[i].is_expired) {
+            err = repository_remove_changes(d, list->changes[i].name, why);
+        }
+    }
+    return err;
+}
+
+int retention_apply(struct repository *d, const struct retention_rule *rule,
+                    struct buf *why)
+{
+    struct repository_list list;
+    if (rule->keep == 0 && rule->keep_s == 0) {
+        return 0;
+    }
+    int err = repository_list(d, &list, why);
+    if (!err) {
+        retention_choose(&list, rule);
+        err = retention_remove(d, &list, why);
+        repository_list_release(&list);
+    }
+    return err;
+}

@@ -1,0 +1,245 @@
+#include "save.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/err.h"
+#include "base/thread.h"
+#include "history.h"
+#include "scratch.h"
+
+struct save {
+    struct repository *repository;
+    struct source *source;
+    const struct save_options *options;
+    struct source_state before; /* the snapshot has at least its revision */
+    struct save_result *result;
+
+    /* The thread that receives the snapshot. */
+    int out_fd;
+    int plain_fd; /* gets a copy of an encoded snapshot; -1: none */
+    pthread_t thread;
+    bool has_ended;
+    int err;
+    struct buf why;
+};
+
+static bool save_is_encoded(const struct save *s)
+{
+    return s->options->codec.compresses || s->options->codec.recipients;
+}
+
+static void save_enter(struct save *s, enum save_stage stage, int fd)
+{
+    s->result->stage = stage;
+    if (s->options->on_stage) {
+        s->options->on_stage(s->options->ctx, stage, fd);
+    }
+}
+
+static int save_fail(const char *what, int number, struct buf *why)
+{
+    buf_printf(why, "%s: %s", what, strerror(number));
+    return number == ENOSPC ? ERR_NO_SPACE : ERR_IO;
+}
+
+/* Sets the label of the backup, whose revision is set. */
+static int save_label(struct save *s, int64_t bump_revision, struct buf *why)
+{
+    struct save_result *r = s->result;
+    struct label *l = &r->backup.label;
+    struct source_state now;
+    int err = source_query(s->source, &now, why);
+    if (!err &&
+        (now.revision < r->backup.revision ||
+         (s->before.history_id && now.history_id != s->before.history_id))) {
+        buf_append_str(why, "another cluster answers than at the beginning");
+        err = ERR_UNAVAILABLE;
+    }
+    err = err ? err
+              : source_first_change(s->source, r->backup.revision, &r->change,
+                                    why);
+    if (err) {
+        return err;
+    }
+    *l = (struct label){.is_set = true, .id = label_id(now.history_id)};
+    label_set_change(l, buf_slice(&r->change), r->backup.is_encrypted);
+    return backup_history_identify(s->repository, s->source, &now, bump_revision,
+                            &l->history, why);
+}
+
+/* ---- receiving ---- */
+
+/* Writes the encoded snapshot to s->out_fd, and closes that. It has a thread,
+ * whose signals are blocked, because the reader of a pipe may end early. */
+static void *save_receive(void *ctx)
+{
+    struct save *s = ctx;
+    struct codec_pipe encoder;
+    if (!save_is_encoded(s)) {
+        s->err = source_snapshot(s->source, s->out_fd, &s->why);
+    } else {
+        int number = codec_pipe_start(&encoder, &s->options->codec, s->out_fd,
+                                      s->plain_fd);
+        if (number == 0) {
+            s->err = source_snapshot(s->source, encoder.fd, &s->why);
+            number = codec_pipe_end(&encoder);
+        }
+        if (number) {
+            buf_reset(&s->why, s->why.max);
+            s->err = save_fail("writing the backup", number, &s->why);
+        }
+    }
+    if (s->options->streams) {
+        close(s->out_fd);
+    }
+    return NULL;
+}
+
+/* Waits for the thread. 0: the snapshot is complete, and has the checksum that
+ * the server has sent. */
+static int save_await_snapshot(void *ctx, struct buf *why)
+{
+    struct save *s = ctx;
+    pthread_join(s->thread, NULL);
+    s->has_ended = true;
+    if (s->err) {
+        s->result->stage = SAVE_RECEIVING;
+        buf_append_slice(why, buf_slice(&s->why));
+    }
+    return s->err;
+}
+
+/* ---- by a stream ---- */
+
+static int save_stream(struct save *s, struct buf *why)
+{
+    struct repository_backup *b = &s->result->backup;
+    int ends[2];
+    b->revision = s->before.revision;
+    int err = save_label(s, 0, why);
+    if (err) {
+        return err;
+    }
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return save_fail("no pipe", errno, why);
+    }
+    s->out_fd = ends[1];
+    int number = thread_start(&s->thread, "receive", save_receive, s);
+    if (number) {
+        close(ends[0]);
+        close(ends[1]);
+        return save_fail("no thread", number, why);
+    }
+    save_enter(s, SAVE_STORING, -1);
+    err = repository_store_stream(s->repository, ends[0], b,
+                                  save_await_snapshot, s, why);
+    close(ends[0]);
+    if (!s->has_ended) {
+        pthread_join(s->thread, NULL);
+    }
+    return err;
+}
+
+/* ---- by a file ---- */
+
+/* `place` is a directory in which plain content may be. */
+static int save_verify(struct save *s, const char *path, const char *place,
+                       struct buf *why)
+{
+    struct save_result *r = s->result;
+    struct restore_status status;
+    char *folder = scratch_folder_make_in(place, why);
+    if (!folder) {
+        return ERR_IO;
+    }
+    int err = restore_status_read(path, folder, &status);
+    scratch_remove(folder);
+    if (err) {
+        buf_append_str(why, restore_error_text());
+        return err;
+    }
+    /* An old etcd compacts the record of the last revision if that is a
+     * deletion. */
+    bool lacks_last =
+        s->before.revision > status.revision && s->before.revision > 1;
+    r->backup.revision = lacks_last ? s->before.revision : status.revision;
+    r->key_count = status.key_count - (status.bump_revision > 0);
+    err = save_label(s, status.bump_revision, why);
+    if (!err && s->options->prove) {
+        err = s->options->prove(s->options->ctx, path, why);
+    }
+    return err;
+}
+
+static int save_file(struct save *s, struct buf *why)
+{
+    const char *folder = repository_scratch(s->repository);
+    const char *plain_folder =
+        s->options->codec.recipients ? scratch_place() : folder;
+    struct scratch_unnamed plain = {0};
+    struct stat st = {0};
+    char *path = scratch_file_make(folder, &s->out_fd, why);
+    if (!path) {
+        return ERR_IO;
+    }
+    int err = save_is_encoded(s)
+                  ? scratch_unnamed_open(&plain, plain_folder, why)
+                  : 0;
+    if (!err) {
+        s->plain_fd = plain.file ? fileno(plain.file) : -1;
+        save_enter(s, SAVE_RECEIVING, plain.file ? s->plain_fd : s->out_fd);
+        int number = thread_start(&s->thread, "receive", save_receive, s);
+        err = number ? save_fail("no thread", number, why)
+                     : save_await_snapshot(s, why);
+    }
+    if (!err && (fsync(s->out_fd) != 0 || fstat(s->out_fd, &st) != 0)) {
+        err = save_fail(folder, errno, why);
+    }
+    if (!err) {
+        save_enter(s, SAVE_VERIFYING, -1);
+        err = save_verify(s, plain.file ? plain.path : path, plain_folder, why);
+    }
+    if (!err) {
+        save_enter(s, SAVE_STORING, -1);
+        s->result->backup.size = (uint64_t)st.st_size;
+        err = repository_store(s->repository, path, &s->result->backup, why);
+    }
+    scratch_unnamed_close(&plain);
+    close(s->out_fd);
+    scratch_remove(path);
+    return err;
+}
+
+int save_backup(struct repository *d, struct source *source,
+                const struct save_options *o, struct save_result *ret,
+                struct buf *why)
+{
+    struct save s = {.repository = d,
+                     .source = source,
+                     .options = o,
+                     .result = ret,
+                     .plain_fd = -1,
+                     .why = BUF_INIT(REPOSITORY_WHY_MAX)};
+    time_t now = time(NULL);
+    *ret = (struct save_result){
+        .backup = {.time = now,
+                   .made = now,
+                   .is_compressed = o->codec.compresses,
+                   .is_encrypted = o->codec.recipients != NULL},
+        .change = BUF_INIT(CHANGES_PLAIN_MAX),
+        .key_count = -1,
+    };
+    /* If the users change after this, the version is too low, which only causes
+     * another backup. */
+    int err = source_users(source, &ret->backup.users, why);
+    err = err ? err : source_query(source, &s.before, why);
+    if (!err) {
+        err = o->streams ? save_stream(&s, why) : save_file(&s, why);
+    }
+    buf_release(&s.why);
+    return err;
+}

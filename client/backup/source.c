@@ -1,0 +1,350 @@
+#include "source.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "changes.h"
+#include "proto/proto.h"
+#include "proto/rpc.pb-c.h"
+#include "revision_times.h"
+
+enum {
+    PROGRESS_INTERVAL_MS = 100, /* between two requests for a notification */
+    /* Time in which a server must deliver the events of a past revision. Those
+     * of an old etcd count as absent after the shorter one. */
+    FIRST_CHANGE_MS = 60000,
+    FIRST_CHANGE_INEXACT_MS = 3000,
+    REASON_MAX = 4096,
+};
+
+struct source_stream {
+    struct cofre *c;
+    struct cofre_watcher *watcher; /* NULL: there is none */
+    bool (*on_event)(void *ctx, const Pb__Event *event);
+    void *ctx;
+    /* All events up to this revision are delivered. An old etcd sends progress
+     * notifications too early, so there only events count. */
+    int64_t delivered_revision;
+    bool is_progress_exact;
+    bool is_waiting;     /* cofre_run_for() runs for this stream */
+    bool is_interrupted; /* `on_event` has ended the wait */
+    int err;             /* why the watch has ended; 0: it has not */
+    struct buf reason;
+    /* Responses that arrived outside a wait: each a size_t and a message. */
+    struct buf deferred;
+};
+
+struct source {
+    struct cofre *c;
+    uint64_t timeout_ms;
+    struct source_stream watch;
+    uint64_t users_version;
+    uint64_t users_index; /* the version is valid while this is Raft's index */
+};
+
+struct source *source_new(struct cofre *c, uint64_t timeout_ms)
+{
+    struct source *s = mem_zalloc(sizeof *s);
+    s->c = c;
+    s->timeout_ms = timeout_ms;
+    cofre_set_failed(c, NULL, NULL);
+    return s;
+}
+
+static int source_result(struct cofre *c, int code, struct buf *why)
+{
+    if (code != COFRE_OK) {
+        buf_append_str(why, cofre_error_text(c));
+    }
+    return code == COFRE_OK ? 0 : ERR_UNAVAILABLE;
+}
+
+/* ---- single requests ---- */
+
+int source_query(struct source *s, struct source_state *ret, struct buf *why)
+{
+    struct revision_times t;
+    struct cofre_reply *reply = NULL;
+    int code = revision_times_query(s->c, INT64_MAX, &t);
+    if (code == COFRE_OK) {
+        times_release(&t.times);
+        code = cofre_get(s->c, COFRE_STR("backup"), NULL, &reply);
+    }
+    if (code == COFRE_OK) {
+        *ret =
+            (struct source_state){t.now_s, cofre_reply_header(reply).revision,
+                                  t.history_id, t.is_restored};
+    }
+    cofre_reply_free(reply);
+    return source_result(s->c, code, why);
+}
+
+/* AuthStatus is an entry of the log. It is repeated only after other entries,
+ * so that an idle cluster does not write to its disks. */
+int source_users(struct source *s, uint64_t *ret_version, struct buf *why)
+{
+    Pb__AuthStatusRequest request = PB__AUTH_STATUS_REQUEST__INIT;
+    struct cofre_reply *reply = NULL;
+    struct cofre_status status;
+    int code = cofre_status(s->c, &status);
+    if (code == COFRE_OK &&
+        (!s->users_index || status.raft_index != s->users_index)) {
+        code = cofre_call(s->c, RPC_PATH(Auth, AuthStatus), &request.base,
+                          &pb__auth_status_response__descriptor, &reply);
+        if (code == COFRE_OK) {
+            const Pb__AuthStatusResponse *m =
+                (const void *)cofre_reply_message(reply);
+            /* Enabling does not raise the revision, and disabling does. */
+            s->users_version = 2 * m->authrevision + (m->enabled != 0);
+            s->users_index = status.raft_index + 1;
+        } else if (code == COFRE_UNIMPLEMENTED) {
+            s->users_version = 0;
+            code = COFRE_OK;
+        }
+        cofre_reply_free(reply);
+    }
+    *ret_version = s->users_version;
+    return source_result(s->c, code, why);
+}
+
+int source_times(struct source *s, int64_t after, struct times *ret,
+                 struct buf *why)
+{
+    struct revision_times t;
+    int code = revision_times_query(s->c, after, &t);
+    *ret = t.times;
+    return source_result(s->c, code, why);
+}
+
+int source_lease_ttl(struct source *s, int64_t id, int64_t *ret_ttl_s,
+                     struct buf *why)
+{
+    int64_t left_s;
+    return source_result(
+        s->c, cofre_lease_time_to_live(s->c, id, &left_s, ret_ttl_s), why);
+}
+
+int source_snapshot(struct source *s, int fd, struct buf *why)
+{
+
+    cofre_set_call_timeout(s->c, 0);
+    int code = cofre_snapshot(s->c, fd, NULL, NULL, NULL);
+    cofre_set_call_timeout(s->c, s->timeout_ms);
+    return source_result(s->c, code, why);
+}
+
+/* ---- watches ---- */
+
+static void source_stream_wake(struct source_stream *w)
+{
+    if (w->is_waiting) {
+        cofre_stop(w->c);
+    }
+}
+
+static void source_stream_on_end(void *ctx, int code, const char *text)
+{
+    struct source_stream *w = ctx;
+    if (!w->err) {
+        w->err = ERR_UNAVAILABLE;
+        buf_printf(&w->reason, "the watch has ended: %s", text ? text : "");
+    }
+    source_stream_wake(w);
+}
+
+static void source_stream_deliver(struct source_stream *w,
+                                  const Pb__WatchResponse *m)
+{
+    for (size_t i = 0; i < m->n_events; i++) {
+        w->is_interrupted |= !w->on_event(w->ctx, m->events[i]);
+        w->delivered_revision = m->events[i]->kv->mod_revision;
+    }
+    if (m->n_events == 0 && w->is_progress_exact && m->header &&
+        m->header->revision > w->delivered_revision) {
+        w->delivered_revision = m->header->revision;
+    }
+}
+
+static void source_stream_on_news(void *ctx, const struct cofre_watch_news *n)
+{
+    struct source_stream *w = ctx;
+    if (w->err) {
+        return;
+    }
+    if (n->canceled) {
+        w->err = n->compact_revision ? ERR_COMPACTED : 0;
+        source_stream_on_end(w, COFRE_CANCELED, n->cancel_reason);
+    } else if (w->is_waiting) {
+        source_stream_deliver(w, (const Pb__WatchResponse *)n->message);
+        if (n->progress || w->is_interrupted) {
+            source_stream_wake(w);
+        }
+    } else {
+        size_t size = protobuf_c_message_get_packed_size(n->message);
+        buf_append(&w->deferred, &size, sizeof size);
+        buf_reserve(&w->deferred, size);
+        w->deferred.size += protobuf_c_message_pack(
+            n->message, w->deferred.data + w->deferred.size);
+    }
+}
+
+static void source_stream_deliver_deferred(struct source_stream *w)
+{
+    for (size_t at = 0, size; at < w->deferred.size; at += size) {
+        memcpy(&size, w->deferred.data + at, sizeof size);
+        at += sizeof size;
+        Pb__WatchResponse *m =
+            pb__watch_response__unpack(NULL, size, w->deferred.data + at);
+        if (!m) {
+            abort(); /* no memory */
+        }
+        source_stream_deliver(w, m);
+        pb__watch_response__free_unpacked(m, NULL);
+    }
+    buf_reset(&w->deferred, 0);
+}
+
+static void source_stream_close(struct source_stream *w)
+{
+    cofre_watcher_free(w->watcher);
+    buf_release(&w->reason);
+    buf_release(&w->deferred);
+    *w = (struct source_stream){0};
+}
+
+static int source_stream_open(struct source_stream *w, struct cofre *c,
+                              int64_t from_revision,
+                              bool (*on_event)(void *ctx, const Pb__Event *e),
+                              void *ctx, struct buf *why)
+{
+    const struct cofre_watch_options all = {.range_end = {"", 1},
+                                            .start_revision = from_revision};
+    struct cofre_status status;
+    *w = (struct source_stream){.c = c,
+                                .on_event = on_event,
+                                .ctx = ctx,
+                                .delivered_revision = from_revision - 1,
+                                .reason = BUF_INIT(REASON_MAX),
+                                .deferred = BUF_INIT(SIZE_MAX)};
+    int code = cofre_status(c, &status);
+    if (code == COFRE_OK) {
+        w->is_progress_exact = cofre_progress_is_exact(status.version);
+        w->watcher = cofre_watcher_new(c, source_stream_on_news, w);
+        cofre_watcher_on_end(w->watcher, source_stream_on_end);
+        cofre_watcher_never_resume(w->watcher);
+        code = cofre_watch_add(w->watcher, (struct cofre_bytes){"", 1}, &all);
+    }
+    return source_result(c, code, why);
+}
+
+static int64_t source_clock_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+/* Receives events for `limit_ms`, or until those up to `revision` are
+ * delivered; 0: for the whole time. */
+static int source_stream_run(struct source_stream *w, int64_t revision,
+                             int64_t limit_ms, struct buf *why)
+{
+    int64_t end_ms = source_clock_ms() + limit_ms;
+    int code = COFRE_OK;
+    source_stream_deliver_deferred(w);
+    for (int64_t left_ms = limit_ms;
+         code == COFRE_OK && left_ms > 0 && !w->err && !w->is_interrupted &&
+         (revision == 0 || w->delivered_revision < revision);
+         left_ms = end_ms - source_clock_ms()) {
+        if (revision) {
+            cofre_watch_progress(w->watcher);
+        }
+        w->is_waiting = true;
+        code = cofre_run_for(w->c, revision ? PROGRESS_INTERVAL_MS
+                                            : (uint64_t)left_ms);
+        w->is_waiting = false;
+    }
+    w->is_interrupted = false;
+    if (w->err == ERR_UNAVAILABLE) {
+        buf_append_slice(why, buf_slice(&w->reason));
+    }
+    return w->err ? w->err : source_result(w->c, code, why);
+}
+
+int source_watch(struct source *s, int64_t from_revision,
+                 bool (*on_event)(void *ctx, const Pb__Event *event), void *ctx,
+                 struct buf *why)
+{
+    source_unwatch(s);
+    return source_stream_open(&s->watch, s->c, from_revision, on_event, ctx,
+                              why);
+}
+
+void source_unwatch(struct source *s)
+{
+    source_stream_close(&s->watch);
+    s->users_index = 0; /* another cluster may have the same index */
+}
+
+int source_collect(struct source *s, int64_t duration_ms, struct buf *why)
+{
+    return source_stream_run(&s->watch, 0, duration_ms, why);
+}
+
+int source_await(struct source *s, int64_t revision, int64_t limit_ms,
+                 bool *ret_is_delivered, struct buf *why)
+{
+    int err = source_stream_run(&s->watch, revision, limit_ms, why);
+    *ret_is_delivered = s->watch.delivered_revision >= revision;
+    return err;
+}
+
+struct source_first {
+    int64_t revision;
+    struct buf *record;
+};
+
+static bool source_take_first(void *ctx, const Pb__Event *event)
+{
+    struct source_first *f = ctx;
+    if (f->record->size == 0 && event->kv->mod_revision == f->revision) {
+        changes_add_event(f->record, event, 0);
+    }
+    return false;
+}
+
+int source_first_change(struct source *s, int64_t revision, struct buf *record,
+                        struct buf *why)
+{
+    struct source_stream w = {0};
+    struct source_first first = {revision, record};
+    int err = 0;
+    if (revision > 1) {
+        err = source_stream_open(&w, s->c, revision, source_take_first, &first,
+                                 why);
+        err = err ? err
+                  : source_stream_run(&w, revision,
+                                      w.is_progress_exact
+                                          ? FIRST_CHANGE_MS
+                                          : FIRST_CHANGE_INEXACT_MS,
+                                      why);
+    }
+    if (!err && w.is_progress_exact && w.delivered_revision < revision) {
+        buf_append_str(why, "the server does not deliver past events");
+        err = ERR_UNAVAILABLE;
+    }
+    if (!err && record->size == 0) {
+        buf_append_str(record, LABEL_NO_RECORD);
+    }
+    source_stream_close(&w);
+    return err == ERR_COMPACTED ? 0 : err;
+}
+
+void source_free(struct source *s)
+{
+    source_unwatch(s);
+    cofre_close(s->c);
+    free(s);
+}

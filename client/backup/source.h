@@ -1,0 +1,62 @@
+/*
+ * The cluster, as far as backups need it. All requests of save.c, follow.c and
+ * history.c pass this interface, so that the model test can replace it.
+ *
+ * Functions block, and return 0 or ERR_*. After ERR_UNAVAILABLE `why` has the
+ * client's error.
+ */
+#ifndef CLIENT_BACKUP_SOURCE_H
+#define CLIENT_BACKUP_SOURCE_H
+
+#include "base/buf.h"
+#include "cofre.h"
+#include "proto/kv.pb-c.h"
+#include "times/times.h"
+
+struct source;
+
+/* Takes over the client, whose call timeout is `timeout_ms`. */
+struct source *source_new(struct cofre *c, uint64_t timeout_ms);
+void source_free(struct source *s);
+
+struct source_state {
+    int64_t now_s; /* the server's clock; for an etcd, the local one */
+    /* Read linearizably: it has all writes acknowledged before `now_s`. */
+    int64_t revision;
+    uint64_t history_id; /* 0: an etcd, or a cluster with older members */
+    bool is_restored;    /* the history has begun with the data of another */
+};
+int source_query(struct source *s, struct source_state *ret, struct buf *why);
+/* A number that increases with each change of users and roles, and when
+ * authentication is enabled or disabled. 0: an etcd 3.4, which has none. */
+int source_users(struct source *s, uint64_t *ret_version, struct buf *why);
+/* The times of the revisions after `after`; none for an etcd. The caller
+ * releases *ret after success. */
+int source_times(struct source *s, int64_t after, struct times *ret,
+                 struct buf *why);
+/* The TTL with which a lease was granted; 0: it has ended. */
+int source_lease_ttl(struct source *s, int64_t id, int64_t *ret_ttl_s,
+                     struct buf *why);
+/* Appends the first change of a revision as label.h takes it: a record of
+ * changes.h, LABEL_NO_RECORD, or nothing if the revision is compacted. */
+int source_first_change(struct source *s, int64_t revision, struct buf *record,
+                        struct buf *why);
+int source_snapshot(struct source *s, int fd, struct buf *why);
+
+/* ---- the watch on all keys ----
+ * It does not resume after a lost connection, because another cluster may
+ * answer then. Once it has ended, the functions that wait return ERR_COMPACTED
+ * or ERR_UNAVAILABLE. */
+
+/* Starts the watch, or replaces it. `on_event` is called only during the two
+ * functions that wait; if it returns false, the wait ends. */
+int source_watch(struct source *s, int64_t from_revision,
+                 bool (*on_event)(void *ctx, const Pb__Event *event), void *ctx,
+                 struct buf *why);
+void source_unwatch(struct source *s);
+int source_collect(struct source *s, int64_t duration_ms, struct buf *why);
+/* Waits until all events up to `revision` are delivered, at most `limit_ms`. */
+int source_await(struct source *s, int64_t revision, int64_t limit_ms,
+                 bool *ret_is_delivered, struct buf *why);
+
+#endif

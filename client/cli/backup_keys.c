@@ -1,0 +1,114 @@
+/* The keys of encrypted backups: --encrypt-to, --identity and backup keygen. */
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "backup.h"
+#include "base/file.h"
+
+enum { KEY_FILE_MAX = 256 << 10 };
+
+static bool backup_is_private_key(const char *text)
+{
+    return strcasestr(text, "AGE-SECRET-KEY-") != NULL;
+}
+
+static void backup_read_keys(const char *flag, const char *path,
+                             enum age_key_kind kind, struct age_keys *keys)
+{
+    struct buf text = BUF_INIT(KEY_FILE_MAX), why = BUF_INIT(1024);
+    int number = strcmp(path, "-") == 0 ? file_read_rest(STDIN_FILENO, &text)
+                                        : file_read(path, &text);
+    if (number || age_keys_parse(keys, kind, buf_slice(&text), &why) != 0) {
+        cli_exit(CLI_EXIT_INVALID_INPUT, "--%s %s: %s", flag, path,
+                 number ? strerror(number) : buf_text(&why));
+    }
+    buf_release(&text);
+}
+
+const struct age_keys *backup_recipients(struct cli *x)
+{
+    static struct age_keys keys;
+    const char *given = pflag_text(&x->flags, "encrypt-to");
+    char *list = arena_strdup(&x->flags.arena, given);
+    for (char *one; (one = strsep(&list, ",\n")) != NULL;) {
+        struct buf why = BUF_INIT(1024);
+        one += strspn(one, " \t\r");
+        if (*one == 0) {
+            continue;
+        }
+        if (access(one, F_OK) == 0 ||
+            !(strncmp(one, "age1", 4) == 0 || strncmp(one, "ssh-", 4) == 0 ||
+              backup_is_private_key(one))) {
+            backup_read_keys("encrypt-to", one, AGE_RECIPIENT, &keys);
+        } else if (age_keys_parse(&keys, AGE_RECIPIENT, slice_str(one), &why)) {
+            cli_exit(CLI_EXIT_INVALID_INPUT, "--encrypt-to: %s",
+                     buf_text(&why));
+        }
+    }
+    if (*given && keys.count == 0) {
+        cli_exit(CLI_EXIT_INVALID_INPUT, "--encrypt-to: there is no key");
+    }
+    return keys.count ? &keys : NULL;
+}
+
+const struct age_keys *backup_identities(struct cli *x)
+{
+    static struct age_keys keys; /* standard input can be read only once */
+    const struct pflag_value *flag = pflag_find(&x->flags, "identity");
+    if (!flag || !*flag->text) {
+        return NULL;
+    }
+    if (backup_is_private_key(flag->text)) {
+        cli_exit(CLI_EXIT_INVALID_INPUT,
+                 "--identity takes the name of a file, because other users can "
+                 "read a command line");
+    }
+    if (keys.count == 0) {
+        backup_read_keys("identity", flag->text, AGE_IDENTITY, &keys);
+    }
+    return &keys;
+}
+
+static void backup_run_keygen(struct cli *x, int argc, char **argv)
+{
+    uint8_t private_key[AGE_KEY_SIZE], public_key[AGE_KEY_SIZE];
+    struct buf recipient = BUF_INIT(256), text = BUF_INIT(1024);
+    if (argc != 1) {
+        cli_refuse_usage(
+            x,
+            "backup keygen needs one argument: a new file for the private key");
+    }
+    cli_begin_local(x, CLI_TEXT_ONLY);
+    age_key_generate(private_key, public_key);
+    age_key_encode(public_key, AGE_RECIPIENT, &recipient);
+    buf_printf(&text, "# public key: %s\n", buf_text(&recipient));
+    age_key_encode(private_key, AGE_IDENTITY, &text);
+    buf_append_byte(&text, '\n');
+    /* An existing file may have the only key of older backups. */
+    int fd = open(argv[0], O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0 || file_write(fd, buf_slice(&text)) != 0 || fsync(fd) != 0 ||
+        file_sync_name(argv[0]) != 0) {
+        int number = errno;
+        if (fd >= 0) {
+            unlink(argv[0]);
+        }
+        cli_exit(CLI_EXIT_ERROR, "%s: %s", argv[0], strerror(number));
+    }
+    close(fd);
+    puts(buf_text(&recipient));
+    buf_release(&recipient);
+    buf_release(&text);
+}
+
+const struct cli_command cli_backup_keygen = {
+    .name = "keygen",
+    .arguments = "<file>",
+    .summary = "Makes a key pair for encrypted backups",
+    .details = "Writes a new private key to the file, for --identity, and "
+               "prints its public key, for\nbackup save --encrypt-to. Keep the "
+               "file away from the cluster and from its backups:\nwithout it "
+               "they cannot be restored.",
+    .parent = &cli_backup,
+    .run = backup_run_keygen,
+};

@@ -1,0 +1,387 @@
+/*
+ * A model of a cluster, which replaces backup/source.c. It records each state
+ * that any cluster has had, with its predecessor, so a fetched backup can be
+ * looked up.
+ */
+#ifndef TESTS_UNIT_BACKUP_MODEL_CLUSTER_H
+#define TESTS_UNIT_BACKUP_MODEL_CLUSTER_H
+
+#include <unistd.h>
+
+#include "../restore/snapshots.h"
+#include "backup/changes.h"
+#include "backup/source.h"
+#include "base/rng.h"
+
+enum { KEYS = 5, RECORDS_MAX = 2000, STATES_MAX = 4000, BUMP = 1000 };
+
+struct record {
+    int64_t revision;
+    uint32_t sub;
+    int key;       /* -1: the record of --bump-revision */
+    int64_t value; /* unique; 0: a deletion */
+    int64_t lease, created, version;
+};
+
+struct store {
+    struct record records[RECORDS_MAX];
+    size_t count;
+    struct record keys[KEYS];
+    int64_t revision, compacted;
+    uint64_t users;
+};
+
+struct state {
+    int parent; /* index; -1: none */
+    int cluster;
+    int64_t revision;
+    uint64_t hash;
+};
+
+static struct model {
+    struct rng rng;
+    int64_t job_clock_s, server_clock_s;
+    int64_t next_value;
+    struct state states[STATES_MAX];
+    int state_count;
+
+    /* The present cluster. */
+    int cluster;
+    bool runs, is_restored;
+    uint64_t history_id;
+    struct store store;
+    int state;
+    int64_t lease; /* that which new keys may get */
+    struct times times;
+    unsigned busy_percent; /* of requests during which a client writes */
+} model;
+
+static int draw(int n)
+{
+    return (int)rng_below(&model.rng, (uint64_t)n);
+}
+
+time_t __wrap_time(time_t *ret);
+time_t __wrap_time(time_t *ret)
+{
+    return model.job_clock_s;
+}
+
+/* ---- the store ---- */
+
+static void store_append(struct store *s, const struct record *r)
+{
+    assert_in_range(s->count, 0, RECORDS_MAX - 1);
+    s->records[s->count++] = *r;
+    s->revision = r->revision;
+    if (r->key >= 0) {
+        s->keys[r->key] = r->value ? *r : (struct record){0};
+    }
+}
+
+static uint64_t store_hash(const struct store *s)
+{
+    uint64_t hash = 0;
+    for (const struct record *k = s->keys; k < s->keys + KEYS; k++) {
+        const int64_t fields[] = {k->revision, k->value, k->lease, k->created,
+                                  k->version};
+        for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+            hash = hash * 1099511628211u + (uint64_t)fields[i];
+        }
+    }
+    return hash;
+}
+
+static void store_compact(struct store *s, int64_t revision)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        const struct record *r = &s->records[i];
+        bool is_hidden = r->key >= 0 && r->value == 0;
+        for (size_t k = i + 1; k < s->count; k++) {
+            is_hidden |= s->records[k].key == r->key &&
+                         s->records[k].revision <= revision;
+        }
+        if (r->revision >= revision || !is_hidden) {
+            s->records[kept++] = *r;
+        }
+    }
+    s->count = kept;
+    s->compacted = revision;
+}
+
+/* The event borrows from `r` and `kv`. */
+static Pb__Event record_event(struct record *r, Pb__KeyValue *kv)
+{
+    static uint8_t names[] = "abcdefgh";
+    Pb__Event event = PB__EVENT__INIT;
+    pb__key_value__init(kv);
+    event.kv = kv;
+    if (r->key < 0) {
+        return event;
+    }
+    kv->key = (ProtobufCBinaryData){1, &names[r->key]};
+    kv->mod_revision = r->revision;
+    if (r->value) {
+        kv->value = (ProtobufCBinaryData){8, (uint8_t *)&r->value};
+        kv->create_revision = r->created;
+        kv->version = r->version;
+        kv->lease = r->lease;
+    } else {
+        event.type = PB__EVENT__EVENT_TYPE__DELETE;
+    }
+    return event;
+}
+
+/* Reads a snapshot, which must have the lease of each key. */
+static void store_read(struct store *s, const char *path)
+{
+    struct snapshot_reader *reader;
+    struct slice key, value;
+    s->count = 0;
+    s->revision = 1;
+    s->compacted = 0;
+    memset(s->keys, 0, sizeof s->keys);
+    assert_int_equal(snapshot_reader_open(path, &reader), 0);
+    assert_int_equal(snapshot_reader_bucket(reader, "auth"), 0);
+    assert_int_equal(snapshot_reader_next(reader, &key, &value), 0);
+    s->users = get_be64(value.data);
+    assert_int_equal(snapshot_reader_bucket(reader, "meta"), 0);
+    assert_int_equal(snapshot_reader_next(reader, &key, &value), 0);
+    s->compacted = (int64_t)get_be64(value.data);
+    assert_int_equal(snapshot_reader_bucket(reader, "key"), 0);
+    while (snapshot_reader_next(reader, &key, &value) == 0) {
+        Pb__KeyValue *kv = pb__key_value__unpack(NULL, value.size, value.data);
+        struct record r = {.revision = (int64_t)get_be64(key.data),
+                           .sub = (uint32_t)get_be64(key.data + 9),
+                           .key = kv->key.len ? kv->key.data[0] - 'a' : -1,
+                           .lease = kv->lease,
+                           .created = kv->create_revision,
+                           .version = kv->version};
+        if (kv->value.len) {
+            memcpy(&r.value, kv->value.data, 8);
+        }
+        store_append(s, &r);
+        pb__key_value__free_unpacked(kv, NULL);
+    }
+    for (int i = 0; i < KEYS; i++) {
+        assert_int_equal(snapshot_reader_bucket(reader, "lease"), 0);
+        for (int64_t id = 0; id != s->keys[i].lease;
+             id = (int64_t)get_be64(key.data)) {
+            assert_int_equal(snapshot_reader_next(reader, &key, &value), 0);
+        }
+    }
+    snapshot_reader_close(reader);
+}
+
+/* ---- the cluster ---- */
+
+static void cluster_note_state(void)
+{
+    assert_in_range(model.state_count, 0, STATES_MAX - 1);
+    model.states[model.state_count] =
+        (struct state){model.state, model.cluster, model.store.revision,
+                       store_hash(&model.store)};
+    model.state = model.state_count++;
+    times_add(&model.times, model.store.revision, model.server_clock_s,
+              model.server_clock_s);
+}
+
+static void cluster_write(void)
+{
+    struct store *s = &model.store;
+    int64_t revision = s->revision + 1;
+    int first = draw(KEYS);
+    for (uint32_t sub = 0, count = 1 + (uint32_t)draw(2); sub < count; sub++) {
+        struct record r = {revision, sub, (first + (int)sub) % KEYS};
+        const struct record *old = &s->keys[r.key];
+        if (!old->value || draw(4)) {
+            model.lease =
+                model.lease && draw(3) ? model.lease : ++model.next_value;
+            r.value = ++model.next_value;
+            r.lease = draw(3) ? 0 : model.lease;
+            r.created = old->value ? old->created : revision;
+            r.version = old->version + 1;
+        }
+        store_append(s, &r);
+    }
+    cluster_note_state();
+}
+
+static void cluster_end_lease(void)
+{
+    struct store *s = &model.store;
+    int64_t lease = s->keys[draw(KEYS)].lease, revision = s->revision + 1;
+    uint32_t sub = 0;
+    for (int i = 0; lease && i < KEYS; i++) {
+        if (s->keys[i].lease == lease) {
+            store_append(s, &(struct record){revision, sub++, i});
+        }
+    }
+    if (lease) {
+        model.lease = 0;
+        cluster_note_state();
+    }
+}
+
+/* ---- backup/source.h ---- */
+
+struct source {
+    int cluster; /* to which the watch is connected; -1: it has ended */
+    int64_t next_revision;
+    bool (*on_event)(void *ctx, const Pb__Event *event);
+    void *ctx;
+};
+
+static int cluster_answer(struct buf *why)
+{
+    if (!model.runs) {
+        buf_append_str(why, "no cluster");
+        return ERR_UNAVAILABLE;
+    }
+    if ((unsigned)draw(100) < model.busy_percent) {
+        cluster_write();
+    }
+    return 0;
+}
+
+int source_query(struct source *s, struct source_state *ret, struct buf *why)
+{
+    int err = cluster_answer(why);
+    *ret = (struct source_state){model.server_clock_s, model.store.revision,
+                                 model.history_id,
+                                 model.history_id && model.is_restored};
+    return err;
+}
+
+int source_users(struct source *s, uint64_t *ret_version, struct buf *why)
+{
+    *ret_version = model.store.users;
+    return cluster_answer(why);
+}
+
+int source_times(struct source *s, int64_t after, struct times *ret,
+                 struct buf *why)
+{
+    int err = cluster_answer(why);
+    times_init(ret);
+    for (uint32_t i = 0; !err && model.history_id && i < model.times.count;
+         i++) {
+        const struct times_span *span = &model.times.spans[i];
+        if (span->revision > after) {
+            ret->sealed = ret->count;
+            times_add(ret, span->revision, span->from_s, span->to_s);
+        }
+    }
+    return err;
+}
+
+int source_lease_ttl(struct source *s, int64_t id, int64_t *ret_ttl_s,
+                     struct buf *why)
+{
+    *ret_ttl_s = 30;
+    return cluster_answer(why);
+}
+
+int source_first_change(struct source *s, int64_t revision, struct buf *record,
+                        struct buf *why)
+{
+    int err = cluster_answer(why);
+    if (err || (revision > 1 && revision < model.store.compacted)) {
+        return err;
+    }
+    for (size_t i = 0; i < model.store.count && !record->size; i++) {
+        struct record *r = &model.store.records[i];
+        Pb__KeyValue kv;
+        if (r->revision == revision && r->key >= 0) {
+            Pb__Event event = record_event(r, &kv);
+            changes_add_event(record, &event, 0);
+        }
+    }
+    buf_append_str(record, record->size ? "" : LABEL_NO_RECORD);
+    return 0;
+}
+
+int source_snapshot(struct source *source, int fd, struct buf *why)
+{
+    static struct row rows[RECORDS_MAX + KEYS + 8];
+    static char values[RECORDS_MAX][64], users[8], compacted[17];
+    struct store *s = &model.store;
+    size_t count = 0;
+    int err = cluster_answer(why);
+    if (err) {
+        return err;
+    }
+    put_be64((uint8_t *)users, s->users);
+    rows[count++] = (struct row){"auth", "u", 1, users, 8};
+    /* A row without a key only makes its bucket. */
+    rows[count++] = (struct row){"key"};
+    for (size_t i = 0; i < s->count; i++) {
+        struct record *r = &s->records[i];
+        Pb__KeyValue kv;
+        record_event(r, &kv);
+        kv.mod_revision = r->value ? r->revision : 0;
+        rows[count] = rev_row(r->revision, r->key >= 0 && !r->value, values[i],
+                              pb__key_value__pack(&kv, (uint8_t *)values[i]));
+        put_be64(rows[count++].key + 9, r->sub);
+    }
+    rows[count++] = (struct row){"lease"};
+    for (int64_t id = 1; id <= model.next_value; id++) {
+        bool exists = id == model.lease;
+        for (int i = 0; i < KEYS; i++) {
+            exists |= s->keys[i].lease == id;
+        }
+        if (exists) {
+            rows[count] = (struct row){"lease", "", 8, "\x10\x1e", 2};
+            put_be64(rows[count++].key, (uint64_t)id);
+        }
+    }
+    rows[count++] =
+        number_row("finishedCompactRev", (uint64_t)s->compacted, compacted);
+    write_snapshot(fdopen(dup(fd), "w"), rows, count);
+    return 0;
+}
+
+int source_watch(struct source *s, int64_t from_revision,
+                 bool (*on_event)(void *ctx, const Pb__Event *event), void *ctx,
+                 struct buf *why)
+{
+    *s = (struct source){model.cluster, from_revision, on_event, ctx};
+    return cluster_answer(why);
+}
+
+void source_unwatch(struct source *s)
+{
+    s->cluster = -1;
+}
+
+int source_collect(struct source *s, int64_t duration_ms, struct buf *why)
+{
+    if (s->cluster != model.cluster || !model.runs) {
+        s->cluster = -1;
+        buf_append_str(why, "the watch has ended");
+        return ERR_UNAVAILABLE;
+    }
+    if (s->next_revision < model.store.compacted) {
+        return ERR_COMPACTED;
+    }
+    for (size_t i = 0; i < model.store.count; i++) {
+        struct record *r = &model.store.records[i];
+        Pb__KeyValue kv;
+        if (r->revision >= s->next_revision && r->key >= 0) {
+            Pb__Event event = record_event(r, &kv);
+            s->on_event(s->ctx, &event);
+        }
+    }
+    s->next_revision = model.store.revision + 1;
+    return 0;
+}
+
+int source_await(struct source *s, int64_t revision, int64_t limit_ms,
+                 bool *ret_is_delivered, struct buf *why)
+{
+    *ret_is_delivered = true;
+    return source_collect(s, limit_ms, why);
+}
+
+#endif
