@@ -397,6 +397,7 @@ FUZZ_pem := pki
 FUZZ_registry := proxy
 FUZZ_request := api pbjson
 FUZZ_s3 := backup
+FUZZ_s3_credentials := base
 FUZZ_store := mvcc auth lease
 WITH_store := small_snapshot
 FUZZ_token := auth

@@ -156,11 +156,12 @@ static int follow_verify(struct follow *f, struct buf *why)
     int err = source_query(f->source, &state, why);
     err = err ? err
               : backup_history_compare(f->source, &state, w->newest, &expected,
-                                &record, &relation, why);
+                                       &record, &relation, why);
     if (!err && relation == BACKUP_HISTORY_SAME) {
-        err = backup_history_identify(w->repository, f->source, &state, 0, &history,
-                               why);
-        relation = history == w->label.history ? relation : BACKUP_HISTORY_OTHER;
+        err = backup_history_identify(w->repository, f->source, &state, 0,
+                                      &history, why);
+        relation =
+            history == w->label.history ? relation : BACKUP_HISTORY_OTHER;
     }
     if (!err && relation != BACKUP_HISTORY_SAME) {
         follow_end_chain(

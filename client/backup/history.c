@@ -6,9 +6,9 @@
 #include "base/err.h"
 
 int backup_history_compare(struct source *s, const struct source_state *state,
-                    int64_t revision, const struct label *label,
-                    struct buf *record, enum backup_history_relation *ret,
-                    struct buf *why)
+                           int64_t revision, const struct label *label,
+                           struct buf *record,
+                           enum backup_history_relation *ret, struct buf *why)
 {
     *ret = BACKUP_HISTORY_OTHER;
     if (state->revision < revision ||
@@ -29,13 +29,15 @@ int backup_history_compare(struct source *s, const struct source_state *state,
     } else if (kind == LABEL_CHANGE_UNKNOWN || change.size == 0 || has_none) {
         *ret = label->id ? BACKUP_HISTORY_SAME : BACKUP_HISTORY_UNKNOWN;
     } else if (label_hash(change, kind) == label->change) {
-        *ret = kind == LABEL_CHANGE_WHOLE ? BACKUP_HISTORY_SAME : BACKUP_HISTORY_LIKELY;
+        *ret = kind == LABEL_CHANGE_WHOLE ? BACKUP_HISTORY_SAME
+                                          : BACKUP_HISTORY_LIKELY;
     }
     return 0;
 }
 
-int backup_history_read_label(struct repository *d, struct repository_list *list,
-                       struct recovery_point *p, struct buf *why)
+int backup_history_read_label(struct repository *d,
+                              struct repository_list *list,
+                              struct recovery_point *p, struct buf *why)
 {
     struct buf plain = BUF_INIT(CHANGES_PLAIN_MAX);
     struct buf record = BUF_INIT(CHANGES_PLAIN_MAX);
@@ -68,10 +70,11 @@ int backup_history_read_label(struct repository *d, struct repository_list *list
 }
 
 /* Whether the cluster continues the history whose last state is `last`. */
-static int backup_history_continues(struct repository *d, struct repository_list *list,
-                             struct source *s, const struct source_state *state,
-                             int64_t bump_revision, struct recovery_point *last,
-                             enum backup_history_relation *ret, struct buf *why)
+static int
+backup_history_continues(struct repository *d, struct repository_list *list,
+                         struct source *s, const struct source_state *state,
+                         int64_t bump_revision, struct recovery_point *last,
+                         enum backup_history_relation *ret, struct buf *why)
 {
     struct buf record = BUF_INIT(CHANGES_PLAIN_MAX);
     size_t why_size = why->size;
@@ -85,8 +88,8 @@ static int backup_history_continues(struct repository *d, struct repository_list
         err = 0;
     }
     err = err ? err
-              : backup_history_compare(s, state, last->revision, &last->label, &record,
-                                ret, why);
+              : backup_history_compare(s, state, last->revision, &last->label,
+                                       &record, ret, why);
     /* The ID of a restored cluster is new, and does not come from an upgrade.
      */
     if (*ret == BACKUP_HISTORY_UNKNOWN && state->is_restored) {
@@ -97,10 +100,11 @@ static int backup_history_continues(struct repository *d, struct repository_list
 }
 
 static int backup_history_identify_in(struct repository *d,
-                               struct repository_list *list, struct source *s,
-                               const struct source_state *state,
-                               int64_t bump_revision, uint64_t *ret_history,
-                               struct buf *why)
+                                      struct repository_list *list,
+                                      struct source *s,
+                                      const struct source_state *state,
+                                      int64_t bump_revision,
+                                      uint64_t *ret_history, struct buf *why)
 {
     size_t count;
     struct recovery_point *all = recovery_last_states(list, &count);
@@ -110,16 +114,19 @@ static int backup_history_identify_in(struct repository *d,
     int err = 0;
     for (size_t i = count; i > 0 && !err; i--) {
         enum backup_history_relation relation;
-        err = backup_history_continues(d, list, s, state, bump_revision, &all[i - 1],
-                                &relation, why);
+        err = backup_history_continues(d, list, s, state, bump_revision,
+                                       &all[i - 1], &relation, why);
         if (i == count && relation != BACKUP_HISTORY_OTHER) {
             is_continued = true;
             break;
         }
-        if (relation <= BACKUP_HISTORY_LIKELY && !recovery_is_empty(&all[i - 1])) {
-            /* An earlier cluster is back, or, without an ID, was restored. It replaces empty ones without doubt, but not those that were written to in the meantime. */
-is_restored = were_empty || (is_restored && !all[i - 1].label.id);
-break;
+        if (relation <= BACKUP_HISTORY_LIKELY &&
+            !recovery_is_empty(&all[i - 1])) {
+            /* An earlier cluster is back, or, without an ID, was restored. It
+             * replaces empty ones without doubt, but not those that were
+             * written to in the meantime. */
+            is_restored = were_empty || (is_restored && !all[i - 1].label.id);
+            break;
         }
         were_empty &= recovery_is_empty(&all[i - 1]);
     }
@@ -139,15 +146,16 @@ break;
 }
 
 int backup_history_identify(struct repository *d, struct source *s,
-                     const struct source_state *state, int64_t bump_revision,
-                     uint64_t *ret_history, struct buf *why)
+                            const struct source_state *state,
+                            int64_t bump_revision, uint64_t *ret_history,
+                            struct buf *why)
 {
     struct repository_list list = {0};
     int err = repository_list(d, &list, why);
     if (!err) {
         do {
             err = backup_history_identify_in(d, &list, s, state, bump_revision,
-                                      ret_history, why);
+                                             ret_history, why);
         } while (err == ERR_AGAIN);
     }
     repository_list_release(&list);

@@ -196,23 +196,40 @@ static CURL *open_curl(void)
     return curl;
 }
 
+/* False: the line is another header than `name`. */
+static bool http_header_value(struct slice line, const char *name,
+                              struct slice *ret)
+{
+    size_t at = strlen(name), end = line.size;
+    if (line.size <= at ||
+        strncasecmp((const char *)line.data, name, at) != 0 ||
+        line.data[at++] != ':') {
+        return false;
+    }
+    while (at < end && isspace(line.data[at])) {
+        at++;
+    }
+    while (end > at && isspace(line.data[end - 1])) {
+        end--;
+    }
+    *ret = slice_of(line.data + at, end - at);
+    return true;
+}
+
 /* Receives each header line of the response, which is not terminated by a zero
  * byte. */
 static size_t http_on_header(char *line, size_t one, size_t size, void *ctx)
 {
     const struct http_request *r = ctx;
-    size_t at = strlen(r->wanted);
-    if (size > at && strncasecmp(line, r->wanted, at) == 0 &&
-        line[at++] == ':') {
-        while (at < size && isspace((unsigned char)line[at])) {
-            at++;
-        }
-        size_t end = size;
-        while (end > at && isspace((unsigned char)line[end - 1])) {
-            end--;
-        }
+    struct slice value;
+    if (r->header &&
+        http_header_value(slice_of(line, size), r->wanted, &value)) {
         buf_reset(r->header, r->header->max);
-        buf_append(r->header, line + at, end - at);
+        buf_append_slice(r->header, value);
+    }
+    if (r->date && http_header_value(slice_of(line, size), "Date", &value)) {
+        snprintf(r->date, HTTP_DATE_SIZE, "%.*s", (int)value.size,
+                 (const char *)value.data);
     }
     return size;
 }
@@ -240,10 +257,8 @@ int http_send(const struct http_request *r, struct buf *answer)
     }
     curl_easy_setopt(x.curl, CURLOPT_WRITEFUNCTION, on_answer);
     curl_easy_setopt(x.curl, CURLOPT_WRITEDATA, &x);
-    if (r->header) {
-        curl_easy_setopt(x.curl, CURLOPT_HEADERFUNCTION, http_on_header);
-        curl_easy_setopt(x.curl, CURLOPT_HEADERDATA, r);
-    }
+    curl_easy_setopt(x.curl, CURLOPT_HEADERFUNCTION, http_on_header);
+    curl_easy_setopt(x.curl, CURLOPT_HEADERDATA, r);
     if (r->socket) {
         curl_easy_setopt(x.curl, CURLOPT_UNIX_SOCKET_PATH, r->socket);
     }
@@ -256,11 +271,6 @@ int http_send(const struct http_request *r, struct buf *answer)
     curl_easy_setopt(x.curl, CURLOPT_CONNECTTIMEOUT_MS, ms);
     curl_easy_setopt(x.curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
     curl_easy_setopt(x.curl, CURLOPT_LOW_SPEED_TIME, (ms + 999) / 1000);
-    if (r->sign) {
-        curl_easy_setopt(x.curl, CURLOPT_AWS_SIGV4, r->sign);
-        curl_easy_setopt(x.curl, CURLOPT_USERNAME, r->key_id);
-        curl_easy_setopt(x.curl, CURLOPT_PASSWORD, r->secret);
-    }
     struct curl_slist *headers = NULL;
     for (const char *const *h = r->headers; h && *h; h++) {
         struct curl_slist *longer = curl_slist_append(headers, *h);

@@ -16,7 +16,7 @@
 
 #include "base/buf.h"
 
-enum { HTTP_TIMEOUT_MS_DEFAULT = 30000 };
+enum { HTTP_TIMEOUT_MS_DEFAULT = 30000, HTTP_DATE_SIZE = 64 };
 
 struct http_request {
     const char *method;
@@ -35,11 +35,7 @@ struct http_request {
     const char *ca_file; /* NULL or "": the system's CAs */
     unsigned timeout_ms; /* for connecting, and for each time without
                             transferred bytes; 0: HTTP_TIMEOUT_MS_DEFAULT */
-    /* NULL: no signature. Otherwise a value for CURLOPT_AWS_SIGV4
-     * ("aws:amz:eu-central-1:s3"); `headers` must then have no header that
-     * libcurl does not send */
-    const char *sign;
-    const char *key_id, *secret; /* for the signature */
+    char *date; /* HTTP_DATE_SIZE bytes for the header Date; NULL: none */
 };
 
 /* Sends the request and returns the response's status, 100 to 599; the body is

@@ -202,7 +202,8 @@ static int recovery_choose_history(const struct repository *d,
             buf_printf(why,
                        " %s/" RECOVERY_HISTORY_PREFIX
                        "%s (until %s, revision %" PRId64 ")%s",
-                       repository_text(d), label_history_text(p->label.history).text,
+                       repository_text(d),
+                       label_history_text(p->label.history).text,
                        backup_time_text(p->time).text, p->revision,
                        p == newest ? "" : " or");
         }

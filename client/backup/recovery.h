@@ -8,7 +8,8 @@
 #include "base/at_parse.h"
 #include "repository.h"
 
-/* In the place of a backup's name, this and label_history_text() select a history. */
+/* In the place of a backup's name, this and label_history_text() select a
+ * history. */
 #define RECOVERY_HISTORY_PREFIX "history-"
 
 /* A recovery window: the state of each second in it can be reconstructed. */

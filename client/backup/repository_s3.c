@@ -20,7 +20,7 @@ static char *repository_s3_list_path(const struct s3 *s, struct slice more)
         buf_append_str(&url, "&");
     }
     buf_append_str(&url, "delimiter=%2F&list-type=2&prefix=");
-    s3_append_encoded(&url, s->prefix, false);
+    s3_append_encoded(&url, s->place.prefix, false);
     free(token);
     return buf_detach_text(&url);
 }

@@ -2,21 +2,20 @@
  * An S3 client with the operations that backups need. base/s3_place.h reads its
  * configuration.
  *
- * libcurl signs a URL without normalizing it, so path and query must be in the
- * canonical form of Signature Version 4: all but unreserved characters
- * percent-encoded, parameters sorted (docs.aws.amazon.com, "Create a signed AWS
- * API request").
+ * Paths and queries must be in the canonical form of base/s3_sign.h.
  *
  * Functions return 0 or ERR_*; after an error `why` has one line of text.
  */
 #ifndef CLIENT_BACKUP_S3_H
 #define CLIENT_BACKUP_S3_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <time.h>
 
 #include "base/buf.h"
 #include "base/s3_place.h"
+#include "base/s3_xml.h"
 #include "http.h"
 
 enum {
@@ -28,14 +27,9 @@ enum {
 #define S3_PUT_MAX ((uint64_t)(5 * 1024 - 5) << 20)
 
 struct s3 {
-    char *text;      /* "s3://bucket" */
-    char *base;      /* URL of the bucket, without a slash at the end */
-    char *host_base; /* the same with the bucket in the host name, which
-                        replaces `base` if the server requires that; "": there
-                        is none */
-    char *prefix;    /* "" or "a/b/" */
-    char *sign;      /* value of CURLOPT_AWS_SIGV4 */
-    char *key_id, *secret, *token, *ca_file; /* "": not set */
+    char *text; /* "s3://bucket" */
+    struct s3_place place;
+    pthread_mutex_t lock; /* for what changes in `place` */
     /* bytes; larger files are uploaded in parts; 0: the default */
     uint64_t part_size;
     bool is_hurried; /* see repository_driver.hurry */
@@ -68,15 +62,6 @@ int s3_send(struct s3 *s, struct http_request *r, char *path, const char *sum,
             const char *md5, struct buf *answer, struct buf *why);
 /* Returns an object's path below the bucket's URL; the caller frees it. */
 char *s3_object_path(const struct s3 *s, const char *name);
-/* Finds the next XML element `name` in *in, returns its content, and advances
- * *in past the element. False: there is none. Works only for elements without
- * attributes that are not nested, as in S3's responses. */
-bool s3_next_element(struct slice *in, const char *name, struct slice *ret);
-/* Decodes the XML entities in an element's content; the caller frees the text.
- */
-char *s3_plain_text(struct slice text);
-/* Parses a time as in "2026-12-24T14:05:30.000Z"; 0: it is malformed. */
-time_t s3_time(struct slice text);
 
 /* s3_upload.c: uploads are atomic, the object appears complete or not at all.
  */

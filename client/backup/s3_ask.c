@@ -4,6 +4,8 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/s3_sign.h"
+#include "base/text.h"
 #include "s3.h"
 
 enum {
@@ -13,64 +15,9 @@ enum {
     PATIENT_TRIES_MAX = 16,
     PAUSE_SHIFT_MAX = 7,
     HURRIED_TRIES_MAX = 2,
+    STS_TRIES_MAX = 4,
     HURRIED_TIMEOUT_MS = 10000,
 };
-
-bool s3_next_element(struct slice *in, const char *name, struct slice *ret)
-{
-    char open[32], close[32];
-    size_t open_size = (size_t)snprintf(open, sizeof open, "<%s>", name);
-    size_t close_size = (size_t)snprintf(close, sizeof close, "</%s>", name);
-    const uint8_t *begin =
-        in->size ? memmem(in->data, in->size, open, open_size) : NULL;
-    if (!begin) {
-        return false;
-    }
-    begin += open_size;
-    size_t size = (size_t)(in->data + in->size - begin);
-    const uint8_t *end = memmem(begin, size, close, close_size);
-    if (!end) {
-        return false;
-    }
-    *ret = slice_of(begin, (size_t)(end - begin));
-    *in = slice_from(slice_of(begin, size), ret->size + close_size);
-    return true;
-}
-
-char *s3_plain_text(struct slice text)
-{
-    static const struct {
-        const char *escape;
-        char is;
-    } all[] = {{"&amp;", '&'},  {"&lt;", '<'},    {"&gt;", '>'},
-               {"&quot;", '"'}, {"&apos;", '\''}, {"&#34;", '"'},
-               {"&#39;", '\''}, {"&#38;", '&'}};
-    char *out = strndup(text.size ? (const char *)text.data : "", text.size);
-    char *to = out;
-    for (const char *from = out; *from;) {
-        char c = *from;
-        size_t size = 1;
-        for (size_t i = 0; c == '&' && i < sizeof all / sizeof *all; i++) {
-            if (strncmp(from, all[i].escape, strlen(all[i].escape)) == 0) {
-                c = all[i].is;
-                size = strlen(all[i].escape);
-            }
-        }
-        *to++ = c;
-        from += size;
-    }
-    *to = 0;
-    return out;
-}
-
-time_t s3_time(struct slice text)
-{
-    struct tm tm = {0};
-    char *copy = strndup(text.size ? (const char *)text.data : "", text.size);
-    time_t time = strptime(copy, "%Y-%m-%dT%H:%M:%S", &tm) ? timegm(&tm) : 0;
-    free(copy);
-    return time;
-}
 
 /* ---- errors ---- */
 
@@ -108,30 +55,18 @@ static bool s3_is_success(int status, const struct buf *answer)
     return status / 100 == 2 && !s3_next_element(&rest, "Error", &error);
 }
 
-/* The code of an error response; empty: it has none. */
-static struct slice s3_error_code(const struct buf *answer)
-{
-    struct slice rest = buf_slice(answer), code = {0};
-    s3_next_element(&rest, "Code", &code);
-    return code;
-}
-
 static int s3_explain_failure(const struct s3 *s, int status,
                               struct buf *answer, struct buf *why)
 {
-    struct slice message = {0};
+
     if (status < 0) {
         buf_printf(why, "%s: %.*s", s->text, (int)answer->size,
                    (const char *)answer->data);
         return status;
     }
-    struct slice code = s3_error_code(answer), rest = buf_slice(answer);
-    s3_next_element(&rest, "Message", &message);
-    char *words = s3_plain_text(message);
-    buf_printf(why, "%s: the server answers %d %.*s%s%s", s->text, status,
-               (int)code.size, (const char *)code.data, *words ? ": " : "",
-               words);
-    free(words);
+    struct slice code = s3_element(buf_slice(answer), "Code");
+    buf_printf(why, "%s: ", s->text);
+    s3_append_error(why, status, buf_slice(answer));
     if (*s3_advice(code)) {
         buf_printf(why, " (%s)", s3_advice(code));
     }
@@ -163,7 +98,7 @@ static bool s3_is_transient(const struct s3 *s, int status,
                 (status == ERR_UNAVAILABLE || status == ERR_TIMEOUT ||
                  status == ERR_TLS));
     }
-    struct slice code = s3_error_code(answer);
+    struct slice code = s3_element(buf_slice(answer), "Code");
     for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
         if (slice_eq_str(code, codes[i])) {
             return true;
@@ -175,19 +110,89 @@ static bool s3_is_transient(const struct s3 *s, int status,
 
 /* ---- requests ---- */
 
-/* Puts the bucket into the host name if the response requires that. */
-static bool s3_switch_style(struct s3 *s, int status, const struct buf *answer)
+/* Gets a key, if the present one is due. ERR_DENIED: `why` has the reason. */
+static int s3_renew_key(struct s3 *s, const struct http_request *next,
+                        struct buf *why)
 {
-    struct slice code = s3_error_code(answer);
-    if (status != 403 || !*s->host_base ||
-        (!slice_eq_str(code, "SecondLevelDomainForbidden") &&
-         !slice_eq_str(code, "PathStyleDomainForbidden"))) {
-        return false;
+    struct s3_credentials *c = &s->place.credentials;
+    struct buf form = BUF_INIT(S3_STS_BYTES_MAX),
+               answer = BUF_INIT(S3_STS_BYTES_MAX);
+    int err = s3_credentials_renew(c, &form, why);
+    if (!err && form.size) {
+        const struct http_request r = {
+            .method = "POST",
+            .url = c->sts_url,
+            .headers = (const char *const[]){S3_STS_CONTENT_TYPE, NULL},
+            .body = buf_slice(&form),
+            .ca_file = s->place.ca_file,
+            .timeout_ms = next->timeout_ms};
+        int status = 0;
+        for (unsigned tries = 0; tries < STS_TRIES_MAX; tries++) {
+            usleep(tries ? s->pause_us << tries : 0);
+            status = http_send(&r, &answer);
+            /* STS may fail to reach the provider of the token. */
+            if (!s3_is_transient(s, status, &answer) &&
+                !slice_eq_str(s3_element(buf_slice(&answer), "Code"),
+                              "IDPCommunicationError")) {
+                break;
+            }
+        }
+        err = s3_credentials_take(c, status < 0 ? 0 : status,
+                                  buf_slice(&answer), why);
     }
-    free(s->base);
-    s->base = s->host_base;
-    s->host_base = mem_strdup("");
-    return true;
+    buf_release(&form);
+    buf_release(&answer);
+    return err;
+}
+
+/* Signs and sends one attempt. `signing` has the checksums of the body. Returns
+ * as http_send(); ERR_DENIED: there is no key. *ret_has_adapted: see
+ * s3_place_adapt(). */
+static int s3_attempt(struct s3 *s, struct http_request *r, const char *path,
+                      struct s3_signed *signing, struct buf *answer,
+                      bool *ret_has_adapted)
+{
+    char *signature[S3_SIGNED_HEADERS_MAX], date[HTTP_DATE_SIZE] = "";
+    const char *headers[S3_SIGNED_HEADERS_MAX + 2] = {NULL};
+    *ret_has_adapted = false;
+    buf_reset(answer, answer->max);
+    /* A thread that ends the process may abort an upload at the same time. */
+    pthread_mutex_lock(&s->lock);
+    if (s3_renew_key(s, r, answer) != 0) {
+        pthread_mutex_unlock(&s->lock);
+        return ERR_DENIED;
+    }
+    char *url = mem_printf("%s%s", s->place.base, path);
+    const char *authority = strstr(url, "://") + 3;
+    signing->target = authority + strcspn(authority, "/");
+    char *host =
+        mem_printf("Host: %.*s", (int)(signing->target - authority), authority);
+    /* Proxies drop a default port from the header, which the signature covers.
+     */
+    if (text_ends_with(host, url[4] == 's' ? ":443" : ":80")) {
+        *strrchr(host, ':') = 0;
+    }
+    signing->host = host + strlen("Host: ");
+    signing->unix_s = s3_place_now(&s->place);
+    size_t count = s3_sign(signing, signature);
+    pthread_mutex_unlock(&s->lock);
+    memcpy(headers, signature, count * sizeof *headers);
+    headers[count] = host;
+    struct http_request sent = *r;
+    sent.url = url;
+    sent.headers = headers;
+    sent.date = date;
+    int status = http_send(&sent, answer);
+    pthread_mutex_lock(&s->lock);
+    *ret_has_adapted =
+        s3_place_adapt(&s->place, status, buf_slice(answer), date);
+    pthread_mutex_unlock(&s->lock);
+    for (size_t i = 0; i < count; i++) {
+        free(signature[i]);
+    }
+    free(host);
+    free(url);
+    return status;
 }
 
 /* Sets the files' positions for the next attempt. True: the last one has
@@ -218,20 +223,19 @@ static unsigned s3_tries_max(const struct s3 *s, const struct http_request *r)
 }
 
 static int s3_send_with_retries(struct s3 *s, struct http_request *r,
-                                const char *path, struct buf *answer)
+                                const char *path, struct s3_signed *signing,
+                                struct buf *answer)
 {
     FILE *file = r->body_file ? r->body_file : r->into;
     off_t start = file ? ftello(file) : 0;
     for (unsigned tries = 1;; tries++) {
-        char *url = mem_printf("%s%s", s->base, path);
-        r->url = url;
-        int status = http_send(r, answer);
-        free(url);
+        bool has_adapted;
+        int status = s3_attempt(s, r, path, signing, answer, &has_adapted);
         s->has_answered = s->has_answered || status > 0;
         s->was_repeated = tries > 1;
-        bool has_switched = s3_switch_style(s, status, answer);
+
         if (s3_is_success(status, answer) ||
-            (!has_switched && !s3_is_transient(s, status, answer) &&
+            (!has_adapted && !s3_is_transient(s, status, answer) &&
              !(status == 416 && r->resume_at))) {
             return status;
         }
@@ -242,7 +246,7 @@ static int s3_send_with_retries(struct s3 *s, struct http_request *r,
         if (tries >= s3_tries_max(s, r)) {
             return status;
         }
-        if (!has_switched) {
+        if (!has_adapted) {
             unsigned shift = tries - 1;
             usleep(s->pause_us
                    << (shift < PAUSE_SHIFT_MAX ? shift : PAUSE_SHIFT_MAX));
@@ -253,27 +257,14 @@ static int s3_send_with_retries(struct s3 *s, struct http_request *r,
 int s3_send(struct s3 *s, struct http_request *r, char *path, const char *sum,
             const char *md5, struct buf *answer, struct buf *why)
 {
-    char *sum_header = mem_printf("x-amz-content-sha256: %s", sum);
-    char *token_header = mem_printf("x-amz-security-token: %s", s->token);
-    char *md5_header = mem_printf("Content-MD5: %s", md5 ? md5 : "");
-    const char *headers[4] = {sum_header};
-    size_t count = 1;
-    if (*s->token) {
-        headers[count++] = token_header;
-    }
-    if (md5) {
-        headers[count++] = md5_header;
-    }
-    r->headers = headers;
-    r->sign = s->sign;
-    r->key_id = s->key_id;
-    r->secret = s->secret;
-    r->ca_file = s->ca_file;
+    struct s3_signed signing = {.key = &s->place.credentials.key,
+                                .region = s->place.region,
+                                .method = r->method,
+                                .sha256 = sum,
+                                .md5 = md5};
+    r->ca_file = s->place.ca_file;
     r->timeout_ms = s->is_hurried ? HURRIED_TIMEOUT_MS : r->timeout_ms;
-    int status = s3_send_with_retries(s, r, path, answer);
-    free(sum_header);
-    free(token_header);
-    free(md5_header);
+    int status = s3_send_with_retries(s, r, path, &signing, answer);
     free(path);
     return s3_is_success(status, answer)
                ? 0
@@ -284,7 +275,7 @@ char *s3_object_path(const struct s3 *s, const char *name)
 {
     struct buf path = BUF_INIT(1 << 14);
     buf_append_byte(&path, '/');
-    s3_append_encoded(&path, s->prefix, true);
+    s3_append_encoded(&path, s->place.prefix, true);
     s3_append_encoded(&path, name, true);
     return buf_detach_text(&path);
 }

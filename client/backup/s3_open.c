@@ -27,38 +27,29 @@ static int read_part_size(struct s3 *s, const char *text, struct buf *why)
 
 void s3_close(struct s3 *s)
 {
-    char *const all[] = {s->text,   s->base,   s->host_base, s->prefix, s->sign,
-                         s->key_id, s->secret, s->token,     s->ca_file};
-    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
-        free(all[i]);
-    }
+    s3_place_release(&s->place);
+    pthread_mutex_destroy(&s->lock);
+    free(s->text);
     free(s);
 }
 
 int s3_open(const char *url, struct s3 **ret_s3, struct buf *why)
 {
     struct s3 *s = mem_zalloc(sizeof *s);
-    struct s3_place place = {0};
+
     const char *rest = strlen(url) > 5 ? url + 5 : "";
     char *part_size = s3_place_variable("COFRE_S3_PART_MIB", NULL);
     int err = read_part_size(s, part_size, why);
-    err = err ? err : s3_place_read(url, &place, why);
+    err = err ? err : s3_place_read(url, &s->place, why);
     free(part_size);
     if (err) {
         free(s);
         return err;
     }
     s->text = mem_printf("s3://%.*s", (int)strcspn(rest, "/"), rest);
-    s->sign = mem_printf("aws:amz:%s:s3", place.region);
-    s->base = place.base;
-    s->host_base = place.host_base;
-    s->prefix = place.prefix;
-    s->key_id = place.key_id;
-    s->secret = place.secret;
-    s->token = place.token;
-    s->ca_file = place.ca_file;
+    pthread_mutex_init(&s->lock, NULL);
     s->pause_us = PAUSE_US;
-    free(place.region);
+
     *ret_s3 = s;
     return 0;
 }

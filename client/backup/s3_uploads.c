@@ -57,7 +57,7 @@ int s3_abort_uploads(struct s3 *s, const char *begin, time_t before,
     char *open = before ? NULL : atomic_exchange(&s->open_upload, NULL);
     int open_err = open ? s3_uploads_abort(s, open, why) : 0;
     buf_append_str(&path, "/?prefix=");
-    s3_append_encoded(&path, s->prefix, false);
+    s3_append_encoded(&path, s->place.prefix, false);
     s3_append_encoded(&path, begin, false);
     buf_append_str(&path, "&uploads=");
     int err = s3_send(s, &r, buf_detach_text(&path), S3_EMPTY_SHA256, NULL,

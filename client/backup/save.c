@@ -67,8 +67,8 @@ static int save_label(struct save *s, int64_t bump_revision, struct buf *why)
     }
     *l = (struct label){.is_set = true, .id = label_id(now.history_id)};
     label_set_change(l, buf_slice(&r->change), r->backup.is_encrypted);
-    return backup_history_identify(s->repository, s->source, &now, bump_revision,
-                            &l->history, why);
+    return backup_history_identify(s->repository, s->source, &now,
+                                   bump_revision, &l->history, why);
 }
 
 /* ---- receiving ---- */

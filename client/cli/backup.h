@@ -43,7 +43,8 @@ bool backup_is_file(const char *where);
 /* A state that has been read. */
 struct backup_state {
     struct recovery_point point;
-    const char *text; /* for messages: its origin, revision and time */
+    const char *text; /* for messages: its origin */
+    const char *when; /* for messages: its revision and time */
     const char
         *where; /* names its history if there are several; else as given */
 };

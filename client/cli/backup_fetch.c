@@ -77,7 +77,7 @@ static void run_fetch(struct cli *x, int argc, char **argv)
     }
     fclose(into);
     scratch_remove(part);
-    printf("Fetched %s as %s\n", state.text, path);
+    printf("Fetched %s as %s\nState: %s\n", state.text, path, state.when);
 }
 
 /* ---- prove ---- */

@@ -156,14 +156,14 @@ void backup_copy(struct cli *x, const char *where, const char *at, FILE *into,
                                   repository_text(d),
                                   label_history_text(p->label.history).text);
     }
-    const char *origin =
-        p->revision == p->base.revision
-            ? arena_printf(a, "%s/%s", repository_text(d), p->base.name)
-            : ret->where;
-    ret->text = arena_printf(a, "revision %" PRId64 "%s%s%s of %s", p->revision,
-                             p->time ? " (" : "",
-                             p->time ? backup_time_text(p->time).text : "",
-                             p->time ? ")" : "", origin);
+    ret->text = p->revision == p->base.revision
+                    ? arena_printf(a, "%s/%s", repository_text(d), p->base.name)
+                    : arena_printf(a, "revision %" PRId64 " of %s", p->revision,
+                                   ret->where);
+    ret->when = p->time
+                    ? arena_printf(a, "revision %" PRId64 " (%s)", p->revision,
+                                   backup_time_text(p->time).text)
+                    : arena_printf(a, "revision %" PRId64, p->revision);
     repository_list_release(&list);
     repository_close(d);
 }

@@ -379,7 +379,8 @@ const struct cli_command cli_backup_save = {
         "  backup save s3://bucket/cofre --compress --encrypt-to age1...\n\n"
         "For S3 the variables of Amazon's tools count: AWS_ACCESS_KEY_ID, "
         "AWS_SECRET_ACCESS_KEY,\nAWS_SESSION_TOKEN, AWS_REGION, "
-        "AWS_ENDPOINT_URL, AWS_CA_BUNDLE.",
+        "AWS_ENDPOINT_URL, AWS_CA_BUNDLE. Without a key, a\nweb identity or "
+        "~/.aws/credentials is used.",
     .flags = save_flags,
     .parent = &cli_backup,
     .run = backup_save_run_save,

@@ -238,7 +238,7 @@ static const char *find_snapshot(struct cli *x, const char *where)
     scratch_guard(false);
     backup_open_unnamed(&copy, scratch_place());
     backup_copy(x, where, at, copy.file, &state);
-    fprintf(stderr, "Fetched %s\n", state.text);
+    fprintf(stderr, "Fetched %s\nState: %s\n", state.text, state.when);
     return arena_strdup(&x->flags.arena, copy.path);
 }
 

@@ -110,8 +110,8 @@ restore_run snapshot restore --data-dir="$restoring/data" \
     --bump-revision="$restore_bump" --mark-compacted || restore_fail
 lost=$(echo "$output" | sed -n 's/^Warning: //p')
 [ -z "$lost" ] || warn "$lost"
-fetched=$(echo "$output" | sed -n 's/^Fetched //p')
-say "has restored ${fetched:-revision $revision of $backup}"
+fetched=$(echo "$output" | sed -n 's/^State: //p')
+say "has restored ${fetched:-revision $revision} of $backup"
 if [ -n "${ETCD_WAL_DIR:-}" ]; then
     mkdir -p "$wal"
     mv "$restoring"/data/member/wal/* "$wal/"

@@ -9,8 +9,14 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/s3_xml.h"
 
-enum { SETTING_MAX = 1024 };
+enum {
+    SETTING_MAX = 1024,
+    /* A larger difference of the clocks may be why a request is refused. Amazon
+       allows 15 minutes, other servers 5. */
+    SKEW_S_MIN = 120,
+};
 
 void s3_append_encoded(struct buf *out, const char *text, bool keeps_slash)
 {
@@ -39,14 +45,19 @@ char *s3_place_variable(const char *name, const char *other)
     return strndup(text, size);
 }
 
+static const char *s3_place_domain(const char *region)
+{
+    return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn"
+                                          : "amazonaws.com";
+}
+
 /* Returns the bucket's URL, in path style or virtual-hosted style (`is_host`).
  * At Amazon a bucket whose name has dots needs path style, because the wildcard
  * certificate covers only one label. */
 static char *s3_place_bucket_url(const char *endpoint, const char *region,
                                  const char *bucket, bool is_host)
 {
-    const char *domain =
-        strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+    const char *domain = s3_place_domain(region);
     struct buf url = BUF_INIT(4096);
     size_t size = strlen(endpoint);
     while (size && endpoint[size - 1] == '/') {
@@ -113,10 +124,9 @@ static bool s3_place_needs_endpoint(const char *region)
     return strncmp(region, "eusc-", 5) == 0 || strstr(region, "-iso");
 }
 
-static int s3_place_check(const struct s3_place *s, const char *url,
-                          const char *bucket, const char *endpoint,
-                          const char *region, const char *style,
-                          struct buf *why)
+static int s3_place_check(const char *url, const char *bucket,
+                          const char *endpoint, const char *region,
+                          const char *style, struct buf *why)
 {
     const char *host = strstr(url, "://"), *at = strchr(url, '@');
     if (host && at && memchr(host + 1, ':', strcspn(host + 3, "/") + 2)) {
@@ -154,12 +164,6 @@ static int s3_place_check(const struct s3_place *s, const char *url,
                    "the region %s has a domain of its own: set "
                    "AWS_ENDPOINT_URL to its S3 endpoint",
                    region);
-    } else if (!s3_place_is_plain(s->key_id) || !s3_place_is_plain(s->token)) {
-        buf_printf(why, "AWS_ACCESS_KEY_ID or AWS_SESSION_TOKEN has a blank or "
-                        "a line end in it");
-    } else if (!*s->key_id || !*s->secret) {
-        buf_printf(why, "%s: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
-                   url);
     } else {
         return 0;
     }
@@ -168,11 +172,12 @@ static int s3_place_check(const struct s3_place *s, const char *url,
 
 void s3_place_release(struct s3_place *p)
 {
-    char *const all[] = {p->base,   p->host_base, p->prefix, p->region,
-                         p->key_id, p->secret,    p->token,  p->ca_file};
+    char *const all[] = {p->base, p->host_base, p->prefix, p->region,
+                         p->ca_file};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
         free(all[i]);
     }
+    s3_credentials_release(&p->credentials);
     *p = (struct s3_place){0};
 }
 
@@ -188,12 +193,20 @@ int s3_place_read(const char *url, struct s3_place *ret, struct buf *why)
     struct s3_place p = {
         .prefix = s3_place_prefix(rest + strlen(bucket)),
         .region = mem_strdup(at),
-        .key_id = s3_place_variable("AWS_ACCESS_KEY_ID", NULL),
-        .secret = s3_place_variable("AWS_SECRET_ACCESS_KEY", NULL),
-        .token = s3_place_variable("AWS_SESSION_TOKEN", NULL),
         .ca_file = s3_place_variable("AWS_CA_BUNDLE", NULL),
     };
-    int err = s3_place_check(&p, url, bucket, endpoint, at, style, why);
+    int err = s3_place_check(url, bucket, endpoint, at, style, why);
+    err =
+        err ? err
+            : s3_credentials_find(at, s3_place_domain(at), &p.credentials, why);
+    if (err == ERR_NOT_FOUND) {
+        buf_printf(why,
+                   "%s: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or "
+                   "AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN, or write "
+                   "~/.aws/credentials",
+                   url);
+        err = ERR_INVALID;
+    }
     if (err == 0) {
         p.base = s3_place_bucket_url(endpoint, at, bucket,
                                      strcasecmp(style, "host") == 0);
@@ -207,4 +220,34 @@ int s3_place_read(const char *url, struct s3_place *ret, struct buf *why)
     free(endpoint);
     free(region);
     return err;
+}
+
+int64_t s3_place_now(const struct s3_place *p)
+{
+    return time(NULL) + p->clock_offset_s;
+}
+
+bool s3_place_adapt(struct s3_place *p, int status, struct slice body,
+                    const char *date)
+{
+    struct tm tm = {0};
+    if (status != 400 && status != 401 && status != 403) {
+        return false;
+    }
+    /* Servers have different codes for a wrong time, and HEAD has none. */
+    if (strptime(date, "%a, %d %b %Y %H:%M:%S", &tm) &&
+        llabs(timegm(&tm) - s3_place_now(p)) > SKEW_S_MIN) {
+        p->clock_offset_s = timegm(&tm) - time(NULL);
+        return true;
+    }
+    struct slice code = s3_element(body, "Code");
+    if (*p->host_base && (slice_eq_str(code, "SecondLevelDomainForbidden") ||
+                          slice_eq_str(code, "PathStyleDomainForbidden"))) {
+        free(p->base);
+        p->base = p->host_base;
+        p->host_base = mem_strdup("");
+        return true;
+    }
+    return slice_eq_str(code, "ExpiredToken") &&
+           s3_credentials_expire(&p->credentials);
 }

@@ -300,7 +300,7 @@ is_backed_up() { # TEXT
 @test "all is lost twice; one install restores three pods with users from a claim for one machine" {
     local round values=auth.rbac.create=true,auth.rbac.rootPassword=r00t
     values+=,backup.enabled=true,backup.follow=true,backup.compress=true
-    values+=,backup.encryptTo[0]=$("$COFRECTL" backup keygen backup.key)
+    values+=",backup.encryptTo[0]=$("$COFRECTL" backup keygen backup.key)"
     render_pod "$values,replicas=1"
     echo ETCDCTL_PASSWORD=r00t >>variables
     run_pods 0

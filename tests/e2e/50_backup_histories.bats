@@ -55,7 +55,7 @@ values() {
     wait_for 30 ends_at 7 "$TO"
     lose
     run -0 restore "$TO"
-    has "$output" "Fetched revision 7 (20"
+    has "$output" "State: revision 7 (20"
     is 6 "$(ctl get --prefix old/ --keys-only | grep -c old)"
     wait_for 60 grep "revision 1000000007, 6 keys, .*proved" "$DIR/service.log"
     ctl put new/1 1

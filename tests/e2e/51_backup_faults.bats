@@ -266,3 +266,19 @@ save_slowly() {
     has "$output" "SecondLevelDomainForbidden"
     has "$output" "set COFRE_S3_STYLE=host"
 }
+
+@test "a web identity whose token is rotated, and a store whose clock is an hour ahead" {
+    mock_start
+    mock_web_identity
+    mock_rules token=identity clock_s=3600
+    follow
+    echo second >"$DIR/identity.new"
+    mv "$DIR/identity.new" "$DIR/identity"
+    ctl put a 1
+    wait_for 30 reaches 2
+    requests_are 1 '^PUT .*changes-.* 400'
+    AWS_ROLE_ARN=arn:other run -1 ctl backup list "$TO"
+    has "$output" "no key for the role arn:other: the server answers 403 AccessDenied"
+    AWS_WEB_IDENTITY_TOKEN_FILE=$DIR/none run -1 ctl backup list "$TO"
+    has "$output" "$DIR/none: No such file"
+}

@@ -142,6 +142,23 @@ put_12_mb() {
     AWS_CA_BUNDLE=$DIR/ca.pem ctl backup list "$TO" | grep -q cofre-
 }
 
+@test "credentials in ~/.aws/credentials" {
+    cluster_start
+    s3_start
+    mkdir "$DIR/.aws"
+    printf '[%s]\r\naws_access_key_id = %s\r\naws_secret_access_key = %s\r\n' \
+        wrong "$AWS_ACCESS_KEY_ID" other default "$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY" \
+        >"$DIR/.aws/credentials"
+    unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
+    HOME=$DIR ctl backup save "$TO"
+    HOME=$DIR AWS_PROFILE=wrong run -1 ctl backup list "$TO"
+    has "$output" SignatureDoesNotMatch
+    HOME=$DIR AWS_PROFILE=none run -1 ctl backup list "$TO"
+    has "$output" "$DIR/.aws/credentials: there is no profile [none]"
+    HOME=$DIR/none run -1 ctl backup list "$TO"
+    has "$output" "or write ~/.aws/credentials"
+}
+
 @test "errors name the cause and contain no secret" {
     cluster_start
     s3_start

@@ -173,6 +173,17 @@ is_complete() { # leader follower
     leader_fails
 }
 
+@test "Ceph's ETags, no permission to list, conflicts, a web identity and another clock" {
+    cluster_init 2 --witness s3://bucket/cofre/witness
+    mock_start
+    mock_web_identity
+    mock_rules etags=bare list=no token=identity clock_s=3600
+    pair_start
+    mock_rules etags=bare list=no token=identity clock_s=3600 conflicts=2
+    leader_fails
+    grep -q '^PUT .* 409$' "$DIR/requests"
+}
+
 @test "an S3 server that ignores the conditions of writes is refused" {
     cluster_init 2 --witness s3://bucket/cofre/witness
     mock_start ignore=If-None-Match

@@ -44,3 +44,10 @@ mock_rules() { # RULE...
     echo "$@" >"$DIR/rules.new"
     mv "$DIR/rules.new" "$DIR/rules"
 }
+
+# Replaces the mock's fixed key by a web identity, for its rule token=identity.
+mock_web_identity() {
+    unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
+    export AWS_WEB_IDENTITY_TOKEN_FILE=$DIR/identity AWS_ROLE_ARN=arn:aws:iam::1:role/cofre
+    echo "first+/=" >"$DIR/identity"
+}

@@ -20,6 +20,12 @@ These change the store's behaviour:
 
     delete=no     requests with the method DELETE get 403 AccessDenied
     ignore=NAME   the header If-Match or If-None-Match is ignored
+    etags=bare    If-Match fails if its ETag has quotes, as in Ceph
+    list=no       a missing object is 403 AccessDenied, as without the permission s3:ListBucket
+    conflicts=2   this number of conditional writes in a row get 409 or 503, before one is executed
+    clock_s=3600  its clock is ahead by this, and it refuses signatures that are 15 minutes off
+    token=FILE    it is an STS, too, for the web identity in FOLDER/FILE, and accepts only the last
+                  key that it has issued for it, whose session token has 4 KB
     style=host    requests with the bucket in the path get 403 SecondLevelDomainForbidden
     put_s=2       seconds that an object or a part takes
     parts=1000    the greatest number of a part
@@ -31,6 +37,7 @@ A list that has been read is sent when FOLDER/hold.list does not exist, and a ba
 FOLDER/hold.db does not; meanwhile there is a file FOLDER/held.list or held.db.
 FOLDER/requests has a line for each request: method, path with query, bytes of the body, status.
 """
+import calendar
 import hashlib
 import http.server
 import os
@@ -53,6 +60,7 @@ BLOCK = 1 << 20
 KINDS = ("busy", "internal", "timeout", "reset", "lost", "cut", "late")
 drawn = random.Random(SEED)
 lock = threading.Lock()
+conflicts = []  # times of the conditional writes that were refused in a row
 
 
 class Reset(Exception):
@@ -87,6 +95,12 @@ class Store(http.server.BaseHTTPRequestHandler):
 
     def log_message(self, *_):
         pass
+
+    def now(self):
+        return time.time() + int(getattr(self, "rules", {}).get("clock_s", 0))
+
+    def date_time_string(self, timestamp=None):
+        return super().date_time_string(self.now())
 
     def note(self, status):
         with lock, open(os.path.join(FOLDER, "requests"), "a", encoding="utf-8") as file:
@@ -178,7 +192,16 @@ class Store(http.server.BaseHTTPRequestHandler):
             self.refuse(400, "RequestTimeout")
             return
         md5 = self.read_body(self.body)
-        if self.fault == "busy" or os.path.exists(os.path.join(FOLDER, "away")):
+        if "token" in self.rules and self.path == "/" and self.command == "POST":
+            self.assume_role()
+        elif "token" in self.rules and self.headers["x-amz-security-token"] != self.session():
+            self.refuse(400, "ExpiredToken")
+        elif "clock_s" in self.rules and abs(self.now() - calendar.timegm(
+                time.strptime(self.headers["x-amz-date"], "%Y%m%dT%H%M%SZ"))) > 900:
+            self.refuse(403, "RequestTimeTooSkewed")
+        elif self.is_conflict():
+            self.refuse(*((409, "ConditionalRequestConflict"), (503, "SlowDown"))[len(conflicts) % 2])
+        elif self.fault == "busy" or os.path.exists(os.path.join(FOLDER, "away")):
             self.refuse(503, "SlowDown", "Reduce your request rate.")
         elif self.fault == "internal":
             self.refuse(500, "InternalError")
@@ -186,6 +209,41 @@ class Store(http.server.BaseHTTPRequestHandler):
             self.refuse(403, "AccessDenied")
         else:
             getattr(self, f"on_{self.command.lower()}")(md5)
+
+    def is_conflict(self):
+        """A write that follows a refused one without a pause does not count."""
+        if "conflicts" not in self.rules or self.command != "PUT":
+            return False
+        with lock:
+            if conflicts and time.monotonic() - conflicts[-1] < 0.05:
+                conflicts[-1] = time.monotonic()
+            elif len(conflicts) < int(self.rules["conflicts"]):
+                conflicts.append(time.monotonic())
+            else:
+                conflicts.clear()
+            return bool(conflicts)
+
+    # ---- web identities
+
+    def identity(self):
+        with open(os.path.join(FOLDER, self.rules["token"]), encoding="ascii") as file:
+            return file.read().strip()
+
+    def session(self):
+        return hashlib.sha256(self.identity().encode()).hexdigest() * 64
+
+    def assume_role(self):
+        with open(self.body, encoding="ascii") as file:
+            form = dict(urllib.parse.parse_qsl(file.read()))
+        if form["Action"] != "AssumeRoleWithWebIdentity" or not form["RoleSessionName"] or \
+                form["RoleArn"] != "arn:aws:iam::1:role/cofre":
+            self.refuse(403, "AccessDenied", "Not authorized to perform this action.")
+        elif form["WebIdentityToken"] != self.identity():
+            self.refuse(400, "InvalidIdentityToken")
+        else:
+            self.answer(200, "<Credentials><AccessKeyId>id</AccessKeyId><SecretAccessKey>secret"
+                        f"</SecretAccessKey><SessionToken>{self.session()}</SessionToken>"
+                        "</Credentials>".encode())
 
     # ---- objects
 
@@ -250,6 +308,8 @@ class Store(http.server.BaseHTTPRequestHandler):
             self.list_uploads()
         elif os.path.isfile(self.path_of):
             self.send_object()
+        elif self.rules.get("list") == "no":
+            self.refuse(403, "AccessDenied")
         else:
             self.refuse(404, "NoSuchKey")
 
@@ -292,6 +352,8 @@ class Store(http.server.BaseHTTPRequestHandler):
         if self.headers.get("If-None-Match") == "*" and exists:
             return False
         match = self.headers.get("If-Match")
+        if match and self.rules.get("etags") == "bare":
+            match = f'"{match}"'
         return match is None or (exists and match == self.etag())
 
     def on_delete(self, _):

@@ -56,19 +56,6 @@ int witness_key_open(struct loop *loop, const char *url,
                      const struct witness_storage_done *done,
                      struct witness_storage **ret_storage, char **ret_why);
 
-/* sigv4.c: headers that sign a request without a query for S3 (Amazon's
- * Signature Version 4). */
-struct witness_sigv4 {
-    const char *region, *key_id, *secret, *token;
-    const char *method, *host, *path;
-    struct slice body;
-    int64_t unix_s;
-};
-enum { WITNESS_SIGV4_HEADERS = 4 };
-/* Writes 3 headers, or 4 with a token; the caller frees them. */
-void witness_sigv4_sign(const struct witness_sigv4 *rq,
-                        char *ret_headers[WITNESS_SIGV4_HEADERS]);
-
 /* state.c: the stored bytes, a JSON object. ERR_CORRUPT. */
 void witness_state_encode(const struct raft_witness_state *s, struct buf *out);
 int witness_state_decode(struct slice bytes, struct raft_witness_state *ret);

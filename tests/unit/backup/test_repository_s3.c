@@ -166,7 +166,7 @@ static void retries(void **state)
     assert_int_equal(asked, 8);
     assert_string_equal(sent, "hello");
     /* `printf hello | openssl md5 -binary | base64` */
-    assert_non_null(strstr(headers, "Content-MD5: XUFAKrxLKna5cZ2REBfFkg==\n"));
+    assert_non_null(strstr(headers, "content-md5: XUFAKrxLKna5cZ2REBfFkg==\n"));
     buf_release(&why);
 }
 

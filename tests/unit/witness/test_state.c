@@ -60,41 +60,12 @@ static void test_malformed(void **state)
         0);
 }
 
-/* The expected signature was computed with another implementation of the
- * published algorithm. */
-static void test_signature(void **state)
-{
-    char *headers[WITNESS_SIGV4_HEADERS];
-    const struct witness_sigv4 rq = {
-        .region = "us-east-1",
-        .key_id = "id",
-        .secret = "secret",
-        .token = "",
-        .method = "GET",
-        .host = "bucket.s3.us-east-1.amazonaws.com",
-        .path = "/a/b",
-        .unix_s = 1766500000,
-    };
-    witness_sigv4_sign(&rq, headers);
-    assert_string_equal(
-        headers[0],
-        "Authorization: AWS4-HMAC-SHA256 "
-        "Credential=id/20251223/us-east-1/s3/aws4_request, "
-        "SignedHeaders=host;x-amz-content-sha256;x-amz-date, "
-        "Signature="
-        "1a243fe36c3d385aaedac45bb1ebfc02508f778cacad7c8724eb947109ac8b08");
-    assert_null(headers[3]);
-    for (size_t i = 0; i < WITNESS_SIGV4_HEADERS; i++) {
-        free(headers[i]);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_round_trip),
         cmocka_unit_test(test_malformed),
-        cmocka_unit_test(test_signature),
+
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
