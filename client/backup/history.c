@@ -29,8 +29,7 @@ int backup_history_compare(struct source *s, const struct source_state *state,
     } else if (kind == LABEL_CHANGE_UNKNOWN || change.size == 0 || has_none) {
         *ret = label->id ? BACKUP_HISTORY_SAME : BACKUP_HISTORY_UNKNOWN;
     } else if (label_hash(change, kind) == label->change) {
-        *ret = kind == LABEL_CHANGE_WHOLE ? BACKUP_HISTORY_SAME
-                                          : BACKUP_HISTORY_LIKELY;
+        *ret = BACKUP_HISTORY_SAME;
     }
     return 0;
 }
@@ -120,7 +119,7 @@ static int backup_history_identify_in(struct repository *d,
             is_continued = true;
             break;
         }
-        if (relation <= BACKUP_HISTORY_LIKELY &&
+        if (relation == BACKUP_HISTORY_SAME &&
             !recovery_is_empty(&all[i - 1])) {
             /* An earlier cluster is back, or, without an ID, was restored. It
              * replaces empty ones without doubt, but not those that were

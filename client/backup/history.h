@@ -10,9 +10,6 @@
 
 enum backup_history_relation {
     BACKUP_HISTORY_SAME,
-    BACKUP_HISTORY_LIKELY,  /* the change is equal but for its value, which is
-                             * unknown
-                             */
     BACKUP_HISTORY_UNKNOWN, /* there is no ID, and the revision is compacted */
     BACKUP_HISTORY_OTHER,
 };

@@ -43,10 +43,21 @@ uint32_t label_id(uint64_t history_id)
     return id ? id : history_id != 0;
 }
 
+static uint32_t label_digest(const struct buf *text)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    if (EVP_Digest(text->data, text->size, digest, NULL, EVP_sha256(), NULL) !=
+        1) {
+        abort(); /* no memory */
+    }
+    return get_be32(digest);
+}
+
+/* The part for key and value does not depend on the version, so writing a value
+ * again reveals no further bits of it. */
 uint32_t label_hash(struct slice record, enum label_change kind)
 {
     struct changes_record r;
-    uint8_t digest[EVP_MAX_MD_SIZE];
     if (changes_next(&record, &r) != 0 || r.kind != CHANGES_CHANGE) {
         return 0;
     }
@@ -56,20 +67,18 @@ uint32_t label_hash(struct slice record, enum label_change kind)
         return 0;
     }
     struct buf text = BUF_INIT(CHANGES_PLAIN_MAX);
-    buf_printf(&text, "%d %" PRId64 " %" PRId64 " %" PRId64 " %zu %zu ",
-               r.change.is_delete, kv->create_revision, kv->version, kv->lease,
-               kv->key.len, kv->value.len);
+    buf_printf(&text, "%d %" PRId64 " %" PRId64 " %" PRId64, r.change.is_delete,
+               kv->create_revision, kv->version, kv->lease);
+    uint32_t numbers = label_digest(&text);
+    buf_reset(&text, text.max);
+    buf_printf(&text, "%zu ", kv->key.len);
     buf_append(&text, kv->key.data, kv->key.len);
-    if (kind == LABEL_CHANGE_WHOLE) {
-        buf_append(&text, kv->value.data, kv->value.len);
-    }
-    if (EVP_Digest(text.data, text.size, digest, NULL, EVP_sha256(), NULL) !=
-        1) {
-        abort(); /* no memory */
-    }
+    buf_append(&text, kv->value.data, kv->value.len);
+    uint32_t content = label_digest(&text);
     buf_release(&text);
     pb__key_value__free_unpacked(kv, NULL);
-    return get_be32(digest);
+    return numbers ^
+           (kind == LABEL_CHANGE_SHORT ? content & UINT16_MAX : content);
 }
 
 void label_set_change(struct label *l, struct slice record, bool is_encrypted)
@@ -79,7 +88,7 @@ void label_set_change(struct label *l, struct slice record, bool is_encrypted)
     } else if (slice_eq_str(record, LABEL_NO_RECORD)) {
         l->change_kind = LABEL_CHANGE_NONE;
     } else {
-        l->change_kind = is_encrypted ? LABEL_CHANGE_KEY : LABEL_CHANGE_WHOLE;
+        l->change_kind = is_encrypted ? LABEL_CHANGE_SHORT : LABEL_CHANGE_WHOLE;
     }
     l->change = l->change_kind ? label_hash(record, l->change_kind) : 0;
 }
@@ -112,7 +121,7 @@ const char *label_parse(const char *text, struct label *ret)
     }
     if (text[0] == '-' &&
         (text[1] == LABEL_CHANGE_NONE || text[1] == LABEL_CHANGE_WHOLE ||
-         text[1] == LABEL_CHANGE_KEY)) {
+         text[1] == LABEL_CHANGE_SHORT)) {
         ret->change_kind = (enum label_change)text[1];
         ret->change = (uint32_t)strtoul(text + 2, &end, 16);
         text = end;

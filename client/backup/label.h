@@ -33,7 +33,7 @@ enum label_change {
     LABEL_CHANGE_UNKNOWN = 0,
     LABEL_CHANGE_NONE = 'n', /* the store is empty, or has just been restored */
     LABEL_CHANGE_WHOLE = 'c', /* a hash of the change */
-    LABEL_CHANGE_KEY = 'k',   /* a hash of the change without its value */
+    LABEL_CHANGE_SHORT = 's', /* the same, with only 16 bits of key and value */
 };
 /* In place of a record of changes.h: the revision has no change. */
 #define LABEL_NO_RECORD "n"
@@ -50,7 +50,7 @@ uint32_t label_id(uint64_t history_id);
 /* `record` is a change as in changes.h, or LABEL_NO_RECORD; empty: unknown. */
 uint32_t label_hash(struct slice record, enum label_change kind);
 /* Sets the change, after l->id. A hash allows to test guesses, so the name of
- * an encrypted file has none of a value, and none at all if there is an ID. */
+ * an encrypted file has the short one, and none at all if there is an ID. */
 void label_set_change(struct label *l, struct slice record, bool is_encrypted);
 
 void label_append(const struct label *l, struct buf *name);

@@ -66,7 +66,7 @@ static int s3_key_make(const struct slice parts[3], const char *const names[3],
         const char *fault = !is_plain ? "has a blank or a line end in it"
                             : parts[i].size > VALUE_MAX
                                 ? "is longer than 16 KiB"
-                            : parts[i].size == 0 && i < 2 ? "is missing"
+                            : i < 2 && parts[i].size == 0 ? "is missing"
                                                           : NULL;
         if (fault) {
             buf_printf(why, "%s %s", names[i], fault);
