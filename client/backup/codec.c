@@ -1,7 +1,7 @@
 #include "codec.h"
 
 #include <errno.h>
-#include <fcntl.h>
+
 #include <stdlib.h>
 #include <unistd.h>
 #include <zstd.h>
@@ -14,7 +14,7 @@
 #define ZSTD_MAGIC "\x28\xb5\x2f\xfd"
 enum {
     BLOCK_SIZE = 256 << 10,
-    PIPE_SIZE = 1 << 20,
+    GROWTH_POLL_US = 5000, /* pause at the end of a file that still grows */
     /* The fastest regular level: a backup should not take longer for it. */
     COMPRESSION_LEVEL = 1,
     REASON_MAX = 1024,
@@ -69,10 +69,23 @@ static int codec_compress(ZSTD_CCtx *z, struct slice bytes, uint8_t *block,
     return err;
 }
 
-static void *codec_pipe_run(void *ctx)
+/* As read(2), but returns 0 only when the input is complete. */
+static ssize_t codec_thread_read(struct codec_thread *t, uint8_t *block)
 {
-    struct codec_pipe *p = ctx;
-    struct codec_file out = {.fd = p->out_fd}, copy = {.fd = p->copy_fd};
+    for (;;) {
+        bool is_complete = atomic_load(&t->is_input_complete);
+        ssize_t size = read(t->in_fd, block, BLOCK_SIZE);
+        if (size != 0 || is_complete) {
+            return size;
+        }
+        usleep(GROWTH_POLL_US);
+    }
+}
+
+static void *codec_thread_run(void *ctx)
+{
+    struct codec_thread *p = ctx;
+    struct codec_file out = {.fd = p->out_fd};
     struct byte_sink sink = {codec_write_file, &out};
     struct age_writer *age = NULL;
     ZSTD_CCtx *z = NULL;
@@ -90,23 +103,21 @@ static void *codec_pipe_run(void *ctx)
     }
     int err = 0;
     for (ssize_t size = 1; !err && size > 0;) {
-        size = read(p->read_fd, blocks, BLOCK_SIZE);
+        size = codec_thread_read(p, blocks);
         if (size < 0) {
             p->number = errno;
             err = ERR_IO;
             break;
         }
         struct slice bytes = slice_of(blocks, (size_t)size);
-        err = copy.fd >= 0 ? codec_write_file(&copy, bytes) : 0;
-        err = err ? err
-              : z ? codec_compress(z, bytes, blocks + BLOCK_SIZE, sink)
-                  : sink.write(sink.ctx, bytes);
+        err = z ? codec_compress(z, bytes, blocks + BLOCK_SIZE, sink)
+                : sink.write(sink.ctx, bytes);
     }
     if (!err && age) {
         age_writer_end(age);
     }
-    p->number = p->number ? p->number : out.number ? out.number : copy.number;
-    close(p->read_fd);
+    p->number = p->number ? p->number : out.number;
+    close(p->in_fd);
 
     ZSTD_freeCCtx(z);
     age_writer_free(age);
@@ -114,34 +125,22 @@ static void *codec_pipe_run(void *ctx)
     return NULL;
 }
 
-int codec_pipe_start(struct codec_pipe *p, const struct codec *c, int out_fd,
-                     int copy_fd)
+int codec_thread_start(struct codec_thread *t, const struct codec *c, int in_fd,
+                       int out_fd)
 {
-    int ends[2];
-    int number = pipe2(ends, O_CLOEXEC) == 0 ? 0 : errno;
-    if (number == 0) {
-        /* A smaller pipe works as well, with more switches between threads. */
-        fcntl(ends[1], F_SETPIPE_SZ, PIPE_SIZE);
-        *p = (struct codec_pipe){.fd = ends[1],
-                                 .codec = *c,
-                                 .read_fd = ends[0],
-                                 .out_fd = out_fd,
-                                 .copy_fd = copy_fd};
-        number = thread_start(&p->thread, "encode", codec_pipe_run, p);
-        if (number) {
-            close(ends[0]);
-            close(ends[1]);
-        }
+    *t = (struct codec_thread){.codec = *c, .in_fd = in_fd, .out_fd = out_fd};
+    int number = thread_start(&t->thread, "encode", codec_thread_run, t);
+    if (number) {
+        close(in_fd);
     }
-
     return number;
 }
 
-int codec_pipe_end(struct codec_pipe *p)
+int codec_thread_end(struct codec_thread *t)
 {
-    close(p->fd);
-    pthread_join(p->thread, NULL);
-    return p->number;
+    atomic_store(&t->is_input_complete, true);
+    pthread_join(t->thread, NULL);
+    return t->number;
 }
 
 int codec_encrypt(const struct age_keys *recipients, struct slice plain,

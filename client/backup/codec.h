@@ -7,6 +7,7 @@
 #define CLIENT_BACKUP_CODEC_H
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "age.h"
 
@@ -15,22 +16,22 @@ struct codec {
     const struct age_keys *recipients; /* NULL: no encryption */
 };
 
-/* A thread that encodes the bytes that are written to a pipe. */
-struct codec_pipe {
-    int fd; /* the caller writes here */
-    /* Private. */
+/* A thread that encodes a pipe or a file while another thread writes it. */
+struct codec_thread {
     struct codec codec;
-    int read_fd, out_fd, copy_fd;
+    int in_fd, out_fd;
+    atomic_bool is_input_complete;
     int number; /* errno of a failed read or write; 0: none */
     pthread_t thread;
 };
-/* Starts the thread. It writes the encoded bytes to `out_fd`, and the original
- * ones to `copy_fd`, unless that is -1. After a failure it closes the pipe, so
- * the writer must block SIGPIPE. Returns 0 or an errno. */
-int codec_pipe_start(struct codec_pipe *p, const struct codec *c, int out_fd,
-                     int copy_fd);
-/* Closes p->fd, and waits for the thread. Returns 0 or an errno. */
-int codec_pipe_end(struct codec_pipe *p);
+/* Starts the thread, and takes over `in_fd`, also after an error. That is
+ * closed as soon as the thread fails, so the writer of a pipe must block
+ * SIGPIPE. Returns 0 or an errno. */
+int codec_thread_start(struct codec_thread *t, const struct codec *c, int in_fd,
+                       int out_fd);
+/* To be called when all input is written, and a pipe closed. Waits for the
+ * thread. Returns 0 or an errno. */
+int codec_thread_end(struct codec_thread *t);
 
 /* Appends the encrypted bytes to `out`. ERR_TOO_LARGE. */
 int codec_encrypt(const struct age_keys *recipients, struct slice plain,

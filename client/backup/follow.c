@@ -158,8 +158,8 @@ static int follow_verify(struct follow *f, struct buf *why)
               : backup_history_compare(f->source, &state, w->newest, &expected,
                                        &record, &relation, why);
     if (!err && relation == BACKUP_HISTORY_SAME) {
-        err = backup_history_identify(w->repository, f->source, &state, 0,
-                                      &history, why);
+        err =
+            backup_history_identify(w->repository, f->source, 0, &history, why);
         relation =
             history == w->label.history ? relation : BACKUP_HISTORY_OTHER;
     }

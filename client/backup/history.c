@@ -117,13 +117,16 @@ static int backup_history_identify_in(struct repository *d,
                                        &all[i - 1], &relation, why);
         if (i == count && relation != BACKUP_HISTORY_OTHER) {
             is_continued = true;
-            break;
+            if (relation == BACKUP_HISTORY_SAME) {
+                break;
+            }
         }
         if (relation == BACKUP_HISTORY_SAME &&
             !recovery_is_empty(&all[i - 1])) {
             /* An earlier cluster is back, or, without an ID, was restored. It
              * replaces empty ones without doubt, but not those that were
              * written to in the meantime. */
+            is_continued = false;
             is_restored = were_empty || (is_restored && !all[i - 1].label.id);
             break;
         }
@@ -145,16 +148,21 @@ static int backup_history_identify_in(struct repository *d,
 }
 
 int backup_history_identify(struct repository *d, struct source *s,
-                            const struct source_state *state,
                             int64_t bump_revision, uint64_t *ret_history,
                             struct buf *why)
 {
     struct repository_list list = {0};
+    struct source_state state;
     int err = repository_list(d, &list, why);
     if (!err) {
         do {
-            err = backup_history_identify_in(d, &list, s, state, bump_revision,
-                                             ret_history, why);
+            /* After the listing, which may have changes that the follower has
+             * just stored. */
+            err = source_query(s, &state, why);
+            err = err ? err
+                      : backup_history_identify_in(d, &list, s, &state,
+                                                   bump_revision, ret_history,
+                                                   why);
         } while (err == ERR_AGAIN);
     }
     repository_list_release(&list);

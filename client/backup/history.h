@@ -32,7 +32,6 @@ int backup_history_read_label(struct repository *d,
  * `bump_revision` is that of its last restore with --bump-revision; 0: there
  * was none, or it is not known. */
 int backup_history_identify(struct repository *d, struct source *s,
-                            const struct source_state *state,
                             int64_t bump_revision, uint64_t *ret_history,
                             struct buf *why);
 

@@ -18,9 +18,8 @@ struct save {
     struct source_state before; /* the snapshot has at least its revision */
     struct save_result *result;
 
-    /* The thread that receives the snapshot. */
+    /* The thread that receives a stream. */
     int out_fd;
-    int plain_fd; /* gets a copy of an encoded snapshot; -1: none */
     pthread_t thread;
     bool has_ended;
     int err;
@@ -67,35 +66,45 @@ static int save_label(struct save *s, int64_t bump_revision, struct buf *why)
     }
     *l = (struct label){.is_set = true, .id = label_id(now.history_id)};
     label_set_change(l, buf_slice(&r->change), r->backup.is_encrypted);
-    return backup_history_identify(s->repository, s->source, &now,
-                                   bump_revision, &l->history, why);
+    return backup_history_identify(s->repository, s->source, bump_revision,
+                                   &l->history, why);
 }
 
-/* ---- receiving ---- */
+/* ---- by a stream ---- */
 
-/* Writes the encoded snapshot to s->out_fd, and closes that. It has a thread,
- * whose signals are blocked, because the reader of a pipe may end early. */
+/* Returns 0 or the errno of the encoder. */
+static int save_receive_encoded(struct save *s)
+{
+    struct codec_thread encoder;
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return errno;
+    }
+    int number =
+        codec_thread_start(&encoder, &s->options->codec, ends[0], s->out_fd);
+    if (number == 0) {
+        s->err = source_snapshot(s->source, ends[1], &s->why);
+    }
+    close(ends[1]);
+    return number ? number : codec_thread_end(&encoder);
+}
+
+/* Writes the encoded snapshot to s->out_fd, and closes that. Its signals are
+ * blocked, so an upload that ends early causes no SIGPIPE. */
 static void *save_receive(void *ctx)
 {
     struct save *s = ctx;
-    struct codec_pipe encoder;
-    if (!save_is_encoded(s)) {
-        s->err = source_snapshot(s->source, s->out_fd, &s->why);
+    int number = 0;
+    if (save_is_encoded(s)) {
+        number = save_receive_encoded(s);
     } else {
-        int number = codec_pipe_start(&encoder, &s->options->codec, s->out_fd,
-                                      s->plain_fd);
-        if (number == 0) {
-            s->err = source_snapshot(s->source, encoder.fd, &s->why);
-            number = codec_pipe_end(&encoder);
-        }
-        if (number) {
-            buf_reset(&s->why, s->why.max);
-            s->err = save_fail("writing the backup", number, &s->why);
-        }
+        s->err = source_snapshot(s->source, s->out_fd, &s->why);
     }
-    if (s->options->streams) {
-        close(s->out_fd);
+    if (number) {
+        buf_reset(&s->why, s->why.max);
+        s->err = save_fail("writing the backup", number, &s->why);
     }
+    close(s->out_fd);
     return NULL;
 }
 
@@ -112,8 +121,6 @@ static int save_await_snapshot(void *ctx, struct buf *why)
     }
     return s->err;
 }
-
-/* ---- by a stream ---- */
 
 static int save_stream(struct save *s, struct buf *why)
 {
@@ -175,41 +182,62 @@ static int save_verify(struct save *s, const char *path, const char *place,
     return err;
 }
 
+/* Receives the snapshot into the open file, and verifies it. */
+static int save_receive_file(struct save *s, int fd, const char *path,
+                             const char *place, struct buf *why)
+{
+    save_enter(s, SAVE_RECEIVING, fd);
+    int err = source_snapshot(s->source, fd, why);
+    if (!err) {
+        save_enter(s, SAVE_VERIFYING, -1);
+        err = save_verify(s, path, place, why);
+    }
+    return err;
+}
+
+/* The encoder works while the snapshot is received and verified. */
+static int save_encode_file(struct save *s, int out_fd, struct buf *why)
+{
+    const char *folder = repository_scratch(s->repository);
+    const char *place = s->options->codec.recipients ? scratch_place() : folder;
+    struct scratch_unnamed plain;
+    struct codec_thread encoder;
+    int err = scratch_unnamed_open(&plain, place, why);
+    if (err) {
+        return err;
+    }
+    int in_fd = open(plain.path, O_RDONLY | O_CLOEXEC);
+    int number = in_fd < 0 ? errno
+                           : codec_thread_start(&encoder, &s->options->codec,
+                                                in_fd, out_fd);
+    if (number == 0) {
+        err = save_receive_file(s, fileno(plain.file), plain.path, place, why);
+        number = codec_thread_end(&encoder);
+    }
+    scratch_unnamed_close(&plain);
+    return err || !number ? err : save_fail(folder, number, why);
+}
+
 static int save_file(struct save *s, struct buf *why)
 {
     const char *folder = repository_scratch(s->repository);
-    const char *plain_folder =
-        s->options->codec.recipients ? scratch_place() : folder;
-    struct scratch_unnamed plain = {0};
     struct stat st = {0};
-    char *path = scratch_file_make(folder, &s->out_fd, why);
+    int fd = -1;
+    char *path = scratch_file_make(folder, &fd, why);
     if (!path) {
         return ERR_IO;
     }
-    int err = save_is_encoded(s)
-                  ? scratch_unnamed_open(&plain, plain_folder, why)
-                  : 0;
-    if (!err) {
-        s->plain_fd = plain.file ? fileno(plain.file) : -1;
-        save_enter(s, SAVE_RECEIVING, plain.file ? s->plain_fd : s->out_fd);
-        int number = thread_start(&s->thread, "receive", save_receive, s);
-        err = number ? save_fail("no thread", number, why)
-                     : save_await_snapshot(s, why);
-    }
-    if (!err && (fsync(s->out_fd) != 0 || fstat(s->out_fd, &st) != 0)) {
+    int err = save_is_encoded(s) ? save_encode_file(s, fd, why)
+                                 : save_receive_file(s, fd, path, folder, why);
+    if (!err && (fsync(fd) != 0 || fstat(fd, &st) != 0)) {
         err = save_fail(folder, errno, why);
     }
-    if (!err) {
-        save_enter(s, SAVE_VERIFYING, -1);
-        err = save_verify(s, plain.file ? plain.path : path, plain_folder, why);
-    }
+    close(fd);
     if (!err) {
         save_enter(s, SAVE_STORING, -1);
         s->result->backup.size = (uint64_t)st.st_size;
         err = repository_store(s->repository, path, &s->result->backup, why);
     }
-    scratch_unnamed_close(&plain);
-    close(s->out_fd);
     scratch_remove(path);
     return err;
 }
@@ -222,7 +250,7 @@ int save_backup(struct repository *d, struct source *source,
                      .source = source,
                      .options = o,
                      .result = ret,
-                     .plain_fd = -1,
+
                      .why = BUF_INIT(REPOSITORY_WHY_MAX)};
     time_t now = time(NULL);
     *ret = (struct save_result){

@@ -44,6 +44,7 @@ static struct model {
     int64_t next_value;
     struct state states[STATES_MAX];
     int state_count;
+    bool has_deleted[STATES_MAX]; /* by revision, modulo its size */
 
     /* The present cluster. */
     int cluster;
@@ -187,6 +188,15 @@ static void cluster_note_state(void)
               model.server_clock_s);
 }
 
+/* Without IDs, two clusters with the same change at the same revision cannot be
+ * told apart. Values are unique, so only deletions have to avoid that. */
+static bool cluster_may_delete(int64_t revision)
+{
+    bool was_taken = model.has_deleted[revision % STATES_MAX];
+    model.has_deleted[revision % STATES_MAX] = true;
+    return !was_taken;
+}
+
 static void cluster_write(void)
 {
     struct store *s = &model.store;
@@ -195,7 +205,8 @@ static void cluster_write(void)
     for (uint32_t sub = 0, count = 1 + (uint32_t)draw(2); sub < count; sub++) {
         struct record r = {revision, sub, (first + (int)sub) % KEYS};
         const struct record *old = &s->keys[r.key];
-        if (!old->value || draw(4)) {
+        if (!old->value || draw(4) ||
+            (sub == 0 && !cluster_may_delete(revision))) {
             model.lease =
                 model.lease && draw(3) ? model.lease : ++model.next_value;
             r.value = ++model.next_value;
@@ -213,15 +224,16 @@ static void cluster_end_lease(void)
     struct store *s = &model.store;
     int64_t lease = s->keys[draw(KEYS)].lease, revision = s->revision + 1;
     uint32_t sub = 0;
-    for (int i = 0; lease && i < KEYS; i++) {
+    if (!lease || !cluster_may_delete(revision)) {
+        return;
+    }
+    for (int i = 0; i < KEYS; i++) {
         if (s->keys[i].lease == lease) {
             store_append(s, &(struct record){revision, sub++, i});
         }
     }
-    if (lease) {
-        model.lease = 0;
-        cluster_note_state();
-    }
+    model.lease = 0;
+    cluster_note_state();
 }
 
 /* ---- backup/source.h ---- */

@@ -10,9 +10,12 @@
  * 5 s, or it names the histories to choose from;
  *   3. the last such state of each cluster can be fetched.
  *
- * BACKUP_RUNS=n draws more sequences, BACKUP_SEED=n repeats one and prints it.
+ * BACKUP_RUNS=n draws more sequences, BACKUP_SEED=n repeats one and prints it;
+ * with both, that seed is the first.
  */
 #include "model_cluster.h"
+
+#include <ftw.h>
 
 #include "backup/follow.h"
 #include "backup/recovery.h"
@@ -44,6 +47,7 @@ static struct run {
     struct source source;
     struct follow follow;
     int64_t backup_in_s;
+    bool is_saving;
 } run;
 
 static struct age_keys recipients = {.count = 1}, identities = {.count = 1};
@@ -86,12 +90,31 @@ static int job_remove(void *ctx, const char *name, struct buf *to)
                : ERR_IO;
 }
 
+/* The follower has a thread of its own, so it may store changes in the middle
+ * of a full backup. */
+static int job_list(void *ctx,
+                    void (*add)(void *list, const struct repository_file *f),
+                    void *list, struct buf *to)
+{
+    if (run.is_saving && run.follows && model.runs && model.busy_percent &&
+        draw(2)) {
+        struct buf ignored = BUF_INIT(REPOSITORY_WHY_MAX);
+        run.is_saving = false;
+        cluster_write();
+        follow_step(&run.follow, &ignored);
+        buf_release(&ignored);
+        run.is_saving = true;
+    }
+    return repository_folder_driver.list(ctx, add, list, to);
+}
+
 static void job_start(void)
 {
     assert_int_equal(repository_open("backups", true, &run.repository, &why),
                      0);
     repository_set_keys(run.repository, run.options.codec.recipients, NULL);
     run.driver = repository_folder_driver;
+    run.driver.list = job_list;
     run.driver.put = job_put;
     run.driver.remove = job_remove;
     run.repository->driver = &run.driver;
@@ -120,7 +143,9 @@ static void job_save(void)
 {
     struct save_result r;
     int state = model.state;
+    run.is_saving = true;
     int err = save_backup(run.repository, &run.source, &run.options, &r, &why);
+    run.is_saving = false;
     REQUIRE(err == 0 || !model.runs || run.operations_left == 0);
     if (!err) {
         run.is_stored = true;
@@ -304,12 +329,16 @@ static void start_cluster(bool restores)
     struct recovery_point *all = read_histories(&count);
     const struct recovery_point *from = count ? &all[draw((int)count)] : NULL;
     struct at at = from ? draw_at(from) : (struct at){0};
+    bool is_last = draw(2);
     model.state = -1;
     model.is_restored = restores && from &&
                         fetch(draw(2) ? NULL : &from->label.history,
-                              draw(2) ? NULL : &at, &model.state) == 0;
+                              is_last ? NULL : &at, &model.state) == 0;
     free(all);
-    bool bumps = model.is_restored && (run.upgrades || draw(4));
+    /* A compacted past state needs an ID or a bump; see change_cluster(). */
+    bool needs_bump =
+        run.upgrades || (!run.has_ids && !is_last && fetched.compacted);
+    bool bumps = model.is_restored && (needs_bump || draw(4));
     model.store =
         model.is_restored ? fetched : (struct store){.revision = 1, .users = 2};
     if (bumps) {
@@ -396,9 +425,15 @@ static void step(void)
     }
 }
 
+static int remove_file(const char *path, const struct stat *st, int kind,
+                       struct FTW *at)
+{
+    return remove(path);
+}
+
 static void run_sequence(uint64_t seed, bool prints)
 {
-    assert_int_equal(system("rm -rf backups"), 0);
+    nftw("backups", remove_file, 4, FTW_DEPTH);
     model = (struct model){.rng = {seed},
                            .cluster = -1,
                            .job_clock_s = START_S,
@@ -425,7 +460,7 @@ static void run_sequence(uint64_t seed, bool prints)
 
 static void drawn_sequences(void **state)
 {
-    bool is_one = getenv("BACKUP_SEED") != NULL;
+    bool is_one = getenv("BACKUP_SEED") && !getenv("BACKUP_RUNS");
     uint64_t first = test_env_number("BACKUP_SEED", 1);
     uint64_t runs = is_one ? 1 : test_env_number("BACKUP_RUNS", RUNS);
     age_key_generate(identities.all[0], recipients.all[0]);
