@@ -10,9 +10,9 @@ int backup_history_compare(struct source *s, const struct source_state *state,
                            struct buf *record,
                            enum backup_history_relation *ret, struct buf *why)
 {
+    uint32_t id = label_id(state->history_id);
     *ret = BACKUP_HISTORY_OTHER;
-    if (state->revision < revision ||
-        (label->id && label->id != label_id(state->history_id))) {
+    if (state->revision < revision || (label->id && id && label->id != id)) {
         return 0;
     }
     int err = source_first_change(s, revision, record, why);
@@ -27,7 +27,10 @@ int backup_history_compare(struct source *s, const struct source_state *state,
     if (kind == LABEL_CHANGE_NONE && change.size) {
         *ret = has_none ? BACKUP_HISTORY_SAME : BACKUP_HISTORY_OTHER;
     } else if (kind == LABEL_CHANGE_UNKNOWN || change.size == 0 || has_none) {
-        *ret = label->id ? BACKUP_HISTORY_SAME : BACKUP_HISTORY_UNKNOWN;
+        /* A cluster does not lose its ID, though a proxy may hide it. */
+        *ret = !label->id ? BACKUP_HISTORY_UNKNOWN
+               : id       ? BACKUP_HISTORY_SAME
+                          : BACKUP_HISTORY_OTHER;
     } else if (label_hash(change, kind) == label->change) {
         *ret = BACKUP_HISTORY_SAME;
     }

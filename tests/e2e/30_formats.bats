@@ -55,12 +55,14 @@ ctl() {
 }
 
 @test "the changes between two backups, in each format that they had" {
-    local sample at hash count=0
+    local sample at hash key count=0
     for sample in "$ROOT"/tests/formats/backups/*.tar.xz; do
         mkdir "$DIR/backups"
         tar -C "$DIR/backups" --strip-components=1 -xJf "$sample"
+        key=${sample%.tar.xz}.key
+        [ -e "$key" ] || key=
         while read -r at hash; do
-            "$COFRECTL" backup fetch "$DIR/backups" "$DIR/x.db" --at "$at"
+            "$COFRECTL" backup fetch "$DIR/backups" "$DIR/x.db" --at "$at" --identity "$key"
             is "$hash" "$("$COFRECTL" snapshot hashkv "$DIR/x.db" | cut -d, -f1)"
             count=$((count + 1))
         done <"${sample%.tar.xz}.txt"

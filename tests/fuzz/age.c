@@ -51,21 +51,37 @@ static void run(struct slice input)
     parse_keys(input, AGE_IDENTITY);
 }
 
-static void seeds(void)
+static void make_file(struct buf *out)
 {
     struct age_keys recipients = {.count = 2};
-    struct buf b = BUF_INIT(1 << 12);
     age_key_public((uint8_t[AGE_KEY_SIZE]){64}, recipients.all[0]);
     age_key_public(identities.all[0], recipients.all[1]);
     struct age_writer *w =
-        age_writer_new(&recipients, (struct byte_sink){append, &b});
+        age_writer_new(&recipients, (struct byte_sink){append, out});
     age_writer_add(w, slice_str(content));
     age_writer_end(w);
     age_writer_free(w);
+}
+
+/* The memory with which OpenSSL starts is no cost of an input. */
+__attribute__((constructor)) static void start_openssl(void)
+{
+    struct buf b = BUF_INIT(1 << 12);
+    make_file(&b);
+    CHECK(decrypt(buf_slice(&b), 0) == 0);
+    buf_release(&b);
+}
+
+static void seeds(void)
+{
+    struct buf b = BUF_INIT(1 << 12);
+    uint8_t recipient[AGE_KEY_SIZE];
+    make_file(&b);
     fuzz_seed("file", buf_slice(&b));
+    age_key_public(identities.all[0], recipient);
     buf_reset(&b, b.max);
     buf_append_str(&b, "# a comment\r\n");
-    age_key_encode(recipients.all[0], AGE_RECIPIENT, &b);
+    age_key_encode(recipient, AGE_RECIPIENT, &b);
     fuzz_seed("recipients", buf_slice(&b));
     buf_release(&b);
 }

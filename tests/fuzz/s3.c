@@ -70,5 +70,11 @@ static void run(struct slice input)
     buf_release(&why);
 }
 
+/* The memory with which OpenSSL starts is no cost of an input. */
+__attribute__((constructor)) static void start_openssl(void)
+{
+    run(slice_str(""));
+}
+
 const struct fuzz_target fuzz_target = {
     .run = run, .edges_per_byte = 1000, .heap_per_byte = 1000};

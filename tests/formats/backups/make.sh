@@ -1,7 +1,8 @@
 #!/bin/bash
 # Makes a sample of the format in which the changes between two backups are kept:
 #   tests/formats/backups/make.sh NUMBER [COFRE [COFRECTL]]
-# NUMBER.txt lists the hash of each tenth revision. 30_formats.bats reads it.
+# NUMBER.txt lists the hash of each tenth revision, and NUMBER.key decrypts the sample.
+# 30_formats.bats reads them.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 number=$1 cofre=${2:-build/cofre} cofrectl=${3:-build/cofrectl}
@@ -13,11 +14,14 @@ trap 'kill $(jobs -p) 2>/dev/null; wait; rm -rf "$work"' EXIT
     --initial-advertise-peer-urls $peer --initial-cluster default=$peer \
     --log-level error &
 ctl() { "$cofrectl" --endpoints "$url" "$@" >/dev/null; }
-reaches() { "$cofrectl" backup fetch "$work/backups" "$work/x" --at "$1" >/dev/null; }
+key=$here/$number.key
+reaches() {
+    "$cofrectl" backup fetch "$work/backups" "$work/x" --at "$1" --identity "$key" >/dev/null
+}
 until ctl put first 1; do sleep 0.1; done
 "$cofrectl" --endpoints "$url" backup save "$work/backups" --every 1h --follow \
-    >/dev/null &
-until [ -e "$work/backups" ] && ls "$work"/backups/*.db; do sleep 0.1; done
+    --compress --encrypt-to "$("$cofrectl" backup keygen "$key")" >/dev/null &
+until [ -e "$work/backups" ] && ls "$work"/backups/*.db.zst.age; do sleep 0.1; done
 lease=$("$cofrectl" --endpoints "$url" lease grant 3600 | cut -d' ' -f2)
 for i in {1..20}; do
     ctl put "key/$((i % 7))" "value $i"
