@@ -68,7 +68,7 @@ replace_under_follower() {
     local i
     follow
     for i in 1 2; do ctl put "old/$i" 1; done
-    wait_for 30 ends_at 3 "$TO"
+    wait_for 30 ends_at 3 "$TO" --at 3
     kill -STOP "$(<"$DIR/service.pid")"
     lose
     cluster_start
