@@ -232,7 +232,7 @@ FORCE:
 $(BUILD)/cofre.debug: $(BUILD)/rel/node/server/main.o $(call archives,rel,server) $(LLHTTP) $(BUILD)/linked
 	$(call link,rel,$(NODE_LIBS))
 	@deploy/deps.sh outdated || true
-$(BUILD)/cofrectl.debug: $(call archives,rel,cli) $(BUILD)/linked
+$(BUILD)/cofrectl.debug: $(call archives,rel,cli) $(LLHTTP) $(BUILD)/linked
 	$(call link,rel,$(CLI_LIBS))
 $(BUILD)/cofre: $(BUILD)/cofre.debug
 	$(SAY) STRIP $@
@@ -393,6 +393,7 @@ FUZZ_members := replica
 FUZZ_name_space := proxy
 FUZZ_peer_frame := peer
 FUZZ_http1 := http1
+FUZZ_httpclient := httpclient
 FUZZ_pem := pki
 FUZZ_registry := proxy
 FUZZ_request := api pbjson

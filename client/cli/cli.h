@@ -209,9 +209,9 @@ const Pb__ResponseHeader *cli_header(const ProtobufCMessage *m);
 
 /* metrics.c */
 enum { CLI_METRICS_MAX = 8 << 20 };
-/* Reads a node's /metrics into `answer`, including the HTTP headers. The
- * connection times out after --dial-timeout, and after --command-timeout
- * without data. Returns 0 or an ERR_* for net_err_text(). */
+/* Reads a node's /metrics into `answer`. The request times out after
+ * --dial-timeout and --command-timeout together. Returns 0, or an ERR_* for
+ * net_err_text(). */
 int cli_read_metrics(struct cli *x, const char *endpoint, struct buf *answer);
 /* Returns the value of a metric without labels; -1: it is missing. */
 double cli_metric(const char *text, const char *name);

@@ -4,72 +4,20 @@
 
 #include "base/err.h"
 #include "cli.h"
+#include "httpclient/httpclient.h"
 #include "net/net.h"
 
 struct reading {
     struct loop *loop;
-    struct conn *conn;
-    struct timer *idle_timer;
-    uint64_t idle_timeout_ms;
     struct buf *answer;
-    bool is_sent;
     int err;
 };
 
-static void metrics_fail(struct reading *r, int err)
+static void metrics_on_response(void *ctx, const struct httpclient_response *r)
 {
-    r->err = err;
-    conn_close(r->conn, false);
-}
-
-static void metrics_on_idle(void *ctx)
-{
-    metrics_fail(ctx, ERR_TIMEOUT);
-}
-
-static void metrics_on_data(void *ctx, struct slice data)
-{
-    struct reading *r = ctx;
-    timer_start(r->idle_timer, r->idle_timeout_ms, 0);
-    if (buf_append_slice(r->answer, data) < 0) {
-        metrics_fail(r, ERR_TOO_LARGE);
-    }
-}
-
-static bool metrics_on_flush(void *ctx, struct buf *out)
-{
-    struct reading *r = ctx;
-    if (!r->is_sent) {
-        /* HTTP/1.0: the body is not chunked and ends with the connection. */
-        buf_append_str(out, "GET /metrics HTTP/1.0\r\n\r\n");
-        r->is_sent = true;
-    }
-    return false;
-}
-
-static void metrics_on_closed(void *ctx, int err)
-{
-    struct reading *r = ctx;
-    r->err = r->err ? r->err : err;
-    loop_stop(r->loop);
-}
-
-static void metrics_on_dialed(void *ctx, struct conn *c, int err)
-{
-    static const struct conn_handler handler = {
-        .on_data = metrics_on_data,
-        .on_flush = metrics_on_flush,
-        .on_closed = metrics_on_closed,
-    };
-    struct reading *r = ctx;
-    if (!c) {
-        metrics_on_closed(r, err);
-        return;
-    }
-    r->conn = c;
-    timer_start(r->idle_timer, r->idle_timeout_ms, 0);
-    conn_set_handler(c, &handler, r);
-    conn_want_flush(c);
+    struct reading *reading = ctx;
+    reading->err = r->err ? r->err : buf_append_slice(reading->answer, r->body);
+    loop_stop(reading->loop);
 }
 
 /* Returns the TLS context for an endpoint; NULL: connect without TLS. */
@@ -97,8 +45,7 @@ static uint64_t flag_ms(struct cli *x, const char *name)
 int cli_read_metrics(struct cli *x, const char *text, struct buf *answer)
 {
     struct endpoint endpoint;
-    struct reading r = {.answer = answer,
-                        .idle_timeout_ms = flag_ms(x, "command-timeout")};
+    struct reading r = {.answer = answer};
     if (endpoint_parse(slice_str(text), &endpoint) != 0) {
         cli_exit(CLI_EXIT_BAD_ARGS, "%s is not an endpoint", text);
     }
@@ -106,11 +53,21 @@ int cli_read_metrics(struct cli *x, const char *text, struct buf *answer)
     if (loop_new(&r.loop) != 0) {
         cli_exit(CLI_EXIT_IO, "too many open files");
     }
-    r.idle_timer = timer_new(r.loop, metrics_on_idle, &r);
-    net_dial_tls(r.loop, &endpoint.address, tls, flag_ms(x, "dial-timeout"),
-                 metrics_on_dialed, &r);
+    const struct httpclient_request request = {
+        .method = "GET",
+        .url = "http://localhost/metrics",
+        .address = &endpoint.address,
+        .tls = tls,
+        .timeout_ms =
+            flag_ms(x, "dial-timeout") + flag_ms(x, "command-timeout"),
+        .response_bytes_max = answer->max,
+        .done = metrics_on_response,
+        .ctx = &r,
+    };
+    struct httpclient *client = httpclient_new(r.loop);
+    httpclient_send(client, &request);
     loop_run(r.loop);
-    timer_free(r.idle_timer);
+    httpclient_free(client);
     loop_free(r.loop);
     tls_unref(tls);
     return r.err;

@@ -1,7 +1,8 @@
 /*
  * Calls of the HTTP client. Each has one connection:
  *
- *   connecting -> sending and receiving -> `done` was called -> freed
+ *   connecting -> [CONNECT to a proxy -> TLS] ->
+ *   sending and receiving -> `done` was called -> freed
  *
  * A call that has ended is freed when its connection has closed.
  */
@@ -32,16 +33,24 @@ struct httpclient {
                           nothing has needed it yet */
     uint64_t tls_made_ms;
     char *ca_file; /* NULL: the system's */
+    char *proxy;   /* HTTPS_PROXY; "": none */
+    char *no_proxy;
 };
 
 struct httpclient_call {
     struct httpclient *client; /* NULL: the call has ended */
     struct list link;
-    /* Without its texts. `body` is the part that was not sent yet. */
+    /* Without its texts. `body` is the part that was not sent yet, `tls` the
+     * context of the connection. */
     struct httpclient_request request;
     struct httpclient_target target;
     struct buf head; /* the request's head */
     bool is_head_sent;
+    struct net_address proxy;
+    /* The request CONNECT; empty: there is no proxy, or it has connected. */
+    struct buf tunnel;
+    bool is_in_body;   /* the response's head is complete */
+    bool is_after_cr;  /* the last byte of the head was a carriage return */
     struct dial *dial; /* while connecting */
     struct conn *conn; /* while connected */
     struct timer *timer;
@@ -58,6 +67,8 @@ static void httpclient_free_call(struct httpclient_call *x)
 {
     http1_release(&x->http);
     buf_release(&x->head);
+    buf_release(&x->tunnel);
+    tls_unref(x->request.tls);
     buf_release(&x->body);
     buf_release(&x->cause);
     free(x);
@@ -85,10 +96,13 @@ static void httpclient_release_call(struct httpclient_call *x)
 static void httpclient_explain(struct httpclient_call *x, int err)
 {
     struct buf *out = &x->cause;
-    const struct net_address *a = &x->target.address;
     char place[300];
-    endpoint_text(a, place, sizeof place);
+    endpoint_text(&x->target.address, place, sizeof place);
     buf_printf(out, "%s: ", place);
+    if (x->tunnel.size) {
+        endpoint_text(&x->proxy, place, sizeof place);
+        buf_printf(out, "proxy %s: ", place);
+    }
     switch (err) {
     case ERR_NOT_FOUND:
         buf_append_str(out, "the host name does not exist");
@@ -102,6 +116,9 @@ static void httpclient_explain(struct httpclient_call *x, int err)
         break;
     case ERR_REFUSED:
         buf_append_str(out, "connection refused");
+        if (x->is_in_body) {
+            buf_printf(out, " with the status %d", http1_status(&x->http));
+        }
         break;
     case ERR_TIMEOUT:
         buf_printf(out, "no %s within %" PRIu64 " ms",
@@ -132,12 +149,13 @@ static void httpclient_finish(struct httpclient_call *x, int err)
         httpclient_explain(x, err);
     }
     httpclient_detach(x);
-    int status = x->http.is_head_whole ? http1_status(&x->http) : 0;
+    int status = x->is_in_body && !x->tunnel.size ? http1_status(&x->http) : 0;
     const struct httpclient_response response = {
         .status = status < 200 ? 0 : status,
         .body = err ? slice_of(NULL, 0) : buf_slice(&x->body),
         .err = err,
         .cause = buf_text(&x->cause),
+        .was_connected = x->is_head_sent && !x->tunnel.size,
         .http = &x->http,
     };
     x->request.done(x->request.ctx, &response);
@@ -149,7 +167,8 @@ static void httpclient_finish(struct httpclient_call *x, int err)
 static int httpclient_on_head(void *ctx)
 {
     struct httpclient_call *x = ctx;
-    x->http.has_no_body = x->is_head_request;
+    x->is_in_body = true;
+    x->http.has_no_body = x->is_head_request || x->tunnel.size;
     return 0;
 }
 
@@ -171,17 +190,60 @@ static const struct http1_events http_events = {
 
 /* ---- events of the connection ---- */
 
+static void httpclient_on_dialled(void *ctx, struct conn *conn, int err);
+
+static void httpclient_on_tunnel(struct httpclient_call *x)
+{
+    if (http1_status(&x->http) / 100 != 2) {
+        httpclient_finish(x, ERR_REFUSED);
+        return;
+    }
+    buf_release(&x->tunnel);
+    http1_release(&x->http);
+    http1_init(&x->http, false, &http_events, x);
+    x->is_head_sent = x->is_in_body = x->is_complete = false;
+    x->dial = net_dial_through(x->conn, &x->target.address, x->request.tls,
+                               x->request.timeout_ms, httpclient_on_dialled, x);
+    x->conn = NULL;
+}
+
+/* A line of the head may end in a bare line feed (RFC 9112, section 2.2), which
+ * llhttp does not accept. So a head is parsed line by line, and the carriage
+ * returns are supplied. */
+static int httpclient_parse(struct httpclient_call *x, struct slice data,
+                            size_t *ret_used)
+{
+    const uint8_t *end = memchr(data.data, '\n', data.size);
+    if (x->is_in_body) {
+        return http1_read(&x->http, data, ret_used);
+    }
+    if (end == data.data) {
+        int err = http1_read(
+            &x->http, slice_str(x->is_after_cr ? "\n" : "\r\n"), ret_used);
+        x->is_after_cr = false;
+        *ret_used = 1;
+        return err;
+    }
+    data.size = end ? (size_t)(end - data.data) : data.size;
+    x->is_after_cr = data.data[data.size - 1] == '\r';
+    return http1_read(&x->http, data, ret_used);
+}
+
 static void httpclient_on_data(void *ctx, struct slice data)
 {
     struct httpclient_call *x = ctx;
     while (x->client && data.size) {
         size_t used;
-        int err = http1_read(&x->http, data, &used);
+        int err = httpclient_parse(x, data, &used);
         if (err) {
             httpclient_finish(x, err);
             return;
         }
         data = slice_from(data, used);
+        if (x->tunnel.size && x->is_in_body) {
+            httpclient_on_tunnel(x);
+            return;
+        }
         if (!x->is_complete) {
             continue;
         }
@@ -191,7 +253,7 @@ static void httpclient_on_data(void *ctx, struct slice data)
         }
         /* An interim response, such as 103 Early Hints, precedes the response
          * itself. */
-        x->is_complete = false;
+        x->is_complete = x->is_in_body = false;
         http1_resume(&x->http);
     }
 }
@@ -203,8 +265,12 @@ static bool httpclient_on_flush(void *ctx, struct buf *out)
         return false;
     }
     if (!x->is_head_sent) {
-        buf_append_slice(out, buf_slice(&x->head));
+        buf_append_slice(out,
+                         buf_slice(x->tunnel.size ? &x->tunnel : &x->head));
         x->is_head_sent = true;
+    }
+    if (x->tunnel.size) {
+        return false;
     }
     struct slice *body = &x->request.body;
     size_t size = body->size < NET_FLUSH_BYTES ? body->size : NET_FLUSH_BYTES;
@@ -320,6 +386,57 @@ static struct tls *httpclient_trust(struct httpclient *client, struct buf *why)
     return tls;
 }
 
+/* Prepares the request CONNECT (RFC 9110, section 9.3.6). */
+static int httpclient_plan_tunnel(struct httpclient_call *x)
+{
+    const struct net_address *a = &x->target.address;
+    struct sockaddr_storage literal;
+    char place[300];
+    if (x->request.allows && httpclient_parse_address(a->host, &literal) &&
+        !httpclient_allows(x, (struct sockaddr *)&literal)) {
+        httpclient_explain(x, ERR_DENIED);
+        return ERR_DENIED;
+    }
+    endpoint_text(a, place, sizeof place);
+    buf_printf(&x->tunnel, "CONNECT %s HTTP/1.1\r\nHost: %s\r\n", place, place);
+    const char *why =
+        httpclient_parse_proxy(x->client->proxy, &x->proxy, &x->tunnel);
+    buf_append_str(&x->tunnel, "\r\n");
+    if (why) {
+        buf_printf(&x->cause, "HTTPS_PROXY: %s", why);
+    }
+    return why ? ERR_INVALID : 0;
+}
+
+static int httpclient_connect(struct httpclient_call *x,
+                              const struct httpclient_request *r)
+{
+    struct httpclient *client = x->client;
+    bool uses_trust = x->target.is_tls && !r->address;
+    struct tls *tls = uses_trust ? httpclient_trust(client, &x->cause) : r->tls;
+    if (uses_trust && tls == NULL) {
+        return ERR_TLS;
+    }
+    x->request.tls = tls ? tls_ref(tls) : NULL;
+    if (r->address) {
+        x->target.address = *r->address;
+    }
+    if (uses_trust && client->proxy[0] &&
+        !httpclient_is_direct(client->no_proxy, &x->target.address)) {
+        int err = httpclient_plan_tunnel(x);
+        x->dial = err ? NULL
+                      : net_dial(client->loop, &x->proxy, r->timeout_ms,
+                                 httpclient_on_dialled, x);
+        return err;
+    }
+    x->dial = net_dial_tls(client->loop, &x->target.address, tls, r->timeout_ms,
+                           httpclient_on_dialled, x);
+    if (r->allows) {
+        net_dial_restrict(x->dial, httpclient_allows);
+    }
+    return 0;
+}
+
 struct httpclient_call *httpclient_send(struct httpclient *client,
                                         const struct httpclient_request *r)
 {
@@ -329,6 +446,9 @@ struct httpclient_call *httpclient_send(struct httpclient *client,
     x->request = *r;
     x->request.method = x->request.url = NULL;
     x->request.headers = NULL;
+    x->request.address = NULL;
+    x->request.tls = NULL;
+    buf_init(&x->tunnel, SIZE_MAX);
     x->is_head_request = strcmp(r->method, "HEAD") == 0;
     buf_init(&x->head, HTTPCLIENT_HEAD_BYTES_MAX);
     buf_init(&x->body, r->response_bytes_max);
@@ -336,18 +456,7 @@ struct httpclient_call *httpclient_send(struct httpclient *client,
     http1_init(&x->http, false, &http_events, x);
     x->timer = timer_new(client->loop, httpclient_on_timer, x);
     x->err = httpclient_encode(x, r);
-    struct tls *tls = NULL;
-    if (x->err == 0 && x->target.is_tls) {
-        tls = httpclient_trust(client, &x->cause);
-        x->err = tls ? 0 : ERR_TLS;
-    }
-    if (x->err == 0) {
-        x->dial = net_dial_tls(client->loop, &x->target.address, tls,
-                               r->timeout_ms, httpclient_on_dialled, x);
-    }
-    if (x->dial && r->allows) {
-        net_dial_restrict(x->dial, httpclient_allows);
-    }
+    x->err = x->err ? x->err : httpclient_connect(x, r);
     timer_start(x->timer, x->err ? 0 : r->timeout_ms, 0);
     return x;
 }
@@ -366,10 +475,19 @@ const char *httpclient_header(const struct httpclient_response *response,
     return http1_field(response->http, name);
 }
 
+static char *httpclient_variable(const char *name, const char *other)
+{
+    const char *value = getenv(name);
+    value = value && *value ? value : getenv(other);
+    return mem_strdup(value ? value : "");
+}
+
 struct httpclient *httpclient_new(struct loop *l)
 {
     struct httpclient *client = mem_zalloc(sizeof *client);
     client->loop = l;
+    client->proxy = httpclient_variable("HTTPS_PROXY", "https_proxy");
+    client->no_proxy = httpclient_variable("NO_PROXY", "no_proxy");
     list_init(&client->calls);
     return client;
 }
@@ -391,5 +509,7 @@ void httpclient_free(struct httpclient *client)
     }
     tls_unref(client->tls);
     free(client->ca_file);
+    free(client->proxy);
+    free(client->no_proxy);
     free(client);
 }

@@ -18,8 +18,9 @@
  *
  * The client speaks HTTP/1.1. It verifies servers with the system's
  * certificate authorities (base/trust.h). It does not follow redirects, but
- * returns them like every other response, and it uses no HTTP proxy. All
- * functions and callbacks run on the loop thread.
+ * returns them like every other response. For https:// it uses the proxy in
+ * HTTPS_PROXY or https_proxy, unless the server is this host or is named by
+ * NO_PROXY or no_proxy. All functions and callbacks run on the loop thread.
  */
 #ifndef HTTPCLIENT_HTTPCLIENT_H
 #define HTTPCLIENT_HTTPCLIENT_H
@@ -31,6 +32,8 @@
 #include "base/buf.h"
 
 struct loop;
+struct net_address;
+struct tls;
 struct httpclient;
 struct httpclient_call;
 
@@ -50,7 +53,7 @@ struct httpclient_response {
      *   ERR_NOT_FOUND    the host name does not exist
      *   ERR_UNAVAILABLE  no name server answers
      *   ERR_DENIED       `allows` refuses all addresses of the host
-     *   ERR_REFUSED      nothing listens at the port
+     *   ERR_REFUSED      nothing listens at the port, or the proxy refuses
      *   ERR_TLS          the handshake failed, or the certificate is not valid
      *   ERR_TIMEOUT      `timeout_ms` has passed
      *   ERR_CLOSED       the server closed the connection
@@ -61,6 +64,7 @@ struct httpclient_response {
     /* The same in words for users and logs, with the server's host and port,
      * but without the URL's path, which may contain a secret. "": no error. */
     const char *cause;
+    bool was_connected; /* false: the server has seen nothing of the request */
     const struct http1 *http; /* for httpclient_header() */
 };
 
@@ -68,6 +72,10 @@ struct httpclient_request {
     const char *method;
     /* http:// or https://, see httpclient_check_url(). */
     const char *url;
+    /* Connects there, with `tls` or without TLS, whatever the URL and the
+     * settings of a proxy say; NULL: to the server of the URL. */
+    const struct net_address *address;
+    struct tls *tls;
     /* "Name: value", ended by NULL; NULL: none. Host, Content-Length and
      * Connection are added by the client. */
     const char *const *headers;
@@ -76,7 +84,8 @@ struct httpclient_request {
     size_t response_bytes_max; /* limit of the response's body */
     /* Whether the client may connect to this address; NULL: to any. It is
      * called with each resolved address just before connect(2) uses exactly
-     * this address, so that a changed DNS record cannot bypass it. */
+     * this address, so that a changed DNS record cannot bypass it. A proxy
+     * resolves names itself, so then only an address in the URL is checked. */
     bool (*allows)(void *ctx, const struct sockaddr *address);
     /* Called once, never from inside httpclient_send(). The call has ended
      * then, and must not be cancelled any more. */

@@ -18,4 +18,19 @@ struct httpclient_target {
 const char *httpclient_parse_url(const char *url,
                                  struct httpclient_target *ret_target);
 
+/* public.c: whether the first `bits` of both are equal. */
+bool httpclient_has_prefix(const uint8_t *address, const uint8_t *prefix,
+                           size_t bits);
+
+/* proxy.c */
+/* False: the host is a name. */
+bool httpclient_parse_address(const char *host, struct sockaddr_storage *ret);
+/* Whether the server is this host itself, or is named by NO_PROXY. */
+bool httpclient_is_direct(const char *no_proxy, const struct net_address *a);
+/* Reads [http://][USER:PASSWORD@]HOST[:PORT], and appends the header for the
+ * user. Returns NULL, or the reason why the URL is malformed. */
+const char *httpclient_parse_proxy(const char *url,
+                                   struct net_address *ret_address,
+                                   struct buf *ret_header);
+
 #endif

@@ -4,7 +4,7 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "httpclient/httpclient.h"
+#include "httpclient/internal.h"
 
 struct httpclient_block {
     uint8_t prefix[16];
@@ -35,13 +35,18 @@ static const struct httpclient_block special_v6[] = {
     {{0x3f, 0xff, 0x00}, 20},       /* documentation */
 };
 
+bool httpclient_has_prefix(const uint8_t *address, const uint8_t *prefix,
+                           size_t bits)
+{
+    size_t whole = bits / 8, rest = bits % 8;
+    return memcmp(prefix, address, whole) == 0 &&
+           (rest == 0 || (prefix[whole] ^ address[whole]) >> (8 - rest) == 0);
+}
+
 static bool httpclient_block_has(const struct httpclient_block *b,
                                  const uint8_t *address)
 {
-    size_t whole = b->bits / 8, rest = b->bits % 8;
-    return memcmp(b->prefix, address, whole) == 0 &&
-           (rest == 0 ||
-            (b->prefix[whole] ^ address[whole]) >> (8 - rest) == 0);
+    return httpclient_has_prefix(address, b->prefix, b->bits);
 }
 
 static bool httpclient_is_public_v4(const uint8_t *address)

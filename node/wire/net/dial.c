@@ -50,7 +50,8 @@ struct dial {
     struct addrinfo literal_info;
     uv_poll_t *poll;
     int fd;
-    struct tls *tls; /* NULL: none */
+    bool is_connected; /* `fd` is from net_dial_through() */
+    struct tls *tls;   /* NULL: none */
     char server_name[256];
     struct handshake *handshake;
     /* See net_dial_restrict(); NULL: all addresses are allowed. */
@@ -173,6 +174,10 @@ static void net_dial_succeed(struct dial *d)
 static void net_dial_on_timer(void *ctx)
 {
     struct dial *d = ctx;
+    if (d->is_connected) {
+        net_dial_succeed(d);
+        return;
+    }
     if (!list_empty(&d->waiting) || loop_now_ms(d->loop) >= d->deadline_ms) {
         net_dial_fail(d, ERR_TIMEOUT);
         return;
@@ -376,10 +381,10 @@ struct dial *net_dial(struct loop *l, const struct net_address *a,
     return net_dial_tls(l, a, NULL, timeout_ms, done, ctx);
 }
 
-struct dial *net_dial_tls(struct loop *l, const struct net_address *a,
-                          struct tls *t, uint64_t timeout_ms,
-                          void (*done)(void *ctx, struct conn *c, int err),
-                          void *ctx)
+static struct dial *
+net_dial_new(struct loop *l, const struct net_address *a, struct tls *t,
+             uint64_t timeout_ms,
+             void (*done)(void *ctx, struct conn *c, int err), void *ctx)
 {
     struct dial *d = mem_zalloc(sizeof *d);
     d->tls = t ? tls_ref(t) : NULL;
@@ -397,6 +402,27 @@ struct dial *net_dial_tls(struct loop *l, const struct net_address *a,
     list_init(&d->waiting);
     d->deadline_ms = loop_now_ms(l) + timeout_ms;
     d->timer = timer_new(l, net_dial_on_timer, d);
+    return d;
+}
+
+struct dial *net_dial_through(struct conn *c, const struct net_address *a,
+                              struct tls *t, uint64_t timeout_ms,
+                              void (*done)(void *ctx, struct conn *c, int err),
+                              void *ctx)
+{
+    struct dial *d = net_dial_new(conn_loop(c), a, t, timeout_ms, done, ctx);
+    d->fd = conn_detach_fd(c);
+    d->is_connected = true;
+    timer_start(d->timer, 0, 0);
+    return d;
+}
+
+struct dial *net_dial_tls(struct loop *l, const struct net_address *a,
+                          struct tls *t, uint64_t timeout_ms,
+                          void (*done)(void *ctx, struct conn *c, int err),
+                          void *ctx)
+{
+    struct dial *d = net_dial_new(l, a, t, timeout_ms, done, ctx);
     socklen_t size = 0;
     if (net_address_numeric(a, &d->literal, &size)) {
         d->literal_info.ai_family = d->literal.ss_family;

@@ -291,6 +291,12 @@ struct dial *net_dial_tls(struct loop *l, const struct net_address *a,
                           struct tls *t, uint64_t timeout_ms,
                           void (*done)(void *ctx, struct conn *c, int err),
                           void *ctx);
+/* The same over a connection that a proxy has extended to `a`. It takes over
+ * `c`, whose handler is not called any more. */
+struct dial *net_dial_through(struct conn *c, const struct net_address *a,
+                              struct tls *t, uint64_t timeout_ms,
+                              void (*done)(void *ctx, struct conn *c, int err),
+                              void *ctx);
 /* Connects only to those addresses of the host for which `allows` returns true;
  * ERR_DENIED: the last address is not allowed. `allows` gets the ctx of `done`.
  * Call it right after net_dial(), which has not tried any address yet. */

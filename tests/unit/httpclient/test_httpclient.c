@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
-#include "httpclient/httpclient.h"
+#include "httpclient/internal.h"
 
 enum { MUCH = 5 << 20, RESPONSE_BYTES_MAX = 1000 };
 
@@ -383,6 +383,82 @@ static void test_a_certificate_needs_an_authority_of_the_system(void **state)
     tls_unref(tls);
 }
 
+static void test_lines_may_end_in_a_bare_line_feed(void **state)
+{
+    exchange(request_to(NULL), "/",
+             "HTTP/1.1 103 Early Hints\n\nHTTP/1.1 200 OK\nLocation: /a\r\n"
+             "Content-Length: 3\n\na\nb");
+    assert_string_equal(buf_text(&cause), "");
+    assert_int_equal(status, 200);
+    assert_string_equal(buf_text(&location), "/a");
+    assert_string_equal(buf_text(&body), "a\nb");
+}
+
+static bool refuses_all(void *ctx, const struct sockaddr *address)
+{
+    return false;
+}
+
+/* The server of this test is the proxy. */
+static void test_a_refusal_of_the_proxy_is_no_response(void **state)
+{
+    char *url =
+        mem_printf("http://ann:p%%40ss@127.0.0.1:%u/", listener_port(listener));
+    unsetenv("no_proxy");
+    unsetenv("NO_PROXY");
+    setenv("HTTPS_PROXY", url, 1);
+    httpclient_free(client);
+    client = httpclient_new(loop);
+    unsetenv("HTTPS_PROXY");
+    struct httpclient_request r = request_to("https://target.test/secret");
+    r.allows = refuses_all;
+    response = "HTTP/1.1 407 No\r\nContent-Length: 2\r\n\r\nno";
+    await(&r);
+    assert_string_equal(buf_text(&received),
+                        "CONNECT target.test:443 HTTP/1.1\r\n"
+                        "Host: target.test:443\r\n"
+                        "Proxy-Authorization: Basic YW5uOnBAc3M=\r\n\r\n");
+    assert_int_equal(status, 0);
+    expect_cause(ERR_REFUSED, "connection refused with the status 407");
+    r.url = "https://0xc0.0.2.1/";
+    await(&r);
+    expect_cause(ERR_DENIED, "192.0.2.1");
+    assert_int_equal(received.size, 0);
+    free(url);
+}
+
+static void test_no_proxy_names_domains_addresses_and_blocks(void **state)
+{
+    static const struct {
+        const char *list;
+        struct net_address address;
+        bool is_direct;
+    } all[] = {
+        {"", {"a.test", 443}, false},
+        {"", {"localhost", 443}, true},
+        {"", {"127.0.0.9", 443}, true},
+        {"", {"::1", 443}, true},
+        {"*", {"a.test", 443}, true},
+        {"x, A.test", {"b.a.test.", 443}, true},
+        {".a.test", {"a.test", 443}, true},
+        {"*.a.test", {"b.a.test", 443}, true},
+        {"a.test", {"ba.test", 443}, false},
+        {"a.test:443", {"a.test", 443}, true},
+        {"a.test:444", {"a.test", 443}, false},
+        {"192.0.2.0/25", {"192.0.2.127", 443}, true},
+        {"192.0.2.0/25", {"192.0.2.128", 443}, false},
+        {"192.0.2.0/33,2.1", {"192.0.2.1", 443}, false},
+        {"2001:db8::/32", {"2001:db8::5", 443}, true},
+        {"[2001:db8::5]:443", {"2001:db8::5", 443}, true},
+    };
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        if (httpclient_is_direct(all[i].list, &all[i].address) !=
+            all[i].is_direct) {
+            fail_msg("%s: %s", all[i].list, all[i].address.host);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -395,6 +471,9 @@ int main(void)
         TEST(test_a_port_without_a_listener_refuses),
         TEST(test_malformed_urls_are_refused_with_the_reason),
         TEST(test_an_address_that_is_not_allowed_is_never_connected),
+        TEST(test_lines_may_end_in_a_bare_line_feed),
+        TEST(test_a_refusal_of_the_proxy_is_no_response),
+        TEST(test_no_proxy_names_domains_addresses_and_blocks),
         TEST(test_cancelled_calls_do_not_report),
         TEST(test_a_certificate_needs_an_authority_of_the_system),
     };
