@@ -1,5 +1,6 @@
-/* cofrectl hook add and remove; the node's header hooks.h has the format of the
- * keys. */
+/* cofrectl hook add, set and remove; the node's header hooks.h has the format
+ * of the keys. */
+#include <jansson.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
 
@@ -18,6 +19,17 @@ static const struct pflag add_flags[] = {
      "sign each request with this secret; -: read it from standard input"},
     {"sign", PFLAG_BOOL, "false",
      "sign each request with a new secret, and print that"},
+    {"header", PFLAG_LINES, "",
+     "send \"Name: value\" with each request; may be repeated; -: read the "
+     "lines of standard input"},
+    {NULL}};
+
+static const struct pflag set_flags[] = {
+    {"url", PFLAG_STRING, "", "post to this URL"},
+    {"secret", PFLAG_STRING, "", "replace the secret, as in \"hook add\""},
+    {"sign", PFLAG_BOOL, "false",
+     "replace the secret by a new one, and print that"},
+    {"header", PFLAG_LINES, "", "replace the headers, as in \"hook add\""},
     {NULL}};
 
 static const char *hook_key(struct cli *x, const char *name)
@@ -79,8 +91,61 @@ static const char *hook_read_secret_flag(struct cli *x)
     return secret;
 }
 
-/* Only root can read roles, so the secret is the key of a role's permission. */
-static void hook_store_secret(struct cli *x, const char *key,
+/* Returns a line for each header; "": there is none. */
+static const char *hook_read_header_flag(struct cli *x)
+{
+    const char *lines = pflag_text(&x->flags, "header");
+    if (strcmp(lines, "-") == 0) {
+        struct buf all = BUF_INIT(SIZE_MAX);
+        for (char *line; (line = cli_read_line(stdin)); free(line)) {
+            buf_printf(&all, "%s%s", all.size && *line ? "\n" : "", line);
+        }
+        if (all.size == 0) {
+            cli_exit(CLI_EXIT_BAD_ARGS, "no header on standard input");
+        }
+        lines = arena_strdup(&x->flags.arena, buf_text(&all));
+        buf_release(&all);
+    }
+    const char *why = *lines ? hooks_check_headers(lines) : NULL;
+    if (why) {
+        cli_exit(CLI_EXIT_BAD_ARGS, "%s", why);
+    }
+    return lines;
+}
+
+static void hook_check_url(const char *url)
+{
+    const char *why = httpclient_check_url(url);
+    if (why) {
+        cli_exit(CLI_EXIT_BAD_ARGS, "%s", why);
+    }
+}
+
+_Noreturn static void hook_exit_failed(struct cli *x)
+{
+    cli_exit(CLI_EXIT_ERROR, "%s", cli_error_text(x->client, &x->flags.arena));
+}
+
+/* ---- secrets: each is the key of the only permission of a role ---- */
+
+/* Roles are listed, since a call for a missing one would be logged as an error.
+ * Only root can list them, and only root can change hooks. */
+static bool hook_has_role(struct cli *x, const char *role)
+{
+    Pb__AuthRoleListRequest request = PB__AUTH_ROLE_LIST_REQUEST__INIT;
+    struct cofre_reply *reply = cli_call(x, &request.base, NULL);
+    const Pb__AuthRoleListResponse *r =
+        CLI_MESSAGE(Pb__AuthRoleListResponse, reply);
+    bool has_role = false;
+    for (size_t i = 0; i < r->n_roles; i++) {
+        has_role |= strcmp(r->roles[i], role) == 0;
+    }
+    cofre_reply_free(reply);
+    return has_role;
+}
+
+/* An empty secret removes the role. */
+static void hook_store_secret(struct cli *x, const char *name,
                               const char *secret)
 {
     Pb__AuthRoleDeleteRequest old = PB__AUTH_ROLE_DELETE_REQUEST__INIT;
@@ -88,30 +153,106 @@ static void hook_store_secret(struct cli *x, const char *key,
     Pb__AuthRoleGrantPermissionRequest grant =
         PB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
     Pb__Permission permission = PB__PERMISSION__INIT;
-    old.role = role.name = grant.name = arena_strdup(&x->flags.arena, key);
+    old.role = role.name = grant.name = arena_strdup(&x->flags.arena, name);
     permission.key = proto_binary(slice_str(secret));
     grant.perm = &permission;
-    cli_try_call(x->client, &old.base, NULL); /* there may be none */
+    if (hook_has_role(x, name)) {
+        cofre_reply_free(cli_call(x, &old.base, NULL));
+    }
     if (*secret) {
         cofre_reply_free(cli_call(x, &role.base, NULL));
         cofre_reply_free(cli_call(x, &grant.base, NULL));
     }
 }
 
+static char *hook_headers_role(struct cli *x, const char *key)
+{
+    return arena_printf(&x->flags.arena, "%s" HOOKS_HEADERS, key);
+}
+
+static void hook_store_headers(struct cli *x, const char *key, const char *url,
+                               const char *lines)
+{
+    hook_store_secret(
+        x, hook_headers_role(x, key),
+        *lines ? arena_printf(&x->flags.arena, "%s\n%s", url, lines) : "");
+}
+
+/* Returns the lines after the URL. */
+static const char *hook_load_headers(struct cli *x, const char *key)
+{
+    Pb__AuthRoleGetRequest request = PB__AUTH_ROLE_GET_REQUEST__INIT;
+    const char *end = NULL;
+    request.role = hook_headers_role(x, key);
+    if (hook_has_role(x, request.role)) {
+        struct cofre_reply *reply = cli_call(x, &request.base, NULL);
+        const Pb__AuthRoleGetResponse *r =
+            CLI_MESSAGE(Pb__AuthRoleGetResponse, reply);
+        if (r->n_perm == 1) {
+            end = strchr(arena_printf(&x->flags.arena, "%.*s",
+                                      (int)r->perm[0]->key.len,
+                                      (const char *)r->perm[0]->key.data),
+                         '\n');
+        }
+        cofre_reply_free(reply);
+    }
+    if (end) {
+        return end + 1;
+    }
+    cli_exit(CLI_EXIT_ERROR,
+             "the headers of the hook are missing; add --header");
+}
+
+/* ---- the commands ---- */
+
 static void hook_check_free(struct cli *x, const char *name, const char *key)
 {
+    const struct cofre_get_options options = {.prefix = true,
+                                              .keys_only = true};
     struct cofre_reply *reply;
-    if (cofre_get(x->client, COFRE_STR(key), NULL, &reply) != COFRE_OK) {
-        cli_exit(CLI_EXIT_ERROR, "%s",
-                 cli_error_text(x->client, &x->flags.arena));
+    int count = 0;
+    if (cofre_get(x->client, COFRE_STR(HOOKS_PREFIX), &options, &reply) !=
+        COFRE_OK) {
+        hook_exit_failed(x);
     }
-    if (cofre_reply_kv_count(reply)) {
+    for (size_t i = 0; i < cofre_reply_kv_count(reply); i++) {
+        struct cofre_bytes bytes = cofre_reply_kv(reply, i).key;
+        struct slice other = slice_of(bytes.data, bytes.size);
+        if (slice_eq_str(other, key)) {
+            cli_exit(CLI_EXIT_ERROR,
+                     "there is a hook \"%s\"; change it with \"hook set\", or "
+                     "choose another name with --name",
+                     name);
+        }
+        count += hooks_is_name(slice_from(other, sizeof HOOKS_PREFIX - 1));
+    }
+    if (count >= HOOKS_MAX) {
         cli_exit(CLI_EXIT_ERROR,
-                 "there is a hook \"%s\"; remove it first, or choose another "
-                 "name with --name",
-                 name);
+                 "a cluster runs at most %d hooks; remove one first",
+                 HOOKS_MAX);
     }
     cofre_reply_free(reply);
+}
+
+/* Writes the key of a hook if it was last changed in `revision`; 0: if it does
+ * not exist. */
+static void hook_write(struct cli *x, const char *name, int64_t revision,
+                       const char *value)
+{
+    const char *key = hook_key(x, name);
+    struct cofre_txn *t = cofre_txn_new();
+    bool is_written = false;
+    cofre_txn_if_number(t, COFRE_STR(key), COFRE_TARGET_MOD_REVISION,
+                        COFRE_EQUAL, revision);
+    cofre_txn_put(t, true, COFRE_STR(key), COFRE_STR(value), 0);
+    if (cofre_txn_commit(x->client, t, &is_written, NULL) != COFRE_OK) {
+        hook_exit_failed(x);
+    }
+    if (!is_written) {
+        cli_exit(CLI_EXIT_ERROR, "somebody else has just %s the hook \"%s\"",
+                 revision ? "changed" : "added", name);
+    }
+    cofre_txn_free(t);
 }
 
 /* An etcd would store the hook, but post nothing. */
@@ -130,14 +271,10 @@ static void hook_check_server(struct cli *x)
 static void run_hook_add(struct cli *x, int argc, char **argv)
 {
     struct buf value = BUF_INIT(VALUE_BYTES_MAX);
-    bool is_written = false;
     if (argc != 2) {
         cli_refuse_usage(x, "hook add takes a prefix and a URL");
     }
-    const char *why = httpclient_check_url(argv[1]);
-    if (why) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "%s", why);
-    }
+    hook_check_url(argv[1]);
     const char *name = pflag_text(&x->flags, "name");
     name = *name ? name : hook_name_of_prefix(x, argv[0]);
     if (!hooks_is_name(slice_str(name))) {
@@ -147,33 +284,91 @@ static void run_hook_add(struct cli *x, int argc, char **argv)
     }
     const char *key = hook_key(x, name);
     const char *secret = hook_read_secret_flag(x);
+    const char *headers = hook_read_header_flag(x);
     cli_begin(x, CLI_SIMPLE);
     cli_connect(x, true);
     hook_check_server(x);
     hook_check_free(x, name, key);
     hook_store_secret(x, key, secret);
+    hook_store_headers(x, key, argv[1], headers);
     buf_append_byte(&value, '{');
     text_json_field(&value, "prefix", slice_str(argv[0]));
     buf_append_str(&value, ",\"url\":");
     text_json_string(&value, slice_str(argv[1]));
-    buf_append_str(&value, *secret ? ",\"signed\":true}" : "}");
-    struct cofre_txn *t = cofre_txn_new();
-    cofre_txn_if_number(t, COFRE_STR(key), COFRE_TARGET_CREATE_REVISION,
-                        COFRE_EQUAL, 0);
-    cofre_txn_put(t, true, COFRE_STR(key),
-                  (struct cofre_bytes){value.data, value.size}, 0);
-    if (cofre_txn_commit(x->client, t, &is_written, NULL) != COFRE_OK) {
-        cli_exit(CLI_EXIT_ERROR, "%s",
-                 cli_error_text(x->client, &x->flags.arena));
-    }
-    if (!is_written) {
-        cli_exit(CLI_EXIT_ERROR, "somebody else has just added the hook \"%s\"",
-                 name);
-    }
-    cofre_txn_free(t);
+    buf_append_str(&value, *secret ? ",\"signed\":true" : "");
+    buf_append_str(&value, *headers ? ",\"headers\":true}" : "}");
+    hook_write(x, name, 0, buf_text(&value));
     buf_release(&value);
     printf("Hook %s added\n", name);
     if (pflag_bool(&x->flags, "sign")) {
+        printf("Secret: %s\n", secret);
+    }
+}
+
+static void hook_set_flag(json_t *row, const char *name, bool is_on)
+{
+    if (is_on) {
+        json_object_set_new(row, name, json_true());
+    } else {
+        json_object_del(row, name);
+    }
+}
+
+/* The key is written in any case, which ends the pause after a failure. */
+static void run_hook_set(struct cli *x, int argc, char **argv)
+{
+    struct pflag_set *f = &x->flags;
+    bool has_secret = pflag_given(f, "secret") || pflag_given(f, "sign");
+    bool has_url = pflag_given(f, "url"),
+         has_headers = pflag_given(f, "header");
+    struct cofre_reply *reply;
+    if (argc != 1 || !(has_secret || has_url || has_headers)) {
+        cli_refuse_usage(x, "hook set takes the name of a hook, and --url, "
+                            "--secret, --sign or --header");
+    }
+    if (has_url) {
+        hook_check_url(pflag_text(f, "url"));
+    }
+    const char *key = hook_key(x, argv[0]);
+    const char *secret = hook_read_secret_flag(x);
+    const char *headers = hook_read_header_flag(x);
+    cli_begin(x, CLI_SIMPLE);
+    cli_connect(x, true);
+    if (cofre_get(x->client, COFRE_STR(key), NULL, &reply) != COFRE_OK) {
+        hook_exit_failed(x);
+    }
+    if (cofre_reply_kv_count(reply) == 0 ||
+        !hooks_is_name(slice_str(argv[0]))) {
+        cli_exit(CLI_EXIT_ERROR, "there is no hook \"%s\"; see \"hook list\"",
+                 argv[0]);
+    }
+    struct cofre_kv kv = cofre_reply_kv(reply, 0);
+    json_t *row =
+        json_loadb(kv.value.data, kv.value.size, JSON_ALLOW_NUL, NULL);
+    if (has_url) {
+        json_object_set_new(row, "url", json_string(pflag_text(f, "url")));
+    }
+    const char *url = json_string_value(json_object_get(row, "url"));
+    if (url == NULL || (has_url && strcmp(url, pflag_text(f, "url")) != 0)) {
+        cli_exit(CLI_EXIT_ERROR,
+                 "the hook's value or the URL is not valid JSON");
+    }
+    if (!has_headers && json_is_true(json_object_get(row, "headers"))) {
+        headers = hook_load_headers(x, key);
+    }
+    if (has_secret) {
+        hook_store_secret(x, key, secret);
+        hook_set_flag(row, "signed", *secret);
+    }
+    hook_store_headers(x, key, url, headers);
+    hook_set_flag(row, "headers", *headers);
+    char *value = json_dumps(row, JSON_COMPACT);
+    hook_write(x, argv[0], kv.mod_revision, value);
+    free(value);
+    json_decref(row);
+    cofre_reply_free(reply);
+    printf("Hook %s changed\n", argv[0]);
+    if (pflag_bool(f, "sign")) {
         printf("Secret: %s\n", secret);
     }
 }
@@ -195,8 +390,7 @@ static void run_hook_remove(struct cli *x, int argc, char **argv)
     cofre_txn_delete(t, true, COFRE_STR(key), (struct cofre_bytes){0});
     cofre_txn_delete(t, true, COFRE_STR(progress), (struct cofre_bytes){0});
     if (cofre_txn_commit(x->client, t, &exists, NULL) != COFRE_OK) {
-        cli_exit(CLI_EXIT_ERROR, "%s",
-                 cli_error_text(x->client, &x->flags.arena));
+        hook_exit_failed(x);
     }
     cofre_txn_free(t);
     if (!exists) {
@@ -204,6 +398,7 @@ static void run_hook_remove(struct cli *x, int argc, char **argv)
                  argv[0]);
     }
     hook_store_secret(x, key, "");
+    hook_store_headers(x, key, "", "");
     printf("Hook %s removed\n", argv[0]);
 }
 
@@ -228,6 +423,20 @@ const struct cli_command cli_hook = {
             .run = run_hook_add,
         },
         &cli_hook_list,
+        &(const struct cli_command){
+            .name = "set",
+            .arguments = "[options] <name>",
+            .summary = "Changes the URL, the secret or the headers of a hook",
+            .details =
+                "Changes a hook, which keeps the changes that its target does "
+                "not have yet.\n--header replaces all headers. An empty "
+                "--header or --secret removes them.\n\n"
+                "  hook set app --url https://example.com/moved\n"
+                "  hook set app --header 'Authorization: Bearer TOKEN'",
+            .flags = set_flags,
+            .parent = &cli_hook,
+            .run = run_hook_set,
+        },
         CLI_COMMAND(&cli_hook, "remove", "<name>", "Removes a hook", NULL,
                     run_hook_remove),
         NULL}};

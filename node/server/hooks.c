@@ -79,6 +79,7 @@ static void hooks_on_response(void *ctx, const struct httpclient_response *r)
     const struct hooks_result result = {
         .status = r->status,
         .cause = cause,
+        .is_unsent = !r->was_connected,
         .location = httpclient_header(r, "Location"),
         .retry_after_ms = hooks_retry_after_ms(r),
     };
@@ -198,6 +199,18 @@ static void hooks_on_report(void *ctx, const char *name, const char *error)
     }
 }
 
+static void hooks_on_omitted(void *ctx, const char *name, int64_t revision)
+{
+    log_warn("the target of a webhook refuses a value as too large; the change "
+             "was posted without it",
+             LOG_STR("hook", name), LOG_INT("revision", revision));
+}
+
+static uint64_t hooks_on_history(void *ctx)
+{
+    return 0;
+}
+
 /* ---- driving ---- */
 
 void node_hooks_tick(struct node *n)
@@ -236,6 +249,8 @@ void node_hooks_start(struct node *n)
         .wake = hooks_on_wake,
         .catch_up = hooks_on_catch_up,
         .report = hooks_on_report,
+        .report_omitted = hooks_on_omitted,
+        .history = hooks_on_history,
         .ctx = all,
     };
     all->node = n;

@@ -75,6 +75,58 @@ state_has() { # TEXT
     refused 'there is no hook "late"' ctl hook remove late
 }
 
+@test "a hook is changed in place, and its backlog is split for a target with a limit" {
+    run ctl --debug hook add --name moved moved/ "$(target moved)" --header 'Authorization: Bearer old'
+    is 0 "$status"
+    is "" "$(grep RoleDelete <<<"$output")"
+    seq -f "moved/%03g: $(printf 'x%.0s' {1..1000})" 300 | ctl import - >/dev/null
+    wait_for 15 state_has '^moved .* 300 changes behind; .* 308, a redirect to another path; "hook set --url"'
+    echo 'Bearer a, b: canary' >"$DIR/authorization"
+    echo c2VjcmV0LWNhbmFyeQ== >"$DIR/secret"
+    refused 'only the node sets' ctl hook set moved --header 'Host: other'
+    refused 'there is no hook "none"' ctl hook set none --sign
+    ctl hook set moved --header 'X-Other: 1' --header "Authorization: $(<"$DIR/authorization")"
+    ctl hook set moved --secret - <"$DIR/secret"
+    ctl hook set moved --url "$(target here)"
+    wait_for 30 has_event here ' moved/300 '
+    events here | cut -d' ' -f2 | sort -u | cmp - <(seq -f moved/%03g 300)
+    is "" "$({ ctl get cofre/ --prefix && ctl hook list -w json && cat "$DIR"/[123].log; } |
+        grep -e canary -f "$DIR/secret")"
+    rm "$DIR/authorization" "$DIR/secret"
+    ctl hook set moved --header '' --secret ''
+    ctl put moved/plain 1
+    wait_for 30 has_event here ' moved/plain '
+    ctl hook remove moved
+    is "" "$(ctl role list)"
+}
+
+@test "the 65th hook is refused" {
+    seq -f 'cofre/hooks/h%g: "{\"prefix\":\"none/\",\"url\":\"http://none.test/\"}"' 63 | ctl import -
+    ctl hook add a/ "$(target a)"
+    refused "at most 64 hooks" ctl hook add b/ "$(target b)"
+    ctl del cofre/hooks/ --prefix
+}
+
+@test "hooks and the witness use HTTPS_PROXY" {
+    local all=$DIR
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=target \
+        -addext subjectAltName=DNS:target.test -keyout "$all/target.key" -out "$all/target.pem"
+    cluster_init 1 --witness https://witness.test:2379/w
+    HTTPS_PROXY=http://u:p@127.0.0.1:$(<"$all/port") NO_PROXY='' no_proxy='' \
+        SSL_CERT_FILE=$all/target.pem cluster_start
+    ctl hook add "" https://target.test/proxied
+    ctl put a 1
+    wait_for 15 grep -q '^/proxied .*"key":"a"' "$all/posts"
+    has "$(<"$all/tunnels")" "target.test:443 Basic dTpw"
+    wait_for 15 grep -q '^witness.test:2379 ' "$all/tunnels"
+    # The certificate is verified for the server, not for the proxy.
+    ctl hook set all --url https://other.test/proxied
+    ctl put a 2
+    wait_for 15 state_has 'other.test:443: .*certificate'
+    cluster_stop
+    DIR=$all
+}
+
 @test "only root adds hooks and sees their secrets" {
     add_people
     as_root role grant-permission app readwrite "" --prefix

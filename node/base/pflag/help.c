@@ -14,6 +14,7 @@ static const char *pflag_help_kind_word(enum pflag_kind kind)
     case PFLAG_DURATION:
         return " duration";
     case PFLAG_LIST:
+    case PFLAG_LINES:
         return " strings";
     case PFLAG_BOOL:
         break;
@@ -43,6 +44,7 @@ static void pflag_help_initial_value(const struct pflag *f, struct buf *out)
         }
         break;
     case PFLAG_LIST:
+    case PFLAG_LINES:
         if (*v) {
             buf_printf(out, " (default [%s])", v);
         }

@@ -109,6 +109,8 @@ const char *pflag_set(struct pflag_set *f, struct pflag_value *v,
     }
     if (v->flag->kind == PFLAG_LIST && v->given) {
         v->text = arena_printf(&f->arena, "%s,%s", v->text, text);
+    } else if (v->flag->kind == PFLAG_LINES && v->given) {
+        v->text = arena_printf(&f->arena, "%s\n%s", v->text, text);
     } else {
         v->text = arena_strdup(&f->arena, text);
     }

@@ -19,7 +19,8 @@ enum pflag_kind {
     PFLAG_STRING,
     PFLAG_INT,
     PFLAG_DURATION,
-    PFLAG_LIST,
+    PFLAG_LIST,  /* repeated values are joined by commas */
+    PFLAG_LINES, /* by line feeds, for values that may have commas */
 };
 
 enum pflag_use {

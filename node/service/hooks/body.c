@@ -15,6 +15,8 @@
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
 
+enum { END_BYTES_MAX = sizeof "],\"more\":true}" - 1 };
+
 struct hook_event {
     bool is_delete;
     struct slice key;
@@ -26,6 +28,7 @@ static void hook_begin_body(struct hook *h)
 {
     buf_reset(&h->body, HOOKS_BODY_BYTES);
     buf_printf(&h->body, "{\"hook\":\"%s\",\"events\":[", h->name);
+    h->event_count = 0;
 }
 
 static void hook_end_body(struct hook *h, bool has_more)
@@ -33,18 +36,34 @@ static void hook_end_body(struct hook *h, bool has_more)
     buf_append_str(&h->body, has_more ? "],\"more\":true}" : "]}");
 }
 
-static void hook_put_event(struct buf *out, const struct hook_event *e)
+/* False: the body is full without this event. */
+static bool hook_put_event(struct hook *h, const struct hook_event *e)
 {
-    bool is_first = out->data[out->size - 1] == '[';
+    struct buf *out = &h->body;
+    size_t before = out->size;
+    bool is_first = h->event_count == 0;
+    if (!is_first &&
+        (h->omits_value || before + e->value.size > h->body_bytes_max)) {
+        return false;
+    }
     buf_printf(out, "%s{\"type\":\"%s\",", is_first ? "" : ",",
                e->is_delete ? "delete" : "put");
     text_json_field(out, "key", e->key);
     buf_printf(out, ",\"revision\":%" PRId64, e->revision);
-    if (!e->is_delete) {
+    if (!e->is_delete && h->omits_value) {
+        buf_printf(out, ",\"value_omitted\":%zu", e->value.size);
+    } else if (!e->is_delete) {
         buf_append_byte(out, ',');
         text_json_field(out, "value", e->value);
     }
     buf_append_byte(out, '}');
+    if (!is_first && out->size + END_BYTES_MAX > h->body_bytes_max) {
+        out->size = before;
+        return false;
+    }
+    h->first_revision = is_first ? e->revision : h->first_revision;
+    h->event_count++;
+    return true;
 }
 
 /* ---- changes ---- */
@@ -104,26 +123,24 @@ bool hook_has_change(const struct hook *h)
 bool hook_encode_changes(struct hook *h)
 {
     /* `end`: behind the last change in the body; `whole`: the last place in it
-     * between two revisions, where the body had `whole_size` bytes. */
+     * between two revisions, where the body had `whole_size` bytes and
+     * `whole_count` events. */
     struct hook_place next = h->place, end = h->place, whole = h->place;
     size_t whole_size = 0;
-    uint32_t count = 0;
+    uint32_t whole_count = 0;
     struct hook_event e;
     hook_begin_body(h);
     end.is_whole = true;
     while (hook_next_event(h, &next, &e)) {
         bool is_new = e.revision != end.revision;
-        if (is_new && count) {
+        if (is_new && h->event_count) {
             whole = end;
             whole_size = h->body.size;
+            whole_count = h->event_count;
         }
-        if (count && h->body.size >= HOOKS_BODY_BYTES) {
+        if (!hook_is_own_key(e.key) && !hook_put_event(h, &e)) {
             end.is_whole = is_new;
             break;
-        }
-        if (!hook_is_own_key(e.key)) {
-            hook_put_event(&h->body, &e);
-            count++;
         }
         end = next;
         end.is_whole = true;
@@ -131,10 +148,11 @@ bool hook_encode_changes(struct hook *h)
     if (!end.is_whole && whole_size) {
         end = whole;
         h->body.size = whole_size;
+        h->event_count = whole_count;
     }
     hook_end_body(h, !end.is_whole);
     h->next_place = end;
-    return count > 0;
+    return h->event_count > 0;
 }
 
 /* ---- after a gap ---- */
@@ -150,8 +168,6 @@ void hook_encode_gap(struct hook *h)
 
 struct hook_state_page {
     struct hook *hook;
-    struct slice end; /* the prefix's range_end */
-    uint32_t count;
     bool has_more;
 };
 
@@ -164,12 +180,10 @@ static bool hook_put_state(void *ctx, const struct mvcc_kv *kv)
     if (hook_is_own_key(kv->key)) {
         return true;
     }
-    if (page->count && h->body.size >= HOOKS_BODY_BYTES) {
+    if (!hook_put_event(h, &e)) {
         page->has_more = true;
         return false;
     }
-    hook_put_event(&h->body, &e);
-    page->count++;
     h->next_cursor.size = 0;
     buf_append_slice(&h->next_cursor, kv->key);
     buf_append_byte(&h->next_cursor, 0);

@@ -3,12 +3,18 @@
 #include <stdlib.h>
 
 #include "base/err.h"
+#include "base/text.h"
 #include "internal.h"
 
 enum {
     ERROR_BYTES_MAX = 400,
     /* Parts that the watch hub may send at once, see hook_emit(). */
     PARTS_GROWTH = 8,
+    /* Failures in a row after which a body is halved without a 413. */
+    SPLIT_FAILURES = 2,
+    SPLIT_BYTES_MIN = 16 << 10, /* such failures halve no smaller body */
+    /* Successes after which a lowered limit of the body is doubled. */
+    GROWTH_POSTS = 100,
 };
 
 void hook_prefix_end(struct slice prefix, struct buf *ret)
@@ -125,9 +131,16 @@ static char *hook_explain(const struct hooks_result *r)
         return mem_strdup(r->cause);
     }
     if (r->status / 100 == 3 && *r->location) {
-        return mem_printf("the target answered %d, a redirect to %s; add the "
-                          "hook again with that URL",
-                          r->status, r->location);
+        /* The error is logged, and the path of a URL may be a secret. */
+        char *to = text_url_without_user(r->location);
+        const char *host = strstr(to, "://");
+        int size = host ? (int)(host + 3 + strcspn(host + 3, "/?#") - to) : 0;
+        char *text =
+            mem_printf("the target answered %d, a redirect to %.*s%s; "
+                       "\"hook set --url\" changes the URL",
+                       r->status, size, to, host ? "" : "another path");
+        free(to);
+        return text;
     }
     return mem_printf("the target answered %d%s", r->status,
                       r->status == 410
@@ -151,14 +164,14 @@ static void hook_advance_state(struct hook *h)
 {
     if (h->phase == HOOK_GAP) {
         h->phase = HOOK_STATE;
-        h->page = 1;
+        h->key_count = 0;
         h->cursor.size = 0;
         buf_append_slice(&h->cursor, buf_slice(&h->row.prefix));
         if (h->cursor.size == 0) {
             buf_append_byte(&h->cursor, 0); /* the first key */
         }
     } else if (h->next_cursor.size) {
-        h->page++;
+        h->key_count += h->event_count;
         h->cursor.size = 0;
         buf_append_slice(&h->cursor, buf_slice(&h->next_cursor));
     } else {
@@ -168,13 +181,51 @@ static void hook_advance_state(struct hook *h)
     }
 }
 
+/* Makes the next body smaller if the failure may be due to the size of this
+ * one. Targets also report that as 400 or 500, close the connection, or run out
+ * of time. True: it is certain, and a smaller body exists. */
+static bool hook_shrink(struct hook *h, const struct hooks_result *r,
+                        size_t size)
+{
+    bool is_certain = r->status == 413;
+    bool is_likely = h->failures_in_row >= SPLIT_FAILURES &&
+                     size > SPLIT_BYTES_MIN && !r->is_unsent &&
+                     (r->status == 0 || r->status == 400 || r->status == 500 ||
+                      r->status == 502 || r->status == 504);
+    if (h->event_count > 1 && (is_certain || is_likely)) {
+        h->body_bytes_max = size / 2;
+        h->posts_at_limit = 0;
+        return is_certain;
+    }
+    /* After a failure without the value, the next attempt has it again. */
+    h->omits_value = is_certain && h->event_count == 1 && !h->omits_value;
+    return h->omits_value;
+}
+
 void hooks_posted(struct hook *h, const struct hooks_result *r)
 {
+    const struct hooks_callbacks *callbacks = &h->all->callbacks;
+    size_t size = h->body.size;
     h->is_posting = false;
     buf_reset(&h->body, 0);
     if (r->status / 100 != 2) {
-        hook_fail(h, r->retry_after_ms, hook_explain(r));
+        if (hook_shrink(h, r, size)) {
+            h->failures++;
+            callbacks->wake(callbacks->ctx);
+        } else {
+            hook_fail(h, r->retry_after_ms, hook_explain(r));
+        }
         return;
+    }
+    if (h->omits_value) {
+        h->omits_value = false;
+        callbacks->report_omitted(callbacks->ctx, h->name, h->first_revision);
+    }
+    if (++h->posts_at_limit >= GROWTH_POSTS) {
+        h->posts_at_limit = 0;
+        h->body_bytes_max = h->body_bytes_max < HOOKS_BODY_BYTES / 2
+                                ? 2 * h->body_bytes_max
+                                : HOOKS_BODY_BYTES;
     }
     h->posts++;
     hook_end_failure(h);
@@ -183,7 +234,7 @@ void hooks_posted(struct hook *h, const struct hooks_result *r)
     } else {
         hook_advance_state(h);
     }
-    h->all->callbacks.wake(h->all->callbacks.ctx);
+    callbacks->wake(callbacks->ctx);
 }
 
 /* ---- the next POST ---- */
@@ -192,6 +243,7 @@ static void hook_begin_gap(struct hook *h)
 {
     hook_unwatch(h);
     h->phase = HOOK_GAP;
+    h->omits_value = false;
     h->gap_until = mvcc_revision(h->all->store);
 }
 
@@ -260,12 +312,19 @@ static void hook_save_progress(struct hook *h)
 
 void hook_run(struct hook *h)
 {
-    if (h->row.fault) {
-        if (!h->error) {
-            hook_fail(h, 0, mem_strdup(h->row.fault));
+    const char *fault =
+        h->is_surplus ? "64 older hooks are run; this one waits until one of "
+                        "them is removed"
+                      : h->row.fault;
+    if (fault) {
+        if (!h->error || strcmp(h->error, fault) != 0) {
+            hook_fail(h, 0, mem_strdup(fault));
         }
     } else if (!h->is_posting && h->all->now_ms >= h->retry_ms) {
         hook_run_phase(h);
+        if (h->error && hook_position(h) == mvcc_revision(h->all->store)) {
+            hook_end_failure(h); /* its cause is gone, and nothing waits */
+        }
     }
     hook_save_progress(h);
 }
@@ -278,6 +337,7 @@ struct hook *hook_new(struct hooks *all, const char *name)
     h->all = all;
     h->name = mem_strdup(name);
     h->saved_ms = all->now_ms;
+    h->body_bytes_max = HOOKS_BODY_BYTES;
     buf_init(&h->body, SIZE_MAX);
     buf_init(&h->cursor, SIZE_MAX);
     buf_init(&h->next_cursor, SIZE_MAX);

@@ -48,7 +48,7 @@ static void hooks_read_hook(struct hooks *all, struct slice name,
      * delivered before. */
     int64_t delivered = kv->create_revision;
     if (h && h->id == kv->create_revision) {
-        delivered = h->delivered;
+        delivered = hook_position(h);
     }
     if (h) {
         hook_free(h);
@@ -90,7 +90,7 @@ static void hooks_read_progress(struct hooks *all, struct slice name,
 
 struct hooks_reading {
     struct hooks *all;
-    uint32_t rows, hooks;
+    uint32_t rows;
 };
 
 /* The key of a hook is less than that of its progress, so it comes first. */
@@ -100,15 +100,26 @@ static bool hooks_read_row(void *ctx, const struct mvcc_kv *kv)
     struct slice name = slice_from(kv->key, sizeof HOOKS_PREFIX - 1);
     struct slice end = slice_str(HOOKS_PROGRESS);
     if (hooks_is_name(name)) {
-        if (r->hooks++ < HOOKS_MAX) {
-            hooks_read_hook(r->all, name, kv);
-        }
+        hooks_read_hook(r->all, name, kv);
     } else if (name.size > end.size &&
                slice_eq(slice_from(name, name.size - end.size), end)) {
         name.size -= end.size;
         hooks_read_progress(r->all, name, kv);
     }
     return ++r->rows < ROWS_MAX;
+}
+
+/* Of two hooks of one transaction, that with the lesser name is older. */
+static uint32_t hooks_count_older(const struct hooks *all, const struct hook *h)
+{
+    uint32_t count = 0;
+    list_each(it, next, &all->list)
+    {
+        const struct hook *other = container_of(it, struct hook, link);
+        count += other->id < h->id ||
+                 (other->id == h->id && strcmp(other->name, h->name) < 0);
+    }
+    return count;
 }
 
 static void hooks_reload(struct hooks *all)
@@ -131,7 +142,14 @@ static void hooks_reload(struct hooks *all)
         struct hook *h = container_of(it, struct hook, link);
         if (!h->is_seen && !all->is_stale) {
             hook_free(h);
-        } else if (!h->stream && h->phase == HOOK_CHANGES && !h->row.fault) {
+        }
+    }
+    list_each(it, next, &all->list)
+    {
+        struct hook *h = container_of(it, struct hook, link);
+        h->is_surplus = hooks_count_older(all, h) >= HOOKS_MAX;
+        if (!h->stream && h->phase == HOOK_CHANGES && !h->row.fault &&
+            !h->is_surplus) {
             hook_watch(h);
         }
     }
@@ -220,7 +238,9 @@ void hooks_each(struct hooks *all,
             .failures = h->failures,
             .is_failing = h->error != NULL,
         };
-        visit(ctx, &stats);
+        if (!h->is_surplus) {
+            visit(ctx, &stats);
+        }
     }
 }
 

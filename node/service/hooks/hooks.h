@@ -16,8 +16,13 @@
  * The leader writes it only from time to time, so a new leader may repeat some
  * changes. `error` is the reason of the last failed POST, and `since` the time
  * of the first in a row, in seconds since 1970; both are absent after a
- * success. The secret for signatures is not in the store's keys, which other
- * users may be allowed to read, see `secret` below.
+ * success.
+ *
+ * Secrets are not in the store's keys, which other users may be allowed to
+ * read, but in roles, which only root can read. The role with the name of the
+ * hook's key has the secret for signatures. With "headers":true the role with
+ * HOOKS_HEADERS at the end has the hook's URL and then its headers, a line
+ * each. The URL keeps them from being sent to another one.
  *
  * Pure, except that it reads mvcc. Loop thread only. Memory: a hook holds the
  * changes of one response of the watch hub and one body; while a target is slow
@@ -33,6 +38,7 @@
 
 #define HOOKS_PREFIX "cofre/hooks/"
 #define HOOKS_PROGRESS "/progress"
+#define HOOKS_HEADERS "/headers"
 /* The revisions that a hook is behind, in /metrics of the leader. */
 #define HOOKS_METRIC "cofre_hook_behind_revisions"
 
@@ -42,11 +48,14 @@ struct mvcc;
 struct watch_hub;
 
 enum {
-    HOOKS_MAX = 64, /* further ones, in order of their names, are not run */
+    HOOKS_MAX = 64, /* newer ones wait until an older one is removed */
     HOOKS_NAME_BYTES_MAX = 64,
-    /* Size at which a body ends; a larger value has a body of its own. */
+    /* Limit of a body, until the target shows that it needs a lower one. A
+     * larger value has a body of its own. */
     HOOKS_BODY_BYTES = 256 << 10,
-    HOOKS_HEADERS_MAX = 8,
+    HOOKS_OWN_HEADERS_MAX = 16,            /* headers that a user adds */
+    HOOKS_OWN_HEADER_BYTES_MAX = 16 << 10, /* all of them */
+    HOOKS_HEADERS_MAX = HOOKS_OWN_HEADERS_MAX + 6,
     HOOKS_RETRY_MS_MIN = 1000, /* doubled after each failure */
     HOOKS_RETRY_MS_MAX = 60000,
     HOOKS_RETRY_AFTER_MS_MAX = 3600 * 1000, /* limit of a target's own wish */
@@ -64,6 +73,7 @@ struct hooks_post {
 struct hooks_result {
     int status;              /* HTTP status; 0: there was no response */
     const char *cause;       /* if `status` is 0: the reason */
+    bool is_unsent;          /* there was no connection */
     const char *location;    /* header Location; "": none */
     uint64_t retry_after_ms; /* header Retry-After; 0: none */
 };
@@ -76,9 +86,11 @@ struct hooks_callbacks {
     void (*cancel)(void *ctx, struct hook *hook);
     /* Proposes an encoded TxnRequest. It may be lost. */
     void (*save)(void *ctx, struct slice txn);
-    /* The secret of the hook with this key, valid during the call that asks.
-     * False: there is none. */
-    bool (*secret)(void *ctx, struct slice key, struct slice *ret_secret);
+    /* The secret in this role, valid during the call that asks. False: there is
+     * none. */
+    bool (*secret)(void *ctx, struct slice role, struct slice *ret_secret);
+    /* Identifies the history to which the revisions belong; 0: unknown. */
+    uint64_t (*history)(void *ctx);
     /* Requests a call of hooks_run() soon, but not from inside. */
     void (*wake)(void *ctx);
     /* Requests watch_catch_up() soon. */
@@ -86,6 +98,8 @@ struct hooks_callbacks {
     /* For the log: the first failure, and with `error` NULL the first success
      * after failures. */
     void (*report)(void *ctx, const char *name, const char *error);
+    /* For the log: the target has accepted a change only without its value. */
+    void (*report_omitted)(void *ctx, const char *name, int64_t revision);
     void *ctx;
 };
 
@@ -114,5 +128,8 @@ void hooks_each(struct hooks *all,
 
 /* Whether a name may be that of a hook: letters, digits, "-" and "_". */
 bool hooks_is_name(struct slice name);
+/* Checks headers that a user adds: "Name: value", a line each. Returns NULL, or
+ * the reason why they cannot be sent, which quotes none of them. */
+const char *hooks_check_headers(const char *lines);
 
 #endif

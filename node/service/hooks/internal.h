@@ -13,6 +13,7 @@ struct hook_row {
     struct buf prefix;
     char *url;
     bool is_signed;
+    bool has_headers;
     const char *fault; /* why the value is invalid; NULL: it is valid */
 };
 struct hook_progress {
@@ -52,6 +53,7 @@ struct hook {
     int64_t id;           /* create revision of its key */
     int64_t mod_revision; /* likewise */
     bool is_seen;         /* during hooks_reload() */
+    bool is_surplus;      /* HOOKS_MAX hooks are older */
     struct hook_row row;
     struct hook_progress saved; /* as the store has it */
 
@@ -63,11 +65,17 @@ struct hook {
     size_t part_count;
     struct hook_place place; /* in `parts`: what was delivered */
     int64_t gap_until;
-    struct buf cursor; /* HOOK_STATE: the next key */
-    uint32_t page;     /* HOOK_STATE: number of POSTs so far */
+    struct buf cursor;  /* HOOK_STATE: the next key */
+    uint64_t key_count; /* HOOK_STATE: keys delivered so far */
 
     bool is_posting;
     struct buf body;
+    size_t body_bytes_max;   /* see HOOKS_BODY_BYTES */
+    uint32_t posts_at_limit; /* successes since it was last changed */
+    uint32_t event_count;    /* in `body` */
+    int64_t first_revision;  /* of the first event in `body` */
+    /* The target has refused the next event alone as too large. */
+    bool omits_value;
     struct hook_place next_place; /* after a success */
     struct buf next_cursor;       /* likewise; empty: that was the last page */
 

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/text.h"
 #include "internal.h"
@@ -20,6 +21,57 @@ bool hooks_is_name(struct slice name)
         }
     }
     return name.size > 0 && name.size <= HOOKS_NAME_BYTES_MAX;
+}
+
+/* Headers that the node sets, or that concern the connection. */
+static bool hooks_is_reserved_header(struct slice name)
+{
+    static const char *const names[] = {"connection",
+                                        "content-length",
+                                        "expect",
+                                        "host",
+                                        "te",
+                                        "transfer-encoding",
+                                        "upgrade",
+                                        "webhook-id",
+                                        "webhook-signature",
+                                        "webhook-timestamp"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (strlen(names[i]) == name.size &&
+            strncasecmp(names[i], (const char *)name.data, name.size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *hooks_check_headers(const char *lines)
+{
+    static const char token[] = "abcdefghijklmnopqrstuvwxyz0123456789"
+                                "ABCDEFGHIJKLMNOPQRSTUVWXYZ!#$%&'*+-.^_`|~";
+    if (strlen(lines) > HOOKS_OWN_HEADER_BYTES_MAX) {
+        return "the headers have more than 16 KiB";
+    }
+    for (int count = 1;; count++) {
+        size_t size = strspn(lines, token);
+        if (size == 0 || lines[size] != ':') {
+            return "a header has the form \"Name: value\"";
+        }
+        if (hooks_is_reserved_header(slice_of(lines, size))) {
+            return "a header is one that only the node sets";
+        }
+        if (count > HOOKS_OWN_HEADERS_MAX) {
+            return "a hook has at most 16 headers";
+        }
+        for (; *lines && *lines != '\n'; lines++) {
+            if (((uint8_t)*lines < ' ' && *lines != '\t') || *lines == 0x7f) {
+                return "a header contains a control character";
+            }
+        }
+        if (*lines++ == '\0') {
+            return NULL;
+        }
+    }
 }
 
 void hook_row_read(struct slice json, struct hook_row *ret)
@@ -42,6 +94,7 @@ void hook_row_read(struct slice json, struct hook_row *ret)
     }
     ret->url = mem_strdup(url ? url : "");
     ret->is_signed = json_is_true(json_object_get(o, "signed"));
+    ret->has_headers = json_is_true(json_object_get(o, "headers"));
     if (!json_is_object(o)) {
         ret->fault = "the hook's value is not a JSON object";
     }

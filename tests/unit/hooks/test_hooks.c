@@ -1,221 +1,5 @@
-/* What is posted to targets that accept, fail or do not answer, with a store
- * and a watch hub, and with time and targets of this test. */
-#include "../store.h"
-
-#include <openssl/hmac.h>
-
-#include "base/text.h"
-#include "hooks/hooks.h"
-#include "proto/proto.h"
-#include "watch/watch.h"
-
-enum { POSTS_MAX = 8, LARGE = 200 << 10 };
-
-static struct {
-    struct store store;
-    struct watch_hub *watch;
-    struct hooks *hooks;
-    uint64_t index, now_ms;
-    bool leads;
-    /* POSTs without a result. */
-    struct {
-        struct hook *hook;
-        char *url, *body, *id, *signature;
-    } posts[POSTS_MAX];
-    int count;
-    struct buf saved; /* the last encoded Txn */
-    int saves;
-    const char *secret;
-    char reports[200];
-} f;
-
-/* ---- callbacks ---- */
-
-static char *header(const struct hooks_post *post, const char *name)
-{
-    for (int i = 0; post->headers[i]; i++) {
-        size_t size = strlen(name);
-        if (strncmp(post->headers[i], name, size) == 0) {
-            return mem_strdup(post->headers[i] + size + 2);
-        }
-    }
-    return mem_strdup("");
-}
-
-static void on_post(void *ctx, struct hook *hook, const struct hooks_post *post)
-{
-    assert_true(f.count < POSTS_MAX);
-    f.posts[f.count].hook = hook;
-    f.posts[f.count].url = mem_strdup(post->url);
-    f.posts[f.count].id = header(post, "webhook-id");
-    f.posts[f.count].signature = header(post, "webhook-signature");
-    f.posts[f.count++].body =
-        mem_printf("%.*s", (int)post->body.size, (const char *)post->body.data);
-}
-
-static void forget(int i)
-{
-    free(f.posts[i].url);
-    free(f.posts[i].body);
-    free(f.posts[i].id);
-    free(f.posts[i].signature);
-    f.count--;
-    memmove(&f.posts[i], &f.posts[i + 1],
-            (size_t)(f.count - i) * sizeof *f.posts);
-}
-
-static void on_cancel(void *ctx, struct hook *hook)
-{
-    for (int i = 0; i < f.count; i++) {
-        if (f.posts[i].hook == hook) {
-            forget(i);
-            return;
-        }
-    }
-    fail();
-}
-
-static void on_save(void *ctx, struct slice txn)
-{
-    f.saved.size = 0;
-    buf_append_slice(&f.saved, txn);
-    f.saves++;
-}
-
-static bool on_secret(void *ctx, struct slice key, struct slice *ret)
-{
-    assert_true(slice_eq_str(key, HOOKS_PREFIX "app"));
-    *ret = slice_str(f.secret ? f.secret : "");
-    return f.secret != NULL;
-}
-
-static void on_nothing(void *ctx)
-{
-}
-
-static void on_report(void *ctx, const char *name, const char *error)
-{
-    snprintf(f.reports, sizeof f.reports, "%s: %s", name,
-             error ? error : "works");
-}
-
-static int set_up(void **state)
-{
-    memset(&f, 0, sizeof f);
-    store_new(&f.store);
-    const struct watch_config wc = {.mvcc = f.store.mvcc,
-                                    .response_bytes_max = 1 << 20};
-    const struct hooks_callbacks callbacks = {.post = on_post,
-                                              .cancel = on_cancel,
-                                              .save = on_save,
-                                              .secret = on_secret,
-                                              .wake = on_nothing,
-                                              .catch_up = on_nothing,
-                                              .report = on_report};
-    f.watch = watch_new(&wc);
-    f.hooks = hooks_new(f.watch, &callbacks);
-    f.leads = true;
-    f.now_ms = 1000;
-    buf_init(&f.saved, SIZE_MAX);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    hooks_free(f.hooks);
-    assert_int_equal(f.count, 0);
-    watch_free(f.watch);
-    store_close(&f.store);
-    buf_release(&f.saved);
-    return 0;
-}
-
-/* ---- steps ---- */
-
-static void begin(void)
-{
-    mvcc_begin(f.store.mvcc);
-}
-
-static void change(const char *key, struct slice value)
-{
-    struct mvcc_stat stat;
-    int err = mvcc_stat(f.store.mvcc, slice_str(key), &stat);
-    mvcc_put(f.store.mvcc, slice_str(key), value, 0, err ? NULL : &stat);
-}
-
-static void end(void)
-{
-    mvcc_end(f.store.mvcc, ++f.index, 1);
-    watch_notify(f.watch);
-}
-
-static void put(const char *key, const char *value)
-{
-    begin();
-    change(key, slice_str(value));
-    end();
-}
-
-static void del(const char *key)
-{
-    begin();
-    mvcc_delete_range(f.store.mvcc, slice_str(key), slice_str(""), false, NULL,
-                      NULL, NULL);
-    end();
-}
-
-static void run_after(uint64_t ms)
-{
-    int err;
-    f.now_ms += ms;
-    hooks_run(f.hooks, f.leads ? f.store.mvcc : NULL, f.now_ms, 1700000000);
-    while (watch_catch_up(f.watch, &err)) {
-    }
-    hooks_run(f.hooks, f.leads ? f.store.mvcc : NULL, f.now_ms, 1700000000);
-}
-
-static void expect(int i, const char *body)
-{
-    run_after(0);
-    if (i >= f.count) {
-        fail_msg("no POST, but wanted %s", body);
-    }
-    assert_string_equal(f.posts[i].body, body);
-}
-
-static void answer_with(int i, const struct hooks_result *result)
-{
-    struct hook *hook = f.posts[i].hook;
-    forget(i);
-    hooks_posted(hook, result);
-    run_after(0);
-}
-
-static void answer(int i, int status)
-{
-    answer_with(i, &(struct hooks_result){
-                       .status = status, .cause = "no answer", .location = ""});
-}
-
-/* Applies the last Txn, whose comparisons hold. */
-static void apply_save(const char *key, const char *value)
-{
-    struct slice text = buf_slice(&f.saved);
-    assert_non_null(memmem(text.data, text.size, key, strlen(key)));
-    if (!memmem(text.data, text.size, value, strlen(value))) {
-        fail_msg("%.*s", (int)text.size, (const char *)text.data);
-    }
-    put(key, value);
-    run_after(0);
-}
-
-#define HOOK(prefix) "{\"prefix\":\"" prefix "\",\"url\":\"http://h/\"}"
-#define PUT(key, revision, value)                                  \
-    "{\"type\":\"put\",\"key\":\"" key "\",\"revision\":" revision \
-    ",\"value\":\"" value "\"}"
-
-/* ---- tests ---- */
+/* What is posted to targets that accept, fail or do not answer. */
+#include "harness.h"
 
 static void
 test_changes_arrive_in_order_and_only_those_below_the_prefix(void **state)
@@ -385,12 +169,11 @@ static void test_a_transaction_is_one_post_unless_it_is_large(void **state)
     /* The transaction would be cut, so it begins a POST of its own. */
     assert_string_equal(f.posts[0].id, "app-2-4");
     answer(0, 200);
-    assert_string_equal(f.posts[0].id, "app-2-5-2");
+    assert_string_equal(f.posts[0].id, "app-2-5-1");
     assert_non_null(strstr(f.posts[0].body, "],\"more\":true}"));
     answer(0, 200);
     assert_string_equal(f.posts[0].id, "app-2-5");
-    assert_string_equal(f.posts[0].body, "{\"hook\":\"app\",\"events\":[" PUT(
-                                             "app/d", "5", "1") "]}");
+    assert_non_null(strstr(f.posts[0].body, PUT("app/d", "5", "1") "]}"));
     answer(0, 200);
     assert_int_equal(f.count, 0);
 }
@@ -407,12 +190,7 @@ test_compacted_changes_are_named_and_the_present_state_follows(void **state)
     put("app/a", "2");
     del("app/gone");
     put("app/a", "3");
-    int compacted = 0;
-    begin();
-    assert_int_equal(mvcc_compact(f.store.mvcc, 8, store_flushed, &compacted),
-                     0);
-    end();
-    store_wait(&f.store, &compacted);
+    compact(8);
     answer(0, 200);
     expect(0, "{\"hook\":\"all\",\"events\":[],\"gap\":{\"after\":5,\"until\":8"
               "},\"more\":true}");
@@ -424,12 +202,27 @@ test_compacted_changes_are_named_and_the_present_state_follows(void **state)
     expect(0, "{\"hook\":\"all\",\"events\":[" PUT("app/b", "9", "1") "]}");
 }
 
-static void test_a_signature_can_be_verified(void **state)
+static void put_signature(struct buf *to, const char *key)
 {
-    static const char key[] = "0123456789";
     uint8_t sum[EVP_MAX_MD_SIZE];
     unsigned size;
-    struct buf wanted = BUF_INIT(200);
+    char *text = mem_printf("%s.1700000000.%s", f.posts[0].id, f.posts[0].body);
+    HMAC(EVP_sha256(), key, (int)strlen(key), (const uint8_t *)text,
+         strlen(text), sum, &size);
+    buf_append_str(to, to->size ? " v1," : "v1,");
+    text_base64(to, slice_of(sum, size));
+    free(text);
+}
+
+static void test_a_signature_can_be_verified(void **state)
+{
+    static const struct {
+        const char *secret, *keys[2];
+    } all[] = {
+        {"whsec_MDEyMzQ1Njc4OQ==", {"0123456789"}},
+        {"MDEyMzQ1Njc4OQ==", {"MDEyMzQ1Njc4OQ==", "0123456789"}},
+        {"no base64!", {"no base64!"}},
+    };
     put(HOOKS_PREFIX "app",
         "{\"prefix\":\"app/\",\"url\":\"http://h/\",\"signed\":true}");
     run_after(0);
@@ -437,16 +230,142 @@ static void test_a_signature_can_be_verified(void **state)
     run_after(0);
     assert_int_equal(f.count, 0); /* nothing is sent without its signature */
     assert_non_null(strstr(f.reports, "the secret for signatures is missing"));
-    f.secret = "whsec_MDEyMzQ1Njc4OQ=="; /* base64 of the key */
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        struct buf wanted = BUF_INIT(200);
+        f.secret = all[i].secret;
+        run_after(HOOKS_RETRY_MS_MAX);
+        for (size_t k = 0; k < 2 && all[i].keys[k]; k++) {
+            put_signature(&wanted, all[i].keys[k]);
+        }
+        assert_string_equal(f.posts[0].signature, buf_text(&wanted));
+        buf_release(&wanted);
+        answer(0, 403);
+    }
+}
+
+static void test_headers_are_sent_only_to_their_url(void **state)
+{
+    put(HOOKS_PREFIX "app",
+        "{\"prefix\":\"app/\",\"url\":\"http://h/\",\"headers\":true}");
+    f.headers = "http://other/\nAuthorization: Bearer a, b";
+    run_after(0);
+    put("app/a", "1");
+    run_after(0);
+    assert_int_equal(f.count, 0);
+    assert_non_null(strstr(f.reports, "the headers for this URL are missing"));
+    f.headers = "http://h/\nX-A: 1\nAuthorization: Bearer a, b";
+    run_after(HOOKS_RETRY_MS_MAX);
+    assert_string_equal(f.posts[0].authorization, "Bearer a, b");
+    static const char *const bad[] = {
+        "", "A", "A b: 1", "A: 1\r\nB: 2", "A: 1\n", "A: 1\ncontent-LENGTH: 0"};
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+        assert_non_null(hooks_check_headers(bad[i]));
+    }
+    struct buf many = BUF_INIT(1000);
+    for (int i = 0; i <= HOOKS_OWN_HEADERS_MAX; i++) {
+        buf_printf(&many, "%sA%d: 1", i ? "\n" : "", i);
+        assert_int_equal(hooks_check_headers(buf_text(&many)) == NULL,
+                         i < HOOKS_OWN_HEADERS_MAX);
+    }
+    buf_release(&many);
+}
+
+static void test_a_changed_hook_keeps_its_changes(void **state)
+{
+    put(HOOKS_PREFIX "app", HOOK("app/"));
+    run_after(0);
+    put("app/a", "1");
+    run_after(0);
+    answer_with(0, &(struct hooks_result){
+                       .status = 308, .location = "https://u:p@new/secret"});
+    assert_string_equal(f.reports,
+                        "app: the target answered 308, a redirect to "
+                        "https://new; \"hook set --url\" changes the URL");
+    put(HOOKS_PREFIX "app", "{\"prefix\":\"app/\",\"url\":\"https://new/\"}");
+    expect(0, "{\"hook\":\"app\",\"events\":[" PUT("app/a", "3", "1") "]}");
+    assert_string_equal(f.posts[0].url, "https://new/");
+}
+
+static void test_another_history_has_other_ids(void **state)
+{
+    f.history = 0x9f;
+    put(HOOKS_PREFIX "app", HOOK("app/"));
+    run_after(0);
+    put("app/a", "1");
+    run_after(0);
+    assert_string_equal(f.posts[0].id, "app-2-3-h9f");
+}
+
+/* Answers as a target that refuses bodies above `limit` with `status`, until
+ * nothing waits. The keys app/000 ... must arrive in order; returns their
+ * number. */
+static int receive_all(size_t limit, int status)
+{
+    int count = 0;
+    for (int posts = 0; f.count; posts++) {
+        bool fits = strlen(f.posts[0].body) <= limit;
+        const char *at = fits ? f.posts[0].body : "";
+        while ((at = strstr(at, "\"key\":\"app/"))) {
+            at += strlen("\"key\":\"app/");
+            assert_int_equal(atoi(at), count++);
+        }
+        assert_true(posts < 50);
+        answer(0, fits ? 200 : status);
+        run_after(status == 413 ? 0 : HOOKS_RETRY_MS_MAX);
+    }
+    return count;
+}
+
+static void test_a_backlog_is_split_for_a_target_with_a_limit(void **state)
+{
+    static const int statuses[] = {413, 500, 0};
+    char key[20], value[1001] = "";
+    memset(value, 'x', sizeof value - 1);
+    /* As single changes, as one transaction, and as the state after a gap. */
+    for (int round = 0; round < 3; round++) {
+        f.leads = false;
+        run_after(0);
+        del(HOOKS_PREFIX "app");
+        put(HOOKS_PREFIX "app", HOOK("app/"));
+        for (int i = 0; i < 150; i++) {
+            snprintf(key, sizeof key, "app/%03d", i);
+            if (round != 1 || i == 0) {
+                begin();
+            }
+            change(key, slice_str(value));
+            if (round != 1 || i == 149) {
+                end();
+            }
+        }
+        if (round == 2) {
+            compact(mvcc_revision(f.store.mvcc));
+        }
+        f.leads = true;
+        run_after(0);
+        assert_int_equal(receive_all(100000, statuses[round]), 150);
+    }
+    assert_int_equal(f.omitted, 0);
+}
+
+static void test_a_value_that_is_refused_alone_is_named(void **state)
+{
+    put(HOOKS_PREFIX "app", HOOK("app/"));
+    run_after(0);
+    put("app/a", "large");
+    put("app/b", "1");
+    run_after(0);
+    answer(0, 413);
+    answer(0, 413); /* the size was not the cause */
+    assert_int_equal(f.count, 0);
     run_after(HOOKS_RETRY_MS_MIN);
-    char *text = mem_printf("%s.1700000000.%s", f.posts[0].id, f.posts[0].body);
-    HMAC(EVP_sha256(), key, (int)strlen(key), (const uint8_t *)text,
-         strlen(text), sum, &size);
-    buf_append_str(&wanted, "v1,");
-    text_base64(&wanted, slice_of(sum, size));
-    assert_string_equal(f.posts[0].signature, buf_text(&wanted));
-    free(text);
-    buf_release(&wanted);
+    expect(0, "{\"hook\":\"app\",\"events\":[" PUT("app/a", "3", "large") "]}");
+    answer(0, 413);
+    expect(0,
+           "{\"hook\":\"app\",\"events\":[{\"type\":\"put\",\"key\":\"app/a\","
+           "\"revision\":3,\"value_omitted\":5}]}");
+    answer(0, 200);
+    assert_int_equal(f.omitted, 3);
+    expect(0, "{\"hook\":\"app\",\"events\":[" PUT("app/b", "4", "1") "]}");
 }
 
 static void test_an_invalid_hook_is_reported(void **state)
@@ -472,17 +391,26 @@ static void count_hook(void *ctx, const struct hooks_stats *stats)
     assert_int_equal(stats->behind, 0);
 }
 
-static void test_more_hooks_than_the_limit_are_not_run(void **state)
+static void test_a_hook_beyond_the_limit_waits_and_stops_no_other(void **state)
 {
-    for (int i = 0; i <= HOOKS_MAX; i++) {
+    for (int i = HOOKS_MAX; i >= 0; i--) {
         char key[60];
         snprintf(key, sizeof key, HOOKS_PREFIX "%03d", i);
-        put(key, HOOK("x"));
+        put(key, i == HOOKS_MAX ? HOOK("old") : i ? HOOK("x") : HOOK("new"));
     }
     run_after(0);
     int count = 0;
     hooks_each(f.hooks, count_hook, &count);
     assert_int_equal(count, HOOKS_MAX);
+    assert_non_null(strstr(f.reports, "000: 64 older hooks are run"));
+    put("new", "1");
+    put("old", "1");
+    expect(0, "{\"hook\":\"064\",\"events\":[" PUT("old", "68", "1") "]}");
+    answer(0, 200);
+    assert_int_equal(f.count, 0);
+    del(HOOKS_PREFIX "001");
+    run_after(HOOKS_RETRY_MS_MIN);
+    expect(0, "{\"hook\":\"000\",\"events\":[" PUT("new", "67", "1") "]}");
 }
 
 int main(void)
@@ -499,7 +427,12 @@ int main(void)
         TEST(test_compacted_changes_are_named_and_the_present_state_follows),
         TEST(test_a_signature_can_be_verified),
         TEST(test_an_invalid_hook_is_reported),
-        TEST(test_more_hooks_than_the_limit_are_not_run),
+        TEST(test_a_hook_beyond_the_limit_waits_and_stops_no_other),
+        TEST(test_headers_are_sent_only_to_their_url),
+        TEST(test_a_changed_hook_keeps_its_changes),
+        TEST(test_another_history_has_other_ids),
+        TEST(test_a_backlog_is_split_for_a_target_with_a_limit),
+        TEST(test_a_value_that_is_refused_alone_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
