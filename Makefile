@@ -34,11 +34,10 @@ LAYERS := base wire storage consensus state restore service proxy server
 
 IN_base := base logfile pki pflag
 
-IN_wire := proto pbjson net http1 httpclient h2 grpc pages gateway srv
+IN_wire := proto pbjson net http1 httpclient h2 grpc gateway srv
 USES_pbjson := proto
 USES_httpclient := net http1
 USES_grpc := net h2
-USES_pages := net http1 h2 grpc
 USES_gateway := proto pbjson net grpc
 USES_srv := net
 
@@ -67,10 +66,10 @@ IN_service := times callers load hooks audit api admin
 USES_hooks := proto mvcc watch
 USES_audit := proto net logfile hooks
 USES_api := proto net grpc kvdb snapshot mvcc lease auth watch apply replica times callers load hooks audit
-USES_admin := net gateway
+USES_admin := net h2 grpc gateway
 
 IN_proxy := proxy tcpproxy
-USES_proxy := pki pflag proto net grpc pages gateway peer admin srv
+USES_proxy := pki pflag proto net grpc gateway peer admin srv
 USES_tcpproxy := pflag net srv
 
 IN_server := config server

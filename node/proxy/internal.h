@@ -11,7 +11,6 @@
 #include "hub.h"
 #include "keeper.h"
 #include "namespace.h"
-#include "pages/pages.h"
 #include "registration.h"
 #include "roster.h"
 #include "secure.h"
@@ -66,7 +65,7 @@ struct proxy {
     struct unread unread; /* room.c has this and the following two */
     struct list waiting;
     struct timer *room;
-    struct pages pages;
+    struct admin_http2 pages;
     struct grpc_method methods[PROXY_METHODS_MAX];
     struct proxy_method method_states[PROXY_METHODS_MAX];
     uint32_t method_count;
@@ -79,7 +78,6 @@ struct proxy {
     struct admin *admin;
     struct timer *admin_timer;
     struct timer *day_timer; /* NULL until the proxy listens */
-    struct waker *admin_waker;
     struct listener *listener;
     struct listener *metrics_listener;
     struct list http;                /* requests waiting for a member, http.c */

@@ -35,11 +35,6 @@ static void to_http(struct proxy *p, struct conn *c,
     }
 }
 
-static void proxy_page_accepted(void *ctx, struct conn *c)
-{
-    to_http(ctx, c, admin_accept_page);
-}
-
 /* The limit for messages of clients, to gRPC and as JSON. */
 static uint32_t proxy_message_bytes_max(const struct proxy *p)
 {
@@ -80,25 +75,11 @@ static void start_grpc(struct proxy *p)
         .ctx = p,
         .pages = &p->pages.handler,
     };
-    pages_init(&p->pages, proxy_page_accepted, p);
+    admin_http2_init(&p->pages, p->loop, &p->admin);
     p->grpc = grpc_server_new(p->loop, &gc);
 }
 
 /* ---- listeners ---- */
-
-static void wake_admin(void *ctx)
-{
-    struct proxy *p = ctx;
-    waker_wake(p->admin_waker);
-}
-
-static void proxy_on_admin(void *ctx)
-{
-    struct proxy *p = ctx;
-    if (p->admin) {
-        admin_poll(p->admin);
-    }
-}
 
 static void proxy_sniffed(void *ctx, struct conn *c, bool is_http2)
 {
@@ -158,7 +139,7 @@ static int start_http(struct proxy *p)
                                     proxy_message_bytes_max(p)};
     p->gateway = gateway_new(&gc);
     struct admin_config ac = {
-        .callbacks = {.wake = wake_admin, .route = proxy_http_route, .ctx = p},
+        .callbacks = {.route = proxy_http_route, .ctx = p},
         .host_whitelist = "*",
         .loop = p->loop,
         .gateway = p->gateway,
@@ -167,7 +148,6 @@ static int start_http(struct proxy *p)
     };
     p->admin_timer = timer_new(p->loop, on_admin_timer, p);
     timer_start(p->admin_timer, PROXY_ADMIN_TICK_MS, PROXY_ADMIN_TICK_MS);
-    p->admin_waker = waker_new(p->loop, proxy_on_admin, p);
     return admin_new(&ac, &p->admin);
 }
 

@@ -5,12 +5,6 @@
 #include "base/err.h"
 #include "internal.h"
 
-static void admin_callbacks_wake(void *ctx)
-{
-    struct node *n = ctx;
-    waker_wake(n->admin_waker);
-}
-
 static bool admin_callbacks_has_leader(void *ctx)
 {
     struct node *n = ctx;
@@ -91,14 +85,6 @@ static void admin_callbacks_probe(void *ctx, bool linearizable,
     replica_read(n->replica, &p->base);
 }
 
-static void admin_callbacks_on_admin(void *ctx)
-{
-    struct node *n = ctx;
-    if (n->admin) {
-        admin_poll(n->admin);
-    }
-}
-
 static bool admin_callbacks_requests_json(void *ctx, const char *token,
                                           struct buf *out)
 {
@@ -123,7 +109,6 @@ int node_admin_start(struct node *n)
         .loop = n->loop,
         .callbacks =
             {
-                .wake = admin_callbacks_wake,
                 .has_leader = admin_callbacks_has_leader,
                 .is_mending = admin_callbacks_lacks_store,
                 .is_learner = admin_callbacks_is_learner,
@@ -148,6 +133,5 @@ int node_admin_start(struct node *n)
                 : strcmp(c->ui, "write") == 0 ? ADMIN_PAGE_WRITES
                                               : ADMIN_PAGE_READS,
     };
-    n->admin_waker = waker_new(n->loop, admin_callbacks_on_admin, n);
     return admin_new(&ac, &n->admin);
 }

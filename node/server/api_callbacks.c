@@ -7,18 +7,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-static void api_callbacks_page_moved(void *ctx, struct conn *c)
-{
-    struct node *n = ctx;
-    admin_accept_page(n->admin, c);
-}
-
-static void api_callbacks_page_accepted(void *ctx, struct conn *c)
-{
-    struct node *n = ctx;
-    conn_move(c, n->loop, api_callbacks_page_moved, n);
-}
-
 uint64_t node_next_request_id(struct node *n)
 {
     return n->request_prefix | (++n->request_ids & 0xffffffffffffu);
@@ -194,7 +182,7 @@ int node_services_start(struct node *n)
         .pages =
             n->config->listen_client_http_urls.count ? NULL : &n->pages.handler,
     };
-    pages_init(&n->pages, api_callbacks_page_accepted, n);
+    admin_http2_init(&n->pages, n->loop, &n->admin);
     n->grpc = grpc_server_new(n->loop, &gc);
     return api_callbacks_start_io_threads(n);
 }

@@ -14,7 +14,6 @@
 #include "history.h"
 #include "load/load.h"
 #include "net/net.h"
-#include "pages/pages.h"
 #include "peer/peer.h"
 #include "replica/replica.h"
 #include "server.h"
@@ -189,11 +188,10 @@ struct node {
 
     struct grpc_server *grpc;
     struct unread unread; /* limits the responses that clients have not read */
-    struct pages pages;
+    struct admin_http2 pages;
     struct peers *peers;
     struct gateway *gateway; /* NULL: --enable-grpc-gateway=false */
     struct admin *admin;
-    struct waker *admin_waker;
     /* NULL: no certificate is configured */
     struct tls *client_tls;
     struct tls *peer_tls; /* for peer listeners */

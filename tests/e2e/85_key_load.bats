@@ -45,7 +45,7 @@ peak_kib() {
     ((peak < 90000))
     # A compaction ends a list whose client reads slowly.
     exec 4< <(curl -s "$url?recurse&values" 3>&- || echo "status $?")
-    read -r -u 4
+    read -r -n 1 -u 4
     ctl compaction "$(etag_of -d 1 "$(node_url 1)/kv/other")"
     is "# error: etcdserver: mvcc: required revision has been compacted status 18" \
         "$(tail -n 2 <&4 | xargs)"

@@ -44,7 +44,7 @@ works_behind() { # PROXY [TEXT of tasks that are left out]
     head -c 1000000 /dev/zero >"$DIR/value"
     curl -sf -T "$DIR/value" "$(node_url 1)/kv/large/[01-30]"
     exec 4< <(curl -s "$url?values" 3>&- || echo "status $?")
-    read -r -u 4
+    read -r -n 1 -u 4
     ctl compaction "$(etag_of -d 1 "$(node_url 1)/kv/other")"
     has "$(tail -c 20 <&4)" "status 18"
     wait_for 15 logged events '^:$'

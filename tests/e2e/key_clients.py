@@ -1,12 +1,15 @@
-"""Many HTTP clients at once.
+"""HTTP clients that curl cannot be.
 
     key_clients.py hold URL COUNT PID FOLDER [HEADER]
     key_clients.py repeat METHOD CLIENTS COUNT URL...
+    key_clients.py frames PORT PATH NAME VALUE
 
 hold requests URL on COUNT connections, and keeps them open after the head of each response. Then it
 writes FOLDER/held: the number of responses with status 200, and the KiB by which the process PID
 has grown for each. It ends when this file is removed.
 repeat lets each of CLIENTS clients make COUNT requests, and prints status and body of each response.
+frames sends a DELETE over HTTP/2 with any header, in which \\r and \\0 are those bytes, and prints
+the first byte of the response's head as a number.
 """
 import concurrent.futures
 import http.client
@@ -14,6 +17,7 @@ import os
 import re
 import resource
 import socket
+import ssl
 import sys
 import time
 import urllib.parse
@@ -59,4 +63,23 @@ def repeat(method, clients, count, *urls):
         print("\n".join(pool.map(client, range(int(clients)))))
 
 
-{"hold": hold, "repeat": repeat}[sys.argv[1]](*sys.argv[2:])
+def frames(port, path, name, value):
+    def frame(kind, flags, stream, data):
+        return len(data).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + data
+
+    value = value.encode().decode("unicode_escape")
+    fields = {":method": "DELETE", ":scheme": "https", ":authority": "h", ":path": path, name: value}
+    head = b"".join(b"\0%c%s%c%s" % (len(n), n.encode(), len(v), v.encode()) for n, v in fields.items())
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+    tls.set_alpn_protocols(["h2"])
+    with tls.wrap_socket(socket.create_connection(("127.0.0.1", int(port)), 60)) as connection:
+        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, b"") + frame(1, 5, 1, head))
+        file, kind, data = connection.makefile("rb"), 0, b""
+        while kind != 1:
+            start = file.read(9)
+            kind, data = start[3], file.read(int.from_bytes(start[:3], "big"))
+        print(data.lstrip(b" ")[0])
+
+
+{"hold": hold, "repeat": repeat, "frames": frames}[sys.argv[1]](*sys.argv[2:])

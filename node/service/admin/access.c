@@ -1,5 +1,6 @@
 /* Access rules: CORS, the host whitelist, and redirects to normalized paths. */
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/mem.h"
 #include "base/text.h"
@@ -25,12 +26,6 @@ static bool access_is_listed(const char *list, struct slice item)
            access_is_named(list, slice_str("*")) || access_is_named(list, item);
 }
 
-static const char *admin_access_header(struct admin_request *rq,
-                                       const char *name)
-{
-    return MHD_lookup_connection_value(rq->conn, MHD_HEADER_KIND, name);
-}
-
 /* Whether --cors names the origin. Browsers leave the usual port out, which
  * etcd's flag requires. */
 static bool access_is_origin_named(const struct admin_request *rq,
@@ -51,10 +46,11 @@ static bool access_is_origin_named(const struct admin_request *rq,
 /* Whether a browser has sent the request for a page of another origin. Browsers
  * send Sec-Fetch-Site only to localhost and over TLS. Otherwise the origin is
  * compared with the host, which a proxy may have moved to another header. */
-static bool access_is_cross_site(struct admin_request *rq, const char *origin)
+static bool access_is_cross_site(const struct admin_request *rq)
 {
-    const char *site = admin_access_header(rq, "Sec-Fetch-Site");
-    const char *forwarded = admin_access_header(rq, "X-Forwarded-Host");
+    const char *origin = admin_header(rq, "Origin");
+    const char *site = admin_header(rq, "Sec-Fetch-Site");
+    const char *forwarded = admin_header(rq, "X-Forwarded-Host");
     if (site) {
         return strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0;
     }
@@ -69,63 +65,66 @@ static bool access_is_cross_site(struct admin_request *rq, const char *origin)
  * default of --cors, and does not count. */
 static bool access_is_foreign(struct admin_request *rq)
 {
-    const char *origin = admin_access_header(rq, "Origin");
-    bool is_read =
-        (strcmp(rq->method, "GET") == 0 || strcmp(rq->method, "HEAD") == 0) &&
-        !admin_websocket_is_wanted(rq);
-    return !is_read && admin_exchange_is_wanted(rq->port, rq->path) &&
-           access_is_cross_site(rq, origin) &&
-           !access_is_origin_named(rq, origin);
+    bool is_read = (strcmp(rq->head.method, "GET") == 0 ||
+                    strcmp(rq->head.method, "HEAD") == 0) &&
+                   !rq->is_websocket;
+    return !is_read && rq->is_api && access_is_cross_site(rq) && !rq->origin;
 }
 
-static void access_add_cors(struct admin_request *rq, struct MHD_Response *r)
+const char **admin_access_put_cors(const struct admin_request *rq,
+                                   const char **to)
 {
-    const char *origin = admin_access_header(rq, "Origin");
     const char *list = rq->admin->config.cors;
     if (list == NULL) {
-        return;
+        return to;
     }
     bool is_key = gateway_is_key_path(rq->path);
     bool is_any = !is_key && access_is_listed(list, (struct slice){NULL, 0});
     if (!is_any && strstr(list, "://")) {
-        MHD_add_response_header(r, "Vary", "Origin");
+        *to++ = "Vary";
+        *to++ = "Origin";
     }
-    if (!is_any && !access_is_origin_named(rq, origin)) {
-        return;
+    if (!is_any && !rq->origin) {
+        return to;
     }
-    MHD_add_response_header(r, "Access-Control-Allow-Methods",
-                            "POST, GET, OPTIONS, PUT, DELETE");
-    MHD_add_response_header(r, "Access-Control-Allow-Origin",
-                            is_any ? "*" : origin);
-    MHD_add_response_header(
-        r, "Access-Control-Allow-Headers",
-        is_key ? "accept, content-type, authorization, cache-control, "
-                 "if-match, if-none-match, if-modified-since, "
-                 "if-unmodified-since, if-range, range, last-event-id"
-               : "accept, content-type, authorization");
+    *to++ = "Access-Control-Allow-Methods";
+    *to++ = "POST, GET, OPTIONS, PUT, DELETE";
+    *to++ = "Access-Control-Allow-Origin";
+    *to++ = is_any ? "*" : rq->origin;
+    *to++ = "Access-Control-Allow-Headers";
+    *to++ = is_key ? "accept, content-type, authorization, cache-control, "
+                     "if-match, if-none-match, if-modified-since, "
+                     "if-unmodified-since, if-range, range, last-event-id"
+                   : "accept, content-type, authorization";
     if (is_key) {
-        MHD_add_response_header(r, "Access-Control-Expose-Headers",
-                                "ETag, Content-Range");
+        *to++ = "Access-Control-Expose-Headers";
+        *to++ = "ETag, Content-Range";
     }
+    return to;
 }
 
-bool admin_access_is_expecting(struct admin_request *rq)
+static bool access_is_expecting(const struct admin_request *rq)
 {
-    const char *expect = admin_access_header(rq, "Expect");
+    const char *expect = admin_header(rq, "Expect");
     return expect && strcasecmp(expect, "100-continue") == 0;
+}
+
+bool admin_access_refuses_body(const struct admin_request *rq)
+{
+    return rq->access != ADMIN_ACCESS_OK && access_is_expecting(rq);
 }
 
 /* A client that does not wait would not read an early response; its body is
  * read and dropped. */
 static bool access_announces_too_much(struct admin_request *rq)
 {
-    const char *length = admin_access_header(rq, "Content-Length");
+    const char *length = admin_header(rq, "Content-Length");
     uint64_t size = 0;
-    if (!admin_access_is_expecting(rq) || length == NULL ||
+    if (!access_is_expecting(rq) || length == NULL ||
         text_parse_u64(length, 10, &size) != 0) {
         return false;
     }
-    return admin_exchange_is_wanted(rq->port, rq->path)
+    return rq->is_api
                ? gateway_is_too_large(rq->admin->config.gateway, rq->path, size)
                : size > ADMIN_BODY_MAX;
 }
@@ -145,35 +144,7 @@ static struct slice access_host_name(const char *host)
     return slice_of(host, n);
 }
 
-enum MHD_Result admin_reply(struct admin_request *rq, int status,
-                            const char *const *headers, struct MHD_Response *r)
-{
-    if (r == NULL) {
-        return MHD_NO;
-    }
-    for (size_t i = 0; headers[i]; i += 2) {
-        MHD_add_response_header(r, headers[i], headers[i + 1]);
-    }
-    access_add_cors(rq, r);
-    if (rq->is_spare) {
-        MHD_add_response_header(r, "Connection", "close");
-    }
-    enum MHD_Result ok = MHD_queue_response(rq->conn, (unsigned)status, r);
-    MHD_destroy_response(r);
-    return ok;
-}
-
-enum MHD_Result admin_reply_copy(struct admin_request *rq, int status,
-                                 const char *const *headers, struct slice body)
-{
-    return admin_reply(
-        rq, status, headers,
-        MHD_create_response_from_buffer(body.size, (void *)(uintptr_t)body.data,
-                                        MHD_RESPMEM_MUST_COPY));
-}
-
-static enum MHD_Result access_refuse_host(struct admin_request *rq,
-                                          struct slice host)
+static void access_refuse_host(struct admin_request *rq, struct slice host)
 {
     struct buf b = BUF_INIT(64 << 10);
     buf_printf(&b,
@@ -186,11 +157,9 @@ static enum MHD_Result access_refuse_host(struct admin_request *rq,
                "(CVE-2018-5702).\n\n",
                (int)host.size, (const char *)host.data);
     static const char *const headers[] = {
-        "Content-Type", "text/plain; charset=utf-8", "X-Content-Type-Options",
-        "nosniff", NULL};
-    enum MHD_Result ok = admin_reply_copy(rq, 421, headers, buf_slice(&b));
+        "Content-Type", ADMIN_TEXT, "X-Content-Type-Options", "nosniff", NULL};
+    admin_reply(rq, 421, headers, buf_slice(&b));
     buf_release(&b);
-    return ok;
 }
 
 /* Removes empty, "." and ".." segments from a path. NULL: the path is
@@ -237,29 +206,54 @@ static const char *access_skip_host(const char *target, struct slice *host)
     return target;
 }
 
-void admin_access_read(struct admin_request *rq, const char *path)
+/* Decodes a path, and replaces the prefixes of etcd 3.2 and 3.3, which old
+ * clients still use. A path with %00 stays encoded, and names nothing. */
+static char *access_decode_path(const char *target)
 {
-    const char *header = admin_access_header(rq, "Host");
-    struct slice host = slice_str(header ? header : "");
-    const char *target = access_skip_host(rq->target, &host);
-    rq->host = mem_printf("%.*s", (int)host.size, (const char *)host.data);
-    /* The key itself may contain what decoding would change: %2F, ".." */
-    rq->path = mem_strdup(
-        gateway_is_key_path(target) ? target : access_skip_host(path, &host));
-    admin_exchange_normalize_path(rq);
+    static const char *const old_prefixes[] = {"/v3beta/", "/v3alpha/"};
+    struct slice raw = slice_of(target, strcspn(target, "?"));
+    struct buf path = BUF_INIT(SIZE_MAX);
+    for (size_t i = 0; i < sizeof old_prefixes / sizeof *old_prefixes; i++) {
+        if (path.size == 0 && slice_starts(raw, slice_str(old_prefixes[i]))) {
+            buf_append_str(&path, "/v3/");
+            raw = slice_from(raw, strlen(old_prefixes[i]));
+        }
+    }
+    if (memmem(raw.data, raw.size, "%00", 3)) {
+        buf_append_slice(&path, raw);
+    } else {
+        text_percent_decode(&path, raw);
+    }
+    return buf_detach_text(&path);
 }
 
-enum admin_access admin_access_check(struct admin_request *rq)
+static void access_read(struct admin_request *rq)
 {
-    if (rq->port->metrics_only) {
+    const char *header = admin_header(rq, "Host");
+    const char *origin = admin_header(rq, "Origin");
+    struct slice host = slice_str(header ? header : "");
+    const char *target = access_skip_host(rq->head.target, &host);
+    bool is_key = gateway_is_key_path(target);
+    rq->host = mem_printf("%.*s", (int)host.size, (const char *)host.data);
+    /* The key itself may contain what decoding would change: %2F, ".." */
+    rq->path = is_key ? mem_strdup(target) : access_decode_path(target);
+    rq->origin = access_is_origin_named(rq, origin) ? mem_strdup(origin) : NULL;
+    rq->is_api = !rq->head.is_metrics_only && rq->admin->config.gateway &&
+                 (is_key || strncmp(rq->path, "/v3/", 4) == 0);
+    rq->is_websocket = rq->is_api && !is_key && admin_websocket_is_wanted(rq);
+}
+
+static enum admin_access access_decide(struct admin_request *rq)
+{
+    if (rq->head.is_metrics_only) {
         return ADMIN_ACCESS_OK;
     }
     struct slice name = access_host_name(rq->host);
-    if (!rq->is_tls &&
+    if (!rq->head.is_tls &&
         !access_is_listed(rq->admin->config.host_whitelist, name)) {
         return ADMIN_ACCESS_HOST;
     }
-    if (strcmp(rq->method, "OPTIONS") == 0) {
+    if (strcmp(rq->head.method, "OPTIONS") == 0) {
         return ADMIN_ACCESS_OPTIONS;
     }
     if (access_is_foreign(rq)) {
@@ -267,6 +261,11 @@ enum admin_access admin_access_check(struct admin_request *rq)
     }
     if (access_announces_too_much(rq)) {
         return ADMIN_ACCESS_TOO_LARGE;
+    }
+    if (rq->head.is_spare && rq->is_api &&
+        (rq->is_websocket ||
+         gateway_may_last(rq->head.method, rq->path, rq->head.headers))) {
+        return ADMIN_ACCESS_TOO_MANY;
     }
     if (gateway_is_key_path(rq->path)) {
         return ADMIN_ACCESS_OK; /* each byte is part of the key */
@@ -281,29 +280,36 @@ enum admin_access admin_access_check(struct admin_request *rq)
     return rq->location ? ADMIN_ACCESS_REDIRECT : ADMIN_ACCESS_OK;
 }
 
-enum MHD_Result admin_access_answer(struct admin_request *rq)
+void admin_access_check(struct admin_request *rq)
+{
+    access_read(rq);
+    rq->access = access_decide(rq);
+}
+
+void admin_access_answer(struct admin_request *rq)
 {
     const char *const place[] = {"Location", rq->location, NULL};
     static const char *const none[] = {NULL};
-    static const char *const plain[] = {"Content-Type",
-                                        "text/plain; charset=utf-8", NULL};
+    static const char *const plain[] = {"Content-Type", ADMIN_TEXT, NULL};
     switch (rq->access) {
     case ADMIN_ACCESS_HOST:
-        return access_refuse_host(rq, access_host_name(rq->host));
+        access_refuse_host(rq, access_host_name(rq->host));
+        break;
     case ADMIN_ACCESS_ORIGIN:
-        return admin_reply_copy(
-            rq, 403, plain,
-            slice_str("pages of this origin may not send this request; --cors "
-                      "names those that may\n"));
+        admin_reply(rq, 403, plain,
+                    slice_str("pages of this origin may not send this request; "
+                              "--cors names those that may\n"));
+        break;
     case ADMIN_ACCESS_TOO_LARGE:
-        return admin_reply_copy(rq, 413, plain,
-                                slice_str("the request is too large\n"));
+        admin_reply(rq, 413, plain, slice_str("the request is too large\n"));
+        break;
     case ADMIN_ACCESS_REDIRECT:
-        return admin_reply_copy(rq, 307, place, slice_str(""));
+        admin_reply(rq, 307, place, slice_str(""));
+        break;
     case ADMIN_ACCESS_TOO_MANY:
-        return admin_reply_copy(rq, 503, plain,
-                                slice_str("too many connections\n"));
+        admin_reply(rq, 503, plain, slice_str("too many connections\n"));
+        break;
     default:
-        return admin_reply_copy(rq, 200, none, slice_str(""));
+        admin_reply(rq, 200, none, slice_str(""));
     }
 }

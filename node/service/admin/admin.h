@@ -1,9 +1,12 @@
 /*
- * HTTP/1.1 on the client port: /health, /livez, /readyz, /version and /metrics
- * for users and probes, and the requests of the JSON gateway. libmicrohttpd
- * reads and writes on a thread of its own. Responses are computed on the loop
- * thread, by the gateway or through the functions that the server provides
- * (struct admin_callbacks), and passed back.
+ * HTTP on the client port: /health, /livez, /readyz, /version and /metrics for
+ * users and probes, the console, and the requests of the gateway. Everything
+ * runs on the loop thread, but for the streams of HTTP/2 on I/O threads:
+ *
+ *   libmicrohttpd (HTTP/1.1) -> exchange.c --+               +-> gateway
+ *                                            +-> request.c --+
+ *   h2, grpc (HTTP/2 over TLS) -> http2.c ---+               +->
+ * admin_callbacks
  */
 #ifndef ADMIN_ADMIN_H
 #define ADMIN_ADMIN_H
@@ -18,10 +21,7 @@
 struct admin;
 struct admin_request;
 
-/* All functions except `wake` run on the loop thread. */
 struct admin_callbacks {
-    /* Any thread: makes the loop call admin_poll() soon. */
-    void (*wake)(void *ctx);
     bool (*has_leader)(void *ctx);
     bool (*is_learner)(void *ctx);
     /* True while a damaged store is being replaced; a restart would start that
@@ -53,8 +53,8 @@ struct admin_callbacks {
     /* For the console: the load of the last minutes. */
     void (*recent_json)(void *ctx, struct buf *out);
     /* For programs other than a member, which have paths of their own: called
-     * for every request instead of the functions above, which may then be NULL,
-     * except `wake`. It answers each request once, now or later, with
+     * for every request instead of the functions above, which may then be NULL.
+     * It answers each request once, now or later, with
      * admin_answer(). NULL: serve the paths of a member. */
     void (*route)(void *ctx, struct admin_request *rq, const char *method,
                   const char *path);
@@ -63,7 +63,7 @@ struct admin_callbacks {
 
 struct admin_config {
     struct admin_callbacks callbacks;
-    struct loop *loop;       /* needed if there is a gateway */
+    struct loop *loop;
     struct gateway *gateway; /* must outlive the admin; NULL: no /v3/ */
     /* Comma-separated lists; "*" allows all. They must outlive the admin.
      * `cors` NULL: send no CORS headers. */
@@ -80,23 +80,21 @@ struct admin_config {
     struct unread *unread; /* counts unread responses; NULL: no limit */
 };
 
-/* Starts the HTTP thread. ERR_IO. */
+/* ERR_IO. */
 int admin_new(const struct admin_config *config, struct admin **ret_admin);
-/* Loop thread. Answers pending requests with 503. */
+/* Answers pending requests with 503. */
 void admin_free(struct admin *a);
-/* Loop thread, for `route`: answers a request and frees it. The body is copied,
+/* For `route`: answers a request and frees it. The body is copied,
  * the content type is not. */
 void admin_answer(struct admin_request *rq, int status,
                   const char *content_type, struct slice body);
 /* Takes over a connection from which nothing has been read. */
 void admin_accept(struct admin *a, struct conn *c);
-/* The same for one request that arrived over TLS and HTTP/2. */
-void admin_accept_page(struct admin *a, struct conn *c);
 /* The same for a port that serves only metrics and health. */
 void admin_accept_metrics(struct admin *a, struct conn *c);
-/* Loop thread: true while a response of the gateway is not completely sent. */
+/* True while a response of the gateway is not completely sent. */
 bool admin_is_busy(const struct admin *a);
-/* Loop thread: the results of the health paths since the start. */
+/* The results of the health paths since the start. */
 enum { ADMIN_CHECKS = 4 };
 struct admin_stats {
     uint64_t health_success, health_failures;
@@ -108,10 +106,19 @@ struct admin_stats {
     } checks[2 * ADMIN_CHECKS];
 };
 void admin_get_stats(const struct admin *a, struct admin_stats *ret);
-/* Loop thread: answers the requests that have arrived. */
-void admin_poll(struct admin *a);
-/* Loop thread, at every heartbeat: finds clients that closed the connection
+/* At every heartbeat: finds clients that closed the connection
  * while they waited. */
 void admin_tick(struct admin *a, uint64_t now_ms);
+
+/* Serves the requests over HTTP/2 that are no gRPC calls. It must outlive the
+ * loop. */
+struct admin_http2 {
+    struct grpc_pages handler; /* for grpc_server_config.pages */
+    struct loop *loop;
+    struct admin *const *admin;
+};
+/* *admin is NULL while there is none. */
+void admin_http2_init(struct admin_http2 *server, struct loop *l,
+                      struct admin *const *admin);
 
 #endif

@@ -6,8 +6,6 @@
 
 #include "internal.h"
 
-static const char text_plain[] = "text/plain; charset=utf-8";
-
 enum check {
     CHECK_DATA_CORRUPTION = 1 << 0,
     CHECK_SERIALIZABLE_READ = 1 << 1,
@@ -67,7 +65,7 @@ static void admin_checks_finish(struct admin_request *rq)
     rq->no_sniff = true;
     if (rq->failed) {
         buf_append_byte(&lines, '\n');
-        admin_answer(rq, 503, text_plain, buf_slice(&lines));
+        admin_answer(rq, 503, ADMIN_TEXT, buf_slice(&lines));
     } else if (rq->verbose) {
         const struct admin_callbacks *callbacks = &rq->admin->callbacks;
         const char *trouble =
@@ -76,9 +74,9 @@ static void admin_checks_finish(struct admin_request *rq)
             buf_printf(&lines, "[!]%s\n", trouble);
         }
         buf_append_str(&lines, "ok\n");
-        admin_answer(rq, 200, text_plain, buf_slice(&lines));
+        admin_answer(rq, 200, ADMIN_TEXT, buf_slice(&lines));
     } else {
-        admin_answer(rq, 200, text_plain, slice_str("ok\n"));
+        admin_answer(rq, 200, ADMIN_TEXT, slice_str("ok\n"));
     }
     buf_release(&lines);
 }
@@ -170,7 +168,7 @@ static void admin_checks_answer_health(struct admin_request *rq,
                reason ? "false" : "true", reason ? reason : "",
                reason ? "\n" : "");
     rq->no_sniff = reason != NULL;
-    admin_answer(rq, reason ? 503 : 200, text_plain, buf_slice(&b));
+    admin_answer(rq, reason ? 503 : 200, ADMIN_TEXT, buf_slice(&b));
     buf_release(&b);
 }
 
@@ -221,9 +219,9 @@ bool admin_checks_route(struct admin_request *rq)
     if (!is_health && checks == 0) {
         return false;
     }
-    if (strcmp(rq->method, "GET") != 0) {
+    if (strcmp(rq->head.method, "GET") != 0) {
         rq->no_sniff = true;
-        admin_answer(rq, 405, text_plain, slice_str("Method Not Allowed\n"));
+        admin_answer(rq, 405, ADMIN_TEXT, slice_str("Method Not Allowed\n"));
     } else if (is_health) {
         admin_checks_health(rq);
     } else {

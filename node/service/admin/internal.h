@@ -2,35 +2,62 @@
 #ifndef ADMIN_INTERNAL_H
 #define ADMIN_INTERNAL_H
 
-#include <microhttpd.h>
-#include <pthread.h>
-#include <stdatomic.h>
-
 #include "admin.h"
+#include "base/arena.h"
 #include "base/list.h"
-#include "base/mailbox.h"
 #include "base/unread.h"
+
+#define ADMIN_TEXT "text/plain; charset=utf-8"
 
 enum {
     ADMIN_BODY_MAX = 4 << 20, /* bytes of a response, except the gateway's */
     ADMIN_EXCLUDES_MAX = 16,
-    /* Request body that the loop has not taken yet. */
-    ADMIN_UPLOAD_BYTES_MAX = 1 << 20,
+    /* Headers of a response, with those of CORS. */
+    ADMIN_HEADERS_MAX = GATEWAY_ANSWER_HEADERS_MAX + 5,
     /* Unsent bytes of a stream at which the gateway pauses, and at which it
      * resumes. */
     ADMIN_OUT_HIGH = 256 << 10,
     ADMIN_OUT_LOW = 64 << 10,
-    /* Size of the pieces of a response. libmicrohttpd allocates a buffer for
-     * each response, which it uses for a stream only with HTTP/1.0. */
-    ADMIN_BLOCK_BYTES = 64 << 10,
-    ADMIN_STREAM_BLOCK_BYTES = 2 << 10,
-    ADMIN_REMOTE_BYTES = 112, /* a client's address as text */
-    ADMIN_HANGUP_POLL_MS = 500,
     ADMIN_CONNECTIONS_MAX = 65536, /* default of connections_max */
-    /* Memory of a connection, most of it for request headers. Pages that are
-     * not used need no memory. */
-    ADMIN_MEMORY_BYTES = 1 << 20,
-    ADMIN_SPARE_MAX = 128, /* connections beyond the maximum, see port.c */
+    ADMIN_SPARE_MAX = 128,         /* connections beyond it, see port.c */
+};
+
+struct admin {
+    struct admin_config config;
+    struct admin_callbacks callbacks;
+    struct admin_port *client;
+    struct admin_port *metrics; /* NULL: there is none */
+    struct list requests;       /* that have not ended */
+    struct list exchanges;      /* exchange.c */
+    struct list websockets;
+    uint32_t http2_count; /* open requests over HTTP/2 */
+    struct admin_stats stats;
+    uint64_t hangup_poll_ms;
+    uint64_t unread_poll_ms;
+    bool is_stopping;
+};
+
+/* The head of a request, as HTTP/1.1 or HTTP/2 has parsed it. */
+struct admin_head {
+    const char *method;
+    const char *target;         /* as received */
+    const char *const *headers; /* name, value ..., NULL */
+    const char *remote;         /* as from conn_remote() */
+    bool is_tls;
+    bool is_spare;        /* beyond the limit of connections, see port.c */
+    bool is_metrics_only; /* it has come to the port for metrics */
+};
+
+/* Takes the response to a request: `respond` once, `write` for each part of a
+ * stream, and `end`. All arguments are borrowed. */
+struct admin_transport {
+    /* `body` NULL: a stream follows. */
+    void (*respond)(void *ctx, int status, const char *const *headers,
+                    const struct slice *body);
+    void (*write)(void *ctx, struct slice data);
+    /* The request has been freed. False: the response is missing or cut short,
+     * which the client must notice. */
+    void (*end)(void *ctx, bool is_complete);
 };
 
 enum admin_access {
@@ -43,119 +70,37 @@ enum admin_access {
     ADMIN_ACCESS_TOO_LARGE, /* the announced body would be refused */
 };
 
-/* One libmicrohttpd daemon and its connections. */
-struct admin_port {
-    struct admin *admin;
-    struct MHD_Daemon *daemon;
-    bool metrics_only;
-    /* Connections within the limit, and their files; HTTP thread. */
-    uint32_t connections;
-    uint64_t files;
-    uint64_t files_max; /* three quarters of the limit of open files */
-    /* Connections that were handed over and are not within the limit: spare
-     * ones, and those that the HTTP thread has not seen yet. */
-    atomic_uint_fast32_t others;
-    atomic_uint_fast32_t room; /* for connections within the limit */
-    bool is_full;              /* loop thread */
-};
-
-struct admin {
-    struct admin_config config;
-    struct admin_callbacks callbacks;
-    struct admin_port client;
-    struct admin_port metrics;
-    struct mailbox inbox;    /* HTTP threads -> loop */
-    struct list waiting;     /* requests without an answer; loop thread */
-    struct list exchanges;   /* requests of the gateway; loop thread */
-    struct mailbox upgraded; /* HTTP thread -> loop: websockets */
-    struct list websockets;  /* loop thread */
-    struct admin_stats stats;
-    uint64_t hangup_poll_ms;
-    uint64_t unread_poll_ms;
-    /* Guards `stopping` and the shared part of admin_exchange. */
-    pthread_mutex_t mutex;
-    bool stopping;
-};
-
-/* headers.c: copies of headers. */
-struct admin_headers {
-    const char **list; /* name, value ..., NULL; NULL: there are none */
-    char remote[ADMIN_REMOTE_BYTES]; /* address of the client, as from
-                                        conn_remote() */
-};
-/* Copies the request's headers, after an Authorization unless that is NULL. */
-void admin_headers_read(struct admin_headers *h, struct MHD_Connection *conn,
-                        const char *authorization);
-/* Copies a list of headers into one allocation, which the caller frees. */
-const char **admin_headers_copy(const char *const *list);
-
-/* A request for the gateway, used by the HTTP thread and the loop at the same
- * time. The loop frees it, after the HTTP thread has posted is_completed. */
-struct admin_exchange {
-    /* Guarded by admin.mutex: */
-    bool is_posted;      /* `letter` is in the mailbox */
-    bool is_suspended;   /* we have suspended the connection */
-    bool is_upload_over; /* the request body is complete */
-    bool is_completed;   /* the HTTP thread no longer uses it */
-    bool is_lost; /* the response cannot be completed: close the connection */
-    bool is_over; /* the rest of the response is in `out` */
-    bool is_cut;  /* it is incomplete, which the client must notice */
-    bool has_head;
-    bool is_stream;
-    struct buf upload;
-    struct buf out;
-    size_t out_at; /* bytes at the front of `out` that are sent */
-    size_t sent;   /* bytes of the response that libmicrohttpd has taken */
-
-    /* Written before `letter` is posted for the first time: */
-    struct admin_headers headers;
-    int fd;
-
-    /* Loop thread only: */
-    struct list link;
-    struct admin_request *owner;
-    struct gateway_call *call; /* NULL: not started, or finished */
-    struct unread_conn unread;
-    bool is_begun;
-    bool is_body_end_sent;
-    bool is_paused;
-    const char **answer_headers; /* written before `has_head` is set */
-};
-
-/* Lives from the head of a request to its end. The HTTP thread writes the first
- * part, the loop the second; only one of them runs at a time, because the
- * connection is suspended while the loop works. */
+/* Lives from the head of a request until its response is handed over. */
 struct admin_request {
-    struct letter letter;
     struct admin *admin;
-    const struct admin_port *port;
-    struct MHD_Connection *conn;
-    char *target; /* the request's, as received */
-    /* Without %XX and the query; under GATEWAY_KEY_PREFIX with both. */
-    char *path;
-    char *host; /* the request's; empty: none */
-    char *method;
+    struct list link;
+    const struct admin_transport *transport; /* NULL: the client has gone */
+    void *ctx;
+    struct admin_head head;
+    char *path; /* without %XX and the query; under GATEWAY_KEY_PREFIX with both
+                 */
+    char *host; /* empty: none */
+    char *origin; /* one that --cors names; NULL: none */
     enum admin_access access;
-    char *location; /* for ADMIN_ACCESS_REDIRECT */
-    bool is_spare;  /* see port.c */
-    bool is_tls;
-    bool is_http_1_0;
-    bool is_posted_to_loop;
+    char *location;    /* for ADMIN_ACCESS_REDIRECT */
+    bool is_api;       /* its path is one of the gateway */
+    bool is_websocket; /* the transport continues, see websocket.c */
+    bool is_routed;    /* admin_answer() will be called */
+
+    struct gateway_call *call; /* NULL: not for the gateway, or ended */
+    /* The gateway's head, until the body follows; NULL: none. */
+    const char **answer_headers;
+    int status;
+
+    /* The query, see route.c: */
+    struct arena arena;
     bool verbose;
     bool serializable;
-    const char *excludes[ADMIN_EXCLUDES_MAX]; /* in the connection's memory */
+    const char *excludes[ADMIN_EXCLUDES_MAX];
     uint32_t exclude_count;
-    const char *member; /* in the connection's memory; NULL: none */
-    const char *token;  /* in the connection's memory; NULL: none */
-    struct admin_exchange *exchange; /* NULL: not for the gateway */
-    bool is_websocket;
-    struct admin_websocket *websocket; /* NULL after the loop has taken it */
+    const char *member; /* NULL: none */
 
-    struct list link;
-    int status;
-    const char *content_type;
     bool no_sniff;
-    struct buf body;
     /* State of the health checks, see checks.c. */
     uint32_t next_check;
     uint32_t checks;
@@ -163,87 +108,58 @@ struct admin_request {
     struct buf lines;
 };
 
-/* admin.c: libmicrohttpd's callbacks, HTTP thread. */
-/* Begins a request, before its target is decoded. */
-void *admin_on_target(void *cls, const char *target,
-                      struct MHD_Connection *conn);
-enum MHD_Result admin_on_request(void *cls, struct MHD_Connection *conn,
-                                 const char *path, const char *method,
-                                 const char *version, const char *body,
-                                 size_t *body_size, void **state);
-void admin_on_completed(void *cls, struct MHD_Connection *conn, void **state,
-                        enum MHD_RequestTerminationCode why);
-enum MHD_Result admin_respond(struct admin_request *rq);
-void admin_request_free(struct admin_request *rq);
+/* request.c: each function but the first may call the transport. */
+/* The texts of `head` must stay valid until admin_request_end_body() returns.
+ * The request exists until admin_transport.end or admin_request_cancel(). */
+struct admin_request *admin_request_new(struct admin *a,
+                                        const struct admin_head *head,
+                                        const struct admin_transport *transport,
+                                        void *ctx);
+void admin_request_body(struct admin_request *rq, struct slice data);
+/* May precede the real end if admin_access_refuses_body() says so. */
+void admin_request_end_body(struct admin_request *rq);
+/* Pauses a stream while its client reads too slowly, or resumes it. */
+void admin_request_pause(struct admin_request *rq, bool paused);
+/* The client has gone. The transport is not called any more. */
+void admin_request_cancel(struct admin_request *rq);
+/* Ends the request because the process stops. */
+void admin_request_stop(struct admin_request *rq);
+/* The value of the first header with this name; NULL: none. */
+const char *admin_header(const struct admin_request *rq, const char *name);
+/* Responds with these headers (name, value ..., NULL) and those of CORS, and
+ * frees the request. */
+void admin_reply(struct admin_request *rq, int status,
+                 const char *const *headers, struct slice body);
+/* Copies a list of headers into one allocation, which the caller frees. */
+const char **admin_headers_copy(const char *const *list);
 
-/* port.c: limits of connections. ERR_IO. */
-int admin_port_open(struct admin *a, struct admin_port *port);
-/* Loop thread; takes ownership of the connection. */
-void admin_port_take(struct admin_port *port, struct conn *c, bool is_tls);
-/* HTTP thread */
-bool admin_port_is_spare(struct MHD_Connection *conn);
-bool admin_port_is_tls(struct MHD_Connection *conn);
-/* The client's address, as from conn_remote(). */
-void admin_port_remote(struct MHD_Connection *conn,
-                       char ret[ADMIN_REMOTE_BYTES]);
+/* access.c: which requests are allowed. */
+/* Sets path, host, is_api, is_websocket and access. */
+void admin_access_check(struct admin_request *rq);
+/* Whether the client waits for 100 Continue, in place of which it should get
+ * the response. */
+bool admin_access_refuses_body(const struct admin_request *rq);
+/* Responds to a request whose access is not ADMIN_ACCESS_OK. */
+void admin_access_answer(struct admin_request *rq);
+/* Writes the headers of CORS to `to`, and returns their end. */
+const char **admin_access_put_cors(const struct admin_request *rq,
+                                   const char **to);
 
+/* Paths of the console that are no files. */
+#define ADMIN_MEMBER_PATH "/ui/status"
+#define ADMIN_RECENT_PATH "/ui/recent.json"
 /* route.c */
-void admin_read_query(struct admin_request *rq);
 void admin_route(struct admin_request *rq);
 
 /* checks.c: /health, /livez, /readyz and their sub-paths. True if the path is
  * one of them. */
 bool admin_checks_route(struct admin_request *rq);
 
-/* access.c, HTTP thread: which requests are allowed. */
-/* Takes path and host from the request line and the Host header. `path` is
- * decoded. */
-void admin_access_read(struct admin_request *rq, const char *path);
-/* Responds with these headers (name, value ..., NULL) and, if the origin is
- * allowed, those of CORS; takes ownership of `r`. NULL: out of memory, closes
- * the connection. */
-enum MHD_Result admin_reply(struct admin_request *rq, int status,
-                            const char *const *headers, struct MHD_Response *r);
-enum MHD_Result admin_reply_copy(struct admin_request *rq, int status,
-                                 const char *const *headers, struct slice body);
-/* Requests that need nothing from the loop: recognized by their head ... */
-enum admin_access admin_access_check(struct admin_request *rq);
-/* Whether the client waits for 100 Continue before it sends the body. */
-bool admin_access_is_expecting(struct admin_request *rq);
-/* ... and answered when their body is complete, or in place of 100 Continue. */
-enum MHD_Result admin_access_answer(struct admin_request *rq);
-
-/* exchange.c: requests under /v3/ and GATEWAY_KEY_PREFIX */
-bool admin_exchange_is_wanted(const struct admin_port *port, const char *path);
-/* HTTP thread */
-/* Replaces /v3beta/ or /v3alpha/ in the path by /v3/. */
-void admin_exchange_normalize_path(struct admin_request *rq);
-/* False: the request may not use its spare connection; there is no exchange. */
-bool admin_exchange_begin(struct admin_request *rq);
-enum MHD_Result admin_exchange_request(struct admin_request *rq,
-                                       const char *body, size_t *body_size);
-void admin_exchange_completed(struct admin_request *rq);
-/* Loop thread */
-void admin_exchange_poll(struct admin_request *rq);
-void admin_exchange_find_hangups(struct admin *a);
-/* Closes connections whose clients do not read, if there is no room for the
- * responses of others. */
-void admin_exchange_check_unread(struct admin *a);
-void admin_exchange_stop_all(struct admin *a);
-
-/* websocket.c: the same paths, with an upgrade. HTTP thread: */
-bool admin_websocket_is_wanted(const struct admin_request *rq);
-enum MHD_Result admin_websocket_answer(struct admin_request *rq);
-void admin_websocket_free(struct admin_websocket *ws); /* NULL is fine */
-/* Loop thread */
-void admin_websocket_poll(struct admin *a);
-void admin_websocket_stop_all(struct admin *a);
-
-/* Paths of the console that the loop answers: route.c */
-#define ADMIN_MEMBER_PATH "/ui/status"
-#define ADMIN_RECENT_PATH "/ui/recent.json"
-/* page.c: HTTP thread */
+/* page.c */
 bool admin_page_is_wanted(const struct admin_request *rq);
-enum MHD_Result admin_page_answer(struct admin_request *rq);
+void admin_page_answer(struct admin_request *rq);
+
+/* websocket.c */
+bool admin_websocket_is_wanted(const struct admin_request *rq);
 
 #endif

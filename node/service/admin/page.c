@@ -19,25 +19,24 @@ static const char policy[] =
 
 bool admin_page_is_wanted(const struct admin_request *rq)
 {
-    return rq->admin->config.page && !rq->port->metrics_only &&
+    return rq->admin->config.page && !rq->head.is_metrics_only &&
            strcmp(rq->path, ADMIN_MEMBER_PATH) != 0 &&
            strcmp(rq->path, ADMIN_RECENT_PATH) != 0 &&
            (strcmp(rq->path, "/ui") == 0 ||
             strncmp(rq->path, FOLDER, sizeof FOLDER - 1) == 0);
 }
 
-static enum MHD_Result answer_settings(struct admin_request *rq)
+static void answer_settings(struct admin_request *rq)
 {
     static const char *const headers[] = {"Content-Type", "application/json",
                                           "Cache-Control", "no-store", NULL};
-    return admin_reply_copy(
-        rq, 200, headers,
-        slice_str(rq->admin->config.page == ADMIN_PAGE_WRITES
-                      ? "{\"writes\":true}\n"
-                      : "{\"writes\":false}\n"));
+    admin_reply(rq, 200, headers,
+                slice_str(rq->admin->config.page == ADMIN_PAGE_WRITES
+                              ? "{\"writes\":true}\n"
+                              : "{\"writes\":false}\n"));
 }
 
-static enum MHD_Result answer_file(struct admin_request *rq, size_t i)
+static void answer_file(struct admin_request *rq, size_t i)
 {
     const char *const headers[] = {"Content-Type",
                                    ui_files[i].type,
@@ -52,34 +51,33 @@ static enum MHD_Result answer_file(struct admin_request *rq, size_t i)
                                    "Cache-Control",
                                    "no-cache",
                                    NULL};
-    return admin_reply(
-        rq, 200, headers,
-        MHD_create_response_from_buffer(ui_files[i].size,
-                                        (void *)(uintptr_t)ui_files[i].data,
-                                        MHD_RESPMEM_PERSISTENT));
+    admin_reply(rq, 200, headers, slice_of(ui_files[i].data, ui_files[i].size));
 }
 
-enum MHD_Result admin_page_answer(struct admin_request *rq)
+void admin_page_answer(struct admin_request *rq)
 {
-    static const char *const plain[] = {"Content-Type",
-                                        "text/plain; charset=utf-8", NULL};
+    static const char *const plain[] = {"Content-Type", ADMIN_TEXT, NULL};
     static const char *const there[] = {"Location", FOLDER, NULL};
-    if (strcmp(rq->method, "GET") != 0 && strcmp(rq->method, "HEAD") != 0) {
-        return admin_reply_copy(rq, 405, plain,
-                                slice_str("Method Not Allowed\n"));
+    if (strcmp(rq->head.method, "GET") != 0 &&
+        strcmp(rq->head.method, "HEAD") != 0) {
+        admin_reply(rq, 405, plain, slice_str("Method Not Allowed\n"));
+        return;
     }
     if (strcmp(rq->path, "/ui") == 0) {
-        return admin_reply_copy(rq, 307, there, slice_str(""));
+        admin_reply(rq, 307, there, slice_str(""));
+        return;
     }
     const char *name = rq->path + sizeof FOLDER - 1;
     name = *name ? name : "index.html";
     if (strcmp(name, "settings.json") == 0) {
-        return answer_settings(rq);
+        answer_settings(rq);
+        return;
     }
     for (size_t i = 0; i < sizeof ui_files / sizeof *ui_files; i++) {
         if (strcmp(name, ui_files[i].name) == 0) {
-            return answer_file(rq, i);
+            answer_file(rq, i);
+            return;
         }
     }
-    return admin_reply_copy(rq, 404, plain, slice_str("404 page not found\n"));
+    admin_reply(rq, 404, plain, slice_str("404 page not found\n"));
 }

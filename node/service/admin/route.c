@@ -1,32 +1,36 @@
-/* Answers the paths of a member, on the loop thread. */
+/* Answers the paths of a member. */
 #include "base/err.h"
 #include "base/text.h"
 #include "internal.h"
 
-static const char text_plain[] = "text/plain; charset=utf-8";
-
-static enum MHD_Result on_query(void *cls, enum MHD_ValueKind kind,
-                                const char *key, const char *value)
+static void route_read_query(struct admin_request *rq)
 {
-    struct admin_request *rq = cls;
-    if (strcmp(key, "verbose") == 0) {
-        rq->verbose = true;
-    } else if (strcmp(key, "member") == 0) {
-        rq->member = value;
-    } else if (strcmp(key, "serializable") == 0) {
-        rq->serializable = value && strcmp(value, "true") == 0;
-    } else if (strcmp(key, "exclude") == 0 && value &&
-               rq->exclude_count < ADMIN_EXCLUDES_MAX) {
-        rq->excludes[rq->exclude_count++] = value;
+    const char *query = strchr(rq->head.target, '?');
+    struct buf item = BUF_INIT(SIZE_MAX);
+    for (; query; query = strchr(query + 1, '&')) {
+        item.size = 0;
+        text_percent_decode(&item,
+                            slice_of(query + 1, strcspn(query + 1, "&")));
+        char *value = arena_strdup(&rq->arena, buf_text(&item));
+        const char *name = strsep(&value, "=");
+        if (strcmp(name, "verbose") == 0) {
+            rq->verbose = true;
+        } else if (strcmp(name, "member") == 0) {
+            rq->member = value;
+        } else if (strcmp(name, "serializable") == 0) {
+            rq->serializable = value && strcmp(value, "true") == 0;
+        } else if (strcmp(name, "exclude") == 0 && value &&
+                   rq->exclude_count < ADMIN_EXCLUDES_MAX) {
+            rq->excludes[rq->exclude_count++] = value;
+        }
     }
-    return MHD_YES;
+    buf_release(&item);
 }
 
-void admin_read_query(struct admin_request *rq)
+static const char *route_token(const struct admin_request *rq)
 {
-    MHD_get_connection_values(rq->conn, MHD_GET_ARGUMENT_KIND, on_query, rq);
-    rq->token =
-        MHD_lookup_connection_value(rq->conn, MHD_HEADER_KIND, "Authorization");
+    const char *token = admin_header(rq, "Authorization");
+    return token ? token : "";
 }
 
 static void answer_version(struct admin_request *rq)
@@ -69,11 +73,10 @@ static void answer_requests(struct admin_request *rq)
     struct buf b = BUF_INIT(ADMIN_BODY_MAX);
     const struct admin_callbacks *callbacks = &rq->admin->callbacks;
     rq->no_sniff = true;
-    if (callbacks->requests_json(callbacks->ctx, rq->token ? rq->token : "",
-                                 &b)) {
+    if (callbacks->requests_json(callbacks->ctx, route_token(rq), &b)) {
         admin_answer(rq, 200, "application/json; charset=utf-8", buf_slice(&b));
     } else {
-        admin_answer(rq, 403, text_plain,
+        admin_answer(rq, 403, ADMIN_TEXT,
                      slice_str("only root may see the requests: send the token "
                                "of /v3/auth/authenticate as Authorization\n"));
     }
@@ -96,13 +99,13 @@ static bool route_get_only(struct admin_request *rq)
          rq->admin->callbacks.requests_json ? answer_requests : NULL},
     };
     for (size_t i = 0; i < sizeof routes / sizeof *routes; i++) {
-        if (rq->port->metrics_only || routes[i].answer == NULL ||
+        if (rq->head.is_metrics_only || routes[i].answer == NULL ||
             strcmp(rq->path, routes[i].path) != 0) {
             continue;
         }
-        if (strcmp(rq->method, "GET") != 0) {
+        if (strcmp(rq->head.method, "GET") != 0) {
             rq->no_sniff = true;
-            admin_answer(rq, 405, text_plain,
+            admin_answer(rq, 405, ADMIN_TEXT,
                          slice_str("Method Not Allowed\n"));
         } else {
             routes[i].answer(rq);
@@ -122,9 +125,9 @@ static void route_member_status(struct admin_request *rq)
     const struct admin_callbacks *callbacks = &rq->admin->callbacks;
     uint64_t id = 0;
     if (rq->member == NULL || text_parse_u64(rq->member, 10, &id) != 0) {
-        admin_answer(rq, 400, text_plain, slice_str("which member?\n"));
+        admin_answer(rq, 400, ADMIN_TEXT, slice_str("which member?\n"));
     } else {
-        callbacks->member_status(callbacks->ctx, rq->token ? rq->token : "", id,
+        callbacks->member_status(callbacks->ctx, route_token(rq), id,
                                  member_answered, rq);
     }
 }
@@ -132,15 +135,16 @@ static void route_member_status(struct admin_request *rq)
 void admin_route(struct admin_request *rq)
 {
     const struct admin_callbacks *callbacks = &rq->admin->callbacks;
+    route_read_query(rq);
     if (callbacks->route) {
-        callbacks->route(callbacks->ctx, rq, rq->method, rq->path);
+        callbacks->route(callbacks->ctx, rq, rq->head.method, rq->path);
     } else if (strcmp(rq->path, "/metrics") == 0) {
         answer_metrics(rq);
-    } else if (rq->admin->config.page && !rq->port->metrics_only &&
+    } else if (rq->admin->config.page && !rq->head.is_metrics_only &&
                strcmp(rq->path, ADMIN_MEMBER_PATH) == 0) {
         route_member_status(rq);
     } else if (!route_get_only(rq) && !admin_checks_route(rq)) {
         rq->no_sniff = true;
-        admin_answer(rq, 404, text_plain, slice_str("404 page not found\n"));
+        admin_answer(rq, 404, ADMIN_TEXT, slice_str("404 page not found\n"));
     }
 }

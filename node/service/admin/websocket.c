@@ -1,16 +1,17 @@
 /*
  * A websocket under /v3/ (RFC 6455): each message is one line of the request
- * body, and each line of the response is a message. The HTTP thread does the
- * handshake and hands the socket to the loop, which does the rest:
+ * body, and each line of the response is a message. libmicrohttpd sends the
+ * response to the handshake:
  *
- *   head -> 101 (HTTP thread) -> begun: call open -> call over, or closed by
- *   the client -> closing -> closed
+ *   head -> 101 -> begun: call open -> call over, or closed by the client ->
+ *   closing -> closed
  *
  * libmicrohttpd owns the socket, which is used here through a duplicated
  * descriptor; libmicrohttpd closes its own after MHD_UPGRADE_ACTION_CLOSE.
  */
 #include <fcntl.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "base/endian.h"
@@ -18,180 +19,40 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "frame.h"
-#include "internal.h"
-#include "net/net.h"
+#include "port.h"
 
 enum { MESSAGE_BYTES_MAX = 16 << 20 };
 
 struct admin_websocket {
-    struct letter letter;
-    struct admin *admin;
+    struct admin_port *port;
+    struct admin_websocket **owner; /* see admin_websocket_accept() */
     struct MHD_UpgradeResponseHandle *handle;
-    struct admin_headers headers;
-    char *path;
-    int fd;           /* -1 after `conn` has taken it */
-    struct buf early; /* data received together with the head */
-
-    /* Loop thread only: */
+    struct gateway_call *call; /* NULL: finished */
     struct list link;
     struct conn *conn;
     struct frame_decoder decoder;
-    struct gateway_call *call; /* NULL: finished */
-    struct buf line;           /* incomplete line of the response */
-    struct buf out;            /* unsent frames */
+    struct buf line; /* incomplete line of the response */
+    struct buf out;  /* unsent frames */
     bool is_body_over;
     bool is_paused;
     bool is_closing;
 };
-
-/* ---- HTTP thread ---- */
-
-static const char *admin_websocket_header(const struct admin_request *rq,
-                                          const char *name)
-{
-    const char *value =
-        MHD_lookup_connection_value(rq->conn, MHD_HEADER_KIND, name);
-    return value ? value : "";
-}
-
-/* Whether a header's list contains the token; case-insensitive. */
-static bool websocket_header_has_token(const char *list, const char *token)
-{
-    static const char separators[] = ", \t";
-    size_t size = strlen(token);
-    while (*list) {
-        list += strspn(list, separators);
-        size_t n = strcspn(list, separators);
-        if (n == size && strncasecmp(list, token, size) == 0) {
-            return true;
-        }
-        list += n;
-    }
-    return false;
-}
-
-bool admin_websocket_is_wanted(const struct admin_request *rq)
-{
-    return websocket_header_has_token(admin_websocket_header(rq, "Connection"),
-                                      "upgrade") &&
-           websocket_header_has_token(admin_websocket_header(rq, "Upgrade"),
-                                      "websocket");
-}
 
 void admin_websocket_free(struct admin_websocket *ws)
 {
     if (ws == NULL) {
         return;
     }
-    if (ws->fd >= 0) {
-        close(ws->fd);
+    if (ws->call) {
+        gateway_cancel(ws->call);
     }
-    free(ws->headers.list);
     frame_decoder_release(&ws->decoder);
-    free(ws->path);
-    buf_release(&ws->early);
     buf_release(&ws->line);
     buf_release(&ws->out);
     free(ws);
 }
 
-static void on_upgrade(void *cls, struct MHD_Connection *conn, void *state,
-                       const char *early, size_t early_size, MHD_socket fd,
-                       struct MHD_UpgradeResponseHandle *handle)
-{
-    struct admin_request *rq = state;
-    struct admin_websocket *ws = cls;
-    struct admin *a = ws->admin;
-    rq->websocket = NULL;
-    ws->handle = handle;
-    ws->fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-    buf_append(&ws->early, early, early_size);
-    pthread_mutex_lock(&a->mutex);
-    bool ok = ws->fd >= 0 && !a->stopping;
-    if (ok) {
-        mailbox_post(&a->upgraded, &ws->letter);
-    }
-    pthread_mutex_unlock(&a->mutex);
-    if (!ok) {
-        admin_websocket_free(ws);
-        MHD_upgrade_action(handle, MHD_UPGRADE_ACTION_CLOSE);
-    }
-}
-
-static enum MHD_Result refuse_upgrade(struct admin_request *rq, int status,
-                                      const char *text)
-{
-    static const char *const headers[] = {"Content-Type",
-                                          "text/plain; charset=utf-8",
-                                          "Sec-Websocket-Version",
-                                          "13",
-                                          "X-Content-Type-Options",
-                                          "nosniff",
-                                          NULL};
-    return admin_reply_copy(rq, status, headers, slice_str(text));
-}
-
-static const char bearer[] = "Bearer, ";
-
-/* Browsers can set no other header for a websocket, so the token is passed as
- * the second of two protocols. True: the client has offered the first. */
-static bool websocket_read_headers(struct admin_request *rq,
-                                   struct admin_websocket *ws)
-{
-    const char *protocol = admin_websocket_header(rq, "Sec-WebSocket-Protocol");
-    char *value = strncmp(protocol, bearer, sizeof bearer - 1) == 0
-                      ? mem_printf("Bearer %s", protocol + sizeof bearer - 1)
-                      : NULL;
-    admin_headers_read(&ws->headers, rq->conn, value);
-    free(value);
-    return strncmp(protocol, "Bearer", sizeof "Bearer" - 1) == 0;
-}
-
-static struct admin_websocket *websocket_new(struct admin_request *rq)
-{
-    struct admin_websocket *ws = mem_zalloc(sizeof *ws);
-    ws->admin = rq->admin;
-    ws->path = mem_strdup(rq->path);
-    ws->fd = -1;
-    frame_decoder_init(&ws->decoder, MESSAGE_BYTES_MAX);
-    buf_init(&ws->early, SIZE_MAX);
-    buf_init(&ws->line, INT32_MAX);
-    buf_init(&ws->out, SIZE_MAX);
-    list_init(&ws->link);
-    return ws;
-}
-
-enum MHD_Result admin_websocket_answer(struct admin_request *rq)
-{
-    char accept[FRAME_ACCEPT_SIZE];
-    if (strcmp(rq->method, "GET") != 0) {
-        return refuse_upgrade(rq, 405, "Method Not Allowed\n");
-    }
-    if (!websocket_header_has_token(
-            admin_websocket_header(rq, "Sec-WebSocket-Version"), "13") ||
-        frame_accept(admin_websocket_header(rq, "Sec-WebSocket-Key"), accept) !=
-            0) {
-        return refuse_upgrade(rq, 400, "Bad Request\n");
-    }
-    struct admin_websocket *ws = websocket_new(rq);
-    bool has_token = websocket_read_headers(rq, ws);
-    struct MHD_Response *r = MHD_create_response_for_upgrade(on_upgrade, ws);
-    if (r == NULL) {
-        admin_websocket_free(ws);
-        return MHD_NO;
-    }
-    rq->websocket = ws;
-    MHD_add_response_header(r, "Upgrade", "websocket");
-    MHD_add_response_header(r, "Sec-WebSocket-Accept", accept);
-    if (has_token) {
-        MHD_add_response_header(r, "Sec-WebSocket-Protocol", "Bearer");
-    }
-    enum MHD_Result ok = MHD_queue_response(rq->conn, 101, r);
-    MHD_destroy_response(r);
-    return ok;
-}
-
-/* ---- loop thread: frames ---- */
+/* ---- frames ---- */
 
 static void websocket_close(struct admin_websocket *ws)
 {
@@ -218,7 +79,7 @@ static void send_close(struct admin_websocket *ws, uint16_t reason)
     websocket_close(ws);
 }
 
-/* ---- loop thread: the response of the gateway ---- */
+/* ---- the response of the gateway ---- */
 
 static void admin_websocket_on_head(void *ctx, int status,
                                     const char *const *headers, bool is_stream)
@@ -257,7 +118,7 @@ static void admin_websocket_on_end(void *ctx, bool is_complete)
     send_close(ws, FRAME_CLOSE_NORMAL);
 }
 
-/* ---- loop thread: the request ---- */
+/* ---- the request ---- */
 
 static void websocket_end_body(struct admin_websocket *ws)
 {
@@ -337,13 +198,10 @@ static bool admin_websocket_on_flush(void *ctx, struct buf *out)
 
 static void end_websocket(struct admin_websocket *ws)
 {
-    struct MHD_UpgradeResponseHandle *handle = ws->handle;
+    MHD_upgrade_action(ws->handle, MHD_UPGRADE_ACTION_CLOSE);
+    admin_port_wake(ws->port);
     list_remove(&ws->link);
-    if (ws->call) {
-        gateway_cancel(ws->call);
-    }
     admin_websocket_free(ws);
-    MHD_upgrade_action(handle, MHD_UPGRADE_ACTION_CLOSE);
 }
 
 static void on_websocket_closed(void *ctx, int err)
@@ -351,44 +209,145 @@ static void on_websocket_closed(void *ctx, int err)
     end_websocket(ctx);
 }
 
-static void begin_websocket(struct admin *a, struct admin_websocket *ws)
+/* ---- the handshake ---- */
+
+static void on_upgrade(void *cls, struct MHD_Connection *conn, void *state,
+                       const char *early, size_t early_size, MHD_socket fd,
+                       struct MHD_UpgradeResponseHandle *handle)
 {
-    static const struct conn_handler conn_handler = {
+    static const struct conn_handler handler = {
         .on_data = admin_websocket_on_data,
         .on_flush = admin_websocket_on_flush,
         .on_closed = on_websocket_closed};
-    static const struct gateway_handler handler = {admin_websocket_on_head,
-                                                   admin_websocket_on_body,
-                                                   admin_websocket_on_end};
+    struct admin_websocket *ws = cls;
+    struct admin *a = ws->port->admin;
+    int copy = a->is_stopping ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    *ws->owner = NULL;
+    ws->handle = handle;
     list_append(&a->websockets, &ws->link);
-    if (a->stopping) {
-        end_websocket(ws);
-        return;
-    }
-    ws->conn = conn_adopt(a->config.loop, ws->fd);
+    ws->conn = copy < 0 ? NULL : conn_adopt(a->config.loop, copy);
     if (ws->conn == NULL) {
+        if (copy >= 0) {
+            close(copy);
+        }
         end_websocket(ws);
         return;
     }
-    ws->fd = -1;
-    conn_set_handler(ws->conn, &conn_handler, ws);
-    ws->call =
-        gateway_start(a->config.gateway, "POST", ws->path, ws->headers.remote,
-                      ws->headers.list, &handler, ws);
+    conn_set_handler(ws->conn, &handler, ws);
     if (!gateway_wants_body(ws->call)) {
         websocket_end_body(ws);
     }
-    admin_websocket_on_data(ws, buf_slice(&ws->early));
+    admin_websocket_on_data(ws, slice_of(early, early_size));
 }
 
-void admin_websocket_poll(struct admin *a)
+static const char *admin_websocket_header(const struct admin_request *rq,
+                                          const char *name)
 {
-    struct letter *l = mailbox_take(&a->upgraded);
-    while (l) {
-        struct letter *next = l->next;
-        begin_websocket(a, container_of(l, struct admin_websocket, letter));
-        l = next;
+    const char *value = admin_header(rq, name);
+    return value ? value : "";
+}
+
+/* Whether a header's list contains the token; case-insensitive. */
+static bool websocket_header_has_token(const char *list, const char *token)
+{
+    static const char separators[] = ", \t";
+    size_t size = strlen(token);
+    while (*list) {
+        list += strspn(list, separators);
+        size_t n = strcspn(list, separators);
+        if (n == size && strncasecmp(list, token, size) == 0) {
+            return true;
+        }
+        list += n;
     }
+    return false;
+}
+
+bool admin_websocket_is_wanted(const struct admin_request *rq)
+{
+    return websocket_header_has_token(admin_websocket_header(rq, "Connection"),
+                                      "upgrade") &&
+           websocket_header_has_token(admin_websocket_header(rq, "Upgrade"),
+                                      "websocket");
+}
+
+static void refuse_upgrade(struct admin_request *rq, int status,
+                           const char *text)
+{
+    static const char *const headers[] = {"Content-Type",
+                                          ADMIN_TEXT,
+                                          "Sec-Websocket-Version",
+                                          "13",
+                                          "X-Content-Type-Options",
+                                          "nosniff",
+                                          NULL};
+    admin_reply(rq, status, headers, slice_str(text));
+}
+
+/* Browsers can set no other header for a websocket, so the token is passed as
+ * the second of two protocols. */
+static void websocket_start_call(struct admin_websocket *ws,
+                                 const struct admin_request *rq,
+                                 const char *protocol)
+{
+    static const struct gateway_handler handler = {admin_websocket_on_head,
+                                                   admin_websocket_on_body,
+                                                   admin_websocket_on_end};
+    static const char bearer[] = "Bearer, ";
+    bool has_token = strncmp(protocol, bearer, sizeof bearer - 1) == 0;
+    size_t count = 1;
+    while (rq->head.headers[count - 1]) {
+        count++;
+    }
+    const char **headers = mem_alloc((count + 2) * sizeof *headers);
+    char *token =
+        mem_printf("Bearer %s", has_token ? protocol + sizeof bearer - 1 : "");
+    headers[0] = "Authorization";
+    headers[1] = token;
+    memcpy(headers + 2, rq->head.headers, count * sizeof *headers);
+    ws->call = gateway_start(rq->admin->config.gateway, "POST", rq->path,
+                             rq->head.remote, headers + (has_token ? 0 : 2),
+                             &handler, ws);
+    free(token);
+    free(headers);
+}
+
+struct MHD_Response *admin_websocket_accept(struct admin_request *rq,
+                                            struct admin_port *port,
+                                            struct admin_websocket **owner)
+{
+    const char *protocol = admin_websocket_header(rq, "Sec-WebSocket-Protocol");
+    char accept[FRAME_ACCEPT_SIZE];
+    if (strcmp(rq->head.method, "GET") != 0) {
+        refuse_upgrade(rq, 405, "Method Not Allowed\n");
+        return NULL;
+    }
+    if (!websocket_header_has_token(
+            admin_websocket_header(rq, "Sec-WebSocket-Version"), "13") ||
+        frame_accept(admin_websocket_header(rq, "Sec-WebSocket-Key"), accept) !=
+            0) {
+        refuse_upgrade(rq, 400, "Bad Request\n");
+        return NULL;
+    }
+    struct admin_websocket *ws = mem_zalloc(sizeof *ws);
+    ws->port = port;
+    ws->owner = owner;
+    *owner = ws;
+    frame_decoder_init(&ws->decoder, MESSAGE_BYTES_MAX);
+    buf_init(&ws->line, INT32_MAX);
+    buf_init(&ws->out, SIZE_MAX);
+    struct MHD_Response *r = MHD_create_response_for_upgrade(on_upgrade, ws);
+    if (r == NULL) {
+        refuse_upgrade(rq, 503, "Service Unavailable\n");
+        return NULL;
+    }
+    websocket_start_call(ws, rq, protocol);
+    MHD_add_response_header(r, "Upgrade", "websocket");
+    MHD_add_response_header(r, "Sec-WebSocket-Accept", accept);
+    if (strncmp(protocol, "Bearer", sizeof "Bearer" - 1) == 0) {
+        MHD_add_response_header(r, "Sec-WebSocket-Protocol", "Bearer");
+    }
+    return r;
 }
 
 void admin_websocket_stop_all(struct admin *a)

@@ -18,6 +18,8 @@
 #define GATEWAY_KEY_PREFIX "/kv/"
 bool gateway_is_key_path(const char *path);
 
+/* For strftime(): a date in a header (RFC 9110, section 5.6.7). */
+#define GATEWAY_DATE_FORMAT "%a, %d %b %Y %H:%M:%S GMT"
 enum { GATEWAY_ANSWER_HEADERS_MAX = 12 };
 
 struct gateway;
@@ -48,7 +50,8 @@ struct gateway_config {
  * once; never from inside gateway_start(). */
 struct gateway_handler {
     /* `headers`: name, value ..., NULL, borrowed. `is_stream`: the length is
-     * unknown; send each part of the body immediately. */
+     * unknown; send each part of the body immediately. Otherwise `body` is
+     * called exactly once. */
     void (*head)(void *ctx, int status, const char *const *headers,
                  bool is_stream);
     void (*body)(void *ctx, struct slice data); /* borrowed */
@@ -61,7 +64,7 @@ struct gateway *gateway_new(const struct gateway_config *config);
 /* Only when no call is open. */
 void gateway_free(struct gateway *g);
 
-/* Any thread, with arguments as for gateway_start(): whether a body of this
+/* With arguments as for gateway_start(): whether a body of this
  * size would be refused, and whether the response may take any time, as that of
  * a watch or a lock. */
 bool gateway_is_too_large(const struct gateway *g, const char *path,

@@ -30,8 +30,8 @@ static void key_add_time(struct gateway_call *c, int64_t time_s)
     time_t now = time(NULL), at = time_s < now ? time_s : now - 1;
     char text[40];
     struct tm t;
-    if (at && strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT",
-                       gmtime_r(&at, &t))) {
+    if (at &&
+        strftime(text, sizeof text, GATEWAY_DATE_FORMAT, gmtime_r(&at, &t))) {
         key_add_header(c, "Last-Modified",
                        arena_strdup(&c->metadata.arena, text));
     }

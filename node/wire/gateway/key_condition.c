@@ -107,7 +107,7 @@ static bool key_tags_match(const struct key_tags *tags, int64_t revision)
 /* The three formats of section 5.6.7. False: `text` is NULL or no date. */
 static bool key_parse_date(const char *text, int64_t *ret_s)
 {
-    static const char *const formats[] = {"%a, %d %b %Y %H:%M:%S GMT",
+    static const char *const formats[] = {GATEWAY_DATE_FORMAT,
                                           "%A, %d-%b-%y %H:%M:%S GMT",
                                           "%a %b %d %H:%M:%S %Y"};
     for (size_t i = 0; text && i < sizeof formats / sizeof *formats; i++) {

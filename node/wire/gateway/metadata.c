@@ -6,7 +6,8 @@
 #include "base/mem.h"
 #include "internal.h"
 
-/* Standard headers that describe the request and not the connection. */
+/* Standard headers that describe the request and not the connection. Cookies
+ * mean nothing to the API, and can be large. */
 static const char *const standard[] = {
     "accept",
     "accept-charset",
@@ -15,7 +16,6 @@ static const char *const standard[] = {
     "authorization",
     "cache-control",
     "content-type",
-    "cookie",
     "date",
     "expect",
     "from",

@@ -65,8 +65,8 @@ struct grpc_method {
 };
 
 /* Plain HTTP/2 requests, which are not gRPC calls. Over TLS browsers and curl
- * choose HTTP/2, so their requests arrive here, too; module pages forwards them
- * to `admin`. */
+ * choose HTTP/2, so their requests arrive here, too. Their handler is that of
+ * module admin. */
 struct grpc_header {
     struct grpc_header *next;
     struct slice name;
@@ -79,7 +79,6 @@ struct grpc_page_request {
     const struct grpc_header *headers; /* in the order of arrival */
     /* The client's address, as in conn_remote(). */
     const char *remote;
-    bool has_body;
 };
 struct grpc_pages {
     /* A request's headers have arrived; they are borrowed until this returns.

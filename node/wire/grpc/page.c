@@ -35,13 +35,14 @@ bool grpc_page_begin(struct grpc_call *c)
         return true;
     }
     c->metadata = grpc_page_reverse_headers(c->metadata);
+    const struct grpc_header type = {c->metadata, slice_str("content-type"),
+                                     h->content_type};
     struct grpc_page_request rq = {
         .method = h->has_post ? slice_str("POST") : h->http_method,
         .path = h->path,
         .authority = h->authority,
-        .headers = c->metadata,
+        .headers = h->content_type.size ? &type : c->metadata,
         .remote = conn_remote(c->conn->conn),
-        .has_body = !c->stream.is_remote_done,
     };
     c->is_finished = true; /* no gRPC status will follow */
     c->page = pages->begin(pages->ctx, c->server->loop, &c->stream, &rq);

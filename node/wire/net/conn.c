@@ -535,11 +535,6 @@ const char *conn_remote(const struct conn *c)
     return c->remote;
 }
 
-void conn_set_remote(struct conn *c, const char *remote)
-{
-    snprintf(c->remote, sizeof c->remote, "%s", remote);
-}
-
 const char *conn_local(const struct conn *c)
 {
     if (!c->local) {

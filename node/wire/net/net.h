@@ -163,8 +163,6 @@ const char *conn_remote(const struct conn *c);
  * without one. */
 void net_address_text(const struct sockaddr_storage *ss, socklen_t size,
                       char *ret_text, size_t room);
-/* Sets the result of conn_remote(), for a connection on behalf of a client. */
-void conn_set_remote(struct conn *c, const char *remote);
 const char *conn_local(const struct conn *c);
 struct loop *conn_loop(const struct conn *c);
 /* Makes a connection from a connected socket, whose descriptor it owns from
@@ -196,10 +194,6 @@ int conn_peek(struct conn *c, void *data, size_t size);
 void conn_sniff(struct conn *c,
                 void (*done)(void *ctx, struct conn *c, bool is_http2),
                 void *ctx);
-
-/* Makes two connections that are the ends of a socket pair. ERR_IO: out of file
- * descriptors for clients. */
-int conn_pair(struct loop *l, struct conn **ret_a, struct conn **ret_b);
 
 /* ---- TLS ---- */
 struct tls_config {

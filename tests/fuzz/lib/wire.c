@@ -97,10 +97,6 @@ const char *conn_remote(const struct conn *c)
     return "192.0.2.1:1000";
 }
 
-void conn_set_remote(struct conn *c, const char *remote)
-{
-}
-
 struct loop *conn_loop(const struct conn *c)
 {
     return NULL;
@@ -114,11 +110,6 @@ bool conn_is_tls(const struct conn *c)
 bool conn_common_name(const struct conn *c, struct buf *ret_name)
 {
     return false;
-}
-
-int conn_pair(struct loop *l, struct conn **ret_a, struct conn **ret_b)
-{
-    return ERR_IO;
 }
 
 struct dial *net_dial_tls(struct loop *l, const struct net_address *a,

@@ -1,11 +1,10 @@
-/* The limit of connections to the HTTP thread, tested with real sockets. */
+/* The limit of connections over HTTP/1.1, tested with real sockets. */
 #include "../test.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -30,17 +29,10 @@ int close(int fd)
 struct fixture {
     struct loop *loop;
     struct admin *admin;
-    int woken;
     struct admin_request *held[PLACES];
     int held_count;
+    uint64_t started_ms;
 };
-
-static void wake(void *ctx)
-{
-    struct fixture *f = ctx;
-    uint64_t one = 1;
-    assert_int_equal(write(f->woken, &one, sizeof one), sizeof one);
-}
 
 static void route(void *ctx, struct admin_request *rq, const char *method,
                   const char *path)
@@ -55,14 +47,16 @@ static void route(void *ctx, struct admin_request *rq, const char *method,
 
 static void start(struct fixture *f)
 {
-    *f = (struct fixture){.woken = eventfd(0, EFD_NONBLOCK)};
+    *f = (struct fixture){0};
     static char never_called;
     assert_int_equal(loop_new(&f->loop), 0);
-    struct admin_config config = {
-        .callbacks = {.wake = wake, .route = route, .ctx = f},
-        .gateway = (struct gateway *)(void *)&never_called,
-        .host_whitelist = "*",
-        .connections_max = PLACES};
+    f->started_ms = loop_clock_ms(f->loop);
+    struct admin_config config = {.callbacks = {.route = route, .ctx = f},
+                                  .loop = f->loop,
+                                  .gateway =
+                                      (struct gateway *)(void *)&never_called,
+                                  .host_whitelist = "*",
+                                  .connections_max = PLACES};
     assert_int_equal(admin_new(&config, &f->admin), 0);
 }
 
@@ -70,15 +64,12 @@ static void stop(struct fixture *f)
 {
     admin_free(f->admin);
     loop_free(f->loop);
-    close(f->woken);
 }
 
-static void poll_admin(struct fixture *f)
+static void turn(struct fixture *f)
 {
-    uint64_t count;
-    if (read(f->woken, &count, sizeof count) > 0) {
-        admin_poll(f->admin);
-    }
+    uv_run(loop_uv(f->loop), UV_RUN_NOWAIT);
+    assert_true(loop_clock_ms(f->loop) - f->started_ms < HANG_MS);
 }
 
 static int connect_to(struct fixture *f)
@@ -105,10 +96,8 @@ static void hear(struct fixture *f, int fd, const char *end, char *text,
     size_t size = 0;
     text[0] = '\0';
     while (end == NULL || strstr(text, end) == NULL) {
-        struct pollfd fds[2] = {{fd, POLLIN, 0}, {f->woken, POLLIN, 0}};
-        assert_true(poll(fds, 2, HANG_MS) > 0);
-        poll_admin(f);
-        if (fds[0].revents == 0) {
+        turn(f);
+        if (poll(&(struct pollfd){fd, POLLIN, 0}, 1, 1) <= 0) {
             continue;
         }
         ssize_t n = read(fd, text + size, room - size - 1);
@@ -127,9 +116,7 @@ static void take_all_places(struct fixture *f, int fds[PLACES])
         fds[i] = connect_to(f);
         ask(fds[i], "GET", "/held");
         while (f->held_count <= i) {
-            struct pollfd woken = {f->woken, POLLIN, 0};
-            assert_int_equal(poll(&woken, 1, HANG_MS), 1);
-            poll_admin(f);
+            turn(f);
         }
     }
 }

@@ -351,9 +351,12 @@ static void hangs_up_on_late_ones(void **state)
     static const struct conn_handler handler = {.on_data = ignore_data,
                                                 .on_closed = told_closed};
     struct fixture *f = *state;
-    struct conn *a, *b;
+    int fds[2];
     bool looker_told = false, client_told = false;
-    assert_int_equal(conn_pair(f->loop, &a, &b), 0);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds),
+                     0);
+    struct conn *a = conn_adopt(f->loop, fds[0]),
+                *b = conn_adopt(f->loop, fds[1]);
     conn_set_handler(a, &handler, &looker_told);
     conn_set_handler(b, &handler, &client_told);
     grpc_server_stop(f->server, GRPC_UNAVAILABLE, "stopped", on_drained, f);

@@ -99,8 +99,6 @@ static void the_reserve_is_not_for_clients(void **state)
     run_a_while(20);
     assert_int_equal(accepted, 1);
     assert_true(recv(late, &byte, 1, 0) <= 0); /* closed, not kept waiting */
-    struct conn *a, *b;
-    assert_int_equal(conn_pair(loop, &a, &b), ERR_IO);
     /* Connections from members may use more descriptors. */
     listener_reserve(listener, NET_FILES_RESERVED_PEERS);
     int peer = client();

@@ -1,0 +1,71 @@
+/* Private to admin: HTTP/1.1, which libmicrohttpd reads and writes. */
+#ifndef ADMIN_PORT_H
+#define ADMIN_PORT_H
+
+#include <microhttpd.h>
+
+#include "internal.h"
+
+/* One libmicrohttpd daemon and its connections. */
+struct admin_port {
+    struct admin *admin;
+    struct MHD_Daemon *daemon;
+    uv_poll_t poll; /* of the daemon's epoll descriptor */
+    struct timer *timer;
+    bool is_metrics_only;
+    /* Connections within the limit, and their files. */
+    uint32_t connections;
+    uint64_t files;
+    uint64_t files_max; /* three quarters of the limit of open files */
+    uint32_t spares;
+    bool is_full;
+    struct admin_link *arriving; /* during MHD_add_connection() */
+};
+
+/* What is known about a connection. */
+struct admin_link {
+    int fd;
+    bool is_tls;
+    bool is_spare;
+    char remote[];
+};
+
+/* port.c: limits of connections. */
+/* ERR_IO. */
+int admin_port_open(struct admin *a, bool is_metrics_only,
+                    struct admin_port **ret_port);
+/* No connection may be suspended. NULL is fine. */
+void admin_port_close(struct admin_port *port);
+/* Takes ownership of the connection. */
+void admin_port_take(struct admin_port *port, struct conn *c);
+/* Lets libmicrohttpd run soon, after a connection was resumed or closed. */
+void admin_port_wake(struct admin_port *port);
+
+/* exchange.c */
+/* The callbacks of libmicrohttpd; `cls` is the port. */
+void *admin_on_target(void *cls, const char *target,
+                      struct MHD_Connection *conn);
+enum MHD_Result admin_on_request(void *cls, struct MHD_Connection *conn,
+                                 const char *path, const char *method,
+                                 const char *version, const char *body,
+                                 size_t *body_size, void **state);
+void admin_on_completed(void *cls, struct MHD_Connection *conn, void **state,
+                        enum MHD_RequestTerminationCode why);
+bool admin_exchange_is_busy(const struct admin *a);
+void admin_exchange_find_hangups(struct admin *a);
+/* Closes connections whose clients do not read, if there is no room for the
+ * responses of others. */
+void admin_exchange_check_unread(struct admin *a);
+
+/* websocket.c */
+struct admin_websocket;
+/* Makes the response that upgrades a connection, and the websocket, which
+ * belongs to the caller until the upgrade sets *owner to NULL. Returns NULL if
+ * the request was refused, and thereby freed. */
+struct MHD_Response *admin_websocket_accept(struct admin_request *rq,
+                                            struct admin_port *port,
+                                            struct admin_websocket **owner);
+void admin_websocket_free(struct admin_websocket *ws); /* NULL is fine */
+void admin_websocket_stop_all(struct admin *a);
+
+#endif
