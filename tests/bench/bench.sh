@@ -3,7 +3,7 @@
 # (floor.c) in one run: requests/s, server CPU per request, p50/p99, memory,
 # fdatasyncs.
 #   tests/bench/bench.sh [one] [three] [keys] [api] [threads] [beside] [tls]
-#       [users] [failover] [pair] [catchup] [compaction] [kubernetes]
+#       [users] [http] [failover] [pair] [catchup] [compaction] [kubernetes]
 #       [wear] [slow_disk] [frozen_leader] [far]  (default: all but the last three)
 # The server runs on core 0, the load on core 1. ETCD names the etcd for the
 # comparison ("": none); by default it is found or built by tests/lib/peers.sh.
@@ -31,6 +31,8 @@ N=${N:-100000}
 . "$here/tls.sh"
 # shellcheck source=tests/bench/users.sh
 . "$here/users.sh"
+# shellcheck source=tests/bench/http.sh
+. "$here/http.sh"
 # shellcheck source=tests/bench/kubernetes.sh
 . "$here/kubernetes.sh"
 # shellcheck source=tests/bench/slow.sh
@@ -41,7 +43,7 @@ N=${N:-100000}
 echo "cofre bench on $(date -u +%F), $(nproc) cores, $(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1), $N requests a row"
 etcd=$(find_etcd || true)
 [ -n "$etcd" ] || echo "no etcd to compare with: set ETCD=, or install go"
-[ $# -gt 0 ] || set -- one three keys api threads beside tls users failover pair catchup compaction kubernetes wear
+[ $# -gt 0 ] || set -- one three keys api threads beside tls users http failover pair catchup compaction kubernetes wear
 for what; do
     case $what in
     one)
@@ -86,6 +88,11 @@ for what; do
         users cofre "$BUILD/cofre"
         [ -z "$etcd" ] || users etcd "$etcd"
         ;;
+    http)
+        printf '\n%-26s %11s %9s\n' 'HTTP/1.1' connections 'us CPU'
+        http cofre "$BUILD/cofre"
+        [ -z "$etcd" ] || http etcd "$etcd"
+        ;;
     kubernetes)
         kubernetes cofre "$BUILD/cofre"
         [ -z "$etcd" ] || kubernetes etcd "$etcd"
@@ -102,7 +109,7 @@ for what; do
         [ -z "$etcd" ] || "$what" etcd "$etcd"
         ;;
     *)
-        echo "usage: bench.sh [one] [three] [keys] [api] [threads] [beside] [tls] [users] [failover] [pair] [catchup] [compaction] [kubernetes] [slow_disk] [frozen_leader] [far] [wear]" >&2
+        echo "usage: bench.sh [one] [three] [keys] [api] [threads] [beside] [tls] [users] [http] [failover] [pair] [catchup] [compaction] [kubernetes] [slow_disk] [frozen_leader] [far] [wear]" >&2
         exit 2
         ;;
     esac
