@@ -491,7 +491,7 @@ MINUTES ?= 3
 $(BUILD)/weather/cofre: private WRAPPED := clock_gettime
 $(BUILD)/weather/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/weather/clock.o $(call archives,rel,server) $(LLHTTP)
 	$(call link,rel,$(NODE_LIBS))
-$(BUILD)/weather/clients: $(patsubst %,$(BUILD)/rel/tests/weather/%.o,clients sessions check spoil) $(call archives,rel,client)
+$(BUILD)/weather/clients: $(patsubst %,$(BUILD)/rel/tests/weather/%.o,clients sessions urls target check spoil) $(call archives,rel,client httpclient) $(LLHTTP)
 	$(call link,rel,$(CLIENT_LIBS))
 weather: all $(BUILD)/faults/slow_disk $(BUILD)/weather/cofre $(BUILD)/weather/clients
 	@BUILD=$(abspath $(BUILD)) tests/weather/weather.sh $(MINUTES) $(SEED) $(ONLY)

@@ -1,4 +1,5 @@
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -23,6 +24,12 @@ void events_add(struct events *e, struct event event)
 {
     e->items = grown(e->items, e->count, &e->capacity, sizeof *e->items);
     e->items[e->count++] = event;
+}
+
+void deliveries_add(struct deliveries *d, struct delivery delivery)
+{
+    d->items = grown(d->items, d->count, &d->capacity, sizeof *d->items);
+    d->items[d->count++] = delivery;
 }
 
 /* ---- all events, by revision ---- */
@@ -191,6 +198,24 @@ static char *check_lease(const struct truth *t, const struct call *c)
                                          c->value, due_us - end_us);
 }
 
+static uint64_t counter_of(const struct event *e)
+{
+    char digits[24];
+    snprintf(digits, sizeof digits, "%" PRIx64, e ? e->value : 0);
+    return strtoull(digits, NULL, 10);
+}
+
+static char *check_increment(const struct truth *t, const struct call *c)
+{
+    uint64_t before =
+        counter_of(history_find(t->events, c->key, c->revision - 1));
+    uint64_t after = counter_of(history_find(t->events, c->key, c->revision));
+    return after == before + 1
+               ? check_write(t, c)
+               : mem_printf("an increment made %" PRIu64 " of %" PRIu64, after,
+                            before);
+}
+
 static char *check_call(const struct truth *t, const struct call *c)
 {
     switch (c->kind) {
@@ -205,6 +230,8 @@ static char *check_call(const struct truth *t, const struct call *c)
         return check_count(t, c);
     case CALL_RENEW:
         return check_lease(t, c);
+    case CALL_INCREMENT:
+        return check_increment(t, c);
     case CALL_LOCK:
         break;
     }
@@ -243,8 +270,9 @@ static char *check_real_time(const struct calls *calls)
             seen = ends[ended]->revision > seen ? ends[ended]->revision : seen;
             ended++;
         }
-        const bool is_write =
-            (c->kind == CALL_PUT || c->kind == CALL_SWAP) && !c->is_refused;
+        const bool is_write = (c->kind == CALL_PUT || c->kind == CALL_SWAP ||
+                               c->kind == CALL_INCREMENT) &&
+                              !c->is_refused;
         const bool is_ordered = is_write || c->is_refused ||
                                 c->kind == CALL_READ || c->kind == CALL_COUNT;
         if (is_ordered && c->revision < seen + is_write) {
@@ -299,6 +327,61 @@ static char *check_watcher(const struct events *truth, const struct events *w)
                : mem_strdup("a watcher got too much");
 }
 
+/* The number of different keys that were delivered for the same position as
+ * `end`, and before it. */
+static uint64_t count_delivered_keys(const struct history *h,
+                                     const struct delivery *end)
+{
+    bool *is_there = mem_zalloc(h->key_count);
+    uint64_t count = 0;
+    for (const struct delivery *d = h->deliveries.items; d < end; d++) {
+        if (d->kind == DELIVERY_KEY && d->position == end->position) {
+            count += !is_there[d->event.key];
+            is_there[d->event.key] = true;
+        }
+    }
+    free(is_there);
+    return count;
+}
+
+/* The target of the webhook may get a change again, but misses none unless it
+ * gets all keys in its place. */
+static char *check_deliveries(const struct history *h, const struct truth *t)
+{
+    size_t known = 0; /* the events that the target has, or needs no more */
+    for (size_t i = 0; i < h->deliveries.count; i++) {
+        const struct delivery *d = &h->deliveries.items[i];
+        bool is_change = d->kind == DELIVERY_CHANGE;
+        int64_t at = is_change ? d->event.revision : d->position;
+        const struct event *e = history_find(t->events, d->event.key, at);
+        size_t n = count_to(t->events, at);
+        if ((is_change || d->kind == DELIVERY_KEY) &&
+            (!e || e->revision != d->event.revision ||
+             e->value != d->event.value)) {
+            return mem_printf("the webhook posted %" PRIx64
+                              " for revision %" PRId64,
+                              d->event.value, at);
+        }
+        if ((is_change && n > known + 1) ||
+            (d->kind == DELIVERY_GAP && n > known)) {
+            return mem_printf("the webhook skipped revision %" PRId64,
+                              t->events->items[known].revision);
+        }
+        if (d->kind == DELIVERY_KEYS_END &&
+            count_delivered_keys(h, d) != (n ? t->keys[n - 1] : 0)) {
+            return mem_printf("the webhook skipped keys of revision %" PRId64,
+                              at);
+        }
+        if ((is_change || d->kind == DELIVERY_KEYS_END) && n > known) {
+            known = n;
+        }
+    }
+    return h->is_all_delivered && known < t->events->count
+               ? mem_printf("the webhook stopped before revision %" PRId64,
+                            t->events->items[known].revision)
+               : NULL;
+}
+
 char *history_check(const struct history *h)
 {
     struct truth t;
@@ -312,6 +395,9 @@ char *history_check(const struct history *h)
     }
     if (!wrong) {
         wrong = check_real_time(&h->calls);
+    }
+    if (!wrong) {
+        wrong = check_deliveries(h, &t);
     }
     if (!wrong) {
         wrong = check_lock(&h->calls);

@@ -15,6 +15,7 @@ enum {
     KEYS = 150,           /* all keys without a lease, except LAST */
     LEASES = 4000,        /* keys with a lease, numbered from KEYS on */
     LAST = KEYS + LEASES, /* written at the end */
+    COUNTER,
 };
 
 struct client {
@@ -32,10 +33,19 @@ struct client {
 uint64_t now_us(void);
 void nap(uint64_t ms);
 bool is_over(void); /* true when the run's time is over */
+uint64_t new_value(struct client *k);
 bool write_key(struct client *k, uint32_t key, int64_t lease);
 
 /* The threads' functions; `ctx` is the client. */
-void *lessee(void *ctx); /* writes keys with leases */
-void *locker(void *ctx); /* takes the lock and releases it */
+void *lessee(void *ctx);     /* writes keys with leases */
+void *locker(void *ctx);     /* takes the lock and releases it */
+void *url_writer(void *ctx); /* swaps keys and increments COUNTER, by URLs */
+void *url_locker(void *ctx); /* takes the same lock by its URL */
+
+/* Starts the target of a webhook at an address of this host, and adds the
+ * hook. */
+void target_begin(struct client *k, const char *address);
+/* Waits for the key LAST, at most until the given time. */
+struct deliveries target_end(uint64_t until_us);
 
 #endif

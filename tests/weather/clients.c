@@ -1,8 +1,10 @@
 /*
  * The clients of a cluster that has failures:
- *   clients ENDPOINT,... SECONDS SEED
+ *   clients ENDPOINT,... SECONDS SEED ADDRESS [mixed]
  * Four clients write, read, swap and count keys, one renews leases, three
- * compete for a lock, one compacts, and one watches through each endpoint.
+ * compete for a lock, one compacts, and one watches through each endpoint. Two
+ * use keys as URLs, and the target of a webhook listens at ADDRESS. "mixed": an
+ * etcd may lead, which posts nothing.
  * After SECONDS the program waits for the cluster to recover, and checks that
  * all answers are consistent with one history.
  */
@@ -16,7 +18,7 @@
 #include "client.h"
 
 enum {
-    TALKERS = 9,
+    TALKERS = 11,
     WATCHERS_MAX = 9,
     CALL_MS = 2000,
     PAUSE_MS = 30,
@@ -88,7 +90,7 @@ static uint64_t number(struct cofre_bytes text, int base)
 
 /* ---- calls ---- */
 
-static uint64_t new_value(struct client *k)
+uint64_t new_value(struct client *k)
 {
     return ((uint64_t)k->id + 1) << 40 | ++k->writes;
 }
@@ -380,30 +382,34 @@ static void add_calls(struct calls *to, const struct client *k)
 
 int main(int argc, char **argv)
 {
-    if (argc != 4) {
-        fputs("usage: clients ENDPOINT,... SECONDS SEED\n", stderr);
+    if (argc < 5) {
+        fputs("usage: clients ENDPOINT,... SECONDS SEED ADDRESS [mixed]\n",
+              stderr);
         return 2;
     }
     endpoints = argv[1];
     end_us = now_us() + strtoull(argv[2], NULL, 10) * 1000000;
     const uint64_t seed = strtoull(argv[3], NULL, 10);
+    struct client last = {.id = TALKERS, .rng.state = seed};
+    connect_to(&last, endpoints);
+    target_begin(&last, argv[4]);
     begin_watchers();
     static void *(*const roles[TALKERS])(void *ctx) = {
-        client, client, client, client,   locker,
-        locker, locker, lessee, compactor};
+        client, client, client,    client,     locker,    locker,
+        locker, lessee, compactor, url_writer, url_locker};
     struct client *talkers[TALKERS];
     for (unsigned i = 0; i < TALKERS; i++) {
         talkers[i] = begin(i, endpoints, seed, roles[i]);
     }
-    struct history h = {.key_count = LAST + 1};
+    struct history h = {.key_count = COUNTER + 1,
+                        .is_all_delivered = argc == 5};
     uint64_t failures = 0;
     for (unsigned i = 0; i < TALKERS; i++) {
         pthread_join(talkers[i]->thread, NULL);
         add_calls(&h.calls, talkers[i]);
         failures += talkers[i]->failures;
     }
-    struct client last = {.id = TALKERS, .events.first = compacted + 1};
-    connect_to(&last, endpoints);
+    last.events.first = compacted + 1;
     if (!come_to_rest(&last)) {
         puts("the cluster did not come to rest");
         return 1;
@@ -415,11 +421,13 @@ int main(int argc, char **argv)
     }
     watcher(&last);
     add_watcher(&h, last.events);
+    h.deliveries =
+        target_end(h.is_all_delivered ? now_us() + CALM_S * 1000000ULL : 0);
     char *wrong = history_check(&h);
     printf("%zu calls answered, %" PRIu64
-           " not, %zu changes, compacted to %" PRId64 ": %s\n",
-           h.calls.count, failures, h.watchers[0].count, compacted,
-           wrong ? wrong : "one history");
+           " not, %zu changes, %zu posted, compacted to %" PRId64 ": %s\n",
+           h.calls.count, failures, h.watchers[0].count, h.deliveries.count,
+           compacted, wrong ? wrong : "one history");
     if (wrong) {
         return 1;
     }

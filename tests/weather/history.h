@@ -12,13 +12,14 @@
 
 enum call_kind {
     CALL_PUT,
-    CALL_SWAP,  /* a put if the key was last changed at `expected` */
-    CALL_READ,  /* linearizable */
-    CALL_STALE, /* serializable */
-    CALL_PAST,  /* at revision `at` */
-    CALL_COUNT, /* how many keys there are, linearizable */
-    CALL_RENEW, /* a lease; `value` is that of its key */
-    CALL_LOCK,  /* held from start_us to end_us */
+    CALL_SWAP,      /* a put if the key was last changed at `expected` */
+    CALL_READ,      /* linearizable */
+    CALL_STALE,     /* serializable */
+    CALL_PAST,      /* at revision `at` */
+    CALL_COUNT,     /* how many keys there are, linearizable */
+    CALL_RENEW,     /* a lease; `value` is that of its key */
+    CALL_INCREMENT, /* `value` is the sum, its decimal digits read as hex */
+    CALL_LOCK,      /* held from start_us to end_us */
 };
 
 /* An answered call. All times are in microseconds, by one clock. */
@@ -57,6 +58,23 @@ struct calls {
     size_t count, capacity;
 };
 
+/* A part of a POST that the target of the webhook has processed. */
+struct delivery {
+    enum {
+        DELIVERY_CHANGE,
+        DELIVERY_GAP,      /* the changes after `position` are missing */
+        DELIVERY_KEY,      /* a key as it is at `position` */
+        DELIVERY_KEYS_END, /* there is no other key at `position` */
+    } kind;
+    struct event event; /* of a change or a key */
+    int64_t position;
+};
+
+struct deliveries {
+    struct delivery *items;
+    size_t count, capacity;
+};
+
 struct history {
     struct calls calls;
     /* The first has all events, and the others are compared with it. The last
@@ -64,10 +82,13 @@ struct history {
     struct events *watchers;
     size_t watcher_count;
     uint32_t key_count;
+    struct deliveries deliveries;
+    bool is_all_delivered; /* false: they may end early */
 };
 
 void calls_add(struct calls *calls, struct call call);
 void events_add(struct events *events, struct event event);
+void deliveries_add(struct deliveries *all, struct delivery delivery);
 
 /* Finds the last event of the key up to the revision. NULL: there is none. */
 const struct event *history_find(const struct events *events, uint32_t key,

@@ -104,6 +104,20 @@ static void change_order(struct history *h, struct call *c)
     e[1] = first;
 }
 
+static void count_twice(struct history *h, struct call *c)
+{
+    c->value += 0x1000000;
+    change_value(h, c->revision, c->value);
+}
+
+/* The target gets the second change, and not the first. */
+static void skip_delivery(struct history *h, struct call *c)
+{
+    static struct delivery second;
+    second.event = h->watchers->items[1];
+    h->deliveries = (struct deliveries){&second, 1, 1};
+}
+
 static const struct {
     const char *name;
     enum call_kind kind; /* of the call that spoil() gets */
@@ -121,6 +135,8 @@ static const struct {
     {"a watch with a gap", CALL_PUT, miss_event},
     {"a watch with a repeat", CALL_PUT, repeat_event},
     {"a watch in disorder", CALL_PUT, change_order},
+    {"an increment by too much", CALL_INCREMENT, count_twice},
+    {"a webhook that skips a change", CALL_PUT, skip_delivery},
 };
 
 static struct events copy_events(const struct events *e)
@@ -136,6 +152,9 @@ unsigned history_check_blind(const struct history *h)
         struct history copy = *h;
         copy.calls.items =
             mem_dup(h->calls.items, h->calls.count * sizeof *h->calls.items);
+        /* Only the rule under test is to find a changed event. */
+        copy.deliveries.count = 0;
+        copy.is_all_delivered = false;
         copy.watchers = mem_alloc(h->watcher_count * sizeof *h->watchers);
         for (size_t w = 0; w < h->watcher_count; w++) {
             copy.watchers[w] = copy_events(&h->watchers[w]);

@@ -19,6 +19,7 @@ pids=() kinds=() state=new
 witness=    # folder or s3; empty: none
 failures=0  # in the current cluster
 S3_HOST=101 # the last number of the S3 server's address
+TARGET_HOST=102 # and of the webhook's target
 
 say() {
     printf '%7d s  %s\n' "$SECONDS" "$*"
@@ -76,7 +77,8 @@ member_start() { # NUMBER
     esac
     list=$(for j in "${!kinds[@]}"; do printf ',m%d=%s' "$j" "$(peer_url "$j")"; done)
     # Every second node has I/O threads. An etcd warns about variables that it does not know.
-    ETCD_WITNESS=$place COFRE_CLOCK=$work/clock.$i ETCD_IO_THREADS=$((2 - i % 2)) \
+    ETCD_WEBHOOK_TARGETS=any ETCD_WITNESS=$place \
+        COFRE_CLOCK=$work/clock.$i ETCD_IO_THREADS=$((2 - i % 2)) \
         ip netns exec "$TAG-$i" "$BUILD/faults/slow_disk" "$work/delay.$i" \
         "$program" --name "m$i" \
         --data-dir "$work/$i/data" \
@@ -417,11 +419,12 @@ judge() { # TEXT COMMAND...
 }
 
 cluster() { # SECONDS KIND...
-    local length=$1 i=0 kind endpoints='' until
+    local length=$1 i=0 kind endpoints='' until mixed=''
     shift
     kinds=() pids=() state=new failures=0
     local name="$*${witness:+, witness in $witness}"
     rm -f "$work"/log.*
+    [[ $* != *etcd* ]] || mixed=1
     for kind; do i=$((i + 1)) && kinds[i]=$kind; done
     for i in "${!kinds[@]}"; do
         mkdir -p "$work/$i"
@@ -432,7 +435,7 @@ cluster() { # SECONDS KIND...
     done
     for i in "${!kinds[@]}"; do wait_for 60 serves "$i"; done
     in_ns hub "$BUILD/weather/clients" "${endpoints#,}" "$length" "$RANDOM" \
-        >"$work/clients" 2>&1 &
+        "$NET.$TARGET_HOST" ${mixed:+mixed} >"$work/clients" 2>&1 &
     local clients=$!
     until=$((SECONDS + length - 5))
     while [ $SECONDS -lt $until ]; do
@@ -455,6 +458,7 @@ hub_start
 for i in 1 2 3 4 5; do host_start "$i"; done
 names_begin 1 2 3 4 5
 storage_start
+in_ns hub ip addr add "$NET.$TARGET_HOST/24" dev br0
 if [ "${3:-}" = pairs ]; then
     for witness in folder s3; do cluster $(($1 * 30)) cofre cofre; done
 else
