@@ -208,7 +208,8 @@ static void hooks_on_omitted(void *ctx, const char *name, int64_t revision)
 
 static uint64_t hooks_on_history(void *ctx)
 {
-    return 0;
+    const struct node_hooks *all = ctx;
+    return node_history_id(all->node);
 }
 
 /* ---- driving ---- */

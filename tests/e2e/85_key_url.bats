@@ -100,11 +100,11 @@ teardown() {
     url=$(node_url 1)/kv/stream/
     now=$(etag_of -d 1 "${url}b")
     follow first "$url"
-    wait_for 10 logged first "^id: $now\(@\|$\)"
+    wait_for 10 logged first "^id: $now@"
     curl -s -d 1 "${url%/}%2F"
     wait_for 10 logged first '"key":"stream/"'
     node_kill first
-    for position in 1 $((now + 1000)) 9223372036854775807; do
+    for position in 1 "$now@1" $((now + 1000)) 9223372036854775807; do
         run curl -s --max-time 60 -H 'Accept: text/event-stream' -H "Last-Event-ID: $position" "$url"
         is 0 "$status"
         has "$output" "event: compacted"
