@@ -217,11 +217,18 @@ uint64_t __wrap_wal_submit(struct wal *w, bool sync)
     return __real_wal_submit(w, sync);
 }
 
+static void disk_on_store_failure(void *ctx, int err, const char *text)
+{
+    life_fail("a store has failed: %s", text);
+}
+
 REPLACES(kvdb_open);
 int __wrap_kvdb_open(const struct kvdb_config *config, struct kvdb **ret_db)
 {
     struct kvdb_config c = *config;
     c.no_fsync = true;
+    /* kvdb notes the map of such a store, in place of one that may be gone. */
+    c.fatal = c.fatal ? c.fatal : disk_on_store_failure;
     c.no_thread = world.running != NULL;
     int err = __real_kvdb_open(&c, ret_db);
     /* Without a callback it is the new store of a snapshot. */

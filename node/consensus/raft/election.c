@@ -200,13 +200,12 @@ static void request_votes(struct raft *r, bool pre, bool transfer)
     }
 }
 
-/* See raft_config.skipped_terms_max. A member that has granted the pre-vote has
- * vouched for the term. */
+/* See raft_config.skipped_terms_max. Term 1 is that of a new cluster, and the
+ * log of a single voter is the only one. */
 static uint64_t raft_election_draw_skipped_terms(struct raft *r)
 {
-    if (r->conf.witness == 0 || r->has_recent_term ||
-        r->config.skipped_terms_max == 0 ||
-        (r->config.pre_vote && r->witness.vote != RAFT_VOTE_GRANTED)) {
+    if (r->has_recent_term || r->term <= 1 || r->conf.voter_count < 2 ||
+        r->config.skipped_terms_max == 0) {
         return 0;
     }
     r->has_recent_term = true;

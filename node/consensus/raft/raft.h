@@ -225,8 +225,8 @@ struct raft_config {
     /* Beyond this, entries after raft_waited_for() are dropped too, although a
      * follower needs them. At least log_bytes_max. */
     uint64_t log_bytes_waited_max;
-    /* A member that has not heard of a leader since its start, and campaigns
-     * with the witness, skips up to this many terms. If its log was reverted to
+    /* A member that campaigns before it has heard of a leader since its start
+     * skips a random number of terms, up to this one. If its log was reverted to
      * an older copy, it would otherwise repeat a term, and other entries would
      * get the same index and term. */
     uint32_t skipped_terms_max;

@@ -93,7 +93,9 @@ static void replace_member(struct node *n, const struct member *old,
     } else if (known && node_connected_ms(n, old->id)) {
         node_answer(rq, REPLACE_REJECTED,
                     "a node with the id of this member is running\n");
-    } else if (replace_find_joining(ms, old)) {
+    } else if (replace_find_joining(ms, old) && !(known && ms->witness)) {
+        /* With a witness, no learner is promoted while a voter is silent: that
+         * voter is removed first, and added when it asks again. */
         node_answer(rq, known ? REPLACE_REJECTED : REPLACE_UNAVAILABLE,
                     "another member is joining; only one may join at a time\n");
     } else {

@@ -89,7 +89,7 @@ void boot_replica_config(const struct node *n, uint64_t seed,
                 .uncommitted_bytes_max = NODE_UNCOMMITTED_BYTES_MAX,
                 .log_bytes_max = NODE_LOG_BYTES_MAX,
                 .log_bytes_waited_max = NODE_LOG_BYTES_WAITED_MAX,
-                .skipped_terms_max = 1 << 20,
+                .skipped_terms_max = 1 << 16,
                 .seed = seed,
                 .has_debug_notes =
                     log_enabled(LOG_LEVEL_DEBUG, "/consensus/raft/"),
