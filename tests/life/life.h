@@ -173,6 +173,7 @@ struct world {
     /* So many data are gone or apart that only a command can help. */
     bool needs_operator;
     bool has_witness, adapts_timing;
+    bool has_restored_all; /* see operator_restore() */
     uint64_t share_latency_ms, share_down_until_ms;
     bool has_lost_share;     /* the witness's state was deleted or reverted */
     uint64_t copy_unseen_ms; /* see checks_copy(); 0: there is no such copy */

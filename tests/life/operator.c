@@ -114,14 +114,18 @@ void operator_back_up(struct host *h)
 }
 
 /* Either as COFRE_RESTORE does it, on one host, or on each with the whole list.
- * The operator may overlook a host. */
+ * The operator may overlook a host. The second form is used once in a run: a
+ * host that is left from a restore of the same snapshot with the same flags is
+ * taken for a member (docs/clusters.md). */
 bool operator_restore(void)
 {
     struct buf list = BUF_INIT(4096);
-    uint32_t count = life_chance(50) ? 1 : world.host_count;
+    uint32_t count =
+        life_chance(50) || world.has_restored_all ? 1 : world.host_count;
     if (access(operator_backup_path(), F_OK) != 0) {
         return false;
     }
+    world.has_restored_all |= count > 1;
     for (uint32_t i = 0; i < count; i++) {
         buf_printf(&list, "%s%s=%s", i ? "," : "", world.hosts[i].name,
                    world.hosts[i].url);

@@ -58,7 +58,7 @@ int history_decode(const char *text, struct history *ret);
 
 /* What `other` is to `own`. */
 enum history_relation {
-    HISTORY_SAME, /* also if one of the ids is not known */
+    HISTORY_SAME, /* also if an id is not known, and nothing else differs */
     HISTORY_PARENT,
     HISTORY_CHILD,
     HISTORY_UNRELATED,

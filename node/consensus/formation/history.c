@@ -47,9 +47,16 @@ enum history_relation history_compare(const struct history *own,
     if (own->id != 0 && own->id == other->parent) {
         return HISTORY_CHILD;
     }
-    return own->id == 0 || other->id == 0 || own->id == other->id
-               ? HISTORY_SAME
-               : HISTORY_UNRELATED;
+    if (own->id != 0 && other->id != 0) {
+        return own->id == other->id ? HISTORY_SAME : HISTORY_UNRELATED;
+    }
+    /* The members of one restore have not yet agreed on an id, but they have
+       all begun with the same snapshot. */
+    bool are_restored = own->parting_revision && other->parting_revision;
+    return are_restored && (own->parent != other->parent ||
+                            own->parting_revision != other->parting_revision)
+               ? HISTORY_UNRELATED
+               : HISTORY_SAME;
 }
 
 uint64_t history_id_of_founders(const struct formation_volumes *founders)
