@@ -388,6 +388,7 @@ WITH_snapshot := small_snapshot
 FUZZ_json := pbjson
 FUZZ_key := gateway
 FUZZ_host_report := formation
+FUZZ_lifecycle := lifecycle
 FUZZ_members := replica
 FUZZ_name_space := proxy
 FUZZ_peer_frame := peer
@@ -431,14 +432,17 @@ test proof:
 	@BUILD=$(BUILD) tests/all.sh $@
 FAULT_PROGRAMS := $(BUILD)/faults/slow_disk $(BUILD)/faults/far_link
 # All programs that the suites of `make test` and `make proof` run. They are built first, so that parallel suites do not build anything.
-test-programs: all libraries $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san \
+test-programs: all libraries $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san $(BUILD)/life.rel \
   $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights) $(BUILD)/crash/flips
-proof-programs: test-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/sim.bug $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
+proof-programs: test-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/life.san $(BUILD)/faults/witness_contract $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
   $(addprefix $(BUILD)/tls/,probe hold silent) $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
   $(BUILD)/bench/load $(BUILD)/bench/steady $(FAULT_PROGRAMS)
 # Programs that make a disk slow and a network distant.
 $(FAULT_PROGRAMS): $(BUILD)/faults/%: $(BUILD)/rel/tests/faults/%.o $(BUILD)/rel/libbase.a
 	$(call link,rel,-lpthread)
+$(BUILD)/faults/witness_contract: private WRAPPED := link
+$(BUILD)/faults/witness_contract: $(BUILD)/rel/tests/faults/witness_contract.o $(call archives,rel,witness) | $(LLHTTP)
+	$(call link,rel,$(LLHTTP) $(NODE_LIBS))
 lint:
 	@deploy/deps.sh test || true
 	@BUILD=$(BUILD) tests/lint.sh

@@ -48,6 +48,13 @@ suite_lint() { tests/lint.sh; }
 suite_unit() { make -s unit; }
 suite_parsers() { make -s parsers; }
 suite_sim() { make -s sim RUNS="$SIM_RUNS" SEED="$SIM_SEED"; }
+suite_life() {
+    if [[ $kind == test ]]; then
+        "$BUILD/life.rel" --runs 100
+    else
+        make -s life RUNS=300 SEED="$SIM_SEED"
+    fi
+}
 suite_sim-bugs() { make -s sim-bugs; }
 suite_model() { make -s model; }
 suite_fuzz() { make -s fuzz; }
@@ -71,6 +78,7 @@ files_of() { # SUITE
     parsers) echo "$BUILD/san/parse" tests/fuzz ;;
     flips) echo "$BUILD/crash/flips" ;;
     sim) echo "$BUILD/sim.rel" "$BUILD/sim.san" tests/sim.sh ;;
+    life) echo "$BUILD/life.rel" tests/sim.sh ;;
     conformance) echo "$BUILD/cofre" tests/conformance tests/lib ;;
     esac
 }
@@ -195,7 +203,7 @@ sums() {
 }
 
 # Files for which choose_suites knows the suites that test them.
-OWN_TESTS='^(node/|client/|docs/|tests/(unit|fuzz|sim|conformance)/|tests/e2e/.*\.bats$)|\.md$'
+OWN_TESTS='^(node/|client/|docs/|tests/(unit|fuzz|sim|life|conformance)/|tests/e2e/.*\.bats$)|\.md$'
 
 # Sets `suites`, and the variables that restrict them, by the files that have changed. Of
 # the unit tests only those of changed modules run, not those of modules that use them.
@@ -217,7 +225,7 @@ choose_suites() {
     suites=(lint)
     [[ -z $UNIT ]] || suites+=(unit)
     if changed tests/fuzz/; then suites+=(parsers); else export TARGETS=; fi
-    ! changed 'node/|tests/sim/' || suites+=(sim flips)
+    ! changed 'node/|tests/(sim|life)/' || suites+=(sim life flips)
     ! changed 'node/|tests/conformance/' || suites+=(conformance)
     if changed 'node/|client/'; then
         suites+=(e2e)
@@ -238,7 +246,7 @@ set -m
 case $kind in
 test)
     export DIRECT=1 FIRST=1 SIM_RUNS=300 SIM_SEED=1
-    suites=(lint unit parsers sim flips conformance e2e)
+    suites=(lint unit parsers sim life flips conformance e2e)
     sums >"$work/sums"
     [[ -z ${CHANGED:-} || ! -s $BUILD/passed/files ]] || choose_suites
     deploy/deps.sh test >"$work/deps" 2>&1 &
@@ -250,7 +258,7 @@ test)
     # shellcheck disable=SC2046 # words
     {
         lane 5000 $(chosen lint unit parsers sim flips) &
-        lane 8500 $(chosen conformance) &
+        lane 8500 $(chosen conformance life) &
         lane 12000 $(chosen e2e e2e-changed) &
     }
     wait
@@ -266,11 +274,11 @@ proof)
     make -s proof-programs || exit 1
     # Two suites need the programs for arm64, and report it if these are missing.
     make -s CROSS=aarch64-linux-gnu BUILD="$BUILD/arm64" all >/dev/null 2>&1 || true
-    lane 5000 lint crash unit sim sim-bugs model fuzz arm64 &
+    lane 5000 lint crash unit sim life sim-bugs model fuzz arm64 &
     lane 8500 weather conformance diff tls tsan &
     FREE_PORTS="$work/free-5000 $work/free-8500" run_suite e2e &
     wait
-    close lint unit crash sim sim-bugs model fuzz arm64 weather conformance diff \
+    close lint unit crash sim life sim-bugs model fuzz arm64 weather conformance diff \
         tls tsan e2e
     ;;
 *)

@@ -2,37 +2,11 @@
 # Two members and a witness: writes continue when one of them fails.
 load helper
 load s3
+load witness
 
 teardown() {
     show_logs
     cluster_stop
-}
-
-# Starts the members and waits until each of them could use the witness.
-pair_start() {
-    local i
-    cluster_start
-    for i in $(members); do wait_for 60 has_witness "$i"; done
-}
-
-has_witness() { # member
-    curl -s "$(node_url "$1")/metrics" | grep -x 'cofre_witness_available 1'
-}
-
-health_has() { # TEXT
-    has "$(ctl endpoint health --cluster 2>&1)" "$1"
-}
-
-writes() { # member key
-    ctl_on "$1" put "$2" value --command-timeout=2s
-}
-
-waits_for_other() { # member
-    grep -q 'this member cannot lead.*cofre-recover continues here' "$DIR/$1.log"
-}
-
-other() { # member
-    echo $((3 - $1))
 }
 
 both_fail_in_turn() {

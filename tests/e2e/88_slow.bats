@@ -13,15 +13,8 @@ teardown() {
     cluster_stop
 }
 
-# Each member's syncs are delayed by the milliseconds in $DIR/NUMBER.delay.
 start_on_slow_disks() {
-    local program=$BUILD/faults/slow_disk
-    flock "$BUILD/.install" make -s -C "$ROOT" BUILD="$BUILD" "${program#"$ROOT"/}"
-    "$program" "$DIR/none" true || skip "the kernel has no seccomp notifications"
-    # shellcheck disable=SC2016 # the wrapper expands them
-    printf '#!/bin/sh\nexec "%s" "$DIR/${2#m}.delay" "%s" "$@"\n' "$program" "$COFRE" >"$DIR/cofre"
-    chmod +x "$DIR/cofre"
-    COFRE=$DIR/cofre
+    use_slow_disks
     cluster_start
 }
 

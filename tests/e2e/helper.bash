@@ -74,6 +74,17 @@ background() { # NAME COMMAND...
     echo $! >"$DIR/$name.pid"
 }
 
+# The syncs of members that start later are delayed by the milliseconds in $DIR/NUMBER.delay.
+use_slow_disks() {
+    local program=$BUILD/faults/slow_disk
+    flock "$BUILD/.install" make -s -C "$ROOT" BUILD="$BUILD" "${program#"$ROOT"/}"
+    "$program" "$DIR/none" true || skip "the kernel has no seccomp notifications"
+    # shellcheck disable=SC2016 # the wrapper expands them
+    printf '#!/bin/sh\nexec "%s" "$DIR/${2#m}.delay" "%s" "$@"\n' "$program" "$COFRE" >"$DIR/cofre"
+    chmod +x "$DIR/cofre"
+    COFRE=$DIR/cofre
+}
+
 members() {
     seq 1 "$(<"$DIR/count")"
 }
@@ -244,6 +255,14 @@ phase_of() { # member
 
 is_in_phase() { # member phase
     [ "$(phase_of "$1")" = "$2" ]
+}
+
+history_of() { # member: id, parent and the revision at which they part
+    jq -r .history "$DIR/$1.data/member/state"
+}
+
+has_history() { # member
+    [[ $(history_of "$1") =~ ^[1-9a-f] ]]
 }
 
 is_leader() {
