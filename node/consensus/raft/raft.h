@@ -226,9 +226,9 @@ struct raft_config {
      * follower needs them. At least log_bytes_max. */
     uint64_t log_bytes_waited_max;
     /* A member that campaigns before it has heard of a leader since its start
-     * skips a random number of terms, up to this one. If its log was reverted to
-     * an older copy, it would otherwise repeat a term, and other entries would
-     * get the same index and term. */
+     * skips a random number of terms, up to this one. If its log was reverted
+     * to an older copy, it would otherwise repeat a term, and other entries
+     * would get the same index and term. */
     uint32_t skipped_terms_max;
     uint64_t seed; /* for the random election timeout */
     /* Also queue messages of level debug: each vote and each rejected message,
