@@ -45,7 +45,8 @@ struct lifecycle {
     struct history history;
     uint64_t volume; /* random number of the data directory; 0: none yet */
     struct formation_volumes founders;
-    /* ADDED: the new member. REQUESTED: the member to be replaced. */
+    /* ADDED: the new member. REQUESTED: the member to be replaced. Otherwise
+     * `cluster_id` is that of the list for which `founders` were chosen. */
     uint64_t member_id, cluster_id;
     bool is_promoted; /* the member requests its promotion as a learner */
     /* `snapshot restore` ended at this revision; 0: not restored. */

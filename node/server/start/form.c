@@ -85,10 +85,15 @@ static int form_begin(struct form *f)
     }
     struct formation *s = &f->state;
     struct buf expects = BUF_INIT(WHY_MAX);
-    /* Other parts of the state may be of data that an operator has deleted. */
+    /* Other parts of the state may be of data that an operator has deleted. The
+     * founders of another list of hosts would give two clusters one history. */
     if (n->state.phase != LIFECYCLE_REQUESTED) {
-        n->state = (struct lifecycle){.volume = n->state.volume,
-                                      .founders = n->state.founders};
+        const struct lifecycle old = n->state;
+        n->state = (struct lifecycle){.volume = old.volume,
+                                      .cluster_id = f->expected.cluster_id};
+        if (old.cluster_id == 0 || old.cluster_id == f->expected.cluster_id) {
+            n->state.founders = old.founders;
+        }
     }
     n->state.volume = n->state.volume ? n->state.volume : node_random();
     s->founders = n->state.founders;
