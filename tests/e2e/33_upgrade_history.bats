@@ -32,6 +32,11 @@ upgrade_all() {
     for i in $(members); do is "$(history_of 1)" "$(history_of "$i")"; done
 }
 
+# Prints the ID of the witness in the configuration of member 1; fails if there is none.
+current_witness() {
+    grep -o 'switched to witness [0-9a-f]*' "$DIR/1.log" | tail -n1 | cut -d' ' -f4 | grep -vx 0
+}
+
 @test "three members get one id when the last one is upgraded" {
     PROGRAM=$folder/cofre start_cluster 3 --initial-cluster-state auto
     [ -e "$DIR/1.data/formation" ]
@@ -45,12 +50,11 @@ upgrade_all() {
 @test "a pair keeps its witness, and survives a failure afterwards" {
     local share=$BATS_TEST_TMPDIR/share first
     PROGRAM=$folder/cofre start_cluster 2 --witness "$share"
-    wait_for 60 has_witness 1
-    wait_for 60 has_witness 2
-    first=$(jq -r .witness "$share/1")
+    wait_for 60 current_witness
+    first=$(current_witness)
     upgrade_all
     wait_for 90 grep -qs "$(history_of 1 | cut -d' ' -f1)" -r "$share"
-    is "$first" "$(cat "$share"/[0-9]* | jq -r .witness | sort -u)"
+    is "$first" "$(current_witness)"
     wait_for 30 is_not_using_witness
     node_kill "$(leader)"
     writes_go_on

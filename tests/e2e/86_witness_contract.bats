@@ -16,8 +16,9 @@ teardown() {
 
 # Without conflicts the writers would not have been concurrent.
 keeps_contract() { # ARGUMENT...
-    run -0 "$CONTRACT" "$@"
+    run "$CONTRACT" "$@"
     echo "$output"
+    is 0 "$status"
     [[ $output =~ ,\ [1-9][0-9]*\ conflicts ]]
 }
 
@@ -27,9 +28,12 @@ keeps_contract() { # ARGUMENT...
     [[ $output != *' 0 failures' ]]
 }
 
+# With --sidecar this server breaks the contract: two writers may succeed with one ETag.
 @test "an S3 server" {
     need_s3
-    s3_start
+    python3 -c 'import os, sys; os.setxattr(sys.argv[1], "user.probe", b"1")' "$DIR" ||
+        skip "the file system has no extended attributes"
+    S3_XATTRS=1 s3_start
     keeps_contract s3://bucket/witness 40
 }
 

@@ -18,12 +18,15 @@ s3_start() {
     s3_again
 }
 
-# Starts the server again with the same data, after it was stopped.
+# Starts the server again with the same data, after it was stopped. With S3_XATTRS=1 it keeps
+# ETags in extended attributes, which not every file system has.
 s3_again() {
+    local metadata=(--sidecar "$DIR/sidecar")
+    [ -z "${S3_XATTRS:-}" ] || metadata=()
     # The secret is passed in the environment, because `ps` shows arguments.
     ROOT_ACCESS_KEY=$AWS_ACCESS_KEY_ID ROOT_SECRET_KEY=$AWS_SECRET_ACCESS_KEY \
         background s3 "$VERSITYGW" --port "127.0.0.1:$S3_PORT" "${S3_FLAGS[@]}" \
-        posix --sidecar "$DIR/sidecar" "$DIR/s3"
+        posix "${metadata[@]}" "$DIR/s3"
     wait_for 20 curl -sk -o /dev/null "$AWS_ENDPOINT_URL/"
 }
 
