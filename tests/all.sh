@@ -52,7 +52,7 @@ suite_life() {
     if [[ $kind == test ]]; then
         "$BUILD/life.rel" --runs 100
     else
-        make -s life RUNS=300 SEED="$SIM_SEED"
+        make -s life RUNS=300 SEED=101
     fi
 }
 suite_sim-bugs() { make -s sim-bugs; }
