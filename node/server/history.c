@@ -24,8 +24,9 @@ struct node_history {
     char text[HISTORY_TEXT_SIZE]; /* see node_history_text() */
     /* The leader's survey of the other members. */
     uint32_t requests_left;
-    bool is_supported;   /* by all that have answered; none of them has an id */
-    uint64_t conf_index; /* node.conf_index at the beginning of the survey */
+    bool is_supported; /* by all that have answered; none of them has an id */
+    struct history origin; /* of a restored member, if one has answered */
+    uint64_t conf_index;   /* node.conf_index at the beginning of the survey */
     uint64_t next_ms, pause_ms;
     struct replica_proposal proposal;
     bool is_proposing;
@@ -149,9 +150,12 @@ const char *node_history_trouble(struct node *n)
 
 /* ---- a cluster without an id ---- */
 
-static struct history history_draw(const struct node *n)
+/* A restore has set the parent, but not in a member that has joined since. */
+static struct history history_draw(struct node *n)
 {
-    struct history h = n->state.history; /* a restore has set the parent */
+    struct history h = n->state.history.parting_revision
+                           ? n->state.history
+                           : history_of(n)->origin;
     h.id = node_random();
     return h;
 }
@@ -182,6 +186,9 @@ static void history_on_report(void *ctx, int err, int status,
                        formation_report_decode(body, &r) == 0 &&
                        r.knows_histories && r.history.id == 0 &&
                        r.members.cluster_id == n->cluster_id;
+    if (h->is_supported && r.history.parting_revision) {
+        h->origin = r.history;
+    }
     formation_report_release(&r);
     if (--h->requests_left == 0 && h->is_supported && !n->stopping &&
         h->conf_index == n->conf_index && node_history_id(n) == 0) {

@@ -52,9 +52,10 @@ enum history_relation history_compare(const struct history *own,
     }
     /* The members of one restore have not yet agreed on an id, but they have
        all begun with the same snapshot. */
-    bool are_restored = own->parting_revision && other->parting_revision;
-    return are_restored && (own->parent != other->parent ||
-                            own->parting_revision != other->parting_revision)
+    bool are_known = (own->id || own->parting_revision) &&
+                     (other->id || other->parting_revision);
+    return are_known && (own->parent != other->parent ||
+                         own->parting_revision != other->parting_revision)
                ? HISTORY_UNRELATED
                : HISTORY_SAME;
 }

@@ -19,6 +19,8 @@ static void relations(void **state)
         {{0, 1, 9}, {0, 0, 0}, HISTORY_SAME, HISTORY_SAME},
         {{0, 1, 9}, {2, 1, 8}, HISTORY_UNRELATED, HISTORY_UNRELATED},
         {{0, 1, 9}, {0, 4, 9}, HISTORY_UNRELATED, HISTORY_UNRELATED},
+        /* Its snapshot is older than the id of the other member. */
+        {{0, 0, 9}, {1, 0, 0}, HISTORY_UNRELATED, HISTORY_UNRELATED},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         assert_int_equal(history_compare(&rows[i].own, &rows[i].other),
