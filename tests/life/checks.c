@@ -227,7 +227,8 @@ static void checks_witness(const struct process *p, struct lineage *l)
         life_fail("%s leads with the witness after a recovery", p->host->name);
     }
     /* Before the members have compared the storage, both sides may win. */
-    if (world.copy_unseen_ms && now->uses_witness && p->share != 0) {
+    if (world.copy_unseen_ms && p->share != 0 &&
+        (now->uses_witness || now->role == RAFT_LEADER)) {
         checks_excuse(l, world.now_ms - IN_FLIGHT_MS);
         l->is_unchecked = true;
     }

@@ -318,6 +318,9 @@ static bool fault_SHARE_EMPTIED(struct host *h)
     return world.has_lost_share = true;
 }
 
+/* The map of a killed process's store stays in the address space. */
+enum { AIMED_KILLS_MAX = 30 };
+
 /* A single voter has a witness only for a moment, which a random time would
  * hardly meet. */
 static void faults_aim_at_single_voter(void *ctx)
@@ -326,7 +329,7 @@ static void faults_aim_at_single_voter(void *ctx)
         struct host *h = &world.hosts[i];
         const struct node *n = host_node(h);
         if (n && n->members.witness && n->members.count == 1 &&
-            life_chance(10)) {
+            life_chance(10) && world.aimed_kills++ < AIMED_KILLS_MAX) {
             host_kill(h, 0);
             fault_SHARE_EMPTIED(h);
             life_note(FAULT_SHARE_EMPTIED);

@@ -166,10 +166,11 @@ struct world {
     uint32_t host_count;
     struct process *running; /* NULL: the simulator itself */
     bool cut[HOSTS_MAX][HOSTS_MAX];
-    uint32_t kinds;    /* bits of the faults that this run may have */
-    uint32_t occurred; /* and of those that it has had */
-    uint64_t fault_ms; /* when a process was last killed */
-    bool is_calm;      /* the faults have ended */
+    uint32_t kinds;       /* bits of the faults that this run may have */
+    uint32_t occurred;    /* and of those that it has had */
+    uint64_t fault_ms;    /* when a process was last killed */
+    uint32_t aimed_kills; /* see faults_aim_at_single_voter() */
+    bool is_calm;         /* the faults have ended */
     /* So many data are gone or apart that only a command can help. */
     bool needs_operator;
     bool has_witness, adapts_timing;
