@@ -60,7 +60,7 @@ void node_history_stage(struct node *n)
     char id[24];
     struct slice key = slice_str(LIFECYCLE_HISTORY_ROW), stored;
     snprintf(id, sizeof id, "%" PRIx64, node_history_id(n));
-    if (node_history_id(n) != 0 &&
+    if (node_history_id(n) != 0 && n->db != NULL &&
         (kvdb_get(n->db, KVDB_META, key, &stored) != 0 ||
          !slice_eq_str(stored, id))) {
         kvdb_stage_put(n->db, KVDB_META, key, slice_str(id));
@@ -158,6 +158,15 @@ static struct history history_draw(struct node *n)
                            : history_of(n)->origin;
     h.id = node_random();
     return h;
+}
+
+void node_history_start(struct node *n)
+{
+    if (node_history_id(n) == 0 && n->state.history.parting_revision &&
+        n->members.count == 1) {
+        const struct history drawn = history_draw(n);
+        node_history_adopt(n, &drawn);
+    }
 }
 
 static void history_on_applied(struct replica_proposal *p, int err)

@@ -21,12 +21,15 @@ struct node;
 /* 0: the cluster has none yet. */
 uint64_t node_history_id(const struct node *n);
 
+/* Before the first connection: a member that was restored alone makes its id,
+ * or it could adopt that of a host that is left from an earlier restore. */
+void node_history_start(struct node *n);
 /* Every heartbeat interval: the leader of a cluster without an id makes one. */
 void node_history_tick(struct node *n, uint64_t now_ms);
 void node_history_stop(struct node *n); /* after replica_stop() */
 /* Keeps `h` unless this member has an id already. */
 void node_history_adopt(struct node *n, const struct history *h);
-/* Writes the id to the open store, for backups. */
+/* Writes the id to the store, for backups, if the member has one. */
 void node_history_stage(struct node *n);
 /* Names a member whose host has another history; NULL: none is known. */
 const char *node_history_trouble(struct node *n);

@@ -164,3 +164,14 @@ is_owner() { # member value
     cluster_start
     [ -f "$(echo "$data"/member.removed-*/store.mdb)" ]
 }
+
+@test "a member that waits for a store adopts the id" {
+    cluster_init 3
+    cluster_start
+    wait_for 30 has_history 3
+    node_stop 3
+    rm "$DIR/3.data/member/state" "$DIR/3.data/member/store.mdb"
+    node_start 3
+    wait_for 30 node_healthy 3
+    is "$(history_of 1)" "$(history_of 3)"
+}

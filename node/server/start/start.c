@@ -249,5 +249,8 @@ int node_boot(struct node *n)
         err = start_execute(&s, lifecycle_decide(&n->state, &s.facts));
     }
     boot_log_release(&s.log);
+    if (err == 0) {
+        node_history_start(n);
+    }
     return err;
 }
