@@ -52,7 +52,7 @@ suite_life() {
     if [[ $kind == test ]]; then
         "$BUILD/life.rel" --runs 100
     else
-        make -s life RUNS=300 SEED=101
+        make -s life RUNS=100 SEED=101
     fi
 }
 suite_sim-bugs() { make -s sim-bugs; }

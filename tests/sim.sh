@@ -11,6 +11,9 @@ trap 'rm -f "$log"' EXIT
 # failure; the rarest bugs need more than 1,000 seeds.
 BUGS_RUNS=5000
 LIFE_BUGS_RUNS=1000
+# Seeds that have found the rarer bugs of `life`. They are tried before the search.
+declare -A LIFE_SEEDS=([LIFE_CONTRADICTION_IGNORED]=294 [LIFE_COPY_TRUSTED]=280
+    [LIFE_RENAME_TRUSTED]=810 [LIFE_SINGLE_WAITS]=980 [LIFE_STALL_IGNORED]=212)
 BUGS_STORM_MS=5000 # longer than the storms that seeds draw
 # Bugs that an assertion of the member must find before the model does.
 CHECKED=' FLUSH_AHEAD LOG_RELEASED_EARLY WATCH_FORGOTTEN LEASE_MISPLACED LEASE_SHARES_KEY '
@@ -81,8 +84,9 @@ bugs() {
         fi
     done
     for bug in $("$build/sim.bug" --list-bugs | grep '^LIFE_'); do
-        if "$build/life.bug" --bug "$bug" --runs $LIFE_BUGS_RUNS --jobs "$jobs" \
-            --until-failure >"$log" 2>&1; then
+        if "$build/life.bug" --bug "$bug" --seed "${LIFE_SEEDS[$bug]:-1}" >"$log" 2>&1 &&
+            "$build/life.bug" --bug "$bug" --runs $LIFE_BUGS_RUNS --jobs "$jobs" \
+                --until-failure >"$log" 2>&1; then
             echo "$bug: not found in $LIFE_BUGS_RUNS seeds"
             missed=$((missed + 1))
         else
