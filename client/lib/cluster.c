@@ -1,4 +1,7 @@
 /* Members and their status. */
+#include <limits.h>
+#include <stdio.h>
+
 #include "base/mem.h"
 #include "client.h"
 
@@ -112,4 +115,14 @@ int cofre_status(struct cofre *c, struct cofre_status *ret_status)
     }
     cofre_reply_free(reply);
     return code;
+}
+
+bool cofre_progress_is_exact(const char *version)
+{
+    unsigned major = 0, minor = 0, patch = 0;
+    if (sscanf(version, "%u.%u.%u", &major, &minor, &patch) < 2) {
+        return true; /* another implementation */
+    }
+    unsigned first_patch = minor < 4 ? UINT_MAX : minor == 4 ? 25 : 8;
+    return major > 3 || minor > 5 || patch >= first_patch;
 }

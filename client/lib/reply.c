@@ -252,3 +252,19 @@ void cofre_reply_status(const struct cofre_reply *r,
     };
     snprintf(ret_status->version, sizeof ret_status->version, "%s", m->version);
 }
+
+struct cofre_event cofre_watch_event(const struct cofre_watch_news *n, size_t i)
+{
+    const Pb__WatchResponse *m =
+        (const Pb__WatchResponse *)(const void *)n->message;
+    const Pb__Event *e = m->events[i];
+    struct cofre_event event = {
+        .is_delete = e->type == PB__EVENT__EVENT_TYPE__DELETE,
+        .kv = client_kv(e->kv),
+        .has_previous = e->prev_kv != NULL,
+    };
+    if (e->prev_kv) {
+        event.previous = client_kv(e->prev_kv);
+    }
+    return event;
+}

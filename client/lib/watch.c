@@ -4,8 +4,6 @@
  * stream fails, a new one creates every watch again from the revision after the
  * last one delivered, so that no event is missed or delivered twice.
  */
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -23,6 +21,9 @@ struct watch {
     Pb__WatchCreateRequest create;
     int64_t id;            /* assigned by the server; -1: not confirmed yet */
     int64_t next_revision; /* start of the next stream; 0: not known yet */
+    /* Its streams begin a revision early, whose events are dropped: a server
+     * sends no progress notifications until the store has reached the start. */
+    bool overlaps;
     struct cofre_task *origin; /* reads the revision; see watch_read_origin() */
     void *ctx;
 };
@@ -126,7 +127,8 @@ static void watch_send_create(struct cofre_watcher *w, struct watch *watch)
         PB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &watch->create;
     watch->id = -1;
-    watch->create.start_revision = watch->next_revision;
+    watch->create.start_revision =
+        watch->next_revision - (watch->overlaps && watch->next_revision > 1);
     grpc_client_send(w->call, &request.base);
     watch_read_origin(w, watch);
 }
@@ -168,10 +170,35 @@ static void watch_report(struct cofre_watcher *w, void *watch_ctx,
     w->on_news(w->ctx, &news);
 }
 
-static void watch_deliver(struct cofre_watcher *w, const Pb__WatchResponse *m)
+/* Removes from a response what concerns only the revision before the watch.
+ * Returns true if nothing is left. */
+static bool watch_drop_overlap(struct cofre_watcher *w, struct watch *watch,
+                               Pb__WatchResponse *m)
+{
+    if (m->compact_revision == watch->create.start_revision + 1) {
+        watch->overlaps = false;
+        list_remove(
+            &watch->link); /* confirmations arrive in the list's order */
+        list_append(&w->watches, &watch->link);
+        watch_send_create(w, watch);
+        return true;
+    }
+    bool had_events = m->n_events > 0;
+    while (m->n_events &&
+           m->events[0]->kv->mod_revision == watch->create.start_revision) {
+        m->events++;
+        m->n_events--;
+    }
+    return had_events && m->n_events == 0;
+}
+
+static void watch_deliver(struct cofre_watcher *w, Pb__WatchResponse *m)
 {
     struct watch *watch = lib_watch_find(w, m->created ? -1 : m->watch_id);
     void *watch_ctx = watch ? watch->ctx : NULL;
+    if (watch && watch->overlaps && watch_drop_overlap(w, watch, m)) {
+        return;
+    }
     if (m->created && watch) {
         watch->id = m->watch_id;
         if (watch->next_revision == 0 && m->header) {
@@ -441,8 +468,8 @@ static void watch_set_filters(struct watch *watch,
     }
 }
 
-void client_watch_add(struct cofre_watcher *w, struct cofre_bytes key,
-                      const struct cofre_watch_options *o)
+static void watch_append(struct cofre_watcher *w, struct cofre_bytes key,
+                         const struct cofre_watch_options *o, bool overlaps)
 {
     client_wake(w->client);
     struct watch *watch = mem_zalloc(sizeof *watch);
@@ -461,6 +488,7 @@ void client_watch_add(struct cofre_watcher *w, struct cofre_bytes key,
     watch->id = -1;
     watch->next_revision = o->start_revision;
     watch->ctx = o->ctx;
+    watch->overlaps = overlaps;
     bool first = list_empty(&w->watches) && !w->call && !w->login.task;
     list_append(&w->watches, &watch->link);
     if (w->call) {
@@ -468,6 +496,12 @@ void client_watch_add(struct cofre_watcher *w, struct cofre_bytes key,
     } else if (first) {
         watch_open_stream(w);
     }
+}
+
+void client_watch_add(struct cofre_watcher *w, struct cofre_bytes key,
+                      const struct cofre_watch_options *o)
+{
+    watch_append(w, key, o, false);
 }
 
 int cofre_watch_add(struct cofre_watcher *w, struct cofre_bytes key,
@@ -480,6 +514,7 @@ int cofre_watch_add(struct cofre_watcher *w, struct cofre_bytes key,
         return c->error_code;
     }
     struct cofre_watch_options o = options ? *options : none;
+    bool overlaps = o.progress_notify && o.start_revision == 0;
     /* A program with its own event loop must not block here:
      * watch_open_stream() logs in instead. */
     if (c->fd < 0 && c->callback_depth == 0 && c->run_depth == 0) {
@@ -490,7 +525,7 @@ int cofre_watch_add(struct cofre_watcher *w, struct cofre_bytes key,
             o.start_revision = watch_wait_for_origin(c, watch_first_key(key));
         }
     }
-    client_watch_add(w, key, &o);
+    watch_append(w, key, &o, overlaps);
     return COFRE_OK;
 }
 
@@ -507,16 +542,6 @@ int cofre_watch_progress(struct cofre_watcher *w)
     client_wake(w->client);
     grpc_client_send(w->call, &request.base);
     return COFRE_OK;
-}
-
-bool cofre_progress_is_exact(const char *version)
-{
-    unsigned major = 0, minor = 0, patch = 0;
-    if (sscanf(version, "%u.%u.%u", &major, &minor, &patch) < 2) {
-        return true; /* another implementation */
-    }
-    unsigned first_patch = minor < 4 ? UINT_MAX : minor == 4 ? 25 : 8;
-    return major > 3 || minor > 5 || patch >= first_patch;
 }
 
 static void watch_on_status(void *ctx, const struct cofre_result *r)
@@ -559,20 +584,4 @@ int client_watch_progress(struct cofre_watcher *w)
         w->status = client_start(w->client, &method, &request.base);
     }
     return COFRE_OK;
-}
-
-struct cofre_event cofre_watch_event(const struct cofre_watch_news *n, size_t i)
-{
-    const Pb__WatchResponse *m =
-        (const Pb__WatchResponse *)(const void *)n->message;
-    const Pb__Event *e = m->events[i];
-    struct cofre_event event = {
-        .is_delete = e->type == PB__EVENT__EVENT_TYPE__DELETE,
-        .kv = client_kv(e->kv),
-        .has_previous = e->prev_kv != NULL,
-    };
-    if (e->prev_kv) {
-        event.previous = client_kv(e->prev_kv);
-    }
-    return event;
 }

@@ -3,7 +3,7 @@
 load helper
 
 setup_file() {
-    cluster_init 1
+    cluster_init 1 --watch-progress-notify-interval 100ms
     cluster_start
     export ETCDCTL_ENDPOINTS ETCDCTL_API=3
     ETCDCTL_ENDPOINTS=$(endpoints)
@@ -89,6 +89,16 @@ time.sleep(600)'
     # A script waits for the destination, but not for ever.
     run ! "$COFRECTL" --command-timeout 1s copy app/ "127.0.0.1:$(<"$DIR/refusing.log")"
     kill "$(<"$DIR/refusing.pid")"
+}
+
+@test "a watch of an idle store prints notifications, and no earlier change" {
+    "$COFRECTL" put idle before
+    background idle "$COFRECTL" watch idle --progress-notify
+    wait_for 10 grep -q '^progress notify: [0-9]' "$DIR/idle.log"
+    "$COFRECTL" put idle after
+    wait_for 10 grep -q after "$DIR/idle.log"
+    is "PUT idle after" "$(grep -v ^progress "$DIR/idle.log" | xargs)"
+    kill "$(<"$DIR/idle.pid")"
 }
 
 @test "locks are listed with their holders" {

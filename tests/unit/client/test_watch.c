@@ -34,12 +34,32 @@ static void on_range(struct grpc_call *c, struct slice message)
     }
 }
 
+/* Answers as a server that is compacted at revision 11. */
+static void refuse_compacted(struct grpc_call *c, int64_t start)
+{
+    Pb__WatchResponse answer = PB__WATCH_RESPONSE__INIT;
+    answer.created = true;
+    grpc_send(c, &answer.base);
+    if (start < 11) {
+        answer.created = false;
+        answer.canceled = true;
+        answer.compact_revision = 11;
+        grpc_send(c, &answer.base);
+    } else {
+        atomic_store(&started_at, start);
+    }
+}
+
 /* The first stream ends without a response, after the revision was read. */
 static void on_watch(struct grpc_call *c, struct slice message)
 {
     static int number;
     Pb__WatchRequest *m =
         grpc_unpack(c, &pb__watch_request__descriptor, message);
+    if (m->create_request->progress_notify) {
+        refuse_compacted(c, m->create_request->start_revision);
+        return;
+    }
     if (number++ % 2 == 1) {
         atomic_store(&started_at, m->create_request->start_revision);
         return;
@@ -64,9 +84,10 @@ static int start(void **state)
 
 static void on_news(void *ctx, const struct cofre_watch_news *n)
 {
+    assert_false(n->canceled);
 }
 
-static void watch_from_now_on(bool has_own_loop)
+static void watch_from_now_on(bool has_own_loop, bool progress_notify)
 {
     struct cofre *c = NULL;
     atomic_store(&revision, 10);
@@ -77,7 +98,8 @@ static void watch_from_now_on(bool has_own_loop)
         assert_true(cofre_fd(c) >= 0);
     }
     struct cofre_watcher *w = cofre_watcher_new(c, on_news, NULL);
-    assert_int_equal(cofre_watch_add(w, COFRE_STR("k"), NULL), COFRE_OK);
+    struct cofre_watch_options options = {.progress_notify = progress_notify};
+    assert_int_equal(cofre_watch_add(w, COFRE_STR("k"), &options), COFRE_OK);
     while (atomic_load(&started_at) == 0) {
         assert_int_equal(cofre_run_for(c, 5), COFRE_OK);
     }
@@ -88,12 +110,18 @@ static void watch_from_now_on(bool has_own_loop)
 
 static void test_waiting(void **state)
 {
-    watch_from_now_on(false);
+    watch_from_now_on(false, false);
 }
 
 static void test_own_loop(void **state)
 {
-    watch_from_now_on(true);
+    watch_from_now_on(true, false);
+}
+
+/* A watch with notifications begins a revision early, unless that is gone. */
+static void test_overlap_compacted(void **state)
+{
+    watch_from_now_on(false, true);
 }
 
 int main(void)
@@ -101,6 +129,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_waiting),
         cmocka_unit_test(test_own_loop),
+        cmocka_unit_test(test_overlap_compacted),
     };
     return cmocka_run_group_tests(tests, start, stop);
 }
