@@ -126,6 +126,11 @@ struct cofre_lock *cofre_lock_new(struct cofre *c, struct cofre_bytes name,
                                   void *ctx);
 /* Releases the lock or leaves the queue, like cofre_session_free(). */
 void cofre_lock_free(struct cofre_lock *l);
+/* Lets the current attempt be the last one: if another client holds the lock,
+ * the state becomes COFRE_LOCK_LOST with COFRE_ALREADY_EXISTS; free the lock
+ * then, to leave the queue. Called directly after cofre_lock_new(), this tries
+ * the lock once. */
+void cofre_lock_stop_waiting(struct cofre_lock *l);
 enum cofre_lock_state cofre_lock_state(const struct cofre_lock *l);
 /* The reason why the lock is lost. COFRE_ABORTED: its key was deleted.
  * COFRE_NOT_FOUND, COFRE_DEADLINE_EXCEEDED: its lease has ended. Another code:
@@ -196,6 +201,11 @@ struct cofre_task *cofre_take_async(struct cofre *c, struct cofre_bytes name,
                                     void *ctx);
 int cofre_take(struct cofre *c, struct cofre_bytes name, int64_t lease,
                uint64_t timeout_ms, struct cofre_reply **ret_reply);
+/* Like cofre_take_async(), or with `lease` 0 like cofre_pop_async(), but does
+ * not wait: the reply has no pair if no element is free. */
+struct cofre_task *cofre_try_take_async(struct cofre *c,
+                                        struct cofre_bytes name, int64_t lease,
+                                        cofre_on_done *on_done, void *ctx);
 /* Removes a taken element, or returns it to the queue if the work is not done.
  * `key` is that of the element. COFRE_ABORTED: the lease has ended meanwhile,
  * so another worker may have the element. */

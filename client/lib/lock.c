@@ -27,6 +27,7 @@ struct cofre_lock {
     int code;               /* why the lock was lost; COFRE_OK: it was not */
     int64_t revision;       /* create revision of `key`; 0: not put yet */
     enum cofre_lock_state state;
+    bool stops_waiting; /* see cofre_lock_stop_waiting() */
     struct cofre_task *task;
     struct cofre_watcher *watcher;
     struct timer *retry;
@@ -130,6 +131,8 @@ static void lock_on_order(void *ctx, const struct cofre_result *r)
     } else if (count == 1) {
         lock_watch(l, l->key, next);
         lock_set_state(l, COFRE_LOCK_HELD, "");
+    } else if (l->stops_waiting) {
+        lock_lose(l, COFRE_ALREADY_EXISTS, "another client holds it");
     } else {
         lock_watch(l, cofre_reply_kv(r->reply, 1).key, next);
     }
@@ -249,6 +252,14 @@ void cofre_lock_free(struct cofre_lock *l)
     client_bytes_free(l->key);
     free(l->why);
     free(l);
+}
+
+void cofre_lock_stop_waiting(struct cofre_lock *l)
+{
+    l->stops_waiting = true;
+    if (l->state == COFRE_LOCK_WAITING && l->watcher) {
+        lock_check_order(l);
+    }
 }
 
 enum cofre_lock_state cofre_lock_state(const struct cofre_lock *l)

@@ -26,6 +26,7 @@ struct taking {
     struct cofre_task *part;   /* its pending call; NULL: none */
     struct cofre_watcher *watcher;
     bool reads_claims;
+    bool waits;                  /* for an element, and for a server */
     struct cofre_reply *claimed; /* the claims; NULL: not read */
     struct cofre_reply *found;   /* begins with the element to take */
     int64_t next_revision;       /* the first one that was not searched */
@@ -245,7 +246,7 @@ static bool queue_select(const struct taking *t, struct cofre_reply *r)
 static void queue_on_found(void *ctx, const struct cofre_result *r)
 {
     struct taking *t = ctx;
-    if (queue_handle_error(t, r, true)) {
+    if (queue_handle_error(t, r, t->waits)) {
         return;
     }
     if (!t->reads_claims) {
@@ -257,8 +258,12 @@ static void queue_on_found(void *ctx, const struct cofre_result *r)
     } else if (!t->reads_claims && cofre_reply_kv_count(r->reply) > 0) {
         t->reads_claims = true;
         queue_find(t);
-    } else {
+    } else if (t->waits) {
         queue_wait_for_element(t);
+    } else {
+        r->reply->kv_count = 0;
+        t->found = cofre_reply_keep(r->reply);
+        queue_end(t, COFRE_OK, "");
     }
 }
 
@@ -281,7 +286,7 @@ static void queue_read(struct taking *t, struct cofre_bytes prefix,
 static void queue_on_claims(void *ctx, const struct cofre_result *r)
 {
     struct taking *t = ctx;
-    if (queue_handle_error(t, r, true)) {
+    if (queue_handle_error(t, r, t->waits)) {
         return;
     }
     t->claimed = cofre_reply_keep(r->reply);
@@ -312,9 +317,9 @@ static void queue_on_retry(void *ctx)
     }
 }
 
-struct cofre_task *cofre_take_async(struct cofre *c, struct cofre_bytes name,
-                                    int64_t lease, cofre_on_done *on_done,
-                                    void *ctx)
+static struct cofre_task *queue_start(struct cofre *c, struct cofre_bytes name,
+                                      int64_t lease, bool waits,
+                                      cofre_on_done *on_done, void *ctx)
 {
     struct taking *t = mem_zalloc(sizeof *t);
     const struct client_method method = {
@@ -325,6 +330,7 @@ struct cofre_task *cofre_take_async(struct cofre *c, struct cofre_bytes name,
     };
     t->client = c;
     t->lease = lease;
+    t->waits = waits;
     t->name = client_bytes_concat(name, COFRE_STR("/"));
     t->claims = queue_claims_of(t->name);
     queue_make_id(t->claim_id);
@@ -338,6 +344,20 @@ struct cofre_task *cofre_take_async(struct cofre *c, struct cofre_bytes name,
     t->retry = timer_new(c->loop, queue_on_retry, t);
     queue_find(t);
     return t->whole;
+}
+
+struct cofre_task *cofre_take_async(struct cofre *c, struct cofre_bytes name,
+                                    int64_t lease, cofre_on_done *on_done,
+                                    void *ctx)
+{
+    return queue_start(c, name, lease, true, on_done, ctx);
+}
+
+struct cofre_task *cofre_try_take_async(struct cofre *c,
+                                        struct cofre_bytes name, int64_t lease,
+                                        cofre_on_done *on_done, void *ctx)
+{
+    return queue_start(c, name, lease, false, on_done, ctx);
 }
 
 struct cofre_task *cofre_pop_async(struct cofre *c, struct cofre_bytes name,

@@ -117,6 +117,15 @@ class Calls(unittest.TestCase):
         with self.assertRaises(cofre.NotFound):
             lease.revoke()
 
+    def test_put_with_ttl(self):
+        c = self.client
+        c.put("ttl", "1", ttl=99.5)
+        lease = c.get("ttl")[1].lease_id
+        self.assertEqual(c.get_lease_info(lease).granted_ttl, 100)
+        for wrong in {"ttl": 0}, {"ttl": 5, "lease": lease}:
+            with self.assertRaises(ValueError):
+                c.put("ttl", "2", **wrong)
+
     def test_cluster(self):
         self.assertEqual(len(self.client.members), 1)
         self.assertEqual(self.client.status().leader_id, self.client.members[0].id)
@@ -188,6 +197,12 @@ class Calls(unittest.TestCase):
             config = cofre.Settings(*arguments)._config()
             self.assertEqual(config.endpoints.decode(), endpoint)
 
+    def test_settings_of(self):
+        settings = cofre.Settings.of("::1", 5, {"timeout": 3})
+        self.assertEqual((settings.endpoints, settings.timeout), ("[::1]:5", 3))
+        with cofre.Client(cofre.Settings.of("h", 1, {"endpoints": ENDPOINT})) as c:
+            self.assertGreater(c.put("of", "1"), 0)
+
     def test_errors(self):
         with self.assertRaisesRegex(ValueError, "nonsense"):
             cofre.client(endpoints="nonsense")
@@ -219,6 +234,18 @@ class Watches(unittest.TestCase):
         self.assertEqual(next(events).value, b"1")
         cancel()
         self.assertEqual(list(events), [])
+
+    def test_polling_without_waiting(self):
+        with self.client.watch("polled") as events:
+            self.client.put("polled", "1")
+            self.client.get("polled")
+            with connect() as other:
+                other.put("polled", "2")
+            values, end = [], time.monotonic() + 60
+            while len(values) < 2 and time.monotonic() < end:
+                if event := events.wait(0):
+                    values.append(event.value)
+            self.assertEqual(values, [b"1", b"2"])
 
     def test_forms(self):
         """A watch is an iterator of events, and a pair, as in python-etcd3."""
@@ -416,6 +443,13 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
                 with self.assertRaisesRegex(cofre.DeadlineExceeded, cause):
                     async with use:
                         pass
+
+    async def test_one_attempt_and_ttl(self):
+        async with cofre.aio.client(endpoints=ENDPOINT) as c:
+            self.assertTrue(await c.lock("aio-once").acquire(timeout=0))
+            self.assertFalse(await c.lock("aio-once").acquire(timeout=0))
+            await c.put("aio-ttl", "1", ttl=100)
+            self.assertNotEqual((await c.get("aio-ttl"))[1].lease_id, 0)
 
     async def test_lost_lock(self):
         lost = asyncio.get_running_loop().create_future()

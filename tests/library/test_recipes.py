@@ -29,6 +29,20 @@ class Recipes(unittest.TestCase):
                 time.sleep(0.001)
         self.assertTrue(self.other.lock("lock").acquire())
 
+    def test_timeout_0_is_one_attempt(self):
+        self.assertTrue(self.client.lock("once").acquire(timeout=0))
+        self.assertFalse(self.other.lock("once").acquire(timeout=0))
+        self.assertIsNone(self.client.pop("few", timeout=0))
+        with self.client.queue("few") as few:
+            few.push("")
+            few.push("2")
+            with few.take(timeout=0) as job:
+                self.assertEqual(job.value, b"")
+                self.assertEqual(self.other.pop("few", timeout=0), b"2")
+                self.assertIsNone(self.other.pop("few", timeout=0))
+                with self.assertRaises(cofre.DeadlineExceeded):
+                    few.take(timeout=0)
+
     def test_lost_lock(self):
         told = queue.Queue()
         with self.client.lock("lost", on_lost=told.put) as lock:

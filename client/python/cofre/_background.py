@@ -137,8 +137,9 @@ class Lock:
 
     def acquire(self, timeout: Optional[float] = None) -> bool:
         """Waits for the lock. False: it was not acquired within `timeout` seconds,
-        and this client has left the queue. Raises DeadlineExceeded if it could not
-        enter the queue within the timeout of the client."""
+        and this client has left the queue; 0 makes one attempt. Raises
+        DeadlineExceeded if it could not enter the queue within the timeout of the
+        client."""
         client = self._client
         with client._news:
             if self._lock:
@@ -150,7 +151,10 @@ class Lock:
             end = None if timeout is None else time.monotonic() + timeout
             entry = client._handle.timeout
             try:
-                if entry is not None and (timeout is None or timeout > entry):
+                if timeout == 0:
+                    lock.stop_waiting()
+                    client._wait_for(lambda: lock.state != WAITING)
+                elif entry is not None and (timeout is None or timeout > entry):
                     client._wait_for(lambda: lock.is_queued)
                 left = None if end is None else end - time.monotonic()
                 client._run_until(lambda: lock.state != WAITING, left)

@@ -62,6 +62,12 @@ class Settings:
     # client.
     on_failed: Optional[Callable[[Failure], None]] = None
 
+    @staticmethod
+    def of(host: str, port: int, settings: dict[str, Any]) -> Settings:
+        """The settings for a host and port, unless `settings` has endpoints."""
+        fields: dict[str, Any] = {"endpoints": _address(host, port), **settings}
+        return Settings(host, port, **fields)
+
     def _config(self) -> c.Config:
         def text(value: Optional[str]) -> Optional[bytes]:
             return None if value is None else str(value).encode()

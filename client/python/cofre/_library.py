@@ -273,6 +273,7 @@ _FUNCTIONS: dict[str, tuple[Any, list[Any]]] = {
     "cofre_session_left_ms": (c_uint64, [_P]),
     "cofre_lock_new": (_P, [_P, Bytes, Bytes, c_int64, OnState, _P]),
     "cofre_lock_free": (None, [_P]),
+    "cofre_lock_stop_waiting": (None, [_P]),
     "cofre_lock_state": (c_int, [_P]),
     "cofre_lock_code": (c_int, [_P]),
     "cofre_lock_left_ms": (c_uint64, [_P]),
@@ -283,6 +284,7 @@ _FUNCTIONS: dict[str, tuple[Any, list[Any]]] = {
     "cofre_reply_number": (c_int64, [_P]),
     "cofre_push_async": (_P, [_P, Bytes, Bytes]),
     "cofre_pop_async": (_P, [_P, Bytes]),
+    "cofre_try_take_async": (_P, [_P, Bytes, c_int64]),
     "cofre_take_async": (_P, [_P, Bytes, c_int64]),
     "cofre_finish_async": (_P, [_P, Bytes, Bytes, c_int64, c_bool]),
 }

@@ -15,6 +15,7 @@ from .errors import Error, LockLost, error_of
 from .values import Event, News, Pair, Text, event_of, pair_of, to_bytes
 
 WAITING, HELD, LOST = range(3)
+ALREADY_EXISTS = 6  # the code of a lock that was tried while another client held it
 
 # Callbacks by the number that the library passes as ctx.
 _numbers = itertools.count(1)
@@ -95,11 +96,15 @@ class LockObject(_Object):
                 self._on_lost(self.error)
         elif state == LOST:
             code = lib.cofre_lock_code(self._pointer)
-            self.error = error_of(code, lib.cofre_code_name(code).decode(), text)
+            if code != ALREADY_EXISTS:
+                self.error = error_of(code, lib.cofre_code_name(code).decode(), text)
         self._on_change()
 
     def _release(self, pointer: int) -> None:
         lib.cofre_lock_free(pointer)
+
+    def stop_waiting(self) -> None:
+        lib.cofre_lock_stop_waiting(self._pointer)
 
     @property
     def state(self) -> int:

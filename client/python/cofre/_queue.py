@@ -51,12 +51,15 @@ class Queue:
 
     def take(self, timeout: Optional[float] = None) -> Taken:
         """Takes the oldest element that no other client has taken; waits until there
-        is one. Raises DeadlineExceeded if there was none within `timeout` seconds."""
+        is one. Raises DeadlineExceeded if there was none within `timeout` seconds;
+        0 makes one attempt."""
         end = None if timeout is None else time.monotonic() + timeout
         while True:
             lease = self._lease()
             left = None if end is None else max(0.0, end - time.monotonic())
             try:
+                if timeout == 0:
+                    return self._take_once(lease)
                 element = self._client._call(
                     _requests.take_element(self._name, lease), left
                 )
@@ -65,6 +68,14 @@ class Queue:
                 self._end_session()  # its lease has ended in an outage
             except Late:
                 raise DeadlineExceeded("there was no element in time") from None
+
+    def _take_once(self, lease: int) -> Taken:
+        value, metadata = self._client._call(
+            _requests.try_take(self._name, lease), self._client._handle.timeout
+        )
+        if value is None or metadata is None:
+            raise Late
+        return Taken(self._client, self._name, metadata.key, value, lease)
 
     def _lease(self) -> int:
         with self._making_session:

@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import io
+import math
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
@@ -128,6 +129,13 @@ def put(
     key: Text, value: Optional[Text], lease: int, keep_lease: bool
 ) -> Request[int]:
     return _put(key, value, _revision, lease=lease, ignore_lease=keep_lease)
+
+
+def lease_for_put(ttl: float, lease: int, keep_lease: bool) -> Request[LeaseInfo]:
+    """Grants the lease of a put with `ttl` seconds, which are rounded up."""
+    if ttl <= 0 or lease or keep_lease:
+        raise ValueError("ttl must be positive, and excludes lease and keep_lease")
+    return grant(math.ceil(ttl), 0)
 
 
 def swap(key: Text, value: Text, lease: int) -> Request[MaybePair]:
@@ -282,6 +290,15 @@ def take_element(queue: bytes, lease: int) -> Request[tuple[bytes, bytes]]:
     return Request(
         lambda h, f, ctx: lib.cofre_take_async(h, borrow(queue), lease, f, ctx),
         element,
+    )
+
+
+def try_take(queue: Text, lease: int) -> Request[MaybePair]:
+    """Takes an element if one is free. With the lease 0 it is removed."""
+    q = to_bytes(queue)
+    return Request(
+        lambda h, f, ctx: lib.cofre_try_take_async(h, borrow(q), lease, f, ctx),
+        _first,
     )
 
 

@@ -187,7 +187,10 @@ class Lock:
         end = None if timeout is None else loop.time() + timeout
         entry = self._client._handle.timeout
         try:
-            if entry is not None and (timeout is None or timeout > entry):
+            if timeout == 0:
+                lock.stop_waiting()
+                await self._changes.ready(self._client, lambda: lock.state != WAITING)
+            elif entry is not None and (timeout is None or timeout > entry):
                 await self._changes.ready(self._client, lambda: lock.is_queued)
             left = None if end is None else end - loop.time()
             await self._changes.until(lambda: lock.state != WAITING, left)

@@ -58,14 +58,16 @@ class Waiter:
 
     def _run_until(self, is_done: Callable[[], Any], timeout: Optional[float]) -> bool:
         """Waits until the condition is true. One of the waiting threads polls for
-        all. The caller holds self._news."""
+        all. Even with the timeout 0, what has arrived is processed. The caller holds
+        self._news."""
         if self._dispatcher == threading.get_ident():
             raise RuntimeError("a callback must not wait for its own client")
         end = None if timeout is None else time.monotonic() + timeout
+        left: Optional[float] = None
         while not is_done():
-            left = None if end is None else end - time.monotonic()
-            if left is not None and left <= 0:
+            if left == 0:
                 return False
+            left = None if end is None else max(0.0, end - time.monotonic())
             self._handle.check_open()
             if self._is_polling or self._is_closing:
                 self._news.wait(left)

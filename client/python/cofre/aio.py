@@ -80,7 +80,11 @@ class Client(Waiter):
         lease: SupportsInt = 0,
         *,
         keep_lease: bool = False,
+        ttl: Optional[float] = None,
     ) -> int:
+        if ttl is not None:
+            request = _requests.lease_for_put(ttl, int(lease), keep_lease)
+            lease = (await self._call(request)).id
         return await self._call(_requests.put(key, value, int(lease), keep_lease))
 
     async def swap(self, key: Text, value: Text, lease: SupportsInt = 0) -> MaybePair:

@@ -88,9 +88,13 @@ class Client(Waiter):
         lease: SupportsInt = 0,
         *,
         keep_lease: bool = False,
+        ttl: Optional[float] = None,
     ) -> int:
         """Returns the revision of the change. The value None keeps the existing
-        value, and `keep_lease` the existing lease."""
+        value, and `keep_lease` the existing lease. With `ttl` the key is deleted after
+        so many seconds, by a lease of its own."""
+        if ttl is not None:
+            lease = self._call(_requests.lease_for_put(ttl, int(lease), keep_lease)).id
         return self._call(_requests.put(key, value, int(lease), keep_lease))
 
     def swap(self, key: Text, value: Text, lease: SupportsInt = 0) -> MaybePair:
@@ -336,7 +340,9 @@ class Client(Waiter):
 
     def pop(self, queue: Text, timeout: Optional[float] = None) -> Optional[bytes]:
         """Removes and returns the oldest element; waits until there is one. None:
-        there was none within the timeout."""
+        there was none within the timeout; 0 makes one attempt."""
+        if timeout == 0:
+            return self._call(_requests.try_take(queue, 0))[0]
         try:
             return self._call(_requests.pop(queue), timeout)
         except Late:
