@@ -394,6 +394,7 @@ FUZZ_name_space := proxy
 FUZZ_peer_frame := peer
 FUZZ_http1 := http1
 FUZZ_httpclient := httpclient
+FUZZ_pairs := cli
 FUZZ_pem := pki
 FUZZ_registry := proxy
 FUZZ_request := api pbjson

@@ -48,6 +48,14 @@ struct cofre_reply *cli_call(struct cli *x, const ProtobufCMessage *request,
     return reply;
 }
 
+void cli_check_call(struct cli *x, int code)
+{
+    if (code != COFRE_OK) {
+        cli_exit(CLI_EXIT_ERROR, "%s",
+                 cli_error_text(x->client, &x->flags.arena));
+    }
+}
+
 const Pb__ResponseHeader *cli_header(const ProtobufCMessage *m)
 {
     const ProtobufCFieldDescriptor *f = &m->descriptor->fields[0];

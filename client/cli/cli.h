@@ -204,6 +204,8 @@ struct cofre_reply *cli_call_and_print(struct cli *x,
  * for CLI_SIMPLE. */
 void cli_change(struct cli *x, const ProtobufCMessage *request,
                 const char *done, ...) __attribute__((format(printf, 3, 4)));
+/* Ends the process unless `code`, of a call with x->client, is COFRE_OK. */
+void cli_check_call(struct cli *x, int code);
 /* The response's header, which is the first field; NULL: it has none. */
 const Pb__ResponseHeader *cli_header(const ProtobufCMessage *m);
 
@@ -219,6 +221,12 @@ double cli_metric(const char *text, const char *name);
 /* ---- quote.c ---- */
 /* Reverses text_quote() for a whole "..." text. ERR_INVALID. */
 int cli_unquote(struct slice quoted, struct buf *out);
+/* Returns `s` as text_quote() prints it, in the arena. */
+const char *cli_quoted(struct arena *a, struct slice s);
+/* Appends a character of UTF-16 as UTF-8, and returns its number of units. 0:
+ * `unit` is a surrogate without its partner; a byte that is not UTF-8 is
+ * appended. */
+size_t cli_append_utf16(struct buf *out, uint32_t unit, uint32_t next);
 /* Appends each byte in hexadecimal: \x66\x6f */
 void cli_hex(struct buf *out, struct slice s);
 /* Appends a JSON string, escaped as by Go's encoding/json. */
@@ -226,8 +234,18 @@ void cli_json_string(struct buf *out, struct slice s);
 /* Splits a line at white space. "..." is unquoted as in Go; '...' is taken
  * literally. The list is in the arena and ended by NULL. */
 char **cli_split(struct arena *a, const char *line, int *ret_count);
+/* False if a word of cli_split() has a quote that is not closed or an invalid
+ * escape sequence, and so keeps its quotes, or is cut at a zero byte. */
+bool cli_split_is_exact(struct arena *a, const char *line);
 /* Bytes in decimal units with two digits: "20 kB", "2.1 GB". */
 void cli_human_bytes(struct buf *out, uint64_t size);
+
+/* ---- invocation.c ---- */
+/* Appends a word, quoted for a shell if necessary. */
+void cli_append_word(struct buf *out, const char *word);
+/* Appends the program and those of its flags that select the cluster. Secrets
+ * are left out, because the output may be stored. */
+void cli_append_invocation(struct cli *x, struct buf *out);
 
 /* ---- json.c ---- */
 /* Appends a message as Go's encoding/json prints the generated struct: without
@@ -315,9 +333,12 @@ void cli_run_compaction(struct cli *x, int argc, char **argv);
  * arena. */
 const char *cli_txn_compare(struct arena *a, const char *line,
                             Pb__Compare *ret);
+/* True if text follows the value of a valid comparison; etcdctl ignores it. */
+bool cli_txn_compare_has_rest(struct arena *a, const char *line);
 struct cli_txn_op {
     Pb__RequestOp op;
     bool values_only;        /* get --print-value-only */
+    bool has_extra_words;    /* which etcdctl ignores */
     struct pflag_set *flags; /* their arena owns the request's memory */
 };
 /* Parses a request of a transaction. Returns NULL, or the error text, in the

@@ -32,7 +32,7 @@ struct diff_run {
 static void diff_print(char sign, struct pair p)
 {
     struct buf yaml = BUF_INIT(SIZE_MAX);
-    struct pairs_writer *w = pairs_writer_new(&yaml);
+    struct pairs_writer *w = pairs_writer_new(&yaml, PAIRS_YAML, false);
     pairs_write(w, p.key, p.value);
     pairs_writer_end(w);
     for (size_t i = 0; i < yaml.size; i++) {

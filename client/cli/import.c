@@ -1,72 +1,173 @@
 /*
- * cofrectl import: writes the pairs of a YAML file that differ from those in
- * the cluster. Keys that others change meanwhile are left alone.
+ * cofrectl import: writes the pairs of a file that differ from those in the
+ * cluster. It leaves alone what export leaves out, and keys that others change
+ * meanwhile.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "pairs.h"
+#include "scan.h"
 #include "undo.h"
 
-enum { BATCH_KEYS = 100, FILE_BYTES_MAX = 1 << 30 };
+enum { BATCH_KEYS = 100 };
 
 static const struct pflag import_flags[] = {
     {"delete-others", PFLAG_STRING, "",
-     "also delete the keys with this prefix that the file does not have"},
-    {"dry-run", PFLAG_BOOL, "false", "only print what would change"},
+     "also delete the keys with this prefix that the file does not have, "
+     "except those with a lease"},
+    {"dry-run", PFLAG_BOOL, "false", "only print the old and new values"},
+    {"format", PFLAG_STRING, "",
+     PAIRS_FORMAT_NAMES "; by default recognized by name and content"},
     {"to", PFLAG_STRING, "", "put this in front of each key"},
     {NULL}};
 
-static void import_note(struct undo *u, enum undo_kind kind, struct slice key,
-                        struct slice value, int64_t mod_revision)
+static const char import_signs[UNDO_KINDS] = {
+    [UNDO_CREATE] = '+', [UNDO_UPDATE] = '~', [UNDO_DELETE] = '-'};
+
+struct import_run {
+    struct undo changes;
+    struct pairs file;
+    const char *others; /* --delete-others; "": not given */
+    bool is_dry;
+    uint64_t leased; /* keys of the file that are not written */
+};
+
+/* ---- the file ---- */
+
+static void import_read_file(struct import_run *m, const char *path)
 {
+    struct buf text = BUF_INIT(PAIRS_FILE_BYTES_MAX);
+    const char *format_name = pflag_text(&m->changes.x->flags, "format");
+    enum pairs_format format = PAIRS_ANY;
+    if (*format_name && pairs_find_format(format_name, &format) != 0) {
+        cli_exit(CLI_EXIT_BAD_ARGS, "--format takes " PAIRS_FORMAT_NAMES);
+    }
+    bool is_input = strcmp(path, "-") == 0;
+    const char *name = is_input ? "standard input" : path;
+    int fd = is_input ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+    struct stat st;
+    int number = fd < 0 || fstat(fd, &st) < 0 ? errno
+                 : st.st_size > PAIRS_FILE_BYTES_MAX
+                     ? EFBIG
+                     : file_read_rest(fd, &text);
+    if (number == EFBIG) {
+        cli_exit(CLI_EXIT_INVALID_INPUT, "%s is larger than 1 GiB", name);
+    }
+    if (number) {
+        cli_exit(CLI_EXIT_IO, "%s cannot be read: %s", name, strerror(number));
+    }
+    if (!is_input) {
+        close(fd);
+    }
+    if (pairs_read(&text, path, format, &m->file) != 0) {
+        cli_exit(CLI_EXIT_INVALID_INPUT, "%s, %s", name, m->file.why);
+    }
+    fputs(buf_text(&m->file.notes), stderr);
+    buf_release(&text);
+}
+
+/* Applies --to, and refuses a file that --delete-others cannot be meant for. */
+static void import_place(struct import_run *m, const char *to)
+{
+    size_t above = strlen(to);
+    bool is_below = *m->others == 0;
+    for (size_t i = 0; i < m->file.count; i++) {
+        struct slice *key = &m->file.list[i].key;
+        if (above) {
+            uint8_t *all = arena_alloc(&m->file.arena, above + key->size);
+            memcpy(all, to, above);
+            memcpy(all + above, key->data, key->size);
+            *key = slice_of(all, above + key->size);
+        }
+        is_below |= slice_starts(*key, slice_str(m->others));
+    }
+    if (!is_below) {
+        cli_exit(CLI_EXIT_INVALID_INPUT,
+                 "the file has no key below %s, so --delete-others would "
+                 "delete all of them; %s",
+                 cli_quoted(&m->file.arena, slice_str(m->others)),
+                 m->file.count ? "--to puts a prefix in front of its keys"
+                               : "\"del --prefix\" does that");
+    }
+}
+
+/* ---- the differences ---- */
+
+/* `old` NULL: the key does not exist. A dry run prints the change at once,
+ * because old values are not kept. */
+static void import_note(struct import_run *m, enum undo_kind kind,
+                        struct pair p, const struct cofre_kv *old)
+{
+    struct undo *u = &m->changes;
     if (u->count == u->capacity) {
         u->capacity = u->capacity * 2 + 64;
         u->keys = mem_realloc(u->keys, u->capacity * sizeof *u->keys);
     }
-    u->keys[u->count++] = (struct undo_key){
-        .key = key, .value = value, .mod_revision = mod_revision, .kind = kind};
-}
-
-_Noreturn static void import_fail(struct cli *x)
-{
-    cli_exit(CLI_EXIT_ERROR, "%s", cli_error_text(x->client, &x->flags.arena));
+    u->keys[u->count++] =
+        (struct undo_key){.key = p.key,
+                          .value = p.value,
+                          .mod_revision = old ? old->mod_revision : 0,
+                          .kind = kind};
+    if (!m->is_dry) {
+        return;
+    }
+    struct buf line = BUF_INIT(SIZE_MAX);
+    buf_printf(&line, "%c ", import_signs[kind]);
+    cli_put_escaped(&line, p.key);
+    buf_append_str(&line, ": ");
+    if (old) {
+        text_quote(&line, slice_of(old->value.data, old->value.size));
+    }
+    if (kind != UNDO_DELETE) {
+        buf_append_str(&line, old ? " -> " : "");
+        text_quote(&line, p.value);
+    }
+    buf_append_byte(&line, '\n');
+    cli_print_buf(&line);
 }
 
 /* Compares some pairs with the cluster. The reply has the keys that exist, in
  * the same order. */
-static void import_compare(struct undo *u, const struct pair *pairs,
+static void import_compare(struct import_run *m, const struct pair *pairs,
                            size_t count)
 {
+    struct cli *x = m->changes.x;
     struct cofre_txn *t = cofre_txn_new();
     struct cofre_reply *reply;
-    bool succeeded;
     size_t at = 0;
     for (size_t i = 0; i < count; i++) {
         cofre_txn_get(
             t, true, (struct cofre_bytes){pairs[i].key.data, pairs[i].key.size},
             (struct cofre_bytes){0});
     }
-    if (cofre_txn_commit(u->x->client, t, &succeeded, &reply) != COFRE_OK) {
-        import_fail(u->x);
-    }
+    cli_check_call(x, cofre_txn_commit(x->client, t, NULL, &reply));
     for (size_t i = 0; i < count; i++) {
         struct cofre_kv kv = {0};
         if (at < cofre_reply_kv_count(reply)) {
             kv = cofre_reply_kv(reply, at);
         }
         if (!slice_eq(slice_of(kv.key.data, kv.key.size), pairs[i].key)) {
-            import_note(u, UNDO_CREATE, pairs[i].key, pairs[i].value, 0);
+            import_note(m, UNDO_CREATE, pairs[i], NULL);
             continue;
         }
         at++;
-        if (!slice_eq(slice_of(kv.value.data, kv.value.size), pairs[i].value)) {
-            import_note(u, UNDO_UPDATE, pairs[i].key, pairs[i].value,
-                        kv.mod_revision);
+        if (slice_eq(slice_of(kv.value.data, kv.value.size), pairs[i].value)) {
+            continue;
+        }
+        if (kv.lease) {
+            fprintf(stderr, "%s has a lease, and is left alone.\n",
+                    cli_quoted(&m->changes.arena, pairs[i].key));
+            m->leased++;
+        } else {
+            import_note(m, UNDO_UPDATE, pairs[i], &kv);
         }
     }
     cofre_reply_free(reply);
@@ -79,61 +180,16 @@ static int import_order(const void *key, const void *pair)
                      ((const struct pair *)pair)->key);
 }
 
-static void import_find_others(struct undo *u, const char *prefix,
-                               const struct pair *pairs, size_t count)
+static void import_visit_other(void *ctx, const struct cofre_kv *kv)
 {
-    struct cofre_reply *reply;
-    struct cofre_get_options options = {.prefix = true, .keys_only = true};
-    if (cofre_get(u->x->client, COFRE_STR(prefix), &options, &reply) !=
-        COFRE_OK) {
-        import_fail(u->x);
-    }
-    for (size_t i = 0; i < cofre_reply_kv_count(reply); i++) {
-        struct cofre_kv kv = cofre_reply_kv(reply, i);
-        struct slice key = slice_of(kv.key.data, kv.key.size);
-        if (count == 0 ||
-            !bsearch(&key, pairs, count, sizeof *pairs, import_order)) {
-            import_note(u, UNDO_DELETE, arena_slice(&u->arena, key),
-                        (struct slice){NULL, 0}, kv.mod_revision);
-        }
-    }
-    cofre_reply_free(reply);
-}
-
-/* ---- the file ---- */
-
-static struct pair *import_read_file(struct undo *u, const char *path,
-                                     size_t *ret_count)
-{
-    struct buf text = BUF_INIT(FILE_BYTES_MAX), why = BUF_INIT(64 << 10);
-    bool is_input = strcmp(path, "-") == 0;
-    struct pair *pairs;
-    int number =
-        is_input ? file_read_rest(STDIN_FILENO, &text) : file_read(path, &text);
-    if (number == EFBIG) {
-        cli_exit(CLI_EXIT_INVALID_INPUT, "%s is larger than 1 GiB", path);
-    }
-    if (number) {
-        cli_exit(CLI_EXIT_IO, "%s cannot be read: %s", path, strerror(number));
-    }
-    if (pairs_read(buf_slice(&text), &u->arena, &pairs, ret_count, &why) != 0) {
-        cli_exit(CLI_EXIT_INVALID_INPUT, "%s, %s",
-                 is_input ? "standard input" : path, buf_text(&why));
-    }
-    buf_release(&text);
-    return pairs;
-}
-
-static void import_move(struct undo *u, const char *to, struct pair *pairs,
-                        size_t count)
-{
-    size_t above = strlen(to);
-    for (size_t i = 0; i < count && above; i++) {
-        struct slice key = pairs[i].key;
-        uint8_t *all = arena_alloc(&u->arena, above + key.size);
-        memcpy(all, to, above);
-        memcpy(all + above, key.data, key.size);
-        pairs[i].key = slice_of(all, above + key.size);
+    struct import_run *m = ctx;
+    struct slice key = slice_of(kv->key.data, kv->key.size);
+    if (!kv->lease && !cli_is_hook_below(key, m->others) &&
+        !bsearch(&key, m->file.list, m->file.count, sizeof *m->file.list,
+                 import_order)) {
+        import_note(m, UNDO_DELETE,
+                    (struct pair){.key = arena_slice(&m->changes.arena, key)},
+                    kv);
     }
 }
 
@@ -146,22 +202,34 @@ static void import_print_key(const struct undo *u, const struct undo_key *k)
     cli_print_simple_kv(u->x, &kv, true, false);
 }
 
-static void import_print(const struct undo *u, bool is_dry)
+static void import_print(const struct import_run *m)
 {
-    static const char signs[UNDO_KINDS] = {
-        [UNDO_CREATE] = '+', [UNDO_UPDATE] = '~', [UNDO_DELETE] = '-'};
+    const struct undo *u = &m->changes;
     uint64_t kinds[UNDO_KINDS] = {0};
     for (size_t i = 0; i < u->count; i++) {
         const struct undo_key *k = &u->keys[i];
-        if (is_dry || k->state == UNDO_WRITTEN) {
-            kinds[k->kind]++;
-            printf("%c ", signs[k->kind]);
+        kinds[k->kind] += m->is_dry || k->state == UNDO_WRITTEN;
+        if (k->state == UNDO_WRITTEN) {
+            printf("%c ", import_signs[k->kind]);
             import_print_key(u, k);
         }
     }
     printf("%" PRIu64 " new, %" PRIu64 " changed, %" PRIu64 " deleted%s\n",
            kinds[UNDO_CREATE], kinds[UNDO_UPDATE], kinds[UNDO_DELETE],
-           is_dry ? "; nothing is written, because this is a dry run" : "");
+           m->is_dry ? "; nothing is written, because this is a dry run" : "");
+}
+
+/* `revision`: one before the first write. */
+static void import_print_undo(const struct import_run *m, int64_t revision)
+{
+    struct buf out = BUF_INIT(SIZE_MAX);
+    buf_append_str(&out, "To take it back: ");
+    cli_append_invocation(m->changes.x, &out);
+    buf_printf(&out, " undo --at %" PRId64 " --prefix %s", revision,
+               *m->others == '-' ? "-- " : "");
+    cli_append_word(&out, m->others);
+    buf_append_byte(&out, '\n');
+    cli_print_buf(&out);
 }
 
 static void import_report_others(const struct undo *u)
@@ -188,45 +256,67 @@ static void import_report_others(const struct undo *u)
 
 static void run_import(struct cli *x, int argc, char **argv)
 {
-    struct undo u = {.x = x};
-    const char *others = pflag_text(&x->flags, "delete-others");
-    bool is_dry = pflag_bool(&x->flags, "dry-run");
-    size_t count;
+    struct import_run m = {.changes = {.x = x},
+                           .others = pflag_text(&x->flags, "delete-others"),
+                           .is_dry = pflag_bool(&x->flags, "dry-run")};
+    struct undo *u = &m.changes;
+    struct cli_scan scan = {
+        .x = x, .prefix = m.others, .visit = import_visit_other, .ctx = &m};
     if (argc != 1) {
         cli_exit(CLI_EXIT_BAD_ARGS,
                  "import takes one file, and - for standard input");
     }
+    if (pflag_given(&x->flags, "delete-others") && !*m.others) {
+        fputs("--delete-others has an empty prefix, and deletes nothing.\n",
+              stderr);
+    }
     cli_begin(x, CLI_SIMPLE);
-    arena_init(&u.arena);
-    struct pair *pairs = import_read_file(&u, argv[0], &count);
-    import_move(&u, pflag_text(&x->flags, "to"), pairs, count);
-    cli_connect(x, true);
-    for (size_t i = 0; i < count; i += BATCH_KEYS) {
-        import_compare(&u, pairs + i,
-                       count - i < BATCH_KEYS ? count - i : BATCH_KEYS);
+    arena_init(&u->arena);
+    import_read_file(&m, argv[0]);
+    import_place(&m, pflag_text(&x->flags, "to"));
+    scan.client = cli_connect(x, true);
+    for (size_t i = 0; i < m.file.count; i += BATCH_KEYS) {
+        size_t left = m.file.count - i;
+        import_compare(&m, m.file.list + i,
+                       left < BATCH_KEYS ? left : BATCH_KEYS);
     }
-    if (*others) {
-        import_find_others(&u, others, pairs, count);
+    size_t put_count = u->count;
+    if (*m.others) {
+        cli_scan(&scan);
     }
-    if (!is_dry && u.count) {
-        undo_write(&u);
+    if (!m.is_dry && u->count) {
+        undo_write(u);
     }
-    import_print(&u, is_dry);
-    import_report_others(&u);
-    free(pairs);
-    free(u.keys);
-    arena_release(&u.arena);
+    import_print(&m);
+    if (!m.is_dry && u->count > put_count) {
+        import_print_undo(&m, scan.revision);
+    }
+    import_report_others(u);
+    if (m.leased) {
+        cli_exit(CLI_EXIT_ERROR,
+                 "%" PRIu64
+                 " left alone, because keys with a lease belong to its holder",
+                 m.leased);
+    }
+    pairs_release(&m.file);
+    free(u->keys);
+    arena_release(&u->arena);
 }
 
 const struct cli_command cli_import = {
     .name = "import",
     .arguments = "[options] <file>",
-    .summary = "Writes the keys and values of a YAML or JSON file",
+    .summary = "Writes the keys and values of a configuration file",
     .details =
-        "Writes those keys of the file that are missing or differ. The file is "
-        "a mapping\nof keys to values, as export prints it.\n\n"
+        "Writes those keys of the file that are missing or differ. It reads "
+        "YAML and JSON,\n"
+        "where each level becomes a /, .env, .properties, and the output of\n"
+        "\"consul kv export\" and \"etcdctl get -w json\", up to 1 GiB. Keys "
+        "with a lease\n"
+        "are left alone.\n\n"
         "  import app.yaml --dry-run\n"
-        "  import app.yaml --delete-others app/",
+        "  import app.yaml --delete-others app/\n"
+        "  import .env --to app/",
     .group = "Key-value commands",
     .flags = import_flags,
     .parent = &cli_root,

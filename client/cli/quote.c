@@ -24,6 +24,20 @@ static void append_utf8(struct buf *out, uint32_t c)
     }
 }
 
+size_t cli_append_utf16(struct buf *out, uint32_t unit, uint32_t next)
+{
+    if (unit < 0xd800 || unit >= 0xe000) {
+        append_utf8(out, unit);
+        return 1;
+    }
+    if (unit >= 0xdc00 || next < 0xdc00 || next >= 0xe000) {
+        buf_append_byte(out, 0xff);
+        return 0;
+    }
+    append_utf8(out, 0x10000 + ((unit - 0xd800) << 10) + (next - 0xdc00));
+    return 2;
+}
+
 /* Decodes a numeric escape sequence: \x41 and \101 are bytes, \u and \U code
  * points. */
 static int numeric_escape(struct slice *s, uint8_t letter, struct buf *out)
@@ -142,8 +156,8 @@ void cli_json_string(struct buf *out, struct slice s)
 }
 
 /* Parses a word at *line and advances *line past it. NULL: the line has no
- * further word. */
-static char *quote_word(struct arena *a, const char **line)
+ * further word. *ret_is_faulty is set if its quotes are invalid. */
+static char *quote_word(struct arena *a, const char **line, bool *ret_is_faulty)
 {
     const char *p = *line + strspn(*line, " \t");
     const char *end = p;
@@ -172,7 +186,9 @@ static char *quote_word(struct arena *a, const char **line)
     if (*p == '"' && cli_unquote(slice_of(p, size), &plain) == 0) {
         buf_append_byte(&plain, 0);
         result = arena_dup(a, plain.data, plain.size);
+        *ret_is_faulty |= strlen(result) + 1 < plain.size;
     } else {
+        *ret_is_faulty |= *p == '"' || *p == '\'';
         result = arena_printf(a, "%.*s", (int)size, p);
     }
     buf_release(&plain);
@@ -183,12 +199,30 @@ char **cli_split(struct arena *a, const char *line, int *ret_count)
 {
     char **words = arena_alloc(a, (strlen(line) + 1) * sizeof *words);
     int count = 0;
-    for (char *w = quote_word(a, &line); w; w = quote_word(a, &line)) {
+    bool is_faulty = false;
+    for (char *w; (w = quote_word(a, &line, &is_faulty)) != NULL;) {
         words[count++] = w;
     }
     words[count] = NULL;
     *ret_count = count;
     return words;
+}
+
+bool cli_split_is_exact(struct arena *a, const char *line)
+{
+    bool is_faulty = false;
+    while (quote_word(a, &line, &is_faulty)) {
+    }
+    return !is_faulty;
+}
+
+const char *cli_quoted(struct arena *a, struct slice s)
+{
+    struct buf text = BUF_INIT(SIZE_MAX);
+    text_quote(&text, s);
+    const char *kept = arena_strdup(a, buf_text(&text));
+    buf_release(&text);
+    return kept;
 }
 
 void cli_human_bytes(struct buf *out, uint64_t size)

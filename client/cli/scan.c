@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "hooks/hooks.h"
+
 enum {
     PAGE_BYTES = 4 << 20,
     /* An etcd before 3.7 limits a response only by its number of keys, which is
@@ -170,6 +172,12 @@ void cli_scan(struct cli_scan *s)
     } while (page.has_more);
     cli_page_release(&page);
     buf_release(&next);
+}
+
+bool cli_is_hook_below(struct slice key, const char *prefix)
+{
+    return slice_starts(key, slice_str(HOOKS_PREFIX)) &&
+           !slice_starts(slice_str(prefix), slice_str(HOOKS_PREFIX));
 }
 
 uint64_t cli_count_keys(struct cofre *c, const char *prefix)

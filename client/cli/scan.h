@@ -38,6 +38,10 @@ struct cli_scan {
 
 /* Ends the process after an error. */
 void cli_scan(struct cli_scan *s);
+/* True if a key belongs to a hook, and `prefix` is not that of the hooks. Such
+ * a key is no configuration: in another cluster it would post each change a
+ * second time. */
+bool cli_is_hook_below(struct slice key, const char *prefix);
 /* The number of keys with a prefix; 0 after an error, which the following calls
  * report. */
 uint64_t cli_count_keys(struct cofre *c, const char *prefix);

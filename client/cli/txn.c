@@ -10,19 +10,27 @@ enum { LINE_COUNT_MAX = 1 << 16 };
 
 struct txn_input {
     struct arena arena;
+    bool emulates_etcd;
     size_t counts[3]; /* compares, success, failure */
     Pb__Compare **compares;
     Pb__RequestOp **ops[2];
     struct cli_txn_op **details[2];
 };
 
-/* Reads a line and removes surrounding white space. Ends the process at the end
- * of the input. */
-static char *read_trimmed(struct arena *a)
+/* Reads a line and removes surrounding white space. The end of the input ends
+ * all blocks, if there was a request; etcdctl needs each empty line. */
+static const char *read_trimmed(struct txn_input *in)
 {
+    struct arena *a = &in->arena;
     char *line = cli_read_line(stdin);
-    if (!line || feof(stdin)) {
+    if (in->emulates_etcd && (!line || feof(stdin))) {
         cli_exit(CLI_EXIT_INVALID_INPUT, "EOF");
+    }
+    if (!line && in->counts[1] + in->counts[2] == 0) {
+        cli_exit(CLI_EXIT_INVALID_INPUT, "EOF before the first request");
+    }
+    if (!line) {
+        return "";
     }
     char *start = line;
     while (isspace((unsigned char)*start)) {
@@ -48,7 +56,7 @@ static void *txn_grow(void *items, size_t count)
 static void read_compares(struct txn_input *in)
 {
     for (;;) {
-        char *line = read_trimmed(&in->arena);
+        const char *line = read_trimmed(in);
         if (*line == 0) {
             return;
         }
@@ -56,6 +64,11 @@ static void read_compares(struct txn_input *in)
         const char *error = cli_txn_compare(&in->arena, line, m);
         if (error) {
             cli_exit(CLI_EXIT_INVALID_INPUT, "%s", error);
+        }
+        if (!in->emulates_etcd && cli_txn_compare_has_rest(&in->arena, line)) {
+            cli_exit(CLI_EXIT_INVALID_INPUT,
+                     "text follows the comparison; write one in each line: %s",
+                     line);
         }
         in->compares = txn_grow(in->compares, in->counts[0]);
         in->compares[in->counts[0]++] = m;
@@ -66,7 +79,7 @@ static void read_ops(struct txn_input *in, size_t branch)
 {
     size_t *count = &in->counts[1 + branch];
     for (;;) {
-        char *line = read_trimmed(&in->arena);
+        const char *line = read_trimmed(in);
         if (*line == 0) {
             return;
         }
@@ -74,6 +87,17 @@ static void read_ops(struct txn_input *in, size_t branch)
         const char *error = cli_txn_op(&in->arena, line, op);
         if (error) {
             cli_exit(CLI_EXIT_INVALID_INPUT, "%s", error);
+        }
+        if (!in->emulates_etcd && !cli_split_is_exact(&in->arena, line)) {
+            cli_exit(CLI_EXIT_INVALID_INPUT,
+                     "a quote is not closed, or has an invalid escape sequence "
+                     "or a zero byte: %s",
+                     line);
+        }
+        if (!in->emulates_etcd && op->has_extra_words) {
+            cli_exit(CLI_EXIT_BAD_ARGS,
+                     "too many words; put a value with blanks in quotes: %s",
+                     line);
         }
         in->ops[branch] = txn_grow(in->ops[branch], *count);
         in->details[branch] = txn_grow(in->details[branch], *count);
@@ -131,7 +155,7 @@ static void print_answer(struct cli *x, const struct txn_input *in,
 
 void cli_run_txn(struct cli *x, int argc, char **argv)
 {
-    struct txn_input in = {0};
+    struct txn_input in = {.emulates_etcd = cli_emulates_etcd(x)};
     bool interactive = pflag_bool(&x->flags, "interactive");
     if (argc > 0) {
         cli_exit(CLI_EXIT_BAD_ARGS, "txn command does not accept argument");

@@ -35,6 +35,7 @@ struct comparison {
     struct slice key;
     char *op;
     struct slice value;
+    const char *rest; /* of the line */
 };
 
 static const char *txn_parse_malformed(struct arena *a, const char *line,
@@ -73,8 +74,16 @@ static const char *txn_parse_cut(struct arena *a, const char *line,
     size_t size = strcspn(p, " \t");
     ret->op = arena_printf(a, "%.*s", (int)size, p);
     p += size + strspn(p + size, " \t");
-    return take_quoted(a, &p, &ret->value) ? NULL
-                                           : txn_parse_malformed(a, line, ret);
+    ret->rest = p;
+    return take_quoted(a, &ret->rest, &ret->value)
+               ? NULL
+               : txn_parse_malformed(a, line, ret);
+}
+
+bool cli_txn_compare_has_rest(struct arena *a, const char *line)
+{
+    struct comparison c = {0};
+    return txn_parse_cut(a, line, &c) == NULL && *c.rest;
 }
 
 static bool read_operator(const char *op, Pb__Compare *ret)
@@ -212,6 +221,7 @@ static void txn_parse_build(struct arena *a, struct pflag_set *f, int argc,
 {
     pb__request_op__init(&ret->op);
     ret->values_only = false;
+    ret->has_extra_words = argc > 2;
     if (*command == 'g') {
         ret->op.request_case = PB__REQUEST_OP__REQUEST_REQUEST_RANGE;
         ret->op.request_range = arena_alloc(a, sizeof *ret->op.request_range);

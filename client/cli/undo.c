@@ -30,37 +30,6 @@ static const struct pflag undo_flags[] = {
 
 /* ---- commands printed for the user ---- */
 
-static void append_word(struct buf *out, const char *word)
-{
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRST"
-                                "UVWXYZ0123456789_-./:=,@%+";
-    if (*word && word[strspn(word, plain)] == 0) {
-        buf_append_str(out, word);
-        return;
-    }
-    buf_append_byte(out, '\'');
-    for (; *word; word++) {
-        buf_append_str(out, *word == '\'' ? "'\\'" : "");
-        buf_append_byte(out, (uint8_t)*word);
-    }
-    buf_append_byte(out, '\'');
-}
-
-/* True if a printed command repeats this flag. Credentials are left out,
- * because the output may be stored. */
-static bool is_repeated(const struct pflag_value *v)
-{
-    static const char *const own[] = {
-        "at",       "force",          "seen", "yes",  "write-out", "hex",
-        "password", "auth-jwt-token", "user", "from", "identity"};
-    for (size_t i = 0; i < sizeof own / sizeof *own; i++) {
-        if (strcmp(v->flag->name, own[i]) == 0) {
-            return false;
-        }
-    }
-    return v->given;
-}
-
 /* Returns an undo command for the same range with another revision; the caller
  * frees it. */
 static char *undo_make_command(const struct undo *u, int64_t revision,
@@ -68,21 +37,7 @@ static char *undo_make_command(const struct undo *u, int64_t revision,
 {
     struct pflag_set *f = &u->x->flags;
     struct buf out = BUF_INIT(1 << 20);
-    buf_printf(&out, "%s", u->x->program);
-    if (pflag_given(f, "user")) {
-        const char *user = pflag_text(f, "user");
-        buf_append_str(&out, " --user ");
-        append_word(&out, arena_printf(&f->arena, "%.*s",
-                                       (int)strcspn(user, ":"), user));
-    }
-    for (size_t i = 0; i < f->count; i++) {
-        const struct pflag_value *v = &f->values[i];
-        if (is_repeated(v) && strcmp(v->flag->name, "prefix") != 0 &&
-            strcmp(v->flag->name, "from-key") != 0) {
-            buf_printf(&out, " --%s=", v->flag->name);
-            append_word(&out, v->text);
-        }
-    }
+    cli_append_invocation(u->x, &out);
     buf_append_str(&out, " undo");
     buf_printf(&out, " --at %" PRId64, revision);
     if (seen) {
@@ -90,10 +45,10 @@ static char *undo_make_command(const struct undo *u, int64_t revision,
     }
     if (seen && u->repository) {
         buf_append_str(&out, " --from ");
-        append_word(&out, u->repository);
+        cli_append_word(&out, u->repository);
         if (*pflag_text(f, "identity")) {
             buf_append_str(&out, " --identity ");
-            append_word(&out, pflag_text(f, "identity"));
+            cli_append_word(&out, pflag_text(f, "identity"));
         }
     }
     buf_append_str(&out, is_written ? " --yes" : "");
@@ -102,7 +57,7 @@ static char *undo_make_command(const struct undo *u, int64_t revision,
     buf_append_str(&out, *u->words[0] == '-' ? " --" : "");
     for (int i = 0; i < u->word_count; i++) {
         buf_append_byte(&out, ' ');
-        append_word(&out, u->words[i]);
+        cli_append_word(&out, u->words[i]);
     }
     return buf_detach_text(&out);
 }

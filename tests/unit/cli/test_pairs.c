@@ -1,43 +1,27 @@
-/* Keys and values as YAML. */
+/* Files of keys and values: what export writes, and what people have. */
 #include "../test.h"
 
 #include <stdlib.h>
 
 #include "base/err.h"
 #include "base/rng.h"
+#include "base/text.h"
 #include "cli/pairs.h"
 
-enum { ROUNDS = 3000, TEXT_MAX = 40 };
+enum { ROUNDS = 2000, KEYS_MAX = 8, TEXT_MAX = 1200 };
 
-static void check_same(struct slice key, struct slice value)
-{
-    struct buf text = BUF_INIT(SIZE_MAX), why = BUF_INIT(1000);
-    struct arena arena;
-    struct pair *pairs;
-    size_t count;
-    arena_init(&arena);
-    struct pairs_writer *w = pairs_writer_new(&text);
-    pairs_write(w, key, value);
-    pairs_writer_end(w);
-    int err = pairs_read(buf_slice(&text), &arena, &pairs, &count, &why);
-    if (err || count != 1 || !slice_eq(pairs[0].key, key) ||
-        !slice_eq(pairs[0].value, value)) {
-        fail_msg("%s%s", buf_text(&text), buf_text(&why));
-    }
-    free(pairs);
-    arena_release(&arena);
-    buf_release(&text);
-    buf_release(&why);
-}
+/* ---- export, then import ---- */
 
 /* Characters that YAML treats in a special way, and random bytes. */
 static struct slice some_text(struct rng *rng, uint8_t *to)
 {
     static const char *const parts[] = {
-        "a",    "B/c", "1",  ":",  ": ",           "#",       " #",
-        "- ",   "\n",  "\n", "  ", "\t",           "\r",      "\r\n",
-        "'",    "\"",  "\\", "|",  "\xc2\x85",     "~",       "\xe2\x80\xa8",
-        "true", "%",   "@",  "{",  "\xef\xbb\xbf", "\xc3\xa9"};
+        "a",       "B/c",        "1",    ":",  ": ",       "#",  " #",
+        "- ",      "\n",         "\n",   "  ", "\t",       "\r", "\r\n",
+        "'",       "\"",         "\\",   "|",  "\xc2\x85", "~",  "\xe2\x80\xa8",
+        "/",       "/",          "a/",   "<<", "=",        "!",  "&",
+        "header/", "cluster_id", "true", "%",  "@",        "{",  "\xef\xbb\xbf",
+        "\xc3\xa9"};
     size_t size = 0;
     for (uint64_t n = rng_below(rng, 8); n; n--) {
         const char *part = parts[rng_below(rng, sizeof parts / sizeof *parts)];
@@ -50,73 +34,320 @@ static struct slice some_text(struct rng *rng, uint8_t *to)
     return slice_of(to, size);
 }
 
-static void any_bytes_come_back(void **state)
+static int by_key(const void *a, const void *b)
+{
+    return slice_cmp(((const struct pair *)a)->key,
+                     ((const struct pair *)b)->key);
+}
+
+/* Sorted pairs, many of whose keys begin with another key. */
+static size_t some_pairs(struct rng *rng, struct arena *a, struct pair *list)
+{
+    size_t count = 0;
+    for (uint64_t n = rng_below(rng, KEYS_MAX + 1); n; n--) {
+        uint8_t *key = arena_alloc(a, TEXT_MAX * KEYS_MAX);
+        size_t size = 0;
+        if (count && rng_below(rng, 2)) {
+            struct slice other = list[rng_below(rng, count)].key;
+            memcpy(key, other.data, size = other.size);
+        } else if (rng_below(rng, 20) == 0) {
+            memset(key, rng_below(rng, 2) ? 'k' : '/', size = 1100);
+        }
+        size += some_text(rng, key + size).size;
+        struct pair p = {slice_of(key, size),
+                         some_text(rng, arena_alloc(a, TEXT_MAX))};
+        if (size && !bsearch(&p, list, count, sizeof p, by_key)) {
+            list[count++] = p;
+            qsort(list, count, sizeof p, by_key);
+        }
+    }
+    return count;
+}
+
+static void check_round_trip(const struct pair *list, size_t count,
+                             enum pairs_format format, bool is_nested)
+{
+    struct buf text = BUF_INIT(SIZE_MAX);
+    struct pair written[KEYS_MAX];
+    struct pairs read;
+    size_t n = 0;
+    struct pairs_writer *w = pairs_writer_new(&text, format, is_nested);
+    for (size_t i = 0; i < count; i++) {
+        bool is_text = text_is_utf8(list[i].key) && text_is_utf8(list[i].value);
+        int err = pairs_write(w, list[i].key, list[i].value);
+        assert_int_equal(err,
+                         is_text || format == PAIRS_YAML ? 0 : ERR_INVALID);
+        written[n] = list[i];
+        n += err == 0;
+    }
+    pairs_writer_end(w);
+    int err = pairs_read(&text, "-", PAIRS_ANY, &read);
+    bool is_same = err == 0 && read.count == n && read.notes.size == 0;
+    for (size_t i = 0; i < n && is_same; i++) {
+        is_same = slice_eq(read.list[i].key, written[i].key) &&
+                  slice_eq(read.list[i].value, written[i].value);
+    }
+    if (!is_same) {
+        fail_msg("%s\n%s", err ? read.why : "other pairs", buf_text(&text));
+    }
+    pairs_release(&read);
+    buf_release(&text);
+}
+
+static void any_keys_come_back(void **state)
 {
     struct rng rng = {.state = 7};
     for (int i = 0; i < ROUNDS; i++) {
-        uint8_t key[TEXT_MAX + 1], value[TEXT_MAX + 1];
-        struct slice k = some_text(&rng, key), v = some_text(&rng, value);
-        check_same(k.size ? k : slice_str("k"), v);
+        struct arena arena;
+        struct pair list[KEYS_MAX];
+        arena_init(&arena);
+        size_t count = some_pairs(&rng, &arena, list);
+        for (int options = 0; options < 4; options++) {
+            check_round_trip(list, count, options & 1 ? PAIRS_JSON : PAIRS_YAML,
+                             options & 2);
+        }
+        arena_release(&arena);
     }
 }
 
-static void files_as_people_write_them(void **state)
+/* ---- files ---- */
+
+/* `expected`: "key=value;" for each pair, and then a part of the notes; or "!"
+ * and a part of the reason for refusing the file. */
+static void check_file(const char *path, struct slice bytes,
+                       const char *expected)
 {
-    static const struct {
-        const char *text;
-        const char *pairs; /* "key=value;", sorted */
-        const char *why;   /* part of the reason; NULL: valid */
-    } rows[] = {
-        {"b: 2\na: yes\n", "a=yes;b=2;", NULL},
-        {"\xef\xbb\xbf"
-         "a: 1\r\nb: 2\r\n",
-         "a=1;b=2;", NULL},
-        {"{\"a\": \"x\", \"b\": 0.10}", "a=x;b=0.10;", NULL},
-        {"a:\nb: |\n  one\n  two\n", "a=;b=one\ntwo\n;", NULL},
-        {"# nothing\n", "", NULL},
-        {"a: !!binary aGk=\n", "a=hi;", NULL},
-        {"app:\n  color: blue\n", NULL, "line 2: a value is text"},
-        {"a: [1]\n", NULL, "not a list"},
-        {"a: 1\na: 2\n", NULL, "\"a\" is there twice"},
-        {"- a\n", NULL, "list"},
-        {"just text\n", NULL, "no list of"},
-        {"a: 'x\n", NULL, "line "},
-        {"a: !!binary \"***\"\n", NULL, "base64"},
-    };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct buf got = BUF_INIT(1000), why = BUF_INIT(1000);
-        struct arena arena;
-        struct pair *pairs;
-        size_t count;
-        arena_init(&arena);
-        int err =
-            pairs_read(slice_str(rows[i].text), &arena, &pairs, &count, &why);
-        for (size_t n = 0; err == 0 && n < count; n++) {
-            buf_append_slice(&got, pairs[n].key);
-            buf_append_byte(&got, '=');
-            buf_append_slice(&got, pairs[n].value);
-            buf_append_byte(&got, ';');
-        }
-        if (rows[i].why) {
-            assert_int_equal(err, ERR_INVALID);
-            if (!strstr(buf_text(&why), rows[i].why)) {
-                fail_msg("%s: %s", rows[i].text, buf_text(&why));
-            }
-        } else {
-            assert_string_equal(buf_text(&why), "");
-            assert_string_equal(buf_text(&got), rows[i].pairs);
-        }
-        free(pairs);
-        arena_release(&arena);
-        buf_release(&got);
-        buf_release(&why);
+    struct buf text = BUF_INIT(SIZE_MAX), got = BUF_INIT(SIZE_MAX);
+    struct pairs read;
+    buf_append_slice(&text, bytes);
+    int err = pairs_read(&text, path, PAIRS_ANY, &read);
+    for (size_t i = 0; err == 0 && i < read.count; i++) {
+        buf_append_slice(&got, read.list[i].key);
+        buf_append_byte(&got, '=');
+        buf_append_slice(&got, read.list[i].value);
+        buf_append_byte(&got, ';');
     }
+    bool is_right = err ? *expected == '!' && strstr(read.why, expected + 1)
+                        : slice_starts(slice_str(expected), buf_slice(&got));
+    if (is_right && err == 0) {
+        const char *note = expected + got.size;
+        is_right = *note ? strstr(buf_text(&read.notes), note) != NULL
+                         : read.notes.size == 0;
+    }
+    if (!is_right) {
+        fail_msg("%s: %.*s\nexpected %s\ngot %s%s", path, (int)bytes.size,
+                 bytes.data, expected, err ? read.why : buf_text(&got),
+                 buf_text(&read.notes));
+    }
+    pairs_release(&read);
+    buf_release(&text);
+    buf_release(&got);
+}
+
+static void append_unit(struct buf *out, int32_t unit, bool is_big_endian)
+{
+    buf_append_byte(out, (uint8_t)(is_big_endian ? unit >> 8 : unit));
+    buf_append_byte(out, (uint8_t)(is_big_endian ? unit : unit >> 8));
+}
+
+enum encoding { PLAIN, WITH_MARK, UTF16_LITTLE, UTF16_BIG, ENCODINGS };
+
+static void save_as(struct slice s, enum encoding encoding,
+                    const char *line_end, struct buf *out)
+{
+    struct buf utf8 = BUF_INIT(SIZE_MAX);
+    size_t size;
+    buf_append_str(&utf8, encoding == PLAIN ? "" : "\xef\xbb\xbf");
+    for (size_t i = 0; i < s.size; i++) {
+        buf_append_slice(&utf8, s.data[i] == '\n' ? slice_str(line_end)
+                                                  : slice_of(s.data + i, 1));
+    }
+    for (s = buf_slice(&utf8); s.size; s = slice_from(s, size)) {
+        int32_t c = text_utf8_decode(s, &size);
+        if (encoding < UTF16_LITTLE) {
+            buf_append(out, s.data, size);
+        } else if (c > 0xffff) {
+            append_unit(out, 0xd7c0 + (c >> 10), encoding == UTF16_BIG);
+            append_unit(out, 0xdc00 + (c & 0x3ff), encoding == UTF16_BIG);
+        } else {
+            append_unit(out, c < 0 ? 0xd800 : c, encoding == UTF16_BIG);
+        }
+    }
+    buf_release(&utf8);
+}
+
+#define HEADER \
+    "{\"header\":{\"cluster_id\":14841639068965178418,\"revision\":9}"
+
+static const char *const files[][3] = {
+    /* YAML */
+    {"-", "b: 2\na: yes\n", "a=yes;b=2;"},
+    {"-", "# port=1\n---\na:\nb: |\n  one\n  two\n", "a=;b=one\ntwo\n;"},
+    {"-", "a: !!binary aGk=\nb: !!str 1\nc: x=y # note\n", "a=hi;b=1;c=x=y;"},
+    {"A.YML", "app:\n    db: {port: 05432}\n    clé: 🔑\n",
+     "app/clé=🔑;app/db/port=05432;"},
+    {"-", "app/:\n  a: 1\n", "app/a=1;"},
+    {"-", "s:\n- url: x\n- [y, z]\n", "s/0/url=x;s/1/0=y;s/1/1=z;"},
+    {"-", "a: 1\nb: []\n", "a=1;line 2: \"b\" has no entries"},
+    {"-", "a: &n 5\nb: *n\nc: &m {x: 1}\nd: *m\n", "a=5;b=5;c/x=1;d/x=1;"},
+    {"-",
+     "a: &a {x: 1, y: {p: 1}}\nb: &b {x: 2, z: 2}\nc:\n  <<: [*a, *b]\n  y: "
+     "{q: 3}\n",
+     "a/x=1;a/y/p=1;b/x=2;b/z=2;c/x=1;c/y/q=3;c/z=2;"},
+    {"-", "a: # nothing\nb: #also nothing\n  c: 1\n", "a=;b/c=1;"},
+    {"-", "a: 1\npw: !Passw0rd\n",
+     "!line 2: in YAML, ! begins a tag; put the value in quotes"},
+    {"-", "pw: !secret db\n", "!in quotes"},
+    {"-", "pw: ! db\n", "!in quotes"},
+    {"-", "a: 1\npw: &Passw0rd\nb: 2\n",
+     "!line 2: in YAML, & begins an anchor"},
+    {"-", "pw: &Pass w0rd\n", "!in quotes"},
+    {"-", "pw: *Passw0rd\n", "!in quotes"},
+    {"-", "pw: {Passw0rd}\n", "!in quotes"},
+    {"-", "pw: @Passw0rd\n", "!in quotes"},
+    {"-", "pw: {{ secret }}\n", "!in quotes"},
+    {"-", "é: 1\ncôr:  #ff0000\n", "!line 2: in YAML, # begins a comment"},
+    {"-", "a: &a {b: *a}\n", "!has no anchor"},
+    {"-", "a:\n\tb: 1\n",
+     "!line 2: found character that cannot start any token in column 1; indent "
+     "with spaces"},
+    {"-", "a/b: 1\na:\n  b: 2\n",
+     "!line 3: the key \"a/b\" is there twice, also in line 1"},
+    {"-", "- a\n", "!not a list"},
+    {"-", "just text\n", "!read as yaml; --format takes yaml, json, env"},
+    {"-", "a: 1\nb: 'x\nc: 2\n", "!begins in line 2"},
+    {"-", "a: !!binary \"***\"\n", "!base64"},
+    {"-", "a: 1\nb: 2\nc: caf\xe9\n",
+     "!line 3, column 7: this byte is not UTF-8"},
+    {"-", "a: 1\nb: é\001\n", "!line 2, column 5: control characters"},
+    {"-", "a: 1\nb: |\n  tex\n@ the export has failed here\n", "!line 4"},
+    /* empty input */
+    {"-", "", "!the input is empty"},
+    {"a.env", "\n# nothing\n", "!the input is empty"},
+    {"-", "---\n", "!the input is empty"},
+    {"-", "{}\n", ""},
+    /* JSON */
+    {"-", "{\"a\": \"x\", \"b\": 1.10, \"c\":12345678901234567890123}",
+     "a=x;b=1.10;c=12345678901234567890123;"},
+    {"a.json",
+     "\n{\n\t\"a\" : {\"b\": [true, "
+     "null]},\n\t\"c\":\"\\ud83d\\ude00\\/\"\n}\n",
+     "a/b/0=true;a/b/1=null;c=😀/;"},
+    {"-", "{\"a\": {}, \"b\": 1}", "b=1;\"a\" has no entries"},
+    {"-", "{\"header\": {\"cluster_id\": \"1\"}, \"kvs\": \"2\"}",
+     "header/cluster_id=1;kvs=2;"},
+    {"-", "{\n  \"a\": 5432 // the port\n}\n",
+     "!line 2, column 13: expected ',' or '}'; JSON has no comments"},
+    {"a.json", "// settings\n{}", "!JSON has no comments"},
+    {"-", "{\"a\": 1,\n}", "!line 2, column 1: expected a name"},
+    {"-", "{\"a\": [1,]}", "!column 10: expected a value"},
+    {"-", "{\n\"a\": \"C:\\dir\"}", "!line 2, column 10: invalid escape"},
+    {"-", "{\"a\": 1", "!the input ends"},
+    {"-", "{\"a\": 1}\n{\"b\": 2}", "!line 2, column 1: expected the end"},
+    {"-", "{\"a\": 1,\n\"a\": 2}", "!line 2: the key \"a\" is there twice"},
+    /* Consul */
+    {"kv.json",
+     "[\n\t{\n\t\t\"key\": \"a/\",\n\t\t\"flags\": 0,\n\t\t\"value\": "
+     "\"\"\n\t},\n{\"key\":\"a/"
+     "b\",\"flags\":18446744073709551615,\"value\":\"aGk=\"}]",
+     "a/=;a/b=hi;line 7: \"a/b\" has flags"},
+    {"-", "[{\"LockIndex\":0,\"Key\":\"a\",\"Flags\":0,\"Value\":null}]",
+     "a=;"},
+    {"-", "[]", ""},
+    {"-", "[{\"key\":\"a\",\"value\":\"blue\"}]", "!consul kv export"},
+    {"-", "[1]", "!consul kv export"},
+    /* etcdctl, and the JSON gateway */
+    {"-",
+     HEADER
+     ",\"kvs\":[{\"key\":\"YQ==\",\"version\":1,\"value\":\"aGk=\"},{\"key\":"
+     "\"Yg==\"},{\"key\":\"Yw==\",\"lease\":7587}],\"count\":3}\n",
+     "a=hi;b=;\"c\" is left out"},
+    {"-",
+     "{\"header\":{\"cluster_id\":\"1\"},\"kvs\":[{\"key\":\"YQ==\",\"value\":"
+     "\"aGk=\"}],\"count\":\"1\"}",
+     "a=hi;"},
+    {"-", HEADER "}", ""},
+    {"-", HEADER ",\"kvs\":[{\"key\":\"YQ==\"}],\"count\":1}", "!--keys-only"},
+    {"-",
+     HEADER ",\"kvs\":[{\"key\":\"YQ==\",\"value\":\"aGk=\"}],\"more\":true}",
+     "!--limit"},
+    {"-", HEADER ",\"members\":[]}", "!no such field"},
+    /* .env */
+    {".env", "# c\n\n  export A = b c  # note\nB=#x#y\nC=\nD= # none\nE=a=b",
+     "A=b c;B=#x#y;C=;D=;E=a=b;"},
+    {"x/.env.local", "A='$x \\n\"'\nB=\"a\\n\\\"\\$b\\d #\" # c\nC=\"1\n2\"\n",
+     "A=$x \\n\";B=a\n\"$b\\d #;C=1\n2;"},
+    {"a.env", "J={\"a\": \"b#c\"}\nexport=1\n", "J={\"a\": \"b#c\"};export=1;"},
+    {".env", "A=1\nURL=http://${HOST}/\n",
+     "A=1;URL=http://${HOST}/;line 2: \"URL\" is stored as it is written"},
+    {".env", "A=1\nB='x\nC=2\n", "!line 2, column 3: this quote is not closed"},
+    {".env", "A=\"x\"y\n", "!text follows"},
+    {".env", "COLOR = #f00\n", "!in quotes"},
+    {".env", "A=\"1\n\"\nB\n", "!line 3: expected NAME=VALUE"},
+    {".env", "A=1\nA=2\n", "!twice"},
+    {".env", "=1\n", "!a key is empty"},
+    /* .properties */
+    {"a.properties", "! c \\\n# c\ndb.url = jdbc:x # y\n b:2\nc 3\nd\n",
+     "b=2;c=3;d=;db.url=jdbc:x # y;"},
+    {"a.properties",
+     "a\\ b\\:=1, \\\n    2\\\\\nc=\\u00e9\\ud83d\\ude00\\t\"\nd=\\",
+     "a b:=1, 2\\;c=é😀\t\";d=;"},
+    {"a.properties", "a=C:\\dir\n", "a=C:dir;loses a backslash"},
+    {"a.properties", "a=1 \n", "a=1 ;ends with a blank"},
+    {"a.properties", "a=\\\n 1\nb=C:\\users\n", "!line 3: \\u needs"},
+    {"a.properties", "a=\\ud83d\n", "!\\u needs"},
+    {"a.properties", "a=1\nb=S\xe3o\n",
+     "!line 2, column 4: this byte is not UTF-8"},
+    /* NAME=VALUE without an extension */
+    {"-", "A=1\nURL=http://h:1/\n", "A=1;URL=http://h:1/;"},
+    {"-", "export A='1'\n", "A=1;"},
+    {"-", "A=1\nB=\"2\"\n",
+     "!line 2: the file has another meaning as .env than as .properties; "
+     "choose --format env or --format properties"},
+};
+
+/* Each file in each encoding, with each kind of line end. */
+static void files_as_people_save_them(void **state)
+{
+    static const char *const line_ends[] = {"\n", "\r\n", "\r"};
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        for (int form = 0; form < 3 * ENCODINGS; form++) {
+            struct buf saved = BUF_INIT(SIZE_MAX);
+            save_as(slice_str(files[i][1]), form / 3, line_ends[form % 3],
+                    &saved);
+            check_file(files[i][0], buf_slice(&saved), files[i][2]);
+            buf_release(&saved);
+        }
+    }
+    check_file("-", slice_of("a\0:\0 \0b\0", 8),
+               "!UTF-16 without a byte order mark");
+}
+
+static void limits(void **state)
+{
+    struct buf text = BUF_INIT(SIZE_MAX);
+    for (int i = 0; i <= PAIRS_DEPTH_MAX + 1; i++) {
+        buf_append_str(&text, "{\"a\":");
+    }
+    check_file("a.json", buf_slice(&text), "!more than 64 levels");
+    buf_append_str(&text, " 1");
+    for (int i = 0; i <= PAIRS_DEPTH_MAX + 1; i++) {
+        buf_append_byte(&text, '}');
+    }
+    check_file("a.yaml", buf_slice(&text), "!more than 64 levels");
+    text.size = 0;
+    buf_printf(&text, "k0: &k0 %01000d\n", 0);
+    for (int i = 0; i < 40; i++) {
+        buf_printf(&text, "k%d: &k%d [*k%d, *k%d]\n", i + 1, i + 1, i, i);
+    }
+    check_file("-", buf_slice(&text), "!times as large as the file");
+    buf_release(&text);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(any_bytes_come_back),
-        cmocka_unit_test(files_as_people_write_them)};
+        cmocka_unit_test(any_keys_come_back),
+        cmocka_unit_test(files_as_people_save_them), cmocka_unit_test(limits)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
