@@ -281,15 +281,16 @@ static void read_flags(struct save_job *s)
                                     "30m");
     }
     const char *keep_for = pflag_text(f, "keep-for");
-    const char *reason;
-    struct at age;
+    int64_t keep_ns = 0;
     if (*keep_for) {
-        if (at_parse(keep_for, 0, &age, &reason) != 0 || age.kind != AT_AGE ||
-            age.number < 1 || s->retention.keep) {
+        /* Without a unit, 7 is more probably meant as days than as seconds. */
+        if (!keep_for[strspn(keep_for, "0123456789.")] ||
+            cli_parse_duration(keep_for, &keep_ns) != 0 || keep_ns < 1 ||
+            s->retention.keep) {
             cli_exit(CLI_EXIT_BAD_ARGS, "--keep-for takes a time such as 7d or "
                                         "12h, and no --keep beside it");
         }
-        s->retention.keep_s = age.number;
+        s->retention.keep_s = cli_whole_seconds(keep_ns);
     }
     if (pflag_bool(f, "follow") && !s->every_s) {
         cli_exit(CLI_EXIT_BAD_ARGS,

@@ -1,6 +1,7 @@
 /* cert renew: extends certificates, also those made by other programs. */
 #include <libgen.h>
 
+#include "base/text.h"
 #include "cert.h"
 
 enum { DAY_S = 24 * 3600 };
@@ -89,12 +90,20 @@ static void run_renew(struct cli *x, int argc, char **argv)
         cli_refuse_usage(x, "cert renew needs a certificate's file");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
-    int64_t within = pflag_int(&x->flags, "within");
+    const char *time = pflag_text(&x->flags, "within");
+    int64_t days = 0, ns = 0;
+    if (text_parse_i64(time, 0, &days) != 0 &&
+        cli_parse_duration(time, &ns) != 0) {
+        cli_exit(
+            CLI_EXIT_BAD_ARGS,
+            "--within takes a number of days, or a time such as 30d or 12h");
+    }
     for (int i = 0; i < argc; i++) {
         struct renewal r = begin_renewal(x, argv[i]);
         struct buf text = BUF_INIT(CLI_CERT_WHY_MAX);
         bool is_due = !pflag_given(&x->flags, "within") ||
-                      pki_seconds_left(r.cert) / DAY_S < within;
+                      (ns ? pki_seconds_left(r.cert) < cli_whole_seconds(ns)
+                          : pki_seconds_left(r.cert) / DAY_S < days);
         if (is_due) {
             cert_renew_renew(x, &r);
         }
@@ -111,7 +120,9 @@ static const struct pflag renew_flags[] = {
     CLI_CERT_CA_FLAGS,
     {"days", PFLAG_INT, "0", "days until it expires (0: 365, for a CA 3650)"},
     {"new-key", PFLAG_BOOL, "false", "make a new key, too, of the same kind"},
-    {"within", PFLAG_INT, "0", "renew only what expires within so many days"},
+    {"within", PFLAG_STRING, "0",
+     "renew only what expires within so many days, or within a time such as "
+     "12h"},
     {NULL}};
 
 const struct cli_command cli_cert_renew = {

@@ -30,9 +30,13 @@ enum {
     CLI_EXIT_BAD_FEATURE = 4,
     CLI_EXIT_INTERRUPTED = 5,
     CLI_EXIT_IO = 6,
+    /* The cluster has answered, and a condition does not hold: a key exists, is
+     * missing, or has another value. */
+    CLI_EXIT_UNMET = 7,
     /* `lock` has lost the lock while its command ran. Otherwise it exits with
      * the status of that command, which is usually below 120. */
     CLI_EXIT_LOCK_LOST = 120,
+    CLI_EXIT_LOCK_HELD = 121, /* by another client, after --try or --timeout */
     CLI_EXIT_BAD_ARGS = 128,
 };
 
@@ -49,6 +53,8 @@ struct cli_command {
     const char *details;   /* NULL: help prints the summary */
     const char *group;     /* heading in the root's help */
     const struct pflag *flags;
+    /* Replaces `flags` under the name cofrectl; NULL: they are the same. */
+    const struct pflag *own_flags;
     const struct cli_command *const *children; /* ended by NULL */
     const struct cli_command *parent;          /* NULL: the root */
     void (*run)(struct cli *x, int argc, char **argv);
@@ -63,6 +69,7 @@ struct cli_command {
     }
 
 extern const struct cli_command cli_root;
+extern const struct cli_command cli_etcdctl_root; /* under that name */
 /* The commands of etcdutl, which need no server. */
 extern const struct cli_command cli_utl_root;
 extern const struct cli_command cli_utl_defrag, cli_utl_migrate;
@@ -139,8 +146,31 @@ void cli_run_help(struct cli *x, int argc, char **argv);
 void cli_run_options(struct cli *x, int argc, char **argv);
 void cli_run_version(struct cli *x, int argc, char **argv);
 
+/* ---- flags.c ---- */
+enum { CLI_NS_PER_S = 1000000000 };
+#define CLI_DURATION_HELP "a time such as 30 (seconds), 500ms, 1h30m or 2d"
+/* The flags that a command has under this name of the program. */
+const struct pflag *cli_flags_of(const char *program,
+                                 const struct cli_command *c);
+/* Parses the forms of CLI_DURATION_HELP. ERR_INVALID. */
+int cli_parse_duration(const char *text, int64_t *ret_ns);
+/* Rounds up. */
+int64_t cli_whole_seconds(int64_t ns);
+/* pflag_set() and pflag_parse() for x->flags, with cli_parse_duration() unless
+ * etcd's programs are emulated. */
+const char *cli_flag_set(struct cli *x, struct pflag_value *v,
+                         const char *text);
+const char *cli_flags_parse(struct cli *x, int *argc, char **argv);
+
+/* ---- context.c ---- */
+/* Sets the connection flags from --context, which takes precedence over
+ * variables, or from the current context, which does not. */
+void cli_context_apply(struct cli *x);
+
 /* ---- env.c ---- */
 extern const struct pflag cli_global_flags[];
+/* Those of etcdctl: all but the first, --context. */
+#define CLI_ETCDCTL_FLAGS (cli_global_flags + 1)
 extern const struct pflag cli_utl_flags[]; /* etcdutl's global flags */
 /* Sets the global flags from environment variables. Ends the process if a flag
  * is given in both the environment and the command line. */
@@ -301,16 +331,22 @@ void cli_permission_range(struct cli *x, int argc, char **argv,
 
 /* ---- table.c ---- */
 /* Appends a table. `cells` has `rows` rows of `columns` cells; the first row is
- * the heading. */
+ * the heading. If it is too wide, each row becomes a block of lines. */
 void cli_table(struct buf *out, const char *const *cells, size_t columns,
                size_t rows);
 /* The maximum width of tables from now on; 0: no limit. */
 void cli_table_fit(size_t width);
 
-/* ---- kv.c ---- */
+/* ---- kv_flags.c ---- */
 extern const struct pflag cli_get_flags[];
 extern const struct pflag cli_put_flags[];
 extern const struct pflag cli_del_flags[];
+/* With the flags that neither etcdctl nor a transaction has. */
+extern const struct pflag cli_get_own_flags[];
+extern const struct pflag cli_put_own_flags[];
+extern const struct pflag cli_del_own_flags[];
+
+/* ---- kv.c ---- */
 /* These build requests from flags and arguments; invalid input ends the
  * process. `with_input`: a missing value is read from standard input. */
 void cli_get_request(struct pflag_set *f, int argc, char **argv,
@@ -403,6 +439,13 @@ extern const struct cli_command cli_copy;
 extern const struct cli_command cli_diff;
 extern const struct cli_command cli_du;
 extern const struct cli_command cli_hook;
+extern const struct cli_command cli_context;
+extern const struct cli_command cli_incr;
+extern const struct cli_command cli_ls;
+extern const struct cli_command cli_mv;
+extern const struct cli_command cli_run;
+extern const struct cli_command cli_tree;
+extern const struct cli_command cli_ttl;
 extern const struct cli_command cli_hook_list;
 void cli_run_completion(struct cli *x, int argc, char **argv);
 void cli_run_defrag(struct cli *x, int argc, char **argv);

@@ -11,17 +11,19 @@
 #include <stdlib.h>
 
 #include "complete_keys.h"
+#include "names.h"
 
-enum { NAMES_MAX = 200, REQUESTS_MAX = 100, PAGE_KEYS = 50 };
+enum { NAMES_MAX = 200 };
 
 /* Commands, and the number of their arguments that are keys. */
 static const struct {
     const char *path;
     int keys;
-} key_commands[] = {{"get", 2},    {"put", 1},  {"del", 2},
-                    {"watch", 2},  {"edit", 1}, {"history", 1},
-                    {"export", 1}, {"du", 1},   {"undo", 1},
-                    {"copy", 1},   {"diff", 2}, {"hook add", 1}};
+} key_commands[] = {{"get", 2},  {"put", 1},     {"del", 2},    {"watch", 2},
+                    {"edit", 1}, {"history", 1}, {"export", 1}, {"du", 1},
+                    {"undo", 1}, {"copy", 1},    {"diff", 2},   {"hook add", 1},
+                    {"ls", 1},   {"tree", 1},    {"mv", 2},     {"ttl", 1},
+                    {"incr", 1}};
 
 void cli_complete_keys_paths(struct buf *out)
 {
@@ -67,54 +69,18 @@ static bool complete_keys_is_printable(struct slice name)
     return true;
 }
 
-static void complete_keys_list(struct cli *x, const char *word, size_t cut,
-                               bool is_escaped)
+struct completion {
+    size_t cut, count;
+    bool is_escaped;
+};
+
+static bool complete_keys_visit(void *ctx, struct slice name)
 {
-    size_t above = strlen(word), names = 0;
-    struct buf next = BUF_INIT(SIZE_MAX), end = BUF_INIT(SIZE_MAX);
-    bool has_more = true;
-    buf_reserve(&end, above + 1);
-    end.size = cofre_prefix_end(COFRE_STR(word), end.data);
-    buf_append(&next, word, above ? above : 1); /* the first key is "\0" */
-    for (int i = 0; i < REQUESTS_MAX && names < NAMES_MAX && has_more; i++) {
-        struct cofre_reply *page;
-        const struct cofre_get_options options = {
-            .range_end = {end.data, end.size},
-            .limit = PAGE_KEYS,
-            .keys_only = true};
-        if (cofre_get(x->client, (struct cofre_bytes){next.data, next.size},
-                      &options, &page) != COFRE_OK) {
-            break;
-        }
-        size_t count = cofre_reply_kv_count(page);
-        has_more = count == PAGE_KEYS;
-        for (size_t k = 0; k < count && names < NAMES_MAX; k++) {
-            struct cofre_kv kv = cofre_reply_kv(page, k);
-            struct slice key = slice_of(kv.key.data, kv.key.size);
-            if (slice_cmp(key, buf_slice(&next)) < 0) {
-                continue; /* below the name that was printed last */
-            }
-            const uint8_t *slash =
-                memchr(key.data + above, '/', key.size - above);
-            key.size = slash ? (size_t)(slash + 1 - key.data) : key.size;
-            next.size = 0;
-            buf_append_slice(&next, key);
-            if (slash) {
-                next.data[next.size - 1]++; /* behind all keys below it */
-                has_more = true;
-            } else {
-                buf_append_byte(&next, 0);
-            }
-            if (complete_keys_is_printable(key)) {
-                complete_keys_print(key, cut, is_escaped);
-                names++;
-            }
-        }
-        has_more = has_more && count > 0;
-        cofre_reply_free(page);
+    struct completion *c = ctx;
+    if (complete_keys_is_printable(name)) {
+        complete_keys_print(name, c->cut, c->is_escaped);
     }
-    buf_release(&next);
-    buf_release(&end);
+    return ++c->count < NAMES_MAX;
 }
 
 void cli_complete_keys(struct cli *x, int argc, char **argv)
@@ -134,9 +100,9 @@ void cli_complete_keys(struct cli *x, int argc, char **argv)
     size_t cut = argc > 1 && strlen(word) > kept ? strlen(word) - kept : 0;
     count = count ? count - 1 : 0; /* without the program */
     line.command = cli_tree_find(line.root, line.global, &count, words + 1);
-    pflag_add(&line.flags, line.command->flags);
+    pflag_add(&line.flags, cli_flags_of(x->program, line.command));
     pflag_add(&line.flags, line.global);
-    if (pflag_parse(&line.flags, &count, words + 1) == NULL &&
+    if (cli_flags_parse(&line, &count, words + 1) == NULL &&
         complete_keys_is_wanted(line.command, count)) {
         pflag_set(&line.flags, pflag_find(&line.flags, "command-timeout"),
                   "1s");
@@ -146,7 +112,12 @@ void cli_complete_keys(struct cli *x, int argc, char **argv)
         if (!*user || strchr(user, ':') ||
             *pflag_text(&line.flags, "password")) {
             cli_connect(&line, true);
-            complete_keys_list(&line, word, cut, argc > 1);
+            struct completion c = {.cut = cut, .is_escaped = argc > 1};
+            struct cli_names names = cli_names_below(&line, word);
+            names.has_folders = true;
+            names.visit = complete_keys_visit;
+            names.ctx = &c;
+            cli_names_read(&line, &names);
         }
     }
     cofre_close(line.client);

@@ -8,7 +8,8 @@ static void add_words(const struct cli *x, const struct cli_command *c,
     for (size_t i = 0; c->children && c->children[i]; i++) {
         buf_printf(out, "%s ", c->children[i]->name);
     }
-    for (const struct pflag *f = c->flags; f && f->name; f++) {
+    for (const struct pflag *f = cli_flags_of(x->program, c); f && f->name;
+         f++) {
         buf_printf(out, "--%s ", f->name);
     }
     for (const struct pflag *f = x->global; f->name; f++) {
@@ -84,7 +85,7 @@ static void add_fish_flags(const struct cli *x, const struct pflag *flags,
 static void add_fish(const struct cli *x, const struct cli_command *c,
                      const char *path, struct buf *out)
 {
-    add_fish_flags(x, c->flags, path, out);
+    add_fish_flags(x, cli_flags_of(x->program, c), path, out);
     for (size_t i = 0; c->children && c->children[i]; i++) {
         const struct cli_command *child = c->children[i];
         buf_printf(out, "complete -c %s -n \"__%s_at '%s'\" -f -a %s -d ",

@@ -57,7 +57,7 @@ static enum cli_format read_format(struct cli *x)
 
 static void connect_print_flags(struct cli *x)
 {
-    for (const struct pflag *f = cli_global_flags; f->name; f++) {
+    for (const struct pflag *f = CLI_ETCDCTL_FLAGS; f->name; f++) {
         fputs("ETCDCTL_", stderr);
         for (const char *p = f->name; *p; p++) {
             fputc(*p == '-' ? '_' : *p & ~0x20, stderr);
@@ -134,6 +134,9 @@ static void choose_format(struct cli *x, unsigned formats)
 void cli_begin(struct cli *x, unsigned formats)
 {
     cli_env_apply(x);
+    if (!cli_emulates_etcd(x)) {
+        cli_context_apply(x);
+    }
     if (pflag_bool(&x->flags, "debug")) {
         connect_print_flags(x);
         log_setup(LOG_LEVEL_INFO, LOG_JSON, STDERR_FILENO);
@@ -154,7 +157,7 @@ void cli_begin(struct cli *x, unsigned formats)
 
 void cli_begin_local(struct cli *x, unsigned formats)
 {
-    if (x->global == cli_global_flags) {
+    if (x->global != cli_utl_flags) {
         cli_env_apply(x);
     }
     choose_format(x, formats);

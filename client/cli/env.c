@@ -9,6 +9,8 @@
 extern char **environ;
 
 const struct pflag cli_global_flags[] = {
+    {"context", PFLAG_STRING, "",
+     "use the flags that \"context set\" has saved under this name"},
     {"auth-jwt-token", PFLAG_STRING, "",
      "token to send as it is, instead of --user"},
     {"cacert", PFLAG_STRING, "",
@@ -97,7 +99,7 @@ static void env_apply_one(struct cli *x, const struct pflag *flag)
         if (set || *text == 0) {
             continue;
         }
-        const char *error = pflag_set(&x->flags, v, text);
+        const char *error = cli_flag_set(x, v, text);
         v->given = false;
         if (error) {
             log_warn("environment variable has a bad value and is ignored",
@@ -116,7 +118,7 @@ static bool env_is_known(const struct cli *x, const char *variable_text,
     size_t count = sizeof more / sizeof *more - cli_emulates_etcd(x);
     char full[NAME_SIZE_MAX];
     size_t size = strcspn(variable_text, "=");
-    for (const struct pflag *f = cli_global_flags; f->name; f++) {
+    for (const struct pflag *f = x->global; f->name; f++) {
         env_variable(prefix, f->name, full);
         if (strlen(full) == size && strncmp(full, variable_text, size) == 0) {
             return true;
@@ -133,7 +135,7 @@ static bool env_is_known(const struct cli *x, const char *variable_text,
 
 void cli_env_apply(struct cli *x)
 {
-    for (const struct pflag *f = cli_global_flags; f->name; f++) {
+    for (const struct pflag *f = x->global; f->name; f++) {
         env_apply_one(x, f);
     }
     for (char **e = environ; *e; e++) {

@@ -90,7 +90,7 @@ void cli_help_usage(const char *program, const struct cli_command *c,
     }
     if (c->parent) {
         buf_append_str(out, "\nFlags:\n");
-        pflag_help(c->flags, true, c->name, out);
+        pflag_help(cli_flags_of(program, c), true, c->name, out);
     }
     if (c->children) {
         buf_printf(out,

@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "names.h"
 #include "pairs.h"
 #include "scan.h"
 #include "undo.h"
@@ -195,13 +196,6 @@ static void import_visit_other(void *ctx, const struct cofre_kv *kv)
 
 /* ---- output ---- */
 
-static void import_print_key(const struct undo *u, const struct undo_key *k)
-{
-    Pb__KeyValue kv = PB__KEY_VALUE__INIT;
-    kv.key = proto_binary(k->key);
-    cli_print_simple_kv(u->x, &kv, true, false);
-}
-
 static void import_print(const struct import_run *m)
 {
     const struct undo *u = &m->changes;
@@ -211,7 +205,7 @@ static void import_print(const struct import_run *m)
         kinds[k->kind] += m->is_dry || k->state == UNDO_WRITTEN;
         if (k->state == UNDO_WRITTEN) {
             printf("%c ", import_signs[k->kind]);
-            import_print_key(u, k);
+            cli_names_print(u->x, k->key);
         }
     }
     printf("%" PRIu64 " new, %" PRIu64 " changed, %" PRIu64 " deleted%s\n",
@@ -238,7 +232,7 @@ static void import_report_others(const struct undo *u)
     for (size_t i = 0; i < u->count; i++) {
         if (u->keys[i].state == UNDO_SKIPPED) {
             fputs("! ", stdout);
-            import_print_key(u, &u->keys[i]);
+            cli_names_print(u->x, u->keys[i].key);
             skipped++;
         }
     }

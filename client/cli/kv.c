@@ -1,5 +1,6 @@
 /* get, put, del, compaction. */
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/stat.h>
@@ -11,46 +12,7 @@
 #include "base/text.h"
 #include "cli.h"
 #include "grpc/grpc.h"
-
-const struct pflag cli_get_flags[] = {
-    {"at", PFLAG_STRING, "", "read the state of " AT_HELP},
-    {"consistency", PFLAG_STRING, "l", "linearizable (l) or serializable (s)"},
-    {"count-only", PFLAG_BOOL, "false", "get the count alone"},
-    {"from-key", PFLAG_BOOL, "false",
-     "get the key and all keys after it, in byte order"},
-    {"keys-only", PFLAG_BOOL, "false", "get the keys alone"},
-    {"limit", PFLAG_INT, "0", "most results to get"},
-    {"max-create-rev", PFLAG_INT, "0", "highest create revision"},
-    {"max-mod-rev", PFLAG_INT, "0", "highest modification revision"},
-    {"min-create-rev", PFLAG_INT, "0", "lowest create revision"},
-    {"min-mod-rev", PFLAG_INT, "0", "lowest modification revision"},
-    {"order", PFLAG_STRING, "", "ASCEND or DESCEND"},
-    {"prefix", PFLAG_BOOL, "false", "get the keys with this prefix"},
-    {"print-value-only", PFLAG_BOOL, "false",
-     "print only values, in the simple format"},
-    {"raw", PFLAG_BOOL, "false",
-     "print only values, byte for byte and without a newline"},
-    {"rev", PFLAG_INT, "0", "revision to read at"},
-    {"sort-by", PFLAG_STRING, "", "CREATE, KEY, MODIFY, VALUE or VERSION"},
-    {"stream", PFLAG_BOOL, "false", "get the answer as a stream"},
-    {NULL}};
-
-const struct pflag cli_put_flags[] = {
-    {"ignore-lease", PFLAG_BOOL, "false", "keep the key's lease"},
-    {"ignore-value", PFLAG_BOOL, "false", "keep the key's value"},
-    {"lease", PFLAG_STRING, "0", "lease (in hexadecimal) of the key"},
-    {"prev-kv", PFLAG_BOOL, "false", "print the previous pair"},
-    {"ttl", PFLAG_DURATION, "0s",
-     "delete the key after this time, by a lease of its own"},
-    {NULL}};
-
-const struct pflag cli_del_flags[] = {
-    {"from-key", PFLAG_BOOL, "false",
-     "delete the key and all keys after it, in byte order"},
-    {"prefix", PFLAG_BOOL, "false", "delete the keys with this prefix"},
-    {"prev-kv", PFLAG_BOOL, "false", "print the deleted pairs"},
-    {"range", PFLAG_BOOL, "false", "delete a range without the delay"},
-    {NULL}};
+#include "names.h"
 
 static ProtobufCBinaryData kv_binary(const void *data, size_t size)
 {
@@ -204,8 +166,19 @@ static bool kv_take_stream_message(void *ctx, const ProtobufCMessage *message)
     return true;
 }
 
+/* Whether a flag that etcdctl does not have is given, and not as false. */
+static bool kv_has_own(struct cli *x, const char *name)
+{
+    const struct pflag_value *v = pflag_find(&x->flags, name);
+    return v && v->given && (v->flag->kind != PFLAG_BOOL || v->number);
+}
+
 static void print_get(struct cli *x, const Pb__RangeResponse *m)
 {
+    if (kv_has_own(x, "fail") && m->n_kvs == 0 &&
+        (m->count == 0 || !pflag_bool(&x->flags, "count-only"))) {
+        cli_exit(CLI_EXIT_UNMET, "there is no such key");
+    }
     if (pflag_bool(&x->flags, "raw")) {
         for (size_t i = 0; i < m->n_kvs; i++) {
             fwrite(m->kvs[i]->value.data, 1, m->kvs[i]->value.len, stdout);
@@ -267,7 +240,7 @@ void cli_run_get(struct cli *x, int argc, char **argv)
     cofre_reply_free(reply);
 }
 
-enum { VALUE_SIZE_MAX = (1 << 30) - (64 << 10), NS_PER_S = 1000000000 };
+enum { VALUE_SIZE_MAX = (1 << 30) - (64 << 10) };
 
 static _Noreturn void refuse_put(void)
 {
@@ -330,7 +303,7 @@ void cli_put_request(struct pflag_set *f, int argc, char **argv,
 static int64_t kv_grant_lease(struct cli *x, int64_t ttl_ns)
 {
     Pb__LeaseGrantRequest grant = PB__LEASE_GRANT_REQUEST__INIT;
-    grant.ttl = (ttl_ns + NS_PER_S - 1) / NS_PER_S;
+    grant.ttl = cli_whole_seconds(ttl_ns);
     struct cofre_reply *reply =
         cli_call(x, &grant.base, "failed to grant lease");
     int64_t id = CLI_MESSAGE(Pb__LeaseGrantResponse, reply)->id;
@@ -338,15 +311,76 @@ static int64_t kv_grant_lease(struct cli *x, int64_t ttl_ns)
     return id;
 }
 
+/* Reads the --if flags. False: none is given. */
+static bool kv_read_condition(struct cli *x, ProtobufCBinaryData key,
+                              Pb__Compare *ret)
+{
+    bool has_value = kv_has_own(x, "if-value");
+    int count =
+        has_value + kv_has_own(x, "if-absent") + kv_has_own(x, "if-revision");
+    if (count > 1) {
+        cli_exit(
+            CLI_EXIT_BAD_ARGS,
+            "--if-absent, --if-value and --if-revision exclude each other");
+    }
+    pb__compare__init(ret);
+    ret->key = key;
+    if (has_value) {
+        ret->target = PB__COMPARE__COMPARE_TARGET__VALUE;
+        ret->target_union_case = PB__COMPARE__TARGET_UNION_VALUE;
+        ret->value = proto_binary(slice_str(pflag_text(&x->flags, "if-value")));
+    } else if (count) { /* a missing key has the revision 0 */
+        ret->target = PB__COMPARE__COMPARE_TARGET__MOD;
+        ret->target_union_case = PB__COMPARE__TARGET_UNION_MOD_REVISION;
+        ret->mod_revision = pflag_int(&x->flags, "if-revision");
+    }
+    return count;
+}
+
+static void kv_put_if(struct cli *x, Pb__Compare *condition,
+                      Pb__PutRequest *put)
+{
+    Pb__RequestOp op = PB__REQUEST_OP__INIT, *ops = &op;
+    Pb__TxnRequest txn = PB__TXN_REQUEST__INIT;
+    op.request_case = PB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    op.request_put = put;
+    txn.n_compare = txn.n_success = 1;
+    txn.compare = &condition;
+    txn.success = &ops;
+    struct cofre_reply *reply = cli_call(x, &txn.base, NULL);
+    const Pb__TxnResponse *m = CLI_MESSAGE(Pb__TxnResponse, reply);
+    if (!m->succeeded) {
+        if (pflag_int(&x->flags, "ttl")) {
+            cofre_lease_revoke(x->client, put->lease); /* else it expires */
+        }
+        cli_exit(CLI_EXIT_UNMET, "the key %s, so nothing is written",
+                 kv_has_own(x, "if-absent")  ? "exists"
+                 : kv_has_own(x, "if-value") ? "does not have this value"
+                                             : "does not have this revision");
+    }
+    if (m->n_responses != 1 || m->responses[0]->response_case !=
+                                   PB__RESPONSE_OP__RESPONSE_RESPONSE_PUT) {
+        cli_exit(CLI_EXIT_ERROR, "the answer has an unknown type");
+    }
+    Pb__PutResponse done = *m->responses[0]->response_put;
+    done.header = m->header;
+    if (!cli_print_raw(x, &done.base)) {
+        cli_print_put(x, &done);
+    }
+    cofre_reply_free(reply);
+}
+
 void cli_run_put(struct cli *x, int argc, char **argv)
 {
     Pb__PutRequest request;
+    Pb__Compare condition;
     int64_t ttl_ns = pflag_int(&x->flags, "ttl");
     if (argc > 2 && !cli_emulates_etcd(x)) {
         cli_exit(CLI_EXIT_BAD_ARGS, "put takes one value: put a value with "
                                     "blanks in quotes");
     }
     cli_put_request(&x->flags, argc, argv, true, &request);
+    bool has_condition = kv_read_condition(x, request.key, &condition);
     if (ttl_ns < 0 || (ttl_ns && (request.lease || request.ignore_lease))) {
         cli_exit(CLI_EXIT_BAD_ARGS,
                  "--ttl needs a positive time, and neither --lease nor "
@@ -356,6 +390,10 @@ void cli_run_put(struct cli *x, int argc, char **argv)
     cli_connect(x, true);
     if (ttl_ns) {
         request.lease = kv_grant_lease(x, ttl_ns);
+    }
+    if (has_condition) {
+        kv_put_if(x, &condition, &request);
+        return;
     }
     struct cofre_reply *reply = cli_call(x, &request.base, NULL);
     const ProtobufCMessage *m = cofre_reply_message(reply);
@@ -398,10 +436,38 @@ static void warn_of_range(const char *key, const char *end)
     sleep(CANCEL_DELAY_S);
 }
 
+struct del_preview {
+    struct cli *x;
+    uint64_t count;
+};
+
+static bool kv_preview_key(void *ctx, struct slice key)
+{
+    struct del_preview *p = ctx;
+    fputs("- ", stdout);
+    cli_names_print(p->x, key);
+    p->count++;
+    return true;
+}
+
 void cli_run_del(struct cli *x, int argc, char **argv)
 {
     Pb__DeleteRangeRequest request;
     cli_del_request(&x->flags, argc, argv, &request);
+    if (kv_has_own(x, "dry-run")) {
+        struct del_preview preview = {.x = x};
+        struct cli_names keys = {.first = proto_slice(request.key),
+                                 .end = proto_slice(request.range_end),
+                                 .visit = kv_preview_key,
+                                 .ctx = &preview};
+        cli_begin(x, CLI_SIMPLE);
+        cli_connect(x, true);
+        cli_check_call(x, cli_names_read(x, &keys));
+        printf("%" PRIu64
+               " would be deleted; nothing is, because this is a dry run\n",
+               preview.count);
+        return;
+    }
     cli_begin(x, CLI_SIMPLE | CLI_FIELDS | CLI_JSON | CLI_PROTOBUF);
     if (argc > 1 && !pflag_bool(&x->flags, "range")) {
         warn_of_range(argv[0], argv[1]);

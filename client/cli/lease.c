@@ -29,9 +29,15 @@ static void lease_run_grant(struct cli *x, int argc, char **argv)
     }
     const char *error =
         pflag_parse_number(&x->flags.arena, argv[0], 10, true, &request.ttl);
-    if (error) {
+    int64_t ttl_ns = 0;
+    if (error && cli_emulates_etcd(x)) {
         cli_exit(CLI_EXIT_BAD_ARGS, "bad TTL (%s)", error);
     }
+    if (error && cli_parse_duration(argv[0], &ttl_ns) != 0) {
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "bad TTL: lease grant takes " CLI_DURATION_HELP);
+    }
+    request.ttl = error ? cli_whole_seconds(ttl_ns) : request.ttl;
     cli_begin(x, ALL_BUT_TABLE);
     cli_connect(x, true);
     struct cofre_reply *reply =

@@ -148,9 +148,21 @@ static void run_lock(struct cli *x, int argc, char **argv)
         cli_exit(CLI_EXIT_BAD_ARGS, "lock takes a lock name argument and an "
                                     "optional command to execute");
     }
+    int64_t ttl_s = pflag_int(&x->flags, "ttl");
+    if (!cli_emulates_etcd(x)) {
+        int64_t wait_ns = pflag_int(&x->flags, "timeout");
+        if (wait_ns < 0 || (wait_ns && pflag_bool(&x->flags, "try"))) {
+            cli_exit(CLI_EXIT_BAD_ARGS,
+                     "--timeout needs a positive time, and no --try");
+        }
+        s.is_limited =
+            pflag_bool(&x->flags, "try") || pflag_given(&x->flags, "timeout");
+        s.wait_ms = (uint64_t)wait_ns / 1000000;
+        ttl_s = cli_whole_seconds(ttl_s); /* it is a duration */
+    }
     cli_begin(x, ALL_BUT_TABLE);
     cli_connect(x, false);
-    cli_session_take(&s, x, argv[0], pflag_int(&x->flags, "ttl"), "", &reply);
+    cli_session_take(&s, x, argv[0], ttl_s, "", &reply);
     if (argc > 1) {
         char **words =
             arena_alloc(&x->flags.arena, (size_t)argc * sizeof *words);
@@ -274,9 +286,19 @@ static void run_elect(struct cli *x, int argc, char **argv)
     cli_quit(0);
 }
 
+#define LIST_HELP \
+    "only print the locks and elections with this prefix, and their holders"
+static const struct pflag lock_own_flags[] = {
+    {"list", PFLAG_BOOL, "false", LIST_HELP},
+    {"timeout", PFLAG_DURATION, "0s",
+     "give up after this time, with exit status 121"},
+    {"try", PFLAG_BOOL, "false",
+     "give up at once if another client holds the lock, with exit status 121"},
+    {"ttl", PFLAG_DURATION, "10s",
+     "time after which a lock is released when its holder has gone"},
+    {NULL}};
 static const struct pflag lock_flags[] = {
-    {"list", PFLAG_BOOL, "false",
-     "only print the locks and elections with this prefix, and their holders"},
+    {"list", PFLAG_BOOL, "false", LIST_HELP},
     {"ttl", PFLAG_INT, "10",
      "seconds after which a lock is released when its holder has gone"},
     {NULL}};
@@ -294,6 +316,7 @@ const struct cli_command cli_lock = {
                "  lock --list jobs/",
     .group = "Concurrency commands",
     .flags = lock_flags,
+    .own_flags = lock_own_flags,
     .parent = &cli_root,
     .run = run_lock,
 };

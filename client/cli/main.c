@@ -18,11 +18,16 @@ static void main_choose_program(struct cli *x, const char *name)
         }
     }
     bool offline = strcmp(x->program, "etcdutl") == 0;
-    x->root = offline ? &cli_utl_root : &cli_root;
-    x->global = offline ? cli_utl_flags : cli_global_flags;
     if (offline) {
+        x->root = &cli_utl_root;
+        x->global = cli_utl_flags;
         log_setup(LOG_LEVEL_INFO, LOG_CONSOLE, STDERR_FILENO);
-    } else if (!cli_emulates_etcd(x)) {
+    } else if (cli_emulates_etcd(x)) {
+        x->root = &cli_etcdctl_root;
+        x->global = CLI_ETCDCTL_FLAGS;
+    } else {
+        x->root = &cli_root;
+        x->global = cli_global_flags;
         log_setup(LOG_LEVEL_WARN, LOG_PLAIN, STDERR_FILENO);
     }
 }

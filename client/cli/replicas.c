@@ -21,7 +21,7 @@ static const struct pflag replicas_flags[] = {
     {"credentials", PFLAG_STRING,
      "/var/run/secrets/kubernetes.io/serviceaccount",
      "folder with token, ca.crt and namespace"},
-    {"within", PFLAG_INT, "0", "seconds in which the request is repeated"},
+    {"within", PFLAG_DURATION, "0s", "time in which the request is repeated"},
     {NULL}};
 
 static const char *path_in(struct cli *x, const char *name)
@@ -95,7 +95,8 @@ static long long parse_scale(const struct buf *answer)
 static int replicas_send(struct cli *x, const struct http_request *request,
                          struct buf *answer)
 {
-    time_t ends = time(NULL) + pflag_int(&x->flags, "within");
+    time_t ends =
+        time(NULL) + cli_whole_seconds(pflag_int(&x->flags, "within"));
     for (;;) {
         answer->size = 0;
         int status = http_send(request, answer);

@@ -23,6 +23,7 @@ static const struct cli_command get = {
     .summary = "Gets a key or a range of keys",
     .group = KEY_VALUE,
     .flags = cli_get_flags,
+    .own_flags = cli_get_own_flags,
     .parent = &cli_root,
     .run = cli_run_get,
 };
@@ -38,6 +39,7 @@ static const struct cli_command put = {
                "  put <key> < file",
     .group = KEY_VALUE,
     .flags = cli_put_flags,
+    .own_flags = cli_put_own_flags,
     .parent = &cli_root,
     .run = cli_run_put,
 };
@@ -47,6 +49,7 @@ static const struct cli_command del = {
     .summary = "Deletes a key or the keys of [key, range_end)",
     .group = KEY_VALUE,
     .flags = cli_del_flags,
+    .own_flags = cli_del_own_flags,
     .parent = &cli_root,
     .run = cli_run_del,
 };
@@ -124,53 +127,25 @@ static const struct cli_command help = {
     .run = cli_run_help,
 };
 
+/* The first OWN_COMMANDS exist only under the name cofrectl. */
+enum { OWN_COMMANDS = 7 };
+static const struct cli_command *const commands[] = {
+    &cli_context,  &cli_incr,   &cli_ls,       &cli_mv,      &cli_run,
+    &cli_tree,     &cli_ttl,    &get,          &put,         &del,
+    &txn,          &compaction, &cli_alarm,    &defrag,      &cli_endpoint,
+    &move_leader,  &watch,      &version,      &cli_lease,   &cli_member,
+    &cli_snapshot, &cli_auth,   &cli_user,     &cli_role,    &cli_downgrade,
+    &options,      &help,       &cli_lock,     &cli_elect,   &cli_make_mirror,
+    &cli_check,    &cli_cert,   &cli_backup,   &cli_store,   &cli_completion,
+    &cli_log,      &cli_lookup, &cli_replicas, &cli_host,    &cli_undo,
+    &cli_edit,     &cli_export, &cli_import,   &cli_history, &cli_top,
+    &cli_hook,     &cli_du,     &cli_copy,     &cli_diff,    NULL};
+
+#define ROOT_SUMMARY "Command line of a cofre (or etcd) cluster."
 const struct cli_command cli_root = {
-    .name = "",
-    .summary = "Command line of a cofre (or etcd) cluster.",
-    .children = (const struct cli_command *const[]){&get,
-                                                    &put,
-                                                    &del,
-                                                    &txn,
-                                                    &compaction,
-                                                    &cli_alarm,
-                                                    &defrag,
-                                                    &cli_endpoint,
-                                                    &move_leader,
-                                                    &watch,
-                                                    &version,
-                                                    &cli_lease,
-                                                    &cli_member,
-                                                    &cli_snapshot,
-                                                    &cli_auth,
-                                                    &cli_user,
-                                                    &cli_role,
-                                                    &cli_downgrade,
-                                                    &options,
-                                                    &help,
-                                                    &cli_lock,
-                                                    &cli_elect,
-                                                    &cli_make_mirror,
-                                                    &cli_check,
-                                                    &cli_cert,
-                                                    &cli_backup,
-                                                    &cli_store,
-                                                    &cli_completion,
-                                                    &cli_log,
-                                                    &cli_lookup,
-                                                    &cli_replicas,
-                                                    &cli_host,
-                                                    &cli_undo,
-                                                    &cli_edit,
-                                                    &cli_export,
-                                                    &cli_import,
-                                                    &cli_history,
-                                                    &cli_top,
-                                                    &cli_hook,
-                                                    &cli_du,
-                                                    &cli_copy,
-                                                    &cli_diff,
-                                                    NULL},
-};
+    .name = "", .summary = ROOT_SUMMARY, .children = commands};
+const struct cli_command cli_etcdctl_root = {
+    .name = "", .summary = ROOT_SUMMARY, .children = commands + OWN_COMMANDS};
 
 void cli_run_version(struct cli *x, int argc, char **argv)
 {
@@ -269,10 +244,10 @@ void cli_root_run(struct cli *x, int argc, char **argv)
         }
     }
     x->command = c;
-    pflag_add(&x->flags, c->flags);
+    pflag_add(&x->flags, cli_flags_of(x->program, c));
     pflag_add(&x->flags, x->global);
     pflag_add(&x->flags, help_flag);
-    const char *error = pflag_parse(&x->flags, &argc, argv);
+    const char *error = cli_flags_parse(x, &argc, argv);
     static const char unknown[] = "unknown flag: --";
     if (error && !cli_emulates_etcd(x) &&
         strncmp(error, unknown, sizeof unknown - 1) == 0) {

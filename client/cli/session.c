@@ -2,6 +2,7 @@
 #include "session.h"
 
 #include <signal.h>
+#include <unistd.h>
 
 #include "net/net.h"
 
@@ -21,6 +22,21 @@ static void session_on_signal(uv_signal_t *handle, int number)
     struct cli_session *s = handle->data;
     s->is_interrupted = true;
     cofre_stop(s->x->client);
+}
+
+static void session_on_deadline(void *ctx)
+{
+    struct cli_session *s = ctx;
+    int64_t timeout_ns = pflag_int(&s->x->flags, "command-timeout");
+    if (s->is_late) {
+        s->is_unanswered = true;
+        cofre_stop(s->x->client);
+        return;
+    }
+    s->is_late = true;
+    cofre_lock_stop_waiting(s->lock);
+    timer_start(s->deadline,
+                timeout_ns > 0 ? (uint64_t)timeout_ns / 1000000 : 0, 0);
 }
 
 _Noreturn static void session_fail(struct cli_session *s, const char *why)
@@ -44,9 +60,28 @@ void cli_session_take(struct cli_session *s, struct cli *x, const char *name,
     }
     s->lock = cofre_lock_new(x->client, COFRE_STR(name), COFRE_STR(value),
                              ttl_s, session_on_lock_state, s);
-    while (!s->is_interrupted &&
+    s->deadline = timer_new(cofre_loop(x->client), session_on_deadline, s);
+    if (s->is_limited) {
+        uv_update_time(loop_uv(cofre_loop(x->client)));
+        timer_start(s->deadline, s->wait_ms, 0);
+    }
+    while (!s->is_interrupted && !s->is_unanswered &&
            cofre_lock_state(s->lock) == COFRE_LOCK_WAITING) {
         cofre_run(x->client);
+    }
+    timer_free(s->deadline);
+    if (cofre_lock_code(s->lock) == COFRE_ALREADY_EXISTS) {
+        cli_session_end(s);
+        if (!isatty(STDERR_FILENO)) {
+            cli_quit(CLI_EXIT_LOCK_HELD); /* cron would mail any output */
+        }
+        cli_exit(CLI_EXIT_LOCK_HELD, "another client holds the lock");
+    }
+    if (s->is_unanswered) {
+        const char *reason = cofre_retry_reason(x->client);
+        session_fail(s, arena_printf(&x->flags.arena,
+                                     "context deadline exceeded%s%s",
+                                     *reason ? ": " : "", reason));
     }
     if (s->is_interrupted) {
         session_fail(s, "context canceled");

@@ -9,6 +9,13 @@
 
 /* Zeroed by the caller. Must not move, because the event loop points to it. */
 struct cli_session {
+    /* Set by the caller: the lock is given up if another client still holds it
+     * after `wait_ms`. */
+    bool is_limited;
+    uint64_t wait_ms;
+    bool is_late;       /* `wait_ms` has passed */
+    bool is_unanswered; /* and then --command-timeout, too */
+    struct timer *deadline;
     struct cli *x;
     struct cofre_lock *lock;
     const char *why;         /* error with which the lock was lost */

@@ -10,7 +10,7 @@ static size_t add_tables(const struct cli_command *c,
                          const struct pflag **tables, size_t count)
 {
     if (c->flags && count < TABLES_MAX) {
-        tables[count++] = c->flags;
+        tables[count++] = c->own_flags ? c->own_flags : c->flags;
     }
     for (size_t i = 0; c->children && c->children[i]; i++) {
         count = add_tables(c->children[i], tables, count);
@@ -132,10 +132,10 @@ static const char *const words_of_others[][2] = {
     {"cat", "get"},
     {"delete", "del"},
     {"health", "endpoint health"},
-    {"keys", "get --prefix --keys-only"},
-    {"list", "get --prefix --keys-only"},
-    {"ls", "get --prefix --keys-only"},
+    {"keys", "ls"},
+    {"list", "ls"},
     {"remove", "del"},
+    {"rename", "mv"},
     {"rm", "del"},
     {"set", "put"},
     {"status", "endpoint status"},
@@ -150,7 +150,9 @@ struct closest {
 static void tree_compare_name(struct closest *c, const char *name)
 {
     size_t distance = tree_edit_distance(c->word, name);
-    if (distance < c->distance && distance < strlen(name)) {
+    /* The first letter is mistyped least often. */
+    bool wins_tie = c->name && *name == *c->word && *c->name != *c->word;
+    if (distance < c->distance + wins_tie && distance < strlen(name)) {
         c->distance = distance;
         c->name = name;
     }

@@ -137,10 +137,15 @@ static void check_command(struct arena *a, const char *line)
     int count;
     char **words = cli_split(a, line, &count);
     int before = count;
+    int64_t ns;
+    for (int i = 0; i < count; i++) {
+        CHECK(cli_parse_duration(words[i], &ns) != 0 || ns >= 0 ||
+              *words[i] == '-');
+    }
     const struct cli_command *c =
         cli_tree_find(&cli_root, cli_global_flags, &count, words);
     pflag_init(&flags);
-    pflag_add(&flags, c->flags);
+    pflag_add(&flags, cli_flags_of("cofrectl", c));
     pflag_add(&flags, cli_global_flags);
     const char *error = pflag_parse(&flags, &count, words);
     CHECK(error ? *error : count >= 0 && count <= before);

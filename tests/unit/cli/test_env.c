@@ -8,9 +8,9 @@
 
 static void init(struct cli *x)
 {
-    *x = (struct cli){.program = "etcdctl"};
+    *x = (struct cli){.program = "etcdctl", .global = CLI_ETCDCTL_FLAGS};
     pflag_init(&x->flags);
-    pflag_add(&x->flags, cli_global_flags);
+    pflag_add(&x->flags, x->global);
 }
 
 static int clear(void **state)

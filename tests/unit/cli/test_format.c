@@ -46,17 +46,53 @@ static void test_table(void **state)
 static void test_table_fits_the_terminal(void **state)
 {
     struct buf out = BUF_INIT(65536);
-    const char *const cells[] = {"NAME", "URLS", "m1",
-                                 "http://127.0.0.1:2379,http://münchen:2379"};
-    cli_table_fit(34);
-    cli_table(&out, cells, 2, 2);
+    const char *const cells[] = {"ID",
+                                 "CLIENT ADDRS",
+                                 "8e9e05c52164694d",
+                                 "http://münchen:2379",
+                                 "91bc3c398fb3c146",
+                                 ""};
+    cli_table_fit(42);
+    cli_table(&out, cells, 2, 3);
+    assert_true(slice_starts(buf_slice(&out), slice_str("┌")));
+    out.size = 0;
+    cli_table_fit(41);
+    cli_table(&out, cells, 2, 3);
     cli_table_fit(0);
-    assert_text(&out, "┌──────┬─────────────────────────┐\n"
-                      "│ NAME │          URLS           │\n"
-                      "├──────┼─────────────────────────┤\n"
-                      "│   m1 │ http://127.0.0.1:2379,  │\n"
-                      "│      │ http://münchen:2379     │\n"
-                      "└──────┴─────────────────────────┘\n");
+    assert_text(&out, "ID            8e9e05c52164694d\n"
+                      "CLIENT ADDRS  http://münchen:2379\n"
+                      "\n"
+                      "ID            91bc3c398fb3c146\n");
+}
+
+static void test_durations(void **state)
+{
+    static const struct {
+        const char *text;
+        int64_t ms; /* -1: refused */
+    } rows[] = {{"30", 30000},
+                {"0.5", 500},
+                {"0", 0},
+                {"500ms", 500},
+                {"1h30m", 5400000},
+                {"1d", 86400000},
+                {"1w", 604800000},
+                {"1d12h", 129600000},
+                {"10 min", 600000},
+                {"", -1},
+                {".", -1},
+                {"30x", -1},
+                {"14:05", -1},
+                {"yesterday", -1},
+                {"-1d", -1},
+                {"1,000", -1},
+                {"99999999999999", -1}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        int64_t ns = -1000000;
+        assert_int_equal(cli_parse_duration(rows[i].text, &ns) != 0,
+                         rows[i].ms < 0);
+        assert_int_equal(ns / 1000000, rows[i].ms);
+    }
 }
 
 static ProtobufCBinaryData binary(char *text)
@@ -153,6 +189,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_table),
         cmocka_unit_test(test_table_fits_the_terminal),
+        cmocka_unit_test(test_durations),
         cmocka_unit_test(test_range_json),
         cmocka_unit_test(test_txn_json),
         cmocka_unit_test(test_member_json_hex),

@@ -1,0 +1,66 @@
+/* The flags of get, put and del. */
+#include "at.h"
+#include "cli.h"
+
+/* clang-format off */
+#define GET_FLAGS \
+    {"at", PFLAG_STRING, "", "read the state of " AT_HELP}, \
+    {"consistency", PFLAG_STRING, "l", "linearizable (l) or serializable (s)"}, \
+    {"count-only", PFLAG_BOOL, "false", "get the count alone"}, \
+    {"from-key", PFLAG_BOOL, "false", \
+     "get the key and all keys after it, in byte order"}, \
+    {"keys-only", PFLAG_BOOL, "false", "get the keys alone"}, \
+    {"limit", PFLAG_INT, "0", "most results to get"}, \
+    {"max-create-rev", PFLAG_INT, "0", "highest create revision"}, \
+    {"max-mod-rev", PFLAG_INT, "0", "highest modification revision"}, \
+    {"min-create-rev", PFLAG_INT, "0", "lowest create revision"}, \
+    {"min-mod-rev", PFLAG_INT, "0", "lowest modification revision"}, \
+    {"order", PFLAG_STRING, "", "ASCEND or DESCEND"}, \
+    {"prefix", PFLAG_BOOL, "false", "get the keys with this prefix"}, \
+    {"print-value-only", PFLAG_BOOL, "false", \
+     "print only values, in the simple format"}, \
+    {"raw", PFLAG_BOOL, "false", \
+     "print only values, byte for byte and without a newline"}, \
+    {"rev", PFLAG_INT, "0", "revision to read at"}, \
+    {"sort-by", PFLAG_STRING, "", "CREATE, KEY, MODIFY, VALUE or VERSION"}, \
+    {"stream", PFLAG_BOOL, "false", "get the answer as a stream"}
+/* clang-format on */
+const struct pflag cli_get_flags[] = {GET_FLAGS, {NULL}};
+const struct pflag cli_get_own_flags[] = {
+    GET_FLAGS,
+    {"fail", PFLAG_BOOL, "false", "exit with status 7 if there is no such key"},
+    {NULL}};
+
+/* clang-format off */
+#define PUT_FLAGS \
+    {"ignore-lease", PFLAG_BOOL, "false", "keep the key's lease"}, \
+    {"ignore-value", PFLAG_BOOL, "false", "keep the key's value"}, \
+    {"lease", PFLAG_STRING, "0", "lease (in hexadecimal) of the key"}, \
+    {"prev-kv", PFLAG_BOOL, "false", "print the previous pair"}, \
+    {"ttl", PFLAG_DURATION, "0s", \
+     "delete the key after this time, by a lease of its own"}
+/* clang-format on */
+const struct pflag cli_put_flags[] = {PUT_FLAGS, {NULL}};
+const struct pflag cli_put_own_flags[] = {
+    PUT_FLAGS,
+    {"if-absent", PFLAG_BOOL, "false",
+     "only if the key does not exist; else the exit status is 7"},
+    {"if-revision", PFLAG_INT, "0",
+     "only if the key was last changed at this revision"},
+    {"if-value", PFLAG_STRING, "", "only if the key has this value"},
+    {NULL}};
+
+/* clang-format off */
+#define DEL_FLAGS \
+    {"from-key", PFLAG_BOOL, "false", \
+     "delete the key and all keys after it, in byte order"}, \
+    {"prefix", PFLAG_BOOL, "false", "delete the keys with this prefix"}, \
+    {"prev-kv", PFLAG_BOOL, "false", "print the deleted pairs"}, \
+    {"range", PFLAG_BOOL, "false", "delete a range without the delay"}
+/* clang-format on */
+const struct pflag cli_del_flags[] = {DEL_FLAGS, {NULL}};
+const struct pflag cli_del_own_flags[] = {
+    DEL_FLAGS,
+    {"dry-run", PFLAG_BOOL, "false",
+     "only print the keys that it would delete"},
+    {NULL}};
