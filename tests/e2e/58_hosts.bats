@@ -27,6 +27,8 @@ teardown_file() {
     wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
     value 3 /first 1
     has "$(cat "$DIR/2.log")" "this host is $NET.2, of $NET.1 $NET.2 $NET.3"
+    wait_for 10 grep -q "has joined the cluster" "$DIR/2.log"
+    run ! grep damaged "$DIR/2.log"
 }
 
 @test "a host that has lost its data, and all hosts off at once" {
@@ -49,6 +51,19 @@ teardown_file() {
     in_ns 3 ip addr add "$NET.33/24" dev eth0
     start 3 COFRE_HOSTS="$NET.1,$NET.2,$NET.33"
     wait_for 60 voters "$NET.1" "$NET.2" "$NET.33"
+    wait_for 10 value 3 /second 2
+}
+
+@test "a host is gone for good: the log of a new one at another address has the command" {
+    host_end 3
+    rm -r "$DIR/3" "$DIR/3.log"
+    in_ns 3 ip addr del "$NET.33/24" dev eth0
+    in_ns 3 ip addr add "$NET.3/24" dev eth0
+    start 3 COFRE_HOSTS="$(all 3)"
+    wait_for 30 grep -q "$NET.33:2380 does not answer.*cofrectl member remove" "$DIR/3.log"
+    # shellcheck disable=SC2046 # words
+    wait_for 30 on 1 $(grep "$NET.33:2380 does" "$DIR/3.log" | grep -o -m1 'member remove [0-9a-f]*')
+    wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
     wait_for 10 value 3 /second 2
 }
 

@@ -1,4 +1,5 @@
 /* Adds and removes members by gRPC calls, for a host without data. */
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -6,6 +7,8 @@
 #include "form.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
+
+enum { ERROR_BYTES_MAX = 4 << 10 };
 
 /* ---- credentials, as cofrectl reads them ---- */
 
@@ -44,6 +47,34 @@ static struct boot_client form_client(const struct node *n)
 
 /* ---- a call to any member ---- */
 
+/* Whether the text is an error of the API, and not one of the connection. */
+static bool form_is_refusal(const char *error)
+{
+    return strncmp(error, "etcdserver: ", strlen("etcdserver: ")) == 0;
+}
+
+/* `voter`, `learner`: members that could not be reached; NULL: none. */
+static void form_append_remedy(const struct member *voter,
+                               const struct member *learner, struct buf *why)
+{
+    const char *text = buf_text(why);
+    const struct member *absent = strstr(text, "unhealthy cluster")  ? voter
+                                  : strstr(text, "too many learner") ? learner
+                                                                     : NULL;
+    if (strstr(text, "user name is empty")) {
+        buf_append_str(why, "; the cluster has users: set "
+                            "ETCDCTL_USER=root:PASSWORD");
+    } else if (absent) {
+        buf_printf(why,
+                   "; its member at %s does not answer: start it; or, if it is "
+                   "gone for good, run on another host: cofrectl member remove "
+                   "%" PRIx64,
+                   absent->peer_urls[0], absent->id);
+    }
+}
+
+/* NULL: `why` has the refusal of a member, or, if none has answered, the last
+ * error of a connection. */
 static ProtobufCMessage *form_call_any(struct node *n, const struct members *to,
                                        const char *path,
                                        const ProtobufCMessage *request,
@@ -51,20 +82,32 @@ static ProtobufCMessage *form_call_any(struct node *n, const struct members *to,
                                        struct buf *why)
 {
     const struct boot_client client = form_client(n);
+    const struct member *absent[2] = {NULL, NULL}; /* a voter, a learner */
     ProtobufCMessage *response = NULL;
+    struct buf error = BUF_INIT(ERROR_BYTES_MAX);
     buf_append_str(why, "no member has a client URL");
     for (uint32_t i = 0; response == NULL && i < to->count; i++) {
+        const struct member *m = &to->list[i];
         struct url url;
-        if (to->list[i].client_url_count &&
-            url_parse(to->list[i].client_urls[0], &url) == 0) {
+        bool has_refused = false;
+        if (m->client_url_count && url_parse(m->client_urls[0], &url) == 0) {
             response = boot_call(n, &client, &url.address, url.tls, path,
-                                 request, type, why);
+                                 request, type, &error);
+            has_refused = form_is_refusal(buf_text(&error));
+            if ((has_refused && !m->is_learner) ||
+                !form_is_refusal(buf_text(why))) {
+                why->size = 0;
+                buf_append_slice(why, buf_slice(&error));
+            }
+        }
+        if (!has_refused && m->peer_url_count) {
+            absent[m->is_learner] = m;
         }
     }
-    if (response == NULL && strstr(buf_text(why), "user name is empty")) {
-        buf_append_str(why, "; the cluster has users: set "
-                            "ETCDCTL_USER=root:PASSWORD");
+    if (response == NULL) {
+        form_append_remedy(absent[0], absent[1], why);
     }
+    buf_release(&error);
     return response;
 }
 
