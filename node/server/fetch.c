@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "internal.h"
+#include "plaintext.h"
 
 struct peer_exchange *node_fetch(struct node *n, const struct url *url,
                                  const char *method, const char *path,
@@ -11,8 +12,10 @@ struct peer_exchange *node_fetch(struct node *n, const struct url *url,
                                  void *ctx)
 {
     char from[24];
+    struct url to = *url;
+    to.tls = to.tls && !node_dials_plaintext(n);
     struct peer_exchange *x =
-        peer_fetch(n->loop, url, node_dial_tls(n, url), method, path,
+        peer_fetch(n->loop, &to, node_dial_tls(n, &to), method, path,
                    content_type, body, timeout_ms, done, ctx);
     snprintf(from, sizeof from, "%" PRIx64, n->id);
     peer_fetch_field(x, PEER_FROM_FIELD, from);

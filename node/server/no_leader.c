@@ -2,6 +2,7 @@
  * own messages do not say it. */
 #include "base/log.h"
 #include "internal.h"
+#include "plaintext.h"
 
 enum { WAIT_MS = 3000, AGAIN_MS = 60000 };
 
@@ -35,7 +36,7 @@ void node_no_leader_tick(struct node *n, uint64_t now_ms)
     }
     n->no_leader_log_ms = now_ms + AGAIN_MS;
     struct buf names = BUF_INIT(SIZE_MAX);
-    if (no_leader_find_missing(n, &names)) {
+    if (!node_log_missing_tls(n) && no_leader_find_missing(n, &names)) {
         log_warn("the cluster has no leader, because a majority of its voters "
                  "does not answer",
                  LOG_STR("start-these", buf_text(&names)));

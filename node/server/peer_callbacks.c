@@ -1,5 +1,6 @@
 /* The callbacks of `peer`: messages, snapshots and connection events. */
 #include "base/log.h"
+#include "plaintext.h"
 #include "server/repair/mend.h"
 
 static void peer_message(void *ctx, struct raft_message *m)
@@ -87,6 +88,7 @@ void node_peers_start(struct node *n)
         .read_timeout_ms = (uint64_t)n->config->raft_read_timeout_ns / 1000000,
         .write_timeout_ms =
             (uint64_t)n->config->raft_write_timeout_ns / 1000000,
+        .dials_plaintext = node_dials_plaintext(n),
         .callbacks = {.message = peer_message,
                       .snapshot = peer_callbacks_snapshot,
                       .unreachable = peer_unreachable,

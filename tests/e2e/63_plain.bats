@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Members without TLS are migrated to TLS, all at once or one after the other.
+# Members without TLS are migrated to TLS and back, all at once or one after the other.
 load helper
 load hosts
 load kit
@@ -44,24 +44,48 @@ clear_hosts() {
     done
 }
 
-@test "all hosts at once" {
+# Restarts a host without TLS settings.
+restart_plain() { # NUMBER SETTING=VALUE...
+    host_end "$1"
+    start "$1" COFRE_HOSTS="$(all 3)" "${@:2}"
+}
+
+@test "all hosts at once, and back by the setting that the log names" {
     local i
     for i in 1 2 3; do host_end "$i"; done
     for i in 1 2 3; do start "$i" COFRE_HOSTS="$(all 3)" "${TLS[@]}"; done
     wait_for 90 secure
     value 3 /kept "$BATS_TEST_NUMBER"
+    for i in 1 2 3; do host_end "$i"; done
+    for i in 1 2 3; do restart_plain "$i"; done
+    wait_for 30 grep -q ETCD_PEER_ALLOW_PLAINTEXT=true "$DIR/3.log"
+    run ! on 3 --command-timeout=1s put /plain 1
+    for i in 1 2 3; do restart_plain "$i" ETCD_PEER_ALLOW_PLAINTEXT=true; done
+    wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
+    value 3 /kept "$BATS_TEST_NUMBER"
     clear_hosts
 }
 
-@test "one host after the other: a majority serves all the time" {
+@test "one host after the other, and back: a majority serves all the time" {
     local i
     for i in 1 2 3; do
         host_end "$i"
         wait_for 20 on $((i % 3 + 1)) put /while "$i"
-        start "$i" COFRE_HOSTS="$(all 3)" "${TLS[@]}"
+        start "$i" COFRE_HOSTS="$(all 3)" "${TLS[@]}" ETCD_PEER_ALLOW_PLAINTEXT=true
         wait_for 30 on "$i" put /while "$i"
         wait_for 30 on "$i" endpoint health --cluster
     done
     wait_for 90 secure
     value 3 /kept "$BATS_TEST_NUMBER"
+    : >"$DIR/3.log"
+    restart_plain 3 ETCD_PEER_ALLOW_PLAINTEXT=true
+    wait_for 30 grep -q "member update" "$DIR/3.log"
+    # shellcheck disable=SC2046 # words
+    wait_for 30 on 1 $(grep -o -m1 'member update [^"]*' "$DIR/3.log")
+    wait_for 30 on 3 put /while 3
+    for i in 2 1; do
+        restart_plain "$i" ETCD_PEER_ALLOW_PLAINTEXT=true
+        wait_for 30 on "$i" put /while "$i"
+    done
+    wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
 }

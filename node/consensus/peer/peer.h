@@ -97,6 +97,7 @@ struct peer_config {
     uint64_t election_timeout_ms;
     uint64_t read_timeout_ms;  /* 5000 */
     uint64_t write_timeout_ms; /* 5000 */
+    bool dials_plaintext;      /* connects to https URLs without TLS */
     struct peer_callbacks callbacks;
 };
 

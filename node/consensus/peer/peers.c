@@ -25,10 +25,11 @@ struct peer_client *
 peer_connect(struct peer *p, const struct peer_client_events *events, void *ctx)
 {
     const struct peer_config *c = &p->peers->config;
-    const struct url *url = peer_url(p);
+    struct url url = *peer_url(p);
+    url.tls = url.tls && !c->dials_plaintext;
     struct tls *tls =
-        c->callbacks.tls ? c->callbacks.tls(c->callbacks.ctx, url) : NULL;
-    return peer_client_new(p->peers->loop, url, tls,
+        c->callbacks.tls ? c->callbacks.tls(c->callbacks.ctx, &url) : NULL;
+    return peer_client_new(p->peers->loop, &url, tls,
                            PEER_DIAL_MS + c->election_timeout_ms, events, ctx);
 }
 

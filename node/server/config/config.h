@@ -86,6 +86,7 @@ struct config {
     int64_t raft_write_timeout_ns;
     struct config_tls client_tls;
     struct config_tls peer_tls;
+    bool peer_allow_plaintext;
     char *cipher_suites;
     char *tls_min_version; /* "TLS1.2", "TLS1.3" or "" */
     char *tls_max_version;

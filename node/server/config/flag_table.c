@@ -203,6 +203,10 @@ const struct flag flag_table[] = {
      AT(peer_tls.allowed_hostname), FLAG_STRING, FLAG_WORKS, 0, FLAGS_PEER_TLS},
     {"peer-auto-tls", "false", "make a certificate for the other members",
      AT(peer_tls.auto_tls), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_PEER_TLS},
+    {"peer-allow-plaintext", "false",
+     "turn TLS between members off: without https:// peer URLs of its own, "
+     "connect in plaintext to members that are listed with them",
+     AT(peer_allow_plaintext), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_PEER_TLS},
     {"self-signed-cert-validity", "1", "years that certificates made here last",
      AT(self_signed_cert_validity), FLAG_UINT, FLAG_WORKS, 1, FLAGS_TLS},
     {"peer-crl-file", "", "list of members' certificates that were revoked",
