@@ -3,7 +3,7 @@
 # separate namespace, which it deletes at its end.
 #   tests/k8s.sh [BATS-FILE...]
 #   KUBECONFIG   the cluster; if it does not answer, the tests are skipped
-#   IMAGE        an image that the cluster can pull; if unset, an image is built here
+#   IMAGE        an image that its machines have, since none is pulled; if unset, one is built here
 #   K8S_LOAD     command that loads the built image into the cluster: $K8S_LOAD NAME
 set -euo pipefail
 here=$(cd "$(dirname "$0")/.." && pwd)

@@ -97,9 +97,10 @@ auth:
     # otherwise none.
     caFilename: ""
   peer:
-    # The traffic between nodes uses TLS. Set it at the first install, because
-    # the member list of an existing cluster has `http://` URLs.
+    # The traffic between nodes uses TLS.
     secureTransport: false
+    # Permits an upgrade that turns this TLS off.
+    allowPlaintext: false
     # As for clients.
     useAutoTLS: false
     # As for clients; it may be the same secret.
@@ -344,6 +345,13 @@ updateStrategy: { type: RollingUpdate }
 podAnnotations: {}
 # Labels of the pods.
 podLabels: {}
+jobs:
+  # Annotations of the pods for backups, restores, defragmentation, users and
+  # `helm test`, such as `linkerd.io/inject: disabled`: a job with the proxy of a
+  # service mesh may never end.
+  podAnnotations: {}
+  # Labels of these pods, such as `sidecar.istio.io/inject: "false"`.
+  podLabels: {}
 # Labels of all objects of the release.
 commonLabels: {}
 # Annotations of all objects of the release.
@@ -400,3 +408,6 @@ nameOverride: ""
 # The name of all objects of the release; empty: derived from the release's
 # name.
 fullnameOverride: ""
+# Not a setting: it rises with each chart that has new values, so that
+# `helm upgrade --reuse-values` can add them.
+valuesRevision: 1

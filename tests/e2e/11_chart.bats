@@ -170,3 +170,11 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     run render --set backup.enabled=true,backup.every=hourly
     [ "$status" != 0 ]
 }
+
+@test "tests/k8s forbids a pull wherever it names an image" {
+    local file
+    for file in "$ROOT"/tests/k8s/*; do
+        echo "$file"
+        is "$(grep -cE 'image\.repository=|image: ' "$file")" "$(grep -cE 'ullPolicy[=: "]+Never' "$file")"
+    done
+}

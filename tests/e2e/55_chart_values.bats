@@ -28,7 +28,7 @@ load chart
     names=$("$ROOT/tests/lib/chart_values.sh" | sed -n 's/^| `\([^`]*\)` .*/\1/p')
     [ "$(wc -l <<<"$names")" -gt 90 ]
     while read -r name; do
-        grep -qE "^$name(=|\.|\[)" "$ROOT/tests/e2e/chart_values.txt" || {
+        grep -qE "^#?$name(=|\.|\[)" "$ROOT/tests/e2e/chart_values.txt" || {
             echo "not in chart_values.txt: $name"
             return 1
         }
@@ -146,9 +146,67 @@ synonyms() {
     }
 }
 
-# helm's --reuse-values leaves out the values that are new in a chart.
-@test "the values of an earlier chart are refused with what to do" {
-    refuses "use --reset-then-reuse-values" metrics=null
+# With --reuse-values Helm renders the new templates with the values.yaml of the earlier chart.
+@test "--reuse-values: the values of each earlier chart get what is new" {
+    local commit commits old=$BATS_TEST_TMPDIR/cofre
+    local set=replicas=3,terminationGracePeriodSeconds=99,backup.enabled=true,networkPolicy.enabled=true
+    set+=,jobs.podLabels.a=b
+    commits=$(git -C "$ROOT" log --format=%h -- helm/cofre/values.yaml) || skip "no git history here"
+    cp -R "$CHART" "$old"
+    render --set "$set" >"$old.yaml"
+    for commit in $commits; do
+        echo "$commit"
+        git -C "$ROOT" show "$commit:helm/cofre/values.yaml" >"$old/values.yaml"
+        CHART=$old render --set "$set" | diff "$old.yaml" -
+    done
+    run ! grep runAsUser <<<"$(render --set valuesRevision=0,podSecurityContext.runAsUser=null)"
+}
+
+@test "each pod of a job gets the labels and annotations for jobs" {
+    local all
+    all=$(render --set backup.enabled=true,defrag.enabled=true,auth.rbac.create=true \
+        --set auth.rbac.rootPassword=p,jobs.podLabels.mesh=no,jobs.podAnnotations.proxy=none \
+        --set defrag.cronjob.podLabels.own=label,disasterRecovery.cronjob.podAnnotations.own=note)
+    # The first backup, the later ones, the defragmentation, the users, and `helm test`.
+    is "5 5 1 2" "$(for line in 'mesh: "no"' 'proxy: none' 'own: label' 'own: note'; do
+        grep -c "$line" <<<"$all"
+    done | xargs)"
+}
+
+teardown() {
+    [ ! -e "$BATS_TEST_TMPDIR/objects.pid" ] || kill "$(<"$BATS_TEST_TMPDIR/objects.pid")"
+}
+
+@test "an upgrade turns TLS between the nodes off only with auth.peer.allowPlaintext" {
+    local tls=auth.peer.secureTransport=true,auth.peer.useAutoTLS=true
+    cd "$BATS_TEST_TMPDIR"
+    api_objects_start
+    api_has StatefulSet t-cofre '"status": {}, "spec": {"replicas": 3,
+        "template": {"spec": {"containers": [{"args": ["--listen-peer-urls=https://0.0.0.0:2380"]}]}}}'
+    run ! render --dry-run=server
+    has "$output" auth.peer.allowPlaintext=true
+    has "$(render --dry-run=server --set auth.peer.allowPlaintext=true)" ETCD_PEER_ALLOW_PLAINTEXT
+    run -0 render --dry-run=server --set "$tls"
+    run ! grep PLAINTEXT <<<"$output"
+}
+
+# The API server adds these defaults inside lists and structures that are compared as a whole, and
+# drops stringData and empty labels.
+@test "objects are rendered as the API server stores them" {
+    local all
+    all=$(render --set auth.rbac.create=true,auth.rbac.rootPassword=p,networkPolicy.enabled=true \
+        --set networkPolicy.allowExternal=false,networkPolicy.ingressNSPodMatchLabels.a=b \
+        --set 'metrics.serviceMonitor.enabled=true,metrics.serviceMonitor.relabelings[0].targetLabel=a')
+    is 3 "$(sed -n '/volumeClaimTemplates:/,/^---/p' <<<"$all" |
+        grep -cE 'apiVersion: v1|kind: PersistentVolumeClaim|volumeMode: Filesystem')"
+    is "$(grep -cE 'containerPort:|targetPort:' <<<"$all")" \
+        "$(sed '/^kind: NetworkPolicy/,/^---/d' <<<"$all" | grep -c 'protocol: TCP')"
+    is 4 "$(sed -n '/^kind: NetworkPolicy/,/^---/p' <<<"$all" | grep -A1 -e '- port:' | grep -c protocol:)"
+    is 2 "$(grep -A1 fieldRef: <<<"$all" | grep -c 'apiVersion: v1')"
+    has "$all" "path: token, expirationSeconds: 3600"
+    has "$all" "action: replace"
+    has "$all" "namespaceSelector: {}"
+    has "$all" 'etcd-root-password: "cA=="'
 }
 
 @test "settings that contradict each other are refused" {

@@ -52,7 +52,7 @@ chart() { # install|upgrade RELEASE FLAG...
     "$HELM" -n "$NS" "$verb" "$release" "${CHART:-$ROOT/helm/cofre}" \
         --timeout=300s \
         --set "persistence.size=64Mi,image.repository=${IMAGE%:*}" \
-        --set "image.tag=${IMAGE##*:}" "$@"
+        --set "image.tag=${IMAGE##*:},image.pullPolicy=Never" "$@"
 }
 
 install() { # RELEASE FLAG...
@@ -111,7 +111,7 @@ run_pod() {
             terminationGracePeriodSeconds: 1,
             securityContext: {runAsNonRoot: true, runAsUser: 10001,
                 seccompProfile: {type: "RuntimeDefault"}},
-            containers: [{name: "client", image: $image,
+            containers: [{name: "client", image: $image, imagePullPolicy: "Never",
                 command: $ARGS.positional,
                 securityContext: {allowPrivilegeEscalation: false,
                     capabilities: {drop: ["ALL"]}}}]}}' --args -- "${@:2}" |
@@ -120,6 +120,8 @@ run_pod() {
 
 # image_with NAME FOLDER: builds the image with the programs in FOLDER.
 image_with() {
+    # Docker would pull a base that it does not have.
+    docker image inspect "$IMAGE" >/dev/null || return 1
     printf 'FROM %s\nCOPY . /usr/local/bin/\n' "$IMAGE" |
         docker build -q -t "$1" -f - "$2"
     # shellcheck disable=SC2086 # a command with its words

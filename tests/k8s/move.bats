@@ -57,6 +57,7 @@ spec:
       containers:
         - name: etcd
           image: IMAGE
+          imagePullPolicy: Never
           command:
             - real-etcd
             - --name=$(NAME)
@@ -89,7 +90,7 @@ commands() {
         sed "s,^kubectl,kubectl -n $NS,; s,(kubectl,(kubectl -n $NS,
             s,^helm uninstall.*,kubectl -n $NS delete sts/etcd svc/etcd-headless secret/etcd --wait --cascade=foreground,
             s,^helm,$HELM -n $NS,; s,helm/cofre,$ROOT/helm/cofre,
-            s,fullnameOverride,image.repository=${IMAGE%:*}\\,image.tag=${IMAGE##*:}\\,persistence.size=64Mi\\,fullnameOverride,"
+            s,fullnameOverride,image.repository=${IMAGE%:*}\\,image.tag=${IMAGE##*:}\\,image.pullPolicy=Never\\,persistence.size=64Mi\\,fullnameOverride,"
 }
 
 @test "the nodes go on with the data and users of the etcd" {

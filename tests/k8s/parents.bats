@@ -31,7 +31,8 @@ parent() { # CHART ALIAS... -- HELM-VERB RELEASE FLAG...
     while [ "$1" != -- ]; do
         echo "  - {name: cofre, version: '*', alias: $1}" >>"$folder/Chart.yaml"
         flags+=(--set "$1.persistence.size=64Mi,$1.resources.requests.cpu=1m"
-            --set "$1.image.repository=${IMAGE%:*},$1.image.tag=${IMAGE##*:}")
+            --set "$1.image.repository=${IMAGE%:*},$1.image.tag=${IMAGE##*:}"
+            --set "$1.image.pullPolicy=Never")
         shift
     done
     "$HELM" "$2" "$3" "$folder" --namespace "$NS" "${flags[@]}" "${@:4}"

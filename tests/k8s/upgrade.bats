@@ -39,10 +39,7 @@ teardown() {
     local uid ids
     uid=$(uid_of cofre-0)
     ids=$(on cofre-0 etcdctl member list | cut -d, -f1)
-    run chart upgrade cofre --reuse-values
-    [ "$status" != 0 ]
-    has "$output" "use --reset-then-reuse-values"
-    upgrade cofre --reset-then-reuse-values
+    upgrade cofre --reuse-values
     is_another cofre-0 "$uid"
     is "$ids" "$(on cofre-0 etcdctl member list | cut -d, -f1)"
     is yes "$(kube get pod cofre-2 -o 'jsonpath={.metadata.labels.kept}')"

@@ -1,9 +1,10 @@
 #!/bin/sh
 # Generates the tables of the chart's values from helm/cofre/values.yaml. They follow
-# the heading "## Values" of a page in docs/.
+# the heading "## Values" of a page in docs/. Also generates files/defaults.yaml, because
+# templates cannot read values.yaml.
 #   tests/lib/chart_values.sh          prints the tables
-#   tests/lib/chart_values.sh write    replaces the tables of the page
-#   tests/lib/chart_values.sh check    fails if the tables of the page are outdated
+#   tests/lib/chart_values.sh write    replaces the tables of the page, and that file
+#   tests/lib/chart_values.sh check    fails if one of them is outdated
 # A comment in values.yaml describes the value below it; "## ..." is a heading. A value
 # without a comment is shown in the row of the previous value that has one.
 set -eu
@@ -50,18 +51,25 @@ tables() {
     END { flush_row() }' "$here/helm/cofre/values.yaml"
 }
 
+defaults() {
+    echo "# values.yaml without its comments, made by tests/lib/chart_values.sh."
+    grep -vE '^ *(#|$)' "$here/helm/cofre/values.yaml"
+}
+
 case ${1:-} in
 '') tables ;;
 write)
     sed '/^## Values$/q' "$page" >"$page.new"
     tables >>"$page.new"
     mv "$page.new" "$page"
+    defaults >"$here/helm/cofre/files/defaults.yaml"
     ;;
 check)
     sed '/^## Values$/q' "$page" | {
         cat
         tables
     } | diff "$page" -
+    defaults | diff "$here/helm/cofre/files/defaults.yaml" -
     ;;
 *)
     echo "usage: tests/lib/chart_values.sh [write|check]" >&2

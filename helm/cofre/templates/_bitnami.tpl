@@ -108,7 +108,7 @@ metrics.podMonitor.tlsConfig: leave it out, metrics are served without TLS
 disasterRecovery.cronjob.snapshotsDir=/snapshots: leave it out, the claim has the backups in its top folder
 disasterRecovery.pvc.subPath: use backup.existingClaim, a claim for backups alone
 {{- range $job := list "disasterRecovery" "defrag" }}
-{{- range list "podAnnotations" "podLabels" "podSecurityContext" "containerSecurityContext" "resourcesPreset" "resources" "nodeSelector" "tolerations" "serviceAccountName" "command" }}
+{{- range list "podSecurityContext" "containerSecurityContext" "resourcesPreset" "resources" "nodeSelector" "tolerations" "serviceAccountName" "command" }}
 {{ $job }}.cronjob.{{ . }}: leave it out, the pods of jobs are like the nodes'
 {{- end }}
 {{- end }}

@@ -38,6 +38,16 @@
 {{- end -}}
 {{- end -}}
 
+{{/* Refuses an upgrade that turns TLS between the nodes off, because values are easily left
+out by mistake. Given a list: the context and the existing StatefulSet. */}}
+{{- define "cofre.checkPlaintext" -}}
+{{- $peer := (index . 0).Values.auth.peer -}}
+{{- $hasTLS := contains "--listen-peer-urls=https:" (dig "spec" "template" "" (index . 1) | toJson) -}}
+{{- if and $hasTLS (not $peer.secureTransport) (not $peer.allowPlaintext) -}}
+{{- fail "the nodes use TLS between them, and these values do not: keep auth.peer.secureTransport, or turn it off with auth.peer.allowPlaintext=true" -}}
+{{- end -}}
+{{- end -}}
+
 {{- define "cofre.checkUsers" -}}
 {{- $rbac := .Values.auth.rbac -}}
 {{- if and $rbac.create (not $rbac.existingSecret) (not $rbac.rootPassword) -}}

@@ -33,19 +33,28 @@
 {{- end }}
 {{- end -}}
 
+{{/* The labels and annotations of a job's pod. Given a list: the context, the job's name, and
+further labels. Bitnami's chart has these values for each of its CronJobs. */}}
+{{- define "cofre.jobMetadata" -}}
+{{- $ := index . 0 -}}
+{{- $name := index . 1 -}}
+{{- $theirs := get $.Values (get (dict "backup" "disasterRecovery" "defrag" "defrag") $name) | default dict -}}
+{{- $set := merge dict (deepCopy ($theirs.cronjob | default dict)) ($.Values.jobs | default dict) -}}
+{{- $own := dict "app.kubernetes.io/name" (printf "cofre-%s" $name) "app.kubernetes.io/instance" $.Release.Name -}}
+labels: {{- merge $own (index . 2) ($set.podLabels | default dict) (include "cofre.commonLabels" $ | fromYaml) | toYaml | nindent 2 }}
+{{- with $set.podAnnotations }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
 {{/* The pod of a job that is a client of the cluster. Given a dict: context, name,
 command (a list), and, where needed, envFrom (a secret), claim and mountPath,
 serviceAccountName, and healthPort. */}}
 {{- define "cofre.clientPod" -}}
 {{- $ := .context -}}
 {{- $hasSecret := include "cofre.hasSecret" $.Values.auth.client -}}
-metadata:
-  labels:
-    {{- $own := dict
-        "app.kubernetes.io/name" (printf "cofre-%s" .name)
-        "app.kubernetes.io/instance" $.Release.Name
-        (printf "%s-client" (include "cofre.name" $)) "true" }}
-    {{- merge $own (include "cofre.commonLabels" $ | fromYaml) | toYaml | nindent 4 }}
+{{- $own := dict (printf "%s-client" (include "cofre.name" $)) "true" -}}
+metadata: {{- include "cofre.jobMetadata" (list $ .name $own) | nindent 2 }}
 spec:
   {{- with include "cofre.imagePullSecrets" $ }}{{ . | trim | nindent 2 }}{{ end }}
   {{- with .serviceAccountName }}
@@ -111,6 +120,7 @@ spec:
 - name: POD_NAME
   valueFrom:
     fieldRef:
+      apiVersion: v1
       fieldPath: metadata.name
 - name: ETCD_INITIAL_CLUSTER
   valueFrom:
@@ -119,6 +129,11 @@ spec:
       key: initial-cluster
 # For cofrectl in this pod, whose own file system is read-only.
 - { name: TMPDIR, value: /var/lib/cofre }
+{{- if not .Values.auth.peer.secureTransport }}
+# For "helm rollback" from a revision with TLS. cofre.checkPlaintext guards upgrades.
+- name: ETCD_PEER_ALLOW_PLAINTEXT
+  value: "true"
+{{- end }}
 {{- with .Values.witness }}
 - { name: ETCD_WITNESS, value: {{ toYaml . }} }
 {{- end }}

@@ -48,6 +48,7 @@ accessModes: {{- toYaml .accessModes | nindent 2 }}
 {{- with .selector }}
 selector: {{- toYaml . | nindent 2 }}
 {{- end }}
+volumeMode: Filesystem
 resources:
   requests:
     storage: {{ .size }}

@@ -3,14 +3,30 @@ settings that contradict each other. All templates of the chart
 share .Values. */}}
 {{- define "cofre.settle" -}}
 {{- if not .Values.isSettled -}}
-{{- if not (hasKey .Values "metrics") -}}
-{{- fail "these are the values of an earlier chart, without what is new in this one: in place of --reuse-values use --reset-then-reuse-values" -}}
+{{- /* "helm upgrade --reuse-values" replaces this chart's defaults by those of the earlier one.
+Otherwise a missing value is one that the user has set to null. */ -}}
+{{- $defaults := .Files.Get "files/defaults.yaml" | fromYaml -}}
+{{- if lt (int .Values.valuesRevision) (int $defaults.valuesRevision) -}}
+{{- include "cofre.addMissing" (list .Values (omit $defaults "resources")) -}}
 {{- end -}}
 {{- include "cofre.takeBitnamis" . -}}
 {{- include "cofre.read" (list . .Values) -}}
 {{- include "cofre.fillIn" . -}}
 {{- include "cofre.check" . -}}
 {{- $_ := set .Values "isSettled" true -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Given a list: a map of values, and its defaults. A map that goes into an object as it is
+gets no single defaults, because the user may have removed them. */}}
+{{- define "cofre.addMissing" -}}
+{{- $values := index . 0 -}}
+{{- range $key, $default := index . 1 -}}
+{{- if not (hasKey $values $key) -}}
+{{- $_ := set $values $key $default -}}
+{{- else if and (kindIs "map" $default) (kindIs "map" (get $values $key)) (not (regexMatch "SecurityContext$|^labels$" $key)) -}}
+{{- include "cofre.addMissing" (list (get $values $key) $default) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 

@@ -24,7 +24,10 @@ spec:
       scrapeTimeout: {{ . }}
       {{- end }}
       {{- with .relabelings }}
-      relabelings: {{- toYaml . | nindent 8 }}
+      relabelings:
+        {{- range . }}
+        {{- list (merge dict . (dict "action" "replace")) | toYaml | nindent 8 }}
+        {{- end }}
       {{- end }}
 ---
 {{- end }}

@@ -14,12 +14,15 @@ spec:
   ingress:
     - ports:
         - port: client
+          protocol: TCP
         - port: peer
+          protocol: TCP
       from:
         - podSelector:
             matchLabels: {{- include "cofre.selector" $ | nindent 14 }}
     - ports:
         - port: client
+          protocol: TCP
       {{- if not .allowExternal }}
       from:
         - podSelector:
@@ -27,7 +30,10 @@ spec:
               {{ include "cofre.name" $ }}-client: "true"
         {{- if or .ingressNSMatchLabels .ingressNSPodMatchLabels }}
         - namespaceSelector:
-            matchLabels: {{- toYaml .ingressNSMatchLabels | nindent 14 }}
+            {{- with .ingressNSMatchLabels }}
+            matchLabels: {{- toYaml . | nindent 14 }}
+            {{- else }} {}
+            {{- end }}
           {{- with .ingressNSPodMatchLabels }}
           podSelector:
             matchLabels: {{- toYaml . | nindent 14 }}
@@ -38,6 +44,7 @@ spec:
     # This port serves no keys and no values.
     - ports:
         - port: metrics
+          protocol: TCP
     {{- end }}
     {{- with .extraIngress }}
     {{- toYaml . | nindent 4 }}

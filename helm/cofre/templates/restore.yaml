@@ -24,9 +24,7 @@ metadata:
 spec:
   backoffLimit: 1
   template:
-    metadata:
-      labels:
-        {{- merge (dict "app.kubernetes.io/name" "cofre-restore" "app.kubernetes.io/instance" .Release.Name) (include "cofre.commonLabels" . | fromYaml) | toYaml | nindent 8 }}
+    metadata: {{- include "cofre.jobMetadata" (list . "restore" dict) | nindent 6 }}
     spec:
       {{- with include "cofre.imagePullSecrets" . }}{{ . | trim | nindent 6 }}{{ end }}
       automountServiceAccountToken: false

@@ -13,10 +13,10 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "cofre.ownSelector" . | nindent 4 }}
   ports:
-    - { name: client, port: 2379, targetPort: client }
-    - { name: peer, port: 2380, targetPort: peer }
+    - { name: client, port: 2379, targetPort: client, protocol: TCP }
+    - { name: peer, port: 2380, targetPort: peer, protocol: TCP }
     {{- if include "cofre.hasMetricsPort" . }}
-    - { name: metrics, port: 2381, targetPort: metrics }
+    - { name: metrics, port: 2381, targetPort: metrics, protocol: TCP }
     {{- end }}
 ---
 # What clients use: nodes that are ready.
@@ -38,6 +38,7 @@ spec:
     - name: client
       port: {{ $service.port }}
       targetPort: client
+      protocol: TCP
       {{- with $service.nodePorts.client }}
       nodePort: {{ . }}
       {{- end }}

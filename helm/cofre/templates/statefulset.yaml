@@ -2,6 +2,7 @@
 {{- include "cofre.checkScale" . }}
 {{- $name := include "cofre.name" . }}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- include "cofre.checkPlaintext" (list . $set) }}
 {{- $client := include "cofre.scheme" .Values.auth.client }}
 {{- $peer := include "cofre.scheme" .Values.auth.peer }}
 {{- $probed := ternary "metrics" "client" (ne "" (include "cofre.hasMetricsPort" .)) }}
@@ -136,10 +137,10 @@ spec:
             {{- end }}
           {{- end }}
           ports:
-            - { name: client, containerPort: 2379 }
-            - { name: peer, containerPort: 2380 }
+            - { name: client, containerPort: 2379, protocol: TCP }
+            - { name: peer, containerPort: 2380, protocol: TCP }
             {{- if include "cofre.hasMetricsPort" . }}
-            - { name: metrics, containerPort: 2381 }
+            - { name: metrics, containerPort: 2381, protocol: TCP }
             {{- end }}
           lifecycle:
             preStop:
@@ -174,12 +175,12 @@ spec:
           projected:
             defaultMode: 0440
             sources:
-              - serviceAccountToken: { path: token }
+              - serviceAccountToken: { path: token, expirationSeconds: 3600 }
               - configMap:
                   name: kube-root-ca.crt
                   items: [{ key: ca.crt, path: ca.crt }]
               - downwardAPI:
-                  items: [{ path: namespace, fieldRef: { fieldPath: metadata.namespace } }]
+                  items: [{ path: namespace, fieldRef: { apiVersion: v1, fieldPath: metadata.namespace } }]
         {{- range compact (splitList "\n" $folders) }}
         {{- $words := splitList " " . }}
         - name: {{ first $words }}-certificates
@@ -195,8 +196,12 @@ spec:
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   {{- with .Values.persistence }}
   {{- if .enabled }}
+  {{- /* Here and in other lists that are compared as a whole, the defaults of the API server are
+  written out, because Argo CD and Flux would report them as drift. */}}
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
         labels: {{- merge dict (.labels | default dict) (include "cofre.selector" $ | fromYaml) | toYaml | nindent 10 }}
         {{- with .annotations }}

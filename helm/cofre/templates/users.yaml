@@ -8,8 +8,9 @@ metadata:
   name: {{ include "cofre.passwordSecret" $ | toYaml }}
   labels: {{- include "cofre.labels" $ | nindent 4 }}
   {{- include "cofre.annotations" (list $ dict) }}
-stringData:
-  {{ toYaml .existingSecretPasswordKey }}: {{ .rootPassword | quote }}
+type: Opaque
+data:
+  {{ toYaml .existingSecretPasswordKey }}: {{ .rootPassword | toString | b64enc | quote }}
 ---
 {{- end }}
 # The pods switch users on as soon as their cluster serves. This job makes Helm wait for

@@ -1,0 +1,190 @@
+# values.yaml without its comments, made by tests/lib/chart_values.sh.
+replicas:
+witness: ""
+clusterToken: ""
+clusterDomain: cluster.local
+extraArgs: []
+extraEnvVars: []
+extraEnvVarsCM: ""
+extraEnvVarsSecret: ""
+autoCompactionMode: ""
+autoCompactionRetention: ""
+logLevel: info
+image:
+  registry: ""
+  repository: cofre
+  tag: ""
+  digest: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+auth:
+  rbac:
+    create: false
+    existingSecret: ""
+    existingSecretPasswordKey: etcd-root-password
+    rootPassword: ""
+  token:
+    type: simple
+    signMethod: RS256
+    ttl: 10m
+    privateKey:
+      existingSecret: ""
+      filename: jwt-token.pem
+  client:
+    secureTransport: false
+    useAutoTLS: false
+    existingSecret: ""
+    enableAuthentication: false
+    certFilename: cert.pem
+    certKeyFilename: key.pem
+    caFilename: ""
+  peer:
+    secureTransport: false
+    allowPlaintext: false
+    useAutoTLS: false
+    existingSecret: ""
+    enableAuthentication: false
+    certFilename: cert.pem
+    certKeyFilename: key.pem
+    caFilename: ""
+persistence:
+  enabled: true
+  size: 8Gi
+  storageClass: ""
+  accessModes: [ReadWriteOnce]
+  annotations: {}
+  labels: {}
+  selector: {}
+persistentVolumeClaimRetentionPolicy:
+  enabled: false
+  whenScaled: Retain
+  whenDeleted: Retain
+backup:
+  enabled: false
+  schedule: "*/30 * * * *"
+  follow: false
+  every: 1h
+  keep: 48
+  compress: false
+  encryptTo: []
+  to: ""
+  existingSecret: ""
+  serviceAccountName: ""
+  existingClaim: ""
+  size: 8Gi
+  storageClass: ""
+  resources: {}
+startFromSnapshot:
+  enabled: false
+  existingClaim: ""
+  snapshotFilename: ""
+  at: ""
+  identitySecret: ""
+  existingSecret: ""
+defrag:
+  enabled: false
+  cronjob:
+    schedule: "0 0 * * *"
+metrics:
+  enabled: false
+  useSeparateEndpoint: false
+  serviceMonitor:
+    enabled: false
+    namespace: ""
+    interval: 30s
+    scrapeTimeout: ""
+    additionalLabels: {}
+    relabelings: []
+  prometheusRule:
+    enabled: false
+    namespace: ""
+    additionalLabels: {}
+    rules: []
+  dashboard:
+    enabled: false
+    namespace: ""
+    labels: { grafana_dashboard: "1" }
+service:
+  type: ClusterIP
+  port: 2379
+  nodePorts:
+    client: ""
+  annotations: {}
+  clusterIP: ""
+  externalIPs: []
+  externalTrafficPolicy: ""
+  sessionAffinity: ""
+  sessionAffinityConfig: {}
+  extraPorts: []
+  loadBalancerIP: ""
+  loadBalancerClass: ""
+  loadBalancerSourceRanges: []
+  headless:
+    name: ""
+    annotations: {}
+networkPolicy:
+  enabled: false
+  allowExternal: true
+  ingressNSMatchLabels: {}
+  ingressNSPodMatchLabels: {}
+  extraIngress: []
+  allowExternalEgress: true
+  extraEgress: []
+ingress:
+  enabled: false
+  hostname: ""
+  ingressClassName: ""
+  annotations: {}
+  tlsSecret: ""
+serviceAccount:
+  create: true
+  name: ""
+  annotations: {}
+resources: { requests: { cpu: 100m, memory: 128Mi } }
+terminationGracePeriodSeconds: 120
+pdb:
+  create: true
+  minAvailable: ""
+  maxUnavailable: ""
+livenessProbe: {}
+readinessProbe: {}
+startupProbe: {}
+customLivenessProbe: {}
+customReadinessProbe: {}
+customStartupProbe: {}
+updateStrategy: { type: RollingUpdate }
+podAnnotations: {}
+podLabels: {}
+jobs:
+  podAnnotations: {}
+  podLabels: {}
+commonLabels: {}
+commonAnnotations: {}
+nodeSelector: {}
+tolerations: []
+podAntiAffinityPreset: soft
+affinity: {}
+topologySpreadConstraints: []
+priorityClassName: ""
+schedulerName: ""
+runtimeClassName: ""
+hostAliases: []
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+containerSecurityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+extraVolumes: []
+extraVolumeMounts: []
+initContainers: []
+sidecars: []
+extraDeploy: []
+nameOverride: ""
+fullnameOverride: ""
+valuesRevision: 1
