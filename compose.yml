@@ -2,7 +2,7 @@
 # starts them; `docker compose up -d --wait` builds it from the Dockerfile.
 #   docker compose exec cofre1 etcdctl member list -w table
 # Clients of this machine: 127.0.0.1:2379, :22379 and :32379.
-# `--profile backup` also makes backups, `--profile monitoring` also starts Prometheus
+# COMPOSE_PROFILES=backup,monitoring in .env also makes backups, and starts Prometheus
 # and Grafana: see docs/backups.md and docs/monitoring.md. deploy/tls.yml encrypts all
 # traffic. .env.example has all variables.
 
@@ -50,6 +50,7 @@ x-environment: &environment
   ETCD_INITIAL_CLUSTER_TOKEN: ${COFRE_TOKEN:-cofre}
   ETCD_INITIAL_CLUSTER: cofre1=http://cofre1:2380,cofre2=http://cofre2:2380,cofre3=http://cofre3:2380
   ETCD_INITIAL_CLUSTER_STATE: new
+  ETCD_PEER_ALLOW_PLAINTEXT: ${ETCD_PEER_ALLOW_PLAINTEXT:-}
   ETCD_QUOTA_BACKEND_BYTES: ${ETCD_QUOTA_BACKEND_BYTES:-0}
   ETCD_AUTO_COMPACTION_MODE: ${ETCD_AUTO_COMPACTION_MODE:-periodic}
   ETCD_AUTO_COMPACTION_RETENTION: ${ETCD_AUTO_COMPACTION_RETENTION:-0}
@@ -111,7 +112,7 @@ services:
       # For backups until they are encrypted or uploaded, and for the node that verifies each one.
       # It is the image's volume, so that no plain text is written beside encrypted backups.
       TMPDIR: /var/lib/cofre
-    volumes: ["${BACKUP_VOLUME:-backups}:/backups"]
+    volumes: ["${BACKUP_VOLUME:-backups}:/backups:${BACKUP_MOUNT:-rw}"]
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, -Y, "off", "http://127.0.0.1:2382/health"]
       interval: 5s

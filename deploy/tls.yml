@@ -2,6 +2,8 @@
 #   docker compose -f compose.yml -f deploy/tls.yml up -d --wait
 # With this line in .env, all further commands need no -f:
 #   COMPOSE_FILE=compose.yml:deploy/tls.yml
+# The way back, without that line:
+#   ETCD_PEER_ALLOW_PLAINTEXT=true docker compose up -d --wait --remove-orphans
 # The certificates are made at the first start and renewed automatically. Clients need the
 # CA: see docs/tls.md. Paths are relative to compose.yml.
 

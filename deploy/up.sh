@@ -184,7 +184,7 @@ down() { # additional ARGUMENT of compose...
     # Compose removes containers and volumes of a profile only if it is named.
     export COMPOSE_PROFILES=backup,monitoring
     [ ! -d "$COFRE_LOCAL" ] || down_local
-    [ "$way" = local ] || run_compose down "$@"
+    [ "$way" = local ] || run_compose down --remove-orphans "$@"
 }
 
 find_way

@@ -5,8 +5,8 @@
 # New nodes join automatically. Before you scale down, remove the last nodes from
 # the cluster:
 #   docker compose -f deploy/cofre-scale/compose.yml exec --index 5 cofre cofre-leave
-# The nodes share one volume, in which each has its own folder. `--profile backup` also
-# makes backups: see docs/backups.md.
+# The nodes share one volume, in which each has its own folder. COMPOSE_PROFILES=backup
+# also makes backups: see docs/backups.md.
 # The name of the project is that of this file's folder, cofre-scale. For a cluster
 # that was started with deploy/compose/scale.yml keep using that path, so that it
 # keeps its volume.

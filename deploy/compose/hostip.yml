@@ -7,14 +7,14 @@
 #   export COFRE_HOSTS=192.0.2.10,192.0.2.11,192.0.2.12
 # A machine that starts later joins the cluster, also after it has lost its volume. The
 # client port has to be the same on all machines. See docs/clusters.md.
-# Two machines: also set storage that both reach, so that either may fail. For a folder
-# of a NAS, in which user 10001 may write:
-#   export WITNESS_VOLUME=/mnt/nas/cofre COFRE_WITNESS=/witness
+# Two machines: also set storage that both reach, so that either may fail. For a NAS at
+# /mnt/nas, in whose folder cofre user 10001 may write:
+#   export WITNESS_VOLUME=/mnt/nas WITNESS_MOUNT=rslave COFRE_WITNESS=/witness/cofre
 # An IPv6 address may be in brackets: HostIP=[2001:db8::10]
 # In place of COFRE_HOSTS, each machine may have a name and the others' URLs:
 #   export NodeName=b
 #   export OtherNodes=a=http://192.0.2.10:2380,c=http://192.0.2.12:2380
-# `--profile backup` also makes backups, on one machine of the cluster: see
+# `export COMPOSE_PROFILES=backup` also makes backups, on one machine of the cluster: see
 # docs/backups.md.
 services:
   etcd:
@@ -34,7 +34,7 @@ services:
       - ${COFRE_DATA:-data}:/var/lib/cofre
       - ${BACKUP_VOLUME:-backups}:/backups:ro
       - /etc/ssl/certs:/etc/ssl/certs:ro
-      - ${WITNESS_VOLUME:-witness}:/witness
+      - ${WITNESS_VOLUME:-witness}:/witness:${WITNESS_MOUNT:-rw}
     command: [/usr/local/bin/cofre-start]
     environment:
       HostIP: ${HostIP:?set HostIP to the address of this machine}
@@ -48,6 +48,7 @@ services:
       ETCD_INITIAL_CLUSTER_TOKEN: ${ClusterToken:-etcd-cluster}
       ETCD_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
       ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
+      ETCD_PEER_ALLOW_PLAINTEXT: ${ETCD_PEER_ALLOW_PLAINTEXT:-}
       ETCD_QUOTA_BACKEND_BYTES: ${ETCD_QUOTA_BACKEND_BYTES:-0}
       ETCD_AUTO_COMPACTION_MODE: ${ETCD_AUTO_COMPACTION_MODE:-periodic}
       ETCD_AUTO_COMPACTION_RETENTION: ${ETCD_AUTO_COMPACTION_RETENTION:-0}

@@ -4,13 +4,12 @@
 #   docker compose -f deploy/compose/pair.yml exec cofre2 etcdctl put greeting hello
 #   docker compose -f deploy/compose/pair.yml start cofre1
 # The witness is a volume that both nodes mount. Two real hosts use hostip.yml.
-name: cofre-pair
 
 x-node: &node
   environment:
     COFRE_WITNESS: ${COFRE_WITNESS:-/witness}
     ETCD_INITIAL_CLUSTER: cofre1=http://cofre1:2380,cofre2=http://cofre2:2380
-  volumes: ["${WITNESS_VOLUME:-witness}:/witness"]
+  volumes: ["${WITNESS_VOLUME:-witness}:/witness:${WITNESS_MOUNT:-rw}"]
 
 services:
   cofre1:
@@ -28,8 +27,10 @@ services:
 networks:
   cofre: {}
 
+# The project is named after this folder, like that of the other files here, because
+# docker-compose 1.29 rejects `name`. These names keep their volumes apart.
 volumes:
-  backups: {}
-  data1: {}
-  data2: {}
-  witness: {}
+  backups: { name: "${PairName:-cofre-pair}_backups" }
+  data1: { name: "${PairName:-cofre-pair}_data1" }
+  data2: { name: "${PairName:-cofre-pair}_data2" }
+  witness: { name: "${PairName:-cofre-pair}_witness" }

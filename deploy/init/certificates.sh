@@ -8,6 +8,8 @@
 # node.pem and root.pem with their keys. $CA (default: /ca) has the CA with its key, which
 # only this script needs. If the folder is empty, a CA is made; you can also provide one.
 set -eu
+# shellcheck source=deploy/init/defaults.sh
+. "${COFRE_LIBRARY:-/usr/local/lib/cofre}/defaults.sh"
 : "${CA:=/ca}" "${CERTIFICATES:=/certificates}"
 # The certificates are renewed before the node would log a warning about their expiry.
 renew_days=60

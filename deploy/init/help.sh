@@ -36,5 +36,6 @@ Further variables:
   ETCDCTL_USER=''
     root:PASSWORD, which a node needs for joining a cluster with users
 
-Each flag of cofre is a variable as well. On hosts with systemd these settings are in /etc/default/cofre.
+Each flag of cofre is a variable as well. On hosts with systemd these settings are in /etc/default/cofre,
+which cofre-start, cofre-leave and cofre-recover also read when they are run by hand.
 HELP

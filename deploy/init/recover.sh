@@ -1,4 +1,11 @@
 #!/bin/sh
 # Lets the node of this container or host go on after the majority was lost for good:
 #   cofre-recover [--join] [--yes]
+set -eu
+library=${COFRE_LIBRARY:-/usr/local/lib/cofre}
+# shellcheck source=deploy/init/defaults.sh
+. "$library/defaults.sh"
+# shellcheck source=deploy/init/client.sh
+. "$library/client.sh"
+client_connect_to_service
 exec cofrectl host recover "$@"

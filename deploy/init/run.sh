@@ -5,6 +5,7 @@
 #   without ETCD_LISTEN_CLIENT_URLS                    other containers and published ports
 #                                                      reach the node
 #   a volume at the data directory of such an image    is used
+#   /opt/bitnami/etcd/conf/etcd.yaml                   is the configuration file, if it exists
 #   ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE      enables authentication, with this
 #                                                      password for root
 set -eu
@@ -40,6 +41,8 @@ switch_users_on() { # PASSWORD
     fi
 }
 
+mounted=/opt/bitnami/etcd/conf/etcd.yaml
+[ ! -f "$mounted" ] || export ETCD_CONFIG_FILE="${ETCD_CONFIG_FILE:-$mounted}"
 [ -n "${ETCD_DATA_DIR:-}${ETCD_CONFIG_FILE:-}" ] || choose_folder
 if [ -z "${ETCD_LISTEN_CLIENT_URLS:-}${ETCD_CONFIG_FILE:-}" ]; then
     clients=$(scheme)

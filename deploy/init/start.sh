@@ -15,6 +15,8 @@ case ${1:-} in
     exit
     ;;
 esac
+# shellcheck source=deploy/init/defaults.sh
+. "$library/defaults.sh"
 # shellcheck source=deploy/init/log.sh
 . "$library/log.sh"
 # shellcheck source=deploy/init/flags.sh
@@ -79,6 +81,9 @@ check_settings
 [ -e "$data/member" ] || check_count
 [ -z "$hosts" ] || say "this host is $own_host, of $(list_hosts)"
 [ -z "${host:-}" ] || (umask 077 && mkdir -p "$data" && echo "$host" >"$data/host")
+# For cofre-leave and cofre-recover on a host with systemd.
+[ ! -e "$defaults" ] ||
+    (umask 077 && mkdir -p "$data" && echo "${ETCD_ADVERTISE_CLIENT_URLS%%,*}" >"$data/client-url")
 # The data directory is passed as a flag, because cofre-leave finds it in the command line.
 unset ETCD_DATA_DIR
 if [ -e "$data/recover" ]; then

@@ -47,6 +47,16 @@ ln -s cofrectl usr/local/bin/etcdctl
 # restore` there. In this image the working directory is on the volume, so / has a link.
 ln -s var/lib/cofre/default.etcd default.etcd
 
+# The paths that compose files and probes for Bitnami's image call.
+mkdir -p opt/bitnami/etcd/bin opt/bitnami/scripts/etcd
+install "$here"/deploy/bitnami/entrypoint.sh "$here"/deploy/bitnami/healthcheck.sh \
+    opt/bitnami/scripts/etcd/
+install "$here/deploy/bitnami/bash.sh" bin/bash
+ln -s entrypoint.sh opt/bitnami/scripts/etcd/setup.sh
+ln -s /usr/local/bin/cofre-run opt/bitnami/scripts/etcd/run.sh
+ln -s /usr/local/bin/cofre-run opt/bitnami/etcd/bin/etcd
+ln -s /usr/local/bin/etcdctl /usr/local/bin/etcdutl opt/bitnami/etcd/bin/
+
 # Busybox is the shell of the start scripts. It runs its tools without these links, which are for
 # `docker exec`.
 cp "$BUSYBOX" bin/busybox
@@ -56,6 +66,7 @@ for tool in sh cat cp date df du env grep head hostname id ip ls mkdir mv \
     false uname vi wc wget xargs; do
     ln -s busybox "bin/$tool"
 done
+ln -s ../../bin/busybox usr/bin/env
 
 cat >etc/passwd <<'PASSWD'
 root:x:0:0:root:/:/bin/sh

@@ -158,7 +158,7 @@ fails() { # STATUS TEXT ARG...
 
 keeper() { # NAME...: the script of the image, in folders of this test
     CA=$PWD/ca CERTIFICATES=$PWD/nodes PATH=$PWD/bin:$PATH \
-        "$ROOT/deploy/init/certificates.sh" make "$@"
+        COFRE_LIBRARY=$ROOT/deploy/init "$ROOT/deploy/init/certificates.sh" make "$@"
 }
 
 @test "the image's script makes what is missing, and only that" {
@@ -200,6 +200,6 @@ keeper() { # NAME...: the script of the image, in folders of this test
     run keeper a b c
     [ "$status" != 0 ]
     has "$output" "ca/ca.key"
-    run "$ROOT/deploy/init/certificates.sh" nonsense
+    COFRE_LIBRARY=$ROOT/deploy/init run "$ROOT/deploy/init/certificates.sh" nonsense
     is 1 "$status"
 }

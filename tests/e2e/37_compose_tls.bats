@@ -17,7 +17,7 @@ teardown_file() {
         HostIP=192.0.2.1 FILE=compose/hostip-tls.yml COMPOSE_PROJECT_NAME=$TAG-$machine \
             compose down -v -t 1 >/dev/null 2>&1
     done
-    COMPOSE_PROJECT_NAME=$TAG-added FILE=../compose.yml \
+    COMPOSE_PROJECT_NAME=$TAG-added FILE=../compose.yml COMPOSE_PROFILES=backup \
         compose -f "$ROOT/deploy/tls.yml" down -v -t 1 >/dev/null 2>&1
     docker rmi -f "$COFRE_IMAGE" >/dev/null 2>&1 || true
 }
@@ -178,8 +178,10 @@ served() { # FILE: what etcd shows its clients
         --cacert ca.pem put /x 1)"
 }
 
-@test "tls.yml: a running cluster of compose.yml changes to TLS with its data" {
+@test "tls.yml: a running cluster of compose.yml changes to TLS and back, with its data and backups" {
     export COMPOSE_PROJECT_NAME=$TAG-added FILE=../compose.yml
+    export COMPOSE_PROFILES=backup BACKUP_PROVE=false
+    backs_up() { compose exec -T backup cofrectl backup save /backups; }
     ctl() { compose exec -T cofre1 etcdctl "$@"; }
     compose up -d --no-build
     wait_for 60 ctl put /plain 1
@@ -195,4 +197,10 @@ served() { # FILE: what etcd shows its clients
     run ! curl -sf --max-time 5 "http://127.0.0.1:$COFRE_PORT1/version"
     compose exec -T cofre2 wget -qO- http://cofre1:2381/metrics | grep -q ^etcd_server_has_leader
     run ! grep -E "unrecognized" <(compose logs cofre1 2>&1)
+    wait_for 30 backs_up
+    ETCD_PEER_ALLOW_PLAINTEXT=true compose up -d --no-build --remove-orphans
+    wait_for 60 has_lines 3 "http://cofre[123]:2380, http://" ctl member list
+    is 1 "$(ctl get /plain --print-value-only)"
+    is "" "$(container_of renewal)"
+    wait_for 30 backs_up
 }

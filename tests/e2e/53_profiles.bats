@@ -65,8 +65,8 @@ said() { # TEXT
 by_manual() { # HEADING
     local commands
     commands=$(awk -v heading="$1" '/^#/ { is_here = $0 == "## " heading }
-        is_here && /^    .*docker/' "$ROOT/docs/backups.md" |
-        sed "s/docker compose/compose/; s/ up / up --no-build /; s/cofre_data/${TAG}_data/g")
+        is_here && /^    .*(docker|\.env)/' "$ROOT/docs/backups.md" |
+        sed "s,\.env,$DIR/env,; s,docker compose,compose --env-file $DIR/env,; s/ up / up --no-build /; s/cofre_data/${TAG}_data/g")
     [ -n "$commands" ]
     eval "$commands"
 }
@@ -94,6 +94,8 @@ is_backed_up() { # TEXT
     done
     # cofre2 joins as a learner, and learners do not answer this.
     wait_for 60 has_lines 3 started compose exec -T cofre2 etcdctl member list
+    compose --env-file "$DIR/env" down -t 1
+    is "" "$(container_of backup)"
 }
 
 # Every file that the services mount must exist.
@@ -134,9 +136,10 @@ files() {
 }
 
 @test ".env.example has every variable, and no other" {
-    # Compose itself reads COMPOSE_FILE.
+    # Compose itself reads the first two.
     is "$({
         echo COMPOSE_FILE
+        echo COMPOSE_PROFILES
         cd "$ROOT" && { files && echo deploy/tls.yml; } |
             xargs grep -ohE '\$\{[A-Za-z0-9_]+' | cut -c3-
     } | sort -u)" \

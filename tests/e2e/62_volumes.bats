@@ -87,3 +87,23 @@ ctl() {
     is 2 "$(ctl get /kept --print-value-only)"
     has "$(docker logs "$NAME" 2>&1)" "move them to /etcd-data"
 }
+
+@test "what files for Bitnami's image call in it" {
+    local scripts=/opt/bitnami/scripts/etcd
+    docker run -d --name "$NAME" -v "$NAME-v:/bitnami/etcd" -e ETCD_ROOT_PASSWORD=secret \
+        --entrypoint "$scripts/entrypoint.sh" "$COFRE_IMAGE" \
+        /usr/bin/env bash -c "$scripts/setup.sh && exec $scripts/run.sh --name own"
+    users_are_on() { has "$(ctl get /kept 2>&1)" "user name is empty"; }
+    wait_for 30 users_are_on
+    has "$(docker exec "$NAME" "$scripts/healthcheck.sh" 2>&1)" "is healthy"
+    is OK "$(docker exec "$NAME" /opt/bitnami/etcd/bin/etcdctl --user root:secret put /kept 1)"
+    docker exec "$NAME" test -d /bitnami/etcd/data/member
+    docker rm -fv "$NAME"
+    run ! docker run --rm --name "$NAME" --network none -e ETCDCTL_COMMAND_TIMEOUT=0.1s \
+        "$COFRE_IMAGE" "$scripts/healthcheck.sh"
+    has "$output" unhealthy
+    echo 'name: from-the-file' >"$DIR/etcd.yaml"
+    docker run -d --name "$NAME" -v "$DIR/etcd.yaml:/opt/bitnami/etcd/conf/etcd.yaml:ro" \
+        "$COFRE_IMAGE" /opt/bitnami/etcd/bin/etcd
+    wait_for 15 has_lines 1 from-the-file ctl member list
+}

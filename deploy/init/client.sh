@@ -1,0 +1,40 @@
+# shellcheck shell=sh disable=SC2154 # defaults.sh sets $defaults
+# Lets cofrectl connect to the node of this host or container, by the node's own settings; sourced
+# after defaults.sh. ETCDCTL_ variables that are set are not changed.
+
+client_trust() {
+    if [ -z "${ETCD_CERT_FILE:-}" ]; then
+        case ${ETCD_AUTO_TLS:-} in
+        1 | t | T | true | TRUE | True) export ETCDCTL_INSECURE_SKIP_TLS_VERIFY=true ;;
+        esac
+        return
+    fi
+    # Without one of these CAs the machine's public ones apply.
+    for ca in "${ETCD_TRUSTED_CA_FILE:-}" "${ETCD_PEER_TRUSTED_CA_FILE:-}"; do
+        if [ -n "$ca" ] && cofrectl cert show "$ETCD_CERT_FILE" "$ca" >/dev/null 2>&1; then
+            export ETCDCTL_CACERT="$ca"
+            return
+        fi
+    done
+}
+
+client_connect_to() { # URL
+    export ETCDCTL_ENDPOINTS="${ETCDCTL_ENDPOINTS:-$1}"
+    case $ETCDCTL_ENDPOINTS in http://*) return ;; esac
+    [ -n "${ETCDCTL_CACERT:-}${ETCDCTL_INSECURE_SKIP_TLS_VERIFY:-}" ] || client_trust
+    if [ -z "${ETCDCTL_CERT:-}" ] && [ -n "${ETCD_TRUSTED_CA_FILE:-}" ]; then
+        export ETCDCTL_CERT="${ETCD_CERT_FILE:-}" ETCDCTL_KEY="${ETCD_KEY_FILE:-}"
+    fi
+}
+
+# For a host with systemd. Containers have the ETCDCTL_ variables in their environment.
+client_connect_to_service() {
+    [ -e "$defaults" ] || return 0
+    [ -r "$defaults" ] || {
+        echo "Error: $defaults cannot be read: run this as root" >&2
+        exit 1
+    }
+    # start.sh writes this file. The node's certificate is valid for that URL.
+    url=$(cat "${ETCD_DATA_DIR:-/var/lib/cofre/data}/client-url" 2>/dev/null) || return 0
+    client_connect_to "$url"
+}

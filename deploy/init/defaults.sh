@@ -1,0 +1,54 @@
+# shellcheck shell=sh
+# Reads the settings of the systemd service, so that commands of the kit that are run by hand have
+# them, too. Variables of the environment take precedence. COFRE_DEFAULTS names another file.
+#
+# The file is not sourced, because it has the syntax of systemd's EnvironmentFile, in which $, `,
+# ; and blanks are part of a value.
+
+defaults=${COFRE_DEFAULTS:-/etc/default/cofre}
+
+# Prints a command that exports each variable of the file with its last value.
+defaults_commands() {
+    awk -v q="'" '
+    function take() { c = substr(text, at++, 1); return c != "" }
+    function add(part) { value = value (part == q ? q "\\" q q : part); kept = length(value) }
+    function read_quoted(quote) {
+        while (take() && c != quote) {
+            if (quote == "\"" && c == "\\") {
+                take()
+                if (c == "\n") continue
+                if (!index("\"\\`$", c)) add("\\")
+            }
+            add(c)
+        }
+    }
+    # Quotes have a meaning only before the first character without quotes.
+    function read_value(    is_bare) {
+        value = ""; kept = 0
+        while (take() && c != "\n") {
+            if (c == " " || c == "\t") { if (is_bare) value = value c }
+            else if (!is_bare && (c == q || c == "\"")) read_quoted(c)
+            else if (c == "\\") { is_bare = 1; if (take() && c != "\n") add(c) }
+            else { is_bare = 1; add(c) }
+        }
+        return substr(value, 1, kept)
+    }
+    { sub(/\r$/, ""); text = text $0 "\n" }
+    END {
+        at = 1
+        while (at <= length(text)) {
+            if (match(substr(text, at), /^[ \t]*[A-Za-z_][A-Za-z0-9_]*[ \t]*=/)) {
+                name = substr(text, at, RLENGTH - 1)
+                at += RLENGTH
+                gsub(/[ \t]/, "", name)
+                values[name] = read_value()
+            } else
+                at += index(substr(text, at), "\n")
+        }
+        for (name in values)
+            if (!(name in ENVIRON)) print "export " name "=" q values[name] q
+    }' "$defaults"
+}
+
+# The service's user may not read the file; systemd has read it.
+[ ! -r "$defaults" ] || eval "$(defaults_commands)"
