@@ -50,8 +50,10 @@ names() {
       app.kubernetes.io/name: cofre
       app.kubernetes.io/instance: t
   template:"
+    # Without the defaults that the API server has added to the claims of that release.
     is "ReadWriteOnce accessModes: app.kubernetes.io/instance: t app.kubernetes.io/name: cofre labels: metadata: name: data requests: resources: spec: storage: 8Gi volumeClaimTemplates:" \
         "$(sed -n '/volumeClaimTemplates:/,$p' <<<"$set" | sed 's/^[- ]*//' |
+            grep -vxE 'apiVersion: v1|kind: PersistentVolumeClaim|volumeMode: Filesystem' |
             LC_ALL=C sort | xargs)"
 }
 

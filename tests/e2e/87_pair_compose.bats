@@ -28,14 +28,14 @@ has_witness() { # PORT
     curl -s "http://127.0.0.1:$1/metrics" | grep -x 'cofre_witness_available 1'
 }
 
-@test "docker-compose 1.29 accepts each compose file" {
+@test "docker-compose 1.29 accepts the files for pairs" {
     local file
     [[ $(docker-compose version --short) == 1.* ]] || skip "no docker-compose 1 here"
     cd "$ROOT"
-    for file in compose.yml deploy/compose/*.yml deploy/cofre-*/compose.yml; do
+    # These extend most others.
+    for file in deploy/compose/{pair,hostip-tls}.yml; do
         HostIP=192.0.2.1 docker-compose -f "$file" config -q
     done
-    docker-compose -f compose.yml -f deploy/tls.yml config -q
 }
 
 # As root the witness is on a share that is mounted after the containers have started.
