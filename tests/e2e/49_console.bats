@@ -3,6 +3,7 @@
 load helper
 load users
 load browser
+load console
 
 # Most tests share one node and one browser, and have prefixes of their own. The others start nodes
 # in a new $DIR.
@@ -29,14 +30,6 @@ teardown() {
     [ "$DIR" = "$SHARED" ] || cluster_stop
 }
 
-open_console() { # VIEW
-    open_full_page "$(node_url 1)/ui/#$1"
-}
-
-keep_picture() { # NAME
-    [ -z "${PICTURES:-}" ] || picture "$PICTURES/$1.png"
-}
-
 @test "the status line reports that a member is down and has recovered" {
     cluster_init 3
     cluster_start
@@ -56,6 +49,7 @@ keep_picture() { # NAME
     # A new visitor sees the load before the visit.
     has_load() { [ "$(js 'return document.querySelector(".chart polyline").points.length')" -gt 1 ]; }
     wait_for 20 has_load
+    has "$(js 'return document.querySelector(".plot").textContent')" "0−15 min−10 min−5 minnow"
     keep_picture cluster
     # The caller of a change is known only to the member that it was made through.
     ctl_on 2 put by/second hello
@@ -98,7 +92,7 @@ keep_picture() { # NAME
     "$BUILD/bench/load" "127.0.0.1:$(<"$DIR/1.client")" 100000 16 0 256 ordered
     for i in 1 2 3; do ctl put "app/a/$i" 1; ctl put "zoo/Lion$i" 1; done >/dev/null
     open_console keys
-    wait_for 10 page_has "app/ …"
+    wait_for 10 page_has "app/"
     wait_for 10 page_has "3 keys"
     page_has k000000001
     is 100 "$(js 'return document.querySelectorAll(".tree .link").length')"
@@ -139,7 +133,7 @@ keep_picture() { # NAME
     wait_for 20 first_row $'zoo/hippo\t1\t3.0 kB'
     keep_picture sizes
     press "zoo/hippo"
-    wait_for 10 page_has "changed at revision"
+    wait_for 10 page_has "Changed at revision"
 }
 
 @test "keys and values are escaped as text" {
@@ -212,7 +206,7 @@ keep_picture() { # NAME
     is green "$(ctl get past/color --print-value-only)"
     press Cancel
     open_key past/color
-    page_has "s left"
+    page_has "min left"
     wait_for 10 page_has deleted
     open_change 2
     wait_for 10 page_has "Restore this value"
@@ -221,6 +215,65 @@ keep_picture() { # NAME
     has_value() { [ "$(ctl get past/color --print-value-only)" = "$1" ]; }
     wait_for 10 has_value $'red\nblue'
     has "$(ctl lease timetolive "$lease" --keys)" "[past/color]"
+}
+
+@test "a folder: folders first, values and lifetimes, colours, copy and download" {
+    seq -f 'browse/a%03g: x' 150 | ctl import - >/dev/null
+    ctl put browse/zone/one 1
+    ctl put browse/a001 $'name: "<b>" # note\nport: 5432\n' --ttl 3h
+    ctl put browse/a002 '{"on":true}'
+    open_console keys/browse/
+    row_is() { is "$2" "$(js 'return document.querySelectorAll(".tree li")[arguments[0]].textContent' "$1")"; }
+    wait_for 10 row_is 0 "zone/1 key"
+    wait_for 10 row_is 1 'a001name: "<b>" # note port: 5432 3 h left'
+    coloured() { is "$2" "$(js 'return [...document.querySelectorAll(arguments[0])].map((e) => e.textContent.trim()).join()' "$1")"; }
+    press a002
+    wait_for 10 coloured "pre.json :is(.name, .literal)" '"on",true'
+    press a001
+    wait_for 10 coloured "pre.yaml :is(.name, .literal)" name:,port:,5432
+    is "$(ctl get browse/a001 --raw)" "$(js 'return document.querySelector("pre").textContent')"
+    browser_set Browser.setDownloadBehavior "{\"behavior\":\"allow\",\"downloadPath\":\"$PWD\"}"
+    press Download
+    wait_for 10 test -s a001
+    ctl get browse/a001 --raw | cmp - a001
+    # Only real input may use the clipboard.
+    js 'addEventListener("copy", (event) => { document.title = event.clipboardData.getData("text/plain"); });
+        [...document.querySelectorAll("button")].find((b) => b.textContent === "Copy name").focus()' >/dev/null
+    type_key Enter '\r' 13
+    wait_for 10 page_has Copied.
+    is browse/a001 "$(js 'return document.title')"
+}
+
+@test "keys are created and uploaded in a folder, and it is deleted after a preview" {
+    ctl put tidy/db/host h
+    ctl put tidy/dbx stays
+    open_console keys/tidy/db/
+    wait_for 10 press "New key"
+    fill_in key port
+    fill_in value 5432
+    press Write
+    wait_for 10 shows_key tidy/db/port
+    press "Replace by a file"
+    choose_file any
+    press Write
+    wait_for 10 has_bytes tidy/db/port '\000\377\r'
+    wait_for 10 page_has "binary, 3 B"
+    press Upload
+    choose_file ca.der
+    press Write
+    wait_for 10 shows_key tidy/db/ca.der
+    has_bytes tidy/db/ca.der '\000\377\r'
+    press "Delete folder"
+    wait_for 10 page_has $'Delete 3 keys in tidy/db/?\ntidy/db/ca.der\ntidy/db/host'
+    ctl put tidy/db/late 1
+    js 'document.querySelector("dialog button").click()' >/dev/null
+    wait_for 10 page_has "so nothing was deleted"
+    press Cancel
+    press "Delete folder"
+    wait_for 10 page_has "Delete 4 keys"
+    js 'document.querySelector("dialog button").click()' >/dev/null
+    wait_for 10 page_has stays
+    is tidy/dbx "$(ctl ls tidy/)"
 }
 
 @test "leases, and who holds and awaits a lock" {
@@ -237,32 +290,6 @@ keep_picture() { # NAME
     has "$(js 'return document.querySelector("td").parentElement.lastChild.textContent')" 1
     wait_for 10 page_has "leased/1, leased/2, leased/3 + 1"
     keep_picture leases
-}
-
-has_keys() { # PREFIX COUNT
-    [ "$(ctl get "$1" --prefix --keys-only | grep -c .)" = "$2" ]
-}
-
-# Prints the value as base64, including its line ends.
-value_of() { # KEY
-    ctl get "$1" -w json | jq -r '.kvs[0].value'
-}
-
-# Shows the key as it is now. The page is loaded only once.
-open_key() { # FOLDER/KEY
-    js 'location.hash = "#watch"' >/dev/null
-    open_console "keys/${1%/*}/!$1"
-    wait_for 10 shows_key "$1"
-}
-
-shows_key() { # FOLDER/KEY
-    is "$1" "$(js 'return document.querySelector("section.card h2").textContent')"
-    page_has "changed at revision"
-}
-
-has_bytes() { # KEY TEXT, with escapes
-    # shellcheck disable=SC2059 # with escapes
-    [ "$(value_of "$1")" = "$(printf "$2" | base64 -w0)" ]
 }
 
 @test "an edit overwrites no concurrent change and keeps the lease" {
@@ -405,27 +432,28 @@ has_bytes() { # KEY TEXT, with escapes
     fill_in user ann
     fill_in password wrong
     press "Log in"
-    wait_for 10 page_has "invalid user ID or password"
+    wait_for 10 page_has "The user or the password is wrong."
     fill_in password ann-canary
     press "Log in"
     wait_for 10 page_has "You may read:"
-    page_has "app/ …"
-    run ! page_has "permission denied"
-    press "app/ …"
+    run ! page_has "do not permit"
+    press "New key"
+    fill_in key elsewhere
+    press Write
+    wait_for 10 page_has "Your roles do not permit this."
+    press Cancel
+    press app/
     wait_for 10 page_has "Nothing here."
     press Users
-    wait_for 10 page_has "read and write: app/ …"
+    wait_for 10 page_has "Read and write: app/ …"
     run ! page_has root
     press Keys
     wait_for 10 page_has "Nothing here."
     press "New key"
-    fill_in key elsewhere
     fill_in value 1
+    fill_in key color
     press Write
-    wait_for 10 page_has "permission denied"
-    fill_in key app/color
-    press Write
-    wait_for 10 page_has color
+    wait_for 10 shows_key app/color
     is "$(printf 'app/color\n1')" "$(as_ann get app/color)"
     # The login survives a reload. Nothing is stored beyond the tab's lifetime.
     js 'location.reload()' >/dev/null
@@ -437,6 +465,24 @@ has_bytes() { # KEY TEXT, with escapes
     fill_in contains COL
     press Show
     wait_for 10 page_has app/color
+    # What the roles do not permit is not offered.
+    as_root put shared/motd hello
+    as_root role grant-permission app read shared/ --prefix
+    press "Log out: ann"
+    wait_for 10 page_has "log in to see more"
+    fill_in user ann
+    fill_in password ann-canary
+    press "Log in"
+    wait_for 10 page_has "Log out: ann"
+    open_key shared/motd
+    for name in Change Delete "New key" Upload "Delete folder"; do run ! press "$name"; done
+    press Cluster
+    wait_for 10 page_has "of the quota of"
+    for name in Compact Defragment; do run ! press "$name"; done
+    press Watch
+    wait_for 10 press Start
+    wait_for 10 page_has "Your roles do not permit this."
+    run ! page_has "rpc error"
     press "Log out: ann"
     wait_for 10 page_has "log in to see more"
     is 0 "$(js 'return sessionStorage.length')"
@@ -492,6 +538,12 @@ has_bytes() { # KEY TEXT, with escapes
         s.dispatchEvent(new Event("change"))'
     wait_for 10 page_has "O único membro, m1, responde."
     is pt "$(js 'return document.documentElement.lang')"
+    open_console keys
+    js 'location.reload()' >/dev/null
+    wait_for 10 page_has "Todas as chaves"
+    is "1 chave|2.000 chaves|4,2 MB" "$(js 'const { say } = await import("./words.js"), { bytes } = await import("./page.js");
+        localStorage.clear();
+        return [say("keyCount", { count: 1 }), say("keyCount", { count: 2000 }), bytes(4.2e6)].join("|")')"
     # Each text exists in each language.
     is "" "$(js 'return fetch("words.js").then((answer) => answer.text()).then((text) => {
         const [en, pt] = text.split("export")[0].split(/^    pt: /m).map((part) => [...part.matchAll(/(\w+): "/g)].map(([, id]) => id));
@@ -499,11 +551,6 @@ has_bytes() { # KEY TEXT, with escapes
     })')"
     browser_set Emulation.clearDeviceMetricsOverride '{}'
     browser_set Emulation.setEmulatedMedia '{"features":[]}'
-}
-
-type_key() { # KEY [TEXT]
-    browser_set Input.dispatchKeyEvent "{\"type\":\"keyDown\",\"key\":\"$1\",\"code\":\"$1\",\"text\":\"${2:-}\",\"windowsVirtualKeyCode\":$3}"
-    browser_set Input.dispatchKeyEvent "{\"type\":\"keyUp\",\"key\":\"$1\",\"code\":\"$1\"}"
 }
 
 @test "a key is opened, read and left by keyboard" {
@@ -516,7 +563,7 @@ type_key() { # KEY [TEXT]
     type_key Tab "" 9
     wait_for 5 focused b
     type_key Enter '\r' 13
-    wait_for 10 page_has "changed at revision"
+    wait_for 10 page_has "Changed at revision"
     wait_for 5 focused "$(js 'return document.querySelector("section.card").textContent')"
     type_key Escape "" 27
     wait_for 5 focused b
@@ -529,5 +576,5 @@ type_key() { # KEY [TEXT]
     done
     echo "$sum bytes"
     [ "$sum" -gt 10000 ]
-    [ "$sum" -lt 100000 ]
+    [ "$sum" -lt 120000 ]
 }

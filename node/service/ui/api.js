@@ -3,17 +3,36 @@
  * as raw strings, with one character for each byte; btoa() and atob() convert
  * these to the gateway's base64 and back.
  */
+import { capital, say } from "./words.js";
 
 /* The user of the last login, and the token. The browser deletes them with the tab. */
 let { user, token } = JSON.parse(sessionStorage.getItem("login") ?? '{"user":"","token":""}');
 
+/* Errors of the node that users meet, and their texts in words.js. */
+const KNOWN = Object.entries({
+    loginFirst: /user name is empty|invalid auth token|auth store is old/,
+    denied: /permission denied/,
+    wrongLogin: /invalid user ID or password/,
+    requestTooLarge: /too large|larger than max/i,
+    noSpace: /database space exceeded/,
+    unavailable: /no leader|timed out|leader changed|deadline exceeded/,
+    isCompacted: /has been compacted/,
+    unreachable: /^unreachable$/,
+});
+
 export class Refused extends Error {
+    constructor(text) {
+        const [kind] = KNOWN.find(([, pattern]) => pattern.test(text)) ?? [];
+        super(kind ? say(kind) : capital(text.replace(/(rpc error: code = \w+ desc = |etcdserver: (mvcc: )?)/g, "")));
+        this.kind = kind;
+    }
+
     needsLogin() {
-        return /user name is empty|invalid auth token|auth store is old/.test(this.message);
+        return this.kind === "loginFirst";
     }
 
     isDenied() {
-        return /permission denied/.test(this.message);
+        return this.kind === "denied";
     }
 }
 
@@ -30,7 +49,7 @@ async function read(answer) {
         throw new Refused(text.trim() || `HTTP ${answer.status}`);
     }
     if (!answer.ok || message.error) {
-        throw new Refused(message.message || message.error);
+        throw new Refused(String(message.message || message.error?.message || message.error));
     }
     return message;
 }
@@ -42,10 +61,10 @@ async function ask(url, options, isRead) {
         return await fetch(url, options);
     } catch (error) {
         if (!isRead || !(error instanceof TypeError)) {
-            throw error;
+            throw new Refused("unreachable");
         }
         await new Promise((go) => setTimeout(go, 300));
-        return fetch(url, options);
+        return ask(url, options, false);
     }
 }
 
@@ -124,11 +143,15 @@ export async function metrics() {
 
 /* ---- bytes ---- */
 
-export function fromText(text) {
-    return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("");
+export function fromBytes(bytes) {
+    return Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
 }
 
-function toBytes(raw) {
+export function fromText(text) {
+    return fromBytes(new TextEncoder().encode(text));
+}
+
+export function toBytes(raw) {
     return Uint8Array.from(raw, (letter) => letter.charCodeAt(0));
 }
 

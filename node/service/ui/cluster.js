@@ -1,8 +1,8 @@
 /* The view of the cluster: the members' status, requested every 5 seconds, and charts of the last 15 minutes. */
 import { call, metrics, recent, statusOf } from "./api.js";
 import * as load from "./load.js";
-import { bytes, chart, facts, make } from "./page.js";
-import { say } from "./words.js";
+import { bytes, chart, facts, make, quota } from "./page.js";
+import { count, say } from "./words.js";
 
 const STEP = 5000;
 
@@ -98,7 +98,7 @@ function seconds(since) {
 }
 
 function milliseconds(value) {
-    return `${value.toFixed(value < 1 ? 2 : 1)} ms`;
+    return `${count(value, value < 1 ? 2 : 1)} ms`;
 }
 
 function alarmed(kind) {
@@ -198,7 +198,7 @@ function card(member, actions) {
             [say("lag"), say("entries", { count: newest - Number(status.raftAppliedIndex) })],
             [say("sync"), member.syncSeconds ? milliseconds(1000 * member.syncSeconds) : "–"],
         ]) : make("p", { class: "quiet" }, member.hasContact ? say("unknown") : ""),
-        status ? make("meter", { max: String(status.dbSizeQuota), value: String(status.dbSize), "aria-label": say("size") }) : null,
+        status ? quota(status.dbSize, status.dbSizeQuota) : null,
         actions ? actions(member) : null);
 }
 
@@ -208,7 +208,7 @@ export function view(actions) {
         make("div", { class: "cards" }, ...(seen.own ? seen.members : []).map((member) => card(member, actions))),
         make("h2", {}, say("lately")),
         make("div", { class: "cards" },
-            chart(say("requests"), seen.recent.requests, (value) => value.toFixed(value < 10 ? 1 : 0)),
+            chart(say("requests"), seen.recent.requests, (value) => count(value, value < 10 ? 1 : 0)),
             chart(say("latency"), seen.recent.read_ms, milliseconds),
             chart(say("sync"), seen.recent.sync_ms, milliseconds)),
         load.view(),

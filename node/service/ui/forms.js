@@ -1,5 +1,6 @@
-/* The forms in which a value is shown: JSON, text, hex. */
+/* The forms in which a value is shown: JSON, YAML, text, hex. */
 import { toHex, toText } from "./api.js";
+import { isYaml } from "./colours.js";
 
 /* Why the text is not JSON; "": it is. */
 export function problemOf(text) {
@@ -31,11 +32,13 @@ export function pretty(text) {
     }).join("");
 }
 
-/* {json, text, hex}: a function for each form that the value has. */
+/* {json, yaml, text, hex}: a function for each form that the value has. */
 export function formsOf(raw) {
     const text = toText(raw);
+    const isJson = text !== null && !problemOf(text);
     return {
-        ...(text === null || problemOf(text) ? {} : { json: () => pretty(text) }),
+        ...(isJson ? { json: () => pretty(text) } : {}),
+        ...(text !== null && !isJson && isYaml(text) ? { yaml: () => text } : {}),
         ...(text === null ? {} : { text: () => text }),
         hex: () => toHex(raw),
     };

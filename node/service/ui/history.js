@@ -2,7 +2,7 @@
 import { call, toName } from "./api.js";
 import { plain } from "./forms.js";
 import { button, make, showText } from "./page.js";
-import { moment, say } from "./words.js";
+import { capital, moment, say } from "./words.js";
 
 const LINES_MAX = 400; /* more changed lines are compared as a whole */
 const BESIDE = 3;      /* unchanged lines shown before and after the changed ones */
@@ -95,7 +95,7 @@ function entry(key, change, newest, compacted, actions) {
             }
         }
     } }, make("summary", {},
-        make("strong", {}, moment(change.from_s, change.to_s) || `${say("revision")} ${change.revision}`), " ",
+        make("strong", {}, moment(change.from_s, change.to_s) || capital(`${say("revision")} ${change.revision}`)), " ",
         make("span", { class: "quiet" }, [client, `${say("revision")} ${change.revision}`].filter(Boolean).join(" · ")),
         change.is_delete ? make("span", { class: "bad" }, ` ${say("deleted")}`) : null), place);
     return make("li", {}, item);

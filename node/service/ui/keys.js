@@ -4,10 +4,12 @@ import { behind, fromText, toName, toText } from "./api.js";
 import { button, field, make, nameIn } from "./page.js";
 import { readable } from "./rights.js";
 import { scan } from "./scan.js";
-import { children, countOf } from "./tree.js";
+import { summary } from "./summary.js";
+import { children } from "./tree.js";
 import { view as valueView } from "./value.js";
 import { say } from "./words.js";
 
+const PAGE = 100; /* entries of a folder */
 const FOUND = 100; /* results of a search before it waits for the user */
 
 const place = { prefix: "", contains: "", key: undefined, separator: "/" }; /* kept while another view is shown */
@@ -28,48 +30,48 @@ function entry(one, above, open) {
     const name = one.end === undefined
         ? toName((one.folder ?? one.key).slice(above.length)) || toName(one.folder ?? one.key)
         : `${toName(one.from)} – ${one.end === "\0" ? "" : toName(one.end)}`;
-    const item = make("li");
-    const count = make("span", { class: "quiet" });
     const follow = (event) => {
         if (!event.ctrlKey && !event.metaKey && !event.shiftKey) { /* else the browser opens the link elsewhere */
             event.preventDefault();
             open(one, event);
         }
     };
-    item.append(make("a", {
+    return make("li", { class: one.key === undefined ? "folder" : "key" }, make("a", {
         class: "link", onclick: follow,
         href: address("keys", one.folder === undefined ? { ...place, key: one.key } : { prefix: one.folder }),
         ...(one.key !== undefined && one.key === place.key ? { "aria-current": "true" } : {}),
-    }, one.folder === undefined ? name : `${name} …`), count);
-    if (one.folder !== undefined) {
-        countOf(one.folder).then((number) => {
-            count.textContent = `${number} ${say("folder")}`;
-        }, () => {});
-    }
-    return item;
+    }, name), one.end === undefined ? summary(one) : null);
 }
 
-/* A button for each folder above `prefix`. */
-function path(prefix, open) {
-    const parts = [];
+/* The folders that contain keys with this prefix, the outermost first; "" is that of all keys. */
+function foldersOf(prefix) {
+    const folders = [""];
     const separator = fromText(place.separator);
     for (let at = 0; separator && (at = prefix.indexOf(separator, at)) >= 0;) {
         at += separator.length;
-        const folder = prefix.slice(0, at);
-        parts.push(button(toName(folder.slice(parts.length ? parts.at(-1).dataset.size : 0)), () => open({ folder }), "link"));
-        parts.at(-1).dataset.size = at;
+        folders.push(prefix.slice(0, at));
     }
-    return parts;
+    return folders;
 }
 
-/* Appends a page of entries to `list`, and a button that appends the next page. */
-async function fill(list, range, open) {
-    const { entries, next } = await children(range, fromText(place.separator));
-    list.append(...entries.map((one) => entry(one, range.prefix, open)));
-    if (next !== null) {
+function path(folders, open) {
+    return make("div", { class: "path", role: "group", "aria-label": say("path") }, ...folders.map((folder, at) =>
+        button(at ? toName(folder.slice(folders[at - 1].length)) : say("all"), () => open({ folder }), "link")));
+}
+
+/* Adds a page of entries to `list`, and a button that adds the next page. `read`: entries that are not shown yet. */
+async function fill(list, range, open, read) {
+    const { entries, next } = read?.entries.length ? read : await children(range, fromText(place.separator));
+    for (const one of entries.splice(0, PAGE)) {
+        list.insertBefore(entry(one, range.prefix, open), one.folder === undefined ? null : list.querySelector(".key"));
+    }
+    if (entries.length || next !== null) {
         const more = button(say("more"), () => {
-            more.parentElement.remove();
-            fill(list, { ...range, from: next }, open);
+            more.disabled = true;
+            fill(list, { ...range, from: next }, open, { entries, next }).then(() => more.parentElement.remove(), (error) => {
+                more.disabled = false;
+                more.after(make("span", { class: "bad", role: "alert" }, error.message));
+            });
         });
         list.append(make("li", {}, more));
     } else if (!list.childElementCount) {
@@ -102,7 +104,8 @@ function find(list, prefix, { contains, deleted }, open) {
 
 /* ---- the view ---- */
 
-export function view(actions) {
+/* `change`: the module change.js; undefined: the page is read-only. */
+export function view(change) {
     Object.assign(place, placeOf("keys"));
     const lists = make("div");
     const above = make("div", { class: "row" });
@@ -117,12 +120,18 @@ export function view(actions) {
     const fail = (error) => detail.replaceChildren(make("p", { class: "bad", role: "alert" }, error.message));
 
     const list = (raw, text = "", deleted = false) => {
-        place.key = raw === place.prefix && text === place.contains ? place.key : undefined;
+        if (raw !== place.prefix || text !== place.contains) {
+            place.key = undefined;
+            detail.replaceChildren();
+        }
         Object.assign(place, { prefix: raw, contains: text });
         writeAddress();
         prefix.value = toText(raw) ?? "";
         contains.value = toText(text) ?? "";
-        above.replaceChildren(...path(raw, open));
+        const folders = foldersOf(raw);
+        above.replaceChildren(path(folders, open), ...change?.ofFolder(folders.at(-1), {
+            created: reload, removed: () => list(folders.at(-2)), failed: fail,
+        }) ?? []);
         const tree = make("ul", { class: "tree" });
         lists.replaceChildren(tree);
         if (text || deleted) {
@@ -132,13 +141,18 @@ export function view(actions) {
                 error.isDenied?.() ? fillReadable(tree, raw, open) : Promise.reject(error)).catch(fail);
         }
     };
+    const reload = (key) => {
+        place.key = key;
+        list(place.prefix, place.contains);
+        show(key);
+    };
     const show = (key) => {
         place.key = key;
         writeAddress();
-        return valueView(key, actions?.(() => {
-            list(place.prefix, place.contains);
-            show(key);
-        })).then((shown) => {
+        return valueView(key, change?.ofKey(() => reload(key))).then((shown) => {
+            if (key !== place.key) { /* the user has gone on meanwhile */
+                return;
+            }
             detail.replaceChildren(shown);
             detail.scrollIntoView({ block: "nearest" });
         }, fail);
@@ -174,8 +188,6 @@ export function view(actions) {
         make("label", { class: "grow" }, say("contains"), contains),
         make("label", {}, say("separator"), separator),
         make("button", { class: "main" }, say("show")),
-        button(say("all"), () => list("")),
-        button(say("deletedKeys"), () => list(nameIn(prefix), nameIn(contains), true)),
-        actions ? actions(() => list(place.prefix, place.contains)).create() : null),
-        make("div", { class: "keys" }, make("div", {}, above, lists), detail));
+        button(say("deletedKeys"), () => list(nameIn(prefix), nameIn(contains), true))),
+        above, make("div", { class: "keys" }, lists, detail));
 }

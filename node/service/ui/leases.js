@@ -3,7 +3,7 @@ import { addressOf } from "./address.js";
 import { call, toName } from "./api.js";
 import { button, make, table } from "./page.js";
 import { scan } from "./scan.js";
-import { count, moment, say } from "./words.js";
+import { count, duration, moment, say } from "./words.js";
 
 const PAGE = 50;
 const KEYS_SHOWN = 3;
@@ -28,7 +28,7 @@ async function rowOf(name, keys) {
     const taken = past.changes?.find(({ revision }) => revision === holder.create_revision) ?? {};
     const client = [atob(kv.kvs?.[0]?.value ?? ""), atob(taken.user ?? ""), taken.address];
     return [linkTo(holder.name), client.filter(Boolean).map(toName).join(", ") || "–", moment(taken.from_s, taken.to_s),
-        `${count(time.left)} s`, count(keys.length - 1)];
+        duration(time.left), count(keys.length - 1)];
 }
 
 function locks() {
@@ -63,7 +63,7 @@ async function leaseRow(id) {
     try {
         const { left, granted, keys } = await timeOf(id, true);
         const more = keys.length - KEYS_SHOWN;
-        return [name, `${count(left)} / ${count(granted)} s`, make("span", {},
+        return [name, `${duration(left)} / ${duration(granted)}`, make("span", {},
             ...keys.slice(0, KEYS_SHOWN).flatMap((key, at) => [at ? ", " : "", linkTo(key)]),
             more > 0 ? ` + ${count(more)}` : "")];
     } catch (error) {

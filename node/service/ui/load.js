@@ -1,7 +1,7 @@
 /* The clients and prefixes that load the node that serves this page: the first rows of `cofrectl top`. */
 import { call, toName } from "./api.js";
 import { bytes, make, table } from "./page.js";
-import { say } from "./words.js";
+import { count, say } from "./words.js";
 
 const ROWS = 5;
 
@@ -25,8 +25,8 @@ function summary(title, rows) {
     const seconds = Number(seen.span_ms) / 1000;
     return make("div", { class: "card" }, table([title, say("work"), say("each"), say("traffic")], heaviest(rows).map((row) => [
         toName(atob(row.name ?? "")) || "–",
-        `${(Number(row.busy_ns ?? 0) / seconds / 1e7).toFixed(1)} %`,
-        (Number(row.requests ?? 0) / seconds).toFixed(1),
+        `${count(Number(row.busy_ns ?? 0) / seconds / 1e7, 1)} %`,
+        count(Number(row.requests ?? 0) / seconds, 1),
         bytes((Number(row.bytes_in ?? 0) + Number(row.bytes_out ?? 0)) / seconds),
     ])));
 }

@@ -5,6 +5,7 @@ import * as cluster from "./cluster.js";
 import * as keys from "./keys.js";
 import * as leases from "./leases.js";
 import { button, make } from "./page.js";
+import * as rights from "./rights.js";
 import * as sizes from "./sizes.js";
 import * as users from "./users.js";
 import * as watch from "./watch.js";
@@ -15,7 +16,7 @@ const sentence = make("p", { class: "card say", role: "status" });
 const main = make("main");
 const views = {
     cluster: clusterView,
-    keys: () => keys.view(settings.writes ? change.ofKey : undefined),
+    keys: () => keys.view(settings.writes ? change : undefined),
     watch: watch.view,
     leases: leases.view,
     sizes: sizes.view,
@@ -42,7 +43,7 @@ function viewName() {
 
 function clusterView() {
     const { own } = cluster.state();
-    if (!settings.writes || !own) {
+    if (!settings.writes || !own || !rights.isRoot()) {
         return cluster.view();
     }
     const view = cluster.view(change.ofMember(own.leader, own, () => refresh().then(render)));
@@ -97,7 +98,7 @@ function render() {
 }
 
 async function refresh() {
-    await cluster.look();
+    await Promise.all([cluster.look(), rights.look()]);
     tick();
 }
 
@@ -112,8 +113,9 @@ function tick() {
     }
 }
 
-use(current());
+await rights.look();
 addEventListener("hashchange", () => {
+    rights.look(); /* for what is shown later */
     render();
     const title = main.querySelector("h1"); /* gets the focus of the link, which was replaced */
     if (title) {

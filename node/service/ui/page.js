@@ -1,6 +1,6 @@
 /* Functions that make elements of the page. Data of the store are always inserted as text, never as markup. */
 import { fromText } from "./api.js";
-import { say } from "./words.js";
+import { capital, count, duration, say } from "./words.js";
 
 const SHOWN_MAX = 50000; /* characters */
 
@@ -25,9 +25,13 @@ export function button(text, onclick, kind = "") {
 }
 
 /* Inserts the beginning of a long text, because a browser needs many seconds for the lines of a large one, and a button
- * that inserts all of it. */
-export function showText(element, text) {
+ * that inserts all of it. `colour` converts a text that is not long to elements. */
+export function showText(element, text, colour) {
     element.textContent = text.slice(0, SHOWN_MAX);
+    if (colour && text.length <= SHOWN_MAX) {
+        element.replaceChildren();
+        colour(text).forEach((part) => element.append(part));
+    }
     if (text.length > SHOWN_MAX) {
         element.append("…\n", button(say("showAll", { size: bytes(text.length) }), () => {
             element.textContent = text;
@@ -59,7 +63,7 @@ export function choices(ids, choose) {
 
 export function facts(rows) {
     return make("dl", {}, ...rows.filter(([, value]) => value !== undefined).flatMap(
-        ([name, value]) => [make("dt", {}, name), make("dd", {}, String(value))]));
+        ([name, value]) => [make("dt", {}, capital(name)), make("dd", {}, String(value))]));
 }
 
 /* `rows`: lists of texts and elements. `kind` "text": the columns are no numbers. */
@@ -69,23 +73,30 @@ export function table(titles, rows, kind = "") {
         ...rows.map((cells) => make("tr", {}, ...cells.map((cell, at) => make("td", { "data-title": titles[at] }, cell))))));
 }
 
-export function bytes(count) {
+export function bytes(size) {
     const units = ["B", "kB", "MB", "GB", "TB"];
-    let value = Number(count);
+    let value = Number(size);
     let unit = 0;
     for (; value >= 1000 && unit < units.length - 1; unit++) {
         value /= 1000;
     }
-    return `${value >= 10 || unit === 0 ? Math.round(value) : value.toFixed(1)} ${units[unit]}`;
+    return `${count(value, value >= 10 || unit === 0 ? 0 : 1)} ${units[unit]}`;
 }
 
-/* A line chart. The last point is the newest; null: there was no measurement. */
+export function quota(size, limit) {
+    return make("label", {}, make("meter", { max: String(limit), value: String(size) }),
+        say("quota", { size: bytes(size), quota: bytes(limit) }));
+}
+
+/* A line chart of 15 minutes. The last point is the newest; null: there was no measurement. */
 export function chart(title, points, show) {
     const space = "http://www.w3.org/2000/svg";
     const svg = document.createElementNS(space, "svg");
     const line = document.createElementNS(space, "polyline");
     const known = points.filter((point) => point !== null);
-    const most = Math.max(...known, 1e-9);
+    const highest = Math.max(...known, 0) || 1;
+    const power = 10 ** Math.floor(Math.log10(highest));
+    const most = power * [1, 2, 4, 6, 8, 10].find((step) => step * power >= highest || step === 10);
     const last = known.length ? show(known.at(-1)) : "–";
     svg.setAttribute("class", "chart");
     svg.setAttribute("viewBox", "0 0 180 40");
@@ -93,7 +104,10 @@ export function chart(title, points, show) {
     svg.setAttribute("role", "img");
     svg.setAttribute("aria-label", `${title}: ${last}`);
     line.setAttribute("points", points.map((point, at) =>
-        point === null ? "" : `${180 - points.length + at + 1},${39 - 37 * point / most}`).join(" "));
+        point === null ? "" : `${180 - points.length + at + 1},${40 - 40 * point / most}`).join(" "));
     svg.append(line);
-    return make("div", { class: "card" }, make("div", { class: "quiet" }, title), make("strong", {}, last), svg);
+    const axis = (kind, labels) => make("div", { class: `axis ${kind}` }, ...labels.map((text) => make("span", {}, text)));
+    return make("div", { class: "card" }, make("div", { class: "quiet" }, title), make("strong", {}, last),
+        make("div", { class: "plot" }, axis("y", [show(most), show(most / 2), "0"]), svg,
+            axis("x", [...[900, 600, 300].map((seconds) => `−${duration(seconds)}`), say("now")])));
 }

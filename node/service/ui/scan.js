@@ -3,7 +3,7 @@
 import { behind, call } from "./api.js";
 import { button, make } from "./page.js";
 import { readable } from "./rights.js";
-import { count, say } from "./words.js";
+import { say } from "./words.js";
 
 /*
  * Starts to read, and returns an element with the progress and a button that stops and continues. `options` are fields
@@ -35,7 +35,7 @@ export function scan(prefix, options, take, ended = () => {}) {
             ranges.shift();
         }
         read += Number(page.read ?? 0);
-        note.textContent = say("searched", { count: count(read) });
+        note.textContent = say("searched", { count: read });
         return take((page.entries ?? []).map((one) => ({ ...one, name: atob(one.name) })));
     }
 

@@ -1,7 +1,10 @@
 /* The keys below a prefix as folders and keys, page by page. */
 import { behind, call } from "./api.js";
 
-const PAGE = 100;
+/* A read ends after so many folders or names, whichever comes first. */
+const FOLDERS_MAX = 100;
+const NAMES_MAX = 2000;
+const LIMIT_MIN = 100; /* keys of a request; more while they are not in folders */
 
 /* The folder of a key; null: the key is directly below the prefix. A separator
  * directly after the prefix belongs to the folder's name: "/a/b" is in "/a/". */
@@ -15,32 +18,29 @@ function folderOf(key, prefix, separator) {
 }
 
 /*
- * Returns {entries, next}: `entries` are {key} or {folder}; `next` is the first key
- * of the next page, or null after the last page. After each folder the read
+ * Returns {entries, next}: `entries` are {folder}, then {key}; `next` is the first
+ * key of the next read, or null after the last one. After each folder the read
  * continues with the first key that is not in it, so a folder costs one request
  * however many keys it has. By default it reads all keys with the prefix.
  */
 export async function children({ prefix, from = prefix || "\0", end = behind(prefix) }, separator) {
-    const entries = [];
+    const folders = [], keys = [];
     let next = from;
-    while (next !== null && entries.length < PAGE) {
-        const page = await call("kv/range", {
-            key: btoa(next), range_end: btoa(end), limit: String(PAGE), keys_only: true,
-        });
-        for (const { key: coded } of page.kvs ?? []) {
-            const key = atob(coded);
-            if (key < next || entries.length === PAGE) {
-                continue;
+    let limit = LIMIT_MIN;
+    while (next !== null && folders.length < FOLDERS_MAX && folders.length + keys.length < NAMES_MAX) {
+        const page = await call("kv/range", { key: btoa(next), range_end: btoa(end), limit: String(limit), keys_only: true });
+        let folder = null;
+        for (const key of (page.kvs ?? []).map((kv) => atob(kv.key))) {
+            if (key >= next && !(folder && key.startsWith(folder))) {
+                folder = folderOf(key, prefix, separator);
+                (folder ? folders : keys).push(folder ? { folder } : { key });
+                next = folder ? behind(folder) : `${key}\0`;
             }
-            const folder = folderOf(key, prefix, separator);
-            entries.push(folder ? { folder } : { key });
-            next = folder ? behind(folder) : `${key}\0`;
         }
-        if (!page.more && entries.length < PAGE || next === "\0") {
-            next = null;
-        }
+        next = page.more && next !== "\0" ? next : null;
+        limit = folder ? LIMIT_MIN : Math.min(4 * limit, NAMES_MAX);
     }
-    return { entries, next };
+    return { entries: [...folders, ...keys], next };
 }
 
 export async function countOf(prefix) {

@@ -1,7 +1,7 @@
 /* The view of users and roles. Only root may list them; others see themselves. */
 import { behind, call, toName, userName } from "./api.js";
 import { make, table } from "./page.js";
-import { say } from "./words.js";
+import { capital, say } from "./words.js";
 
 const ALL = "\0";
 
@@ -20,7 +20,7 @@ function rangeOf(perm) {
 function rightsOf(role, perm = []) {
     const lines = role === "root" ? [say("everything")]
         : perm.map((one) => `${say(one.permType ?? "READ")}: ${rangeOf(one)}`);
-    return make("ul", {}, ...lines.map((line) => make("li", {}, line)));
+    return make("ul", {}, ...lines.map((line) => make("li", {}, capital(line))));
 }
 
 async function names() {

@@ -1,6 +1,6 @@
 /* The view of changes: the events of a watch on a prefix. */
 import { addressOf } from "./address.js";
-import { range, stream, toName, toText } from "./api.js";
+import { Refused, range, stream, toName, toText } from "./api.js";
 import { button, field, make, nameIn } from "./page.js";
 import { say } from "./words.js";
 
@@ -26,7 +26,7 @@ function take(answer) {
         throw new Error("compacted");
     }
     if (answer.canceled) {
-        throw new Error(answer.cancel_reason ?? "");
+        throw new Refused(answer.cancel_reason ?? "");
     }
     if (answer.created) {
         watch.note.textContent = say("live");
@@ -49,7 +49,7 @@ async function follow(stop) {
                 ...range(watch.prefix), ...(watch.next ? { start_revision: String(watch.next) } : {}),
             } }, stop.signal, take);
         } catch (error) {
-            if (!stop.signal.aborted && /PermissionDenied|user name is empty/.test(error.message)) {
+            if (!stop.signal.aborted && (error.isDenied?.() || error.needsLogin?.())) {
                 watch.note.textContent = error.message;
                 return;
             }

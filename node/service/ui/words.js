@@ -1,4 +1,5 @@
-/* The texts of the page in each language. */
+/* The texts of the page in each language, and its formats of numbers and times. In a text {NAME} is a value, and
+ * {ONE|OTHER} a word whose form depends on the value `count`. */
 
 const words = {
     en: {
@@ -12,7 +13,7 @@ const words = {
         lostSome: "{names} has not answered for {seconds} s; the cluster still has its majority. Start it again, or replace it.",
         lostLast: "{names} has not answered for {seconds} s; if one more member fails, the cluster stops. Start it again, or replace it.",
         noWitness: "{name} cannot use the witness, so writes stop if a member fails: {cause}",
-        waitsForNewer: "{names} has newer data since {since} or earlier, at least {count} entries: start it. If it is lost for good, cofre-recover continues here, and these writes are lost.",
+        waitsForNewer: "{names} has newer data since {since} or earlier, at least {count} {entry|entries}: start it. If it is lost for good, cofre-recover continues here, and these writes are lost.",
         noSpace: "The database has reached its quota, so writes are refused. Compact, defragment all members, then disarm the alarm.",
         corrupt: "Members have different data. Stop writing, and replace the member whose log reports it.",
         slow_disk: "The disk of {name} is slow: a sync takes {time}.",
@@ -23,12 +24,12 @@ const words = {
         load: "Load of this node", clients: "Clients", keyPrefixes: "Keys that begin with", work: "Work", each: "Requests/s", traffic: "Traffic/s",
         leader: "leads", follower: "follows", learner: "learns", unknown: "status unknown",
         noContact: "does not answer", version: "version", revision: "revision", size: "database",
-        inUse: "in use", lag: "behind", entries: "{count} entries", changes: "leader changes",
+        inUse: "in use", lag: "behind", entries: "{count} {entry|entries}", changes: "leader changes",
         alarms: "alarms", requests: "Requests a second", latency: "A read through the cluster",
         sync: "Disk sync", lately: "The last 15 minutes", prefix: "Begins with", separator: "Separator", show: "Show", more: "More",
-        nothing: "Nothing here.", folder: "keys", value: "Value", text: "Text", json: "JSON", hex: "Hex",
+        nothing: "Nothing here.", keyCount: "{count} {key|keys}", value: "Value", text: "Text", json: "JSON", hex: "Hex",
         created: "created at revision", changed: "changed at revision", versions: "version of the key",
-        lease: "lease", left: "{seconds} s left", history: "History", older: "Older", deleted: "deleted",
+        lease: "lease", left: "{time} left", history: "History", older: "Older", deleted: "deleted",
         compacted: "Changes before revision {revision} have been compacted.", all: "All keys", start: "Start", pause: "Pause",
         resume: "Continue", paused: "Paused. No change is lost: the watch continues from revision {revision}.",
         live: "Live.", reconnects: "The connection was lost; the watch continues from revision {revision}.",
@@ -42,7 +43,7 @@ const words = {
         changedMeanwhile: "The key has been changed meanwhile, so nothing was written. Show it again to see its new value.",
         keyExists: "There is a key {key} already, so nothing was written. Show it to change its value.",
         noKey: "There is no key {key}.", format: "Format", isJson: "Valid JSON", notJson: "Not valid JSON: {problem}",
-        contains: "Contains", stop: "Stop", searched: "{count} keys read",
+        contains: "Contains", stop: "Stop", searched: "{count} {key|keys} read",
         deletedKeys: "Deleted keys", showAll: "Show all ({size})", tooLarge: "Valid JSON, too large to be formatted here",
         needsAll: "Only users who may read all keys with a lease see the leases.",
         mayRead: "You may read:", mayReadNothing: "You may read no keys here.",
@@ -51,6 +52,17 @@ const words = {
         users: "Users", roles: "Roles", role: "Role", rights: "Permissions", everything: "everything",
         noAuth: "Authentication is not enabled: everybody may do everything.",
         READ: "read", WRITE: "write", READWRITE: "read and write",
+        yaml: "YAML", empty: "empty", binary: "binary, {size}", quota: "{size} of the quota of {quota}", now: "now",
+        copyValue: "Copy", copyName: "Copy name", copied: "Copied.", notCopied: "The browser does not allow copying.",
+        download: "Download", upload: "Upload", file: "File", name: "Name", path: "Folders above",
+        newKeyIn: "New key in {folder}", uploadTo: "Upload a file as a new key in {folder}", uploadOne: "Upload a file as a new key",
+        replace: "Replace by a file", fileTooLarge: "The file is larger than {size}.",
+        removeFolder: "Delete folder", removeKeys: "Delete {count} {key|keys} in {folder}?", andMore: "and {count} more",
+        folderChanged: "The folder has been changed meanwhile, so nothing was deleted. Open the preview again.",
+        denied: "Your roles do not permit this.", wrongLogin: "The user or the password is wrong.",
+        requestTooLarge: "This is larger than the node accepts (--max-request-bytes).",
+        unavailable: "The cluster has not answered in time.", unreachable: "The node does not answer.",
+        isCompacted: "This revision has been compacted.",
     },
     pt: {
         cluster: "Cluster", keys: "Chaves", watch: "Observar", language: "Idioma",
@@ -63,7 +75,7 @@ const words = {
         lostSome: "{names} não responde há {seconds} s; o cluster ainda tem maioria. Inicie-o de novo ou substitua-o.",
         lostLast: "{names} não responde há {seconds} s; se mais um membro falhar, o cluster para. Inicie-o de novo ou substitua-o.",
         noWitness: "{name} não consegue usar a testemunha; se um membro falhar, as escritas param: {cause}",
-        waitsForNewer: "{names} tem dados mais novos desde {since} ou antes, pelo menos {count} entradas: inicie-o. Se ele estiver perdido, cofre-recover continua aqui, e essas escritas se perdem.",
+        waitsForNewer: "{names} tem dados mais novos desde {since} ou antes, pelo menos {count} {entrada|entradas}: inicie-o. Se ele estiver perdido, cofre-recover continua aqui, e essas escritas se perdem.",
         noSpace: "O banco de dados atingiu a cota, e escritas são recusadas. Compacte, desfragmente todos os membros e desarme o alarme.",
         corrupt: "Os membros têm dados diferentes. Pare de escrever e substitua aquele cujo log relata a diferença.",
         slow_disk: "O disco de {name} está lento: uma sincronização leva {time}.",
@@ -74,12 +86,12 @@ const words = {
         load: "Carga deste nó", clients: "Clientes", keyPrefixes: "Chaves que começam com", work: "Trabalho", each: "Requisições/s", traffic: "Tráfego/s",
         leader: "líder", follower: "seguidor", learner: "learner", unknown: "estado desconhecido",
         noContact: "não responde", version: "versão", revision: "revisão", size: "banco de dados",
-        inUse: "em uso", lag: "atraso", entries: "{count} entradas", changes: "trocas de líder",
+        inUse: "em uso", lag: "atraso", entries: "{count} {entrada|entradas}", changes: "trocas de líder",
         alarms: "alarmes", requests: "Requisições por segundo", latency: "Uma leitura pelo cluster",
         sync: "Gravação no disco", lately: "Os últimos 15 minutos", prefix: "Começa com", separator: "Separador", show: "Mostrar", more: "Mais",
-        nothing: "Nada aqui.", folder: "chaves", value: "Valor", text: "Texto", json: "JSON", hex: "Hex",
+        nothing: "Nada aqui.", keyCount: "{count} {chave|chaves}", value: "Valor", text: "Texto", json: "JSON", hex: "Hex",
         created: "criada na revisão", changed: "alterada na revisão", versions: "versão da chave",
-        lease: "lease", left: "faltam {seconds} s", history: "Histórico", older: "Mais antigo", deleted: "apagada",
+        lease: "lease", left: "expira em {time}", history: "Histórico", older: "Mais antigo", deleted: "apagada",
         compacted: "As alterações anteriores à revisão {revision} foram compactadas.", all: "Todas as chaves", start: "Iniciar", pause: "Pausar",
         resume: "Continuar", paused: "Em pausa. Nenhuma alteração se perde: o watch continua a partir da revisão {revision}.",
         live: "Ao vivo.", reconnects: "A conexão caiu; o watch continua a partir da revisão {revision}.",
@@ -93,7 +105,7 @@ const words = {
         changedMeanwhile: "A chave foi alterada nesse meio-tempo, e nada foi gravado. Mostre-a de novo para ver o novo valor.",
         keyExists: "Já existe uma chave {key}, e nada foi gravado. Mostre-a para alterar o valor.",
         noKey: "A chave {key} não existe.", format: "Formatar", isJson: "JSON válido", notJson: "JSON inválido: {problem}",
-        contains: "Contém", stop: "Parar", searched: "{count} chaves lidas",
+        contains: "Contém", stop: "Parar", searched: "{count} {chave lida|chaves lidas}",
         deletedKeys: "Chaves apagadas", showAll: "Mostrar tudo ({size})",
         tooLarge: "JSON válido, grande demais para ser formatado aqui",
         needsAll: "Só vê os leases quem pode ler todas as chaves ligadas a eles.",
@@ -103,29 +115,61 @@ const words = {
         users: "Usuários", roles: "Papéis", role: "Papel", rights: "Permissões", everything: "tudo",
         noAuth: "A autenticação não está ativada: todos podem fazer tudo.",
         READ: "ler", WRITE: "gravar", READWRITE: "ler e gravar",
+        yaml: "YAML", empty: "vazio", binary: "binário, {size}", quota: "{size} da cota de {quota}", now: "agora",
+        copyValue: "Copiar", copyName: "Copiar nome", copied: "Copiado.", notCopied: "O navegador não permite copiar.",
+        download: "Baixar", upload: "Enviar arquivo", file: "Arquivo", name: "Nome", path: "Pastas acima",
+        newKeyIn: "Nova chave em {folder}", uploadTo: "Enviar um arquivo como nova chave em {folder}", uploadOne: "Enviar um arquivo como nova chave",
+        replace: "Substituir por arquivo", fileTooLarge: "O arquivo tem mais de {size}.",
+        removeFolder: "Apagar pasta", removeKeys: "Apagar {count} {chave|chaves} em {folder}?", andMore: "e mais {count}",
+        folderChanged: "A pasta foi alterada nesse meio-tempo, e nada foi apagado. Abra a prévia de novo.",
+        denied: "Seus papéis não permitem isso.", wrongLogin: "Usuário ou senha incorretos.",
+        requestTooLarge: "Isso é maior do que o nó aceita (--max-request-bytes).",
+        unavailable: "O cluster não respondeu a tempo.", unreachable: "O nó não responde.",
+        isCompacted: "Essa revisão foi compactada.",
     },
 };
 
 export const languages = { en: "English", pt: "Português" };
 
-let language = navigator.languages.map((tag) => tag.slice(0, 2)).find((tag) => tag in words) ?? "en";
+let language = [localStorage.getItem("language"), ...navigator.languages.map((tag) => tag.slice(0, 2))]
+    .find((tag) => Object.hasOwn(words, tag)) ?? "en";
+document.documentElement.lang = language;
 
+/* The choice also applies to later visits. */
 export function use(tag) {
-    language = tag;
-    document.documentElement.lang = tag;
+    language = document.documentElement.lang = tag;
+    localStorage.setItem("language", tag);
 }
 
 export function current() {
     return language;
 }
 
-/* Returns a text with its values inserted: say("entries", { count: 3 }) */
+/* Returns a text with its values inserted: say("entries", { count: 3 }). Revisions are identifiers, and get no
+ * separators. */
 export function say(id, values = {}) {
-    return words[language][id].replace(/\{(\w+)\}/g, (_, name) => values[name]);
+    return words[language][id].replace(/\{([^{}|]+)(?:\|([^{}]+))?\}/g, (_, name, plural) => {
+        if (plural) {
+            return Number(values.count) === 1 ? name : plural;
+        }
+        return name === "count" || name === "seconds" ? count(values[name]) : values[name];
+    });
 }
 
-export function count(number) {
-    return number.toLocaleString(language);
+/* A number with so many digits after the decimal separator. */
+export function count(number, digits = 0) {
+    return Number(number).toLocaleString(language, { minimumFractionDigits: digits, maximumFractionDigits: digits });
+}
+
+/* Seconds in the largest unit of which they have two. */
+export function duration(seconds) {
+    const [unit, size] = [["d", 86400], ["h", 3600], ["min", 60]].find(([, one]) => seconds >= 2 * one) ?? ["s", 1];
+    return `${count(Math.max(seconds, 0) / size)} ${unit}`;
+}
+
+/* For a text that stands alone, such as a label. */
+export function capital(text) {
+    return text.charAt(0).toLocaleUpperCase(language) + text.slice(1);
 }
 
 /* A time between two seconds since 1970. `from` undefined: unknown; `to` undefined: the time is unknown. */
