@@ -45,7 +45,13 @@ trap 'exit 130' INT TERM
 # skipped tests
 
 suite_lint() { tests/lint.sh; }
-suite_unit() { make -s unit; }
+suite_unit() {
+    if [[ $kind == proof ]]; then
+        ETCDUTL=$(tests/lib/peers.sh etcdutl) make -s unit
+    else
+        make -s unit
+    fi
+}
 suite_parsers() { make -s parsers; }
 suite_sim() { make -s sim RUNS="$SIM_RUNS" SEED="$SIM_SEED"; }
 suite_life() {

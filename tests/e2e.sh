@@ -170,7 +170,7 @@ planned=$(awk -v files=$(($# - same)) '
     /^1\.\.[0-9]+$/ { n += substr($0, 4); files-- }
     END { print n + files }' "$work/log")
 [[ $((passed + failed)) -ge $planned ]] || failed=$((planned - passed))
-sed -n 's/^ok .*# skip */left out: /p' "$work/log"
+sed -n 's/^ok .*# skip */left out: /p; s/^# left out: /left out: /p' "$work/log"
 [[ $same == 0 ]] || echo "left out: $same files that passed before"
 [[ -z ${SLOW:-} ]] ||
     sed -nE 's/^(not )?ok [0-9]+ (.*) in ([0-9]+)[0-9]{3}ms.*/\3 e2e: \2/p' \

@@ -109,7 +109,7 @@ lint_layers() {
 
 # Pure modules do no I/O and read no clock, so they may not include the system headers for this.
 lint_pure() {
-    grep -E '^node/[a-z]+/(raft|health|replica|formation|lifecycle|h2|lease|watch|times|callers|load|apply)/' "$work/sources" \
+    grep -E '^node/[a-z]+/(raft|health|replica|formation|lifecycle|h2|lease|watch|times|callers|load|findings|apply)/' "$work/sources" \
         >"$work/pure" || return 0
     banned='unistd|fcntl|poll|time|pthread|signal|dirent|netdb|uv|lmdb|sys/.*'
     banned="$banned|arpa/.*|netinet/.*|microhttpd"
@@ -149,6 +149,11 @@ lint_shell() {
     done <"$work/changed" >"$work/scripts"
     [ ! -s "$work/scripts" ] || xargs -P "$(nproc)" -n 15 \
         shellcheck -x -S warning -f gcc <"$work/scripts"
+}
+
+lint_checks() {
+    grep -E '\.(bats|bash)$' "$work/files" | grep -E '^tests/(e2e|k8s)/' |
+        xargs python3 tests/lint_checks.py
 }
 
 lint_cppcheck() {
@@ -246,13 +251,14 @@ lint_signposts() {
         END { exit bad }' $(cat "$work/units" "$work/headers")
 }
 
-[ $# -gt 0 ] || set -- layers pure format size shell cppcheck types paths citations signposts
+[ $# -gt 0 ] || set -- layers pure format size shell checks cppcheck types paths citations signposts
 
 program_of() { # RULE
     case $1 in
     format) echo clang-format ;;
     shell) echo shellcheck ;;
     cppcheck) echo cppcheck ;;
+    checks) echo python3 ;;
     types) echo mypy ;;
     *) echo awk ;;
     esac
@@ -270,7 +276,7 @@ for rule; do
         echo "lint: $rule: FAILED"
     fi
 done
-if [ "$passed" = 10 ]; then
+if [ "$passed" = 11 ]; then
     mkdir -p "$BUILD/passed" && cp "$work/sums" "$kept"
 fi
 echo "lint: $passed passed, $failed failed"

@@ -36,6 +36,8 @@ one() {
         if [[ $failed == 1 ]]; then
             echo "FAILED: $name"
             cause "$dir/log"
+        elif grep -q '^\[  SKIPPED \]' "$dir/log"; then
+            sed -n "s|^\[  SKIPPED \] \([a-z]\)|left out: $name: \1|p" "$dir/log" | uniq
         else
             note_passed "$name" "${files[@]}"
         fi

@@ -230,7 +230,8 @@ in_group() {
 @test "a data directory whose parents are missing, with a final slash" {
     GOOD+=(--data-dir "$D/a/b/" --wal-dir "$DIR/log/x/")
     start_good
-    [ -d "$D/a/b/member/snap" ] && [ -e "$DIR/log/x" ]
+    [ -d "$D/a/b/member/snap" ]
+    [ -e "$DIR/log/x" ]
     node_stop 1
     start_good
 }

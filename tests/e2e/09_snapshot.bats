@@ -98,5 +98,5 @@ saving() {
     save "$file"
     kill "$pid"
     wait "$pid" || true
-    [ -z "$ETCDUTL" ] || "$ETCDUTL" snapshot status "$file"
+    ! has_peer ETCDUTL || "$ETCDUTL" snapshot status "$file"
 }

@@ -7,7 +7,7 @@ setup_file() {
     cluster_init 3
     OURS=$DIR
     cluster_start
-    if [ -n "${ETCD:-}" ]; then
+    if has_peer ETCD; then
         local cofre=$COFRE
         COFRE=$ETCD
         cluster_init 1

@@ -282,7 +282,7 @@ streams_are() {
         tail -n1)"
     # The response has the pages and their SHA-256.
     is 32 "$(($(wc -c <"$BATS_TEST_TMPDIR/image") % 512))"
-    if [ -n "$ETCDUTL" ]; then
+    if has_peer ETCDUTL; then
         "$ETCDUTL" snapshot status "$BATS_TEST_TMPDIR/image"
     fi
 }

@@ -53,7 +53,7 @@ grpc() {
 
 both_clients() {
     CLIENTS=("$COFRECTL")
-    [ -z "$ETCDCTL37" ] || CLIENTS+=("$ETCDCTL37")
+    ! has_peer ETCDCTL37 || CLIENTS+=("$ETCDCTL37")
 }
 
 @test "put, get, del, txn, leases, locks and elections through the proxy" {

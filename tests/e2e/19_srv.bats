@@ -22,7 +22,7 @@ setup() {
     ETCD=$(enter etcd "${ETCD:-}")
     ETCDCTL37=$(enter etcdctl37 "$ETCDCTL37")
     both=("$COFRECTL" "$AS_ETCDCTL")
-    [ -z "$ETCDCTL37" ] || both+=("$ETCDCTL37")
+    ! has_peer ETCDCTL37 || both+=("$ETCDCTL37")
 }
 
 teardown() {

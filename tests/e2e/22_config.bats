@@ -44,7 +44,9 @@ start_with() { # VARIABLE=value... -- FLAG...
     start_with "ETCD_DATA_DIR=$other" ETCD_SNAPSHOT_COUNT=x -- \
         --name=flag --config-file "$DIR/conf.yml" --cert-file /no/such
     has "$(ctl member list)" "started, m1, $P, $C, false"
-    [ -d "$D/member/wal" ] && [ ! -e "$other" ] && [ ! -e "$DIR/~" ]
+    [ -d "$D/member/wal" ]
+    [ ! -e "$other" ]
+    [ ! -e "$DIR/~" ]
     node_stop 1
     rm -r "$D"
     # The variable counts as the flag does.

@@ -67,7 +67,7 @@ tells() {
     is OK "$(ours --cacert ca.pem put a 1)"
     is OK "$("$COFRECTL" --endpoints "localhost:${URL##*:}" --cacert ca.pem \
         put a 1)"
-    [ -z "$ETCDCTL37" ] ||
+    ! has_peer ETCDCTL37 ||
         is "$(printf 'a\n1')" "$(stock --cacert ca.pem get a)"
     has "$(web "$URL/health")" '"health":"true"'
     has "$(web "$URL/v3/kv/range" -d '{"key":"YQ=="}')" '"value":"MQ=="'

@@ -57,7 +57,7 @@ value() { # NUMBER KEY VALUE: by the node alone
 voters() { # COUNT
     local all
     all=$(on 1 member list)
-    is "$1" "$(wc -l <<<"$all")"
+    is "$1" "$(wc -l <<<"$all")" || return 1
     is "$1" "$(grep -c "started.*, false" <<<"$all")"
 }
 

@@ -52,7 +52,7 @@ SAFE=(--cacert ca.pem --cert client.pem --key client.key)
 # With cofrectl and etcdctl.
 clients() {
     echo "$COFRECTL"
-    [ -z "$ETCDCTL37" ] || echo "$ETCDCTL37"
+    ! has_peer ETCDCTL37 || echo "$ETCDCTL37"
 }
 
 web() { # PATH CURL-OPTION...: at the proxy
@@ -137,7 +137,7 @@ changes() { # CLIENT
     is OK "$("$COFRECTL" --endpoints "https://$(address proxy)" \
         --cacert "$DIR/made/fixtures/proxy/cert.pem" put a 1)"
     has "$(web /proxy/health -k)" '"health":"true"'
-    [ -z "$ETCDCTL37" ] || is OK "$("$ETCDCTL37" --insecure-skip-tls-verify \
+    ! has_peer ETCDCTL37 || is OK "$("$ETCDCTL37" --insecure-skip-tls-verify \
         --insecure-transport=false --endpoints "$(address proxy)" put a 1)"
     node_stop proxy
     proxy_start proxy --auto-tls --data-dir "$DIR/made"

@@ -58,7 +58,7 @@ on() { # NUMBER WORD...
 has_voters() { # COUNT
     local all
     all=$(on 1 etcdctl --command-timeout=30s member list)
-    is "$1" "$(wc -l <<<"$all")"
+    is "$1" "$(wc -l <<<"$all")" || return 1
     is "$1" "$(grep -c "started.*, false" <<<"$all")"
 }
 

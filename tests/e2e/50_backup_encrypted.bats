@@ -50,7 +50,7 @@ refuses() { # TEXT WORD...
     age -d -i "$DIR/theirs.key" "$TO"/*.age | zstd -d | cmp - "$DIR/plain.db"
     ctl backup fetch "$TO" "$DIR/fetched.db" --identity "$DIR/theirs.key"
     cmp "$DIR/fetched.db" "$DIR/plain.db"
-    [ -z "${ETCDUTL:-}" ] || "$ETCDUTL" snapshot restore "$DIR/plain.db" --data-dir "$DIR/etcd"
+    ! has_peer ETCDUTL || "$ETCDUTL" snapshot restore "$DIR/plain.db" --data-dir "$DIR/etcd"
 
     zstd <"$DIR/plain.db" | age -r "$PUBLIC" >"$DIR/both.age"
     ctl backup prove "$DIR/both.age" --identity - <"$KEY"

@@ -167,7 +167,7 @@ widest() {
         [ "$(widest)" -le "$size" ]
         [ "$(widest)" -gt $((size * 3 / 4)) ]
         grep -aq $'\x1b\[?1049l' screen
-        ! grep -aqE $'\x1b\[[0-9;]*m' screen
+        run ! grep -aqE $'\x1b\[[0-9;]*m' screen
     done
 }
 

@@ -33,7 +33,7 @@ all_have() { # KEYS
     local i
     for i in 1 2 3; do
         is "$1" "$("$COFRECTL" --endpoints "$(node_url "$i")" --command-timeout=2s \
-            get key --prefix --keys-only --consistency=s | grep -c key)"
+            get key --prefix --keys-only --consistency=s | grep -c key)" || return 1
     done
 }
 

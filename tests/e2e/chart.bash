@@ -42,7 +42,7 @@ api_has() { # KIND NAME FIELDS
 # shellcheck disable=SC2154 # run sets them
 refuses() { # TEXT SETTING
     run render --set "$2"
-    [ "$status" != 0 ]
+    [ "$status" != 0 ] || return 1
     has "$output" "$1"
 }
 

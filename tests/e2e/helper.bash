@@ -210,13 +210,21 @@ ctl_on() {
     "$COFRECTL" --endpoints="127.0.0.1:$(<"$DIR/$i.client")" "$@"
 }
 
+# Whether the variable names a program of etcd. If not, the summary reports the omitted check.
+has_peer() { # VARIABLE
+    [ -z "${!1:-}" ] || return 0
+    echo "# left out: a check with the program of \$$1" >&3
+    return 1
+}
+
 # each_client FUNCTION [ARG...]: calls the function once for each available client, cofrectl
 # and etcdctl, with the client's command line in the array CTL and a key prefix in PREFIX.
 # shellcheck disable=SC2034 # the called function uses CTL and PREFIX
 each_client() {
-    local client
-    for client in "$COFRECTL" "$ETCDCTL34" "$ETCDCTL37"; do
-        [ -n "$client" ] || continue
+    local name client
+    for name in COFRECTL ETCDCTL34 ETCDCTL37; do
+        has_peer "$name" || continue
+        client=${!name}
         CTL=("$client" --endpoints="$(endpoints)")
         PREFIX=/$BATS_TEST_NUMBER/$(basename "$client")-$RANDOM/
         echo "client: $client"

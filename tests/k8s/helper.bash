@@ -77,7 +77,7 @@ on() { # POD WORD...
 has_voters() { # POD COUNT
     local all
     all=$(on "$1" etcdctl --command-timeout=2s member list)
-    is "$2" "$(wc -l <<<"$all")"
+    is "$2" "$(wc -l <<<"$all")" || return 1
     is "$2" "$(grep -c "started.*, false" <<<"$all")"
 }
 

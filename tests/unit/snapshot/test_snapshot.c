@@ -500,7 +500,7 @@ static void test_node_snapshot(void **state)
     snapshot_reader_close(r);
 
     const char *tool = getenv("ETCDUTL");
-    if (tool == NULL) {
+    if (tool == NULL || *tool == '\0') {
         skip();
     }
     char line[1024];
