@@ -62,10 +62,11 @@ USES_apply := proto v2entry mvcc lease auth kvdb
 IN_restore := restore
 USES_restore := proto v2entry snapshot kvdb mvcc wal raft replica lifecycle
 
-IN_service := times callers load hooks audit api admin
+IN_service := times callers load findings hooks audit api admin
+USES_findings := proto
 USES_hooks := proto mvcc watch
 USES_audit := proto net logfile hooks
-USES_api := proto net grpc kvdb snapshot mvcc lease auth watch apply replica times callers load hooks audit
+USES_api := proto net grpc kvdb snapshot mvcc lease auth watch apply replica times callers load findings hooks audit
 USES_admin := net h2 grpc gateway
 
 IN_proxy := proxy tcpproxy
@@ -77,7 +78,7 @@ USES_config := net logfile
 MODULES := $(foreach l,$(LAYERS),$(IN_$(l)))
 USES_server := $(filter-out server,$(MODULES))
 # Subfolders of the module server that are not modules themselves.
-PARTS_server := start repair metrics
+PARTS_server := start repair survey metrics
 
 # The client: its library, backups, and the command line.
 CLIENT_MODULES := client backup cli
@@ -182,6 +183,12 @@ $(FIELDS): $(FOLDER_proto)/fields.awk $(PROTOS)
 
 # The names of components that --log-level accepts.
 $(foreach f,rel pic san tsan bug fuzz,$(BUILD)/$(f)/node/base/log.o): CPPFLAGS += -DCOFRE_COMPONENTS='"$(sort $(LAYERS) $(MODULES))"'
+
+# The commit that a node reports. The header changes only with it. A tree without git's files gets it by COMMIT=...
+COMMIT ?= $(if $(wildcard .git),$(shell git rev-parse --short=12 HEAD 2>/dev/null))
+$(BUILD)/gen/commit.h: FORCE
+	@mkdir -p $(@D); echo '#define COFRE_COMMIT "$(or $(COMMIT),unknown)"' >$@.$$$$; cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@
+$(foreach f,rel san tsan bug fuzz,$(BUILD)/$(f)/node/server/config/version.o): $(BUILD)/gen/commit.h
 
 # The files of the web console are compiled into the binary.
 UI := $(BUILD)/gen/ui/files.h

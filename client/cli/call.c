@@ -4,6 +4,7 @@
 
 #include "cli.h"
 #include "proto/election.pb-c.h"
+#include "proto/findings.pb-c.h"
 #include "proto/keys.pb-c.h"
 #include "proto/load.pb-c.h"
 #include "proto/lock.pb-c.h"

@@ -362,7 +362,11 @@ char **cli_cluster_endpoints(struct cli *x, size_t *ret_count)
     struct cofre_reply *reply = NULL;
     struct arena *a = &x->flags.arena;
     cli_connect(x, true);
-    if (cofre_member_list(x->client, &reply) != COFRE_OK) {
+    /* A linearizable list would need a leader, whose absence the commands with
+     * --cluster are to explain. */
+    Pb__MemberListRequest request = PB__MEMBER_LIST_REQUEST__INIT;
+    request.linearizable = cli_emulates_etcd(x);
+    if (cli_try_call(x->client, &request.base, &reply) != COFRE_OK) {
         cli_exit(CLI_EXIT_ERROR,
                  "failed to fetch endpoints from etcd cluster member list: "
                  "%s",

@@ -398,3 +398,21 @@ void text_drop_byte_order_mark(struct buf *text)
         text->size = count;
     }
 }
+
+void text_bytes(struct buf *out, uint64_t size)
+{
+    static const char *const units[] = {"B",  "kB", "MB", "GB",
+                                        "TB", "PB", "EB"};
+    double value = (double)size;
+    size_t unit = 0;
+    if (size < 10) {
+        buf_printf(out, "%u B", (unsigned)size);
+        return;
+    }
+    while (value >= 1000 && unit < 6) {
+        value /= 1000;
+        unit++;
+    }
+    value = (double)(uint64_t)(value * 10 + 0.5) / 10;
+    buf_printf(out, value < 10 ? "%.1f %s" : "%.0f %s", value, units[unit]);
+}

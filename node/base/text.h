@@ -47,6 +47,8 @@ static inline size_t text_json_plain(struct slice s)
 
 /* Appends nanoseconds in Go's format for durations: 0s, 1.5ms, 2m0.25s. */
 void text_duration(struct buf *b, int64_t ns);
+/* Appends a size in decimal units with two or three digits: "4.2 MB". */
+void text_bytes(struct buf *out, uint64_t size);
 
 /* Parses Go's format for durations ("1h2m3.5s", "100ms", "-2us", "0").
  * ERR_INVALID. */

@@ -118,7 +118,7 @@ int node_admin_start(struct node *n)
                 .has_leader = admin_callbacks_has_leader,
                 .is_mending = admin_callbacks_lacks_store,
                 .is_learner = admin_callbacks_is_learner,
-                .trouble = node_trouble,
+                .findings = node_findings_lines,
                 .alarm_no_space = admin_callbacks_has_nospace_alarm,
                 .alarm_corrupt = admin_callbacks_has_corrupt_alarm,
                 .read = admin_callbacks_probe,

@@ -163,14 +163,48 @@ static int certificates_read_peer_side(struct node *n, struct buf *why)
 
 /* ---- expiry ---- */
 
-static void certificates_warn_expiry(struct tls *t, const char *flag)
+enum { CERTIFICATES_MAX = 3 };
+
+static uint32_t certificates_list(struct node *n,
+                                  struct node_certificate ret[CERTIFICATES_MAX])
 {
-    int64_t left_s = t ? tls_expires_s(t) - time(NULL) : INT64_MAX;
+    const struct config *c = n->config;
+    uint32_t count = 0;
+    if (n->client_tls) {
+        ret[count++] = (struct node_certificate){
+            certificates_is_own(&c->client_tls) ? "--auto-tls" : "--cert-file",
+            tls_expires_s(n->client_tls)};
+    }
+    if (n->peer_tls) {
+        ret[count++] = (struct node_certificate){
+            certificates_is_own(&c->peer_tls) ? "--peer-auto-tls"
+                                              : "--peer-cert-file",
+            tls_expires_s(n->peer_tls)};
+    }
+    if (n->dial_tls && c->peer_tls.client_cert_file[0]) {
+        ret[count++] = (struct node_certificate){"--peer-client-cert-file",
+                                                 tls_expires_s(n->dial_tls)};
+    }
+    return count;
+}
+
+struct node_certificate node_first_expiry(struct node *n)
+{
+    struct node_certificate all[CERTIFICATES_MAX], first = {NULL, INT64_MAX};
+    for (uint32_t i = certificates_list(n, all); i-- > 0;) {
+        first = all[i].expiry_s <= first.expiry_s ? all[i] : first;
+    }
+    return first;
+}
+
+static void certificates_warn_expiry(const struct node_certificate *it)
+{
+    int64_t left_s = it->expiry_s - time(NULL);
     if (left_s >= WARNING_DAYS * (int64_t)DAY_S) {
         return;
     }
     log_warn(left_s > 0 ? "a certificate ends soon" : "a certificate has ended",
-             LOG_STR("flag", flag), LOG_INT("days-left", left_s / DAY_S),
+             LOG_STR("flag", it->flag), LOG_INT("days-left", left_s / DAY_S),
              LOG_STR("what-to-do", "put a new one in its place; it is used "
                                    "without a restart"));
 }
@@ -198,16 +232,10 @@ static void certificates_renew_own(void *ctx)
 
 static void certificates_on_renewed(void *ctx)
 {
-    struct node *n = ctx;
-    const struct config *c = n->config;
-    certificates_warn_expiry(n->client_tls, certificates_is_own(&c->client_tls)
-                                                ? "--auto-tls"
-                                                : "--cert-file");
-    certificates_warn_expiry(n->peer_tls, certificates_is_own(&c->peer_tls)
-                                              ? "--peer-auto-tls"
-                                              : "--peer-cert-file");
-    if (c->peer_tls.client_cert_file[0]) {
-        certificates_warn_expiry(n->dial_tls, "--peer-client-cert-file");
+    struct node_certificate all[CERTIFICATES_MAX];
+    uint32_t count = certificates_list(ctx, all);
+    for (uint32_t i = 0; i < count; i++) {
+        certificates_warn_expiry(&all[i]);
     }
 }
 

@@ -6,6 +6,7 @@
 #include "api/api.h"
 #include "base/histogram.h"
 #include "base/unread.h"
+#include "certificates.h"
 #include "config/config.h"
 #include "fetch.h"
 #include "flush_rule.h"
@@ -18,6 +19,7 @@
 #include "replica/replica.h"
 #include "server.h"
 #include "state.h"
+#include "survey/survey.h"
 #include "wal/wal.h"
 #include "witness.h"
 
@@ -228,6 +230,7 @@ struct node {
     bool is_started; /* a signal stops the member in order */
 
     struct node_health health;
+    struct node_survey *survey;
     struct node_witness *witness;
     struct node_notes *witness_seen; /* NULL: --witness is not set */
     struct witness_verify witness_verify;
@@ -251,7 +254,6 @@ struct node {
     bool log_is_damaged;   /* in old segments, which scrub.c will delete soon */
 
     uint64_t leader_changes;
-    uint64_t no_leader_log_ms; /* time of the next message of no_leader.c */
     struct node_raft_notes {
         uint64_t hashes[64]; /* notes since the last change of term or leader */
         uint32_t count;
@@ -324,8 +326,6 @@ uint64_t node_random(void);
 bool node_has_threads(struct node *n);
 /* memory.c: every NODE_TRIM_INTERVAL_MS. */
 void node_trim_memory(struct node *n);
-/* no_leader.c */
-void node_no_leader_tick(struct node *n, uint64_t now_ms);
 /* look_ahead.c */
 void node_look_ahead_new(struct node *n);
 void node_look_ahead_tick(struct node *n);
@@ -473,10 +473,10 @@ void node_neighbours_stop(struct node *n);
 /* A host that belongs to a separate cluster, or has a copy of the data; NULL:
  * none is known. */
 const char *node_neighbours_trouble(struct node *n);
+/* Whether there is a list of hosts, and it lacks the member. */
+bool node_neighbours_lack(const struct node *n, const struct member *m);
 /* Whether the store or the log has keys, users or roles. */
 bool node_was_written(const struct node *n);
-/* trouble.c: the callback of `api` and `admin`; NULL: there is none. */
-const char *node_trouble(void *node);
 /* forward.c: forwards lease calls and promotions to the leader */
 void node_forward_promote(void *ctx, uint64_t member, const char *token,
                           void (*done)(void *done_ctx, int err),
@@ -560,15 +560,6 @@ void node_defragment_first(struct node *n);
 
 /* space.c: defragments the store whenever most of its file is free. */
 void node_space_start(struct node *n);
-
-/* certificates.c */
-/* Call it before node_boot(). Logs the error of a file that cannot be used. */
-int node_read_certificates(struct node *n);
-void node_tls_for_discovered(struct node *n);
-void node_release_certificates(struct node *n);
-/* TLS settings for a connection to a peer's URL; NULL: plain. */
-struct tls *node_dial_tls(void *node, const struct url *url);
-void node_metrics_certificates(struct node *n, struct buf *out);
 
 /* listen.c */
 int node_listen(struct node *n);

@@ -167,6 +167,19 @@ const char *node_neighbours_trouble(struct node *n)
     return NULL;
 }
 
+bool node_neighbours_lack(const struct node *n, const struct member *m)
+{
+    const struct node_neighbours *all = n->host.neighbours;
+    for (uint32_t i = 0; all && i < all->expected.count; i++) {
+        const struct member *host = &all->expected.list[i];
+        if (strcmp(host->name, m->name) == 0 ||
+            member_has_url(m, host->peer_urls[0])) {
+            return false;
+        }
+    }
+    return all && all->expected.count;
+}
+
 static void neighbours_compare(struct neighbour *o,
                                const struct formation_report *r)
 {

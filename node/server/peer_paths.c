@@ -280,6 +280,8 @@ void node_peer_request(void *ctx, const char *method, const char *path,
         peer_hash_answer(n, body, rq);
     } else if (strcmp(path, NODE_STATUS_PATH) == 0 && !post) {
         node_status_answer(n, rq);
+    } else if (strcmp(path, NODE_REPORT_PATH) == 0 && !post) {
+        node_report_answer(n, rq);
     } else if (strcmp(path, NODE_HISTORY_PATH) == 0 && post) {
         node_history_answer(n, body, rq);
     } else if (strcmp(path, NODE_HOST_PATH) == 0 && !post) {

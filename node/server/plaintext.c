@@ -1,10 +1,6 @@
 /* Members whose TLS settings for peers were removed; see plaintext.h. */
 #include "plaintext.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
-
-#include "base/log.h"
 #include "internal.h"
 
 static bool plaintext_has_tls(char *const *urls, uint32_t count)
@@ -32,25 +28,9 @@ bool node_dials_plaintext(const struct node *n)
            plaintext_is_configured(n->config);
 }
 
-bool node_log_missing_tls(const struct node *n)
+bool node_lacks_peer_tls(const struct node *n)
 {
     const struct member *self = members_find(&n->members, n->id);
-    if (self == NULL || !plaintext_is_configured(n->config) ||
-        !plaintext_has_tls(self->peer_urls, self->peer_url_count)) {
-        return false;
-    }
-    char *remedy =
-        n->config->peer_allow_plaintext
-            ? mem_printf("start the other members without TLS, too; or, while "
-                         "they have a leader, run on one of them: cofrectl "
-                         "member update %" PRIx64 " --peer-urls=%s",
-                         n->id, n->config->initial_advertise_peer_urls.text)
-            : mem_strdup("restore its TLS settings; or, to turn TLS off, start "
-                         "each member with ETCD_PEER_ALLOW_PLAINTEXT=true");
-    log_warn("this member has no leader, because the cluster uses TLS between "
-             "members, and this one was started without it",
-             LOG_STR("listed-peer-url", self->peer_urls[0]),
-             LOG_STR("what-to-do", remedy));
-    free(remedy);
-    return true;
+    return self && plaintext_is_configured(n->config) &&
+           plaintext_has_tls(self->peer_urls, self->peer_url_count);
 }

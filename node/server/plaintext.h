@@ -15,8 +15,7 @@ struct node;
 /* Whether this member connects to https:// peer URLs without TLS. */
 bool node_dials_plaintext(const struct node *n);
 
-/* For a member without a leader: if it advertises http:// and is listed with
- * https://, logs that and the remedy, and returns true. */
-bool node_log_missing_tls(const struct node *n);
+/* Whether this member advertises http://, and is listed with https://. */
+bool node_lacks_peer_tls(const struct node *n);
 
 #endif

@@ -41,7 +41,6 @@ static void run_on_tick(void *ctx)
     }
     node_health_tick(n);
     node_witness_tick(n, now);
-    node_no_leader_tick(n, now);
     if (!n->repair.lacks_store) {
         api_tick(n->api, now);
         node_times_tick(n);
@@ -208,6 +207,7 @@ static int server_start(struct node *n)
         return err;
     }
     node_peers_start(n);
+    node_survey_start(n);
     err = node_witness_start(n);
     err = err ? err : node_admin_start(n);
     if (err) {
@@ -235,6 +235,7 @@ static int server_start(struct node *n)
 static void run_close(struct node *n)
 {
     node_corruption_stop(n);
+    node_survey_stop(n);
     node_neighbours_stop(n);
     node_restored_stop(n);
     node_version_stop(n);

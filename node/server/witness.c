@@ -79,6 +79,10 @@ static const char *witness_trouble(const struct node_witness *w)
         return "another member has continued alone by a forced recovery; this "
                "member joins it when they are connected";
     }
+    if (w->is_elsewhere) {
+        return "its state is missing here, but another member has it; is the "
+               "share mounted on this host?";
+    }
     return witness_is_revoked(w->storage)
                ? "its storage was restored from an older copy; it is replaced "
                  "when all members run"
@@ -101,26 +105,13 @@ void witness_log(struct node_witness *w)
     w->reported = trouble ? mem_strdup(trouble) : NULL;
 }
 
-/* The names of the other voters that do not respond to this leader. */
-static void witness_silent_names(const struct node *n, struct buf *out)
-{
-    struct raft_progress all[MEMBERS_MAX];
-    uint32_t count = replica_progress(n->replica, all, MEMBERS_MAX);
-    for (uint32_t i = 0; i < count; i++) {
-        const struct member *m = members_find(&n->members, all[i].id);
-        if (m && all[i].is_silent && !all[i].is_learner) {
-            buf_printf(out, "%s%s", out->size ? ", " : "",
-                       m->name[0] ? m->name : m->peer_urls[0]);
-        }
-    }
-}
-
-/* The names of the members that have newer data, since when, and how much. */
-static void witness_explain_waiting(struct node_witness *w,
+/* The names of the members that have newer data, since when, and how much. The
+ * caller frees the text. */
+static char *witness_describe_newer(const struct node_witness *w,
                                     const struct raft_status *now)
 {
     const struct raft_witness_state *s = &w->newer;
-    struct buf names = BUF_INIT(WITNESS_TROUBLE_MAX);
+    struct buf names = BUF_INIT(SIZE_MAX);
     char since[32] = "an unknown time";
     time_t at = (time_t)s->set_time_s;
     struct tm utc;
@@ -136,13 +127,12 @@ static void witness_explain_waiting(struct node_witness *w,
     uint64_t index =
         s->set_index > s->commit_index ? s->set_index : s->commit_index;
     uint64_t entries = index > now->last_index ? index - now->last_index : 1;
-    snprintf(w->trouble, sizeof w->trouble,
-             "the witness makes this member wait for %s, which has newer data "
-             "since %s or earlier, at least %" PRIu64
-             " entries; if it is lost for good, cofre-recover continues here, "
-             "and these writes are lost",
-             names.size ? buf_text(&names) : "another member", since, entries);
+    char *text = mem_printf(
+        "%s, which has newer data since %s or earlier, at least %" PRIu64
+        " entries",
+        names.size ? buf_text(&names) : "another member", since, entries);
     buf_release(&names);
+    return text;
 }
 
 void witness_note_storage(struct node_witness *w, bool is_reachable,
@@ -154,6 +144,8 @@ void witness_note_storage(struct node_witness *w, bool is_reachable,
     w->is_recovered = is_missing && state && state->revoked == id;
     w->is_reachable = is_reachable;
     w->is_missing = is_missing;
+    w->is_elsewhere &= is_missing;
+    w->lost_id = is_missing ? w->lost_id : 0;
     if (!is_reachable || is_missing) {
         witness_schedule_retry(&w->check);
     } else {
@@ -171,8 +163,14 @@ static void witness_on_answered(void *ctx,
     bool is_record = rq->kind == RAFT_WITNESS_RECORD;
     if (answer == RAFT_WITNESS_OLD_LOG && !is_record) {
         w->newer = *state;
-        witness_explain_waiting(w, replica_status(w->node->replica));
-        log_warn("this member cannot lead", LOG_STR("reason", w->trouble));
+        char *newer =
+            witness_describe_newer(w, replica_status(w->node->replica));
+        log_warn("this member cannot lead", LOG_STR("waits-for", newer),
+                 LOG_STR("what-to-do",
+                         "start that member; if it is lost for good, "
+                         "cofre-recover continues here, and these writes are "
+                         "lost"));
+        free(newer);
     } else if (answer == RAFT_WITNESS_GRANTED && is_record) {
         w->record = *rq;
     }
@@ -181,33 +179,19 @@ static void witness_on_answered(void *ctx,
                              state ? state->term : 0);
 }
 
-/* cofrectl and the console recognize these texts by their first words. */
-const char *node_witness_trouble(struct node *n)
+void node_witness_report(struct node *n, Pbf__Report *r, struct arena *arena)
 {
-    struct node_witness *w = n->witness;
-    if (w == NULL) {
-        return NULL;
-    }
     const struct raft_status *now = replica_status(n->replica);
-    const char *trouble = witness_trouble(w);
+    const char *trouble = witness_trouble(n->witness);
+    r->has_witness_flag = n->witness->storage != NULL;
+    r->witness_id = n->members.witness;
+    r->witness_error = arena_strdup(arena, trouble ? trouble : "");
+    r->uses_witness = now->uses_witness;
     if (now->waits_for_newer) {
-        witness_explain_waiting(w, now);
-    } else if (now->uses_witness) {
-        struct buf names = BUF_INIT(WITNESS_TROUBLE_MAX);
-        witness_silent_names(n, &names);
-        snprintf(w->trouble, sizeof w->trouble,
-                 "the witness replaces %s; writes stop if another member fails",
-                 names.size ? buf_text(&names) : "a member that has returned");
-        buf_release(&names);
-    } else if (trouble) {
-        snprintf(w->trouble, sizeof w->trouble,
-                 "the witness is not available, so writes stop if a member "
-                 "fails: %s",
-                 trouble);
-    } else {
-        return NULL;
+        char *newer = witness_describe_newer(n->witness, now);
+        r->newer_members = arena_strdup(arena, newer);
+        free(newer);
     }
-    return w->trouble;
 }
 
 bool node_witness_is_available(const struct node *n)
@@ -268,10 +252,8 @@ static void witness_check_storage(struct node_witness *w, uint64_t now_ms)
         w->is_missing = false;
     }
     const struct raft_status *now = replica_status(n->replica);
-    bool all_respond = false;
-    witness_count_voters(n, &all_respond);
     bool stamps = now->role == RAFT_LEADER && n->members.witness != 0 &&
-                  all_respond && !now->uses_witness;
+                  witness_all_respond(n) && !now->uses_witness;
     if (stamps && w->activity != WITNESS_IDLE) {
         return;
     }

@@ -4,6 +4,7 @@
 #ifndef SERVER_WITNESS_H
 #define SERVER_WITNESS_H
 
+#include "findings/findings.h"
 #include "replica/replica.h"
 
 struct node;
@@ -30,6 +31,7 @@ struct witness_verify {
     uint64_t began_ms, next_ms;
     uint64_t member_id; /* the voter that was asked last; 0: none yet */
     bool is_confirmed;  /* that voter has read the nonce */
+    bool is_search;
     bool is_requesting;
     bool is_outdated; /* the request under way is for an earlier nonce */
     enum witness_verify_result result;
@@ -45,8 +47,8 @@ struct witness_verify {
 int node_witness_start(struct node *n);
 void node_witness_tick(struct node *n, uint64_t now_ms);
 void node_witness_stop(struct node *n); /* after replica_stop() */
-/* Why the next failure would stop writes; NULL: it would not. */
-const char *node_witness_trouble(struct node *n);
+/* Sets the witness's fields of the member's report. */
+void node_witness_report(struct node *n, Pbf__Report *r, struct arena *arena);
 /* Whether --witness is set and the number of voters is even. */
 bool node_witness_is_needed(const struct node *n);
 /* Whether the witness could replace a member now. Only if --witness is set. */
@@ -64,9 +66,12 @@ void node_witness_seen_close(struct node *n);
 
 /* witness_verify.c: whether all voters use the same storage. */
 #define NODE_WITNESS_PATH "/cofre/witness"
-/* The leader has stored `stamp`. */
+/* The leader has stored `stamp`. With `is_search` it has not found the witness
+ * instead; the result is then SAME if no voter finds it, and COPY if one does.
+ */
 void node_witness_verify_begin(struct node *n,
-                               const struct witness_stamp *stamp);
+                               const struct witness_stamp *stamp,
+                               bool is_search);
 /* Continues the verification; every heartbeat interval. *ret_member: the voter
  * that the result is about. */
 enum witness_verify_result node_witness_verify_poll(struct node *n,

@@ -5,8 +5,6 @@
 #include "internal.h"
 #include "witness/witness.h"
 
-enum { WITNESS_TROUBLE_MAX = 600 };
-
 /* When a request to the storage is due. */
 struct witness_schedule {
     uint64_t last_ms; /* time of the previous request */
@@ -36,14 +34,14 @@ struct node_witness {
     /* The last check has found no state of the configured witness. */
     bool is_missing;
     bool is_recovered; /* and a forced recovery has revoked it */
+    bool is_elsewhere; /* and another voter has found it */
+    uint64_t lost_id;  /* a witness that no voter has found; 0: none */
     bool is_reachable;
     struct raft_witness_request record; /* the last one that was granted */
     /* The state because of which the witness has refused its vote. */
     struct raft_witness_state newer;
-    bool was_recommended; /* the log has recommended a witness */
-    char *reported;       /* the trouble that was logged last; NULL: none */
-    char *place;          /* --witness without a password */
-    char trouble[WITNESS_TROUBLE_MAX]; /* see node_witness_trouble() */
+    char *reported; /* the trouble that was logged last; NULL: none */
+    char *place;    /* --witness without a password */
 };
 
 /* witness.c */
@@ -61,8 +59,8 @@ void witness_note_storage(struct node_witness *w, bool is_reachable,
 /* witness_upkeep.c */
 /* Each election timeout, on the leader. */
 void witness_upkeep(struct node_witness *w, uint64_t now_ms);
-/* The number of voters; *ret_respond: all of them respond to this leader. */
-uint32_t witness_count_voters(const struct node *n, bool *ret_respond);
+/* Whether all voters respond to this leader. */
+bool witness_all_respond(const struct node *n);
 /* `error` is NULL after a success, and when this member stops leading. */
 void witness_note_creation(struct node_witness *w, const char *error);
 /* Whether this leader has not verified the storage with its present voters. */

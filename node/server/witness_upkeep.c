@@ -2,8 +2,8 @@
  * The leader's part of the witness: it adds or removes the witness, which is a
  * change of the configuration like any other. The leader adds it when the
  * number of voters is even, and all of them respond and have found it in their
- * storage. The leader removes it when their number is odd, when the storage has
- * lost its state, or when a voter uses a copy of the storage. The witness never
+ * storage. The leader removes it when their number is odd, when no voter finds
+ * its state, or when a voter uses a copy of the storage. The witness never
  * counts towards a majority before the change is applied.
  */
 #include <inttypes.h>
@@ -58,10 +58,23 @@ const struct witness_stamp *witness_new_stamp(struct node_witness *w,
     return &w->stamp;
 }
 
-static void witness_begin_verifying(struct node_witness *w)
+static void witness_begin_verifying(struct node_witness *w, bool is_search)
 {
     w->activity = WITNESS_VERIFYING;
-    node_witness_verify_begin(w->node, &w->stamp);
+    node_witness_verify_begin(w->node, &w->stamp, is_search);
+}
+
+/* If another voter has the state, the storage of this leader is the wrong one,
+ * such as the folder below a share that is not mounted. */
+static void witness_end_search(struct node_witness *w,
+                               enum witness_verify_result result)
+{
+    w->is_elsewhere = result == WITNESS_VERIFY_COPY;
+    if (!w->is_elsewhere && result != WITNESS_VERIFY_SILENT) {
+        w->lost_id = w->stamp.id;
+        w->next_ms = 0;
+    }
+    witness_log(w);
 }
 
 void witness_continue_verifying(struct node_witness *w)
@@ -84,6 +97,10 @@ void witness_continue_verifying(struct node_witness *w)
         return;
     }
     w->activity = WITNESS_IDLE;
+    if (n->witness_verify.is_search) {
+        witness_end_search(w, result);
+        return;
+    }
     if (result == WITNESS_VERIFY_SAME) {
         w->verified_id = is_new ? w->stamp.id : 0;
         w->next_ms = 0;
@@ -106,7 +123,7 @@ void witness_on_created(void *ctx, uint64_t id, int err)
     w->activity = WITNESS_IDLE;
     if (err == 0) {
         w->is_reachable = true;
-        witness_begin_verifying(w);
+        witness_begin_verifying(w, false);
         return;
     }
     witness_schedule_retry(&w->creation);
@@ -129,47 +146,39 @@ static uint64_t witness_new_id(const struct node *n)
            1;
 }
 
-uint32_t witness_count_voters(const struct node *n, bool *ret_respond)
+bool witness_all_respond(const struct node *n)
 {
     struct raft_progress all[MEMBERS_MAX];
     uint32_t count = replica_progress(n->replica, all, MEMBERS_MAX);
-    uint32_t voters = 0, silent = 0;
     for (uint32_t i = 0; i < count; i++) {
-        voters += !all[i].is_learner;
-        silent += !all[i].is_learner && all[i].is_silent;
+        if (!all[i].is_learner && all[i].is_silent) {
+            return false;
+        }
     }
-    *ret_respond = silent == 0;
-    return voters;
+    return true;
 }
 
 void witness_upkeep(struct node_witness *w, uint64_t now_ms)
 {
     struct node *n = w->node;
-    bool all_respond;
-    uint32_t voters = witness_count_voters(n, &all_respond);
     bool is_wanted =
         node_witness_is_needed(n) && !replica_removes_witness(n->replica);
     /* A change needs a majority in which the witness may not count. */
     uint64_t verified_id = w->verified_id;
     w->verified_id = 0;
-    if (!all_respond || w->is_proposing ||
+    if (!witness_all_respond(n) || w->is_proposing ||
         raft_conf_change_pending(replica_raft(n->replica))) {
         return;
     }
     bool is_copied = n->members.witness == w->copied_id;
-    if (n->members.witness != 0 && (!is_wanted || w->is_missing || is_copied)) {
+    bool is_lost = w->is_missing && (n->members.witness == w->lost_id ||
+                                     witness_is_revoked(w->storage));
+    if (n->members.witness != 0 && (!is_wanted || is_lost || is_copied)) {
         log_info(is_wanted && !is_copied
                      ? "the witness has lost its state; it is replaced"
                      : "the witness is removed from the cluster",
                  LOG_ID("witness-id", n->members.witness));
         witness_propose(w, 0);
-    } else if (n->members.witness == 0 && voters == 2 && w->storage == NULL &&
-               !w->was_recommended) {
-        w->was_recommended = true;
-        log_info("writes stop if one of the two members fails; a witness "
-                 "prevents that",
-                 LOG_STR("what-to-do", "set --witness on both to storage that "
-                                       "both reach"));
     } else if (n->members.witness == 0 && is_wanted && verified_id &&
                w->stamp_term == replica_term(n->replica)) {
         witness_propose(w, verified_id);
@@ -188,7 +197,9 @@ void witness_on_stamped(void *ctx, int err,
     w->activity = WITNESS_IDLE;
     witness_note_storage(w, err == 0, w->stamp.id, state);
     if (state && state->id == w->stamp.id) {
-        witness_begin_verifying(w);
+        witness_begin_verifying(w, false);
+    } else if (w->is_missing) {
+        witness_begin_verifying(w, true);
     }
 }
 

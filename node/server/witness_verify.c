@@ -34,9 +34,11 @@ static bool witness_verify_is_asked(const struct node *n,
 }
 
 void node_witness_verify_begin(struct node *n,
-                               const struct witness_stamp *stamp)
+                               const struct witness_stamp *stamp,
+                               bool is_search)
 {
     struct witness_verify *v = &n->witness_verify;
+    v->is_search = is_search;
     v->id = stamp->id;
     v->nonce = stamp->nonce;
     v->began_ms = loop_now_ms(n->loop);
@@ -70,7 +72,7 @@ static void witness_verify_on_answer(void *ctx, int err, int status,
     if (is_outdated) {
         return;
     }
-    if (status == 200) {
+    if (status == 200 || (v->is_search && status == 503)) {
         v->is_confirmed = true;
     } else if (status == 202) {
         v->next_ms = loop_now_ms(n->loop) + VERIFY_PAUSE_MS;

@@ -86,6 +86,8 @@ const struct method methods[] = {
     {"Load.Summary", "/cofre.Load/Summary",
      &pbload__summary_request__descriptor,
      &pbload__summary_response__descriptor, UNARY},
+    {"Findings.List", "/cofre.Findings/List", &pbf__list_request__descriptor,
+     &pbf__list_response__descriptor, UNARY},
 };
 const int method_count = sizeof methods / sizeof *methods;
 

@@ -159,6 +159,7 @@ static const struct rule {
     {"Times.History key k", KEYS, {"k"}},
     {"Keys.List key k range_end l", KEYS, {"k-l"}},
     {"Load.Summary", ADMIN},
+    {"Findings.List", KNOWN},
     {"Health.Check", FREE},
     {"Health.List", FREE},
 };

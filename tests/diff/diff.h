@@ -26,6 +26,7 @@
 #include "base/rng.h"
 #include "grpc/grpc.h"
 #include "proto/election.pb-c.h"
+#include "proto/findings.pb-c.h"
 #include "proto/health.pb-c.h"
 #include "proto/keys.pb-c.h"
 #include "proto/load.pb-c.h"

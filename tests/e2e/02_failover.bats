@@ -166,7 +166,7 @@ verify_acked() {
 @test "the log names the members to start while a majority is missing" {
     node_kill 2
     node_kill 3
-    wait_for 20 grep -q '"start-these":"m[23], m[23]"' "$DIR/1.log"
+    wait_for 20 grep -q '"finding":"no_majority".*"start m[23], m[23],' "$DIR/1.log"
     # Raft repeats its election every second. The log has the first two at most, and one at the
     # start of the cluster.
     sleep 6

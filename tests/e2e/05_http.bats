@@ -47,7 +47,8 @@ get() {
     is "$(printf '[+]serializable_read ok\nok')" "$body"
     get '/readyz?verbose'
     is "$(printf '[+]%s ok\n' data_corruption linearizable_read non_learner \
-        serializable_read)" "$(grep '^\[' <<<"$body" | sort)"
+        serializable_read)" "$(grep '^\[[-+]' <<<"$body" | sort)"
+    has "$body" "[i]1 voter, 1 healthy: survives no failure"
     get '/readyz?verbose&exclude=non_learner'
     [ -z "$(grep non_learner <<<"$body")" ]
     get /readyz/linearizable_read

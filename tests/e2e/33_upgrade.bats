@@ -57,3 +57,28 @@ teardown() {
     nothing_lost
     members_agree
 }
+
+@test "the first user is refused until the last member can apply it" {
+    local i
+    PROGRAM=$folder/cofre start_cluster 3
+    for i in 1 2; do
+        node_stop "$i"
+        rm "$DIR/$i.as"
+        run_member "$i"
+        wait_for 20 node_healthy "$i"
+    done
+    refuses_users() {
+        run ctl_on 1 "$@"
+        has "$output" "m3 runs a version of cofre without users"
+    }
+    wait_for 20 refuses_users user add ann:secret
+    wait_for 20 refuses_users auth status
+    has "$(ctl_on 1 endpoint health --cluster 2>&1)" "m3 has cofre 0.1"
+    node_healthy 3
+    node_stop 3
+    refuses_users role add reader
+    rm "$DIR/3.as"
+    run_member 3
+    wait_for 20 ctl_on 1 user add ann:secret
+    wait_for 20 ctl_on 3 user get ann
+}

@@ -93,7 +93,7 @@ is_complete() { # leader follower
     local nas=$BATS_TEST_TMPDIR/nas
     cluster_init 2 --witness "$nas/share"
     cluster_start
-    wait_for 30 health_has "writes stop if a member fails: $nas/share: cannot be created"
+    wait_for 30 health_has ": $nas/share: cannot be created"
     ctl endpoint health --cluster
     curl -s "$(node_url 1)/metrics" | grep -x 'cofre_witness_available 0'
     wait_for 30 writes 1 a
@@ -102,7 +102,7 @@ is_complete() { # leader follower
     mv "$nas.new" "$nas"
     wait_for 90 has_witness 1
     wait_for 90 has_witness 2
-    run ! health_has witness
+    wait_for 30 is_not_using_witness
 }
 
 @test "a member with another storage than the leader's reports it" {
@@ -124,7 +124,7 @@ is_complete() { # leader follower
     cluster_stop
     cluster_init 2
     cluster_start
-    wait_for 30 grep -q 'a witness prevents that' "$DIR/1.log" "$DIR/2.log"
+    wait_for 30 grep -q '"finding":"no_witness"' "$DIR/1.log" "$DIR/2.log"
 }
 
 @test "an object in S3" {

@@ -31,5 +31,5 @@ other() { # member
 is_not_using_witness() {
     local said
     said=$(ctl endpoint health --cluster 2>&1) || return 1
-    [[ $said != *witness* ]]
+    has "$said" "and a witness, 2 healthy: survives the failure of any one"
 }

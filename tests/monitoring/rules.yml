@@ -56,6 +56,19 @@ tests:
         exp_samples:
           - { labels: '{alertname="CofreStoreDamaged",instance="a"}', value: 1 }
           - { labels: '{alertname="CofreStoreDamaged",instance="b"}', value: 1 }
+  - name: a finding, one that is information, and one with a rule of its own
+    interval: 1m
+    input_series:
+      - { series: 'cofre_findings{job="cofre",instance="a",finding="witness_not_set",severity="warning"}', values: 1x20 }
+      - { series: 'cofre_findings{job="cofre",instance="b",finding="witness_not_set",severity="warning"}', values: 1x20 }
+      - { series: 'cofre_findings{job="cofre",instance="a",finding="quota",severity="warning"}', values: 0x20 }
+      - { series: 'cofre_findings{job="cofre",instance="a",finding="open_access",severity="info"}', values: 1x20 }
+      - { series: 'cofre_findings{job="cofre",instance="a",finding="member_down",severity="warning"}', values: 1x20 }
+    promql_expr_test:
+      - expr: count by (alertname, finding, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="CofreFinding",finding="witness_not_set",severity="warning"}', value: 1 }
   - name: no leader
     interval: 1m
     input_series:

@@ -63,6 +63,18 @@ groups:
             {{ $labels.instance }} does not reach the storage of the witness, or
             finds no state there. Its log has the cause.
 
+      # Findings for which another rule exists are left out.
+      - alert: CofreFinding
+        expr: >-
+          max by (namespace, job, cofre_cluster, finding, severity) (cofre_findings{severity!="info",
+          finding!~"no_leader|no_majority|member_down|member_slow|witness_unavailable|certificate"}) > 0
+        for: 5m
+        annotations:
+          summary: "{{ or $labels.cofre_cluster $labels.job }} has the finding {{ $labels.finding }}"
+          description: >-
+            `cofrectl endpoint health --cluster` prints its cause, its consequence
+            and the remedy.
+
       - alert: CofreStoreDamaged
         expr: cofre_store_damaged > 0 or time() - (cofre_store_mended_timestamp_seconds > 0) < 86400
         labels: { severity: warning }

@@ -196,6 +196,9 @@ static inline uint64_t config_quota_bytes(const struct config *c)
     return c->quota_backend_bytes > 0 ? (uint64_t)c->quota_backend_bytes : 0;
 }
 
+/* The commit of this build; "unknown": it was built without git. */
+extern const char config_commit[];
+
 /* The default of a flag, as text. The flag must exist. */
 const char *config_default(const char *flag);
 

@@ -1,4 +1,5 @@
 /* Prints `cofre --version`. */
+#include <commit.h>
 #include <jansson.h>
 #include <lmdb.h>
 #include <microhttpd.h>
@@ -15,6 +16,8 @@
 #include "base/version.h"
 #include "internal.h"
 
+const char config_commit[] = COFRE_COMMIT;
+
 void config_print_version(void)
 {
     struct utsname host;
@@ -24,6 +27,7 @@ void config_print_version(void)
            "Go Version: none, C11\n"
            "Go OS/Arch: linux/%s\n",
            strcmp(host.machine, "x86_64") == 0 ? "amd64" : host.machine);
+    printf("cofre Version: " COFRE_VERSION ", commit " COFRE_COMMIT "\n");
     /* To compare with the advisories of these libraries. */
     printf("Linked: OpenSSL %s, LMDB %d.%d.%d, nghttp2 %s, libmicrohttpd %s, "
            "libuv %s, protobuf-c %s, jansson %s, libyaml %s, zlib %s\n",

@@ -82,6 +82,12 @@ static void metrics_put_raft(struct node *n, struct buf *out)
                 "The API version served, as a label.");
     buf_printf(out,
                "etcd_server_version{server_version=\"" ETCD_VERSION "\"} 1\n");
+    node_metric(out, "gauge", "cofre_build_info",
+                "Version and commit of cofre, as labels.");
+    buf_printf(out,
+               "cofre_build_info{commit=\"%s\",version=\"" COFRE_VERSION
+               "\"} 1\n",
+               config_commit);
     if (n->cluster_version) {
         node_metric(out, "gauge", "etcd_cluster_version",
                     "The cluster version, as a label.");
@@ -370,6 +376,7 @@ void node_metrics(void *ctx, struct buf *out)
     put_lost(n, out);
     put_snapshots_from(n, out);
     node_metrics_health(n, out);
+    node_metrics_findings(n, out);
     node_metrics_work(n, out);
     node_metrics_load(n, out);
     node_metrics_hooks(n, out);

@@ -88,6 +88,7 @@ void node_log_settings(const struct node *n, bool is_initialized)
     log_info(
         "starting an etcd server", LOG_STR("etcd-version", ETCD_VERSION),
         LOG_STR("cofre-version", COFRE_VERSION),
+        LOG_STR("cofre-commit", config_commit),
         LOG_BOOL("member-initialized", is_initialized),
         LOG_STR("name", c->name), LOG_STR("data-dir", c->data_dir),
         LOG_STR("wal-dir", c->wal_dir),

@@ -27,9 +27,9 @@ struct admin_callbacks {
     /* True while a damaged store is being replaced; a restart would start that
      * again. May be NULL: never. */
     bool (*is_mending)(void *ctx);
-    /* An error that an operator has to resolve, for /readyz?verbose; NULL:
-     * none. May be NULL. */
-    const char *(*trouble)(void *ctx);
+    /* Appends the lines that /readyz?verbose has after those of its checks. May
+     * be NULL. */
+    void (*findings)(void *ctx, struct buf *out);
     bool (*alarm_no_space)(void *ctx);
     bool (*alarm_corrupt)(void *ctx);
     /* Reads from the store; calls `done` once, with NULL or an error text that

@@ -62,17 +62,16 @@ static void admin_checks_read_done(void *ctx, const char *error)
 static void admin_checks_finish(struct admin_request *rq)
 {
     struct buf lines = rq->lines;
+    const struct admin_callbacks *callbacks = &rq->admin->callbacks;
     rq->no_sniff = true;
+    if (rq->verbose && callbacks->findings &&
+        strcmp(rq->path, "/readyz") == 0) {
+        callbacks->findings(callbacks->ctx, &lines);
+    }
     if (rq->failed) {
         buf_append_byte(&lines, '\n');
         admin_answer(rq, 503, ADMIN_TEXT, buf_slice(&lines));
     } else if (rq->verbose) {
-        const struct admin_callbacks *callbacks = &rq->admin->callbacks;
-        const char *trouble =
-            callbacks->trouble ? callbacks->trouble(callbacks->ctx) : NULL;
-        if (trouble) {
-            buf_printf(&lines, "[!]%s\n", trouble);
-        }
         buf_append_str(&lines, "ok\n");
         admin_answer(rq, 200, ADMIN_TEXT, buf_slice(&lines));
     } else {

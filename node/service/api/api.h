@@ -14,6 +14,7 @@
 #include "apply/apply.h"
 #include "audit/audit.h"
 #include "callers/callers.h"
+#include "findings/findings.h"
 #include "grpc/grpc.h"
 #include "kvdb/kvdb.h"
 #include "lease/lease.h"
@@ -49,9 +50,19 @@ struct api_callbacks {
     /* Milliseconds since the connection to `member` was established; 0: not
      * connected. */
     uint64_t (*connected_ms)(void *ctx, uint64_t member);
-    /* An error that an operator has to resolve, for StatusResponse.errors;
-     * NULL: none. May be NULL. */
-    const char *(*trouble)(void *ctx);
+    /* refresh_reports() makes the reports of the other members outdated.
+     * findings() takes its result, or 0 for the present reports, and returns
+     * NULL until the new ones have arrived. Both may be NULL. */
+    uint64_t (*refresh_reports)(void *ctx);
+    Pbf__ListResponse *(*findings)(void *ctx, uint64_t refresh,
+                                   struct arena *arena);
+    /* Whether all members can apply entries of the Auth service. `adds`: the
+     * entry adds a user or a role. ERR_AGAIN: not known yet; ERR_UNSUPPORTED:
+     * *ret_why names the member. May be NULL. */
+    int (*check_users)(void *ctx, bool adds, struct buf *ret_why);
+    /* A whole snapshot of at least this revision was sent to a client. May be
+     * NULL. */
+    void (*backed_up)(void *ctx, int64_t revision);
     /* Appends why the member is slow; nothing if it is not. May be NULL. */
     void (*describe_slowness)(void *ctx, uint64_t member, struct buf *out);
     uint64_t (*next_request_id)(void *ctx);
@@ -207,6 +218,8 @@ void api_set_urls(struct api *a, uint64_t member, char *const *urls,
 bool api_is_admin_token(struct api *a, const char *token);
 /* Whether the token belongs to any user; true while auth is off. */
 bool api_is_user_token(struct api *a, const char *token);
+/* The size of the store as the quota counts it. */
+uint64_t api_store_bytes(const struct api *a);
 /* Appends an encoded StatusResponse. */
 void api_status_encode(const struct api *a, struct buf *ret_message);
 

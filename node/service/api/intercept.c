@@ -16,6 +16,7 @@ static bool learner_serves(const struct grpc_method *m)
     }
     /* Linearizable ranges are refused in api_kv_range(). */
     return strcmp(m->path, RPC_PATH(Maintenance, Status)) == 0 ||
+           strcmp(m->path, RPC_PATH(Findings, List)) == 0 ||
            strcmp(m->path, RPC_PATH(KV, Range)) == 0;
 }
 
@@ -96,7 +97,7 @@ bool api_intercept(void *ctx, struct grpc_call *call)
     int err = api_intercept_check(a, call, wants_leader);
     err = err ? err : api_admit(a, call);
     if (err && err != ERR_AGAIN) {
-        api_fail(call, err);
+        api_refuse(a, call, err);
         return false;
     }
     if (grpc_call_method(call)->kind != GRPC_UNARY) {

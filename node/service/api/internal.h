@@ -358,6 +358,16 @@ void api_explain_call(struct api *a, const struct grpc_call *call,
  * api_hold() until this member has applied the entry that made its token. */
 int api_admit(struct api *a, const struct grpc_call *call);
 void api_hold(struct api *a, struct grpc_call *call);
+/* Ends a call with an error of api_admit(). */
+void api_refuse(struct api *a, struct grpc_call *call, int err);
+
+/* ---- findings.c ---- */
+/* The first finding about this member that belongs into a status; NULL: none.
+ */
+char *api_findings_status_error(const struct api *a, struct arena *arena);
+/* For a call of the Auth service; errors as of api_callbacks.check_users. */
+int api_check_users(struct api *a, const struct grpc_call *call,
+                    struct buf *ret_why);
 /* The client's auth token; no data without one. */
 struct slice api_token(const struct grpc_call *call);
 /* The authenticated user; the name is borrowed until the next entry is applied.
@@ -564,6 +574,7 @@ void api_times_callers(struct grpc_call *call, struct slice message);
 void api_times_history(struct grpc_call *call, struct slice message);
 void api_keys_list(struct grpc_call *call, struct slice message);
 void api_load_summary(struct grpc_call *call, struct slice message);
+void api_findings_list(struct grpc_call *call, struct slice message);
 
 /* ---- intercept.c ---- */
 /* For on_end of streams without state of their own. */

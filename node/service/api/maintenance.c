@@ -20,9 +20,7 @@ static void add_errors(const struct api *a, struct arena *arena,
 {
     size_t count;
     const struct apply_alarm *alarms = apply_alarms(a->config.apply, &count);
-    const struct api_callbacks *callbacks = &a->config.callbacks;
-    const char *trouble =
-        callbacks->trouble ? callbacks->trouble(callbacks->ctx) : NULL;
+    char *finding = api_findings_status_error(a, arena);
     r->errors = arena_alloc(arena, (count + 2) * sizeof *r->errors);
     if (r->leader == 0) {
         r->errors[r->n_errors++] =
@@ -31,8 +29,8 @@ static void add_errors(const struct api *a, struct arena *arena,
     for (size_t i = 0; i < count; i++) {
         r->errors[r->n_errors++] = alarm_text(arena, &alarms[i]);
     }
-    if (trouble) {
-        r->errors[r->n_errors++] = arena_strdup(arena, trouble);
+    if (finding) {
+        r->errors[r->n_errors++] = finding;
     }
 }
 

@@ -24,11 +24,16 @@ static void raise_alarm(struct api *a)
     }
 }
 
-uint64_t api_measure_store(struct api *a)
+uint64_t api_store_bytes(const struct api *a)
 {
     struct kvdb_stats stats;
     kvdb_get_stats(a->db, &stats);
-    uint64_t bytes = stats.filled_bytes + mvcc_delta_bytes(a->mvcc);
+    return stats.filled_bytes + mvcc_delta_bytes(a->mvcc);
+}
+
+uint64_t api_measure_store(struct api *a)
+{
+    uint64_t bytes = api_store_bytes(a);
     apply_set_store_bytes(a->config.apply, bytes);
     return bytes;
 }

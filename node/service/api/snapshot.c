@@ -21,6 +21,7 @@ struct snapshot {
     struct snapshot_hash *hash;
     uint64_t bytes;
     uint64_t sent;
+    int64_t revision; /* when the call began */
     /* Owned by a bulk thread while `busy`, else by the loop. */
     struct buf filled;
     bool busy; /* the store thread or a bulk thread is using this struct */
@@ -134,6 +135,10 @@ static void api_snapshot_filled(void *ctx)
         snapshot_hash_end(s->hash, hash);
         snapshot_send_blob(s, slice_of(hash, sizeof hash), 0);
         grpc_finish(stream->call, GRPC_OK, NULL);
+        const struct api_callbacks *callbacks = &s->api->config.callbacks;
+        if (callbacks->backed_up) {
+            callbacks->backed_up(callbacks->ctx, s->revision);
+        }
         stream->state = NULL;
         snapshot_free(s);
         return;
@@ -190,6 +195,7 @@ void api_snapshot(struct grpc_call *call, struct slice message)
     struct snapshot *s = mem_zalloc(sizeof *s);
     s->api = stream->api;
     s->stream = stream;
+    s->revision = mvcc_revision(s->api->mvcc);
     s->hash = snapshot_hash_new();
     buf_init(&s->filled, SIZE_MAX);
     stream->state = s;

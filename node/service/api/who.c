@@ -193,6 +193,12 @@ int api_admit(struct api *a, const struct grpc_call *call)
     const struct auth *auth = apply_auth(a->config.apply);
     enum need need = needs[grpc_call_method(call) - a->methods];
     struct auth_caller who;
+    if (!auth_is_on(auth) && need == ENTRY) {
+        struct buf why = BUF_INIT(SIZE_MAX);
+        int err = api_check_users(a, call, &why);
+        buf_release(&why);
+        return err;
+    }
     if (!auth_is_on(auth) || need == NOTHING) {
         return 0;
     }
@@ -205,6 +211,20 @@ int api_admit(struct api *a, const struct grpc_call *call)
                            : auth_check_known(auth, &who);
 }
 
+void api_refuse(struct api *a, struct grpc_call *call, int err)
+{
+    struct buf why = BUF_INIT(SIZE_MAX);
+    if (err == ERR_UNSUPPORTED && api_check_users(a, call, &why) == err) {
+        grpc_finish(call, GRPC_FAILED_PRECONDITION, buf_text(&why));
+    } else if (err == ERR_AGAIN) {
+        api_fail(call, auth_is_on(apply_auth(a->config.apply)) ? ERR_BAD_TOKEN
+                                                               : ERR_TIMEOUT);
+    } else {
+        api_fail(call, err);
+    }
+    buf_release(&why);
+}
+
 struct held_call {
     struct api_wait wait;
     struct api *api;
@@ -212,7 +232,8 @@ struct held_call {
     uint64_t until_ms;
 };
 
-/* Resumes a call that was held for its token, or ends it. */
+/* Resumes a call that was held for its token or for the versions of the
+ * members, or ends it. */
 static bool api_who_poll_held(struct api_wait *w)
 {
     struct held_call *q = container_of(w, struct held_call, wait);
@@ -223,7 +244,7 @@ static bool api_who_poll_held(struct api_wait *w)
         return false;
     }
     if (err) {
-        api_fail(call, err == ERR_AGAIN ? ERR_BAD_TOKEN : err);
+        api_refuse(q->api, call, err);
     } else if (is_there) {
         grpc_call_resume(call);
     }
@@ -234,9 +255,12 @@ static bool api_who_poll_held(struct api_wait *w)
 void api_hold(struct api *a, struct grpc_call *call)
 {
     struct held_call *q = arena_zalloc(grpc_call_arena(call), sizeof *q);
+    uint64_t wait_ms = auth_is_on(apply_auth(a->config.apply))
+                           ? API_APPLIED_WAIT_MS
+                           : a->config.request_timeout_ms;
     *q = (struct held_call){.api = a,
                             .call = grpc_call_ref(call),
-                            .until_ms = api_now_ms(a) + API_APPLIED_WAIT_MS};
+                            .until_ms = api_now_ms(a) + wait_ms};
     grpc_call_hold(call);
     api_wait_for(a, &q->wait, api_who_poll_held);
 }

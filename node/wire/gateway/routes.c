@@ -1,6 +1,7 @@
 /* The gateway's paths, each with its RPC and message types. */
 #include "internal.h"
 #include "proto/election.pb-c.h"
+#include "proto/findings.pb-c.h"
 #include "proto/keys.pb-c.h"
 #include "proto/load.pb-c.h"
 #include "proto/lock.pb-c.h"

@@ -28,6 +28,7 @@
 #define RPC_OF_Health "/grpc.health.v1.Health/"
 #define RPC_OF_Times "/cofre.Times/"
 #define RPC_OF_Load "/cofre.Load/"
+#define RPC_OF_Findings "/cofre.Findings/"
 #define RPC_OF_Keys "/cofre.Keys/"
 
 /* The column `gateway` has the messages' names in snake case. protoc-gen-c does
@@ -97,7 +98,8 @@
     X(Times,  Callers, UNARY,         KEYS,    READS,  NO_PATH, AT_ONCE(times_callers)) \
     X(Times,  History, UNARY,         KEYS,    READS,  PATH("times/history", pbt, history), CALL(times_history)) \
     X(Keys,   List,    UNARY,         KEYS,    READS,  PATH("keys/list", pbk, list), CALL(keys_list)) \
-    X(Load,   Summary, UNARY,         ADMIN,   READS,  PATH("load/summary", pbload, summary), AT_ONCE(load_summary))
+    X(Load,   Summary, UNARY,         ADMIN,   READS,  PATH("load/summary", pbload, summary), AT_ONCE(load_summary)) \
+    X(Findings, List,  UNARY,         USER,    READS,  PATH("findings/list", pbf, list), AT_ONCE(findings_list))
 /* clang-format on */
 
 #endif

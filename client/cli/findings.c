@@ -1,0 +1,89 @@
+#include "findings.h"
+
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "proto/findings.pb-c.h"
+#include "top.h"
+
+enum { PAUSE_US = 100000, TEXT_COLUMNS = 1024 };
+
+/* NULL: the call has failed. The result belongs to *ret_reply, which the caller
+ * frees in any case. */
+static const Pbf__ListResponse *
+cli_findings_call(struct cofre *c, bool is_cached,
+                  struct cofre_reply **ret_reply)
+{
+    Pbf__ListRequest request = PBF__LIST_REQUEST__INIT;
+    request.is_cached = is_cached;
+    *ret_reply = NULL;
+    /* The refusal of an etcd is no failure to report. */
+    cofre_set_failed(c, NULL, NULL);
+    return cli_try_call(c, &request.base, ret_reply) == COFRE_OK
+               ? CLI_MESSAGE(Pbf__ListResponse, *ret_reply)
+               : NULL;
+}
+
+static void cli_findings_line(struct buf *out, const char *label,
+                              const char *text)
+{
+    buf_append_str(out, label);
+    top_text(out, slice_str(text), TEXT_COLUMNS);
+    buf_append_byte(out, '\n');
+}
+
+bool cli_findings_print(struct cofre *c)
+{
+    struct cofre_reply *reply;
+    struct buf out = BUF_INIT(SIZE_MAX);
+    const Pbf__ListResponse *list = cli_findings_call(c, false, &reply);
+    if (list) {
+        cli_findings_line(&out, "", list->summary);
+    }
+    for (size_t i = 0; list && i < list->n_findings; i++) {
+        const Pbf__Finding *f = list->findings[i];
+        top_text(&out, slice_str(f->severity), TEXT_COLUMNS);
+        buf_append_byte(&out, ' ');
+        top_text(&out, slice_str(f->name), TEXT_COLUMNS);
+        cli_findings_line(&out, ": ", f->cause);
+        cli_findings_line(&out, "  consequence: ", f->consequence);
+        cli_findings_line(&out, "  remedy: ", f->remedy);
+    }
+    fflush(stdout);
+    fputs(buf_text(&out), stderr);
+    buf_release(&out);
+    cofre_reply_free(reply);
+    return list != NULL;
+}
+
+bool cli_findings_await_witness(struct cofre *c, uint64_t timeout_ms)
+{
+    uint64_t began_ns = clock_now_ns();
+    for (bool is_first = true;; is_first = false) {
+        struct cofre_reply *reply;
+        const Pbf__ListResponse *list = cli_findings_call(c, is_first, &reply);
+        bool is_pending = false;
+        for (size_t i = 0; list && i < list->n_findings; i++) {
+            is_pending |= !strcmp(list->findings[i]->name, "witness_pending");
+        }
+        cofre_reply_free(reply);
+        if (!is_pending ||
+            (clock_now_ns() - began_ns) / 1000000 >= timeout_ms) {
+            return !is_pending;
+        }
+        usleep(PAUSE_US);
+    }
+}
+
+struct cli_version cli_findings_version(struct cofre *c, struct arena *arena)
+{
+    struct cofre_reply *reply;
+    struct cli_version version = {"", ""};
+    const Pbf__ListResponse *list = cli_findings_call(c, true, &reply);
+    if (list) {
+        version.number = arena_strdup(arena, list->version);
+        version.commit = arena_strdup(arena, list->commit);
+    }
+    cofre_reply_free(reply);
+    return version;
+}

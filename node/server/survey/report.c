@@ -1,0 +1,369 @@
+/* The report of this member, and the measurements that it needs. */
+#include <arpa/inet.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/statvfs.h>
+#include <time.h>
+
+#include "base/err.h"
+#include "server/plaintext.h"
+#include "server/repair/mend.h"
+#include "state.h"
+
+enum {
+    FILES_INTERVAL_MS = 10000, /* between checks of disks and certificates */
+    BACKUPS_BYTES_MAX = 1024,
+};
+
+/* ---- backups: <member>/backups is a Report with this field alone ---- */
+
+static void report_put_backups(struct findings_backups *b, Pbf__Report *r,
+                               Pbf__Backup *list[FINDINGS_BACKUPS_MAX])
+{
+    for (uint32_t i = 0; i < b->count; i++) {
+        list[i] = &b->list[i];
+    }
+    r->backups = list;
+    r->n_backups = b->count;
+}
+
+static void report_pack(const Pbf__Report *r, struct buf *out)
+{
+    if (buf_reserve(out, pbf__report__get_packed_size(r)) == 0) {
+        out->size += pbf__report__pack(r, out->data + out->size);
+    }
+}
+
+static bool report_add_backups(struct survey_records *records,
+                               const Pbf__Report *from)
+{
+    bool has_new = false;
+    for (size_t i = 0; i < from->n_backups; i++) {
+        has_new |=
+            findings_backups_add(&records->backups, from->backups[i]->time_s,
+                                 from->backups[i]->revision, time(NULL));
+    }
+    return has_new;
+}
+
+static int report_decode_backups(void *records, struct slice bytes)
+{
+    Pbf__Report *r = findings_report_decode(bytes);
+    if (r == NULL) {
+        return ERR_CORRUPT;
+    }
+    report_add_backups(records, r);
+    pbf__report__free_unpacked(r, NULL);
+    return 0;
+}
+
+static bool report_encode_backups(void *ctx, int64_t now_s, struct buf *out)
+{
+    struct survey_records *records = ctx;
+    Pbf__Report r = PBF__REPORT__INIT;
+    Pbf__Backup *list[FINDINGS_BACKUPS_MAX];
+    if (records->has_new_backups) {
+        records->has_new_backups = false;
+        report_put_backups(&records->backups, &r, list);
+        report_pack(&r, out);
+    }
+    return true;
+}
+
+static void report_encode_backups_again(void *ctx)
+{
+    struct survey_records *records = ctx;
+    records->has_new_backups = true;
+}
+
+static const struct node_notes_kind backups_kind = {
+    .name = "the times of backups",
+    .bytes_max = BACKUPS_BYTES_MAX,
+    .decode = report_decode_backups,
+    .encode = report_encode_backups,
+    .encode_again = report_encode_backups_again,
+};
+
+void report_merge(struct node *n, const Pbf__Report *other)
+{
+    struct survey_records *records = &n->survey->records;
+    records->has_new_backups |= report_add_backups(records, other);
+}
+
+void node_report_backup(void *ctx, int64_t revision)
+{
+    struct node *n = ctx;
+    int64_t now_s = time(NULL);
+    if (n->survey) {
+        struct survey_records *records = &n->survey->records;
+        records->has_new_backups |=
+            findings_backups_add(&records->backups, now_s, revision, now_s);
+    }
+}
+
+/* ---- the disk: measured on the pool, since a file system may block ---- */
+
+struct survey_disk_job {
+    struct survey_records *records; /* NULL: the survey has stopped */
+    char *paths[2];
+    uint64_t bytes, free_bytes;
+};
+
+static void report_measure_disk(void *ctx)
+{
+    struct survey_disk_job *job = ctx;
+    for (int i = 0; i < 2; i++) {
+        struct statvfs disk;
+        if (statvfs(job->paths[i], &disk) != 0) {
+            continue;
+        }
+        uint64_t free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+        if (job->bytes == 0 || free_bytes < job->free_bytes) {
+            job->bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
+            job->free_bytes = free_bytes;
+        }
+    }
+}
+
+static void report_on_disk(void *ctx)
+{
+    struct survey_disk_job *job = ctx;
+    if (job->records) {
+        job->records->disk_bytes = job->bytes;
+        job->records->disk_free_bytes = job->free_bytes;
+        job->records->disk_job = NULL;
+    }
+    free(job->paths[0]);
+    free(job->paths[1]);
+    free(job);
+}
+
+/* ---- the parts of the report ---- */
+
+static bool report_has_store(const struct node *n)
+{
+    return n->db && n->mvcc && !n->repair.lacks_store;
+}
+
+static Pbf__Space *report_space(struct node *n, const struct findings_trend *t,
+                                uint64_t used_bytes, uint64_t limit_bytes,
+                                struct arena *arena)
+{
+    Pbf__Space *s = arena_alloc(arena, sizeof *s);
+    pbf__space__init(s);
+    s->used_bytes = used_bytes;
+    s->limit_bytes = limit_bytes;
+    s->growth_bytes_per_hour =
+        findings_trend_rate(t, loop_now_ms(n->loop), used_bytes);
+    return s;
+}
+
+static void report_put_store(struct node *n, Pbf__Report *r,
+                             struct arena *arena)
+{
+    const struct survey_records *records = &n->survey->records;
+    const struct config *c = n->config;
+    struct mvcc_stats stats;
+    mvcc_get_stats(n->mvcc, &stats);
+    r->store = report_space(n, &records->store, api_store_bytes(n->api),
+                            config_quota_bytes(c), arena);
+    r->has_no_space_alarm =
+        apply_alarm_active(n->apply, PB__ALARM_TYPE__NOSPACE);
+    r->has_corrupt_alarm =
+        apply_alarm_active(n->apply, PB__ALARM_TYPE__CORRUPT);
+    r->revision = mvcc_revision(n->mvcc);
+    r->key_count = stats.keys;
+    int64_t compacted = mvcc_compact_revision(n->mvcc);
+    r->compact_revision = compacted > 0 ? compacted : 0;
+    if (compacted == records->compact_revision) {
+        r->uncompacted_s =
+            (loop_now_ms(n->loop) - records->compacted_ms) / 1000;
+    }
+    r->compacts = c->compact_period_ms || c->compact_revisions;
+}
+
+static void report_put_contacts(struct node *n, Pbf__Report *r,
+                                struct arena *arena)
+{
+    const struct node_survey *s = n->survey;
+    r->contacts = arena_alloc(arena, (s->peer_count + 1) * sizeof *r->contacts);
+    for (uint32_t i = 0; i < s->peer_count; i++) {
+        const struct survey_peer *p = s->peers[i];
+        const struct member *m = members_find(node_known_members(n), p->id);
+        Pbf__Contact *c = arena_alloc(arena, sizeof *c);
+        pbf__contact__init(c);
+        c->id = p->id;
+        /* The connections may have changed since the last tick. */
+        if (p->has_failed || !peer_is_active(n->peers, p->id)) {
+            uint64_t silent_s = (loop_now_ms(n->loop) - p->heard_ms) / 1000;
+            c->silent_s = silent_s ? silent_s : 1;
+        }
+        c->is_unlisted = m && node_neighbours_lack(n, m);
+        r->contacts[r->n_contacts++] = c;
+    }
+}
+
+/* The options of --auth-token name files, which may differ between hosts. */
+static void report_put_settings(const struct config *c, Pbf__Report *r,
+                                struct arena *arena)
+{
+    const char *const settings[][2] = {
+        {"quota-backend-bytes",
+         arena_printf(arena, "%" PRIu64, config_quota_bytes(c))},
+        {"max-request-bytes",
+         arena_printf(arena, "%" PRIu64, c->max_request_bytes)},
+        {"max-txn-ops", arena_printf(arena, "%" PRIu64, c->max_txn_ops)},
+        {"auto-compaction-retention",
+         c->compact_period_ms
+             ? arena_printf(arena, "%" PRIu64 "s", c->compact_period_ms / 1000)
+             : arena_printf(arena, "%" PRId64, c->compact_revisions)},
+        {"auth-token", strncmp(c->auth_token, "jwt", 3) ? "simple" : "jwt"},
+        {"client-cert-auth", c->client_tls.client_cert_auth ? "true" : "false"},
+        {"webhook-targets", c->webhook_targets},
+        {"heartbeat-interval",
+         arena_printf(arena, "%" PRIu64, c->heartbeat_interval_ms)},
+        {"election-timeout",
+         arena_printf(arena, "%" PRIu64, c->election_timeout_ms)},
+    };
+    r->n_settings = sizeof settings / sizeof *settings;
+    r->settings = arena_alloc(arena, r->n_settings * sizeof *r->settings);
+    for (size_t i = 0; i < r->n_settings; i++) {
+        r->settings[i] = arena_alloc(arena, sizeof *r->settings[i]);
+        pbf__setting__init(r->settings[i]);
+        r->settings[i]->flag = arena_strdup(arena, settings[i][0]);
+        r->settings[i]->value = arena_strdup(arena, settings[i][1]);
+    }
+}
+
+static bool report_is_local(const struct url *url)
+{
+    struct in_addr v4;
+    struct in6_addr v6;
+    const char *host = url->address.host;
+    return url->is_unix || strcmp(host, "localhost") == 0 ||
+           (inet_pton(AF_INET, host, &v4) == 1 &&
+            ntohl(v4.s_addr) >> 24 == IN_LOOPBACKNET) ||
+           (inet_pton(AF_INET6, host, &v6) == 1 && IN6_IS_ADDR_LOOPBACK(&v6));
+}
+
+static void report_put_open_url(const struct config *c, Pbf__Report *r)
+{
+    const struct url_list *const lists[] = {&c->listen_client_http_urls,
+                                            &c->listen_client_urls};
+    const struct config_tls *tls = &c->client_tls;
+    bool needs_certificate =
+        tls->cert_file[0] && (tls->client_cert_auth || tls->trusted_ca_file[0]);
+    for (int i = 0; i < 2; i++) {
+        for (uint32_t k = 0; k < lists[i]->count; k++) {
+            struct url url;
+            if (url_parse(lists[i]->urls[k], &url) == 0 &&
+                !report_is_local(&url) && !(url.tls && needs_certificate)) {
+                r->open_url = lists[i]->urls[k];
+            }
+        }
+    }
+}
+
+Pbf__Report *report_own(struct node *n, struct arena *arena)
+{
+    struct survey_records *records = &n->survey->records;
+    const struct raft_status *now = replica_status(n->replica);
+    const char *unready = node_repair_state(n);
+    const char *separate = node_neighbours_trouble(n);
+    separate = separate ? separate : node_history_trouble(n);
+    if (unready == NULL && !n->has_joined) {
+        unready = "it has not caught up since it has joined";
+    }
+    Pbf__Report *r = arena_alloc(arena, sizeof *r);
+    pbf__report__init(r);
+    r->id = n->id;
+    r->version = arena_strdup(arena, COFRE_VERSION);
+    r->commit = arena_strdup(arena, config_commit);
+    r->leader = now->leader;
+    r->term = now->term;
+    r->last_term = now->last_term;
+    r->unready = arena_strdup(arena, unready ? unready : "");
+    r->separate_host = arena_strdup(arena, separate ? separate : "");
+    r->key_count = -1;
+    if (node_lacks_peer_tls(n)) {
+        r->plaintext_urls = n->config->initial_advertise_peer_urls.text;
+    }
+    r->allows_plaintext = n->config->peer_allow_plaintext;
+    r->disk = report_space(n, &records->disk,
+                           records->disk_bytes - records->disk_free_bytes,
+                           records->disk_bytes, arena);
+    report_put_contacts(n, r, arena);
+    node_witness_report(n, r, arena);
+    report_put_backups(
+        &records->backups, r,
+        arena_alloc(arena, FINDINGS_BACKUPS_MAX * sizeof *r->backups));
+    if (records->certificate.flag) {
+        r->certificate_expiry_s = records->certificate.expiry_s;
+        r->certificate_flag = arena_strdup(arena, records->certificate.flag);
+    }
+    report_put_settings(n->config, r, arena);
+    if (report_has_store(n)) {
+        report_put_store(n, r, arena);
+        if (n->has_joined && !auth_is_on(apply_auth(n->apply))) {
+            report_put_open_url(n->config, r);
+        }
+    }
+    return r;
+}
+
+void node_report_answer(struct node *n, struct peer_request *rq)
+{
+    struct arena arena;
+    struct buf body = BUF_INIT(SIZE_MAX);
+    arena_init(&arena);
+    report_pack(report_own(n, &arena), &body);
+    peer_answer(rq, 200, "application/protobuf", buf_slice(&body));
+    buf_release(&body);
+    arena_release(&arena);
+}
+
+/* ---- life cycle ---- */
+
+void report_tick(struct node *n, uint64_t now_ms)
+{
+    struct survey_records *records = &n->survey->records;
+    if (report_has_store(n)) {
+        findings_trend_add(&records->store, now_ms, api_store_bytes(n->api));
+        if (records->compact_revision != mvcc_compact_revision(n->mvcc)) {
+            records->compact_revision = mvcc_compact_revision(n->mvcc);
+            records->compacted_ms = now_ms;
+        }
+    }
+    if (records->disk_bytes) {
+        findings_trend_add(&records->disk, now_ms,
+                           records->disk_bytes - records->disk_free_bytes);
+    }
+    if (records->disk_job == NULL && now_ms >= records->next_files_ms) {
+        records->next_files_ms = now_ms + FILES_INTERVAL_MS;
+        records->certificate = node_first_expiry(n);
+        records->disk_job = mem_alloc(sizeof *records->disk_job);
+        *records->disk_job = (struct survey_disk_job){
+            records, {mem_strdup(n->paths.member), mem_strdup(n->paths.wal)}};
+        loop_offload(n->loop, report_measure_disk, report_on_disk,
+                     records->disk_job);
+    }
+    node_notes_save(&records->backups_file, time(NULL));
+}
+
+void report_start(struct node *n)
+{
+    struct survey_records *records = &n->survey->records;
+    records->backups_path = mem_printf("%s/backups", n->paths.member);
+    node_notes_open(&records->backups_file, n, records->backups_path,
+                    &backups_kind, records);
+}
+
+void report_stop(struct node *n)
+{
+    struct survey_records *records = &n->survey->records;
+    if (records->disk_job) {
+        records->disk_job->records = NULL;
+    }
+    node_notes_close(&records->backups_file);
+    free(records->backups_path);
+}

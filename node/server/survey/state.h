@@ -1,0 +1,88 @@
+/* Private to survey/. */
+#ifndef SERVER_SURVEY_STATE_H
+#define SERVER_SURVEY_STATE_H
+
+#include "server/notes.h"
+#include "survey.h"
+
+/* The program of another member, by the first request that it has answered. */
+enum survey_program {
+    SURVEY_UNKNOWN,
+    SURVEY_REPORTS, /* cofre 0.2 or later */
+    SURVEY_COFRE_0_1,
+    SURVEY_ETCD,
+    SURVEY_WITHOUT_USERS, /* the first release of cofre 0.1 */
+};
+
+struct survey_peer {
+    struct node *node;
+    uint64_t id;
+    uint64_t heard_ms;     /* when it was last reachable, or first listed */
+    uint64_t connected_ms; /* beginning of the connection; 0: there is none */
+    enum survey_program program;    /* kept while the member is down */
+    bool is_identified;             /* `program` is that of this connection */
+    bool has_failed;                /* the last request has got no answer */
+    Pbf__Report *report;            /* NULL: none on this connection */
+    struct peer_exchange *exchange; /* NULL: no request is under way */
+    enum survey_program probe;      /* the program that would answer it */
+    uint64_t asked_ms;
+    /* node_survey.refresh at the beginning of the last request, and of the last
+     * one that has ended. */
+    uint64_t asked_refresh, answered_refresh;
+};
+
+/* Private to report.c. */
+struct survey_records {
+    struct findings_trend store, disk;
+    uint64_t disk_bytes, disk_free_bytes; /* 0 and 0: not measured */
+    struct survey_disk_job *disk_job;     /* NULL: no measurement under way */
+    struct node_certificate certificate;
+    uint64_t next_files_ms;
+    int64_t compact_revision;
+    uint64_t compacted_ms; /* when that revision was first seen */
+    struct findings_backups backups;
+    bool has_new_backups; /* the file lacks some */
+    struct node_notes backups_file;
+    char *backups_path;
+};
+
+/* Private to show.c: a finding, or the summary, at the last tick. */
+struct survey_shown {
+    enum finding_kind kind; /* FINDING_KINDS: the summary */
+    uint64_t key;           /* tells findings of one kind apart */
+    uint64_t since_ms;
+    char *logged; /* the cause in the log; NULL: it is not logged yet */
+};
+
+struct node_survey {
+    struct timer *timer;
+    struct survey_peer *peers[MEMBERS_MAX];
+    uint32_t peer_count;
+    uint64_t refresh;         /* number of calls of node_survey_refresh() */
+    uint64_t situation;       /* hash, see survey_notice_changes() */
+    uint64_t hurry_until_ms;  /* until then each tick requests reports */
+    uint64_t witness_wait_ms; /* since when it is pending; 0: it is not */
+    struct survey_records records;
+    struct survey_shown *shown;
+    size_t shown_count;
+};
+
+/* survey.c */
+bool survey_is_reachable(const struct survey_peer *p);
+
+/* report.c */
+void report_start(struct node *n);
+void report_tick(struct node *n, uint64_t now_ms);
+void report_stop(struct node *n);
+/* Adds the backups of another member's report to the own record. */
+void report_merge(struct node *n, const Pbf__Report *other);
+/* The report is allocated in `arena`. */
+Pbf__Report *report_own(struct node *n, struct arena *arena);
+
+/* show.c: logs what has changed. True: the findings are other ones than at the
+ * last tick. */
+bool show_log_changes(struct node *n, const Pbf__ListResponse *list,
+                      uint64_t now_ms);
+void show_stop(struct node_survey *s);
+
+#endif

@@ -1,0 +1,343 @@
+/*
+ * Requests the report of each connected member: every ten seconds, every second
+ * after a change, and at once when a client asks. Reports do not travel in
+ * heartbeats, because they are needed most while there is no leader.
+ */
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/err.h"
+#include "base/table.h"
+#include "state.h"
+
+enum {
+    TICK_MS = 1000,
+    INTERVAL_MS = 10000,
+    HURRY_MS = 4000,
+    TIMEOUT_MS = 2000,
+};
+
+_Static_assert((int)MEMBERS_MAX <= FINDINGS_MEMBERS_MAX, "a view has them all");
+
+/* The requests that identify a program, in the order in which they are tried.
+ * The first release of cofre has the paths of an etcd, but only the HTTP server
+ * of Go redirects a path with two slashes. */
+static const char *const probes[] = {
+    [SURVEY_REPORTS] = NODE_REPORT_PATH,
+    [SURVEY_COFRE_0_1] = NODE_STATUS_PATH,
+    [SURVEY_ETCD] = "//version",
+};
+
+/* ---- requests ---- */
+
+bool survey_is_reachable(const struct survey_peer *p)
+{
+    return p->connected_ms && !p->has_failed;
+}
+
+static void survey_set_report(struct survey_peer *p, Pbf__Report *report)
+{
+    if (p->report) {
+        pbf__report__free_unpacked(p->report, NULL);
+    }
+    p->report = report;
+}
+
+static void survey_send(struct survey_peer *p, enum survey_program probe);
+
+static void survey_on_answer(void *ctx, int err, int status,
+                             const char *cluster_id, struct slice body)
+{
+    struct survey_peer *p = ctx;
+    Pbf__Report *report = NULL;
+    p->exchange = NULL;
+    if (status == 404 && !p->is_identified && p->probe != SURVEY_ETCD) {
+        survey_send(p, p->probe + 1);
+        return;
+    }
+    if (status == 200 && p->probe == SURVEY_REPORTS) {
+        report = findings_report_decode(body);
+        p->has_failed = report == NULL || report->id != p->id;
+    } else {
+        p->has_failed = status == 0 || (status >= 400 && status != 404);
+    }
+    if (!p->has_failed && (report || !p->is_identified)) {
+        p->program = status == 404 ? SURVEY_WITHOUT_USERS : p->probe;
+        p->is_identified = true;
+    }
+    if (report && !p->has_failed) {
+        report_merge(p->node, report);
+    }
+    survey_set_report(p, report);
+    p->answered_refresh = p->asked_refresh;
+}
+
+static void survey_send(struct survey_peer *p, enum survey_program probe)
+{
+    const struct member *m = members_find(node_known_members(p->node), p->id);
+    struct url url;
+    if (m == NULL || m->peer_url_count == 0 ||
+        url_parse(m->peer_urls[0], &url) != 0) {
+        p->has_failed = true;
+        return;
+    }
+    p->probe = probe;
+    p->exchange =
+        node_fetch(p->node, &url, "GET", probes[probe], NULL, slice_of(NULL, 0),
+                   TIMEOUT_MS, survey_on_answer, p);
+}
+
+static void survey_ask_those_due(struct node *n, uint64_t now_ms)
+{
+    struct node_survey *s = n->survey;
+    for (uint32_t i = 0; i < s->peer_count && !n->stopping; i++) {
+        struct survey_peer *p = s->peers[i];
+        bool is_urgent = now_ms < s->hurry_until_ms || p->has_failed;
+        bool is_due =
+            p->asked_ms == 0 || p->asked_refresh != s->refresh ||
+            now_ms - p->asked_ms >= (is_urgent ? TICK_MS / 2 : INTERVAL_MS);
+        if (p->connected_ms && p->exchange == NULL && is_due) {
+            p->asked_ms = now_ms;
+            p->asked_refresh = s->refresh;
+            survey_send(p, SURVEY_REPORTS);
+        }
+    }
+}
+
+/* ---- peers ---- */
+
+/* Behind a new connection there may be a new process. */
+static void survey_forget_connection(struct survey_peer *p)
+{
+    peer_fetch_cancel(p->exchange);
+    p->exchange = NULL;
+    survey_set_report(p, NULL);
+    p->is_identified = p->has_failed = false;
+    p->asked_ms = 0;
+}
+
+static struct survey_peer *survey_find(const struct node_survey *s, uint64_t id)
+{
+    for (uint32_t i = 0; i < s->peer_count; i++) {
+        if (s->peers[i]->id == id) {
+            return s->peers[i];
+        }
+    }
+    return NULL;
+}
+
+/* Updates the peers by the list of members and by the connections. */
+static void survey_update_peers(struct node *n, uint64_t now_ms)
+{
+    struct node_survey *s = n->survey;
+    const struct members *ms = node_known_members(n);
+    struct peer_stats stats[MEMBERS_MAX];
+    uint32_t count = peer_get_stats(n->peers, stats, MEMBERS_MAX);
+    for (uint32_t i = s->peer_count; i-- > 0;) {
+        if (members_find(ms, s->peers[i]->id) == NULL) {
+            survey_forget_connection(s->peers[i]);
+            free(s->peers[i]);
+            s->peers[i] = s->peers[--s->peer_count];
+        }
+    }
+    for (uint32_t i = 0; i < ms->count; i++) {
+        uint64_t id = ms->list[i].id, connected_ms = 0;
+        struct survey_peer *p = survey_find(s, id);
+        if (id == n->id) {
+            continue;
+        }
+        if (p == NULL) {
+            p = s->peers[s->peer_count++] = mem_alloc(sizeof *p);
+            *p = (struct survey_peer){.node = n, .id = id, .heard_ms = now_ms};
+        }
+        for (uint32_t k = 0; k < count && k < MEMBERS_MAX; k++) {
+            if (stats[k].id == id && stats[k].active) {
+                connected_ms = stats[k].active_since_ms | 1;
+            }
+        }
+        if (connected_ms != p->connected_ms) {
+            p->connected_ms = connected_ms;
+            survey_forget_connection(p);
+        }
+        /* A stopped process still accepts connections. */
+        if (survey_is_reachable(p) && p->is_identified) {
+            p->heard_ms = now_ms;
+        }
+    }
+}
+
+/* ---- the list ---- */
+
+static struct findings_member survey_member(struct node *n,
+                                            const struct member *m,
+                                            const Pbf__Report *own,
+                                            struct arena *arena)
+{
+    static const char *const programs[] = {
+        [SURVEY_COFRE_0_1] = "cofre 0.1",
+        [SURVEY_ETCD] = "etcd",
+        [SURVEY_WITHOUT_USERS] = "cofre 0.1",
+    };
+    const struct survey_peer *p = survey_find(n->survey, m->id);
+    const char *url = m->peer_url_count ? m->peer_urls[0] : "";
+    bool is_reachable = p == NULL || survey_is_reachable(p);
+    struct buf slow = BUF_INIT(SIZE_MAX);
+    node_health_describe(n, m->id, &slow);
+    struct findings_member view = {
+        .id = m->id,
+        .name = m->name[0] ? m->name : url,
+        .peer_url = url,
+        .is_learner = m->is_learner,
+        .is_reachable = is_reachable,
+        .program = p ? programs[p->program] : NULL,
+        .report = p == NULL      ? own
+                  : is_reachable ? p->report
+                                 : NULL,
+        .slow_cause = slow.size ? arena_strdup(arena, buf_text(&slow)) : NULL,
+    };
+    buf_release(&slow);
+    return view;
+}
+
+static Pbf__ListResponse *survey_compute(struct node *n, uint64_t now_ms,
+                                         struct arena *arena)
+{
+    struct node_survey *s = n->survey;
+    const struct members *ms = node_known_members(n);
+    struct findings_member members[MEMBERS_MAX];
+    struct findings_view view = {.members = members,
+                                 .member_count = ms->count,
+                                 .own = report_own(n, arena),
+                                 .now_s = time(NULL)};
+    for (uint32_t i = 0; i < ms->count; i++) {
+        members[i] = survey_member(n, &ms->list[i], view.own, arena);
+    }
+    if (findings_await_witness(&view)) {
+        s->witness_wait_ms = s->witness_wait_ms ? s->witness_wait_ms : now_ms;
+        view.witness_wait_s = (now_ms - s->witness_wait_ms) / 1000;
+    } else {
+        s->witness_wait_ms = 0;
+    }
+    return findings_compute(&view, arena);
+}
+
+uint64_t node_survey_refresh(void *ctx)
+{
+    struct node *n = ctx;
+    return ++n->survey->refresh;
+}
+
+Pbf__ListResponse *node_survey_list(void *ctx, uint64_t refresh,
+                                    struct arena *arena)
+{
+    struct node *n = ctx;
+    uint64_t now_ms = loop_now_ms(n->loop);
+    survey_update_peers(n, now_ms);
+    survey_ask_those_due(n, now_ms);
+    for (uint32_t i = 0; i < n->survey->peer_count && !n->stopping; i++) {
+        const struct survey_peer *p = n->survey->peers[i];
+        if (survey_is_reachable(p) && p->answered_refresh < refresh) {
+            return NULL;
+        }
+    }
+    return survey_compute(n, now_ms, arena);
+}
+
+/* A cluster gets the ID of its history when all members are cofre 0.2 or later.
+ * A member that has never started runs no program yet. */
+int node_survey_check_users(void *ctx, bool adds, struct buf *ret_why)
+{
+    struct node *n = ctx;
+    const struct members *ms = node_known_members(n);
+    uint64_t now_ms = loop_now_ms(n->loop);
+    int err = 0;
+    survey_update_peers(n, now_ms);
+    survey_ask_those_due(n, now_ms);
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct member *m = &ms->list[i];
+        const struct survey_peer *p = survey_find(n->survey, m->id);
+        if (p == NULL) {
+            continue;
+        }
+        if (survey_is_reachable(p) && !p->is_identified) {
+            err = node_history_id(n) ? err : ERR_AGAIN;
+        } else if (p->program == SURVEY_WITHOUT_USERS) {
+            buf_printf(ret_why,
+                       "%s runs a version of cofre without users, which this "
+                       "request would end; upgrade it first",
+                       m->name);
+            return ERR_UNSUPPORTED;
+        } else if (p->program == SURVEY_UNKNOWN && adds && m->name[0] &&
+                   node_history_id(n) == 0) {
+            buf_printf(ret_why,
+                       "%s does not answer, and may run a version of cofre "
+                       "without users; start or remove it first",
+                       m->name);
+            return ERR_UNSUPPORTED;
+        }
+    }
+    return err;
+}
+
+/* ---- the tick ---- */
+
+/* After a change that this member sees, the reports of the others are likely to
+ * change, too. */
+static bool survey_notice_changes(struct node *n)
+{
+    const struct raft_status *now = replica_status(n->replica);
+    uint64_t situation = table_hash_u64(now->term, now->leader);
+    situation = table_hash_u64(situation, n->conf_index);
+    for (uint32_t i = 0; i < n->survey->peer_count; i++) {
+        situation =
+            table_hash_u64(situation, n->survey->peers[i]->connected_ms);
+    }
+    bool has_changed = situation != n->survey->situation;
+    n->survey->situation = situation;
+    return has_changed;
+}
+
+static void survey_on_tick(void *ctx)
+{
+    struct node *n = ctx;
+    uint64_t now_ms = loop_now_ms(n->loop);
+    struct arena arena;
+    if (n->stopping) {
+        return;
+    }
+    arena_init(&arena);
+    report_tick(n, now_ms);
+    survey_update_peers(n, now_ms);
+    bool has_changed =
+        show_log_changes(n, survey_compute(n, now_ms, &arena), now_ms);
+    if (survey_notice_changes(n) || has_changed || n->survey->witness_wait_ms) {
+        n->survey->hurry_until_ms = now_ms + HURRY_MS;
+    }
+    survey_ask_those_due(n, now_ms);
+    arena_release(&arena);
+}
+
+void node_survey_start(struct node *n)
+{
+    n->survey = mem_zalloc(sizeof *n->survey);
+    n->survey->timer = timer_new(n->loop, survey_on_tick, n);
+    timer_start(n->survey->timer, TICK_MS, TICK_MS);
+    report_start(n);
+}
+
+void node_survey_stop(struct node *n)
+{
+    struct node_survey *s = n->survey;
+    if (s == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i < s->peer_count; i++) {
+        survey_forget_connection(s->peers[i]);
+        free(s->peers[i]);
+    }
+    report_stop(n);
+    show_stop(s);
+    timer_free(s->timer);
+    free(s);
+    n->survey = NULL;
+}
