@@ -118,7 +118,6 @@ resolve() { # MEMBER NAME
 }
 
 @test "settings, certificates, the quota, history and backups; commands resolve them" {
-    local i
     cluster_init 3 --quota-backend-bytes 4000000
     "$COFRECTL" cert ca --dir "$DIR"
     "$COFRECTL" cert node node 127.0.0.1 --days 9 --dir "$DIR"
@@ -133,11 +132,12 @@ resolve() { # MEMBER NAME
     lacks 1 backup_old
 
     head -c 100000 /dev/urandom | base64 -w0 >"$DIR/value"
-    for i in {1..25}; do wait_for 20 put_large; done
-    wait_for 20 finds 1 quota "of its quota of 4.0 MB"
+    fills() { ctl_on 1 put large <"$DIR/value"; finds 1 quota "of its quota of 4.0 MB"; }
+    WAIT_PAUSE_S=0 wait_for 30 fills
     wait_for 20 finds 1 not_compacted
-    resolve 1 quota
-    wait_for 60 lacks 1 quota
+    # A follower may be defragmented before it has compacted.
+    frees() { resolve 1 quota; lacks 1 quota; }
+    wait_for 20 frees
     lacks 1 not_compacted
 
     wait_for 20 finds 1 backup_old
@@ -149,10 +149,6 @@ resolve() { # MEMBER NAME
     node_start 1
     wait_for 20 finds 1 no_majority
     lacks 1 backup_old
-}
-
-put_large() {
-    ctl_on 1 put large <"$DIR/value"
 }
 
 @test "a node names its version and commit" {

@@ -105,7 +105,7 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
                        "at the quota the cluster refuses writes",
                        "raise --quota-backend-bytes; or delete keys, and to "
                        "free all history run: cofrectl compaction --physical "
-                       "{2} && cofrectl defrag --cluster"},
+                       "{2}; cofrectl defrag --cluster"},
     [FINDING_DISK] =
         {"disk", FINDING_WARNING, "the disk of {name} has {1}",
          "the member ends when a write fails, and needs as much free space as "
