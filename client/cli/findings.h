@@ -8,6 +8,7 @@
 /* endpoint_health.c */
 void cli_endpoint_health(struct cli *x, int argc, char **argv);
 
+/* ---- findings.c ---- */
 /* Prints the summary and the findings on standard error, so that scripts find
  * only endpoints on standard output. False: the server has no such service, or
  * has not answered. */

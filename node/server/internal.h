@@ -18,8 +18,8 @@
 #include "peer/peer.h"
 #include "replica/replica.h"
 #include "server.h"
+#include "server/survey/survey.h"
 #include "state.h"
-#include "survey/survey.h"
 #include "wal/wal.h"
 #include "witness.h"
 

@@ -13,7 +13,7 @@ setup_file() {
     kit_begin "$HOSTS"
     supervise
     "$COFRECTL" cert ca --dir "$DIR"
-    "$COFRECTL" cert node node "$NET".{1..6} "$NET".{11..16} --dir "$DIR"
+    "$COFRECTL" cert node node "$NET".{1..6} "$NET".{11..16} --dir "$DIR" >/dev/null
     mkdir "$DIR/nas"
 }
 
@@ -47,7 +47,7 @@ boot() { # NUMBER
         ETCD_PEER_TRUSTED_CA_FILE="$DIR/ca.pem" ETCD_PEER_CLIENT_CERT_AUTH=true) ;;
     off) settings+=(ETCD_PEER_ALLOW_PLAINTEXT=true) ;;
     esac
-    start "$1" COFRE_HOSTS="${list#,}" "${settings[@]}"
+    start "$1" ETCD_DATA_DIR="$DIR/$1/data" COFRE_HOSTS="${list#,}" "${settings[@]}"
 }
 
 kill_all_of() { # NUMBER
@@ -92,8 +92,8 @@ do_remove() {
 }
 
 leave() { # NUMBER
-    (cd "$DIR/$1" && in_ns "$1" env PATH="$DIR/bin:$PATH" COFRE_LIBRARY="$ROOT/deploy/init" \
-        busybox sh "$ROOT/deploy/init/leave.sh")
+    in_ns "$1" env PATH="$DIR/bin:$PATH" COFRE_LIBRARY="$ROOT/deploy/init" \
+        ETCD_DATA_DIR="$DIR/$1/data" busybox sh "$ROOT/deploy/init/leave.sh"
 }
 
 # The host is only switched off; the findings have the rest.

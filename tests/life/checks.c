@@ -226,9 +226,10 @@ static void checks_witness(const struct process *p, struct lineage *l)
         raft_conf(replica_raft(n->replica))->voter_count > 1) {
         life_fail("%s leads with the witness after a recovery", p->host->name);
     }
-    /* Before the members have compared the storage, both sides may win. */
+    /* Before the members have compared the storage, both sides may win. A
+     * candidate may lead and write before the next check. */
     if (world.copy_unseen_ms && p->share != 0 &&
-        (now->uses_witness || now->role == RAFT_LEADER)) {
+        (now->role == RAFT_CANDIDATE || now->role == RAFT_LEADER)) {
         checks_excuse(l, world.now_ms - IN_FLIGHT_MS);
         l->is_unchecked = true;
     }

@@ -246,7 +246,8 @@ int node_state_save(const struct node *n)
 }
 
 void node_witness_verify_begin(struct node *n,
-                               const struct witness_stamp *stamp)
+                               const struct witness_stamp *stamp,
+                               bool is_search)
 {
 }
 

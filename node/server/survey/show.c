@@ -11,12 +11,16 @@ enum { LASTING_MS = 3000 };
 /* ---- the log ---- */
 
 /* The cause has times and sizes, which change while the finding lasts. Only
- * findings about links and settings differ by nothing else. */
+ * findings about links and settings differ by nothing else. Those about the
+ * quota and open access name one member for all. */
 static uint64_t show_key(const Pbf__Finding *f, enum finding_kind kind)
 {
     bool is_by_cause =
         kind == FINDING_LINK_DOWN || kind == FINDING_SETTINGS_DIFFER;
-    return is_by_cause ? table_hash(slice_str(f->cause)) : f->member_id;
+    bool is_single = kind == FINDING_QUOTA || kind == FINDING_OPEN_ACCESS;
+    return is_by_cause ? table_hash(slice_str(f->cause))
+           : is_single ? 0
+                       : f->member_id;
 }
 
 /* Moves the entry of the last tick to the caller, or makes a new one. */

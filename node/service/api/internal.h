@@ -360,14 +360,6 @@ int api_admit(struct api *a, const struct grpc_call *call);
 void api_hold(struct api *a, struct grpc_call *call);
 /* Ends a call with an error of api_admit(). */
 void api_refuse(struct api *a, struct grpc_call *call, int err);
-
-/* ---- findings.c ---- */
-/* The first finding about this member that belongs into a status; NULL: none.
- */
-char *api_findings_status_error(const struct api *a, struct arena *arena);
-/* For a call of the Auth service; errors as of api_callbacks.check_users. */
-int api_check_users(struct api *a, const struct grpc_call *call,
-                    struct buf *ret_why);
 /* The client's auth token; no data without one. */
 struct slice api_token(const struct grpc_call *call);
 /* The authenticated user; the name is borrowed until the next entry is applied.
@@ -504,6 +496,14 @@ void api_read_in_slices(struct api *a, struct api_wait *w,
 /* Calls `begin` once, when unread responses are below their limit. */
 void api_wait_for_room(struct api *a, struct api_wait *w,
                        bool (*begin)(struct api_wait *w));
+
+/* ---- findings.c ---- */
+/* The first finding about this member that belongs into a status; NULL: none.
+ */
+char *api_findings_status_error(const struct api *a, struct arena *arena);
+/* For a call of the Auth service; errors as of api_callbacks.check_users. */
+int api_check_users(struct api *a, const struct grpc_call *call,
+                    struct buf *ret_why);
 
 /* ---- autocompact.c ---- */
 void api_auto_compact(struct api *a);
