@@ -30,13 +30,25 @@ teardown() {
     [ "$DIR" = "$SHARED" ] || cluster_stop
 }
 
+# Prints the status line for a finding about the first member.
+sentence_of() { # NAME CAUSE
+    js 'return import("./cluster.js").then((page) => {
+        const seen = page.state(), { list } = seen;
+        seen.list = { findings: [{ name: "'"$1"'", severity: "warning", member_id: seen.members[0].id,
+            cause: "'"$2"'", consequence: "so", remedy: "do" }] };
+        const text = page.sentence()[1];
+        seen.list = list;
+        return text;
+    })'
+}
+
 @test "the status line reports that a member is down and has recovered" {
     cluster_init 3
     cluster_start
     open_console cluster
     wait_for 20 page_has "All 3 members answer; m"
-    local i lead
-    lead=$(leader)
+    local i lead third
+    lead=$(leader) third=$(id_of 3)
     has "$(js 'return document.querySelector("[data-member='"m$lead"'] span").textContent')" leads
     # The node has queried the status of the other members.
     is 3 "$(js 'return document.querySelectorAll("[data-member] dl").length')"
@@ -57,22 +69,16 @@ teardown() {
     wait_for 10 page_has "127.0.0.1 · revision"
     open_console cluster
     wait_for 20 page_has "All 3 members answer; m"
-    # While a member gets a new store, its status says so.
-    has "$(js 'return import("./cluster.js").then((page) => {
-        page.state().members[2].status.errors = ["mending, 40 %: it is coming"];
-        return page.sentence()[1];
-    })')" "m3 replaces its damaged store by a copy: 40 %"
-    has "$(js 'return import("./cluster.js").then((page) => {
-        page.state().members[2].status.errors = ["the witness is not available, so writes stop if a member fails: no response"];
-        return page.sentence()[1];
-    })')" "m3 cannot use the witness, so writes stop if a member fails: no response"
-    has "$(js 'return import("./cluster.js").then((page) => {
-        const { own } = page.state();
-        own.errors = ["the witness makes this member wait for m2, which has newer data since noon or earlier, at least 7 entries"];
-        const text = page.sentence()[1];
-        own.errors = [];
-        return text;
-    })')" "m2 has newer data since noon or earlier, at least 7 entries: start it."
+    has "$(sentence_of member_unready "m3 is not ready: mending, 40 %: it is coming")" \
+        "replaces its damaged store by a copy: 40 %"
+    has "$(sentence_of witness_unavailable "the witness is not available to m3: no response")" \
+        "cannot use the witness, so writes stop if a member fails: no response"
+    has "$(sentence_of waits_for_newer \
+        "the witness makes m1 wait for m2, which has newer data since noon or earlier, at least 7 entries")" \
+        "m2 has newer data since noon or earlier, at least 7 entries: start it."
+    is "A <b>; so. Do" "$(sentence_of of_a_later_version "a <b>")"
+    page_has "3 voters, 3 healthy: survives the failure of any one"
+    page_has "cofre $(<"$ROOT/VERSION")"
     node_signal 2 STOP
     sleep 1
     node_signal 2 CONT
@@ -81,6 +87,14 @@ teardown() {
     node_kill 3
     wait_for 30 page_has "m3 has not answered for"
     page_has "if one more member fails, the cluster stops"
+    # A new visitor sees for how long, and how to find and to remove the member.
+    wait_for 30 grep -q '"finding":"member_down".*m3' "$DIR/1.log"
+    open_page about:blank
+    open_console cluster
+    wait_for 30 page_has "cofrectl member remove $third"
+    [[ $(js 'return document.querySelector("[data-member=m3]").textContent') =~ \
+        answered\ for\ ([3-9]|[0-9]{2,}|2\ min).*$third.*$(peer_url 3) ]]
+    keep_picture findings
     node_start 3
     wait_for 30 page_has "All 3 members answer"
     node_kill 1

@@ -71,11 +71,19 @@ restart_all() {
     for i in "${live[@]}"; do boot "$i"; done
 }
 
-# ---- operations; each returns without a change if it is not possible
+# ---- operations
+
+is_possible() { # OPERATION
+    case $1 in
+    add) ((${#live[@]} < HOSTS - 1)) ;;
+    remove) ((${#live[@]} > 2)) ;;
+    lose) ((tolerated > 0 && ${#live[@]} > 2)) ;;
+    replace) ((tolerated > 0)) ;;
+    esac
+}
 
 do_add() { # [NUMBER to avoid]
     local i
-    ((${#live[@]} < HOSTS - 1)) || return 0
     for ((i = 1; ; i++)); do
         [[ " ${live[*]} ${1:-} " == *" $i "* ]] || break
     done
@@ -84,7 +92,6 @@ do_add() { # [NUMBER to avoid]
 }
 
 do_remove() {
-    ((${#live[@]} > 2)) || return 0
     draw_host
     wait_for 30 leave "$host"
     host_end "$host"
@@ -98,14 +105,12 @@ leave() { # NUMBER
 
 # The host is only switched off; the findings have the rest.
 do_lose() {
-    ((tolerated > 0 && ${#live[@]} > 2)) || return 0
     draw_host
     power_off "$host"
     forget "$host"
 }
 
 do_replace() {
-    ((tolerated > 0)) || return 0
     draw_host
     power_off "$host"
     forget "$host"
@@ -136,6 +141,22 @@ do_witness() {
         draw_host
         host_end "$host"
         boot "$host"
+    fi
+}
+
+# Sets `operation`. Each one that is possible comes once before any comes again.
+draw_operation() {
+    local name choices=()
+    for name in add remove lose replace move tls witness; do
+        [[ $used == *" $name"* ]] || ! is_possible "$name" || choices+=("$name")
+    done
+    if [ "${#choices[@]}" = 0 ]; then
+        used=
+        draw_operation
+    else
+        draw "${#choices[@]}"
+        operation=${choices[drawn]}
+        used+=" $operation"
     fi
 }
 
@@ -183,9 +204,9 @@ try_claim() {
 }
 
 @test "after each operation the cluster survives what it claims, or a finding has the remedy" {
-    local operations=(add remove lose replace move tls witness) operation=start
+    local operation=start used=''
     local seed=${SEED:-1} steps=${STEPS:-7} step i drawn host list tolerated
-    local live=(1 2 3) address=() has_witness='' tls=never left=()
+    local live=(1 2 3) address=() has_witness='' tls=never
     for ((i = 1; i <= HOSTS; i++)); do address[i]=$NET.$i; done
     for i in "${live[@]}"; do boot "$i"; done
     for ((step = 0; ; step++)); do
@@ -195,15 +216,11 @@ try_claim() {
         operation=restart
         wait_for 60 settle
         ((step < steps)) || break
-        # Each operation comes once before any comes again.
-        ((${#left[@]})) || left=("${operations[@]}")
-        draw "${#left[@]}"
-        operation=${left[drawn]}
-        left=("${left[@]:0:drawn}" "${left[@]:drawn+1}")
+        draw_operation
         echo "next: $operation of ${live[*]}"
         "do_$operation"
     done
     has_lines $((steps + 1)) ^step/ on "${live[0]}" get step/ --prefix --keys-only
     # The hosts listen on their own addresses, and have no users.
-    jq -e 'any(.findings[]; .name == "open_access")' <<<"$list"
+    jq -e 'any(.findings[]; .name == "open_access")' <<<"$list" >/dev/null
 }

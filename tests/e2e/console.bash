@@ -25,7 +25,7 @@ open_key() { # FOLDER/KEY
 }
 
 shows_key() { # FOLDER/KEY
-    is "$1" "$(js 'return document.querySelector("section.card h2").textContent')"
+    is "$1" "$(js 'return document.querySelector("section.card h2").textContent')" || return 1
     page_has "Changed at revision"
 }
 

@@ -1,13 +1,15 @@
 /* The view of the cluster: the members' status, requested every 5 seconds, and charts of the last 15 minutes. */
 import { call, metrics, recent, statusOf } from "./api.js";
+import * as findings from "./findings.js";
 import * as load from "./load.js";
 import { bytes, chart, facts, make, quota } from "./page.js";
-import { count, say } from "./words.js";
+import { count, duration, say } from "./words.js";
 
 const STEP = 5000;
 
 const seen = {
-    members: [],       /* {id, name, isLearner, status, hasContact, lostAt} */
+    members: [],       /* {id, name, address, version, isLearner, status, silentSeconds} */
+    list: {},          /* the answer of findings/list */
     own: null,         /* status of the node that serves this page */
     alarms: [],
     answeredAt: Date.now(),
@@ -27,13 +29,6 @@ function sum(numbers, name) {
     return numbers.filter((number) => number.name === name).reduce((total, number) => total + number.value, 0);
 }
 
-/* Whether the node that serves this page has a connection to the member. */
-function isConnected(numbers, id) {
-    const hex = BigInt(id).toString(16);
-    return numbers.some(({ name, labels, value }) =>
-        name === "etcd_network_active_peers" && labels.includes(`Remote="${hex}"`) && value > 0);
-}
-
 /* The value of a metric for each member: {id, cause, seconds}. */
 function ofMembers(numbers, metric) {
     return numbers.filter(({ name }) => name === metric).map(({ labels, value }) => ({
@@ -47,24 +42,25 @@ async function lookAtMembers(numbers) {
     const own = await call("maintenance/status");
     const list = (await call("cluster/member/list", { linearizable: false })).members
         .sort((a, b) => (a.name ?? "").localeCompare(b.name ?? "", undefined, { numeric: true }));
-    const statuses = await Promise.all(list.map((member) =>
-        member.ID === own.header.member_id ? own : statusOf(member.ID).catch(() => null)));
+    const [found, ...statuses] = await Promise.all([call("findings/list"), ...list.map((member) =>
+        member.ID === own.header.member_id ? own : statusOf(member.ID).catch(() => null))]);
     const syncs = ofMembers(numbers, "cofre_member_fsync_seconds");
     seen.slow = ofMembers(numbers, "cofre_member_slow_seconds").filter((one) => one.seconds > 0);
     seen.members = list.map((member, at) => {
-        const old = seen.members.find(({ id }) => id === member.ID);
-        const hasContact = Boolean(statuses[at]) || isConnected(numbers, member.ID);
+        const row = found.members?.find(({ id }) => id === member.ID) ?? {};
         return {
             id: member.ID,
             name: member.name || member.ID,
+            address: member.peerURLs?.[0],
+            version: [row.version, row.commit].filter(Boolean).join(" "),
             isLearner: Boolean(member.isLearner),
             status: statuses[at],
             syncSeconds: syncs.find(({ id }) => id === member.ID)?.seconds,
-            hasContact,
-            lostAt: hasContact ? 0 : old?.lostAt || Date.now(),
+            silentSeconds: Number(row.silent_s ?? 0),
         };
     });
     seen.own = own;
+    seen.list = found;
     seen.alarms = (await call("maintenance/alarm", { action: "GET" })).alarms ?? [];
 }
 
@@ -101,73 +97,58 @@ function milliseconds(value) {
     return `${count(value, value < 1 ? 2 : 1)} ms`;
 }
 
-function alarmed(kind) {
-    return seen.alarms.some(({ alarm }) => alarm === kind);
+function nameOf(member) {
+    return seen.members.find(({ id }) => id === member)?.name;
 }
 
-function sentenceOfLost(lost, voters) {
-    const down = lost.filter(({ isLearner }) => !isLearner).length;
-    const spare = voters - Math.floor(voters / 2) - 1 - down;
-    return [spare > 0 ? "warn" : "bad", say(spare > 0 ? "lostSome" : "lostLast", {
+function sentenceOfLost() {
+    const lost = seen.members.filter(({ silentSeconds }) => silentSeconds);
+    return say(seen.list.tolerated_failures > 0 ? "lostSome" : "lostLast", {
         names: lost.map(({ name }) => name).join(", "),
-        seconds: seconds(Math.min(...lost.map(({ lostAt }) => lostAt))),
-    })];
+        time: duration(Math.max(...lost.map(({ silentSeconds }) => silentSeconds))),
+    });
 }
 
-/* A member that replaces its damaged store reports that in the `errors` of its status. */
-function mendingOf(status) {
-    return status?.errors?.find((text) => text.startsWith("mending"));
+function sentenceOfNoLeader() {
+    const voters = seen.members.filter(({ isLearner }) => !isLearner).length;
+    return say("noLeader", { needed: Math.floor(voters / 2) + 1, count: voters });
 }
 
-/* The named groups of the first of the status's `errors` that matches. */
-function errorOf(status, pattern) {
-    return status?.errors?.map((text) => pattern.exec(text)).find(Boolean)?.groups;
+/* A sentence with the values that the pattern finds in the cause; undefined: it does not match. */
+function fromCause(id, pattern) {
+    return (finding) => {
+        const groups = pattern.exec(finding.cause)?.groups;
+        return groups && say(id, { name: nameOf(finding.member_id), ...groups, percent: groups.percent ?? 0 });
+    };
 }
+
+/* The findings that the page has in each of its languages. */
+const translated = {
+    waits_for_newer: fromCause("waitsForNewer", /wait for (?<names>.*), which .* since (?<since>.*) or earlier, at least (?<count>\d+)/u),
+    no_majority: sentenceOfNoLeader,
+    no_leader: sentenceOfNoLeader,
+    corrupt: () => say("corrupt"),
+    no_space: () => say("noSpace"),
+    member_down: sentenceOfLost,
+    member_unready: fromCause("mending", /: mending(, (?<percent>\d+) %)?/u),
+    witness_unavailable: fromCause("noWitness", /: (?<cause>.*)/u),
+    quota: fromCause("nearlyFull", /has (?<percent>\d+) %/u),
+};
 
 /* [CSS class, text]. The class is "bad", "warn" or "". */
 export function sentence() {
-    const { members, own } = seen;
-    const voters = members.filter(({ isLearner }) => !isLearner).length;
-    const lost = members.filter(({ lostAt }) => lostAt);
+    const { members, own, list } = seen;
     if (seen.needsLogin) {
         return ["warn", say("loginFirst")];
     }
     if (!own || Date.now() - seen.answeredAt > 3 * STEP) {
         return ["bad", say("noAnswer", { seconds: seconds(seen.answeredAt) })];
     }
-    const newer = errorOf(own, /^the witness .* wait for (?<names>.*), which .* since (?<since>.*) or earlier, at least (?<count>\d+)/u);
-    if (newer) {
-        return ["bad", say("waitsForNewer", newer)];
+    const first = list.findings?.find(({ name, severity }) => severity !== "info" && name !== "member_slow");
+    if (first) {
+        const isLast = first.name === "member_down" && !list.tolerated_failures;
+        return [isLast ? "bad" : findings.classOf(first), translated[first.name]?.(first) ?? findings.inEnglish(first)];
     }
-    if (!Number(own.leader ?? 0)) {
-        return ["bad", say("noLeader", { needed: Math.floor(voters / 2) + 1, count: voters })];
-    }
-    if (alarmed("CORRUPT") || alarmed("NOSPACE")) {
-        return ["bad", say(alarmed("CORRUPT") ? "corrupt" : "noSpace")];
-    }
-    const apart = own.errors?.find((text) => /separate cluster|copy of this node/u.test(text));
-    if (apart) {
-        return ["bad", apart];
-    }
-    if (lost.length) {
-        return sentenceOfLost(lost, voters);
-    }
-    const mending = members.find(({ status }) => mendingOf(status));
-    if (mending) {
-        const { percent } = /, (?<percent>\d+) %/.exec(mendingOf(mending.status))?.groups ?? { percent: 0 };
-        return ["warn", say("mending", { name: mending.name, percent })];
-    }
-    for (const { name, status } of members) {
-        const witness = errorOf(status, /^the witness is not available[^:]*: (?<cause>.*)/u);
-        if (witness) {
-            return ["warn", say("noWitness", { name, ...witness })];
-        }
-    }
-    const percent = Math.round(100 * own.dbSize / own.dbSizeQuota);
-    if (percent >= 80) {
-        return ["warn", say("nearlyFull", { percent })];
-    }
-    const nameOf = (member) => members.find(({ id }) => id === member)?.name;
     const leader = nameOf(own.leader);
     const slow = seen.slow.map(({ id, cause, seconds: time }) =>
         say(`slow_${cause}`, { name: nameOf(id), time: milliseconds(1000 * time) }));
@@ -178,8 +159,8 @@ export function sentence() {
 /* ---- the view ---- */
 
 function roleOf(member) {
-    if (!member.hasContact) {
-        return say("noContact");
+    if (member.silentSeconds) {
+        return say("noContact", { time: duration(member.silentSeconds) });
     }
     return say(member.id === seen.own.leader ? "leader" : member.isLearner ? "learner" : "follower");
 }
@@ -189,15 +170,21 @@ function card(member, actions) {
     const newest = Math.max(...seen.members.map((one) => Number(one.status?.raftIndex ?? 0)));
     return make("section", { class: "card", "data-member": member.name },
         make("strong", {}, member.name), " ",
-        make("span", { class: member.hasContact ? "quiet" : "bad" }, roleOf(member)),
-        status ? facts([
-            [say("version"), status.version],
-            [say("revision"), status.header.revision],
-            [say("size"), bytes(status.dbSize)],
-            [say("inUse"), bytes(status.dbSizeInUse)],
-            [say("lag"), say("entries", { count: newest - Number(status.raftAppliedIndex) })],
-            [say("sync"), member.syncSeconds ? milliseconds(1000 * member.syncSeconds) : "–"],
-        ]) : make("p", { class: "quiet" }, member.hasContact ? say("unknown") : ""),
+        make("span", { class: member.silentSeconds ? "bad" : "quiet" }, roleOf(member)),
+        facts([
+            ["ID", BigInt(member.id).toString(16)],
+            [say("peerUrl"), member.address],
+            [say("version"), member.version || "–"],
+            ...status ? [
+                ["API", status.version],
+                [say("revision"), status.header.revision],
+                [say("size"), bytes(status.dbSize)],
+                [say("inUse"), bytes(status.dbSizeInUse)],
+                [say("lag"), say("entries", { count: newest - Number(status.raftAppliedIndex) })],
+                [say("sync"), member.syncSeconds ? milliseconds(1000 * member.syncSeconds) : "–"],
+            ] : [],
+        ]),
+        status || member.silentSeconds ? null : make("p", { class: "quiet" }, say("unknown")),
         status ? quota(status.dbSize, status.dbSizeQuota) : null,
         actions ? actions(member) : null);
 }
@@ -206,6 +193,7 @@ export function view(actions) {
     return make("div", {},
         make("h1", {}, say("cluster")),
         make("div", { class: "cards" }, ...(seen.own ? seen.members : []).map((member) => card(member, actions))),
+        seen.own ? findings.view(seen.list) : null,
         make("h2", {}, say("lately")),
         make("div", { class: "cards" },
             chart(say("requests"), seen.recent.requests, (value) => count(value, value < 10 ? 1 : 0)),
