@@ -209,6 +209,9 @@ void cli_context_apply(struct cli *x)
     if (!is_named && is_set[GROUP_ADDRESS]) {
         return; /* another cluster must not get the context's credentials */
     }
+    if (!is_named && x->command->parent == &cli_host) {
+        return; /* `host leave` must not remove a member of another cluster */
+    }
     struct contexts c = context_load(x);
     name = is_named ? name : context_get(&c, CURRENT);
     if (*name) {

@@ -104,6 +104,10 @@ static int pairs_json_each(struct json_reading *j, char open,
                                                       : "',' or ']'");
         }
         j->at += i > 0;
+        if (pairs_json_peek(j) == close) {
+            return pairs_refuse_at(j->r, j->at,
+                                   "JSON has no comma after the last entry");
+        }
         snprintf(index, sizeof index, "%zu", i);
         if (open == '{' ? pairs_json_member(j, visit)
                         : visit(j, slice_str(index))) {

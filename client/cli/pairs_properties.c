@@ -119,6 +119,10 @@ int pairs_parse_properties(struct pairs_reader *r)
                                "character; write \\\\ for a backslash");
             break;
         }
+        if (value.size > 1 && memchr("\"'", value.data[0], 2) &&
+            value.data[value.size - 1] == value.data[0]) {
+            note = "keeps its quotes, as in Java";
+        }
         if (note) {
             pairs_note(r, line, buf_slice(&key), note);
         }

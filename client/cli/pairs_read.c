@@ -102,6 +102,13 @@ int pairs_add(struct pairs_reader *r, size_t line, struct slice key,
     if (pairs_charge(r, line, key.size + value.size) != 0) {
         return ERR_INVALID;
     }
+    /* These come with text that is pasted from web pages, or concatenated. */
+    if (memmem(key.data, key.size, "\xc2\xa0", 2) ||
+        memmem(key.data, key.size, "\xe2\x80\x8b", 3) ||
+        memmem(key.data, key.size, "\xef\xbb\xbf", 3)) {
+        pairs_note(r, line, key,
+                   "has a no-break or zero-width space in its name");
+    }
     uint8_t *bytes = arena_alloc(&p->arena, key.size + value.size);
     memcpy(bytes, key.data, key.size);
     if (value.size) {

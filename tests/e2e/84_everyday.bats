@@ -174,7 +174,7 @@ time.sleep(600)'
 @test "an import leaves keys with a lease and hooks alone" {
     "$COFRECTL" put cofre/setting 1
     "$COFRECTL" put cofre/service here --ttl 1h
-    "$COFRECTL" hook add quiet/ http://localhost:1/
+    "$COFRECTL" hook add quiet/ "http://$(endpoints)/changes"
     is 'cofre/setting: "1"' "$("$COFRECTL" export cofre/ 2>"$DIR/notes")"
     has "$(<"$DIR/notes")" "keys of hooks are left out"
     is "0 new, 0 changed, 0 deleted" \

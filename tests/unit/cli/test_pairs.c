@@ -82,7 +82,7 @@ static void check_round_trip(const struct pair *list, size_t count,
     }
     pairs_writer_end(w);
     int err = pairs_read(&text, "-", PAIRS_ANY, &read);
-    bool is_same = err == 0 && read.count == n && read.notes.size == 0;
+    bool is_same = err == 0 && read.count == n;
     for (size_t i = 0; i < n && is_same; i++) {
         is_same = slice_eq(read.list[i].key, written[i].key) &&
                   slice_eq(read.list[i].value, written[i].value);
@@ -221,6 +221,7 @@ static const char *const files[][3] = {
      "!line 3, column 7: this byte is not UTF-8"},
     {"-", "a: 1\nb: é\001\n", "!line 2, column 5: control characters"},
     {"-", "a: 1\nb: |\n  tex\n@ the export has failed here\n", "!line 4"},
+    {"-", "a:\n\u00a0b: 1\n", "a=;\u00a0b=1;no-break"},
     /* empty input */
     {"-", "", "!the input is empty"},
     {"a.env", "\n# nothing\n", "!the input is empty"},
@@ -239,8 +240,8 @@ static const char *const files[][3] = {
     {"-", "{\n  \"a\": 5432 // the port\n}\n",
      "!line 2, column 13: expected ',' or '}'; JSON has no comments"},
     {"a.json", "// settings\n{}", "!JSON has no comments"},
-    {"-", "{\"a\": 1,\n}", "!line 2, column 1: expected a name"},
-    {"-", "{\"a\": [1,]}", "!column 10: expected a value"},
+    {"-", "{\"a\": 1,\n}", "!line 2, column 1: JSON has no comma after"},
+    {"-", "{\"a\": [1,]}", "!column 10: JSON has no comma after"},
     {"-", "{\n\"a\": \"C:\\dir\"}", "!line 2, column 10: invalid escape"},
     {"-", "{\"a\": 1", "!the input ends"},
     {"-", "{\"a\": 1}\n{\"b\": 2}", "!line 2, column 1: expected the end"},
@@ -293,6 +294,7 @@ static const char *const files[][3] = {
      "a\\ b\\:=1, \\\n    2\\\\\nc=\\u00e9\\ud83d\\ude00\\t\"\nd=\\",
      "a b:=1, 2\\;c=é😀\t\";d=;"},
     {"a.properties", "a=C:\\dir\n", "a=C:dir;loses a backslash"},
+    {"a.properties", "a=\"1\"\n", "a=\"1\";keeps its quotes"},
     {"a.properties", "a=1 \n", "a=1 ;ends with a blank"},
     {"a.properties", "a=\\\n 1\nb=C:\\users\n", "!line 3: \\u needs"},
     {"a.properties", "a=\\ud83d\n", "!\\u needs"},
