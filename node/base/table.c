@@ -85,9 +85,18 @@ static uint64_t table_mix_bits(uint64_t z)
     return z ^ (z >> 31);
 }
 
+static uint64_t table_secret = 0x9e3779b97f4a7c15u;
+
+void table_seed(uint64_t random)
+{
+    table_secret = random;
+}
+
 uint64_t table_hash(struct slice s)
 {
-    uint64_t hash = 0x9e3779b97f4a7c15u ^ s.size;
+    /* With an exclusive or, a difference in the first word could cancel one in
+     * the size, whatever the secret is. */
+    uint64_t hash = table_secret * (2 * s.size + 1);
     while (s.size >= 8) {
         uint64_t word;
         memcpy(&word, s.data, 8);

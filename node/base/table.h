@@ -34,6 +34,11 @@ void table_remove(struct table *t, struct table_link *link);
 struct table_link *table_find(const struct table *t, uint64_t hash);
 struct table_link *table_next(const struct table_link *link);
 
+/* Makes table_hash() differ between processes, so that clients cannot choose
+ * keys that collide. Call it before the first table is filled; a process that
+ * does not, such as a simulator, has fixed hashes. */
+void table_seed(uint64_t random);
+/* Not for files or messages. */
 uint64_t table_hash(struct slice s);
 uint64_t table_hash_u64(uint64_t a, uint64_t b);
 

@@ -318,8 +318,6 @@ void node_hooks_start(struct node *n);
 void node_hooks_tick(struct node *n);
 void node_hooks_stop(struct node *n);
 void node_metrics_hooks(struct node *n, struct buf *out);
-/* random.c: never returns 0. */
-uint64_t node_random(void);
 /* threads.c */
 /* Sets n->io_threads. False: the system allows fewer threads than a start
  * needs; that has been logged. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/program.h"
+#include "base/table.h"
 #include "net/net.h"
 #include "proxy/proxy.h"
 #include "server.h"
@@ -14,6 +15,7 @@ int main(int argc, char **argv)
     int status = 1;
     loop_end_at_signals(false);
     program_setup();
+    table_seed(node_random());
     /* If the log goes to a pipe, its reader may end before the node does. */
     signal(SIGPIPE, SIG_IGN);
     net_files_raise();

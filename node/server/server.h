@@ -20,4 +20,7 @@ int server_run(struct config *c);
 void server_step_down(const char *data_dir, const char *wal_dir,
                       bool keeps_reading);
 
+/* random.c: never returns 0. */
+uint64_t node_random(void);
+
 #endif

@@ -68,11 +68,32 @@ static void hashes_differ(void **state)
     assert_true(table_hash_u64(1, 2) != table_hash_u64(2, 1));
 }
 
+static uint64_t after_first_word(uint64_t seed, uint64_t word)
+{
+    uint64_t z = seed * 33 ^ word;
+    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
+    z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
+    return z ^ (z >> 31);
+}
+
+/* Two keys of 16 bytes collide if the second word cancels the difference of the
+ * first, which needs the seed. */
+static void a_collision_holds_for_one_seed(void **state)
+{
+    uint64_t a[2] = {1, 0}, b[2] = {2, 0};
+    table_seed(12345);
+    b[1] = after_first_word(12345, a[0]) ^ after_first_word(12345, b[0]);
+    assert_true(table_hash(slice_of(a, 16)) == table_hash(slice_of(b, 16)));
+    table_seed(54321);
+    assert_true(table_hash(slice_of(a, 16)) != table_hash(slice_of(b, 16)));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(model),
         cmocka_unit_test(hashes_differ),
+        cmocka_unit_test(a_collision_holds_for_one_seed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
