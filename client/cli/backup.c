@@ -1,5 +1,6 @@
 /* backup list and remove, and the table of the backup commands. */
 #include "backup.h"
+#include "base/text.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -16,7 +17,7 @@ static void fill_row(struct arena *a, const struct repository_backup *b,
                      time_t until, const char **row)
 {
     struct buf size = BUF_INIT(64);
-    cli_human_bytes(&size, b->size);
+    text_bytes(&size, b->size);
     row[0] = b->name;
     row[1] = arena_strdup(a, backup_time_text(b->time).text);
     row[2] = arena_printf(a, "%" PRId64, b->revision);

@@ -101,7 +101,7 @@ static void backup_save_print_result(const struct save_job *s,
     } else {
         buf_printf(&text, ", %" PRId64 " keys, ", r->key_count);
     }
-    cli_human_bytes(&text, r->backup.size);
+    text_bytes(&text, r->backup.size);
     printf("Saved %s/%s: revision %" PRId64 "%s%s\n",
            repository_text(s->repository), r->backup.name, r->backup.revision,
            buf_text(&text), s->options.prove ? ", proved" : "");

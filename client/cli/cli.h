@@ -267,8 +267,6 @@ char **cli_split(struct arena *a, const char *line, int *ret_count);
 /* False if a word of cli_split() has a quote that is not closed or an invalid
  * escape sequence, and so keeps its quotes, or is cut at a zero byte. */
 bool cli_split_is_exact(struct arena *a, const char *line);
-/* Bytes in decimal units with two digits: "20 kB", "2.1 GB". */
-void cli_human_bytes(struct buf *out, uint64_t size);
 
 /* ---- invocation.c ---- */
 /* Appends a word, quoted for a shell if necessary. */

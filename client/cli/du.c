@@ -102,7 +102,7 @@ static void du_print_row(struct du *d, const struct du_prefix *p)
         buf_printf(&out, ",\"bytes\":%" PRIu64 ",\"keys\":%" PRIu64 "}",
                    p->bytes, p->keys);
     } else {
-        cli_human_bytes(&size, p->bytes);
+        text_bytes(&size, p->bytes);
         buf_printf(&out, "%8s %10" PRIu64 "  ", buf_text(&size), p->keys);
         if (d->x->is_escaped) {
             cli_put_escaped(&out, name);

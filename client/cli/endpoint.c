@@ -1,6 +1,7 @@
 /* endpoint status and hashkv: each endpoint is called by its own client. */
 #include <inttypes.h>
 
+#include "base/text.h"
 #include "findings.h"
 
 const struct pflag cli_cluster_flag[] = {
@@ -87,7 +88,7 @@ static void answers_json(const struct answers *all, const char *name)
 static char *human_bytes(struct arena *a, int64_t size)
 {
     struct buf text = BUF_INIT(64);
-    cli_human_bytes(&text, (uint64_t)size);
+    text_bytes(&text, (uint64_t)size);
     char *kept = arena_printf(a, "%.*s", (int)text.size, (char *)text.data);
     buf_release(&text);
     return kept;

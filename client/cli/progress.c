@@ -1,4 +1,5 @@
 #include "progress.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -41,9 +42,9 @@ static void progress_draw(void)
     buf_printf(&text, "\r\033[K%s", line.what);
     if (fd >= 0 && fstat(fd, &st) == 0) {
         buf_append_str(&text, ": ");
-        cli_human_bytes(&text, (uint64_t)st.st_size);
+        text_bytes(&text, (uint64_t)st.st_size);
         buf_append_str(&text, ", ");
-        cli_human_bytes(&text, (uint64_t)((double)st.st_size / seconds));
+        text_bytes(&text, (uint64_t)((double)st.st_size / seconds));
         buf_append_str(&text, "/s");
     }
     buf_printf(&text, ", %.0f s", seconds);

@@ -224,21 +224,3 @@ const char *cli_quoted(struct arena *a, struct slice s)
     buf_release(&text);
     return kept;
 }
-
-void cli_human_bytes(struct buf *out, uint64_t size)
-{
-    static const char *const units[] = {"B",  "kB", "MB", "GB",
-                                        "TB", "PB", "EB"};
-    double value = (double)size;
-    size_t unit = 0;
-    if (size < 10) {
-        buf_printf(out, "%u B", (unsigned)size);
-        return;
-    }
-    while (value >= 1000 && unit < 6) {
-        value /= 1000;
-        unit++;
-    }
-    value = (double)(uint64_t)(value * 10 + 0.5) / 10;
-    buf_printf(out, value < 10 ? "%.1f %s" : "%.0f %s", value, units[unit]);
-}

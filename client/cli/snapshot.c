@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "cli.h"
 #include "progress.h"
 
@@ -60,7 +61,7 @@ static void snapshot_fetch(struct cli *x, int fd, const char *part,
     if (fsync(fd) != 0 || close(fd) != 0) {
         snapshot_fail(part, strerror(errno));
     }
-    cli_human_bytes(&size, ret->size);
+    text_bytes(&size, ret->size);
     log_info("fetched snapshot", LOG_STR("endpoint", endpoint),
              LOG_SLICE("size", buf_slice(&size)),
              LOG_DURATION("took", (int64_t)(clock_now_ns() - start)),

@@ -10,6 +10,7 @@
 #include "backup/scratch.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "net/net.h"
 
 enum { LOCAL_FORMATS = CLI_SIMPLE | CLI_FIELDS | CLI_JSON | CLI_TABLE };
@@ -78,7 +79,7 @@ static void print_status(struct cli *x, const struct restore_status *st)
     }
     struct arena *a = &x->flags.arena;
     struct buf size = BUF_INIT(64);
-    cli_human_bytes(&size, st->bytes);
+    text_bytes(&size, st->bytes);
     const char *cells[] = {
         "HASH",
         "REVISION",

@@ -6,6 +6,7 @@
 #include "apart.h"
 #include "backup/scratch.h"
 #include "base/err.h"
+#include "base/text.h"
 #include "cli.h"
 #include "restore/restore.h"
 #include "store.h"
@@ -54,7 +55,7 @@ static void store_print_json(const struct restore_check *c)
 static void store_print_text(const struct restore_check *c)
 {
     struct buf size = BUF_INIT(64);
-    cli_human_bytes(&size, c->store_bytes);
+    text_bytes(&size, c->store_bytes);
     printf("member %" PRIx64 " of cluster %" PRIx64
            ": %u member%s, %u user%s\n",
            c->member_id, c->cluster_id, c->member_count,

@@ -6,7 +6,7 @@
 #define AT(field) offsetof(struct config, field)
 
 const struct flag flag_table[] = {
-    {"name", "default", "member name; warn when left at default", AT(name),
+    {"name", "default", "name of this member, unique in its cluster", AT(name),
      FLAG_STRING, FLAG_WORKS, 0, FLAGS_MEMBER},
     {"data-dir", "", "data directory", AT(data_dir), FLAG_STRING, FLAG_WORKS, 0,
      FLAGS_MEMBER},
@@ -55,8 +55,9 @@ const struct flag flag_table[] = {
     {"listen-client-http-urls", "",
      "HTTP-only client listeners; then client-urls become gRPC-only",
      AT(listen_client_http_urls), FLAG_URLS, FLAG_WORKS, 0, FLAGS_LISTEN},
-    {"max-snapshots", "5", ".snap files kept; deprecated warning when set",
-     AT(ignored_uint), FLAG_UINT, FLAG_WARNS, 0},
+    {"max-snapshots", "5",
+     "deprecated: the number of .snap files that etcd keeps", AT(ignored_uint),
+     FLAG_UINT, FLAG_WARNS, 0},
     {"max-wals", "5", "WAL segments kept", AT(ignored_uint), FLAG_UINT,
      FLAG_WARNS, 0},
     {"memory-mlock", "false", "mlock the db mmap", AT(ignored_bool), FLAG_BOOL,
@@ -160,7 +161,7 @@ const struct flag flag_table[] = {
      AT(auto_compaction_retention), FLAG_STRING, FLAG_WORKS, 0, FLAGS_STORE},
     {"auto-compaction-mode", "periodic", "meaning of retention",
      AT(auto_compaction_mode), FLAG_STRING, FLAG_WORKS, 0, FLAGS_STORE},
-    {"v2-deprecation", "write-only", "value ignored, deprecated warning",
+    {"v2-deprecation", "write-only", "deprecated: the stage of the v2 API",
      AT(ignored_text), FLAG_STRING, FLAG_WARNS, 0},
     {"cert-file", "", "certificate for clients, with its chain",
      AT(client_tls.cert_file), FLAG_STRING, FLAG_WORKS, 0, FLAGS_TLS},
@@ -329,7 +330,7 @@ const struct flag flag_table[] = {
      FLAG_BOOL, FLAG_WORKS, 0, FLAGS_STORE},
     {"config-file", "", "read all settings from file", AT(config_file),
      FLAG_STRING, FLAG_WORKS, 0, FLAGS_MEMBER},
-    {"version", "false", "print version, exit 0", AT(version), FLAG_BOOL,
+    {"version", "false", "print the version", AT(version), FLAG_BOOL,
      FLAG_WORKS, 0, FLAGS_MEMBER},
 };
 

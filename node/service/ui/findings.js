@@ -13,7 +13,7 @@ export function inEnglish(finding) {
 
 function item(finding) {
     const [advice, command] = finding.remedy.split("run: ");
-    return make("div", { class: `say ${classOf(finding)}`, "data-finding": finding.name },
+    return make("div", { class: `card say ${classOf(finding)}`, "data-finding": finding.name },
         make("strong", {}, finding.cause), `: ${finding.consequence}.`,
         make("div", {}, capital(command ? `${advice}run: ` : advice), command ? make("code", {}, command) : ""));
 }

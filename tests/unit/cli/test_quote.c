@@ -107,7 +107,7 @@ static void test_json_string(void **state)
 static void assert_human(uint64_t size, const char *expected)
 {
     struct buf out = BUF_INIT(64);
-    cli_human_bytes(&out, size);
+    text_bytes(&out, size);
     assert_true(slice_eq_str(buf_slice(&out), expected));
     buf_release(&out);
 }
