@@ -17,7 +17,10 @@ static void run_incr(struct cli *x, int argc, char **argv)
     int code =
         cofre_add(cli_connect(x, true), COFRE_STR(argv[0]), summand, &sum);
     if (code == COFRE_FAILED_PRECONDITION || code == COFRE_OUT_OF_RANGE) {
-        cli_exit(CLI_EXIT_UNMET, "%s", cofre_error_text(x->client));
+        cli_exit(CLI_EXIT_UNMET, "%s",
+                 code == COFRE_OUT_OF_RANGE
+                     ? "the value or the sum needs more than 64 bits"
+                     : "the value is no whole number");
     }
     cli_check_call(x, code);
     printf("%" PRId64 "\n", sum);
