@@ -15,8 +15,7 @@
  * So the error is kept here, and the session sees a successful write. */
 static int tls_conn_bio_write(BIO *b, const char *data, int size)
 {
-    int fd = -1;
-    BIO_get_fd(b, &fd);
+    int fd = (int)(intptr_t)BIO_get_data(b);
     errno = 0;
     int n = (int)send(fd, data, (size_t)size, MSG_NOSIGNAL);
     BIO_clear_retry_flags(b);
@@ -27,6 +26,12 @@ static int tls_conn_bio_write(BIO *b, const char *data, int size)
         n = size;
     }
     return n;
+}
+
+/* The BIO has no buffer, so a flush succeeds. It supports no other command. */
+static long tls_conn_bio_control(BIO *b, int command, long number, void *data)
+{
+    return command == BIO_CTRL_FLUSH;
 }
 
 /* ---- between the connection and the session ---- */
@@ -122,22 +127,20 @@ static BIO_METHOD *method;
 
 static void tls_conn_make_method(void)
 {
-    const BIO_METHOD *own = BIO_s_socket();
-    method = BIO_meth_new(BIO_TYPE_SOCKET, "socket without SIGPIPE");
+    method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "socket without SIGPIPE");
     BIO_meth_set_write(method, tls_conn_bio_write);
-    BIO_meth_set_read(method, BIO_meth_get_read(own));
-    BIO_meth_set_ctrl(method, BIO_meth_get_ctrl(own));
-    BIO_meth_set_create(method, BIO_meth_get_create(own));
-    BIO_meth_set_destroy(method, BIO_meth_get_destroy(own));
+    BIO_meth_set_ctrl(method, tls_conn_bio_control);
 }
 
 void tls_use_socket(SSL *ssl, int fd)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, tls_conn_make_method);
-    BIO *b = BIO_new(method);
-    BIO_set_fd(b, fd, BIO_NOCLOSE);
-    SSL_set_bio(ssl, b, b);
+    BIO *in = BIO_new(BIO_s_socket()), *out = BIO_new(method);
+    BIO_set_fd(in, fd, BIO_NOCLOSE);
+    BIO_set_data(out, (void *)(intptr_t)fd);
+    BIO_set_init(out, 1);
+    SSL_set_bio(ssl, in, out);
 }
 
 void tls_conn_use(struct conn *c, SSL *ssl)
