@@ -1,12 +1,16 @@
 # The image from sources: docker build . (needs a registry for the base)
 # The image from binaries built on the host, no registry: deploy/image.sh,
 # which uses the second stage of this file as well.
-ARG BASE=debian:bookworm-slim
+ARG BASE=debian:trixie-slim
 FROM ${BASE} AS build
 WORKDIR /src
 COPY deploy/deps.sh deploy/deps.sh
+COPY deploy/deps deploy/deps
 RUN BUILD=/build deploy/deps.sh
 COPY . .
+# The commit that the programs report, because .git is not copied; further flags of the compiler.
+ARG COMMIT
+ARG CFLAGS
 RUN make -j"$(nproc)" BUILD=/build && BUILD=/build deploy/release/rootfs.sh /out
 
 FROM scratch

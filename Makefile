@@ -1,4 +1,5 @@
 # make         build/cofre and build/cofrectl: static, stripped, with unstripped copies beside them
+# make SYSTEM_LIBS=1  the same, linked dynamically with the libraries that pkg-config finds: docs/building.md
 # make deps    install or build what is missing (run by itself when something is)
 # make package Debian packages, an archive and a Python wheel;  make install: the programs and the client library, below PREFIX
 # make release packages, archives and an image for amd64 and arm64, with checksums and a list of what is linked in
@@ -27,6 +28,25 @@ endif
 STRIP := $(if $(CROSS),$(CROSS)-)strip
 LD := $(if $(CROSS),$(CROSS)-)ld
 OBJCOPY := $(if $(CROSS),$(CROSS)-)objcopy
+
+# A build folder keeps its kind, so that a later `make install` needs no SYSTEM_LIBS.
+SYSTEM_MK := $(BUILD)/deps/system.mk
+SYSTEM := $(or $(filter-out 0,$(SYSTEM_LIBS)),$(wildcard $(SYSTEM_MK)))
+UP := BUILD=$(BUILD) SYSTEM_LIBS=$(if $(SYSTEM),1) deploy/up.sh
+# `all`, unless `make up` builds in Docker.
+UP_GOAL := $(if $(filter up,$(MAKECMDGOALS)),$(shell $(UP) goal))
+NO_BUILD_GOALS := help layers clean up down clean-data
+ifneq ($(SYSTEM),)
+ifneq ($(wildcard $(BUILD)/deps/.stamp),)
+$(error $(BUILD) has a static build: add BUILD=build/system, or delete that folder)
+endif
+ifneq ($(filter package release,$(MAKECMDGOALS)),)
+$(error packages and releases have the static programs; with SYSTEM_LIBS use make install DESTDIR=FOLDER)
+endif
+ifneq ($(filter-out $(NO_BUILD_GOALS),$(or $(MAKECMDGOALS),all) $(UP_GOAL)),)
+include $(SYSTEM_MK)
+endif
+endif
 
 # The layers of the node, bottom first, and the modules of each. A module is the folder node/LAYER/MODULE, or the layer's own folder if it has its name.
 # It may include the public headers of base and of the modules in its USES_ line, which must precede it here.
@@ -91,11 +111,13 @@ FOLDER_client := client/lib
 FOLDER_backup := client/backup
 FOLDER_cli := client/cli
 
-WARN := -Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wcast-qual \
+# Warnings are errors only in builds for tests, because each new compiler has new ones.
+WERROR ?= $(if $(filter-out all libraries install package release up,$(MAKECMDGOALS)),$(if $(SYSTEM),,-Werror))
+WARN := -Wall -Wextra $(WERROR) -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wcast-qual \
         -Wvla -Wformat=2 -Wimplicit-fallthrough -Wno-unused-parameter -Wno-missing-field-initializers
 # Search path of #include "raft/raft.h". With -I instead of -iquote, #include <err.h> would find base/err.h.
 QUOTED := $(patsubst %,-iquote %,node $(LAYERS:%=node/%))
-CPPFLAGS += -D_GNU_SOURCE -DCOFRE_VERSION='"$(VERSION)"' $(QUOTED) -isystem $(BUILD)/gen -isystem $(BUILD)/deps/include -isystem $(BUILD)/gen/proto -Iclient -Iclient/include
+override CPPFLAGS += -D_GNU_SOURCE -DCOFRE_VERSION='"$(VERSION)"' $(QUOTED) -isystem $(BUILD)/gen -isystem $(BUILD)/deps/include -isystem $(BUILD)/gen/proto -Iclient -Iclient/include $(SYSTEM_CPPFLAGS)
 HARDEN := $(shell CROSS=$(CROSS) deploy/deps.sh flags)
 # The linker warns about functions that may load libraries at run time; ARCHITECTURE.md explains why this does not happen. The warnings are filtered here,
 # because the linker's option against them also hides errors.
@@ -104,10 +126,11 @@ SHELL := /bin/bash
 # With its default shell make runs simple commands directly, without starting a shell. This saves a tenth of the time to compile all files.
 %.o: SHELL := /bin/sh
 %.o: .SHELLFLAGS := -c
-SIFT := 2>&1 | sed '/: in function /{N;/in statically linked applications/d}'
+SIFT := 2>&1 | sed '/: in function /{N;/in statically linked applications/d}; /does not take linker garbage collection into account/d'
 # The programs contain no absolute paths, so that builds of a commit are reproducible in any folder.
-CFLAGS_rel := -std=gnu11 -O2 -g $(HARDEN) -ffile-prefix-map=$(BUILD)=build -ffile-prefix-map=$(CURDIR)=.
-LDFLAGS_rel := -static $(if $(CROSS),-L$(BUILD)/deps/libc) -Wl,-z,relro,-z,now,-z,noexecstack -Wl,--gc-sections
+# With SYSTEM_LIBS, CFLAGS replace the default flags, because distributions have their own for hardening.
+CFLAGS_rel := -std=gnu11 $(if $(and $(SYSTEM),$(CFLAGS)),,-O2 -g $(HARDEN)) -ffile-prefix-map=$(BUILD)=build -ffile-prefix-map=$(CURDIR)=. $(CFLAGS)
+LDFLAGS_rel := $(if $(SYSTEM),,-static) $(if $(CROSS),-L$(BUILD)/deps/libc) -Wl,-z,relro,-z,now,-z,noexecstack -Wl,--gc-sections $(LDFLAGS)
 # gold links these large programs in half the time.
 GOLD := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 # For the shared client library.
@@ -127,16 +150,23 @@ CFLAGS_fuzz := -std=gnu11 -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-li
                -fno-sanitize-recover=undefined -fsanitize-coverage=trace-pc
 # clang gives these warnings for code that passes the corresponding checks of gcc.
 WARN_fuzz := -Wno-cast-qual -Wno-format-nonliteral -Wno-implicit-fallthrough
+WARN_rel := $(if $(findstring clang,$(CC)),$(WARN_fuzz))
+WARN_pic := $(WARN_rel)
 LDFLAGS_fuzz := -fsanitize=fuzzer,address,undefined -Wl,--wrap=__sanitizer_cov_trace_pc
 
-NODE_LIBS := -L$(BUILD)/deps/lib -lnghttp2 -lprotobuf-c -llmdb -lmicrohttpd -ljansson -lyaml -lz -lssl -lcrypto \
+# The static libcrypto of Debian 13 needs zlib and zstd.
+CRYPTO := -lcrypto -lz -lzstd
+NODE_LIBS := -L$(BUILD)/deps/lib -lnghttp2 -lprotobuf-c -llmdb -lmicrohttpd -ljansson -lyaml -lssl $(CRYPTO) \
              -lcrypt -l:libuv_a.a -lpthread -lm -ldl -lrt
-CLIENT_LIBS := -L$(BUILD)/deps/lib -lnghttp2 -lprotobuf-c -llmdb -ljansson -lz -lssl -lcrypto -l:libuv_a.a -lpthread -lm -ldl -lrt
+CLIENT_LIBS := -L$(BUILD)/deps/lib -lnghttp2 -lprotobuf-c -llmdb -ljansson -lssl $(CRYPTO) -l:libuv_a.a -lpthread -lm -ldl -lrt
 # cofrectl needs libcurl for HTTPS requests, for example to a store for backups, libmicrohttpd for its own metrics, and zstd for backups. No node links libcurl.
 LIBS_backup := -lcurl -lmicrohttpd -lzstd
 # libyaml is for files of keys and values.
 LIBS_cli := $(LIBS_backup) -lyaml
 CLI_LIBS := $(LIBS_cli) $(CLIENT_LIBS)
+ifneq ($(SYSTEM),)
+$(foreach v,NODE_LIBS CLIENT_LIBS CLI_LIBS,$(eval $(v) := $$(SYSTEM_LDLIBS)))
+endif
 
 PROTOS := $(wildcard $(FOLDER_proto)/*.proto)
 GEN_H := $(patsubst $(FOLDER_proto)/%.proto,$(BUILD)/gen/proto/%.pb-c.h,$(PROTOS))
@@ -153,13 +183,14 @@ closure = $(sort $(1) $(foreach m,$(1),$(call closure,$(USES_$(m)))))
 all: $(BUILD)/cofre $(BUILD)/cofrectl
 
 help:
-	@sed -n '1,6s/^# //p' Makefile
+	@sed -n '1,7s/^# //p' Makefile
 
-DEPS_STAMP := $(BUILD)/deps/.stamp
-$(DEPS_STAMP): deploy/deps.sh
-	@BUILD=$(BUILD) deploy/deps.sh
+DEPS_STAMP := $(if $(SYSTEM),$(SYSTEM_MK),$(BUILD)/deps/.stamp)
+DEPS := BUILD=$(BUILD) $(if $(SYSTEM),CC="$(CC)" deploy/deps.sh system,deploy/deps.sh)
+$(DEPS_STAMP): deploy/deps.sh $(wildcard deploy/deps/*.sh)
+	@$(DEPS)
 deps:
-	@BUILD=$(BUILD) deploy/deps.sh
+	@$(DEPS)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
 # fail, and the others report the tests that they skip.
@@ -171,10 +202,10 @@ conformance diff tls tsan: | packages-test
 weather: | packages-weather
 bench soak: | packages-bench
 
-$(BUILD)/gen/proto/%.pb-c.h $(BUILD)/gen/proto/%.pb-c.c &: $(FOLDER_proto)/%.proto | $(DEPS_STAMP)
+$(BUILD)/gen/proto/%.pb-c.h $(BUILD)/gen/proto/%.pb-c.c: $(FOLDER_proto)/%.proto | $(DEPS_STAMP)
 	@mkdir -p $(BUILD)/gen/proto
 	$(SAY) PROTO $<
-	$(Q)protoc-c -I $(FOLDER_proto) --c_out=$(BUILD)/gen/proto $<
+	$(Q)protoc-c -I $(FOLDER_proto) --c_out=$(BUILD)/gen/proto $< 2>&1 | sed '/protoc-c. is deprecated/d'
 
 $(FIELDS): $(FOLDER_proto)/fields.awk $(PROTOS)
 	@mkdir -p $(@D)
@@ -217,8 +248,8 @@ $(BUILD)/$(1)/libproto.a: $(patsubst $(BUILD)/gen/%.c,$(BUILD)/$(1)/gen/%.o,$(GE
 	@mkdir -p $$(@D) && rm -f $$@ && $$(AR) rcs $$@ $$^
 endef
 $(foreach f,rel pic san tsan bug fuzz,$(eval $(call flavour,$(f))))
-# llhttp: C sources of Debian's node-llhttp, compiled here for http1/
-LLHTTP := $(BUILD)/deps/lib/libllhttp.a
+# For http1/. Empty where the system has a shared library.
+LLHTTP := $(if $(findstring -lllhttp,$(SYSTEM_LDLIBS)),,$(BUILD)/deps/lib/libllhttp.a)
 
 # $(call link,FLAVOUR,LIBRARIES): links the objects and archives among the prerequisites. WRAPPED names functions that an object replaces.
 define link
@@ -228,6 +259,7 @@ $(Q)$(or $(CC_$(1)),$(CC)) $(CFLAGS_$(1)) $(LDFLAGS_$(1)) $(MAP) $(WRAPPED:%=-Wl
 endef
 archives = $(foreach m,$(sort $(call closure,$(2)) base),$(BUILD)/$(1)/lib$(m).a)
 
+SONAME := libcofre.so.0
 MAP :=
 # The linker's map files list the linked objects of each library, for deploy/release/spdx.sh.
 $(BUILD)/cofre.debug $(BUILD)/cofrectl.debug: private MAP = -Wl,-Map=$(@:.debug=.map)
@@ -237,74 +269,71 @@ $(BUILD)/linked: FORCE | $(DEPS_STAMP)
 FORCE:
 $(BUILD)/cofre.debug: $(BUILD)/rel/node/server/main.o $(call archives,rel,server) $(LLHTTP) $(BUILD)/linked
 	$(call link,rel,$(NODE_LIBS))
-	@deploy/deps.sh outdated || true
+	@$(if $(SYSTEM),,BUILD=$(BUILD) deploy/deps.sh outdated || true)
 $(BUILD)/cofrectl.debug: $(call archives,rel,cli) $(LLHTTP) $(BUILD)/linked
 	$(call link,rel,$(CLI_LIBS))
-$(BUILD)/cofre: $(BUILD)/cofre.debug
-	$(SAY) STRIP $@
-	$(Q)$(STRIP) -s $< -o $@
-$(BUILD)/cofrectl: $(BUILD)/cofrectl.debug
-	$(SAY) STRIP $@
-	$(Q)$(STRIP) -s $< -o $@
+# With SYSTEM_LIBS the symbols stay, because packagers split them off.
+$(BUILD)/cofre $(BUILD)/cofrectl $(BUILD)/$(SONAME) $(BUILD)/wheel/$(SONAME): %: %.debug
+	$(SAY) $(if $(SYSTEM),COPY,STRIP) $@
+	$(Q)$(if $(SYSTEM),cp -f $< $@,$(STRIP) -s $< -o $@)
 $(BUILD)/cofre.san: $(BUILD)/san/node/server/main.o $(call archives,san,server) $(LLHTTP)
 	$(call link,san,$(NODE_LIBS))
 $(BUILD)/cofre.tsan: $(BUILD)/tsan/node/server/main.o $(call archives,tsan,server) $(LLHTTP)
 	$(call link,tsan,$(NODE_LIBS))
 
-# The static client library: one object that exports only the names of cofre.h and includes all dependencies except OpenSSL.
+# The static client library: one object that exports only the names of cofre.h and includes all dependencies except OpenSSL; with SYSTEM_LIBS none.
+INCLUDED := $(if $(SYSTEM),,nghttp2 protobuf-c uv_a z)
 $(BUILD)/libcofre.a: $(call archives,rel,client) $(wildcard client/include/*.h)
 	$(SAY) LINK $@
 	$(Q)$(LD) -r --whole-archive $(filter %.a,$^) --no-whole-archive \
-	    $(foreach n,nghttp2 protobuf-c uv_a z,$$($(CC) -B$(BUILD)/deps/lib -print-file-name=lib$(n).a)) -o $(BUILD)/cofre-library.o
+	    $(foreach n,$(INCLUDED),$$($(CC) -B$(BUILD)/deps/lib -print-file-name=lib$(n).a)) -o $(BUILD)/cofre-library.o
 	$(Q)$(OBJCOPY) -w --keep-global-symbol='cofre_*' $(BUILD)/cofre-library.o
 	$(Q)rm -f $@ && $(AR) rcs $@ $(BUILD)/cofre-library.o && rm $(BUILD)/cofre-library.o
 
 # Debian compiles static libraries for programs (-fPIE). They can be linked into a shared library if it exports none of their names. The exception are
 # variables of the C library, which they access directly: client/shared/outside.c defines replacements.
-SONAME := libcofre.so.0
-LENT := $(patsubst %,$(BUILD)/pic/lent/lib%.a,nghttp2 protobuf-c uv_a z)
-LENT_TLS := $(patsubst %,$(BUILD)/pic/lent/lib%.a,ssl crypto)
+LENT := $(patsubst %,$(BUILD)/pic/lent/lib%.a,$(INCLUDED))
+LENT_TLS := $(patsubst %,$(BUILD)/pic/lent/lib%.a,ssl crypto zstd)
 $(LENT) $(LENT_TLS): $(BUILD)/pic/lent/%: | $(DEPS_STAMP)
 	@mkdir -p $(@D)
 	$(Q)$(OBJCOPY) $(foreach n,environ in6addr_any stderr stdin,--redefine-sym $(n)=outside_$(n)) \
 	    $$($(CC) -B$(BUILD)/deps/lib -print-file-name=$*) $@
-SHARED := $(BUILD)/pic/libclient.a $(BUILD)/pic/client/shared/outside.o $(filter-out %/libclient.a,$(call archives,pic,client)) $(LENT) client/cofre.map
+SHARED := $(BUILD)/pic/libclient.a $(if $(SYSTEM),,$(BUILD)/pic/client/shared/outside.o) $(filter-out %/libclient.a,$(call archives,pic,client)) $(LENT) client/cofre.map
 # $(call link_shared,LIBRARIES)
 define link_shared
 @mkdir -p $(@D)
 $(SAY) LINK $@
-$(Q)$(CC) -shared -Wl,-soname,$(SONAME) -Wl,--version-script=client/cofre.map -Wl,-z,defs,-z,text,-z,relro,-z,now,-z,noexecstack,--gc-sections \
+$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -shared -Wl,-soname,$(SONAME) -Wl,--version-script=client/cofre.map -Wl,-z,defs,-z,text,-z,relro,-z,now,-z,noexecstack,--gc-sections \
     -Wl,--whole-archive $< -Wl,--no-whole-archive $(filter %.o,$^) -Wl,--start-group $(filter-out $<,$(filter %.a,$^)) -Wl,--end-group \
     -L$(BUILD)/deps/lib $(1) -o $@
 endef
 $(BUILD)/$(SONAME).debug: $(SHARED)
-	$(call link_shared,-l:libssl.so.3 -l:libcrypto.so.3)
+	$(call link_shared,$(or $(SYSTEM_LDLIBS),-l:libssl.so.3 -l:libcrypto.so.3))
 # The library in Python's wheel includes OpenSSL, because the target system may have another version.
 $(BUILD)/wheel/$(SONAME).debug: $(SHARED) $(BUILD)/pic/client/shared/alone.o $(LENT_TLS)
 	$(call link_shared)
-$(BUILD)/$(SONAME) $(BUILD)/wheel/$(SONAME): %: %.debug
-	$(SAY) STRIP $@
-	$(Q)$(STRIP) -s $< -o $@
 
 $(BUILD)/threads.tsan: $(BUILD)/tsan/tests/library/threads.o $(call archives,tsan,client)
 	$(call link,tsan,$(CLIENT_LIBS))
 
 PREFIX ?= /usr/local
+LIBDIR ?= $(PREFIX)/lib
 # The module path of Debian's Python; below /usr/local it contains the version.
 PYTHON_DIR ?= $(PREFIX)/lib/$(if $(filter /usr/local,$(PREFIX)),$(shell /usr/bin/python3 -c 'import sys; print("python%d.%d" % sys.version_info[:2])' || echo python3),python3)/dist-packages
 LIBRARIES := $(BUILD)/libcofre.a $(BUILD)/$(SONAME)
-libraries: $(LIBRARIES) $(BUILD)/wheel/$(SONAME)
+libraries: $(LIBRARIES) $(if $(SYSTEM),,$(BUILD)/wheel/$(SONAME))
 install: all $(LIBRARIES)
-	$(Q)BUILD=$(BUILD) deploy/release/install.sh "$(DESTDIR)" $(PREFIX)
+	$(Q)BUILD=$(BUILD) $(if $(SYSTEM),KIT_SHELL=/bin/sh) deploy/release/install.sh "$(DESTDIR)" $(PREFIX)
 	$(Q)BUILD=$(or $(HOST_BUILD),$(BUILD)) deploy/release/manuals.sh $(BUILD)/share
 	$(Q)deploy/release/manuals_library.sh $(BUILD)/share/man/man3
 	$(Q)install -d $(DESTDIR)$(PREFIX)/share && cp -R $(BUILD)/share/. $(DESTDIR)$(PREFIX)/share
-	$(Q)install -d $(DESTDIR)$(PREFIX)/include $(DESTDIR)$(PREFIX)/lib/pkgconfig
+	$(Q)install -d $(DESTDIR)$(PREFIX)/include $(DESTDIR)$(LIBDIR)/pkgconfig
 	$(Q)install -m 644 client/include/*.h $(DESTDIR)$(PREFIX)/include
-	$(Q)install -m 644 $(LIBRARIES) $(DESTDIR)$(PREFIX)/lib
-	$(Q)ln -sf $(SONAME) $(DESTDIR)$(PREFIX)/lib/libcofre.so
-	$(Q)sed 's|@PREFIX@|$(PREFIX)|; s|@VERSION@|$(VERSION)|; s|@RPATH@|$(if $(filter /usr,$(PREFIX)),,-Wl$(comma)-rpath$(comma)$${libdir} )|' client/cofre.pc.in \
-	    >$(DESTDIR)$(PREFIX)/lib/pkgconfig/cofre.pc
+	$(Q)install -m 644 $(LIBRARIES) $(DESTDIR)$(LIBDIR)
+	$(Q)ln -sf $(SONAME) $(DESTDIR)$(LIBDIR)/libcofre.so
+	$(Q)sed -e 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(patsubst $(PREFIX)/%,$${prefix}/%,$(LIBDIR))|; s|@PRIVATE@|$(SYSTEM_CLIENT_LDLIBS)|' \
+	    -e 's|@VERSION@|$(VERSION)|; s|@RPATH@|$(if $(filter /usr,$(PREFIX)),,-Wl$(comma)-rpath$(comma)$${libdir} )|' client/cofre.pc.in \
+	    >$(DESTDIR)$(LIBDIR)/pkgconfig/cofre.pc
 	$(Q)install -d "$(DESTDIR)$(PYTHON_DIR)/cofre"
 	$(Q)install -m 644 client/python/cofre/*.py client/python/cofre/py.typed "$(DESTDIR)$(PYTHON_DIR)/cofre"
 # For hosts without this checkout: Debian packages, an archive, and a wheel for Python.
@@ -314,7 +343,7 @@ package: all libraries
 release:
 	@BUILD=$(BUILD) deploy/release/release.sh
 
-$(LLHTTP): | $(DEPS_STAMP)
+$(BUILD)/deps/lib/libllhttp.a: | $(DEPS_STAMP)
 	@test -f $@
 
 # Unit tests: tests/unit/<module>/test_<file>.c, cmocka, under ASan and UBSan. make unit-raft runs one module's.
@@ -362,7 +391,7 @@ sim-bugs: $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/witness_runs
 	@tests/sim.sh bugs $(BUILD) $(JOBS)
 # The simulator of a cluster's whole life, which runs all of server/: make life RUNS=n SEED=first. REPLACES(name) in its files replaces a function.
 define life_simulator
-$(BUILD)/life.$(1): private WRAPPED := $(shell sed -n 's/^REPLACES(\(.*\));$$/\1/p' tests/life/*.c)
+$(BUILD)/life.$(1): private WRAPPED := $(shell sed -n 's/^REPLACES(\(.*\));$$/\1/p' /dev/null $(wildcard tests/life/*.c))
 $(BUILD)/life.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/life/*.c)) $(call archives,$(1),server) | $(LLHTTP)
 	$$(call link,$(1),$(LLHTTP) $$(NODE_LIBS))
 endef
@@ -432,8 +461,8 @@ parsers: $(TARGETS:%=$(BUILD)/san/parse/%)
 fuzz-seeds: $(TARGETS:%=$(BUILD)/fuzz/%)
 	@tests/fuzz.sh seeds $(BUILD) $(TARGETS)
 
-up: all
-	@BUILD=$(BUILD) deploy/up.sh up
+up: $(UP_GOAL)
+	@$(UP) up
 down clean-data:
 	@BUILD=$(BUILD) deploy/up.sh $@
 test proof:
@@ -515,7 +544,7 @@ $(BUILD)/bench/kubernetes: $(patsubst %,$(BUILD)/rel/tests/bench/kube_%.o,compac
 $(BUILD)/bench/load $(BUILD)/bench/gap $(BENCH_METERED): $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o $(call archives,rel,grpc proto)
 	$(call link,rel,$(CLIENT_LIBS))
 $(BUILD)/bench/mvcc_store: $(BUILD)/rel/tests/bench/mvcc_store.o $(call archives,rel,mvcc)
-	$(call link,rel,-llmdb -lcrypto -lpthread)
+	$(call link,rel,-llmdb $(CRYPTO) -lpthread)
 $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o
 	$(call link,rel,-lnghttp2)
 bench: all $(FAULT_PROGRAMS) $(addprefix $(BUILD)/bench/,floor body load gap free_port) $(BENCH_METERED)
@@ -545,7 +574,7 @@ conformance: all $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread t
 
 # Checks which clients each TLS listener accepts, for cofre and for etcd. ROWS=text selects the rows with this text.
 $(BUILD)/tls/probe $(BUILD)/tls/silent: $(BUILD)/tls/%: $(BUILD)/rel/tests/tls/%.o
-	$(call link,rel,-lssl -lcrypto -ldl -lpthread)
+	$(call link,rel,-lssl $(CRYPTO) -ldl -lpthread)
 $(BUILD)/tls/hold: $(BUILD)/rel/tests/tls/hold.o $(call archives,rel,grpc proto)
 	$(call link,rel,$(CLIENT_LIBS))
 tls: all $(BUILD)/tls/probe

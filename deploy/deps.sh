@@ -5,6 +5,8 @@
 #   deploy/deps.sh proof    additional dependencies of `make proof`, without those of test
 #   deploy/deps.sh fuzz     additional dependencies of `make fuzz`; likewise crash, weather,
 #                           bench, arm64 and release
+#   deploy/deps.sh system   checks the libraries for `make SYSTEM_LIBS=1`, and installs nothing
+#   deploy/deps.sh can-build  exits with 0 if `make` has its packages, or can install them
 #   deploy/deps.sh flags    prints the compiler's flags for hardened code
 #   deploy/deps.sh packages prints the names of the packages that `make` needs
 # BUILD names the build folder (default: build). COFRE_SOURCES may name a folder with the
@@ -16,22 +18,34 @@ here=$(cd "$(dirname "$0")/.." && pwd)
 BUILD=${BUILD:-$here/build}
 cache=${XDG_CACHE_HOME:-${HOME:-/nonexistent}/.cache}/cofre/deps
 
+# The release of Debian, "12" or "13"; empty on any other system.
+debian=$(sed -n 's/^\(1[23]\)\..*/\1/p' /etc/debian_version 2>/dev/null) || debian=
+if [ "$debian" = 13 ]; then
+    LLHTTP_PACKAGE=libllhttp-dev
+    MORE_CROSS_PACKAGES="libssl3t64 libllhttp-dev"
+    HAPROXY_LIBRARIES="liblua5.4-0 libopentracing-c-wrapper0t64 libjemalloc2"
+else
+    LLHTTP_PACKAGE=node-llhttp
+    MORE_CROSS_PACKAGES=libssl3
+    HAPROXY_LIBRARIES="liblua5.3-0 libopentracing-c-wrapper0"
+fi
+
 # Their libraries are linked into the programs.
 LINKED_PACKAGES="libc6-dev libnghttp2-dev libprotobuf-c-dev libssl-dev liblmdb-dev
     libuv1-dev libjansson-dev libyaml-dev zlib1g-dev libzstd-dev libcrypt-dev"
 BUILD_PACKAGES="$LINKED_PACKAGES gcc make binutils dpkg-dev patch xz-utils
-    protobuf-c-compiler node-llhttp busybox-static ca-certificates libcmocka-dev pkg-config"
+    protobuf-c-compiler $LLHTTP_PACKAGE busybox-static ca-certificates libcmocka-dev pkg-config"
 # Packages of the target architecture. They are unpacked into the build folder and not
 # installed.
 CROSS_PACKAGES="libnghttp2-dev libprotobuf-c-dev libssl-dev liblmdb-dev
     libuv1-dev libjansson-dev libyaml-dev zlib1g-dev libzstd-dev libcrypt-dev libc6-dev
-    busybox-static libssl3"
+    busybox-static $MORE_CROSS_PACKAGES"
 RELEASE_PACKAGES="rpm jq git python3"
 TEST_PACKAGES="bats etcd-client jq curl cppcheck clang-format shellcheck procps
     iproute2 openssl mypy age zstd"
 # Suites that can run alone have separate lists, so that they do not install all packages of
 # `make proof`.
-FUZZ_PACKAGES="clang libclang-rt-14-dev llvm"
+FUZZ_PACKAGES="clang libclang-rt-dev llvm"
 CRASH_PACKAGES="libfuse3-dev e2fsprogs xfsprogs btrfs-progs"
 WEATHER_PACKAGES="curl iproute2 jq nftables python3"
 BENCH_PACKAGES="curl jq nghttp2-client python3"
@@ -43,30 +57,8 @@ PROOF_PACKAGES="$FUZZ_PACKAGES $CRASH_PACKAGES $WEATHER_PACKAGES $BENCH_PACKAGES
 # Reverse proxies, behind which the tests put a node. Their packages would install and start
 # services, so they are only unpacked, into the build folder; PROXY_LIBRARIES are installed.
 PROXY_PACKAGES="nginx nginx-common apache2 haproxy"
-PROXY_LIBRARIES="apache2-bin media-types libpcre2-8-0 liblua5.3-0 libopentracing-c-wrapper0"
+PROXY_LIBRARIES="apache2-bin media-types libpcre2-8-0 $HAPROXY_LIBRARIES"
 
-# Debian's static libmicrohttpd depends on GnuTLS. Therefore it is built here from Debian's
-# source package, without HTTPS.
-# It is the one of Debian's next release, because Debian 12 lacks its
-# corrections against ambiguous requests and writes out of bounds.
-MHD_VERSION=1.0.10-1
-MHD_SUITES="forky sid"
-MHD_ORIG=libmicrohttpd_1.0.10.orig.tar.gz
-MHD_ORIG_SHA256=04bfe8ef75db7d629a33de767599765cecadc56274a39822d5d081030d577685
-MHD_DEBIAN=libmicrohttpd_1.0.10-1.debian.tar.xz
-MHD_DEBIAN_SHA256=a85b2124ff118dc54d26852c934bd5b803821a7ab609ebcc44a27599650699e2
-# Debian's static libcurl needs a dozen other libraries, some of which have no static version.
-# Therefore libcurl is built here, with HTTP and HTTPS only.
-CURL_VERSION=7.88.1
-CURL_ORIG=curl_7.88.1.orig.tar.gz
-CURL_ORIG_SHA256=cdb38b72e36bc5d33d5b8810f8018ece1baa29a8f215b4495e495ded82bbf3c7
-CURL_OFF="ftp file ldap ldaps rtsp dict telnet tftp pop3 imap smb smtp gopher
-    mqtt manual libcurl-option ntlm ntlm-wb tls-srp cookies
-    socketpair doh mime dateparse netrc progress-meter dnsshuffle
-    get-easy-options alt-svc headers-api hsts websockets
-    openssl-auto-load-config versioned-symbols dependency-tracking"
-CURL_WITHOUT="zlib brotli zstd libpsl libgsasl librtmp libidn2 nghttp2
-    ca-bundle ca-path"
 CROSS=${CROSS:-}
 [ -z "$CROSS" ] || CC=$CROSS-gcc
 CC=${CC:-gcc}
@@ -94,15 +86,20 @@ is_installed() {
     [ "$(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null)" = installed ]
 }
 
+# Sets $missing.
+find_missing() { # PACKAGE...
+    missing=
+    for package; do
+        is_installed "$package" || missing="$missing $package"
+    done
+}
+
 install_packages() {
     if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null
     then
         die "this needs Debian (dpkg and apt-get): install these by hand: $*"
     fi
-    missing=
-    for package; do
-        is_installed "$package" || missing="$missing $package"
-    done
+    find_missing "$@"
     [ -n "$missing" ] || return 0
     if [ "$(id -u)" != 0 ]; then
         echo "deps: packages are missing; as root, type:" >&2
@@ -117,6 +114,11 @@ install_packages() {
     DEBIAN_FRONTEND=noninteractive apt-get -q install -y \
         -o DPkg::Lock::Timeout="$LOCK_TIMEOUT_S" \
         --no-install-recommends $missing </dev/null
+}
+
+# Reports libraries that were not built from the intended sources, and fails if there are any.
+report_untested() {
+    ! sed 's/^/deps: WARNING: /' "$BUILD/deps"/untested-* 2>/dev/null | grep . >&2
 }
 
 # Reports linked libraries of which the package lists have a newer version, and fails if there
@@ -161,8 +163,30 @@ refresh_lists() {
     return "$status"
 }
 
-checksum() {
-    echo "$2  $1" | sha256sum -c --status -
+# Prints the URI of Debian's main archive in the package lists. It is recognized by its Release
+# file, because a URI may have any form, such as mirror+file:/etc/apt/mirrors/debian.list.
+listed_mirror() {
+    # shellcheck disable=SC2016 # apt expands it
+    apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | sed -n 1p | grep .
+}
+
+# The same, also on a machine whose package lists were deleted, as in an image.
+find_mirror() ( # folder
+    listed_mirror || {
+        SUITES=
+        private_apt "$1/lists" deb
+        export APT_CONFIG="$1/lists/apt/apt.conf"
+        listed_mirror || true
+    }
+)
+
+# Prints Debian's name of the target architecture.
+cross_arch() {
+    case $CROSS in
+    aarch64-linux-gnu) echo arm64 ;;
+    x86_64-linux-gnu) echo amd64 ;;
+    *) die "CROSS=$CROSS: aarch64-linux-gnu or x86_64-linux-gnu" ;;
+    esac
 }
 
 # Makes an apt configuration in the folder, with this machine's package sources but for
@@ -171,9 +195,8 @@ checksum() {
 private_apt() { # folder type [LINE of apt.conf...]
     mkdir -p "$1/apt/parts" "$1/apt/lists/partial" \
         "$1/apt/cache/archives/partial"
-    # shellcheck disable=SC2016 # apt expands it
-    mirror=$(apt-get indextargets --format '$(REPO_URI)' |
-        sed -n '\|/debian/*$|{p;q}')
+    mirror=
+    [ -z "${SUITES:-}" ] || mirror=$(find_mirror "$1")
     for suite in ${SUITES:-}; do
         [ -n "$mirror" ] || break
         echo "$2 [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]" \
@@ -207,271 +230,6 @@ CONF
         >"$folder/apt/log" 2>&1 || true
 }
 
-download_source() { # folder package[=version]
-    (cd "$1" && APT_CONFIG=$1/apt/apt.conf apt-get -q source \
-        --download-only "$2") >>"$1/apt/log" 2>&1
-}
-
-# Fetches Debian's source package and unpacks it with Debian's patches into
-# folder/src. The original sources are pinned. Debian's patches are pinned only
-# where their SHA-256 is given; else apt fetches the current ones, with their
-# security fixes, and checks their signature.
-unpack_source() { # folder package version|'' original sha256 patches [sha256]
-    if [ -n "${COFRE_SOURCES:-}" ]; then
-        # shellcheck disable=SC2086 # the last one may be a pattern
-        cp "$COFRE_SOURCES/$4" "$COFRE_SOURCES"/$6 "$1"
-    else
-        private_apt "$1" deb-src
-        if [ -n "${SUITES:-}" ] && ! download_source "$1" "$2=$3"; then
-            # These releases only keep the newest version.
-            say "Debian has a newer $2 than $3: taking it, after apt has" \
-                "checked its signature"
-            download_source "$1" "$2" &&
-                set -- "$1" "$2" '' "$(cd "$1" && ls "$2"_*.orig.tar.?z)" '' \
-                    "$2_*.debian.tar.xz" ''
-        fi
-        [ -n "${SUITES:-}" ] && [ -f "$1/$4" ] ||
-            download_source "$1" "$2${3:+=$3}" || {
-            cat "$1/apt/log" >&2
-            die "Debian's source package $2 $3 was not found in this" \
-                "machine's package sources. It is of Debian ${SUITES:-12}." \
-                "COFRE_SOURCES=<folder with $4 and $6> also does."
-        }
-    fi
-    if [ ! -f "$1/$4" ] || { [ -n "$5" ] && ! checksum "$1/$4" "$5"; }; then
-        die "$4 is missing or does not have the pinned SHA-256:" \
-            "it is of Debian ${SUITES:-12}"
-    fi
-    [ -z "${7:-}" ] || checksum "$1/$6" "$7" ||
-        die "$6 does not have the pinned SHA-256"
-    mkdir "$1/src"
-    tar -C "$1/src" --strip-components=1 -xf "$1/$4"
-    # shellcheck disable=SC2086 # the pattern
-    tar -C "$1/src" -xJf "$1"/$6
-    [ -f "$1/src/debian/patches/series" ] || return 0
-    sed 's/#.*//' "$1/src/debian/patches/series" |
-        while read -r patch _; do
-            [ -z "$patch" ] ||
-                patch -s -d "$1/src" -p1 <"$1/src/debian/patches/$patch"
-        done
-}
-
-# Records the source of a library or program for deploy/release/origin.sh. Minimal systems have no
-# copyright files; only a release needs these and reports missing ones.
-note_origin() { # folder file "source version" copyright
-    mkdir -p "$1/origin"
-    { echo "$3" && { [ ! -f "$4" ] || cat "$4"; }; } >"$1/origin/$2"
-}
-
-note_source() { # folder file unpacked-source
-    note_origin "$1" "$2" "$(sed -n \
-        '1s/^\([^ ]*\) (\(.*\)).*/\1 \2/p' "$3/debian/changelog")" \
-        "$3/debian/copyright"
-}
-
-build_mhd() { # folder for the results
-    work=$(mktemp -d)
-    say "building libmicrohttpd $MHD_VERSION without HTTPS"
-    SUITES=$MHD_SUITES
-    unpack_source "$work" libmicrohttpd "$MHD_VERSION" "$MHD_ORIG" \
-        "$MHD_ORIG_SHA256" "$MHD_DEBIAN" "$MHD_DEBIAN_SHA256"
-    SUITES=
-    # libmicrohttpd overwrites the unused memory of a connection with zeros, which makes it
-    # resident. It has 1 MiB, for large headers, of which few requests use more than 1 KiB.
-    # madvise() has the same result, and returns the pages to the system. The pages that each
-    # request uses, the first of a block and the last of the pool, stay.
-    pool=$work/src/src/microhttpd/memorypool.c
-    [ "$(grep -c '^ *memset (' "$pool")" = 4 ] ||
-        die "libmicrohttpd has changed: see build_mhd() in deploy/deps.sh"
-    sed -i 's/^\( *\)memset (/\1pool_fill (pool, /
-        /^#include "memorypool.h"/a static void pool_fill (struct MemoryPool *, void *, int, size_t);' \
-        "$pool"
-    cat >>"$pool" <<'CODE'
-    static void pool_fill (struct MemoryPool *pool, void *block, int byte, size_t size)
-    {
-      const uintptr_t page = MHD_sys_page_size_, from = (uintptr_t) block, to = from + size;
-      const uintptr_t last = (uintptr_t) pool->memory + pool->size - 1;
-      const uintptr_t begin = from - from % page + page, end = (to < last ? to : last) / page * page;
-      if (byte || ! pool->is_mmap || end <= begin
-          || 0 != madvise ((void *) begin, end - begin, MADV_DONTNEED))
-      {
-        memset (block, byte, size);
-        return;
-      }
-      memset (block, 0, begin - from);
-      memset ((void *) end, 0, to - end);
-    }
-CODE
-    # Debian's patch changes a Makefile.am, for which make would run automake.
-    find "$work/src" -name Makefile.in -exec touch {} +
-    (
-        cd "$work/src"
-        # On one line: configure keeps CFLAGS as it stands.
-        # shellcheck disable=SC2086,SC2116
-        ./configure --quiet ${CROSS:+--host="$CROSS"} --disable-https --disable-shared --enable-static \
-            --disable-doc --disable-examples --disable-curl --disable-dauth \
-            --disable-bauth --disable-postprocessor \
-            --disable-dependency-tracking --prefix=/usr \
-            CFLAGS="$(echo $LIB_CFLAGS -ffile-prefix-map=$work=.)" CC="$CC"
-        make -s -j"$(nproc)" -C src/microhttpd libmicrohttpd.la
-    ) >"$work/log" 2>&1 || {
-        tail -30 "$work/log" >&2
-        die "libmicrohttpd did not build"
-    }
-    cp "$work/src/src/microhttpd/.libs/libmicrohttpd.a" "$1/lib/"
-    cp "$work/src/src/include/microhttpd.h" "$1/include/"
-    note_source "$1" libmicrohttpd.a "$work/src"
-    rm -rf "$work"
-}
-
-# With CROSS the folder already contains the libraries of the target.
-build_curl() { # folder for the results
-    work=$(mktemp -d)
-    say "building libcurl $CURL_VERSION for HTTP and HTTPS alone"
-    unpack_source "$work" curl '' "$CURL_ORIG" "$CURL_ORIG_SHA256" \
-        "curl_$CURL_VERSION-*.debian.tar.xz"
-    off=
-    for feature in $CURL_OFF; do
-        off="$off --disable-$feature"
-    done
-    for library in $CURL_WITHOUT; do
-        off="$off --without-$library"
-    done
-    (
-        cd "$work/src"
-        # pkg-config knows this machine's libraries only.
-        # shellcheck disable=SC2086,SC2116
-        ./configure --quiet ${CROSS:+--host="$CROSS" PKG_CONFIG=false} \
-            --disable-shared --enable-static --prefix=/usr --with-openssl \
-            --with-ca-fallback $off CC="$CC" \
-            CFLAGS="$(echo $LIB_CFLAGS -ffile-prefix-map=$work=.)" \
-            ${CROSS:+CPPFLAGS="-I$1/include" LDFLAGS="-L$1/lib"} \
-            ${CROSS:+LIBS="-ldl -lpthread"}
-        make -s -j"$(nproc)" -C lib libcurl.la
-    ) >"$work/log" 2>&1 || {
-        tail -30 "$work/log" >&2
-        die "libcurl did not build"
-    }
-    cp "$work/src/lib/.libs/libcurl.a" "$1/lib/"
-    mkdir -p "$1/include/curl"
-    cp "$work"/src/include/curl/*.h "$1/include/curl/"
-    note_source "$1" libcurl.a "$work/src"
-    rm -rf "$work"
-}
-
-build_llhttp() { # folder for the results
-    work=$(mktemp -d)
-    say "building llhttp from the sources of Debian's node-llhttp"
-    for file in /usr/share/llhttp/*.c; do
-        # shellcheck disable=SC2086 # words
-        $CC $LIB_CFLAGS -ffile-prefix-map="$PWD"=. -w -I/usr/share/include/llhttp -c "$file" \
-            -o "$work/$(basename "$file" .c).o"
-    done
-    "${CROSS:+$CROSS-}ar" rcs "$1/lib/libllhttp.a" "$work"/*.o
-    cp /usr/share/include/llhttp/llhttp.h "$1/include/"
-    note_origin "$1" libllhttp.a "$(dpkg-query -W \
-        -f '${source:Package} ${source:Version}' node-llhttp)" \
-        /usr/share/doc/node-llhttp/copyright
-    rm -rf "$work"
-}
-
-# Prints a hash of everything that determines the built libraries: compiler, versions, flags
-# and the text of the functions that build them, including their comments.
-cache_key() {
-    {
-        $CC --version
-        dpkg-query -W -f='${Version} ${Architecture}\n' node-llhttp
-        echo "$MHD_VERSION $CURL_VERSION $CURL_OFF $CURL_WITHOUT $LIB_CFLAGS"
-        sed -n '/^unpack_source/,/^}/p; /^note_/,/^}/p; /^build_/,/^}/p' "$0"
-        [ -z "$CROSS" ] || {
-            echo "$CROSS_PACKAGES"
-            sed -n '/^fetch_cross/,/^}/p' "$0"
-        }
-    } | sha256sum | cut -c1-16
-}
-
-# Prints Debian's name of the target architecture.
-cross_arch() {
-    case $CROSS in
-    aarch64-linux-gnu) echo arm64 ;;
-    x86_64-linux-gnu) echo amd64 ;;
-    *) die "CROSS=$CROSS: aarch64-linux-gnu or x86_64-linux-gnu" ;;
-    esac
-}
-
-# Unpacks headers and static libraries from the target's Debian packages into the folder that
-# compiler and linker search first, together with the OpenSSL that libcofre.so loads and with
-# busybox.
-# The cross compiler's own C library gets no security fixes, so programs are linked with the
-# one of these packages. That is in a separate folder, because configure scripts link dynamic
-# programs.
-fetch_cross_libraries() { # folder for the results
-    work=$(mktemp -d)
-    arch=$(cross_arch)
-    say "fetching libraries for $arch"
-    private_apt "$work" deb "APT::Architecture \"$arch\";" \
-        "APT::Architectures { \"$arch\"; };" \
-        'Dir::State::status "/dev/null";'
-    # shellcheck disable=SC2086 # words
-    (cd "$work" && APT_CONFIG=$work/apt/apt.conf apt-get -q download \
-        $CROSS_PACKAGES) >>"$work/apt/log" 2>&1 || {
-        tail -5 "$work/apt/log" >&2
-        die "the libraries for $arch cannot be had here"
-    }
-    mkdir "$1/bin" "$1/libc"
-    for package in "$work"/*.deb; do
-        root=$work/$(dpkg-deb -f "$package" Package)
-        dpkg -x "$package" "$root"
-        [ ! -d "$root/usr/include" ] || [ "${root##*/}" = libc6-dev ] ||
-            cp -R "$root/usr/include/." "$1/include/"
-        for file in "$root/usr/lib/$CROSS"/*.a "$root/usr/lib/$CROSS"/lib*.so.3 \
-            "$root/bin/busybox"; do
-            [ -f "$file" ] || continue
-            case $file in
-            */libc6-dev/*) cp "$file" "$1/libc/" ;;
-            *.a | *.so.3) cp "$file" "$1/lib/" ;;
-            *) cp "$file" "$1/bin/" ;;
-            esac
-            note_origin "$1" "$(basename "$file")" "$(dpkg-deb -W \
-                --showformat='${source:Package} ${source:Version}' "$package")" \
-                "$root/usr/share/doc/$(basename "$root")/copyright"
-        done
-    done
-    [ ! -d "$1/include/$CROSS" ] || cp -R "$1/include/$CROSS/." "$1/include/"
-    # This one may be a text that names others by their path.
-    ! grep -qI GROUP "$1/libc/libm.a" ||
-        sed -i "s,/usr/lib/$CROSS/,,g" "$1/libc/libm.a"
-    rm -rf "$work"
-}
-
-build_archives() {
-    key=$(cache_key)
-    [ ! -f "$BUILD/deps/.key" ] || [ "$(cat "$BUILD/deps/.key")" != "$key" ] ||
-        return 0
-    out=$(mktemp -d)
-    mkdir -p "$out/lib" "$out/include"
-    if [ -f "$cache/$key/.done" ]; then
-        cp -R "$cache/$key/." "$out/"
-    else
-        # Both at once: a configure script uses only one processor.
-        build_mhd "$out" &
-        mhd=$!
-        build_llhttp "$out"
-        [ -z "$CROSS" ] || fetch_cross_libraries "$out"
-        build_curl "$out"
-        wait "$mhd"
-        # The cache is a convenience: a machine without one works as well.
-        if rm -rf "${cache:?}/$key" && mkdir -p "$cache/$key"; then
-            cp -R "$out/." "$cache/$key/" &&
-                touch "$cache/$key/.done"
-        fi 2>/dev/null || true
-    fi
-    mkdir -p "$BUILD/deps"
-    cp -Rf "$out/." "$BUILD/deps/"
-    echo "$key" >"$BUILD/deps/.key"
-    rm -rf "$out"
-}
-
 unpack_proxies() {
     [ ! -d "$BUILD/proxies" ] || return 0
     mkdir -p "$BUILD"
@@ -499,15 +257,33 @@ linked)
     # shellcheck disable=SC2086 # words
     ! command -v dpkg-query >/dev/null || dpkg-query -W $LINKED_PACKAGES 2>/dev/null || true
     ;;
-outdated) report_outdated ;;
+outdated)
+    status=0
+    report_untested || status=1
+    report_outdated || status=1
+    exit "$status"
+    ;;
+can-build)
+    # shellcheck disable=SC2086 # words
+    [ -n "$debian" ] && { [ "$(id -u)" = 0 ] || { find_missing $BUILD_PACKAGES && [ -z "$missing" ]; }; }
+    ;;
+system)
+    # shellcheck source=deploy/deps/system.sh
+    . "$here/deploy/deps/system.sh"
+    ;;
 build)
+    [ -n "$debian" ] || die "the static programs are built on Debian 12 or 13. Here," \
+        "\`make SYSTEM_LIBS=1\` uses this system's libraries, and \`make up\` builds in Docker"
     # shellcheck disable=SC2086 # words
     install_packages $BUILD_PACKAGES ${CROSS:+"gcc-$CROSS"
         "libc6-dev-$(cross_arch)-cross"}
     LIB_CFLAGS="-O2 -g $(hardened_flags)"
     # Without this, configure scripts run in bash, which is slower.
     export CONFIG_SHELL=/bin/sh
+    # shellcheck source=deploy/deps/libraries.sh
+    . "$here/deploy/deps/libraries.sh"
     build_archives
+    report_untested || true
     touch "$BUILD/deps/.stamp"
     ;;
 test)
@@ -545,6 +321,6 @@ release)
     ;;
 *)
     die "unknown word '$1': nothing, test, proof, fuzz, crash, weather, bench," \
-        "arm64, release, flags, packages, linked or outdated"
+        "arm64, release, system, can-build, flags, packages, linked or outdated"
     ;;
 esac

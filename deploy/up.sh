@@ -4,6 +4,7 @@
 #   deploy/up.sh up             start, wait until healthy, print the next commands
 #   deploy/up.sh down           stop and keep the data
 #   deploy/up.sh clean-data     stop and delete the data
+#   deploy/up.sh goal           print what make has to build before `up`
 # COFRE_UP=compose or local selects the method, COFRE_LOCAL the folder of the processes (default:
 # build/local), COFRE_PORT1 to COFRE_PORT3 the client ports.
 set -eu
@@ -101,8 +102,24 @@ run_compose() {
     exit 1
 }
 
+# The image needs static programs for Linux, which SYSTEM_LIBS does not give.
+builds_here() {
+    [ "$way" = local ] || { [ -z "${SYSTEM_LIBS:-}" ] && deploy/deps.sh can-build; }
+}
+
+make_image() {
+    if builds_here; then
+        deploy/image.sh
+        return
+    fi
+    say "This machine cannot build the image's programs: building them in Docker."
+    say "There will be no build/cofrectl; use the commands at the end."
+    docker build --force-rm -t "${COFRE_IMAGE:-cofre:latest}" \
+        --build-arg COMMIT="${COMMIT:-$(git rev-parse --short=12 HEAD 2>/dev/null || true)}" .
+}
+
 up_compose() {
-    deploy/image.sh
+    make_image
     run_compose up -d --no-build
     # shellcheck disable=SC2086
     wait_healthy $compose logs --tail=20
@@ -190,10 +207,11 @@ down() { # additional ARGUMENT of compose...
 find_way
 case ${1:-} in
 up) "up_$way" ;;
+goal) ! builds_here || echo all ;;
 down) down ;;
 clean-data)
     down -v
     rm -rf "$COFRE_LOCAL"
     ;;
-*) die "usage: deploy/up.sh up | down | clean-data" ;;
+*) die "usage: deploy/up.sh up | down | clean-data | goal" ;;
 esac

@@ -19,7 +19,8 @@ trap cleanup EXIT
 # shellcheck source=tests/lib/ports.bash
 . "$top/tests/lib/ports.bash"
 
-make -s -C "$top" CROSS=aarch64-linux-gnu BUILD="$BUILD/arm64" all libraries
+mkdir -p "$BUILD"
+flock "$BUILD/.arm64" make -s -C "$top" CROSS=aarch64-linux-gnu BUILD="$BUILD/arm64" all libraries
 client=http://127.0.0.1:$(free_port)
 peer=http://127.0.0.1:$(free_port)
 "$emulator" "$BUILD/arm64/cofre" --data-dir "$work/data" \

@@ -76,10 +76,10 @@ fi
 export BUILD COFRE COFRECTL ETCD ETCDCTL34 ETCDCTL37 ETCDUTL
 
 # The longest files start first, so that the groups end at about the same time.
-LONGEST=(68_release 08_image 12_mixed 38_heal 59_service 33_upgrade 15_gateway
+LONGEST=(08_systems 68_release 12_mixed 38_heal 59_service 33_upgrade 15_gateway
     33_upgrade_history 86_witness_faults 90_history
     55_chart_values 03_catchup 11_members 12_ctl_compare 43_chart_run
-    37_compose_tls 47_take_over 60_restore 07_compose 49_console)
+    37_compose_tls 47_take_over 60_restore 07_compose 49_console 08_image)
 
 # Removes the first file from the queue and prints it; fails if the queue is empty.
 next_file() {

@@ -77,7 +77,7 @@ development() {
     install -m 644 "$here"/client/include/*.h "$dev/include"
     "${tools}strip" --strip-debug -o "$dev/lib/libcofre.a" "$BUILD/libcofre.a"
     ln -s libcofre.so.0 "$dev/lib/libcofre.so"
-    sed "s,@PREFIX@,/usr,; s,@VERSION@,$version,; s,@RPATH@,," \
+    sed "s,@PREFIX@,/usr,; s,@LIBDIR@,\${prefix}/lib,; s,@PRIVATE@,,; s,@VERSION@,$version,; s,@RPATH@,," \
         "$here/client/cofre.pc.in" >"$dev/lib/pkgconfig/cofre.pc"
     "$here/deploy/release/manuals_library.sh" "$dev/share/man/man3"
     finish cofre-dev "$arch" libdevel \

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The image: used like etcd's image, with hostip.yml, and built from the Dockerfile.
+# The image: used like etcd's image, and with hostip.yml.
 load helper
 load docker
 
@@ -9,8 +9,7 @@ setup_file() {
 
 teardown_file() {
     [ -n "${TAG:-}" ] || return 0
-    docker rmi -f "$COFRE_IMAGE" "$COFRE_IMAGE-full" \
-        "$COFRE_IMAGE-full-build" >/dev/null 2>&1 || true
+    docker rmi -f "$COFRE_IMAGE" >/dev/null 2>&1 || true
 }
 
 setup() {
@@ -212,72 +211,4 @@ hostip() {
     wait_for 30 has_lines 3 "started, n" \
         hostip exec -T etcd etcdctl member list
     for MACHINE in 0 1 2; do hostip down -v -t 5; done
-}
-
-# Makes a base image of Debian from the package mirror of this machine. It already has
-# the packages of the Dockerfile's first stage, because installing them takes twenty
-# minutes with a Docker engine that has no overlay file system.
-base_image() {
-    if docker pull -q debian:bookworm-slim >/dev/null 2>&1; then
-        echo debian:bookworm-slim
-        return
-    fi
-    local packages base site libraries=${XDG_CACHE_HOME:-$HOME/.cache}/cofre/deps
-    packages=$("$ROOT/deploy/deps.sh" packages | tr ' ' ,)
-    base=cofre-base:$({
-        echo "$packages"
-        ls "$libraries"
-    } | md5sum | cut -c1-12)
-    if ! docker image inspect "$base" >/dev/null 2>&1; then
-        command -v debootstrap >/dev/null && [ "$(id -u)" = 0 ] || return 1
-        site=$(apt-get indextargets --format '$(SITE)' | head -n1)
-        debootstrap --variant=minbase --include="$packages" \
-            bookworm "$DIR/base" "$site" \
-            >"$DIR/debootstrap.log" 2>&1 || return 1
-        rm -f "$DIR/base"/var/cache/apt/archives/*.deb
-        # `make` on this machine has built the other projects' libraries from
-        # the same packages; their configure scripts take minutes in a container.
-        mkdir -p "$DIR/base/root/.cache/cofre"
-        cp -R "$libraries" "$DIR/base/root/.cache/cofre/"
-        # The official image also has these settings: no sync after each file, no manuals.
-        printf '%s\n' force-unsafe-io "path-exclude /usr/share/doc/*" \
-            "path-exclude /usr/share/man/*" "path-exclude /usr/share/locale/*" \
-            >"$DIR/base/etc/dpkg/dpkg.cfg.d/image"
-        tar -C "$DIR/base" -c . | docker import - "$base" >/dev/null
-        rm -rf "$DIR/base"
-    fi
-    echo "$base"
-}
-
-@test "the multi-stage Dockerfile" {
-    local base image=$COFRE_IMAGE-full
-    base=$(base_image) || skip "no base image, no registry, no debootstrap"
-    # Builds from a copy, because a file that another test writes into the tree would
-    # make the second build compile everything again.
-    mkdir "$DIR/tree"
-    tar -C "$ROOT" -c --exclude=./build --exclude=./.git . | tar -C "$DIR/tree" -x
-    build() { # docker's arguments
-        docker build --network host --force-rm --build-arg BASE="$base" "$@" \
-            "$DIR/tree" >>"$DIR/build.log" 2>&1 || {
-            tail -n 30 "$DIR/build.log"
-            return 1
-        }
-    }
-    # Gives the first stage a name, so that its image can be deleted.
-    build --target build -t "$image-build"
-    build -t "$image"
-    docker run -d --name "$NAME" --read-only --cap-drop ALL "$image"
-    wait_for 15 answers "$NAME"
-    is OK "$(docker exec "$NAME" etcdctl put /built 1)"
-    # The image has the same files as the one that was built on the host.
-    files() {
-        docker export "$1" | tar -t |
-            grep -E '^(bin|etc|usr|var/lib)/.*[^/]$' |
-            grep -vE '^etc/(hostname|hosts|mtab|resolv.conf)$' | sort
-    }
-    docker create --name "$NAME-host" "$COFRE_IMAGE"
-    is "$(files "$NAME-host")" "$(files "$NAME")"
-    is 1 "$(grep -c "LINK  /build/cofre.debug" "$DIR/build.log")"
-    docker rm -fv "$NAME"
-    docker rmi -f "$image" "$image-build"
 }

@@ -9,6 +9,9 @@ setup_file() {
     # Builds everything first: the linked objects would not be rebuilt after a change of a
     # header.
     flock "$BUILD/.install" make -C "$ROOT" -s BUILD="$BUILD" all libraries
+    # tests/arm64.sh needs the same objects.
+    [ "$(uname -m)" != x86_64 ] ||
+        flock "$BUILD/.arm64" make -C "$ROOT" -s CROSS=aarch64-linux-gnu BUILD="$BUILD/arm64" all libraries
     OWN=$(mktemp -d "$BUILD/release-XXXX")
     export OWN
     for part in deps gen rel pic arm64; do
@@ -170,11 +173,15 @@ python3-cofre_${VERSION}_all.deb" "$(LC_ALL=C; echo * | sed 's/linux_[0-9_]*_/li
     mkdir -p "$copy"
     cd "$ROOT"
     git ls-files -co --exclude-standard | tar -cT - | tar -x -C "$copy"
-    # Copies the built libraries of other projects, which take as long as everything else.
+    # All objects have the same flags, so only three modules are compiled again, among them those
+    # with generated files. No other object can depend on the folder or the time.
+    run ! grep -lF "$ROOT" "$OWN"/{rel,pic}/*.a
+    run ! grep -rE '__(DATE|TIME|TIMESTAMP)__' node client
     mkdir "$copy/build"
-    cp -a "$OWN/deps" "$copy/build/deps"
+    cp -a "$OWN"/{deps,gen,rel,pic} "$copy/build/"
+    rm -r "$copy"/build/{gen/ui,{rel,pic}/{*.a,gen,node/base/*.o},rel/node/service/admin}
     # Builds one architecture, because the steps for the other one are the same.
-    make -C "$copy" -s BUILD=build ARCHS=amd64 OLD_LIBRARIES=1 release
+    make -C "$copy" -s BUILD=build COMMIT="$(git rev-parse --short=12 HEAD)" ARCHS=amd64 OLD_LIBRARIES=1 release
     diff <(grep 'x86_64\|amd64' "$RELEASE/SHA256SUMS") \
         <(grep 'x86_64\|amd64' "$copy/build/release/SHA256SUMS")
 }

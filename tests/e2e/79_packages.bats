@@ -48,3 +48,28 @@ APT
     has "$output" "cofre is linked with libssl-dev 1.0-1; 1.0-2 corrects faults"
     has "$output" "apt-get install --only-upgrade libssl-dev && make"
 }
+
+@test "a libmicrohttpd that is not the tested one is unpatched, reported, and refused for a release" {
+    local source=libmicrohttpd-9.9/src/microhttpd
+    grep -q '^1[23]\.' /etc/debian_version || skip "not Debian 12 or 13"
+    # A source package whose library is the text of the file that gets the patch.
+    mkdir -p "$source/.libs" libmicrohttpd-9.9/src/include debian
+    echo '  memset (' | tee "$source/memorypool.c" >libmicrohttpd-9.9/src/include/microhttpd.h
+    printf 'libmicrohttpd.la:\n\tcp memorypool.c .libs/libmicrohttpd.a\n' >"$source/Makefile"
+    ln -s /bin/true libmicrohttpd-9.9/configure
+    echo 'libmicrohttpd (9.9-1) unstable; urgency=low' >debian/changelog
+    tar -czf libmicrohttpd_9.9.orig.tar.gz libmicrohttpd-9.9
+    tar -cJf libmicrohttpd_9.9-1.debian.tar.xz debian
+    rm bin/dpkg-query
+    printf '#!/bin/sh\ncase $* in *=*) exit 100 ;; *source*) cp "%s"/libmicrohttpd_* . ;; esac\n' \
+        "$PWD" >bin/apt-get
+    mkdir -p cofre/deps
+    cp -R "${XDG_CACHE_HOME:-$HOME/.cache}/cofre/deps/$(<"$BUILD/deps/.key")"-[cl]* cofre/deps/ ||
+        skip "the other libraries are not in the cache"
+    export BUILD=$PWD/build
+    XDG_CACHE_HOME=$PWD PATH=$PWD/bin:$PATH run -0 "$ROOT/deploy/deps.sh"
+    has "$output" "libmicrohttpd 9.9-1 is not the tested version"
+    cmp "$source/memorypool.c" build/deps/lib/libmicrohttpd.a
+    run -1 "$ROOT/deploy/deps.sh" outdated
+    has "$output" "is not the tested version"
+}

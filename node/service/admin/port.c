@@ -21,9 +21,13 @@ enum {
     IDLE_TIMEOUT_S = 300,
     SPARE_TIMEOUT_S = 10,
     TLS_FILES = 3, /* the socket, and a pair for the decrypted bytes */
-    /* Memory of a connection, most of it for request headers. Pages that are
-     * not used need no memory. */
+/* Memory of a connection, most of it for request headers. Only in the library
+ * that deploy/deps/libraries.sh has patched, unused pages are not resident. */
+#ifdef MHD_RELEASES_UNUSED_PAGES
     MEMORY_BYTES = 1 << 20,
+#else
+    MEMORY_BYTES = 64 << 10,
+#endif
 };
 
 /* ---- running ---- */
