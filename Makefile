@@ -112,7 +112,7 @@ FOLDER_backup := client/backup
 FOLDER_cli := client/cli
 
 # Warnings are errors only in builds for tests, because each new compiler has new ones.
-WERROR ?= $(if $(filter-out all libraries install package release up,$(MAKECMDGOALS)),$(if $(SYSTEM),,-Werror))
+export WERROR ?= $(if $(filter-out all libraries install package release up,$(MAKECMDGOALS)),$(if $(SYSTEM),,-Werror))
 WARN := -Wall -Wextra $(WERROR) -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wcast-qual \
         -Wvla -Wformat=2 -Wimplicit-fallthrough -Wno-unused-parameter -Wno-missing-field-initializers
 # Search path of #include "raft/raft.h". With -I instead of -iquote, #include <err.h> would find base/err.h.
@@ -319,7 +319,7 @@ $(BUILD)/threads.tsan: $(BUILD)/tsan/tests/library/threads.o $(call archives,tsa
 PREFIX ?= /usr/local
 LIBDIR ?= $(PREFIX)/lib
 # The module path of Debian's Python; below /usr/local it contains the version.
-PYTHON_DIR ?= $(PREFIX)/lib/$(if $(filter /usr/local,$(PREFIX)),$(shell /usr/bin/python3 -c 'import sys; print("python%d.%d" % sys.version_info[:2])' || echo python3),python3)/dist-packages
+PYTHON_DIR ?= $(PREFIX)/lib/$(if $(filter /usr/local,$(PREFIX)),$(shell /usr/bin/python3 -c 'import sys; print("python%d.%d" % sys.version_info[:2])' 2>/dev/null || echo python3),python3)/dist-packages
 LIBRARIES := $(BUILD)/libcofre.a $(BUILD)/$(SONAME)
 libraries: $(LIBRARIES) $(if $(SYSTEM),,$(BUILD)/wheel/$(SONAME))
 install: all $(LIBRARIES)

@@ -114,7 +114,7 @@ SH
     deploy/up.sh clean-data
     # Docker has this stage in its cache.
     "$DIR/bin/docker" build -q --build-arg COMMIT=0123abc --target build -t "$COFRE_IMAGE-build" .
-    docker create --name "$TAG" "$COFRE_IMAGE-build"
+    docker create --name "$TAG" "$COFRE_IMAGE-build" true
     docker cp "$TAG:/build" "$DIR/built"
     docker rm -v "$TAG"
     from_sources=$(files_of "$COFRE_IMAGE")
@@ -148,5 +148,5 @@ SH
     is hello "$(in_root trixie 'make up >/dev/null
         export PKG_CONFIG_PATH=to/usr/lib64/pkgconfig LD_LIBRARY_PATH=to/usr/lib64
         cc small.c $(pkg-config --define-variable=prefix=to/usr --cflags --libs cofre) -o small
-        ./small localhost:2379')"
+        ./small 127.0.0.1:2379')"
 }
