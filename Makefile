@@ -176,8 +176,7 @@ FIELDS := $(BUILD)/gen/proto/fields.h
 # closure(m): m and all modules that it may use, in any order, because archives are linked as a group
 closure = $(sort $(1) $(foreach m,$(1),$(call closure,$(USES_$(m)))))
 
-.PHONY: model all libraries install package release deps up down clean-data test proof test-programs proof-programs lint unit sim life sim-bugs sim-witness fuzz fuzz-seeds parsers e2e diff conformance tls tsan crash flips weather soak storm bench test-k8s layers clean help FORCE \
-  $(addprefix packages-,test fuzz crash weather bench)
+.PHONY: all libraries install package release deps up down clean-data clean help FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
 all: $(BUILD)/cofre $(BUILD)/cofrectl
@@ -191,16 +190,6 @@ $(DEPS_STAMP): deploy/deps.sh $(wildcard deploy/deps/*.sh)
 	@$(DEPS)
 deps:
 	@$(DEPS)
-
-# Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
-# fail, and the others report the tests that they skip.
-packages-fuzz packages-crash: packages-%: | $(DEPS_STAMP)
-	@deploy/deps.sh $*
-packages-test packages-weather packages-bench: packages-%: | $(DEPS_STAMP)
-	@deploy/deps.sh $* || true
-conformance diff tls tsan: | packages-test
-weather: | packages-weather
-bench soak: | packages-bench
 
 $(BUILD)/gen/proto/%.pb-c.h $(BUILD)/gen/proto/%.pb-c.c: $(FOLDER_proto)/%.proto | $(DEPS_STAMP)
 	@mkdir -p $(BUILD)/gen/proto
@@ -276,10 +265,6 @@ $(BUILD)/cofrectl.debug: $(call archives,rel,cli) $(LLHTTP) $(BUILD)/linked
 $(BUILD)/cofre $(BUILD)/cofrectl $(BUILD)/$(SONAME) $(BUILD)/wheel/$(SONAME): %: %.debug
 	$(SAY) $(if $(SYSTEM),COPY,STRIP) $@
 	$(Q)$(if $(SYSTEM),cp -f $< $@,$(STRIP) -s $< -o $@)
-$(BUILD)/cofre.san: $(BUILD)/san/node/server/main.o $(call archives,san,server) $(LLHTTP)
-	$(call link,san,$(NODE_LIBS))
-$(BUILD)/cofre.tsan: $(BUILD)/tsan/node/server/main.o $(call archives,tsan,server) $(LLHTTP)
-	$(call link,tsan,$(NODE_LIBS))
 
 # The static client library: one object that exports only the names of cofre.h and includes all dependencies except OpenSSL; with SYSTEM_LIBS none.
 INCLUDED := $(if $(SYSTEM),,nghttp2 protobuf-c uv_a z)
@@ -313,9 +298,6 @@ $(BUILD)/$(SONAME).debug: $(SHARED)
 $(BUILD)/wheel/$(SONAME).debug: $(SHARED) $(BUILD)/pic/client/shared/alone.o $(LENT_TLS)
 	$(call link_shared)
 
-$(BUILD)/threads.tsan: $(BUILD)/tsan/tests/library/threads.o $(call archives,tsan,client)
-	$(call link,tsan,$(CLIENT_LIBS))
-
 PREFIX ?= /usr/local
 LIBDIR ?= $(PREFIX)/lib
 # The module path of Debian's Python; below /usr/local it contains the version.
@@ -346,239 +328,13 @@ release:
 $(BUILD)/deps/lib/libllhttp.a: | $(DEPS_STAMP)
 	@test -f $@
 
-# Unit tests: tests/unit/<module>/test_<file>.c, cmocka, under ASan and UBSan. make unit-raft runs one module's.
-UNIT_MODULES := $(notdir $(patsubst %/,%,$(dir $(wildcard tests/unit/*/test_*.c))))
-UNIT_MODULES := $(sort $(UNIT_MODULES))
-define unit_rules
-$(BUILD)/san/tests/unit/$(1)/%: $(BUILD)/san/tests/unit/$(1)/%.o $(call archives,san,$(1)) | $(LLHTTP)
-	$$(call link,san,-lcmocka $(LLHTTP) $(LIBS_$(1)) $$(NODE_LIBS))
-UNIT_BIN_$(1) := $(patsubst %.c,$(BUILD)/san/%,$(wildcard tests/unit/$(1)/test_*.c))
-.PHONY: unit-$(1)
-unit-$(1): $$(UNIT_BIN_$(1))
-	@BUILD=$(abspath $(BUILD)) tests/unit.sh $$^
-endef
-$(foreach m,$(UNIT_MODULES),$(eval $(call unit_rules,$(m))))
-# Libraries of test code that all tests of a module use.
-$(BUILD)/san/tests/unit/raft/libcluster.a: $(BUILD)/san/tests/unit/raft/cluster.o
-	@rm -f $@ && $(AR) rcs $@ $^
-$(UNIT_BIN_raft): $(BUILD)/san/tests/unit/raft/libcluster.a
-$(BUILD)/san/tests/unit/raft/test_scenario.o: CPPFLAGS += -DSCENARIO_DIR='"$(CURDIR)/tests/unit/raft/scenarios"'
-$(BUILD)/san/tests/unit/backup/test_model: private WRAPPED := time
-$(BUILD)/san/tests/unit/kvdb/test_ahead: private WRAPPED := machine_page_bytes madvise
-$(BUILD)/san/tests/unit/server/test_hooks: private WRAPPED := hooks_new replica_read replica_status httpclient_send
-$(BUILD)/san/tests/unit/kvdb/test_defrag: private WRAPPED := kvdb_find_map
-$(BUILD)/san/tests/unit/peer/test_snapshot: private WRAPPED := statvfs
-# make unit UNIT="raft wal" runs those of two modules.
-UNIT ?= $(UNIT_MODULES)
-unit: $(foreach m,$(UNIT),$(UNIT_BIN_$(m)))
-	@BUILD=$(abspath $(BUILD)) tests/unit.sh $^
-
-# The simulator of whole clusters: make sim RUNS=n SEED=first. sim-bugs verifies that it detects injected bugs.
-RUNS ?= 2000
-SEED ?= 1
-JOBS ?= $(shell nproc)
-FLIPS ?= 1000
-SIM_SERVER := replica_callbacks conf store flush_rule committed health witness witness_upkeep start/boot_log start/boot_replica snapshot_in snapshot_out repair/mend_help
-SIM_MODULES := formation proto net http1 raft health replica wal snapshot kvdb mvcc lease auth watch apply peer witness
-define simulator
-$(BUILD)/sim.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/sim/*.c)) $(SIM_SERVER:%=$(BUILD)/$(1)/node/server/%.o) $(call archives,$(1),$(SIM_MODULES)) | $(LLHTTP)
-	$$(call link,$(1),$(LLHTTP) $$(NODE_LIBS))
-endef
-$(foreach f,rel san bug,$(eval $(call simulator,$(f))))
-sim: $(BUILD)/sim.rel $(BUILD)/sim.san
-	@tests/sim.sh runs sim $(BUILD) $(RUNS) $(SEED) $(JOBS)
-sim-bugs: $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/witness_runs
-	@tests/sim.sh bugs $(BUILD) $(JOBS)
-# The simulator of a cluster's whole life, which runs all of server/: make life RUNS=n SEED=first. REPLACES(name) in its files replaces a function.
-define life_simulator
-$(BUILD)/life.$(1): private WRAPPED := $(shell sed -n 's/^REPLACES(\(.*\));$$/\1/p' /dev/null $(wildcard tests/life/*.c))
-$(BUILD)/life.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/life/*.c)) $(call archives,$(1),server) | $(LLHTTP)
-	$$(call link,$(1),$(LLHTTP) $$(NODE_LIBS))
-endef
-$(foreach f,rel san bug,$(eval $(call life_simulator,$(f))))
-life: $(BUILD)/life.rel $(BUILD)/life.san
-	@tests/sim.sh runs life $(BUILD) $(RUNS) $(SEED) $(JOBS)
-# Raft alone with a witness: a unit test without the sanitizers, with the injectable bugs. cmocka has no static library.
-$(BUILD)/witness_runs: private LDFLAGS_bug :=
-$(BUILD)/witness_runs: $(patsubst %,$(BUILD)/bug/tests/unit/raft/%.o,test_witness_runs cluster) $(call archives,bug,raft)
-	$(call link,bug,-lcmocka -lpthread -lm)
-sim-witness: $(BUILD)/witness_runs
-	@WITNESS_RUNS=$(RUNS) WITNESS_SEED=$(SEED) $<
-
-# Fuzzing: tests/fuzz/NAME.c is a target. FUZZ_NAME lists the modules that it links, WITH_NAME files of tests/fuzz/lib, WRAP_NAME functions that it replaces. make fuzz TIME=seconds for each; TARGETS='wal json' runs two.
-FUZZ_age := backup
-FUZZ_audit := audit
-FUZZ_changes := backup
-FUZZ_cofrectl := cli
-WRAP_cofrectl := cli_exit pflag_init pflag_release
-FUZZ_config := config
-FUZZ_dns := srv
-FUZZ_etcd_log := restore
-FUZZ_grpc_client := grpc
-WITH_grpc_client := wire frames
-FUZZ_grpc_frame := grpc
-FUZZ_grpc_server := grpc
-WITH_grpc_server := wire frames
-FUZZ_snapshot := snapshot
-WITH_snapshot := small_snapshot
-FUZZ_json := pbjson
-FUZZ_key := gateway
-FUZZ_host_report := formation
-FUZZ_lifecycle := lifecycle
-FUZZ_members := replica
-FUZZ_name_space := proxy
-FUZZ_peer_frame := peer
-FUZZ_http1 := http1
-FUZZ_httpclient := httpclient
-FUZZ_pairs := cli
-FUZZ_pem := pki
-FUZZ_registry := proxy
-FUZZ_request := api pbjson
-FUZZ_s3 := backup
-FUZZ_s3_credentials := base
-FUZZ_store := mvcc auth lease
-WITH_store := small_snapshot
-FUZZ_token := auth
-FUZZ_wal := wal
-FUZZ_websocket := admin
-TARGETS ?= $(patsubst tests/fuzz/%.c,%,$(wildcard tests/fuzz/*.c))
-TIME ?=
-# $(call fuzz_rules,TARGET,FLAVOUR,PROGRAM,ITS OTHER FILE)
-define fuzz_rules
-$(3): private WRAPPED := $(WRAP_$(1))
-$(3): $(patsubst %,$(BUILD)/$(2)/tests/fuzz/%.o,$(1) lib/lib $(4) $(WITH_$(1):%=lib/%)) $(call archives,$(2),$(FUZZ_$(1))) | $(LLHTTP)
-	$$(call link,$(2),$(LLHTTP) $(foreach m,$(FUZZ_$(1)),$(LIBS_$(m))) $$(NODE_LIBS))
-endef
-$(foreach t,$(TARGETS),$(eval $(call fuzz_rules,$(t),fuzz,$(BUILD)/fuzz/$(t))))
-$(foreach t,$(TARGETS),$(eval $(call fuzz_rules,$(t),san,$(BUILD)/san/parse/$(t),lib/replay)))
-$(BUILD)/fuzz/tests/fuzz/%.o $(BUILD)/san/tests/fuzz/%.o: CPPFLAGS += -Itests/fuzz
-fuzz: $(TARGETS:%=$(BUILD)/fuzz/%)
-	@tests/fuzz.sh run $(BUILD) "$(TIME)" $(JOBS) $(TARGETS)
-# Runs the fuzz targets once on their seeds, without clang and without generating inputs.
-parsers: $(TARGETS:%=$(BUILD)/san/parse/%)
-	@tests/fuzz.sh parse $(BUILD) $(TARGETS)
-# Writes those seeds that cofre's encoders generate.
-fuzz-seeds: $(TARGETS:%=$(BUILD)/fuzz/%)
-	@tests/fuzz.sh seeds $(BUILD) $(TARGETS)
-
 up: $(UP_GOAL)
 	@$(UP) up
 down clean-data:
 	@BUILD=$(BUILD) deploy/up.sh $@
-test proof:
-	@BUILD=$(BUILD) tests/all.sh $@
-FAULT_PROGRAMS := $(BUILD)/faults/slow_disk $(BUILD)/faults/far_link
-# All programs that the suites of `make test` and `make proof` run. They are built first, so that parallel suites do not build anything.
-test-programs: all libraries $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san $(BUILD)/life.rel \
-  $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights) $(BUILD)/crash/flips
-proof-programs: test-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/life.san $(BUILD)/faults/witness_contract $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
-  $(addprefix $(BUILD)/tls/,probe hold silent) $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
-  $(BUILD)/bench/load $(BUILD)/bench/steady $(FAULT_PROGRAMS)
-# Programs that make a disk slow and a network distant.
-$(FAULT_PROGRAMS): $(BUILD)/faults/%: $(BUILD)/rel/tests/faults/%.o $(BUILD)/rel/libbase.a
-	$(call link,rel,-lpthread)
-$(BUILD)/faults/witness_contract: private WRAPPED := link
-$(BUILD)/faults/witness_contract: $(BUILD)/rel/tests/faults/witness_contract.o $(call archives,rel,witness) | $(LLHTTP)
-	$(call link,rel,$(LLHTTP) $(NODE_LIBS))
-lint:
-	@deploy/deps.sh test || true
-	@BUILD=$(BUILD) tests/lint.sh
-e2e: all $(BUILD)/tls/hold $(BUILD)/tls/silent $(BUILD)/bench/steady $(FAULT_PROGRAMS)
-	@BUILD=$(BUILD) tests/e2e.sh
-test-k8s: all
-	@BUILD=$(BUILD) tests/k8s.sh
-# Restarts servers under programs with the client library. make storm RESTARTS=n
-storm: all libraries
-	@BUILD=$(BUILD) RESTARTS=$(or $(RESTARTS),1000) tests/e2e.sh tests/e2e/81_storm.bats
-# For tests/lint.sh: the folder of each module, its name, and the modules whose public headers it may include.
-layers:
-	@$(foreach m,$(MODULES) $(CLIENT_MODULES),echo '$(FOLDER_$(m)) $(m): $(sort base $(USES_$(m)))';)
 
-# Searches all states of the models in tests/model. make model TERMS=5 ENTRIES=4 takes a minute and 2 GB.
-model:
-	@TERMS=$(TERMS) ENTRIES=$(ENTRIES) tests/model.sh
-
-# Runs nodes under ThreadSanitizer.
-$(BUILD)/races: tests/races/canary.c
-	$(SAY) LINK $@
-	$(Q)$(CC) $(CFLAGS_tsan) $(WARN) $< $(LDFLAGS_tsan) -o $@
-tsan: all $(BUILD)/cofre.tsan $(BUILD)/races $(patsubst %,$(BUILD)/conformance/%,reads table rights)
-	@BUILD=$(abspath $(BUILD)) tests/races/races.sh
-
-# Lets one file operation of a node fail, starts the node again and checks its data. make crash tries each operation, FAULTS=n a random sample by
-# SEED.
-$(BUILD)/crash/cofre: private WRAPPED := open openat __openat_2 write pwrite pwritev fsync fdatasync ftruncate fallocate \
-  rename renameat unlink unlinkat mkdir wal_open wal_create
-$(BUILD)/crash/cofre: $(BUILD)/rel/node/server/main.o $(patsubst %,$(BUILD)/rel/tests/crash/%.o,faults kinds) $(call archives,rel,server) $(LLHTTP)
-	$(call link,rel,$(NODE_LIBS))
-$(BUILD)/crash/steps $(BUILD)/crash/cuts: $(BUILD)/crash/%: $(patsubst %,$(BUILD)/rel/tests/crash/%.o,run history kinds) $(BUILD)/rel/tests/crash/%.o $(call archives,rel,client)
-	$(call link,rel,$(CLIENT_LIBS))
-$(BUILD)/crash/flips: $(BUILD)/rel/tests/crash/flips.o $(call archives,rel,server) $(LLHTTP)
-	$(call link,rel,$(NODE_LIBS))
-$(BUILD)/rel/tests/crash/disk.o: | packages-crash
-$(BUILD)/crash/disk: $(BUILD)/rel/tests/crash/disk.o
-	@mkdir -p $(@D)
-	$(SAY) LINK $@
-	$(Q)$(CC) $< -lfuse3 -o $@
-crash: $(addprefix $(BUILD)/crash/,cofre steps cuts disk flips)
-	@BUILD=$(abspath $(BUILD)) tests/crash/crash.sh "$(FAULTS)" $(SEED) $(JOBS)
-
-# Damages a store and a log in FLIPS random ways: each read must return the correct data or an error. SEED=n selects other damages
-flips: $(BUILD)/crash/flips
-	@BUILD=$(abspath $(BUILD)) tests/crash/flips.sh $(FLIPS) $(SEED) $(JOBS)
-
-# Runs clusters of cofre and etcd members with random failures and checks the history that their clients recorded. make weather MINUTES=n SEED=first
-MINUTES ?= 3
-$(BUILD)/weather/cofre: private WRAPPED := clock_gettime
-$(BUILD)/weather/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/weather/clock.o $(call archives,rel,server) $(LLHTTP)
-	$(call link,rel,$(NODE_LIBS))
-$(BUILD)/weather/clients: $(patsubst %,$(BUILD)/rel/tests/weather/%.o,clients sessions urls target check spoil) $(call archives,rel,client httpclient) $(LLHTTP)
-	$(call link,rel,$(CLIENT_LIBS))
-weather: all $(BUILD)/faults/slow_disk $(BUILD)/weather/cofre $(BUILD)/weather/clients
-	@BUILD=$(abspath $(BUILD)) tests/weather/weather.sh $(MINUTES) $(SEED) $(ONLY)
-
-# Benchmark: programs and the script that runs them beside etcd.
-BENCH_METERED := $(addprefix $(BUILD)/bench/,beside calls connections fanout keepalive kubernetes large steady stream)
-$(BENCH_METERED): $(BUILD)/rel/tests/bench/meter.o
-$(BUILD)/bench/kubernetes: $(patsubst %,$(BUILD)/rel/tests/bench/kube_%.o,compact store watch)
-$(BUILD)/bench/load $(BUILD)/bench/gap $(BENCH_METERED): $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o $(call archives,rel,grpc proto)
-	$(call link,rel,$(CLIENT_LIBS))
-$(BUILD)/bench/mvcc_store: $(BUILD)/rel/tests/bench/mvcc_store.o $(call archives,rel,mvcc)
-	$(call link,rel,-llmdb $(CRYPTO) -lpthread)
-$(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o
-	$(call link,rel,-lnghttp2)
-bench: all $(FAULT_PROGRAMS) $(addprefix $(BUILD)/bench/,floor body load gap free_port) $(BENCH_METERED)
-	@BUILD=$(abspath $(BUILD)) tests/bench/bench.sh $(BENCH)
-# Measures memory, files and disk of one node during 10 million calls, 100,000 connections and 1,000 defragmentations.
-soak: all $(addprefix $(BUILD)/bench/,load calls free_port)
-	@BUILD=$(abspath $(BUILD)) tests/bench/soak.sh $(or $(CALLS),10000000) $(or $(ROUNDS),1000)
-
-# Differential test: sends the same random calls to etcd and cofre and compares all answers. make diff RUNS=n SEED=first
-DIFF_C := $(wildcard tests/diff/*.c)
-$(BUILD)/diff: $(patsubst %.c,$(BUILD)/rel/%.o,$(DIFF_C)) $(call archives,rel,grpc proto)
-	$(call link,rel,$(CLIENT_LIBS))
-$(BUILD)/diff.san: $(patsubst %.c,$(BUILD)/san/%.o,$(DIFF_C)) $(call archives,san,grpc proto)
-	$(call link,san,$(CLIENT_LIBS))
-diff: all $(BUILD)/diff
-	@BUILD=$(abspath $(BUILD)) tests/diff/diff.sh $(RUNS) $(SEED)
-
-# Conformance tests: each rule of the API is a row (tests/conformance/table.h describes the format). The rows also run against etcd, which verifies the
-# rows themselves. ROWS=text selects the rows with this text.
-$(BUILD)/conformance/%: $(BUILD)/rel/tests/conformance/%.o $(call archives,rel,grpc proto)
-	$(call link,rel,$(CLIENT_LIBS))
-TABLE_C := $(filter-out $(patsubst %,tests/conformance/%.c,reads watch bursts unread table rights),$(wildcard tests/conformance/*.c))
-$(BUILD)/conformance/table $(BUILD)/conformance/rights: $(patsubst %.c,$(BUILD)/rel/%.o,$(TABLE_C) $(patsubst %,tests/diff/%.c,side message rules proxy users))
-$(BUILD)/rel/tests/conformance/%.o: CPPFLAGS += -I.
-conformance: all $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights)
-	@BUILD=$(abspath $(BUILD)) tests/conformance/conformance.sh
-
-# Checks which clients each TLS listener accepts, for cofre and for etcd. ROWS=text selects the rows with this text.
-$(BUILD)/tls/probe $(BUILD)/tls/silent: $(BUILD)/tls/%: $(BUILD)/rel/tests/tls/%.o
-	$(call link,rel,-lssl $(CRYPTO) -ldl -lpthread)
-$(BUILD)/tls/hold: $(BUILD)/rel/tests/tls/hold.o $(call archives,rel,grpc proto)
-	$(call link,rel,$(CLIENT_LIBS))
-tls: all $(BUILD)/tls/probe
-	@BUILD=$(abspath $(BUILD)) tests/tls/matrix.sh "$(ROWS)"
+# The context of the image's build has no tests.
+-include tests/tests.mk
 
 clean:
 	rm -rf $(BUILD)/rel $(BUILD)/san $(BUILD)/tsan $(BUILD)/fuzz $(BUILD)/gen $(BUILD)/cofre* 

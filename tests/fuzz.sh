@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the fuzz targets; called by the Makefile.
+# Runs the fuzz targets; called by tests/tests.mk.
 #   tests/fuzz.sh run BUILD SECONDS JOBS TARGET...   fuzzes each target for SECONDS; '': an equal
 #                                                    share of SHARE_SECONDS
 #   tests/fuzz.sh seeds BUILD TARGET...              writes seeds that cofre's encoders generate

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the simulators; called by the Makefile.
+# Runs the simulators; called by tests/tests.mk.
 #   tests/sim.sh runs sim|life BUILD RUNS SEED JOBS
 #   tests/sim.sh bugs BUILD JOBS
 set -euo pipefail

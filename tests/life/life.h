@@ -19,8 +19,8 @@
 #include "base/rng.h"
 #include "server/internal.h"
 
-/* Declares the replacement of a function. The Makefile passes each name to the
- * linker's --wrap, and the compiler verifies the type. */
+/* Declares the replacement of a function. tests/tests.mk passes each name to
+ * the linker's --wrap, and the compiler verifies the type. */
 #define REPLACES(name) __typeof__(name) __wrap_##name, __real_##name
 
 enum {
