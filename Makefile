@@ -98,7 +98,7 @@ USES_config := net logfile
 MODULES := $(foreach l,$(LAYERS),$(IN_$(l)))
 USES_server := $(filter-out server,$(MODULES))
 # Subfolders of the module server that are not modules themselves.
-PARTS_server := start repair survey metrics
+PARTS_server := audit_log history leadership listeners membership metrics neighbours notes peers process repair snapshots start store survey webhooks witness
 
 # The client: its library, backups, and the command line.
 CLIENT_MODULES := client backup cli

@@ -4,6 +4,10 @@
 
 #include "base/err.h"
 #include "internal.h"
+#include "server/history/history.h"
+#include "server/notes/times.h"
+#include "server/peers/forward.h"
+#include "server/survey/survey.h"
 
 static bool admin_callbacks_has_leader(void *ctx)
 {
@@ -21,13 +25,13 @@ static bool admin_callbacks_is_learner(void *ctx)
 static bool admin_callbacks_has_nospace_alarm(void *ctx)
 {
     struct node *n = ctx;
-    return apply_alarm_active(n->apply, PB__ALARM_TYPE__NOSPACE);
+    return apply_alarm_active(n->store.apply, PB__ALARM_TYPE__NOSPACE);
 }
 
 static bool admin_callbacks_has_corrupt_alarm(void *ctx)
 {
     struct node *n = ctx;
-    return apply_alarm_active(n->apply, PB__ALARM_TYPE__CORRUPT);
+    return apply_alarm_active(n->store.apply, PB__ALARM_TYPE__CORRUPT);
 }
 
 static bool admin_callbacks_lacks_store(void *ctx)
@@ -51,7 +55,7 @@ static const char *admin_callbacks_read_store(struct node *n)
     if (n->repair.lacks_store) {
         return "the store is being repaired";
     }
-    int err = mvcc_get(n->mvcc, slice_str("health"), &kv);
+    int err = mvcc_get(n->store.mvcc, slice_str("health"), &kv);
     return err == 0 || err == ERR_KEY_NOT_FOUND ? NULL : err_text(err);
 }
 
@@ -140,4 +144,9 @@ int node_admin_start(struct node *n)
                                               : ADMIN_PAGE_READS,
     };
     return admin_new(&ac, &n->admin);
+}
+
+void node_admin_tick(struct node *n)
+{
+    admin_tick(n->admin, loop_now_ms(n->loop));
 }

@@ -3,9 +3,14 @@
  */
 #include <time.h>
 
-#include "audit.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "internal.h"
+#include "server/membership/membership.h"
+#include "server/notes/callers.h"
+#include "server/notes/times.h"
+#include "server/peers/forward.h"
+#include "server/survey/survey.h"
 
 uint64_t node_next_request_id(struct node *n)
 {
@@ -45,7 +50,7 @@ static void api_callbacks_seed_request_ids(struct node *n)
 static void on_rpc_started(void *ctx, const struct grpc_method *m)
 {
     struct node *n = ctx;
-    n->method_counts[m - n->methods].started++;
+    n->metrics.method_counts[m - n->metrics.methods].started++;
 }
 
 static void api_callbacks_warn_slow(struct node *n,
@@ -72,7 +77,8 @@ static void on_rpc_handled(void *ctx, const struct grpc_call *call,
     const struct grpc_method *m = grpc_call_method(call);
     api_ended(n->api, call, code);
     node_count_handled(n, m, code, took_ns);
-    node_measure_call(n, (uint32_t)(m - n->methods), code != GRPC_OK, took_ns);
+    node_measure_call(n, (uint32_t)(m - n->metrics.methods), code != GRPC_OK,
+                      took_ns);
     if (m->kind == GRPC_UNARY &&
         (int64_t)took_ns > n->config->warning_unary_request_duration_ns) {
         api_callbacks_warn_slow(n, call, took_ns);
@@ -107,13 +113,13 @@ int node_services_start(struct node *n)
     api_callbacks_seed_request_ids(n);
     unread_init(&n->unread);
     struct watch_config wc = {
-        .mvcc = n->mvcc,
+        .mvcc = &n->store.mvcc,
         .response_bytes_max = config_message_bytes_max(n->config),
         .progress_interval_ms =
             (uint64_t)n->config->watch_progress_notify_interval_ns / 1000000,
         .seed = loop_now_ns(n->loop),
     };
-    n->watch = watch_new(&wc);
+    n->store.watch = watch_new(&wc);
     if (n->config->note_load) {
         n->load = load_new(loop_now_ms(n->loop), n->id);
     }
@@ -121,11 +127,11 @@ int node_services_start(struct node *n)
         .loop = n->loop,
         .replica = n->replica,
         .members = &n->members,
-        .mvcc = n->mvcc,
-        .db = n->db,
-        .lessor = n->lessor,
-        .watch = n->watch,
-        .apply = n->apply,
+        .mvcc = &n->store.mvcc,
+        .db = &n->store.db,
+        .lessor = n->store.lessor,
+        .watch = n->store.watch,
+        .apply = n->store.apply,
         .member_id = n->id,
         .quota_bytes = config_quota_bytes(n->config),
         .request_bytes_max = (uint32_t)n->config->max_request_bytes,
@@ -139,7 +145,7 @@ int node_services_start(struct node *n)
         .compact_period_ms = n->config->compact_period_ms,
         .compact_revisions = n->config->compact_revisions,
         .callers = node_callers_list(n),
-        .audit = node_audit(),
+        .audit = n->audit,
         .load = n->load,
         .unread = &n->unread,
         .callbacks = {.forward_keepalive = node_forward_keepalive,
@@ -162,8 +168,9 @@ int node_services_start(struct node *n)
     };
     n->api = api_new(&ac);
     node_check_joined(n);
-    n->methods = api_methods(n->api, &n->method_count);
-    n->method_counts = mem_zalloc(n->method_count * sizeof *n->method_counts);
+    n->metrics.methods = api_methods(n->api, &n->metrics.method_count);
+    n->metrics.method_counts =
+        mem_zalloc(n->metrics.method_count * sizeof *n->metrics.method_counts);
     node_measure_methods(n);
     struct grpc_server_config gc = {
         .message_bytes_max = (uint32_t)config_message_bytes_max(n->config),
@@ -175,8 +182,8 @@ int node_services_start(struct node *n)
             (uint64_t)n->config->grpc_keepalive_interval_ns / 1000000,
         .keepalive_timeout_ms =
             (uint64_t)n->config->grpc_keepalive_timeout_ns / 1000000,
-        .methods = n->methods,
-        .method_count = n->method_count,
+        .methods = n->metrics.methods,
+        .method_count = n->metrics.method_count,
         .on_started = on_rpc_started,
         .on_handled = on_rpc_handled,
         .intercept = on_intercept,
@@ -188,4 +195,11 @@ int node_services_start(struct node *n)
     admin_http2_init(&n->pages, n->loop, &n->admin);
     n->grpc = grpc_server_new(n->loop, &gc);
     return api_callbacks_start_io_threads(n);
+}
+
+void node_services_tick(struct node *n)
+{
+    if (!n->repair.lacks_store) {
+        api_tick(n->api, loop_now_ms(n->loop));
+    }
 }

@@ -1,7 +1,13 @@
 /* The callbacks of `peer`: messages, snapshots and connection events. */
 #include "base/log.h"
-#include "plaintext.h"
+#include "internal.h"
+#include "server/history/history.h"
+#include "server/listeners/certificates.h"
+#include "server/membership/membership.h"
+#include "server/metrics/metrics.h"
+#include "server/peers/plaintext.h"
 #include "server/repair/mend.h"
+#include "server/snapshots/snapshots.h"
 
 static void peer_message(void *ctx, struct raft_message *m)
 {
@@ -76,7 +82,7 @@ static bool peer_is_removed(void *ctx, uint64_t id)
     return node_is_removal_durable(ctx, id);
 }
 
-void node_peers_start(struct node *n)
+int node_peers_start(struct node *n)
 {
     struct peer_config pc = {
         .loop = n->loop,
@@ -106,4 +112,5 @@ void node_peers_start(struct node *n)
     };
     n->peers = peers_new(&pc);
     node_put_peers(n, node_known_members(n));
+    return 0;
 }

@@ -4,9 +4,13 @@
 #include "base/err.h"
 #include "base/text.h"
 #include "proto/lease.pb-c.h"
+#include "server/membership/membership.h"
+#include "server/peers/forward.h"
 #include "server/repair/corruption.h"
 #include "server/repair/mend.h"
 #include "server/repair/replace.h"
+#include "server/survey/survey.h"
+#include "server/witness/witness.h"
 
 enum { BODY_MAX = 64 << 10 };
 
@@ -106,7 +110,7 @@ static void peer_paths_keepalive(struct node *n, struct slice body,
     }
     int64_t id = request->id;
     pb__lease_keep_alive_request__free_unpacked(request, NULL);
-    if (!lease_is_primary(n->lessor)) {
+    if (!lease_is_primary(n->store.lessor)) {
         peer_paths_answer_renewal(rq, id, 0, ERR_NOT_LEADER);
         return;
     }
@@ -126,10 +130,10 @@ static void peer_paths_answer_timetolive(struct node *n, int64_t id, bool keys,
     ttl.header = &header;
     ttl.id = id;
     ttl.ttl = -1;
-    if (lease_get(n->lessor, id, loop_now_ms(n->loop), &info) == 0) {
+    if (lease_get(n->store.lessor, id, loop_now_ms(n->loop), &info) == 0) {
         ttl.ttl = info.remaining_s;
         ttl.grantedttl = info.ttl_s;
-        if (keys && lease_keys(n->lessor, id, &list, &count) == 0) {
+        if (keys && lease_keys(n->store.lessor, id, &list, &count) == 0) {
             copies = mem_alloc(count * sizeof *copies);
             for (size_t i = 0; i < count; i++) {
                 copies[i].len = list[i].size;
@@ -148,7 +152,7 @@ static void peer_paths_answer_timetolive(struct node *n, int64_t id, bool keys,
 static void peer_paths_timetolive_ready(struct replica_read *rd, int err)
 {
     struct lease_request *q = container_of(rd, struct lease_request, read);
-    if (err || !lease_is_primary(q->node->lessor)) {
+    if (err || !lease_is_primary(q->node->store.lessor)) {
         node_answer(q->rq, 500, "not a primary lessor\n");
     } else {
         peer_paths_answer_timetolive(q->node, q->id, q->keys, q->rq);
@@ -163,7 +167,7 @@ static void peer_paths_timetolive(struct node *n, struct slice body,
         pb__lease_internal_request__unpack(NULL, body.size, body.data);
     if (request == NULL || request->leasetimetoliverequest == NULL) {
         node_answer(rq, 400, "error unmarshalling request\n");
-    } else if (!lease_is_primary(n->lessor)) {
+    } else if (!lease_is_primary(n->store.lessor)) {
         node_answer(rq, 500, "not a primary lessor\n");
     } else {
         peer_paths_read_index(n, rq, request->leasetimetoliverequest->id,

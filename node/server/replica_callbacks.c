@@ -8,7 +8,11 @@
 #include "internal.h"
 #include "proto/internal.pb-c.h"
 #include "proto/raft.pb-c.h"
+#include "server/membership/membership.h"
+#include "server/membership/publish.h"
+#include "server/notes/times.h"
 #include "server/start/boot.h"
+#include "server/witness/witness.h"
 
 enum {
     /* multiple of snapshot_catchup_entries that is kept for a slow follower */
@@ -65,8 +69,8 @@ static void replica_callbacks_apply_normal(struct node *n,
                                            const struct raft_entry *e,
                                            struct replica_proposal *p)
 {
-    int err = apply_entry(n->apply, e->index, e->term, bytes_slice(e->data),
-                          p ? p->out : NULL);
+    int err = apply_entry(n->store.apply, e->index, e->term,
+                          bytes_slice(e->data), p ? p->out : NULL);
     if (err == ERR_UNSUPPORTED) {
         log_fatal("an entry of the log has a type that this version does "
                   "not support; upgrade this member",
@@ -81,14 +85,14 @@ static void replica_callbacks_apply_normal(struct node *n,
                   LOG_ERR(err), LOG_STR("path", n->paths.store));
     }
     api_follow_rights(n->api);
-    watch_notify(n->watch);
+    watch_notify(n->store.watch);
 }
 
 static void replica_callbacks_apply_one(void *ctx, const struct raft_entry *e,
                                         struct replica_proposal *p)
 {
     struct node *n = ctx;
-    if (e->index <= mvcc_applied_index(n->mvcc)) {
+    if (e->index <= mvcc_applied_index(n->store.mvcc)) {
         return; /* covered by the snapshot that was just installed */
     }
     node_flush_add_entry(n, e);
@@ -96,16 +100,16 @@ static void replica_callbacks_apply_one(void *ctx, const struct raft_entry *e,
         replica_callbacks_apply_normal(n, e, p);
         return;
     }
-    mvcc_begin(n->mvcc);
+    mvcc_begin(n->store.mvcc);
     if (e->type != RAFT_ENTRY_NORMAL) {
         node_apply_conf(n, e, p);
     } else if (replica_status(n->replica)->role == RAFT_LEADER) {
         /* The first entry of a new leader. Every earlier entry is applied, so
          * the leases' remaining times can start here. */
-        lease_promote(n->lessor, loop_clock_ms(n->loop),
+        lease_promote(n->store.lessor, loop_clock_ms(n->loop),
                       health_overlap_ms(replica_health(n->replica)));
     }
-    mvcc_end(n->mvcc, e->index, e->term);
+    mvcc_end(n->store.mvcc, e->index, e->term);
 }
 
 /* Number of applied entries to keep for members that join. A single member
@@ -144,10 +148,10 @@ static uint64_t replica_callbacks_compact_index(struct node *n, uint64_t index)
 void node_offer_snapshot(struct node *n)
 {
     struct raft *raft = replica_raft(n->replica);
-    uint64_t index = mvcc_applied_index(n->mvcc);
+    uint64_t index = mvcc_applied_index(n->store.mvcc);
     struct raft_snapshot_meta meta = {
         .index = index,
-        .term = mvcc_applied_term(n->mvcc),
+        .term = mvcc_applied_term(n->store.mvcc),
         .conf = *raft_conf(raft),
     };
     raft_set_snapshot(raft, &meta);
@@ -191,7 +195,7 @@ static void replica_callbacks_changed(void *ctx,
         node_times_tick(n);
     }
     if (before->role == RAFT_LEADER && now->role != RAFT_LEADER) {
-        lease_demote(n->lessor);
+        lease_demote(n->store.lessor);
     }
     if (before->role != RAFT_LEADER && now->role == RAFT_LEADER) {
         node_version_leader(n);

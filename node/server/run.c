@@ -4,10 +4,10 @@
  * log.
  */
 
-#include "audit.h"
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "server/process/process.h"
 #include "server/repair/corruption.h"
 #include "server/repair/mend.h"
 #include "server/repair/replace.h"
@@ -26,31 +26,20 @@ static void on_pass(struct pass_hook *h)
     }
 }
 
-static void run_on_tick(void *ctx)
+void node_replica_tick(struct node *n)
 {
-    struct node *n = ctx;
-    uint64_t now = loop_now_ms(n->loop);
     const struct health_status *timing =
         health_status(replica_health(n->replica));
     uint32_t interval_ms = timing->heartbeat_ms;
-    node_measure_tick(n);
-    node_look_ahead_tick(n);
-    replica_tick(n->replica, now);
+    replica_tick(n->replica, loop_now_ms(n->loop));
     if (timing->heartbeat_ms != interval_ms) {
         timer_start(n->tick, timing->heartbeat_ms, timing->heartbeat_ms);
     }
-    node_health_tick(n);
-    node_witness_tick(n, now);
-    if (!n->repair.lacks_store) {
-        api_tick(n->api, now);
-        node_times_tick(n);
-        node_callers_tick(n);
-        node_hooks_tick(n);
-        node_recent_tick(n, now);
-        node_publish_check(n);
-        node_history_tick(n, now);
-    }
-    admin_tick(n->admin, now);
+}
+
+static void run_on_tick(void *ctx)
+{
+    node_features_tick(ctx);
     logfile_tick();
 }
 
@@ -62,7 +51,8 @@ static void run_on_flush_timer(void *ctx)
 static void run_on_trim_timer(void *ctx)
 {
     struct node *n = ctx;
-    if (n->db && n->mvcc) { /* NULL while a snapshot is being installed */
+    if (n->store.db &&
+        n->store.mvcc) { /* NULL while a snapshot is being installed */
         node_trim_memory(n);
         node_repair_tick(n);
         node_replace_request_promotion(n);
@@ -74,8 +64,8 @@ static void on_wal(void *ctx)
     struct node *n = ctx;
     struct wal_stats stats;
     wal_get_stats(n->wal, &stats);
-    histogram_observe(&n->wal_fsync, stats.fsync_ns_last);
-    histogram_observe(&n->wal_write, stats.write_ns_last);
+    histogram_observe(&n->metrics.wal_fsync, stats.fsync_ns_last);
+    histogram_observe(&n->metrics.wal_write, stats.write_ns_last);
     if (n->replica) {
         /* A slow disk may block the write instead of the sync. */
         uint64_t ns = stats.fsync_ns_last > stats.write_ns_last
@@ -91,65 +81,44 @@ static void on_wal(void *ctx)
 static void on_db(void *ctx)
 {
     struct node *n = ctx;
-    if (n->db == NULL) {
+    if (n->store.db == NULL) {
         return;
     }
-    kvdb_poll(n->db);
-    if (n->db == NULL) {
+    kvdb_poll(n->store.db);
+    if (n->store.db == NULL) {
         return; /* closed by a callback of kvdb_poll() */
     }
-    struct kvdb_stats *seen = &n->db_seen, now;
-    kvdb_get_stats(n->db, &now);
-    uint64_t count = now.commit_count - seen->commit_count;
-    for (uint64_t i = 0; i < count; i++) {
-        histogram_observe(&n->backend_commit,
-                          (now.commit_ns_total - seen->commit_ns_total) /
-                              count);
-    }
-    *seen = now;
     node_measure_store(n);
 }
 
 /* ---- start and end ---- */
 
-static void run_start_timers(struct node *n)
+void node_timers_start(struct node *n)
 {
     uint64_t tick = n->config->heartbeat_interval_ms;
     n->pass.run = on_pass;
     loop_add_hook(n->loop, &n->pass);
-    node_look_ahead_new(n);
     n->tick = timer_new(n->loop, run_on_tick, n);
     timer_start(n->tick, tick, tick);
-    n->flush_timer = timer_new(n->loop, run_on_flush_timer, n);
-    timer_start(n->flush_timer, NODE_FLUSH_TICK_MS, NODE_FLUSH_TICK_MS);
-    n->trim_timer = timer_new(n->loop, run_on_trim_timer, n);
-    timer_start(n->trim_timer, NODE_TRIM_INTERVAL_MS, NODE_TRIM_INTERVAL_MS);
-    node_space_start(n);
-    node_start_role(n);
+    timer_start(timer_new(n->loop, run_on_flush_timer, n), NODE_FLUSH_TICK_MS,
+                NODE_FLUSH_TICK_MS);
+    timer_start(timer_new(n->loop, run_on_trim_timer, n), NODE_TRIM_INTERVAL_MS,
+                NODE_TRIM_INTERVAL_MS);
 }
 
 static int run_serve(struct node *n)
 {
     int err = node_listen(n);
-    if (err == 0 && n->repair.lacks_store) {
-        run_start_timers(n);
-        node_repair_request_start(n);
+    if (err) {
+        return err;
+    }
+    node_features_start(n);
+    if (n->repair.lacks_store) {
         /* Do not wait for the end of the repair, which may take longer than
          * systemd's start timeout. */
         net_notify_ready();
-    } else if (err == 0) {
-        node_log_listeners(n);
-        node_version_start(n);
-        run_start_timers(n);
-        node_publish_start(n);
-        node_corruption_start(n);
-        node_repair_tick(n);
-        node_scrub_start(n);
-        node_hooks_start(n);
-        node_neighbours_start(n);
-        node_restored_start(n);
     }
-    return err;
+    return 0;
 }
 
 static void run_first_check_done(struct node *n, int err)
@@ -169,9 +138,9 @@ static void run_first_check_done(struct node *n, int err)
 static int run_read_auth_token(struct node *n)
 {
     struct buf why = BUF_INIT(CONFIG_WHY_MAX);
-    int err = auth_tokens_parse(n->config->auth_token, &n->tokens, &why);
-    n->tokens.ttl_ms = n->config->auth_token_ttl_s * 1000;
-    n->tokens.bcrypt_cost = (uint32_t)n->config->bcrypt_cost;
+    int err = auth_tokens_parse(n->config->auth_token, &n->store.tokens, &why);
+    n->store.tokens.ttl_ms = n->config->auth_token_ttl_s * 1000;
+    n->store.tokens.bcrypt_cost = (uint32_t)n->config->bcrypt_cost;
     if (err) {
         log_error("failed to create token provider",
                   LOG_STR("error", "auth: invalid auth options"),
@@ -185,31 +154,13 @@ static int run_read_auth_token(struct node *n)
 static int server_start(struct node *n)
 {
     n->wal_waker = waker_new(n->loop, on_wal, n);
-    n->db_waker = waker_new(n->loop, on_db, n);
-    histogram_init(&n->wal_fsync, 1000000, 14);
-    histogram_init(&n->wal_write, 1000000, 14);
-    histogram_init(&n->backend_commit, 1000000, 14);
+    n->store.waker = waker_new(n->loop, on_db, n);
     node_measures_new(n);
     int err = node_read_certificates(n);
     err = err ? err : run_read_auth_token(n);
     node_signals_start(n);
     err = err ? err : node_boot(n);
-    if (err) {
-        return err;
-    }
-    if (!n->repair.lacks_store) {
-        node_defragment_first(n);
-        node_times_open(n);
-        node_callers_open(n);
-    }
-    err = node_services_start(n);
-    if (err) {
-        return err;
-    }
-    node_peers_start(n);
-    node_survey_start(n);
-    err = node_witness_start(n);
-    err = err ? err : node_admin_start(n);
+    err = err ? err : node_features_open(n);
     if (err) {
         return err;
     }
@@ -219,7 +170,6 @@ static int server_start(struct node *n)
     if (HAS_BUG(LIFE_SIGNAL_LOST)) {
         n->signal = loop_caught_signal();
     }
-    node_corruption_new(n);
     /* Apply the entries known to be committed: the first entries of a new
      * member name the members. */
     replica_pass(n->replica, loop_now_ms(n->loop));
@@ -232,27 +182,17 @@ static int server_start(struct node *n)
     return run_serve(n);
 }
 
-static void run_close(struct node *n)
+void node_replica_stop(struct node *n)
 {
-    node_corruption_stop(n);
-    node_survey_stop(n);
-    node_neighbours_stop(n);
-    node_restored_stop(n);
-    node_version_stop(n);
     if (n->replica) {
         replica_stop(n->replica);
     }
-    node_hooks_stop(n);
-    node_witness_stop(n);
-    node_history_stop(n);
-    node_times_close(n);
-    node_audit_close(n);
-    node_callers_close(n);
-    node_recent_free(n);
-    node_publish_stop(n);
-    node_unlisten(n);
-    node_release_certificates(n);
-    jwt_unref(n->tokens.jwt);
+}
+
+static void run_close(struct node *n)
+{
+    node_features_stop(n);
+    jwt_unref(n->store.tokens.jwt);
     admin_free(n->admin);
     n->admin = NULL;
     gateway_free(n->gateway);
@@ -286,7 +226,7 @@ int server_run(struct config *c)
         return 1;
     }
     restart_prepare();
-    list_init(&n.snapshot_retries);
+    list_init(&n.snapshots.retries);
     mem_keep_freed();
     log_detach();
     if (loop_new(&n.loop) != 0) {

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "internal.h"
-#include "successor.h"
+#include "server/leadership/successor.h"
 
 enum {
     TRANSFER_WAIT_MS = 2000,

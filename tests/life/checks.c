@@ -16,6 +16,7 @@
 #include "base/table.h"
 #include "life.h"
 #include "proto/raft.pb-c.h"
+#include "server/history/history.h"
 #include "server/start/boot.h"
 
 enum {
@@ -68,9 +69,9 @@ int __wrap_apply_entry(struct apply *a, uint64_t index, uint64_t term,
                        struct slice data, struct apply_out *out)
 {
     const struct node *n = world.running->node;
-    int64_t before = mvcc_revision(n->mvcc);
+    int64_t before = mvcc_revision(n->store.mvcc);
     int err = __real_apply_entry(a, index, term, data, out);
-    int64_t revision = mvcc_revision(n->mvcc);
+    int64_t revision = mvcc_revision(n->store.mvcc);
     struct lineage *l = checks_lineage(n);
     if (l == NULL || l->may_branch || revision == before) {
         return err;
@@ -110,7 +111,8 @@ static int64_t *checks_read_keys(const struct node *n)
         .key = slice_str("0"), .end = slice_str(":"), .keys_only = true};
     int64_t *revisions =
         mem_zalloc((world.write_count + 1) * sizeof *revisions);
-    if (mvcc_range(n->mvcc, &digits, checks_note_key, revisions, NULL) != 0) {
+    if (mvcc_range(n->store.mvcc, &digits, checks_note_key, revisions, NULL) !=
+        0) {
         life_fail("the store of %s cannot be read", n->config->name);
     }
     return revisions;
@@ -128,9 +130,10 @@ static void checks_compare_leader(const struct node *n, const int64_t *own)
             continue;
         }
         int64_t *other = checks_read_keys(leader);
-        int64_t common = mvcc_revision(n->mvcc) < mvcc_revision(leader->mvcc)
-                             ? mvcc_revision(n->mvcc)
-                             : mvcc_revision(leader->mvcc);
+        int64_t common =
+            mvcc_revision(n->store.mvcc) < mvcc_revision(leader->store.mvcc)
+                ? mvcc_revision(n->store.mvcc)
+                : mvcc_revision(leader->store.mvcc);
         for (uint32_t k = 0; k < world.write_count; k++) {
             if ((own[k] > common ? 0 : own[k]) !=
                 (other[k] > common ? 0 : other[k])) {
@@ -240,7 +243,7 @@ static void checks_witness(const struct process *p, struct lineage *l)
 static bool checks_is_healthy(const struct host *h)
 {
     const struct node *n = host_node(h);
-    return n && n->removal.timer == NULL && h->process->signal == 0 &&
+    return n && n->removal == NULL && h->process->signal == 0 &&
            h->hangs_until_ms <= world.now_ms;
 }
 

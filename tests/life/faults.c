@@ -154,7 +154,7 @@ static void faults_revert_log(void *ctx)
     const struct node *n = host_node(c->host);
     if (world.is_calm || n == NULL || n->id != c->member_id ||
         checks_lineage(n) != c->lineage ||
-        mvcc_durable_index(n->mvcc) <= c->last_index) {
+        mvcc_durable_index(n->store.mvcc) <= c->last_index) {
         return;
     }
     life_trace("the log of %s is reverted to %" PRIu64, c->host->name,

@@ -5,6 +5,7 @@
  * renewal that succeeded, and nobody else may get the lock before that.
  */
 #include "life.h"
+#include "server/peers/forward.h"
 
 enum { CLIENTS = 2, TTL_S = 8, PAUSE_MS = 3 * SECOND };
 
@@ -46,7 +47,8 @@ static void locks_on_attempt(struct replica_proposal *p, int err)
     struct contender *c = locks_find(p, err);
     struct mvcc_kv kv;
     if (c == NULL ||
-        mvcc_get(world.running->node->mvcc, slice_str("lock"), &kv) != 0 ||
+        mvcc_get(world.running->node->store.mvcc, slice_str("lock"), &kv) !=
+            0 ||
         kv.lease != c->lease) {
         return;
     }
@@ -129,7 +131,7 @@ static void locks_act(void *ctx)
     struct renewing *r = mem_alloc(sizeof *r);
     *r = (struct renewing){
         {.done = locks_on_leading}, c, world.running, c->lease, world.now_ms};
-    if (lease_is_primary(n->lessor)) {
+    if (lease_is_primary(n->store.lessor)) {
         replica_read(n->replica, &r->read);
     } else {
         node_forward_keepalive(n, c->lease, locks_on_renewed, r);

@@ -1,6 +1,7 @@
 /* The event loop of net/net.h on the simulator's events, and the ports of
  * clients, which stay closed. */
 #include "life.h"
+#include "server/start/boot.h"
 
 enum { POOL_MS_MAX = 20 };
 
@@ -232,7 +233,7 @@ void __wrap_node_unlisten(struct node *n)
 }
 
 REPLACES(node_log_listeners);
-void __wrap_node_log_listeners(const struct node *n)
+void __wrap_node_log_listeners(struct node *n)
 {
 }
 

@@ -9,6 +9,7 @@
 #include "life.h"
 #include "proto/proto.h"
 #include "restore/restore.h"
+#include "server/history/history.h"
 
 enum {
     /* The cluster gets this time, and this many requests to the share, before
@@ -102,7 +103,7 @@ static void operator_open_snapshot(void *ctx)
 {
     const struct node *n = host_node(ctx);
     if (n && n->has_joined) {
-        mvcc_snapshot_open(n->mvcc, operator_on_snapshot, NULL);
+        mvcc_snapshot_open(n->store.mvcc, operator_on_snapshot, NULL);
     }
 }
 
@@ -191,10 +192,11 @@ static bool operator_is_content(void)
                       world.has_witness == (leader->members.witness != 0);
     for (uint32_t i = 0; is_content && i < world.host_count; i++) {
         const struct node *n = host_node(&world.hosts[i]);
-        is_content = operator_follows(&world.hosts[i], leader) &&
-                     n->state.phase == LIFECYCLE_NORMAL &&
-                     !replica_is_learner(n->replica) &&
-                     mvcc_revision(n->mvcc) == mvcc_revision(leader->mvcc);
+        is_content =
+            operator_follows(&world.hosts[i], leader) &&
+            n->state.phase == LIFECYCLE_NORMAL &&
+            !replica_is_learner(n->replica) &&
+            mvcc_revision(n->store.mvcc) == mvcc_revision(leader->store.mvcc);
     }
     return is_content;
 }

@@ -14,6 +14,7 @@
 
 #include "base/log.h"
 #include "life.h"
+#include "server/process/process.h"
 #include "server/repair/mend.h"
 #include "server/start/restart.h"
 

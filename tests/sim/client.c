@@ -322,7 +322,8 @@ void sim_client_write(struct sim *s, struct sim_member *m)
 void sim_client_expire(struct sim *s, struct sim_member *m)
 {
     int64_t ids[2];
-    size_t count = lease_expired(m->node.lessor, sim_member_now(s, m), ids, 2);
+    size_t count =
+        lease_expired(m->node.store.lessor, sim_member_now(s, m), ids, 2);
     for (size_t i = 0; i < count; i++) {
         struct sim_op *op = op_new(s, SIM_REVOKE);
         op->lease = ids[i];
@@ -461,7 +462,7 @@ struct sim_reading {
 static void read_now(struct sim *s, struct sim_member *m, uint8_t key,
                      uint8_t end, int64_t back)
 {
-    int64_t revision = mvcc_revision(m->node.mvcc) - back;
+    int64_t revision = mvcc_revision(m->node.store.mvcc) - back;
     sim_model_compare_range(s, m, key, end,
                             back && revision > 0 ? revision : 0);
 }
@@ -471,7 +472,7 @@ static void read_done(struct replica_read *base, int err)
     struct sim *s = sim_world();
     struct sim_reading *r = container_of(base, struct sim_reading, base);
     if (err == 0 && !s->failure[0]) {
-        uint64_t at = mvcc_applied_index(r->member->node.mvcc);
+        uint64_t at = mvcc_applied_index(r->member->node.store.mvcc);
         if (at < r->floor) {
             sim_fail(s,
                      "m%" PRIu32 " reads at %" PRIu64 " what was at %" PRIu64

@@ -80,7 +80,7 @@ static bool can_send(const struct sim *s, const struct sim_member *m,
         return false;
     }
     const struct sim_model *o = &s->model;
-    return mvcc_durable_index(m->node.mvcc) >= base ||
+    return mvcc_durable_index(m->node.store.mvcc) >= base ||
            (m->write_due == 0 && base + 1 <= o->applied &&
             raft_term_at(replica_raft(m->node.replica), base + 1) ==
                 o->at[base + 1].term);
@@ -164,7 +164,7 @@ void sim_damage_request_store(struct sim *s, struct sim_member *m)
     if (!from->alive || from->node.repair.lacks_store) {
         return;
     }
-    if (m->node.install || !sim_chance(&s->net, 100) ||
+    if (m->node.snapshots.install || !sim_chance(&s->net, 100) ||
         !sim_net_is_up(s, m->place, from->place)) {
         return;
     }

@@ -8,6 +8,7 @@
  */
 #include <inttypes.h>
 
+#include "server/membership/membership.h"
 #include "sim.h"
 
 enum {

@@ -8,6 +8,8 @@
 
 #include "base/err.h"
 #include "kvdb/internal.h"
+#include "server/membership/membership.h"
+#include "server/witness/witness.h"
 #include "sim.h"
 
 struct sim_member *sim_member_of_id(struct sim *s, uint64_t id)
@@ -165,7 +167,7 @@ static void apply(void *ctx, const struct raft_entry *e,
         return;
     }
     m->callbacks.apply(m->callbacks.ctx, e, p);
-    lease_check(m->node.lessor); /* a later entry may hide a violation */
+    lease_check(m->node.store.lessor); /* a later entry may hide a violation */
     sim_model_applied(s, m, e);
 }
 
@@ -271,10 +273,11 @@ static int boot(struct sim *s, struct sim_member *m)
 static void begin(struct sim *s, struct sim_member *m)
 {
     struct node *n = &m->node;
-    struct watch_config wc = {.mvcc = n->mvcc, .response_bytes_max = 1 << 20};
-    n->watch = watch_new(&wc);
+    struct watch_config wc = {.mvcc = &n->store.mvcc,
+                              .response_bytes_max = 1 << 20};
+    n->store.watch = watch_new(&wc);
     sim_trace(s, "m%" PRIu32 " starts at %" PRIu64, m->place,
-              mvcc_applied_index(n->mvcc));
+              mvcc_applied_index(n->store.mvcc));
     sim_model_compare(s, m);
     replica_pass(n->replica, sim_member_now(s, m));
     node_offer_snapshot(n);
@@ -335,9 +338,9 @@ static void release(struct sim *s, struct sim_member *m)
 {
     struct node *n = &m->node;
     node_witness_stop(n);
-    watch_free(n->watch);
-    lease_free(n->lessor);
-    apply_free(n->apply);
+    watch_free(n->store.watch);
+    lease_free(n->store.lessor);
+    apply_free(n->store.apply);
     replica_free(n->replica);
     wal_close(n->wal);
     members_release(&n->members);
@@ -375,12 +378,12 @@ void sim_member_crash(struct sim *s, struct sim_member *m)
                  sim_chance(&s->faults, 500) ? SIM_TICK_MS : 40 * SIM_TICK_MS);
     sim_disk_crash(s, m);
     leave_others(s, m);
-    if (n->db) {
-        kvdb_cancel(n->db);
-        if (n->mvcc) {
-            mvcc_close(n->mvcc);
+    if (n->store.db) {
+        kvdb_cancel(n->store.db);
+        if (n->store.mvcc) {
+            mvcc_close(n->store.mvcc);
         }
-        kvdb_close(n->db);
+        kvdb_close(n->store.db);
     }
     release(s, m);
 }
@@ -469,19 +472,19 @@ static void tick(struct sim *s, struct sim_member *m)
     m->next_tick = s->now - 1 + drift +
                    health_status(replica_health(n->replica))->heartbeat_ms;
     node_health_tick(n);
-    node_witness_tick(n, sim_member_now(s, m));
-    watch_tick(n->watch, sim_member_now(s, m));
+    node_witness_tick(n);
+    watch_tick(n->store.watch, sim_member_now(s, m));
     if (n->repair.lacks_store) {
         sim_damage_request_store(s, m);
         return;
     }
-    if (lease_is_primary(n->lessor)) {
+    if (lease_is_primary(n->store.lessor)) {
         sim_client_expire(s, m);
     }
     if (sim_chance(&s->disk, s->weather.flush_permille)) {
-        node_flush(n);
+        node_store_flush(n);
     }
-    defragment(s, n->db);
+    defragment(s, n->store.db);
     if (sim_chance(&s->disk, 20)) {
         sim_model_compare(s, m);
     }
@@ -513,15 +516,15 @@ static void step(struct sim *s, struct sim_member *m)
         write_log(s, m);
     }
     if (sim_chance(&s->disk, s->is_calm ? always : s->weather.store_permille)) {
-        kvdb_run(n->db);
-        kvdb_poll(n->db);
+        kvdb_run(n->store.db);
+        kvdb_poll(n->store.db);
     }
     if (sim_chance(&s->disk, s->is_calm ? always : s->weather.pass_permille)) {
         replica_pass(n->replica, sim_member_now(s, m));
     }
-    if (watch_wants_catch_up(n->watch) && sim_chance(&s->disk, 300)) {
+    if (watch_wants_catch_up(n->store.watch) && sim_chance(&s->disk, 300)) {
         int err;
-        watch_catch_up(n->watch, &err);
+        watch_catch_up(n->store.watch, &err);
         if (err) {
             sim_fail(s, "m%" PRIu32 ": history: %s", m->place, err_name(err));
         }
@@ -532,8 +535,8 @@ static void step(struct sim *s, struct sim_member *m)
 static void check(const struct sim_member *m)
 {
     node_store_check(&m->node);
-    lease_check(m->node.lessor);
-    watch_check(m->node.watch);
+    lease_check(m->node.store.lessor);
+    watch_check(m->node.store.watch);
 }
 
 void sim_member_step(struct sim *s, struct sim_member *m)

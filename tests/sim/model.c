@@ -347,7 +347,7 @@ static void compare_members(struct sim *s, struct sim_member *m, uint64_t index)
 static void compare_numbers(struct sim *s, struct sim_member *m, uint64_t index)
 {
     const struct sim_at *at = &s->model.at[index];
-    const struct mvcc *v = m->node.mvcc;
+    const struct mvcc *v = m->node.store.mvcc;
     if (mvcc_revision(v) != at->revision ||
         mvcc_compact_revision(v) != at->compacted) {
         sim_fail(s,
@@ -391,7 +391,7 @@ static void compare_changed(struct sim *s, struct sim_member *m, uint64_t index)
         if (e == NULL || e->revision != revision) {
             continue;
         }
-        int err = mvcc_get(m->node.mvcc, sim_key(k, text), &kv);
+        int err = mvcc_get(m->node.store.mvcc, sim_key(k, text), &kv);
         if (err != (e->create_revision ? 0 : ERR_KEY_NOT_FOUND)) {
             sim_fail(s, "m%" PRIu32 " at %" PRIu64 ": k%02d is %s", m->place,
                      index, k, err ? "not there" : "there");
@@ -407,7 +407,7 @@ void sim_model_applied(struct sim *s, struct sim_member *m,
     if (s->failure[0]) {
         return;
     }
-    uint64_t index = mvcc_applied_index(m->node.mvcc);
+    uint64_t index = mvcc_applied_index(m->node.store.mvcc);
     if (index < e->index) {
         sim_fail(s, "m%" PRIu32 " has applied %" PRIu64 " and says %" PRIu64,
                  m->place, e->index, index);
@@ -468,8 +468,8 @@ void sim_model_compare_range(struct sim *s, struct sim_member *m, uint8_t key,
                              uint8_t end, int64_t revision)
 {
     char from[8], to[8];
-    int64_t newest = mvcc_revision(m->node.mvcc);
-    int64_t compacted = mvcc_compact_revision(m->node.mvcc);
+    int64_t newest = mvcc_revision(m->node.store.mvcc);
+    int64_t compacted = mvcc_compact_revision(m->node.store.mvcc);
     struct mvcc_range range = {.key = sim_key(key, from), .revision = revision};
     if (end) {
         range.end = sim_key(end, to);
@@ -480,7 +480,7 @@ void sim_model_compare_range(struct sim *s, struct sim_member *m, uint8_t key,
     int want = revision > newest                      ? ERR_FUTURE
                : revision > 0 && revision < compacted ? ERR_COMPACTED
                                                       : 0;
-    int err = mvcc_range(m->node.mvcc, &range, visit, &w, NULL);
+    int err = mvcc_range(m->node.store.mvcc, &range, visit, &w, NULL);
     if (err != want) {
         sim_fail(s, "m%" PRIu32 ": range at %" PRIi64 ": %s, must be %s",
                  m->place, revision, err_name(err), err_name(want));
@@ -500,7 +500,7 @@ static void compare_leases(struct sim *s, struct sim_member *m, uint64_t index)
         count++;
         struct slice *keys = NULL;
         size_t key_count = 0, must = 0;
-        if (lease_keys(m->node.lessor, l->id, &keys, &key_count) != 0) {
+        if (lease_keys(m->node.store.lessor, l->id, &keys, &key_count) != 0) {
             sim_fail(s, "m%" PRIu32 " lacks lease %" PRIi64 " at %" PRIu64,
                      m->place, l->id, index);
         }
@@ -517,16 +517,16 @@ static void compare_leases(struct sim *s, struct sim_member *m, uint64_t index)
                      m->place, l->id, key_count, index, must);
         }
     }
-    if (lease_count(m->node.lessor) != count) {
+    if (lease_count(m->node.store.lessor) != count) {
         sim_fail(
             s, "m%" PRIu32 " has %zu leases at %" PRIu64 ", must have %" PRIu32,
-            m->place, lease_count(m->node.lessor), index, count);
+            m->place, lease_count(m->node.store.lessor), index, count);
     }
 }
 
 void sim_model_compare(struct sim *s, struct sim_member *m)
 {
-    uint64_t index = mvcc_applied_index(m->node.mvcc);
+    uint64_t index = mvcc_applied_index(m->node.store.mvcc);
     if (s->failure[0]) {
         return;
     }

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "server/membership/membership.h"
 #include "sim.h"
 
 static void push(struct sim *s, const struct sim_mail *mail)
@@ -154,7 +155,7 @@ static bool take(struct sim *s, struct sim_mail *mail)
     }
     struct peer_request *rq = mem_zalloc(sizeof *rq);
     *rq = (struct peer_request){mail->from, mail->from_life, mail->to};
-    if (to->node.install == NULL) {
+    if (to->node.snapshots.install == NULL) {
         to->receives = rq;
     }
     node_snapshot_arrived(&to->node, &m, mail->snapshot, mail->snapshot_bytes,

@@ -4,6 +4,12 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "server/history/history.h"
+#include "server/membership/membership.h"
+#include "server/membership/publish.h"
+#include "server/notes/times.h"
+#include "server/start/state.h"
+#include "server/witness/witness.h"
 #include "sim.h"
 
 /* ---- loop ---- */
@@ -171,7 +177,7 @@ void api_follow_rights(struct api *a)
 {
 }
 
-void api_set_store(struct api *a, struct mvcc *mvcc, struct kvdb *db)
+void api_store_replaced(struct api *a)
 {
     struct sim *s = sim_world();
     s->installs++;

@@ -18,6 +18,7 @@
 #include "base/rng.h"
 #include "formation/formation.h"
 #include "server/internal.h"
+#include "server/membership/membership.h"
 #include "server/start/boot.h"
 
 enum {

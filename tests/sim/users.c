@@ -152,7 +152,7 @@ static int roles_of(const struct sim_member *m, uint8_t user)
     const struct auth_caller nobody = {{NULL, 0}, 0};
     int roles = 0;
     proto_add_bytes(&message, 1, sim_key(user, name));
-    int err = auth_apply(apply_auth(m->node.apply), ENTRY_AUTH_USER_GET,
+    int err = auth_apply(apply_auth(m->node.store.apply), ENTRY_AUTH_USER_GET,
                          buf_slice(&message), &nobody, 0, 0, &body);
     struct slice rest = buf_slice(&body);
     struct proto_field f;
@@ -170,7 +170,7 @@ void sim_users_compare(struct sim *s, const struct sim_member *m,
                        uint64_t index)
 {
     const struct sim_model *o = &s->model;
-    uint64_t rights = auth_revision(apply_auth(m->node.apply));
+    uint64_t rights = auth_revision(apply_auth(m->node.store.apply));
     if (rights != o->at[index].rights) {
         sim_fail(s,
                  "m%" PRIu32 " at %" PRIu64 ": rights of revision %" PRIu64

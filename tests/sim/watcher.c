@@ -51,7 +51,7 @@ static void check_events(struct sim_watcher *w, const Pb__WatchResponse *r)
 static void cancelled(struct sim_watcher *w, const struct watch_response *r)
 {
     struct sim *s = w->sim;
-    int64_t compacted = mvcc_compact_revision(w->member->node.mvcc);
+    int64_t compacted = mvcc_compact_revision(w->member->node.store.mvcc);
     if (r->compact_revision == 0 || compacted <= w->next) {
         sim_fail(s,
                  "a watcher at m%" PRIu32 " from %" PRIi64 " is cancelled: "
@@ -116,7 +116,8 @@ static void attach(struct sim *s, struct sim_watcher *w)
     }
     w->member = m;
     w->is_full = false;
-    w->stream = watch_stream_new(m->node.watch, sim_member_now(s, m), emit, w);
+    w->stream =
+        watch_stream_new(m->node.store.watch, sim_member_now(s, m), emit, w);
     struct watch_create create = {
         .key = sim_key(w->key, from),
         .start_revision = w->next,

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/err.h"
+#include "server/witness/witness.h"
 #include "sim.h"
 #include "witness/internal.h"
 

@@ -260,9 +260,9 @@ static bool is_member(const struct sim *s, const struct sim_member *m,
     const struct sim_member *newest = NULL;
     for (uint32_t i = 0; i < s->member_count; i++) {
         const struct sim_member *it = &s->members[i];
-        if (it->alive &&
-            (newest == NULL || mvcc_applied_index(it->node.mvcc) >
-                                   mvcc_applied_index(newest->node.mvcc))) {
+        if (it->alive && (newest == NULL ||
+                          mvcc_applied_index(it->node.store.mvcc) >
+                              mvcc_applied_index(newest->node.store.mvcc))) {
             newest = it;
         }
     }
@@ -279,7 +279,7 @@ static bool agreed(struct sim *s)
             continue;
         }
         if (!m->alive || m->seen.leader == 0 ||
-            mvcc_applied_index(m->node.mvcc) != s->model.applied) {
+            mvcc_applied_index(m->node.store.mvcc) != s->model.applied) {
             return false;
         }
     }
@@ -359,8 +359,8 @@ static void compare_hashes(struct sim *s)
         }
         sim_model_compare(s, m);
         s->running = m;
-        mvcc_hash_kv(m->node.mvcc, 0, hashed, &h);
-        kvdb_drain(m->node.db);
+        mvcc_hash_kv(m->node.store.mvcc, 0, hashed, &h);
+        kvdb_drain(m->node.store.db);
         s->running = NULL;
         if (!h.is_done || h.err) {
             sim_fail(s, "m%" PRIu32 " has no hash: %s", i, err_name(h.err));

@@ -18,7 +18,7 @@
 #include "kvdb/kvdb.h"
 #include "mvcc/mvcc.h"
 
-struct store {
+struct test_store {
     char path[64];
     struct kvdb *db;
     struct mvcc *mvcc;
@@ -44,7 +44,7 @@ static inline uint64_t store_now_ms(void)
     return now_ms += store_look_ms;
 }
 
-static inline void store_open(struct store *s)
+static inline void store_open(struct test_store *s)
 {
     struct kvdb_config kc = {
         .path = s->path,
@@ -57,14 +57,14 @@ static inline void store_open(struct store *s)
     assert_int_equal(mvcc_open(&mc, &s->mvcc), 0);
 }
 
-static inline void store_new(struct store *s)
+static inline void store_new(struct test_store *s)
 {
     static int count;
     snprintf(s->path, sizeof s->path, "store-%d.mdb", count++);
     store_open(s);
 }
 
-static inline void store_close(struct store *s)
+static inline void store_close(struct test_store *s)
 {
     mvcc_close(s->mvcc);
     kvdb_close(s->db);
@@ -77,7 +77,7 @@ static inline void store_flushed(void *ctx, int err)
 }
 
 /* Until *done, polling the store thread. */
-static inline void store_wait(struct store *s, const int *done)
+static inline void store_wait(struct test_store *s, const int *done)
 {
     for (int i = 0; i < 20000 && !*(const volatile int *)done; i++) {
         kvdb_poll(s->db);
@@ -86,7 +86,7 @@ static inline void store_wait(struct store *s, const int *done)
     assert_true(*done);
 }
 
-static inline void store_flush(struct store *s)
+static inline void store_flush(struct test_store *s)
 {
     int done = 0;
     mvcc_flush(s->mvcc, store_flushed, &done);

@@ -25,12 +25,12 @@ struct node_log_times {
 void node_log_written(struct node *n, const struct raft_ready *ready,
                       uint64_t sequence)
 {
-    struct node_log_times *t = n->measures->log_times;
+    struct node_log_times *t = n->metrics.measures->log_times;
     if (ready->entry_count == 0) {
         return;
     }
     if (t == NULL) {
-        t = n->measures->log_times = mem_zalloc(sizeof *t);
+        t = n->metrics.measures->log_times = mem_zalloc(sizeof *t);
     }
     t->records[t->count++ % RECORDS] = (struct record){
         .last_index = ready->entries[ready->entry_count - 1].index,
@@ -41,7 +41,7 @@ void node_log_written(struct node *n, const struct raft_ready *ready,
 
 void node_log_synced(struct node *n, uint64_t sequence)
 {
-    struct node_log_times *t = n->measures->log_times;
+    struct node_log_times *t = n->metrics.measures->log_times;
     if (t == NULL) {
         return;
     }
@@ -61,7 +61,7 @@ void node_log_times(void *ctx, uint64_t index, uint64_t *ret_written_ms,
                     uint64_t *ret_synced_ms)
 {
     const struct node *n = ctx;
-    const struct node_log_times *t = n->measures->log_times;
+    const struct node_log_times *t = n->metrics.measures->log_times;
     uint64_t oldest = t && t->count > RECORDS ? t->count - RECORDS : 0;
     for (uint64_t i = t ? t->count : 0; i > oldest; i--) {
         const struct record *r = &t->records[(i - 1) % RECORDS];

@@ -74,15 +74,15 @@ static void measures_apply(void *ctx, const struct raft_entry *e,
                            struct replica_proposal *p)
 {
     struct node *n = ctx;
-    struct node_measures *m = n->measures;
+    struct node_measures *m = n->metrics.measures;
     if (m->pass.began_ns == 0) {
         m->pass.began_ns = loop_now_ns(n->loop);
     }
     api_applying(n->api, e, p);
-    int64_t compacted = mvcc_compact_revision(n->mvcc);
+    int64_t compacted = mvcc_compact_revision(n->store.mvcc);
     m->callbacks.apply(ctx, e, p);
-    if (mvcc_compact_revision(n->mvcc) > compacted) {
-        m->compaction.revision = mvcc_compact_revision(n->mvcc);
+    if (mvcc_compact_revision(n->store.mvcc) > compacted) {
+        m->compaction.revision = mvcc_compact_revision(n->store.mvcc);
         m->compaction.began_ns = loop_now_ns(n->loop);
         log_debug("compacting the store",
                   LOG_INT("compact-revision", m->compaction.revision));
@@ -95,7 +95,7 @@ static void measures_apply(void *ctx, const struct raft_entry *e,
 static uint64_t measures_persist(void *ctx, const struct raft_ready *ready)
 {
     struct node *n = ctx;
-    uint64_t sequence = n->measures->callbacks.persist(ctx, ready);
+    uint64_t sequence = n->metrics.measures->callbacks.persist(ctx, ready);
     node_log_written(n, ready, sequence);
     node_look_ahead(n, ready);
     return sequence;
@@ -103,7 +103,7 @@ static uint64_t measures_persist(void *ctx, const struct raft_ready *ready)
 
 static void measures_note_slow(struct node *n, uint64_t took_ns)
 {
-    struct node_measures *m = n->measures;
+    struct node_measures *m = n->metrics.measures;
     m->slow_applies += m->pass.count;
     log_warn(
         "apply request took too long", LOG_DURATION("took", took_ns),
@@ -114,7 +114,7 @@ static void measures_note_slow(struct node *n, uint64_t took_ns)
 static void measures_applied(void *ctx)
 {
     struct node *n = ctx;
-    struct node_measures *m = n->measures;
+    struct node_measures *m = n->metrics.measures;
     if (m->pass.count) {
         uint64_t each =
             (loop_now_ns(n->loop) - m->pass.began_ns) / m->pass.count;
@@ -140,7 +140,7 @@ static void measures_applied(void *ctx)
 static void measures_install(void *ctx, const struct raft_snapshot_meta *meta)
 {
     struct node *n = ctx;
-    struct node_measures *m = n->measures;
+    struct node_measures *m = n->metrics.measures;
     if (m->snapshot_arrived_ns) {
         histogram_observe(&m->snapshot_saves,
                           loop_now_ns(n->loop) - m->snapshot_arrived_ns);
@@ -151,7 +151,7 @@ static void measures_install(void *ctx, const struct raft_snapshot_meta *meta)
 
 void node_measure_callbacks(struct node *n, struct replica_callbacks *callbacks)
 {
-    n->measures->callbacks = *callbacks;
+    n->metrics.measures->callbacks = *callbacks;
     callbacks->persist = measures_persist;
     callbacks->apply = measures_apply;
     callbacks->applied = measures_applied;
@@ -160,12 +160,22 @@ void node_measure_callbacks(struct node *n, struct replica_callbacks *callbacks)
 
 void node_measure_store(struct node *n)
 {
-    struct node_measures *m = n->measures;
+    struct kvdb_stats *seen = &n->store.seen, now;
+    kvdb_get_stats(n->store.db, &now);
+    uint64_t count = now.commit_count - seen->commit_count;
+    for (uint64_t i = 0; i < count; i++) {
+        histogram_observe(&n->metrics.backend_commit,
+                          (now.commit_ns_total - seen->commit_ns_total) /
+                              count);
+    }
+    *seen = now;
+
+    struct node_measures *m = n->metrics.measures;
     struct mvcc_stats store;
-    if (m->compaction.revision == 0 || n->mvcc == NULL) {
+    if (m->compaction.revision == 0 || n->store.mvcc == NULL) {
         return;
     }
-    mvcc_get_stats(n->mvcc, &store);
+    mvcc_get_stats(n->store.mvcc, &store);
     if (store.compacted_revision < m->compaction.revision) {
         return;
     }
@@ -208,20 +218,22 @@ static bool measures_is_request(const char *path)
 
 void node_measure_methods(struct node *n)
 {
-    for (uint32_t i = 0; i < n->method_count; i++) {
+    for (uint32_t i = 0; i < n->metrics.method_count; i++) {
         for (size_t k = 0; k < sizeof jobs / sizeof *jobs; k++) {
-            if (strcmp(n->methods[i].path, jobs[k].path) == 0) {
-                n->measures->jobs[i] =
+            if (strcmp(n->metrics.methods[i].path, jobs[k].path) == 0) {
+                n->metrics.measures->jobs[i] =
                     measures_new_histogram(jobs[k].start_ns, jobs[k].buckets);
             }
         }
-        if (measures_is_request(n->methods[i].path) &&
-            n->methods[i].kind == GRPC_UNARY) {
-            n->measures->requests[0][i] = measures_new_histogram(MS_NS, 14);
-            n->measures->requests[1][i] = measures_new_histogram(MS_NS, 14);
+        if (measures_is_request(n->metrics.methods[i].path) &&
+            n->metrics.methods[i].kind == GRPC_UNARY) {
+            n->metrics.measures->requests[0][i] =
+                measures_new_histogram(MS_NS, 14);
+            n->metrics.measures->requests[1][i] =
+                measures_new_histogram(MS_NS, 14);
         }
-        if (strcmp(n->methods[i].path, RPC_PATH(KV, Range)) == 0) {
-            n->measures->range_method = i;
+        if (strcmp(n->metrics.methods[i].path, RPC_PATH(KV, Range)) == 0) {
+            n->metrics.measures->range_method = i;
         }
     }
 }
@@ -229,7 +241,7 @@ void node_measure_methods(struct node *n)
 void node_measure_call(struct node *n, uint32_t method, bool failed,
                        uint64_t took_ns)
 {
-    struct node_measures *m = n->measures;
+    struct node_measures *m = n->metrics.measures;
     if (m->requests[failed][method]) {
         histogram_observe(m->requests[failed][method], took_ns);
     } else if (m->jobs[method] && !failed) {
@@ -249,7 +261,7 @@ uint64_t node_turn_ms(void)
 
 void node_measure_tick(struct node *n)
 {
-    struct node_measures *m = n->measures;
+    struct node_measures *m = n->metrics.measures;
     uint64_t now = loop_now_ms(n->loop);
     uint64_t interval = health_status(replica_health(n->replica))->heartbeat_ms;
     /* An interval below the configured one does not make a delay a fault. */
@@ -275,7 +287,8 @@ void node_measure_tick(struct node *n)
 
 static struct snapshot_traffic *measures_traffic_of(struct node *n, uint64_t id)
 {
-    struct snapshot_traffic *all = n->measures->snapshots, *place = &all[0];
+    struct snapshot_traffic *all = n->metrics.measures->snapshots,
+                            *place = &all[0];
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
         if (all[i].id == id) {
             return &all[i];
@@ -305,7 +318,7 @@ void node_measure_snapshot_sent(struct node *n, uint64_t id, bool ok)
 
 void node_measure_snapshot_arrived(struct node *n)
 {
-    n->measures->snapshot_arrived_ns = loop_now_ns(n->loop);
+    n->metrics.measures->snapshot_arrived_ns = loop_now_ns(n->loop);
 }
 
 /* ---- */
@@ -318,5 +331,9 @@ void node_measures_new(struct node *n)
     histogram_init(&m->snapshot_saves, SECOND_NS / 10, 10);
     histogram_init(&m->ranges[0], MS_NS / 10, 20);
     histogram_init(&m->ranges[1], MS_NS / 10, 20);
-    n->measures = m;
+    n->metrics.measures = m;
+    histogram_init(&n->metrics.wal_fsync, 1000000, 14);
+    histogram_init(&n->metrics.wal_write, 1000000, 14);
+    histogram_init(&n->metrics.backend_commit, 1000000, 14);
+    n->metrics.is_extensive = strcmp(n->config->metrics, "extensive") == 0;
 }

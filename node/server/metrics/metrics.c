@@ -4,8 +4,10 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "server/audit.h"
+#include "metrics.h"
+#include "server/internal.h"
 #include "server/repair/mend.h"
+#include "server/witness/witness.h"
 
 static void metrics_put(struct buf *out, const char *kind, const char *name,
                         const char *help, double value)
@@ -101,9 +103,9 @@ static void metrics_put_store(struct node *n, struct buf *out)
     struct kvdb_stats db;
     struct mvcc_stats kv;
     struct lease_stats leases;
-    kvdb_get_stats(n->db, &db);
-    mvcc_get_stats(n->mvcc, &kv);
-    lease_get_stats(n->lessor, &leases);
+    kvdb_get_stats(n->store.db, &db);
+    mvcc_get_stats(n->store.mvcc, &kv);
+    lease_get_stats(n->store.lessor, &leases);
     node_gauge(out, "etcd_server_quota_backend_bytes",
                "Size that the store may reach.",
                (double)n->config->quota_backend_bytes);
@@ -126,13 +128,13 @@ static void metrics_put_store(struct node *n, struct buf *out)
     }
     node_gauge(out, "etcd_debugging_mvcc_current_revision",
                "Current revision of the store.",
-               (double)mvcc_revision(n->mvcc));
+               (double)mvcc_revision(n->store.mvcc));
     node_gauge(out, "etcd_debugging_mvcc_compact_revision",
                "Revision that history begins at.",
-               (double)mvcc_compact_revision(n->mvcc));
+               (double)mvcc_compact_revision(n->store.mvcc));
     node_gauge(out, "etcd_debugging_auth_revision",
                "Revision of users and roles.",
-               (double)auth_revision(apply_auth(n->apply)));
+               (double)auth_revision(apply_auth(n->store.apply)));
     node_counter(out, "etcd_debugging_lease_granted_total", "Leases granted.",
                  (double)leases.granted_total);
     node_counter(out, "etcd_debugging_lease_revoked_total", "Leases revoked.",
@@ -140,7 +142,7 @@ static void metrics_put_store(struct node *n, struct buf *out)
     node_counter(out, "etcd_debugging_lease_renewed_total", "Leases renewed.",
                  (double)leases.renewed_total);
     struct watch_stats watch;
-    watch_get_stats(n->watch, &watch);
+    watch_get_stats(n->store.watch, &watch);
     node_gauge(out, "etcd_debugging_mvcc_watch_stream_total", "Watch streams.",
                (double)watch.stream_count);
     node_gauge(out, "etcd_debugging_mvcc_watcher_total", "Watchers.",
@@ -154,7 +156,7 @@ static void metrics_put_store(struct node *n, struct buf *out)
                  (double)kv.compacted_total);
     node_gauge(out, "cofre_delta_bytes",
                "Applied changes that are not in LMDB yet.",
-               (double)mvcc_delta_bytes(n->mvcc));
+               (double)mvcc_delta_bytes(n->store.mvcc));
     node_counter(out, "cofre_requests_refused_total",
                  "Calls that ended with: too many requests.",
                  (double)api_refused_count(n->api));
@@ -187,13 +189,13 @@ static void put_disk(struct node *n, struct buf *out)
 {
     struct wal_stats wal;
     wal_get_stats(n->wal, &wal);
-    histogram_print(&n->wal_fsync, "etcd_disk_wal_fsync_duration_seconds",
-                    "Time of the log's fdatasync, sampled once a loop pass.",
-                    out);
-    histogram_print(&n->wal_write, "etcd_disk_wal_write_duration_seconds",
-                    "Time of writing to the log, sampled once a loop pass.",
-                    out);
-    histogram_print(&n->backend_commit,
+    histogram_print(
+        &n->metrics.wal_fsync, "etcd_disk_wal_fsync_duration_seconds",
+        "Time of the log's fdatasync, sampled once a loop pass.", out);
+    histogram_print(
+        &n->metrics.wal_write, "etcd_disk_wal_write_duration_seconds",
+        "Time of writing to the log, sampled once a loop pass.", out);
+    histogram_print(&n->metrics.backend_commit,
                     "etcd_disk_backend_commit_duration_seconds",
                     "Time of a commit to LMDB.", out);
     node_counter(out, "cofre_wal_fsync_total", "Calls of fdatasync on the log.",
@@ -375,13 +377,5 @@ void node_metrics(void *ctx, struct buf *out)
     put_peers(n, out);
     put_lost(n, out);
     put_snapshots_from(n, out);
-    node_metrics_health(n, out);
-    node_metrics_findings(n, out);
-    node_metrics_work(n, out);
-    node_metrics_load(n, out);
-    node_metrics_hooks(n, out);
-    node_metrics_repair(n, out);
-    node_metrics_audit(out);
-    node_metrics_process(n, out);
-    node_metrics_certificates(n, out);
+    node_features_metrics(n, out);
 }

@@ -16,9 +16,10 @@ enum { LABELS_BYTES = 256 };
 void node_count_handled(struct node *n, const struct grpc_method *m,
                         enum grpc_code code, uint64_t took_ns)
 {
-    struct method_counts *counts = &n->method_counts[m - n->methods];
+    struct method_counts *counts =
+        &n->metrics.method_counts[m - n->metrics.methods];
     counts->handled[code]++;
-    if (strcmp(n->config->metrics, "extensive") != 0) {
+    if (!n->metrics.is_extensive) {
         return;
     }
     uint32_t i = 0;
@@ -45,10 +46,10 @@ static bool metrics_grpc_is_version(struct slice s)
 void node_count_client(struct node *n, const struct grpc_call *call)
 {
     struct slice version = grpc_call_metadata(call, "client-api-version");
-    struct client_version_counts *row = &n->client_versions[0];
+    struct client_version_counts *row = &n->metrics.client_versions[0];
     for (uint32_t i = 1;
          metrics_grpc_is_version(version) && i < NODE_API_VERSIONS_MAX; i++) {
-        struct client_version_counts *at = &n->client_versions[i];
+        struct client_version_counts *at = &n->metrics.client_versions[i];
         if (at->version[0] == '\0') {
             memcpy(at->version, version.data, version.size);
         }
@@ -74,8 +75,8 @@ struct line {
  * first call. */
 static bool metrics_grpc_get_line(struct node *n, uint32_t i, struct line *ret)
 {
-    const struct grpc_method *m = &n->methods[i];
-    *ret = (struct line){.method = m, .counts = &n->method_counts[i]};
+    const struct grpc_method *m = &n->metrics.methods[i];
+    *ret = (struct line){.method = m, .counts = &n->metrics.method_counts[i]};
     static const char *const kinds[] = {"unary", "server_stream",
                                         "bidi_stream"};
     const char *name = strrchr(m->path, '/') + 1;
@@ -147,7 +148,7 @@ static void metrics_grpc_put_all(
     void (*put)(struct node *n, const struct line *l, struct buf *out))
 {
     buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind);
-    for (uint32_t i = 0; i < n->method_count; i++) {
+    for (uint32_t i = 0; i < n->metrics.method_count; i++) {
         struct line l;
         if (metrics_grpc_get_line(n, i, &l)) {
             put(n, &l, out);
@@ -163,7 +164,7 @@ static void put_clients(struct node *n, struct buf *out)
                "# TYPE %s counter\n",
                name, name);
     for (uint32_t i = 0; i < NODE_API_VERSIONS_MAX; i++) {
-        const struct client_version_counts *c = &n->client_versions[i];
+        const struct client_version_counts *c = &n->metrics.client_versions[i];
         const char *version = i ? c->version : "unknown";
         if (c->unary) {
             buf_printf(out,
@@ -202,7 +203,7 @@ void node_metrics_grpc(struct node *n, struct buf *out)
                          "Messages received.", put_received);
     metrics_grpc_put_all(n, out, "counter", "grpc_server_msg_sent_total",
                          "Messages sent.", put_sent);
-    if (strcmp(n->config->metrics, "extensive") == 0) {
+    if (n->metrics.is_extensive) {
         metrics_grpc_put_all(n, out, "histogram",
                              "grpc_server_handling_seconds",
                              "Time from start to end of an RPC.", put_latency);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "server/internal.h"
+#include "server/membership/membership.h"
 
 /* One series for each member, see struct health_member. */
 static const struct {

@@ -44,7 +44,7 @@ void node_metrics_load(struct node *n, struct buf *out)
         {"cofre_prefix_work",
          "Seconds a second that threads work for it, likewise."},
     };
-    if (n->load == NULL || auth_is_on(apply_auth(n->apply))) {
+    if (n->load == NULL || auth_is_on(apply_auth(n->store.apply))) {
         return;
     }
     struct load_row *rows = mem_alloc(LOAD_ROWS_MAX * sizeof *rows);

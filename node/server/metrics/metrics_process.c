@@ -126,7 +126,7 @@ static void put_page(struct node *n, struct buf *out)
     static const char name[] = "promhttp_metric_handler_requests_total";
     node_metric(out, "counter", name, "Times this page was asked for before.");
     buf_printf(out, "%s{code=\"200\"} %" PRIu64 "\n", name,
-               n->measures->pages++);
+               n->metrics.measures->pages++);
     node_gauge(out, "promhttp_metric_handler_requests_in_flight",
                "Pages being made, this one among them.", 1);
 }

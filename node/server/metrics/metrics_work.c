@@ -10,14 +10,15 @@ enum { LABELS_SIZE = 160 };
 
 static const char maintenance[] = RPC_OF_Maintenance;
 
-/* Index of the RPC with this path and name; n->method_count: none. */
+/* Index of the RPC with this path and name; n->metrics.method_count: none. */
 static uint32_t metrics_work_method_of(const struct node *n, const char *path,
                                        const char *name)
 {
     size_t size = strlen(path);
     uint32_t i = 0;
-    while (i < n->method_count && (strncmp(n->methods[i].path, path, size) ||
-                                   strcmp(n->methods[i].path + size, name))) {
+    while (i < n->metrics.method_count &&
+           (strncmp(n->metrics.methods[i].path, path, size) ||
+            strcmp(n->metrics.methods[i].path + size, name))) {
         i++;
     }
     return i;
@@ -48,7 +49,7 @@ static void put_applies(struct node *n, struct buf *out)
                 "Time of applying an entry: the mean of those of a pass.");
     for (uint32_t i = 0; i < d->n_fields && i < MEASURES_OPS_MAX; i++) {
         for (int failed = 0; failed < 2; failed++) {
-            struct histogram *h = n->measures->applies[failed][i];
+            struct histogram *h = n->metrics.measures->applies[failed][i];
             char op[LABELS_SIZE], labels[2 * LABELS_SIZE];
             metrics_work_camel(d->fields[i].name, op);
             snprintf(labels, sizeof labels,
@@ -61,7 +62,7 @@ static void put_applies(struct node *n, struct buf *out)
     }
     node_counter(out, "etcd_server_slow_apply_total",
                  "Entries that took longer than --warning-apply-duration.",
-                 (double)n->measures->slow_applies);
+                 (double)n->metrics.measures->slow_applies);
 }
 
 /* ---- calls ---- */
@@ -71,9 +72,9 @@ static void put_requests(struct node *n, struct buf *out)
     static const char name[] = "etcd_server_request_duration_seconds";
     static const char ranges[] = "etcd_server_range_duration_seconds";
     node_metric(out, "histogram", name, "Time of a request, by its type.");
-    for (uint32_t i = 0; i < 2 * n->method_count; i++) {
-        struct histogram *h = n->measures->requests[i % 2][i / 2];
-        const char *type = strrchr(n->methods[i / 2].path, '/') + 1;
+    for (uint32_t i = 0; i < 2 * n->metrics.method_count; i++) {
+        struct histogram *h = n->metrics.measures->requests[i % 2][i / 2];
+        const char *type = strrchr(n->metrics.methods[i / 2].path, '/') + 1;
         char labels[LABELS_SIZE];
         snprintf(labels, sizeof labels, "success=\"%s\",type=\"%s\"",
                  i % 2 ? "false" : "true",
@@ -84,7 +85,7 @@ static void put_requests(struct node *n, struct buf *out)
     }
     node_metric(out, "histogram", ranges, "Time of a Range.");
     for (int failed = 0; failed < 2; failed++) {
-        struct histogram *h = &n->measures->ranges[failed];
+        struct histogram *h = &n->metrics.measures->ranges[failed];
         if (histogram_count(h)) {
             histogram_print_series(
                 h, ranges, failed ? "success=\"false\"" : "success=\"true\"",
@@ -109,10 +110,12 @@ static void put_jobs(struct node *n, struct buf *out)
     };
     for (size_t i = 0; i < sizeof jobs / sizeof *jobs; i++) {
         uint32_t at = metrics_work_method_of(n, maintenance, jobs[i].method);
-        histogram_print(n->measures->jobs[at], jobs[i].name, jobs[i].help, out);
+        histogram_print(n->metrics.measures->jobs[at], jobs[i].name,
+                        jobs[i].help, out);
     }
     const struct method_counts *c =
-        &n->method_counts[metrics_work_method_of(n, maintenance, "Defragment")];
+        &n->metrics.method_counts[metrics_work_method_of(n, maintenance,
+                                                         "Defragment")];
     uint64_t handled = 0;
     for (int code = 0; code < 17; code++) {
         handled += c->handled[code];
@@ -120,8 +123,8 @@ static void put_jobs(struct node *n, struct buf *out)
     node_gauge(out, "etcd_disk_defrag_inflight",
                "Whether the store is being defragmented.",
                c->started > handled);
-    c = &n->method_counts[metrics_work_method_of(n, RPC_OF_Cluster,
-                                                 "MemberPromote")];
+    c = &n->metrics.method_counts[metrics_work_method_of(n, RPC_OF_Cluster,
+                                                         "MemberPromote")];
     node_counter(out, "etcd_server_learner_promote_successes",
                  "Learners promoted by this member.",
                  (double)c->handled[GRPC_OK]);
@@ -131,12 +134,12 @@ static void put_jobs(struct node *n, struct buf *out)
 
 static void metrics_work_put_store(struct node *n, struct buf *out)
 {
-    const struct node_measures *m = n->measures;
+    const struct node_measures *m = n->metrics.measures;
     struct mvcc_stats kv;
     struct lease_stats leases;
     struct replica_stats replica;
-    mvcc_get_stats(n->mvcc, &kv);
-    lease_get_stats(n->lessor, &leases);
+    mvcc_get_stats(n->store.mvcc, &kv);
+    lease_get_stats(n->store.lessor, &leases);
     replica_get_stats(n->replica, &replica);
     node_gauge(out, "etcd_debugging_mvcc_total_put_size_in_bytes",
                "Bytes of the keys and values put.", (double)kv.put_bytes);
@@ -144,10 +147,11 @@ static void metrics_work_put_store(struct node *n, struct buf *out)
                "When the last compaction ended; 0: none since the start.",
                (double)m->compaction.last_s);
     histogram_print(
-        &n->measures->compaction.times_ms,
+        &n->metrics.measures->compaction.times_ms,
         "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
         "Time of a compaction.", out);
-    histogram_print(&n->measures->lease_ttls, "etcd_debugging_lease_ttl_total",
+    histogram_print(&n->metrics.measures->lease_ttls,
+                    "etcd_debugging_lease_ttl_total",
                     "TTLs of the leases granted.", out);
     node_counter(out, "etcd_debugging_server_lease_expired_total",
                  "Leases that expired on this member as the leader.",
@@ -164,7 +168,7 @@ static void put_alarms(struct node *n, struct buf *out)
 {
     static const char name[] = "etcd_debugging_server_alarms";
     size_t count;
-    const struct apply_alarm *alarms = apply_alarms(n->apply, &count);
+    const struct apply_alarm *alarms = apply_alarms(n->store.apply, &count);
     node_metric(out, "gauge", name, "Alarms that are active.");
     for (size_t i = 0; i < count; i++) {
         const ProtobufCEnumValue *type = protobuf_c_enum_descriptor_get_value(
@@ -182,7 +186,7 @@ static void put_traffic(struct node *n, struct buf *out, const char *kind,
 {
     node_metric(out, kind, name, help);
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
-        const struct snapshot_traffic *t = &n->measures->snapshots[i];
+        const struct snapshot_traffic *t = &n->metrics.measures->snapshots[i];
         if (t->id) {
             buf_printf(out, "%s{To=\"%" PRIx64 "\"} %" PRIu64 "\n", name, t->id,
                        value(t));
@@ -218,21 +222,21 @@ static void put_snapshots(struct node *n, struct buf *out)
     node_metric(out, "histogram", name,
                 "Time of making and sending a member a snapshot.");
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
-        struct snapshot_traffic *t = &n->measures->snapshots[i];
+        struct snapshot_traffic *t = &n->metrics.measures->snapshots[i];
         char to[32];
         snprintf(to, sizeof to, "To=\"%" PRIx64 "\"", t->id);
         if (t->sent) {
             histogram_print_series(&t->sending, name, to, out);
         }
     }
-    histogram_print(&n->measures->snapshot_saves,
+    histogram_print(&n->metrics.measures->snapshot_saves,
                     "etcd_snap_db_save_total_duration_seconds",
                     "Time of making a store, on the disk, of a snapshot that "
                     "was received.",
                     out);
     node_gauge(out, "etcd_server_snapshot_apply_in_progress_total",
                "Whether a received snapshot is taking the store's place.",
-               n->install != NULL);
+               n->snapshots.install != NULL);
 }
 
 static void put_gates(struct node *n, struct buf *out)

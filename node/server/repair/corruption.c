@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "corruption.h"
 #include "mend.h"
+#include "server/peers/fetch.h"
 
 enum {
     REPAIR_REQUEST_TIMEOUT_MS = 5000,
@@ -80,7 +81,7 @@ static void corruption_repair_answered(void *ctx, int err, int status,
 {
     struct repair_request *v = ctx;
     struct node *n = v->node;
-    struct node_corruption *c = n->corruption;
+    struct node_corruption *c = n->repair.corruption;
     uint64_t id = v->member;
     free(v);
     if (!corruption_leads(n)) {
@@ -213,7 +214,8 @@ static void corruption_read_done(struct replica_read *rd, int err)
     c->is_reading = false;
     if (err == 0) {
         err = corruption_leads(c->node)
-                  ? mvcc_hash_kv(c->node->mvcc, 0, corruption_hashed_again, c)
+                  ? mvcc_hash_kv(c->node->store.mvcc, 0,
+                                 corruption_hashed_again, c)
                   : ERR_CANCELED;
     }
     if (err) {
@@ -259,7 +261,7 @@ static void corruption_on_periodic(void *ctx)
         return;
     }
     c->is_busy = true;
-    int err = mvcc_hash_kv(c->node->mvcc, 0, corruption_hashed, c);
+    int err = mvcc_hash_kv(c->node->store.mvcc, 0, corruption_hashed, c);
     if (err) {
         corruption_abort(c, err);
     }
@@ -267,13 +269,13 @@ static void corruption_on_periodic(void *ctx)
 
 void node_corruption_compare_once(struct node *n)
 {
-    if (n->corruption->periodic == NULL) {
+    if (n->repair.corruption->periodic == NULL) {
         /* Not started: the timer is only for a repetition while a member does
          * not answer. */
-        n->corruption->periodic =
-            timer_new(n->loop, corruption_on_periodic, n->corruption);
+        n->repair.corruption->periodic =
+            timer_new(n->loop, corruption_on_periodic, n->repair.corruption);
     }
-    corruption_on_periodic(n->corruption);
+    corruption_on_periodic(n->repair.corruption);
 }
 
 /* ---- hashes of compactions ---- */
@@ -339,7 +341,8 @@ static void corruption_on_compactions(void *ctx)
     log_info("starting compact hash check",
              LOG_ID("local-member-id", c->node->id));
     c->is_busy = true;
-    c->kept_count = mvcc_kept_hashes(c->node->mvcc, c->kept, MVCC_HASHES_KEPT);
+    c->kept_count =
+        mvcc_kept_hashes(c->node->store.mvcc, c->kept, MVCC_HASHES_KEPT);
     c->kept_at = 0;
     corruption_next_compaction(c);
 }
@@ -399,12 +402,12 @@ static void corruption_first_hashed(void *ctx, int err,
 void node_corruption_first(struct node *n,
                            void (*done)(struct node *n, int err))
 {
-    struct node_corruption *c = n->corruption;
+    struct node_corruption *c = n->repair.corruption;
     log_info("starting initial corruption check",
              LOG_ID("local-member-id", n->id));
     c->is_busy = true;
     c->first_done = done;
-    int err = mvcc_hash_kv(n->mvcc, 0, corruption_first_hashed, c);
+    int err = mvcc_hash_kv(n->store.mvcc, 0, corruption_first_hashed, c);
     if (err) {
         corruption_first_failed(c, err);
     }
@@ -412,10 +415,11 @@ void node_corruption_first(struct node *n,
 
 /* ---- start and stop ---- */
 
-void node_corruption_new(struct node *n)
+int node_corruption_new(struct node *n)
 {
-    n->corruption = mem_zalloc(sizeof *n->corruption);
-    n->corruption->node = n;
+    n->repair.corruption = mem_zalloc(sizeof *n->repair.corruption);
+    n->repair.corruption->node = n;
+    return 0;
 }
 
 static struct timer *corruption_start_timer(struct node *n, int64_t period_ns,
@@ -430,7 +434,7 @@ static struct timer *corruption_start_timer(struct node *n, int64_t period_ns,
 void node_corruption_start(struct node *n)
 {
     const struct config *config = n->config;
-    struct node_corruption *c = n->corruption;
+    struct node_corruption *c = n->repair.corruption;
     if (config->corrupt_check_time_ns > 0) {
         c->periodic = corruption_start_timer(n, config->corrupt_check_time_ns,
                                              corruption_on_periodic, c);
@@ -444,7 +448,7 @@ void node_corruption_start(struct node *n)
 
 void node_corruption_stop(struct node *n)
 {
-    struct node_corruption *c = n->corruption;
+    struct node_corruption *c = n->repair.corruption;
     if (c == NULL) {
         return;
     }
@@ -461,6 +465,6 @@ void node_corruption_stop(struct node *n)
 
 void node_corruption_free(struct node *n)
 {
-    free(n->corruption);
-    n->corruption = NULL;
+    free(n->repair.corruption);
+    n->repair.corruption = NULL;
 }

@@ -62,7 +62,7 @@ uint32_t corruption_compare_compaction(uint64_t self,
                                        uint64_t *ret_ids, bool *ret_all);
 
 /* ---- corruption.c ---- */
-void node_corruption_new(struct node *n);
+int node_corruption_new(struct node *n);
 /* Starts the leader's periodic checks. */
 void node_corruption_start(struct node *n);
 /* One check by the leader, whatever --corrupt-check-time says. */

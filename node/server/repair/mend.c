@@ -13,7 +13,10 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "server/metrics/metrics.h"
+#include "server/start/boot.h"
 #include "server/start/restart.h"
+#include "server/start/state.h"
 
 enum {
     /* A longer log would not fit in the memory that a start uses for it: see
@@ -58,7 +61,8 @@ static bool mend_has_source(const struct node *n, const struct members *others)
      * released. */
     struct wal_stats stats;
     wal_get_stats(n->wal, &stats);
-    bool log_is_complete = n->repair.log_is_complete && n->wal_released == 0 &&
+    bool log_is_complete = n->repair.log_is_complete &&
+                           n->store.wal_released == 0 &&
                            stats.segment_count <= SEGMENTS_MAX;
     return log_is_complete || mend_has_peers(n, others);
 }
@@ -164,9 +168,9 @@ void node_repair_check(struct node *n)
     if (d == NULL || n->stopping || n->restarts || n->repair.lacks_store) {
         return;
     }
-    if (n->db) {
+    if (n->store.db) {
         /* other keys can still be read */
-        kvdb_poll(n->db);
+        kvdb_poll(n->store.db);
     }
     if (!node_fault_has_source()) {
         mend_log_damage(
@@ -195,13 +199,13 @@ void node_repair_check(struct node *n)
 
 void node_repair_tick(struct node *n)
 {
-    if (n->repair.lacks_store || n->stopping || n->mvcc == NULL) {
+    if (n->repair.lacks_store || n->stopping || n->store.mvcc == NULL) {
         return;
     }
     node_fault_handle(n, mend_has_source(n, &n->members));
     node_members_file_save(n);
-    if (!n->repair.has_damaged_file || mvcc_durable_index(n->mvcc) == 0 ||
-        mvcc_durable_index(n->mvcc) < n->repair.damaged_index) {
+    if (!n->repair.has_damaged_file || mvcc_durable_index(n->store.mvcc) == 0 ||
+        mvcc_durable_index(n->store.mvcc) < n->repair.damaged_index) {
         return;
     }
     n->repair.has_damaged_file = false;
@@ -212,12 +216,21 @@ void node_repair_tick(struct node *n)
     n->repair.repaired_s = time(NULL);
     log_warn("the store is mended; check the disk",
              LOG_STR("path", n->paths.store),
-             LOG_INT("revision", mvcc_revision(n->mvcc)),
+             LOG_INT("revision", mvcc_revision(n->store.mvcc)),
              LOG_STR("deleted", n->paths.damaged));
     if (unlink(n->paths.damaged) != 0) {
         log_warn("cannot delete the damaged store",
                  LOG_STR("path", n->paths.damaged),
                  LOG_STR("error", strerror(errno)));
+    }
+}
+
+void node_repair_start(struct node *n)
+{
+    if (n->repair.lacks_store) {
+        node_repair_request_start(n);
+    } else {
+        node_repair_tick(n);
     }
 }
 
@@ -269,7 +282,7 @@ void node_metrics_repair(struct node *n, struct buf *out)
     node_gauge(out, "cofre_store_damaged",
                "Whether the store or the log is damaged, and not mended yet.",
                n->repair.lacks_store || kvdb_damage() != NULL ||
-                   n->log_is_damaged);
+                   n->repair.log_is_damaged);
     node_gauge(out, "cofre_store_mended_timestamp_seconds",
                "When damage was last mended; 0: not since the start.",
                (double)n->repair.repaired_s);

@@ -20,12 +20,62 @@
 
 #include <inttypes.h>
 
-#include "server/start/boot.h"
+#include "peer/peer.h"
+#include "replica/replica.h"
+
+struct boot_log;
+struct node;
+
+struct node_repair {
+    bool lacks_store;      /* this member votes, but serves no clients */
+    bool log_is_complete;  /* at start: every entry since index 1, and usable to
+                              rebuild the store */
+    bool has_damaged_file; /* paths.damaged exists */
+    /* Last index flushed to the damaged store. The repair is complete when the
+     * new store has reached it. */
+    uint64_t damaged_index;
+    int64_t repaired_s;        /* Unix time; 0: not since the start */
+    const char *logged_action; /* in the last "the store is damaged" */
+    bool has_no_source;  /* no peer had a store, so the damaged one is served */
+    bool log_is_damaged; /* in old segments, which scrub.c will delete soon */
+    /* The promotion after this member was replaced, see replace.h. */
+    struct node_promotion {
+        bool is_requesting;
+        uint64_t next_request_ms;
+    } promotion;
+    struct node_corruption *corruption;
+    struct node_restored *restored; /* NULL: there is nothing to compare */
+    struct node_scrub *scrub;
+    struct node_members_file *members_file;
+    /* The rest is used only while lacks_store. */
+    uint64_t log_base;  /* index before the log's first entry: the minimum index
+                           of a snapshot */
+    uint64_t source_id; /* peer that got the last request */
+    struct timer *timer;
+    bool is_requesting;
+    uint32_t next_source; /* modulo their number */
+    /* Consecutive answers 404 and 410. */
+    uint32_t peers_without_support;
+    uint32_t peers_without_store;
+    uint64_t started_ms;
+    uint64_t next_request_ms, next_log_ms, rejects_until_ms;
+    uint64_t expected_bytes; /* size of the sender's store, about that of the
+                                snapshot; 0: unknown */
+    char state[96];          /* text returned by node_repair_state() */
+};
 
 /* ---- mend.c ---- */
 /* At start, before the store is opened: if there is none, decides whether it is
  * rebuilt from the log, received from a peer, or the damaged one again. */
 void node_repair_choose(struct node *n, struct boot_log *log);
+/* When the ports are open. A member without a store begins to request one. */
+void node_repair_start(struct node *n);
+/* The store is damaged. Renames it and restarts the process
+ * immediately. Returns when there is no other source for a store. Any thread.
+ */
+void node_repair_restart(struct node *n, const char *what);
+/* The store that was missing has been installed from a snapshot. */
+void node_repair_received(struct node *n);
 /* After each pass: begins a repair if a read has found damage. */
 void node_repair_check(struct node *n);
 /* Every NODE_TRIM_INTERVAL_MS: ends a repair whose store is complete. */
@@ -81,5 +131,8 @@ void node_snapshot_answer(struct node *n, struct slice body,
 void node_members_file_read(struct node *n, struct members *ret);
 /* Writes the file if the members have changed. */
 void node_members_file_save(struct node *n);
+
+/* scrub.c: verifies the store in the background every --store-scrub-period. */
+void node_scrub_start(struct node *n);
 
 #endif

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "mend.h"
+#include "server/internal.h"
 #include "server/start/restart.h"
 
 static struct {

@@ -11,6 +11,8 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "mend.h"
+#include "server/internal.h"
+#include "server/snapshots/snapshots.h"
 
 enum { TEXT_MAX = 128 };
 
@@ -28,7 +30,7 @@ int node_snapshot_request(struct node *n, uint64_t to, uint64_t index)
     /* An unknown member may have been added by an entry that is not applied
      * here yet. */
     if (members_find(&n->members, to) == NULL ||
-        mvcc_applied_index(n->mvcc) < index) {
+        mvcc_applied_index(n->store.mvcc) < index) {
         return ERR_AGAIN;
     }
     struct raft_message m = {
@@ -62,7 +64,7 @@ void node_snapshot_answer(struct node *n, struct slice body,
     }
     switch (node_snapshot_request(n, id, index)) {
     case 0:
-        kvdb_get_stats(n->db, &stats);
+        kvdb_get_stats(n->store.db, &stats);
         snprintf(text, sizeof text, NODE_SNAPSHOT_COMING " bytes\n",
                  stats.used_bytes);
         node_answer(rq, 202, text);

@@ -10,6 +10,8 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "mend.h"
+#include "server/internal.h"
+#include "server/membership/membership.h"
 
 enum { LIST_BYTES_MAX = 4 << 20 };
 
@@ -38,12 +40,12 @@ static void mend_others_written(void *ctx)
 
 void node_members_file_save(struct node *n)
 {
-    if (n->members_file == NULL) {
-        n->members_file = mem_zalloc(sizeof *n->members_file);
-        n->members_file->path = n->paths.member_list;
-        buf_init(&n->members_file->text, LIST_BYTES_MAX);
+    if (n->repair.members_file == NULL) {
+        n->repair.members_file = mem_zalloc(sizeof *n->repair.members_file);
+        n->repair.members_file->path = n->paths.member_list;
+        buf_init(&n->repair.members_file->text, LIST_BYTES_MAX);
     }
-    struct node_members_file *o = n->members_file;
+    struct node_members_file *o = n->repair.members_file;
     struct buf now = BUF_INIT(LIST_BYTES_MAX);
     if (node_known_members(n)->count == 0 || o->is_busy) {
         return;

@@ -19,6 +19,9 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "mend.h"
+#include "server/internal.h"
+#include "server/membership/membership.h"
+#include "server/peers/fetch.h"
 
 enum {
     POLL_MS = 250,
@@ -39,7 +42,7 @@ static bool mend_snapshot_is_under_way(const struct node *n,
 {
     struct peer_stats all[MEMBERS_MAX];
     uint32_t count = peer_get_stats(n->peers, all, MEMBERS_MAX);
-    bool is_under_way = n->install != NULL;
+    bool is_under_way = n->snapshots.install != NULL;
     for (uint32_t i = 0; i < count && i < MEMBERS_MAX; i++) {
         if (all[i].snapshots_under_way > 0) {
             is_under_way = true;
@@ -275,7 +278,7 @@ const char *node_repair_state(struct node *n)
     if (!m->lacks_store) {
         return kvdb_damage() ? "the store is damaged" : NULL;
     }
-    if (n->install) {
+    if (n->snapshots.install) {
         return "mending: the store of another member has come";
     }
     if (!mend_snapshot_is_under_way(n, &bytes)) {

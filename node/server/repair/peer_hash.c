@@ -8,6 +8,7 @@
 
 #include "base/err.h"
 #include "corruption.h"
+#include "server/peers/fetch.h"
 
 enum { BODY_MAX = 1024, ASK_TIMEOUT_MS = 60000 };
 
@@ -155,7 +156,7 @@ static void peer_hash_hashed(void *ctx, int err, const struct mvcc_hash *hash)
     struct buf body = BUF_INIT(BODY_MAX);
     if (err == 0) {
         buf_printf(&body, "{\"header\":{\"revision\":%" PRId64 "}",
-                   mvcc_revision(h->node->mvcc));
+                   mvcc_revision(h->node->store.mvcc));
         peer_hash_put_number(&body, "hash", hash->hash);
         peer_hash_put_number(&body, "compact_revision", hash->compact_revision);
         peer_hash_put_number(&body, "hash_revision", hash->hash_revision);
@@ -189,8 +190,9 @@ void peer_hash_answer(struct node *n, struct slice body,
     json_decref(root);
     struct hash_request *h = mem_alloc(sizeof *h);
     *h = (struct hash_request){n, rq};
-    int err = asked < 0 ? ERR_FUTURE
-                        : mvcc_hash_kv(n->mvcc, asked, peer_hash_hashed, h);
+    int err = asked < 0
+                  ? ERR_FUTURE
+                  : mvcc_hash_kv(n->store.mvcc, asked, peer_hash_hashed, h);
     if (err) {
         peer_hash_hashed(h, err, NULL);
     }

@@ -7,7 +7,9 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "server/peers/forward.h"
 #include "server/start/restart.h"
+#include "server/start/state.h"
 
 enum { VOTE_PAUSE_MS = 1000 };
 
@@ -164,20 +166,21 @@ void node_replace_check(struct node *n)
 static void replace_on_promotion(void *ctx, int err)
 {
     struct node *n = ctx;
-    n->replace.next_request_ms = loop_now_ms(n->loop) + VOTE_PAUSE_MS;
-    n->replace.is_requesting = false;
+    n->repair.promotion.next_request_ms = loop_now_ms(n->loop) + VOTE_PAUSE_MS;
+    n->repair.promotion.is_requesting = false;
 }
 
 void node_replace_request_promotion(struct node *n)
 {
-    struct node_replace *r = &n->replace;
+    struct node_promotion *r = &n->repair.promotion;
     const struct member *self = members_find(&n->members, n->id);
     if (n->state.phase != LIFECYCLE_LEARNER || n->stopping || self == NULL ||
         r->is_requesting) {
         return;
     }
     bool is_promoted = n->state.is_promoted;
-    if (!self->is_learner || (!is_promoted && mvcc_durable_index(n->mvcc))) {
+    if (!self->is_learner ||
+        (!is_promoted && mvcc_durable_index(n->store.mvcc))) {
         log_info(replacement_delete(n)
                      ? "the replacement of this member is complete; its "
                        "damaged log is deleted"

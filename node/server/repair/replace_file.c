@@ -9,6 +9,7 @@
 
 #include "base/file.h"
 #include "replace.h"
+#include "server/start/state.h"
 
 int replacement_write_members(const struct node *n, const struct members *ms)
 {

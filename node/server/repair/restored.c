@@ -12,6 +12,8 @@
 #include "base/log.h"
 #include "corruption.h"
 #include "mend.h"
+#include "server/peers/fetch.h"
+#include "server/start/state.h"
 
 enum { TICK_MS = 500, REQUEST_TIMEOUT_MS = 2000 };
 
@@ -49,10 +51,10 @@ static void restored_on_answer(void *ctx, int err, int status,
 
 void node_restored_stop(struct node *n)
 {
-    if (n->restored) {
-        timer_free(n->restored->timer);
-        free(n->restored);
-        n->restored = NULL;
+    if (n->repair.restored) {
+        timer_free(n->repair.restored->timer);
+        free(n->repair.restored);
+        n->repair.restored = NULL;
     }
 }
 
@@ -119,7 +121,7 @@ static void restored_on_tick(void *ctx)
     }
     for (uint32_t i = 0; i < n->members.count; i++) {
         const struct member *m = &n->members.list[i];
-        struct restored_member *o = &n->restored->others[i];
+        struct restored_member *o = &n->repair.restored->others[i];
         if (m->id == n->id) {
             continue;
         }
@@ -140,8 +142,8 @@ static void restored_on_tick(void *ctx)
 void node_restored_start(struct node *n)
 {
     if (n->state.restored_revision && !n->state.is_restore_compared) {
-        n->restored = mem_zalloc(sizeof *n->restored);
-        n->restored->timer = timer_new(n->loop, restored_on_tick, n);
-        timer_start(n->restored->timer, 0, TICK_MS);
+        n->repair.restored = mem_zalloc(sizeof *n->repair.restored);
+        n->repair.restored->timer = timer_new(n->loop, restored_on_tick, n);
+        timer_start(n->repair.restored->timer, 0, TICK_MS);
     }
 }

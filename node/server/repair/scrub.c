@@ -15,6 +15,8 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "mend.h"
+#include "server/internal.h"
+#include "server/store/store.h"
 
 enum {
     SLICE_BYTES = 1 << 20,
@@ -48,7 +50,7 @@ static void scrub_schedule(struct node_scrub *s)
 {
     struct node *n = s->node;
     struct kvdb_stats stats;
-    kvdb_get_stats(n->db, &stats);
+    kvdb_get_stats(n->store.db, &stats);
     uint64_t period_ms = (uint64_t)n->config->store_scrub_period_ns / 1000000;
     uint64_t slices = stats.used_bytes / SLICE_BYTES + 1;
     bool is_quick = s->passes == 0 && s->slices < QUICK_SLICES;
@@ -70,15 +72,15 @@ static void scrub_read_log(void *ctx)
 static void scrub_renew_log(struct node_scrub *s)
 {
     struct node *n = s->node;
-    if (!n->log_is_damaged) {
+    if (!n->repair.log_is_damaged) {
         log_error("the log is damaged; this member goes on in a new segment, "
                   "and deletes the damaged one as soon as its entries are in "
                   "the store",
                   LOG_STR("path", n->paths.wal),
                   LOG_STR("damage", s->log_damage));
-        n->log_is_damaged = true;
+        n->repair.log_is_damaged = true;
         wal_rotate(n->wal);
-        node_flush(n);
+        node_store_flush(n);
     }
 }
 
@@ -88,7 +90,7 @@ static void scrub_log_checked(void *ctx)
     struct node *n = s->node;
     bool is_bad = s->log_damage[0] != 0;
     s->is_busy = false;
-    if (n->stopping || n->db == NULL || n->mvcc == NULL) {
+    if (n->stopping || n->store.db == NULL || n->store.mvcc == NULL) {
         return;
     }
     if (is_bad && ++s->log_failures < LOG_CHECKS) {
@@ -98,8 +100,8 @@ static void scrub_log_checked(void *ctx)
     s->log_failures = 0;
     if (is_bad) {
         scrub_renew_log(s);
-    } else if (n->log_is_damaged) {
-        n->log_is_damaged = false;
+    } else if (n->repair.log_is_damaged) {
+        n->repair.log_is_damaged = false;
         n->repair.repaired_s = time(NULL);
         log_warn("the log is whole again; check the disk",
                  LOG_STR("path", n->paths.wal));
@@ -117,7 +119,7 @@ static void scrub_slice_checked(void *ctx)
     struct node *n = s->node;
     s->is_busy = false;
     s->slices++;
-    if (n->stopping || n->db == NULL || n->mvcc == NULL) {
+    if (n->stopping || n->store.db == NULL || n->store.mvcc == NULL) {
         return;
     }
     if (s->err == ERR_NOT_FOUND) {
@@ -144,8 +146,8 @@ static void scrub_next_slice(void *ctx)
         loop_offload_bulk(n->loop, scrub_read_log, scrub_log_checked, s);
         return;
     }
-    if (n->db == NULL || n->mvcc == NULL ||
-        mvcc_scrub_begin(n->mvcc, &s->place) != 0) {
+    if (n->store.db == NULL || n->store.mvcc == NULL ||
+        mvcc_scrub_begin(n->store.mvcc, &s->place) != 0) {
         timer_start(s->timer, PAUSE_MS_MIN, 0);
         return;
     }
@@ -161,6 +163,6 @@ void node_scrub_start(struct node *n)
     struct node_scrub *s = mem_zalloc(sizeof *s);
     s->node = n;
     s->timer = timer_new(n->loop, scrub_next_slice, s);
-    n->scrub = s;
+    n->repair.scrub = s;
     scrub_schedule(s);
 }

@@ -11,7 +11,11 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "boot.h"
+#include "server/metrics/metrics.h"
 #include "server/repair/mend.h"
+#include "server/server.h"
+#include "server/snapshots/snapshots.h"
 
 enum {
     LOCK_WAIT_MS = 5000,
@@ -56,7 +60,7 @@ static void boot_on_storage_failure(void *ctx, int err, const char *text)
 static void boot_db_notified(void *ctx)
 {
     struct node *n = ctx;
-    waker_wake(n->db_waker);
+    waker_wake(n->store.waker);
 }
 
 struct kvdb_config boot_kvdb_config(struct node *n)

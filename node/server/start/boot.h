@@ -1,4 +1,4 @@
-/* Private to the start of a member: the log's entries as read at start, and the
+/* The start of a member: the log's entries as read at start, and the
  * functions of start/. */
 #ifndef SERVER_BOOT_H
 #define SERVER_BOOT_H
@@ -68,6 +68,19 @@ int boot_log_restore(struct boot_log *log, const struct node *n,
                      struct raft_restore *ret_restore);
 /* Index of the last entry up to `applied` that raised the revision; 0: none. */
 uint64_t boot_log_raised_index(const struct boot_log *log, uint64_t applied);
+
+/* start.c: opens log and store, and creates the replica, as the configuration
+ * says. Logs every error; on failure the process must exit with status 1. */
+int node_boot(struct node *n);
+/* boot_replica.c: call it when the entries known to be committed are applied. A
+ * single voter campaigns immediately; a member that was removed stops. */
+void node_start_role(struct node *n);
+/* Flushes the store, then closes store and log. */
+void node_storage_close(struct node *n);
+
+/* settings.c: logs the configuration and the listeners at start */
+void node_log_settings(const struct node *n, bool is_initialized);
+void node_log_listeners(struct node *n);
 
 /* start.c */
 bool boot_is_automatic(const struct node *n); /* --initial-cluster-state=auto */

@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "boot.h"
+#include "server/peers/fetch.h"
 
 enum { ASK_TIMEOUT_MS = 10000, ANSWER_BYTES_MAX = 1 << 20 };
 

@@ -12,6 +12,9 @@
 #include "base/log.h"
 #include "boot.h"
 #include "proto/proto.h"
+#include "server/history/history.h"
+#include "server/membership/membership.h"
+#include "state.h"
 
 static int boot_force_fail(const struct node *n, const char *what,
                            const char *why)
@@ -28,7 +31,7 @@ static int boot_force_final_members(const struct node *n,
 {
     struct members ms = {.cluster_id = n->cluster_id,
                          .witness = n->members.witness};
-    uint64_t applied = mvcc_durable_index(n->mvcc);
+    uint64_t applied = mvcc_durable_index(n->store.mvcc);
     int err = 0;
     for (uint32_t i = 0; i < n->members.count; i++) {
         members_put(&ms, &n->members.list[i]);
@@ -116,9 +119,10 @@ static int boot_force_begin_history(struct node *n, const struct members *ms)
         return 0;
     }
     /* Entries after the store may be common, too, but are not applied yet. */
-    s->history = (struct history){.id = node_random(),
-                                  .parent = s->history.id,
-                                  .parting_revision = mvcc_revision(n->mvcc)};
+    s->history =
+        (struct history){.id = node_random(),
+                         .parent = s->history.id,
+                         .parting_revision = mvcc_revision(n->store.mvcc)};
     s->is_promoted = false;
     if (ms->witness && !HAS_BUG(LIFE_WITNESS_UNREVOKED)) {
         s->revoked_witness = ms->witness;

@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "boot.h"
+#include "server/membership/membership.h"
 
 void boot_log_init(struct boot_log *log, uint64_t keep_entries,
                    uint64_t keep_bytes)
@@ -210,20 +211,21 @@ bool boot_log_has_writes(const struct boot_log *log, uint64_t index)
 
 bool boot_log_has_gap(const struct boot_log *log, const struct node *n)
 {
-    return !log->lacks_store && mvcc_durable_index(n->mvcc) < log->base_index;
+    return !log->lacks_store &&
+           mvcc_durable_index(n->store.mvcc) < log->base_index;
 }
 
 bool boot_log_is_short(const struct boot_log *log, const struct node *n)
 {
     return !log->lacks_store &&
-           mvcc_durable_index(n->mvcc) > boot_log_last_index(log);
+           mvcc_durable_index(n->store.mvcc) > boot_log_last_index(log);
 }
 
 int boot_log_restore(struct boot_log *log, const struct node *n,
                      struct raft_restore *ret_restore)
 {
     uint64_t applied =
-        log->lacks_store ? log->base_index : mvcc_durable_index(n->mvcc);
+        log->lacks_store ? log->base_index : mvcc_durable_index(n->store.mvcc);
     uint64_t last = boot_log_last_index(log);
     if (boot_log_has_gap(log, n)) {
         return ERR_CORRUPT; /* entries between store and log are missing */
@@ -235,11 +237,11 @@ int boot_log_restore(struct boot_log *log, const struct node *n,
             boot_log_drop_last(log);
         }
         log->base_index = applied;
-        log->base_term = mvcc_durable_term(n->mvcc);
+        log->base_term = mvcc_durable_term(n->store.mvcc);
         log->is_behind_store = true;
     } else if (log->base_index > 0 && log->base_term == 0) {
         if (log->base_index == applied) {
-            log->base_term = mvcc_durable_term(n->mvcc);
+            log->base_term = mvcc_durable_term(n->store.mvcc);
         } else {
             boot_log_drop_first(log);
         }

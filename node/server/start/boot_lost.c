@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "boot.h"
+#include "server/peers/fetch.h"
 
 enum { ASK_TIMEOUT_MS = 1500 };
 

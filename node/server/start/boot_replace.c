@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "server/repair/mend.h"
 #include "server/repair/replace.h"
+#include "state.h"
 
 enum {
     ROUND_PAUSE_MS = 1000,

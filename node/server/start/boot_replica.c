@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "boot.h"
 #include "proto/proto.h"
+#include "server/membership/membership.h"
 
 int boot_refuse(const char *what, const char *path, const char *why)
 {
@@ -53,7 +54,7 @@ int boot_check_identity(struct node *n)
     struct slice stored;
     put_be64(own, n->id);
     put_be64(own + 8, n->cluster_id);
-    int err = kvdb_get(n->db, KVDB_STATE, slice_str(key), &stored);
+    int err = kvdb_get(n->store.db, KVDB_STATE, slice_str(key), &stored);
     if (err == 0 && !slice_eq(stored, slice_of(own, sizeof own))) {
         return boot_refuse(
             "the store belongs to another member or cluster than "
@@ -61,7 +62,7 @@ int boot_check_identity(struct node *n)
             n->paths.store, "put back the folders that belong together");
     }
     if (err != 0) {
-        kvdb_stage_put(n->db, KVDB_STATE, slice_str(key),
+        kvdb_stage_put(n->store.db, KVDB_STATE, slice_str(key),
                        slice_of(own, sizeof own));
     }
     return 0;
@@ -166,13 +167,13 @@ void node_start_role(struct node *n)
 void node_storage_close(struct node *n)
 {
     uint64_t commit = n->log_commit;
-    if (n->mvcc && n->replica) {
-        uint64_t applied = mvcc_applied_index(n->mvcc);
+    if (n->store.mvcc && n->replica) {
+        uint64_t applied = mvcc_applied_index(n->store.mvcc);
         /* A start that failed may have applied nothing yet. */
         commit = applied > commit ? applied : commit;
         if (!n->restarts) { /* a restart is for a repair, which replaces the
                                store */
-            node_flush(n);
+            node_store_flush(n);
         }
     }
     node_store_close(n);

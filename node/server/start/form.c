@@ -13,6 +13,8 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "restart.h"
+#include "server/peers/fetch.h"
+#include "state.h"
 
 enum {
     REQUEST_MS = 2000,

@@ -4,13 +4,13 @@
  */
 #include <stdlib.h>
 
-#include "base/err.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "base/version.h"
+#include "boot.h"
 #include "server/internal.h"
 
-enum { LIST_MAX = 64 << 10, BYTES_TEXT_MAX = 32 };
+enum { LIST_MAX = 64 << 10 };
 
 /* Appends a comma-separated list as a JSON array. */
 static void settings_put_list(struct buf *out, const char *text)
@@ -131,7 +131,7 @@ void node_log_settings(const struct node *n, bool is_initialized)
     settings_release_lists(lists);
 }
 
-void node_log_listeners(const struct node *n)
+void node_log_listeners(struct node *n)
 {
     struct buf lists[LISTS];
     settings_fill_lists(n->config, lists);
@@ -145,53 +145,6 @@ void node_log_listeners(const struct node *n)
     settings_release_lists(lists);
     for (uint32_t i = 0; i < n->config->listen_peer_urls.count; i++) {
         log_info("serving peer traffic",
-                 LOG_STR("address", listener_text(n->peer_listeners[i])));
+                 LOG_STR("address", listener_text(n->listeners.peer[i])));
     }
-}
-
-/* "10 MB" for 10485760: the format of go-humanize, which etcd uses. */
-static void settings_put_bytes(char to[BYTES_TEXT_MAX], uint64_t bytes)
-{
-    static const char *const units[] = {"B",  "kB", "MB", "GB",
-                                        "TB", "PB", "EB"};
-    double value = (double)bytes;
-    int unit = 0;
-    while (value >= 1000 && unit < 6) {
-        value /= 1000;
-        unit++;
-    }
-    snprintf(to, BYTES_TEXT_MAX, unit && value < 10 ? "%.1f %s" : "%.0f %s",
-             value, units[unit]);
-}
-
-static void settings_on_defragmented(void *ctx, int err)
-{
-    if (err) {
-        log_warn("could not defragment at the start", LOG_ERR(err));
-    }
-}
-
-void node_defragment_first(struct node *n)
-{
-    uint64_t least = n->config->defrag_threshold_mb << 20;
-    if (least == 0) {
-        return;
-    }
-    struct kvdb_stats stats;
-    kvdb_get_stats(n->db, &stats);
-    if (stats.file_bytes - stats.used_bytes >= least) {
-        kvdb_defragment(n->db, settings_on_defragmented, n);
-        return;
-    }
-    char size[BYTES_TEXT_MAX], used[BYTES_TEXT_MAX], limit[BYTES_TEXT_MAX];
-    settings_put_bytes(size, stats.file_bytes);
-    settings_put_bytes(used, stats.used_bytes);
-    settings_put_bytes(limit, least);
-    log_info("Skipping defragmentation",
-             LOG_UINT("current-db-size-bytes", stats.file_bytes),
-             LOG_STR("current-db-size", size),
-             LOG_UINT("current-db-size-in-use-bytes", stats.used_bytes),
-             LOG_STR("current-db-size-in-use", used),
-             LOG_UINT("bootstrap-defrag-threshold-bytes", least),
-             LOG_STR("bootstrap-defrag-threshold", limit));
 }

@@ -6,8 +6,10 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "restart.h"
-#include "server/audit.h"
+#include "server/audit_log/audit.h"
+#include "server/history/history.h"
 #include "server/repair/replace.h"
+#include "state.h"
 
 struct start {
     struct node *node;
@@ -140,7 +142,7 @@ static int start_open_store(struct start *s)
     }
     n->host.log_was_written =
         n->repair.lacks_store ||
-        boot_log_has_writes(&s->log, mvcc_durable_index(n->mvcc));
+        boot_log_has_writes(&s->log, mvcc_durable_index(n->store.mvcc));
     s->facts.is_store_open = true;
     s->facts.was_written = node_was_written(n);
     /* Without syncs a power failure may cut the log anywhere. */
@@ -156,7 +158,7 @@ static int start_mark_outdated(struct node *n)
     log_error("the log ends before the store: it is an older copy, or the disk "
               "has lost writes",
               LOG_STR("path", n->paths.wal),
-              LOG_UINT("store-index", mvcc_durable_index(n->mvcc)));
+              LOG_UINT("store-index", mvcc_durable_index(n->store.mvcc)));
     int err = node_state_enter(n, LIFECYCLE_OUTDATED);
     if (err == 0) {
         start_again();

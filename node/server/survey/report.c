@@ -6,8 +6,11 @@
 #include <time.h>
 
 #include "base/err.h"
-#include "server/plaintext.h"
+#include "server/history/history.h"
+#include "server/membership/membership.h"
+#include "server/peers/plaintext.h"
 #include "server/repair/mend.h"
+#include "server/witness/witness.h"
 #include "state.h"
 
 enum {
@@ -142,7 +145,7 @@ static void report_on_disk(void *ctx)
 
 static bool report_has_store(const struct node *n)
 {
-    return n->db && n->mvcc && !n->repair.lacks_store;
+    return n->store.db && n->store.mvcc && !n->repair.lacks_store;
 }
 
 static Pbf__Space *report_space(struct node *n, const struct findings_trend *t,
@@ -164,16 +167,16 @@ static void report_put_store(struct node *n, Pbf__Report *r,
     const struct survey_records *records = &n->survey->records;
     const struct config *c = n->config;
     struct mvcc_stats stats;
-    mvcc_get_stats(n->mvcc, &stats);
+    mvcc_get_stats(n->store.mvcc, &stats);
     r->store = report_space(n, &records->store, api_store_bytes(n->api),
                             config_quota_bytes(c), arena);
     r->has_no_space_alarm =
-        apply_alarm_active(n->apply, PB__ALARM_TYPE__NOSPACE);
+        apply_alarm_active(n->store.apply, PB__ALARM_TYPE__NOSPACE);
     r->has_corrupt_alarm =
-        apply_alarm_active(n->apply, PB__ALARM_TYPE__CORRUPT);
-    r->revision = mvcc_revision(n->mvcc);
+        apply_alarm_active(n->store.apply, PB__ALARM_TYPE__CORRUPT);
+    r->revision = mvcc_revision(n->store.mvcc);
     r->key_count = stats.keys;
-    int64_t compacted = mvcc_compact_revision(n->mvcc);
+    int64_t compacted = mvcc_compact_revision(n->store.mvcc);
     r->compact_revision = compacted > 0 ? compacted : 0;
     if (compacted == records->compact_revision) {
         r->uncompacted_s =
@@ -304,7 +307,7 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     report_put_settings(n->config, r, arena);
     if (report_has_store(n)) {
         report_put_store(n, r, arena);
-        if (n->has_joined && !auth_is_on(apply_auth(n->apply))) {
+        if (n->has_joined && !auth_is_on(apply_auth(n->store.apply))) {
             report_put_open_url(n->config, r);
         }
     }
@@ -329,8 +332,8 @@ void report_tick(struct node *n, uint64_t now_ms)
     struct survey_records *records = &n->survey->records;
     if (report_has_store(n)) {
         findings_trend_add(&records->store, now_ms, api_store_bytes(n->api));
-        if (records->compact_revision != mvcc_compact_revision(n->mvcc)) {
-            records->compact_revision = mvcc_compact_revision(n->mvcc);
+        if (records->compact_revision != mvcc_compact_revision(n->store.mvcc)) {
+            records->compact_revision = mvcc_compact_revision(n->store.mvcc);
             records->compacted_ms = now_ms;
         }
     }

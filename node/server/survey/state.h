@@ -2,7 +2,7 @@
 #ifndef SERVER_SURVEY_STATE_H
 #define SERVER_SURVEY_STATE_H
 
-#include "server/notes.h"
+#include "server/notes/notes.h"
 #include "survey.h"
 
 /* The program of another member, by the first request that it has answered. */

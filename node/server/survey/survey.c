@@ -8,6 +8,10 @@
 
 #include "base/err.h"
 #include "base/table.h"
+#include "server/history/history.h"
+#include "server/membership/membership.h"
+#include "server/peers/fetch.h"
+#include "server/peers/forward.h"
 #include "state.h"
 
 enum {
@@ -317,12 +321,13 @@ static void survey_on_tick(void *ctx)
     arena_release(&arena);
 }
 
-void node_survey_start(struct node *n)
+int node_survey_start(struct node *n)
 {
     n->survey = mem_zalloc(sizeof *n->survey);
     n->survey->timer = timer_new(n->loop, survey_on_tick, n);
     timer_start(n->survey->timer, TICK_MS, TICK_MS);
     report_start(n);
+    return 0;
 }
 
 void node_survey_stop(struct node *n)

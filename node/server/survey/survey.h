@@ -17,7 +17,7 @@ struct peer_request;
 #define NODE_REPORT_PATH "/cofre/report"
 
 /* survey.c: all other functions need a started survey. */
-void node_survey_start(struct node *n);
+int node_survey_start(struct node *n);
 void node_survey_stop(struct node *n);
 /* The callbacks of `api`. */
 uint64_t node_survey_refresh(void *node);

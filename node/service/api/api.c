@@ -91,11 +91,9 @@ uint64_t api_refused_count(const struct api *a)
     return a->refused_count;
 }
 
-void api_set_store(struct api *a, struct mvcc *mvcc, struct kvdb *db)
+void api_store_replaced(struct api *a)
 {
     encode_ids(a);
-    a->mvcc = mvcc;
-    a->db = db;
     api_follow_rights(a);
     api_later(a);
 }

@@ -94,8 +94,9 @@ struct api_config {
     struct loop *loop;
     struct replica *replica;
     struct members *members;
-    struct mvcc *mvcc;
-    struct kvdb *db;
+    /* Indirect, because a snapshot replaces the store. */
+    struct mvcc *const *mvcc;
+    struct kvdb *const *db;
     struct lessor *lessor;
     struct watch_hub *watch;
     struct apply *apply;
@@ -123,10 +124,9 @@ struct api_config {
 
 struct api *api_new(const struct api_config *config);
 void api_free(struct api *a);
-/* Switches to the store that replaced the old one when a snapshot was
- * installed. The other pointers in api_config stay valid; their contents are
- * new. */
-void api_set_store(struct api *a, struct mvcc *mvcc, struct kvdb *db);
+/* Call it after a snapshot has replaced the store: rights are checked again,
+ * and waiting calls continue. */
+void api_store_replaced(struct api *a);
 /* This member has caught up with its cluster at least once, so its store may
  * answer by itself. Until then serializable reads wait for a read index, and
  * watches are refused. */

@@ -15,8 +15,9 @@ static void api_autocompact_compacted(struct replica_proposal *p, int err)
 
 void api_auto_compact(struct api *a)
 {
-    int64_t revision = api_compactor_due(
-        &a->compactor, api_now_ms(a), api_is_leader(a), mvcc_revision(a->mvcc));
+    int64_t revision =
+        api_compactor_due(&a->compactor, api_now_ms(a), api_is_leader(a),
+                          mvcc_revision(*a->mvcc));
     if (revision == 0) {
         return;
     }

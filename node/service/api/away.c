@@ -125,7 +125,7 @@ bool api_range_away(struct api *a, struct grpc_call *call,
     if (thread < 0) {
         return false;
     }
-    int64_t newest = mvcc_revision(a->mvcc);
+    int64_t newest = mvcc_revision(*a->mvcc);
     const struct mvcc_span span = {range->key, range->end};
     const struct mvcc_view_config of = {
         .spans = &span,
@@ -134,8 +134,8 @@ bool api_range_away(struct api *a, struct grpc_call *call,
         .thread = (uint32_t)thread,
     };
     struct mvcc_view *view =
-        mvcc_check_revision(a->mvcc, of.revision) == 0
-            ? mvcc_view_new(a->mvcc, grpc_call_arena(call), &of)
+        mvcc_check_revision(*a->mvcc, of.revision) == 0
+            ? mvcc_view_new(*a->mvcc, grpc_call_arena(call), &of)
             : NULL;
     if (view == NULL) {
         return false;
@@ -145,7 +145,7 @@ bool api_range_away(struct api *a, struct grpc_call *call,
     r->base.view = view;
     r->base.read = api_away_read_range;
     r->base.release = api_away_release_range;
-    apply_range_begin(a->mvcc, range, &r->job);
+    apply_range_begin(*a->mvcc, range, &r->job);
     r->job.lasts = true;
     api_away_begin(a, call, &r->base, newest);
     return true;
@@ -163,9 +163,9 @@ int api_view_on_loop(struct api *a, struct grpc_call *call,
         .revision = job->range.revision,
         .thread = KVDB_LOAN_LOOP,
     };
-    int err = mvcc_check_revision(a->mvcc, of.revision);
+    int err = mvcc_check_revision(*a->mvcc, of.revision);
     if (err == 0) {
-        *ret_view = mvcc_view_new(a->mvcc, grpc_call_arena(call), &of);
+        *ret_view = mvcc_view_new(*a->mvcc, grpc_call_arena(call), &of);
     }
     return err;
 }

@@ -23,10 +23,10 @@ void api_note_caller(const struct api *a, const struct apply_out *out,
 static bool api_callers_has_changed(struct api *a, struct slice key,
                                     int64_t revision)
 {
-    int64_t compacted = mvcc_compact_revision(a->mvcc);
+    int64_t compacted = mvcc_compact_revision(*a->mvcc);
     int64_t at = revision > compacted ? revision : compacted;
     struct mvcc_stat change;
-    return revision > 0 && mvcc_change_at(a->mvcc, key, at, &change) == 0 &&
+    return revision > 0 && mvcc_change_at(*a->mvcc, key, at, &change) == 0 &&
            change.mod_revision == revision;
 }
 
@@ -80,7 +80,7 @@ void api_times_callers(struct grpc_call *call, struct slice message)
         return;
     }
     Pb__ResponseHeader header;
-    api_header_pb(a, mvcc_revision(a->mvcc), &header);
+    api_header_pb(a, mvcc_revision(*a->mvcc), &header);
     Pbt__CallersResponse r = PBT__CALLERS_RESPONSE__INIT;
     struct arena *arena = grpc_call_arena(call);
     r.header = &header;

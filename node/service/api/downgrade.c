@@ -59,7 +59,7 @@ static void api_downgrade_answer(struct api_call *c)
         sscanf(version, "%u.%u", &major, &minor);
     }
     Pb__ResponseHeader header;
-    api_header_pb(a, mvcc_revision(a->mvcc), &header);
+    api_header_pb(a, mvcc_revision(*a->mvcc), &header);
     Pb__DowngradeResponse r = PB__DOWNGRADE_RESPONSE__INIT;
     r.header = &header;
     r.version = arena_printf(grpc_call_arena(c->call), "%u.%u", major, minor);

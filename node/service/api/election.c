@@ -181,7 +181,7 @@ static void election_answer_leader(struct api_call *c)
     if (err) {
         api_session_fail(c, err);
     } else {
-        api_respond(c->api, c->call, mvcc_revision(c->api->mvcc),
+        api_respond(c->api, c->call, mvcc_revision(*c->api->mvcc),
                     buf_slice(body));
     }
 }

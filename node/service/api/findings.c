@@ -25,7 +25,7 @@ static bool api_findings_poll(struct api_wait *w)
             return false;
         }
         Pb__ResponseHeader header;
-        api_header_pb(q->api, mvcc_revision(q->api->mvcc), &header);
+        api_header_pb(q->api, mvcc_revision(*q->api->mvcc), &header);
         r->header = &header;
         grpc_reply(q->call, &r->base);
     }

@@ -63,7 +63,7 @@ static void api_hash_hashed(void *ctx)
         api_fail(h->call, h->err);
     } else {
         Pb__ResponseHeader header;
-        api_header_pb(h->api, mvcc_revision(h->api->mvcc), &header);
+        api_header_pb(h->api, mvcc_revision(*h->api->mvcc), &header);
         Pb__HashResponse r = PB__HASH_RESPONSE__INIT;
         r.header = &header;
         r.hash = h->crc;
@@ -97,5 +97,5 @@ void api_hash(struct grpc_call *call, struct slice message)
     struct hash *h = mem_zalloc(sizeof *h);
     h->api = api_of(call);
     h->call = grpc_call_ref(call);
-    mvcc_snapshot_open(h->api->mvcc, api_hash_opened, h);
+    mvcc_snapshot_open(*h->api->mvcc, api_hash_opened, h);
 }

@@ -79,7 +79,7 @@ static bool api_history_lend(struct api_wait *w)
         return true;
     }
     arena_reset(&h->arena);
-    h->view = mvcc_view_of_history(a->mvcc, &h->arena, thread);
+    h->view = mvcc_view_of_history(*a->mvcc, &h->arena, thread);
     if (h->view) {
         h->away = watch_away_new(s->state, mvcc_view_peek(h->view), BEHIND_MIN,
                                  api_history_emit, h);
@@ -89,7 +89,7 @@ static bool api_history_lend(struct api_wait *w)
         return true;
     }
     h->bytes = h->event_count = 0;
-    h->head_size = api_header(a, mvcc_revision(a->mvcc), h->head);
+    h->head_size = api_header(a, mvcc_revision(*a->mvcc), h->head);
     grpc_call_lend(s->call, api_history_work, api_history_returned, h);
     return true;
 }

@@ -108,8 +108,8 @@ struct api_meter {
 
 struct api {
     struct api_config config;
-    struct mvcc *mvcc;
-    struct kvdb *db;
+    struct mvcc *const *mvcc;
+    struct kvdb *const *db;
     bool has_joined;  /* see api_set_joined() */
     uint64_t tick_ms; /* time of the last tick */
     /* Encoded cluster_id and member_id, the start of each response header. */

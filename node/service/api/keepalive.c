@@ -97,7 +97,7 @@ static void keepalive_forward(struct keepalive *ka)
         }
         if (!r->is_forwarded) {
             r->is_forwarded = true;
-            r->revision = mvcc_revision(a->mvcc);
+            r->revision = mvcc_revision(*a->mvcc);
             a->config.callbacks.forward_keepalive(
                 a->config.callbacks.ctx, r->id, api_keepalive_forwarded, r);
         }
@@ -195,7 +195,7 @@ static void keepalive_handle_queue(struct api_stream *s)
             keepalive_confirm_leadership(ka);
             return;
         }
-        r->revision = mvcc_revision(a->mvcc);
+        r->revision = mvcc_revision(*a->mvcc);
         r->started_ms = api_now_ms(a);
         if (keepalive_try_renewal(r)) {
             continue;

@@ -47,11 +47,11 @@ static int key_history_read(struct api *a, struct arena *arena,
                             Pbt__HistoryResponse *ret)
 {
     struct slice key = slice_of(rq->key.data, rq->key.len);
-    int64_t compacted = mvcc_compact_revision(a->mvcc);
+    int64_t compacted = mvcc_compact_revision(*a->mvcc);
     int64_t limit = rq->limit > 0 && rq->limit < HISTORY_CHANGES_MAX
                         ? rq->limit
                         : HISTORY_CHANGES_MAX;
-    int64_t at = mvcc_revision(a->mvcc);
+    int64_t at = mvcc_revision(*a->mvcc);
     if (rq->before_revision > 0 && rq->before_revision <= at) {
         at = rq->before_revision - 1;
     }
@@ -61,7 +61,7 @@ static int key_history_read(struct api *a, struct arena *arena,
     ret->compact_revision = compacted > 0 ? compacted : 0;
     ret->changes = arena_alloc(arena, (size_t)limit * sizeof *ret->changes);
     while (at > 0 && at >= compacted &&
-           (err = mvcc_change_at(a->mvcc, key, at, &change)) == 0) {
+           (err = mvcc_change_at(*a->mvcc, key, at, &change)) == 0) {
         if (ret->n_changes == (size_t)limit) {
             ret->more = true;
             break;
@@ -132,7 +132,7 @@ static void key_history_take_callers(struct history_call *h,
 static void key_history_reply(struct history_call *h)
 {
     Pb__ResponseHeader header;
-    api_header_pb(h->base.api, mvcc_revision(h->base.api->mvcc), &header);
+    api_header_pb(h->base.api, mvcc_revision(*h->base.api->mvcc), &header);
     h->response.header = &header;
     grpc_reply(h->base.call, &h->response.base);
 }

@@ -123,7 +123,7 @@ static void key_list_count(struct list_call *l, const struct mvcc_kv *kv)
 
 static bool key_list_go_on(struct list_call *l, struct slice key, size_t bytes)
 {
-    if (l->count < l->stop && !mvcc_turn_is_over(l->base.api->mvcc, bytes)) {
+    if (l->count < l->stop && !mvcc_turn_is_over(*l->base.api->mvcc, bytes)) {
         return true;
     }
     uint8_t *next = arena_zalloc(grpc_call_arena(l->base.call), key.size + 1);
@@ -147,7 +147,7 @@ static bool key_list_visit(void *ctx, const struct mvcc_kv *kv)
 static bool key_list_skip(void *ctx, struct slice key)
 {
     struct list_call *l = ctx;
-    struct mvcc *m = l->base.api->mvcc;
+    struct mvcc *m = *l->base.api->mvcc;
     struct mvcc_stat change;
     if (l->request->deleted && key_list_is_wanted(l, key) &&
         mvcc_change_at(m, key, mvcc_revision(m), &change) == 0) {
@@ -199,7 +199,7 @@ static void key_list_reply(struct list_call *l)
 {
     Pb__ResponseHeader header;
     Pbk__ListResponse r = PBK__LIST_RESPONSE__INIT;
-    api_header_pb(l->base.api, mvcc_revision(l->base.api->mvcc), &header);
+    api_header_pb(l->base.api, mvcc_revision(*l->base.api->mvcc), &header);
     r.header = &header;
     r.n_entries = l->count;
     r.entries = arena_alloc(grpc_call_arena(l->base.call),
@@ -216,7 +216,7 @@ static void key_list_serve(struct api_call *c)
 {
     struct list_call *l = container_of(c, struct list_call, base);
     const Pbk__ListRequest *rq = l->request;
-    struct mvcc *m = c->api->mvcc;
+    struct mvcc *m = *c->api->mvcc;
     struct mvcc_range range = {
         .key = slice_of(rq->key.data, rq->key.len),
         .end = slice_of(rq->range_end.data, rq->range_end.len),

@@ -46,8 +46,8 @@ static int api_kv_restart_range(struct range_call *r)
     apply_range_end(&r->job);
     api_parts_release(&r->parts);
     api_body_begin(&r->base.out.body);
-    r->base.out.revision = mvcc_revision(r->base.api->mvcc);
-    return apply_range_begin(r->base.api->mvcc, &range, &r->job);
+    r->base.out.revision = mvcc_revision(*r->base.api->mvcc);
+    return apply_range_begin(*r->base.api->mvcc, &range, &r->job);
 }
 
 static int api_kv_read_slice(struct range_call *r)
@@ -56,7 +56,7 @@ static int api_kv_read_slice(struct range_call *r)
     int err = r->job.lasts && r->view == NULL
                   ? api_view_on_loop(a, r->base.call, &r->job, &r->view)
                   : 0;
-    struct mvcc *m = r->view ? mvcc_view_store(r->view) : a->mvcc;
+    struct mvcc *m = r->view ? mvcc_view_store(r->view) : *a->mvcc;
     do {
         err = err ? err
                   : api_parts_step(m, &r->parts, &r->job, &r->base.out.body);
@@ -132,11 +132,11 @@ static void api_kv_serve_range(struct api_call *c)
     }
     api_body_begin(&a->scratch);
     r->auth_revision = api_auth_revision(a);
-    err = err ? err : apply_range_begin(a->mvcc, &r->range, &r->job);
+    err = err ? err : apply_range_begin(*a->mvcc, &r->range, &r->job);
     if (err == 0) {
         r->has_job = true;
-        r->base.out.revision = mvcc_revision(a->mvcc);
-        err = apply_range_step(a->mvcc, &r->job, &a->scratch);
+        r->base.out.revision = mvcc_revision(*a->mvcc);
+        err = apply_range_step(*a->mvcc, &r->job, &a->scratch);
     }
     if (err == 0 && r->job.done) {
         api_respond_body(a, r->base.call, r->base.out.revision, &a->scratch);

@@ -120,7 +120,7 @@ static void lease_answer_ttl(const struct ttl_call *t)
     if (err) {
         api_fail(c->call, err);
     } else {
-        api_respond(a, c->call, mvcc_revision(a->mvcc), buf_slice(body));
+        api_respond(a, c->call, mvcc_revision(*a->mvcc), buf_slice(body));
     }
 }
 
@@ -158,7 +158,7 @@ static void api_lease_forwarded(void *ctx, int err,
         api_fail(call, err);
     } else {
         Pb__ResponseHeader header;
-        api_header_pb(c->api, mvcc_revision(c->api->mvcc), &header);
+        api_header_pb(c->api, mvcc_revision(*c->api->mvcc), &header);
         Pb__ResponseHeader *theirs = r->header;
         r->header = &header;
         grpc_reply(call, &r->base);
@@ -245,6 +245,6 @@ void api_lease_leases(struct grpc_call *call, struct slice message)
     if (err) {
         api_fail(call, err);
     } else {
-        api_respond(a, call, mvcc_revision(a->mvcc), buf_slice(body));
+        api_respond(a, call, mvcc_revision(*a->mvcc), buf_slice(body));
     }
 }

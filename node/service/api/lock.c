@@ -18,7 +18,7 @@ static void api_lock_answer(struct api_session *s, int64_t revision)
 
 static void api_lock_turn_came(struct api_session *s)
 {
-    api_lock_answer(s, mvcc_revision(s->base.api->mvcc));
+    api_lock_answer(s, mvcc_revision(*s->base.api->mvcc));
 }
 
 static void api_lock_in_queue(struct api_session *s)

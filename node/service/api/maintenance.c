@@ -40,13 +40,13 @@ static Pb__StatusResponse *api_maintenance_status_of(const struct api *a,
 {
     const struct raft_status *s = replica_status(a->config.replica);
     struct kvdb_stats stats;
-    kvdb_get_stats(a->db, &stats);
+    kvdb_get_stats(*a->db, &stats);
     const char *storage =
         a->config.callbacks.cluster_version(a->config.callbacks.ctx);
     Pb__StatusResponse *r = arena_alloc(arena, sizeof *r);
     pb__status_response__init(r);
     r->header = arena_alloc(arena, sizeof *r->header);
-    api_header_pb(a, mvcc_revision(a->mvcc), r->header);
+    api_header_pb(a, mvcc_revision(*a->mvcc), r->header);
     r->downgradeinfo = arena_alloc(arena, sizeof *r->downgradeinfo);
     pb__downgrade_info__init(r->downgradeinfo);
     const char *target;
@@ -139,7 +139,7 @@ static void api_maintenance_hashed(void *ctx, int err,
         api_fail(call, err);
     } else {
         Pb__ResponseHeader header;
-        api_header_pb(c->api, mvcc_revision(c->api->mvcc), &header);
+        api_header_pb(c->api, mvcc_revision(*c->api->mvcc), &header);
         Pb__HashKVResponse r = PB__HASH_KVRESPONSE__INIT;
         r.header = &header;
         r.hash = hash->hash;
@@ -170,7 +170,7 @@ void api_hash_kv(struct grpc_call *call, struct slice message)
         return;
     }
     grpc_call_ref(call);
-    int err = mvcc_hash_kv(c->api->mvcc, revision, api_maintenance_hashed, c);
+    int err = mvcc_hash_kv(*c->api->mvcc, revision, api_maintenance_hashed, c);
     if (err) {
         api_fail(call, err);
         grpc_call_unref(call);
@@ -197,7 +197,7 @@ void api_defragment(struct grpc_call *call, struct slice message)
     if (!grpc_unpack(call, &pb__defragment_request__descriptor, message)) {
         return;
     }
-    kvdb_defragment(api_of(call)->db, maintenance_defragmented,
+    kvdb_defragment(*api_of(call)->db, maintenance_defragmented,
                     grpc_call_ref(call));
 }
 

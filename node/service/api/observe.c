@@ -157,7 +157,7 @@ static void api_observe_look(struct observer *o)
         grpc_finish(o->stream->call, GRPC_UNKNOWN,
                     "election: observe closed early");
     } else {
-        send_kv(o, mvcc_revision(a->mvcc), kv.encoded);
+        send_kv(o, mvcc_revision(*a->mvcc), kv.encoded);
         struct watch_create one = {.key = kv.key};
         api_observe_watch(o, &one, false);
     }

@@ -53,13 +53,13 @@ int api_session_find(struct api *a, struct slice prefix, int64_t max,
     struct mvcc_range range = {
         .key = prefix, .end = api_queue_end_of(prefix, end), .keys_only = true};
     struct queue_search l = {.max = max, .oldest = oldest};
-    mvcc_note_range(a->mvcc);
-    int err = mvcc_range(a->mvcc, &range, api_queue_visit, &l, NULL);
+    mvcc_note_range(*a->mvcc);
+    int err = mvcc_range(*a->mvcc, &range, api_queue_visit, &l, NULL);
     free(end);
     if (err == 0 && l.best == 0) {
         err = ERR_KEY_NOT_FOUND;
     }
-    return err ? err : mvcc_get(a->mvcc, l.key, ret_kv);
+    return err ? err : mvcc_get(*a->mvcc, l.key, ret_kv);
 }
 
 bool api_session_is_behind(struct api_session *s)
@@ -86,7 +86,7 @@ static void api_queue_stop_watching(struct api_session *s)
 static bool queue_has_key(struct api_session *s)
 {
     struct mvcc_stat stat;
-    return mvcc_stat(s->base.api->mvcc, s->key, &stat) == 0 &&
+    return mvcc_stat(*s->base.api->mvcc, s->key, &stat) == 0 &&
            stat.create_revision == s->create_revision;
 }
 

@@ -27,8 +27,8 @@ static void raise_alarm(struct api *a)
 uint64_t api_store_bytes(const struct api *a)
 {
     struct kvdb_stats stats;
-    kvdb_get_stats(a->db, &stats);
-    return stats.filled_bytes + mvcc_delta_bytes(a->mvcc);
+    kvdb_get_stats(*a->db, &stats);
+    return stats.filled_bytes + mvcc_delta_bytes(*a->mvcc);
 }
 
 uint64_t api_measure_store(struct api *a)

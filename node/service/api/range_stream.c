@@ -239,7 +239,7 @@ static bool range_stream_wait_for_client(struct range_stream *s)
 static struct mvcc_view *range_stream_new_view(struct range_stream *s,
                                                uint32_t thread)
 {
-    struct mvcc *m = s->api->mvcc;
+    struct mvcc *m = *s->api->mvcc;
     const struct buf *from = &s->job.from;
     const struct mvcc_span span = {from->size ? buf_slice(from) : s->range.key,
                                    s->range.end};
@@ -317,7 +317,7 @@ static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
             return STEP_LAST;
         }
     }
-    struct mvcc *m = s->view ? mvcc_view_store(s->view) : a->mvcc;
+    struct mvcc *m = s->view ? mvcc_view_store(s->view) : *a->mvcc;
     enum range_stream_step step;
     do {
         step = api_range_stream_step(s, s->call, m);
@@ -357,13 +357,13 @@ static void api_range_stream_start(struct range_stream *s)
     struct api *a = s->api;
     int err = api_authorize_read(a, s->call, s->range.key, s->range.end);
     s->auth_revision = api_auth_revision(a);
-    err = err ? err : apply_range_begin(a->mvcc, &s->range, &s->job);
+    err = err ? err : apply_range_begin(*a->mvcc, &s->range, &s->job);
     if (err) {
         api_fail(s->call, err);
         return;
     }
     s->has_job = true;
-    s->revision = mvcc_revision(a->mvcc);
+    s->revision = mvcc_revision(*a->mvcc);
     s->message_keys = API_STREAM_FIRST_KEYS;
     range_stream_begin_message(s);
     if (!unread_may_begin(a->config.unread) ||

@@ -38,7 +38,8 @@ static bool reserved_is_deleted(struct api *a, struct slice key,
     const struct mvcc_range range = {
         .key = from, .end = to, .limit = 1, .keys_only = true};
     bool found = false;
-    return mvcc_range(a->mvcc, &range, reserved_count_key, &found, NULL) != 0 ||
+    return mvcc_range(*a->mvcc, &range, reserved_count_key, &found, NULL) !=
+               0 ||
            found;
 }
 

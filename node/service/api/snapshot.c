@@ -195,12 +195,12 @@ void api_snapshot(struct grpc_call *call, struct slice message)
     struct snapshot *s = mem_zalloc(sizeof *s);
     s->api = stream->api;
     s->stream = stream;
-    s->revision = mvcc_revision(s->api->mvcc);
+    s->revision = mvcc_revision(*s->api->mvcc);
     s->hash = snapshot_hash_new();
     buf_init(&s->filled, SIZE_MAX);
     stream->state = s;
     s->busy = true;
-    mvcc_snapshot_open(s->api->mvcc, api_snapshot_opened, s);
+    mvcc_snapshot_open(*s->api->mvcc, api_snapshot_opened, s);
 }
 
 void api_snapshot_end(struct grpc_call *call)

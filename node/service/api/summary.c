@@ -240,7 +240,7 @@ void api_load_summary(struct grpc_call *call, struct slice message)
     }
     Pb__ResponseHeader header;
     Pbload__SummaryResponse r = PBLOAD__SUMMARY_RESPONSE__INIT;
-    api_header_pb(a, mvcc_revision(a->mvcc), &header);
+    api_header_pb(a, mvcc_revision(*a->mvcc), &header);
     r.header = &header;
     list_slow_members(a, arena, &r);
     if (l) {

@@ -33,9 +33,9 @@ void api_times_list(struct grpc_call *call, struct slice message)
         return;
     }
     const struct api *a = api_of(call);
-    int64_t compacted = mvcc_compact_revision(a->mvcc);
+    int64_t compacted = mvcc_compact_revision(*a->mvcc);
     Pb__ResponseHeader header;
-    api_header_pb(a, mvcc_revision(a->mvcc), &header);
+    api_header_pb(a, mvcc_revision(*a->mvcc), &header);
     Pbt__TimesResponse r = PBT__TIMES_RESPONSE__INIT;
     r.header = &header;
     r.now_s = time(NULL);

@@ -198,7 +198,7 @@ static struct mvcc_view *txn_read_new_view(const struct txn_read *t, int thread)
         .revision = t->revision,
         .thread = (uint32_t)thread,
     };
-    return is_any_long ? mvcc_view_new(t->base.api->mvcc, arena, &of) : NULL;
+    return is_any_long ? mvcc_view_new(*t->base.api->mvcc, arena, &of) : NULL;
 }
 
 static bool api_txn_read_hand_over(struct txn_read *t)
@@ -229,7 +229,7 @@ static bool api_txn_read_hand_over(struct txn_read *t)
 /* ---- on the loop ---- */
 static void api_txn_read_begin(struct txn_read *t)
 {
-    t->revision = mvcc_revision(t->base.api->mvcc);
+    t->revision = mvcc_revision(*t->base.api->mvcc);
     apply_compare_begin(&t->compares, t->revision);
     api_body_begin(&t->base.out.body);
 }
@@ -254,7 +254,7 @@ static void api_txn_read_release(struct api_call *c)
 static int txn_read_begin_range(struct txn_read *t,
                                 const Pb__RangeRequest *asked)
 {
-    struct mvcc *m = t->base.api->mvcc;
+    struct mvcc *m = *t->base.api->mvcc;
     struct proto_range range;
     apply_range_of(asked, &range);
     if (range.revision < mvcc_compact_revision(m) && range.revision != 0) {
@@ -289,7 +289,7 @@ static int txn_read_begin_ranges(struct txn_read *t)
  * I/O thread has taken over the call. */
 static int api_txn_read_choose(struct txn_read *t, bool *ret_over)
 {
-    struct mvcc *m = t->base.api->mvcc;
+    struct mvcc *m = *t->base.api->mvcc;
     mvcc_ops_begin(m);
     int err = apply_compare_step(m, t->txn, &t->compares);
     if (err || !t->compares.done) {
@@ -315,7 +315,7 @@ static int txn_read_on_loop(struct txn_read *t, bool *ret_done)
     if (is_sorted && t->view == NULL) {
         err = api_view_on_loop(a, t->base.call, &n->jobs[n->at], &t->view);
     }
-    struct mvcc *m = t->view ? mvcc_view_store(t->view) : a->mvcc;
+    struct mvcc *m = t->view ? mvcc_view_store(t->view) : *a->mvcc;
     do {
         err = err ? err : api_txn_read_slice(n, m, ret_done);
     } while (err == 0 && is_sorted && t->view == NULL && n->is_long);
@@ -344,7 +344,7 @@ static bool api_txn_read_next_slice(struct txn_read *t)
     if (err == 0 && !is_over && t->compares.done) {
         err = txn_read_on_loop(t, &is_done);
     }
-    if (err == ERR_COMPACTED && t->revision < mvcc_compact_revision(a->mvcc)) {
+    if (err == ERR_COMPACTED && t->revision < mvcc_compact_revision(*a->mvcc)) {
         api_txn_read_release_all(t);
         api_txn_read_begin(t);
         return false;

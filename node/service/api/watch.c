@@ -94,7 +94,7 @@ static void api_watch_refuse(struct api_stream *s, int err)
 {
     struct reason reason = reason_of(err);
     struct watch_response r = {
-        .revision = mvcc_revision(s->api->mvcc),
+        .revision = mvcc_revision(*s->api->mvcc),
         .watch_id = -1,
         .created = true,
         .canceled = true,

@@ -128,7 +128,7 @@ export async function stream(path, body, signal, take) {
     }
 }
 
-/* The load of the last 15 minutes, as node/server/recent.c has it. */
+/* The load of the last 15 minutes, as node/server/metrics/recent.c has it. */
 export async function recent() {
     const answer = await fetch("recent.json", { headers: headers(), signal: AbortSignal.timeout(5000) });
     return answer.json();

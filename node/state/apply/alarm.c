@@ -68,7 +68,7 @@ int apply_alarms_load(struct apply *a)
     a->alarms = NULL;
     a->alarm_count = 0;
     count_types(a);
-    return a->db ? kvdb_each(a->db, KVDB_ALARM, apply_alarm_load_row, a) : 0;
+    return *a->db ? kvdb_each(*a->db, KVDB_ALARM, apply_alarm_load_row, a) : 0;
 }
 
 static struct apply_alarm *apply_alarm_find(struct apply *a,
@@ -99,8 +99,8 @@ static int activate(struct apply *a, struct apply_alarm alarm,
     }
     if (!apply_alarm_find(a, alarm)) {
         uint8_t key[4 * VARINT_SIZE_MAX];
-        if (a->db) {
-            kvdb_stage_put(a->db, KVDB_ALARM, apply_alarm_encode(&alarm, key),
+        if (*a->db) {
+            kvdb_stage_put(*a->db, KVDB_ALARM, apply_alarm_encode(&alarm, key),
                            (struct slice){NULL, 0});
         }
         apply_alarm_add(a, alarm);
@@ -116,8 +116,8 @@ static int deactivate(struct apply *a, struct apply_alarm alarm,
         return 0;
     }
     uint8_t key[4 * VARINT_SIZE_MAX];
-    if (a->db) {
-        kvdb_stage_del(a->db, KVDB_ALARM, apply_alarm_encode(&alarm, key));
+    if (*a->db) {
+        kvdb_stage_del(*a->db, KVDB_ALARM, apply_alarm_encode(&alarm, key));
     }
     *found = a->alarms[--a->alarm_count];
     count_types(a);

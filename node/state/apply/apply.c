@@ -39,11 +39,10 @@ void apply_out_release(struct apply_out *out)
     buf_release(&out->lost_keys);
 }
 
-/* Loads the alarms, users and roles, which are kept in memory. */
-static int apply_load(struct apply *a)
+int apply_load(struct apply *a)
 {
     int err = apply_alarms_load(a);
-    return err || a->db == NULL ? err : auth_load(a->auth, a->db);
+    return err || *a->db == NULL ? err : auth_load(a->auth, *a->db);
 }
 
 int apply_new(const struct apply_config *config, struct apply **ret_apply)
@@ -75,13 +74,6 @@ void apply_free(struct apply *a)
         free(a->alarms);
         free(a);
     }
-}
-
-int apply_set_store(struct apply *a, struct mvcc *mvcc, struct kvdb *db)
-{
-    a->mvcc = mvcc;
-    a->db = db;
-    return apply_load(a);
 }
 
 struct auth *apply_auth(const struct apply *a)
@@ -295,8 +287,8 @@ static int apply_v2_entry(struct apply *a, const struct entry *e,
 
 void apply_nothing(struct apply *a, uint64_t index, uint64_t term)
 {
-    mvcc_begin(a->mvcc);
-    mvcc_end(a->mvcc, index, term);
+    mvcc_begin(*a->mvcc);
+    mvcc_end(*a->mvcc, index, term);
 }
 
 int apply_entry(struct apply *a, uint64_t index, uint64_t term,
@@ -318,15 +310,15 @@ int apply_entry(struct apply *a, uint64_t index, uint64_t term,
     a->has_client = out != NULL;
     a->overflow = false;
     arena_reset(&a->arena);
-    int64_t before = mvcc_revision(a->mvcc);
-    mvcc_begin(a->mvcc);
+    int64_t before = mvcc_revision(*a->mvcc);
+    mvcc_begin(*a->mvcc);
     int err = e.may_be_v2 ? apply_v2_entry(a, &e, data, index, to)
                           : apply_dispatch(a, &e, index, to);
     if (a->overflow) {
         to->err = ERR_TOO_LARGE;
     }
-    mvcc_end(a->mvcc, index, term);
-    to->revision = mvcc_revision(a->mvcc);
+    mvcc_end(*a->mvcc, index, term);
+    to->revision = mvcc_revision(*a->mvcc);
     to->has_changed = to->revision > before;
     to->user = e.who.user;
     apply_out_release(&unwanted);

@@ -55,8 +55,9 @@ struct apply_hooks {
 };
 
 struct apply_config {
-    struct mvcc *mvcc;
-    struct kvdb *db;
+    /* Indirect, because a snapshot replaces the store. */
+    struct mvcc *const *mvcc;
+    struct kvdb *const *db;
     struct lessor *lessor;
     struct auth_tokens tokens; /* apply takes them over */
     uint64_t quota_bytes;      /* limit on the store's size; 0: none */
@@ -91,9 +92,9 @@ void apply_out_release(struct apply_out *out);
 /* Reads alarms, users and roles from the store. ERR_CORRUPT, ERR_IO. */
 int apply_new(const struct apply_config *config, struct apply **ret_apply);
 void apply_free(struct apply *a); /* NULL is fine */
-/* Uses another store after a snapshot was installed, and reads alarms, users
- * and roles from it. */
-int apply_set_store(struct apply *a, struct mvcc *mvcc, struct kvdb *db);
+/* Reads alarms, users and roles, which are kept in memory, again after a
+ * snapshot has replaced the store. */
+int apply_load(struct apply *a);
 /* The users and roles; apply owns them. */
 struct auth *apply_auth(const struct apply *a);
 /* Sets the size of the store, which is compared with the quota. */

@@ -7,8 +7,8 @@
 
 struct apply {
     struct apply_config config;
-    struct mvcc *mvcc;
-    struct kvdb *db;
+    struct mvcc *const *mvcc;
+    struct kvdb *const *db;
     struct lessor *lessor;
     uint64_t store_bytes;
     struct auth *auth;

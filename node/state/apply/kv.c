@@ -32,7 +32,7 @@ int apply_check_put(struct apply *a, const struct proto_put *put)
     }
     if (put->ignore_value || put->ignore_lease) {
         struct mvcc_stat stat;
-        return mvcc_stat(a->mvcc, put->key, &stat);
+        return mvcc_stat(*a->mvcc, put->key, &stat);
     }
     return 0;
 }
@@ -43,7 +43,7 @@ static int read_previous(struct apply *a, const struct proto_put *put,
                          struct slice *ret_value, struct buf *body)
 {
     struct mvcc_kv kv;
-    int err = mvcc_get(a->mvcc, put->key, &kv);
+    int err = mvcc_get(*a->mvcc, put->key, &kv);
     if (err) {
         return err;
     }
@@ -60,7 +60,7 @@ static int read_previous(struct apply *a, const struct proto_put *put,
 int apply_do_put(struct apply *a, const struct proto_put *put, struct buf *body)
 {
     struct mvcc_stat stat;
-    int err = mvcc_stat(a->mvcc, put->key, &stat);
+    int err = mvcc_stat(*a->mvcc, put->key, &stat);
     bool exists = err == 0;
     if (err && err != ERR_KEY_NOT_FOUND) {
         return err;
@@ -74,7 +74,7 @@ int apply_do_put(struct apply *a, const struct proto_put *put, struct buf *body)
     }
     int64_t old_lease = exists ? stat.lease : 0;
     int64_t lease = put->ignore_lease ? old_lease : put->lease;
-    err = mvcc_put(a->mvcc, put->key, value, lease, exists ? &stat : NULL);
+    err = mvcc_put(*a->mvcc, put->key, value, lease, exists ? &stat : NULL);
     if (err) {
         return err;
     }
@@ -144,7 +144,7 @@ int apply_do_delete(struct apply *a, const struct proto_delete *del,
     buf_reset(&a->scratch, 1 << 16);
     struct delete_run run = {.a = a, .body = pairs ? &a->scratch : NULL};
     int64_t count = 0;
-    int err = mvcc_delete_range(a->mvcc, del->key, del->end, pairs, deleted,
+    int err = mvcc_delete_range(*a->mvcc, del->key, del->end, pairs, deleted,
                                 &run, &count);
     if (err || !body) {
         return err;
@@ -191,7 +191,7 @@ int apply_compaction(struct apply *a, struct slice message,
     if (more < 0) {
         return ERR_CORRUPT;
     }
-    int err = mvcc_compact(a->mvcc, revision,
+    int err = mvcc_compact(*a->mvcc, revision,
                            out->compacted ? apply_on_compacted : NULL, out);
     if (err == ERR_COMPACTED || err == ERR_FUTURE) {
         out->err = err;

@@ -72,7 +72,7 @@ int apply_lease_revoke(struct apply *a, struct slice message,
     int err = 0;
     int64_t gone;
     for (size_t i = 0; i < count && err == 0; i++) {
-        err = mvcc_delete_range(a->mvcc, keys[i], (struct slice){NULL, 0},
+        err = mvcc_delete_range(*a->mvcc, keys[i], (struct slice){NULL, 0},
                                 false, NULL, NULL, &gone);
         /* An error is ignored: the list may be incomplete. */
         proto_add_message(&out->lost_keys, 1, keys[i]);

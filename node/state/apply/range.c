@@ -283,13 +283,13 @@ int apply_range(struct apply *a, const struct proto_range *range,
                 struct buf *body)
 {
     struct apply_range_job job;
-    int err = apply_range_begin(a->mvcc, range, &job);
+    int err = apply_range_begin(*a->mvcc, range, &job);
     if (err) {
         return err;
     }
     job.lasts = true; /* the store does not change between these steps */
     while (err == 0 && !job.done) {
-        err = apply_range_step(a->mvcc, &job, body);
+        err = apply_range_step(*a->mvcc, &job, body);
     }
     apply_range_end(&job);
     return err;
@@ -303,8 +303,9 @@ int apply_check_range(struct apply *a, const struct proto_range *range)
     if (range->revision == 0) {
         return 0;
     }
-    if (range->revision > mvcc_revision(a->mvcc)) {
+    if (range->revision > mvcc_revision(*a->mvcc)) {
         return ERR_FUTURE;
     }
-    return range->revision < mvcc_compact_revision(a->mvcc) ? ERR_COMPACTED : 0;
+    return range->revision < mvcc_compact_revision(*a->mvcc) ? ERR_COMPACTED
+                                                             : 0;
 }

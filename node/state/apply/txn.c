@@ -102,7 +102,7 @@ static void path_add(struct txn_run *run, bool holds)
 static int apply_txn_compare(struct txn_run *run, const Pb__TxnRequest *txn)
 {
     bool holds;
-    int err = apply_compares(run->a->mvcc, txn, &holds);
+    int err = apply_compares(*run->a->mvcc, txn, &holds);
     if (err) {
         return err;
     }
@@ -158,7 +158,7 @@ static int apply_txn_put_header(struct txn_run *run, size_t mark)
 {
     uint8_t header[3 * VARINT_SIZE_MAX], inner[2 * VARINT_SIZE_MAX];
     uint8_t *inner_end = proto_u64(inner, RESPONSE_HEADER_REVISION,
-                                   (uint64_t)mvcc_txn_revision(run->a->mvcc));
+                                   (uint64_t)mvcc_txn_revision(*run->a->mvcc));
     struct slice message = slice_of(inner, (size_t)(inner_end - inner));
     uint8_t *end = proto_copy(
         proto_head(header, RANGE_RESPONSE_HEADER, message.size), message);
@@ -289,7 +289,7 @@ int apply_txn(struct apply *a, struct slice message, struct apply_out *out)
     }
     struct txn_run run = {.a = a, .body = a->has_client ? &out->body : NULL};
     int err = apply_txn_compare(&run, txn);
-    mvcc_ops_end(a->mvcc); /* etcd uses a separate transaction to compare */
+    mvcc_ops_end(*a->mvcc); /* etcd uses a separate transaction to compare */
     err = err ? err : apply_txn_check(&run, txn);
     if (apply_txn_is_refusal(err)) {
         out->err = err;

@@ -23,6 +23,7 @@ enum {
 };
 
 struct watch_away {
+    struct mvcc *history;
     struct watch_stream *stream; /* NULL: it was freed */
     struct watch_hub *from;      /* the main hub */
     struct watch_hub *hub;       /* the other thread's hub */
@@ -51,11 +52,12 @@ static void watch_away_copy(struct watch_away *a, struct watcher *w)
 static struct watch_away *away_new(struct watch_stream *s, struct mvcc *history,
                                    watch_emit *emit, void *ctx)
 {
+    struct watch_away *a = mem_zalloc(sizeof *a);
     const struct watch_config config = {
-        .mvcc = history,
+        .mvcc = &a->history,
         .response_bytes_max = s->hub->config.response_bytes_max,
     };
-    struct watch_away *a = mem_zalloc(sizeof *a);
+    a->history = history;
     a->stream = s;
     a->from = s->hub;
     a->hub = watch_new(&config);

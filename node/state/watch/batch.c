@@ -188,10 +188,10 @@ static struct bytes *encoded(struct watch_hub *h, struct watch_event *e,
     if (!e->with_prev) {
         struct mvcc_kv kv;
         struct slice prev = {NULL, 0};
-        mvcc_note_range(h->mvcc);
+        mvcc_note_range(*h->mvcc);
         /* If the previous version is compacted or absent, there is no prev_kv.
          */
-        if (mvcc_get_at(h->mvcc, watch_batch_key_of(e->record),
+        if (mvcc_get_at(*h->mvcc, watch_batch_key_of(e->record),
                         e->mod_revision - 1, &kv) == 0) {
             prev = kv.encoded;
         }

@@ -11,7 +11,7 @@ static void check_watcher(const struct watch_stream *s, const struct watcher *w)
     assert((w->synced || w->is_away) == list_empty(&w->in_unsynced));
     assert(!w->is_away || (!w->synced && s->away));
     assert(w->synced || !w->future);
-    assert(w->future || w->next_revision <= mvcc_revision(s->hub->mvcc) + 1);
+    assert(w->future || w->next_revision <= mvcc_revision(*s->hub->mvcc) + 1);
     assert(w->batch == WATCH_NO_BATCH && !w->in_pass);
 }
 

@@ -120,7 +120,7 @@ struct watch_batch {
 
 struct watch_hub {
     struct watch_config config;
-    struct mvcc *mvcc;
+    struct mvcc *const *mvcc;
     /* Synced watchers have received all events up to this revision. */
     int64_t revision;
     struct table groups;        /* groups of one key, by key */

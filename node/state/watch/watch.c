@@ -16,7 +16,7 @@ struct watch_hub *watch_new(const struct watch_config *config)
     struct watch_hub *h = mem_zalloc(sizeof *h);
     h->config = *config;
     h->mvcc = config->mvcc;
-    h->revision = mvcc_revision(h->mvcc);
+    h->revision = mvcc_revision(*h->mvcc);
     h->rng.state = config->seed;
     list_init(&h->streams);
     list_init(&h->unsynced);
@@ -39,13 +39,12 @@ void watch_get_stats(const struct watch_hub *h, struct watch_stats *ret_stats)
     *ret_stats = h->stats;
 }
 
-void watch_set_store(struct watch_hub *h, struct mvcc *mvcc)
+void watch_resync(struct watch_hub *h)
 {
     /* Synced watchers have received all events up to the old store's revision.
      * Those whose start revision is still in the future stay synced. */
     int64_t next = h->revision + 1;
-    h->mvcc = mvcc;
-    h->revision = mvcc_revision(mvcc);
+    h->revision = mvcc_revision(*h->mvcc);
     list_each(it, safe, &h->streams)
     {
         struct watch_stream *s = container_of(it, struct watch_stream, in_hub);
@@ -83,12 +82,12 @@ static bool watch_send_events(struct watch_hub *h, struct watch_slot *slot,
 
 void watch_notify(struct watch_hub *h)
 {
-    h->revision = mvcc_revision(h->mvcc);
+    h->revision = mvcc_revision(*h->mvcc);
     if (h->stats.watcher_count == 0) {
         return;
     }
     uint32_t count;
-    const struct mvcc_event *events = mvcc_events(h->mvcc, &count);
+    const struct mvcc_event *events = mvcc_events(*h->mvcc, &count);
     if (count == 0) {
         return;
     }
@@ -144,7 +143,7 @@ static bool watch_read_event(void *ctx, const struct mvcc_event *event)
     }
     p->read++;
     p->is_late =
-        mvcc_turn_is_over(p->hub->mvcc, event->record->size) || p->is_late;
+        mvcc_turn_is_over(*p->hub->mvcc, event->record->size) || p->is_late;
     watch_batch_add(p->hub, event, wants_history);
     return true;
 }
@@ -175,7 +174,7 @@ static void move_to_end(struct list *queue, struct watcher *w)
  * Returns the revision at which the pass begins. */
 static int64_t watch_choose_pass(struct watch_hub *h)
 {
-    int64_t from = 0, compacted = mvcc_compact_revision(h->mvcc);
+    int64_t from = 0, compacted = mvcc_compact_revision(*h->mvcc);
     uint64_t looks = h->stats.unsynced_count;
     looks = looks < WATCH_PASS_LOOKS_MAX ? looks : WATCH_PASS_LOOKS_MAX;
     h->pass_count = 0;
@@ -221,7 +220,7 @@ static void watch_end_pass_for(struct watch_hub *h, struct watcher *w,
 
 static void watch_end_pass(struct watch_hub *h, int64_t next_revision, bool ok)
 {
-    int64_t current = mvcc_revision(h->mvcc);
+    int64_t current = mvcc_revision(*h->mvcc);
     for (uint32_t i = 0; i < h->pass_count; i++) {
         h->pass[i]->in_pass = false;
         if (ok) {
@@ -243,12 +242,12 @@ bool watch_catch_up(struct watch_hub *h, int *ret_err)
         return watch_wants_catch_up(h);
     }
     struct pass p = {.hub = h, .revision = from - 1};
-    mvcc_turn_begin(h->mvcc);
+    mvcc_turn_begin(*h->mvcc);
     int err = 0;
-    if (from <= mvcc_revision(h->mvcc)) {
-        err = mvcc_history(h->mvcc, from, watch_read_event, &p);
+    if (from <= mvcc_revision(*h->mvcc)) {
+        err = mvcc_history(*h->mvcc, from, watch_read_event, &p);
     }
-    watch_end_pass(h, p.cut ? p.revision : mvcc_revision(h->mvcc) + 1,
+    watch_end_pass(h, p.cut ? p.revision : mvcc_revision(*h->mvcc) + 1,
                    err == 0);
     watch_batch_reset(&h->batch);
     *ret_err = err;

@@ -73,7 +73,8 @@ struct watch_response {
 typedef bool watch_emit(void *ctx, const struct watch_response *response);
 
 struct watch_config {
-    struct mvcc *mvcc;
+    /* Indirect, because a snapshot replaces the store. */
+    struct mvcc *const *mvcc;
     /* Larger responses are split for watchers that asked for fragments. */
     uint64_t response_bytes_max;
     uint64_t progress_interval_ms; /* 0: no progress notifications */
@@ -135,7 +136,7 @@ bool watch_wants_catch_up(const struct watch_hub *h);
 void watch_tick(struct watch_hub *h, uint64_t now_ms);
 /* The store was replaced by a snapshot: every watcher continues from the
  * history of the new one. */
-void watch_set_store(struct watch_hub *h, struct mvcc *mvcc);
+void watch_resync(struct watch_hub *h);
 
 /* The progress of a stream's watchers. */
 struct watch_stream_stats {

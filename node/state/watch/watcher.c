@@ -136,7 +136,7 @@ void watch_stream_resume(struct watch_stream *s)
 static void refuse_watcher(struct watch_stream *s, const char *reason)
 {
     struct watch_response r = {
-        .revision = mvcc_revision(s->hub->mvcc),
+        .revision = mvcc_revision(*s->hub->mvcc),
         .watch_id = -1,
         .created = true,
         .canceled = true,
@@ -202,7 +202,7 @@ void watch_create(struct watch_stream *s, const struct watch_create *create)
         return;
     }
     struct watcher *w = watch_add(s, create, key);
-    int64_t revision = mvcc_revision(s->hub->mvcc);
+    int64_t revision = mvcc_revision(*s->hub->mvcc);
     if (create->start_revision == 0) {
         w->next_revision = revision + 1;
     } else if (create->start_revision > revision) {
@@ -223,7 +223,7 @@ static void end_watcher(struct watcher *w, const char *reason)
 {
     struct watch_stream *s = w->stream;
     struct watch_response r = {
-        .revision = mvcc_revision(s->hub->mvcc),
+        .revision = mvcc_revision(*s->hub->mvcc),
         .watch_id = w->id,
         .canceled = true,
         .cancel_reason = reason,
@@ -264,7 +264,7 @@ static bool watcher_is_current(const struct watcher *w, int64_t revision)
 
 void watch_progress(struct watch_stream *s)
 {
-    int64_t revision = mvcc_revision(s->hub->mvcc);
+    int64_t revision = mvcc_revision(*s->hub->mvcc);
     if (s->watcher_count == 0 || s->unsynced_count || s->blocked) {
         return;
     }
@@ -282,7 +282,7 @@ void watch_progress(struct watch_stream *s)
 void watch_stream_get_stats(const struct watch_stream *s, uint64_t *looks,
                             struct watch_stream_stats *ret_stats)
 {
-    int64_t next = mvcc_revision(s->hub->mvcc) + 1;
+    int64_t next = mvcc_revision(*s->hub->mvcc) + 1;
     *ret_stats = (struct watch_stream_stats){
         .watcher_count = s->watcher_count,
         .unsynced_count = s->unsynced_count,
@@ -337,7 +337,7 @@ void watch_tick(struct watch_hub *h, uint64_t now_ms)
     if (h->config.progress_interval_ms == 0) {
         return;
     }
-    int64_t revision = mvcc_revision(h->mvcc);
+    int64_t revision = mvcc_revision(*h->mvcc);
     list_each(it, next, &h->streams)
     {
         struct watch_stream *s = container_of(it, struct watch_stream, in_hub);

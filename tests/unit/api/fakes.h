@@ -42,7 +42,7 @@ struct grpc_call {
 };
 
 static struct {
-    struct store store;
+    struct test_store store;
     struct lessor *lessor;
     struct watch_hub *hub;
     struct apply *apply;
@@ -405,12 +405,12 @@ static inline int world_new(void **state)
     store_new(&fake.store);
     struct lessor_config lc = {.ttl_min_s = 2, .retry_ms = 7000};
     fake.lessor = lease_new(&lc);
-    struct watch_config wc = {.mvcc = fake.store.mvcc,
+    struct watch_config wc = {.mvcc = &fake.store.mvcc,
                               .response_bytes_max = 1 << 20,
                               .progress_interval_ms = 1000};
     fake.hub = watch_new(&wc);
-    struct apply_config ac = {.mvcc = fake.store.mvcc,
-                              .db = fake.store.db,
+    struct apply_config ac = {.mvcc = &fake.store.mvcc,
+                              .db = &fake.store.db,
                               .lessor = fake.lessor,
                               .quota_bytes = 64 << 20,
                               .hooks = {.downgrade_set = fake_downgrade_set,
@@ -418,8 +418,8 @@ static inline int world_new(void **state)
     assert_int_equal(apply_new(&ac, &fake.apply), 0);
     struct api_config config = {
         .members = &fake.members,
-        .mvcc = fake.store.mvcc,
-        .db = fake.store.db,
+        .mvcc = &fake.store.mvcc,
+        .db = &fake.store.db,
         .lessor = fake.lessor,
         .watch = fake.hub,
         .apply = fake.apply,

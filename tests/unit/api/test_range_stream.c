@@ -190,13 +190,12 @@ static void lent_in_rounds(void **state)
  * from the leader. */
 static void replace_store(int keys)
 {
-    struct store old = fake.store;
+    struct test_store old = fake.store;
     store_new(&fake.store);
     fill(keys);
-    assert_int_equal(
-        apply_set_store(fake.apply, fake.store.mvcc, fake.store.db), 0);
-    watch_set_store(fake.hub, fake.store.mvcc);
-    api_set_store(fake.api, fake.store.mvcc, fake.store.db);
+    assert_int_equal(apply_load(fake.apply), 0);
+    watch_resync(fake.hub);
+    api_store_replaced(fake.api);
     store_close(&old);
 }
 

@@ -6,7 +6,7 @@
 #include "apply/apply.h"
 
 struct fixture {
-    struct store store;
+    struct test_store store;
     struct lessor *lessor;
     struct apply *apply;
     struct apply_out out;
@@ -49,8 +49,8 @@ static inline void fx_start(struct fixture *f)
     assert_int_equal(
         mvcc_each_leased(f->store.mvcc, lease_attach_row, f->lessor), 0);
     struct apply_config ac = {
-        .mvcc = f->store.mvcc,
-        .db = f->store.db,
+        .mvcc = &f->store.mvcc,
+        .db = &f->store.db,
         .lessor = f->lessor,
         .quota_bytes = 1 << 20,
         .hooks = {fx_version, fx_attributes, fx_downgrade, fx_clock, f},

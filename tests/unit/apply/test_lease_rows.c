@@ -4,7 +4,7 @@
 
 static void rows_survive(void **state)
 {
-    struct store s;
+    struct test_store s;
     int64_t ttl;
     store_new(&s);
     struct lessor_config config = {.db = s.db, .ttl_min_s = 2};

@@ -203,7 +203,7 @@ static void allows_what_the_roles_say(void **state)
 
 static void stays(void **state)
 {
-    struct store s;
+    struct test_store s;
     const struct auth_tokens tokens = {.kind = AUTH_SIMPLE};
     struct auth *a = auth_new(&tokens);
     struct right r = {0, 2, 6};

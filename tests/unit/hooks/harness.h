@@ -14,7 +14,7 @@
 enum { POSTS_MAX = 8, LARGE = 200 << 10 };
 
 static struct {
-    struct store store;
+    struct test_store store;
     struct watch_hub *watch;
     struct hooks *hooks;
     uint64_t index, now_ms;
@@ -122,7 +122,7 @@ static int set_up(void **state)
 {
     memset(&f, 0, sizeof f);
     store_new(&f.store);
-    const struct watch_config wc = {.mvcc = f.store.mvcc,
+    const struct watch_config wc = {.mvcc = &f.store.mvcc,
                                     .response_bytes_max = 1 << 20};
     const struct hooks_callbacks callbacks = {.post = on_post,
                                               .cancel = on_cancel,

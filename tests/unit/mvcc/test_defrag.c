@@ -7,7 +7,7 @@ enum { KEYS = 800 };
 
 static uint64_t raft_index;
 
-static void put_all(struct store *s, const char *value, int step)
+static void put_all(struct test_store *s, const char *value, int step)
 {
     for (int i = 0; i < KEYS; i += step) {
         char key[600];
@@ -23,7 +23,7 @@ static void put_all(struct store *s, const char *value, int step)
     }
 }
 
-static int64_t count_of(struct store *s)
+static int64_t count_of(struct test_store *s)
 {
     struct mvcc_range all = {
         .key = slice_of("\0", 1), .end = slice_of("\0", 1), .count_only = true};
@@ -32,7 +32,8 @@ static int64_t count_of(struct store *s)
     return count;
 }
 
-static const char *value_of(struct store *s, const char *key, int64_t revision)
+static const char *value_of(struct test_store *s, const char *key,
+                            int64_t revision)
 {
     static char text[32];
     struct mvcc_kv kv;
@@ -61,7 +62,7 @@ static void set_hash(void *ctx, int err, const struct mvcc_hash *hash)
     }
 }
 
-static uint32_t hash_at(struct store *s, int64_t revision)
+static uint32_t hash_at(struct test_store *s, int64_t revision)
 {
     struct hashed h = {.err = 1};
     assert_int_equal(mvcc_hash_kv(s->mvcc, revision, set_hash, &h), 0);
@@ -72,7 +73,7 @@ static uint32_t hash_at(struct store *s, int64_t revision)
 
 static void everything_goes_on(void **state)
 {
-    struct store s;
+    struct test_store s;
     raft_index = 0;
     store_new(&s);
     put_all(&s, "one", 1);

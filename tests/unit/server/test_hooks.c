@@ -5,6 +5,7 @@
 #include "hooks/hooks.h"
 #include "httpclient/httpclient.h"
 #include "server/internal.h"
+#include "server/webhooks/hooks.h"
 
 static struct hooks_callbacks callbacks;
 static struct replica_read *pending_read;

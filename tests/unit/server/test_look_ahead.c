@@ -16,7 +16,7 @@ static int begin(void **state)
         fx_put(&f, key, "value", 0);
     }
     store_flush(&f.store);
-    n = (struct node){.mvcc = f.store.mvcc, .apply = f.apply};
+    n = (struct node){.store = {.mvcc = f.store.mvcc, .apply = f.apply}};
     assert_int_equal(loop_new(&n.loop), 0);
     node_look_ahead_new(&n);
     return 0;

@@ -1,5 +1,5 @@
 #include "../test.h"
-#include "server/successor.h"
+#include "server/leadership/successor.h"
 
 static bool is_connected(void *ctx, uint64_t id)
 {

@@ -7,7 +7,7 @@
 enum { SAID_MAX = 4000 };
 
 static struct {
-    struct store store;
+    struct test_store store;
     struct watch_hub *hub;
     struct watch_stream *stream;
     uint64_t index;
@@ -40,7 +40,7 @@ static int begin(void **state)
     memset(&f, 0, sizeof f);
     store_new(&f.store);
     struct watch_config config = {
-        .mvcc = f.store.mvcc,
+        .mvcc = &f.store.mvcc,
         .response_bytes_max = 400,
         .progress_interval_ms = 1000,
     };
@@ -316,7 +316,7 @@ static void store_replaced(void **state)
     f.count = 0;
     /* The store is replaced by a snapshot with later revisions of the same
      * history. */
-    struct store old = f.store;
+    struct test_store old = f.store;
     store_new(&f.store);
     for (int i = 0; i < 3; i++) {
         struct mvcc_stat stat;
@@ -327,7 +327,7 @@ static void store_replaced(void **state)
         mvcc_end(f.store.mvcc, ++f.index, 1);
     }
     store_close(&old);
-    watch_set_store(f.hub, f.store.mvcc);
+    watch_resync(f.hub);
     assert_true(watch_wants_catch_up(f.hub));
     while (catch_up()) {
     }

@@ -27,7 +27,7 @@ struct past {
 };
 
 static struct {
-    struct store store;
+    struct test_store store;
     struct watch_hub *hub;
     struct rng rng;
     uint64_t index;
@@ -503,7 +503,7 @@ static void run(uint64_t seed)
     store_look_ms = seed % 2 * 3;
     store_new(&world.store);
     struct watch_config config = {
-        .mvcc = world.store.mvcc,
+        .mvcc = &world.store.mvcc,
         .response_bytes_max = RESPONSE_MAX,
     };
     world.hub = watch_new(&config);

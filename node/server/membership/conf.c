@@ -1,0 +1,260 @@
+/*
+ * Applies committed membership changes to the member list, its rows in the
+ * store, the peers and Raft's configuration. An invalid change (unknown member,
+ * URL in use ...) has no effect, on all members alike.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "membership.h"
+#include "proto/proto.h"
+#include "server/history/history.h"
+#include "server/internal.h"
+#include "server/witness/witness.h"
+
+void node_conf_of_members(const struct node *n, struct raft_conf_state *ret)
+{
+    *ret = (struct raft_conf_state){.witness = n->members.witness};
+    for (uint32_t i = 0; i < n->members.count; i++) {
+        const struct member *m = &n->members.list[i];
+        if (m->is_learner) {
+            ret->learners[ret->learner_count++] = m->id;
+        } else {
+            ret->voters[ret->voter_count++] = m->id;
+        }
+    }
+}
+
+const struct members *node_known_members(const struct node *n)
+{
+    return n->members.count ? &n->members : &n->joined;
+}
+
+void node_check_joined(struct node *n)
+{
+    const struct member *self = members_find(&n->members, n->id);
+    if (!n->has_joined && self && (self->name[0] || self->client_url_count)) {
+        n->has_joined = true;
+        api_set_joined(n->api);
+    }
+}
+
+void node_stage_member_row(struct node *n, const struct member *m)
+{
+    struct buf json = BUF_INIT(1 << 20);
+    char key[24];
+    snprintf(key, sizeof key, "%lx", (unsigned long)m->id);
+    member_to_json(m, true, &json);
+    kvdb_stage_put(n->store.db, KVDB_MEMBERS, slice_str(key), buf_slice(&json));
+    buf_release(&json);
+}
+
+static void conf_state_ids(struct buf *json, const char *name,
+                           const uint64_t *ids, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        buf_printf(json, "%s%" PRIu64, i ? "," : name, ids[i]);
+    }
+    buf_append_str(json, count ? "]," : "");
+}
+
+/* cofre does not read this row; etcd's tools expect it in a snapshot. */
+void node_stage_conf_state(struct node *n)
+{
+    struct raft_conf_state conf;
+    struct buf json = BUF_INIT(1 << 20);
+    node_conf_of_members(n, &conf);
+    buf_append_byte(&json, '{');
+    conf_state_ids(&json, "\"voters\":[", conf.voters, conf.voter_count);
+    conf_state_ids(&json, "\"learners\":[", conf.learners, conf.learner_count);
+    buf_append_str(&json, "\"auto_leave\":false}");
+    kvdb_stage_put(n->store.db, KVDB_META, slice_str("confState"),
+                   buf_slice(&json));
+    kvdb_stage_del(n->store.db, KVDB_META, slice_str(NODE_WITNESS_ROW));
+    if (conf.witness) {
+        char id[24];
+        snprintf(id, sizeof id, "%" PRIx64, conf.witness);
+        kvdb_stage_put(n->store.db, KVDB_META, slice_str(NODE_WITNESS_ROW),
+                       slice_str(id));
+    }
+    buf_release(&json);
+}
+
+static char *conf_join(char *const *urls, uint32_t count)
+{
+    struct buf b = BUF_INIT(1 << 20);
+    for (uint32_t i = 0; i < count; i++) {
+        buf_printf(&b, "%s%s", i ? "," : "", urls[i]);
+    }
+    return buf_detach_text(&b);
+}
+
+static void conf_put_peer(struct node *n, const struct member *m)
+{
+    if (n->peers && m->id != n->id) {
+        peers_put(n->peers, m->id, m->peer_urls, m->peer_url_count);
+    }
+}
+
+void node_put_peers(struct node *n, const struct members *ms)
+{
+    for (uint32_t i = 0; i < ms->count; i++) {
+        conf_put_peer(n, &ms->list[i]);
+    }
+}
+
+static void conf_log_change(const struct node *n, const struct member_change *c)
+{
+    static const char *const names[] = {
+        [RAFT_CONF_ADD_NODE] = "ConfChangeAddNode",
+        [RAFT_CONF_REMOVE_NODE] = "ConfChangeRemoveNode",
+        [RAFT_CONF_UPDATE_NODE] = "ConfChangeUpdateNode",
+        [RAFT_CONF_ADD_LEARNER] = "ConfChangeAddLearnerNode",
+    };
+    log_info("applied a configuration change through raft",
+             LOG_ID("local-member-id", n->id),
+             LOG_STR("raft-conf-change", names[c->type]),
+             LOG_ID("raft-conf-change-node-id", c->member.id));
+}
+
+static void conf_log_added(const struct node *n, const struct member *m)
+{
+    char *urls = conf_join(m->peer_urls, m->peer_url_count);
+    log_info("added member", LOG_ID("cluster-id", n->cluster_id),
+             LOG_ID("local-member-id", n->id), LOG_ID("added-peer-id", m->id),
+             LOG_STR("added-peer-peer-urls", urls),
+             LOG_BOOL("added-peer-is-learner", m->is_learner));
+    free(urls);
+}
+
+static void conf_log_updated(const struct node *n, const struct member *m)
+{
+    char *urls = conf_join(m->peer_urls, m->peer_url_count);
+    log_info("updated member", LOG_ID("cluster-id", n->cluster_id),
+             LOG_ID("local-member-id", n->id),
+             LOG_ID("updated-remote-peer-id", m->id),
+             LOG_STR("updated-remote-peer-urls", urls),
+             LOG_BOOL("updated-remote-peer-is-learner", m->is_learner));
+    free(urls);
+}
+
+static void conf_log_removed(const struct node *n, const struct member *m)
+{
+    char *urls = conf_join(m->peer_urls, m->peer_url_count);
+    log_info("removed member", LOG_ID("cluster-id", n->cluster_id),
+             LOG_ID("local-member-id", n->id),
+             LOG_ID("removed-remote-peer-id", m->id),
+             LOG_STR("removed-remote-peer-urls", urls),
+             LOG_BOOL("removed-remote-peer-is-learner", m->is_learner));
+    free(urls);
+}
+
+static void conf_drop(struct node *n, uint64_t id)
+{
+    char key[24];
+    snprintf(key, sizeof key, "%lx", (unsigned long)id);
+    kvdb_stage_del(n->store.db, KVDB_MEMBERS, slice_str(key));
+    kvdb_stage_put(n->store.db, KVDB_MEMBERS_REMOVED, slice_str(key),
+                   slice_str("removed"));
+    conf_log_removed(n, members_find(&n->members, id));
+    if (n->peers && id != n->id) {
+        peers_remove(n->peers, id);
+    }
+}
+
+static void conf_change(struct node *n, const struct member_change *c)
+{
+    uint64_t id = c->member.id;
+    bool is_new = members_find(&n->members, id) == NULL;
+    if (c->type == RAFT_CONF_REMOVE_NODE) {
+        conf_drop(n, id);
+        member_change_apply(&n->members, c);
+        if (id == n->id) {
+            node_removed_soon(n);
+        }
+        return;
+    }
+    member_change_apply(&n->members, c);
+    const struct member *m = members_find(&n->members, id);
+    node_stage_member_row(n, m);
+    conf_put_peer(n, m);
+    if (is_new) {
+        conf_log_added(n, m);
+    } else if (c->promote) {
+        log_info("promote member", LOG_ID("cluster-id", n->cluster_id),
+                 LOG_ID("local-member-id", n->id),
+                 LOG_ID("promoted-member-id", id));
+    } else {
+        conf_log_updated(n, m);
+    }
+}
+
+bool node_propose_setting(struct node *n, const char *key, const char *value,
+                          struct replica_proposal *p)
+{
+    const struct member *self = members_find(&n->members, n->id);
+    if (self == NULL) {
+        return false;
+    }
+    struct buf json = BUF_INIT(1 << 20);
+    uint64_t request = node_next_request_id(n);
+    member_change_setting_json(self, key, value, &json);
+    *p = (struct replica_proposal){
+        .id = request,
+        .type = RAFT_ENTRY_CONF_CHANGE,
+        .data = proto_conf_change(request, RAFT_CONF_UPDATE_NODE, n->id,
+                                  buf_slice(&json)),
+        .done = p->done,
+    };
+    buf_release(&json);
+    return replica_propose_leading(n->replica, p) == 0;
+}
+
+/* An invalid entry ends the process, because other members may have been able
+ * to apply it. */
+int node_conf_decode(const struct raft_entry *e, struct member_change *ret)
+{
+    int err = e->type == RAFT_ENTRY_CONF_CHANGE
+                  ? member_change_decode(bytes_slice(e->data), ret)
+                  : ERR_CORRUPT;
+    if (err) {
+        log_fatal("an entry of the log is not a valid membership change",
+                  LOG_UINT("index", e->index), LOG_INT("kind", e->type));
+    }
+    return err;
+}
+
+void node_apply_conf(struct node *n, const struct raft_entry *e,
+                     struct replica_proposal *p)
+{
+    struct member_change c;
+    struct raft_conf_state conf;
+    if (node_conf_decode(e, &c) != 0) {
+        return;
+    }
+    int err = member_change_check(&n->members, &c, n->config->max_learners);
+    if (err == 0) {
+        n->conf_index = e->index;
+        conf_change(n, &c);
+        node_stage_conf_state(n);
+        struct history history;
+        if (history_decode(c.history, &history) == 0) {
+            node_history_adopt(n, &history);
+        }
+        if (c.raise_revision) {
+            n->raised_index = e->index;
+            mvcc_raise_revision(n->store.mvcc, c.raise_revision);
+        }
+    }
+    replica_conf_applied(n->replica, c.type, err ? 0 : c.member.id, &conf);
+    replica_witness_applied(n->replica, n->members.witness);
+    if (err == 0) {
+        conf_log_change(n, &c);
+    }
+    if (p && p->out) {
+        ((struct apply_out *)p->out)->err = err;
+    }
+    member_release(&c.member);
+}

@@ -1,0 +1,56 @@
+/* The list of members: its changes, and the removal of this member. Loop thread
+ * only. */
+#ifndef SERVER_MEMBERSHIP_H
+#define SERVER_MEMBERSHIP_H
+
+#include "peer/peer.h"
+#include "replica/replica.h"
+
+struct node;
+
+/* conf.c: applies a committed membership change. `p`, the proposal that waits
+ * for it, may be NULL; its apply_out gets the result of member_change_check().
+ */
+void node_apply_conf(struct node *n, const struct raft_entry *e,
+                     struct replica_proposal *p);
+/* Proposes member_change_setting_json(); the caller has set p->done. False:
+ * this member does not lead, or the change has to wait. */
+bool node_propose_setting(struct node *n, const char *key, const char *value,
+                          struct replica_proposal *p);
+/* Ends the process when the entry is invalid. The caller releases ret->member.
+ */
+int node_conf_decode(const struct raft_entry *e, struct member_change *ret);
+/* Adds all other members of the list as peers, or updates their URLs. */
+void node_put_peers(struct node *n, const struct members *ms);
+/* The members according to the log; until it has named any, those received from
+ * peers. */
+const struct members *node_known_members(const struct node *n);
+/* A member publishes its name through the log when it has started. Once it has
+ * applied that entry, it has caught up with the cluster: clients may read its
+ * store. */
+void node_check_joined(struct node *n);
+void node_conf_of_members(const struct node *n, struct raft_conf_state *ret);
+/* Stage the row of a member, and that of Raft's configuration, for the next
+ * flush. */
+void node_stage_member_row(struct node *n, const struct member *m);
+void node_stage_conf_state(struct node *n);
+
+/* committed.c: committed entries from a member that cannot lead */
+enum { NODE_COMMITTED_BYTES_MAX = 64 << 20 };
+/* Whether `id` was removed by an entry whose commit is durable here. */
+bool node_is_removal_durable(const struct node *n, uint64_t id);
+/* Takes over the contents of `m`, a MSG_APP. ERR_REMOVED: see
+ * node_is_removal_durable(); ERR_AGAIN: the entries do not follow the log here;
+ * ERR_MISMATCH: not for this member; ERR_PROTOCOL. */
+int node_committed_receive(struct node *n, struct raft_message *m);
+void node_committed_encode(const struct node *n, const struct raft_message *m,
+                           struct buf *out);
+void node_committed_answer(struct node *n, struct slice body,
+                           struct peer_request *rq);
+
+/* removed.c: this member was removed from the cluster: logs that and stops */
+void node_removed(void *ctx);
+/* The same, as soon as a majority of the remaining voters has the removal. */
+void node_removed_soon(struct node *n);
+
+#endif

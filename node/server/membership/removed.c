@@ -1,0 +1,120 @@
+/*
+ * A member that was removed from its cluster logs that and stops. Otherwise it
+ * would start elections and serve stale data. First it sends the entry of the
+ * removal to the remaining voters, until a majority has it: see committed.c.
+ */
+#include "base/err.h"
+#include "base/log.h"
+#include "membership.h"
+#include "server/internal.h"
+#include "server/peers/fetch.h"
+#include "server/start/state.h"
+
+enum {
+    POLL_MS = 250,
+    REQUEST_TIMEOUT_MS = 2000,
+    /* minimum time, in which a removed leader can transfer the leadership */
+    WAIT_MS = 1000,
+    WAIT_MS_MAX = 30000,
+};
+
+struct node_removal {
+    struct timer *timer;
+    uint64_t since_ms;
+    struct node_removal_peer {
+        struct node *node;
+        uint64_t id;
+        bool is_informing, is_informed;
+    } peers[MEMBERS_MAX];
+};
+
+void node_removed(void *ctx)
+{
+    struct node *n = ctx;
+    if (n->stopping) {
+        return;
+    }
+    log_warn("server error",
+             LOG_STR("error", "the member has been permanently removed from "
+                              "the cluster"));
+    log_warn("data-dir used by this member must be removed",
+             LOG_STR("data-dir", n->config->data_dir));
+    /* With --initial-cluster-state=auto the next start sets the data aside. */
+    node_state_enter(n, LIFECYCLE_REMOVED);
+    n->exit_status = 0;
+    node_stop_clients(n);
+}
+
+/* ---- sending the removal to the other members ---- */
+
+static void removed_on_answer(void *ctx, int err, int status,
+                              const char *cluster_id, struct slice body)
+{
+    struct node_removal_peer *other = ctx;
+    other->is_informing = false;
+    /* 404: an etcd or an earlier version, without support for this. */
+    other->is_informed = err == 0 && (status == 410 || status == 404);
+}
+
+static void removed_send_entries(struct node *n,
+                                 struct node_removal_peer *other)
+{
+    struct raft *raft = replica_raft(n->replica);
+    const struct member *to = members_find(&n->members, other->id);
+    struct raft_message m;
+    struct url url;
+    if (url_parse(to->peer_urls[0], &url) != 0 ||
+        !raft_give_committed(raft, replica_status(n->replica)->commit, &m)) {
+        return;
+    }
+    struct buf body = BUF_INIT(NODE_COMMITTED_BYTES_MAX);
+    m.to = other->id;
+    node_committed_encode(n, &m, &body);
+    raft_message_release(&m);
+    other->is_informing = true;
+    node_fetch(n, &url, "POST", PEER_ENTRIES_PATH, "application/octet-stream",
+               buf_slice(&body), REQUEST_TIMEOUT_MS, removed_on_answer, other);
+    buf_release(&body);
+}
+
+static void removed_poll(void *ctx)
+{
+    struct node *n = ctx;
+    struct node_removal *r = n->removal;
+    uint32_t voters = 0, knowing = 0;
+    if (n->stopping) {
+        return;
+    }
+    for (uint32_t i = 0; i < n->members.count; i++) {
+        const struct member *m = &n->members.list[i];
+        struct node_removal_peer *other = &r->peers[i];
+        if (m->is_learner || m->id == n->id || m->peer_url_count == 0) {
+            continue;
+        }
+        if (other->id != m->id && !other->is_informing) {
+            *other = (struct node_removal_peer){.node = n, .id = m->id};
+        }
+        voters++;
+        knowing += other->is_informed;
+        if (!other->is_informed && !other->is_informing) {
+            removed_send_entries(n, other);
+        }
+    }
+    uint64_t waited_ms = loop_now_ms(n->loop) - r->since_ms;
+    bool is_known = knowing >= voters / 2 + (voters > 0);
+    /* The last good store may be the one that is being sent. */
+    if (n->snapshots.sending == 0 &&
+        (waited_ms >= WAIT_MS_MAX || (waited_ms >= WAIT_MS && is_known))) {
+        node_removed(n);
+    }
+}
+
+void node_removed_soon(struct node *n)
+{
+    if (n->removal == NULL) {
+        n->removal = mem_zalloc(sizeof *n->removal);
+        n->removal->since_ms = loop_now_ms(n->loop);
+        n->removal->timer = timer_new(n->loop, removed_poll, n);
+        timer_start(n->removal->timer, POLL_MS, POLL_MS);
+    }
+}

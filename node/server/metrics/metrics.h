@@ -1,0 +1,98 @@
+/* Measurements of the member, and the pages /metrics and /debug/vars. Loop
+ * thread only. */
+#ifndef SERVER_METRICS_H
+#define SERVER_METRICS_H
+
+#include "base/histogram.h"
+#include "grpc/grpc.h"
+#include "replica/replica.h"
+
+struct node;
+
+enum {
+    NODE_METHODS_MAX = 64,
+    NODE_LATENCY_BUCKETS = 11,
+    NODE_API_VERSIONS_MAX = 16
+};
+
+struct method_counts {
+    uint64_t started;
+    uint64_t handled[17]; /* by gRPC status code */
+    /* The rest is counted only with --metrics=extensive. */
+    uint64_t latency[NODE_LATENCY_BUCKETS + 1];
+    uint64_t latency_ns_sum;
+};
+
+/* Calls by the version in the client's metadata. */
+struct client_version_counts {
+    char version[24];
+    uint64_t unary, stream;
+};
+
+struct node_metrics {
+    struct histogram wal_fsync;
+    struct histogram wal_write;
+    struct histogram backend_commit;
+    const struct grpc_method *methods;
+    uint32_t method_count;
+    struct method_counts *method_counts; /* by index in `methods` */
+    bool is_extensive;                   /* --metrics=extensive */
+    struct client_version_counts client_versions[NODE_API_VERSIONS_MAX];
+    struct node_measures *measures;
+    struct node_recent *recent; /* NULL: before the first tick */
+};
+
+/* measures.c: measurements for /metrics. node_measure_callbacks() wraps the
+ * replica's callbacks; the other functions are called at each event. */
+void node_measures_new(struct node *n);
+void node_measure_callbacks(struct node *n,
+                            struct replica_callbacks *callbacks);
+void node_measure_methods(struct node *n);
+void node_measure_call(struct node *n, uint32_t method, bool failed,
+                       uint64_t took_ns);
+void node_measure_store(struct node *n); /* at the end of a job */
+void node_measure_tick(struct node *n);
+uint64_t node_turn_ms(void); /* clock that bounds the slices of long reads */
+/* A snapshot for a peer was begun, was sent; one from a peer was received. */
+void node_measure_snapshot(struct node *n, uint64_t id);
+void node_measure_snapshot_sent(struct node *n, uint64_t id, bool ok);
+void node_measure_snapshot_arrived(struct node *n);
+/* log_times.c: the log is durable up to this write. */
+void node_log_synced(struct node *n, uint64_t sequence);
+/* The callback of `api`. */
+void node_log_times(void *ctx, uint64_t index, uint64_t *ret_written_ms,
+                    uint64_t *ret_synced_ms);
+/* metrics.c: node_metric() writes the HELP and TYPE lines; the others write a
+ * whole metric with one series. */
+void node_metric(struct buf *out, const char *kind, const char *name,
+                 const char *help);
+void node_metric_label(struct buf *out, struct slice value);
+void node_gauge(struct buf *out, const char *name, const char *help,
+                double value);
+void node_counter(struct buf *out, const char *name, const char *help,
+                  double value);
+/* metrics_work.c */
+void node_metrics_work(struct node *n, struct buf *out);
+/* metrics_load.c */
+void node_metrics_load(struct node *n, struct buf *out);
+/* metrics_process.c */
+void node_metrics_process(struct node *n, struct buf *out);
+uint64_t node_resident_bytes(void);
+
+/* metrics.c */
+void node_metrics(void *ctx, struct buf *out);
+/* metrics_grpc.c */
+void node_count_handled(struct node *n, const struct grpc_method *m,
+                        enum grpc_code code, uint64_t took_ns);
+void node_count_client(struct node *n, const struct grpc_call *call);
+void node_metrics_grpc(struct node *n, struct buf *out);
+/* vars.c */
+void node_vars_json(void *ctx, struct buf *out);
+
+/* recent.c: every heartbeat interval */
+void node_recent_tick(struct node *n);
+void node_recent_free(struct node *n); /* after replica_stop() */
+/* The callback of `admin`. */
+void node_recent_json(void *ctx, struct buf *out);
+
+#endif

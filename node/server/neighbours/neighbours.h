@@ -1,0 +1,32 @@
+/* The identity of this host, and the expected hosts that are not members of its
+ * cluster. Loop thread only. */
+#ifndef SERVER_NEIGHBOURS_H
+#define SERVER_NEIGHBOURS_H
+
+#include "peer/peer.h"
+#include "replica/replica.h"
+
+struct node;
+
+/* Identity and neighbours of this host; see formation/formation.h. */
+struct node_host {
+    uint64_t process;     /* random, new at each start */
+    bool log_was_written; /* at start, the log had writes that were not applied
+                             yet */
+    /* NULL without --initial-cluster-state=auto. */
+    struct node_neighbours *neighbours;
+};
+
+#define NODE_HOST_PATH PEER_HOST_PATH
+void node_host_answer(struct node *n, struct peer_request *rq);
+void node_neighbours_start(struct node *n);
+void node_neighbours_stop(struct node *n);
+/* A host that belongs to a separate cluster, or has a copy of the data; NULL:
+ * none is known. */
+const char *node_neighbours_trouble(struct node *n);
+/* Whether there is a list of hosts, and it lacks the member. */
+bool node_neighbours_lack(const struct node *n, const struct member *m);
+/* Whether the store or the log has keys, users or roles. */
+bool node_was_written(const struct node *n);
+
+#endif

@@ -1,0 +1,223 @@
+/*
+ * Forwards calls that only the leader can answer to its peer URLs, with retries
+ * until the request's timeout: renewals and remaining times of leases, since
+ * only the leader counts them, and promotions, since only the leader knows the
+ * learner's progress.
+ */
+#include <stdlib.h>
+
+#include "base/err.h"
+#include "fetch.h"
+#include "forward.h"
+#include "proto/lease.pb-c.h"
+#include "server/internal.h"
+
+enum { ROUND_PAUSE_MS = 50 };
+
+struct forward {
+    struct node *node;
+    char path[64];
+    struct bytes *body; /* NULL: no body */
+    char *token;        /* the client's auth token; NULL: none */
+    uint64_t deadline_ms;
+    uint32_t next_url;
+    bool is_repeated; /* not the first attempt */
+    struct timer *pause;
+    bool had_leader;
+    void (*keepalive)(void *ctx, int err, int64_t ttl);
+    void (*timetolive)(void *ctx, int err, Pb__LeaseTimeToLiveResponse *r);
+    void (*promote)(void *ctx, int err);
+    void *ctx;
+};
+
+static void forward_attempt(void *ctx);
+
+static void forward_conclude(struct forward *f, int err, int64_t ttl,
+                             Pb__LeaseTimeToLiveResponse *r)
+{
+    if (f->keepalive) {
+        f->keepalive(f->ctx, err, ttl);
+    } else if (f->promote) {
+        f->promote(f->ctx, err);
+    } else {
+        f->timetolive(f->ctx, err, r);
+    }
+    timer_free(f->pause);
+    bytes_unref(f->body);
+    free(f->token);
+    free(f);
+}
+
+static void forward_retry(struct forward *f)
+{
+    if (loop_now_ms(f->node->loop) >= f->deadline_ms) {
+        forward_conclude(f, f->had_leader ? ERR_TIMEOUT : ERR_NO_LEADER, 0,
+                         NULL);
+    } else {
+        timer_start(f->pause, ROUND_PAUSE_MS, 0);
+    }
+}
+
+static void forward_read_keepalive(struct forward *f, struct slice body)
+{
+    Pb__LeaseKeepAliveResponse *r =
+        pb__lease_keep_alive_response__unpack(NULL, body.size, body.data);
+    if (r == NULL) {
+        forward_retry(f);
+        return;
+    }
+    int64_t ttl = r->ttl;
+    pb__lease_keep_alive_response__free_unpacked(r, NULL);
+    forward_conclude(f, 0, ttl, NULL);
+}
+
+static void forward_read_timetolive(struct forward *f, struct slice body)
+{
+    Pb__LeaseInternalResponse *r =
+        pb__lease_internal_response__unpack(NULL, body.size, body.data);
+    if (r == NULL || r->leasetimetoliveresponse == NULL) {
+        if (r) {
+            pb__lease_internal_response__free_unpacked(r, NULL);
+        }
+        forward_retry(f);
+        return;
+    }
+    forward_conclude(f, 0, 0, r->leasetimetoliveresponse);
+    pb__lease_internal_response__free_unpacked(r, NULL);
+}
+
+/* Errors are recognized by etcd's texts. After any other answer the request is
+ * repeated. */
+static void forward_read_promotion(struct forward *f, int status,
+                                   struct slice body)
+{
+    static const struct {
+        const char *text;
+        int err;
+    } errors[] = {
+        {"ID not found", ERR_NOT_FOUND},
+        {"in sync with leader", ERR_AGAIN},
+        {"can only promote a learner", ERR_INVALID},
+        {"not enough started members", ERR_BUSY},
+    };
+    if (status == 200) {
+        forward_conclude(f, 0, 0, NULL);
+        return;
+    }
+    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
+        if (body.size && memmem(body.data, body.size, errors[i].text,
+                                strlen(errors[i].text))) {
+            forward_conclude(f, errors[i].err, 0, NULL);
+            return;
+        }
+    }
+    forward_retry(f);
+}
+
+static void forward_answered(void *ctx, int err, int status,
+                             const char *cluster_id, struct slice body)
+{
+    struct forward *f = ctx;
+    if (f->node->stopping) {
+        forward_conclude(f, ERR_CLOSED, 0, NULL);
+    } else if (err == 0 && f->promote) {
+        forward_read_promotion(f, status, body);
+    } else if (err == 0 && status == 404) {
+        forward_conclude(f, ERR_LEASE_NOT_FOUND, 0, NULL);
+    } else if (err != 0 || status != 200) {
+        forward_retry(f);
+    } else if (f->keepalive) {
+        forward_read_keepalive(f, body);
+    } else {
+        forward_read_timetolive(f, body);
+    }
+}
+
+static void forward_attempt(void *ctx)
+{
+    struct forward *f = ctx;
+    struct node *n = f->node;
+    const struct raft_status *now = replica_status(n->replica);
+    const struct member *m = members_find(&n->members, now->leader);
+    struct url url;
+    f->had_leader = m != NULL;
+    if (f->is_repeated && f->keepalive && now->leader == n->id) {
+        forward_conclude(f, ERR_AGAIN, 0, NULL);
+        return;
+    }
+    f->is_repeated = true;
+    if (n->stopping) {
+        forward_conclude(f, ERR_CLOSED, 0, NULL);
+        return;
+    }
+    if (m == NULL || m->peer_url_count == 0 || m->id == n->id ||
+        url_parse(m->peer_urls[f->next_url++ % m->peer_url_count], &url) != 0) {
+        forward_retry(f);
+        return;
+    }
+    uint64_t now_ms = loop_now_ms(n->loop);
+    uint64_t left = f->deadline_ms > now_ms ? f->deadline_ms - now_ms : 1;
+    struct peer_exchange *x = node_fetch(
+        n, &url, "POST", f->path, f->body ? "application/protobuf" : NULL,
+        bytes_slice(f->body), left, forward_answered, f);
+    if (f->token) {
+        peer_fetch_field(x, "Authorization", f->token);
+    }
+}
+
+static struct forward *forward_new(struct node *n, const char *path,
+                                   const ProtobufCMessage *request)
+{
+    struct forward *f = mem_zalloc(sizeof *f);
+    f->node = n;
+    snprintf(f->path, sizeof f->path, "%s", path);
+    if (request) {
+        f->body = bytes_new(protobuf_c_message_get_packed_size(request));
+        protobuf_c_message_pack(request, f->body->data);
+    }
+    f->deadline_ms =
+        loop_now_ms(n->loop) + config_request_timeout_ms(n->config);
+    f->pause = timer_new(n->loop, forward_attempt, f);
+    return f;
+}
+
+void node_forward_keepalive(void *ctx, int64_t lease,
+                            void (*done)(void *done_ctx, int err, int64_t ttl),
+                            void *done_ctx)
+{
+    Pb__LeaseKeepAliveRequest request = PB__LEASE_KEEP_ALIVE_REQUEST__INIT;
+    request.id = lease;
+    struct forward *f = forward_new(ctx, "/leases", &request.base);
+    f->keepalive = done;
+    f->ctx = done_ctx;
+    forward_attempt(f);
+}
+
+void node_forward_timetolive(void *ctx, int64_t lease, bool keys,
+                             void (*done)(void *done_ctx, int err,
+                                          Pb__LeaseTimeToLiveResponse *r),
+                             void *done_ctx)
+{
+    Pb__LeaseTimeToLiveRequest ttl = PB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    Pb__LeaseInternalRequest request = PB__LEASE_INTERNAL_REQUEST__INIT;
+    ttl.id = lease;
+    ttl.keys = keys;
+    request.leasetimetoliverequest = &ttl;
+    struct forward *f = forward_new(ctx, "/leases/internal", &request.base);
+    f->timetolive = done;
+    f->ctx = done_ctx;
+    forward_attempt(f);
+}
+
+void node_forward_promote(void *ctx, uint64_t member, const char *token,
+                          void (*done)(void *done_ctx, int err), void *done_ctx)
+{
+    char path[64];
+    snprintf(path, sizeof path, "/members/promote/%llu",
+             (unsigned long long)member);
+    struct forward *f = forward_new(ctx, path, NULL);
+    f->token = *token ? mem_strdup(token) : NULL;
+    f->promote = done;
+    f->ctx = done_ctx;
+    forward_attempt(f);
+}

@@ -1,0 +1,40 @@
+/* Calls of clients that this member answers with the help of other members, and
+ * its answers to such requests of theirs. Loop thread only. */
+#ifndef SERVER_FORWARD_H
+#define SERVER_FORWARD_H
+
+#include "peer/peer.h"
+#include "proto/rpc.pb-c.h"
+
+struct node;
+
+/* forward.c: forwards lease calls and promotions to the leader */
+void node_forward_promote(void *ctx, uint64_t member, const char *token,
+                          void (*done)(void *done_ctx, int err),
+                          void *done_ctx);
+void node_forward_keepalive(void *ctx, int64_t lease,
+                            void (*done)(void *done_ctx, int err, int64_t ttl),
+                            void *done_ctx);
+void node_forward_timetolive(void *ctx, int64_t lease, bool keys,
+                             void (*done)(void *done_ctx, int err,
+                                          Pb__LeaseTimeToLiveResponse *r),
+                             void *done_ctx);
+
+/* member_status.c */
+#define NODE_STATUS_PATH "/cofre/status"
+void node_status_answer(struct node *n, struct peer_request *rq);
+/* The callback of `admin`. */
+void node_member_status(void *ctx, const char *token, uint64_t id,
+                        void (*done)(void *done_ctx, int status,
+                                     struct slice json),
+                        void *done_ctx);
+/* query_history.c */
+#define NODE_HISTORY_PATH "/cofre/history"
+void node_history_answer(struct node *n, struct slice body,
+                         struct peer_request *rq);
+/* The callback of `api`. */
+void node_query_history(void *ctx, const ProtobufCMessage *request,
+                        void (*done)(void *done_ctx, struct slice answers),
+                        void *done_ctx);
+
+#endif

@@ -1,0 +1,16 @@
+/* The threads and the memory of the process. */
+#ifndef SERVER_PROCESS_H
+#define SERVER_PROCESS_H
+
+#include <stdbool.h>
+
+struct node;
+
+/* threads.c */
+/* Sets n->io_threads. False: the system allows fewer threads than a start
+ * needs; that has been logged. */
+bool node_has_threads(struct node *n);
+/* memory.c: every NODE_TRIM_INTERVAL_MS. */
+void node_trim_memory(struct node *n);
+
+#endif

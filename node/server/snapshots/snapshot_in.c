@@ -1,0 +1,337 @@
+/*
+ * Installs a store snapshot from the leader. The present store serves until the
+ * new one is complete: the snapshot is read into a new store beside it, and
+ * only then passed to Raft. A record in the log marks the new store as the
+ * valid one, then it replaces the old file. The next start completes an
+ * installation that a crash interrupted.
+ *
+ *   file received -> store.new.mdb filled by a bulk thread -> renamed to
+ *   store.new.<index>.mdb -> accepted by Raft -> install record durable in the
+ *   WAL -> renamed to store.mdb -> opened
+ *
+ * The index in the name marks a complete store, and names its record in the
+ * log; all other leftovers are deleted. The sender gets its answer when Raft
+ * has accepted the snapshot. A snapshot that cannot be read is refused, and
+ * changes nothing.
+ */
+#include <dirent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/bug.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "server/internal.h"
+#include "server/membership/membership.h"
+#include "server/membership/publish.h"
+#include "server/start/boot.h"
+
+#define COMPLETE_PREFIX "store.new."
+
+struct node_install {
+    struct node *node;
+    struct raft_message message;  /* empty after Raft has taken it */
+    struct peer_request *request; /* the sender's request, not answered yet */
+    /* path of the received file, which is deleted after reading */
+    char *snapshot;
+    char *refusal;           /* why the snapshot cannot be installed */
+    uint64_t snapshot_index; /* index according to the message */
+    struct raft_snapshot_meta meta;
+    int err;
+    /* Last entry applied to the new store, which may be newer. */
+    uint64_t index;
+    uint64_t term;
+};
+
+static char *snapshot_in_complete_path(const struct node *n, uint64_t index)
+{
+    return mem_printf("%s/" COMPLETE_PREFIX "%llu.mdb", n->paths.member,
+                      (unsigned long long)index);
+}
+
+static int snapshot_in_replace_store(const struct node *n, uint64_t index)
+{
+    char *complete = snapshot_in_complete_path(n, index);
+    int err = node_store_rename(n, complete, n->paths.store);
+    free(complete);
+    return err;
+}
+
+static void snapshot_in_delete_complete(const struct node *n, uint64_t index)
+{
+    char *complete = snapshot_in_complete_path(n, index);
+    unlink(complete);
+    free(complete);
+}
+
+/* ---- before Raft accepts the snapshot ---- */
+
+/* Whether the configuration that came with the snapshot has this member. */
+static bool snapshot_in_has_member(const void *ctx, uint64_t id)
+{
+    const struct raft_conf_state *conf = ctx;
+    bool has = false;
+    for (uint32_t i = 0; i < conf->voter_count; i++) {
+        has |= conf->voters[i] == id;
+    }
+    for (uint32_t i = 0; i < conf->learner_count; i++) {
+        has |= conf->learners[i] == id;
+    }
+    return has;
+}
+
+/* On a bulk thread. */
+static void snapshot_in_fill(void *ctx)
+{
+    struct node_install *in = ctx;
+    const struct node *n = in->node;
+    unlink(n->paths.incoming);
+    in->err = mvcc_install(in->snapshot, n->paths.incoming, in->snapshot_index,
+                           snapshot_in_has_member, &in->message.snapshot->conf,
+                           &in->index, &in->term);
+    unlink(in->snapshot);
+    if (in->err == ERR_UNSUPPORTED) {
+        in->refusal = mem_strdup(mvcc_refusal_text());
+    }
+    if (in->err == 0) {
+        char *complete = snapshot_in_complete_path(n, in->index);
+        in->err = node_store_rename(n, n->paths.incoming, complete);
+        free(complete);
+    }
+}
+
+static void snapshot_in_answer(struct peer_request *rq, int status,
+                               const char *text)
+{
+    peer_answer(rq, status, text ? "text/plain; charset=utf-8" : NULL,
+                text ? slice_str(text) : slice_of(NULL, 0));
+}
+
+static void snapshot_in_end(struct node_install *in)
+{
+    in->node->snapshots.install = NULL;
+    raft_message_release(&in->message);
+    free(in->snapshot);
+    free(in->refusal);
+    free(in);
+}
+
+/* Passes the message to Raft. True: Raft will install the snapshot. */
+static bool snapshot_in_pass_to_raft(struct replica *r, struct raft_message *m)
+{
+    struct raft *raft = replica_raft(r);
+    uint64_t before = raft_incoming(raft);
+    replica_step(r, m);
+    return raft_incoming(raft) != before;
+}
+
+static void snapshot_in_write_record(struct node *n,
+                                     const struct node_install *in)
+{
+    const uint8_t mark = BOOT_MARK_INSTALL;
+    wal_snapshot(n->wal, in->index, in->term, slice_of(&mark, 1));
+    const struct raft_status *now = replica_status(n->replica);
+    wal_hard_state(n->wal, now->term, now->vote, in->index);
+    boot_sync_log(n->wal);
+}
+
+/* Whether this member's log contains the snapshot's last entry. Then the
+ * entries after it must be kept: they may have been committed with this
+ * member's acknowledgement. */
+static bool snapshot_in_is_in_log(const struct node_install *in)
+{
+    struct replica *r = in->node->replica;
+    return in->index <= replica_status(r)->commit ||
+           raft_term_at(replica_raft(r), in->index) == in->term;
+}
+
+/* For a member without a store: the snapshot becomes the store. Raft is not
+ * involved, since the log is complete. */
+static void snapshot_in_repair_store(struct node_install *in)
+{
+    struct node *n = in->node;
+    if (in->index < n->repair.log_base) {
+        log_warn("the snapshot of a member ends before the log begins",
+                 LOG_ID("from", in->message.from), LOG_UINT("index", in->index),
+                 LOG_UINT("log-begins-after", n->repair.log_base));
+        snapshot_in_delete_complete(n, in->index);
+        snapshot_in_answer(in->request, 500, "the snapshot is too old\n");
+        snapshot_in_end(in);
+        return;
+    }
+    if (snapshot_in_is_in_log(in)) {
+        /* The entries may not be durable yet, and the store must never be ahead
+         * of the log. */
+        boot_sync_log(n->wal);
+    } else {
+        snapshot_in_write_record(n, in);
+    }
+    if (snapshot_in_replace_store(n, in->index) != 0) {
+        log_fatal("cannot replace the store by the received snapshot",
+                  LOG_STR("path", n->paths.store));
+    }
+    snapshot_in_answer(in->request, 204, NULL);
+    snapshot_in_end(in);
+    node_repair_received(n);
+}
+
+static void snapshot_in_filled(void *ctx)
+{
+    struct node_install *in = ctx;
+    struct node *n = in->node;
+    if (in->err) {
+        log_error(
+            "a store snapshot from a peer cannot be installed",
+            LOG_ERR(in->err), LOG_STR("cause", in->refusal ? in->refusal : ""),
+            LOG_ID("from", in->message.from), LOG_STR("path", in->snapshot),
+            LOG_UINT("index", in->snapshot_index));
+        snapshot_in_answer(in->request, 500,
+                           "the snapshot cannot be installed\n");
+        snapshot_in_end(in);
+        return;
+    }
+    if (n->stopping) {
+        snapshot_in_answer(in->request, 500, "this member is stopping\n");
+        snapshot_in_end(in);
+        return;
+    }
+    if (n->repair.lacks_store) {
+        snapshot_in_repair_store(in);
+        return;
+    }
+    bool is_taken = snapshot_in_pass_to_raft(n->replica, &in->message);
+    in->message = (struct raft_message){0};
+    snapshot_in_answer(in->request, 204, NULL);
+    if (!is_taken) {
+        /* obsolete: entries have arrived meanwhile */
+        snapshot_in_delete_complete(n, in->index);
+        snapshot_in_end(in);
+    }
+}
+
+void node_snapshot_arrived(void *ctx, struct raft_message *m, const char *path,
+                           uint64_t bytes, struct peer_request *rq)
+{
+    struct node *n = ctx;
+    if (n->stopping || n->snapshots.install) {
+        unlink(path);
+        raft_message_release(m);
+        snapshot_in_answer(rq, 500,
+                           n->stopping ? "this member is stopping\n"
+                                       : "a snapshot is being installed\n");
+        return;
+    }
+    if (!n->repair.lacks_store &&
+        !raft_wants_snapshot(replica_raft(n->replica), m)) {
+        replica_step(n->replica, m); /* answers the sender */
+        unlink(path);
+        snapshot_in_answer(rq, 204, NULL);
+        return;
+    }
+    struct node_install *in = mem_zalloc(sizeof *in);
+    *in = (struct node_install){
+        .node = n,
+        .message = *m,
+        .request = rq,
+        .snapshot = mem_strdup(path),
+        .snapshot_index = m->snapshot->index,
+    };
+    n->snapshots.install = in;
+    loop_offload_bulk(n->loop, snapshot_in_fill, snapshot_in_filled, in);
+}
+
+/* ---- after Raft has accepted the snapshot ---- */
+
+static void snapshot_in_put_in_place(void *ctx)
+{
+    struct node_install *in = ctx;
+    struct node *n = in->node;
+    if (n->stopping) {
+        snapshot_in_end(in);
+        return;
+    }
+    if (!HAS_BUG(INSTALL_UNRECORDED)) {
+        snapshot_in_write_record(n, in);
+    }
+    char *complete = snapshot_in_complete_path(n, in->index);
+    int err = node_store_replace(n, complete);
+    free(complete);
+    if (err) {
+        log_fatal("cannot open the installed store", LOG_ERR(err),
+                  LOG_STR("path", n->paths.store));
+    }
+    n->conf_index = in->index;
+    node_put_peers(n, &n->members);
+    log_info("applied snapshot",
+             LOG_UINT("incoming-leader-snapshot-index", in->meta.index),
+             LOG_UINT("incoming-leader-snapshot-term", in->meta.term));
+    replica_installed(n->replica, &in->meta);
+    /* this member may become leader before it applies the next entry */
+    node_offer_snapshot(n);
+    node_check_joined(n);
+    node_publish_installed(n);
+    snapshot_in_end(in);
+}
+
+static void snapshot_in_no_work(void *ctx)
+{
+}
+
+void node_snapshot_install(struct node *n,
+                           const struct raft_snapshot_meta *meta)
+{
+    struct node_install *in = n->snapshots.install;
+    if (in == NULL || in->snapshot_index != meta->index) {
+        log_fatal("Raft accepted a snapshot whose store is missing",
+                  LOG_UINT("index", meta->index));
+        return;
+    }
+    log_info(
+        "applying snapshot",
+        LOG_UINT("current-applied-index", mvcc_applied_index(n->store.mvcc)),
+        LOG_UINT("incoming-leader-snapshot-index", meta->index),
+        LOG_UINT("incoming-leader-snapshot-term", meta->term));
+    in->meta = *meta;
+    loop_offload(n->loop, snapshot_in_no_work, snapshot_in_put_in_place,
+                 in); /* runs after this pass */
+}
+
+/* ---- at start ---- */
+
+/* Interrupted installations leave files as large as stores. */
+static void snapshot_in_delete_leftovers(const struct node *n)
+{
+    DIR *folder = opendir(n->paths.member);
+    struct dirent *it;
+    while (folder && (it = readdir(folder)) != NULL) {
+        if (strncmp(it->d_name, COMPLETE_PREFIX, strlen(COMPLETE_PREFIX)) ==
+            0) {
+            char *path = mem_printf("%s/%s", n->paths.member, it->d_name);
+            unlink(path);
+            free(path);
+        }
+    }
+    if (folder) {
+        closedir(folder);
+    }
+}
+
+/* The log has an install record, but the crash may have come before the rename.
+ */
+int node_snapshot_finish(struct node *n, uint64_t snapshot_index)
+{
+    char *complete = snapshot_in_complete_path(n, snapshot_index);
+    int err = 0;
+    if (snapshot_index != 0 && access(complete, F_OK) == 0) {
+        log_info("finishing the install of a store snapshot",
+                 LOG_STR("path", complete), LOG_UINT("index", snapshot_index));
+        err = snapshot_in_replace_store(n, snapshot_index);
+    }
+    free(complete);
+    if (err == 0) {
+        snapshot_in_delete_leftovers(n);
+    }
+    return err;
+}

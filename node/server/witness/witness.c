@@ -1,0 +1,353 @@
+/* The witness of --witness: passes Raft's requests to its storage, checks the
+ * storage, and reports its trouble. witness_upkeep.c has the leader's part. */
+#include "witness_internal.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "server/start/state.h"
+
+enum {
+    /* Election timeouts between two checks of the storage: a minute. After a
+     * failure the pause begins at one, and doubles up to this number. */
+    WITNESS_CHECK_INTERVAL = 60,
+};
+
+bool witness_schedule_take(struct witness_schedule *s, const struct node *n,
+                           uint64_t now_ms)
+{
+    if (now_ms < s->last_ms + s->pause * n->config->election_timeout_ms) {
+        return false;
+    }
+    s->last_ms = now_ms;
+    s->pause = WITNESS_CHECK_INTERVAL;
+    return true;
+}
+
+void witness_schedule_retry(struct witness_schedule *s)
+{
+    s->pause = 1U << s->failures_in_row;
+    if (s->pause < WITNESS_CHECK_INTERVAL) {
+        s->failures_in_row++;
+    } else {
+        s->pause = WITNESS_CHECK_INTERVAL;
+    }
+}
+
+bool node_witness_is_needed(const struct node *n)
+{
+    uint32_t voters = raft_conf(replica_raft(n->replica))->voter_count;
+    return n->config->witness[0] && voters > 0 && voters % 2 == 0;
+}
+
+struct witness *node_witness_storage(struct node *n)
+{
+    return n->witness ? n->witness->storage : NULL;
+}
+
+/* ---- Raft's requests ---- */
+
+void node_witness_ask(void *ctx, const struct raft_witness_request *rq)
+{
+    struct node *n = ctx;
+    if (n->witness && n->witness->storage) {
+        witness_ask(n->witness->storage, rq);
+    }
+}
+
+/* Why the witness could not complete a majority; NULL: no cause is known. */
+static const char *witness_trouble(const struct node_witness *w)
+{
+    const struct node *n = w->node;
+    if (w->storage == NULL) {
+        return n->members.witness ? "--witness is not set here" : NULL;
+    }
+    if (n->members.witness == 0 && !node_witness_is_needed(n)) {
+        return NULL;
+    }
+    if (!w->is_reachable) {
+        const char *error = witness_error(w->storage);
+        return error ? error : "no response";
+    }
+    if (n->members.witness == 0 || !w->is_missing) {
+        return w->creation_error;
+    }
+    if (w->is_recovered) {
+        return "another member has continued alone by a forced recovery; this "
+               "member joins it when they are connected";
+    }
+    if (w->is_elsewhere) {
+        return "its state is missing here, but another member has it; is the "
+               "share mounted on this host?";
+    }
+    return witness_is_revoked(w->storage)
+               ? "its storage was restored from an older copy; it is replaced "
+                 "when all members run"
+               : "its state is missing; do all members, and no other cluster, "
+                 "use the same storage?";
+}
+
+void witness_log(struct node_witness *w)
+{
+    const char *trouble = witness_trouble(w);
+    if (trouble && (w->reported == NULL || strcmp(trouble, w->reported) != 0)) {
+        log_warn("the witness is not available: if a member fails now, the "
+                 "cluster accepts no writes",
+                 LOG_STR("witness", w->place), LOG_STR("error", trouble));
+    } else if (trouble == NULL && w->reported) {
+        log_info("the witness is available again",
+                 LOG_STR("witness", w->place));
+    }
+    free(w->reported);
+    w->reported = trouble ? mem_strdup(trouble) : NULL;
+}
+
+/* The names of the members that have newer data, since when, and how much. The
+ * caller frees the text. */
+static char *witness_describe_newer(const struct node_witness *w,
+                                    const struct raft_status *now)
+{
+    const struct raft_witness_state *s = &w->newer;
+    struct buf names = BUF_INIT(SIZE_MAX);
+    char since[32] = "an unknown time";
+    time_t at = (time_t)s->set_time_s;
+    struct tm utc;
+    for (uint32_t i = 0; i < s->set_count; i++) {
+        const struct member *m = members_find(&w->node->members, s->set[i]);
+        buf_printf(&names, "%s%s", i ? ", " : "",
+                   m && m->name[0] ? m->name : "a removed member");
+    }
+    if (s->set_time_s > 0) {
+        strftime(since, sizeof since, "%Y-%m-%dT%H:%M:%SZ",
+                 gmtime_r(&at, &utc));
+    }
+    uint64_t index =
+        s->set_index > s->commit_index ? s->set_index : s->commit_index;
+    uint64_t entries = index > now->last_index ? index - now->last_index : 1;
+    char *text = mem_printf(
+        "%s, which has newer data since %s or earlier, at least %" PRIu64
+        " entries",
+        names.size ? buf_text(&names) : "another member", since, entries);
+    buf_release(&names);
+    return text;
+}
+
+void witness_note_storage(struct node_witness *w, bool is_reachable,
+                          uint64_t id, const struct raft_witness_state *state)
+{
+    bool is_missing = is_reachable && id != 0 &&
+                      id == w->node->members.witness &&
+                      (state == NULL || state->id != id);
+    w->is_recovered = is_missing && state && state->revoked == id;
+    w->is_reachable = is_reachable;
+    w->is_missing = is_missing;
+    w->is_elsewhere &= is_missing;
+    w->lost_id = is_missing ? w->lost_id : 0;
+    if (!is_reachable || is_missing) {
+        witness_schedule_retry(&w->check);
+    } else {
+        w->check.failures_in_row = 0;
+    }
+    witness_log(w);
+}
+
+static void witness_on_answered(void *ctx,
+                                const struct raft_witness_request *rq,
+                                enum raft_witness_answer answer,
+                                const struct raft_witness_state *state)
+{
+    struct node_witness *w = ctx;
+    bool is_record = rq->kind == RAFT_WITNESS_RECORD;
+    if (answer == RAFT_WITNESS_OLD_LOG && !is_record) {
+        w->newer = *state;
+        char *newer =
+            witness_describe_newer(w, replica_status(w->node->replica));
+        log_warn("this member cannot lead", LOG_STR("waits-for", newer),
+                 LOG_STR("what-to-do",
+                         "start that member; if it is lost for good, "
+                         "cofre-recover continues here, and these writes are "
+                         "lost"));
+        free(newer);
+    } else if (answer == RAFT_WITNESS_GRANTED && is_record) {
+        w->record = *rq;
+    }
+    witness_note_storage(w, answer != RAFT_WITNESS_FAILED, rq->witness, state);
+    replica_witness_answered(w->node->replica, rq, answer,
+                             state ? state->term : 0);
+}
+
+void node_witness_report(struct node *n, Pbf__Report *r, struct arena *arena)
+{
+    const struct raft_status *now = replica_status(n->replica);
+    const char *trouble = witness_trouble(n->witness);
+    r->has_witness_flag = n->witness->storage != NULL;
+    r->witness_id = n->members.witness;
+    r->witness_error = arena_strdup(arena, trouble ? trouble : "");
+    r->uses_witness = now->uses_witness;
+    if (now->waits_for_newer) {
+        char *newer = witness_describe_newer(n->witness, now);
+        r->newer_members = arena_strdup(arena, newer);
+        free(newer);
+    }
+}
+
+bool node_witness_is_available(const struct node *n)
+{
+    return n->members.witness != 0 && witness_trouble(n->witness) == NULL;
+}
+
+/* ---- revocation by a forced recovery ---- */
+
+static void witness_on_revoked(void *ctx, int err)
+{
+    struct node_witness *w = ctx;
+    struct node *n = w->node;
+    w->is_revoking = false;
+    if (err) {
+        const char *error = witness_error(w->storage);
+        witness_schedule_retry(&w->revocation);
+        log_warn("cannot revoke the witness yet; do not start the removed "
+                 "members, which could lead with it",
+                 LOG_STR("witness", w->place),
+                 LOG_STR("error", error ? error : "no response"));
+        return;
+    }
+    log_info("revoked the witness of the cluster before the recovery",
+             LOG_ID("witness-id", n->state.revoked_witness));
+    n->state.revoked_witness = 0;
+    node_state_save(n);
+}
+
+static void witness_revoke_if_due(struct node_witness *w, uint64_t now_ms)
+{
+    struct node *n = w->node;
+    if (n->state.revoked_witness && !w->is_revoking &&
+        witness_schedule_take(&w->revocation, n, now_ms)) {
+        w->is_revoking = true;
+        witness_revoke(w->storage, n->state.revoked_witness);
+    }
+}
+
+/* ---- checks ---- */
+
+static void witness_on_checked(void *ctx, int err,
+                               const struct raft_witness_state *state)
+{
+    struct node_witness *w = ctx;
+    witness_note_storage(w, err == 0, w->checked_id, state);
+    node_witness_verify_checked(w->node, state);
+}
+
+static void witness_check_storage(struct node_witness *w, uint64_t now_ms)
+{
+    struct node *n = w->node;
+    /* A new witness is checked at once, which shows a member whose storage is
+     * not that of the leader. */
+    if (w->checked_id != n->members.witness) {
+        w->checked_id = n->members.witness;
+        w->check = (struct witness_schedule){0};
+        w->is_missing = false;
+    }
+    const struct raft_status *now = replica_status(n->replica);
+    bool stamps = now->role == RAFT_LEADER && n->members.witness != 0 &&
+                  witness_all_respond(n) && !now->uses_witness;
+    if (stamps && w->activity != WITNESS_IDLE) {
+        return;
+    }
+    if (stamps && witness_is_unverified(w)) {
+        w->check.pause = 0;
+    }
+    if (!witness_schedule_take(&w->check, n, now_ms)) {
+        return;
+    }
+    now = replica_status(n->replica);
+    if (stamps) {
+        witness_stamp(w->storage, witness_new_stamp(w, n->members.witness));
+    } else if (now->uses_witness) {
+        /* The other member reports by this index how much it lacks, should it
+         * return alone. */
+        w->record.index = now->last_index;
+        witness_ask(w->storage, &w->record);
+    } else {
+        witness_check(w->storage, w->checked_id);
+    }
+}
+
+void node_witness_tick(struct node *n)
+{
+    uint64_t now_ms = loop_now_ms(n->loop);
+    struct node_witness *w = n->witness;
+    if (w == NULL) {
+        return;
+    }
+    if (w->storage) {
+        witness_tick(w->storage, now_ms);
+        witness_revoke_if_due(w, now_ms);
+        witness_check_storage(w, now_ms);
+        if (w->activity == WITNESS_VERIFYING) {
+            witness_continue_verifying(w);
+        }
+        node_witness_seen_save(n);
+    }
+    if (now_ms < w->next_ms) {
+        return;
+    }
+    w->next_ms = now_ms + n->config->election_timeout_ms;
+    if (replica_status(n->replica)->role == RAFT_LEADER) {
+        witness_upkeep(w, now_ms);
+    } else if (w->creation_error) {
+        witness_note_creation(w, NULL);
+    }
+}
+
+int node_witness_start(struct node *n)
+{
+    struct node_witness *w = mem_zalloc(sizeof *w);
+    const struct witness_callbacks callbacks = {
+        .answered = witness_on_answered,
+        .created = witness_on_created,
+        .checked = witness_on_checked,
+        .stamped = witness_on_stamped,
+        .revoked = witness_on_revoked,
+        .ctx = w,
+    };
+    char *why = NULL;
+    w->node = n;
+    w->is_reachable = true;
+    n->witness = w;
+    if (n->config->witness[0] == '\0') {
+        if (n->state.revoked_witness) {
+            log_warn("cannot revoke the witness without --witness; do not "
+                     "start the removed members, which could lead with it");
+        }
+        return 0;
+    }
+    w->place = text_url_without_user(n->config->witness);
+    int err = witness_open(n->loop, n->config->witness, &callbacks, &w->storage,
+                           &why);
+    if (err) {
+        log_error("the witness cannot be used", LOG_STR("witness", w->place),
+                  LOG_STR("error", why));
+        free(why);
+        return err;
+    }
+    node_witness_seen_open(n, w->storage);
+    return 0;
+}
+
+void node_witness_stop(struct node *n)
+{
+    if (n->witness) {
+        node_witness_seen_close(n);
+        witness_close(n->witness->storage);
+        free(n->witness->creation_error);
+        free(n->witness->reported);
+        free(n->witness->place);
+        free(n->witness);
+        n->witness = NULL;
+    }
+}

@@ -1,0 +1,99 @@
+/* Private to witness/. */
+#ifndef SERVER_WITNESS_INTERNAL_H
+#define SERVER_WITNESS_INTERNAL_H
+
+#include "server/internal.h"
+#include "witness.h"
+#include "witness/witness.h"
+
+/* When a request to the storage is due. */
+struct witness_schedule {
+    uint64_t last_ms; /* time of the previous request */
+    uint32_t pause;   /* election timeouts after it; 0: due at once */
+    uint32_t failures_in_row;
+};
+
+/* Private to witness_verify.c. */
+struct witness_verify {
+    uint64_t id, nonce;
+    uint64_t began_ms, next_ms;
+    uint64_t member_id; /* the voter that was asked last; 0: none yet */
+    bool is_confirmed;  /* that voter has read the nonce */
+    bool is_search;
+    bool is_requesting;
+    bool is_outdated; /* the request under way is for an earlier nonce */
+    enum witness_verify_result result;
+    /* The leader's last request to this member. */
+    struct witness_verify_read {
+        uint64_t id, nonce;
+        int status; /* of the answer; 0: there was no request */
+        bool is_repeated;
+    } read;
+};
+
+struct node_witness {
+    struct node *node;
+    struct witness *storage; /* NULL: --witness is not set */
+    struct node_notes *seen; /* NULL: --witness is not set */
+    struct witness_verify verify;
+    struct replica_proposal proposal;
+    bool is_proposing;
+    /* The leader stores `stamp`, and then has the other voters read it. A stamp
+     * with another id than the configured one creates a witness. */
+    enum { WITNESS_IDLE, WITNESS_STAMPING, WITNESS_VERIFYING } activity;
+    struct witness_stamp stamp;
+    uint64_t stamp_term;  /* term in which this member has stored it */
+    uint64_t verified_id; /* a new witness that may be proposed; 0: none */
+    uint64_t copied_id;   /* a witness of which a voter uses a copy; 0: none */
+    bool is_revoking;
+    uint64_t next_ms; /* next call of witness_upkeep() */
+    struct witness_schedule check, creation, revocation;
+    uint64_t checked_id; /* the configured witness at the last check */
+    /* Why this leader could not create a witness, or a voter cannot use it;
+     * NULL: it has not failed. */
+    char *creation_error;
+    /* The last check has found no state of the configured witness. */
+    bool is_missing;
+    bool is_recovered; /* and a forced recovery has revoked it */
+    bool is_elsewhere; /* and another voter has found it */
+    uint64_t lost_id;  /* a witness that no voter has found; 0: none */
+    bool is_reachable;
+    struct raft_witness_request record; /* the last one that was granted */
+    /* The state because of which the witness has refused its vote. */
+    struct raft_witness_state newer;
+    char *reported; /* the trouble that was logged last; NULL: none */
+    char *place;    /* --witness without a password */
+};
+
+/* witness.c */
+/* Whether the request is due; if so, the caller must make it. */
+bool witness_schedule_take(struct witness_schedule *s, const struct node *n,
+                           uint64_t now_ms);
+void witness_schedule_retry(struct witness_schedule *s);
+/* Logs each cause of trouble once, and its end. */
+void witness_log(struct node_witness *w);
+/* Notes the result of a request for the witness `id`; `state` NULL: the storage
+ * has none. */
+void witness_note_storage(struct node_witness *w, bool is_reachable,
+                          uint64_t id, const struct raft_witness_state *state);
+
+/* witness_upkeep.c */
+/* Each election timeout, on the leader. */
+void witness_upkeep(struct node_witness *w, uint64_t now_ms);
+/* Whether all voters respond to this leader. */
+bool witness_all_respond(const struct node *n);
+/* `error` is NULL after a success, and when this member stops leading. */
+void witness_note_creation(struct node_witness *w, const char *error);
+/* Whether this leader has not verified the storage with its present voters. */
+bool witness_is_unverified(struct node_witness *w);
+/* Prepares w->stamp for the storage. */
+const struct witness_stamp *witness_new_stamp(struct node_witness *w,
+                                              uint64_t id);
+/* Each heartbeat interval in WITNESS_VERIFYING. */
+void witness_continue_verifying(struct node_witness *w);
+/* Callbacks of the storage. */
+void witness_on_created(void *ctx, uint64_t id, int err);
+void witness_on_stamped(void *ctx, int err,
+                        const struct raft_witness_state *state);
+
+#endif

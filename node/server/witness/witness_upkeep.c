@@ -1,0 +1,213 @@
+/*
+ * The leader's part of the witness: it adds or removes the witness, which is a
+ * change of the configuration like any other. The leader adds it when the
+ * number of voters is even, and all of them respond and have found it in their
+ * storage. The leader removes it when their number is odd, when no voter finds
+ * its state, or when a voter uses a copy of the storage. The witness never
+ * counts towards a majority before the change is applied.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/bug.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "base/table.h"
+#include "server/history/history.h"
+#include "server/membership/membership.h"
+#include "witness_internal.h"
+
+static void witness_on_applied(struct replica_proposal *p, int err)
+{
+    struct node_witness *w = container_of(p, struct node_witness, proposal);
+    w->is_proposing = false;
+}
+
+static void witness_propose(struct node_witness *w, uint64_t id)
+{
+    char text[24];
+    snprintf(text, sizeof text, "%" PRIx64, id);
+    w->proposal.done = witness_on_applied;
+    /* After a failure the next upkeep tries again. */
+    w->is_proposing = node_propose_setting(w->node, MEMBER_CHANGE_WITNESS, text,
+                                           &w->proposal);
+}
+
+void witness_note_creation(struct node_witness *w, const char *error)
+{
+    free(w->creation_error);
+    w->creation_error = error ? mem_strdup(error) : NULL;
+    if (error == NULL) {
+        w->creation = (struct witness_schedule){0};
+    }
+    witness_log(w);
+}
+
+const struct witness_stamp *witness_new_stamp(struct node_witness *w,
+                                              uint64_t id)
+{
+    struct node *n = w->node;
+    const struct raft_status *now = replica_status(n->replica);
+    w->activity = WITNESS_STAMPING;
+    w->stamp_term = now->term;
+    w->stamp = (struct witness_stamp){
+        .id = id,
+        .nonce = node_random(),
+        .history_id = node_history_id(n),
+        .commit_term = raft_term_at(replica_raft(n->replica), now->commit),
+        .commit_index = now->commit,
+    };
+    return &w->stamp;
+}
+
+static void witness_begin_verifying(struct node_witness *w, bool is_search)
+{
+    w->activity = WITNESS_VERIFYING;
+    node_witness_verify_begin(w->node, &w->stamp, is_search);
+}
+
+/* If another voter has the state, the storage of this leader is the wrong one,
+ * such as the folder below a share that is not mounted. */
+static void witness_end_search(struct node_witness *w,
+                               enum witness_verify_result result)
+{
+    w->is_elsewhere = result == WITNESS_VERIFY_COPY;
+    if (!w->is_elsewhere && result != WITNESS_VERIFY_SILENT) {
+        w->lost_id = w->stamp.id;
+        w->next_ms = 0;
+    }
+    witness_log(w);
+}
+
+void witness_continue_verifying(struct node_witness *w)
+{
+    static const char *const causes[] = {
+        [WITNESS_VERIFY_COPY] = "uses a copy of the storage; all members "
+                                "must use the same one",
+        [WITNESS_VERIFY_MISSING] =
+            "reports that its state is missing; do all members, and no other "
+            "cluster, use the same storage?",
+        [WITNESS_VERIFY_UNSUPPORTED] = "is an etcd, or an older version of "
+                                       "cofre, and does not support it",
+    };
+    struct node *n = w->node;
+    uint64_t id;
+    enum witness_verify_result result = node_witness_verify_poll(n, &id);
+    const struct member *m = members_find(&n->members, id);
+    bool is_new = w->stamp.id != n->members.witness;
+    if (result == WITNESS_VERIFY_PENDING) {
+        return;
+    }
+    w->activity = WITNESS_IDLE;
+    if (w->verify.is_search) {
+        witness_end_search(w, result);
+        return;
+    }
+    if (result == WITNESS_VERIFY_SAME) {
+        w->verified_id = is_new ? w->stamp.id : 0;
+        w->next_ms = 0;
+        witness_note_creation(w, NULL);
+        return;
+    }
+    witness_schedule_retry(is_new ? &w->creation : &w->check);
+    w->copied_id = result == WITNESS_VERIFY_COPY ? w->stamp.id : 0;
+    if (m && result != WITNESS_VERIFY_SILENT) {
+        char *error = mem_printf(
+            "%s %s", m->name[0] ? m->name : m->peer_urls[0], causes[result]);
+        witness_note_creation(w, error);
+        free(error);
+    }
+}
+
+void witness_on_created(void *ctx, uint64_t id, int err)
+{
+    struct node_witness *w = ctx;
+    w->activity = WITNESS_IDLE;
+    if (err == 0) {
+        w->is_reachable = true;
+        witness_begin_verifying(w, false);
+        return;
+    }
+    witness_schedule_retry(&w->creation);
+    if (err == ERR_REFUSED) {
+        log_warn("the storage has the witness of an earlier or another "
+                 "cluster; it will be replaced",
+                 LOG_STR("witness", w->place));
+    } else {
+        const char *error = witness_error(w->storage);
+        witness_note_creation(w, error ? error : "no response");
+    }
+}
+
+/* Ids of witnesses are odd, see witness/witness.c. */
+static uint64_t witness_new_id(const struct node *n)
+{
+    const struct raft_status *now = replica_status(n->replica);
+    return (HAS_BUG(LIFE_WITNESS_ID_DERIVED) ? table_hash_u64(n->id, now->term)
+                                             : node_random()) |
+           1;
+}
+
+bool witness_all_respond(const struct node *n)
+{
+    struct raft_progress all[MEMBERS_MAX];
+    uint32_t count = replica_progress(n->replica, all, MEMBERS_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        if (!all[i].is_learner && all[i].is_silent) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void witness_upkeep(struct node_witness *w, uint64_t now_ms)
+{
+    struct node *n = w->node;
+    bool is_wanted =
+        node_witness_is_needed(n) && !replica_removes_witness(n->replica);
+    /* A change needs a majority in which the witness may not count. */
+    uint64_t verified_id = w->verified_id;
+    w->verified_id = 0;
+    if (!witness_all_respond(n) || w->is_proposing ||
+        raft_conf_change_pending(replica_raft(n->replica))) {
+        return;
+    }
+    bool is_copied = n->members.witness == w->copied_id;
+    bool is_lost = w->is_missing && (n->members.witness == w->lost_id ||
+                                     witness_is_revoked(w->storage));
+    if (n->members.witness != 0 && (!is_wanted || is_lost || is_copied)) {
+        log_info(is_wanted && !is_copied
+                     ? "the witness has lost its state; it is replaced"
+                     : "the witness is removed from the cluster",
+                 LOG_ID("witness-id", n->members.witness));
+        witness_propose(w, 0);
+    } else if (n->members.witness == 0 && is_wanted && verified_id &&
+               w->stamp_term == replica_term(n->replica)) {
+        witness_propose(w, verified_id);
+    } else if (n->members.witness == 0 && is_wanted &&
+               w->activity == WITNESS_IDLE && !w->is_revoking &&
+               witness_schedule_take(&w->creation, n, now_ms)) {
+        witness_create(w->storage, witness_new_stamp(w, witness_new_id(n)),
+                       replica_term(n->replica));
+    }
+}
+
+void witness_on_stamped(void *ctx, int err,
+                        const struct raft_witness_state *state)
+{
+    struct node_witness *w = ctx;
+    w->activity = WITNESS_IDLE;
+    witness_note_storage(w, err == 0, w->stamp.id, state);
+    if (state && state->id == w->stamp.id) {
+        witness_begin_verifying(w, false);
+    } else if (w->is_missing) {
+        witness_begin_verifying(w, true);
+    }
+}
+
+bool witness_is_unverified(struct node_witness *w)
+{
+    struct node *n = w->node;
+    return w->stamp_term != replica_term(n->replica) ||
+           (w->check.failures_in_row == 0 && node_witness_verify_is_due(n));
+}
