@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "grpc/grpc.h"
@@ -78,10 +79,7 @@ static void change_writer_add_lease(struct change_writer *p, int64_t id)
     if (idmap_get(&p->known_leases, (uint64_t)id)) {
         return;
     }
-    if (p->lease_count == p->lease_room) {
-        p->lease_room = p->lease_room ? 2 * p->lease_room : 64;
-        p->leases = mem_realloc(p->leases, p->lease_room * sizeof *p->leases);
-    }
+    ARRAY_RESERVE(p->leases, p->lease_room, p->lease_count + 1, 64);
     p->leases[p->lease_count++] = id;
     idmap_put(&p->known_leases, (uint64_t)id, p);
 }
@@ -154,10 +152,7 @@ static void change_writer_pack(const struct change_writer *p,
 static void change_file_list_add(struct change_file_list *list,
                                  const struct change_file *file)
 {
-    if (list->count == list->room) {
-        list->room = list->room ? 2 * list->room : 64;
-        list->all = mem_realloc(list->all, list->room * sizeof *list->all);
-    }
+    ARRAY_RESERVE(list->all, list->room, list->count + 1, 64);
     list->all[list->count++] = *file;
 }
 

@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "recovery.h"
@@ -56,10 +57,7 @@ struct collected_changes {
 static void recovery_fetch_add_lease(struct collected_changes *g,
                                      const struct restore_lease *l)
 {
-    if (g->lease_count == g->lease_room) {
-        g->lease_room = g->lease_room ? 2 * g->lease_room : 64;
-        g->leases = mem_realloc(g->leases, g->lease_room * sizeof *g->leases);
-    }
+    ARRAY_RESERVE(g->leases, g->lease_room, g->lease_count + 1, 64);
     g->leases[g->lease_count++] = *l;
 }
 

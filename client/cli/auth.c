@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "cli.h"
+#include "proto/proto.h"
 
 static void refuse_arguments(const char *command, int argc)
 {
@@ -26,8 +27,7 @@ static void auth_grant_root_role(struct cli *x)
     role.name = grant.user = grant.role = root;
     int code = cli_try_call(x->client, &role.base, NULL);
     if (code != COFRE_OK &&
-        strcmp(cofre_error_text(x->client),
-               "etcdserver: role name already exists") != 0) {
+        strcmp(cofre_error_text(x->client), PROTO_ROLE_EXISTS_TEXT) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s",
                  cli_error_text(x->client, &x->flags.arena));
     }
@@ -41,8 +41,7 @@ static void auth_run_enable(struct cli *x, int argc, char **argv)
     cli_connect(x, true);
     int code = cli_auth_enable(x);
     if (code != COFRE_OK &&
-        strcmp(cofre_error_text(x->client),
-               "etcdserver: root user does not have root role") == 0) {
+        strcmp(cofre_error_text(x->client), PROTO_NO_ROOT_ROLE_TEXT) == 0) {
         auth_grant_root_role(x);
         code = cli_auth_enable(x);
     }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "at.h"
+#include "base/array.h"
 #include "base/mem.h"
 #include "destination.h"
 #include "pairs.h"
@@ -56,10 +57,7 @@ static void diff_keep(void *ctx, const struct cofre_kv *kv)
 {
     struct diff_run *d = ctx;
     struct pair p = diff_pair(d, kv);
-    if (d->count == d->capacity) {
-        d->capacity = d->capacity * 2 + 64;
-        d->first = mem_realloc(d->first, d->capacity * sizeof *d->first);
-    }
+    ARRAY_RESERVE(d->first, d->capacity, d->count + 1, 64);
     d->first[d->count++] = (struct pair){arena_slice(&d->arena, p.key),
                                          arena_slice(&d->arena, p.value)};
 }

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "findings.h"
 #include "mending.h"
+#include "proto/proto.h"
 #include "top.h"
 
 enum {
@@ -76,9 +77,9 @@ static void *health_thread(void *ctx)
     /* A member confirms the read index with the leader before it checks
      * permissions. A permission error therefore also proves that the member is
      * healthy. */
-    h->is_healthy = code == COFRE_OK || code == COFRE_PERMISSION_DENIED ||
-                    strcmp(cofre_error_text(h->client),
-                           "etcdserver: user name is empty") == 0;
+    h->is_healthy =
+        code == COFRE_OK || code == COFRE_PERMISSION_DENIED ||
+        strcmp(cofre_error_text(h->client), PROTO_USER_EMPTY_TEXT) == 0;
     if (!h->is_healthy) {
         snprintf(h->error, sizeof h->error, "%s", cofre_error_text(h->client));
     } else if (code == COFRE_OK) {

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -108,10 +109,7 @@ static void import_note(struct import_run *m, enum undo_kind kind,
                         struct pair p, const struct cofre_kv *old)
 {
     struct undo *u = &m->changes;
-    if (u->count == u->capacity) {
-        u->capacity = u->capacity * 2 + 64;
-        u->keys = mem_realloc(u->keys, u->capacity * sizeof *u->keys);
-    }
+    ARRAY_RESERVE(u->keys, u->capacity, u->count + 1, 64);
     u->keys[u->count++] =
         (struct undo_key){.key = p.key,
                           .value = p.value,

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "at.h"
+#include "base/array.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -153,11 +154,7 @@ static bool kv_take_stream_message(void *ctx, const ProtobufCMessage *message)
     if (part->header) {
         s->whole.header = part->header;
     }
-    if (s->whole.n_kvs + part->n_kvs > s->capacity) {
-        s->capacity = (s->whole.n_kvs + part->n_kvs) * 2;
-        s->whole.kvs =
-            mem_realloc(s->whole.kvs, s->capacity * sizeof *s->whole.kvs);
-    }
+    ARRAY_RESERVE(s->whole.kvs, s->capacity, s->whole.n_kvs + part->n_kvs, 8);
     for (size_t i = 0; i < part->n_kvs; i++) {
         s->whole.kvs[s->whole.n_kvs++] = part->kvs[i];
     }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "cli.h"
+#include "proto/proto.h"
 
 enum { ALL_BUT_TABLE = CLI_SIMPLE | CLI_FIELDS | CLI_JSON | CLI_PROTOBUF };
 
@@ -287,8 +288,7 @@ static void lease_renew_once(struct cli *x, int64_t id)
                  cli_error_text(x->client, &x->flags.arena));
     }
     if (r.ttl_s <= 0) {
-        cli_exit(CLI_EXIT_BAD_CONNECTION,
-                 "etcdserver: requested lease not found");
+        cli_exit(CLI_EXIT_BAD_CONNECTION, PROTO_LEASE_NOT_FOUND_TEXT);
     }
 }
 

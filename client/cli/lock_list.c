@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "at.h"
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "lock_list.h"
@@ -52,10 +53,7 @@ static void lock_list_add(struct lock_table *t, struct slice key,
         cofre_reply_free(reply);
         return;
     }
-    if (t->count == t->capacity) {
-        t->capacity = t->capacity * 2 + 16;
-        t->list = mem_realloc(t->list, t->capacity * sizeof *t->list);
-    }
+    ARRAY_RESERVE(t->list, t->capacity, t->count + 1, 16);
     struct cofre_kv kv = cofre_reply_kv(reply, 0);
     struct slice copy = arena_slice(a, key);
     t->list[t->count++] = (struct lock_claim){

@@ -1,6 +1,7 @@
 /* cofrectl ls and tree: show keys like files, with "/" between folders. */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "names.h"
 #include "scan.h"
@@ -60,10 +61,7 @@ static void run_ls(struct cli *x, int argc, char **argv)
 static bool ls_keep(void *ctx, struct slice key)
 {
     struct listing *l = ctx;
-    if (l->count == l->capacity) {
-        l->capacity = l->capacity * 2 + 64;
-        l->keys = mem_realloc(l->keys, l->capacity * sizeof *l->keys);
-    }
+    ARRAY_RESERVE(l->keys, l->capacity, l->count + 1, 64);
     l->keys[l->count++] = arena_slice(&l->x->flags.arena, key);
     return true;
 }

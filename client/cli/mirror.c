@@ -16,6 +16,7 @@
 #include "destination.h"
 #include "hooks/hooks.h"
 #include "progress.h"
+#include "proto/proto.h"
 #include "scan.h"
 
 enum {
@@ -196,11 +197,9 @@ static void mirror_on_news(void *ctx, const struct cofre_watch_news *n)
 {
     struct mirror *m = ctx;
     if (n->canceled) {
-        m->error = arena_strdup(
-            &m->x->flags.arena,
-            n->compact_revision
-                ? "etcdserver: mvcc: required revision has been compacted"
-                : n->cancel_reason);
+        m->error = arena_strdup(&m->x->flags.arena, n->compact_revision
+                                                        ? PROTO_COMPACTED_TEXT
+                                                        : n->cancel_reason);
         cofre_stop(m->x->client);
         return;
     }

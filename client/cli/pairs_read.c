@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "cli.h"
@@ -114,10 +115,7 @@ int pairs_add(struct pairs_reader *r, size_t line, struct slice key,
     if (value.size) {
         memcpy(bytes + key.size, value.data, value.size);
     }
-    if (p->count == r->capacity) {
-        r->capacity = r->capacity * 2 + 64;
-        p->list = mem_realloc(p->list, r->capacity * sizeof *p->list);
-    }
+    ARRAY_RESERVE(p->list, r->capacity, p->count + 1, 64);
     p->list[p->count++] =
         (struct pair){slice_of(bytes, key.size),
                       slice_of(bytes + key.size, value.size), line};

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "hooks/hooks.h"
 
 enum {
@@ -23,10 +24,7 @@ static struct cofre_bytes page_copy(struct cli_page *page,
 
 static void page_add(struct cli_page *page, const Pb__RangeResponse *r)
 {
-    if (page->count + r->n_kvs > page->capacity) {
-        page->capacity = 2 * (page->count + r->n_kvs);
-        page->kvs = mem_realloc(page->kvs, page->capacity * sizeof *page->kvs);
-    }
+    ARRAY_RESERVE(page->kvs, page->capacity, page->count + r->n_kvs, 8);
     for (size_t i = 0; i < r->n_kvs; i++) {
         const Pb__KeyValue *kv = r->kvs[i];
         page->kvs[page->count++] =

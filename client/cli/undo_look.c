@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/mem.h"
 
 struct reader {
@@ -124,10 +125,7 @@ static void undo_look_note(struct undo *u, enum undo_kind kind,
                            struct cofre_bytes key, const struct cofre_kv *was,
                            int64_t mod_revision)
 {
-    if (u->count == u->capacity) {
-        u->capacity = u->capacity ? 2 * u->capacity : 256;
-        u->keys = mem_realloc(u->keys, u->capacity * sizeof *u->keys);
-    }
+    ARRAY_RESERVE(u->keys, u->capacity, u->count + 1, 256);
     struct undo_key k = {
         .key = arena_slice(&u->arena, slice_in(key)),
         .kind = kind,

@@ -3,6 +3,7 @@
 
 #include "backup.h"
 #include "backup/scratch.h"
+#include "base/array.h"
 #include "base/mem.h"
 #include "restore/restore.h"
 #include "undo.h"
@@ -16,10 +17,7 @@ static struct cofre_bytes undo_past_keep(struct undo *u, struct slice s)
 static bool undo_past_add(void *ctx, const struct restore_key *k)
 {
     struct undo *u = ctx;
-    if (u->past_count == u->past_capacity) {
-        u->past_capacity = u->past_capacity ? 2 * u->past_capacity : 256;
-        u->past = mem_realloc(u->past, u->past_capacity * sizeof *u->past);
-    }
+    ARRAY_RESERVE(u->past, u->past_capacity, u->past_count + 1, 256);
     u->past[u->past_count++] =
         (struct cofre_kv){.key = undo_past_keep(u, k->key),
                           .value = undo_past_keep(u, k->value),

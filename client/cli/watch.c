@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "cli.h"
 #include "net/net.h"
+#include "proto/proto.h"
 
 struct watching {
     struct cli *x;
@@ -184,11 +185,9 @@ static void print_news(struct cli *x, const struct cofre_watch_news *n)
 static const char *cancel_text(const struct cofre_watch_news *n)
 {
     if (n->compact_revision != 0) {
-        return "etcdserver: mvcc: required revision has been compacted";
+        return PROTO_COMPACTED_TEXT;
     }
-    return *n->cancel_reason
-               ? n->cancel_reason
-               : "etcdserver: mvcc: required revision is a future revision";
+    return *n->cancel_reason ? n->cancel_reason : PROTO_FUTURE_TEXT;
 }
 
 static void watch_on_news(void *ctx, const struct cofre_watch_news *n)

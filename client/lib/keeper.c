@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "client.h"
+#include "proto/proto.h"
 
 enum {
     RETRY_MS = 500,
@@ -75,7 +76,7 @@ static void keeper_message(void *ctx, struct slice message)
     if (!m) {
         keeper_end(k, COFRE_INTERNAL, "cannot decode a response");
     } else if (m->ttl <= 0) {
-        keeper_end(k, COFRE_NOT_FOUND, "etcdserver: requested lease not found");
+        keeper_end(k, COFRE_NOT_FOUND, PROTO_LEASE_NOT_FOUND_TEXT);
     } else if (!k->is_over) {
         uint64_t ttl_ms = (uint64_t)m->ttl * 1000;
         if (k->unanswered > 0) { /* responses arrive in the order of requests */

@@ -8,13 +8,13 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "client.h"
+#include "proto/proto.h"
 
 /* Status messages with which a server rejects a token. */
-static const char old_revision[] = "etcdserver: revision of auth store is old";
 static const char *const token_texts[] = {
-    "etcdserver: invalid auth token",
-    "etcdserver: user name is empty",
-    old_revision,
+    PROTO_BAD_TOKEN_TEXT,
+    PROTO_USER_EMPTY_TEXT,
+    PROTO_OLD_RIGHTS_TEXT,
 };
 
 /* Compares the end of the text, because the cancel reason of a watch begins
@@ -24,7 +24,7 @@ bool client_is_auth_outdated(const struct cofre *c, const char *text)
     if (!c->user) {
         /* The user comes from the TLS certificate, and the server looks up its
          * permissions for each call: the call only needs to be repeated. */
-        return !c->token && text_ends_with(text, old_revision);
+        return !c->token && text_ends_with(text, PROTO_OLD_RIGHTS_TEXT);
     }
     for (size_t i = 0; i < sizeof token_texts / sizeof *token_texts; i++) {
         if (text_ends_with(text, token_texts[i])) {
@@ -46,7 +46,7 @@ void client_drop_token(struct cofre *c)
 static bool is_auth_disabled(int code, const char *text)
 {
     return code == COFRE_FAILED_PRECONDITION &&
-           strcmp(text, "etcdserver: authentication is not enabled") == 0;
+           strcmp(text, PROTO_AUTH_OFF_TEXT) == 0;
 }
 
 static void login_on_done(void *ctx, const struct cofre_result *r)

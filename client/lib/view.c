@@ -3,6 +3,7 @@
  * by key. Inserting or deleting moves eight bytes for each later pair; up to
  * millions of pairs this takes less time than receiving the event.
  */
+#include "base/array.h"
 #include "recipes.h"
 
 struct entry {
@@ -85,10 +86,7 @@ static void view_free_entries(struct entry *e)
 
 static void view_make_room(struct cofre_view *v)
 {
-    if (v->count == v->capacity) {
-        v->capacity = v->capacity ? v->capacity * 2 : 16;
-        v->entries = mem_realloc(v->entries, v->capacity * sizeof *v->entries);
-    }
+    ARRAY_RESERVE(v->entries, v->capacity, v->count + 1, 16);
 }
 
 /* Applies an event, and sets its previous pair. */

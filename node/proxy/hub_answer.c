@@ -1,7 +1,9 @@
 /* Handles a member's answers on a link: created, events, progress, canceled. */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "hub_state.h"
+#include "proto/proto.h"
 
 struct answer {
     struct hub_header header;
@@ -67,11 +69,8 @@ static int proxy_hub_answer_read_event(struct answer *a, struct slice message)
             return err;
         }
     }
-    if (more == 0 && e->count == a->capacity) {
-        a->capacity = a->capacity ? 2 * a->capacity : 4;
-        e->list = mem_realloc(e->list, a->capacity * sizeof *e->list);
-    }
     if (more == 0) {
+        ARRAY_RESERVE(e->list, a->capacity, e->count + 1, 4);
         e->list[e->count++] = event;
     }
     return more;
@@ -361,9 +360,8 @@ static struct hub_broadcast *find_broadcast(struct hub_link *l, int64_t id)
 static bool hub_needs_login(const struct hub_broadcast *b,
                             const struct answer *a)
 {
-    static const char *const reasons[] = {
-        "etcdserver: invalid auth token",
-        "etcdserver: revision of auth store is old"};
+    static const char *const reasons[] = {PROTO_BAD_TOKEN_TEXT,
+                                          PROTO_OLD_RIGHTS_TEXT};
     bool is_login = slice_eq_str(a->reason, reasons[0]) ||
                     slice_eq_str(a->reason, reasons[1]);
     list_each(it, safe, &b->watchers)

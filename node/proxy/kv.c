@@ -1,7 +1,8 @@
 /* Calls whose messages name keys: applies the namespace and the cache. */
 #include "internal.h"
+#include "proto/proto.h"
 
-static const char empty_key[] = "etcdserver: key is not provided";
+static const char empty_key[] = PROTO_KEY_EMPTY_TEXT;
 static const char bad_answer[] = "the member's answer could not be understood";
 
 enum { TXN_DEPTH_MAX = NAME_SPACE_DEPTH_MAX };

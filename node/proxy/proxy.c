@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "internal.h"
+#include "proto/proto.h"
 
 _Static_assert(GRPC_UNAUTHENTICATED + 1 == PROXY_CODES, "a counter a code");
 
@@ -290,8 +291,8 @@ static void proxy_stop(struct proxy *p)
          * registration is revoked; both take a limited time. */
         p->stopping = 1;
         p->stopping += registration_leave(p->registration, one_stopped, p);
-        grpc_server_stop(p->grpc, GRPC_UNAVAILABLE,
-                         "etcdserver: server stopped", one_stopped, p);
+        grpc_server_stop(p->grpc, GRPC_UNAVAILABLE, PROTO_STOPPED_TEXT,
+                         one_stopped, p);
         loop_run(p->loop);
         proxy_room_close(p);
         grpc_server_free(p->grpc);

@@ -96,7 +96,7 @@ static void proxy_registration_ask(
 static bool is_lease_gone(enum grpc_code code, const char *text)
 {
     return code == GRPC_NOT_FOUND ||
-           strcmp(text, "etcdserver: requested lease not found") == 0;
+           strcmp(text, PROTO_LEASE_NOT_FOUND_TEXT) == 0;
 }
 
 static void registration_next_step(void *ctx);

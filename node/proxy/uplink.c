@@ -12,7 +12,7 @@
 
 enum { PAUSE_MS_MIN = 20, PAUSE_MS_MAX = 500, METADATA_MAX = 16 };
 
-static const char no_leader[] = "etcdserver: no leader";
+static const char no_leader[] = PROTO_NO_LEADER_TEXT;
 
 struct uplink {
     struct upstream *upstream;

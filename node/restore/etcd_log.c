@@ -16,6 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -133,11 +134,7 @@ static int restore_etcd_log_take_entry(struct reading *r,
         keep_member_change(log, e, n->data);
         return 0;
     }
-    if (log->count == r->capacity) {
-        r->capacity = r->capacity ? 2 * r->capacity : 256;
-        log->entries =
-            mem_realloc(log->entries, r->capacity * sizeof *log->entries);
-    }
+    ARRAY_RESERVE(log->entries, r->capacity, log->count + 1, 256);
     e.data = n->data.size ? bytes_copy(n->data) : NULL;
     log->entries[log->count++] = e;
     return 0;

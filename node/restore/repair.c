@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -47,10 +48,7 @@ static void add_loss(void *ctx, int64_t revision, struct slice kv)
     if (l->is_complete) {
         return;
     }
-    if (l->count == l->capacity) {
-        l->capacity = l->capacity ? 2 * l->capacity : 16;
-        l->list = mem_realloc(l->list, l->capacity * sizeof *l->list);
-    }
+    ARRAY_RESERVE(l->list, l->capacity, l->count + 1, 16);
     l->list[l->count++] = (struct loss){revision, restore_repair_key_of(kv)};
 }
 

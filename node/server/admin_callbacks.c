@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "internal.h"
+#include "proto/proto.h"
 #include "server/history/history.h"
 #include "server/notes/times.h"
 #include "server/peers/forward.h"
@@ -63,10 +64,9 @@ static void admin_callbacks_probe_done(struct replica_read *rd, int err)
 {
     struct probe *p = container_of(rd, struct probe, base);
     const char *error = err == 0 ? admin_callbacks_read_store(p->node)
-                        : err == ERR_LEADER_CHANGED
-                            ? "etcdserver: leader changed"
-                        : err == ERR_CLOSED ? "etcdserver: server stopped"
-                                            : "etcdserver: request timed out";
+                        : err == ERR_LEADER_CHANGED ? PROTO_LEADER_CHANGED_TEXT
+                        : err == ERR_CLOSED         ? PROTO_STOPPED_TEXT
+                                                    : PROTO_TIMEOUT_TEXT;
     p->done(p->ctx, error);
     free(p);
 }

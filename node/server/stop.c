@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "internal.h"
+#include "proto/proto.h"
 #include "server/leadership/successor.h"
 
 enum {
@@ -56,7 +57,7 @@ void node_stop_clients(struct node *n)
     n->stopping = true;
     node_unlisten(n);
     replica_stop(n->replica);
-    grpc_server_stop(n->grpc, GRPC_UNAVAILABLE, "etcdserver: server stopped",
+    grpc_server_stop(n->grpc, GRPC_UNAVAILABLE, PROTO_STOPPED_TEXT,
                      stop_drained, n);
 }
 

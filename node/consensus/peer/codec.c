@@ -14,6 +14,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "peer/peer.h"
@@ -225,10 +226,7 @@ int peer_add_entry(struct raft_message *m, uint32_t *capacity,
         bytes_unref(e->data);
         return ERR_TOO_LARGE;
     }
-    if (m->entry_count == *capacity) {
-        *capacity = *capacity ? *capacity * 2 : 4;
-        m->entries = mem_realloc(m->entries, *capacity * sizeof *m->entries);
-    }
+    ARRAY_RESERVE(m->entries, *capacity, m->entry_count + 1, 4);
     m->entries[m->entry_count++] = *e;
     return 0;
 }

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "internal.h"
 
 void raft_message_release(struct raft_message *m)
@@ -24,10 +25,7 @@ static void raft_message_push(struct raft *r, struct raft_messages *q,
                               const struct raft_message *m)
 {
     assert(m->to != 0 && m->to != r->config.id);
-    if (q->count == q->capacity) {
-        q->capacity = q->capacity ? q->capacity * 2 : 8;
-        q->items = mem_realloc(q->items, q->capacity * sizeof *q->items);
-    }
+    ARRAY_RESERVE(q->items, q->capacity, q->count + 1, 8);
     struct raft_message *copy = &q->items[q->count++];
     *copy = *m;
     if (copy->from == 0) {

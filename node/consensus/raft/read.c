@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/endian.h"
 #include "base/err.h"
 #include "internal.h"
@@ -15,11 +16,7 @@
 static void push_state(struct raft *r, uint64_t index, uint64_t request)
 {
     uint32_t at = r->filling;
-    if (r->state_count == r->state_capacity[at]) {
-        r->state_capacity[at] = r->state_count ? r->state_count * 2 : 8;
-        r->states[at] = mem_realloc(r->states[at], r->state_capacity[at] *
-                                                       sizeof *r->states[at]);
-    }
+    ARRAY_RESERVE(r->states[at], r->state_capacity[at], r->state_count + 1, 8);
     r->states[at][r->state_count++] =
         (struct raft_read_state){.index = index, .request = request};
 }
@@ -31,10 +28,7 @@ int raft_read_add(struct raft *r, uint64_t from, uint64_t request,
     if (r->read_count == RAFT_READS_MAX || r->leaving) {
         return ERR_AGAIN;
     }
-    if (r->read_count == r->read_capacity) {
-        r->read_capacity = r->read_capacity ? r->read_capacity * 2 : 8;
-        r->reads = mem_realloc(r->reads, r->read_capacity * sizeof *r->reads);
-    }
+    ARRAY_RESERVE(r->reads, r->read_capacity, r->read_count + 1, 8);
     r->reads[r->read_count++] =
         (struct raft_read){.from = from, .request = request, .data = data};
     r->reads_without_round++;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/mem.h"
 
 enum { SAMPLES_PER_INTERVAL = 10 };
@@ -46,11 +47,7 @@ static void sample(struct api_compactor *c, int64_t revision)
         memmove(c->samples, c->samples + 1,
                 c->sample_count * sizeof *c->samples);
     }
-    if (c->sample_count == c->sample_capacity) {
-        c->sample_capacity = c->sample_capacity ? 2 * c->sample_capacity : 16;
-        c->samples =
-            mem_realloc(c->samples, c->sample_capacity * sizeof *c->samples);
-    }
+    ARRAY_RESERVE(c->samples, c->sample_capacity, c->sample_count + 1, 16);
     c->samples[c->sample_count++] = revision;
 }
 

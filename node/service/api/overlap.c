@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/table.h"
 #include "internal.h"
 
@@ -77,12 +78,7 @@ static int add_put(struct writes *w, struct slice key)
 
 static void add_deletion(struct writes *w, struct deletion d)
 {
-    if (w->deletion_count == w->deletion_capacity) {
-        w->deletion_capacity =
-            w->deletion_capacity ? w->deletion_capacity * 2 : 8;
-        w->deletions = mem_realloc(w->deletions,
-                                   w->deletion_capacity * sizeof *w->deletions);
-    }
+    ARRAY_RESERVE(w->deletions, w->deletion_capacity, w->deletion_count + 1, 8);
     w->deletions[w->deletion_count++] = d;
 }
 

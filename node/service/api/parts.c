@@ -4,6 +4,7 @@
  */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/err.h"
 #include "internal.h"
 
@@ -32,10 +33,7 @@ struct bytes *api_body_detach(struct buf *body)
 
 void api_parts_take(struct api_parts *p, struct bytes *part)
 {
-    if (p->count == p->capacity) {
-        p->capacity = p->capacity ? 2 * p->capacity : 8;
-        p->items = mem_realloc(p->items, p->capacity * sizeof(struct bytes *));
-    }
+    ARRAY_RESERVE(p->items, p->capacity, p->count + 1, 8);
     p->items[p->count++] = part;
     p->size += part ? part->size : 0;
 }

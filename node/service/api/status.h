@@ -10,7 +10,7 @@
 #include "proto/proto.h"
 
 #define API_ERROR_LIST(X)                                                      \
-    X(KEY_EMPTY, INVALID_ARGUMENT, "etcdserver: key is not provided")          \
+    X(KEY_EMPTY, INVALID_ARGUMENT, PROTO_KEY_EMPTY_TEXT)                       \
     X(KEY_NOT_FOUND, INVALID_ARGUMENT, "etcdserver: key not found")            \
     X(VALUE_PROVIDED, INVALID_ARGUMENT, "etcdserver: value is provided")       \
     X(LEASE_PROVIDED, INVALID_ARGUMENT, "etcdserver: lease is provided")       \
@@ -25,16 +25,14 @@
     X(BAD_SORT, INVALID_ARGUMENT, "etcdserver: invalid sort option")           \
     X(REQUEST_TOO_LARGE, INVALID_ARGUMENT, PROTO_TOO_LARGE_TEXT)               \
     X(BAD_ALARM, INVALID_ARGUMENT, "etcdserver: invalid alarm request")        \
-    X(COMPACTED, OUT_OF_RANGE,                                                 \
-      "etcdserver: mvcc: required revision has been compacted")                \
-    X(FUTURE, OUT_OF_RANGE,                                                    \
-      "etcdserver: mvcc: required revision is a future revision")              \
+    X(COMPACTED, OUT_OF_RANGE, PROTO_COMPACTED_TEXT)                           \
+    X(FUTURE, OUT_OF_RANGE, PROTO_FUTURE_TEXT)                                 \
     X(LEASE_TTL_TOO_LARGE, OUT_OF_RANGE, "etcdserver: too large lease TTL")    \
     X(NO_SPACE, RESOURCE_EXHAUSTED,                                            \
       "etcdserver: mvcc: database space exceeded")                             \
     X(RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED,                                  \
       "grpc: trying to send message larger than max")                          \
-    X(LEASE_NOT_FOUND, NOT_FOUND, "etcdserver: requested lease not found")     \
+    X(LEASE_NOT_FOUND, NOT_FOUND, PROTO_LEASE_NOT_FOUND_TEXT)                  \
     X(LEASE_EXISTS, FAILED_PRECONDITION, "etcdserver: lease already exists")   \
     X(NOT_LEADER, FAILED_PRECONDITION, "etcdserver: not leader")               \
     X(LEARNER, FAILED_PRECONDITION, PROTO_LEARNER_TEXT)                        \
@@ -59,12 +57,12 @@
     X(UNHEALTHY, UNAVAILABLE, "etcdserver: unhealthy cluster")                 \
     X(NOT_ENOUGH_STARTED, UNKNOWN,                                             \
       "etcdserver: re-configuration failed due to not enough started members") \
-    X(NO_LEADER, UNAVAILABLE, "etcdserver: no leader")                         \
+    X(NO_LEADER, UNAVAILABLE, PROTO_NO_LEADER_TEXT)                            \
     X(NOT_JOINED, UNAVAILABLE,                                                 \
       "cofre: this member has not caught up with its cluster yet")             \
-    X(LEADER_CHANGED, UNAVAILABLE, "etcdserver: leader changed")               \
-    X(STOPPED, UNAVAILABLE, "etcdserver: server stopped")                      \
-    X(TIMEOUT, UNAVAILABLE, "etcdserver: request timed out")                   \
+    X(LEADER_CHANGED, UNAVAILABLE, PROTO_LEADER_CHANGED_TEXT)                  \
+    X(STOPPED, UNAVAILABLE, PROTO_STOPPED_TEXT)                                \
+    X(TIMEOUT, UNAVAILABLE, PROTO_TIMEOUT_TEXT)                                \
     X(TIMEOUT_APPLY, UNAVAILABLE,                                              \
       "etcdserver: request timed out, waiting for the applied index took "     \
       "too long")                                                              \
@@ -88,15 +86,13 @@
     X(ELECTION_NO_LEADER, UNKNOWN, "election: no leader")                      \
     X(ELECTION_NOT_LEADER, UNKNOWN, "election: not leader")                    \
     X(LEADER_MISSING, UNKNOWN, "\"leader\" field must be provided")            \
-    X(AUTH_OFF, FAILED_PRECONDITION,                                           \
-      "etcdserver: authentication is not enabled")                             \
+    X(AUTH_OFF, FAILED_PRECONDITION, PROTO_AUTH_OFF_TEXT)                      \
     X(USER_EMPTY, INVALID_ARGUMENT, PROTO_USER_EMPTY_TEXT)                     \
     X(USER_EXISTS, FAILED_PRECONDITION,                                        \
       "etcdserver: user name already exists")                                  \
     X(USER_NOT_FOUND, FAILED_PRECONDITION, "etcdserver: user name not found")  \
     X(ROLE_EMPTY, INVALID_ARGUMENT, "etcdserver: role name is empty")          \
-    X(ROLE_EXISTS, FAILED_PRECONDITION,                                        \
-      "etcdserver: role name already exists")                                  \
+    X(ROLE_EXISTS, FAILED_PRECONDITION, PROTO_ROLE_EXISTS_TEXT)                \
     X(ROLE_NOT_FOUND, FAILED_PRECONDITION, "etcdserver: role name not found")  \
     X(ROLE_NOT_GRANTED, FAILED_PRECONDITION,                                   \
       "etcdserver: role is not granted to the user")                           \
@@ -107,16 +103,14 @@
       "etcdserver: authentication failed, invalid user ID or password")        \
     X(NO_PASSWORD, UNKNOWN,                                                    \
       "auth: authentication failed, password was given for no password user")  \
-    X(BAD_TOKEN, UNAUTHENTICATED, "etcdserver: invalid auth token")            \
-    X(OLD_RIGHTS, INVALID_ARGUMENT,                                            \
-      "etcdserver: revision of auth store is old")                             \
+    X(BAD_TOKEN, UNAUTHENTICATED, PROTO_BAD_TOKEN_TEXT)                        \
+    X(OLD_RIGHTS, INVALID_ARGUMENT, PROTO_OLD_RIGHTS_TEXT)                     \
     X(DENIED, PERMISSION_DENIED, "etcdserver: permission denied")              \
     X(BAD_AUTH_CHANGE, INVALID_ARGUMENT,                                       \
       "etcdserver: invalid auth management")                                   \
     X(NO_ROOT_USER, FAILED_PRECONDITION,                                       \
       "etcdserver: root user does not exist")                                  \
-    X(NO_ROOT_ROLE, FAILED_PRECONDITION,                                       \
-      "etcdserver: root user does not have root role")                         \
+    X(NO_ROOT_ROLE, FAILED_PRECONDITION, PROTO_NO_ROOT_ROLE_TEXT)              \
     X(STREAM_SORT, UNIMPLEMENTED,                                              \
       "RangeStream does not support custom sort orders")                       \
     X(STREAM_FILTER, UNIMPLEMENTED,                                            \

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/err.h"
 #include "base/mem.h"
 
@@ -74,10 +75,7 @@ void times_add(struct times *t, int64_t revision, int64_t from_s, int64_t to_s)
     if (t->count == TIMES_SPANS_MAX) {
         times_merge_old(t);
     }
-    if (t->count == t->capacity) {
-        t->capacity = t->capacity ? 2 * t->capacity : FIRST_CAPACITY;
-        t->spans = mem_realloc(t->spans, t->capacity * sizeof *t->spans);
-    }
+    ARRAY_RESERVE(t->spans, t->capacity, t->count + 1, FIRST_CAPACITY);
     t->spans[t->count++] =
         (struct times_span){.revision = revision,
                             .from_s = times_least(from_s, to_s),

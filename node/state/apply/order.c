@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "internal.h"
@@ -82,10 +83,7 @@ static int64_t fetch_limit(const struct proto_range *r, bool filtered)
 static void apply_order_add(struct apply_order *o, const struct mvcc_kv *kv)
 {
     struct run *r = &o->runs[o->run_count - 1];
-    if (r->end == r->capacity) {
-        r->capacity = r->capacity ? r->capacity * 2 : 64;
-        r->kvs = mem_realloc(r->kvs, r->capacity * sizeof *r->kvs);
-    }
+    ARRAY_RESERVE(r->kvs, r->capacity, r->end + 1, 64);
     r->kvs[r->end] = *kv;
     if (o->copies_keys) {
         r->kvs[r->end].key = arena_slice(&o->keys, kv->key);
@@ -174,10 +172,7 @@ static void sift(struct apply_order *o, struct proto_range *by, size_t i)
 
 static void begin_run(struct apply_order *o)
 {
-    if (o->run_count == o->run_capacity) {
-        o->run_capacity = o->run_capacity ? o->run_capacity * 2 : 4;
-        o->runs = mem_realloc(o->runs, o->run_capacity * sizeof *o->runs);
-    }
+    ARRAY_RESERVE(o->runs, o->run_capacity, o->run_count + 1, 4);
     o->runs[o->run_count++] = (struct run){.number = o->count};
 }
 

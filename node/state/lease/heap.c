@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "internal.h"
 
 enum { HEAP_MIN = 64 };
@@ -65,10 +66,7 @@ void lease_heap_moved(struct lease_heap *h, struct lease *lease)
 void lease_heap_push(struct lease_heap *h, struct lease *lease)
 {
     assert(lease->slot == LEASE_NO_SLOT);
-    if (h->count == h->capacity) {
-        h->capacity = h->capacity ? h->capacity * 2 : HEAP_MIN;
-        h->slots = mem_realloc(h->slots, h->capacity * sizeof *h->slots);
-    }
+    ARRAY_RESERVE(h->slots, h->capacity, h->count + 1, HEAP_MIN);
     place(h, h->count++, lease);
     sift_up(h, lease);
 }

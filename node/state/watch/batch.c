@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/err.h"
 #include "internal.h"
 #include "proto/proto.h"
@@ -15,12 +16,6 @@ enum {
     /* Largest size of a response's header, ids and flags. */
     RESPONSE_OVERHEAD = 96,
 };
-
-static void *watch_batch_grow(void *items, uint32_t *capacity, size_t item_size)
-{
-    *capacity = *capacity ? *capacity * 2 : 64;
-    return mem_realloc(items, *capacity * item_size);
-}
 
 void watch_batch_reset(struct watch_batch *b)
 {
@@ -54,10 +49,7 @@ static struct watch_slot *watch_batch_slot_of(struct watch_batch *b,
                                               struct watcher *w, uint32_t lead)
 {
     if (w->batch == WATCH_NO_BATCH) {
-        if (b->slot_count == b->slot_capacity) {
-            b->slots =
-                watch_batch_grow(b->slots, &b->slot_capacity, sizeof *b->slots);
-        }
+        ARRAY_RESERVE(b->slots, b->slot_capacity, b->slot_count + 1, 64);
         w->batch = b->slot_count + 1;
         b->slots[b->slot_count++] =
             (struct watch_slot){.watcher = w, .lead = lead ? lead : w->batch};
@@ -69,10 +61,7 @@ static struct watch_slot *watch_batch_slot_of(struct watch_batch *b,
 static uint32_t watch_batch_add_pair(struct watch_batch *b, struct watcher *w,
                                      uint32_t event, uint32_t lead)
 {
-    if (b->pair_count == b->pair_capacity) {
-        b->pairs =
-            watch_batch_grow(b->pairs, &b->pair_capacity, sizeof *b->pairs);
-    }
+    ARRAY_RESERVE(b->pairs, b->pair_capacity, b->pair_count + 1, 64);
     b->pairs[b->pair_count++] = (struct watch_pair){.event = event};
     struct watch_slot *slot = watch_batch_slot_of(b, w, lead);
     if (slot->last) {
@@ -87,10 +76,7 @@ static uint32_t watch_batch_add_pair(struct watch_batch *b, struct watcher *w,
 
 static uint32_t keep_event(struct watch_batch *b, const struct mvcc_event *e)
 {
-    if (b->event_count == b->event_capacity) {
-        b->events =
-            watch_batch_grow(b->events, &b->event_capacity, sizeof *b->events);
-    }
+    ARRAY_RESERVE(b->events, b->event_capacity, b->event_count + 1, 64);
     b->events[b->event_count] = (struct watch_event){
         .record = bytes_ref(e->record),
         .mod_revision = e->mod_revision,

@@ -5,12 +5,12 @@
 
 #include "base/bug.h"
 #include "internal.h"
+#include "proto/proto.h"
 
 static const char RANGE_EMPTY[] = "mvcc: watcher range is empty";
 static const char DUPLICATE_ID[] =
     "mvcc: duplicate watch ID provided on the WatchStream";
-static const char COMPACTED[] =
-    "etcdserver: mvcc: required revision has been compacted";
+static const char COMPACTED[] = PROTO_COMPACTED_TEXT;
 
 static uint64_t id_hash(const struct watch_stream *s, int64_t id)
 {

@@ -4,6 +4,7 @@
  */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/err.h"
 #include "base/machine.h"
 #include "base/mem.h"
@@ -80,12 +81,8 @@ static int compare_obsolete(const void *a, const void *b)
 static void add_obsolete(struct mvcc_compact_walk *w, int64_t main,
                          uint64_t sub)
 {
-    if (w->obsolete_count == w->obsolete_capacity) {
-        w->obsolete_capacity =
-            w->obsolete_capacity ? w->obsolete_capacity * 2 : 1024;
-        w->obsolete = mem_realloc(w->obsolete,
-                                  w->obsolete_capacity * sizeof w->obsolete[0]);
-    }
+    ARRAY_RESERVE(w->obsolete, w->obsolete_capacity, w->obsolete_count + 1,
+                  1024);
     w->obsolete[w->obsolete_count++] = (struct mvcc_compact_rev){main, sub};
 }
 

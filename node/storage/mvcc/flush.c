@@ -7,6 +7,7 @@
  */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -173,11 +174,7 @@ static size_t collect_chain(struct step *s, struct mvcc_rec *newest)
 {
     size_t count = 0;
     for (struct mvcc_rec *rec = newest; rec; rec = rec->prev) {
-        if (count == s->chain_capacity) {
-            s->chain_capacity = count ? count * 2 : 64;
-            s->chain =
-                mem_realloc(s->chain, s->chain_capacity * sizeof s->chain[0]);
-        }
+        ARRAY_RESERVE(s->chain, s->chain_capacity, count + 1, 64);
         s->chain[count++] = rec;
     }
     return count;

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/err.h"
 #include "base/mem.h"
 
@@ -55,11 +56,7 @@ static int add_to_bucket(struct mvcc_index *x, MDB_val row)
     if (rc != 0) {
         return kvdb_err(rc);
     }
-    if (x->bucket_count == x->bucket_capacity) {
-        x->bucket_capacity = x->bucket_capacity ? x->bucket_capacity * 2 : 8;
-        x->bucket =
-            mem_realloc(x->bucket, x->bucket_capacity * sizeof x->bucket[0]);
-    }
+    ARRAY_RESERVE(x->bucket, x->bucket_capacity, x->bucket_count + 1, 8);
     x->bucket[x->bucket_count++] =
         (struct mvcc_index_entry){kvdb_slice(row), kvdb_slice(whole)};
     return 0;

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -203,11 +204,7 @@ void mvcc_end(struct mvcc *m, uint64_t raft_index, uint64_t raft_term)
     m->last_delta = m->active;
     m->last_first = m->txn_first;
     m->last_count = m->txn_changes;
-    if (m->last_count > m->event_capacity) {
-        m->event_capacity = m->last_count * 2;
-        m->events =
-            mem_realloc(m->events, m->event_capacity * sizeof m->events[0]);
-    }
+    ARRAY_RESERVE(m->events, m->event_capacity, m->last_count, 8);
     m->applied_index = raft_index;
     m->applied_term = raft_term;
     m->active->index = raft_index;

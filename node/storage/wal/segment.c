@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "wal/io.h"
@@ -35,10 +36,7 @@ static bool parse_name(const char *name, struct wal_segment *ret_segment)
 
 void wal_segments_add(struct wal_segments *s, struct wal_segment segment)
 {
-    if (s->count == s->capacity) {
-        s->capacity = s->capacity ? s->capacity * 2 : 8;
-        s->items = mem_realloc(s->items, s->capacity * sizeof *s->items);
-    }
+    ARRAY_RESERVE(s->items, s->capacity, s->count + 1, 8);
     s->items[s->count++] = segment;
 }
 

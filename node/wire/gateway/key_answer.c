@@ -141,7 +141,7 @@ static int key_status_of(enum grpc_code code, const char *text)
 static bool key_is_token_old(enum grpc_code code, const char *text)
 {
     return code == GRPC_UNAUTHENTICATED ||
-           strcmp(text, "etcdserver: revision of auth store is old") == 0;
+           strcmp(text, PROTO_OLD_RIGHTS_TEXT) == 0;
 }
 
 /* Ends a response that has begun. The cause is in its last line, because a

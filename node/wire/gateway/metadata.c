@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "internal.h"
 
@@ -78,10 +79,7 @@ static bool gateway_metadata_is_value(const char *value)
 static void gateway_metadata_append(struct gateway_metadata *m,
                                     const char *name, const char *value)
 {
-    if (m->count + 3 > m->capacity) {
-        m->capacity = m->capacity ? 2 * m->capacity : 32;
-        m->list = mem_realloc(m->list, m->capacity * sizeof *m->list);
-    }
+    ARRAY_RESERVE(m->list, m->capacity, m->count + 3, 32);
     m->list[m->count++] = name;
     m->list[m->count++] = value;
     m->list[m->count] = NULL;

@@ -160,7 +160,23 @@ int proto_decode_watch_create(struct slice message,
 #define PROTO_LEARNER_TEXT "etcdserver: rpc not supported for learner"
 bool proto_is_learner_text(const char *text);
 
-/* Authentication is enabled, and the call has no token. */
+/* The texts of api/status.h that other modules send or compare. etcd's API
+ * gives many errors one gRPC code, and identifies each by its text. */
+#define PROTO_AUTH_OFF_TEXT "etcdserver: authentication is not enabled"
+#define PROTO_BAD_TOKEN_TEXT "etcdserver: invalid auth token"
+#define PROTO_COMPACTED_TEXT \
+    "etcdserver: mvcc: required revision has been compacted"
+#define PROTO_FUTURE_TEXT \
+    "etcdserver: mvcc: required revision is a future revision"
+#define PROTO_KEY_EMPTY_TEXT "etcdserver: key is not provided"
+#define PROTO_LEADER_CHANGED_TEXT "etcdserver: leader changed"
+#define PROTO_LEASE_NOT_FOUND_TEXT "etcdserver: requested lease not found"
+#define PROTO_NO_LEADER_TEXT "etcdserver: no leader"
+#define PROTO_NO_ROOT_ROLE_TEXT "etcdserver: root user does not have root role"
+#define PROTO_OLD_RIGHTS_TEXT "etcdserver: revision of auth store is old"
+#define PROTO_ROLE_EXISTS_TEXT "etcdserver: role name already exists"
+#define PROTO_STOPPED_TEXT "etcdserver: server stopped"
+#define PROTO_TIMEOUT_TEXT "etcdserver: request timed out"
 #define PROTO_USER_EMPTY_TEXT "etcdserver: user name is empty"
 #define PROTO_TOO_LARGE_TEXT "etcdserver: request is too large"
 
