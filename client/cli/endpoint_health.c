@@ -6,8 +6,8 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "findings.h"
-#include "mending.h"
 #include "proto/proto.h"
+#include "repair_state.h"
 #include "top.h"
 
 enum {
@@ -129,8 +129,8 @@ static void endpoint_explain(struct cli *x, struct health *all, size_t count)
         const char *text =
             all[i].is_healthy || cli_emulates_etcd(x)
                 ? NULL
-                : mending_query(x, healthy->client, healthy->endpoint,
-                                all[i].endpoint);
+                : repair_state_query(x, healthy->client, healthy->endpoint,
+                                     all[i].endpoint);
         if (text) {
             snprintf(all[i].error, sizeof all[i].error, "%s", text);
         }

@@ -84,11 +84,6 @@ static void view_free_entries(struct entry *e)
     }
 }
 
-static void view_make_room(struct cofre_view *v)
-{
-    ARRAY_RESERVE(v->entries, v->capacity, v->count + 1, 16);
-}
-
 /* Applies an event, and sets its previous pair. */
 static void view_apply(struct cofre_view *v, struct cofre_event *e)
 {
@@ -106,7 +101,7 @@ static void view_apply(struct cofre_view *v, struct cofre_event *e)
         v->count--;
     } else if (!e->is_delete) {
         if (!found) {
-            view_make_room(v);
+            ARRAY_RESERVE(v->entries, v->capacity, v->count + 1, 16);
             memmove(v->entries + at + 1, v->entries + at, behind);
             v->count++;
         }

@@ -120,7 +120,7 @@ int node_admin_start(struct node *n)
         .callbacks =
             {
                 .has_leader = admin_callbacks_has_leader,
-                .is_mending = admin_callbacks_lacks_store,
+                .is_repairing = admin_callbacks_lacks_store,
                 .is_learner = admin_callbacks_is_learner,
                 .findings = node_findings_lines,
                 .alarm_no_space = admin_callbacks_has_nospace_alarm,

@@ -27,7 +27,7 @@
 enum { POSITION_MAX = 16 };
 
 static const struct feature {
-    /* Without a store (repair/mend.h), open, start and tick are skipped. */
+    /* Without a store (repair/repair.h), open, start and tick are skipped. */
     bool needs_store;
     struct {
         int position; /* 1 to POSITION_MAX; 0: there is no function */

@@ -19,7 +19,7 @@
 #include "server/listeners/listen.h"
 #include "server/metrics/metrics.h"
 #include "server/neighbours/neighbours.h"
-#include "server/repair/mend.h"
+#include "server/repair/repair.h"
 #include "server/snapshots/snapshots.h"
 #include "server/store/look_ahead.h"
 #include "server/store/store.h"

@@ -6,7 +6,7 @@
 #include "server/membership/membership.h"
 #include "server/metrics/metrics.h"
 #include "server/peers/plaintext.h"
-#include "server/repair/mend.h"
+#include "server/repair/repair.h"
 #include "server/snapshots/snapshots.h"
 
 static void peer_message(void *ctx, struct raft_message *m)

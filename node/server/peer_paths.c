@@ -7,7 +7,7 @@
 #include "server/membership/membership.h"
 #include "server/peers/forward.h"
 #include "server/repair/corruption.h"
-#include "server/repair/mend.h"
+#include "server/repair/repair.h"
 #include "server/repair/replace.h"
 #include "server/survey/survey.h"
 #include "server/witness/witness.h"

@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "server/process/process.h"
 #include "server/repair/corruption.h"
-#include "server/repair/mend.h"
+#include "server/repair/repair.h"
 #include "server/repair/replace.h"
 #include "server/start/boot.h"
 #include "server/start/restart.h"

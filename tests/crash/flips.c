@@ -3,11 +3,11 @@
  * node does:
  *   flips COUNT SEED      in the working folder, which is empty
  * Every answer must be the right one, or an error. A store may also stop the
- * process, after which a node sets it aside (server/repair/mend.h). The rows of
- * a store have checksums, its pages have none: so a damaged page can hide a key
- * until the background has read the store again, which must find it. What looks
- * like a write that a crash cut off may be cut off at the end of the log, and
- * nowhere else.
+ * process, after which a node sets it aside (server/repair/repair.h). The rows
+ * of a store have checksums, its pages have none: so a damaged page can hide a
+ * key until the background has read the store again, which must find it. What
+ * looks like a write that a crash cut off may be cut off at the end of the log,
+ * and nowhere else.
  */
 #include <dirent.h>
 #include <fcntl.h>

@@ -75,7 +75,7 @@ static void put_crc(uint8_t *at, const uint8_t *end, uint32_t crc)
 }
 
 /* Field 1 is the kind, 2 the checksum, 3 the data. */
-static uint32_t mend_record(uint8_t *data, size_t size, uint32_t crc)
+static uint32_t repair_record(uint8_t *data, size_t size, uint32_t crc)
 {
     struct slice rest = slice_of(data, size), bytes = {0};
     struct proto_field f;
@@ -101,7 +101,7 @@ static uint32_t mend_record(uint8_t *data, size_t size, uint32_t crc)
     return crc;
 }
 
-static size_t mend(uint8_t *data, size_t size, size_t room)
+static size_t repair(uint8_t *data, size_t size, size_t room)
 {
     uint32_t crc = 0;
     size_t at = 0;
@@ -114,7 +114,7 @@ static size_t mend(uint8_t *data, size_t size, size_t room)
         if (head == 0 || bytes + pad > size - at) {
             break;
         }
-        crc = mend_record(data + at, bytes, crc);
+        crc = repair_record(data + at, bytes, crc);
         at += bytes + pad;
     }
     return size;
@@ -141,4 +141,4 @@ static void seeds(void)
 }
 
 const struct fuzz_target fuzz_target = {
-    .run = run, .seeds = seeds, .mend = mend, .edges_per_byte = 1000};
+    .run = run, .seeds = seeds, .repair = repair, .edges_per_byte = 1000};

@@ -28,7 +28,7 @@ struct fuzz_target {
     /* Corrects the checksums in changed bytes, so that the parser reads on
      * after them. Returns the new size, at most `room`. NULL: the format has
      * none. */
-    size_t (*mend)(uint8_t *data, size_t size, size_t room);
+    size_t (*repair)(uint8_t *data, size_t size, size_t room);
     /* The limit of an input's cost is FUZZ_FIXED plus this value for each of
      * its bytes. The cost is the number of edges in the control flow, and of
      * allocated bytes. 0: no limit. */

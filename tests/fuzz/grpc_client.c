@@ -78,9 +78,9 @@ static void run(struct slice input)
     buf_release(&other);
 }
 
-static size_t mend(uint8_t *data, size_t size, size_t room)
+static size_t repair(uint8_t *data, size_t size, size_t room)
 {
-    frames_mend(data, size);
+    frames_repair(data, size);
     return size;
 }
 
@@ -133,4 +133,4 @@ static void seeds(void)
 }
 
 const struct fuzz_target fuzz_target = {
-    .run = run, .seeds = seeds, .mend = mend};
+    .run = run, .seeds = seeds, .repair = repair};

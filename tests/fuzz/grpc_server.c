@@ -97,11 +97,11 @@ static void run(struct slice input)
     buf_release(&other);
 }
 
-static size_t mend(uint8_t *data, size_t size, size_t room)
+static size_t repair(uint8_t *data, size_t size, size_t room)
 {
     if (size > FRAMES_PREFACE_SIZE) {
         memcpy(data, FRAMES_PREFACE, FRAMES_PREFACE_SIZE);
-        frames_mend(data + FRAMES_PREFACE_SIZE, size - FRAMES_PREFACE_SIZE);
+        frames_repair(data + FRAMES_PREFACE_SIZE, size - FRAMES_PREFACE_SIZE);
     }
     return size;
 }
@@ -139,4 +139,4 @@ static void seeds(void)
 }
 
 const struct fuzz_target fuzz_target = {
-    .run = run, .seeds = seeds, .mend = mend};
+    .run = run, .seeds = seeds, .repair = repair};

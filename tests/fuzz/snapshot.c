@@ -211,7 +211,7 @@ static void add_tree(struct buf *b)
         put_le64(b->data + i * PAGE + SNAPSHOT_HEADER_SIZE + 40,
                  b->size / PAGE);
     }
-    small_snapshot_mend(b->data, b->size, b->size);
+    small_snapshot_repair(b->data, b->size, b->size);
 }
 
 static void seeds(void)
@@ -229,5 +229,5 @@ static void seeds(void)
 
 const struct fuzz_target fuzz_target = {.run = run,
                                         .seeds = seeds,
-                                        .mend = small_snapshot_mend,
+                                        .repair = small_snapshot_repair,
                                         .edges_per_byte = 1000};

@@ -207,4 +207,4 @@ static void seeds(void)
 }
 
 const struct fuzz_target fuzz_target = {
-    .run = run, .seeds = seeds, .mend = small_snapshot_mend};
+    .run = run, .seeds = seeds, .repair = small_snapshot_repair};

@@ -92,7 +92,7 @@ static void append_coded(struct buf *to, struct slice bytes)
 }
 
 /* Writes the correct signature after the second dot. */
-static size_t mend(uint8_t *data, size_t size, size_t room)
+static size_t repair(uint8_t *data, size_t size, size_t room)
 {
     uint8_t mac[EVP_MAX_MD_SIZE];
     unsigned mac_size = 0;
@@ -124,7 +124,7 @@ static void seed(const char *name, const char *header, const char *claims)
     append_coded(&token, slice_str(claims));
     buf_append_byte(&token, '.');
     CHECK(buf_reserve(&token, 100) == 0);
-    token.size = mend(token.data, token.size, token.size + 100);
+    token.size = repair(token.data, token.size, token.size + 100);
     fuzz_seed(name, buf_slice(&token));
     buf_release(&token);
 }
@@ -141,6 +141,6 @@ static void seeds(void)
 
 const struct fuzz_target fuzz_target = {.run = run,
                                         .seeds = seeds,
-                                        .mend = mend,
+                                        .repair = repair,
                                         .edges_per_byte = 2000,
                                         .heap_per_byte = 2000};

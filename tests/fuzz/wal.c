@@ -119,7 +119,7 @@ static size_t padded(size_t size)
 }
 
 /* Returns the chained checksum after the records. */
-static uint32_t mend_records(uint8_t *data, size_t size, uint32_t chain)
+static uint32_t repair_records(uint8_t *data, size_t size, uint32_t chain)
 {
     size_t at = 0;
     while (size - at > WAL_RECORD_SIZE) {
@@ -135,7 +135,7 @@ static uint32_t mend_records(uint8_t *data, size_t size, uint32_t chain)
     return chain;
 }
 
-static void mend_frames(uint8_t *data, size_t size, size_t at)
+static void repair_frames(uint8_t *data, size_t size, size_t at)
 {
     struct wal_position position = {get_le64(data + 16), get_le64(data + 32),
                                     at};
@@ -150,7 +150,7 @@ static void mend_frames(uint8_t *data, size_t size, size_t at)
         if (size - at < (size_t)frame.size + WAL_TRAILER_SIZE) {
             break;
         }
-        frame.chain = mend_records(data + at, frame.size, frame.chain);
+        frame.chain = repair_records(data + at, frame.size, frame.chain);
         frame.number++;
         at += frame.size;
         memcpy(data + at, wal_trailer, WAL_TRAILER_SIZE);
@@ -158,7 +158,7 @@ static void mend_frames(uint8_t *data, size_t size, size_t at)
     }
 }
 
-static size_t mend(uint8_t *data, size_t size, size_t room)
+static size_t repair(uint8_t *data, size_t size, size_t room)
 {
     if (size < WAL_HEADER_SIZE) {
         return size;
@@ -168,7 +168,7 @@ static size_t mend(uint8_t *data, size_t size, size_t room)
         uint32_t crc = crc32c(0, data, WAL_HEADER_SIZE - 4);
         put_le32(data + 108,
                  crc32c(crc, data + WAL_HEADER_SIZE, head - WAL_HEADER_SIZE));
-        mend_frames(data, size, head);
+        repair_frames(data, size, head);
     }
     return size;
 }
@@ -223,4 +223,4 @@ static void seeds(void)
 }
 
 const struct fuzz_target fuzz_target = {
-    .run = run, .seeds = seeds, .mend = mend, .edges_per_byte = 1000};
+    .run = run, .seeds = seeds, .repair = repair, .edges_per_byte = 1000};

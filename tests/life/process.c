@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "life.h"
 #include "server/process/process.h"
-#include "server/repair/mend.h"
+#include "server/repair/repair.h"
 #include "server/start/restart.h"
 
 enum {
@@ -312,7 +312,7 @@ bool __wrap_node_has_threads(struct node *n)
     return true;
 }
 
-/* mend_fault.c has the state of its signal handler in static variables. */
+/* repair_fault.c has the state of its signal handler in static variables. */
 REPLACES(node_fault_handle);
 void __wrap_node_fault_handle(const struct node *n, bool has_source)
 {

@@ -12,7 +12,7 @@
 
 #include "base/err.h"
 #include "base/file.h"
-#include "server/repair/mend.h"
+#include "server/repair/repair.h"
 #include "sim.h"
 
 enum { LOSS_PERMILLE = 200, COPY_PERMILLE = 300 };
@@ -104,7 +104,7 @@ bool sim_damage_is_mendable(struct sim *s, struct sim_member *m)
     if (!is_mendable && has_file(m, ".lost")) {
         sim_trace(s, "m%" PRIu32 " takes its store back", m->place);
         store_rename(m, ".lost", "");
-        m->was_mended = false;
+        m->was_repaired = false;
         return false;
     }
     return true;
@@ -133,7 +133,7 @@ void sim_damage_store(struct sim *s, struct sim_member *m)
 /* ---- members without a store ---- */
 
 /* Decides how a member without a store continues. Corresponds to
- * node_repair_choose() in mend.c. */
+ * node_repair_choose() in repair.c. */
 void sim_damage_choose(struct sim *s, struct sim_member *m,
                        struct boot_log *log)
 {
@@ -142,7 +142,7 @@ void sim_damage_choose(struct sim *s, struct sim_member *m,
     if (access(n->paths.store, F_OK) == 0 || boot_log_is_empty(log)) {
         return;
     }
-    m->was_mended = true;
+    m->was_repaired = true;
     if (boot_log_is_complete(log) && log->base_index == 0) {
         return;
     }
@@ -154,8 +154,8 @@ void sim_damage_choose(struct sim *s, struct sim_member *m,
     }
 }
 
-/* Requests a store from a random member. Corresponds to mend_snapshot.c, which
- * uses HTTP. */
+/* Requests a store from a random member. Corresponds to repair_snapshot.c,
+ * which uses HTTP. */
 void sim_damage_request_store(struct sim *s, struct sim_member *m)
 {
     /* Also a member that was removed and has not stopped yet. */

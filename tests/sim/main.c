@@ -101,7 +101,7 @@ static int run_here(const struct options *o, uint64_t seed)
              " expired %" PRIu64 "%s%s\n",
              seed, failed ? "FAILED" : "ok", s.hash, s.now, s.model.applied,
              s.elections, s.acked, s.reads, s.events, s.confs, s.installs,
-             s.defrags, s.mended, s.lost_stores, s.crashes, s.sync_failures,
+             s.defrags, s.repaired, s.lost_stores, s.crashes, s.sync_failures,
              s.expiries, failed ? ": " : "", s.failure);
     if (o->one || o->verbose || failed) {
         fflush(stdout);

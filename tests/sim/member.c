@@ -238,7 +238,7 @@ static int boot(struct sim *s, struct sim_member *m)
     struct node *n = &m->node;
     const struct members *all = m->founders;
     struct boot_log log;
-    bool has_store = access(n->paths.store, F_OK) == 0 && !m->was_mended;
+    bool has_store = access(n->paths.store, F_OK) == 0 && !m->was_repaired;
     boot_log_init(&log,
                   has_store ? n->config->snapshot_catchup_entries : UINT64_MAX,
                   has_store ? NODE_LOG_BYTES_MAX : NODE_LOG_BYTES_WAITED_MAX);

@@ -24,7 +24,7 @@ uint64_t loop_clock_ms(const struct loop *l)
     return loop_now_ms(l);
 }
 
-uint64_t node_turn_ms(void)
+uint64_t node_time_slice_ms(void)
 {
     return sim_world()->now;
 }
@@ -286,7 +286,7 @@ void node_repair_restart(struct node *n, const char *what)
 void node_repair_received(struct node *n)
 {
     struct sim *s = sim_world();
-    s->mended++;
+    s->repaired++;
     longjmp(s->process, 1);
 }
 

@@ -113,8 +113,8 @@ struct sim_member {
     bool is_leaving;             /* the member has applied its own removal */
     bool knows[SIM_MEMBERS_MAX]; /* members on which the removal is durable */
     bool is_gone;                /* removed and stopped */
-    bool was_mended;   /* the store was missing at a start: it was rebuilt from
-                          the log or received from another member */
+    bool was_repaired; /* the store was missing at a start: it was rebuilt from
+                        the log or received from another member */
     bool lacks_store;  /* stays set while the member is down */
     uint64_t log_base; /* same meaning as in struct node_repair */
     uint32_t life;     /* incremented by each start */
@@ -334,7 +334,7 @@ struct sim {
     struct sim_watcher watchers[SIM_WATCHERS];
     /* Counters for the summary. */
     uint64_t acked, reads, confs, installs, defrags, crashes, elections, events,
-        sync_failures, expiries, lost_stores, mended;
+        sync_failures, expiries, lost_stores, repaired;
 };
 
 enum {

@@ -119,27 +119,6 @@ static void conf_log_change(const struct node *n, const struct member_change *c)
              LOG_ID("raft-conf-change-node-id", c->member.id));
 }
 
-static void conf_log_added(const struct node *n, const struct member *m)
-{
-    char *urls = conf_join(m->peer_urls, m->peer_url_count);
-    log_info("added member", LOG_ID("cluster-id", n->cluster_id),
-             LOG_ID("local-member-id", n->id), LOG_ID("added-peer-id", m->id),
-             LOG_STR("added-peer-peer-urls", urls),
-             LOG_BOOL("added-peer-is-learner", m->is_learner));
-    free(urls);
-}
-
-static void conf_log_updated(const struct node *n, const struct member *m)
-{
-    char *urls = conf_join(m->peer_urls, m->peer_url_count);
-    log_info("updated member", LOG_ID("cluster-id", n->cluster_id),
-             LOG_ID("local-member-id", n->id),
-             LOG_ID("updated-remote-peer-id", m->id),
-             LOG_STR("updated-remote-peer-urls", urls),
-             LOG_BOOL("updated-remote-peer-is-learner", m->is_learner));
-    free(urls);
-}
-
 static void conf_log_removed(const struct node *n, const struct member *m)
 {
     char *urls = conf_join(m->peer_urls, m->peer_url_count);
@@ -181,13 +160,25 @@ static void conf_change(struct node *n, const struct member_change *c)
     node_stage_member_row(n, m);
     conf_put_peer(n, m);
     if (is_new) {
-        conf_log_added(n, m);
+        char *urls = conf_join(m->peer_urls, m->peer_url_count);
+        log_info("added member", LOG_ID("cluster-id", n->cluster_id),
+                 LOG_ID("local-member-id", n->id),
+                 LOG_ID("added-peer-id", m->id),
+                 LOG_STR("added-peer-peer-urls", urls),
+                 LOG_BOOL("added-peer-is-learner", m->is_learner));
+        free(urls);
     } else if (c->promote) {
         log_info("promote member", LOG_ID("cluster-id", n->cluster_id),
                  LOG_ID("local-member-id", n->id),
                  LOG_ID("promoted-member-id", id));
     } else {
-        conf_log_updated(n, m);
+        char *urls = conf_join(m->peer_urls, m->peer_url_count);
+        log_info("updated member", LOG_ID("cluster-id", n->cluster_id),
+                 LOG_ID("local-member-id", n->id),
+                 LOG_ID("updated-remote-peer-id", m->id),
+                 LOG_STR("updated-remote-peer-urls", urls),
+                 LOG_BOOL("updated-remote-peer-is-learner", m->is_learner));
+        free(urls);
     }
 }
 

@@ -101,16 +101,6 @@ static uint64_t measures_persist(void *ctx, const struct raft_ready *ready)
     return sequence;
 }
 
-static void measures_note_slow(struct node *n, uint64_t took_ns)
-{
-    struct node_measures *m = n->metrics.measures;
-    m->slow_applies += m->pass.count;
-    log_warn(
-        "apply request took too long", LOG_DURATION("took", took_ns),
-        LOG_DURATION("expected-duration", n->config->warning_apply_duration_ns),
-        LOG_UINT("requests", m->pass.count));
-}
-
 static void measures_applied(void *ctx)
 {
     struct node *n = ctx;
@@ -129,7 +119,11 @@ static void measures_applied(void *ctx)
             }
         }
         if (each > (uint64_t)n->config->warning_apply_duration_ns) {
-            measures_note_slow(n, each);
+            m->slow_applies += m->pass.count;
+            log_warn("apply request took too long", LOG_DURATION("took", each),
+                     LOG_DURATION("expected-duration",
+                                  n->config->warning_apply_duration_ns),
+                     LOG_UINT("requests", m->pass.count));
         }
     }
     m->pass.began_ns = m->pass.count = 0;
@@ -252,7 +246,7 @@ void node_measure_call(struct node *n, uint32_t method, bool failed,
     }
 }
 
-uint64_t node_turn_ms(void)
+uint64_t node_time_slice_ms(void)
 {
     return clock_rough_ms();
 }

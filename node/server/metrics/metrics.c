@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "metrics.h"
 #include "server/internal.h"
-#include "server/repair/mend.h"
+#include "server/repair/repair.h"
 #include "server/witness/witness.h"
 
 static void metrics_put(struct buf *out, const char *kind, const char *name,

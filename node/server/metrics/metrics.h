@@ -52,7 +52,8 @@ void node_measure_call(struct node *n, uint32_t method, bool failed,
                        uint64_t took_ns);
 void node_measure_store(struct node *n); /* at the end of a job */
 void node_measure_tick(struct node *n);
-uint64_t node_turn_ms(void); /* clock that bounds the slices of long reads */
+/* The clock that bounds the time slices of long reads. */
+uint64_t node_time_slice_ms(void);
 /* A snapshot for a peer was begun, was sent; one from a peer was received. */
 void node_measure_snapshot(struct node *n, uint64_t id);
 void node_measure_snapshot_sent(struct node *n, uint64_t id, bool ok);

@@ -103,16 +103,10 @@ static void metrics_grpc_put_handled(struct node *n, const struct line *l,
     }
 }
 
-static void get_messages(struct node *n, const struct line *l,
-                         struct grpc_method_stats *ret)
-{
-    grpc_server_get_method_stats(n->grpc, l->method, ret);
-}
-
 static void put_received(struct node *n, const struct line *l, struct buf *out)
 {
     struct grpc_method_stats m;
-    get_messages(n, l, &m);
+    grpc_server_get_method_stats(n->grpc, l->method, &m);
     buf_printf(out, "grpc_server_msg_received_total{%s} %" PRIu64 "\n",
                l->labels, m.received);
 }
@@ -120,7 +114,7 @@ static void put_received(struct node *n, const struct line *l, struct buf *out)
 static void put_sent(struct node *n, const struct line *l, struct buf *out)
 {
     struct grpc_method_stats m;
-    get_messages(n, l, &m);
+    grpc_server_get_method_stats(n->grpc, l->method, &m);
     buf_printf(out, "grpc_server_msg_sent_total{%s} %" PRIu64 "\n", l->labels,
                m.sent);
 }

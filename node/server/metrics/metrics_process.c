@@ -105,32 +105,6 @@ static bool read_octets(uint64_t *ret_in, uint64_t *ret_out)
     return seen == 2;
 }
 
-static void put_limits(struct buf *out)
-{
-    struct rlimit files, memory;
-    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        node_gauge(out, "process_max_fds", "Descriptors that may be open.",
-                   (double)files.rlim_cur);
-        node_gauge(out, "os_fd_limit", "Descriptors that may be open.",
-                   (double)files.rlim_cur);
-    }
-    if (getrlimit(RLIMIT_AS, &memory) == 0) {
-        node_gauge(out, "process_virtual_memory_max_bytes",
-                   "Virtual memory that may be used.", (double)memory.rlim_cur);
-    }
-}
-
-/* Metrics of /metrics itself, with the names of Prometheus' client library. */
-static void put_page(struct node *n, struct buf *out)
-{
-    static const char name[] = "promhttp_metric_handler_requests_total";
-    node_metric(out, "counter", name, "Times this page was asked for before.");
-    buf_printf(out, "%s{code=\"200\"} %" PRIu64 "\n", name,
-               n->metrics.measures->pages++);
-    node_gauge(out, "promhttp_metric_handler_requests_in_flight",
-               "Pages being made, this one among them.", 1);
-}
-
 void node_metrics_process(struct node *n, struct buf *out)
 {
     long pages = 0, resident = 0;
@@ -155,6 +129,23 @@ void node_metrics_process(struct node *n, struct buf *out)
         node_counter(out, "process_network_transmit_bytes_total",
                      "Bytes sent in this network namespace.", (double)sent);
     }
-    put_limits(out);
-    put_page(n, out);
+    struct rlimit files, memory;
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
+        node_gauge(out, "process_max_fds", "Descriptors that may be open.",
+                   (double)files.rlim_cur);
+        node_gauge(out, "os_fd_limit", "Descriptors that may be open.",
+                   (double)files.rlim_cur);
+    }
+    if (getrlimit(RLIMIT_AS, &memory) == 0) {
+        node_gauge(out, "process_virtual_memory_max_bytes",
+                   "Virtual memory that may be used.", (double)memory.rlim_cur);
+    }
+    /* Metrics of /metrics itself, with the names of Prometheus' client library.
+     */
+    static const char name[] = "promhttp_metric_handler_requests_total";
+    node_metric(out, "counter", name, "Times this page was asked for before.");
+    buf_printf(out, "%s{code=\"200\"} %" PRIu64 "\n", name,
+               n->metrics.measures->pages++);
+    node_gauge(out, "promhttp_metric_handler_requests_in_flight",
+               "Pages being made, this one among them.", 1);
 }

@@ -132,16 +132,6 @@ static void neighbours_log_conflict(const struct neighbour *o,
                       "cofre-recover --join"));
 }
 
-static void neighbours_log_copy(const struct neighbour *o)
-{
-    log_error("an expected host runs with a copy of this node's data",
-              LOG_STR("host", o->host->name),
-              LOG_ID("local-member-id", o->node->id),
-              LOG_ID("cluster-id", o->node->cluster_id),
-              LOG_STR("what-to-do", "stop one of the two, delete its data "
-                                    "directory, and start it again"));
-}
-
 static void neighbours_give_way(struct neighbour *o)
 {
     struct node *n = o->node;
@@ -201,7 +191,13 @@ static void neighbours_compare(struct neighbour *o,
                 now - o->logged_ms >= LOG_INTERVAL_MS)) {
         o->logged_ms = now;
         if (o->relation == FORMATION_COPY) {
-            neighbours_log_copy(o);
+            log_error("an expected host runs with a copy of this node's data",
+                      LOG_STR("host", o->host->name),
+                      LOG_ID("local-member-id", o->node->id),
+                      LOG_ID("cluster-id", o->node->cluster_id),
+                      LOG_STR("what-to-do",
+                              "stop one of the two, delete its data "
+                              "directory, and start it again"));
         } else {
             neighbours_log_conflict(o, r);
         }

@@ -10,7 +10,7 @@
 #include "forward.h"
 #include "pbjson/pbjson.h"
 #include "server/internal.h"
-#include "server/repair/mend.h"
+#include "server/repair/repair.h"
 
 enum { STATUS_BYTES_MAX = 64 << 10, TIMEOUT_MS = 2000 };
 

@@ -8,7 +8,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "corruption.h"
-#include "mend.h"
+#include "repair.h"
 #include "server/peers/fetch.h"
 
 enum {
@@ -147,11 +147,11 @@ static bool corruption_should_retry(struct node *n, bool is_undecided,
                                     uint64_t *since_ms)
 {
     uint64_t now = loop_now_ms(n->loop);
-    bool is_away = false;
+    bool is_any_silent = false;
     for (uint32_t i = 0; i < others->count; i++) {
-        is_away |= others->list[i].err != 0;
+        is_any_silent |= others->list[i].err != 0;
     }
-    if (!is_undecided || !is_away) {
+    if (!is_undecided || !is_any_silent) {
         *since_ms = 0;
         return false;
     }

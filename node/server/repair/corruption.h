@@ -3,9 +3,9 @@
  * leader does so every --corrupt-check-time. With the gate CompactHashCheck it
  * also compares the hashes that compactions store. With InitialCorruptCheck a
  * member does so before it opens its ports. A member that differs from a
- * majority gets a new store (mend.h). If no hash has a majority, or the member
- * cannot be repaired, the alarm CORRUPT is raised, which refuses all writes.
- * Loop thread only.
+ * majority gets a new store (repair.h). If no hash has a majority, or the
+ * member cannot be repaired, the alarm CORRUPT is raised, which refuses all
+ * writes. Loop thread only.
  */
 #ifndef SERVER_CORRUPTION_H
 #define SERVER_CORRUPTION_H

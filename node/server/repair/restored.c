@@ -11,7 +11,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "corruption.h"
-#include "mend.h"
+#include "repair.h"
 #include "server/peers/fetch.h"
 #include "server/start/state.h"
 
@@ -58,14 +58,6 @@ void node_restored_stop(struct node *n)
     }
 }
 
-static void restored_end(struct node *n, int64_t revision)
-{
-    node_restored_stop(n);
-    n->state.restored_revision = revision;
-    n->state.is_restore_compared = true;
-    node_state_save(n);
-}
-
 /* All other members have answered. `revisions` begins with that of this
  * member. */
 static void restored_decide(struct node *n, const int64_t *revisions,
@@ -100,15 +92,10 @@ static void restored_decide(struct node *n, const int64_t *revisions,
                   LOG_INT("revision-of-the-majority", right));
         node_repair_diverged(n);
     }
-    restored_end(n, right);
-}
-
-static void restored_send(struct node *n, struct restored_member *o,
-                          const struct member *m)
-{
-    o->is_asked = m->peer_url_count &&
-                  node_get(n, m->peer_urls[0], NODE_HOST_PATH,
-                           REQUEST_TIMEOUT_MS, restored_on_answer, o);
+    node_restored_stop(n);
+    n->state.restored_revision = right;
+    n->state.is_restore_compared = true;
+    node_state_save(n);
 }
 
 static void restored_on_tick(void *ctx)
@@ -129,7 +116,9 @@ static void restored_on_tick(void *ctx)
             *o = (struct restored_member){.node = n, .id = m->id};
         }
         if (!o->has_answered && !o->is_asked) {
-            restored_send(n, o, m);
+            o->is_asked = m->peer_url_count &&
+                          node_get(n, m->peer_urls[0], NODE_HOST_PATH,
+                                   REQUEST_TIMEOUT_MS, restored_on_answer, o);
         }
         missing += !o->has_answered;
         revisions[count++] = o->revision;

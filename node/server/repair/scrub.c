@@ -14,7 +14,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "mend.h"
+#include "repair.h"
 #include "server/internal.h"
 #include "server/store/store.h"
 

@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "boot.h"
 #include "server/metrics/metrics.h"
-#include "server/repair/mend.h"
+#include "server/repair/repair.h"
 #include "server/server.h"
 #include "server/snapshots/snapshots.h"
 

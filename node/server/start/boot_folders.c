@@ -130,12 +130,6 @@ int boot_set_aside(struct node *n, const char *why)
 
 /* ---- the data directory of an etcd ---- */
 
-static int boot_folders_refuse_etcd(const struct node *n, const char *why,
-                                    const char *help)
-{
-    return boot_refuse(why, n->paths.member, help);
-}
-
 static int boot_folders_take_over(struct node *n,
                                   const struct restore_etcd *etcd)
 {
@@ -144,9 +138,8 @@ static int boot_folders_take_over(struct node *n,
              LOG_STR("path", n->paths.member));
     int err = restore_take_over(etcd, &taken);
     if (err) {
-        return boot_folders_refuse_etcd(
-            n, "cannot take over the data directory of an etcd",
-            restore_error_text());
+        return boot_refuse("cannot take over the data directory of an etcd",
+                           n->paths.member, restore_error_text());
     }
     log_info("took over the data directory of an etcd",
              LOG_ID("local-member-id", taken.member_id),
@@ -181,10 +174,10 @@ int boot_take_over(struct node *n)
                                  n->paths.member, restore_error_text());
     }
     if (strcmp(n->config->take_over, "refuse") == 0) {
-        return boot_folders_refuse_etcd(
-            n, "this data directory belongs to an etcd",
-            "start without --take-over=refuse, or with an empty "
-            "data directory");
+        return boot_refuse("this data directory belongs to an etcd",
+                           n->paths.member,
+                           "start without --take-over=refuse, or with an empty "
+                           "data directory");
     }
     return boot_folders_take_over(n, &etcd);
 }

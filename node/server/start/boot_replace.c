@@ -6,7 +6,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "server/repair/mend.h"
+#include "server/repair/repair.h"
 #include "server/repair/replace.h"
 #include "state.h"
 

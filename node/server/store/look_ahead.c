@@ -58,7 +58,7 @@ static void look_ahead_start(struct node_prefetcher *l)
 {
     struct node *n = l->node;
     uint32_t thread =
-        KVDB_LOAN_AHEAD + (uint32_t)(l - n->look_ahead.prefetchers);
+        KVDB_THREAD_AHEAD + (uint32_t)(l - n->look_ahead.prefetchers);
     if (l->is_busy || l->queued.size == 0 || n->store.mvcc == NULL) {
         return;
     }

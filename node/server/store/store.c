@@ -189,7 +189,7 @@ int node_store_open(struct node *n)
     if (err) {
         return err;
     }
-    struct mvcc_config mc = {.db = n->store.db, .now_ms = node_turn_ms};
+    struct mvcc_config mc = {.db = n->store.db, .now_ms = node_time_slice_ms};
     err = mvcc_open(&mc, &n->store.mvcc);
     if (err == 0) {
         err = store_read_members(n);

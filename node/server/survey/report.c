@@ -9,7 +9,7 @@
 #include "server/history/history.h"
 #include "server/membership/membership.h"
 #include "server/peers/plaintext.h"
-#include "server/repair/mend.h"
+#include "server/repair/repair.h"
 #include "server/witness/witness.h"
 #include "state.h"
 

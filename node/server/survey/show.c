@@ -38,16 +38,6 @@ static struct survey_shown show_take(struct node_survey *s,
     return (struct survey_shown){kind, key, now_ms, NULL};
 }
 
-static void show_log_finding(const Pbf__Finding *f, enum finding_kind kind)
-{
-    enum log_level level = finding_rows[kind].severity == FINDING_INFO
-                               ? LOG_LEVEL_INFO
-                               : LOG_LEVEL_WARN;
-    LOG_AT(level, NULL, "a finding has begun", LOG_STR("finding", f->name),
-           LOG_STR("cause", f->cause), LOG_STR("consequence", f->consequence),
-           LOG_STR("what-to-do", f->remedy));
-}
-
 bool show_log_changes(struct node *n, const Pbf__ListResponse *list,
                       uint64_t now_ms)
 {
@@ -67,7 +57,13 @@ bool show_log_changes(struct node *n, const Pbf__ListResponse *list,
         }
         now[i].logged = mem_strdup(f ? f->cause : list->summary);
         if (f) {
-            show_log_finding(f, kind);
+            enum log_level level = finding_rows[kind].severity == FINDING_INFO
+                                       ? LOG_LEVEL_INFO
+                                       : LOG_LEVEL_WARN;
+            LOG_AT(level, NULL, "a finding has begun",
+                   LOG_STR("finding", f->name), LOG_STR("cause", f->cause),
+                   LOG_STR("consequence", f->consequence),
+                   LOG_STR("what-to-do", f->remedy));
         } else if (list->n_members) {
             log_info("the fault tolerance of the cluster",
                      LOG_STR("summary", list->summary));

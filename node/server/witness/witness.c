@@ -222,16 +222,6 @@ static void witness_on_revoked(void *ctx, int err)
     node_state_save(n);
 }
 
-static void witness_revoke_if_due(struct node_witness *w, uint64_t now_ms)
-{
-    struct node *n = w->node;
-    if (n->state.revoked_witness && !w->is_revoking &&
-        witness_schedule_take(&w->revocation, n, now_ms)) {
-        w->is_revoking = true;
-        witness_revoke(w->storage, n->state.revoked_witness);
-    }
-}
-
 /* ---- checks ---- */
 
 static void witness_on_checked(void *ctx, int err,
@@ -286,7 +276,11 @@ void node_witness_tick(struct node *n)
     }
     if (w->storage) {
         witness_tick(w->storage, now_ms);
-        witness_revoke_if_due(w, now_ms);
+        if (n->state.revoked_witness && !w->is_revoking &&
+            witness_schedule_take(&w->revocation, n, now_ms)) {
+            w->is_revoking = true;
+            witness_revoke(w->storage, n->state.revoked_witness);
+        }
         witness_check_storage(w, now_ms);
         if (w->activity == WITNESS_VERIFYING) {
             witness_continue_verifying(w);

@@ -26,7 +26,7 @@ struct admin_callbacks {
     bool (*is_learner)(void *ctx);
     /* True while a damaged store is being replaced; a restart would start that
      * again. May be NULL: never. */
-    bool (*is_mending)(void *ctx);
+    bool (*is_repairing)(void *ctx);
     /* Appends the lines that /readyz?verbose has after those of its checks. May
      * be NULL. */
     void (*findings)(void *ctx, struct buf *out);

@@ -85,8 +85,8 @@ static void admin_checks_finish(struct admin_request *rq)
 static bool checks_skip_read(const struct admin_request *rq)
 {
     const struct admin_callbacks *callbacks = &rq->admin->callbacks;
-    return strncmp(rq->path, "/livez", 6) == 0 && callbacks->is_mending &&
-           callbacks->is_mending(callbacks->ctx);
+    return strncmp(rq->path, "/livez", 6) == 0 && callbacks->is_repairing &&
+           callbacks->is_repairing(callbacks->ctx);
 }
 
 static void run_checks(struct admin_request *rq)

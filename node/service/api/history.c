@@ -12,7 +12,7 @@ enum { BEHIND_MIN = 2000 }; /* revisions; for fewer the loop is cheaper */
 struct api_history {
     struct api_wait wait;
     struct api_stream *stream;
-    struct watch_away *away; /* NULL: the I/O thread is idle */
+    struct watch_offload *offload; /* NULL: the I/O thread is idle */
     struct mvcc_view *view;
     struct arena arena; /* memory of `view` */
     /* For one round: */
@@ -41,8 +41,8 @@ static bool api_history_work(struct grpc_call *call, void *ctx)
     struct api_history *h = ctx;
     h->call = call;
     mvcc_view_store(h->view);
-    if (grpc_call_alive(call) && watch_away_step(h->away) &&
-        h->bytes < API_STREAM_LENT_BYTES) {
+    if (grpc_call_alive(call) && watch_offload_step(h->offload) &&
+        h->bytes < API_STREAM_OFFLOADED_BYTES) {
         return false;
     }
     mvcc_view_free(h->view);
@@ -54,8 +54,8 @@ static void api_history_returned(struct grpc_call *call, void *ctx)
 {
     struct api_history *h = ctx;
     struct api_stream *s = h->stream;
-    watch_away_end(h->away);
-    h->away = NULL;
+    watch_offload_end(h->offload);
+    h->offload = NULL;
     if (s->state == NULL) {
         arena_release(&h->arena);
         return;
@@ -69,28 +69,28 @@ static void api_history_returned(struct grpc_call *call, void *ctx)
     api_catch_up(s);
 }
 
-static bool api_history_lend(struct api_wait *w)
+static bool api_history_offload(struct api_wait *w)
 {
     struct api_history *h = container_of(w, struct api_history, wait);
     struct api_stream *s = h->stream;
     struct api *a = s->api;
     uint32_t thread = (uint32_t)grpc_call_thread(s->call);
-    if (h->away) {
+    if (h->offload) {
         return true;
     }
     arena_reset(&h->arena);
     h->view = mvcc_view_of_history(*a->mvcc, &h->arena, thread);
     if (h->view) {
-        h->away = watch_away_new(s->state, mvcc_view_peek(h->view), BEHIND_MIN,
-                                 api_history_emit, h);
+        h->offload = watch_offload_new(s->state, mvcc_view_peek(h->view),
+                                       BEHIND_MIN, api_history_emit, h);
     }
-    if (h->away == NULL) {
+    if (h->offload == NULL) {
         mvcc_view_free(h->view);
         return true;
     }
     h->bytes = h->event_count = 0;
     h->head_size = api_header(a, mvcc_revision(*a->mvcc), h->head);
-    grpc_call_lend(s->call, api_history_work, api_history_returned, h);
+    grpc_call_offload(s->call, api_history_work, api_history_returned, h);
     return true;
 }
 
@@ -106,7 +106,7 @@ void api_catch_up(struct api_stream *s)
             s->history = h;
         }
         list_remove(&s->history->wait.link);
-        api_run_in_slices(s->api, &s->history->wait, api_history_lend);
+        api_run_in_slices(s->api, &s->history->wait, api_history_offload);
     }
     api_later(s->api);
 }
@@ -115,7 +115,7 @@ void api_history_end(struct api_stream *s)
 {
     if (s->history) {
         list_remove(&s->history->wait.link);
-        if (s->history->away == NULL) {
+        if (s->history->offload == NULL) {
             arena_release(&s->history->arena);
         }
     }

@@ -31,7 +31,7 @@ enum {
     API_SLICE_BYTES = 512 << 10, /* a slice ends soon after this many bytes */
     /* No range begins later than this in a slice. */
     API_SLICE_MS = 5,
-    API_SLICE_TURNS = 8, /* slices of a job before the next job runs */
+    API_SLICES_IN_ROW = 8, /* slices of a job before the next job runs */
     /* Long reads that take turns. All others have run one slice at most,
      * because an unfinished answer holds memory. */
     API_READS_OPEN_MAX = 8,
@@ -42,7 +42,7 @@ enum {
     API_STREAM_FIRST_KEYS = 10,       /* in the first RangeStreamResponse */
     API_STREAM_QUEUE_BYTES = 1 << 20, /* reading pauses while more is unsent */
     /* An I/O thread sends this much before it needs a new view of the store. */
-    API_STREAM_LENT_BYTES = 16 << 20,
+    API_STREAM_OFFLOADED_BYTES = 16 << 20,
     /* With more unsent, the stream's watchers count as behind. */
     API_WATCH_QUEUE_BYTES = 1 << 20,
     API_WATCH_DRAINED_BYTES = 256 << 10,
@@ -65,7 +65,7 @@ enum {
 struct api_wait {
     struct list link;
     bool (*poll)(struct api_wait *w); /* true: finished, remove it */
-    uint32_t turns; /* slices run since the job came first in the queue */
+    uint32_t slice_count; /* slices run since the job came first in the queue */
 };
 
 /* An expired lease whose revocation is proposed. */
@@ -102,7 +102,7 @@ struct api_meter {
     bool is_whole;         /* every request of this kind and size is measured */
     uint64_t busy_ns;
     /* Like busy_ns, for the I/O thread that answers. */
-    atomic_uint_least64_t away_ns;
+    atomic_uint_least64_t io_thread_ns;
     atomic_uint_least64_t answered_ms; /* when the answer was complete */
 };
 
@@ -401,36 +401,36 @@ bool api_alarm_is_raised(const struct api *a, uint64_t member, int32_t type);
  * API_ALARM_SIZE_MAX. */
 struct slice api_alarm_encode(uint64_t member, int32_t type, uint8_t *to);
 
-/* ---- away.c ---- */
+/* ---- handover.c ---- */
 /* An answer that the I/O thread of the client's connection makes. The struct
  * begins a larger one in the call's memory. */
-struct api_away {
+struct api_handover {
     struct mvcc_view *view;
     /* Reads one slice: appends the fields after the header to parts and body.
      * *ret_done: it was the last slice. */
-    int (*read)(struct api_away *w, struct mvcc *m, bool *ret_done);
+    int (*read)(struct api_handover *w, struct mvcc *m, bool *ret_done);
     /* Releases the larger struct's members. */
-    void (*release)(struct api_away *w);
+    void (*release)(struct api_handover *w);
     struct api_parts parts;
     struct buf body;
-    /* private to away.c */
+    /* private to handover.c */
     struct api_meter *meter; /* NULL: not measured */
     size_t head_size;
     uint8_t head[API_HEADER_BYTES_MAX];
 };
 /* Initializes all but the first three fields. */
-void api_away_init(struct api_away *w);
+void api_handover_init(struct api_handover *w);
 /* Hands the call over to its I/O thread. */
-void api_away_begin(struct api *a, struct grpc_call *call, struct api_away *w,
-                    int64_t revision);
+void api_handover_begin(struct api *a, struct grpc_call *call,
+                        struct api_handover *w, int64_t revision);
 /* On the I/O thread: adds the time since since_ns to the call's meter, which
  * may be NULL. */
-void api_away_worked(struct api_meter *m, uint64_t since_ns);
+void api_handover_worked(struct api_meter *m, uint64_t since_ns);
 /* Lets the client's I/O thread answer a Range; false: the loop has to read it.
  * The caller has checked permissions; what `range` points to must live as long
  * as the call. */
-bool api_range_away(struct api *a, struct grpc_call *call,
-                    const struct proto_range *range);
+bool api_range_handover(struct api *a, struct grpc_call *call,
+                        const struct proto_range *range);
 /* A view of the store, in the call's memory, for a sorted Range that the loop
  * reads in several slices. *ret_view NULL: no view is available, so read
  * everything in one slice. ERR_COMPACTED. */

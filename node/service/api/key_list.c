@@ -1,7 +1,7 @@
 /*
  * cofre.Keys/List: searches names, finds locks and deleted keys, and adds up
- * sizes. A request reads for one time slice (mvcc_turn_is_over()) and returns
- * the key at which the next one has to continue.
+ * sizes. A request reads for one time slice (mvcc_time_slice_is_over()) and
+ * returns the key at which the next one has to continue.
  */
 #include <ctype.h>
 #include <stdlib.h>
@@ -123,7 +123,8 @@ static void key_list_count(struct list_call *l, const struct mvcc_kv *kv)
 
 static bool key_list_go_on(struct list_call *l, struct slice key, size_t bytes)
 {
-    if (l->count < l->stop && !mvcc_turn_is_over(*l->base.api->mvcc, bytes)) {
+    if (l->count < l->stop &&
+        !mvcc_time_slice_is_over(*l->base.api->mvcc, bytes)) {
         return true;
     }
     uint8_t *next = arena_zalloc(grpc_call_arena(l->base.call), key.size + 1);
@@ -225,7 +226,7 @@ static void key_list_serve(struct api_call *c)
     };
     int err = api_authorize_read(c->api, c->call, range.key, range.end);
     if (err == 0) {
-        mvcc_turn_begin(m);
+        mvcc_time_slice_begin(m);
         err = mvcc_range(m, &range, key_list_visit, l, NULL);
     }
     if (err) {

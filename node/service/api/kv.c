@@ -127,7 +127,7 @@ static void api_kv_serve_range(struct api_call *c)
     struct range_call *r = container_of(c, struct range_call, base);
     struct api *a = r->base.api;
     int err = api_authorize_read(a, c->call, r->range.key, r->range.end);
-    if (err == 0 && r->is_kept && api_range_away(a, c->call, &r->range)) {
+    if (err == 0 && r->is_kept && api_range_handover(a, c->call, &r->range)) {
         return;
     }
     api_body_begin(&a->scratch);

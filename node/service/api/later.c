@@ -43,9 +43,9 @@ void api_wait_for_room(struct api *a, struct api_wait *w,
     api_later(a);
 }
 
-/* Runs a slice of the first job, which stays first for API_SLICE_TURNS slices:
- * alternating would hold every answer's memory at once and finish them all
- * later. Then `others` jobs run before it does again. True: more slices
+/* Runs a slice of the first job, which stays first for API_SLICES_IN_ROW
+ * slices: alternating would hold every answer's memory at once and finish them
+ * all later. Then `others` jobs run before it does again. True: more slices
  * remain. */
 static bool run_first_slice(struct list *jobs, size_t others)
 {
@@ -56,8 +56,8 @@ static bool run_first_slice(struct list *jobs, size_t others)
     struct api_wait *w = container_of(first, struct api_wait, link);
     list_remove(first);
     if (!w->poll(w)) {
-        bool stays = ++w->turns < API_SLICE_TURNS;
-        w->turns = stays ? w->turns : 0;
+        bool stays = ++w->slice_count < API_SLICES_IN_ROW;
+        w->slice_count = stays ? w->slice_count : 0;
         list_insert(jobs, stays ? 0 : others, first);
     }
     return !list_empty(jobs);

@@ -288,8 +288,8 @@ static void load_end_measured(struct api *a, const struct grpc_call *call,
     if (m == a->metered) {
         api_load_stop(a);
     }
-    uint64_t busy_ns =
-        m->busy_ns + atomic_load_explicit(&m->away_ns, memory_order_relaxed);
+    uint64_t busy_ns = m->busy_ns + atomic_load_explicit(&m->io_thread_ns,
+                                                         memory_order_relaxed);
     const struct load_sums sums = {
         .requests = 1, .bytes_in = m->received, .bytes_out = sent};
     bool is_large = m->received + sent >= LOAD_LARGE_BYTES ||

@@ -16,7 +16,7 @@ static void api_lock_answer(struct api_session *s, int64_t revision)
     grpc_reply(s->base.call, &r.base);
 }
 
-static void api_lock_turn_came(struct api_session *s)
+static void api_lock_acquired(struct api_session *s)
 {
     api_lock_answer(s, mvcc_revision(*s->base.api->mvcc));
 }
@@ -24,7 +24,7 @@ static void api_lock_turn_came(struct api_session *s)
 static void api_lock_in_queue(struct api_session *s)
 {
     if (api_session_is_behind(s)) {
-        api_session_wait(s, API_SESSION_EXPIRED, api_lock_turn_came);
+        api_session_wait(s, API_SESSION_EXPIRED, api_lock_acquired);
     } else {
         api_lock_answer(s, s->header_revision);
     }

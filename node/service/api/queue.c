@@ -111,7 +111,7 @@ static bool queue_woken(struct api_wait *w)
 /* After a read index: a deletion of the session's key may have been committed
  * but not applied here, and then the next one in the queue already holds the
  * lock. */
-static void api_queue_turn_came(struct api_call *c)
+static void api_queue_on_first(struct api_call *c)
 {
     struct api_session *s = api_session_of(c);
     if (queue_has_key(s)) {
@@ -141,7 +141,7 @@ static void queue_watch_predecessor(struct api_session *s)
         api_session_find(a, s->prefix, s->create_revision - 1, false, &before);
     if (err == ERR_KEY_NOT_FOUND) {
         if (s->has_waited) {
-            api_read(&s->base, api_queue_turn_came);
+            api_read(&s->base, api_queue_on_first);
         } else {
             s->next(s);
         }

@@ -33,8 +33,8 @@ struct range_stream {
     struct api_meter *meter;
     uint64_t auth_revision; /* at the start */
     int64_t revision;       /* in the response header */
-    bool is_lent;           /* an I/O thread owns the fields below */
-    bool is_gone;           /* the call ended while is_lent */
+    bool is_offloaded;      /* an I/O thread owns the fields below */
+    bool is_gone;           /* the call ended while is_offloaded */
 
     struct proto_range range;
     enum range_stream_step step;
@@ -44,7 +44,7 @@ struct range_stream {
     struct mvcc_view *view; /* NULL: read the store itself */
     struct arena view_arena;
     struct buf until;            /* end of the key range that `view` covers */
-    size_t lent_bytes;           /* bytes sent in this round */
+    size_t offloaded_bytes;      /* bytes sent in this round */
     struct api_parts parts;      /* the current message */
     struct buf body;             /* the end of the current message */
     size_t message_bytes_target; /* target size of a message in bytes */
@@ -167,7 +167,7 @@ static enum range_stream_step api_range_stream_step(struct range_stream *s,
     }
     range_stream_adapt_keys(s, size);
     range_stream_begin_message(s);
-    s->lent_bytes += size;
+    s->offloaded_bytes += size;
     return grpc_call_queued(call) > API_STREAM_QUEUE_BYTES ? STEP_WAIT
                                                            : STEP_MORE;
 }
@@ -184,12 +184,12 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
             s, call, s->view ? mvcc_view_store(s->view) : NULL);
     }
     bool is_over =
-        s->step != STEP_MORE || s->lent_bytes > API_STREAM_LENT_BYTES;
+        s->step != STEP_MORE || s->offloaded_bytes > API_STREAM_OFFLOADED_BYTES;
     if (is_over) {
         mvcc_view_free(s->view);
         s->view = NULL;
     }
-    api_away_worked(s->meter, since_ns);
+    api_handover_worked(s->meter, since_ns);
     return is_over;
 }
 
@@ -274,7 +274,7 @@ static void range_stream_free(struct range_stream *s)
 static void api_range_stream_returned(struct grpc_call *call, void *ctx)
 {
     struct range_stream *s = ctx;
-    s->is_lent = false;
+    s->is_offloaded = false;
     if (s->is_gone) {
         range_stream_free(s);
     } else if (s->step == STEP_LAST) {
@@ -284,7 +284,7 @@ static void api_range_stream_returned(struct grpc_call *call, void *ctx)
     }
 }
 
-static bool api_range_stream_lend(struct range_stream *s)
+static bool api_range_stream_offload(struct range_stream *s)
 {
     int thread = grpc_call_thread(s->call);
     if (thread < 0 || s->view) {
@@ -298,10 +298,10 @@ static bool api_range_stream_lend(struct range_stream *s)
             return false;
         }
     }
-    s->lent_bytes = 0;
-    s->is_lent = true;
-    grpc_call_lend(s->call, api_range_stream_work, api_range_stream_returned,
-                   s);
+    s->offloaded_bytes = 0;
+    s->is_offloaded = true;
+    grpc_call_offload(s->call, api_range_stream_work, api_range_stream_returned,
+                      s);
     return true;
 }
 
@@ -331,7 +331,7 @@ static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
 
 static bool api_range_stream_next_slice(struct range_stream *s)
 {
-    if (api_range_stream_lend(s)) {
+    if (api_range_stream_offload(s)) {
         return true;
     }
     enum range_stream_step step = range_stream_step_on_loop(s);
@@ -464,7 +464,7 @@ void api_kv_range_stream_end(struct grpc_call *call)
         list_remove(&s->wait.link);
         stream->state = NULL;
         s->is_gone = true;
-        if (!s->is_lent) {
+        if (!s->is_offloaded) {
             range_stream_free(s);
         }
     }

@@ -153,17 +153,17 @@ static void txn_read_end_answer(struct answer *t)
 }
 
 /* ---- on the I/O thread of the connection ---- */
-struct txn_away {
-    struct api_away base;
+struct txn_handover {
+    struct api_handover base;
     struct answer answer;
     bool holds;
     bool has_begun;
 };
 
-static int txn_read_away_step(struct api_away *w, struct mvcc *m,
-                              bool *ret_done)
+static int txn_read_handover_step(struct api_handover *w, struct mvcc *m,
+                                  bool *ret_done)
 {
-    struct txn_away *t = container_of(w, struct txn_away, base);
+    struct txn_handover *t = container_of(w, struct txn_handover, base);
     int err = t->has_begun
                   ? 0
                   : proto_add_u64(&w->body, TXN_RESPONSE_SUCCEEDED, t->holds);
@@ -171,9 +171,9 @@ static int txn_read_away_step(struct api_away *w, struct mvcc *m,
     return err ? err : api_txn_read_slice(&t->answer, m, ret_done);
 }
 
-static void txn_read_away_release(struct api_away *w)
+static void txn_read_handover_release(struct api_handover *w)
 {
-    txn_read_end_answer(&container_of(w, struct txn_away, base)->answer);
+    txn_read_end_answer(&container_of(w, struct txn_handover, base)->answer);
 }
 
 /* A view of all ranges at the Txn's revision. NULL: a range names another
@@ -209,11 +209,12 @@ static bool api_txn_read_hand_over(struct txn_read *t)
     if (view == NULL) {
         return false;
     }
-    struct txn_away *w = arena_zalloc(grpc_call_arena(t->base.call), sizeof *w);
-    api_away_init(&w->base);
+    struct txn_handover *w =
+        arena_zalloc(grpc_call_arena(t->base.call), sizeof *w);
+    api_handover_init(&w->base);
     w->base.view = view;
-    w->base.read = txn_read_away_step;
-    w->base.release = txn_read_away_release;
+    w->base.read = txn_read_handover_step;
+    w->base.release = txn_read_handover_release;
     w->holds = t->compares.holds;
     w->answer = t->answer;
     w->answer.parts = &w->base.parts;
@@ -222,7 +223,7 @@ static bool api_txn_read_hand_over(struct txn_read *t)
         w->answer.jobs[i].lasts = true;
     }
     t->answer.count = 0;
-    api_away_begin(t->base.api, t->base.call, &w->base, t->revision);
+    api_handover_begin(t->base.api, t->base.call, &w->base, t->revision);
     return true;
 }
 

@@ -17,7 +17,7 @@ struct owner {
 };
 
 struct load_owners {
-    uint32_t turn; /* round-robin choice of the entry to replace */
+    uint32_t next_victim; /* round-robin choice of the entry to replace */
     struct owner places[LOAD_OWNERS];
 };
 
@@ -32,9 +32,9 @@ static struct owner *load_owners_place_of(struct load_owners *o, int64_t lease)
         }
         free_place = free_place || p->lease ? free_place : p;
     }
-    return free_place
-               ? free_place
-               : &o->places[(first + o->turn++ % PROBES_MAX) % LOAD_OWNERS];
+    return free_place ? free_place
+                      : &o->places[(first + o->next_victim++ % PROBES_MAX) %
+                                   LOAD_OWNERS];
 }
 
 void load_own(struct load *l, int64_t lease, struct slice client)

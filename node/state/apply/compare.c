@@ -82,7 +82,8 @@ static bool apply_compare_holds(const Pb__Compare *c, const struct mvcc_kv *kv)
 static bool apply_compare_continue(struct compare_run *run, struct slice key,
                                    size_t bytes)
 {
-    if (++run->seen < APPLY_STEP_KEYS && !mvcc_turn_is_over(run->m, bytes)) {
+    if (++run->seen < APPLY_STEP_KEYS &&
+        !mvcc_time_slice_is_over(run->m, bytes)) {
         return true;
     }
     run->cut = true;
@@ -150,7 +151,7 @@ int apply_compare_step(struct mvcc *m, const Pb__TxnRequest *txn,
                        struct apply_compare_job *job)
 {
     struct compare_run run = {.m = m, .job = job};
-    mvcc_turn_begin(m);
+    mvcc_time_slice_begin(m);
     while (job->holds && job->at < txn->n_compare) {
         run.compare = txn->compare[job->at];
         int err = apply_compare_read(m, &run);

@@ -113,7 +113,7 @@ static bool apply_order_step_is_over(struct reading *r, size_t bytes)
 {
     bool is_full = r->order->count == r->most;
     int64_t most = is_full ? APPLY_STEP_COUNTS : APPLY_STEP_KEYS;
-    r->is_over = r->job->seen >= most || mvcc_turn_is_over(r->m, bytes);
+    r->is_over = r->job->seen >= most || mvcc_time_slice_is_over(r->m, bytes);
     return r->is_over;
 }
 
@@ -263,7 +263,7 @@ static int send(struct mvcc *m, struct apply_range_job *job, struct buf *body,
         const struct mvcc_kv *kv = apply_order_next(o, range);
         err = apply_range_add(range, kv, body);
         o->sent++;
-        is_late = mvcc_turn_is_over(m, kv->encoded.size);
+        is_late = mvcc_time_slice_is_over(m, kv->encoded.size);
     }
     job->more = is_cut;
     *ret_done = o->sent == most;

@@ -150,7 +150,7 @@ static bool apply_range_step_is_over(const struct step *s, size_t bytes)
     int64_t most =
         apply_range_is_full(s->job) ? APPLY_STEP_COUNTS : APPLY_STEP_KEYS;
     return s->job->seen >= most || s->body->size > s->body_max ||
-           mvcc_turn_is_over(s->m, bytes);
+           mvcc_time_slice_is_over(s->m, bytes);
 }
 
 static bool apply_range_visit(void *ctx, const struct mvcc_kv *kv)
@@ -248,7 +248,7 @@ int apply_range_step(struct mvcc *m, struct apply_range_job *job,
     };
     job->paused = job->is_short = false;
     job->seen = 0;
-    mvcc_turn_begin(m);
+    mvcc_time_slice_begin(m);
     int err;
     if (!job->range.count_only && apply_range_is_sorted(&job->range)) {
         bool is_done = false;

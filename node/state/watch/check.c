@@ -3,13 +3,14 @@
 
 #include "internal.h"
 
-/* A watcher is either synced, or in the queue, or away. Only one with a start
- * revision in the future has a next revision above the current one + 1. */
+/* A watcher is either synced, or in the queue, or offloaded. Only one with a
+ * start revision in the future has a next revision above the current one + 1.
+ */
 static void check_watcher(const struct watch_stream *s, const struct watcher *w)
 {
     assert(w->stream == s);
-    assert((w->synced || w->is_away) == list_empty(&w->in_unsynced));
-    assert(!w->is_away || (!w->synced && s->away));
+    assert((w->synced || w->is_offloaded) == list_empty(&w->in_unsynced));
+    assert(!w->is_offloaded || (!w->synced && s->offload));
     assert(w->synced || !w->future);
     assert(w->future || w->next_revision <= mvcc_revision(*s->hub->mvcc) + 1);
     assert(w->batch == WATCH_NO_BATCH && !w->in_pass);
@@ -17,7 +18,7 @@ static void check_watcher(const struct watch_stream *s, const struct watcher *w)
 
 static void check_stream(const struct watch_stream *s)
 {
-    uint64_t count = 0, unsynced = 0, progress = 0, away = 0;
+    uint64_t count = 0, unsynced = 0, progress = 0, offload = 0;
     list_each(it, safe, &s->watchers)
     {
         const struct watcher *w = container_of(it, struct watcher, in_stream);
@@ -25,9 +26,9 @@ static void check_stream(const struct watch_stream *s)
         count++;
         unsynced += !w->synced;
         progress += w->progress_notify;
-        away += w->is_away;
+        offload += w->is_offloaded;
     }
-    assert(away == s->away_count);
+    assert(offload == s->offloaded_count);
     assert(count == s->watcher_count);
     assert(unsynced == s->unsynced_count);
     assert(progress == s->progress_count);
@@ -35,7 +36,7 @@ static void check_stream(const struct watch_stream *s)
 
 void watch_check(const struct watch_hub *h)
 {
-    uint64_t count = 0, unsynced = 0, ready = 0, queued = 0, away = 0;
+    uint64_t count = 0, unsynced = 0, ready = 0, queued = 0, offload = 0;
     list_each(it, safe, &h->streams)
     {
         const struct watch_stream *s =
@@ -43,14 +44,14 @@ void watch_check(const struct watch_hub *h)
         check_stream(s);
         count += s->watcher_count;
         unsynced += s->unsynced_count;
-        ready += s->blocked ? 0 : s->unsynced_count - s->away_count;
-        away += s->away_count;
+        ready += s->blocked ? 0 : s->unsynced_count - s->offloaded_count;
+        offload += s->offloaded_count;
     }
     list_each(jt, safer, &h->unsynced)
     {
         queued++;
     }
     assert(count == h->stats.watcher_count && count == h->ids.count);
-    assert(unsynced == h->stats.unsynced_count && unsynced == queued + away);
+    assert(unsynced == h->stats.unsynced_count && unsynced == queued + offload);
     assert(ready == h->ready);
 }

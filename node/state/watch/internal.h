@@ -31,7 +31,7 @@ enum { WATCH_NO_BATCH = 0 };
 struct watcher {
     struct list in_group;
     struct list in_stream;
-    struct list in_unsynced; /* empty when synced or away */
+    struct list in_unsynced; /* empty when synced or offloaded */
     struct table_link by_id; /* hub.ids */
     struct watch_group *group;
     struct watch_stream *stream;
@@ -44,10 +44,10 @@ struct watcher {
     bool no_put : 1;
     bool no_delete : 1;
     bool synced : 1;
-    bool future : 1;     /* created with a start revision in the future */
-    bool in_pass : 1;    /* takes part in the running catch-up pass */
-    bool had_events : 1; /* received events since the last progress tick */
-    bool is_away : 1;    /* detached, see away.c */
+    bool future : 1;       /* created with a start revision in the future */
+    bool in_pass : 1;      /* takes part in the running catch-up pass */
+    bool had_events : 1;   /* received events since the last progress tick */
+    bool is_offloaded : 1; /* see offload.c */
 };
 _Static_assert(sizeof(struct watcher) <= 400, "budget of a watcher");
 
@@ -57,9 +57,9 @@ struct watch_stream {
     struct list watchers;
     uint64_t watcher_count;
     uint64_t unsynced_count;
-    uint64_t progress_count; /* watchers with progress_notify */
-    uint64_t away_count;     /* unsynced watchers that are detached */
-    struct watch_away *away; /* NULL: none are */
+    uint64_t progress_count;       /* watchers with progress_notify */
+    uint64_t offloaded_count;      /* unsynced watchers that are offloaded */
+    struct watch_offload *offload; /* NULL: none are */
     int64_t next_id;
     uint64_t progress_due_ms;
     /* The interval is doubled this many times, because the client was still
@@ -127,9 +127,10 @@ struct watch_hub {
     struct watch_group *ranges; /* groups of a range: root of the tree */
     struct table ids;           /* (stream, id) -> watcher */
     struct list streams;
-    struct list unsynced; /* queue of unsynced watchers that are not away */
-    uint64_t ready;       /* number of these whose stream is not full */
-    uint32_t away_count;  /* streams with a struct watch_away */
+    struct list
+        unsynced;   /* queue of unsynced watchers that are not offloaded */
+    uint64_t ready; /* number of these whose stream is not full */
+    uint32_t offloaded_count; /* streams with a struct watch_offload */
     struct watch_batch batch;
     /* The watchers that take part in the running catch-up pass. */
     struct watcher *pass[WATCH_PASS_WATCHERS_MAX];
@@ -171,11 +172,11 @@ void watch_batch_add(struct watch_hub *h, const struct mvcc_event *event,
 bool watch_batch_emit(struct watch_hub *h, const struct watch_slot *slot,
                       int64_t revision);
 
-/* away.c */
+/* offload.c */
 /* Stops the other thread, because one of the detached watchers is removed. */
-void watch_away_stop(struct watch_away *a);
+void watch_offload_stop(struct watch_offload *a);
 /* The stream is being freed. `a` may be NULL. */
-void watch_away_forget(struct watch_away *a);
+void watch_offload_forget(struct watch_offload *a);
 
 /* watcher.c */
 struct watcher *watch_find(const struct watch_stream *s, int64_t id);

@@ -116,7 +116,7 @@ struct pass {
     uint32_t read;           /* number of events read */
     uint32_t sent_revisions; /* revisions with events for a watcher */
     uint32_t events_before;  /* events in the batch before `revision` */
-    bool is_late;            /* see mvcc_turn_is_over() */
+    bool is_late;            /* see mvcc_time_slice_is_over() */
     bool cut;                /* the pass ended early, before `revision` */
 };
 
@@ -142,8 +142,8 @@ static bool watch_read_event(void *ctx, const struct mvcc_event *event)
         }
     }
     p->read++;
-    p->is_late =
-        mvcc_turn_is_over(*p->hub->mvcc, event->record->size) || p->is_late;
+    p->is_late = mvcc_time_slice_is_over(*p->hub->mvcc, event->record->size) ||
+                 p->is_late;
     watch_batch_add(p->hub, event, wants_history);
     return true;
 }
@@ -242,7 +242,7 @@ bool watch_catch_up(struct watch_hub *h, int *ret_err)
         return watch_wants_catch_up(h);
     }
     struct pass p = {.hub = h, .revision = from - 1};
-    mvcc_turn_begin(*h->mvcc);
+    mvcc_time_slice_begin(*h->mvcc);
     int err = 0;
     if (from <= mvcc_revision(*h->mvcc)) {
         err = mvcc_history(*h->mvcc, from, watch_read_event, &p);

@@ -12,8 +12,8 @@
  *      |          | stream full, or the  | has received all events
  *      |          v store was replaced   |
  *      +------> unsynced ----------------+     gets events from
- * watch_catch_up() |                            or from another thread (away.c)
- *                 | its next revision was compacted
+ * watch_catch_up() |                            or from another thread
+ * (offload.c) | its next revision was compacted
  *                 v
  *              cancelled
  *
@@ -23,7 +23,7 @@
  * the history later. All events of a revision for one watcher are in one
  * response, unless it is fragmented.
  *
- * Loop thread only, except for watch_away_step().
+ * Loop thread only, except for watch_offload_step().
  */
 #ifndef WATCH_WATCH_H
 #define WATCH_WATCH_H
@@ -161,26 +161,27 @@ void watch_get_stats(const struct watch_hub *h, struct watch_stats *ret_stats);
  * watchers, so only tests and the simulator call it. */
 void watch_check(const struct watch_hub *h);
 
-/* ---- away.c: another thread sends old events to a stream ---- */
+/* ---- offload.c: another thread sends old events to a stream ---- */
 enum {
     /* Streams that may use this at the same time. For all others, the hub reads
        the history once. */
-    WATCH_AWAY_STREAMS_MAX = 4,
+    WATCH_OFFLOAD_STREAMS_MAX = 4,
 };
-struct watch_away;
+struct watch_offload;
 /* Detaches those watchers of the stream from the hub that have not received the
  * last `least` or more revisions of `history`. `history` must stay valid until
- * the last watch_away_step(). `emit` is called on the other thread. NULL: there
- * are no such watchers, the stream is full, or WATCH_AWAY_STREAMS_MAX is
- * reached. */
-struct watch_away *watch_away_new(struct watch_stream *s, struct mvcc *history,
-                                  int64_t least, watch_emit *emit, void *ctx);
+ * the last watch_offload_step(). `emit` is called on the other thread. NULL:
+ * there are no such watchers, the stream is full, or WATCH_OFFLOAD_STREAMS_MAX
+ * is reached. */
+struct watch_offload *watch_offload_new(struct watch_stream *s,
+                                        struct mvcc *history, int64_t least,
+                                        watch_emit *emit, void *ctx);
 /* Called by the other thread: one pass like that of watch_catch_up(). False: it
  * must not be called again, because all events were sent, a watcher was
  * cancelled, or the stream is full. */
-bool watch_away_step(struct watch_away *a);
+bool watch_offload_step(struct watch_offload *a);
 /* Returns the watchers to the hub, and frees `a`. The stream may have been
  * freed meanwhile. */
-void watch_away_end(struct watch_away *a);
+void watch_offload_end(struct watch_offload *a);
 
 #endif

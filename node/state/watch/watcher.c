@@ -54,10 +54,10 @@ void watch_sync(struct watcher *w)
     list_remove(&w->in_unsynced);
     w->stream->unsynced_count--;
     w->stream->hub->stats.unsynced_count--;
-    if (w->is_away) {
-        w->is_away = false;
-        w->stream->away_count--;
-        watch_away_stop(w->stream->away);
+    if (w->is_offloaded) {
+        w->is_offloaded = false;
+        w->stream->offloaded_count--;
+        watch_offload_stop(w->stream->offload);
     } else {
         w->stream->hub->ready -= !w->stream->blocked;
     }
@@ -110,7 +110,7 @@ void watch_stream_free(struct watch_stream *s)
     {
         watch_drop(container_of(it, struct watcher, in_stream));
     }
-    watch_away_forget(s->away);
+    watch_offload_forget(s->offload);
     list_remove(&s->in_hub);
     s->hub->stats.stream_count--;
     free(s);
@@ -120,7 +120,7 @@ void watch_stream_block(struct watch_stream *s)
 {
     if (!s->blocked) {
         s->blocked = true;
-        s->hub->ready -= s->unsynced_count - s->away_count;
+        s->hub->ready -= s->unsynced_count - s->offloaded_count;
     }
 }
 
@@ -128,7 +128,7 @@ void watch_stream_resume(struct watch_stream *s)
 {
     if (s->blocked) {
         s->blocked = false;
-        s->hub->ready += s->unsynced_count - s->away_count;
+        s->hub->ready += s->unsynced_count - s->offloaded_count;
     }
 }
 

@@ -43,7 +43,8 @@ struct kvdb {
     MDB_txn *reader;
     uint64_t reader_commit; /* commit_count when `reader` was renewed */
     uint64_t reader_number; /* incremented at each renewal of `reader` */
-    struct kvdb_loan *loans[KVDB_LOANS_MAX]; /* by thread number, or NULL */
+    struct kvdb_read_txn
+        *read_txns[KVDB_THREADS_MAX]; /* by thread number, or NULL */
     struct kvdb_stage stage;
     uint64_t staged_bytes; /* in `stage` and in submitted jobs */
     uint64_t job_count;    /* submitted jobs that are not done */
@@ -178,9 +179,9 @@ void kvdb_close_retired_soon(struct kvdb *db);
 int kvdb_folder_lock(const char *path, int *ret_fd);
 void kvdb_folder_unlock(int fd);
 
-/* lend.c: gives later loans a new read transaction, after the loop's was
- * renewed. */
-void kvdb_loans_renew(struct kvdb *db);
+/* read_txn.c: gives later references a new read transaction, after the loop's
+ * was renewed. */
+void kvdb_read_txns_renew(struct kvdb *db);
 
 /* replaced.c: whether the environment has an open read transaction. */
 bool kvdb_is_read(MDB_env *env);

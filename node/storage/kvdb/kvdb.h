@@ -123,28 +123,29 @@ MDB_txn *kvdb_reader(struct kvdb *db);
 uint64_t kvdb_reader_number(const struct kvdb *db);
 MDB_dbi kvdb_dbi(struct kvdb *db, enum kvdb_table table);
 
-/* A loan is a read transaction that the loop lends to another thread. Each
- * thread has a number below KVDB_LOANS_MAX; I/O threads have those from 0. */
+/* A read transaction that the loop begins for another thread. Each thread has a
+ * number below KVDB_THREADS_MAX; I/O threads have those from 0. */
 enum {
-    KVDB_LOAN_SCRUB = 64, /* the job that verifies the store */
-    KVDB_LOAN_LOOP = 65,  /* the loop, for reads that outlast kvdb_poll() */
-    KVDB_LOAN_AHEAD = 66, /* 66 to 68: look-ups before entries are applied */
-    KVDB_LOANS_MAX = 69,
+    KVDB_THREAD_SCRUB = 64, /* the job that verifies the store */
+    KVDB_THREAD_LOOP = 65,  /* the loop, for reads that outlast kvdb_poll() */
+    KVDB_THREAD_AHEAD = 66, /* 66 to 68: look-ups before entries are applied */
+    KVDB_THREADS_MAX = 69,
 };
-struct kvdb_loan {
+struct kvdb_read_txn {
     MDB_txn *txn;
-    MDB_cursor *cursor; /* cached by the borrower for its next read, or NULL */
+    MDB_cursor *cursor; /* cached by the thread for its next read, or NULL */
     atomic_uint refs;
     MDB_dbi dbi[KVDB_TABLE_COUNT];
 };
-/* Loop thread. The transaction sees at least what the loop's own sees. Loans to
- * one thread share it until kvdb_poll() has seen a commit. NULL: the number is
- * too high, or LMDB has no reader slot left. */
-struct kvdb_loan *kvdb_lend(struct kvdb *db, uint32_t thread);
-void kvdb_loan_end(struct kvdb_loan *l); /* any thread; NULL is fine */
+/* Loop thread. The transaction sees at least what the loop's own sees.
+ * References for one thread share it until kvdb_poll() has seen a commit. NULL:
+ * the number is too high, or LMDB has no reader slot left. */
+struct kvdb_read_txn *kvdb_read_txn_ref(struct kvdb *db, uint32_t thread);
+void kvdb_read_txn_unref(
+    struct kvdb_read_txn *l); /* any thread; NULL is fine */
 /* Verifies all tables except KVDB_REV and KVDB_INDEX, which have checksums.
  * ERR_CORRUPT: see kvdb_damage(). */
-int kvdb_loan_check(const struct kvdb_loan *l);
+int kvdb_read_txn_check(const struct kvdb_read_txn *l);
 
 /* ---- ahead.c: read-ahead for table scans ----
  * A job that reads a table in order calls kvdb_read_ahead() with the address of

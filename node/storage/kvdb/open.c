@@ -380,7 +380,7 @@ int kvdb_open_files(struct kvdb *db, bool no_fsync)
 
 void kvdb_close_files(struct kvdb *db)
 {
-    kvdb_loans_renew(db);
+    kvdb_read_txns_renew(db);
     MDB_txn *unused = atomic_exchange(&db->next_reader, NULL);
     if (unused) {
         mdb_txn_abort(unused);

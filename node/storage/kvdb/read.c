@@ -113,7 +113,7 @@ int kvdb_check_tables(MDB_txn *txn)
     return check_rows(txn, list_of_tables, NULL, NULL);
 }
 
-int kvdb_loan_check(const struct kvdb_loan *l)
+int kvdb_read_txn_check(const struct kvdb_read_txn *l)
 {
     int err = kvdb_check_tables(l->txn);
     for (int i = 0; err == 0 && i < KVDB_TABLE_COUNT; i++) {

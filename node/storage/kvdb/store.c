@@ -308,7 +308,7 @@ static void renew_and_finish(struct kvdb *db, struct letter *letters)
         }
         db->reader_commit = commit_count;
         db->reader_number++;
-        kvdb_loans_renew(db);
+        kvdb_read_txns_renew(db);
     }
     kvdb_store_finish_all(db, letters);
 }

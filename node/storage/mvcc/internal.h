@@ -52,11 +52,11 @@ struct mvcc {
     struct mvcc_tables tables;
     uint64_t flush_bytes_max;
     uint64_t flush_bytes; /* present size limit of the delta, see flush.c */
-    /* turn.c */
+    /* time_slice.c */
     uint64_t (*now_ms)(void);
-    uint64_t turn_start_ms; /* start of the time slice */
-    uint64_t turn_bytes;    /* bytes read since the clock was last read */
-    bool is_turn_late;      /* the time slice is used up */
+    uint64_t slice_start_ms; /* start of the time slice */
+    uint64_t slice_bytes;    /* bytes read since the clock was last read */
+    bool is_slice_late;      /* the time slice is used up */
     /* The previous slice ended by time, so pages probably come from the disk,
      * and reads ask the kernel for the next ones (kvdb_read_ahead()). */
     bool reads_ahead;

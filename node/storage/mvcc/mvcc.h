@@ -57,7 +57,7 @@ struct mvcc_config {
      * MiB. While the changed keys are close together in the index, the size is
      * reduced, down to half of this. */
     uint64_t flush_bytes_max;
-    /* Clock for mvcc_turn_is_over(); NULL: a time slice never ends. */
+    /* Clock for mvcc_time_slice_is_over(); NULL: a time slice never ends. */
     uint64_t (*now_ms)(void);
 };
 
@@ -79,10 +79,10 @@ int64_t mvcc_compact_revision(const struct mvcc *m); /* -1: none yet */
  * row that must come from the disk takes up to a thousand times as long as one
  * in memory.
  */
-void mvcc_turn_begin(struct mvcc *m);
+void mvcc_time_slice_begin(struct mvcc *m);
 /* To be called after each key; `bytes` is the size of its value, or 0 if that
  * was not read. True if the time slice is used up. */
-bool mvcc_turn_is_over(struct mvcc *m, size_t bytes);
+bool mvcc_time_slice_is_over(struct mvcc *m, size_t bytes);
 
 struct mvcc_range {
     struct slice key;
@@ -129,7 +129,7 @@ struct mvcc_view_config {
     const struct mvcc_span *spans;
     size_t span_count;
     int64_t revision;
-    uint32_t thread; /* number of the reading thread, see kvdb_lend() */
+    uint32_t thread; /* number of the reading thread, see kvdb_read_txn_ref() */
     /* Not NULL: the view may end before the end of its only span, to keep the
      * copy small. This buffer then gets the key at which the next view has to
      * begin; it stays empty if the view is complete. */
@@ -310,7 +310,7 @@ uint32_t mvcc_kept_hashes(const struct mvcc *m, struct mvcc_hash *ret,
 struct mvcc_scrub {
     uint8_t next[16]; /* key in KVDB_REV of the next record */
     /* valid during one slice */
-    struct kvdb_loan *loan;
+    struct kvdb_read_txn *reader;
     /* Every record with a revision above `revision_after`, up to and including
      * `revision_last`, must be in the index. */
     int64_t revision_after, revision_last;

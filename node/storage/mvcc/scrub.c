@@ -12,8 +12,8 @@ enum { ROW_BYTES = 64 }; /* estimate of a record's cost besides its size */
 
 int mvcc_scrub_begin(struct mvcc *m, struct mvcc_scrub *s)
 {
-    s->loan = kvdb_lend(m->db, KVDB_LOAN_SCRUB);
-    if (s->loan == NULL) {
+    s->reader = kvdb_read_txn_ref(m->db, KVDB_THREAD_SCRUB);
+    if (s->reader == NULL) {
         return ERR_BUSY;
     }
     /* Outside these revisions the index may lack records: an interrupted
@@ -26,8 +26,8 @@ int mvcc_scrub_begin(struct mvcc *m, struct mvcc_scrub *s)
 
 void mvcc_scrub_end(struct mvcc_scrub *s)
 {
-    kvdb_loan_end(s->loan);
-    s->loan = NULL;
+    kvdb_read_txn_unref(s->reader);
+    s->reader = NULL;
 }
 
 static bool mvcc_scrub_is_same(const struct mvcc_version *v,
@@ -99,8 +99,8 @@ static int mvcc_scrub_read_rows(void *ctx)
 int mvcc_scrub_read(struct mvcc_scrub *s, uint64_t bytes)
 {
     struct scrub_slice r = {.scrub = s, .bytes = bytes};
-    MDB_txn *txn = s->loan->txn;
-    const MDB_dbi *dbi = s->loan->dbi;
+    MDB_txn *txn = s->reader->txn;
+    const MDB_dbi *dbi = s->reader->dbi;
     int err = kvdb_err(mdb_cursor_open(txn, dbi[KVDB_REV], &r.revs));
     if (err) {
         return err;
@@ -110,7 +110,7 @@ int mvcc_scrub_read(struct mvcc_scrub *s, uint64_t bytes)
     mvcc_index_close(&r.index);
     mdb_cursor_close(r.revs);
     if (err == ERR_NOT_FOUND) {
-        int rest = kvdb_loan_check(s->loan);
+        int rest = kvdb_read_txn_check(s->reader);
         err = rest ? rest : err;
     }
     if (err) {

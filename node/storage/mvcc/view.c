@@ -15,7 +15,7 @@ enum {
 
 struct mvcc_view {
     struct mvcc m; /* has only the fields that reads use */
-    struct kvdb_loan *loan;
+    struct kvdb_read_txn *reader;
 };
 
 static bool mvcc_view_is_behind(const struct mvcc_span *span, struct slice key)
@@ -29,7 +29,7 @@ static bool mvcc_view_is_behind(const struct mvcc_span *span, struct slice key)
 
 static size_t copies_max(const struct mvcc_view_config *config)
 {
-    return config->thread == KVDB_LOAN_LOOP ? SIZE_MAX : COPIES_MAX;
+    return config->thread == KVDB_THREAD_LOOP ? SIZE_MAX : COPIES_MAX;
 }
 
 /* Copies the records of a span. False: there are more than the limit. */
@@ -77,21 +77,21 @@ static struct mvcc_delta *copy_active(struct mvcc *m,
 }
 
 /* Takes over the references to the deltas. */
-static struct mvcc_view *mvcc_view_lend(struct mvcc *m, struct arena *arena,
-                                        uint32_t thread,
-                                        struct mvcc_delta *active,
-                                        struct mvcc_delta *frozen)
+static struct mvcc_view *mvcc_view_begin(struct mvcc *m, struct arena *arena,
+                                         uint32_t thread,
+                                         struct mvcc_delta *active,
+                                         struct mvcc_delta *frozen)
 {
-    struct kvdb_loan *loan = kvdb_lend(m->db, thread);
-    if (loan == NULL) {
+    struct kvdb_read_txn *reader = kvdb_read_txn_ref(m->db, thread);
+    if (reader == NULL) {
         mvcc_delta_unref(active);
         mvcc_delta_unref(frozen);
         return NULL;
     }
     struct mvcc_view *v = arena_alloc(arena, sizeof *v);
-    v->loan = loan;
+    v->reader = reader;
     v->m = (struct mvcc){
-        .view_txn = loan->txn,
+        .view_txn = reader->txn,
         .now_ms = m->now_ms,
         .tables = m->tables,
         .revision = m->revision,
@@ -106,7 +106,7 @@ struct mvcc_view *mvcc_view_of_history(struct mvcc *m, struct arena *arena,
                                        uint32_t thread)
 {
     struct mvcc_view *v =
-        mvcc_view_lend(m, arena, thread, mvcc_delta_new(), NULL);
+        mvcc_view_begin(m, arena, thread, mvcc_delta_new(), NULL);
     if (v) {
         v->m.revision = mvcc_first_in_delta(m) - 1;
     }
@@ -124,8 +124,8 @@ struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
     if (!is_one && copy == NULL) {
         return NULL;
     }
-    return mvcc_view_lend(m, arena, config->thread, copy,
-                          is_one ? NULL : mvcc_delta_ref(m->frozen));
+    return mvcc_view_begin(m, arena, config->thread, copy,
+                           is_one ? NULL : mvcc_delta_ref(m->frozen));
 }
 
 struct mvcc *mvcc_view_peek(struct mvcc_view *v)
@@ -136,11 +136,11 @@ struct mvcc *mvcc_view_peek(struct mvcc_view *v)
 struct mvcc *mvcc_view_store(struct mvcc_view *v)
 {
     struct mvcc_index *point = &v->m.point;
-    if (point->cursor == NULL && v->loan->cursor) {
-        *point = (struct mvcc_index){.txn = v->loan->txn,
+    if (point->cursor == NULL && v->reader->cursor) {
+        *point = (struct mvcc_index){.txn = v->reader->txn,
                                      .long_key = v->m.tables.long_key,
-                                     .cursor = v->loan->cursor};
-        v->loan->cursor = NULL;
+                                     .cursor = v->reader->cursor};
+        v->reader->cursor = NULL;
     }
     return &v->m;
 }
@@ -150,13 +150,13 @@ void mvcc_view_free(struct mvcc_view *v)
     if (v) {
         /* Returns the cursor for the next view's look-ups. If this view has
          * none, another one on its thread may be using it. */
-        if (v->m.point.cursor && v->loan->cursor == NULL) {
-            v->loan->cursor = v->m.point.cursor;
+        if (v->m.point.cursor && v->reader->cursor == NULL) {
+            v->reader->cursor = v->m.point.cursor;
             v->m.point.cursor = NULL;
         }
         mvcc_index_close(&v->m.point);
         mvcc_delta_unref(v->m.active);
         mvcc_delta_unref(v->m.frozen);
-        kvdb_loan_end(v->loan);
+        kvdb_read_txn_unref(v->reader);
     }
 }

@@ -323,7 +323,7 @@ struct gateway *gateway_new(const struct gateway_config *config)
 {
     struct gateway *g = mem_zalloc(sizeof *g);
     g->config = *config;
-    g->turns = gateway_turns_new(config->loop);
+    g->queues = gateway_queues_new(config->loop);
     /* Larger than the limit, so that the server refuses a message that is too
      * large with its own error text. */
     buf_init(&g->wire, (size_t)config->message_bytes_max * 6);
@@ -334,7 +334,7 @@ struct gateway *gateway_new(const struct gateway_config *config)
 void gateway_free(struct gateway *g)
 {
     if (g) {
-        gateway_turns_free(g->turns);
+        gateway_queues_free(g->queues);
         buf_release(&g->wire);
         gateway_logins_free(g->logins);
         free(g);

@@ -47,14 +47,14 @@ void gateway_metadata_set(struct gateway_metadata *m, const char *name,
 void gateway_metadata_release(struct gateway_metadata *m);
 
 struct key_logins;
-struct key_turns;
+struct key_queues;
 struct gateway_key;
 
 struct gateway {
     struct gateway_config config;
     struct buf wire; /* the request that is being encoded */
     struct key_logins *logins;
-    struct key_turns *turns;
+    struct key_queues *queues;
 };
 
 struct gateway_call {
@@ -96,9 +96,9 @@ void gateway_key_body_end(struct gateway_call *c);
 void gateway_key_free(struct gateway_key *k); /* NULL is fine */
 bool gateway_key_may_last(const char *method, const char *target,
                           const char *const *headers);
-/* key_turn.c */
-struct key_turns *gateway_turns_new(struct loop *l);
-void gateway_turns_free(struct key_turns *all);
+/* key_queue.c */
+struct key_queues *gateway_queues_new(struct loop *l);
+void gateway_queues_free(struct key_queues *all);
 /* key_login.c */
 struct key_logins *gateway_logins_new(void);
 void gateway_logins_free(struct key_logins *all);

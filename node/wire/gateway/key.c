@@ -192,7 +192,7 @@ void gateway_key_start(struct gateway_call *c, const char *method,
     struct gateway_key *k = mem_zalloc(sizeof *k);
     c->key = k;
     k->call = c;
-    list_init(&k->turn_link);
+    list_init(&k->queue_link);
     list_init(&k->ready_link);
     buf_init(&k->next, SIZE_MAX);
     k->status = key_request_read(&c->metadata.arena, method, target, headers,
@@ -235,7 +235,7 @@ void gateway_key_free(struct gateway_key *k)
 {
     if (k) {
         key_interrupt(k->call);
-        key_turn_leave(k);
+        key_queue_leave(k);
         buf_release(&k->next);
         free(k);
     }

@@ -164,11 +164,11 @@ struct gateway_key {
     const char *headers[2 * GATEWAY_ANSWER_HEADERS_MAX + 1];
     size_t header_count;
 
-    /* key_turn.c */
-    struct key_turn *turn; /* NULL: the request is in no queue */
-    struct list turn_link;
+    /* key_queue.c */
+    struct key_queue *queue; /* NULL: the request is in no queue */
+    struct list queue_link;
     struct list ready_link;
-    void (*on_turn)(struct gateway_call *c);
+    void (*on_first)(struct gateway_call *c);
 
     /* key_list.c */
     struct buf next; /* the first key that is not listed yet */
@@ -208,17 +208,18 @@ void key_take_txn(struct gateway_call *c, struct slice message);
 void key_lock(struct gateway_call *c);
 void key_renew(struct gateway_call *c);
 
-/* key_turn.c */
-enum key_turn_kind { KEY_TURN_LOGIN, KEY_TURN_INCREMENT };
-/* Calls `on_turn` when all earlier requests with this kind and name have left
+/* key_queue.c */
+enum key_queue_kind { KEY_QUEUE_LOGIN, KEY_QUEUE_INCREMENT };
+/* Calls `on_first` when all earlier requests with this kind and name have left
  * the queue, possibly before this returns. */
-void key_turn_take(struct gateway_call *c, enum key_turn_kind kind,
-                   struct slice name, void (*on_turn)(struct gateway_call *c));
+void key_queue_enter(struct gateway_call *c, enum key_queue_kind kind,
+                     struct slice name,
+                     void (*on_first)(struct gateway_call *c));
 /* Leaves the queue, if the request is in one. */
-void key_turn_leave(struct gateway_key *k);
+void key_queue_leave(struct gateway_key *k);
 /* Lets the requests that wait behind this one fail when their turn comes. */
-void key_turn_fail_others(struct gateway_key *k, enum grpc_code code,
-                          const char *text);
+void key_queue_fail_others(struct gateway_key *k, enum grpc_code code,
+                           const char *text);
 
 /* key_answer.c */
 void key_add_header(struct gateway_call *c, const char *name,

@@ -172,9 +172,9 @@ void key_fail(struct gateway_call *c, enum grpc_code code, const char *text)
     key_interrupt(c);
     if (code == GRPC_UNAVAILABLE) {
         /* Otherwise each would wait for a timeout of its own. */
-        key_turn_fail_others(k, code, text);
+        key_queue_fail_others(k, code, text);
     }
-    key_turn_leave(k);
+    key_queue_leave(k);
     /* After any status but 200 an EventSource would not reconnect again. */
     if (!c->has_head && status == 503 && k->request.action == KEY_FOLLOW &&
         k->request.is_resumed) {

@@ -106,7 +106,7 @@ static void key_login_take_token(struct gateway_call *c, struct slice message)
 
 static void key_logged_in(struct gateway_call *c)
 {
-    key_turn_leave(c->key);
+    key_queue_leave(c->key);
     if (c->key->token) {
         c->key->logins++;
         gateway_metadata_set(&c->metadata, "token", c->key->token);
@@ -137,7 +137,7 @@ static bool key_login_reuse(struct gateway_call *c)
     return known != NULL;
 }
 
-static void key_login_on_turn(struct gateway_call *c)
+static void key_login_on_first(struct gateway_call *c)
 {
     static const struct key_step step = {RPC_PATH(Auth, Authenticate),
                                          key_login_take_token, key_logged_in,
@@ -169,8 +169,8 @@ void key_login(struct gateway_call *c)
     uint8_t digest[DIGEST_SIZE];
     if (!key_login_reuse(c)) {
         key_login_digest(c->gateway->logins, c->key->request.basic, digest);
-        key_turn_take(c, KEY_TURN_LOGIN, slice_of(digest, sizeof digest),
-                      key_login_on_turn);
+        key_queue_enter(c, KEY_QUEUE_LOGIN, slice_of(digest, sizeof digest),
+                        key_login_on_first);
     }
 }
 

@@ -267,5 +267,6 @@ static void key_read_number(struct gateway_call *c)
  * simultaneous transactions would fail. */
 void key_increment(struct gateway_call *c)
 {
-    key_turn_take(c, KEY_TURN_INCREMENT, c->key->request.name, key_read_number);
+    key_queue_enter(c, KEY_QUEUE_INCREMENT, c->key->request.name,
+                    key_read_number);
 }

@@ -88,12 +88,13 @@ void grpc_call_hand_over(struct grpc_call *c,
     a->work_ctx = ctx;
 }
 
-void grpc_call_lend(struct grpc_call *c,
-                    bool (*work)(struct grpc_call *c, void *ctx),
-                    void (*returned)(struct grpc_call *c, void *ctx), void *ctx)
+void grpc_call_offload(struct grpc_call *c,
+                       bool (*work)(struct grpc_call *c, void *ctx),
+                       void (*returned)(struct grpc_call *c, void *ctx),
+                       void *ctx)
 {
     grpc_call_hand_over(grpc_call_ref(c), work, ctx);
-    grpc_back_answer_of(c)->is_lent = true;
+    grpc_back_answer_of(c)->is_offloaded = true;
     c->returned = returned;
     c->returned_ctx = ctx;
 }
@@ -198,7 +199,7 @@ static void grpc_back_take_request(const struct relay_request *r,
         c->sent_bytes += r->size;
         grpc_reply_count(c, r->at, r->size - r->at * GRPC_PREFIX_BYTES);
         c->returned(c, c->returned_ctx);
-        grpc_call_unref(c);   /* reference of grpc_call_lend() */
+        grpc_call_unref(c);   /* reference of grpc_call_offload() */
         grpc_back_release(c); /* the reference of this request */
         break;
     case RELAY_CLOSE:

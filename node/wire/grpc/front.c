@@ -162,7 +162,7 @@ static void grpc_front_resume_reading(struct grpc_front *f)
 /* ---- jobs: work that was handed over ---- */
 
 enum {
-    WORK_TURNS = 8, /* slices before the next job runs */
+    WORK_SLICES_IN_ROW = 8, /* slices before the next job runs */
     /* Jobs that take turns. All others have run one slice at most, because an
      * unfinished answer holds memory. */
     WORK_OPEN_MAX = 8,
@@ -173,9 +173,9 @@ struct job {
     struct grpc_call *call;
     bool (*run)(struct grpc_call *c, void *ctx);
     void *ctx;
-    uint32_t turns;
-    bool is_lent;
-    size_t queued; /* bytes added to a lent stream */
+    uint32_t slice_count;
+    bool is_offloaded;
+    size_t queued; /* bytes added to an offloaded stream */
 };
 
 static void grpc_front_return_call(const struct job *w)
@@ -198,10 +198,10 @@ static bool grpc_front_run_job(struct job *w)
     size_t before = c->stream.queued;
     c->was_handed_over = true;
     bool has_ended = w->run(c, w->ctx);
-    c->was_handed_over =
-        !w->is_lent; /* other messages are counted by the server's thread */
+    c->was_handed_over = !w->is_offloaded; /* other messages are counted by the
+                                              server's thread */
     w->queued += c->stream.queued - before;
-    if (has_ended && w->is_lent) {
+    if (has_ended && w->is_offloaded) {
         grpc_front_return_call(w);
     }
     return has_ended;
@@ -213,7 +213,7 @@ static void grpc_front_start_job(const struct relay_answer *a)
     struct job first = {.call = a->call,
                         .run = a->work,
                         .ctx = a->work_ctx,
-                        .is_lent = a->is_lent};
+                        .is_offloaded = a->is_offloaded};
     struct unread *unread = f->server->config.unread;
     if ((unread_may_begin(unread) || !grpc_call_alive(a->call)) &&
         grpc_front_run_job(&first)) {
@@ -234,8 +234,8 @@ static void grpc_front_run_first_job(struct grpc_front *f)
         list_remove(&w->link);
         grpc_call_unref(w->call);
         free(w);
-    } else if (++w->turns == WORK_TURNS) {
-        w->turns = 0;
+    } else if (++w->slice_count == WORK_SLICES_IN_ROW) {
+        w->slice_count = 0;
         list_remove(&w->link);
         list_insert(&f->jobs, WORK_OPEN_MAX - 1, &w->link);
     }

@@ -243,10 +243,10 @@ void grpc_call_hand_over(struct grpc_call *c,
  * above, but does not finish the call. When it has returned true, `returned`
  * runs on the server's thread, even after on_end; until then nothing else may
  * be sent. The call's memory stays valid. */
-void grpc_call_lend(struct grpc_call *c,
-                    bool (*work)(struct grpc_call *c, void *ctx),
-                    void (*returned)(struct grpc_call *c, void *ctx),
-                    void *ctx);
+void grpc_call_offload(struct grpc_call *c,
+                       bool (*work)(struct grpc_call *c, void *ctx),
+                       void (*returned)(struct grpc_call *c, void *ctx),
+                       void *ctx);
 
 /* Unpacks a message into the call's arena; on a bidi stream, into memory that
  * lives until the next message. On failure it finishes the call with

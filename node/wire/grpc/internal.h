@@ -109,7 +109,7 @@ struct grpc_call {
     uint64_t answer_pass; /* The rest is used only if `front` is set. */
     uint64_t sent_bytes;
     size_t answer_at;
-    /* See grpc_call_lend(). */
+    /* See grpc_call_offload(). */
     void (*returned)(struct grpc_call *c, void *ctx);
     void *returned_ctx;
 };

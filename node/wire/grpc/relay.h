@@ -29,7 +29,7 @@ enum relay_kind {
     RELAY_MESSAGE,    /* a message; for other calls the first request */
     RELAY_HALF_CLOSE, /* the client has half-closed the stream */
     RELAY_DRAINED,    /* the queue has drained, see `low` */
-    RELAY_RETURNED,   /* the work of grpc_call_lend() has ended */
+    RELAY_RETURNED,   /* the work of grpc_call_offload() has ended */
     RELAY_CLOSE,      /* the stream is closed; the last request */
 };
 
@@ -56,12 +56,12 @@ struct relay_answer {
     struct h2_chunk *last;
     size_t low; /* see grpc_call_on_drain(); SIZE_MAX: not set */
     const char *text;
-    /* Work of grpc_call_hand_over() or grpc_call_lend(); NULL: none. */
+    /* Work of grpc_call_hand_over() or grpc_call_offload(); NULL: none. */
     bool (*work)(struct grpc_call *c, void *ctx);
     void *work_ctx;
     uint8_t code;
     enum relay_flow flow;
-    bool is_lent; /* by grpc_call_lend(): send RELAY_RETURNED */
+    bool is_offloaded; /* by grpc_call_offload(): send RELAY_RETURNED */
     bool is_finished;
     uint8_t releases; /* number of references to the front's call to release */
 };

@@ -34,7 +34,7 @@ struct slice frames_to_goaway(struct slice bytes)
     return bytes;
 }
 
-void frames_mend(uint8_t *data, size_t size)
+void frames_repair(uint8_t *data, size_t size)
 {
     while (size >= FRAMES_HEAD_SIZE) {
         size_t length = length_at(data), rest = size - FRAMES_HEAD_SIZE;

@@ -15,7 +15,7 @@ void frames_check(struct slice bytes);
  * nghttp2 stops reading after it at the end of a piece, so the rest depends on
  * the pieces. */
 struct slice frames_to_goaway(struct slice bytes);
-/* Shortens the last frame to the bytes that are there; for `mend`. */
-void frames_mend(uint8_t *data, size_t size);
+/* Shortens the last frame to the bytes that are there; for `repair`. */
+void frames_repair(uint8_t *data, size_t size);
 
 #endif

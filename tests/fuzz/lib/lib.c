@@ -79,8 +79,8 @@ size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t room,
                                unsigned seed)
 {
     size = LLVMFuzzerMutate(data, size, room);
-    return fuzz_target.mend && seed % 8 ? fuzz_target.mend(data, size, room)
-                                        : size;
+    return fuzz_target.repair && seed % 8 ? fuzz_target.repair(data, size, room)
+                                          : size;
 }
 
 void fuzz_seed(const char *name, struct slice bytes)

@@ -98,7 +98,7 @@ void small_snapshot(const struct snapshot_source *s, struct buf *out)
     }
 }
 
-size_t small_snapshot_mend(uint8_t *data, size_t size, size_t room)
+size_t small_snapshot_repair(uint8_t *data, size_t size, size_t room)
 {
     for (size_t at = SNAPSHOT_HEADER_SIZE;
          at <= PAGE + SNAPSHOT_HEADER_SIZE && at + SNAPSHOT_META_SIZE <= size;

@@ -9,7 +9,7 @@
 #include "snapshot/snapshot.h"
 
 void small_snapshot(const struct snapshot_source *source, struct buf *out);
-/* The `mend` of targets that read snapshots. */
-size_t small_snapshot_mend(uint8_t *data, size_t size, size_t room);
+/* The `repair` of targets that read snapshots. */
+size_t small_snapshot_repair(uint8_t *data, size_t size, size_t room);
 
 #endif

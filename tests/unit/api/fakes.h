@@ -34,7 +34,7 @@ struct grpc_call {
     const char *common_name;
     const char *address; /* NULL: a client at a Unix socket */
     int thread; /* the connection's I/O thread, from 1 on; 0: the loop */
-    /* from grpc_call_hand_over() or grpc_call_lend() */
+    /* from grpc_call_hand_over() or grpc_call_offload() */
     bool (*work)(struct grpc_call *c, void *ctx);
     void *work_ctx;
     /* NULL: from grpc_call_hand_over() */
@@ -225,9 +225,10 @@ void grpc_call_hand_over(struct grpc_call *c,
     c->work_ctx = ctx;
 }
 
-void grpc_call_lend(struct grpc_call *c,
-                    bool (*work)(struct grpc_call *c, void *ctx),
-                    void (*returned)(struct grpc_call *c, void *ctx), void *ctx)
+void grpc_call_offload(struct grpc_call *c,
+                       bool (*work)(struct grpc_call *c, void *ctx),
+                       void (*returned)(struct grpc_call *c, void *ctx),
+                       void *ctx)
 {
     grpc_call_hand_over(c, work, ctx);
     c->returned = returned;

@@ -121,7 +121,8 @@ static void too_large_together(void **state)
     buf_release(&body);
 }
 
-static void begin_away(struct grpc_call *c, const char *key, const char *end)
+static void begin_handover(struct grpc_call *c, const char *key,
+                           const char *end)
 {
     call_init(c, "/etcdserverpb.KV/Range");
     c->thread = 3;
@@ -151,7 +152,7 @@ static void another_thread_answers(void **state)
     struct grpc_call c;
     fill();
     for (int flushed = 0; flushed < 2; flushed++) {
-        begin_away(&c, "k", "l");
+        begin_handover(&c, "k", "l");
         assert_non_null(c.work);
         put_one("k000001", "newer");
         store_flush(&fake.store);
@@ -171,12 +172,12 @@ static void one_key_in_memory(void **state)
 {
     struct grpc_call c;
     put_one("a", "1");
-    begin_away(&c, "a", "");
+    begin_handover(&c, "a", "");
     assert_null(c.work);
     expect(&c, GRPC_OK, "");
     call_end(&c);
     store_flush(&fake.store);
-    begin_away(&c, "a", "");
+    begin_handover(&c, "a", "");
     assert_non_null(c.work);
     assert_true(c.work(&c, c.work_ctx));
     expect(&c, GRPC_OK, "");
@@ -193,7 +194,7 @@ static void its_client_leaves(void **state)
 {
     struct grpc_call c;
     fill();
-    begin_away(&c, "k", "l");
+    begin_handover(&c, "k", "l");
     assert_false(c.work(&c, c.work_ctx));
     c.over = true;
     assert_true(c.work(&c, c.work_ctx));

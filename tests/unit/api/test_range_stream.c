@@ -159,7 +159,7 @@ static void stream_waits_for_its_reader(void **state)
 
 /* The I/O thread reads and sends in rounds during writes. There are so many
  * recent changes that each round has a view of only a part of the range. */
-static void lent_in_rounds(void **state)
+static void offloaded_in_rounds(void **state)
 {
     enum { KEYS = 5000 };
     fill(KEYS);
@@ -169,15 +169,15 @@ static void lent_in_rounds(void **state)
     begin(&c, &q);
     int rounds = 0;
     while (!c.finished) {
-        bool was_lent = c.work != NULL;
+        bool was_offloaded = c.work != NULL;
         put_one("kzz");
-        if (was_lent) {
+        if (was_offloaded) {
             run_work(&c);
         } else {
             api_later_fire(fake.api);
         }
-        rounds += was_lent && !c.work;
-        if (rounds == 2 && was_lent) {
+        rounds += was_offloaded && !c.work;
+        if (rounds == 2 && was_offloaded) {
             store_flush(&fake.store);
         }
     }
@@ -221,7 +221,7 @@ static void store_is_replaced(void **state)
 }
 
 /* There is no view of the store while the client does not read. */
-static void lent_to_a_slow_reader(void **state)
+static void offloaded_to_a_slow_reader(void **state)
 {
     fill(100);
     struct grpc_call c;
@@ -251,7 +251,7 @@ static void lent_to_a_slow_reader(void **state)
 }
 
 /* The client cancels the call while the I/O thread works on it. */
-static void lent_and_gone(void **state)
+static void offloaded_and_gone(void **state)
 {
     fill(5000);
     struct grpc_call c;
@@ -270,13 +270,13 @@ static void lent_and_gone(void **state)
     }
 }
 
-static int begin_lent(void **state)
+static int begin_offloaded(void **state)
 {
     thread = 1;
     return world_new(state);
 }
 
-static int end_lent(void **state)
+static int end_offloaded(void **state)
 {
     thread = 0;
     return world_free(state);
@@ -284,12 +284,13 @@ static int end_lent(void **state)
 
 int main(void)
 {
-#define LENT(name) cmocka_unit_test_setup_teardown(name, begin_lent, end_lent)
+#define OFFLOADED(name) \
+    cmocka_unit_test_setup_teardown(name, begin_offloaded, end_offloaded)
     const struct CMUnitTest tests[] = {
-        LENT(lent_in_rounds),
-        LENT(store_is_replaced),
-        LENT(lent_to_a_slow_reader),
-        LENT(lent_and_gone),
+        OFFLOADED(offloaded_in_rounds),
+        OFFLOADED(store_is_replaced),
+        OFFLOADED(offloaded_to_a_slow_reader),
+        OFFLOADED(offloaded_and_gone),
         cmocka_unit_test_setup_teardown(stream_waits_for_its_reader, world_new,
                                         world_free),
         cmocka_unit_test_setup_teardown(store_is_replaced, world_new,

@@ -103,9 +103,9 @@ static int add_row(void *ctx, struct slice key, struct slice value)
 /* Reads the tables in the background, as the scrub does. */
 static int look(struct kvdb *db)
 {
-    struct kvdb_loan *loan = kvdb_lend(db, KVDB_LOAN_SCRUB);
-    int result = result_of(kvdb_loan_check(loan));
-    kvdb_loan_end(loan);
+    struct kvdb_read_txn *reader = kvdb_read_txn_ref(db, KVDB_THREAD_SCRUB);
+    int result = result_of(kvdb_read_txn_check(reader));
+    kvdb_read_txn_unref(reader);
     return result;
 }
 

@@ -391,9 +391,9 @@ static void many_ranges(void **state)
 
 /* If many streams are behind, the hub reads the history once for all of them,
  * instead of one I/O thread for each. */
-static void few_go_away_and_many_stay_together(void **state)
+static void few_are_offloaded_and_many_stay_together(void **state)
 {
-    enum { OTHERS = WATCH_AWAY_STREAMS_MAX + 1 };
+    enum { OTHERS = WATCH_OFFLOAD_STREAMS_MAX + 1 };
     struct watch_stream *others[OTHERS];
     struct arena arena;
     arena_init(&arena);
@@ -404,11 +404,11 @@ static void few_go_away_and_many_stay_together(void **state)
     create((struct watch_create){.key = S("a"), .start_revision = 2});
     struct mvcc_view *view = mvcc_view_of_history(f.store.mvcc, &arena, 0);
     for (int i = 0; i <= OTHERS; i++) {
-        struct watch_away *away =
-            watch_away_new(f.stream, mvcc_view_store(view), 1, emit, NULL);
-        assert_int_equal(away != NULL, i < OTHERS);
-        if (away) {
-            watch_away_end(away);
+        struct watch_offload *offload =
+            watch_offload_new(f.stream, mvcc_view_store(view), 1, emit, NULL);
+        assert_int_equal(offload != NULL, i < OTHERS);
+        if (offload) {
+            watch_offload_end(offload);
         }
         if (i < OTHERS) {
             others[i] = watch_stream_new(f.hub, 0, emit, NULL);
@@ -438,7 +438,7 @@ int main(void)
         TEST(fragments),
         TEST(store_replaced),
         TEST(many_ranges),
-        TEST(few_go_away_and_many_stay_together),
+        TEST(few_are_offloaded_and_many_stay_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -36,7 +36,7 @@ static struct {
     int64_t create[KEYS]; /* 0: absent */
     int next_value;
     int64_t compacted;
-    int told, resumed, cancelled, progressed, fragments, away;
+    int told, resumed, cancelled, progressed, fragments, offload;
 } world;
 
 struct model_watcher {
@@ -55,8 +55,8 @@ struct model_stream {
     bool slow, blocked;
     int64_t next_id;
     int64_t progress; /* revision of the last manual progress; 0: none */
-    struct watch_away *away;
-    struct mvcc_view *view; /* the history that `away` reads */
+    struct watch_offload *offload;
+    struct mvcc_view *view; /* the history that `offload` reads */
     struct arena arena;
 };
 
@@ -382,39 +382,39 @@ static void catch_up_once(void)
 
 /* Runs the I/O thread's part: it catches up for some watchers of the stream,
  * while the hub continues with the others. */
-static void end_away(struct model_stream *s)
+static void end_offload(struct model_stream *s)
 {
-    if (s->away) {
-        watch_away_end(s->away);
+    if (s->offload) {
+        watch_offload_end(s->offload);
         mvcc_view_free(s->view);
         arena_release(&s->arena);
-        s->away = NULL;
+        s->offload = NULL;
     }
 }
 
-static void catch_up_away(struct model_stream *s)
+static void catch_up_offload(struct model_stream *s)
 {
     int before = world.told;
-    if (s->away == NULL) {
+    if (s->offload == NULL) {
         uint32_t thread = (uint32_t)(s - streams);
         s->view = mvcc_view_of_history(world.store.mvcc, &s->arena, thread);
-        s->away =
-            watch_away_new(s->stream, mvcc_view_store(s->view),
-                           1 + (int64_t)rng_below(&world.rng, 20), emit, s);
-        if (s->away == NULL) {
+        s->offload =
+            watch_offload_new(s->stream, mvcc_view_store(s->view),
+                              1 + (int64_t)rng_below(&world.rng, 20), emit, s);
+        if (s->offload == NULL) {
             mvcc_view_free(s->view);
             arena_release(&s->arena);
         }
         return;
     }
-    bool more = !s->blocked && watch_away_step(s->away);
+    bool more = !s->blocked && watch_offload_step(s->offload);
     if (s->blocked) {
         watch_stream_block(s->stream);
     }
     if (!more || rng_below(&world.rng, 2)) {
-        end_away(s);
+        end_offload(s);
     }
-    world.away += world.told - before;
+    world.offload += world.told - before;
 }
 
 static void step(void)
@@ -457,7 +457,7 @@ static void step(void)
     case 13:
     case 14:
     case 15:
-        catch_up_away(s);
+        catch_up_offload(s);
         break;
     default:
         write_some();
@@ -471,7 +471,7 @@ static void settle(void)
     bool more = true;
     for (int i = 0; i < 100000 && more; i++) {
         for (int k = 0; k < STREAMS; k++) {
-            end_away(&streams[k]);
+            end_offload(&streams[k]);
             streams[k].slow = false;
             resume(&streams[k]);
         }
@@ -525,9 +525,9 @@ static void run(uint64_t seed)
     assert_true(world.resumed > 10);
     for (int i = 0; i < STREAMS; i++) {
         create_some(&streams[i]);
-        catch_up_away(&streams[i]);
+        catch_up_offload(&streams[i]);
         watch_stream_free(streams[i].stream);
-        end_away(&streams[i]);
+        end_offload(&streams[i]);
     }
     struct watch_stats stats;
     watch_get_stats(world.hub, &stats);
@@ -538,16 +538,16 @@ static void run(uint64_t seed)
 
 static void model(void **state)
 {
-    int cancelled = 0, progressed = 0, away = 0, fragments = 0;
+    int cancelled = 0, progressed = 0, offload = 0, fragments = 0;
     for (uint64_t seed = 1; seed <= 6; seed++) {
         run(seed);
         cancelled += world.cancelled;
         fragments += world.fragments;
         progressed += world.progressed;
-        away += world.away;
+        offload += world.offload;
     }
     /* usually several hundred; depends on the store thread */
-    assert_true(away > 100);
+    assert_true(offload > 100);
     assert_true(fragments > 0);
     assert_true(cancelled > 0);
     assert_true(progressed > 0);

@@ -2,13 +2,13 @@
  * Lets the I/O thread of a stream's connection send old events to its watchers,
  * up to the last revision in LMDB. The watchers are copied into a second hub,
  * which belongs to that thread and reads only the history in LMDB. In the main
- * hub they are "away": unsynced, but not in the queue. When the thread has
+ * hub they are offloaded: unsynced, but not in the queue. When the thread has
  * finished, they take over next_revision from their copies and return to the
  * queue, and the main hub sends the remaining events.
  *
- * When a watcher that is away is cancelled, no event may follow the response
- * with `canceled`. That response passes through the same thread, after the
- * events of the current pass. Before each further pass, the thread checks
+ * When a watcher that is offloaded is cancelled, no event may follow the
+ * response with `canceled`. That response passes through the same thread, after
+ * the events of the current pass. Before each further pass, the thread checks
  * is_stopped.
  */
 #include <stdatomic.h>
@@ -22,7 +22,7 @@ enum {
     QUEUE_LOOKS_MAX = 64, /* unsynced watchers examined by are_many_behind() */
 };
 
-struct watch_away {
+struct watch_offload {
     struct mvcc *history;
     struct watch_stream *stream; /* NULL: it was freed */
     struct watch_hub *from;      /* the main hub */
@@ -31,7 +31,7 @@ struct watch_away {
     atomic_bool is_stopped;
 };
 
-static void watch_away_copy(struct watch_away *a, struct watcher *w)
+static void watch_offload_copy(struct watch_offload *a, struct watcher *w)
 {
     const struct watch_create c = {
         .key = w->group->key,
@@ -44,15 +44,16 @@ static void watch_away_copy(struct watch_away *a, struct watcher *w)
     };
     watch_unsync(watch_add(a->copies, &c, c.key), w->next_revision);
     list_remove(&w->in_unsynced);
-    w->is_away = true;
-    a->stream->away_count++;
+    w->is_offloaded = true;
+    a->stream->offloaded_count++;
     a->from->ready--;
 }
 
-static struct watch_away *away_new(struct watch_stream *s, struct mvcc *history,
-                                   watch_emit *emit, void *ctx)
+static struct watch_offload *watch_offload_create(struct watch_stream *s,
+                                                  struct mvcc *history,
+                                                  watch_emit *emit, void *ctx)
 {
-    struct watch_away *a = mem_zalloc(sizeof *a);
+    struct watch_offload *a = mem_zalloc(sizeof *a);
     const struct watch_config config = {
         .mvcc = &a->history,
         .response_bytes_max = s->hub->config.response_bytes_max,
@@ -62,16 +63,16 @@ static struct watch_away *away_new(struct watch_stream *s, struct mvcc *history,
     a->from = s->hub;
     a->hub = watch_new(&config);
     a->copies = watch_stream_new(a->hub, 0, emit, ctx);
-    s->away = a;
-    s->hub->away_count++;
+    s->offload = a;
+    s->hub->offloaded_count++;
     return a;
 }
 
-/* True when more than WATCH_AWAY_STREAMS_MAX other streams are behind. Then it
- * costs less if the main hub reads the history once for all of them. */
+/* True when more than WATCH_OFFLOAD_STREAMS_MAX other streams are behind. Then
+ * it costs less if the main hub reads the history once for all of them. */
 static bool are_many_behind(const struct watch_stream *s)
 {
-    const struct watch_stream *others[WATCH_AWAY_STREAMS_MAX];
+    const struct watch_stream *others[WATCH_OFFLOAD_STREAMS_MAX];
     int count = 0, looks = QUEUE_LOOKS_MAX;
     list_each(it, next, &s->hub->unsynced)
     {
@@ -87,7 +88,7 @@ static bool are_many_behind(const struct watch_stream *s)
         if (i < count || other == s || other->blocked) {
             continue;
         }
-        if (count == WATCH_AWAY_STREAMS_MAX) {
+        if (count == WATCH_OFFLOAD_STREAMS_MAX) {
             return true;
         }
         others[count++] = other;
@@ -95,77 +96,81 @@ static bool are_many_behind(const struct watch_stream *s)
     return false;
 }
 
-struct watch_away *watch_away_new(struct watch_stream *s, struct mvcc *history,
-                                  int64_t least, watch_emit *emit, void *ctx)
+struct watch_offload *watch_offload_new(struct watch_stream *s,
+                                        struct mvcc *history, int64_t least,
+                                        watch_emit *emit, void *ctx)
 {
     int64_t first = mvcc_compact_revision(history);
     int64_t last = mvcc_revision(history) + 1 - least;
     int looks = LOOKS_MAX;
-    if (s->blocked || s->away || s->unsynced_count == 0 ||
-        s->hub->away_count == WATCH_AWAY_STREAMS_MAX || are_many_behind(s)) {
+    if (s->blocked || s->offload || s->unsynced_count == 0 ||
+        s->hub->offloaded_count == WATCH_OFFLOAD_STREAMS_MAX ||
+        are_many_behind(s)) {
         return NULL;
     }
     list_each(it, next, &s->watchers)
     {
         struct watcher *w = container_of(it, struct watcher, in_stream);
-        if (looks-- == 0 || s->away_count == WATCH_PASS_WATCHERS_MAX) {
+        if (looks-- == 0 || s->offloaded_count == WATCH_PASS_WATCHERS_MAX) {
             break;
         }
         if (!w->synced && w->next_revision >= first &&
             w->next_revision <= last) {
-            watch_away_copy(s->away ? s->away : away_new(s, history, emit, ctx),
-                            w);
+            watch_offload_copy(
+                s->offload ? s->offload
+                           : watch_offload_create(s, history, emit, ctx),
+                w);
         }
     }
-    return s->away;
+    return s->offload;
 }
 
-bool watch_away_step(struct watch_away *a)
+bool watch_offload_step(struct watch_offload *a)
 {
     int err; /* ignored: the main hub will get the same error */
     return !atomic_load(&a->is_stopped) && watch_catch_up(a->hub, &err);
 }
 
-void watch_away_stop(struct watch_away *a)
+void watch_offload_stop(struct watch_offload *a)
 {
     atomic_store(&a->is_stopped, true);
 }
 
-void watch_away_forget(struct watch_away *a)
+void watch_offload_forget(struct watch_offload *a)
 {
     if (a) {
         a->stream = NULL;
     }
 }
 
-static void watch_away_take_back(struct watch_stream *s,
-                                 const struct watcher *copy)
+static void watch_offload_take_back(struct watch_stream *s,
+                                    const struct watcher *copy)
 {
     struct watcher *w = watch_find(s, copy->id);
-    if (w && w->is_away) { /* otherwise a new watcher has the id */
-        w->is_away = false;
+    if (w && w->is_offloaded) { /* otherwise a new watcher has the id */
+        w->is_offloaded = false;
         w->had_events |= copy->had_events;
         w->next_revision = copy->next_revision;
-        s->away_count--;
+        s->offloaded_count--;
         s->hub->ready += !s->blocked;
         list_append(&s->hub->unsynced, &w->in_unsynced);
     }
 }
 
-void watch_away_end(struct watch_away *a)
+void watch_offload_end(struct watch_offload *a)
 {
     struct watch_stream *s = a->stream;
     list_each(it, next, &a->copies->watchers)
     {
         if (s) {
-            watch_away_take_back(s,
-                                 container_of(it, struct watcher, in_stream));
+            watch_offload_take_back(
+                s, container_of(it, struct watcher, in_stream));
         }
     }
     if (s) {
-        s->away = NULL;
+        s->offload = NULL;
     }
-    a->from->away_count--;
+    a->from->offloaded_count--;
     a->from->stats.events_total += a->hub->stats.events_total;
     watch_stream_free(a->copies);
     watch_free(a->hub);

@@ -1,16 +1,16 @@
-/* Read transactions that the loop lends to other threads. Each thread has one,
- * which its loans share by a reference count. */
+/* Read transactions that the loop begins for other threads. Each thread has
+ * one, which its readers share by a reference count. */
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "internal.h"
 
-struct kvdb_loan *kvdb_lend(struct kvdb *db, uint32_t thread)
+struct kvdb_read_txn *kvdb_read_txn_ref(struct kvdb *db, uint32_t thread)
 {
-    if (thread >= KVDB_LOANS_MAX) {
+    if (thread >= KVDB_THREADS_MAX) {
         return NULL;
     }
-    struct kvdb_loan *l = db->loans[thread];
+    struct kvdb_read_txn *l = db->read_txns[thread];
     if (l == NULL) {
         MDB_txn *txn;
         if (mdb_txn_begin(mdb_txn_env(db->reader), NULL, MDB_RDONLY, &txn)) {
@@ -20,14 +20,14 @@ struct kvdb_loan *kvdb_lend(struct kvdb *db, uint32_t thread)
         l->txn = txn;
         l->cursor = NULL;
         memcpy(l->dbi, db->dbi, sizeof l->dbi);
-        atomic_init(&l->refs, 1); /* for db->loans */
-        db->loans[thread] = l;
+        atomic_init(&l->refs, 1); /* for db->read_txns */
+        db->read_txns[thread] = l;
     }
     atomic_fetch_add_explicit(&l->refs, 1, memory_order_relaxed);
     return l;
 }
 
-void kvdb_loan_end(struct kvdb_loan *l)
+void kvdb_read_txn_unref(struct kvdb_read_txn *l)
 {
     if (l &&
         atomic_fetch_sub_explicit(&l->refs, 1, memory_order_acq_rel) == 1) {
@@ -40,10 +40,10 @@ void kvdb_loan_end(struct kvdb_loan *l)
     }
 }
 
-void kvdb_loans_renew(struct kvdb *db)
+void kvdb_read_txns_renew(struct kvdb *db)
 {
-    for (uint32_t i = 0; i < KVDB_LOANS_MAX; i++) {
-        kvdb_loan_end(db->loans[i]);
-        db->loans[i] = NULL;
+    for (uint32_t i = 0; i < KVDB_THREADS_MAX; i++) {
+        kvdb_read_txn_unref(db->read_txns[i]);
+        db->read_txns[i] = NULL;
     }
 }

@@ -9,7 +9,7 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "mend.h"
+#include "repair.h"
 #include "server/internal.h"
 #include "server/membership/membership.h"
 
@@ -22,13 +22,13 @@ struct node_members_file {
     int failure; /* errno */
 };
 
-static void mend_others_write(void *ctx)
+static void members_file_write(void *ctx)
 {
     struct node_members_file *o = ctx;
     o->failure = file_put(o->path, buf_slice(&o->text));
 }
 
-static void mend_others_written(void *ctx)
+static void members_file_written(void *ctx)
 {
     struct node_members_file *o = ctx;
     o->is_busy = false;
@@ -58,11 +58,11 @@ void node_members_file_save(struct node *n)
     buf_release(&o->text);
     o->text = now;
     o->is_busy = true;
-    loop_offload(n->loop, mend_others_write, mend_others_written, o);
+    loop_offload(n->loop, members_file_write, members_file_written, o);
 }
 
 /* Empties a list that does not contain this member, and returns true. */
-static bool mend_others_drop_foreign(struct node *n, struct members *ms)
+static bool members_file_drop_foreign(struct node *n, struct members *ms)
 {
     const struct url_list *own = &n->config->initial_advertise_peer_urls;
     const struct member *self = members_find_urls(ms, own->urls, own->count);
@@ -89,12 +89,12 @@ void node_members_file_read(struct node *n, struct members *ret)
         *ret = (struct members){0};
     }
     buf_release(&text);
-    if (mend_others_drop_foreign(n, ret)) {
+    if (members_file_drop_foreign(n, ret)) {
         if (members_parse(c->initial_cluster, c->initial_cluster_token, ret,
                           &why) != 0) {
             *ret = (struct members){0};
         }
-        mend_others_drop_foreign(n, ret);
+        members_file_drop_foreign(n, ret);
     }
     ret->cluster_id = n->cluster_id;
 }

@@ -10,7 +10,7 @@
 
 enum { FIRST_BYTES = 1000 }; /* enough for most single keys */
 
-static int api_away_answer(struct grpc_call *call, struct api_away *w)
+static int api_handover_answer(struct grpc_call *call, struct api_handover *w)
 {
     struct slice head = slice_of(w->head, w->head_size);
     struct slice body = slice_from(buf_slice(&w->body), API_BODY_ROOM);
@@ -29,7 +29,7 @@ static int api_away_answer(struct grpc_call *call, struct api_away *w)
     return err;
 }
 
-static bool api_away_step(struct grpc_call *call, struct api_away *w)
+static bool api_handover_step(struct grpc_call *call, struct api_handover *w)
 {
     if (w->body.size == 0) {
         buf_reserve(&w->body, FIRST_BYTES);
@@ -43,7 +43,7 @@ static bool api_away_step(struct grpc_call *call, struct api_away *w)
         api_parts_count(&w->parts, &w->body);
         return false;
     }
-    err = err ? err : api_away_answer(call, w);
+    err = err ? err : api_handover_answer(call, w);
     if (err) { /* not api_fail(): only the loop may access struct api */
         struct api_status status = api_status_of(err);
         grpc_finish(call, status.code, status.text);
@@ -55,11 +55,11 @@ static bool api_away_step(struct grpc_call *call, struct api_away *w)
     return true;
 }
 
-void api_away_worked(struct api_meter *m, uint64_t since_ns)
+void api_handover_worked(struct api_meter *m, uint64_t since_ns)
 {
     if (m) {
         uint64_t now = clock_now_ns();
-        atomic_fetch_add_explicit(&m->away_ns, now - since_ns,
+        atomic_fetch_add_explicit(&m->io_thread_ns, now - since_ns,
                                   memory_order_relaxed);
         atomic_store_explicit(&m->answered_ms, now / 1000000,
                               memory_order_relaxed);
@@ -68,42 +68,42 @@ void api_away_worked(struct api_meter *m, uint64_t since_ns)
 
 /* The loop ends the call once the answer is sent, so the time is recorded
  * before that. */
-static bool api_away_work(struct grpc_call *call, void *ctx)
+static bool api_handover_work(struct grpc_call *call, void *ctx)
 {
-    const struct api_away *w = ctx;
+    const struct api_handover *w = ctx;
     struct api_meter *m = grpc_call_alive(call) ? w->meter : NULL;
     uint64_t since_ns = m ? clock_now_ns() : 0;
-    bool is_over = api_away_step(call, ctx);
-    api_away_worked(m, since_ns);
+    bool is_over = api_handover_step(call, ctx);
+    api_handover_worked(m, since_ns);
     return is_over;
 }
 
-void api_away_init(struct api_away *w)
+void api_handover_init(struct api_handover *w)
 {
     w->parts = (struct api_parts){0};
     buf_init(&w->body, APPLY_BODY_BYTES_MAX);
 }
 
-void api_away_begin(struct api *a, struct grpc_call *call, struct api_away *w,
-                    int64_t revision)
+void api_handover_begin(struct api *a, struct grpc_call *call,
+                        struct api_handover *w, int64_t revision)
 {
     w->meter = a->config.load ? grpc_call_meter(call) : NULL;
     w->parts.unread = a->config.unread;
     w->head_size = api_header(a, revision, w->head);
-    grpc_call_hand_over(call, api_away_work, w);
+    grpc_call_hand_over(call, api_handover_work, w);
 }
 
 /* ---- Range ---- */
-struct range_away {
-    struct api_away base;
+struct range_handover {
+    struct api_handover base;
     struct apply_range_job job;
     bool has_begun;
 };
 
-static int api_away_read_range(struct api_away *w, struct mvcc *m,
-                               bool *ret_done)
+static int api_handover_read_range(struct api_handover *w, struct mvcc *m,
+                                   bool *ret_done)
 {
-    struct range_away *r = container_of(w, struct range_away, base);
+    struct range_handover *r = container_of(w, struct range_handover, base);
     /* The first slice is short, because many ranges may have to wait after
      * it. */
     int err = r->has_begun ? api_parts_step(m, &w->parts, &r->job, &w->body)
@@ -113,13 +113,13 @@ static int api_away_read_range(struct api_away *w, struct mvcc *m,
     return err;
 }
 
-static void api_away_release_range(struct api_away *w)
+static void api_handover_release_range(struct api_handover *w)
 {
-    apply_range_end(&container_of(w, struct range_away, base)->job);
+    apply_range_end(&container_of(w, struct range_handover, base)->job);
 }
 
-bool api_range_away(struct api *a, struct grpc_call *call,
-                    const struct proto_range *range)
+bool api_range_handover(struct api *a, struct grpc_call *call,
+                        const struct proto_range *range)
 {
     int thread = grpc_call_thread(call);
     if (thread < 0) {
@@ -140,14 +140,14 @@ bool api_range_away(struct api *a, struct grpc_call *call,
     if (view == NULL) {
         return false;
     }
-    struct range_away *r = arena_zalloc(grpc_call_arena(call), sizeof *r);
-    api_away_init(&r->base);
+    struct range_handover *r = arena_zalloc(grpc_call_arena(call), sizeof *r);
+    api_handover_init(&r->base);
     r->base.view = view;
-    r->base.read = api_away_read_range;
-    r->base.release = api_away_release_range;
+    r->base.read = api_handover_read_range;
+    r->base.release = api_handover_release_range;
     apply_range_begin(*a->mvcc, range, &r->job);
     r->job.lasts = true;
-    api_away_begin(a, call, &r->base, newest);
+    api_handover_begin(a, call, &r->base, newest);
     return true;
 }
 
@@ -161,7 +161,7 @@ int api_view_on_loop(struct api *a, struct grpc_call *call,
         .spans = &span,
         .span_count = 1,
         .revision = job->range.revision,
-        .thread = KVDB_LOAN_LOOP,
+        .thread = KVDB_THREAD_LOOP,
     };
     int err = mvcc_check_revision(*a->mvcc, of.revision);
     if (err == 0) {

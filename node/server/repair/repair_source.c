@@ -10,7 +10,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "mend.h"
+#include "repair.h"
 #include "server/internal.h"
 #include "server/snapshots/snapshots.h"
 

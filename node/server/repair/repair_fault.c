@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "mend.h"
+#include "repair.h"
 #include "server/internal.h"
 #include "server/start/restart.h"
 
@@ -26,7 +26,7 @@ int node_fault_set_aside(void)
     return rename(fault.store, fault.damaged) == 0 ? 0 : errno;
 }
 
-static void mend_fault_on_signal(int number, siginfo_t *info, void *context)
+static void repair_fault_on_signal(int number, siginfo_t *info, void *context)
 {
     uint64_t offset = 0;
     bool is_store = number == SIGBUS ? kvdb_find_place(info->si_addr, &offset)
@@ -41,7 +41,7 @@ static void mend_fault_on_signal(int number, siginfo_t *info, void *context)
 void node_fault_handle(const struct node *n, bool has_source)
 {
     if (fault.store == NULL) {
-        struct sigaction action = {.sa_sigaction = mend_fault_on_signal,
+        struct sigaction action = {.sa_sigaction = repair_fault_on_signal,
                                    .sa_flags = SA_SIGINFO};
         fault.store = n->paths.store;
         fault.damaged = n->paths.damaged;

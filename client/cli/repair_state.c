@@ -2,7 +2,7 @@
  * A member without a usable store does not serve clients. The web console of
  * another member can query it through its peer port.
  */
-#include "mending.h"
+#include "repair_state.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -12,13 +12,14 @@
 
 enum { ANSWER_BYTES_MAX = 64 << 10, TIMEOUT_MS = 3000 };
 
-static const char *mending_place_of(const char *endpoint)
+static const char *repair_state_place_of(const char *endpoint)
 {
     const char *scheme = strstr(endpoint, "://");
     return scheme ? scheme + 3 : endpoint;
 }
 
-static uint64_t mending_member_at(struct cofre *healthy, const char *endpoint)
+static uint64_t repair_state_member_at(struct cofre *healthy,
+                                       const char *endpoint)
 {
     struct cofre_reply *reply = NULL;
     Pb__MemberListRequest request = PB__MEMBER_LIST_REQUEST__INIT;
@@ -29,8 +30,8 @@ static uint64_t mending_member_at(struct cofre *healthy, const char *endpoint)
         for (size_t i = 0; i < m->n_members; i++) {
             const Pb__Member *one = m->members[i];
             for (size_t k = 0; k < one->n_clienturls; k++) {
-                if (strcmp(mending_place_of(one->clienturls[k]),
-                           mending_place_of(endpoint)) == 0) {
+                if (strcmp(repair_state_place_of(one->clienturls[k]),
+                           repair_state_place_of(endpoint)) == 0) {
                     id = one->id;
                 }
             }
@@ -42,7 +43,7 @@ static uint64_t mending_member_at(struct cofre *healthy, const char *endpoint)
 
 /* Finds the message about the repair among the member's errors, which also
  * contain those of the Status call. */
-static const char *mending_find_text(struct cli *x, struct slice answer)
+static const char *repair_state_find_text(struct cli *x, struct slice answer)
 {
     json_t *root = json_loadb((const char *)answer.data, answer.size, 0, NULL);
     const char *found = NULL;
@@ -59,25 +60,25 @@ static const char *mending_find_text(struct cli *x, struct slice answer)
     return found;
 }
 
-const char *mending_query(struct cli *x, struct cofre *healthy, const char *via,
-                          const char *endpoint)
+const char *repair_state_query(struct cli *x, struct cofre *healthy,
+                               const char *via, const char *endpoint)
 {
     struct tls_config tls;
     struct buf answer = BUF_INIT(ANSWER_BYTES_MAX);
-    uint64_t id = mending_member_at(healthy, endpoint);
+    uint64_t id = repair_state_member_at(healthy, endpoint);
     bool is_secure = strstr(via, "://") ? strncmp(via, "https://", 8) == 0
                                         : cli_tls_config(x, &tls);
     const struct http_request request = {
         .method = "GET",
         .url = arena_printf(
             &x->flags.arena, "%s://%s/ui/status?member=%" PRIu64,
-            is_secure ? "https" : "http", mending_place_of(via), id),
+            is_secure ? "https" : "http", repair_state_place_of(via), id),
         .ca_file = pflag_text(&x->flags, "cacert"),
         .timeout_ms = TIMEOUT_MS,
     };
     const char *text = NULL;
     if (id && http_send(&request, &answer) == 200) {
-        text = mending_find_text(x, buf_slice(&answer));
+        text = repair_state_find_text(x, buf_slice(&answer));
     }
     buf_release(&answer);
     return text;

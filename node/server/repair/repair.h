@@ -15,8 +15,8 @@
  * does not cost the cluster its majority, and several members can be repaired
  * at a time.
  */
-#ifndef SERVER_MEND_H
-#define SERVER_MEND_H
+#ifndef SERVER_REPAIR_H
+#define SERVER_REPAIR_H
 
 #include <inttypes.h>
 
@@ -64,7 +64,7 @@ struct node_repair {
     char state[96];          /* text returned by node_repair_state() */
 };
 
-/* ---- mend.c ---- */
+/* ---- repair.c ---- */
 /* At start, before the store is opened: if there is none, decides whether it is
  * rebuilt from the log, received from a peer, or the damaged one again. */
 void node_repair_choose(struct node *n, struct boot_log *log);
@@ -92,7 +92,7 @@ void node_repair_keep_damaged(struct node *n);
 #define NODE_DIFFERS_PATH "/cofre/differs"
 void node_repair_diverged(struct node *n);
 
-/* ---- mend_fault.c ---- */
+/* ---- repair_fault.c ---- */
 /* From now on, a page of the store that cannot be read restarts the process
  * without the store, if `has_source`. */
 void node_fault_handle(const struct node *n, bool has_source);
@@ -101,7 +101,7 @@ bool node_fault_has_source(void); /* the last `has_source` */
  * Async-signal-safe. */
 int node_fault_set_aside(void);
 
-/* ---- mend_snapshot.c ---- */
+/* ---- repair_snapshot.c ---- */
 #define NODE_SNAPSHOT_PATH "/cofre/image"
 /* Sends requests to the other members in turn, until one has sent a snapshot.
  */
@@ -111,7 +111,7 @@ bool node_repair_rejects(struct node *n, struct raft_message *m);
 /* State of the repair as a line of text; NULL: the store is not damaged. */
 const char *node_repair_state(struct node *n);
 
-/* ---- mend_help.c ---- */
+/* ---- repair_source.c ---- */
 /* Texts of answers to NODE_SNAPSHOT_PATH: the size of the sender's store; and
  * the commit index of a member that has not applied enough entries. */
 #define NODE_SNAPSHOT_COMING "it is coming: %" PRIu64
@@ -126,7 +126,7 @@ int node_snapshot_request(struct node *n, uint64_t to, uint64_t index);
 void node_snapshot_answer(struct node *n, struct slice body,
                           struct peer_request *rq);
 
-/* ---- mend_others.c ---- */
+/* ---- members_file.c ---- */
 /* Reads the member list from its file beside the store. */
 void node_members_file_read(struct node *n, struct members *ret);
 /* Writes the file if the members have changed. */

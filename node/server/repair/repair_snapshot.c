@@ -18,7 +18,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "mend.h"
+#include "repair.h"
 #include "server/internal.h"
 #include "server/membership/membership.h"
 #include "server/peers/fetch.h"
@@ -37,8 +37,8 @@ enum {
 
 /* Whether a snapshot is being received or installed. *ret_bytes: bytes
  * received; may be NULL. */
-static bool mend_snapshot_is_under_way(const struct node *n,
-                                       uint64_t *ret_bytes)
+static bool repair_snapshot_is_under_way(const struct node *n,
+                                         uint64_t *ret_bytes)
 {
     struct peer_stats all[MEMBERS_MAX];
     uint32_t count = peer_get_stats(n->peers, all, MEMBERS_MAX);
@@ -56,7 +56,8 @@ static bool mend_snapshot_is_under_way(const struct node *n,
 
 /* Lists the connected members. The leader comes last, since it has the most
  * load. */
-static uint32_t mend_snapshot_sources(struct node *n, const struct member **ret)
+static uint32_t repair_snapshot_sources(struct node *n,
+                                        const struct member **ret)
 {
     uint64_t leader = replica_status(n->replica)->leader;
     const struct member *last = NULL;
@@ -81,9 +82,9 @@ static uint32_t mend_snapshot_sources(struct node *n, const struct member **ret)
 
 /* ---- members that do not support the request ---- */
 
-static void mend_snapshot_provoke(struct node *n,
-                                  const struct member *const *list,
-                                  uint32_t count)
+static void repair_snapshot_provoke(struct node *n,
+                                    const struct member *const *list,
+                                    uint32_t count)
 {
     struct node_repair *m = &n->repair;
     uint64_t now = loop_now_ms(n->loop);
@@ -125,11 +126,11 @@ bool node_repair_rejects(struct node *n, struct raft_message *m)
 
 /* ---- requests ---- */
 
-static void mend_snapshot_post(struct node *n, const char *path,
-                               const char *type, struct slice body,
-                               void (*done)(void *ctx, int err, int status,
-                                            const char *cluster_id,
-                                            struct slice body))
+static void repair_snapshot_post(struct node *n, const char *path,
+                                 const char *type, struct slice body,
+                                 void (*done)(void *ctx, int err, int status,
+                                              const char *cluster_id,
+                                              struct slice body))
 {
     const struct member *source = members_find(&n->joined, n->repair.source_id);
     struct url url;
@@ -140,9 +141,9 @@ static void mend_snapshot_post(struct node *n, const char *path,
     node_fetch(n, &url, "POST", path, type, body, REQUEST_TIMEOUT_MS, done, n);
 }
 
-static void mend_snapshot_entries_answered(void *ctx, int err, int status,
-                                           const char *cluster_id,
-                                           struct slice body)
+static void repair_snapshot_entries_answered(void *ctx, int err, int status,
+                                             const char *cluster_id,
+                                             struct slice body)
 {
     struct node *n = ctx;
     n->repair.is_requesting = false;
@@ -154,8 +155,8 @@ static void mend_snapshot_entries_answered(void *ctx, int err, int status,
 }
 
 /* The source has not applied all entries before this member's log: see
- * mend_help.c. */
-static void mend_snapshot_send_entries(struct node *n, uint64_t source_commit)
+ * repair_source.c. */
+static void repair_snapshot_send_entries(struct node *n, uint64_t source_commit)
 {
     struct raft_message m;
     struct buf body = BUF_INIT(NODE_COMMITTED_BYTES_MAX);
@@ -168,13 +169,13 @@ static void mend_snapshot_send_entries(struct node *n, uint64_t source_commit)
              LOG_UINT("entries", m.entry_count));
     node_committed_encode(n, &m, &body);
     raft_message_release(&m);
-    mend_snapshot_post(n, PEER_ENTRIES_PATH, "application/octet-stream",
-                       buf_slice(&body), mend_snapshot_entries_answered);
+    repair_snapshot_post(n, PEER_ENTRIES_PATH, "application/octet-stream",
+                         buf_slice(&body), repair_snapshot_entries_answered);
     buf_release(&body);
 }
 
-static void mend_snapshot_answered(void *ctx, int err, int status,
-                                   const char *cluster_id, struct slice body)
+static void repair_snapshot_answered(void *ctx, int err, int status,
+                                     const char *cluster_id, struct slice body)
 {
     struct node *n = ctx;
     struct node_repair *m = &n->repair;
@@ -196,11 +197,11 @@ static void mend_snapshot_answered(void *ctx, int err, int status,
         sscanf(text, NODE_SNAPSHOT_COMING, &m->expected_bytes);
     } else if (err == 0 && status == 503 &&
                sscanf(text, NODE_SNAPSHOT_BEHIND, &source_commit) == 1) {
-        mend_snapshot_send_entries(n, source_commit);
+        repair_snapshot_send_entries(n, source_commit);
     }
 }
 
-static void mend_snapshot_request(struct node *n, const struct member *source)
+static void repair_snapshot_request(struct node *n, const struct member *source)
 {
     struct node_repair *m = &n->repair;
     char body[BODY_MAX];
@@ -210,11 +211,12 @@ static void mend_snapshot_request(struct node *n, const struct member *source)
     m->source_id = source->id;
     log_info("requesting a snapshot of a member's store",
              LOG_ID("remote-peer-id", source->id));
-    mend_snapshot_post(n, NODE_SNAPSHOT_PATH, "application/json",
-                       slice_of(body, (size_t)size), mend_snapshot_answered);
+    repair_snapshot_post(n, NODE_SNAPSHOT_PATH, "application/json",
+                         slice_of(body, (size_t)size),
+                         repair_snapshot_answered);
 }
 
-static void mend_snapshot_log_waiting(struct node *n, uint32_t connected)
+static void repair_snapshot_log_waiting(struct node *n, uint32_t connected)
 {
     struct node_repair *m = &n->repair;
     uint64_t now = loop_now_ms(n->loop);
@@ -230,8 +232,8 @@ static void mend_snapshot_log_waiting(struct node *n, uint32_t connected)
 
 /* Whether no member has a store: all other members have answered so twice, or
  * all connected ones have for ABSENT_MS, since the rest may never return. */
-static bool mend_snapshot_has_no_source(const struct node *n,
-                                        uint32_t connected)
+static bool repair_snapshot_has_no_source(const struct node *n,
+                                          uint32_t connected)
 {
     const struct node_repair *m = &n->repair;
     return connected && m->peers_without_store >= 2 * connected &&
@@ -239,27 +241,27 @@ static bool mend_snapshot_has_no_source(const struct node *n,
             loop_now_ms(n->loop) - m->started_ms >= ABSENT_MS);
 }
 
-static void mend_snapshot_poll(void *ctx)
+static void repair_snapshot_poll(void *ctx)
 {
     struct node *n = ctx;
     struct node_repair *m = &n->repair;
     const struct member *list[MEMBERS_MAX];
     if (n->stopping || n->restarts || m->is_requesting ||
-        mend_snapshot_is_under_way(n, NULL) ||
+        repair_snapshot_is_under_way(n, NULL) ||
         loop_now_ms(n->loop) < m->next_request_ms) {
         return;
     }
-    uint32_t count = mend_snapshot_sources(n, list);
+    uint32_t count = repair_snapshot_sources(n, list);
     if (m->next_source > 0) {
-        mend_snapshot_log_waiting(n, count);
+        repair_snapshot_log_waiting(n, count);
     }
-    if (mend_snapshot_has_no_source(n, count)) {
+    if (repair_snapshot_has_no_source(n, count)) {
         m->peers_without_store = 0;
         node_repair_keep_damaged(n);
     } else if (count && m->peers_without_support >= count) {
-        mend_snapshot_provoke(n, list, count);
+        repair_snapshot_provoke(n, list, count);
     } else if (count) {
-        mend_snapshot_request(n, list[m->next_source++ % count]);
+        repair_snapshot_request(n, list[m->next_source++ % count]);
     }
 }
 
@@ -267,7 +269,7 @@ void node_repair_request_start(struct node *n)
 {
     n->repair.started_ms = loop_now_ms(n->loop);
     n->repair.next_log_ms = n->repair.started_ms + LOG_INTERVAL_MS;
-    n->repair.timer = timer_new(n->loop, mend_snapshot_poll, n);
+    n->repair.timer = timer_new(n->loop, repair_snapshot_poll, n);
     timer_start(n->repair.timer, POLL_MS, POLL_MS);
 }
 
@@ -281,7 +283,7 @@ const char *node_repair_state(struct node *n)
     if (n->snapshots.install) {
         return "mending: the store of another member has come";
     }
-    if (!mend_snapshot_is_under_way(n, &bytes)) {
+    if (!repair_snapshot_is_under_way(n, &bytes)) {
         return "mending: waiting for the store of another member";
     }
     if (m->expected_bytes == 0) {

@@ -1,6 +1,6 @@
 /* Repair of a damaged store: decides at start where the next store comes from,
- * and sets a store aside in which a read found damage. See mend.h. */
-#include "mend.h"
+ * and sets a store aside in which a read found damage. See repair.h. */
+#include "repair.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -30,14 +30,14 @@ enum {
 
 /* ---- at start ---- */
 
-static bool mend_has_peers(const struct node *n, const struct members *ms)
+static bool repair_has_peers(const struct node *n, const struct members *ms)
 {
     return ms->count > (members_find(ms, n->id) != NULL);
 }
 
 /* Without another source, a damaged store is better than none. An empty file
  * only marks a repair, and is no store. */
-static bool mend_put_back_damaged(const struct node *n)
+static bool repair_put_back_damaged(const struct node *n)
 {
     struct stat st;
     bool is_back = stat(n->paths.damaged, &st) == 0 && st.st_size > 0 &&
@@ -52,7 +52,8 @@ static bool mend_put_back_damaged(const struct node *n)
 
 /* Whether a start without the store could get another one: from the log, or
  * from a peer. */
-static bool mend_has_source(const struct node *n, const struct members *others)
+static bool repair_has_source(const struct node *n,
+                              const struct members *others)
 {
     if (n->repair.has_no_source) {
         return false;
@@ -64,7 +65,7 @@ static bool mend_has_source(const struct node *n, const struct members *others)
     bool log_is_complete = n->repair.log_is_complete &&
                            n->store.wal_released == 0 &&
                            stats.segment_count <= SEGMENTS_MAX;
-    return log_is_complete || mend_has_peers(n, others);
+    return log_is_complete || repair_has_peers(n, others);
 }
 
 void node_repair_choose(struct node *n, struct boot_log *log)
@@ -75,7 +76,7 @@ void node_repair_choose(struct node *n, struct boot_log *log)
     m->has_no_source = getenv(NO_SOURCE) != NULL;
     unsetenv(NO_SOURCE);
     node_members_file_read(n, &n->joined);
-    node_fault_handle(n, mend_has_source(n, &n->joined));
+    node_fault_handle(n, repair_has_source(n, &n->joined));
     uint64_t offset;
     if (restart_reason(&offset)) {
         log_error("an unreadable page of the store stopped the process; the "
@@ -96,7 +97,7 @@ void node_repair_choose(struct node *n, struct boot_log *log)
                  "every entry",
                  LOG_STR("path", n->paths.store),
                  LOG_UINT("entries", log->count - log->first));
-    } else if (mend_has_peers(n, &n->joined)) {
+    } else if (repair_has_peers(n, &n->joined)) {
         m->lacks_store = true;
         boot_log_without_store(log);
         m->has_damaged_file = file_mark(n->paths.damaged) == 0;
@@ -106,7 +107,7 @@ void node_repair_choose(struct node *n, struct boot_log *log)
                  LOG_STR("path", n->paths.store),
                  LOG_ID("local-member-id", n->id));
     } else {
-        mend_put_back_damaged(n);
+        repair_put_back_damaged(n);
     }
 }
 
@@ -136,7 +137,7 @@ void node_repair_restart(struct node *n, const char *what)
 /* Whether the connected peers are a quorum without this member, so that the
  * cluster serves during the restart. With two voters the other one has to
  * suffice. */
-static bool mend_others_have_quorum(struct node *n)
+static bool repair_others_have_quorum(struct node *n)
 {
     const struct raft_conf_state *conf = raft_conf(replica_raft(n->replica));
     uint32_t quorum = conf->voter_count / 2 + 1, others = 0;
@@ -150,8 +151,8 @@ static bool mend_others_have_quorum(struct node *n)
     return others >= (quorum < all ? quorum : all);
 }
 
-static void mend_log_damage(struct node *n, const struct kvdb_damage *d,
-                            const char *what_follows)
+static void repair_log_damage(struct node *n, const struct kvdb_damage *d,
+                              const char *what_follows)
 {
     if (n->repair.logged_action != what_follows) {
         n->repair.logged_action = what_follows;
@@ -173,24 +174,24 @@ void node_repair_check(struct node *n)
         kvdb_poll(n->store.db);
     }
     if (!node_fault_has_source()) {
-        mend_log_damage(
+        repair_log_damage(
             n, d,
             "nothing by itself: there is no other member that can send a "
             "store; save the readable keys, and restore a backup");
         return;
     }
-    if (!mend_others_have_quorum(n)) {
-        mend_log_damage(n, d,
-                        "this member repairs its store as soon as a majority "
-                        "of the other members is connected");
+    if (!repair_others_have_quorum(n)) {
+        repair_log_damage(n, d,
+                          "this member repairs its store as soon as a majority "
+                          "of the other members is connected");
         return;
     }
     int number = node_fault_set_aside();
     if (number) {
-        mend_log_damage(n, d, "nothing: the file cannot be renamed");
+        repair_log_damage(n, d, "nothing: the file cannot be renamed");
         return;
     }
-    mend_log_damage(
+    repair_log_damage(
         n, d, "the file is set aside, and this member restarts without it");
     file_sync_folder(n->paths.member);
     n->restarts = true;
@@ -202,7 +203,7 @@ void node_repair_tick(struct node *n)
     if (n->repair.lacks_store || n->stopping || n->store.mvcc == NULL) {
         return;
     }
-    node_fault_handle(n, mend_has_source(n, &n->members));
+    node_fault_handle(n, repair_has_source(n, &n->members));
     node_members_file_save(n);
     if (!n->repair.has_damaged_file || mvcc_durable_index(n->store.mvcc) == 0 ||
         mvcc_durable_index(n->store.mvcc) < n->repair.damaged_index) {
@@ -248,30 +249,30 @@ void node_repair_diverged(struct node *n)
 
 /* ---- without a store ---- */
 
-static void mend_stop_loop(void *ctx)
+static void repair_stop_loop(void *ctx)
 {
     struct node *n = ctx;
     loop_stop(n->loop);
 }
 
-static void mend_restart(struct node *n)
+static void repair_restart(struct node *n)
 {
     n->restarts = true;
-    timer_start(timer_new(n->loop, mend_stop_loop, n), RESTART_DELAY_MS, 0);
+    timer_start(timer_new(n->loop, repair_stop_loop, n), RESTART_DELAY_MS, 0);
 }
 
 void node_repair_received(struct node *n)
 {
     log_info("received the store of another member; restarting with it",
              LOG_STR("path", n->paths.store));
-    mend_restart(n);
+    repair_restart(n);
 }
 
 void node_repair_keep_damaged(struct node *n)
 {
-    if (mend_put_back_damaged(n)) {
+    if (repair_put_back_damaged(n)) {
         setenv(NO_SOURCE, "1", 1);
-        mend_restart(n);
+        repair_restart(n);
     }
 }
 
