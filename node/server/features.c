@@ -24,21 +24,22 @@
 #include "server/webhooks/hooks.h"
 #include "server/witness/witness.h"
 
-enum { POSITION_MAX = 16 };
+/* The compiler reports a position that does not fit in its bit field. */
+enum { POSITION_BITS = 5, POSITION_MAX = (1 << POSITION_BITS) - 1 };
 
 static const struct feature {
     /* Without a store (repair/repair.h), open, start and tick are skipped. */
     bool needs_store;
     struct {
-        int position; /* 1 to POSITION_MAX; 0: there is no function */
-        int (*call)(struct node *n); /* logs its error */
+        unsigned position : POSITION_BITS; /* 0: there is no function */
+        int (*call)(struct node *n);       /* logs its error */
     } open;
     struct {
-        int position;
+        unsigned position : POSITION_BITS;
         void (*call)(struct node *n);
     } start, tick, stop;
     struct {
-        int position;
+        unsigned position : POSITION_BITS;
         void (*call)(struct node *n, struct buf *out);
     } metrics;
 } features[] = {
