@@ -310,15 +310,16 @@ int apply_entry(struct apply *a, uint64_t index, uint64_t term,
     a->has_client = out != NULL;
     a->overflow = false;
     arena_reset(&a->arena);
-    int64_t before = mvcc_revision(*a->mvcc);
-    mvcc_begin(*a->mvcc);
+    struct mvcc *m = *a->mvcc;
+    int64_t before = mvcc_revision(m);
+    mvcc_begin(m);
     int err = e.may_be_v2 ? apply_v2_entry(a, &e, data, index, to)
                           : apply_dispatch(a, &e, index, to);
     if (a->overflow) {
         to->err = ERR_TOO_LARGE;
     }
-    mvcc_end(*a->mvcc, index, term);
-    to->revision = mvcc_revision(*a->mvcc);
+    mvcc_end(m, index, term);
+    to->revision = mvcc_revision(m);
     to->has_changed = to->revision > before;
     to->user = e.who.user;
     apply_out_release(&unwanted);

@@ -25,7 +25,8 @@ void apply_delete_of(const Pb__DeleteRangeRequest *from,
     };
 }
 
-int apply_check_put(struct apply *a, const struct proto_put *put)
+/* Inline, since for a plain put the call would cost more than the tests. */
+inline int apply_check_put(struct apply *a, const struct proto_put *put)
 {
     if (put->lease != 0 && !lease_exists(a->lessor, put->lease)) {
         return ERR_LEASE_NOT_FOUND;
