@@ -1,36 +1,5 @@
-# Two nodes and a witness on one machine, to try what docs/clusters.md says of two hosts:
-#   docker compose -f deploy/compose/pair.yml up -d --wait
-#   docker compose -f deploy/compose/pair.yml kill cofre1
-#   docker compose -f deploy/compose/pair.yml exec cofre2 etcdctl put greeting hello
-#   docker compose -f deploy/compose/pair.yml start cofre1
-# The witness is a volume that both nodes mount. Two real hosts use hostip.yml.
+# deploy/cofre-pair/compose.yml under its old path, with the same project and volumes. It needs
+# Compose 2.20 or later.
+name: cofre-pair
 
-x-node: &node
-  environment:
-    COFRE_WITNESS: ${COFRE_WITNESS:-/witness}
-    ETCD_INITIAL_CLUSTER: cofre1=http://cofre1:2380,cofre2=http://cofre2:2380
-  volumes: ["${WITNESS_VOLUME:-witness}:/witness:${WITNESS_MOUNT:-rw}"]
-
-services:
-  cofre1:
-    <<: *node
-    extends: { file: ../../compose.yml, service: cofre1 }
-  cofre2:
-    <<: *node
-    extends: { file: ../../compose.yml, service: cofre2 }
-
-  backup:
-    extends: { file: ../../compose.yml, service: backup }
-    environment:
-      ETCDCTL_ENDPOINTS: cofre1:2379,cofre2:2379
-
-networks:
-  cofre: {}
-
-# The project is named after this folder, like that of the other files here, because
-# docker-compose 1.29 rejects `name`. These names keep their volumes apart.
-volumes:
-  backups: { name: "${PairName:-cofre-pair}_backups" }
-  data1: { name: "${PairName:-cofre-pair}_data1" }
-  data2: { name: "${PairName:-cofre-pair}_data2" }
-  witness: { name: "${PairName:-cofre-pair}_witness" }
+include: [../cofre-pair/compose.yml]

@@ -1,12 +1,11 @@
 #!/usr/bin/env bats
-# deploy/compose/pair.yml: two nodes in containers, with a volume as their witness.
+# deploy/cofre-pair/compose.yml: two nodes in containers, with a volume as their witness.
 load helper
 load docker
 
 setup_file() {
     build_image
     name_project
-    export PairName=${TAG:-}
 }
 
 teardown_file() {
@@ -21,7 +20,7 @@ teardown() {
 }
 
 compose() {
-    $(compose_command) -f "$ROOT/deploy/compose/pair.yml" "$@"
+    $(compose_command) -f "$ROOT/deploy/cofre-pair/compose.yml" "$@"
 }
 
 has_witness() { # PORT
@@ -33,9 +32,16 @@ has_witness() { # PORT
     [[ $(docker-compose version --short) == 1.* ]] || skip "no docker-compose 1 here"
     cd "$ROOT"
     # These extend most others.
-    for file in deploy/compose/{pair,hostip-tls}.yml; do
+    for file in deploy/{cofre-pair/compose,compose/hostip-tls}.yml; do
         HostIP=192.0.2.1 docker-compose -f "$file" config -q
     done
+}
+
+@test "the old path of the file has the same project, services and volumes" {
+    docker compose version || skip "no Compose 2 here"
+    configuration() { env -u COMPOSE_PROJECT_NAME docker compose -f "$ROOT/deploy/$1" --profile backup config; }
+    has "$(configuration compose/pair.yml)" "name: cofre-pair_data1"
+    is "$(configuration cofre-pair/compose.yml | sed '/^x-node/,$d')" "$(configuration compose/pair.yml)"
 }
 
 # As root the witness is on a share that is mounted after the containers have started.
