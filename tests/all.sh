@@ -235,7 +235,7 @@ choose_suites() {
     ! changed 'node/|tests/conformance/' || suites+=(conformance)
     if changed 'node/|client/'; then
         suites+=(e2e)
-        e2e_files=(tests/e2e/01_basic.bats tests/e2e/02_failover.bats)
+        e2e_files=(tests/e2e/api/basic.bats tests/e2e/cluster/failover.bats)
     fi
     mapfile -t changed_files < <(grep -x 'tests/e2e/.*\.bats' "$work/changed")
     [[ ${#changed_files[@]} == 0 ]] || suites+=(e2e-changed)

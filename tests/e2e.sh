@@ -76,10 +76,10 @@ fi
 export BUILD COFRE COFRECTL ETCD ETCDCTL34 ETCDCTL37 ETCDUTL
 
 # The longest files start first, so that the groups end at about the same time.
-LONGEST=(08_systems 68_release 12_mixed 38_heal 59_service 33_upgrade 15_gateway
-    33_upgrade_history 86_witness_faults 90_history
-    55_chart_values 03_catchup 11_members 12_ctl_compare 43_chart_run
-    37_compose_tls 47_take_over 60_restore 07_compose 49_console 08_image)
+LONGEST=(checkout/{systems,release} compatibility/{mixed,upgrade,upgrade_history}
+    containers/{heal,service} cluster/{members,catchup,history,findings} cofrectl/compare
+    node/console hosts/operations witness/faults chart/{values,pods} compatibility/take_over
+    containers/{compose_tls,compose,image} backup/restore api/gateway)
 
 # Removes the first file from the queue and prints it; fails if the queue is empty.
 next_file() {
@@ -94,9 +94,9 @@ COMMON=("$COFRE" "$COFRECTL" "$here"/{compose.yml,deploy,helm,tests/lib}
     "$here"/tests/e2e/*.bash)
 
 run_file() {
-    local name=e2e${FIRST:+-first}/${1##*/}
+    local name=e2e${FIRST:+-first}/${1##*e2e/}
     if is_proven "$name" "$1" "${COMMON[@]}"; then
-        echo "# ${1##*/} passed before"
+        echo "# ${1##*e2e/} passed before"
     elif bats --timing --tap ${FIRST:+--filter-tags first} "$1" </dev/null 2>&1
     then
         note_passed "$name" "$1" "${COMMON[@]}"
@@ -113,7 +113,7 @@ run_group() {
         (
             flock 9
             {
-                echo "# ${file##*/}: $((SECONDS - start)) s"
+                echo "# ${file##*e2e/}: $((SECONDS - start)) s"
                 cat "$work/group-$1"
             } | tee -a "$work/log"
         ) 9>"$work/output"
@@ -151,10 +151,10 @@ run_groups() {
 
 if [[ $# == 0 && -n $FIRST ]]; then
     mapfile -t files < <(grep -lE '^# bats (file|test)_tags=.*first' \
-        "$here"/tests/e2e/*.bats)
+        "$here"/tests/e2e/*/*.bats)
     set -- "${files[@]}"
 fi
-[[ $# -gt 0 ]] || set -- "$here"/tests/e2e/*.bats
+[[ $# -gt 0 ]] || set -- "$here"/tests/e2e/*/*.bats
 if [[ $# == 1 ]]; then
     run_file "$1" | tee "$work/log"
 else

@@ -159,7 +159,7 @@ test-k8s: all
 	@BUILD=$(BUILD) tests/k8s.sh
 # Restarts servers under programs with the client library. make storm RESTARTS=n
 storm: all libraries
-	@BUILD=$(BUILD) RESTARTS=$(or $(RESTARTS),1000) tests/e2e.sh tests/e2e/81_storm.bats
+	@BUILD=$(BUILD) RESTARTS=$(or $(RESTARTS),1000) tests/e2e.sh tests/e2e/library/storm.bats
 # For tests/lint.sh: the folder of each module, its name, and the modules whose public headers it may include.
 layers:
 	@$(foreach m,$(MODULES) $(CLIENT_MODULES),echo '$(FOLDER_$(m)) $(m): $(sort base $(USES_$(m)))';)

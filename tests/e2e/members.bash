@@ -68,7 +68,7 @@ member_drop() { # I: removes the member and waits until its process has ended
     has "$(cat "$DIR/$i.log")" "data-dir used by this member must be removed"
 }
 
-load writer
+load ../writer
 
 members_agree() {
     local i

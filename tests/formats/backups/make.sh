@@ -2,7 +2,7 @@
 # Makes a sample of the format in which the changes between two backups are kept:
 #   tests/formats/backups/make.sh NUMBER [COFRE [COFRECTL]]
 # NUMBER.txt lists the hash of each tenth revision, and NUMBER.key decrypts the sample.
-# 30_formats.bats reads them.
+# compatibility/formats.bats reads them.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 number=$1 cofre=${2:-build/cofre} cofrectl=${3:-build/cofrectl}

@@ -1,4 +1,4 @@
-/* What a reader of the age format must refuse. 50_backup_encrypted.bats
+/* What a reader of the age format must refuse. backup/encrypted.bats
  * compares with age itself. */
 #include "../test.h"
 #include "backup/age.h"

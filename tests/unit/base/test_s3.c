@@ -1,4 +1,4 @@
-/* Signatures and credentials for S3. 51_backup_s3.bats has a server that
+/* Signatures and credentials for S3. backup/s3.bats has a server that
  * verifies signatures. */
 #include "../test.h"
 #include "base/err.h"

@@ -1,5 +1,6 @@
 /* Each decision once. The first two columns of the table in docs/clusters.md
- * are the texts of `rows`; tests/e2e/00_architecture.bats compares them. */
+ * are the texts of `rows`; tests/e2e/checkout/architecture.bats compares them.
+ */
 #include <stdlib.h>
 
 #include "../test.h"

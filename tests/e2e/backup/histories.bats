@@ -1,0 +1,158 @@
+#!/usr/bin/env bats
+# The backups of clusters that are lost, restored or replaced by empty ones. The model test,
+# unit/backup/test_model.c, draws such sequences; here they run on real servers.
+load ../helper
+
+setup() {
+    cluster_init 1
+    cluster_start
+    TO=$DIR/backups
+}
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+follow() { # FLAG...
+    background service "$COFRECTL" --endpoints="$(endpoints)" \
+        --command-timeout=2s backup save "$TO" --every 1h --follow "$@"
+    wait_for 30 grep "The changes after revision" "$DIR/service.log"
+}
+
+lose() {
+    node_kill 1
+    rm -rf "$DIR/1.data"
+}
+
+restore() { # WHERE
+    "$COFRECTL" snapshot restore "$1" --data-dir "$DIR/1.data" --name m1 \
+        --initial-cluster "$(<"$DIR/initial")" --initial-cluster-token "$(<"$DIR/token")" \
+        --initial-advertise-peer-urls "$(peer_url 1)" \
+        --bump-revision 1000000000 --mark-compacted
+    node_start 1
+    wait_for 15 node_healthy 1
+}
+
+# Whether the fetched state has this revision.
+ends_at() { # REVISION WHERE FLAG...
+    ctl backup fetch "$2" "$DIR/state.db" "${@:3}" || return 1
+    is "$1" "$("$COFRECTL" snapshot status "$DIR/state.db" -w json | jq .revision)"
+}
+
+nth_history() { # NUMBER, from 1
+    ctl backup list "$TO" -w json | jq -er "map(.history) | unique | .[$1 - 1]"
+}
+
+values() {
+    strings "$DIR/state.db" | grep -oE '(old|new)/[0-9]' | sort -u | xargs
+}
+
+@test "a restore has the last stored second, and its cluster is backed up and proved" {
+    local i
+    follow --prove
+    for i in 1 2 3 4 5 6; do ctl put "old/$i" 1; done
+    wait_for 30 ends_at 7 "$TO"
+    lose
+    run -0 restore "$TO"
+    has "$output" "State: revision 7 (20"
+    is 6 "$(ctl get --prefix old/ --keys-only | grep -c old)"
+    wait_for 60 grep "revision 1000000007, 6 keys, .*proved" "$DIR/service.log"
+    ctl put new/1 1
+    wait_for 30 ends_at 1000000008 "$TO"
+    ends_at 7 "$TO/$(nth_history 1)"
+}
+
+# The job is suspended until the new cluster has passed the old revision.
+replace_under_follower() {
+    local i
+    follow
+    for i in 1 2; do ctl put "old/$i" 1; done
+    wait_for 30 ends_at 3 "$TO" --at 3
+    kill -STOP "$(<"$DIR/service.pid")"
+    lose
+    cluster_start
+    for i in 1 2 3 4; do ctl put "new/$i" 1; done
+    kill -CONT "$(<"$DIR/service.pid")"
+    wait_for 60 ends_at 5 "$TO" --at 5
+    is "new/1 new/2 new/3 new/4" "$(values)"
+    ends_at 3 "$TO/$(nth_history 1)"
+    is "old/1 old/2" "$(values)"
+}
+
+@test "the changes of two clusters are not joined" {
+    replace_under_follower
+}
+
+@test "the changes of two etcds are not joined" {
+    [ -n "${ETCD:-}" ] || skip "no etcd"
+    lose
+    COFRE=$ETCD cluster_start
+    COFRE=$ETCD replace_under_follower
+}
+
+@test "--keep does not delete the last state of a lost cluster, and a restore does not guess" {
+    local old new
+    ctl put old/1 1
+    ctl backup save "$TO" --keep 1
+    lose
+    cluster_start
+    ctl backup save "$TO" --keep 1
+    ends_at 2 "$TO"
+    is old/1 "$(values)"
+    ctl put new/1 1
+    ctl put new/2 1
+    ctl backup save "$TO" --keep 1
+    is 2 "$(ctl backup list "$TO" | wc -l)"
+    old=$(nth_history 1) new=$(nth_history 2)
+    run -1 ctl backup fetch "$TO" "$DIR/state.db"
+    has "$output" "name one of them: $TO/$old (until 20"
+    has "$output" "revision 2) or $TO/$new (until 20"
+    run -0 ctl undo --prefix old/ --at 2 --from "$TO/$old"
+    has "$output" "--from $TO/$old --yes"
+    run -1 ctl backup remove "$TO"
+    has "$output" "a history of backup list"
+    run -1 ctl backup remove "$TO/history-9n000000"
+    ctl backup remove "$TO/$old"
+    ends_at 3 "$TO"
+    is 2 "$(find "$TO" -type f | wc -l)"
+}
+
+lacks_permission() {
+    ctl backup fetch "$TO" "$DIR/state.db" || return 1
+    grep -aq the-role "$DIR/state.db" && ! grep -aq secret/ "$DIR/state.db"
+}
+
+@test "a revoked permission does not return" {
+    ctl role add the-role
+    ctl role grant-permission the-role read secret/ --prefix
+    follow
+    run ! lacks_permission
+    ctl role revoke-permission the-role secret/ --prefix
+    wait_for 30 lacks_permission
+}
+
+health_is() { # PORT STATUS
+    is "$2" "$(curl -s -o /dev/null -w '%{http_code}' "http://127.0.0.1:$1/health")"
+}
+
+@test "a job that fails is unhealthy" {
+    local port
+    port=$(free_port)
+    follow --metrics-port "$port"
+    wait_for 30 health_is "$port" 200
+    node_kill 1
+    wait_for 30 health_is "$port" 503
+    node_start 1
+    wait_for 60 health_is "$port" 200
+}
+
+@test "the backups of cofre 0.1 and those of another cluster are two histories" {
+    mkdir "$TO"
+    tar -C "$TO" --strip-components=1 -xJf "$ROOT/tests/formats/backups/1.tar.xz"
+    ctl backup save "$TO" --keep 1
+    ends_at 56 "$TO"
+    rm "$TO"/changes-*-25-48.gz
+    run -0 ends_at 24 "$TO/history-0"
+    has "$output" "Warning: revisions 25 to 56 are lost"
+}

@@ -1,0 +1,352 @@
+#!/usr/bin/env bats
+# Runs the pods that the chart renders as containers on a network of this machine,
+# with their flags, variables, certificates and probes, and a mock of the API server
+# that returns the number of replicas. `make test-k8s` uses a real Kubernetes.
+load ../helper
+load ../docker
+load ../chart
+load ../api_server
+
+setup_file() {
+    find_helm
+    build_image
+    [ -z "${TAG:-}" ] || docker network create "$TAG" >/dev/null
+}
+
+teardown_file() {
+    [ -n "${TAG:-}" ] || return 0
+    docker network rm "$TAG" >/dev/null || true
+    docker rmi -f "$COFRE_IMAGE" >/dev/null 2>&1 || true
+}
+
+setup() {
+    need_docker
+    need_helm
+    cd "$BATS_TEST_TMPDIR" || exit
+}
+
+teardown() {
+    local i
+    [ ! -e api.pid ] || kill "$(cat api.pid)"
+    [ ! -e objects.pid ] || kill "$(cat objects.pid)"
+    for i in 0 1 2 3 4 backup; do
+        [ -n "${BATS_TEST_COMPLETED:-}${BATS_TEST_SKIPPED:-}" ] ||
+            docker logs --tail 15 "$TAG-$i" 2>&1 | cut -c1-300
+        docker rm -fv "$TAG-$i" >/dev/null 2>&1 || true
+    done
+    docker volume rm -f "$TAG-data" "$TAG-backups" >/dev/null
+}
+
+# The domain of the pods.
+DOMAIN=t-cofre-peers.ns.svc.cluster.local
+
+# Writes the container's flags to the file args, and its variables with plain values
+# to the file variables.
+render_pod() { # SETTING,... [FLAG...]
+    render --set "$@" -s templates/statefulset.yaml \
+        -s templates/configmap.yaml >set.yaml
+    sed -n '/ args:$/,/ env:$/s/^ *- --/--/p' set.yaml >args
+    sed -n '/ env:$/,/ ports:$/p' set.yaml |
+        awk '/- name:/ { name = $3 }
+             / value:/ { gsub(/"/, "", $2); print name "=" $2 }' >variables
+    sed -n 's/^  initial-cluster: /ETCD_INITIAL_CLUSTER=/p' set.yaml >>variables
+}
+
+run_pods() { # NUMBER...
+    local i args volume
+    mkdir -p secret credentials snapshot
+    for i; do
+        mapfile -t args < <(sed "s/\$(POD_NAME)/t-cofre-$i/g" args)
+        sed "s/\$(POD_NAME)/t-cofre-$i/g" variables >"env.$i"
+        volume=()
+        [ "$i" != 0 ] || [ -z "${HAS_CLAIM:-}" ] || volume=(-v "$TAG-data:/var/lib/cofre")
+        docker run -d --name "$TAG-$i" --network "$TAG" --read-only "${volume[@]}" \
+            --restart always \
+            --network-alias "t-cofre-$i.$DOMAIN" --user 10001:10001 \
+            --env-file "env.$i" -e "POD_NAME=t-cofre-$i" \
+            -v "$PWD/secret:/certificates/client:ro" \
+            -v "$PWD/secret:/certificates/peer:ro" \
+            -v "$PWD/snapshot:/snapshot:ro" \
+            -v "$PWD/credentials:/var/run/secrets/kubernetes.io/serviceaccount:ro" \
+            "$COFRE_IMAGE" cofre-pod t-cofre "${args[@]}" >/dev/null
+    done
+    wait_for 60 in_pod 0 etcdctl put /x 1
+}
+
+# A mock of the API server, which returns the number of replicas.
+pods_ask() {
+    local address
+    address=$(docker network inspect "$TAG" \
+        -f '{{(index .IPAM.Config 0).Gateway}}')
+    api_start "$address"
+    chmod 755 . credentials
+    chmod 644 credentials/*
+    printf 'KUBERNETES_SERVICE_%s\n' "HOST=$address" "PORT=$API_PORT" \
+        >>variables
+}
+
+replicas_are() { # COUNT
+    api_says t-cofre "{\"kind\":\"Scale\",\"spec\":{\"replicas\":$1}}"
+}
+
+# Runs these pods' preStop hooks at the same time, as Kubernetes does.
+stop_pods() { # NUMBER...
+    local i words jobs=()
+    read -ra words < <(sed -n 's/.*command: \[\(.*cofre-stop.*\)\]/\1/p' \
+        set.yaml | tr -d ',"')
+    for i; do
+        in_pod "$i" "${words[@]}" 3>&- &
+        jobs+=($!)
+    done
+    wait "${jobs[@]}"
+}
+
+has_voters() { # COUNT
+    is "$1" "$(in_pod 0 etcdctl member list | grep -c "started.*, false")"
+}
+
+in_pod() { # NUMBER WORD...
+    docker exec "$TAG-$1" "${@:2}"
+}
+
+# From outside the container and without a certificate, as the kubelet does.
+probed() { # NUMBER
+    local port path
+    port=$(sed -n '/containerPort/s/.*name: metrics, containerPort: \([0-9]*\).*/\1/p' \
+        set.yaml)
+    sed -n 's/.*httpGet: { path: \([a-z/]*\), port: metrics }/\1/p' set.yaml |
+        while read -r path; do
+            in_pod "$1" wget -q -O- "http://t-cofre-$1.$DOMAIN:$port$path" ||
+                return 1
+        done | grep -c ok
+}
+
+@test "a secret, with certificates for clients and nodes" {
+    local side settings=
+    mkdir secret
+    "$COFRECTL" cert ca
+    "$COFRECTL" cert node "t-cofre-0.$DOMAIN" "t-cofre-1.$DOMAIN" \
+        "t-cofre-2.$DOMAIN"
+    cp ca.pem secret/ca.crt
+    cp "t-cofre-0.$DOMAIN.pem" secret/cert.pem
+    cp "t-cofre-0.$DOMAIN.key" secret/key.pem
+    chmod 755 . secret
+    chmod 644 secret/*
+    for side in client peer; do
+        settings+=,auth.$side.secureTransport=true
+        settings+=,auth.$side.existingSecret=s
+        settings+=,auth.$side.enableAuthentication=true
+    done
+    render_pod "${settings#,}"
+    run_pods 0 1 2
+    wait_for 30 has_lines 3 "started.*https://t-cofre.*https://t-cofre" \
+        in_pod 1 etcdctl member list
+    wait_for 30 in_pod 2 etcdctl endpoint health --cluster
+    is 3 "$(probed 1)"
+    # Clients without a certificate are refused.
+    run in_pod 0 env -u ETCDCTL_CERT -u ETCDCTL_KEY etcdctl \
+        --command-timeout=1s get /x
+    [ "$status" != 0 ]
+}
+
+@test "certificates that the nodes make" {
+    render_pod auth.client.secureTransport=true,auth.client.useAutoTLS=true,auth.peer.secureTransport=true,auth.peer.useAutoTLS=true
+    run_pods 0 1 2
+    wait_for 30 in_pod 2 etcdctl endpoint health --cluster
+    is 3 "$(probed 2)"
+}
+
+@test "replicas: new pods join, and only surplus pods leave" {
+    render_pod replicas=3
+    pods_ask
+    replicas_are 3
+    run_pods 0 1 2
+    # After `kubectl scale`: the chart's values still say three.
+    replicas_are 5
+    run_pods 3 4
+    wait_for 90 has_voters 5
+    is 1 "$(in_pod 4 etcdctl get /x --print-value-only)"
+    stop_pods 4 2
+    has_voters 5
+    in_pod 0 etcdctl --endpoints="$(in_pod 0 etcdctl member list |
+        cut -d' ' -f5 | tr -d '\n' | sed 's/,$//')" move-leader \
+        "$(in_pod 0 etcdctl member list | sed -n 's/, .*t-cofre-4,.*//p')"
+    replicas_are 3
+    stop_pods 3 4
+    has_voters 3
+    replicas_are 0
+    stop_pods 0 1 2
+    has_voters 3
+}
+
+# openssl logs the file that each request asks for.
+was_asked() { # COUNT
+    [ "$(grep -c "^FILE:" api.log)" -gt "$1" ]
+}
+
+@test "a pod leaves although the API server is busy at first" {
+    local before leaving
+    render_pod replicas=3
+    pods_ask
+    replicas_are 3
+    run_pods 0 1 2
+    wait_for 90 has_voters 3
+    api_says t-cofre '{"kind":"Status"}' "429 Too Many Requests"
+    before=$(grep -c "^FILE:" api.log)
+    stop_pods 2 3>&- &
+    leaving=$!
+    wait_for 20 was_asked $((before + 1))
+    replicas_are 1
+    wait "$leaving"
+    has_voters 2
+}
+
+# Without a security context the node's log belongs to root.
+@test "a preStop hook without write access to the node's log still works" {
+    render_pod replicas=1
+    pods_ask
+    replicas_are 1
+    run_pods 0
+    api_says t-cofre '{"kind":"Status"}' "403 Forbidden"
+    run docker exec --user 65534 "$TAG-0" cofre-stop t-cofre 9
+    is 0 "$status"
+    has "$output" "stays a member of its cluster: the API server does not say"
+    has "$output" "answers 403"
+}
+
+users_are_on() {
+    in_pod 0 env -u ETCDCTL_USER -u ETCDCTL_PASSWORD etcdctl user list 2>&1 |
+        grep "user name is empty"
+}
+
+@test "a cluster enables authentication without the chart's job" {
+    render_pod auth.rbac.create=true,auth.rbac.rootPassword=r00t,replicas=1
+    echo ETCDCTL_PASSWORD=r00t >>variables
+    run_pods 0
+    wait_for 30 users_are_on
+    is 1 "$(in_pod 0 etcdctl get /x --print-value-only)"
+    # A restart does not enable authentication again after an administrator has
+    # disabled it.
+    in_pod 0 etcdctl auth disable
+    docker restart "$TAG-0"
+    wait_for 60 in_pod 0 etcdctl put /x 2
+    run users_are_on
+    [ "$status" != 0 ]
+    # The cluster had no users before the upgrade.
+    in_pod 0 rm /var/lib/cofre/data/users-on
+    docker restart "$TAG-0"
+    wait_for 60 users_are_on
+}
+
+@test "the first pod without data joins the pods of a kubectl scale and forms no second cluster" {
+    render_pod replicas=1
+    pods_ask
+    replicas_are 1
+    run_pods 0
+    replicas_are 3
+    run_pods 1 2
+    wait_for 90 has_voters 3
+    docker rm -fv "$TAG-0"
+    run_pods 0
+    wait_for 90 has_voters 3
+    is 1 "$(in_pod 0 etcdctl get /x --print-value-only)"
+}
+
+@test "a new cluster begins with a backup" {
+    render_pod replicas=1
+    run_pods 0
+    in_pod 0 etcdctl put /kept yes
+    in_pod 0 etcdctl snapshot save /var/lib/cofre/backup.db
+    docker cp "$TAG-0:/var/lib/cofre/backup.db" snapshot/
+    chmod -R a+rX snapshot .
+    docker rm -fv "$TAG-0"
+    render_pod startFromSnapshot.enabled=true,startFromSnapshot.existingClaim=c,startFromSnapshot.snapshotFilename=backup.db
+    run_pods 0 1 2
+    wait_for 90 has_voters 3
+    is yes "$(in_pod 2 etcdctl get /kept --print-value-only)"
+}
+
+# Runs the Deployment that follows the changes.
+run_backup_pod() { # SETTING,...
+    local command
+    render --set "$1" -s templates/backup.yaml >backup.yaml
+    mapfile -t command < <(sed -n '/ command:$/,/ env:$/s/^ *- //p' backup.yaml | tr -d '"')
+    docker run -d --name "$TAG-backup" --network "$TAG" --read-only --user 10001:10001 \
+        --tmpfs /tmp -v "$TAG-backups:/backups" -e "ETCDCTL_ENDPOINTS=t-cofre-0.$DOMAIN:2379" \
+        -e ETCDCTL_USER=root:r00t "$COFRE_IMAGE" "${command[@]}" >/dev/null
+    has "$(<backup.yaml)" "httpGet: { path: /health, port: 2382 }"
+    wait_for 60 in_pod backup wget -q -O- http://127.0.0.1:2382/health
+}
+
+run_restore_job() { # SETTING,...
+    render --set "$1" --dry-run=server -s templates/restore.yaml >job.yaml
+    has "$(<job.yaml)" "name: data-t-cofre-0"
+    has "$(<job.yaml)" "secretKeyRef: { name: key, key: identity"
+    awk '/- name:/ { name = $3 } / value:/ { gsub(/"/, "", $2); print name "=" $2 }' \
+        job.yaml >job.env
+    # shellcheck disable=SC2046 # the words of the command
+    docker run --rm --network none --read-only --user 10001:10001 --env-file job.env \
+        -e "COFRE_RESTORE_IDENTITY=$(<backup.key)" -v "$TAG-backups:/snapshot:ro" \
+        -v "$TAG-data:/var/lib/cofre" "$COFRE_IMAGE" \
+        $(sed -n 's/.*command: \[\(.*\)\]/\1/p' job.yaml | tr -d ,)
+}
+
+is_backed_up() { # TEXT
+    docker exec -i "$TAG-backup" cofrectl backup fetch /backups /backups/state --identity - \
+        <backup.key || return 1
+    in_pod backup grep -q "$1" /backups/state
+}
+
+@test "all is lost twice; one install restores three pods with users from a claim for one machine" {
+    local round values=auth.rbac.create=true,auth.rbac.rootPassword=r00t
+    values+=,backup.enabled=true,backup.follow=true,backup.compress=true
+    values+=",backup.encryptTo[0]=$("$COFRECTL" backup keygen backup.key)"
+    render_pod "$values,replicas=1"
+    echo ETCDCTL_PASSWORD=r00t >>variables
+    run_pods 0
+    wait_for 30 users_are_on
+    api_objects_start
+    api_has PersistentVolumeClaim c '"spec": {"accessModes": ["ReadWriteOnce"]}'
+    values+=,startFromSnapshot.enabled=true,startFromSnapshot.existingClaim=c
+    values+=,startFromSnapshot.identitySecret=key
+    for round in 1 2; do
+        run_backup_pod "$values"
+        in_pod 0 etcdctl put "/round/$round" "written-$round"
+        wait_for 30 is_backed_up "written-$round"
+        docker rm -fv "$TAG"-{0,1,2,backup}
+        docker volume rm -f "$TAG-data"
+        run_restore_job "$values"
+        render_pod "$values" --dry-run=server
+        run ! grep "claimName: c" set.yaml
+        echo ETCDCTL_PASSWORD=r00t >>variables
+        HAS_CLAIM=1 run_pods 0 1 2
+        wait_for 90 has_voters 3
+        is "$round" "$(in_pod 2 etcdctl get --prefix /round/ | grep -c written)"
+    done
+    users_are_on
+}
+
+@test "no job restores where the pods can mount the claim, or may have data" {
+    local values=startFromSnapshot.enabled=true,startFromSnapshot.existingClaim=c
+    local once='"spec": {"accessModes": ["ReadWriteOnce"]}'
+    kinds_are() { # NUMBER OF JOBS AND CLAIMS, NUMBER OF MOUNTS, FLAG...
+        render --set "$values" --dry-run=server "${@:3}" >all.yaml
+        is "$1" "$(grep -cE '^kind: (Job|PersistentVolumeClaim)$' all.yaml)"
+        is "$2" "$(grep -c 'claimName: c,' all.yaml)"
+    }
+    api_objects_start
+    api_has PersistentVolumeClaim c '"spec": {"accessModes": ["ReadWriteMany"]}'
+    kinds_are 0 1
+    api_has PersistentVolumeClaim c "$once"
+    kinds_are 2 1
+    # An earlier job has failed.
+    api_has PersistentVolumeClaim data-t-cofre-0 "$once"
+    kinds_are 1 1
+    api_has PersistentVolumeClaim data-t-cofre-2 "$once"
+    kinds_are 0 1
+    api_has StatefulSet t-cofre '"spec": {"replicas": 3}, "status": {}'
+    kinds_are 0 1 --is-upgrade
+    api_has StatefulSet t-cofre '"spec": {"replicas": 3}, "status": {},
+        "metadata": {"annotations": {"cofre/restored-by-job": "true"}}'
+    kinds_are 0 0 --is-upgrade
+}

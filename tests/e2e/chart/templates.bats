@@ -1,0 +1,180 @@
+#!/usr/bin/env bats
+# The rendered templates of the Helm chart. `make test-k8s` installs the chart in a cluster.
+load ../helper
+load ../chart
+
+@test "helm lint --strict" {
+    "$HELM" lint --strict "$CHART"
+}
+
+@test "invalid values are refused" {
+    run render --set replicas=2
+    [ "$status" != 0 ]
+    has "$output" replicas
+    run render --set nonsense=1
+    [ "$status" != 0 ]
+    run render --set persistence.size=big
+    [ "$status" != 0 ]
+    run render --set 'extraArgs={word}'
+    [ "$status" != 0 ]
+}
+
+@test "two replicas with a witness" {
+    has "$(render --set replicas=2 --set witness=s3://bucket/name |
+        grep -A1 ETCD_WITNESS)" "value: s3://bucket/name"
+}
+
+@test "as a part of another chart, switched on by a condition" {
+    local parent=$BATS_TEST_TMPDIR/parent
+    mkdir -p "$parent/charts"
+    ln -s "$CHART" "$parent/charts/cofre"
+    printf '%s\n' 'apiVersion: v2' 'name: parent' 'version: 1.0.0' \
+        'dependencies:' '  - {name: cofre, version: "*", condition: cofre.enabled}' \
+        >"$parent/Chart.yaml"
+    has "$("$HELM" template t "$parent" --set cofre.enabled=true)" \
+        "kind: StatefulSet"
+    is "" "$("$HELM" template t "$parent" --set cofre.enabled=false)"
+}
+
+@test "large numbers stay as they were typed" {
+    printf '%s\n' 'autoCompactionMode: revision' \
+        'autoCompactionRetention: 1000000' \
+        'terminationGracePeriodSeconds: 1000000' >"$BATS_TEST_TMPDIR/values"
+    run render -f "$BATS_TEST_TMPDIR/values"
+    has "$output" "--auto-compaction-retention=1000000"
+    has "$output" "terminationGracePeriodSeconds: 1000000"
+}
+
+@test "other numbers of replicas change the pods' template in nothing" {
+    local count
+    for count in 1 3 5; do
+        render --set "replicas=$count" -s templates/statefulset.yaml |
+            grep -v '^  replicas:' >"$BATS_TEST_TMPDIR/$count"
+    done
+    cmp "$BATS_TEST_TMPDIR/1" "$BATS_TEST_TMPDIR/3"
+    cmp "$BATS_TEST_TMPDIR/3" "$BATS_TEST_TMPDIR/5"
+}
+
+@test "the nodes are hardened, and start together" {
+    local all
+    all=$(render)
+    for line in "runAsNonRoot: true" "readOnlyRootFilesystem: true" \
+        "- ALL" "type: RuntimeDefault" \
+        "allowPrivilegeEscalation: false" \
+        "automountServiceAccountToken: false" \
+        "podManagementPolicy: Parallel" "publishNotReadyAddresses: true" \
+        "path: /livez" "path: /readyz" "maxUnavailable: 1" "clusterIP: None"; do
+        has "$all" "$line"
+    done
+}
+
+# The startup probe must allow for this, because a restart of the container restarts the restore.
+@test "a backup may take days to be restored" {
+    local probe seconds
+    probe=$(render | sed -n '/startupProbe:/,/livenessProbe:/p')
+    seconds=$(($(sed -n 's/.*periodSeconds: //p' <<<"$probe") *
+        $(sed -n 's/.*failureThreshold: //p' <<<"$probe")))
+    [ "$seconds" -gt 864000 ]
+}
+
+@test "a Prometheus reads the metrics through a closed network policy" {
+    local all closed=networkPolicy.enabled=true,networkPolicy.allowExternal=false
+    for setting in metrics.enabled metrics.serviceMonitor.enabled; do
+        all=$(render --set "$closed,$setting=true")
+        has "$all" "
+    - ports:
+        - port: metrics
+"
+        has "$all" --listen-metrics-urls=http://0.0.0.0:2381
+    done
+    has "$(render --set "$closed,metrics.enabled=true")" \
+        'prometheus.io/port: "2381"'
+    run ! grep "port: metrics" <<<"$(render --set "$closed")"
+}
+
+@test "each node gets the DNS names of all nodes" {
+    local i url
+    for i in 0 1 2; do
+        url=http://t-cofre-$i.t-cofre-peers.ns.svc.cluster.local:2380
+        has "$(render | grep initial-cluster:)" "t-cofre-$i=$url"
+    done
+    is 5 "$(render --set replicas=5 | grep initial-cluster: |
+        grep -o ':2380' | wc -l)"
+    has "$(render)" "serviceName: t-cofre-peers"
+}
+
+tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
+    local side=$1 list=
+    shift
+    for pair; do list+=,auth.$side.$pair; done
+    render --set "auth.$side.secureTransport=true$list"
+}
+
+@test "TLS: a secret of the names that Bitnami's chart has, or none at all" {
+    local all
+    all=$(tls client existingSecret=web enableAuthentication=true \
+        certFilename=tls.crt)
+    for line in --cert-file=/certificates/client/tls.crt --client-cert-auth \
+        --key-file=/certificates/client/key.pem \
+        --trusted-ca-file=/certificates/client/ca.crt \
+        --listen-client-urls=https://0.0.0.0:2379 \
+        '--advertise-client-urls=https://$(POD_NAME).t-cofre-peers.ns.svc' \
+        --listen-peer-urls=http:// "secretName: web" \
+        "value: /certificates/client/ca.crt"; do
+        has "$all" "$line"
+    done
+    all=$(tls client useAutoTLS=true)
+    has "$all" "- --auto-tls"
+    has "$all" ETCDCTL_INSECURE_SKIP_TLS_VERIFY
+    run ! grep -E "secretName|-file=|client-cert-auth" <<<"$all"
+    # Without a CA in the secret, clients need no certificate.
+    run ! grep trusted-ca-file <<<"$(tls client existingSecret=web)"
+    all=$(tls peer existingSecret=inner enableAuthentication=true)
+    for line in --peer-cert-file=/certificates/peer/cert.pem \
+        --peer-trusted-ca-file=/certificates/peer/ca.crt \
+        --peer-client-cert-auth "secretName: inner" \
+        t-cofre-2=https://t-cofre-2.t-cofre-peers.ns.svc.cluster.local:2380 \
+        --listen-client-urls=http://; do
+        has "$all" "$line"
+    done
+    has "$(tls peer useAutoTLS=true)" "- --peer-auto-tls"
+}
+
+@test "TLS: the kubelet's probes work without a certificate" {
+    local all
+    all=$(tls client existingSecret=web enableAuthentication=true)
+    has "$all" "--listen-metrics-urls=http://0.0.0.0:2381"
+    is 3 "$(grep -c "httpGet: .*port: metrics }" <<<"$all")"
+    is 3 "$(render | grep -c "httpGet: .*port: client }")"
+}
+
+@test "TLS: settings without effect are refused" {
+    refuses "needs auth.client.existingSecret" auth.client.secureTransport=true
+    refuses "set auth.peer.secureTransport" auth.peer.existingSecret=x
+    refuses "enableAuthentication needs auth.peer.secureTransport" \
+        auth.peer.enableAuthentication=true
+    refuses "needs auth.client.secureTransport and a CA" \
+        auth.client.enableAuthentication=true,auth.client.secureTransport=true,auth.client.useAutoTLS=true
+    refuses certFilename auth.client.certFilename=a/b
+}
+
+@test "the chart's version is the program's" {
+    has "$(cat "$CHART/Chart.yaml")" "appVersion: \"$(cat "$ROOT/VERSION")\""
+}
+
+@test "backups that are followed: a Deployment in place of the jobs" {
+    run -0 render --set backup.enabled=true,backup.follow=true,backup.every=30m
+    has "$(grep -A2 -- '- --every' <<<"$output" | xargs)" "--every - 30m - --follow"
+    is 0 "$(grep -cE '^kind: (CronJob|Job)$' <<<"$output")"
+    is 1 "$(grep -c '^kind: Deployment$' <<<"$output")"
+    run render --set backup.enabled=true,backup.every=hourly
+    [ "$status" != 0 ]
+}
+
+@test "tests/k8s forbids a pull wherever it names an image" {
+    local file
+    for file in "$ROOT"/tests/k8s/*; do
+        echo "$file"
+        is "$(grep -cE 'image\.repository=|image: ' "$file")" "$(grep -cE 'ullPolicy[=: "]+Never' "$file")"
+    done
+}

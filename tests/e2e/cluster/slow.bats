@@ -1,0 +1,116 @@
+#!/usr/bin/env bats
+# Slow disks, stalls and priorities. tests/unit/replica/test_slow.c checks the
+# durations in simulated time.
+load ../helper
+export ADAPTIVE=1
+
+setup() {
+    cluster_init 3
+}
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+start_on_slow_disks() {
+    use_slow_disks
+    cluster_start
+}
+
+leads() { # NUMBER
+    [ "$(leader)" = "$1" ]
+}
+
+metrics_have() { # NUMBER PATTERN
+    curl -s "$(node_url "$1")/metrics" | grep "$2"
+}
+
+logs_have() { # PATTERN
+    grep -h "$1" "$DIR"/?.log
+}
+
+# bats test_tags=first
+@test "leadership leaves a slow disk, and all tools name the member" {
+    local old new
+    start_on_slow_disks
+    old=$(leader)
+    echo 1500 >"$DIR/$old.delay"
+    has_moved() { ctl put key value && new=$(leader) && [ "$new" != "$old" ]; }
+    wait_for 20 has_moved
+    names_cause() {
+        ctl put key value
+        "$@" 2>&1 | grep -E "m$old: fsync takes [0-9.]+ m?s, m[1-3]: [0-9.]+ m?s"
+    }
+    wait_for 10 names_cause ctl endpoint health --cluster
+    wait_for 10 names_cause ctl top --once
+    wait_for 10 names_cause ctl top --once -w json
+    wait_for 10 names_cause cat "$DIR/$new.log"
+    wait_for 10 metrics_have "$new" "^cofre_member_slow_seconds{cause=\"disk\",.*name=\"m$old\"} .*[1-9]"
+    # A slow member is healthy.
+    ctl endpoint health --cluster
+    rm "$DIR/$old.delay"
+    has_recovered() { ctl put key value && grep "no longer slow.*\"m$old\"" "$DIR/$new.log"; }
+    wait_for 20 has_recovered
+}
+
+@test "a member whose disk hangs serves its clients, and loses nothing in a crash" {
+    local i slow
+    start_on_slow_disks
+    slow=$(($(leader) % 3 + 1))
+    echo 600000 >"$DIR/$slow.delay"
+    for i in {1..20}; do wait_for 10 ctl_on "$slow" put "key$i" "$i"; done
+    is 20 "$(ctl_on "$slow" get key20 --print-value-only)"
+    # A hash needs a flush, which must wait for the log.
+    run ! ctl_on "$slow" --command-timeout=1s endpoint hashkv
+    node_kill "$slow"
+    rm "$DIR/$slow.delay"
+    node_start "$slow"
+    wait_for 15 node_healthy "$slow"
+    for i in $(members); do wait_for 10 same_contents "$slow" "$i"; done
+    is 20 "$(ctl_on "$slow" get key --prefix --keys-only | grep -c key)"
+}
+
+@test "the highest priority leads, succeeds a leader that stops, and yields to move-leader" {
+    local id
+    node_start 1 --leader-priority 0
+    node_start 2 --leader-priority 5
+    ETCD_LEADER_PRIORITY=9 node_start 3
+    wait_for 30 leads 3
+    wait_for 10 metrics_have 3 '^cofre_member_round_trip_median_seconds.*name="m2"'
+    node_stop 3
+    wait_for 30 leads 2
+    id=$(ctl_on 2 member list | awk -F', ' '$3 == "m1" { print $1 }')
+    wait_for 10 ctl_on 2 move-leader "$id"
+    wait_for 10 leads 1
+}
+
+@test "all members name one that has stalled" {
+    local stalled
+    cluster_start
+    stalled=$(($(leader) % 3 + 1))
+    node_signal "$stalled" STOP
+    sleep 1
+    node_signal "$stalled" CONT
+    for i in $(members); do
+        wait_for 10 grep "m$stalled: the event loop stalled for" "$DIR/$i.log"
+    done
+    ctl put key value
+}
+
+@test "invalid priorities and mixed timeouts get one line each, and the defaults" {
+    node_start 1 --leader-priority 0 --election-timeout 1000
+    node_start 2 --leader-priority 0
+    node_start 3 --leader-priority 0
+    wait_for 20 logs_have 'all voters have --leader-priority=0'
+    wait_for 20 logs_have 'a member has set --heartbeat-interval.*"name":"m1"'
+    ctl put key value
+    for i in $(members); do
+        metrics_have "$i" '^cofre_election_timeout_seconds 1$'
+        [ "$(grep -c 'all voters have\|a member has set' "$DIR/$i.log")" -le 2 ]
+    done
+    node_stop 3
+    node_start 3 --leader-priority 1001
+    wait_for 10 grep 'leader-priority is out of bounds' "$DIR/3.log"
+    wait_for 15 node_healthy 3
+}

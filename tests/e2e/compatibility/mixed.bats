@@ -1,0 +1,305 @@
+#!/usr/bin/env bats
+# Clusters with members of both cofre and etcd.
+load ../helper
+load ../members
+# shellcheck source=tests/lib/certificates.bash
+. "$ROOT/tests/lib/certificates.bash"
+
+setup() {
+    [ -n "${ETCD:-}" ] || skip "no stock etcd"
+}
+
+teardown() {
+    local watcher
+    writer_stop
+    show_logs
+    for watcher in "${DIR:-/nonexistent}"/*.watcher; do
+        [ ! -f "$watcher" ] || kill "$(<"$watcher")" 2>/dev/null || true
+    done
+    cluster_stop
+}
+
+hash_of() { # member revision: the hash alone
+    ctl_on "$1" endpoint hashkv --rev="$2" -w json | jq .[0].HashKV.hash
+}
+
+hashes_agree() { # at the newest revision, and at one further back
+    local i at back first
+    at=$(ctl get x -w json | jq .header.revision)
+    back=$((at - 20))
+    for i in $(members); do
+        wait_for 15 hash_of "$i" "$at"
+        first=${first:-$(hash_of "$i" "$at") $(hash_of "$i" "$back")}
+        is "$first" "$(hash_of "$i" "$at") $(hash_of "$i" "$back")"
+    done
+    [[ $first =~ ^[0-9]+\ [0-9]+$ ]]
+}
+
+fill() { # prefix
+    local part
+    for n in $(seq 1 400); do echo "put $1$n $(printf '%0200d' "$n")"; done |
+        split -l 100 - "$DIR/part."
+    for part in "$DIR"/part.*; do
+        { echo && cat "$part" && printf '\n\n'; } | ctl txn >/dev/null
+    done
+    for n in $(seq 1 110); do ctl put "${1}one" "$n" >/dev/null; done
+    ctl del "${1}1" --prefix >/dev/null
+}
+
+learns_and_votes() { # member: one was added as a learner, now it is promoted
+    run_member "$1" --initial-cluster-state existing
+    wait_for 20 ctl member promote "$(id_of "$1")"
+    echo "$1" >>"$DIR/set"
+    wait_for 20 node_healthy "$1"
+}
+
+versions_agree() {
+    local i
+    for i in $(members); do
+        is '"3.7.0"' "$(curl -s "$(node_url "$i")/version" | jq .etcdcluster)"
+    done
+}
+
+leads() { # member: it is handed the leadership, and serves
+    local lead id
+    id=$(id_of "$1")
+    lead=$(leader)
+    [ "$lead" = "$1" ] || ctl_on "$lead" move-leader "$id"
+    wait_for 10 is_leader "$1"
+    for i in $(members); do
+        ctl_on "$i" put "/led/$1" "by $1 through $i"
+        is "by $1 through $i" "$(ctl_on "$i" get "/led/$1" --print-value-only)"
+    done
+}
+
+leases_work() { # granted, kept and looked at through every member
+    local i id
+    for i in $(members); do
+        id=$(ctl_on "$i" lease grant 300 | awk '{ print $2 }')
+        ctl_on "$i" put --lease="$id" "/leased/$i" here
+        for j in $(members); do
+            has "$(ctl_on "$j" lease timetolive "$id" --keys)" "/leased/$i"
+            has "$(ctl_on "$j" lease keep-alive --once "$id")" "TTL(300)"
+        done
+        ctl_on "$i" lease revoke "$id"
+        is "" "$(ctl_on "$i" get "/leased/$i")"
+        for j in $(members); do
+            has "$(ctl_on "$j" lease timetolive "$id")" "already expired"
+        done
+    done
+}
+
+mixed_cluster_grows() { # FLAG...: of every member
+    PROGRAM=$ETCD start_cluster 1 "$@"
+    fill /a/
+    member_add 2 --learner
+    learns_and_votes 2
+    has "$(cat "$DIR/2.log")" "applied snapshot"
+    fill /b/
+    versions_agree
+    hashes_agree
+    all_connected
+    member_add 3
+    echo "$ETCD" >"$DIR/3.as"
+    member_join 3
+    leads 2
+    leases_work
+    leads 1
+    leases_work
+    ctl compaction "$(($(ctl get x -w json | jq .header.revision) - 50))"
+    ctl put /after/compaction 1
+    hashes_agree
+    # Each member restarts with its data.
+    for i in $(members); do
+        node_kill "$i"
+        run_member "$i"
+        wait_for 20 node_healthy "$i"
+    done
+    hashes_agree
+}
+
+@test "a cofre joins an etcd as learner, catches up, votes and leads" {
+    mixed_cluster_grows
+}
+
+@test "over TLS, too, each with a certificate that the others check" {
+    (
+        cd "$BATS_TEST_TMPDIR" || exit
+        new_ca ca
+        new_cert member ca serverAuth,clientAuth IP:127.0.0.1
+    )
+    export PEER_SCHEME=https
+    mixed_cluster_grows --peer-cert-file "$BATS_TEST_TMPDIR/member.pem" \
+        --peer-key-file "$BATS_TEST_TMPDIR/member.key" \
+        --peer-trusted-ca-file "$BATS_TEST_TMPDIR/ca.pem" \
+        --peer-client-cert-auth --peer-cert-allowed-cn member
+}
+
+# The fourth member is the cofre. The etcds keep few entries, so they send it a
+# snapshot.
+three_etcds_and_a_cofre() {
+    PROGRAM=$ETCD start_cluster 3 --snapshot-count 10 \
+        --snapshot-catchup-entries 10
+    fill /a/
+    all_connected
+    member_add 4 --learner
+    learns_and_votes 4
+}
+
+# After a restart an etcd has its member list in any order until the next
+# change, also in its snapshots.
+@test "a cofre receives a snapshot from restarted etcds" {
+    three_etcds_and_a_cofre
+    for i in 1 2 3; do
+        node_kill "$i"
+        run_member "$i"
+        wait_for 20 node_healthy "$i"
+    done
+    leads 1
+    node_kill 4
+    fill /b/
+    : >"$DIR/4.log"
+    run_member 4
+    wait_for 20 node_healthy 4
+    wait_for 20 ctl_on 4 get /b/one
+    has "$(cat "$DIR/4.log")" "applied snapshot"
+    hashes_agree
+}
+
+is_mended() { # member
+    grep -q '"the store is mended' "$DIR/$1.log"
+}
+
+# Etcds do not support the request for a snapshot.
+@test "a cofre among etcds replaces its damaged store" {
+    three_etcds_and_a_cofre
+    ctl_on 4 endpoint hashkv # flushes the store
+    wait_for 15 test -s "$DIR/4.data/member/members" # the file has the other members
+    node_kill 4
+    truncate -s 20000 "$DIR/4.data/member/store.mdb"
+    run_member 4
+    wait_for 60 is_mended 4
+    wait_for 20 node_healthy 4
+    has "$(cat "$DIR/4.log")" "requesting a leadership transfer"
+    hashes_agree
+    leads 4
+}
+
+@test "an etcd joins a cofre as learner, catches up, votes and leads" {
+    start_cluster 1 --snapshot-catchup-entries 10
+    fill /a/
+    member_add 2 --learner
+    echo "$ETCD" >"$DIR/2.as"
+    learns_and_votes 2
+    has "$(cat "$DIR/2.log")" "applied snapshot"
+    fill /b/
+    versions_agree
+    hashes_agree
+    all_connected
+    member_add 3
+    member_join 3
+    leads 2
+    leases_work
+    leads 3
+    leases_work
+    ctl compaction "$(($(ctl get x -w json | jq .header.revision) - 50))"
+    ctl put /after/compaction 1
+    hashes_agree
+    for i in $(members); do
+        node_kill "$i"
+        run_member "$i"
+        wait_for 20 node_healthy "$i"
+    done
+    hashes_agree
+}
+
+# Watches all keys of the writer on member I, from the first revision on.
+watch_start() { # member name
+    "$COFRECTL" --endpoints="127.0.0.1:$(<"$DIR/$1.client")" watch /w/ \
+        --prefix --rev=1 >"$DIR/$2.watch" 2>/dev/null 3>&- </dev/null &
+    echo $! >"$DIR/$2.watcher"
+}
+
+watch_stop() { # name
+    kill "$(<"$DIR/$1.watcher")" 2>/dev/null || true
+    wait "$(<"$DIR/$1.watcher")" 2>/dev/null || true
+}
+
+watched_all() { # name: three lines an event
+    [ "$(wc -l <"$DIR/$1.watch")" -ge $((3 * $(wc -l <"$DIR/acked"))) ]
+}
+
+# The events of each watch must be a prefix of all events: none lost, duplicated
+# or reordered.
+watches_agree() { # member name...
+    local member=$1 name
+    shift
+    watch_start "$member" whole
+    wait_for 10 watched_all whole
+    watch_stop whole
+    for name in "$@"; do
+        [ "$(wc -l <"$DIR/$name.watch")" -gt 30 ]
+        cmp -n "$(stat -c %s "$DIR/$name.watch")" \
+            "$DIR/$name.watch" "$DIR/whole.watch"
+    done
+}
+
+# Replaces one member after the other by one of the other program.
+move_to() { # program numbers...
+    local program=$1 i old
+    shift
+    for i in "$@"; do
+        old=$(members | head -n 1)
+        member_add "$i" --learner
+        echo "$program" >"$DIR/$i.as"
+        learns_and_votes "$i"
+        writes_go_on
+        # One member is killed in each phase.
+        node_kill "$i"
+        run_member "$i"
+        wait_for 20 node_healthy "$i"
+        watch_start "$i" "$i"
+        all_connected
+        member_drop "$old"
+        writes_go_on
+        all_connected
+    done
+}
+
+@test "3 etcd -> 3 cofre -> 3 etcd under writes, a watch and a lease" {
+    local lease i
+    PROGRAM=$ETCD start_cluster 3
+    fill /a/
+    lease=$(ctl lease grant 600 | awk '{ print $2 }')
+    ctl put --lease="$lease" /leased here
+    writer_start
+    writes_go_on
+    move_to "$COFRE" 4 5 6
+    hashes_agree
+    has "$(ctl lease timetolive "$lease" --keys)" "/leased"
+    move_to "$ETCD" 7 8 9
+    writer_stop
+    nothing_lost
+    for i in 7 8 9; do wait_for 10 watched_all "$i"; done
+    for i in $(seq 4 9); do watch_stop "$i"; done
+    watches_agree 9 4 5 6 7 8 9
+    hashes_agree
+    has "$(ctl lease timetolive "$lease" --keys)" "/leased"
+    is here "$(ctl get /leased --print-value-only)"
+}
+
+# A member of etcd 3.4 ends when it applies the first entry of a cofre.
+@test "a cofre refuses to join members of etcd 3.4, which go on" {
+    local i old
+    old=$("$ROOT/tests/lib/peers.sh" etcd34)
+    [ -n "$old" ] || skip "no etcd 3.4"
+    PROGRAM=$old start_cluster 3
+    member_add 4
+    run_member 4 --initial-cluster-state existing
+    wait_for 20 node_dead 4
+    has "$(cat "$DIR/4.log")" "this cluster has members of an etcd before 3.5"
+    for i in 1 2 3; do
+        ctl_on "$i" put "/after/$i" here
+        is here "$(ctl_on "$i" get "/after/$i" --print-value-only)"
+    done
+}

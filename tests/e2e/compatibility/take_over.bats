@@ -1,0 +1,254 @@
+#!/usr/bin/env bats
+# Migration: a cofre starts on the data directory of an etcd. tests/formats has data directories
+# of older versions.
+load ../helper
+load ../members
+load ../users
+
+setup() {
+    [ -n "${ETCD:-}" ] || skip "no stock etcd"
+    cd "$BATS_TEST_TMPDIR" || exit
+}
+
+teardown() {
+    writer_stop
+    show_logs
+    cluster_stop
+    [ ! -d "$BATS_TEST_TMPDIR/room" ] || umount "$BATS_TEST_TMPDIR/room" || true
+    ! mountpoint -q "$DIR/1.data/member" || umount "$DIR/1.data/member"
+}
+
+start_as() { # PROGRAM MEMBER [FLAG...]
+    echo "$1" >"$DIR/$2.as"
+    run_member "${@:2}"
+    wait_for 20 node_healthy "$2"
+}
+
+fill() { # FROM TO
+    local i
+    for i in $(seq "$1" "$2"); do ctl put "k$((i % 50))" "value $i"; done >/dev/null
+}
+
+# Prints the data as returned by the member.
+holdings() {
+    as_root endpoint hashkv | cut -d, -f2-
+    as_root get "" --prefix -w json | jq -c .kvs
+    as_root get "" --prefix --rev 60 -w json | jq -c .kvs
+    as_root lease list
+    as_root member list
+    as_root user list
+    as_root role get app
+}
+
+@test "the member keeps its keys, history, leases and users" {
+    PROGRAM=$ETCD start_cluster 1 --bcrypt-cost 4
+    fill 1 200
+    ctl compaction 40
+    ctl put leased 1 --lease "$(ctl lease grant 5000 | cut -d' ' -f2)"
+    add_people
+    as_root put gone 1 --lease "$(as_root lease grant 12 | cut -d' ' -f2)"
+    holdings >before
+    node_kill 1
+    cp -a "$DIR/1.data/member" copy
+    start_as "$COFRE" 1
+    holdings >after
+    diff before after
+    # The etcd's files are unchanged, and the etcd can start with them.
+    diff -r copy "$DIR"/1.data/etcd-3.7.0-*/member
+    as_ann put app/x 1
+    has_ended() { [ -z "$(as_root get gone)" ]; }
+    wait_for 30 has_ended
+    node_stop 1
+    start_as "$COFRE" 1
+    is "$(printf 'app/x\n1')" "$(as_ann get app/x)"
+    node_stop 1
+    mv "$DIR/1.data" "$DIR/ours"
+    mkdir "$DIR/1.data"
+    mv "$DIR"/ours/etcd-3.7.0-*/member "$DIR/1.data"
+    start_as "$ETCD" 1
+    holdings >back
+    diff before back
+}
+
+@test "a new member, and a learner that is promoted" {
+    PROGRAM=$ETCD start_cluster 1
+    node_kill 1
+    start_as "$COFRE" 1
+    member_add 2 --learner
+    echo "$ETCD" >"$DIR/2.as"
+    run_member 2 --initial-cluster-state existing
+    fill 1 20
+    has_them() { [ -n "$(ctl_on 2 get k1 --consistency=s)" ]; }
+    wait_for 20 has_them
+    node_kill 2
+    echo "$COFRE" >"$DIR/2.as"
+    run_member 2
+    wait_for 20 has_them
+    wait_for 20 ctl_on 1 member promote "$(id_of 2)"
+    echo 2 >>"$DIR/set"
+    wait_for 20 node_healthy 2
+    members_agree
+}
+
+@test "three etcds become three cofres by restarts alone, under writes" {
+    local i revision
+    PROGRAM=$ETCD start_cluster 3
+    fill 1 50
+    revision=$(ctl get x -w json | jq .header.revision)
+    # A client that switches to another member when its own ends.
+    "${ETCDCTL37:-$COFRECTL}" --endpoints "$(endpoints)" watch /w/ --prefix \
+        --rev "$revision" >watch.log 2>watch.err 3>&- &
+    echo $! >"$DIR/watch.pid"
+    writer_start
+    for i in 1 2 3; do
+        writes_go_on
+        node_kill "$i"
+        start_as "$COFRE" "$i"
+    done
+    writes_go_on
+    writer_stop
+    nothing_lost
+    # No event is missing, duplicated or late.
+    last() { grep -qx "$(tail -n 1 "$DIR/acked")" watch.log; }
+    wait_for 20 last
+    grep -A 1 '^/w/' watch.log | grep -v '^/w/\|^--' >seen
+    sort -n seen | diff seen -
+    is "" "$(uniq -d seen)"
+    is "" "$(sort "$DIR/acked" | comm -13 <(sort seen) - | head -n 3)"
+    members_agree
+    for i in 1 2 3; do
+        has "$(cat "$DIR/$i.log")" "took over the data directory of an etcd"
+    done
+}
+
+@test "the next start completes a migration that was killed at any point" {
+    local i
+    PROGRAM=$ETCD start_cluster 1
+    fill 1 100
+    ctl endpoint hashkv | cut -d, -f2- >before
+    node_kill 1
+    cp -a "$DIR/1.data" etcds
+    echo "$COFRE" >"$DIR/1.as"
+    for i in 2 5 8 11 14 17 20 25 30 40; do
+        run_member 1
+        sleep "0.0$(printf %02d "$i")"
+        node_kill 1
+    done
+    start_as "$COFRE" 1
+    ctl endpoint hashkv | cut -d, -f2- >after
+    diff before after
+    node_kill 1
+    # The process is killed between the last two steps.
+    mv "$DIR/1.data/member" "$DIR/1.data/member.new"
+    start_as "$COFRE" 1
+    ctl endpoint hashkv | cut -d, -f2- | diff before -
+    node_kill 1
+    # The migration was complete, but the etcd has run again: its later data count.
+    mv "$DIR/1.data/member" "$DIR/1.data/member.new"
+    rm -r "$DIR"/1.data/etcd-*
+    cp -a etcds/member "$DIR/1.data/member"
+    start_as "$ETCD" 1
+    ctl put later 1
+    node_kill 1
+    start_as "$COFRE" 1
+    is "$(printf 'later\n1')" "$(ctl get later)"
+}
+
+refuses() { # REASON FLAG...
+    : >"$DIR/1.log"
+    run_member 1 "${@:2}"
+    wait_for 15 node_dead 1
+    has "$(cat "$DIR/1.log")" "$1"
+    find "$DIR/1.data" -type f -exec md5sum {} + | sort | diff sums -
+}
+
+@test "data that cannot be migrated are refused and left unchanged" {
+    PROGRAM=$ETCD start_cluster 1
+    fill 1 20
+    echo "$COFRE" >"$DIR/1.as"
+    local pid
+    pid=$(<"$DIR/1.pid")
+    free_port >"$DIR/1.client"
+    free_port >"$DIR/1.peer"
+    kill -STOP "$pid" # it would write to the files
+    find "$DIR/1.data" -type f -exec md5sum {} + | sort >sums
+    refuses "an etcd runs on this data directory"
+    kill -KILL "$pid"
+    refuses "start without --take-over=refuse" --take-over refuse
+    refuses "--take-over=maybe is none of: allow, refuse" --take-over maybe
+    refuses "there is no log of an etcd in $PWD/wal" --wal-dir "$PWD/wal"
+    cp -a "$DIR/1.data" whole
+    # A damaged record of the store, one of the log, and an incomplete copy.
+    local log
+    log=$(echo "$DIR"/1.data/member/wal/*0.wal)
+    printf x | dd of="$log" bs=1 seek=300 conv=notrunc 2>/dev/null
+    find "$DIR/1.data" -type f -exec md5sum {} + | sort >sums
+    refuses "a damaged record at offset"
+    cp whole/member/wal/*0.wal "$log"
+    truncate -s 8192 "$DIR/1.data/member/snap/db"
+    find "$DIR/1.data" -type f -exec md5sum {} + | sort >sums
+    refuses "cannot take over the data directory of an etcd"
+    rm "$DIR/1.data/member/snap/db"
+    find "$DIR/1.data" -type f -exec md5sum {} + | sort >sums
+    refuses "an etcd's log is here, and its store is not"
+}
+
+@test "without space for a second copy the error has the required size" {
+    PROGRAM=$ETCD start_cluster 1
+    fill 1 20
+    node_kill 1
+    mkdir room
+    mount -t tmpfs -o size=100m tmpfs room || skip "no tmpfs here"
+    cp -a --sparse=always "$DIR/1.data/." room
+    rm -f room/member/wal/*.tmp
+    rm -r "$DIR/1.data"
+    ln -s "$PWD/room" "$DIR/1.data"
+    echo "$COFRE" >"$DIR/1.as"
+    dd if=/dev/zero of=room/full bs=1M count=60 2>/dev/null || true
+    run_member 1
+    wait_for 15 node_dead 1
+    has "$(cat "$DIR/1.log")" "MB of free disk"
+    rm room/full
+    start_as "$COFRE" 1
+    has "$(ctl get k1)" "value"
+    cluster_stop
+}
+
+@test "member/ may be a mount point" {
+    PROGRAM=$ETCD start_cluster 1
+    fill 1 20
+    ctl endpoint hashkv | cut -d, -f2- >before
+    node_kill 1
+    mv "$DIR/1.data/member" whole
+    mkdir "$DIR/1.data/member"
+    mount --bind whole "$DIR/1.data/member" || skip "no mounts here"
+    start_as "$COFRE" 1
+    node_stop 1
+    start_as "$COFRE" 1
+    ctl endpoint hashkv | cut -d, -f2- | diff before -
+    is member "$(ls "$DIR/1.data")"
+    # With the etcd's data directory at the path of the new one.
+    node_stop 1
+    mv whole/etcd-3.7.0-* "$DIR/back"
+    umount "$DIR/1.data/member"
+    rmdir "$DIR/1.data/member"
+    mv "$DIR/back" "$DIR/1.data/member"
+    start_as "$ETCD" 1
+    ctl endpoint hashkv | cut -d, -f2- | diff before -
+}
+
+@test "the data directory of a restore by etcdutl" {
+    [ -n "$ETCDUTL" ] || skip "no stock etcdutl"
+    PROGRAM=$ETCD start_cluster 1
+    fill 1 20
+    ctl endpoint hashkv | cut -d, -f2- >before
+    ctl_on 1 snapshot save "$DIR/image.db"
+    node_kill 1
+    rm -r "$DIR/1.data"
+    "$ETCDUTL" snapshot restore "$DIR/image.db" --data-dir "$DIR/1.data" \
+        --name m1 --initial-cluster "$(<"$DIR/initial")" \
+        --initial-cluster-token "$(<"$DIR/token")" \
+        --initial-advertise-peer-urls "$(peer_url 1)"
+    start_as "$COFRE" 1
+    ctl endpoint hashkv | cut -d, -f2- | diff before -
+}

@@ -1,0 +1,65 @@
+#!/usr/bin/env bats
+# A rolling upgrade from the last release without the identity of a history, under writes.
+load ../helper
+load ../members
+load ../witness
+
+RELEASED=945a028
+
+setup() {
+    folder=$("$ROOT/tests/lib/released.sh" "$RELEASED" 3>&-)
+    [ -n "$folder" ] || skip "no binaries of $RELEASED"
+}
+
+teardown() {
+    writer_stop
+    show_logs
+    cluster_stop
+}
+
+upgrade_all() {
+    local i
+    writer_start
+    for i in $(members); do
+        writes_go_on
+        node_stop "$i"
+        rm "$DIR/$i.as"
+        run_member "$i"
+        wait_for 30 node_healthy "$i"
+        writes_go_on
+    done
+    for i in $(members); do wait_for 30 has_history "$i"; done
+    for i in $(members); do is "$(history_of 1)" "$(history_of "$i")"; done
+}
+
+# Prints the ID of the witness in the configuration of member 1; fails if there is none.
+current_witness() {
+    grep -o 'switched to witness [0-9a-f]*' "$DIR/1.log" | tail -n1 | cut -d' ' -f4 | grep -vx 0
+}
+
+@test "three members get one id when the last one is upgraded" {
+    PROGRAM=$folder/cofre start_cluster 3 --initial-cluster-state auto
+    [ -e "$DIR/1.data/formation" ]
+    upgrade_all
+    [ ! -e "$DIR/1.data/formation" ]
+    writer_stop
+    nothing_lost
+    members_agree
+}
+
+@test "a pair keeps its witness, and survives a failure afterwards" {
+    local share=$BATS_TEST_TMPDIR/share first
+    PROGRAM=$folder/cofre start_cluster 2 --witness "$share"
+    wait_for 60 current_witness
+    first=$(current_witness)
+    upgrade_all
+    wait_for 90 grep -qs "$(history_of 1 | cut -d' ' -f1)" -r "$share"
+    is "$first" "$(current_witness)"
+    wait_for 30 is_not_using_witness
+    node_kill "$(leader)"
+    writes_go_on
+    writer_stop
+    for first in 1 2; do node_alive "$first" || run_member "$first"; done
+    nothing_lost
+    members_agree
+}

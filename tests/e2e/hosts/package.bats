@@ -1,0 +1,311 @@
+#!/usr/bin/env bats
+# The packages and the archive, as services of a real systemd. Each host is this
+# machine's root file system under an overlay, booted in a namespace; for the rpm it has
+# a package database without any system in it.
+load ../helper
+load ../hosts
+
+NET=10.97.61
+
+setup_file() {
+    DIR=$(mktemp -d "$BATS_FILE_TMPDIR/hosts.XXXXXX")
+    TAG=boot-${DIR##*.}
+    export DIR TAG
+    need_namespaces
+    command -v systemd-nspawn >/dev/null || skip "no systemd-nspawn here"
+    mkdir "$DIR/overlays"
+    mount -t tmpfs overlays "$DIR/overlays"
+    make -C "$ROOT" -s BUILD="$BUILD" package
+    hub_start
+    local i
+    for i in 1 2 3; do
+        host_start "$i"
+        boot "$i"
+    done
+}
+
+teardown_file() {
+    local pid
+    for pid in "$DIR"/*.pid; do
+        # Without its first process, a container ends, and systemd-nspawn with it.
+        [ ! -e "$pid" ] || pkill -9 -P "$(<"$pid")" || true
+    done
+    for i in 1 2 3; do
+        wait_for 10 umount "$DIR/overlays/$i/root" || true
+    done
+    umount "$DIR/overlays/slim/root" 2>/dev/null || true
+    wait_for 10 umount "$DIR/overlays" || true
+    remove_cgroups
+    hosts_stop
+}
+
+teardown() {
+    [ -n "${BATS_TEST_COMPLETED:-}${BATS_TEST_SKIPPED:-}" ] || {
+        for i in 1 2 3; do
+            inside "$i" journalctl --no-pager -n 12 -u cofre | cut -c1-250 || true
+        done
+    }
+}
+
+# Without systemd, the services of all hosts would have the same control groups, and
+# each host would manage those of the others.
+move_to_own_cgroup() { # NAME
+    local tree
+    for tree in /sys/fs/cgroup /sys/fs/cgroup/systemd /sys/fs/cgroup/unified; do
+        if [ -w "$tree/cgroup.procs" ]; then
+            mkdir -p "$tree/$1"
+            echo "$BASHPID" >"$tree/$1/cgroup.procs"
+        fi
+    done
+}
+
+remove_cgroups() {
+    find /sys/fs/cgroup -depth -type d -path "*/$TAG-[123]*" -exec rmdir {} + \
+        2>/dev/null || true
+}
+
+boot() { # NUMBER
+    local at=$DIR/overlays/$1
+    mkdir -p "$at"/{changes,work,root}
+    mount -t overlay "$TAG-$1" "$at/root" \
+        -o "lowerdir=/,upperdir=$at/changes,workdir=$at/work"
+    # Images for containers have a policy that forbids every restart.
+    rm -f "$at/root/etc/machine-id" "$at/root/usr/sbin/policy-rc.d"
+    (
+        move_to_own_cgroup "$TAG-$1"
+        exec systemd-nspawn -D "$at/root" --boot --machine="$TAG-$1" \
+            --register=no --keep-unit \
+            --network-namespace-path="/run/netns/$TAG-$1" -- \
+            systemd.unit=sysinit.target >"$DIR/$1.log" 2>&1 3>&- </dev/null
+    ) &
+    echo $! >"$DIR/$1.pid"
+    wait_for 60 inside "$1" systemctl is-active sysinit.target
+}
+
+inside() { # NUMBER WORD...
+    local init
+    init=$(pgrep -P "$(<"$DIR/$1.pid")") || return 1
+    timeout 300 nsenter -t "$init" -a env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin \
+        HOME=/root "${@:2}"
+}
+
+# Installing the same package again counts as an upgrade.
+install_package() { # NUMBER
+    mkdir -p "$DIR/overlays/$1/root/opt"
+    cp "$BUILD"/cofre_*.deb "$DIR/overlays/$1/root/opt/cofre.deb"
+    inside "$1" dpkg -i /opt/cofre.deb
+}
+
+install_archive() { # NUMBER
+    inside "$1" mkdir -p /usr/local
+    inside "$1" tar -C /usr/local --strip-components=1 -xz \
+        <"$(echo "$BUILD"/cofre-*.tar.gz)"
+    inside "$1" systemd-sysusers
+    inside "$1" systemd-tmpfiles --create cofre.conf
+    inside "$1" systemctl daemon-reload
+}
+
+main_process() { # NUMBER
+    inside "$1" systemctl show -P MainPID cofre
+}
+
+value() { # NUMBER KEY VALUE: by the node alone
+    is "$3" "$(inside "$1" cofrectl get "$2" --consistency=s --print-value-only)"
+}
+
+voters() { # COUNT
+    local all
+    all=$(inside 1 cofrectl member list) || return 1
+    is "$1" "$(grep -c "started.*, false" <<<"$all")"
+}
+
+remove_all() { # NUMBER
+    inside "$1" dpkg --purge cofre
+    inside "$1" rm -rf /var/lib/cofre/data
+}
+
+has_another_process() { # NUMBER PROCESS
+    local now
+    now=$(main_process "$1")
+    [ "$now" != 0 ] && [ "$now" != "$2" ]
+}
+
+@test "one host: install, put, kill, upgrade, remove" {
+    install_package 1
+    inside 1 systemctl enable --now cofre
+    is OK "$(inside 1 cofrectl put greeting hello)"
+    is cofre "$(inside 1 stat -c %U /var/lib/cofre/data)"
+    # The highest exposure allowed, of 100; more is worse.
+    inside 1 systemd-analyze security --no-pager --threshold=25 cofre >/dev/null
+    inside 1 kill -9 "$(main_process 1)"
+    wait_for 30 value 1 greeting hello
+    local before
+    before=$(main_process 1)
+    install_package 1
+    wait_for 30 has_another_process 1 "$before"
+    wait_for 30 value 1 greeting hello
+    inside 1 dpkg --purge cofre
+    run inside 1 systemctl is-active cofre
+    [ "$status" != 0 ]
+    inside 1 test -d /var/lib/cofre/data/member
+    inside 1 rm -r /var/lib/cofre/data
+}
+
+@test "the package in an image without systemd" {
+    local at=$DIR/overlays/slim
+    mkdir -p "$at"/{changes,work,root}
+    mount -t overlay "$TAG-slim" "$at/root" -o "lowerdir=/,upperdir=$at/changes,workdir=$at/work"
+    find "$at/root/usr/bin" "$at/root/bin/" -name 'system*' -delete
+    cp "$BUILD"/cofre_*.deb "$at/root/opt/cofre.deb"
+    chroot "$at/root" dpkg -i /opt/cofre.deb
+    is "cofre 700" "$(chroot "$at/root" stat -c '%U %a' /var/lib/cofre)"
+    has "$(chroot "$at/root" cofrectl version)" "cofrectl version"
+}
+
+@test "an upgrade restarts a node that waits, and the policy may forbid it" {
+    local before
+    install_package 1
+    is 600 "$(inside 1 stat -c %a /etc/default/cofre)"
+    inside 1 chmod 644 /etc/default/cofre
+    inside 1 sh -c "echo COFRE_HOSTS=$NET.1,$NET.2,$NET.3 >>/etc/default/cofre"
+    inside 1 systemctl enable --now --no-block cofre
+    wait_for 20 has_another_process 1 0
+    before=$(main_process 1)
+    inside 1 timeout 300 dpkg -i /opt/cofre.deb
+    wait_for 40 has_another_process 1 "$before"
+    is 600 "$(inside 1 stat -c %a /etc/default/cofre)"
+    before=$(main_process 1)
+    inside 1 sh -c 'printf "#!/bin/sh\nexit 101\n" >/usr/sbin/policy-rc.d'
+    inside 1 chmod 755 /usr/sbin/policy-rc.d
+    install_package 1
+    is "" "$(inside 1 systemctl list-jobs --no-legend cofre | grep restart || true)"
+    is "$before" "$(main_process 1)"
+    inside 1 rm /usr/sbin/policy-rc.d
+    remove_all 1
+}
+
+says() { # NUMBER TEXT: in the log of the service
+    inside "$1" journalctl --no-pager -u cofre | grep -F "$2"
+}
+
+@test "a backup in /tmp is restored; an unreadable one is reported" {
+    local open=/tmp closed=/root
+    install_package 1
+    inside 1 systemctl enable --now cofre
+    inside 1 cofrectl put kept yes
+    inside 1 cofrectl snapshot save "$open/kept.db"
+    inside 1 cp "$open/kept.db" "$closed/kept.db"
+    inside 1 systemctl stop cofre
+    inside 1 rm -r /var/lib/cofre/data
+    inside 1 sh -c "echo COFRE_RESTORE=$closed/kept.db >>/etc/default/cofre"
+    inside 1 systemctl start --no-block cofre
+    wait_for 40 says 1 "$closed/kept.db: Permission denied"
+    inside 1 systemctl stop cofre
+    inside 1 chmod 644 "$open/kept.db"
+    inside 1 sh -c "echo COFRE_RESTORE=$open/kept.db >>/etc/default/cofre"
+    inside 1 systemctl start cofre
+    wait_for 30 value 1 kept yes
+    remove_all 1
+}
+
+is_backed_up() { # KEY TEXT
+    inside 1 cofrectl backup fetch /var/lib/cofre/backups /opt/state --identity "$1" || return 1
+    inside 1 grep -q "$2" /opt/state
+}
+
+@test "all data are lost twice: the encrypted backups of cofre-backup restore them" {
+    local round key=/var/lib/cofre/backup.key
+    install_package 1
+    inside 1 sh -c "printf '%s\n' BACKUP_ENCRYPT_TO=\$(cofrectl backup keygen $key) \
+        BACKUP_COMPRESS=true >/etc/default/cofre && chown cofre $key"
+    inside 1 systemctl enable --now cofre cofre-backup
+    inside 1 sh -c "printf '%s\n' COFRE_RESTORE=/var/lib/cofre/backups \
+        COFRE_RESTORE_IDENTITY=$key >>/etc/default/cofre"
+    for round in 1 2; do
+        inside 1 cofrectl put "round/$round" "written-$round"
+        wait_for 60 is_backed_up "$key" "written-$round"
+        inside 1 systemctl stop cofre
+        inside 1 rm -r /var/lib/cofre/data
+        inside 1 systemctl start cofre
+        wait_for 30 value 1 "round/$round" "written-$round"
+    done
+    value 1 round/1 written-1
+    says 1 "has restored revision 1000000003 (20"
+    remove_all 1
+    run ! inside 1 systemctl is-active cofre-backup
+}
+
+@test "the rpm: install, upgrade, remove" {
+    local before
+    command -v rpm >/dev/null || skip "no rpm here"
+    [ -n "$(ls "$BUILD"/cofre-*.rpm)" ]
+    is "/bin/sh systemd" "$(rpm -qp --requires "$BUILD"/cofre-*.rpm |
+        grep -v '^rpmlib' | sort -u | xargs)"
+    cp "$BUILD"/cofre-*.rpm "$DIR/overlays/1/root/opt/cofre.rpm"
+    inside 1 rpm -i --nodeps /opt/cofre.rpm
+    is 600 "$(inside 1 stat -c %a /etc/default/cofre)"
+    inside 1 systemctl enable --now cofre
+    is OK "$(inside 1 cofrectl put greeting hello)"
+    before=$(main_process 1)
+    inside 1 sh -c "echo ETCD_LOG_LEVEL=debug >>/etc/default/cofre"
+    inside 1 rpm -U --force --nodeps /opt/cofre.rpm
+    wait_for 40 has_another_process 1 "$before"
+    wait_for 30 value 1 greeting hello
+    inside 1 grep -q debug /etc/default/cofre
+    inside 1 rpm -e cofre
+    run inside 1 systemctl is-active cofre
+    [ "$status" != 0 ]
+    inside 1 test ! -e /usr/bin/cofre
+    inside 1 test -d /var/lib/cofre/data/member
+    inside 1 rm -r /var/lib/cofre/data
+    inside 1 rm -f /etc/default/cofre /etc/default/cofre.rpmsave
+}
+
+@test "three hosts with one list; the last one without Debian's package" {
+    install_package 1
+    install_package 2
+    install_archive 3
+    local i
+    for i in 1 2 3; do
+        inside "$i" sh -c "echo COFRE_HOSTS=$NET.1,$NET.2,$NET.3 >>/etc/default/cofre"
+        inside "$i" systemctl enable --now --no-block cofre
+    done
+    wait_for 60 voters 3
+    is OK "$(inside 1 cofrectl put greeting again)"
+    wait_for 10 value 3 greeting again
+}
+
+@test "an upgrade does not wait for a majority" {
+    inside 2 systemctl stop cofre
+    inside 3 systemctl stop cofre
+    inside 1 timeout 300 dpkg -i /opt/cofre.deb
+    is "install ok installed" \
+        "$(inside 1 dpkg-query -W -f '${Status}' cofre)"
+    inside 2 systemctl start cofre
+    inside 3 systemctl start cofre
+    wait_for 60 voters 3
+    wait_for 30 value 1 greeting again
+}
+
+@test "a host that has lost its disk is replaced; one leaves permanently" {
+    inside 2 systemctl stop cofre
+    inside 2 rm -r /var/lib/cofre/data
+    inside 2 systemctl start cofre
+    wait_for 60 value 2 greeting again
+    wait_for 60 voters 3
+    has "$(inside 3 cofre-leave)" "has left the cluster"
+    wait_for 10 voters 2
+    inside 3 systemctl restart --no-block cofre
+    wait_for 10 eval 'inside 3 journalctl -u cofre | grep -q "disable this service"'
+    is OK "$(inside 1 cofrectl put greeting "from two")"
+    has "$(inside 2 cofre-recover 2>&1 || true)" "there is nothing to recover"
+}
+
+@test "an invalid setting results in one line in the journal" {
+    inside 3 systemctl disable --now cofre
+    inside 3 rm -r /var/lib/cofre/data
+    inside 3 sh -c "echo COFRE_HOSTS=$NET.1,$NET.2 >>/etc/default/cofre"
+    inside 3 systemctl start --no-block cofre
+    wait_for 20 eval 'inside 3 journalctl -u cofre | grep -q "cofre-start: COFRE_HOSTS"'
+    inside 3 test ! -e /var/lib/cofre/data
+}

@@ -1,0 +1,80 @@
+#!/usr/bin/env bats
+# Hosts that were started apart, each as a cluster of its own, find each other when they get the
+# full list. Each host is a network namespace.
+load ../helper
+load ../hosts
+load ../kit
+
+NET=10.97.57
+
+setup_file() {
+    kit_begin 3
+    supervise
+}
+
+teardown_file() {
+    kit_end
+}
+
+# As a package that is started before its list of hosts is written.
+start_apart() {
+    local i
+    for i in 1 2 3; do
+        host_end "$i"
+        rm -rf "${DIR:?}/$i" "$DIR/$i.log"
+        start "$i" COFRE_HOSTS=localhost
+    done
+    for i in 1 2 3; do wait_for 30 on "$i" endpoint health; done
+}
+
+restart_together() {
+    local i
+    for i in 1 2 3; do host_end "$i"; done
+    for i in 1 2 3; do start "$i" COFRE_HOSTS="$(all 3)"; done
+}
+
+@test "three clusters, one with data: they become one, with these data" {
+    start_apart
+    on 2 put /kept 2
+    restart_together
+    wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
+    local i
+    for i in 1 2 3; do wait_for 30 value "$i" /kept 2; done
+}
+
+@test "three clusters without data become one; users count as data" {
+    start_apart
+    restart_together
+    wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
+    start_apart
+    on 3 role add kept
+    restart_together
+    wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
+    has "$(on 1 role list)" kept
+}
+
+@test "two clusters with data: both stay, the log names them, and a command joins them" {
+    local i
+    start_apart
+    on 1 put /one 1
+    on 3 put /three 3
+    restart_together
+    wait_for 30 grep "both clusters have data" "$DIR/1.log"
+    wait_for 30 grep "both clusters have data" "$DIR/3.log"
+    has "$(in_ns 1 curl -s "localhost:2379/readyz?verbose")" "forms a separate cluster"
+    has "$(on 1 endpoint status -w json)" "forms a separate cluster"
+    wait_for 10 value 1 /one 1
+    wait_for 10 value 3 /three 3
+    has "$(recover 3 --join)" "Nothing has been changed"
+    recover 3 --join --yes
+    wait_for 60 value 3 /one 1
+    wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
+    wait_for 10 on 1 endpoint health --cluster
+    "$COFRECTL" snapshot status "$DIR"/3/*/separate-*.db
+}
+
+recover() { # NUMBER ARGUMENT...
+    in_ns "$1" env PATH="$DIR/bin:$PATH" COFRE_LIBRARY="$ROOT/deploy/init" \
+        ETCD_DATA_DIR="$(readlink -f "$DIR/$1"/*.etcd)" \
+        busybox sh "$ROOT/deploy/init/recover.sh" "${@:2}"
+}

@@ -1,0 +1,142 @@
+#!/usr/bin/env bats
+# Keys as URLs with large responses, many clients and failing members.
+load ../helper
+load ../key_url
+load ../users
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+anonymous_kib() {
+    awk '/^RssAnon/ { print $2 }' "/proc/$(<"$DIR/1.pid")/status"
+}
+
+# peak_kib COMMAND...: the most memory that was seen in member 1 while the command ran.
+peak_kib() {
+    local most=0 now job
+    "$@" >"$DIR/output" &
+    job=$!
+    while kill -0 "$job" 2>/dev/null; do
+        now=$(anonymous_kib)
+        most=$((now > most ? now : most))
+    done
+    wait "$job" && echo "$most"
+}
+
+@test "large values behind many small ones are read in parts" {
+    local url peak
+    cluster_init 1
+    cluster_start
+    url=$(node_url 1)/kv/mixed/
+    seq -f 'mixed/a%04g: x' 1100 | ctl import - >/dev/null
+    head -c 1000000 /dev/zero | tr '\0' '\377' >"$DIR/value"
+    curl -sf -T "$DIR/value" "${url}b[001-100]"
+    node_stop 1
+    cluster_start
+    list() { curl -sf "$url?recurse&values" | wc -lc; }
+    peak=$(peak_kib list)
+    is "1200 300009400" "$(xargs <"$DIR/output")"
+    echo "list: $peak KiB"
+    ((peak < 90000))
+    peak=$(peak_kib ctl du mixed/)
+    echo "du: $peak KiB"
+    ((peak < 90000))
+    # A compaction ends a list whose client reads slowly.
+    exec 4< <(curl -s "$url?recurse&values" 3>&- || echo "status $?")
+    read -r -n 1 -u 4
+    ctl compaction "$(etag_of -d 1 "$(node_url 1)/kv/other")"
+    is "# error: etcdserver: mvcc: required revision has been compacted status 18" \
+        "$(tail -n 2 <&4 | xargs)"
+}
+
+@test "an idle connection or stream takes little memory, and streams leave room for a put" {
+    local url header count kib
+    cluster_init 1
+    cluster_start
+    url=$(node_url 1)/kv/a
+    curl -sf -d 1 "$url"
+    for header in 'Accept: */*' 'Accept: text/event-stream'; do
+        node_stop 1
+        (ulimit -n 1024 && node_start 1)
+        wait_for 15 node_healthy 1
+        background holder python3 "$ROOT/tests/e2e/key_clients.py" hold "$url" 800 "$(<"$DIR/1.pid")" "$DIR" "$header"
+        wait_for 30 test -f "$DIR/held"
+        read -r count kib <"$DIR/held"
+        echo "$header: $count of $kib KiB"
+        ((count >= 760))
+        # The figure is for pages of 4 KiB.
+        ((kib <= 32 * $(getconf PAGESIZE) / 4096))
+        is " 204" "$(kv -d 2 "$url")"
+        is "too many connections 503" "$(kv "$url?wait")"
+        rm "$DIR/held"
+    done
+}
+
+@test "each increment succeeds; without a leader requests that wait end with an error" {
+    local urls=() i url
+    cluster_init 3
+    cluster_start
+    for i in 1 2 3; do urls+=("$(node_url "$i")/kv/n?increment"); done
+    python3 "$ROOT/tests/e2e/key_clients.py" repeat POST 64 "${INCREMENTS:-15}" "${urls[@]}" | sort -k2n |
+        cmp - <(seq -f '200 %.0f' $((64 * ${INCREMENTS:-15})))
+    url=$(node_url 1)/kv/n
+    curl -sf -X POST "$url-lock?lock&ttl=600s"
+    background locker kv -X POST "$url-lock?lock&ttl=3s"
+    background waiter kv "$url?wait"
+    follow stream "$url"
+    # The client that waits for the lock has two watchers.
+    wait_for 15 has_watchers 4
+    node_kill 2
+    node_kill 3
+    background late kv "$url?wait"
+    follow resumed -H 'Last-Event-ID: 2' -w '%{http_code}\n' "$url"
+    wait_for 30 logged waiter 'no leader 503'
+    wait_for 30 logged stream '^data: {"status":503,"message":"etcdserver: no leader"}'
+    wait_for 30 logged late ' 503'
+    wait_for 30 logged locker ' 50[34]'
+    # An EventSource reconnects only after the status 200.
+    wait_for 30 logged resumed '^200'
+    logged resumed '^event: error'
+}
+
+logins() {
+    metric 'grpc_server_started_total{grpc_method="Authenticate"'
+}
+
+@test "a password is verified once, for any number of requests and users" {
+    local url before i arguments=()
+    cluster_init 1 --bcrypt-cost 4
+    cluster_start
+    url=$(node_url 1)
+    for i in $(seq 70); do
+        curl -sf "$url/v3/auth/user/add" -d "{\"name\":\"u$i\",\"password\":\"p\"}" >/dev/null
+        arguments+=(--next -s -u "u$i:p" "$url/kv/app/a")
+    done
+    add_people
+    before=$(logins)
+    curl -s -Z --parallel-immediate -u ann:ann-canary -d 1 -w '%{http_code}\n' "$url/kv/app/[1-40]" >"$DIR/codes"
+    is 40 "$(grep -c '^204' "$DIR/codes")"
+    is $((before + 1)) "$(logins)"
+    for i in 1 2; do
+        has_lines 70 'permission denied' curl "${arguments[@]:1}"
+        is $((before + 71)) "$(logins)"
+    done
+}
+
+@test "a JSON Web Token is replaced after a change of the roles" {
+    local url
+    head -c 32 /dev/urandom | base64 >"$BATS_TEST_TMPDIR/key"
+    cluster_init 1 --bcrypt-cost 4 --auth-token "jwt,sign-method=HS256,priv-key=$BATS_TEST_TMPDIR/key"
+    cluster_start
+    add_people
+    url=$(node_url 1)/kv/app/n
+    is " 204" "$(kv -u ann:ann-canary -d 1 "$url")"
+    as_root role add one
+    is "1 200" "$(kv -u ann:ann-canary "$url")"
+    as_root role add two
+    is "2 200" "$(kv -u ann:ann-canary -X POST "$url?increment")"
+    as_root role add three
+    is "n 200" "$(kv -u ann:ann-canary "${url%n}")"
+}

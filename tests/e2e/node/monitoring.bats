@@ -1,0 +1,105 @@
+#!/usr/bin/env bats
+# The alert rules and the dashboard, checked by Prometheus with the metrics of running nodes.
+load ../helper
+load ../chart
+
+FILES=$ROOT/helm/cofre/files
+
+setup_file() {
+    :
+}
+
+setup() {
+    PROMTOOL=$("$ROOT/tests/lib/peers.sh" promtool)
+    PROMETHEUS=$("$ROOT/tests/lib/peers.sh" prometheus)
+    [ -n "$PROMTOOL" ] && [ -n "$PROMETHEUS" ] || skip "no Prometheus"
+}
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+@test "each alert rule fires only for its cause" {
+    "$PROMTOOL" check rules --lint=all --lint-fatal "$FILES/rules.yml"
+    "$PROMTOOL" test rules "$ROOT/tests/monitoring/rules.yml"
+}
+
+@test "the backups of the chart's CronJob" {
+    local rules=$BATS_TEST_TMPDIR/rules.yml
+    find_helm
+    need_helm
+    render --set backup.enabled=true,metrics.prometheusRule.enabled=true \
+        -s templates/monitoring.yaml | sed '1,/^spec:/d; /^---/d' >"$rules"
+    "$PROMTOOL" check rules --lint=all --lint-fatal "$rules"
+    cp "$ROOT/tests/monitoring/cronjob.yml" "$BATS_TEST_TMPDIR/"
+    "$PROMTOOL" test rules "$BATS_TEST_TMPDIR/cronjob.yml"
+}
+
+@test "the manual has all rules" {
+    local page=$ROOT/docs/monitoring
+    is "$(sed -n 's/.*- alert: //p' "$FILES/rules.yml" | sort)" \
+        "$(sed -n 's/^| `\(Cofre[A-Za-z]*\)`.*/\1/p' "$page".md | sort)"
+}
+
+# Prints the configuration of compose.yml, adapted to the nodes and backups of this test.
+configure() { # port of the backups' metrics
+    sed -e "s/cofre1:2379/127.0.0.1:$(<"$DIR/1.client")/" \
+        -e "s/cofre2:2379/127.0.0.1:$(<"$DIR/2.client")/" \
+        -e "s/cofre3:2379/127.0.0.1:$(<"$DIR/3.client")\", \"127.0.0.1:$(<"$DIR/4.client")/" \
+        "$ROOT/deploy/monitoring/nodes.yml" >"$DIR/nodes.yml"
+    sed -e "s/1[0-9]*s/1s/; s,/etc/prometheus/nodes,$DIR/nodes,; s,/etc/prometheus/,$FILES/," \
+        -e "s/dns_sd_configs/static_configs/" \
+        -e "s/{ names:.*/{ targets: [\"127.0.0.1:$1\"] }/" \
+        "$ROOT/deploy/monitoring/prometheus.yml" >"$DIR/prometheus.yml"
+}
+
+ask() { # EXPRESSION
+    curl -s "$URL/api/v1/query" --data-urlencode "query=$1"
+}
+
+is_there() { # EXPRESSION
+    ask "$1" | jq -e '.data.result | length > 0'
+}
+
+# Prints the names of all metrics in the rules and in the dashboard, without those of labels.
+metrics() {
+    { jq -r '.panels[].targets[].expr' "$FILES/dashboard.json" &&
+        sed 's/#.*//; /summary:\|description:/,/^$/d' "$FILES/rules.yml"; } |
+        grep -oE '\b(cofre|etcd|grpc|process)_[a-z_]+' |
+        grep -vxE 'grpc_(method|code)|cofre_cluster' | sort -u
+}
+
+@test "each metric of the rules and dashboards exists, and each expression is valid" {
+    local port backups name expression
+    port=$(free_port)
+    backups=$(free_port)
+    URL=http://127.0.0.1:$port
+    # Certificates, a witness and a webhook have metrics only where they are used.
+    PEER_SCHEME=https cluster_init 4 --peer-auto-tls --witness "$BATS_TEST_TMPDIR/witness"
+    PEER_SCHEME=https cluster_start
+    ctl put /a 1
+    ctl hook add unused/ "$URL/unused"
+    background backup "$COFRECTL" --endpoints="$(endpoints)" \
+        backup save "$DIR/backups" --every 1h --metrics-port "$backups"
+    configure "$backups"
+    "$PROMTOOL" check config "$DIR/prometheus.yml"
+    background prometheus "$PROMETHEUS" --config.file="$DIR/prometheus.yml" \
+        --storage.tsdb.path="$DIR/tsdb" --web.listen-address="127.0.0.1:$port"
+    wait_for 30 is_there 'count(up == 1) == 5'
+    [ "$(metrics | wc -l)" -gt 20 ]
+    for name in $(metrics); do
+        wait_for 20 is_there "$name" || {
+            echo "$name is nowhere"
+            return 1
+        }
+    done
+    jq -r '.panels[].targets[].expr' "$FILES/dashboard.json" |
+        sed 's/\$__rate_interval/1m/g; s/\$job/cofre/g; s/\$cluster/.*/g' >"$DIR/expressions"
+    while read -r expression; do
+        is success "$(ask "$expression" | jq -r .status)"
+    done <"$DIR/expressions"
+    is "" "$(ask 'ALERTS{alertstate="firing"}' | jq -r '.data.result[]')"
+    is "ok" "$(curl -s "$URL/api/v1/rules" |
+        jq -r '.data.groups[].rules[].health' | sort -u)"
+}

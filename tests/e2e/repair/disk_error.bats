@@ -1,0 +1,95 @@
+#!/usr/bin/env bats
+# A disk with temporary write errors, such as a full thin volume: the member ends and is started
+# again, and later the power fails. The disk is a zram device with a limit of memory that the test
+# sets.
+load ../helper
+
+device=zram0
+
+setup() {
+    [ "$(id -u)" = 0 ] && [ -b /dev/$device ] ||
+        skip "needs root and a zram device"
+    exec 8>"${XDG_RUNTIME_DIR:-/run}/cofre-test-$device.lock"
+    flock 8
+    [ "$(<"/sys/block/$device/initstate")" = 0 ] ||
+        skip "/dev/$device is in use"
+    cluster_init 1
+    echo 300M >"/sys/block/$device/disksize"
+    # Without a journal: an error in it would make the whole disk read-only.
+    mkfs.ext4 -q -F -b 4096 -O ^has_journal "/dev/$device"
+    mkdir "$DIR/disk"
+    mount_disk
+    ln -s "$DIR/disk/data" "$DIR/1.data"
+}
+
+teardown() {
+    cluster_stop
+    show_logs
+    if [ -d "${DIR:-/nonexistent}/disk" ]; then
+        umount "$DIR/disk" || true
+        wait_for 120 give_back
+    fi
+}
+
+# Fails while another test's network namespace, made during this test, still has the
+# disk mounted.
+give_back() {
+    echo 1 >"/sys/block/$device/reset"
+}
+
+mount_disk() {
+    mount -o noatime "/dev/$device" "$DIR/disk"
+}
+
+# put KEY: records the key if the member has acknowledged it.
+put() {
+    "$COFRECTL" --endpoints "$(node_url 1)" --command-timeout=2s \
+        put "$1" -- "$VALUE" >/dev/null 2>&1 8>&- && echo "$1" >>"$DIR/acked"
+}
+
+# put_until_it_ends FIRST
+put_until_it_ends() {
+    local i
+    for ((i = $1; i < $1 + 5000; i++)); do
+        put "full/$i" || ! node_dead 1 || return 0
+    done
+    echo "the member goes on without a disk" >&2
+    return 1
+}
+
+# Lets the disk accept PAGES more pages.
+disk_full_after() {
+    local used
+    used=$(awk '{ print $3 }' "/sys/block/$device/mm_stat")
+    echo $((used + 4096 * $1)) >"/sys/block/$device/mem_limit"
+}
+
+nothing_is_lost() { # FLAG...
+    local i
+    VALUE=$(head -c 3000 /dev/urandom | base64 -w0)
+    mkdir "$DIR/disk/data"
+    cluster_start "$@"
+    for i in {1..30}; do put "before/$i"; done
+    disk_full_after 40
+    put_until_it_ends 0
+    echo 0 >"/sys/block/$device/mem_limit"
+    cluster_start "$@"
+    for i in {1..60}; do put "after/$i"; done
+    node_stop 1
+    # Drops the page cache, so that only the contents of the disk remain.
+    umount "$DIR/disk"
+    mount_disk
+    cluster_start "$@"
+    "$COFRECTL" --endpoints "$(node_url 1)" get "" --prefix --keys-only |
+        sed '/^$/d' | sort >"$DIR/found"
+    [ "$(wc -l <"$DIR/acked")" -ge 90 ]
+    is "" "$(sort "$DIR/acked" | comm -23 - "$DIR/found")"
+}
+
+@test "after a failed sync of the log it is read from the disk again" {
+    nothing_is_lost
+}
+
+@test "after a failed sync of the store it is read from the disk again" {
+    nothing_is_lost --wal-dir "$DIR/log"
+}

@@ -1,0 +1,146 @@
+#!/usr/bin/env bats
+# cofrectl store: checks whether a node can start on a data directory, and repairs damaged ones.
+load ../helper
+
+setup() {
+    cluster_init 1
+    export TMPDIR=$DIR/tmp
+    mkdir "$TMPDIR"
+}
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+check() { # FOLDER FLAG...: nothing in it is changed, and nothing is left behind
+    local before
+    before=$(sums "$1")
+    "$COFRECTL" store check "$@" || return 1
+    is "$before" "$(sums "$1")" && is "" "$(ls -A "$TMPDIR")"
+}
+
+sums() {
+    find "$1" -type f -exec md5sum {} + | sort
+}
+
+@test "a data directory of cofre, with a separate log folder, and while the member runs" {
+    cluster_start
+    ctl put a 1
+    ctl put b 1
+    ctl user add ann:p
+    run -1 check "$DIR/1.data"
+    has "$output" "a member runs there"
+    node_kill 1
+    run -0 check "$DIR/1.data"
+    has "$output" " later entries come from the log"
+    cluster_start
+    node_stop 1
+    run -0 check "$DIR/1.data"
+    has "$output" ": 1 member, 1 user"
+    has "$output" "revision 3, 2 keys, "
+    has "$output" "A start would work."
+    mv "$DIR/1.data/member/wal" "$DIR/log"
+    run -1 check "$DIR/1.data"
+    has "$output" "no log: name its folder with --wal-dir"
+    is 3 "$(check "$DIR/1.data" --wal-dir "$DIR/log" -w json | jq .revision)"
+    run -1 check "$DIR/nowhere"
+    has "$output" "$DIR/nowhere/member: No such file or directory"
+}
+
+@test "data directories of each etcd version, and the result of their migration" {
+    local sample count=0
+    for sample in "$ROOT"/tests/formats/etcd-*.tar.xz; do
+        tar -C "$DIR" -xJf "$sample"
+        run -0 check "$DIR/data"
+        has "$output" "An etcd 3."
+        has "$output" "as the same member"
+        rm -r "$DIR/data"
+        count=$((count + 1))
+    done
+    [ "$count" -gt 3 ]
+}
+
+@test "a changed byte is detected, or has no effect" {
+    local store=$DIR/data/member/store.mdb hash size at i found=0
+    tar -C "$DIR" -xJf "$ROOT/tests/formats/1.tar.xz"
+    cp "$store" "$DIR/store"
+    hash=$("$COFRECTL" snapshot hashkv "$store")
+    size=$(stat -c %s "$store")
+    RANDOM=7
+    for i in {1..25}; do
+        at=$(((RANDOM * 32768 + RANDOM) % size))
+        printf '\xa5' | dd of="$store" bs=1 seek="$at" conv=notrunc status=none
+        echo "$i: offset $at"
+        if run check "$DIR/data" && [ "$status" = 0 ]; then
+            has "$output" "revision 98, 52 keys"
+            is "$hash" "$("$COFRECTL" snapshot hashkv "$store")"
+        else
+            has "$output" "a start would fail: "
+            found=$((found + 1))
+        fi
+        cp "$DIR/store" "$store"
+    done
+    [ "$found" -gt 0 ]
+    # The error has the file and the offset.
+    at=$(find "$DIR/data/member/wal" -name '*.wal' | head -n 1)
+    printf '\xa5\x5a' | dd of="$at" bs=1 seek=4000 conv=notrunc status=none
+    run -1 check "$DIR/data"
+    has "$output" "$at is damaged at offset "
+}
+
+@test "repair: readable data are saved, and the rest is listed" {
+    local at store=$DIR/1.data/member/store.mdb sums
+    cluster_start
+    ctl put gone secret-of-gone
+    ctl put twice older
+    ctl put twice secret-of-twice
+    ctl put third secret-of-third
+    ctl put third now
+    ctl put whole "$(printf 'ä\n1')"
+    ctl user add ann:p
+    run -1 "$COFRECTL" store repair "$DIR/1.data"
+    has "$output" "a member runs there"
+    node_stop 1
+    for key in gone twice third; do
+        at=$(grep -abo "secret-of-$key" "$store" | head -n 1)
+        printf X | dd of="$store" bs=1 seek="${at%%:*}" conv=notrunc status=none
+    done
+    sums=$(sums "$DIR/1.data")
+    run "$COFRECTL" store repair "$DIR/1.data/" --to "$DIR/new/"
+    echo "$output"
+    is 0 "$status"
+    is "lost: revision 2 of the key \"gone\"; the key is gone
+lost: revision 4 of the key \"twice\"; it has its older value of revision 3 again
+lost: revision 5 of the key \"third\"; its value of today is there
+3 records are lost; $DIR/new has the others. Start the member on it.
+Its revisions are higher than before, so that clients read everything anew." "$output"
+    is "$sums" "$(sums "$DIR/1.data")"
+    run -128 "$COFRECTL" store repair "$DIR/1.data" --to "$DIR/new"
+    has "$output" "is there already"
+    run -0 "$COFRECTL" store check "$DIR/new"
+    has "$output" "revision 1000000007, 3 keys"
+    mv "$DIR/1.data" "$DIR/old"
+    mv "$DIR/new" "$DIR/1.data"
+    cluster_start
+    is "third now twice older" "$(ctl get t --prefix | xargs)"
+    is "$(printf 'ä\n1')" "$(ctl get whole --print-value-only)"
+    is ann "$(ctl user list)"
+    ctl put gone 8
+    is 1000000008 "$(ctl get gone -w json | jq .header.revision)"
+}
+
+@test "repair: the first format, and a store that cannot be opened" {
+    tar -C "$DIR" -xJf "$ROOT"/tests/formats/1.tar.xz
+    run -0 "$COFRECTL" store repair "$DIR/data"
+    has "$output" "0 records are lost; $DIR/data.repaired has the others"
+    is "$("$COFRECTL" store check "$DIR/data" -w json | jq 'del(.bytes)')" \
+        "$("$COFRECTL" store check "$DIR/data.repaired" -w json | jq 'del(.bytes)')"
+    # The log has all entries, so a start would rebuild the store from it.
+    rm "$DIR"/data/member/wal/*.wal
+    truncate -s 5000 "$DIR/data/member/store.mdb"
+    run -1 "$COFRECTL" store repair "$DIR/data" --to "$DIR/again"
+    has "$output" "restore a backup"
+    [ ! -e "$DIR/again" ]
+    is "" "$(find "$DIR" -maxdepth 1 -name '.cofre-tmp*')"
+}

@@ -1,0 +1,155 @@
+#!/usr/bin/env bats
+# A pair with a witness under the mistakes of an operator, a disk that hangs, and slow storage.
+load ../helper
+load ../s3
+load ../witness
+
+setup() {
+    SHARE=$BATS_TEST_TMPDIR/share
+}
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+# Copies the data directory of a running member, as the snapshot of a virtual machine does.
+snapshot_machine() { # member
+    node_signal "$1" STOP
+    cp -a "$DIR/$1.data" "$DIR/$1.snapshot"
+    node_signal "$1" CONT
+}
+
+revert_machine() { # member
+    rm -r "${DIR:?}/$1.data"
+    mv "$DIR/$1.snapshot" "$DIR/$1.data"
+}
+
+@test "a member whose committed entries a reverted one contradicts ends, and names the cause" {
+    cluster_init 2 --witness "$SHARE"
+    pair_start
+    wait_for 30 writes 1 before
+    wait_for 30 same_contents 1 2
+    snapshot_machine 1
+    cp -a "$SHARE" "$SHARE.then" # as if the leader had not reported its commit index since
+    ctl put owner first
+    wait_for 30 same_contents 1 2
+    node_stop 2
+    node_kill 1
+    revert_machine 1
+    rm -r "$SHARE" "$DIR/1.data/member/witness"
+    mv "$SHARE.then" "$SHARE"
+    node_start 1
+    wait_for 30 ctl_on 1 put owner second
+    node_start 2
+    wait_for 30 node_dead 2
+    grep -q 'a leader has committed other entries.*older copy.*--force-new-cluster' "$DIR/2.log"
+    node_start 2
+    wait_for 30 node_dead 2
+    is contradicted "$(phase_of 2)"
+    node_kill 1
+    node_start 2 --force-new-cluster
+    wait_for 30 node_healthy 2
+    is first "$(ctl_on 2 get owner --print-value-only)"
+}
+
+@test "a member that is reverted to before the leader's last report does not lead" {
+    local lead index
+    cluster_init 2 --witness "$SHARE"
+    pair_start
+    snapshot_machine 1
+    index=$(ctl_on 1 endpoint status -w json | jq '.[0].Status.raftIndex')
+    ctl put owner first
+    # A new leader reports at once.
+    lead=$(leader)
+    ctl move-leader "$(id_of "$(other "$lead")")"
+    is_reported() {
+        cat "$SHARE"/[0-9]* | jq -se "any(.commit.index > $index)"
+    }
+    wait_for 30 is_reported
+    node_kill 1
+    node_kill 2
+    revert_machine 1
+    node_start 1
+    wait_for 30 waits_for_other 1
+    node_start 2
+    wait_for 30 writes 1 after
+    is first "$(ctl_on 1 get owner --print-value-only)"
+}
+
+@test "a host that is switched to a copy of the storage is noticed, and the witness removed" {
+    cluster_init 2 --witness "$SHARE"
+    pair_start
+    node_stop 2
+    cp -a "$SHARE" "$SHARE.copy"
+    node_start 2 --witness "$SHARE.copy"
+    wait_for 60 grep -q 'uses a copy of the storage' "$DIR/1.log" "$DIR/2.log"
+    wait_for 30 grep -q 'switched to witness 0' "$DIR/2.log"
+    wait_for 30 health_has "the witness is not available"
+    node_stop 2
+    node_start 2
+    wait_for 90 is_not_using_witness
+}
+
+@test "a recovery revokes the witness, so that the other host does not lead" {
+    cluster_init 2 --witness "$SHARE"
+    pair_start
+    node_kill 1
+    node_kill 2
+    node_start 1 --force-new-cluster
+    wait_for 30 writes 1 a
+    wait_for 30 grep -q 'revoked the witness' "$DIR/1.log"
+    node_kill 1
+    node_start 2
+    wait_for 30 grep -q 'has no vote of the witness.*a forced recovery has revoked it' "$DIR/2.log"
+    run ! writes 2 b
+}
+
+@test "writes go on while the follower's disk hangs; a removal that times out has no effect" {
+    local lead slow
+    cluster_init 2 --witness "$SHARE"
+    use_slow_disks
+    pair_start
+    lead=$(leader)
+    slow=$(other "$lead")
+    local id
+    id=$(id_of "$lead")
+    echo 600000 >"$DIR/$slow.delay"
+    wait_for 30 writes "$lead" a
+    # The leader holds this change, because the only other voter has failed.
+    wait_for 30 is_removal_held "$slow" "$id"
+    rm "$DIR/$slow.delay"
+    wait_for 60 is_not_using_witness
+    wait_for 30 writes "$slow" b
+    has_lines 2 started ctl member list
+}
+
+is_removal_held() { # member id
+    has "$(ctl_on "$1" member remove "$2" --command-timeout=30s 2>&1)" 'timed out'
+}
+
+@test "the leader fails while each write of the storage takes longer than an election timeout" {
+    local lead
+    cluster_init 2 --witness s3://bucket/cofre/witness
+    mock_start
+    pair_start
+    mock_rules put_s=3
+    lead=$(leader)
+    node_kill "$lead"
+    wait_for 60 writes "$(other "$lead")" a
+}
+
+@test "a pair that is installed anew gets a witness of its own" {
+    local lead
+    cluster_init 2 --witness "$SHARE"
+    pair_start
+    lead=$(leader)
+    node_kill "$(other "$lead")"
+    wait_for 30 writes "$lead" a
+    node_kill "$lead"
+    rm -r "$DIR"/[12].data
+    pair_start
+    [ "$(cat "$SHARE"/[0-9]* | jq -r .witness | sort -u | wc -l)" -gt 1 ]
+    node_kill "$lead"
+    wait_for 30 writes "$(other "$lead")" b
+}
