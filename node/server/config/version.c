@@ -27,7 +27,6 @@ void config_print_version(void)
            "Go Version: none, C11\n"
            "Go OS/Arch: linux/%s\n",
            strcmp(host.machine, "x86_64") == 0 ? "amd64" : host.machine);
-    printf("cofre Version: " COFRE_VERSION ", commit " COFRE_COMMIT "\n");
     /* To compare with the advisories of these libraries. */
     printf("Linked: OpenSSL %s, LMDB %d.%d.%d, nghttp2 %s, libmicrohttpd %s, "
            "libuv %s, protobuf-c %s, jansson %s, libyaml %s, zlib %s\n",
@@ -36,4 +35,5 @@ void config_print_version(void)
            nghttp2_version(0)->version_str, MHD_get_version(),
            uv_version_string(), protobuf_c_version(), jansson_version_str(),
            yaml_get_version_string(), zlibVersion());
+    printf("cofre Version: " COFRE_VERSION ", commit " COFRE_COMMIT "\n");
 }

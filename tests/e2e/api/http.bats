@@ -48,7 +48,7 @@ get() {
     get '/readyz?verbose'
     is "$(printf '[+]%s ok\n' data_corruption linearizable_read non_learner \
         serializable_read)" "$(grep '^\[[-+]' <<<"$body" | sort)"
-    has "$body" "[i]1 voter, 1 healthy: survives no failure"
+    has "$body" "[i]3 voters, "
     get '/readyz?verbose&exclude=non_learner'
     [ -z "$(grep non_learner <<<"$body")" ]
     get /readyz/linearizable_read

@@ -27,8 +27,8 @@ descriptions() {
 
 page() {
     echo "# The metrics of cofre's own"
-    echo "Nodes have them at \`/metrics\`, beside [those of etcd](api.md#metrics); \`cofre_backup_*\` are those of \`cofrectl backup save --metrics-port\`, \`cofre_proxy_*\` those of a gRPC proxy at \`/proxy/metrics\`."
-    echo "The table is generated from the programs. [Monitoring](monitoring.md) has the alerts."
+    echo "Nodes have them at \`/metrics\`, beside those of etcd; \`cofre_backup_*\` are those of \`cofrectl backup save --metrics-port\`, \`cofre_proxy_*\` those of a gRPC proxy at \`/proxy/metrics\`."
+    echo "The table is generated from the programs."
     printf '\n| metric | type | meaning |\n|---|---|---|\n'
     awk -F '\t' '/^cofre_/ && !seen[$1]++ { print "| `" $1 "` | " $2 " | " $3 " |" }' "$DIR/metrics"
 }

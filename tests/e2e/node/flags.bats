@@ -35,10 +35,11 @@ start_good() { # more arguments: the node runs and answers
     wait_for 10 node_healthy 1
 }
 
-@test "--version prints etcd's four lines and the linked libraries, and ends with 0" {
+@test "--version prints etcd's four lines, the linked libraries and cofre's version, and ends with 0" {
     run --separate-stderr "$COFRE" --version
     is 0 "$status"
-    is 5 "${#lines[@]}"
+    is 6 "${#lines[@]}"
+    has "${lines[5]}" "cofre Version: $(<"$ROOT/VERSION"), commit "
     has "${lines[4]}" "Linked: OpenSSL 3."
     has "${lines[0]}" "etcd Version: 3."
     has "${lines[3]}" "linux/"

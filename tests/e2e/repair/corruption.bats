@@ -17,15 +17,15 @@ place() { # of the last entry: the same in both stories
         [.raftTerm, .raftIndex, .raftAppliedIndex]'
 }
 
-# story NAME VALUE: starts from the common data, puts VALUE, and keeps the
-# resulting data directories and the last index of the log.
+# story NAME VALUE: founds the cluster, puts VALUE, and keeps the resulting data
+# directories and the last index of the log. Both stories begin with the founding,
+# because the first term after a restart is random.
 story() {
     local i
-    for i in $(members); do
-        rm -rf "$DIR/$i.data"
-        cp -r "$DIR/base/$i.data" "$DIR/"
-    done
     cluster_start
+    for i in $(members); do wait_for 15 has_history "$i"; done
+    ctl put first 1
+    ctl put first 2
     ctl put key "$2"
     # The commit of the last entry is not durable yet, so another entry is
     # written.
@@ -50,14 +50,8 @@ at_place() {
 # Combines the data of two runs: three members with logs that are equal for
 # Raft, the third of which has another value.
 setup() {
-    local i try
+    local try
     cluster_init 3
-    cluster_start
-    ctl put first 1
-    ctl put first 2
-    kill_all
-    mkdir "$DIR/base"
-    for i in 1 2 3; do mv "$DIR/$i.data" "$DIR/base/"; done
     # An election with two rounds gives another term; then the run is repeated.
     for try in 1 2 3 4 5 6; do
         story right one
@@ -67,6 +61,8 @@ setup() {
     done
     cmp "$DIR/right.place" "$DIR/wrong.place"
     cp -r "$DIR/right/1.data" "$DIR/right/2.data" "$DIR/wrong/3.data" "$DIR/"
+    # With the ID of its own history the third member would be refused.
+    cp "$DIR/right/3.data/member/state" "$DIR/3.data/member/"
 }
 
 id_of() {
