@@ -30,6 +30,7 @@ static const struct {
     {"/cofre.Times/", "a proxy has no times of revisions"},
     {"/cofre.Keys/", "a proxy has no store to search"},
     {"/cofre.Load/", "a proxy is no member that could be loaded"},
+    {"/cofre.Findings/", "a proxy gets no reports of the members"},
 };
 
 const char *proxy_exempt_path(const char *path)
