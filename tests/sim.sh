@@ -10,10 +10,15 @@ trap 'rm -f "$log"' EXIT
 # Number of seeds within which each injected bug must be found. The search ends at the first
 # failure; the rarest bugs need more than 1,000 seeds.
 BUGS_RUNS=5000
-LIFE_BUGS_RUNS=1000
-# Seeds that have found the rarer bugs of `life`. They are tried before the search.
-declare -A LIFE_SEEDS=([LIFE_CONTRADICTION_IGNORED]=294 [LIFE_COPY_TRUSTED]=280
-    [LIFE_RENAME_TRUSTED]=810 [LIFE_SINGLE_WAITS]=980 [LIFE_STALL_IGNORED]=212)
+LIFE_BUGS_RUNS=3000
+# The search for a rare bug begins at the seed that has found it last. After a change of the node
+# that seed may draw another run; the search then takes longer until this table is updated.
+declare -A FIRST_SEEDS=([VOTE_FORGOTTEN]=246 [CONF_COMMIT_LOST]=282 [COMMITTED_UNMATCHED]=782
+    [WITNESS_TERM_IGNORED]=205 [WITNESS_NOT_INFORMED]=61 [READ_ALONE]=82 [SNAPSHOT_OVER_NEWER]=85
+    [PROPOSAL_AFTER_SNAPSHOT]=86 [LIFE_CONTRADICTION_IGNORED]=134 [LIFE_COPY_TRUSTED]=342
+    [LIFE_RENAME_TRUSTED]=328 [LIFE_WITNESS_UNREVOKED]=147 [LIFE_STALL_IGNORED]=401
+    [LIFE_VOTE_DISCARDED]=105 [LIFE_SINGLE_WAITS]=1254 [LIFE_NO_DEADLINE]=1198
+    [LIFE_SHORT_LOG_SERVED]=216)
 BUGS_STORM_MS=5000 # longer than the storms that seeds draw
 # Bugs that an assertion of the member must find before the model does.
 CHECKED=' FLUSH_AHEAD LOG_RELEASED_EARLY WATCH_FORGOTTEN LEASE_MISPLACED LEASE_SHARES_KEY '
@@ -59,7 +64,7 @@ runs() {
 bugs() {
     local build=$1 jobs=$2 bug found=0 missed=0
     for bug in $("$build/sim.bug" --list-bugs | grep -v '^LIFE_'); do
-        if "$build/sim.bug" --bug "$bug" --runs $BUGS_RUNS --jobs "$jobs" \
+        if "$build/sim.bug" --bug "$bug" --from "${FIRST_SEEDS[$bug]:-1}" --runs $BUGS_RUNS --jobs "$jobs" \
             --storm $BUGS_STORM_MS --until-failure --no-shrinking >"$log" 2>&1; then
             echo "$bug: not found in $BUGS_RUNS seeds"
             missed=$((missed + 1))
@@ -84,9 +89,8 @@ bugs() {
         fi
     done
     for bug in $("$build/sim.bug" --list-bugs | grep '^LIFE_'); do
-        if "$build/life.bug" --bug "$bug" --seed "${LIFE_SEEDS[$bug]:-1}" >"$log" 2>&1 &&
-            "$build/life.bug" --bug "$bug" --runs $LIFE_BUGS_RUNS --jobs "$jobs" \
-                --until-failure >"$log" 2>&1; then
+        if "$build/life.bug" --bug "$bug" --from "${FIRST_SEEDS[$bug]:-1}" \
+            --runs $LIFE_BUGS_RUNS --jobs "$jobs" --until-failure >"$log" 2>&1; then
             echo "$bug: not found in $LIFE_BUGS_RUNS seeds"
             missed=$((missed + 1))
         else

@@ -12,6 +12,7 @@
 #include <malloc.h>
 #include <stdio.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -19,7 +20,12 @@
 #include "base/bug.h"
 #include "life.h"
 
-enum { JOBS_MAX = 64 };
+enum {
+    JOBS_MAX = 64,
+    /* A run takes a few seconds of processor time at most, unless
+       members exchange messages without end. */
+    RUN_CPU_S_MAX = 60,
+};
 
 struct options {
     uint64_t first, runs, jobs;
@@ -38,6 +44,7 @@ static char *main_dir_of(uint64_t seed)
 
 static _Noreturn void main_run(const struct options *o, uint64_t seed)
 {
+    setrlimit(RLIMIT_CPU, &(struct rlimit){RUN_CPU_S_MAX, RUN_CPU_S_MAX});
     world.seed = seed;
     world.dir = main_dir_of(seed);
     mkdir(world.dir, 0700);

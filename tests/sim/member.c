@@ -259,12 +259,12 @@ static int boot(struct sim *s, struct sim_member *m)
         unlink(n->paths.store);
         longjmp(s->process, 1);
     }
-    if (err == 0) {
-        err = open_replica(s, m, &log);
-    }
-    if (err == 0 && log.is_behind_store) {
+    if (err == 0 && boot_log_is_short(&log, n)) {
         sim_fail(s, "m%" PRIu32 " has a store that is ahead of its log",
                  m->place);
+    }
+    if (err == 0) {
+        err = open_replica(s, m, &log);
     }
     boot_log_release(&log);
     return err;
