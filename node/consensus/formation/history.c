@@ -50,6 +50,12 @@ enum history_relation history_compare(const struct history *own,
     if (own->id != 0 && other->id != 0) {
         return own->id == other->id ? HISTORY_SAME : HISTORY_UNRELATED;
     }
+    /* Members that were restored from different snapshots of one history
+       compare their revisions, and repair the minority:
+       server/repair/restored.c. */
+    if (own->id == 0 && other->id == 0 && own->parent == other->parent) {
+        return HISTORY_SAME;
+    }
     /* The members of one restore have not yet agreed on an id, but they have
        all begun with the same snapshot. */
     bool are_known = (own->id || own->parting_revision) &&

@@ -198,6 +198,12 @@ static void history_on_report(void *ctx, int err, int status,
                        formation_report_decode(body, &r) == 0 &&
                        r.knows_histories && r.history.id == 0 &&
                        r.members.cluster_id == n->cluster_id;
+    /* A member from another snapshot is refused once the others have an id, so
+       it must be connected before. */
+    if (r.history.parting_revision &&
+        r.history.parting_revision != n->state.history.parting_revision) {
+        h->is_supported &= node_connected_ms(n, r.member_id) != 0;
+    }
     if (h->is_supported && r.history.parting_revision) {
         h->origin = r.history;
     }

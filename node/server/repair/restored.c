@@ -90,6 +90,11 @@ static void restored_decide(struct node *n, const int64_t *revisions,
                   "majority; it gets another store",
                   LOG_ID("local-member-id", n->id), LOG_INT("revision", own),
                   LOG_INT("revision-of-the-majority", right));
+        /* With the origin of its own snapshot, the others would refuse it after
+         * the restart. */
+        if (n->state.history.id == 0) {
+            n->state.history = (struct history){0};
+        }
         node_repair_diverged(n);
     }
     node_restored_stop(n);

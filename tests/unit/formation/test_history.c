@@ -17,6 +17,7 @@ static void relations(void **state)
         {{0, 1, 9}, {1, 0, 0}, HISTORY_PARENT, HISTORY_CHILD},
         {{0, 1, 9}, {2, 1, 9}, HISTORY_SAME, HISTORY_SAME},
         {{0, 1, 9}, {0, 0, 0}, HISTORY_SAME, HISTORY_SAME},
+        {{0, 1, 9}, {0, 1, 8}, HISTORY_SAME, HISTORY_SAME},
         {{0, 1, 9}, {2, 1, 8}, HISTORY_UNRELATED, HISTORY_UNRELATED},
         {{0, 1, 9}, {0, 4, 9}, HISTORY_UNRELATED, HISTORY_UNRELATED},
         /* Its snapshot is older than the id of the other member. */
