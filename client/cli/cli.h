@@ -36,7 +36,8 @@ enum {
     /* `lock` has lost the lock while its command ran. Otherwise it exits with
      * the status of that command, which is usually below 120. */
     CLI_EXIT_LOCK_LOST = 120,
-    CLI_EXIT_LOCK_HELD = 121, /* by another client, after --try or --timeout */
+    CLI_EXIT_LOCK_HELD =
+        121, /* another client holds the lock after --try or --timeout */
     CLI_EXIT_BAD_ARGS = 128,
 };
 
@@ -372,7 +373,7 @@ bool cli_txn_compare_has_rest(struct arena *a, const char *line);
 struct cli_txn_op {
     Pb__RequestOp op;
     bool values_only;        /* get --print-value-only */
-    bool has_extra_words;    /* which etcdctl ignores */
+    bool has_extra_words;    /* etcdctl ignores the extra words */
     struct pflag_set *flags; /* their arena owns the request's memory */
 };
 /* Parses a request of a transaction. Returns NULL, or the error text, in the

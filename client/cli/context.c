@@ -51,7 +51,7 @@ static const struct {
 enum { SETTINGS = sizeof settings / sizeof *settings };
 
 struct contexts {
-    struct arena *arena; /* that of the flags */
+    struct arena *arena; /* the flags own this arena */
     const char *path;    /* NULL: the user has no home directory */
     struct pairs file;
 };

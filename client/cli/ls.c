@@ -10,7 +10,7 @@ enum { TREE_DEPTH_MAX = 64 }; /* deeper names are printed whole */
 
 struct listing {
     struct cli *x;
-    struct slice *keys; /* of `tree`, in the flags' arena */
+    struct slice *keys; /* `tree` collects its keys in the flags' arena */
     size_t count, capacity;
 };
 

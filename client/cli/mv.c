@@ -9,7 +9,9 @@
 #include "names.h"
 #include "scan.h"
 
-enum { TRIES_MAX = 20 }; /* of a transaction whose keys others change */
+enum {
+    TRIES_MAX = 20
+}; /* A transaction is repeated if other clients change its keys. */
 
 static const struct pflag mv_flags[] = {
     {"force", PFLAG_BOOL, "false", "overwrite keys that have the new names"},
@@ -22,7 +24,7 @@ struct move {
     bool is_prefix, is_forced;
     struct cli_page page;
     struct buf next;  /* the first key that is not moved yet */
-    struct slice end; /* of the range of old keys */
+    struct slice end; /* the range of the old keys ends here */
     size_t txn_keys;  /* halved when the server refuses a transaction's size */
     uint64_t moved, txn_count;
 };

@@ -34,7 +34,7 @@ int cli_names_read(struct cli *x, const struct cli_names *n)
             struct cofre_kv kv = cofre_reply_kv(page, i);
             struct slice name = slice_of(kv.key.data, kv.key.size);
             if ((is_skipped = slice_cmp(name, buf_slice(&next)) < 0)) {
-                continue; /* in the folder that was visited last */
+                continue; /* the key is in the folder that was visited last */
             }
             const uint8_t *slash =
                 n->has_folders

@@ -30,7 +30,7 @@ enum pairs_format {
 struct pair {
     struct slice key;
     struct slice value;
-    size_t line; /* of the file; 0: none */
+    size_t line; /* the line number in the file; 0: none */
 };
 
 /* ---- pairs_write.c ---- */

@@ -11,7 +11,7 @@
 struct pairs_reader {
     struct slice text;
     struct pairs *pairs;
-    size_t capacity; /* of pairs->list */
+    size_t capacity; /* pairs->list has room for this many elements */
     size_t note_count;
     bool has_content; /* a mapping or a list, which may be empty */
     /* Aliases and nesting can make the pairs much larger than the file. */

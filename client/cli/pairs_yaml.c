@@ -42,7 +42,7 @@ struct yaml_reading {
     struct arena arena;
     struct buf members;       /* struct member, of all open mappings */
     struct buf anchors;       /* struct anchor */
-    json_t *anchor_indexes;   /* by name */
+    json_t *anchor_indexes;   /* maps an anchor's name to its index */
     size_t line, line_offset; /* see pairs_yaml_hides_value() */
 };
 

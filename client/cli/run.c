@@ -10,7 +10,7 @@
 
 enum {
     SETTLE_MS = 200, /* changes within this time cause one restart */
-    STOP_MS = 10000, /* from SIGTERM to SIGKILL, in a restart */
+    STOP_MS = 10000, /* a restart waits this long between SIGTERM and SIGKILL */
     /* exit statuses, as in a shell */
     NOT_EXECUTABLE = 126,
     NOT_FOUND = 127,

@@ -16,7 +16,7 @@ struct run_registration {
     struct timer *retry;
     bool is_registered;
     bool has_succeeded; /* once; from then on a failure is retried */
-    const char *error;  /* of the first attempt */
+    const char *error;  /* the first attempt has failed with this text */
 };
 
 static void run_register_fail(struct run_registration *r, int code,

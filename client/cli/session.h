@@ -14,7 +14,7 @@ struct cli_session {
     bool is_limited;
     uint64_t wait_ms;
     bool is_late;       /* `wait_ms` has passed */
-    bool is_unanswered; /* and then --command-timeout, too */
+    bool is_unanswered; /* --command-timeout has elapsed, too */
     struct timer *deadline;
     struct cli *x;
     struct cofre_lock *lock;

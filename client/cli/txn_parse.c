@@ -35,7 +35,7 @@ struct comparison {
     struct slice key;
     char *op;
     struct slice value;
-    const char *rest; /* of the line */
+    const char *rest; /* the unread part of the line begins here */
 };
 
 static const char *txn_parse_malformed(struct arena *a, const char *line,

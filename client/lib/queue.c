@@ -26,7 +26,7 @@ struct taking {
     struct cofre_task *part;   /* its pending call; NULL: none */
     struct cofre_watcher *watcher;
     bool reads_claims;
-    bool waits;                  /* for an element, and for a server */
+    bool waits; /* the call waits for an element and a server */
     struct cofre_reply *claimed; /* the claims; NULL: not read */
     struct cofre_reply *found;   /* begins with the element to take */
     int64_t next_revision;       /* the first one that was not searched */

@@ -28,7 +28,7 @@ enum { WRITERS = 4, COUNT_MAX = 1000, REQUESTS_PER_VALUE_MAX = 200 };
 static struct writer {
     struct witness_storage *storage;
     struct timer *timer;
-    unsigned value, attempt; /* of the replacement under way */
+    unsigned value, attempt; /* these identify the replacement under way */
     unsigned floor;          /* `highest` when the read began */
 } writers[WRITERS];
 

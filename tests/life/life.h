@@ -167,7 +167,7 @@ struct world {
     struct process *running; /* NULL: the simulator itself */
     bool cut[HOSTS_MAX][HOSTS_MAX];
     uint32_t kinds;       /* bits of the faults that this run may have */
-    uint32_t occurred;    /* and of those that it has had */
+    uint32_t occurred;    /* the set of the faults that have occurred */
     uint64_t fault_ms;    /* when a process was last killed */
     uint32_t aimed_kills; /* see faults_aim_at_single_voter() */
     bool is_calm;         /* the faults have ended */

@@ -66,7 +66,7 @@ struct delivery {
         DELIVERY_KEY,      /* a key as it is at `position` */
         DELIVERY_KEYS_END, /* there is no other key at `position` */
     } kind;
-    struct event event; /* of a change or a key */
+    struct event event; /* the event describes a change or a key */
     int64_t position;
 };
 

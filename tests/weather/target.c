@@ -21,7 +21,7 @@ static struct {
     atomic_bool has_last;
     int listener;
     struct rng rng;
-    json_t *ids; /* of the processed POSTs */
+    json_t *ids; /* the IDs of the processed POSTs */
 } target = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 struct post {
@@ -161,6 +161,7 @@ struct deliveries target_end(uint64_t until_us)
     while (!target.has_last && now_us() < until_us) {
         nap(100);
     }
-    pthread_mutex_lock(&target.mutex); /* for good: the copy stays valid */
+    pthread_mutex_lock(
+        &target.mutex); /* never unlocked, so that the copy stays valid */
     return target.deliveries;
 }

@@ -20,7 +20,7 @@ enum pflag_kind {
     PFLAG_INT,
     PFLAG_DURATION,
     PFLAG_LIST,  /* repeated values are joined by commas */
-    PFLAG_LINES, /* by line feeds, for values that may have commas */
+    PFLAG_LINES, /* line feeds separate the values, which may have commas */
 };
 
 enum pflag_use {

@@ -27,8 +27,9 @@ struct node_history {
     char text[HISTORY_TEXT_SIZE]; /* see node_history_text() */
     /* The leader's survey of the other members. */
     uint32_t requests_left;
-    bool is_supported; /* by all that have answered; none of them has an id */
-    struct history origin; /* of a restored member, if one has answered */
+    bool is_supported; /* all members that have answered support ids, and have
+                          none */
+    struct history origin; /* a restored member has reported this history */
     uint64_t conf_index;   /* node.conf_index at the beginning of the survey */
     uint64_t next_ms, pause_ms;
     struct replica_proposal proposal;

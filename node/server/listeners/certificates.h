@@ -9,9 +9,9 @@ struct node;
 struct node_certificates {
     /* NULL: no certificate is configured */
     struct tls *client;
-    struct tls *peer;   /* for peer listeners */
+    struct tls *peer;   /* the peer listeners use this context */
     struct tls *dial;   /* client side; created at the first use */
-    bool is_discovered; /* by SRV records, at this start */
+    bool is_discovered; /* SRV records have named the members at this start */
     struct timer *timer;
 };
 

@@ -17,7 +17,7 @@ enum {
 
 struct method_counts {
     uint64_t started;
-    uint64_t handled[17]; /* by gRPC status code */
+    uint64_t handled[17]; /* the index is the gRPC status code */
     /* The rest is counted only with --metrics=extensive. */
     uint64_t latency[NODE_LATENCY_BUCKETS + 1];
     uint64_t latency_ns_sum;
@@ -35,7 +35,7 @@ struct node_metrics {
     struct histogram backend_commit;
     const struct grpc_method *methods;
     uint32_t method_count;
-    struct method_counts *method_counts; /* by index in `methods` */
+    struct method_counts *method_counts; /* indexed like `methods` */
     bool is_extensive;                   /* --metrics=extensive */
     struct client_version_counts client_versions[NODE_API_VERSIONS_MAX];
     struct node_measures *measures;

@@ -35,9 +35,11 @@ struct node_repair {
      * new store has reached it. */
     uint64_t damaged_index;
     int64_t repaired_s;        /* Unix time; 0: not since the start */
-    const char *logged_action; /* in the last "the store is damaged" */
-    bool has_no_source;  /* no peer had a store, so the damaged one is served */
-    bool log_is_damaged; /* in old segments, which scrub.c will delete soon */
+    const char *logged_action; /* the last message "the store is damaged" has
+                                  named this action */
+    bool has_no_source; /* no peer had a store, so the damaged one is served */
+    bool
+        log_is_damaged; /* old segments are damaged; scrub.c will delete them */
     /* The promotion after this member was replaced, see replace.h. */
     struct node_promotion {
         bool is_requesting;

@@ -10,7 +10,7 @@ struct node;
 
 struct node_snapshots {
     struct node_install *install; /* NULL: no snapshot is being installed */
-    uint32_t sending;             /* to other members */
+    uint32_t sending;             /* this many snapshots are being sent */
     struct list retries;          /* see snapshot_retry.c */
 };
 

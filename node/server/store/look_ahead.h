@@ -22,7 +22,7 @@ struct node_look_ahead {
         bool is_busy;
         /* Keys, each after its size as a varint. */
         struct buf queued;
-        struct buf keys; /* in use by the pool's thread */
+        struct buf keys; /* the pool's thread reads these keys */
         struct arena arena;
         struct mvcc_view *view;
         uint64_t page_faults;

@@ -30,7 +30,7 @@ static void report_put_backups(struct findings_backups *b, Pbf__Report *r,
     r->n_backups = b->count;
 }
 
-static void report_pack(const Pbf__Report *r, struct buf *out)
+static void report_append_packed(const Pbf__Report *r, struct buf *out)
 {
     if (buf_reserve(out, pbf__report__get_packed_size(r)) == 0) {
         out->size += pbf__report__pack(r, out->data + out->size);
@@ -68,7 +68,7 @@ static bool report_encode_backups(void *ctx, int64_t now_s, struct buf *out)
     if (records->has_new_backups) {
         records->has_new_backups = false;
         report_put_backups(&records->backups, &r, list);
-        report_pack(&r, out);
+        report_append_packed(&r, out);
     }
     return true;
 }
@@ -319,7 +319,7 @@ void node_report_answer(struct node *n, struct peer_request *rq)
     struct arena arena;
     struct buf body = BUF_INIT(SIZE_MAX);
     arena_init(&arena);
-    report_pack(report_own(n, &arena), &body);
+    report_append_packed(report_own(n, &arena), &body);
     peer_answer(rq, 200, "application/protobuf", buf_slice(&body));
     buf_release(&body);
     arena_release(&arena);

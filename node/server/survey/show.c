@@ -13,7 +13,7 @@ enum { LASTING_MS = 3000 };
 /* The cause has times and sizes, which change while the finding lasts. Only
  * findings about links and settings differ by nothing else. Those about the
  * quota and open access name one member for all. */
-static uint64_t show_key(const Pbf__Finding *f, enum finding_kind kind)
+static uint64_t show_finding_key(const Pbf__Finding *f, enum finding_kind kind)
 {
     bool is_by_cause =
         kind == FINDING_LINK_DOWN || kind == FINDING_SETTINGS_DIFFER;
@@ -48,8 +48,8 @@ bool show_log_changes(struct node *n, const Pbf__ListResponse *list,
     for (size_t i = 0; i < count; i++) {
         const Pbf__Finding *f = i ? list->findings[i - 1] : NULL;
         enum finding_kind kind = f ? finding_kind_of(f) : FINDING_KINDS;
-        uint64_t key =
-            f ? show_key(f, kind) : table_hash(slice_str(list->summary));
+        uint64_t key = f ? show_finding_key(f, kind)
+                         : table_hash(slice_str(list->summary));
         now[i] = show_take(s, kind, key, now_ms);
         has_changed |= now[i].since_ms == now_ms;
         if (now[i].logged || now_ms - now[i].since_ms < LASTING_MS) {

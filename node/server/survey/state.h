@@ -17,7 +17,8 @@ enum survey_program {
 struct survey_peer {
     struct node *node;
     uint64_t id;
-    uint64_t heard_ms;     /* when it was last reachable, or first listed */
+    uint64_t heard_ms;     /* the member was last reachable, or first listed, at
+                              this time */
     uint64_t connected_ms; /* beginning of the connection; 0: there is none */
     enum survey_program program;    /* kept while the member is down */
     bool is_identified;             /* `program` is that of this connection */
@@ -39,7 +40,7 @@ struct survey_records {
     struct node_certificate certificate;
     uint64_t next_files_ms;
     int64_t compact_revision;
-    uint64_t compacted_ms; /* when that revision was first seen */
+    uint64_t compacted_ms; /* compact_revision was first seen at this time */
     struct findings_backups backups;
     bool has_new_backups; /* the file lacks some */
     struct node_notes backups_file;
@@ -60,8 +61,9 @@ struct node_survey {
     uint32_t peer_count;
     uint64_t refresh;         /* number of calls of node_survey_refresh() */
     uint64_t situation;       /* hash, see survey_notice_changes() */
-    uint64_t hurry_until_ms;  /* until then each tick requests reports */
-    uint64_t witness_wait_ms; /* since when it is pending; 0: it is not */
+    uint64_t hurry_until_ms;  /* each tick before this time requests reports */
+    uint64_t witness_wait_ms; /* the witness is pending since this time; 0: not
+                                 pending */
     struct survey_records records;
     struct survey_shown *shown;
     size_t shown_count;

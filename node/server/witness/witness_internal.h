@@ -18,7 +18,7 @@ struct witness_verify {
     uint64_t id, nonce;
     uint64_t began_ms, next_ms;
     uint64_t member_id; /* the voter that was asked last; 0: none yet */
-    bool is_confirmed;  /* that voter has read the nonce */
+    bool is_confirmed;  /* the voter `member_id` has read the nonce */
     bool is_search;
     bool is_requesting;
     bool is_outdated; /* the request under way is for an earlier nonce */
@@ -26,7 +26,7 @@ struct witness_verify {
     /* The leader's last request to this member. */
     struct witness_verify_read {
         uint64_t id, nonce;
-        int status; /* of the answer; 0: there was no request */
+        int status; /* the answer's HTTP status; 0: there was no request */
         bool is_repeated;
     } read;
 };
@@ -55,7 +55,7 @@ struct node_witness {
     /* The last check has found no state of the configured witness. */
     bool is_missing;
     bool is_recovered; /* and a forced recovery has revoked it */
-    bool is_elsewhere; /* and another voter has found it */
+    bool is_elsewhere; /* another voter has found the missing state */
     uint64_t lost_id;  /* a witness that no voter has found; 0: none */
     bool is_reachable;
     struct raft_witness_request record; /* the last one that was granted */

@@ -113,7 +113,7 @@ void admin_tick(struct admin *a, uint64_t now_ms);
 /* Serves the requests over HTTP/2 that are no gRPC calls. It must outlive the
  * loop. */
 struct admin_http2 {
-    struct grpc_pages handler; /* for grpc_server_config.pages */
+    struct grpc_pages handler; /* grpc_server_config.pages points here */
     struct loop *loop;
     struct admin *const *admin;
 };

@@ -22,10 +22,11 @@ struct admin_exchange {
     struct list link;
     struct MHD_Connection *conn;
     const struct admin_link *socket;
-    const char **headers;              /* the request's; NULL: not read yet */
-    struct admin_request *request;     /* NULL: not begun, or ended */
-    struct admin_websocket *websocket; /* until the upgrade */
-    struct MHD_Response *response;     /* not yet queued; NULL: none */
+    const char **headers;          /* the request's; NULL: not read yet */
+    struct admin_request *request; /* NULL: not begun, or ended */
+    struct admin_websocket
+        *websocket; /* the exchange owns the websocket until the upgrade */
+    struct MHD_Response *response; /* not yet queued; NULL: none */
     int status;
     bool is_api;
     bool is_http_1_0;

@@ -42,9 +42,10 @@ struct http2_page {
 struct http2_note {
     struct http2_page *page;
     void (*run)(struct http2_page *p, struct http2_note *n);
-    struct h2_chunk *chunk; /* of a body; NULL: none */
-    const char **headers;   /* of a response, from ":status" on; NULL: none */
-    bool is_last;           /* nothing follows the headers and the chunk */
+    struct h2_chunk *chunk; /* a part of a body; NULL: none */
+    const char *
+        *headers; /* the response's fields begin with ":status"; NULL: none */
+    bool is_last; /* nothing follows the headers and the chunk */
 };
 
 enum { TEXT_METHOD, TEXT_TARGET, TEXT_REMOTE, TEXT_HEADERS };

@@ -27,7 +27,7 @@ struct admin {
     struct admin_callbacks callbacks;
     struct admin_port *client;
     struct admin_port *metrics; /* NULL: there is none */
-    struct list requests;       /* that have not ended */
+    struct list requests;       /* a request is listed until it ends */
     struct list exchanges;      /* exchange.c */
     struct list websockets;
     uint32_t http2_count; /* open requests over HTTP/2 */
@@ -82,7 +82,7 @@ struct admin_request {
     char *host; /* empty: none */
     char *origin; /* one that --cors names; NULL: none */
     enum admin_access access;
-    char *location;    /* for ADMIN_ACCESS_REDIRECT */
+    char *location;    /* ADMIN_ACCESS_REDIRECT redirects to this URL */
     bool is_api;       /* its path is one of the gateway */
     bool is_websocket; /* the transport continues, see websocket.c */
     bool is_routed;    /* admin_answer() will be called */

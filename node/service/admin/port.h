@@ -10,7 +10,7 @@
 struct admin_port {
     struct admin *admin;
     struct MHD_Daemon *daemon;
-    uv_poll_t poll; /* of the daemon's epoll descriptor */
+    uv_poll_t poll; /* polls the daemon's epoll descriptor */
     struct timer *timer;
     bool is_metrics_only;
     /* Connections within the limit, and their files. */

@@ -21,7 +21,7 @@ struct snapshot {
     struct snapshot_hash *hash;
     uint64_t bytes;
     uint64_t sent;
-    int64_t revision; /* when the call began */
+    int64_t revision; /* the store had this revision when the call began */
     /* Owned by a bulk thread while `busy`, else by the loop. */
     struct buf filled;
     bool busy; /* the store thread or a bulk thread is using this struct */

@@ -87,7 +87,8 @@ struct findings_view {
     uint32_t member_count;
     const Pbf__Report *own;
     int64_t now_s;
-    uint64_t witness_wait_s; /* since the witness is pending; 0: it is not */
+    uint64_t witness_wait_s; /* the witness has been pending this long; 0: not
+                                pending */
 };
 
 /* The result, without its header, is allocated in `arena`. Its texts are valid

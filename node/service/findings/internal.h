@@ -15,7 +15,7 @@ struct findings {
     const struct findings_view *view;
     struct arena *arena;
     Pbf__ListResponse *result;
-    size_t capacity; /* of result->findings */
+    size_t capacity; /* result->findings has room for this many elements */
 };
 
 /* table.c */

@@ -72,8 +72,8 @@ struct hook {
     struct buf body;
     size_t body_bytes_max;   /* see HOOKS_BODY_BYTES */
     uint32_t posts_at_limit; /* successes since it was last changed */
-    uint32_t event_count;    /* in `body` */
-    int64_t first_revision;  /* of the first event in `body` */
+    uint32_t event_count;    /* `body` has this many events */
+    int64_t first_revision;  /* the first event in `body` has this revision */
     /* The target has refused the next event alone as too large. */
     bool omits_value;
     struct hook_place next_place; /* after a success */

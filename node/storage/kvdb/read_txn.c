@@ -20,7 +20,7 @@ struct kvdb_read_txn *kvdb_read_txn_ref(struct kvdb *db, uint32_t thread)
         l->txn = txn;
         l->cursor = NULL;
         memcpy(l->dbi, db->dbi, sizeof l->dbi);
-        atomic_init(&l->refs, 1); /* for db->read_txns */
+        atomic_init(&l->refs, 1); /* db->read_txns holds this reference */
         db->read_txns[thread] = l;
     }
     atomic_fetch_add_explicit(&l->refs, 1, memory_order_relaxed);

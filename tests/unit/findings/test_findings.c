@@ -258,7 +258,7 @@ static void nothing_compacts(void **state)
     own->key_count = 1000;
     expect(NULL, "not_compacted ");
     assert_true(text_ends_with(FIRST->remedy, "cofrectl compaction 500000"));
-    own->compact_revision = 1000; /* by a client */
+    own->compact_revision = 1000; /* a client has compacted */
     expect(NULL, "");
     own->uncompacted_s = HOUR;
     expect(NULL, "not_compacted ");
