@@ -229,7 +229,8 @@ static int open_env(struct kvdb *db, bool no_fsync)
     }
     size_t map_bytes = MAP_BYTES_MAX;
     int rc = open_env_once(db, flags, map_bytes);
-    while (rc == ENOMEM && map_bytes > MAP_BYTES_MIN) {
+    /* valgrind refuses a large map with EINVAL. */
+    while ((rc == ENOMEM || rc == EINVAL) && map_bytes > MAP_BYTES_MIN) {
         map_bytes /= 2;
         rc = open_env_once(db, flags, map_bytes);
     }
