@@ -125,21 +125,6 @@ static void host_move_leader(struct cli *x, const struct host_node *h,
     }
 }
 
-/* These errors are temporary: members have been connected only for a short
- * time, or the leader has changed or is busy. The removal may have succeeded
- * nevertheless. */
-static bool host_is_temporary(const char *error)
-{
-    static const char *const texts[] = {"unhealthy cluster", "leader",
-                                        "timed out", "deadline exceeded"};
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-        if (strstr(error, texts[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void host_remove(struct cli *x, const struct host_node *h,
                         const char *others)
 {
@@ -148,13 +133,19 @@ static void host_remove(struct cli *x, const struct host_node *h,
     request.id = h->id;
     for (int i = 1; cli_try_call(client, &request.base, NULL) != COFRE_OK;
          i++) {
-        const char *error = cli_error_text(client, &x->flags.arena);
-        if (strstr(error, "ember not found")) {
+        int code = cofre_error_code(client);
+        if (code == COFRE_NOT_FOUND) {
             return;
         }
-        if (i == TRIES_MAX || !host_is_temporary(error)) {
+        /* Members have been connected only for a short time, or the leader has
+         * changed or is busy. The removal may have succeeded nevertheless. */
+        bool is_temporary = code == COFRE_DEADLINE_EXCEEDED ||
+                            (code == COFRE_UNAVAILABLE &&
+                             proto_is_api_error(cofre_error_text(client)));
+        if (i == TRIES_MAX || !is_temporary) {
             unlink(host_path(x, h, CONTAINER_LEFT));
-            cli_exit(CLI_EXIT_ERROR, "the cluster refuses it: %s", error);
+            cli_exit(CLI_EXIT_ERROR, "the cluster refuses it: %s",
+                     cli_error_text(client, &x->flags.arena));
         }
         sleep(1);
     }

@@ -52,7 +52,8 @@ static const char *repair_state_find_text(struct cli *x, struct slice answer)
     json_array_foreach(json_object_get(root, "errors"), i, it)
     {
         const char *text = json_string_value(it);
-        if (text && strncmp(text, "mending", 7) == 0) {
+        if (text &&
+            slice_starts(slice_str(text), slice_str(PROTO_REPAIR_PREFIX))) {
             found = arena_strdup(&x->flags.arena, text);
         }
     }

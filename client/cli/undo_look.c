@@ -48,11 +48,11 @@ static void undo_look_read_page(struct reader *r)
     struct cofre *c = r->u->x->client;
     struct cofre_bytes first = {r->next.data, r->next.size};
     if (cli_page_read(&r->page, c, first, r->u->end, r->revision) != COFRE_OK) {
-        const char *text = cli_error_text(c, &r->u->arena);
-        if (strstr(text, "has been compacted")) {
+        if (strcmp(cofre_error_text(c), PROTO_COMPACTED_TEXT) == 0) {
             undo_refuse_compacted(r->u, r->history, r->revision);
         }
-        cli_exit(CLI_EXIT_ERROR, "%s; nothing was written", text);
+        cli_exit(CLI_EXIT_ERROR, "%s; nothing was written",
+                 cli_error_text(c, &r->u->arena));
     }
     r->at = 0;
     r->count = r->page.count;

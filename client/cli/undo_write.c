@@ -162,10 +162,22 @@ static bool undo_write_drop_leases(struct writer *r, struct undo_key *keys,
     return has_dropped;
 }
 
+/* etcd's proxy replaces the code of an error by UNKNOWN, and etcd appends a
+ * cause to the text of a timeout. */
 static bool undo_write_is_transient(int code, const char *text)
 {
     return code == COFRE_UNAVAILABLE || code == COFRE_DEADLINE_EXCEEDED ||
-           strstr(text, "timed out") || strstr(text, "leader changed");
+           slice_starts(slice_str(text), slice_str(PROTO_TIMEOUT_TEXT)) ||
+           strcmp(text, PROTO_LEADER_CHANGED_TEXT) == 0;
+}
+
+/* Whether a transaction with fewer keys may succeed. gRPC refuses a large
+ * message with the code of a full store, but not with a text of the API. */
+static bool undo_write_is_too_large(int code, const char *text)
+{
+    return strcmp(text, PROTO_TOO_MANY_OPS_TEXT) == 0 ||
+           strcmp(text, PROTO_TOO_LARGE_TEXT) == 0 ||
+           (code == COFRE_RESOURCE_EXHAUSTED && !proto_is_api_error(text));
 }
 
 /* Handles a failed transaction. True: send it again. */
@@ -174,15 +186,13 @@ static bool undo_write_may_retry(struct writer *r, struct undo_key *keys,
 {
     struct work *w = r->work;
     char *text = mem_strdup(cofre_error_text(r->client));
-    bool is_large = strstr(text, "too many operations") ||
-                    strstr(text, "too large") || strstr(text, "larger than");
     bool may_again = false;
-    if (is_large && count > 1) {
+    if (undo_write_is_too_large(code, text) && count > 1) {
         pthread_mutex_lock(&w->mutex);
         w->txn_keys = w->txn_keys < count ? w->txn_keys : (count + 1) / 2;
         pthread_mutex_unlock(&w->mutex);
         may_again = true;
-    } else if (strstr(text, "lease not found")) {
+    } else if (strcmp(text, PROTO_LEASE_NOT_FOUND_TEXT) == 0) {
         may_again = undo_write_drop_leases(r, keys, count);
     } else if (undo_write_is_transient(code, text) &&
                !atomic_load(&is_interrupted) &&

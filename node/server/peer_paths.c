@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/text.h"
 #include "proto/lease.pb-c.h"
+#include "proto/proto.h"
 #include "server/membership/membership.h"
 #include "server/peers/forward.h"
 #include "server/repair/corruption.h"
@@ -191,21 +192,18 @@ static void peer_paths_on_promoted(void *ctx, int err)
         peer_answer(p->rq, 200, "application/json", buf_slice(&body));
         break;
     case ERR_NOT_FOUND:
-        node_answer(p->rq, 404, "membership: ID not found\n");
+        node_answer(p->rq, 404, FORWARD_NO_MEMBER_TEXT "\n");
         break;
     case ERR_INVALID:
-        node_answer(p->rq, 412,
-                    "membership: can only promote a learner member\n");
+        node_answer(p->rq, 412, FORWARD_NOT_A_LEARNER_TEXT "\n");
         break;
     case ERR_AGAIN:
-        node_answer(p->rq, 412,
-                    "etcdserver: can only promote a learner member which is "
-                    "in sync with leader\n");
+        node_answer(p->rq, 412, PROTO_LEARNER_NOT_READY_TEXT "\n");
         break;
     case ERR_BUSY:
-        peer_answer(p->rq, 500, "application/json",
-                    slice_str("{\"message\":\"etcdserver: re-configuration "
-                              "failed due to not enough started members\"}"));
+        peer_answer(
+            p->rq, 500, "application/json",
+            slice_str("{\"message\":\"" PROTO_NOT_ENOUGH_STARTED_TEXT "\"}"));
         break;
     default:
         peer_answer(p->rq, 500, "application/json",

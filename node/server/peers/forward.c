@@ -10,6 +10,7 @@
 #include "fetch.h"
 #include "forward.h"
 #include "proto/lease.pb-c.h"
+#include "proto/proto.h"
 #include "server/internal.h"
 
 enum { ROUND_PAUSE_MS = 50 };
@@ -86,8 +87,8 @@ static void forward_read_timetolive(struct forward *f, struct slice body)
     pb__lease_internal_response__free_unpacked(r, NULL);
 }
 
-/* Errors are recognized by etcd's texts. After any other answer the request is
- * repeated. */
+/* etcd's protocol uses each HTTP status for several errors, so the text in the
+ * body identifies them. After any other answer the request is repeated. */
 static void forward_read_promotion(struct forward *f, int status,
                                    struct slice body)
 {
@@ -95,10 +96,10 @@ static void forward_read_promotion(struct forward *f, int status,
         const char *text;
         int err;
     } errors[] = {
-        {"ID not found", ERR_NOT_FOUND},
-        {"in sync with leader", ERR_AGAIN},
-        {"can only promote a learner", ERR_INVALID},
-        {"not enough started members", ERR_BUSY},
+        {FORWARD_NO_MEMBER_TEXT, ERR_NOT_FOUND},
+        {FORWARD_NOT_A_LEARNER_TEXT, ERR_INVALID},
+        {PROTO_LEARNER_NOT_READY_TEXT, ERR_AGAIN},
+        {PROTO_NOT_ENOUGH_STARTED_TEXT, ERR_BUSY},
     };
     if (status == 200) {
         forward_conclude(f, 0, 0, NULL);

@@ -37,4 +37,9 @@ void node_query_history(void *ctx, const ProtobufCMessage *request,
                         void (*done)(void *done_ctx, struct slice answers),
                         void *done_ctx);
 
+/* Errors with which the leader answers a forwarded promotion, as etcd does. */
+#define FORWARD_NO_MEMBER_TEXT "membership: ID not found"
+#define FORWARD_NOT_A_LEARNER_TEXT \
+    "membership: can only promote a learner member"
+
 #endif

@@ -10,6 +10,12 @@
 #include "corruption.h"
 #include "server/peers/fetch.h"
 
+/* etcd's protocol has the status 400 for both, and these texts in the body. */
+static const char compacted_text[] =
+    "mvcc: required revision has been compacted";
+static const char future_text[] =
+    "mvcc: required revision is a future revision";
+
 enum { BODY_MAX = 1024, ASK_TIMEOUT_MS = 60000 };
 
 static const char path[] = "/members/hashkv";
@@ -68,9 +74,8 @@ static void peer_hash_answered(void *ctx, int err, int status,
     struct peer_hash_round *r = a->round;
     a->exchange = NULL;
     if (err == 0 && status != 200) {
-        err = body.size && memmem(body.data, body.size, "future", 6)
-                  ? ERR_FUTURE
-                  : ERR_UNAVAILABLE;
+        err = slice_starts(body, slice_str(future_text)) ? ERR_FUTURE
+                                                         : ERR_UNAVAILABLE;
     }
     a->answer->err = err ? err : peer_hash_read_answer(body, a->answer);
     if (--r->waiting == 0) {
@@ -163,9 +168,8 @@ static void peer_hash_hashed(void *ctx, int err, const struct mvcc_hash *hash)
         buf_append_str(&body, "}\n");
         peer_answer(h->rq, 200, "application/json", buf_slice(&body));
     } else if (err == ERR_COMPACTED || err == ERR_FUTURE) {
-        buf_printf(&body, "mvcc: required revision %s\n",
-                   err == ERR_COMPACTED ? "has been compacted"
-                                        : "is a future revision");
+        buf_printf(&body, "%s\n",
+                   err == ERR_COMPACTED ? compacted_text : future_text);
         peer_answer(h->rq, 400, "text/plain; charset=utf-8", buf_slice(&body));
     } else {
         buf_printf(&body, "%s\n", err_text(err));

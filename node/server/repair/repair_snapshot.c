@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "proto/proto.h"
 #include "repair.h"
 #include "server/internal.h"
 #include "server/membership/membership.h"
@@ -281,18 +282,19 @@ const char *node_repair_state(struct node *n)
         return kvdb_damage() ? "the store is damaged" : NULL;
     }
     if (n->snapshots.install) {
-        return "mending: the store of another member has come";
+        return PROTO_REPAIR_PREFIX ": the store of another member has come";
     }
     if (!repair_snapshot_is_under_way(n, &bytes)) {
-        return "mending: waiting for the store of another member";
+        return PROTO_REPAIR_PREFIX ": waiting for the store of another member";
     }
     if (m->expected_bytes == 0) {
-        return "mending: the store of another member is coming";
+        return PROTO_REPAIR_PREFIX ": the store of another member is coming";
     }
     /* The size of a snapshot differs a little from that of its store. */
     uint64_t percent = bytes * 100 / m->expected_bytes;
     snprintf(m->state, sizeof m->state,
-             "mending, %u %%: the store of another member is coming",
+             PROTO_REPAIR_PREFIX
+             ", %u %%: the store of another member is coming",
              (unsigned)(percent < 99 ? percent : 99));
     return m->state;
 }

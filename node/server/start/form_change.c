@@ -47,21 +47,16 @@ static struct boot_client form_client(const struct node *n)
 
 /* ---- a call to any member ---- */
 
-/* Whether the text is an error of the API, and not one of the connection. */
-static bool form_is_refusal(const char *error)
-{
-    return strncmp(error, "etcdserver: ", strlen("etcdserver: ")) == 0;
-}
-
 /* `voter`, `learner`: members that could not be reached; NULL: none. */
 static void form_append_remedy(const struct member *voter,
                                const struct member *learner, struct buf *why)
 {
     const char *text = buf_text(why);
-    const struct member *absent = strstr(text, "unhealthy cluster")  ? voter
-                                  : strstr(text, "too many learner") ? learner
-                                                                     : NULL;
-    if (strstr(text, "user name is empty")) {
+    const struct member *absent =
+        strcmp(text, PROTO_UNHEALTHY_TEXT) == 0           ? voter
+        : strcmp(text, PROTO_TOO_MANY_LEARNERS_TEXT) == 0 ? learner
+                                                          : NULL;
+    if (strcmp(text, PROTO_USER_EMPTY_TEXT) == 0) {
         buf_append_str(why, "; the cluster has users: set "
                             "ETCDCTL_USER=root:PASSWORD");
     } else if (absent) {
@@ -93,9 +88,9 @@ static ProtobufCMessage *form_call_any(struct node *n, const struct members *to,
         if (m->client_url_count && url_parse(m->client_urls[0], &url) == 0) {
             response = boot_call(n, &client, &url.address, url.tls, path,
                                  request, type, &error);
-            has_refused = form_is_refusal(buf_text(&error));
+            has_refused = proto_is_api_error(buf_text(&error));
             if ((has_refused && !m->is_learner) ||
-                !form_is_refusal(buf_text(why))) {
+                !proto_is_api_error(buf_text(why))) {
                 why->size = 0;
                 buf_append_slice(why, buf_slice(&error));
             }

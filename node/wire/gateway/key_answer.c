@@ -129,7 +129,7 @@ static int key_status_of(enum grpc_code code, const char *text)
     if (strcmp(text, PROTO_TOO_LARGE_TEXT) == 0) {
         return 413;
     }
-    if (code == GRPC_OUT_OF_RANGE && strstr(text, "has been compacted")) {
+    if (strcmp(text, PROTO_COMPACTED_TEXT) == 0) {
         return 410;
     }
     /* The store is full. */

@@ -343,3 +343,8 @@ bool proto_is_learner_text(const char *text)
 {
     return text && strcmp(text, PROTO_LEARNER_TEXT) == 0;
 }
+
+bool proto_is_api_error(const char *text)
+{
+    return slice_starts(slice_str(text), slice_str("etcdserver: "));
+}

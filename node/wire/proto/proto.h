@@ -170,15 +170,30 @@ bool proto_is_learner_text(const char *text);
     "etcdserver: mvcc: required revision is a future revision"
 #define PROTO_KEY_EMPTY_TEXT "etcdserver: key is not provided"
 #define PROTO_LEADER_CHANGED_TEXT "etcdserver: leader changed"
+#define PROTO_LEARNER_NOT_READY_TEXT                                       \
+    "etcdserver: can only promote a learner member which is in sync with " \
+    "leader"
 #define PROTO_LEASE_NOT_FOUND_TEXT "etcdserver: requested lease not found"
+#define PROTO_NOT_ENOUGH_STARTED_TEXT \
+    "etcdserver: re-configuration failed due to not enough started members"
 #define PROTO_NO_LEADER_TEXT "etcdserver: no leader"
 #define PROTO_NO_ROOT_ROLE_TEXT "etcdserver: root user does not have root role"
 #define PROTO_OLD_RIGHTS_TEXT "etcdserver: revision of auth store is old"
 #define PROTO_ROLE_EXISTS_TEXT "etcdserver: role name already exists"
 #define PROTO_STOPPED_TEXT "etcdserver: server stopped"
 #define PROTO_TIMEOUT_TEXT "etcdserver: request timed out"
-#define PROTO_USER_EMPTY_TEXT "etcdserver: user name is empty"
 #define PROTO_TOO_LARGE_TEXT "etcdserver: request is too large"
+#define PROTO_TOO_MANY_LEARNERS_TEXT \
+    "etcdserver: too many learner members in cluster"
+#define PROTO_TOO_MANY_OPS_TEXT "etcdserver: too many operations in txn request"
+#define PROTO_UNHEALTHY_TEXT "etcdserver: unhealthy cluster"
+#define PROTO_USER_EMPTY_TEXT "etcdserver: user name is empty"
+/* The beginning of the error by which a member reports that it waits for the
+ * store of another member. The command line and the console recognize it. */
+#define PROTO_REPAIR_PREFIX "mending"
+/* Whether the text is an error of etcd's API, and not one of gRPC or of the
+ * connection. */
+bool proto_is_api_error(const char *text);
 
 /* Encodes a ConfChange as the data of an entry. Returns one reference. `id` 0:
  * none. */
