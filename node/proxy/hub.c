@@ -11,7 +11,6 @@ struct hub *hub_new(const struct hub_config *config)
     struct hub *h = mem_zalloc(sizeof *h);
     h->config = *config;
     list_init(&h->links);
-    list_init(&h->slow);
     return h;
 }
 
@@ -181,23 +180,7 @@ int hub_stream_message(struct hub_stream *s, struct slice message)
         s->wants_progress = true;
         hub_request_progress(s->link);
     }
-    hub_settle(s->hub);
     return err;
-}
-
-/* ---- slow readers ---- */
-
-void hub_settle(struct hub *h)
-{
-    while (!list_empty(&h->slow)) {
-        struct hub_stream *s =
-            container_of(h->slow.next, struct hub_stream, in_slow);
-        list_remove(&s->in_slow);
-        list_each(it, safe, &s->watchers)
-        {
-            hub_unsubscribe(container_of(it, struct hub_watcher, in_stream));
-        }
-    }
 }
 
 void hub_stream_resume(struct hub_stream *s)
@@ -206,7 +189,6 @@ void hub_stream_resume(struct hub_stream *s)
         return;
     }
     s->is_slow = false;
-    list_remove(&s->in_slow);
     list_each(it, safe, &s->watchers)
     {
         struct hub_watcher *w = container_of(it, struct hub_watcher, in_stream);
@@ -214,7 +196,6 @@ void hub_stream_resume(struct hub_stream *s)
             hub_subscribe(w);
         }
     }
-    hub_settle(s->hub);
 }
 
 /* ---- streams ---- */
@@ -226,7 +207,6 @@ struct hub_stream *hub_stream_new(struct hub *h, const struct credentials *c,
     s->hub = h;
     s->ctx = ctx;
     list_init(&s->watchers);
-    list_init(&s->in_slow);
     s->link = hub_link_get(h, c);
     list_append(&s->link->streams, &s->in_link);
     return s;
@@ -242,7 +222,6 @@ void hub_stream_free(struct hub_stream *s)
         hub_watcher_free(w);
     }
     list_remove(&s->in_link);
-    list_remove(&s->in_slow);
     table_release(&s->by_id);
     free(s);
     if (l) {

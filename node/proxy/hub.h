@@ -17,9 +17,10 @@
  * have reached the present.
  *
  * When a link is lost, it is opened again and every broadcast continues at its
- * next revision; the clients notice nothing. When a client reads too slowly,
- * its watchers leave their broadcasts, and join one again at their next
- * revisions when it has read its responses.
+ * next revision; the clients notice nothing. While a client reads too slowly, a
+ * watcher of it leaves its broadcast at its next event, and joins one again at
+ * that revision when the client has read its responses. Watchers without events
+ * stay, so their watches at the member are not canceled.
  */
 #ifndef PROXY_HUB_H
 #define PROXY_HUB_H

@@ -147,16 +147,6 @@ static void end_broadcast(struct hub_broadcast *b, const struct answer *a)
 
 /* ---- merging ---- */
 
-/* Ends a broadcast without watchers, in the way that the last watcher's leaving
- * does. */
-static void proxy_hub_answer_drop_last(struct hub_broadcast *b)
-{
-    struct hub_watcher last = {.broadcast = b};
-    list_init(&last.in_broadcast);
-    b->count = 1;
-    hub_unsubscribe(&last);
-}
-
 static void proxy_hub_answer_move_all(struct hub_broadcast *from,
                                       struct hub_broadcast *to)
 {
@@ -169,7 +159,8 @@ static void proxy_hub_answer_move_all(struct hub_broadcast *from,
         w->broadcast = to;
         to->count++;
     }
-    proxy_hub_answer_drop_last(from);
+    from->count = 0;
+    hub_broadcast_cancel(from);
 }
 
 /* Which of two broadcasts of a range stays. True: the watchers of `b` move to
@@ -256,7 +247,7 @@ static void created(struct hub_broadcast *b, const struct hub_header *header)
         return;
     }
     if (b->count == 0) { /* no watcher is left */
-        proxy_hub_answer_drop_last(b);
+        hub_broadcast_cancel(b);
     } else if (b->is_ahead && !has_pending_from_now(b->group)) {
         /* Requests a watch from the current revision on, into which the
          * watchers move, so that this broadcast stops holding up progress
@@ -267,25 +258,34 @@ static void created(struct hub_broadcast *b, const struct hub_header *header)
 
 /* ---- events and progress ---- */
 
-static void proxy_hub_answer_advance(struct hub_broadcast *b, int64_t next)
-{
-    b->next = b->next > next ? b->next : next;
-}
-
+/* A watcher whose client is too slow for these events leaves the broadcast, and
+ * gets them when it returns. */
 static void hub_send_all_events(struct hub_broadcast *b, struct answer *a)
 {
+    int64_t first = a->events.list[0].revision;
     int64_t last = a->events.list[a->events.count - 1].revision;
     list_each(it, safe, &b->watchers)
     {
         struct hub_watcher *w =
             container_of(it, struct hub_watcher, in_broadcast);
-        hub_send_events(w, &a->header, &a->events);
-        w->next = w->next > last ? w->next : last + 1;
+        bool is_sent = hub_send_events(w, &a->header, &a->events);
+        int64_t next = is_sent ? last + 1 : first;
+        w->next = w->next > next ? w->next : next;
+        if (!is_sent) {
+            list_remove(it);
+            w->broadcast = NULL;
+            b->count--;
+        }
+    }
+    if (b->count == 0) {
+        hub_broadcast_cancel(b);
+        return;
     }
     b->link->hub->events_coalesced += b->count - 1;
     b->is_live |= last >= a->header.revision;
     b->is_ahead = false;
-    proxy_hub_answer_advance(b, last + 1);
+    b->next = b->next > last ? b->next : last + 1;
+    join_broadcasts(b);
 }
 
 static void hub_send_progress(struct hub_broadcast *b, const struct answer *a)
@@ -299,13 +299,14 @@ static void hub_send_progress(struct hub_broadcast *b, const struct answer *a)
             continue; /* begins later */
         }
         w->next = next;
-        if (w->progress) {
+        if (w->progress && !w->stream->is_slow) {
             struct hub_response say = {.header = &a->header, .watch_id = w->id};
             hub_send(w->stream, &say, NULL);
         }
     }
     b->is_live = true;
-    proxy_hub_answer_advance(b, next);
+    b->next = b->next > next ? b->next : next;
+    join_broadcasts(b);
 }
 
 /* True when all watchers of the stream have seen everything up to this
@@ -397,10 +398,8 @@ static void proxy_hub_answer_take_answer(struct hub_link *l, struct answer *a)
         created(b, &a->header);
     } else if (a->events.count) {
         hub_send_all_events(b, a);
-        join_broadcasts(b);
     } else {
         hub_send_progress(b, a);
-        join_broadcasts(b);
     }
 }
 

@@ -33,22 +33,14 @@ static void proxy_hub_link_send_create(struct hub_broadcast *b)
     proto_add_u64(&request, WATCH_CREATE_REQUEST_WATCH_ID, (uint64_t)b->id);
     table_add(&l->by_id, &b->table, table_hash_u64((uint64_t)b->id, 0));
     list_append(&l->pending, &b->in_pending);
-    send_request(l, 1, buf_slice(&request));
-    buf_release(&request);
-}
-
-static void send_cancel(struct hub_broadcast *b)
-{
-    struct buf request = BUF_INIT(64);
-    proto_add_u64(&request, WATCH_CANCEL_REQUEST_WATCH_ID, (uint64_t)b->id);
-    send_request(b->link, 2, buf_slice(&request));
+    send_request(l, WATCH_REQUEST_CREATE_REQUEST, buf_slice(&request));
     buf_release(&request);
 }
 
 void hub_request_progress(struct hub_link *l)
 {
     if (l->is_up) {
-        send_request(l, 3, slice_of(NULL, 0));
+        send_request(l, WATCH_REQUEST_PROGRESS_REQUEST, slice_of(NULL, 0));
     }
 }
 
@@ -114,6 +106,23 @@ void hub_broadcast_drop(struct hub_broadcast *b)
     free(b);
 }
 
+void hub_broadcast_cancel(struct hub_broadcast *b)
+{
+    /* A pending broadcast is freed when it is answered, since the answers come
+     * in the order of the creates. */
+    if (b->id && !b->is_created) {
+        return;
+    }
+    if (b->id) {
+        struct buf request = BUF_INIT(64);
+        proto_add_u64(&request, WATCH_CANCEL_REQUEST_WATCH_ID, (uint64_t)b->id);
+        send_request(b->link, WATCH_REQUEST_CANCEL_REQUEST,
+                     buf_slice(&request));
+        buf_release(&request);
+    }
+    hub_broadcast_drop(b);
+}
+
 /* Whether a new or returning watcher may join this broadcast instead of getting
  * its own. If the member has not answered yet, the broadcast must
  * begin where the watcher does; the member's check of the token then counts for
@@ -161,21 +170,12 @@ void hub_subscribe(struct hub_watcher *w)
 void hub_unsubscribe(struct hub_watcher *w)
 {
     struct hub_broadcast *b = w->broadcast;
-    if (b == NULL) {
-        return;
-    }
-    list_remove(&w->in_broadcast);
-    w->broadcast = NULL;
-    if (--b->count > 0) {
-        return;
-    }
-    /* A pending broadcast is freed when it is answered, since the answers come
-     * in the order of the creates. */
-    if (b->is_created || b->id == 0) {
-        if (b->id) {
-            send_cancel(b);
+    if (b) {
+        list_remove(&w->in_broadcast);
+        w->broadcast = NULL;
+        if (--b->count == 0) {
+            hub_broadcast_cancel(b);
         }
-        hub_broadcast_drop(b);
     }
 }
 
@@ -194,10 +194,7 @@ static void proxy_hub_link_on_up(void *ctx)
 
 static void proxy_hub_link_on_message(void *ctx, struct slice message)
 {
-    struct hub_link *l = ctx;
-    struct hub *h = l->hub;
-    hub_answer(l, message); /* malformed messages are ignored */
-    hub_settle(h);          /* the link may be gone */
+    hub_answer(ctx, message); /* malformed messages are ignored */
 }
 
 static void forget_session(struct hub_link *l)

@@ -24,12 +24,10 @@ void hub_send(struct hub_stream *s, const struct hub_response *say,
                   (uint64_t)say->compact_revision);
     proto_add_bytes(&head, WATCH_RESPONSE_CANCEL_REASON, say->reason);
     proto_add_u64(&head, WATCH_RESPONSE_FRAGMENT, say->fragment);
-    bool is_quick = s->hub->config.emit(s->ctx, buf_slice(&head), events);
-    buf_release(&head);
-    if (!is_quick && !s->is_slow) {
+    if (!s->hub->config.emit(s->ctx, buf_slice(&head), events)) {
         s->is_slow = true;
-        list_append(&s->hub->slow, &s->in_slow);
     }
+    buf_release(&head);
 }
 
 void hub_send_created(struct hub_watcher *w, const struct hub_header *header)
@@ -140,13 +138,17 @@ static void hub_send_fragments(struct hub_watcher *w, struct hub_response *say,
     }
 }
 
-void hub_send_events(struct hub_watcher *w, const struct hub_header *header,
+bool hub_send_events(struct hub_watcher *w, const struct hub_header *header,
                      struct hub_events *e)
 {
     struct bytes *events = form_of(w, e);
     struct hub_response say = {.header = header, .watch_id = w->id};
     if (events == NULL) {
-        return;
+        return true;
+    }
+    if (w->stream->is_slow) {
+        bytes_unref(events);
+        return false;
     }
     if (w->fragment && events->size >= w->stream->hub->config.fragment_bytes) {
         hub_send_fragments(w, &say, events);
@@ -154,4 +156,5 @@ void hub_send_events(struct hub_watcher *w, const struct hub_header *header,
         hub_send(w->stream, &say, events);
     }
     bytes_unref(events);
+    return true;
 }

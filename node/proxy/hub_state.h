@@ -19,7 +19,6 @@ struct hub_header {
 struct hub {
     struct hub_config config;
     struct list links;
-    struct list slow; /* streams to be parked, see hub_settle() */
     uint64_t events_coalesced;
 };
 
@@ -75,7 +74,7 @@ struct hub_watcher {
     struct list in_stream;
     struct list in_broadcast;
     struct hub_stream *stream;
-    struct hub_broadcast *broadcast; /* NULL: parked */
+    struct hub_broadcast *broadcast; /* NULL: its client is slow */
     int64_t id;                      /* valid if has_id */
     int64_t next; /* first revision wanted; 0: from the current one on */
     bool has_id;  /* `id` was chosen by the client, or sent to it */
@@ -93,7 +92,6 @@ struct hub_stream {
     struct hub *hub;
     struct hub_link *link; /* NULL: ended */
     struct list in_link;
-    struct list in_slow;
     void *ctx;
     struct list watchers;
     struct table by_id;
@@ -124,6 +122,9 @@ struct hub_broadcast *hub_broadcast_new(struct hub_link *l, struct hub_group *g,
 /* Frees a broadcast without watchers that has no watch at the member, or whose
  * watch has ended there. */
 void hub_broadcast_drop(struct hub_broadcast *b);
+/* Cancels the watch of a broadcast without watchers, and frees the broadcast
+ * now or when its create is answered. */
+void hub_broadcast_cancel(struct hub_broadcast *b);
 
 /* ---- hub_answer.c ---- */
 /* Handles a WatchResponse from a link. ERR_INVALID: malformed. */
@@ -133,9 +134,6 @@ int hub_answer(struct hub_link *l, struct slice message);
 /* Assigns the watch id: the client's choice, or an unused one. */
 void hub_watcher_name(struct hub_watcher *w);
 void hub_watcher_free(struct hub_watcher *w);
-/* Parks the watchers of streams that have become slow. Must not be called while
- * lists are iterated. */
-void hub_settle(struct hub *h);
 
 /* ---- hub_send.c: messages to clients ---- */
 struct hub_response {
@@ -167,8 +165,9 @@ struct hub_events {
     bool is_made[HUB_FORMS];
 };
 void hub_events_release(struct hub_events *e);
-/* Sends the events that the watcher has requested and not seen yet, if any. */
-void hub_send_events(struct hub_watcher *w, const struct hub_header *header,
+/* Sends the events that the watcher has requested and not seen yet, if any.
+ * False: there are some, but its client is slow, and nothing was sent. */
+bool hub_send_events(struct hub_watcher *w, const struct hub_header *header,
                      struct hub_events *e);
 
 #endif

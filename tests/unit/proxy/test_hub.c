@@ -396,12 +396,34 @@ static void test_slow_reader_alone(void **state)
     sent(0, "+1 k@0");
     a.is_slow = true;
     event(1, "k", 11);
+    sent(0, "");
+    event(1, "k", 15);
     sent(0, "-1");
     watch(&a, "j", 0); /* has to wait, too */
     sent(0, "");
     a.is_slow = false;
     hub_stream_resume(a.stream);
-    sent(0, "+2 k@12 +3 j@0");
+    sent(0, "+2 k@15 +3 j@0");
+}
+
+static void test_slow_reader_keeps_quiet_watches(void **state)
+{
+    watch(&a, "k", 0);
+    watch(&a, "j", 0);
+    created(1, 10);
+    created(2, 10);
+    sent(0, "+1 k@0 +2 j@0");
+    a.is_slow = true;
+    event(1, "k", 11);
+    event(1, "k", 12);
+    sent(0, "-1");
+    a.is_slow = false;
+    hub_stream_resume(a.stream);
+    sent(0, "+3 k@12");
+    event(2, "j", 13);
+    created(3, 13);
+    event(3, "k", 12);
+    told(&a, "0+ 1+ 0,k@11 1,j@13 0,k@12");
 }
 
 /* ---- progress ---- */
@@ -506,6 +528,7 @@ int main(void)
         TEST(test_no_leader),
         TEST(test_slow_reader_comes_back),
         TEST(test_slow_reader_alone),
+        TEST(test_slow_reader_keeps_quiet_watches),
         TEST(test_progress_on_demand),
         TEST(test_future_is_in_nobodys_way),
         cmocka_unit_test(test_name_space),
