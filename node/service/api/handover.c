@@ -1,8 +1,8 @@
 /*
- * Answers made by the I/O thread of the client's connection. The loop checks
+ * Responses made by the I/O thread of the client's connection. The loop checks
  * permissions, chooses the revision and provides a view of the store with the
- * unflushed changes (mvcc_view_new()). The I/O thread reads the store and
- * encodes the answer in slices, as the loop does for other calls.
+ * unflushed changes (mvcc_view_new()). The I/O thread reads the view and
+ * encodes the response in slices, as the loop does for other calls.
  */
 #include "base/clock.h"
 #include "internal.h"
@@ -10,49 +10,34 @@
 
 enum { FIRST_BYTES = 1000 }; /* enough for most single keys */
 
-static int api_handover_answer(struct grpc_call *call, struct api_handover *w)
+/* In the call's memory. */
+struct api_handover {
+    struct api_ranges ranges;
+    struct buf body;
+    struct api_meter *meter; /* NULL: not measured */
+    size_t head_size;
+    uint8_t head[API_HEADER_BYTES_MAX];
+};
+
+/* ---- the I/O thread ---- */
+static int api_handover_respond(struct grpc_call *call, struct api_handover *w)
 {
+    struct api_parts *parts = &w->ranges.parts;
     struct slice head = slice_of(w->head, w->head_size);
     struct slice body = slice_from(buf_slice(&w->body), API_BODY_ROOM);
-    if (w->parts.count == 0 && body.size <= API_SMALL_BODY) {
+    if (parts->count == 0 && body.size <= API_SMALL_BODY) {
         uint8_t all[API_HEADER_BYTES_MAX + API_SMALL_BODY];
         size_t size = (size_t)(proto_copy(proto_copy(all, head), body) - all);
         grpc_send_bytes(call, slice_of(all, size), NULL);
         grpc_finish(call, GRPC_OK, NULL);
         return 0;
     }
-    int err = api_parts_add(&w->parts, &w->body);
+    int err = api_parts_add(parts, &w->body);
     if (err == 0) {
-        api_parts_send(&w->parts, call, head);
+        api_parts_send(parts, call, head);
         grpc_finish(call, GRPC_OK, NULL);
     }
     return err;
-}
-
-static bool api_handover_step(struct grpc_call *call, struct api_handover *w)
-{
-    if (w->body.size == 0) {
-        buf_reserve(&w->body, FIRST_BYTES);
-        api_body_begin(&w->body);
-    }
-    bool is_done = false;
-    int err = grpc_call_alive(call)
-                  ? w->read(w, mvcc_view_store(w->view), &is_done)
-                  : ERR_CLOSED;
-    if (err == 0 && !is_done) {
-        api_parts_count(&w->parts, &w->body);
-        return false;
-    }
-    err = err ? err : api_handover_answer(call, w);
-    if (err) { /* not api_fail(): only the loop may access struct api */
-        struct api_status status = api_status_of(err);
-        grpc_finish(call, status.code, status.text);
-    }
-    w->release(w);
-    mvcc_view_free(w->view);
-    api_parts_release(&w->parts);
-    buf_release(&w->body);
-    return true;
 }
 
 void api_handover_worked(struct api_meter *m, uint64_t since_ns)
@@ -66,106 +51,83 @@ void api_handover_worked(struct api_meter *m, uint64_t since_ns)
     }
 }
 
-/* The loop ends the call once the answer is sent, so the time is recorded
- * before that. */
+/* The loop ends the call only after this function has returned, so the meter
+ * stays valid. */
 static bool api_handover_work(struct grpc_call *call, void *ctx)
 {
-    const struct api_handover *w = ctx;
+    struct api_handover *w = ctx;
+    struct api_ranges *r = &w->ranges;
     struct api_meter *m = grpc_call_alive(call) ? w->meter : NULL;
     uint64_t since_ns = m ? clock_now_ns() : 0;
-    bool is_over = api_handover_step(call, ctx);
+    if (!r->has_begun) {
+        buf_reserve(&w->body, FIRST_BYTES);
+    }
+    int err = grpc_call_alive(call)
+                  ? api_ranges_read_slice(r, mvcc_view_store(r->view))
+                  : ERR_CLOSED;
+    bool is_over = err || r->at == r->count;
+    if (is_over) {
+        err = err ? err : api_handover_respond(call, w);
+        if (err) { /* not api_fail(): only the loop may access struct api */
+            struct api_status status = api_status_of(err);
+            grpc_finish(call, status.code, status.text);
+        }
+        api_ranges_release(r);
+        buf_release(&w->body);
+    } else {
+        api_parts_count(&r->parts, &w->body);
+    }
     api_handover_worked(m, since_ns);
     return is_over;
 }
 
-void api_handover_init(struct api_handover *w)
+/* ---- the loop ---- */
+/* A view of all ranges. NULL: they have different revisions, no view is
+ * available, or a Txn has only single keys, which the loop reads at less cost
+ * than it hands them over. */
+static struct mvcc_view *api_handover_new_view(struct api *a,
+                                               struct grpc_call *call,
+                                               const struct api_ranges *r)
 {
-    w->parts = (struct api_parts){0};
-    buf_init(&w->body, APPLY_BODY_BYTES_MAX);
-}
-
-void api_handover_begin(struct api *a, struct grpc_call *call,
-                        struct api_handover *w, int64_t revision)
-{
-    w->meter = a->config.load ? grpc_call_meter(call) : NULL;
-    w->parts.unread = a->config.unread;
-    w->head_size = api_header(a, revision, w->head);
-    grpc_call_hand_over(call, api_handover_work, w);
-}
-
-/* ---- Range ---- */
-struct range_handover {
-    struct api_handover base;
-    struct apply_range_job job;
-    bool has_begun;
-};
-
-static int api_handover_read_range(struct api_handover *w, struct mvcc *m,
-                                   bool *ret_done)
-{
-    struct range_handover *r = container_of(w, struct range_handover, base);
-    /* The first slice is short, because many ranges may have to wait after
-     * it. */
-    int err = r->has_begun ? api_parts_step(m, &w->parts, &r->job, &w->body)
-                           : apply_range_step(m, &r->job, &w->body);
-    r->has_begun = true;
-    *ret_done = r->job.done;
-    return err;
-}
-
-static void api_handover_release_range(struct api_handover *w)
-{
-    apply_range_end(&container_of(w, struct range_handover, base)->job);
-}
-
-bool api_range_handover(struct api *a, struct grpc_call *call,
-                        const struct proto_range *range)
-{
-    int thread = grpc_call_thread(call);
-    if (thread < 0) {
-        return false;
-    }
-    int64_t newest = mvcc_revision(*a->mvcc);
-    const struct mvcc_span span = {range->key, range->end};
+    struct arena *arena = grpc_call_arena(call);
+    struct mvcc_span *spans = arena_alloc(arena, r->count * sizeof *spans);
     const struct mvcc_view_config of = {
-        .spans = &span,
-        .span_count = 1,
-        .revision = range->revision > 0 ? range->revision : newest,
-        .thread = (uint32_t)thread,
+        .spans = spans,
+        .span_count = r->count,
+        .revision = r->jobs[0].range.revision,
+        .thread = (uint32_t)grpc_call_thread(call),
     };
-    struct mvcc_view *view =
-        mvcc_check_revision(*a->mvcc, of.revision) == 0
-            ? mvcc_view_new(*a->mvcc, grpc_call_arena(call), &of)
-            : NULL;
+    bool is_worthwhile = !r->is_txn;
+    for (size_t i = 0; i < r->count; i++) {
+        const struct proto_range *range = &r->jobs[i].range;
+        if (range->revision != of.revision) {
+            return NULL;
+        }
+        spans[i] = (struct mvcc_span){range->key, range->end};
+        is_worthwhile |= range->end.size > 0;
+    }
+    return is_worthwhile ? mvcc_view_new(*a->mvcc, arena, &of) : NULL;
+}
+
+bool api_hand_over(struct api *a, struct grpc_call *call, struct api_ranges *r)
+{
+    struct mvcc_view *view = grpc_call_thread(call) >= 0 && r->count
+                                 ? api_handover_new_view(a, call, r)
+                                 : NULL;
     if (view == NULL) {
         return false;
     }
-    struct range_handover *r = arena_zalloc(grpc_call_arena(call), sizeof *r);
-    api_handover_init(&r->base);
-    r->base.view = view;
-    r->base.read = api_handover_read_range;
-    r->base.release = api_handover_release_range;
-    apply_range_begin(*a->mvcc, range, &r->job);
-    r->job.lasts = true;
-    api_handover_begin(a, call, &r->base, newest);
-    return true;
-}
-
-/* ---- sorted ranges on the loop ---- */
-int api_view_on_loop(struct api *a, struct grpc_call *call,
-                     const struct apply_range_job *job,
-                     struct mvcc_view **ret_view)
-{
-    const struct mvcc_span span = {job->range.key, job->range.end};
-    const struct mvcc_view_config of = {
-        .spans = &span,
-        .span_count = 1,
-        .revision = job->range.revision,
-        .thread = KVDB_THREAD_LOOP,
-    };
-    int err = mvcc_check_revision(*a->mvcc, of.revision);
-    if (err == 0) {
-        *ret_view = mvcc_view_new(*a->mvcc, grpc_call_arena(call), &of);
+    struct api_handover *w = arena_alloc(grpc_call_arena(call), sizeof *w);
+    w->ranges = *r;
+    w->ranges.view = view;
+    w->ranges.body = &w->body;
+    buf_init(&w->body, APPLY_BODY_BYTES_MAX);
+    w->meter = a->config.load ? grpc_call_meter(call) : NULL;
+    w->head_size = api_header(a, r->revision, w->head);
+    for (size_t i = 0; i < r->count; i++) {
+        r->jobs[i].lasts = true;
     }
-    return err;
+    *r = (struct api_ranges){.parts.unread = r->parts.unread};
+    grpc_call_hand_over(call, api_handover_work, w);
+    return true;
 }

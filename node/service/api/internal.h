@@ -11,6 +11,7 @@
 #include "compactor.h"
 #include "parts.h"
 #include "proto/health.pb-c.h"
+#include "ranges.h"
 #include "status.h"
 
 enum {
@@ -400,48 +401,6 @@ bool api_alarm_is_raised(const struct api *a, uint64_t member, int32_t type);
 /* Encodes the AlarmRequest that raises an alarm; `to` holds
  * API_ALARM_SIZE_MAX. */
 struct slice api_alarm_encode(uint64_t member, int32_t type, uint8_t *to);
-
-/* ---- handover.c ---- */
-/* An answer that the I/O thread of the client's connection makes. The struct
- * begins a larger one in the call's memory. */
-struct api_handover {
-    struct mvcc_view *view;
-    /* Reads one slice: appends the fields after the header to parts and body.
-     * *ret_done: it was the last slice. */
-    int (*read)(struct api_handover *w, struct mvcc *m, bool *ret_done);
-    /* Releases the larger struct's members. */
-    void (*release)(struct api_handover *w);
-    struct api_parts parts;
-    struct buf body;
-    /* private to handover.c */
-    struct api_meter *meter; /* NULL: not measured */
-    size_t head_size;
-    uint8_t head[API_HEADER_BYTES_MAX];
-};
-/* Initializes all but the first three fields. */
-void api_handover_init(struct api_handover *w);
-/* Hands the call over to its I/O thread. */
-void api_handover_begin(struct api *a, struct grpc_call *call,
-                        struct api_handover *w, int64_t revision);
-/* On the I/O thread: adds the time since since_ns to the call's meter, which
- * may be NULL. */
-void api_handover_worked(struct api_meter *m, uint64_t since_ns);
-/* Lets the client's I/O thread answer a Range; false: the loop has to read it.
- * The caller has checked permissions; what `range` points to must live as long
- * as the call. */
-bool api_range_handover(struct api *a, struct grpc_call *call,
-                        const struct proto_range *range);
-/* A view of the store, in the call's memory, for a sorted Range that the loop
- * reads in several slices. *ret_view NULL: no view is available, so read
- * everything in one slice. ERR_COMPACTED. */
-int api_view_on_loop(struct api *a, struct grpc_call *call,
-                     const struct apply_range_job *job,
-                     struct mvcc_view **ret_view);
-
-/* ---- txn_read.c ---- */
-/* Serves a read-only Txn; `txn` lives as long as the call. */
-void api_txn_read(struct grpc_call *call, const Pb__TxnRequest *txn,
-                  bool is_serializable);
 
 /* ---- history.c ---- */
 /* Schedules old events for the stream's watchers that are behind. */

@@ -1,4 +1,4 @@
-/* Txn: txn_read.c serves those that only read, all others are proposed. */
+/* Txn: read.c serves those that only read, all others are proposed. */
 #include "internal.h"
 
 static bool only_ranges(Pb__RequestOp **ops, size_t count)
