@@ -2,12 +2,14 @@
 #include <stdlib.h>
 
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "peer/internal.h"
 
 struct peer_exchange {
     struct peer_client *client;
     struct timer *timer;
+    char *url; /* for the log */
     char *method;
     char *path;
     struct buf fields;
@@ -24,6 +26,7 @@ static void free_exchange(struct peer_exchange *x)
 {
     peer_client_close(x->client);
     timer_free(x->timer);
+    free(x->url);
     free(x->method);
     free(x->path);
     free(x->cluster_id);
@@ -38,6 +41,12 @@ static void peer_fetch_finish(struct peer_exchange *x, int err)
     int status = err ? 0 : x->status;
     struct slice body = err ? slice_of(NULL, 0) : buf_slice(&x->body);
     const char *id = x->cluster_id ? x->cluster_id : "";
+    if (err || status >= 400) {
+        log_debug("a request to another host has failed",
+                  LOG_STR("url", x->url), LOG_STR("path", x->path),
+                  LOG_INT("status", status),
+                  LOG_STR("error", err ? err_text(err) : ""));
+    }
     x->done(x->ctx, err, status, err ? "" : id, body);
     free_exchange(x);
 }
@@ -123,6 +132,7 @@ peer_fetch(struct loop *l, const struct url *url, struct tls *tls,
            void *ctx)
 {
     struct peer_exchange *x = mem_zalloc(sizeof *x);
+    x->url = mem_strdup(url->text);
     x->method = mem_strdup(method);
     x->path = mem_strdup(path);
     buf_init(&x->fields, HTTP1_HEAD_BYTES_MAX);

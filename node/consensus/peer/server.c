@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 
 enum { DISCARD_BYTES_MAX = 256 << 10, KEPT_BYTES = 1 << 10 };
@@ -73,6 +74,11 @@ void peer_server_text(struct peer_server *s, int status, const char *text,
                       bool then_close)
 {
     struct buf line = BUF_INIT(4 << 10);
+    if (status >= 400) {
+        log_debug("refused a request on the peer port",
+                  LOG_SLICE("path", buf_slice(&s->http.target)),
+                  LOG_INT("status", status), LOG_STR("error", text));
+    }
     buf_printf(&line, "%s\n", text);
     s->keeps_alive = s->keeps_alive && !then_close;
     peer_server_answer(s, status, "text/plain; charset=utf-8",

@@ -318,6 +318,11 @@ bool raft_replication_contradicts(struct raft *r, const struct raft_message *m,
     if (m->commit >= index || m->type == RAFT_MSG_SNAP) {
         r->contradicted_index = index;
         r->contradicted_by = m->from;
+    } else {
+        raft_note(r,
+                  "%" PRIx64 " refuses the entries of %" PRIx64
+                  ", which has another entry at the committed index %" PRIu64,
+                  r->config.id, m->from, index);
     }
     return true;
 }
@@ -395,6 +400,10 @@ static void rejected(struct raft *r, struct raft_peer *p,
     if (p->state == RAFT_REPLICATE) {
         raft_progress_to_probe(p);
     }
+    RAFT_DEBUG(r,
+               "%" PRIx64 " decreased progress of %" PRIx64
+               " to [match: %" PRIu64 ", next: %" PRIu64 "]",
+               r->config.id, p->id, p->match, p->next);
     p->must_send = true;
     r->flush = true;
 }
@@ -455,7 +464,14 @@ void raft_replication_tick(struct raft *r)
         struct raft_peer *p = &r->peers[i];
         if (p->id != r->config.id) {
             p->silent_ticks++;
-            p->stalled_ticks += p->match < raft_log_last(&r->log);
+            if (p->match < raft_log_last(&r->log) &&
+                ++p->stalled_ticks == r->config.election_ticks) {
+                RAFT_DEBUG(r,
+                           "%" PRIx64 " has no acknowledgment from %" PRIx64
+                           " for an election timeout [match: %" PRIu64
+                           ", silent ticks: %" PRIu32 "]",
+                           r->config.id, p->id, p->match, p->silent_ticks);
+            }
         }
     }
     if (r->election_elapsed >= r->config.election_ticks) {

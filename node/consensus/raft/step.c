@@ -181,6 +181,15 @@ int raft_step(struct raft *r, struct raft_message *m)
     } else if (check_message_term(r, m)) {
         err = raft_step_dispatch(r, m);
     }
+    if (err == ERR_PROTOCOL) {
+        RAFT_DEBUG(r,
+                   "%" PRIx64 " [term: %" PRIu64 ", commit: %" PRIu64
+                   "] refused a message of type %d from %" PRIx64
+                   " [term: %" PRIu64 ", logterm: %" PRIu64 ", index: %" PRIu64
+                   "], which violates the protocol",
+                   r->config.id, r->term, r->log.commit, (int)m->type, m->from,
+                   m->term, m->log_term, m->index);
+    }
     raft_message_release(m);
     return err;
 }

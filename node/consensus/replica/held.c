@@ -9,6 +9,8 @@
  * Each has one deadline from its arrival on, since an entry must not take
  * effect after its client was told that the request has timed out.
  */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/bug.h"
@@ -22,6 +24,17 @@ struct held_proposal {
     uint64_t bytes;
     struct raft_message message;
 };
+
+static void replica_held_note(struct replica *r, const struct raft_message *m,
+                              const char *fate)
+{
+    if (r->config.raft.has_debug_notes) {
+        char text[160];
+        snprintf(text, sizeof text, "a proposal of %" PRIx64 " %s", m->from,
+                 fate);
+        r->callbacks.note(r->callbacks.ctx, true, text);
+    }
+}
 
 static bool replica_held_lacks_leader(const struct raft_status *now)
 {
@@ -56,9 +69,16 @@ void replica_held_step(struct replica *r, struct raft_message *m)
                      m->entry_count * sizeof *m->entries +
                      sizeof(struct held_proposal);
     if (r->stopping || r->held_bytes + bytes > HELD_BYTES_MAX) {
+        replica_held_note(r, m,
+                          r->stopping ? "is dropped: this member stops"
+                                      : "is dropped: too many are waiting");
         raft_message_release(m);
         return;
     }
+    replica_held_note(r, m,
+                      queue == &r->held_changes
+                          ? "waits until a conf change is possible"
+                          : "waits for the next leader");
     struct held_proposal *p = mem_alloc(sizeof *p);
     p->deadline_ms = queue == &r->held_changes && HAS_BUG(LIFE_NO_DEADLINE)
                          ? UINT64_MAX
@@ -79,6 +99,11 @@ static void replica_held_release_queue(struct replica *r, struct list *queue)
         const struct raft_status *now = replica_status(r);
         bool is_outdated = p->message.term && p->message.term != now->term;
         if (r->stopping || r->now_ms >= p->deadline_ms || is_outdated) {
+            replica_held_note(r, &p->message,
+                              is_outdated ? "is dropped: its term has ended"
+                              : r->stopping
+                                  ? "is dropped: this member stops"
+                                  : "is dropped: its deadline has passed");
             raft_message_release(&p->message);
         } else if (replica_held_lacks_leader(now)) {
             return;

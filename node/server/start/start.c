@@ -11,6 +11,22 @@
 #include "server/repair/replace.h"
 #include "state.h"
 
+static const char *const step_names[] = {
+    [LIFECYCLE_SET_ASIDE] = "set-aside",
+    [LIFECYCLE_FORM] = "form",
+    [LIFECYCLE_CREATE_LOG] = "create-log",
+    [LIFECYCLE_OPEN_LOG] = "open-log",
+    [LIFECYCLE_MARK_OUTDATED] = "mark-outdated",
+    [LIFECYCLE_REPLACE] = "replace",
+    [LIFECYCLE_BEGIN_LOG] = "begin-log",
+    [LIFECYCLE_OPEN_STORE] = "open-store",
+    [LIFECYCLE_RESUME] = "resume",
+    [LIFECYCLE_FORCE] = "force",
+    [LIFECYCLE_SERVE] = "serve",
+    [LIFECYCLE_REFUSE_LOG] = "refuse-log",
+    [LIFECYCLE_REFUSE_CONTRADICTED] = "refuse-contradicted",
+};
+
 struct start {
     struct node *node;
     struct lifecycle_facts facts;
@@ -248,7 +264,11 @@ int node_boot(struct node *n)
     err = err ? err : boot_take_over(n);
     err = err ? err : start_look(&s);
     while (err == 0 && n->replica == NULL) {
-        err = start_execute(&s, lifecycle_decide(&n->state, &s.facts));
+        enum lifecycle_step step = lifecycle_decide(&n->state, &s.facts);
+        log_debug("the next step of the start",
+                  LOG_STR("step", step_names[step]),
+                  LOG_STR("phase", lifecycle_phase_name(n->state.phase)));
+        err = start_execute(&s, step);
     }
     boot_log_release(&s.log);
     if (err == 0) {

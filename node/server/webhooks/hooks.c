@@ -85,6 +85,9 @@ static void hooks_on_response(void *ctx, const struct httpclient_response *r)
         .location = httpclient_header(r, "Location"),
         .retry_after_ms = hooks_retry_after_ms(r),
     };
+    log_debug("a post of a webhook has ended", LOG_INT("status", r->status),
+              LOG_STR("error", cause),
+              LOG_UINT("retry-after-ms", result.retry_after_ms));
     hooks_posted(hook, &result);
     free(cause);
 }

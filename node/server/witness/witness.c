@@ -162,6 +162,13 @@ static void witness_on_answered(void *ctx,
 {
     struct node_witness *w = ctx;
     bool is_record = rq->kind == RAFT_WITNESS_RECORD;
+    log_debug("a request to the witness has ended",
+              LOG_STR("request", is_record ? "record" : "vote"),
+              LOG_BOOL("granted", answer == RAFT_WITNESS_GRANTED),
+              LOG_UINT("request-term", rq->term),
+              LOG_UINT("current-term", replica_term(w->node->replica)),
+              LOG_ID("witness-id", rq->witness),
+              LOG_ID("stored-id", state ? state->id : 0));
     if (answer == RAFT_WITNESS_OLD_LOG && !is_record) {
         w->newer = *state;
         char *newer =

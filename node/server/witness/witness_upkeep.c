@@ -170,6 +170,10 @@ void witness_upkeep(struct node_witness *w, uint64_t now_ms)
     w->verified_id = 0;
     if (!witness_all_respond(n) || w->is_proposing ||
         raft_conf_change_pending(replica_raft(n->replica))) {
+        if (is_wanted != (n->members.witness != 0) && !w->is_proposing) {
+            log_debug("the witness is added or removed when all voters respond "
+                      "and no other change is pending");
+        }
         return;
     }
     bool is_copied = n->members.witness == w->copied_id;

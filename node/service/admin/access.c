@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "internal.h"
@@ -291,11 +292,15 @@ void admin_access_answer(struct admin_request *rq)
     const char *const place[] = {"Location", rq->location, NULL};
     static const char *const none[] = {NULL};
     static const char *const plain[] = {"Content-Type", ADMIN_TEXT, NULL};
+    const char *origin = admin_header(rq, "Origin");
     switch (rq->access) {
     case ADMIN_ACCESS_HOST:
         access_refuse_host(rq, access_host_name(rq->host));
         break;
     case ADMIN_ACCESS_ORIGIN:
+        log_debug("refused a request from a page of another origin",
+                  LOG_STR("origin", origin ? origin : ""),
+                  LOG_STR("host", rq->host));
         admin_reply(rq, 403, plain,
                     slice_str("pages of this origin may not send this request; "
                               "--cors names those that may\n"));
