@@ -68,5 +68,6 @@ void flag_print_help(int fd)
     for (int group = 0; group < FLAGS_GROUPS; group++) {
         print_flags(fd, titles[group], FLAG_WORKS, (enum flag_group)group);
     }
-    print_flags(fd, "Taken without effect, with a warning", FLAG_WARNS, 0);
+    print_flags(fd, "Flags of etcd that have no effect, and log a warning",
+                FLAG_WARNS, 0);
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Programs keep working: no recorded name, parameter, flag, route, chart value or metric disappears.
-# RECORD=1 adds the new ones to the record, and writes the manual's page of metrics.
+# RECORD=1 adds the new ones to the record, and writes the manual's pages of metrics and flags.
 load ../helper
 load ../proxy
 
@@ -56,4 +56,10 @@ page() {
     diff --old-line-format='gone: %L' --new-line-format='not recorded: %L' --unchanged-line-format= \
         "$RECORDED" "$DIR/present"
     page | diff "$ROOT/docs/metrics.md" -
+}
+
+# bats test_tags=first
+@test "the manual's reference of flags is that of the programs" {
+    [ -z "${RECORD:-}" ] || "$ROOT/tests/lib/flag_reference.sh" >"$ROOT/docs/flags.md"
+    "$ROOT/tests/lib/flag_reference.sh" | diff "$ROOT/docs/flags.md" -
 }

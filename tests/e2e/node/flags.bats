@@ -110,8 +110,8 @@ in_group() {
     has "$output" "--listen-client-urls"
     # Each flag is listed once, and those without effect at the end.
     is "" "$(grep -o -- '^  --[a-z-]* ' <<<"$output" | sort | uniq -d)"
-    has "${output##*Taken without effect}" "--max-wals"
-    [[ ${output##*Taken without effect} != *--listen-client-urls* ]]
+    has "${output##*Flags of etcd that have no effect}" "--max-wals"
+    [[ ${output##*Flags of etcd that have no effect} != *--listen-client-urls* ]]
 }
 
 @test "an unknown flag is refused with 2" {

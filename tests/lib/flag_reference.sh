@@ -1,0 +1,23 @@
+#!/bin/bash
+# Prints docs/flags.md, from the help of the node and of its proxies.
+#   tests/lib/flag_reference.sh >docs/flags.md
+set -euo pipefail
+COFRE=${COFRE:-${BUILD:-$(dirname "$0")/../../build}/cofre}
+
+cat <<'TEXT'
+# Flags
+These tables are generated from `cofre --help`. Each flag of the node is also an environment variable: `--data-dir` is `ETCD_DATA_DIR`.
+[Settings](operating.md#settings) explains the most important ones; `man cofrectl` has the flags of the command line.
+TEXT
+"$COFRE" --help | sed '1,/^--data-dir is/d' | awk -v quote="'" '
+    /^[A-Z].*:$/ { sub(/:$/, ""); printf "\n## %s\n| flag | default | meaning |\n|---|---|---|\n", $0 }
+    /^  --/ {
+        name = $1
+        value = substr($0, index($0, quote) + 1)
+        value = substr(value, 1, length(value) - 1)
+    }
+    /^    / { printf "| `%s` | %s | %s |\n", name, value == "" ? "" : "`" value "`", substr($0, 5) }'
+for program in grpc-proxy gateway; do
+    printf '\n## cofre %s start\n| flag | meaning |\n|---|---|\n' "$program"
+    "$COFRE" "$program" start --help | sed -nE 's/^      (--[^ ]+( [a-z]+)?)  +(.*)/| `\1` | \3 |/p'
+done
