@@ -1,8 +1,8 @@
 #!/bin/sh
 # Starts a node that forms, joins or rejoins its cluster without manual steps; the image has this
 # script as cofre-start. It determines the hosts of the cluster, and replaces itself with the node
-# by exec. With --initial-cluster-state=auto the node decides how to begin; the table at the top
-# of docs/clusters.md lists its decisions.
+# by exec. With --initial-cluster-state=auto the node decides how to begin; the last table
+# of docs/failures.md lists its decisions.
 #
 # The settings of the node come from variables or flags: name, data directory, URLs, and the
 # expected nodes in ETCD_INITIAL_CLUSTER. discover.sh and service.sh determine missing ones.

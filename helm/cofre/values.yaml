@@ -1,4 +1,4 @@
-# docs/kubernetes.md has these values as a table, made by
+# docs/chart.md has these values as a table, made by
 # tests/lib/chart_values.sh: a comment is the text of the value below it.
 
 ## The cluster

@@ -117,7 +117,7 @@ void operator_back_up(struct host *h)
 /* Either as COFRE_RESTORE does it, on one host, or on each with the whole list.
  * The operator may overlook a host. The second form is used once in a run: a
  * host that is left from a restore of the same snapshot with the same flags is
- * taken for a member (docs/clusters.md). */
+ * taken for a member (docs/failures.md). */
 bool operator_restore(void)
 {
     struct buf list = BUF_INIT(4096);

@@ -2,7 +2,7 @@
  * Decides how a host without data begins: as one of the first members of a new
  * cluster, as a new member of a running one, or in place of a member whose data
  * it has lost; and which of two clusters that were formed separately gives way.
- * The table at the top of docs/clusters.md has all decisions.
+ * The last table of docs/failures.md has all decisions.
  *
  * Pure: server/start/form.c collects the reports of the other hosts, and
  * executes the decisions.

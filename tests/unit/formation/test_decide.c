@@ -1,4 +1,4 @@
-/* Each decision once. The first two columns of the table in docs/clusters.md
+/* Each decision once. The first two columns of the table in docs/failures.md
  * are the texts of `rows`; tests/e2e/checkout/architecture.bats compares them.
  */
 #include <stdlib.h>
