@@ -213,6 +213,12 @@ $(BENCH_METERED): $(BUILD)/rel/tests/bench/meter.o
 $(BUILD)/bench/kubernetes: $(patsubst %,$(BUILD)/rel/tests/bench/kube_%.o,compact store watch)
 $(BUILD)/bench/load $(BUILD)/bench/gap $(BENCH_METERED): $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o $(call archives,rel,grpc proto)
 	$(call link,rel,$(CLIENT_LIBS))
+# Go verifies the modules with its checksum database.
+$(BUILD)/bench/client: $(wildcard tests/bench/client/*.go)
+	$(SAY) GO $@
+	$(Q)mkdir -p $@.go && cp $^ $@.go && cd $@.go && export CGO_ENABLED=0 GOFLAGS='-mod=mod -buildvcs=false' && \
+	    { [ -f go.sum ] || { rm -f go.mod && go mod init bench && go get go.etcd.io/etcd/client/v3@v3.7.4; } 2>&1 | sed '/^go: \(added\|creating\|downloading\)/d'; } && \
+	    go build -trimpath -gcflags=all=-dwarf=false -o ../client .
 $(BUILD)/bench/mvcc_store: $(BUILD)/rel/tests/bench/mvcc_store.o $(call archives,rel,mvcc)
 	$(call link,rel,-llmdb $(CRYPTO) -lpthread)
 $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o

@@ -50,9 +50,12 @@ static uint8_t *log_buf;
 static size_t log_size;
 static bool is_write;
 
-/* A message of 27 bytes, the typical size of the response to a put or a small
- * get. */
-static const uint8_t answer_bytes[5 + 27] = {0, 0, 0, 0, 27, 0x0a, 25};
+/* The response to a put, and to a get that finds no key: a message of 27 bytes
+ * with a header of cluster, member, revision and term. */
+static const uint8_t answer_bytes[5 + 27] = {
+    0,    0,    0,    0,    27,   0x0a, 25,   0x08, 0x81, 0x81, 0x81,
+    0x81, 0x81, 0x81, 0x81, 0x81, 0x01, 0x10, 0x81, 0x81, 0x81, 0x81,
+    0x81, 0x81, 0x81, 0x81, 0x01, 0x18, 0x81, 0x01, 0x20, 0x02};
 
 #define HEADER(name_, value_)                                                 \
     {                                                                         \
