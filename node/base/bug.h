@@ -37,6 +37,7 @@
     X(TORN_TAKEN) /* replays a torn frame */                                \
     X(FLUSH_AHEAD) /* stores an applied index that is one too high */       \
     X(FLUSH_BEFORE_LOG) /* flushes entries that the log has not synced */   \
+    X(PENDING_LOST) /* does not rebuild the pending index at a start */     \
     X(MOVE_TO_LAGGING) /* transfers leadership to a follower far behind */  \
     X(MOVE_WITHOUT_REST) /* transfers leadership again and again */         \
     X(PROPOSAL_ANY_TERM) /* a later leader accepts a repeated proposal */   \

@@ -182,7 +182,7 @@ static int restore_check_read_store(const char *path, struct restore_check *ret)
 {
     struct restore_store s;
     struct kvdb_stats stats;
-    int err = restore_store_open(path, &s);
+    int err = restore_store_open(path, false, &s);
     if (err) {
         return err;
     }

@@ -40,8 +40,10 @@ struct restore_store {
     struct kvdb *db;
     struct mvcc *mvcc;
 };
-/* Opens a store without fsync. ERR_BUSY, ERR_CORRUPT, ERR_IO. */
-int restore_store_open(const char *path, struct restore_store *ret_store);
+/* Opens a store without fsync; `only_snapshots` is that of struct mvcc_config.
+ * ERR_BUSY, ERR_CORRUPT, ERR_IO. */
+int restore_store_open(const char *path, bool only_snapshots,
+                       struct restore_store *ret_store);
 void restore_store_close(struct restore_store *s); /* may be all zeros */
 /* Whether the file is the store of a member and not a snapshot. */
 bool restore_is_store(const char *path);

@@ -35,7 +35,8 @@ int restore_copy_store(const char *from, const char *to)
     return err ? restore_fail(err, "%s", kvdb_error_text()) : 0;
 }
 
-int restore_store_open(const char *path, struct restore_store *ret_store)
+int restore_store_open(const char *path, bool only_snapshots,
+                       struct restore_store *ret_store)
 {
     const struct kvdb_config kc = {.path = path, .no_fsync = true};
     struct restore_store s = {0};
@@ -43,7 +44,8 @@ int restore_store_open(const char *path, struct restore_store *ret_store)
     if (err) {
         return restore_fail(err, "%s", kvdb_error_text());
     }
-    const struct mvcc_config mc = {.db = s.db};
+    const struct mvcc_config mc = {.db = s.db,
+                                   .only_snapshots = only_snapshots};
     err = mvcc_open(&mc, &s.mvcc);
     if (err) {
         kvdb_close(s.db);

@@ -30,7 +30,7 @@ static void scratch_close(struct scratch *s)
 
 static int scratch_begin(const char *snapshot, struct scratch *s)
 {
-    int err = restore_store_open(s->path, &s->store);
+    int err = restore_store_open(s->path, false, &s->store);
     return err ? restore_fail_snapshot(err, snapshot) : 0;
 }
 

@@ -87,7 +87,7 @@ static int restore_repair_read_old(const char *path, const char *snapshot_path,
                                    struct losses *losses)
 {
     struct restore_store s;
-    int err = restore_store_open(path, &s);
+    int err = restore_store_open(path, true, &s);
     if (err) {
         return err;
     }
@@ -124,7 +124,7 @@ static int report_losses(const char *path, const struct losses *losses,
                          void *ctx)
 {
     struct restore_store s;
-    int err = restore_store_open(path, &s);
+    int err = restore_store_open(path, false, &s);
     if (err) {
         return err;
     }

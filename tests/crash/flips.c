@@ -279,7 +279,9 @@ static void make_store(const char *folder)
                  exists ? &stat : NULL);
         mvcc_end(m, (uint64_t)i + 1, 1);
         if (i % KEYS == KEYS - 1) {
-            mvcc_flush(m, flushed, NULL);
+            /* The last turn stays pending, so that a start has to read it. */
+            (i + 1 < KEYS * TURNS ? mvcc_flush : mvcc_flush_records)(m, flushed,
+                                                                     NULL);
             kvdb_drain(db);
         }
     }

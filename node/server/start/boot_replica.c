@@ -171,9 +171,9 @@ void node_storage_close(struct node *n)
         uint64_t applied = mvcc_applied_index(n->store.mvcc);
         /* A start that failed may have applied nothing yet. */
         commit = applied > commit ? applied : commit;
-        if (!n->restarts) { /* a restart is for a repair, which replaces the
-                               store */
-            node_store_flush(n);
+        /* A restart is for a repair, which replaces the store. */
+        if (!n->restarts) {
+            node_store_flush_all(n);
         }
     }
     node_store_close(n);

@@ -38,17 +38,22 @@ bool flush_rule_end_batch(struct flush_rule *r, uint64_t now_ms)
     return flush_rule_replay_is_long(r);
 }
 
+bool flush_rule_is_idle(const struct flush_rule *r)
+{
+    return r->idle_s >= FLUSH_IDLE_S;
+}
+
 bool flush_rule_tick(struct flush_rule *r, uint64_t delta_bytes, bool is_urgent)
 {
+    r->idle_s++;
     if (r->replay_us == 0) {
         return false;
     }
     r->age_s++;
-    r->idle_s++;
     if (r->age_s % FLUSH_PERIOD_S == 0) {
         r->old_bytes = r->period_bytes;
         r->period_bytes = delta_bytes;
     }
-    return flush_rule_replay_is_long(r) || r->idle_s >= FLUSH_IDLE_S ||
+    return flush_rule_replay_is_long(r) || flush_rule_is_idle(r) ||
            r->age_s >= (is_urgent ? FLUSH_URGENT_AGE_S_MAX : FLUSH_AGE_S_MAX);
 }

@@ -319,7 +319,19 @@ void node_store_flush(struct node *n)
     if (mvcc_durable_index(n->store.mvcc) !=
         mvcc_applied_index(n->store.mvcc)) {
         n->store.flushing = true;
-        mvcc_flush(n->store.mvcc, store_flushed, n);
+        mvcc_flush_records(n->store.mvcc, store_flushed, n);
+    }
+}
+
+void node_store_flush_all(struct node *n)
+{
+    struct mvcc *m = n->store.mvcc;
+    n->store.flush_rule = (struct flush_rule){0};
+    if (mvcc_durable_index(m) != mvcc_applied_index(m)) {
+        n->store.flushing = true;
+        mvcc_flush(m, store_flushed, n);
+    } else if (mvcc_index_lags(m)) {
+        mvcc_flush(m, NULL, NULL);
     }
 }
 
@@ -355,7 +367,10 @@ void node_flush_tick(struct node *n)
                      n->conf_index > mvcc_durable_index(n->store.mvcc);
     /* A running flush has the older part of the changes. */
     uint64_t bytes = n->store.flushing ? 0 : mvcc_delta_bytes(n->store.mvcc);
-    if (flush_rule_tick(&n->store.flush_rule, bytes, is_urgent)) {
+    bool is_due = flush_rule_tick(&n->store.flush_rule, bytes, is_urgent);
+    if (flush_rule_is_idle(&n->store.flush_rule) && !n->store.flushing) {
+        node_store_flush_all(n);
+    } else if (is_due) {
         node_store_flush(n);
     }
 }

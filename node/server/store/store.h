@@ -44,8 +44,12 @@ int node_store_rename(const struct node *n, const char *from, const char *to);
 /* Replaces the open store by the file at `path`. Watchers and calls continue
  * with the new one. After an error the store is unusable. */
 int node_store_replace(struct node *n, const char *path);
-/* Freezes the delta and commits it to LMDB, unless it is empty. */
+/* Freezes the delta and commits its records to LMDB, unless it is empty or a
+ * flush is running. */
 void node_store_flush(struct node *n);
+/* The same, together with the pending rows of the index, and after a running
+ * flush. */
+void node_store_flush_all(struct node *n);
 /* The events of flush_rule.h: an entry is about to be applied, a batch of
  * entries was applied, a second has passed. The last two may start a flush. */
 void node_flush_add_entry(struct node *n, const struct raft_entry *e);

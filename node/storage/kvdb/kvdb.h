@@ -78,6 +78,9 @@ const char *kvdb_error_text(void);
  * them and calls kvdb_finish_migration() in the transaction of the last one. */
 bool kvdb_is_migrating(const struct kvdb *db);
 int kvdb_finish_migration(const struct kvdb *db, MDB_txn *txn);
+/* Records whether KVDB_INDEX lacks rows of durable records, so that versions
+ * which would miss these rows refuse the file. Not during a migration. */
+int kvdb_mark_lagging_index(const struct kvdb *db, MDB_txn *txn, bool lags);
 /* Waits for the running step; unfinished jobs end with ERR_CANCELED. Open read
  * transactions of other threads stay valid, even after the file is replaced.
  * NULL is fine. */

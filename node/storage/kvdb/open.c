@@ -27,12 +27,15 @@ enum { MAGIC_AT = 16, PAGE_SIZE_AT = 40, PAGE_BYTES_MAX = 1 << 15 };
 /* The row of KVDB_STATE that names the program and the format of the file. In
  * format 2 the rows of the index have checksums. A program that only knows
  * format 1 would misread them, so the name changes before the first row is
- * migrated. */
+ * migrated. Format 3 is format 2 with an index that lags behind the records.
+ * The name changes back when the index is complete, as after an orderly stop.
+ */
 #define FORMAT_KEY "format"
 #define FORMAT_NAME "cofre-kv "
 #define FORMAT_1 "cofre-kv 1"
 #define FORMAT_1_TO_2 "cofre-kv 1 to 2"
 #define FORMAT_2 "cofre-kv 2"
+#define FORMAT_3 "cofre-kv 3"
 
 static const struct {
     const char *name;
@@ -279,7 +282,7 @@ static int check_format(struct kvdb *db, MDB_txn *txn, bool is_new)
         return rc == MDB_NOTFOUND ? MDB_VERSION_MISMATCH : rc;
     }
     struct slice format = kvdb_slice(found);
-    if (slice_eq_str(format, FORMAT_2)) {
+    if (slice_eq_str(format, FORMAT_2) || slice_eq_str(format, FORMAT_3)) {
         return 0;
     }
     db->is_migrating = true;
@@ -301,6 +304,11 @@ bool kvdb_is_migrating(const struct kvdb *db)
 int kvdb_finish_migration(const struct kvdb *db, MDB_txn *txn)
 {
     return kvdb_err(write_format(db, txn, FORMAT_2));
+}
+
+int kvdb_mark_lagging_index(const struct kvdb *db, MDB_txn *txn, bool lags)
+{
+    return kvdb_err(write_format(db, txn, lags ? FORMAT_3 : FORMAT_2));
 }
 
 /* Uses the row with the format, which every store has. */

@@ -22,6 +22,7 @@ void mvcc_check(const struct mvcc *m)
     assert(m->durable.index <= m->applied_index);
     assert(m->durable.term <= m->applied_term);
     assert(m->durable.revision <= m->revision);
+    assert(m->pending == NULL || mvcc_index_lags(m));
     assert(m->compacted_revision <= m->compact_revision);
     assert(m->compact_revision <= m->revision);
     int64_t frozen = check_delta(m->frozen, m->durable.revision);

@@ -97,8 +97,12 @@ static void mvcc_count_done(struct kvdb_job *job, int err)
     free(c);
 }
 
-void mvcc_count_keys(struct mvcc *m)
+static void mvcc_count_submit(void *ctx, int err)
 {
+    struct mvcc *m = ctx;
+    if (err != 0) {
+        return;
+    }
     struct count *c = mem_zalloc(sizeof *c);
     *c = (struct count){
         .job = {.run = mvcc_count_run,
@@ -108,4 +112,13 @@ void mvcc_count_keys(struct mvcc *m)
         .tables = m->tables,
     };
     kvdb_submit(m->db, &c->job);
+}
+
+void mvcc_count_keys(struct mvcc *m)
+{
+    if (mvcc_index_lags(m)) { /* the job reads only LMDB's index */
+        mvcc_flush(m, mvcc_count_submit, m);
+    } else {
+        mvcc_count_submit(m, 0);
+    }
 }

@@ -8,6 +8,7 @@
 #include "delta.h"
 #include "index.h"
 #include "mvcc/mvcc.h"
+#include "pending.h"
 
 /* A callback that waits for a flush or a compaction. */
 struct mvcc_waiter {
@@ -16,11 +17,20 @@ struct mvcc_waiter {
     void *ctx;
 };
 
+/* The records whose rows LMDB's index may lack. */
+struct mvcc_lag {
+    int64_t revision; /* they are all records above this revision */
+    uint64_t records; /* their number; 0: the index is complete */
+    uint64_t bytes;   /* their size in the deltas */
+};
+
 /*
  * The state that the rows on disk belong to, in two rows of KVDB_STATE (numbers
  * are big endian, the CRC-32C covers all before it):
  *
- *   "mvcc"  index 8 | term 8 | revision 8 | crc 4
+ *   "mvcc"  index 8 | term 8 | revision 8 | [lag] | crc 4
+ *   lag     revision 8 | records 8 | bytes 8; only while the index lags, which
+ *           makes the file one of format 3
  *   "keys"  index 8 | number of keys 8 | is that number known? 1 | crc 4
  *
  * Earlier versions do not write the second row, so it is valid only if its
@@ -32,6 +42,7 @@ struct mvcc_state {
     int64_t revision;
     int64_t keys; /* number of existing keys, see count.c */
     bool knows_keys;
+    struct mvcc_lag lag;
 };
 
 struct mvcc_tables {
@@ -50,8 +61,8 @@ struct mvcc {
     struct kvdb *db;
     MDB_txn *view_txn; /* a view's read transaction; NULL: not a view */
     struct mvcc_tables tables;
-    uint64_t flush_bytes_max;
-    uint64_t flush_bytes; /* present size limit of the delta, see flush.c */
+    uint64_t flush_bytes; /* see struct mvcc_config */
+    bool only_snapshots;  /* likewise */
     /* time_slice.c */
     uint64_t (*now_ms)(void);
     uint64_t slice_start_ms; /* start of the time slice */
@@ -73,6 +84,7 @@ struct mvcc {
 
     struct mvcc_delta *active;
     struct mvcc_delta *frozen; /* NULL: no flush runs */
+    struct mvcc_pending *pending;
 
     uint32_t op_count; /* since mvcc_ops_begin() */
 
@@ -94,7 +106,8 @@ struct mvcc {
 
     struct list flush_running; /* struct mvcc_waiter of the running flush */
     struct list flush_queued;  /* struct mvcc_waiter of the next flush */
-    bool flush_pending;        /* another flush follows */
+    bool flush_is_due;         /* another flush follows */
+    bool wants_index;          /* the next flush has to write the index */
     int flush_err;             /* a flush failed: no other one is started */
 
     struct list compactions;    /* struct mvcc_compaction; the first one runs */
@@ -175,25 +188,38 @@ void mvcc_seal_index(struct mvcc *m);
  * done. */
 int mvcc_undo(struct mvcc *m);
 
-/* flush.c */
+/* redo.c: rebuilds the pending index. ERR_CORRUPT. */
+int mvcc_redo(struct mvcc *m);
+
+/* flush_step.c */
 struct mvcc_flush_step {
     const struct mvcc_tables *tables;
     const struct mvcc_delta *delta;
+    struct mvcc_pending *pending; /* borrowed; older than the delta */
+    bool defers; /* keys with few versions go to `next_pending`, not to LMDB */
+    /* The caller owns it, also after an error. */
+    struct mvcc_pending *next_pending;
     size_t next_rec; /* next record for KVDB_REV */
     uint64_t steps;
-    uint64_t index_pages;             /* pages of the index changed so far */
-    bool in_index;                    /* KVDB_REV is complete */
-    struct mvcc_tree_cursor next_key; /* next key for KVDB_INDEX */
+    bool in_index; /* KVDB_REV is complete */
+    struct mvcc_pending_merge keys;
 };
-/* Tests lower these limits. */
+/* Writes a bounded part of a delta; ERR_AGAIN when more is left. */
+int mvcc_flush_step(struct mvcc_flush_step *f, MDB_txn *txn);
+
+/* flush.c; tests lower these limits. */
 struct mvcc_flush_limits {
     uint64_t pages_max; /* dirty pages of 4 KiB in one commit */
     uint64_t steps_max; /* commits of a flush, which then is canceled */
+    /* A flush writes the index once the pending one has this size. */
+    uint64_t pending_bytes_max;
+    /* The pending versions of one key. They are searched one by one, and so
+     * many are worth a page. */
+    uint32_t versions_max;
+    struct mvcc_lag lag_max; /* limits the time of a start after a crash */
 };
 extern struct mvcc_flush_limits mvcc_flush_limits;
-/* Writes a bounded part of a delta; ERR_AGAIN when more is left. */
-int mvcc_flush_step(struct mvcc_flush_step *f, MDB_txn *txn);
-void mvcc_flush_if_pending(struct mvcc *m);
+void mvcc_flush_if_due(struct mvcc *m);
 /* Frees the delta on the store thread. */
 void mvcc_delta_discard(struct mvcc *m, struct mvcc_delta *d);
 

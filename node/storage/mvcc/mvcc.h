@@ -1,9 +1,9 @@
 /*
  * The multi-version store: revisions, key index, ranges, compaction. An
- * applied entry changes the delta, which is in memory. Reads merge three
- * sources: the active delta, the frozen delta that the store thread is
- * committing, and LMDB. All functions are called on the loop thread, except
- * where noted.
+ * applied entry changes the delta, which is in memory. Reads merge the
+ * active delta, the frozen delta that the store thread is committing, the
+ * pending rows of the index, and LMDB. All functions are called on the loop
+ * thread, except where noted.
  *
  * On the path of a Put: apply -> mvcc_begin, mvcc_stat, mvcc_put, mvcc_end
  * (from here on the response may be sent) -> watch reads mvcc_events() -> later
@@ -53,20 +53,24 @@ struct mvcc_stat {
 
 struct mvcc_config {
     struct kvdb *db;
-    /* Size of the delta at which mvcc_wants_flush() asks for a flush; 0: 10
-     * MiB. While the changed keys are close together in the index, the size is
-     * reduced, down to half of this. */
-    uint64_t flush_bytes_max;
+    /* Size of the delta at which mvcc_wants_flush() asks for a flush; 0: 5 MiB.
+     */
+    uint64_t flush_bytes;
+    /* No key will be read or written, so the pending index is not rebuilt,
+     * which fails if one of its records is damaged. */
+    bool only_snapshots;
     /* Clock for mvcc_time_slice_is_over(); NULL: a time slice never ends. */
     uint64_t (*now_ms)(void);
 };
 
-/* Reads revision, compact revision and applied index, and rolls back a flush
- * that a crash interrupted. No table is scanned. An interrupted compaction is
- * resumed in the background. ERR_CORRUPT, ERR_IO. */
+/* Reads revision, compact revision and applied index, and after a crash rolls
+ * back an interrupted flush and rebuilds the pending index. No table is scanned
+ * as a whole. An interrupted compaction is resumed in the background.
+ * ERR_CORRUPT, ERR_IO. */
 int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc);
-/* Does not flush. Waits for running jobs (kvdb_drain()); pending callbacks get
- * ERR_CANCELED. Snapshots must be closed before the kvdb. */
+/* Completes the flushes that were requested, and waits for running jobs
+ * (kvdb_drain()); other callbacks get ERR_CANCELED. Snapshots must be closed
+ * before the kvdb. */
 void mvcc_close(struct mvcc *m);
 
 int64_t mvcc_revision(const struct mvcc *m);
@@ -219,6 +223,13 @@ bool mvcc_wants_flush(const struct mvcc *m, uint64_t old_bytes);
  * flush starts another one after it; further calls until then share that
  * one. */
 void mvcc_flush(struct mvcc *m, void (*done)(void *ctx, int err), void *ctx);
+/* As mvcc_flush(), and as durable, but the rows of the index stay in memory
+ * until enough of them share its pages (pending.h). */
+void mvcc_flush_records(struct mvcc *m, void (*done)(void *ctx, int err),
+                        void *ctx);
+/* Whether the last flush has left rows of the index in memory. Versions before
+ * 0.3 refuse such a store; mvcc_flush() ends this state. */
+bool mvcc_index_lags(const struct mvcc *m);
 /* Refuses reads below `revision` from now on and deletes the old records in the
  * background, in small batches, after a flush. `done` (may be NULL) runs when
  * all are deleted. Call it inside a transaction (before mvcc_end()).

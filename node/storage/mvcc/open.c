@@ -1,12 +1,13 @@
 /* Opens and closes the store, and reads the leased keys at start. */
 #include <stdlib.h>
 
+#include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "internal.h"
 
 enum {
-    FLUSH_BYTES_MAX_DEFAULT = 10 << 20,
+    FLUSH_BYTES_DEFAULT = 5 << 20,
 };
 
 static int64_t max_revision(int64_t a, int64_t b)
@@ -52,6 +53,7 @@ static void mvcc_open_release(struct mvcc *m)
     mvcc_index_close(&m->point);
     mvcc_delta_unref(m->active);
     mvcc_delta_unref(m->frozen);
+    mvcc_pending_unref(m->pending);
     free(m->events);
     free(m);
 }
@@ -60,9 +62,9 @@ int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc)
 {
     struct mvcc *m = mem_zalloc(sizeof *m);
     m->db = config->db;
-    m->flush_bytes_max = config->flush_bytes_max ? config->flush_bytes_max
-                                                 : FLUSH_BYTES_MAX_DEFAULT;
-    m->flush_bytes = m->flush_bytes_max;
+    m->flush_bytes =
+        config->flush_bytes ? config->flush_bytes : FLUSH_BYTES_DEFAULT;
+    m->only_snapshots = config->only_snapshots;
     m->now_ms = config->now_ms;
     m->active = mvcc_delta_new();
     list_init(&m->flush_running);
@@ -75,6 +77,10 @@ int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc)
     if (err == 0) {
         err = mvcc_undo(m);
     }
+    if (err == 0 && mvcc_index_lags(m) && !m->only_snapshots &&
+        !HAS_BUG(PENDING_LOST)) {
+        err = mvcc_redo(m);
+    }
     if (err != 0) {
         mvcc_open_release(m);
         return err;
@@ -82,7 +88,7 @@ int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc)
     if (scheduled > m->compacted_revision) {
         mvcc_compact_resume(m, scheduled);
     }
-    if (!m->knows_keys) {
+    if (!m->knows_keys && !m->only_snapshots) {
         mvcc_count_keys(m);
     }
     if (kvdb_is_migrating(m->db)) {
@@ -129,7 +135,9 @@ static int attach_row(void *ctx, struct slice row, struct slice nothing)
     int err = mvcc_load(kvdb_reader(l->m->db), l->m->tables.rev,
                         (int64_t)get_be64(row.data + 8),
                         get_be64(row.data + 16), &kv);
-    if (err == 0) {
+    struct mvcc_version newer;
+    if (err == 0 &&
+        !mvcc_pending_find(l->m->pending, kv.key, INT64_MAX, &newer)) {
         l->attach(l->ctx, (int64_t)get_be64(row.data), kv.key);
     }
     return err;
@@ -139,6 +147,13 @@ int mvcc_each_leased(struct mvcc *m,
                      void (*attach)(void *ctx, int64_t lease, struct slice key),
                      void *ctx)
 {
+    for (uint32_t i = 0; i < mvcc_pending_count(m->pending); i++) {
+        struct mvcc_pending_row row = mvcc_pending_row(m->pending, i);
+        struct mvcc_version newest;
+        if (mvcc_pending_take(&row, &newest) && newest.lease) {
+            attach(ctx, newest.lease, row.key);
+        }
+    }
     struct leased l = {m, attach, ctx};
     return kvdb_each(m->db, KVDB_LEASE_KEY, attach_row, &l);
 }

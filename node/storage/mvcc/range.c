@@ -1,8 +1,8 @@
 /*
- * Reads ranges of keys by merging three sources in key order: the active delta,
- * the frozen delta and LMDB. If several sources have a key, the first of them
- * that has a version at the revision is used. LMDB may already have records of
- * the frozen delta.
+ * Reads ranges of keys by merging four sources in key order: the active delta,
+ * the frozen delta, the pending index and LMDB's index. If several sources have
+ * a key, the first of them that has a version at the revision is used. LMDB may
+ * already have versions of the two sources before it.
  */
 #include "base/err.h"
 #include "internal.h"
@@ -20,6 +20,8 @@ struct merge {
     bool values;
     bool has_delta; /* the deltas have more keys */
     struct mvcc_tree_cursor delta[SOURCE_DELTA_COUNT];
+    struct mvcc_pending_row pending; /* `count` is 0 at the end */
+    uint32_t pending_next;           /* number of the row after `pending` */
     struct mvcc_index index;
     bool index_at_end;
     MDB_cursor *revs;  /* on KVDB_REV; opened when a value is needed */
@@ -27,12 +29,21 @@ struct merge {
     struct kvdb_ahead ahead;
 };
 
+static void pending_step(struct merge *g)
+{
+    g->pending = g->pending_next < mvcc_pending_count(g->m->pending)
+                     ? mvcc_pending_row(g->m->pending, g->pending_next++)
+                     : (struct mvcc_pending_row){0};
+}
+
 static int merge_open(struct merge *g, struct mvcc *m, struct slice key)
 {
     mvcc_tree_seek(&m->active->tree, key, &g->delta[SOURCE_ACTIVE]);
     if (m->frozen) {
         mvcc_tree_seek(&m->frozen->tree, key, &g->delta[SOURCE_FROZEN]);
     }
+    g->pending_next = mvcc_pending_seek(m->pending, key);
+    pending_step(g);
     int err = mvcc_index_open(mvcc_reader(m), m->tables.index,
                               m->tables.long_key, &g->index);
     if (err == 0) {
@@ -59,6 +70,11 @@ static bool smallest_key(struct merge *g, struct slice *ret_key)
         }
     }
     g->has_delta = found;
+    if (g->pending.count &&
+        (!found || slice_cmp(g->pending.key, *ret_key) < 0)) {
+        *ret_key = g->pending.key;
+        found = true;
+    }
     if (!g->index_at_end && (!found || slice_cmp(g->index.key, *ret_key) < 0)) {
         *ret_key = g->index.key;
         found = true;
@@ -77,7 +93,7 @@ static int index_step(struct merge *g)
 }
 
 /* Finds the version of the next key, and advances all sources that have the
- * key. *ret_rec is NULL if the version is in LMDB. ERR_NOT_FOUND: the key does
+ * key. *ret_rec is NULL if the record is in LMDB. ERR_NOT_FOUND: the key does
  * not exist at the revision. */
 static int mvcc_range_take(struct merge *g, struct slice key,
                            struct mvcc_rec **ret_rec,
@@ -94,9 +110,15 @@ static int mvcc_range_take(struct merge *g, struct slice key,
         }
     }
     int err = rec ? 0 : ERR_NOT_FOUND;
+    if (g->pending.count && slice_eq(g->pending.key, key)) {
+        if (err && mvcc_pending_at(g->pending, g->revision, ret_version)) {
+            err = 0;
+        }
+        pending_step(g);
+    }
     if (!g->index_at_end &&
         (g->index.key.data == key.data || slice_eq(g->index.key, key))) {
-        if (rec == NULL) {
+        if (err) {
             err = mvcc_index_at(&g->index, g->revision, ret_version);
         }
         int step_err = index_step(g);

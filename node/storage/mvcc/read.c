@@ -167,10 +167,13 @@ bool mvcc_in_delta(struct mvcc *m, struct slice key, int64_t revision)
     return find_rec(m, key, revision) != NULL;
 }
 
-/* As mvcc_index_find(). */
+/* As mvcc_index_find(), with the pending index before that of LMDB. */
 static int find_indexed(struct mvcc *m, struct slice key, int64_t revision,
                         struct mvcc_version *ret_version)
 {
+    if (mvcc_pending_find(m->pending, key, revision, ret_version)) {
+        return 0;
+    }
     struct mvcc_index *x;
     int err = mvcc_point(m, &x);
     return err ? err : mvcc_index_find(x, key, revision, ret_version);

@@ -17,10 +17,11 @@ int mvcc_scrub_begin(struct mvcc *m, struct mvcc_scrub *s)
         return ERR_BUSY;
     }
     /* Outside these revisions the index may lack records: an interrupted
-     * compaction leaves some that it has removed from the index, and a running
-     * flush writes the index last. */
+     * compaction leaves some that it has removed from the index, a running
+     * flush writes the index last, and pending rows are only in memory. */
     s->revision_after = m->compact_revision;
-    s->revision_last = m->durable.revision;
+    s->revision_last =
+        mvcc_index_lags(m) ? m->durable.lag.revision : m->durable.revision;
     return 0;
 }
 

@@ -212,7 +212,7 @@ void mvcc_snapshot_open(struct mvcc *m,
     for (int i = 0; i < BUCKET_COUNT; i++) {
         snapshot->dbi[i] = kvdb_dbi(m->db, buckets[i].table);
     }
-    mvcc_flush(m, mvcc_snapshot_flushed, snapshot);
+    mvcc_flush_records(m, mvcc_snapshot_flushed, snapshot);
 }
 
 const struct snapshot_source *

@@ -15,6 +15,8 @@
 
 enum {
     STATE_SIZE = 28,
+    LAG_AT = 24,
+    LAG_SIZE = 24,
     KEYS_SIZE = 21,
 };
 
@@ -60,13 +62,21 @@ int mvcc_state_read(MDB_txn *txn, MDB_dbi table, struct mvcc_state *ret_state)
         return kvdb_err(rc);
     }
     const uint8_t *p = v.mv_data;
-    if (v.mv_size != STATE_SIZE || get_be32(p + 24) != crc32c(0, p, 24)) {
+    bool lags = v.mv_size == STATE_SIZE + LAG_SIZE;
+    if ((!lags && v.mv_size != STATE_SIZE) ||
+        get_be32(p + v.mv_size - 4) != crc32c(0, p, v.mv_size - 4)) {
         return kvdb_note_damage(p, "the store's state does not match its "
                                    "checksum");
     }
     *ret_state = (struct mvcc_state){.index = get_be64(p),
                                      .term = get_be64(p + 8),
                                      .revision = (int64_t)get_be64(p + 16)};
+    if (lags) {
+        ret_state->lag =
+            (struct mvcc_lag){.revision = (int64_t)get_be64(p + LAG_AT),
+                              .records = get_be64(p + LAG_AT + 8),
+                              .bytes = get_be64(p + LAG_AT + 16)};
+    }
     read_keys(txn, table, ret_state);
     return 0;
 }
@@ -97,13 +107,17 @@ static int mvcc_state_write_keys(MDB_txn *txn, MDB_dbi table,
 int mvcc_state_write(MDB_txn *txn, const struct mvcc_tables *t,
                      const struct mvcc_state *state)
 {
-    uint8_t p[STATE_SIZE];
+    uint8_t p[STATE_SIZE + LAG_SIZE];
+    size_t size = state->lag.records ? sizeof p : STATE_SIZE;
     put_be64(p, state->index);
     put_be64(p + 8, state->term);
     put_be64(p + 16, (uint64_t)state->revision);
-    put_be32(p + 24, crc32c(0, p, 24));
+    put_be64(p + LAG_AT, (uint64_t)state->lag.revision);
+    put_be64(p + LAG_AT + 8, state->lag.records);
+    put_be64(p + LAG_AT + 16, state->lag.bytes);
+    put_be32(p + size - 4, crc32c(0, p, size - 4));
     MDB_val k = val_str(STATE_KEY);
-    MDB_val v = {sizeof p, p};
+    MDB_val v = {size, p};
     int rc = kvdb_row_put(txn, t->state, &k, &v);
     if (rc == 0) {
         rc = mvcc_state_write_keys(txn, t->state, state);

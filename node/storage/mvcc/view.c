@@ -1,8 +1,8 @@
 /*
  * Views: the content of ranges at one revision, to be read by another thread. A
- * view has a read transaction of LMDB, a reference to the frozen delta, and
- * copies of the records in the active delta, because the loop continues to
- * change that delta.
+ * view has a read transaction of LMDB, references to the frozen delta and the
+ * pending index, and copies of the records in the active delta, because the
+ * loop continues to change that delta.
  */
 #include "internal.h"
 
@@ -98,6 +98,7 @@ static struct mvcc_view *mvcc_view_begin(struct mvcc *m, struct arena *arena,
         .compact_revision = m->compact_revision,
         .active = active,
         .frozen = frozen,
+        .pending = mvcc_pending_ref(m->pending),
     };
     return v;
 }
@@ -157,6 +158,7 @@ void mvcc_view_free(struct mvcc_view *v)
         mvcc_index_close(&v->m.point);
         mvcc_delta_unref(v->m.active);
         mvcc_delta_unref(v->m.frozen);
+        mvcc_pending_unref(v->m.pending);
         kvdb_read_txn_unref(v->reader);
     }
 }

@@ -209,7 +209,7 @@ void mvcc_end(struct mvcc *m, uint64_t raft_index, uint64_t raft_term)
     m->applied_term = raft_term;
     m->active->index = raft_index;
     m->active->term = raft_term;
-    mvcc_flush_if_pending(m);
+    mvcc_flush_if_due(m);
 }
 
 const struct mvcc_event *mvcc_events(const struct mvcc *m, uint32_t *ret_count)

@@ -95,6 +95,16 @@ static inline int fixture_flush(struct fixture *f)
     return err;
 }
 
+/* The same, but the rows of the index may stay pending. */
+static inline int fixture_flush_records(struct fixture *f)
+{
+    int err = 1;
+    mvcc_flush_records(f->m, fixture_flushed, &err);
+    kvdb_drain(f->db);
+    assert_true(err <= 0);
+    return err;
+}
+
 static inline void fixture_put_one(struct fixture *f, struct slice key,
                                    struct slice value, int64_t lease)
 {

@@ -160,44 +160,6 @@ static void test_staged(void **state)
     fixture_close(&f);
 }
 
-/* Puts keys that are `stride` apart, modulo 20,000, until a flush is due, and
- * flushes. Returns the number of puts. */
-static int puts_until_flush(struct fixture *f, int stride)
-{
-    int count = 0;
-    while (!mvcc_wants_flush(f->m, 0)) {
-        char key[16];
-        snprintf(key, sizeof key, "key-%06d", count++ * stride % 20000);
-        fixture_put(f, key, "v");
-    }
-    assert_int_equal(fixture_flush(f), 0);
-    return count;
-}
-
-/* The delta may become larger if its keys are spread over many pages. */
-static void test_size_learned(void **state)
-{
-    struct fixture f;
-    fixture_new(&f);
-    put_many(&f, 20000, 10);
-    assert_int_equal(fixture_flush(&f), 0);
-    mvcc_close(f.m);
-    struct mvcc_config config = {.db = f.db, .flush_bytes_max = 200 << 10};
-    assert_int_equal(mvcc_open(&config, &f.m), 0);
-    puts_until_flush(&f, 1); /* consecutive keys */
-    puts_until_flush(&f, 1);
-    int dense = puts_until_flush(&f, 1);
-    int spread = puts_until_flush(&f, 61);
-    /* the limit still follows from the previous flush */
-    assert_true(spread < dense + dense / 4);
-    spread = puts_until_flush(&f, 61);
-    assert_true(spread > dense + dense / 2);
-    puts_until_flush(&f, 1);
-    int again = puts_until_flush(&f, 1);
-    assert_true(again < spread - spread / 4);
-    fixture_close(&f);
-}
-
 /* Old bytes raise the limit of the delta, at most to twice its value. */
 static void test_slow_delta_is_larger(void **state)
 {
@@ -208,7 +170,7 @@ static void test_slow_delta_is_larger(void **state)
     struct fixture f;
     fixture_new(&f);
     mvcc_close(f.m);
-    struct mvcc_config config = {.db = f.db, .flush_bytes_max = LIMIT};
+    struct mvcc_config config = {.db = f.db, .flush_bytes = LIMIT};
     assert_int_equal(mvcc_open(&config, &f.m), 0);
     for (size_t i = 0; i < 4; i++) {
         while (!mvcc_wants_flush(f.m, old_bytes[i])) {
@@ -287,7 +249,6 @@ int main(void)
         cmocka_unit_test(test_disk_full),
         cmocka_unit_test(test_corrupt_record),
         cmocka_unit_test(test_staged),
-        cmocka_unit_test(test_size_learned),
         cmocka_unit_test(test_slow_delta_is_larger),
         cmocka_unit_test(test_queue),
         cmocka_unit_test(test_empty_entry),

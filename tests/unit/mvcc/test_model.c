@@ -345,7 +345,7 @@ static void cut_flush(struct model *w)
 {
     kvdb_drain(w->f.db); /* no flush is running, so the limit may change */
     mvcc_flush_limits.steps_max = below(w, 6);
-    int err = fixture_flush(&w->f);
+    int err = below(w, 2) ? fixture_flush(&w->f) : fixture_flush_records(&w->f);
     assert_true(err == 0 || err == ERR_CANCELED);
     check_all(w);
     uint64_t durable = mvcc_durable_index(w->f.m);
@@ -383,11 +383,16 @@ static void step(struct model *w)
 {
     switch (below(w, 40)) {
     case 0:
-    case 1:
         mvcc_flush(w->f.m, NULL, NULL);
         break;
+    case 1:
+    case 20:
+    case 21:
+        mvcc_flush_records(w->f.m, NULL, NULL);
+        break;
     case 2:
-        assert_int_equal(fixture_flush(&w->f), 0);
+    case 22:
+        assert_int_equal(fixture_flush_records(&w->f), 0);
         break;
     case 3:
         check_all(w);
@@ -441,6 +446,8 @@ static void run_seed(uint64_t seed, int steps)
     w->compact = -1;
     w->entries[0] = (struct entry){1, -1, 0};
     mvcc_flush_limits.pages_max = 1 + below(w, 12);
+    mvcc_flush_limits.versions_max = 1 + below(w, 8);
+    mvcc_flush_limits.pending_bytes_max = 1 + below(w, 100000);
     mvcc_longkey_hash_mask = below(w, 2) ? 1 : UINT64_MAX;
     make_keys(w);
     fixture_new(&w->f);

@@ -129,7 +129,7 @@ static void change(struct world *w)
     } else if (kind < 84) {
         stage(w);
     } else if (kind < 94) {
-        mvcc_flush(w->f.m, NULL, NULL);
+        (below(w, 3) ? mvcc_flush_records : mvcc_flush)(w->f.m, NULL, NULL);
     } else if (kind < 97) {
         reseal(w);
     } else {

@@ -69,6 +69,19 @@ static void idle_member_flushes(void **state)
     assert_true(flush_rule_tick(&r, 0, false));
 }
 
+/* The pending index is written even if a flush has had the last entry. */
+static void member_is_idle_after_a_flush(void **state)
+{
+    struct flush_rule r = {0};
+    for (int i = 0; i < FLUSH_IDLE_S; i++) {
+        assert_false(flush_rule_is_idle(&r));
+        flush_rule_tick(&r, 0, false);
+    }
+    assert_true(flush_rule_is_idle(&r));
+    apply_batch(&r, 0, 0);
+    assert_false(flush_rule_is_idle(&r));
+}
+
 static void replay_is_limited(void **state)
 {
     assert_in_range(batches_until_flush(0, 0), 50000, 100000);
@@ -107,6 +120,7 @@ int main(void)
         cmocka_unit_test(nothing_without_entries),
         cmocka_unit_test(steady_writes_wait_for_the_age),
         cmocka_unit_test(idle_member_flushes),
+        cmocka_unit_test(member_is_idle_after_a_flush),
         cmocka_unit_test(replay_is_limited),
         cmocka_unit_test(batch_is_timed_from_its_first_entry),
         cmocka_unit_test(bytes_become_old),
