@@ -106,6 +106,9 @@ void kvdb_close_files(struct kvdb *db);
 /* Tells damage.c the address of the store's map. */
 void kvdb_find_map(struct kvdb *db, MDB_txn *reader);
 
+/* compare.c: as memcmp(), and a key is below those that it is a prefix of. */
+int kvdb_compare_keys(const MDB_val *wanted, const MDB_val *stored);
+
 /* damage.c: finds the address of the map, which has `row`, a row that `txn` has
  * read. */
 void kvdb_note_map(MDB_txn *txn, const void *row);

@@ -335,6 +335,9 @@ static int open_tables(struct kvdb *db)
         if (rc == MDB_NOTFOUND) {
             rc = MDB_INVALID;
         }
+        if (rc == 0 && (i == KVDB_REV || i == KVDB_INDEX)) {
+            rc = mdb_set_compare(txn, db->dbi[i], kvdb_compare_keys);
+        }
     }
     if (rc == 0) {
         rc = check_format(db, txn, is_new);

@@ -27,12 +27,15 @@ struct mvcc_pending {
     atomic_uint refs;
     uint32_t count;
     uint32_t slot_mask;
-    uint32_t *slots;      /* a row's number + 1; 0: the slot is free */
+    /* A row's number + 1 in NUMBER_MASK, and the other bits of its hash, which
+     * save reading the row. 0: the slot is free. */
+    uint32_t *slots;
     struct place *places; /* one for each row, and one for the end */
     uint8_t *rows;
 };
 
 enum { VERSION_FIELDS = 5 };
+#define NUMBER_MASK 0xfffffu
 
 struct mvcc_pending *mvcc_pending_ref(struct mvcc_pending *p)
 {
@@ -155,9 +158,10 @@ bool mvcc_pending_find(const struct mvcc_pending *p, struct slice key,
     }
     uint32_t hash = (uint32_t)table_hash(key);
     for (uint32_t at = hash; p->slots[at & p->slot_mask]; at++) {
-        uint32_t number = p->slots[at & p->slot_mask] - 1;
-        if (p->places[number].hash == hash) {
-            struct mvcc_pending_row row = mvcc_pending_row(p, number);
+        uint32_t slot = p->slots[at & p->slot_mask];
+        if ((slot ^ hash) <= NUMBER_MASK) {
+            struct mvcc_pending_row row =
+                mvcc_pending_row(p, (slot & NUMBER_MASK) - 1);
             if (slice_eq(row.key, key)) {
                 return mvcc_pending_at(row, revision, ret_version);
             }
@@ -215,12 +219,12 @@ struct mvcc_pending *mvcc_pending_begin(const struct mvcc_pending *old,
         size += mvcc_delta_rec(delta, i)->key_size +
                 (2 + VERSION_FIELDS) * VARINT_SIZE_MAX;
     }
-    assert(size <= UINT32_MAX);
+    size_t count = mvcc_pending_count(old) + delta->rec_count;
+    assert(size <= UINT32_MAX && count < NUMBER_MASK);
     struct mvcc_pending *p = mem_zalloc(sizeof *p);
     atomic_init(&p->refs, 1);
     p->rows = mem_alloc(size + 1);
-    p->places = mem_alloc((mvcc_pending_count(old) + delta->rec_count + 1) *
-                          sizeof p->places[0]);
+    p->places = mem_alloc((count + 1) * sizeof p->places[0]);
     p->places[0].offset = 0;
     return p;
 }
@@ -267,11 +271,11 @@ struct mvcc_pending *mvcc_pending_end(struct mvcc_pending *p)
     p->slot_mask = slot_count - 1;
     p->slots = mem_zalloc(slot_count * sizeof p->slots[0]);
     for (uint32_t number = 0; number < p->count; number++) {
-        uint32_t at = p->places[number].hash;
+        uint32_t hash = p->places[number].hash, at = hash;
         while (p->slots[at & p->slot_mask]) {
             at++;
         }
-        p->slots[at & p->slot_mask] = number + 1;
+        p->slots[at & p->slot_mask] = (hash & ~NUMBER_MASK) | (number + 1);
     }
     return p;
 }

@@ -67,8 +67,8 @@ void mvcc_pending_merge_init(struct mvcc_pending_merge *g,
 /* Moves to the next key, which is the first one after init; false at the end.
  */
 bool mvcc_pending_merge_next(struct mvcc_pending_merge *g);
-/* Begins a pending index that has room for all keys of such a merge. The
- * records of both sources together must be below 4 GiB. */
+/* Begins a pending index that has room for all keys of such a merge. Both
+ * sources together must have less than 4 GiB and a million records. */
 struct mvcc_pending *mvcc_pending_begin(const struct mvcc_pending *old,
                                         const struct mvcc_delta *delta);
 /* Appends the merge's present key with all its versions. */
