@@ -7,7 +7,13 @@
 
 #include "mem.h"
 
-enum { ARENA_BLOCK = 4096 - 64, ARENA_ALIGN = 16 };
+enum {
+    /* The first block is small, because a stream that stays open for days
+     * mostly needs no other. */
+    ARENA_FIRST_BLOCK = 512,
+    ARENA_BLOCK = 4096 - 64,
+    ARENA_ALIGN = 16,
+};
 
 struct arena_block {
     struct arena_block *older;
@@ -39,17 +45,17 @@ void arena_release(struct arena *a)
 
 void arena_reset(struct arena *a)
 {
-    struct arena_block *b = a->head;
-    while (b && b->older) {
-        struct arena_block *older = b->older;
-        free(b);
-        b = older;
+    struct arena_block *kept = NULL;
+    for (struct arena_block *b = a->head, *older; b; b = older) {
+        older = b->older;
+        if (kept == NULL && b->size <= ARENA_BLOCK) {
+            kept = b;
+            kept->older = NULL;
+        } else {
+            free(b);
+        }
     }
-    if (b && b->size > ARENA_BLOCK) {
-        free(b);
-        b = NULL;
-    }
-    arena_use_block(a, b);
+    arena_use_block(a, kept);
     a->used = 0;
 }
 
@@ -57,7 +63,9 @@ void *arena_alloc(struct arena *a, size_t size)
 {
     size = (size + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1);
     if ((size_t)(a->end - a->next) < size) {
-        size_t block = size > ARENA_BLOCK ? size : ARENA_BLOCK;
+        size_t least = a->head || size > ARENA_FIRST_BLOCK ? ARENA_BLOCK
+                                                           : ARENA_FIRST_BLOCK;
+        size_t block = size > least ? size : least;
         struct arena_block *b = mem_alloc(sizeof *b + block);
         b->size = block;
         b->older = a->head;

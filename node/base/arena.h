@@ -1,7 +1,7 @@
 /*
  * Memory for one call: everything that a request allocates is freed together.
- * Blocks are chained; a reset keeps the first one, so that a steady stream of
- * small calls allocates nothing.
+ * Blocks are chained; a reset keeps one of at most 4 KiB, so that a steady
+ * stream of small calls allocates nothing.
  */
 #ifndef BASE_ARENA_H
 #define BASE_ARENA_H

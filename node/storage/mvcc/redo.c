@@ -43,7 +43,8 @@ static int mvcc_redo_read_records(void *ctx)
     mvcc_rev_encode(lag->revision + 1, 0, least);
     MDB_val k = {sizeof least, least}, v;
     int rc = mdb_cursor_get(r->revs, &k, &v, MDB_SET_RANGE);
-    for (; rc == 0 && r->records <= lag->records; rc = mdb_cursor_get(r->revs, &k, &v, MDB_NEXT)) {
+    for (; rc == 0 && r->records <= lag->records;
+         rc = mdb_cursor_get(r->revs, &k, &v, MDB_NEXT)) {
         bool tombstone;
         struct mvcc_kv kv;
         kvdb_read_ahead(&ahead, v.mv_data);

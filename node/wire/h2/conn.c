@@ -265,8 +265,9 @@ struct h2_conn *h2_conn_new(const struct h2_config *config)
     list_init(&c->drained);
     nghttp2_session_callbacks *cb = h2_conn_make_callbacks();
     nghttp2_option *o = h2_conn_make_options();
-    int err = config->is_client ? nghttp2_session_client_new2(&c->ng, cb, c, o)
-                                : nghttp2_session_server_new2(&c->ng, cb, c, o);
+    int err = config->is_client
+                  ? nghttp2_session_client_new2(&c->ng, cb, c, o)
+                  : h2_memory_new_server(c, config->frame_buffer, cb, o);
     if (err != 0) {
         abort(); /* out of memory */
     }

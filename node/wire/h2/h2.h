@@ -112,11 +112,19 @@ struct h2_events {
     void (*on_goaway)(void *ctx, uint32_t code, struct slice debug);
 };
 
+/* Room for one frame of the default size, with its header and padding. */
+struct h2_frame_buffer {
+    uint8_t bytes[16384 + 64];
+};
+
 struct h2_config {
     bool is_client;
     uint32_t concurrent_streams_max; /* UINT32_MAX: not announced */
     /* Counts the output of all connections; may be NULL. */
     struct unread *unread;
+    /* Server: shared by the connections of one thread, which it must outlive.
+     * NULL: the connection has its own. */
+    struct h2_frame_buffer *frame_buffer;
     const struct h2_events *events;
     void *ctx;
 };

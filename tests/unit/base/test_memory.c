@@ -42,6 +42,21 @@ static void buf_keeps_its_maximum(void **state)
     buf_release(&b);
 }
 
+static void arena_stops_allocating_for_equal_calls(void **state)
+{
+    struct arena a;
+    void *first[4];
+    arena_init(&a);
+    for (int call = 0; call < 4; call++) {
+        first[call] = arena_alloc(&a, 300);
+        char *second = arena_alloc(&a, 1000);
+        assert_true(call == 0 || second == (char *)first[call] + 304);
+        arena_reset(&a);
+    }
+    assert_ptr_equal(first[1], first[3]);
+    arena_release(&a);
+}
+
 static void arena_hands_out_aligned_memory_that_stays(void **state)
 {
     struct arena a;
@@ -196,6 +211,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(buf_keeps_its_maximum),
         cmocka_unit_test(buf_as_text),
+        cmocka_unit_test(arena_stops_allocating_for_equal_calls),
         cmocka_unit_test(arena_hands_out_aligned_memory_that_stays),
         cmocka_unit_test(idmap_agrees_with_a_plain_array),
         cmocka_unit_test(crc32c_of_known_bytes),

@@ -97,10 +97,13 @@ static const struct h2_events events = {
     on_close, on_drain,  on_output, on_ping, on_goaway,
 };
 
+static struct h2_frame_buffer frame_buffer;
+
 static void end_open(struct end *e, bool is_client)
 {
     struct h2_config config = {.is_client = is_client,
                                .concurrent_streams_max = UINT32_MAX,
+                               .frame_buffer = is_client ? NULL : &frame_buffer,
                                .events = &events,
                                .ctx = e};
     *e = (struct end){.wire = BUF_INIT(256 << 20)};
@@ -442,6 +445,50 @@ static void garbage_is_survived(void **state)
     }
 }
 
+/* Another connection overwrites the buffer between any two frames, also between
+ * HEADERS and CONTINUATION. */
+static void frame_buffer_is_shared(void **state)
+{
+    enum { VALUE_BYTES = 50000, BODY_BYTES = 100000, STREAMS = 3 };
+    static uint8_t value[VALUE_BYTES];
+    memset(value, '~', sizeof value); /* Huffman coding would be longer */
+    const nghttp2_nv head[] = {
+        response[0], {(uint8_t *)(uintptr_t) "x", value, 1, sizeof value, 0}};
+    struct end c, s;
+    struct stream *asked[STREAMS];
+    end_open(&c, true);
+    end_open(&s, false);
+    for (int i = 0; i < STREAMS; i++) {
+        asked[i] = ask(&c, 1, true);
+        pump(&c, &s, 1 << 20);
+    }
+    list_each(it, safe, &s.streams)
+    {
+        struct h2_stream *st = &container_of(it, struct stream, link)->h2;
+        struct h2_chunk *k = h2_chunk_new(NULL, BODY_BYTES);
+        memset(k->data, 'a', BODY_BYTES);
+        h2_stream_respond(st, head, 2, false);
+        h2_stream_write(st, k);
+        h2_stream_end(st, trailer, 1);
+    }
+    int frames_in_buffer = 0;
+    for (bool more = true; more;) {
+        memset(&frame_buffer, 0xff, sizeof frame_buffer);
+        more = h2_conn_send(s.s, &s.wire, 1);
+        frames_in_buffer += frame_buffer.bytes[4] != 0xff;
+    }
+    assert_true(frames_in_buffer > 3 * STREAMS);
+    pump(&s, &c, 1 << 20);
+    for (int i = 0; i < STREAMS; i++) {
+        assert_int_equal(asked[i]->headers, 3);
+        assert_int_equal(asked[i]->data.size, BODY_BYTES);
+        assert_int_equal(asked[i]->closes, 1);
+        assert_int_equal(asked[i]->code, NGHTTP2_NO_ERROR);
+    }
+    end_close(&c);
+    end_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -453,6 +500,7 @@ int main(void)
         cmocka_unit_test(resets_are_no_crime),
         cmocka_unit_test(refusing_and_going),
         cmocka_unit_test(heads_have_a_limit),
+        cmocka_unit_test(frame_buffer_is_shared),
         cmocka_unit_test(garbage_is_survived),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
