@@ -8,25 +8,17 @@
 
 #include <unistd.h>
 
+#include "../../lib/store_model.h"
 #include "../restore/snapshots.h"
 #include "backup/changes.h"
 #include "backup/source.h"
 #include "base/rng.h"
 
-enum { KEYS = 5, RECORDS_MAX = 2000, STATES_MAX = 4000, BUMP = 1000 };
+enum { KEYS = 5, STATES_MAX = 4000, BUMP = 1000 };
 
-struct record {
-    int64_t revision;
-    uint32_t sub;
-    int key;       /* -1: the record of --bump-revision */
-    int64_t value; /* unique; 0: a deletion */
-    int64_t lease, created, version;
-};
-
+/* Values are unique and not 0. The record of --bump-revision has the key -1. */
 struct store {
-    struct record records[RECORDS_MAX];
-    size_t count;
-    struct record keys[KEYS];
+    struct store_model all;
     int64_t revision, compacted;
     uint64_t users;
 };
@@ -70,22 +62,20 @@ time_t __wrap_time(time_t *ret)
 
 /* ---- the store ---- */
 
-static void store_append(struct store *s, const struct record *r)
+/* All fields are 0 if the key does not exist. */
+static struct model_change store_key(const struct store *s, int key)
 {
-    assert_in_range(s->count, 0, RECORDS_MAX - 1);
-    s->records[s->count++] = *r;
-    s->revision = r->revision;
-    if (r->key >= 0) {
-        s->keys[r->key] = r->value ? *r : (struct record){0};
-    }
+    const struct model_change *c = model_live(&s->all, key, INT64_MAX);
+    return c ? *c : (struct model_change){0};
 }
 
 static uint64_t store_hash(const struct store *s)
 {
     uint64_t hash = 0;
-    for (const struct record *k = s->keys; k < s->keys + KEYS; k++) {
-        const int64_t fields[] = {k->revision, k->value, k->lease, k->created,
-                                  k->version};
+    for (int key = 0; key < KEYS; key++) {
+        const struct model_change k = store_key(s, key);
+        const int64_t fields[] = {k.revision, k.value, k.lease,
+                                  k.create_revision, k.version};
         for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
             hash = hash * 1099511628211u + (uint64_t)fields[i];
         }
@@ -95,24 +85,12 @@ static uint64_t store_hash(const struct store *s)
 
 static void store_compact(struct store *s, int64_t revision)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < s->count; i++) {
-        const struct record *r = &s->records[i];
-        bool is_hidden = r->key >= 0 && r->value == 0;
-        for (size_t k = i + 1; k < s->count; k++) {
-            is_hidden |= s->records[k].key == r->key &&
-                         s->records[k].revision <= revision;
-        }
-        if (r->revision >= revision || !is_hidden) {
-            s->records[kept++] = *r;
-        }
-    }
-    s->count = kept;
+    model_compact(&s->all, revision);
     s->compacted = revision;
 }
 
 /* The event borrows from `r` and `kv`. */
-static Pb__Event record_event(struct record *r, Pb__KeyValue *kv)
+static Pb__Event record_event(struct model_change *r, Pb__KeyValue *kv)
 {
     static uint8_t names[] = "abcdefgh";
     Pb__Event event = PB__EVENT__INIT;
@@ -125,7 +103,7 @@ static Pb__Event record_event(struct record *r, Pb__KeyValue *kv)
     kv->mod_revision = r->revision;
     if (r->value) {
         kv->value = (ProtobufCBinaryData){8, (uint8_t *)&r->value};
-        kv->create_revision = r->created;
+        kv->create_revision = r->create_revision;
         kv->version = r->version;
         kv->lease = r->lease;
     } else {
@@ -139,10 +117,9 @@ static void store_read(struct store *s, const char *path)
 {
     struct snapshot_reader *reader;
     struct slice key, value;
-    s->count = 0;
+    s->all.count = 0;
     s->revision = 1;
     s->compacted = 0;
-    memset(s->keys, 0, sizeof s->keys);
     assert_int_equal(snapshot_reader_open(path, &reader), 0);
     assert_int_equal(snapshot_reader_bucket(reader, "auth"), 0);
     assert_int_equal(snapshot_reader_next(reader, &key, &value), 0);
@@ -153,21 +130,24 @@ static void store_read(struct store *s, const char *path)
     assert_int_equal(snapshot_reader_bucket(reader, "key"), 0);
     while (snapshot_reader_next(reader, &key, &value) == 0) {
         Pb__KeyValue *kv = pb__key_value__unpack(NULL, value.size, value.data);
-        struct record r = {.revision = (int64_t)get_be64(key.data),
-                           .sub = (uint32_t)get_be64(key.data + 9),
-                           .key = kv->key.len ? kv->key.data[0] - 'a' : -1,
-                           .lease = kv->lease,
-                           .created = kv->create_revision,
-                           .version = kv->version};
+        struct model_change r = {.revision = (int64_t)get_be64(key.data),
+                                 .sub = (uint32_t)get_be64(key.data + 9),
+                                 .key =
+                                     kv->key.len ? kv->key.data[0] - 'a' : -1,
+                                 .lease = kv->lease,
+                                 .is_delete = kv->key.len && !kv->value.len,
+                                 .create_revision = kv->create_revision,
+                                 .version = kv->version};
         if (kv->value.len) {
             memcpy(&r.value, kv->value.data, 8);
         }
-        store_append(s, &r);
+        model_append(&s->all, r);
+        s->revision = r.revision;
         pb__key_value__free_unpacked(kv, NULL);
     }
     for (int i = 0; i < KEYS; i++) {
         assert_int_equal(snapshot_reader_bucket(reader, "lease"), 0);
-        for (int64_t id = 0; id != s->keys[i].lease;
+        for (int64_t id = 0; id != store_key(s, i).lease;
              id = (int64_t)get_be64(key.data)) {
             assert_int_equal(snapshot_reader_next(reader, &key, &value), 0);
         }
@@ -200,21 +180,19 @@ static bool cluster_may_delete(int64_t revision)
 static void cluster_write(void)
 {
     struct store *s = &model.store;
-    int64_t revision = s->revision + 1;
+    int64_t revision = ++s->revision;
     int first = draw(KEYS);
-    for (uint32_t sub = 0, count = 1 + (uint32_t)draw(2); sub < count; sub++) {
-        struct record r = {revision, sub, (first + (int)sub) % KEYS};
-        const struct record *old = &s->keys[r.key];
-        if (!old->value || draw(4) ||
+    for (int sub = 0, count = 1 + draw(2); sub < count; sub++) {
+        int key = (first + sub) % KEYS;
+        if (!store_key(s, key).value || draw(4) ||
             (sub == 0 && !cluster_may_delete(revision))) {
             model.lease =
                 model.lease && draw(3) ? model.lease : ++model.next_value;
-            r.value = ++model.next_value;
-            r.lease = draw(3) ? 0 : model.lease;
-            r.created = old->value ? old->created : revision;
-            r.version = old->version + 1;
+            model_put(&s->all, revision, key, ++model.next_value,
+                      draw(3) ? 0 : model.lease);
+        } else {
+            model_delete(&s->all, revision, key, key + 1);
         }
-        store_append(s, &r);
     }
     cluster_note_state();
 }
@@ -222,16 +200,16 @@ static void cluster_write(void)
 static void cluster_end_lease(void)
 {
     struct store *s = &model.store;
-    int64_t lease = s->keys[draw(KEYS)].lease, revision = s->revision + 1;
-    uint32_t sub = 0;
+    int64_t lease = store_key(s, draw(KEYS)).lease, revision = s->revision + 1;
     if (!lease || !cluster_may_delete(revision)) {
         return;
     }
     for (int i = 0; i < KEYS; i++) {
-        if (s->keys[i].lease == lease) {
-            store_append(s, &(struct record){revision, sub++, i});
+        if (store_key(s, i).lease == lease) {
+            model_delete(&s->all, revision, i, i + 1);
         }
     }
+    s->revision = revision;
     model.lease = 0;
     cluster_note_state();
 }
@@ -302,8 +280,8 @@ int source_first_change(struct source *s, int64_t revision, struct buf *record,
     if (err || (revision > 1 && revision < model.store.compacted)) {
         return err;
     }
-    for (size_t i = 0; i < model.store.count && !record->size; i++) {
-        struct record *r = &model.store.records[i];
+    for (size_t i = 0; i < model.store.all.count && !record->size; i++) {
+        struct model_change *r = &model.store.all.changes[i];
         Pb__KeyValue kv;
         if (r->revision == revision && r->key >= 0) {
             Pb__Event event = record_event(r, &kv);
@@ -316,8 +294,8 @@ int source_first_change(struct source *s, int64_t revision, struct buf *record,
 
 int source_snapshot(struct source *source, int fd, struct buf *why)
 {
-    static struct row rows[RECORDS_MAX + KEYS + 8];
-    static char values[RECORDS_MAX][64], users[8], compacted[17];
+    static struct row rows[MODEL_CHANGES_MAX + KEYS + 8];
+    static char values[MODEL_CHANGES_MAX][64], users[8], compacted[17];
     struct store *s = &model.store;
     size_t count = 0;
     int err = cluster_answer(why);
@@ -328,12 +306,12 @@ int source_snapshot(struct source *source, int fd, struct buf *why)
     rows[count++] = (struct row){"auth", "u", 1, users, 8};
     /* A row without a key only makes its bucket. */
     rows[count++] = (struct row){"key"};
-    for (size_t i = 0; i < s->count; i++) {
-        struct record *r = &s->records[i];
+    for (size_t i = 0; i < s->all.count; i++) {
+        struct model_change *r = &s->all.changes[i];
         Pb__KeyValue kv;
         record_event(r, &kv);
         kv.mod_revision = r->value ? r->revision : 0;
-        rows[count] = rev_row(r->revision, r->key >= 0 && !r->value, values[i],
+        rows[count] = rev_row(r->revision, r->is_delete, values[i],
                               pb__key_value__pack(&kv, (uint8_t *)values[i]));
         put_be64(rows[count++].key + 9, r->sub);
     }
@@ -341,7 +319,7 @@ int source_snapshot(struct source *source, int fd, struct buf *why)
     for (int64_t id = 1; id <= model.next_value; id++) {
         bool exists = id == model.lease;
         for (int i = 0; i < KEYS; i++) {
-            exists |= s->keys[i].lease == id;
+            exists |= store_key(s, i).lease == id;
         }
         if (exists) {
             rows[count] = (struct row){"lease", "", 8, "\x10\x1e", 2};
@@ -377,8 +355,8 @@ int source_collect(struct source *s, int64_t duration_ms, struct buf *why)
     if (s->next_revision < model.store.compacted) {
         return ERR_COMPACTED;
     }
-    for (size_t i = 0; i < model.store.count; i++) {
-        struct record *r = &model.store.records[i];
+    for (size_t i = 0; i < model.store.all.count; i++) {
+        struct model_change *r = &model.store.all.changes[i];
         Pb__KeyValue kv;
         if (r->revision >= s->next_revision && r->key >= 0) {
             Pb__Event event = record_event(r, &kv);

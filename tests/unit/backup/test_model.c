@@ -343,7 +343,9 @@ static void start_cluster(bool restores)
         model.is_restored ? fetched : (struct store){.revision = 1, .users = 2};
     if (bumps) {
         int64_t revision = model.store.revision + BUMP;
-        store_append(&model.store, &(struct record){revision, 0, -1});
+        model_append(&model.store.all,
+                     (struct model_change){revision, .key = -1});
+        model.store.revision = revision;
         store_compact(&model.store, revision);
     }
     model.cluster++;

@@ -1,27 +1,15 @@
-/* The reference model of the store: a list of all changes, searched from the
- * end. */
+/* A store together with its model, and the keys and values of both. */
 #ifndef TESTS_MVCC_MODEL_H
 #define TESTS_MVCC_MODEL_H
 
 #include "fixture.h"
 
+#include "../../lib/store_model.h"
 #include "base/rng.h"
 
 enum {
     KEY_COUNT = 48,
-    CHANGE_MAX = 20000,
     ENTRY_MAX = 8000,
-};
-
-struct change {
-    int64_t main;
-    uint32_t sub;
-    int key; /* index into the sorted keys */
-    bool tombstone;
-    int64_t create;
-    int64_t version;
-    int64_t lease;
-    int value; /* the value is this number as text, repeated */
 };
 
 struct entry {
@@ -34,8 +22,7 @@ struct model {
     struct fixture f;
     struct rng rng;
     struct slice keys[KEY_COUNT];
-    struct change changes[CHANGE_MAX];
-    size_t change_count;
+    struct store_model all;          /* its keys are indexes into `keys` */
     struct entry entries[ENTRY_MAX]; /* by raft index */
     int64_t revision;
     int64_t compact;
@@ -81,58 +68,13 @@ static inline void make_keys(struct model *w)
     }
 }
 
-static inline struct slice value_of(int value, char text[600])
+static inline struct slice value_of(int64_t value, char text[600])
 {
     size_t size = (size_t)(value % 7) * 90;
     for (size_t i = 0; i < size; i++) {
         text[i] = "0123456789"[((size_t)value / (1 + i % 5)) % 10];
     }
     return slice_of(text, size);
-}
-
-static inline const struct change *model_at(const struct model *w, int key,
-                                            int64_t revision)
-{
-    for (size_t i = w->change_count; i-- > 0;) {
-        const struct change *c = &w->changes[i];
-        if (c->key == key && c->main <= revision) {
-            return c;
-        }
-    }
-    return NULL;
-}
-
-static inline const struct change *model_live(const struct model *w, int key,
-                                              int64_t revision)
-{
-    const struct change *c = model_at(w, key, revision);
-    return c && !c->tombstone ? c : NULL;
-}
-
-static inline void model_add(struct model *w, struct change c)
-{
-    assert_true(w->change_count < CHANGE_MAX);
-    w->changes[w->change_count++] = c;
-}
-
-static inline int64_t model_count(const struct model *w, int first, int end,
-                                  int64_t revision)
-{
-    int64_t count = 0;
-    for (int i = first; i < end; i++) {
-        count += model_live(w, i, revision) != NULL;
-    }
-    return count;
-}
-
-/* Whether the entry survives a complete compaction to the compact revision. */
-static inline bool model_kept(const struct model *w, const struct change *c)
-{
-    if (c->main > w->compact) {
-        return true;
-    }
-    return model_at(w, c->key, w->compact) == c &&
-           (!c->tombstone || c->main == w->compact);
 }
 
 #endif

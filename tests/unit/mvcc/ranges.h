@@ -8,13 +8,13 @@
 #include "mvcc/record.h"
 
 static void check_kv(const struct model *w, const struct mvcc_kv *kv,
-                     const struct change *c, bool keys_only)
+                     const struct model_change *c, bool keys_only)
 {
     char text[600];
     assert_non_null(c);
     assert_true(slice_eq(kv->key, w->keys[c->key]));
-    assert_int_equal(kv->create_revision, c->create);
-    assert_int_equal(kv->mod_revision, c->main);
+    assert_int_equal(kv->create_revision, c->create_revision);
+    assert_int_equal(kv->mod_revision, c->revision);
     assert_int_equal(kv->version, c->version);
     assert_int_equal(kv->lease, c->lease);
     if (keys_only) {
@@ -41,11 +41,11 @@ static bool visit(void *ctx, const struct mvcc_kv *kv)
 {
     struct visit *v = ctx;
     while (v->next_key < v->end_key &&
-           !model_live(v->w, v->next_key, v->revision)) {
+           !model_live(&v->w->all, v->next_key, v->revision)) {
         v->next_key++;
     }
     assert_true(v->next_key < v->end_key);
-    check_kv(v->w, kv, model_live(v->w, v->next_key, v->revision),
+    check_kv(v->w, kv, model_live(&v->w->all, v->next_key, v->revision),
              v->keys_only);
     v->next_key++;
     v->seen++;
@@ -92,7 +92,7 @@ static void check_range(struct model *w)
                       .revision = revision,
                       .keys_only = range.keys_only,
                       .stop_at = below(w, 4) ? -1 : 2};
-    int64_t live = model_count(w, first, end, revision);
+    int64_t live = model_count(&w->all, first, end, revision);
     int64_t expected = live;
     if (range.limit && range.limit < expected) {
         expected = range.limit;
@@ -158,7 +158,7 @@ static void end_look(struct model *w, struct look *l)
                       .revision = revision,
                       .keys_only = l->range.keys_only,
                       .stop_at = -1};
-    int64_t live = model_count(w, l->first, l->end, revision);
+    int64_t live = model_count(&w->all, l->first, l->end, revision);
     assert_int_equal(
         mvcc_range(mvcc_view_store(l->view), &l->range, visit, &v, &count), 0);
     assert_int_equal(v.seen, live);

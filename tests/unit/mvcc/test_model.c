@@ -27,7 +27,8 @@ static void check_count(struct model *w, bool is_known)
     struct mvcc_stats stats;
     mvcc_get_stats(w->f.m, &stats);
     if (is_known || stats.keys != -1) {
-        assert_int_equal(stats.keys, model_count(w, 0, KEY_COUNT, w->revision));
+        assert_int_equal(stats.keys,
+                         model_count(&w->all, 0, KEY_COUNT, w->revision));
     }
 }
 
@@ -37,7 +38,7 @@ static void check_all(struct model *w)
     assert_int_equal(mvcc_revision(w->f.m), w->revision);
     assert_int_equal(mvcc_compact_revision(w->f.m), w->compact);
     for (int i = 0; i < KEY_COUNT; i++) {
-        const struct change *c = model_live(w, i, w->revision);
+        const struct model_change *c = model_live(&w->all, i, w->revision);
         struct mvcc_kv kv;
         struct mvcc_stat stat;
         int err = mvcc_get(w->f.m, w->keys[i], &kv);
@@ -45,11 +46,11 @@ static void check_all(struct model *w)
         assert_int_equal(mvcc_stat(w->f.m, w->keys[i], &stat), err);
         if (c) {
             check_kv(w, &kv, c, false);
-            assert_int_equal(stat.mod_revision, c->main);
+            assert_int_equal(stat.mod_revision, c->revision);
             assert_int_equal(stat.sub, c->sub);
             assert_int_equal(stat.lease, c->lease);
             assert_int_equal(stat.version, c->version);
-            assert_int_equal(stat.create_revision, c->create);
+            assert_int_equal(stat.create_revision, c->create_revision);
         }
     }
 }
@@ -64,22 +65,23 @@ static bool visit_event(void *ctx, const struct mvcc_event *e)
 {
     struct history *h = ctx;
     struct model *w = h->w;
-    const struct change *c;
+    const struct model_change *c;
     for (;; h->next++) {
-        assert_true(h->next < w->change_count);
-        c = &w->changes[h->next];
-        if (c->main == e->mod_revision && slice_eq(e->key, w->keys[c->key])) {
+        assert_true(h->next < w->all.count);
+        c = &w->all.changes[h->next];
+        if (c->revision == e->mod_revision &&
+            slice_eq(e->key, w->keys[c->key])) {
             break;
         }
-        assert_false(model_kept(w, c));
+        assert_false(model_is_kept(&w->all, c, w->compact));
     }
     h->next++;
-    assert_int_equal(e->tombstone, c->tombstone);
-    assert_int_equal(e->create_revision, c->create);
+    assert_int_equal(e->tombstone, c->is_delete);
+    assert_int_equal(e->create_revision, c->create_revision);
     struct mvcc_kv kv;
     assert_int_equal(mvcc_record_decode(bytes_slice(e->record), &kv), 0);
-    if (c->tombstone) {
-        assert_int_equal(kv.mod_revision, c->main);
+    if (c->is_delete) {
+        assert_int_equal(kv.mod_revision, c->revision);
         assert_true(slice_eq(kv.key, e->key));
     } else {
         check_kv(w, &kv, c, false);
@@ -92,30 +94,22 @@ static void check_history(struct model *w)
     int64_t from = w->compact < 0 ? 0 : w->compact;
     from += (int64_t)below(w, (unsigned)(w->revision - from + 2));
     struct history h = {.w = w};
-    while (h.next < w->change_count && w->changes[h.next].main < from) {
+    while (h.next < w->all.count && w->all.changes[h.next].revision < from) {
         h.next++;
     }
     assert_int_equal(mvcc_history(w->f.m, from, visit_event, &h), 0);
-    for (; h.next < w->change_count; h.next++) {
-        assert_false(model_kept(w, &w->changes[h.next]));
+    for (; h.next < w->all.count; h.next++) {
+        assert_false(
+            model_is_kept(&w->all, &w->all.changes[h.next], w->compact));
     }
 }
 
-static void put(struct model *w, int key, uint32_t *sub)
+static void put(struct model *w, int key)
 {
-    const struct change *old = model_live(w, key, INT64_MAX);
-    struct change c = {
-        .main = w->revision + 1,
-        .sub = (*sub)++,
-        .key = key,
-        .create = old ? old->create : w->revision + 1,
-        .version = old ? old->version + 1 : 1,
-        .lease = below(w, 3),
-        .value = w->next_value++,
-    };
     char text[600];
-    fixture_put_one(&w->f, w->keys[key], value_of(c.value, text), c.lease);
-    model_add(w, c);
+    int64_t lease = below(w, 3), value = w->next_value++;
+    fixture_put_one(&w->f, w->keys[key], value_of(value, text), lease);
+    model_put(&w->all, w->revision + 1, key, value, lease);
 }
 
 struct deleted {
@@ -128,42 +122,34 @@ struct deleted {
 static void on_deleted(void *ctx, const struct mvcc_kv *kv)
 {
     struct deleted *d = ctx;
-    while (!model_live(d->w, d->next_key, INT64_MAX)) {
+    while (!model_live(&d->w->all, d->next_key, INT64_MAX)) {
         d->next_key++;
         assert_true(d->next_key < d->end_key);
     }
-    check_kv(d->w, kv, model_live(d->w, d->next_key, INT64_MAX), !d->values);
+    check_kv(d->w, kv, model_live(&d->w->all, d->next_key, INT64_MAX),
+             !d->values);
     d->next_key++;
 }
 
-static void delete_range(struct model *w, uint32_t *sub)
+static void delete_range(struct model *w)
 {
     struct mvcc_range range = {0};
     int first;
     int end;
     make_range(w, &first, &end, &range);
-    int64_t live = model_count(w, first, end, INT64_MAX);
     int64_t count = -1;
     struct deleted d = {w, first, end, below(w, 2)};
     assert_int_equal(mvcc_delete_range(w->f.m, range.key, range.end, d.values,
                                        on_deleted, &d, &count),
                      0);
-    assert_int_equal(count, live);
-    for (int i = first; i < end; i++) {
-        if (model_live(w, i, INT64_MAX)) {
-            model_add(w, (struct change){.main = w->revision + 1,
-                                         .sub = (*sub)++,
-                                         .key = i,
-                                         .tombstone = true});
-        }
-    }
+    assert_int_equal(count, model_delete(&w->all, w->revision + 1, first, end));
 }
 
 static void check_events(struct model *w, size_t first)
 {
     uint32_t count;
     const struct mvcc_event *e = mvcc_events(w->f.m, &count);
-    assert_int_equal(count, w->change_count - first);
+    assert_int_equal(count, w->all.count - first);
     struct history h = {.w = w, .next = first};
     for (uint32_t i = 0; i < count; i++) {
         visit_event(&h, &e[i]);
@@ -171,21 +157,22 @@ static void check_events(struct model *w, size_t first)
     }
 }
 
-static bool hashed(const struct model *w, const struct change *c,
+static bool hashed(const struct model *w, const struct model_change *c,
                    int64_t revision, bool keep_empty)
 {
-    if (c->main > revision || !model_kept(w, c) ||
-        (c->tombstone && c->main == w->compact)) {
+    if (c->revision > revision || !model_is_kept(&w->all, c, w->compact) ||
+        (c->is_delete && c->revision == w->compact)) {
         return false;
     }
-    return c->main > w->compact || keep_empty ||
-           model_live(w, c->key, revision) == c;
+    return c->revision > w->compact || keep_empty ||
+           model_live(&w->all, c->key, revision) == c;
 }
 
 static bool dies_at(const struct model *w, int64_t revision)
 {
-    for (size_t i = 0; i < w->change_count; i++) {
-        if (w->changes[i].tombstone && w->changes[i].main == revision) {
+    for (size_t i = 0; i < w->all.count; i++) {
+        if (w->all.changes[i].is_delete &&
+            w->all.changes[i].revision == revision) {
             return true;
         }
     }
@@ -195,20 +182,20 @@ static bool dies_at(const struct model *w, int64_t revision)
 /* `compacts`: the hash that a compaction to that revision stores. */
 static uint32_t model_hash(struct model *w, int64_t revision, bool compacts)
 {
-    bool keep_empty = model_count(w, 0, KEY_COUNT, revision) == 0 &&
+    bool keep_empty = model_count(&w->all, 0, KEY_COUNT, revision) == 0 &&
                       !(compacts && dies_at(w, revision));
     uint32_t crc = crc32c(0, "key", 3);
-    for (size_t i = 0; i < w->change_count; i++) {
-        const struct change *c = &w->changes[i];
+    for (size_t i = 0; i < w->all.count; i++) {
+        const struct model_change *c = &w->all.changes[i];
         if (!hashed(w, c, revision, keep_empty)) {
             continue;
         }
         char text[600];
         uint8_t rev[18];
         struct mvcc_kv kv = {.key = w->keys[c->key]};
-        if (!c->tombstone) {
-            kv.create_revision = c->create;
-            kv.mod_revision = c->main;
+        if (!c->is_delete) {
+            kv.create_revision = c->create_revision;
+            kv.mod_revision = c->revision;
             kv.version = c->version;
             kv.lease = c->lease;
             kv.value = value_of(c->value, text);
@@ -216,7 +203,7 @@ static uint32_t model_hash(struct model *w, int64_t revision, bool compacts)
         struct bytes *record = mvcc_record_new(&kv);
         crc = crc32c(
             crc, rev,
-            mvcc_snapshot_rev_encode(c->main, c->sub, c->tombstone, rev));
+            mvcc_snapshot_rev_encode(c->revision, c->sub, c->is_delete, rev));
         crc = crc32c(crc, record->data, record->size);
         bytes_unref(record);
     }
@@ -230,8 +217,7 @@ static void compacted(void *ctx, int err)
 
 static void transaction(struct model *w)
 {
-    uint32_t sub = 0;
-    size_t first = w->change_count;
+    size_t first = w->all.count;
     mvcc_begin(w->f.m);
     if (below(w, 25) == 0) {
         int64_t revision = (int64_t)below(w, (unsigned)w->revision + 2);
@@ -246,22 +232,22 @@ static void transaction(struct model *w)
         assert_int_equal(err, expected);
         w->compact = err ? w->compact : revision;
     } else if (below(w, 6) == 0) {
-        delete_range(w, &sub);
+        delete_range(w);
     } else {
         int key = (int)below(w, KEY_COUNT);
         for (unsigned n = below(w, 4); n > 0 && key < KEY_COUNT; n--) {
-            put(w, key, &sub);
+            put(w, key);
             key += 1 + (int)below(w, 10);
         }
     }
-    bool changed = w->change_count > first;
+    bool changed = w->all.count > first;
     assert_int_equal(mvcc_txn_changed(w->f.m), changed);
     assert_int_equal(mvcc_txn_revision(w->f.m), w->revision + changed);
     mvcc_end(w->f.m, ++w->f.index, 3);
     w->revision += changed;
     assert_true(w->f.index < ENTRY_MAX);
     w->entries[w->f.index] =
-        (struct entry){w->revision, w->compact, w->change_count};
+        (struct entry){w->revision, w->compact, w->all.count};
     check_events(w, first);
 }
 
@@ -270,7 +256,7 @@ static void attach(void *ctx, int64_t lease, struct slice key)
     struct model *w = ctx;
     for (int i = 0; i < KEY_COUNT; i++) {
         if (slice_eq(key, w->keys[i])) {
-            const struct change *c = model_live(w, i, w->revision);
+            const struct model_change *c = model_live(&w->all, i, w->revision);
             assert_non_null(c);
             assert_int_equal(c->lease, lease);
             w->next_value++; /* counts the calls for check_leased() */
@@ -285,7 +271,7 @@ static void check_leased(struct model *w)
     int before = w->next_value;
     int expected = 0;
     for (int i = 0; i < KEY_COUNT; i++) {
-        const struct change *c = model_live(w, i, w->revision);
+        const struct model_change *c = model_live(&w->all, i, w->revision);
         expected += c && c->lease;
     }
     assert_int_equal(mvcc_each_leased(w->f.m, attach, w), 0);
@@ -332,7 +318,7 @@ static void reopen(struct model *w)
     const struct entry *e = &w->entries[w->f.index];
     w->revision = e->revision;
     w->compact = e->compact;
-    w->change_count = e->changes;
+    w->all.count = e->changes;
     check_all(w);
     check_leased(w);
     if (below(w, 2)) {

@@ -4,6 +4,7 @@
  * receive exactly the events of the list, once and in order, and all events of
  * a revision together.
  */
+#include "../../lib/store_model.h"
 #include "../store.h"
 #include "base/rng.h"
 #include "proto/kv.pb-c.h"
@@ -14,16 +15,7 @@ enum {
     KEYS = 12,
     STREAMS = 4,
     WATCHERS = 60,
-    HISTORY_MAX = 20000,
     RESPONSE_MAX = 600,
-};
-
-struct past {
-    int64_t revision;
-    int64_t create_revision;
-    int key;
-    bool tombstone;
-    int value;
 };
 
 static struct {
@@ -31,9 +23,7 @@ static struct {
     struct watch_hub *hub;
     struct rng rng;
     uint64_t index;
-    struct past history[HISTORY_MAX];
-    int history_count;
-    int64_t create[KEYS]; /* 0: absent */
+    struct store_model all;
     int next_value;
     int64_t compacted;
     int told, resumed, cancelled, progressed, fragments, offload;
@@ -45,7 +35,7 @@ struct model_watcher {
     int from, to; /* keys [from, to) */
     struct watch_create options;
     int64_t start;
-    int at;       /* index of the next event in the history */
+    size_t at;    /* index of the next event in the history */
     bool partial; /* a response is incomplete: more fragments follow */
 };
 
@@ -67,41 +57,32 @@ static void key_name(int key, char name[8])
     snprintf(name, 8, "k%02d", key);
 }
 
-static bool concerns(const struct model_watcher *w, const struct past *p)
+static bool concerns(const struct model_watcher *w,
+                     const struct model_change *p)
 {
     return p->key >= w->from && p->key < w->to && p->revision >= w->start &&
-           !(p->tombstone ? w->options.no_delete : w->options.no_put);
+           !(p->is_delete ? w->options.no_delete : w->options.no_put);
 }
 
 /* The next event that the watcher must receive; NULL: none yet. */
-static const struct past *expected(struct model_watcher *w)
+static const struct model_change *expected(struct model_watcher *w)
 {
-    while (w->at < world.history_count && !concerns(w, &world.history[w->at])) {
+    while (w->at < world.all.count && !concerns(w, &world.all.changes[w->at])) {
         w->at++;
     }
-    return w->at < world.history_count ? &world.history[w->at] : NULL;
+    return w->at < world.all.count ? &world.all.changes[w->at] : NULL;
 }
 
-static const struct past *before(const struct past *p)
+static void check_prev(const struct model_watcher *w,
+                       const struct model_change *p, const Pb__Event *e)
 {
-    const struct past *found = NULL;
-    for (const struct past *q = world.history; q < p; q++) {
-        if (q->key == p->key && q->revision < p->revision) {
-            found = q;
-        }
-    }
-    return found && !found->tombstone ? found : NULL;
-}
-
-static void check_prev(const struct model_watcher *w, const struct past *p,
-                       const Pb__Event *e)
-{
-    bool creation = !p->tombstone && p->create_revision == p->revision;
+    bool creation = !p->is_delete && p->create_revision == p->revision;
     if (!w->options.prev_kv || creation) {
         assert_null(e->prev_kv);
         return;
     }
-    const struct past *prev = before(p);
+    const struct model_change *prev =
+        model_live(&world.all, p->key, p->revision - 1);
     if (!e->prev_kv) {
         /* the previous version was compacted, or did not exist */
         assert_true(!prev || p->revision - 1 < world.compacted);
@@ -109,7 +90,7 @@ static void check_prev(const struct model_watcher *w, const struct past *p,
     }
     char value[16];
     assert_non_null(prev);
-    snprintf(value, sizeof value, "%d", prev->value);
+    snprintf(value, sizeof value, "%d", (int)prev->value);
     assert_int_equal(e->prev_kv->mod_revision, prev->revision);
     assert_int_equal(e->prev_kv->value.len, strlen(value));
     assert_memory_equal(e->prev_kv->value.data, value, strlen(value));
@@ -117,18 +98,18 @@ static void check_prev(const struct model_watcher *w, const struct past *p,
 
 static void check_event(struct model_watcher *w, const Pb__Event *e)
 {
-    const struct past *p = expected(w);
+    const struct model_change *p = expected(w);
     char name[8], value[16];
     assert_non_null(p);
     key_name(p->key, name);
     assert_int_equal(e->kv->mod_revision, p->revision);
     assert_int_equal(e->kv->key.len, strlen(name));
     assert_memory_equal(e->kv->key.data, name, strlen(name));
-    assert_int_equal(e->type, p->tombstone);
-    if (p->tombstone) {
+    assert_int_equal(e->type, p->is_delete);
+    if (p->is_delete) {
         assert_int_equal(e->kv->value.len + (size_t)e->kv->version, 0);
     } else {
-        snprintf(value, sizeof value, "%d", p->value);
+        snprintf(value, sizeof value, "%d", (int)p->value);
         assert_int_equal(e->kv->create_revision, p->create_revision);
         assert_int_equal(e->kv->value.len, strlen(value));
         assert_memory_equal(e->kv->value.data, value, strlen(value));
@@ -159,7 +140,7 @@ static void check_events(struct model_watcher *w,
         assert_true(w->options.fragment);
         world.fragments++;
     } else {
-        const struct past *next = expected(w);
+        const struct model_change *next = expected(w);
         assert_true(!next || next->revision > last);
     }
     pb__watch_response__free_unpacked(m, NULL);
@@ -211,23 +192,6 @@ static bool emit(void *ctx, const struct watch_response *r)
 }
 
 /* ---- steps ---- */
-static void record(int key, bool tombstone, int value, int64_t revision)
-{
-    if (tombstone) {
-        world.create[key] = 0;
-    } else if (world.create[key] == 0) {
-        world.create[key] = revision;
-    }
-    assert_true(world.history_count < HISTORY_MAX);
-    world.history[world.history_count++] = (struct past){
-        .revision = revision,
-        .create_revision = world.create[key],
-        .key = key,
-        .tombstone = tombstone,
-        .value = value,
-    };
-}
-
 static void put_key(int key, int64_t revision)
 {
     char name[8], value[16];
@@ -239,7 +203,7 @@ static void put_key(int key, int64_t revision)
     assert_int_equal(mvcc_put(world.store.mvcc, slice_str(name),
                               slice_str(value), 0, err ? NULL : &stat),
                      0);
-    record(key, false, v, revision);
+    model_put(&world.all, revision, key, v, 0);
 }
 
 static void delete_keys(int from, int to, int64_t revision)
@@ -252,13 +216,7 @@ static void delete_keys(int from, int to, int64_t revision)
                                        slice_str(last), false, NULL, NULL,
                                        &count),
                      0);
-    for (int k = from; k < to && k < KEYS; k++) {
-        if (world.create[k]) {
-            record(k, true, 0, revision);
-            count--;
-        }
-    }
-    assert_int_equal(count, 0);
+    assert_int_equal(count, model_delete(&world.all, revision, from, to));
 }
 
 static void write_some(void)
