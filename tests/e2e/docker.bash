@@ -55,6 +55,17 @@ container_of() { # SERVICE
         --filter "label=com.docker.compose.project=$COMPOSE_PROJECT_NAME"
 }
 
+# Runs a command that removes containers of $COMPOSE_PROJECT_NAME and keeps their volumes, then
+# removes the anonymous ones, which nothing refers to any more. The service `backup` has one.
+without_anonymous_volumes() { # COMMAND...
+    local volumes
+    volumes=$(docker ps -aq --filter "label=com.docker.compose.project=$COMPOSE_PROJECT_NAME" |
+        xargs -r docker inspect -f '{{range .Mounts}}{{println .Name}}{{end}}' |
+        sed -nE '/^[0-9a-f]{64}$/p')
+    "$@"
+    xargs -r docker volume rm <<<"$volumes"
+}
+
 healthy() { # container
     [ "$(docker inspect -f '{{.State.Health.Status}}' "$1")" = healthy ]
 }

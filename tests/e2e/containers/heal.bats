@@ -46,7 +46,7 @@ on() { # NUMBER ETCDCTL-ARG...
 }
 
 says() { # NUMBER TEXT
-    compose logs "cofre$1" 2>&1 | grep -qF "$2"
+    docker logs "$(container_of "cofre$1")" 2>&1 | grep -qF "$2"
 }
 
 value() { # NUMBER KEY VALUE: by the node alone
@@ -167,7 +167,7 @@ listed() { # URL
     wait_for 90 voters 4
     is 3 "$(docker exec "$TAG-cofre4" etcdctl get /all --print-value-only)"
     # The host gets another address and keeps its data.
-    docker rm -f "$TAG-cofre4"
+    docker rm -fv "$TAG-cofre4"
     extra 4 moved4
     wait_for 60 listed http://moved4:2380
     extra 5
@@ -192,7 +192,7 @@ listed() { # URL
     wait_for 30 grep -q "the cluster knows cofre5 at http://cofre5:2380" \
         <(docker logs -f "$TAG-cofre6" 2>&1)
     is "$before" "$(on 1 member list)"
-    docker rm -f "$TAG-cofre6"
+    docker rm -fv "$TAG-cofre6"
 }
 
 @test "no new cluster where another node still has data" {
@@ -202,7 +202,7 @@ listed() { # URL
     wait_for 60 says 1 "waits for a majority of the cluster of a host that calls"
     run on 2 --command-timeout=3s put /second 1
     [ "$status" != 0 ]
-    docker rm -f "$TAG-cofre4" "$TAG-cofre5"
+    docker rm -fv "$TAG-cofre4" "$TAG-cofre5"
 }
 
 # Current compose files and charts start the node directly.

@@ -48,7 +48,7 @@ voters() { # SERVICE
     wait_for 90 voters cofre
     before=$(docker exec "$(container_of cofre | head -n 1)" etcdctl member list |
         cut -d, -f1)
-    docker rm -f "$(container_of cofre | tail -n 1)"
+    docker rm -fv "$(container_of cofre | tail -n 1)"
     compose up -d --no-build
     wait_for 60 voters cofre
     is "$before" "$(docker exec "$(container_of cofre | head -n 1)" \

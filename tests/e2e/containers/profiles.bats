@@ -66,7 +66,8 @@ by_manual() { # HEADING
     local commands
     commands=$(awk -v heading="$1" '/^#/ { is_here = $0 == "## " heading }
         is_here && /^    .*(docker|\.env)/' "$ROOT/docs/backups.md" |
-        sed "s,\.env,$DIR/env,; s,docker compose,compose --env-file $DIR/env,; s/ up / up --no-build /; s/cofre_data/${TAG}_data/g")
+        sed "s,\.env,$DIR/env,; s,docker compose,compose --env-file $DIR/env,; /compose.* down/s/^/without_anonymous_volumes /
+            s/ up / up --no-build /; s/cofre_data/${TAG}_data/g")
     [ -n "$commands" ]
     eval "$commands"
 }
@@ -94,7 +95,7 @@ is_backed_up() { # TEXT
     done
     # cofre2 joins as a learner, and learners do not answer this.
     wait_for 60 has_lines 3 started compose exec -T cofre2 etcdctl member list
-    compose --env-file "$DIR/env" down -t 1
+    without_anonymous_volumes compose --env-file "$DIR/env" down -t 1
     is "" "$(container_of backup)"
 }
 

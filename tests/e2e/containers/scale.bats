@@ -83,11 +83,11 @@ leave() { # NUMBER
     # The removed node restarts, as its container does, and does not join again.
     wait_for 30 says 5 "has left the cluster; remove this container"
     docker restart -t 1 "$TAG-5"
-    docker rm -f "$TAG-4"
+    docker rm -fv "$TAG-4"
     leave 3
     leave 2
     has_voters 1
-    docker rm -f "$TAG-2" "$TAG-3"
+    docker rm -fv "$TAG-2" "$TAG-3"
     write_end on 1 etcdctl
     has_voters 1
 }
@@ -104,7 +104,7 @@ says() { # NUMBER TEXT
 }
 
 @test "a node that had left joins again in a new container" {
-    docker rm -f "$TAG-5"
+    docker rm -fv "$TAG-5"
     node 5
     wait_for 90 has_voters 2
     is 1 "$(on 5 etcdctl get /first --print-value-only)"

@@ -105,7 +105,7 @@ endpoint() { # NUMBER
 @test "a container that is removed: the next one goes on with its data" {
     local before
     before=$(any member list | cut -d, -f1 | sort)
-    docker rm -f "$(container 1)"
+    docker rm -fv "$(container 1)"
     compose up -d --no-build
     wait_for 60 voters 3
     wait_for 30 any put /second 2
