@@ -135,9 +135,11 @@ LDFLAGS_rel := $(if $(SYSTEM),,-static) $(if $(CROSS),-L$(BUILD)/deps/libc) -Wl,
 GOLD := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 # For the shared client library.
 CFLAGS_pic := $(CFLAGS_rel) -fPIC
-CFLAGS_san := -std=gnu11 -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined
+# The sanitizers need only lines and functions of the debug information, which takes a quarter less time to compile. SAN_DEBUG=-g adds the variables, for gdb.
+SAN_DEBUG ?= -g1
+CFLAGS_san := -std=gnu11 -O1 $(SAN_DEBUG) -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined
 LDFLAGS_san := -fsanitize=address,undefined $(GOLD)
-CFLAGS_tsan := -std=gnu11 -O1 -g -fno-omit-frame-pointer -fsanitize=thread
+CFLAGS_tsan := -std=gnu11 -O1 $(SAN_DEBUG) -fno-omit-frame-pointer -fsanitize=thread
 LDFLAGS_tsan := -fsanitize=thread $(GOLD)
 # Contains the injectable bugs of base/bug.h; only for the simulator.
 CFLAGS_bug := $(CFLAGS_rel) -DCOFRE_BUGS
@@ -146,7 +148,7 @@ LDFLAGS_bug := $(LDFLAGS_rel)
 # NULL + 0, which an empty slice computes; AddressSanitizer reports reads through wrong pointers.
 CC_fuzz := clang
 PACKAGES_fuzz := packages-fuzz
-CFLAGS_fuzz := -std=gnu11 -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize=pointer-overflow \
+CFLAGS_fuzz := -std=gnu11 -O1 $(SAN_DEBUG) -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize=pointer-overflow \
                -fno-sanitize-recover=undefined -fsanitize-coverage=trace-pc
 # clang gives these warnings for code that passes the corresponding checks of gcc.
 WARN_fuzz := -Wno-cast-qual -Wno-format-nonliteral -Wno-implicit-fallthrough

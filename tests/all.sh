@@ -279,7 +279,7 @@ proof)
         prometheus promtool versitygw >"$work/peers" 2>&1 &
     make -s proof-programs || exit 1
     # Two suites need the programs for arm64, and report it if these are missing.
-    make -s CROSS=aarch64-linux-gnu BUILD="$BUILD/arm64" all >/dev/null 2>&1 || true
+    make -s arm64-programs >/dev/null 2>&1 || true
     lane 5000 lint crash unit sim life sim-bugs model fuzz arm64 &
     lane 8500 weather conformance diff tls tsan &
     FREE_PORTS="$work/free-5000 $work/free-8500" run_suite e2e &

@@ -19,17 +19,16 @@ trap cleanup EXIT
 # shellcheck source=tests/lib/ports.bash
 . "$top/tests/lib/ports.bash"
 
-mkdir -p "$BUILD"
-flock "$BUILD/.arm64" make -s -C "$top" CROSS=aarch64-linux-gnu BUILD="$BUILD/arm64" all libraries
+make -s -C "$top" BUILD="$BUILD" arm64-programs
 client=http://127.0.0.1:$(free_port)
 peer=http://127.0.0.1:$(free_port)
-"$emulator" "$BUILD/arm64/cofre" --data-dir "$work/data" \
+"$emulator" "$BUILD/arm64-tests/cofre" --data-dir "$work/data" \
     --listen-client-urls "$client" --advertise-client-urls "$client" \
     --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" \
     --initial-cluster "default=$peer" >"$work/log" 2>&1 &
 pid=$!
 ctl() {
-    "$emulator" "$BUILD/arm64/cofrectl" --endpoints "$client" "$@"
+    "$emulator" "$BUILD/arm64-tests/cofrectl" --endpoints "$client" "$@"
 }
 passed=0 failed=0
 check() { # name expected actual
@@ -52,10 +51,10 @@ check get hello "$(ctl get greeting --print-value-only 2>&1)"
 small() { # FOLDER
     aarch64-linux-gnu-gcc -o "$work/small" "$top/tests/library/small.c" \
         -I"$top/client/include" "$1/libcofre.so.0" -Wl,--allow-shlib-undefined
-    "$emulator" -E LD_LIBRARY_PATH="$1:$BUILD/arm64/deps/lib" \
+    "$emulator" -E LD_LIBRARY_PATH="$1:$BUILD/arm64-tests/deps/lib" \
         -L /usr/aarch64-linux-gnu "$work/small" "$client"
 }
-check "the client library" hello "$(small "$BUILD/arm64" 2>&1)"
-check "the library of the wheel" hello "$(small "$BUILD/arm64/wheel" 2>&1)"
+check "the client library" hello "$(small "$BUILD/arm64-tests" 2>&1)"
+check "the library of the wheel" hello "$(small "$BUILD/arm64-tests/wheel" 2>&1)"
 echo "arm64: $passed passed, $failed failed"
 [[ $failed == 0 ]]

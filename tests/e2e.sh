@@ -6,9 +6,9 @@
 # BUILD, COFRE and COFRECTL as everywhere. ETCD, ETCDCTL34, ETCDCTL37 and ETCDUTL may name etcd's
 # programs; else they are found or built by peers.sh.
 # FIRST=1 runs only the tests with the tag "first", the most common uses, and builds no other
-# programs. CHANGED=1 skips files that have passed with the same programs. FREE_PORTS names files
-# to which other suites write their range of ports when they end; each allows one more parallel
-# group of tests.
+# programs. CHANGED=1 skips files that have passed with the same programs, SYSTEMS=0 the file
+# checkout/systems.bats. FREE_PORTS names files to which other suites write their range of ports
+# when they end; each allows one more parallel group of tests.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")/.." && pwd)
@@ -74,6 +74,8 @@ then
     fi
 fi
 export BUILD COFRE COFRECTL ETCD ETCDCTL34 ETCDCTL37 ETCDUTL
+# The default level of xz takes ten seconds for each package that a test makes.
+export DPKG_DEB_COMPRESSOR_LEVEL=0
 
 # The longest files start first, so that the groups end at about the same time.
 LONGEST=(checkout/{systems,release} compatibility/{mixed,upgrade,upgrade_history}
@@ -152,6 +154,11 @@ run_groups() {
 if [[ $# == 0 && -n $FIRST ]]; then
     mapfile -t files < <(grep -lE '^# bats (file|test)_tags=.*first' \
         "$here"/tests/e2e/*/*.bats)
+    set -- "${files[@]}"
+fi
+if [[ $# == 0 && ${SYSTEMS:-1} == 0 ]]; then
+    echo "left out: the builds on minimal Debian 12 and 13, which \`make systems\` runs"
+    mapfile -t files < <(printf '%s\n' "$here"/tests/e2e/*/*.bats | grep -v /checkout/systems.bats)
     set -- "${files[@]}"
 fi
 [[ $# -gt 0 ]] || set -- "$here"/tests/e2e/*/*.bats

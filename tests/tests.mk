@@ -1,6 +1,6 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
-.PHONY: test proof test-programs proof-programs lint layers unit sim life sim-bugs sim-witness model fuzz fuzz-seeds parsers e2e storm diff conformance tls tsan crash flips \
+.PHONY: test proof test-programs proof-programs lint layers unit sim life sim-bugs sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
   weather soak bench test-k8s $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
@@ -59,6 +59,10 @@ $(BUILD)/sim.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/sim/*.c)) $
 	$$(call link,$(1),$(LLHTTP) $$(NODE_LIBS))
 endef
 $(foreach f,rel san bug,$(eval $(call simulator,$(f))))
+# A file without an injectable bug has the same object in the flavours bug and rel, so it is compiled once.
+WITHOUT_BUGS := $(shell grep -rLE --include='*.c' 'HAS_BUG|COFRE_BUGS' node tests/sim tests/life) $(GEN_C:$(BUILD)/%=%)
+$(WITHOUT_BUGS:%.c=$(BUILD)/bug/%.o): $(BUILD)/bug/%.o: $(BUILD)/rel/%.o
+	@mkdir -p $(@D) && cp $< $@
 sim: $(BUILD)/sim.rel $(BUILD)/sim.san
 	@tests/sim.sh runs sim $(BUILD) $(RUNS) $(SEED) $(JOBS)
 sim-bugs: $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/witness_runs
@@ -155,6 +159,12 @@ lint:
 	@BUILD=$(BUILD) tests/lint.sh
 e2e: all $(BUILD)/tls/hold $(BUILD)/tls/silent $(BUILD)/bench/steady $(FAULT_PROGRAMS)
 	@BUILD=$(BUILD) tests/e2e.sh
+systems: all
+	@BUILD=$(BUILD) tests/e2e.sh tests/e2e/checkout/systems.bats
+# For tests of the cross build and of releases. Compiling without optimization takes half of the time; `make release` has a folder of its own.
+arm64-programs:
+	@mkdir -p $(BUILD)
+	@flock $(BUILD)/.arm64 $(MAKE) -s CROSS=aarch64-linux-gnu BUILD=$(BUILD)/arm64-tests CFLAGS='-O0 -g0' all libraries
 test-k8s: all
 	@BUILD=$(BUILD) tests/k8s.sh
 # Restarts servers under programs with the client library. make storm RESTARTS=n

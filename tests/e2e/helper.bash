@@ -86,7 +86,9 @@ use_slow_disks() {
 }
 
 members() {
-    seq 1 "$(<"$DIR/count")"
+    local number count
+    count=$(<"$DIR/count")
+    for ((number = 1; number <= count; number++)); do echo "$number"; done
 }
 
 cluster_start() {
@@ -111,7 +113,7 @@ peer_url() {
 
 # Whether the member answers a linearizable read, which /health performs.
 node_healthy() {
-    curl -sf --max-time 2 "$(node_url "$1")/health" | grep -q '"true"'
+    [[ $(curl -sf --max-time 2 "$(node_url "$1")/health") == *'"true"'* ]]
 }
 
 # Whether any thread of the process runs. The first thread may be a zombie while others
@@ -241,13 +243,15 @@ spoken_version() {
 
 # Prints the number of the member that considers itself the leader; fails if there is none.
 leader() {
-    local i lead='' id
+    local i lead='' answer
     for i in $(members); do
         node_alive "$i" || continue
-        id=$(ctl_on "$i" --command-timeout=10s endpoint status -w json |
-            jq -r '.[0].Status | select(.leader == .header.member_id) |
-                .leader') || continue
-        [ -z "$id" ] || lead=$i
+        answer=$(ctl_on "$i" --command-timeout=10s endpoint status -w json) || continue
+        # Without jq, whose start takes five times as long as the command.
+        if [[ $answer =~ \"member_id\":([0-9]+).*\"leader\":([0-9]+) &&
+            ${BASH_REMATCH[1]} == "${BASH_REMATCH[2]}" ]]; then
+            lead=$i
+        fi
     done
     [ -n "$lead" ] && echo "$lead"
 }

@@ -7,7 +7,7 @@ COFRE=${COFRE:-${BUILD:-$(dirname "$0")/../../build}/cofre}
 cat <<'TEXT'
 # Flags
 These tables are generated from `cofre --help`. Each flag of the node is also an environment variable: `--data-dir` is `ETCD_DATA_DIR`.
-[Settings](operating.md#settings) explains the most important ones; `man cofrectl` has the flags of the command line.
+`man cofrectl` has the flags of the command line.
 TEXT
 "$COFRE" --help | sed '1,/^--data-dir is/d' | awk -v quote="'" '
     /^[A-Z].*:$/ { sub(/:$/, ""); printf "\n## %s\n| flag | default | meaning |\n|---|---|---|\n", $0 }

@@ -16,6 +16,12 @@ port_is_barred() {
 # separate ranges: $PORTS_FIRST and $PORTS_COUNT. The port stays reserved on this machine
 # until the calling script ends, so that a server can be stopped and started again.
 free_port() {
+    local -
+    set +T # bats would record a stack trace before each command
+    reserve_port
+}
+
+reserve_port() {
     local port first=${PORTS_FIRST:-12000} count=${PORTS_COUNT:-20000}
     local owner given=' ' list=/var/tmp/cofre-test-ports.$UID
     {

@@ -6,9 +6,7 @@ setup_file() {
     cluster_init 3
     cluster_start
     local id
-    for n in $(seq 1 200); do
-        echo "put /k$n $(printf '%0100d' "$n")"
-    done | split -l 100 - "$DIR/part."
+    seq 200 | awk '{ printf "put /k%d %0100d\n", $1, $1 }' | split -l 100 - "$DIR/part."
     for part in "$DIR"/part.*; do
         { echo && cat "$part" && printf '\n\n'; } | ctl txn >/dev/null
     done

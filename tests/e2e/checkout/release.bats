@@ -5,18 +5,16 @@ load ../helper
 # A release links its programs anew, while other tests use those in $BUILD. Links
 # to its objects save compiling them again.
 setup_file() {
-    local part
     # Builds everything first: the linked objects would not be rebuilt after a change of a
     # header.
     flock "$BUILD/.install" make -C "$ROOT" -s BUILD="$BUILD" all libraries
-    # tests/arm64.sh needs the same objects.
-    [ "$(uname -m)" != x86_64 ] ||
-        flock "$BUILD/.arm64" make -C "$ROOT" -s CROSS=aarch64-linux-gnu BUILD="$BUILD/arm64" all libraries
     OWN=$(mktemp -d "$BUILD/release-XXXX")
     export OWN
-    for part in deps gen rel pic arm64; do
-        [ ! -d "$BUILD/$part" ] || cp -al "$BUILD/$part" "$OWN/$part"
-    done
+    cp -al "$BUILD"/{deps,gen,rel,pic} "$OWN/"
+    if [ "$(uname -m)" = x86_64 ]; then
+        make -C "$ROOT" -s BUILD="$BUILD" arm64-programs
+        cp -al "$BUILD/arm64-tests" "$OWN/arm64"
+    fi
     # The tree may have uncommitted changes, so the time of the release is given.
     export SOURCE_DATE_EPOCH=1700000000
     export RELEASE=$OWN/release

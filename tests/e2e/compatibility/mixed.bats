@@ -36,13 +36,14 @@ hashes_agree() { # at the newest revision, and at one further back
 }
 
 fill() { # prefix
-    local part
-    for n in $(seq 1 400); do echo "put $1$n $(printf '%0200d' "$n")"; done |
+    local part list
+    seq 400 | awk -v prefix="$1" '{ printf "put %s%d %0200d\n", prefix, $1, $1 }' |
         split -l 100 - "$DIR/part."
     for part in "$DIR"/part.*; do
         { echo && cat "$part" && printf '\n\n'; } | ctl txn >/dev/null
     done
-    for n in $(seq 1 110); do ctl put "${1}one" "$n" >/dev/null; done
+    list=$(endpoints)
+    seq 110 | xargs -n 1 "$COFRECTL" --endpoints="$list" put "${1}one" >/dev/null
     ctl del "${1}1" --prefix >/dev/null
 }
 

@@ -96,8 +96,7 @@ both_clients() {
     cluster_init 1
     cluster_start
     proxy_start proxy
-    for n in $(seq 1 200); do echo "put key/$n $(printf '%0500d' "$n")"; done |
-        while read -r line; do echo "$line"; done |
+    seq 200 | awk '{ printf "put key/%d %0500d\n", $1, $1 }' |
         split -l 100 - "$DIR/part."
     for n in "$DIR"/part.*; do
         { echo; cat "$n"; echo; echo; } | through proxy txn >/dev/null
