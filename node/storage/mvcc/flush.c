@@ -122,6 +122,9 @@ static struct mvcc_lag mvcc_flush_next_lag(const struct mvcc *m)
 
 static void freeze(struct mvcc *m)
 {
+    if (m->observer.flush) {
+        m->observer.flush(m->observer.ctx);
+    }
     struct mvcc_lag lag = mvcc_flush_next_lag(m);
     m->flush_is_due = m->wants_index = false;
     m->frozen = m->active;

@@ -86,6 +86,8 @@ struct mvcc {
     struct mvcc_delta *frozen; /* NULL: no flush runs */
     struct mvcc_pending *pending;
 
+    struct mvcc_observer observer; /* all zeros: none */
+
     uint32_t op_count; /* since mvcc_ops_begin() */
 
     /* the open transaction */
@@ -169,6 +171,10 @@ struct mvcc_found {
 int mvcc_scan(struct mvcc *m, const struct mvcc_range *range, bool values,
               bool (*visit)(void *ctx, const struct mvcc_found *found),
               void *ctx, int64_t *ret_count);
+
+/* observe.c: only while there is an observer. `prev` NULL: the key is new. */
+int mvcc_observe_change(struct mvcc *m, struct slice key,
+                        const struct mvcc_stat *prev, int64_t new_size);
 
 /* state.c */
 void mvcc_tables_init(struct mvcc_tables *t, struct kvdb *db);

@@ -184,6 +184,22 @@ int mvcc_delete_range(struct mvcc *m, struct slice key, struct slice end,
  * advances. */
 void mvcc_end(struct mvcc *m, uint64_t raft_index, uint64_t raft_term);
 
+/* Learns of changes before they are made, for the accounts of quotas. */
+enum { MVCC_NO_VALUE = -1 }; /* the size of a value: the key does not exist */
+struct mvcc_observer {
+    /* Returns the argument for `change`; NULL: the key is of no interest. */
+    void *(*find)(void *ctx, struct slice key);
+    void (*change)(void *ctx, void *found, struct slice key, int64_t old_size,
+                   int64_t new_size);
+    /* A flush begins. Rows that are staged now are committed with it. */
+    void (*flush)(void *ctx);
+    void *ctx;
+};
+/* Copies the observer; NULL: there is none from now on. */
+void mvcc_observe(struct mvcc *m, const struct mvcc_observer *observer);
+/* The size of a key's newest value. ERR_KEY_NOT_FOUND. */
+int mvcc_value_size(struct mvcc *m, struct slice key, int64_t *ret_size);
+
 /* An event of a closed transaction. */
 struct mvcc_event {
     bool tombstone;

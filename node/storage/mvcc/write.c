@@ -66,6 +66,12 @@ int mvcc_put(struct mvcc *m, struct slice key, struct slice value,
              int64_t lease, const struct mvcc_stat *prev)
 {
     assert(m->in_txn && key.size > 0);
+    if (m->observer.find) {
+        int err = mvcc_observe_change(m, key, prev, (int64_t)value.size);
+        if (err != 0) {
+            return err;
+        }
+    }
     struct mvcc_kv kv = {
         .key = key,
         .value = value,
@@ -131,6 +137,10 @@ static int delete_batch(struct deletion *d, struct batch *b)
     b->count = 0;
     int err =
         mvcc_scan(d->m, &d->range, d->values, mvcc_write_add_to_batch, b, NULL);
+    for (size_t i = 0; err == 0 && d->m->observer.find && i < b->count; i++) {
+        err = mvcc_observe_change(d->m, b->found[i].kv.key, &b->found[i].stat,
+                                  MVCC_NO_VALUE);
+    }
     if (err != 0) {
         return err;
     }
