@@ -99,6 +99,11 @@ void grpc_call_offload(struct grpc_call *c,
     c->returned_ctx = ctx;
 }
 
+void grpc_back_close_conn(struct grpc_call *c)
+{
+    grpc_back_answer_of(c)->closes_conn = true;
+}
+
 void grpc_back_watch_drain(struct grpc_call *c, size_t low)
 {
     grpc_back_answer_of(c)->low = low;

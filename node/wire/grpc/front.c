@@ -287,6 +287,9 @@ static void grpc_front_take_answer(struct relay_answer *a)
     } else if (a->flow == RELAY_FLOW_RESUME) {
         grpc_call_resume(c);
     }
+    if (a->closes_conn) {
+        grpc_call_close_conn(c);
+    }
     if (a->is_finished) {
         grpc_finish(c, a->code, a->text);
     }
@@ -360,6 +363,9 @@ struct grpc_peer *grpc_peer_of(struct grpc_conn *gc)
 void grpc_peer_unref(struct grpc_peer *p)
 {
     if (p && --p->refs == 0) {
+        if (p->state) {
+            p->state->release(p->state);
+        }
         buf_release(&p->name);
         free(p);
     }

@@ -151,6 +151,10 @@ void grpc_server_get_method_stats(const struct grpc_server *s,
 void grpc_server_get_stats(const struct grpc_server *s,
                            struct grpc_server_stats *ret);
 
+/* The part of the time since the last call in which the busiest of the server's
+ * threads has not waited for events, from 0 to 1. The first call returns 0. */
+double grpc_server_busy_part(struct grpc_server *s);
+
 /* ---- a call, server side ---- */
 const struct grpc_method *grpc_call_method(const struct grpc_call *c);
 void *grpc_call_user(const struct grpc_call *c); /* grpc_method.user */
@@ -174,6 +178,17 @@ struct slice grpc_call_address(const struct grpc_call *c);
 /* The common name in the client's certificate. No data: the client has
  * presented none, or the call comes from this process. */
 struct slice grpc_call_common_name(const struct grpc_call *c);
+/* The services' state for a connection begins with this struct. `release` is
+ * called on any thread, after the end of the connection. */
+struct grpc_conn_state {
+    void (*release)(struct grpc_conn_state *state);
+};
+/* The place for the state of the call's connection, where NULL is at first.
+ * NULL: the call has no connection. */
+struct grpc_conn_state **grpc_call_conn_state(const struct grpc_call *c);
+/* Sends GOAWAY on the call's connection, which closes when its calls have
+ * ended. Call it before grpc_finish(). */
+void grpc_call_close_conn(struct grpc_call *c);
 /* The deadline on the clock of loop_now_ns(); 0: none. */
 uint64_t grpc_call_deadline_ns(const struct grpc_call *c);
 /* conn_waited_ms() at the time when the call's headers were read. */

@@ -165,6 +165,8 @@ struct grpc_server {
                         relay->undrained */
     /* grpc_server_free() was called; calls still exist. */
     bool is_freed;
+    /* The time and the loop's idle time at the last grpc_server_busy_part(). */
+    uint64_t measured_ns, idle_ns;
     struct grpc_relay *relay; /* NULL: no I/O threads */
     struct grpc_front *front; /* set if this is the server of a front */
 };
@@ -234,6 +236,8 @@ void grpc_reply_refuse(struct grpc_call *c, const char *http_status,
                        enum grpc_code code, const char *text);
 
 /* server.c */
+/* Sends GOAWAY, once. */
+void grpc_server_leave(struct grpc_conn *gc, uint32_t code, const char *debug);
 /* Calls `drained` of grpc_server_stop() once all connections are closed. */
 void grpc_server_report_drained(struct grpc_server *s);
 /* Frees the server, after grpc_server_free(), when no call is left. */

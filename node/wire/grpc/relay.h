@@ -63,6 +63,7 @@ struct relay_answer {
     enum relay_flow flow;
     bool is_offloaded; /* by grpc_call_offload(): send RELAY_RETURNED */
     bool is_finished;
+    bool closes_conn; /* see grpc_call_close_conn() */
     uint8_t releases; /* number of references to the front's call to release */
 };
 
@@ -85,6 +86,8 @@ struct grpc_peer {
     struct buf name; /* common name in the certificate */
     char remote[72];
     struct slice address; /* the IP address in `remote` */
+    /* Only the server's thread sets it, while it has a call of the client. */
+    struct grpc_conn_state *state;
 };
 
 struct grpc_front {
@@ -118,6 +121,7 @@ struct grpc_front {
     uint32_t accepted_count;        /* connections passed to the front */
     uint32_t closed_by_front_count; /* `closed_count` as reported */
     bool has_reported_drained;      /* `is_drained` as reported */
+    uint64_t idle_ns;               /* as in struct grpc_server */
 };
 
 /* The fronts of a server. */
@@ -160,6 +164,7 @@ void grpc_back_end_calls(struct grpc_relay *r);
 void grpc_back_write(struct grpc_call *c, struct h2_chunk *chunk);
 void grpc_back_finish(struct grpc_call *c, enum grpc_code code,
                       const char *text);
+void grpc_back_close_conn(struct grpc_call *c);
 void grpc_back_watch_drain(struct grpc_call *c, size_t low);
 /* Messages that are on their way still arrive. */
 void grpc_back_pause(struct grpc_call *c, bool paused);

@@ -44,8 +44,7 @@ static void grpc_server_on_output(void *ctx)
     grpc_unread_watch(gc->server);
 }
 
-static void grpc_server_leave(struct grpc_conn *gc, uint32_t code,
-                              const char *debug)
+void grpc_server_leave(struct grpc_conn *gc, uint32_t code, const char *debug)
 {
     if (!gc->is_leaving) {
         gc->is_leaving = true;
