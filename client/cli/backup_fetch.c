@@ -15,7 +15,10 @@
 #include "base/file.h"
 #include "base/mem.h"
 
+/* `host restorable` has all but the first. */
 static const struct pflag fetch_flags[] = {
+    {"prefix", PFLAG_STRING, "",
+     "only the keys with this prefix and their leases, and no users"},
     {"at", PFLAG_STRING, "",
      "the state of this time, where the changes were followed: " AT_HELP},
     BACKUP_IDENTITY_FLAG,
@@ -40,6 +43,30 @@ static const char *backup_fetch_target(struct cli *x, const char *path,
     return arena_printf(&x->flags.arena, "%s/%s", path, name);
 }
 
+static void backup_fetch_state(struct cli *x, const char *where, FILE *into,
+                               struct backup_state *ret)
+{
+    const char *prefix = pflag_text(&x->flags, "prefix");
+    const char *at = pflag_text(&x->flags, "at");
+    struct scratch_unnamed whole;
+    if (!pflag_given(&x->flags, "prefix")) {
+        backup_copy(x, where, at, into, ret);
+        return;
+    }
+    if (!*prefix) {
+        cli_exit(CLI_EXIT_BAD_ARGS, "--prefix is empty");
+    }
+    backup_open_unnamed(&whole, scratch_place());
+    backup_copy(x, where, at, whole.file, ret);
+    if (restore_extract(whole.path, slice_str(prefix), fileno(into)) != 0) {
+        cli_exit(CLI_EXIT_ERROR, "%s", restore_error_text());
+    }
+    scratch_unnamed_close(&whole);
+    ret->text =
+        arena_printf(&x->flags.arena, "%s of %s",
+                     cli_quoted(&x->flags.arena, slice_str(prefix)), ret->text);
+}
+
 static void run_fetch(struct cli *x, int argc, char **argv)
 {
     struct backup_state state;
@@ -61,7 +88,7 @@ static void run_fetch(struct cli *x, int argc, char **argv)
     if (!into) {
         cli_exit(CLI_EXIT_IO, "%s: %s", part, strerror(errno));
     }
-    backup_copy(x, argv[0], pflag_text(&x->flags, "at"), into, &state);
+    backup_fetch_state(x, argv[0], into, &state);
     struct repository_backup b = state.point.base;
     b.is_compressed = b.is_encrypted = false;
     if (state.point.revision != b.revision) {
@@ -70,7 +97,11 @@ static void run_fetch(struct cli *x, int argc, char **argv)
             .time = state.point.time ? state.point.time : b.time};
     }
     repository_make_name(&b);
-    path = backup_fetch_target(x, argv[1], b.name);
+    /* In a folder, a part must not pass for a backup of the whole store. */
+    path = backup_fetch_target(
+        x, argv[1],
+        arena_printf(&x->flags.arena, "%s%s",
+                     pflag_given(&x->flags, "prefix") ? "part-" : "", b.name));
     if (fsync(fileno(into)) != 0 || rename(part, path) != 0 ||
         file_sync_name(path) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s: %s", path, strerror(errno));
@@ -234,7 +265,7 @@ const struct cli_command cli_host_restorable = {
     .details = "Prints revision and Unix time of the state that would be "
                "restored. The exit status is\n8 if there is none, and 7 if the "
                "choice among several histories is ambiguous.",
-    .flags = fetch_flags,
+    .flags = fetch_flags + 1,
     .parent = &cli_host,
     .run = backup_run_restorable,
 };
@@ -249,7 +280,8 @@ const struct cli_command cli_backup_fetch = {
         "makes the backup of any second. Append\n/history-NAME to choose among "
         "the histories of backup list.\n\n"
         "  backup fetch /backups newest.db\n"
-        "  backup fetch /backups then.db --at 2026-12-24T14:05:30Z",
+        "  backup fetch /backups then.db --at 2026-12-24T14:05:30Z\n"
+        "  backup fetch /backups team-a.db --prefix /team-a/",
     .flags = fetch_flags,
     .parent = &cli_backup,
     .run = run_fetch,

@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/array.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -109,12 +108,11 @@ static void import_note(struct import_run *m, enum undo_kind kind,
                         struct pair p, const struct cofre_kv *old)
 {
     struct undo *u = &m->changes;
-    ARRAY_RESERVE(u->keys, u->capacity, u->count + 1, 64);
-    u->keys[u->count++] =
-        (struct undo_key){.key = p.key,
-                          .value = p.value,
-                          .mod_revision = old ? old->mod_revision : 0,
-                          .kind = kind};
+    const struct undo_key k = {.key = p.key,
+                               .value = p.value,
+                               .mod_revision = old ? old->mod_revision : 0,
+                               .kind = kind};
+    undo_append_key(u, &k);
     if (!m->is_dry) {
         return;
     }
@@ -291,7 +289,7 @@ static void run_import(struct cli *x, int argc, char **argv)
                  m.leased);
     }
     pairs_release(&m.file);
-    free(u->keys);
+    spool_release(&u->key_list);
     arena_release(&u->arena);
 }
 

@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "cli.h"
+#include "copy_leases.h"
 #include "destination.h"
 #include "hooks/hooks.h"
 #include "progress.h"
@@ -37,6 +38,7 @@ struct mirror {
     int64_t batch_ops;
     size_t batch_bytes;
     int64_t batch_revision;
+    struct copy_leases *leases; /* NULL: keys are written without leases */
     const char *error;
     char last_failure[1024]; /* last printed error of the destination */
     _Atomic int64_t total;
@@ -83,8 +85,12 @@ static void send_batch(struct mirror *m)
     while ((code = cofre_txn_commit(m->to, m->batch, &succeeded, NULL)) !=
            COFRE_OK) {
         if (!mirror_is_transient(code)) {
-            cli_exit(CLI_EXIT_ERROR, "%s",
-                     cli_error_text(m->to, &m->x->flags.arena));
+            const char *text = cli_error_text(m->to, &m->x->flags.arena);
+            if (code == COFRE_NOT_FOUND && m->leases &&
+                copy_leases_revive(m->leases)) {
+                continue;
+            }
+            cli_exit(CLI_EXIT_ERROR, "%s", text);
         }
         usleep(RETRY_US);
         timeout_ms *= 2; /* the network may be slow */
@@ -92,6 +98,9 @@ static void send_batch(struct mirror *m)
     }
     cofre_txn_free(m->batch);
     m->batch = NULL;
+    if (m->leases) {
+        copy_leases_end_batch(m->leases);
+    }
     atomic_fetch_add(&m->total, m->batch_ops);
     cli_progress_add((uint64_t)m->batch_ops);
     m->batch_ops = 0;
@@ -106,22 +115,27 @@ static void mirror_add_to_batch(struct mirror *m, const struct cofre_kv *kv,
         !cli_emulates_etcd(m->x)) {
         return; /* both clusters would post each change */
     }
+    if (m->batch_ops >= m->ops_max || m->batch_bytes >= BATCH_BYTES_MAX) {
+        send_batch(m);
+    }
+    int64_t lease = 0;
+    if (m->leases && kv->lease &&
+        (lease = copy_leases_use(m->leases, kv->lease)) == 0) {
+        return;
+    }
     /* the key's name in the destination */
     size_t cut = strlen(m->prefix), put = strlen(m->to_prefix);
     uint8_t *name = mem_alloc(put + kv->key.size - cut + 1);
     memcpy(name, m->to_prefix, put);
     memcpy(name + put, (const uint8_t *)kv->key.data + cut, kv->key.size - cut);
     struct cofre_bytes key = {name, put + kv->key.size - cut};
-    if (m->batch_ops >= m->ops_max || m->batch_bytes >= BATCH_BYTES_MAX) {
-        send_batch(m);
-    }
     if (!m->batch) {
         m->batch = cofre_txn_new();
     }
     if (is_delete) {
         cofre_txn_delete(m->batch, true, key, (struct cofre_bytes){0});
     } else {
-        cofre_txn_put(m->batch, true, key, kv->value, 0);
+        cofre_txn_put(m->batch, true, key, kv->value, lease);
     }
     m->batch_ops++;
     m->batch_bytes += key.size + kv->value.size;
@@ -285,23 +299,35 @@ static void run_copy(struct cli *x, int argc, char **argv)
     destination_check(x, x->client);
     cofre_set_call_timeout(x->client, 0);
     destination_check(x, m.to);
+    struct copy_leases leases = {.x = x, .to = m.to};
+    m.leases = pflag_bool(&x->flags, "no-leases") ? NULL : &leases;
     int64_t revision = copy_all(&m);
+    m.leases = NULL;
+    idmap_release(&leases.by_source);
     cofre_close(m.to);
     printf("%" PRId64 " keys copied, as at revision %" PRId64 "\n",
            atomic_load(&m.total), revision);
 }
 
-/* `copy` has all but the first two. */
+/* clang-format off */
+#define MIRROR_FLAGS                                                           \
+    DESTINATION_FLAGS,                                                         \
+    {"dest-prefix", PFLAG_STRING, "",                                          \
+     "prefix in the destination, instead of the source's"},                    \
+    {"max-txn-ops", PFLAG_INT, "128", "most changes in one transaction"},      \
+    {"no-dest-prefix", PFLAG_BOOL, "false", "write the keys without the prefix"}
+/* clang-format on */
+
 static const struct pflag mirror_flags[] = {
     {"prefix", PFLAG_STRING, "", "copy only keys that begin with this prefix"},
     {"rev", PFLAG_INT, "0",
      "begin with the changes of this revision (0: copy everything first)"},
-    DESTINATION_FLAGS,
-    {"dest-prefix", PFLAG_STRING, "",
-     "prefix in the destination, instead of the source's"},
-    {"max-txn-ops", PFLAG_INT, "128", "most changes in one transaction"},
-    {"no-dest-prefix", PFLAG_BOOL, "false",
-     "write the keys without the prefix"},
+    MIRROR_FLAGS,
+    {NULL}};
+static const struct pflag copy_flags[] = {
+    {"no-leases", PFLAG_BOOL, "false",
+     "write the keys without their leases, so that they stay"},
+    MIRROR_FLAGS,
     {NULL}};
 
 const struct cli_command cli_make_mirror = {
@@ -321,11 +347,11 @@ const struct cli_command cli_copy = {
     .details =
         "Copies the keys with this prefix, all of one revision, to "
         "another cluster, and ends.\nOther keys of the destination stay, "
-        "and leases are not copied.\n\n"
+        "and leases are granted there with their IDs and\ntheir whole TTL.\n\n"
         "  copy app/ other:2379\n"
         "  copy app/ other:2379 --dest-prefix old/",
     .group = "Utility commands",
-    .flags = mirror_flags + 2,
+    .flags = copy_flags,
     .parent = &cli_root,
     .run = run_copy,
 };

@@ -10,14 +10,18 @@
 #include "backup.h"
 #include "base/text.h"
 
-enum { LISTED_MAX = 20 }; /* printed keys of each kind; JSON output has all */
+enum {
+    LISTED_MAX = 20, /* printed keys of each kind; JSON output has all */
+    JSON_PIECE_BYTES = 1 << 20,
+};
 
 static const struct pflag undo_flags[] = {
     {"at", PFLAG_STRING, "", "the state to go back to: " AT_HELP},
     {"force", PFLAG_LIST, "",
      "keys to write even if others have changed them since the look"},
     {"from", PFLAG_STRING, "",
-     "the state as these backups have it: a folder or s3://bucket/prefix where "
+     "the state as these backups have it: a file, or a folder or "
+     "s3://bucket/prefix where "
      "the changes were followed"},
     {"from-key", PFLAG_BOOL, "false", "the key and all keys after it"},
     BACKUP_IDENTITY_FLAG,
@@ -217,6 +221,9 @@ static void undo_print_json(const struct undo *u, bool is_written)
         buf_printf(&out, "\",\"change\":\"%s\",\"state\":\"%s\"%s}",
                    kinds[k->kind], states[k->state],
                    k->has_lost_lease ? ",\"lost_lease\":true" : "");
+        if (out.size > JSON_PIECE_BYTES) {
+            cli_print_buf(&out);
+        }
     }
     buf_append_str(&out, "]}\n");
     cli_print_buf(&out);
@@ -276,7 +283,7 @@ static void check_words(struct cli *x, int argc)
     if (pflag_bool(f, "prefix") && pflag_bool(f, "from-key")) {
         cli_refuse_usage(x, "--prefix and --from-key exclude each other");
     }
-    if (*pflag_text(f, "at") == 0) {
+    if (*pflag_text(f, "at") == 0 && !backup_is_file(pflag_text(f, "from"))) {
         cli_refuse_usage(x, "--at is missing: " AT_HELP);
     }
 }
@@ -342,8 +349,9 @@ static void run_undo(struct cli *x, int argc, char **argv)
     if (u.error) {
         undo_fail(&u);
     }
-    free(u.keys);
-    free(u.past);
+    spool_release(&u.key_list);
+    spool_release(&u.past_list);
+    spool_release(&u.bytes);
     arena_release(&u.arena);
     times_release(&h.times);
 }
@@ -358,7 +366,8 @@ const struct cli_command cli_undo = {
         "would change.\n\n"
         "  undo --prefix app/ --at 10m\n"
         "  undo --prefix app/ --at 10m --yes\n"
-        "  undo --prefix app/ --at 2d --from s3://bucket/cofre --yes\n\n"
+        "  undo --prefix app/ --at 2d --from s3://bucket/cofre --yes\n"
+        "  undo --prefix /team-a/ --from team-a.db --yes\n\n"
         "What others change meanwhile is left alone. The history reaches back "
         "to the last\ncompaction. An etcd knows no times, only revisions.",
     .group = "Key-value commands",

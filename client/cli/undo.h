@@ -8,6 +8,7 @@
 #define CLIENT_CLI_UNDO_H
 
 #include "at.h"
+#include "spool.h"
 
 /* The change that restores a key. */
 enum undo_kind { UNDO_CREATE, UNDO_UPDATE, UNDO_DELETE, UNDO_KINDS };
@@ -24,6 +25,7 @@ struct undo_key {
     struct slice key;
     struct slice value;   /* the value to restore, unless UNDO_DELETE */
     int64_t lease;        /* the lease to restore; 0: none, or it has expired */
+    int64_t lease_ttl_s;  /* not 0: a lease that has ended is granted again */
     int64_t mod_revision; /* at the comparison; 0: the key did not exist */
     enum undo_kind kind;
     enum undo_state state;
@@ -31,21 +33,29 @@ struct undo_key {
     bool is_forced; /* --force: write it even if others have changed it */
 };
 
+/* A key of a backup. */
+struct undo_past {
+    struct cofre_kv kv;
+    int64_t lease_ttl_s;
+};
+
 struct undo {
     struct cli *x;
     char **words; /* the arguments: key and end of the range */
     int word_count;
-    struct arena arena; /* owns the bytes of keys and values */
+    struct arena arena;
+    /* The memory of keys and values, of `keys`, and of `past`. */
+    struct spool bytes, key_list, past_list;
     struct cofre_bytes first, end;
     int64_t revision; /* revision to restore */
     int64_t seen;     /* revision with which it was compared */
     struct undo_key *keys;
-    size_t count, capacity;
+    size_t count;
     uint64_t total; /* keys that exist at either revision */
     /* With --from: the range in the backup, sorted by key. */
     const char *repository; /* --from; NULL: not given */
-    struct cofre_kv *past;
-    size_t past_count, past_capacity;
+    const struct undo_past *past;
+    size_t past_count;
     /* IDs of the existing leases, sorted; read when first needed. */
     int64_t *leases;
     size_t lease_count;
@@ -61,6 +71,8 @@ struct undo {
 void undo_read_past(struct undo *u);
 /* undo_look.c: fills u->keys, sorted by key. */
 void undo_find_differences(struct undo *u, const struct revision_times *h);
+/* undo_look.c: appends a copy to u->keys. */
+void undo_append_key(struct undo *u, const struct undo_key *k);
 /* Ends the process because the server has compacted the state to restore. */
 _Noreturn void undo_refuse_compacted(const struct undo *u,
                                      const struct revision_times *h,

@@ -5,7 +5,6 @@
 
 #include <stdlib.h>
 
-#include "base/array.h"
 #include "base/mem.h"
 
 struct reader {
@@ -66,7 +65,7 @@ static bool undo_reader_peek(struct reader *r, struct cofre_kv *ret)
 {
     if (r->is_past) {
         r->count = r->u->past_count;
-        *ret = r->at < r->count ? r->u->past[r->at] : (struct cofre_kv){0};
+        *ret = r->at < r->count ? r->u->past[r->at].kv : (struct cofre_kv){0};
         return r->at < r->count;
     }
     if (r->at == r->count && r->page.has_more) {
@@ -119,35 +118,50 @@ static bool undo_lease_exists(struct undo *u, int64_t lease)
 
 /* ---- differences ---- */
 
+static struct slice undo_look_keep(struct undo *u, struct cofre_bytes b)
+{
+    return slice_of(spool_append(&u->bytes, b.data, b.size), b.size);
+}
+
+void undo_append_key(struct undo *u, const struct undo_key *k)
+{
+    struct undo_key *kept = spool_append(&u->key_list, k, sizeof *k);
+    u->keys = kept - u->count++;
+}
+
 /* Adds a difference. `was`: the state to restore; NULL: the key did not exist.
- */
+ * `ttl_s`: as in struct undo_key. */
 static void undo_look_note(struct undo *u, enum undo_kind kind,
                            struct cofre_bytes key, const struct cofre_kv *was,
-                           int64_t mod_revision)
+                           int64_t ttl_s, int64_t mod_revision)
 {
-    ARRAY_RESERVE(u->keys, u->capacity, u->count + 1, 256);
     struct undo_key k = {
-        .key = arena_slice(&u->arena, slice_in(key)),
+        .key = undo_look_keep(u, key),
         .kind = kind,
         .mod_revision = mod_revision,
     };
     if (was) {
-        k.value = arena_slice(&u->arena, slice_in(was->value));
-        k.lease =
-            was->lease && undo_lease_exists(u, was->lease) ? was->lease : 0;
+        /* The values of a backup are kept already. */
+        k.value = u->repository ? slice_in(was->value)
+                                : undo_look_keep(u, was->value);
+        k.lease = ttl_s || (was->lease && undo_lease_exists(u, was->lease))
+                      ? was->lease
+                      : 0;
+        k.lease_ttl_s = ttl_s;
         k.has_lost_lease = was->lease && !k.lease;
     }
-    u->keys[u->count++] = k;
+    undo_append_key(u, &k);
 }
 
-/* Another lease is a difference only if the old one still exists. */
+/* Another lease is a difference only if the old one exists, or can be granted
+ * again. */
 static bool undo_look_has_changed(struct undo *u, const struct cofre_kv *was,
-                                  const struct cofre_kv *is)
+                                  int64_t ttl_s, const struct cofre_kv *is)
 {
     return was->mod_revision != is->mod_revision &&
            (!slice_eq(slice_in(was->value), slice_in(is->value)) ||
             (was->lease != is->lease &&
-             (was->lease == 0 || undo_lease_exists(u, was->lease))));
+             (was->lease == 0 || ttl_s || undo_lease_exists(u, was->lease))));
 }
 
 void undo_find_differences(struct undo *u, const struct revision_times *h)
@@ -166,13 +180,16 @@ void undo_find_differences(struct undo *u, const struct revision_times *h)
         int order = !has_old   ? 1
                     : !has_now ? -1
                                : slice_cmp(slice_in(was.key), slice_in(is.key));
+        int64_t ttl_s =
+            has_old && old.is_past ? u->past[old.at].lease_ttl_s : 0;
         u->total++;
         if (order < 0) {
-            undo_look_note(u, UNDO_CREATE, was.key, &was, 0);
+            undo_look_note(u, UNDO_CREATE, was.key, &was, ttl_s, 0);
         } else if (order > 0) {
-            undo_look_note(u, UNDO_DELETE, is.key, NULL, is.mod_revision);
-        } else if (undo_look_has_changed(u, &was, &is)) {
-            undo_look_note(u, UNDO_UPDATE, is.key, &was, is.mod_revision);
+            undo_look_note(u, UNDO_DELETE, is.key, NULL, 0, is.mod_revision);
+        } else if (undo_look_has_changed(u, &was, ttl_s, &is)) {
+            undo_look_note(u, UNDO_UPDATE, is.key, &was, ttl_s,
+                           is.mod_revision);
         }
         old.at += order <= 0;
         now.at += order >= 0;

@@ -137,15 +137,28 @@ static void undo_write_note_success(struct work *w, int64_t revision)
 
 /* ---- errors ---- */
 
-/* Removes leases that have expired since the comparison. False: there is none
- * among these keys. */
-static bool undo_write_drop_leases(struct writer *r, struct undo_key *keys,
-                                   size_t count)
+/* Grants the missing leases of a backup again, and removes other leases that
+ * have expired since the comparison. False: there is none among these keys. */
+static bool undo_write_replace_leases(struct writer *r, struct undo_key *keys,
+                                      size_t count)
 {
     int64_t asked = 0, ttl_s = -1, granted_s;
-    bool has_dropped = false;
+    bool has_changed = false;
     for (size_t i = 0; i < count; i++) {
         if (keys[i].lease == 0) {
+            continue;
+        }
+        if (keys[i].lease_ttl_s) {
+            /* Another thread may just have granted it. */
+            int code = keys[i].lease == asked
+                           ? COFRE_OK
+                           : cofre_lease_grant(r->client, keys[i].lease_ttl_s,
+                                               keys[i].lease, &asked, NULL);
+            if (code != COFRE_OK && code != COFRE_FAILED_PRECONDITION) {
+                return false;
+            }
+            asked = keys[i].lease;
+            has_changed = true;
             continue;
         }
         if (keys[i].lease != asked &&
@@ -156,10 +169,10 @@ static bool undo_write_drop_leases(struct writer *r, struct undo_key *keys,
         asked = keys[i].lease;
         if (ttl_s < 0) {
             keys[i].lease = 0;
-            keys[i].has_lost_lease = has_dropped = true;
+            keys[i].has_lost_lease = has_changed = true;
         }
     }
-    return has_dropped;
+    return has_changed;
 }
 
 /* etcd's proxy replaces the code of an error by UNKNOWN, and etcd appends a
@@ -193,7 +206,7 @@ static bool undo_write_may_retry(struct writer *r, struct undo_key *keys,
         pthread_mutex_unlock(&w->mutex);
         may_again = true;
     } else if (strcmp(text, PROTO_LEASE_NOT_FOUND_TEXT) == 0) {
-        may_again = undo_write_drop_leases(r, keys, count);
+        may_again = undo_write_replace_leases(r, keys, count);
     } else if (undo_write_is_transient(code, text) &&
                !atomic_load(&is_interrupted) &&
                clock_now_ns() - since_ns < RETRY_MAX_S * UINT64_C(1000000000)) {

@@ -186,26 +186,32 @@ static int write_hash(struct output *o)
     return restore_extend_write_bytes(o, slice_of(hash, sizeof hash));
 }
 
-int restore_extend(const char *snapshot, const struct restore_changes *changes,
-                   int fd)
+int restore_rewrite(const char *snapshot, struct snapshot_reader **reader,
+                    const struct snapshot_source *source, int fd)
 {
-    struct extend e = {.changes = changes};
     struct output o = {.fd = fd, .hash = snapshot_hash_new()};
-    const struct snapshot_source source = {restore_extend_rewind,
-                                           restore_extend_next_bucket,
-                                           restore_extend_next_record, &e};
     const struct snapshot_sink sink = {restore_extend_write_bytes, &o};
     uint64_t bytes = 0;
-    int err = snapshot_reader_open(snapshot, &e.snapshot);
+    int err = snapshot_reader_open(snapshot, reader);
     if (err == 0) {
-        err = snapshot_measure(&source, &bytes);
-        err = err ? err : snapshot_write(&source, bytes, &sink);
+        err = snapshot_measure(source, &bytes);
+        err = err ? err : snapshot_write(source, bytes, &sink);
         err = err ? err : write_hash(&o);
-        snapshot_reader_close(e.snapshot);
+        snapshot_reader_close(*reader);
     }
     snapshot_hash_free(o.hash);
     if (o.number) {
         return restore_fail(err, "writing the backup: %s", strerror(o.number));
     }
     return err ? restore_fail_snapshot(err, snapshot) : 0;
+}
+
+int restore_extend(const char *snapshot, const struct restore_changes *changes,
+                   int fd)
+{
+    struct extend e = {.changes = changes};
+    const struct snapshot_source source = {restore_extend_rewind,
+                                           restore_extend_next_bucket,
+                                           restore_extend_next_record, &e};
+    return restore_rewrite(snapshot, &e.snapshot, &source, fd);
 }

@@ -29,6 +29,14 @@ struct restore_count {
 int restore_count_record(struct restore_count *c, struct slice rev,
                          struct slice kv, int64_t *ret_revision);
 
+/* ---- extend.c ---- */
+struct snapshot_reader;
+struct snapshot_source;
+/* Opens the snapshot as *reader, from which `source` reads, and writes that
+ * source with its SHA-256 to the empty file `fd`. */
+int restore_rewrite(const char *snapshot, struct snapshot_reader **reader,
+                    const struct snapshot_source *source, int fd);
+
 /* ---- question.c ---- */
 int restore_count_keys(const char *snapshot, const char *scratch,
                        int64_t *ret_count);

@@ -6,10 +6,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/endian.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "internal.h"
 #include "mvcc/mvcc.h"
+#include "proto/proto.h"
 #include "snapshot/snapshot.h"
 
 struct scratch {
@@ -77,27 +79,48 @@ int restore_count_keys(const char *snapshot, const char *scratch,
 struct reading {
     bool (*visit)(void *ctx, const struct restore_key *key);
     void *ctx;
+    struct kvdb *db;
 };
+
+static int64_t restore_question_lease_ttl(struct kvdb *db, int64_t lease)
+{
+    uint8_t id[sizeof lease];
+    struct slice row = {NULL, 0};
+    struct proto_field f;
+    int64_t ttl_s = 0;
+    put_be64(id, (uint64_t)lease);
+    if (lease && kvdb_get(db, KVDB_LEASE, slice_of(id, sizeof id), &row) == 0) {
+        while (proto_next(&row, &f) > 0) {
+            ttl_s = f.number == LEASE_TTL ? (int64_t)f.value : ttl_s;
+        }
+    }
+    return ttl_s;
+}
 
 static bool visit_key(void *ctx, const struct mvcc_kv *kv)
 {
     const struct reading *r = ctx;
-    return r->visit(r->ctx,
-                    &(struct restore_key){kv->key, kv->value, kv->lease});
+    return r->visit(r->ctx, &(struct restore_key){
+                                kv->key, kv->value, kv->lease,
+                                restore_question_lease_ttl(r->db, kv->lease)});
 }
 
 int restore_read_range(const char *snapshot, const char *scratch,
                        struct slice key, struct slice end,
                        bool (*visit)(void *ctx, const struct restore_key *key),
-                       void *ctx)
+                       void *ctx, int64_t *ret_revision)
 {
     struct scratch s;
     struct reading r = {visit, ctx};
     const struct mvcc_range range = {.key = key, .end = end};
     int err = scratch_open(snapshot, scratch, &s);
     if (err == 0) {
+        r.db = s.store.db;
         err = mvcc_range(s.store.mvcc, &range, visit_key, &r, NULL);
         err = err ? restore_fail_snapshot(err, snapshot) : 0;
+    }
+    if (err == 0) {
+        *ret_revision = mvcc_revision(s.store.mvcc);
     }
     scratch_close(&s);
     return err;

@@ -75,7 +75,8 @@ int restore_hash_kv(const char *snapshot, const char *scratch, int64_t revision,
 
 struct restore_key {
     struct slice key, value;
-    int64_t lease; /* 0: none */
+    int64_t lease;       /* 0: none */
+    int64_t lease_ttl_s; /* as granted; 0: the snapshot lacks the lease */
 };
 /* Calls `visit` for the keys from `key` to `end` at the snapshot's newest
  * revision, in order, until it returns false. `end` is that of a Range request.
@@ -83,7 +84,7 @@ struct restore_key {
 int restore_read_range(const char *snapshot, const char *scratch,
                        struct slice key, struct slice end,
                        bool (*visit)(void *ctx, const struct restore_key *key),
-                       void *ctx);
+                       void *ctx, int64_t *ret_revision);
 
 /* ---- take_over.c: a node that starts on the data directory of an etcd ---- */
 struct restore_taken {
@@ -173,6 +174,12 @@ struct restore_changes {
  * snapshot), and errors of `changes`. */
 int restore_extend(const char *snapshot, const struct restore_changes *changes,
                    int fd);
+
+/* ---- extract.c ---- */
+/* Writes a snapshot with only the keys below the prefix, their history and
+ * their leases, and without users, roles, limits and alarms. `fd` and errors as
+ * in restore_extend(). */
+int restore_extract(const char *snapshot, struct slice prefix, int fd);
 
 /* ---- repair.c ---- */
 struct restore_lost {

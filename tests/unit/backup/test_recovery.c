@@ -171,12 +171,15 @@ static void is_state(const char *snapshot, const struct model *m)
 {
     struct compared c = {.m = m};
     struct restore_status status;
+    int64_t revision;
     read_leases(snapshot, &c);
     assert_int_equal(restore_status_read(snapshot, ".", &status), 0);
     assert_int_equal(status.revision, m->revision);
     assert_int_equal(restore_read_range(snapshot, ".", slice_of("", 1),
-                                        slice_of("", 1), compare_key, &c),
+                                        slice_of("", 1), compare_key, &c,
+                                        &revision),
                      0);
+    assert_int_equal(revision, m->revision);
     for (; c.key < KEYS; c.key++) {
         assert_int_equal(m->keys[c.key].value, 0);
     }
