@@ -73,20 +73,21 @@ USES_lifecycle := formation
 USES_peer := proto net http1 raft snapshot
 USES_witness := net httpclient raft
 
-IN_state := auth lease watch apply
+IN_state := auth lease watch quota limit apply
 USES_auth := proto kvdb
 USES_lease := proto kvdb
 USES_watch := proto mvcc
-USES_apply := proto v2entry mvcc lease auth kvdb
+USES_limit := proto kvdb mvcc auth lease quota
+USES_apply := proto v2entry mvcc lease auth limit kvdb
 
 IN_restore := restore
 USES_restore := proto v2entry snapshot kvdb mvcc wal raft replica lifecycle
 
-IN_service := times callers load findings hooks audit api admin
+IN_service := times callers load fair findings hooks audit api admin
 USES_findings := proto
 USES_hooks := proto mvcc watch
 USES_audit := proto net logfile hooks
-USES_api := proto net grpc kvdb snapshot mvcc lease auth watch apply replica times callers load findings hooks audit
+USES_api := proto net grpc kvdb snapshot mvcc lease auth watch quota limit apply replica times callers load fair findings hooks audit
 USES_admin := net h2 grpc gateway
 
 IN_proxy := proxy tcpproxy

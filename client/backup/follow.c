@@ -257,7 +257,7 @@ static int follow_catch_up(struct follow *f, struct buf *why)
     err = follow_store(f, is_complete ? state.now_s : 0, why);
     err = err ? err : source_users(f->source, &users, why);
     if (!err && users != f->users) {
-        f->backup_reason = "users or roles have changed";
+        f->backup_reason = "users, roles or limits have changed";
     }
     return err;
 }

@@ -3,7 +3,7 @@
  * every few seconds. It continues the newest chain of the repository
  * (changes.h) if the cluster verifiably continues its history. Otherwise it
  * asks for a full backup, which starts a new chain. It also asks for one when
- * users or roles have changed, since no watch reports those.
+ * users, roles or limits have changed, since no watch reports those.
  *
  * One thread calls these functions; follow_thread.h runs them beside the full
  * backups.

@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "changes.h"
+#include "proto/limits.pb-c.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
 #include "revision_times.h"
@@ -81,6 +82,22 @@ int source_query(struct source *s, struct source_state *ret, struct buf *why)
     return source_result(s->c, code, why);
 }
 
+/* Adds twice the number of changes of limits; an etcd has none. */
+static int source_add_limits(struct source *s)
+{
+    Pblim__ListRequest request = PBLIM__LIST_REQUEST__INIT;
+    struct cofre_reply *reply = NULL;
+    request.fullest = 1;
+    int code = cofre_call(s->c, RPC_PATH(Limits, List), &request.base,
+                          &pblim__list_response__descriptor, &reply);
+    if (code == COFRE_OK) {
+        const Pblim__ListResponse *m = (const void *)cofre_reply_message(reply);
+        s->users_version += 2 * m->revision;
+    }
+    cofre_reply_free(reply);
+    return code == COFRE_UNIMPLEMENTED ? COFRE_OK : code;
+}
+
 /* AuthStatus is an entry of the log. It is repeated only after other entries,
  * so that an idle cluster does not write to its disks. */
 int source_users(struct source *s, uint64_t *ret_version, struct buf *why)
@@ -98,7 +115,8 @@ int source_users(struct source *s, uint64_t *ret_version, struct buf *why)
                 (const void *)cofre_reply_message(reply);
             /* Enabling does not raise the revision, and disabling does. */
             s->users_version = 2 * m->authrevision + (m->enabled != 0);
-            s->users_index = status.raft_index + 1;
+            code = source_add_limits(s);
+            s->users_index = code == COFRE_OK ? status.raft_index + 1 : 0;
         } else if (code == COFRE_UNIMPLEMENTED) {
             s->users_version = 0;
             code = COFRE_OK;

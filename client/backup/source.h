@@ -27,7 +27,7 @@ struct source_state {
     bool is_restored;    /* the history has begun with the data of another */
 };
 int source_query(struct source *s, struct source_state *ret, struct buf *why);
-/* A number that increases with each change of users and roles, and when
+/* A number that increases with each change of users, roles and limits, and when
  * authentication is enabled or disabled. 0: an etcd 3.4, which has none. */
 int source_users(struct source *s, uint64_t *ret_version, struct buf *why);
 /* The times of the revisions after `after`; none for an etcd. The caller

@@ -6,6 +6,7 @@
 #include "proto/election.pb-c.h"
 #include "proto/findings.pb-c.h"
 #include "proto/keys.pb-c.h"
+#include "proto/limits.pb-c.h"
 #include "proto/load.pb-c.h"
 #include "proto/lock.pb-c.h"
 #include "proto/times.pb-c.h"

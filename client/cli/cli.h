@@ -446,6 +446,7 @@ extern const struct cli_command cli_run;
 extern const struct cli_command cli_tree;
 extern const struct cli_command cli_ttl;
 extern const struct cli_command cli_hook_list;
+extern const struct cli_command cli_quota, cli_limit;
 void cli_run_completion(struct cli *x, int argc, char **argv);
 void cli_run_defrag(struct cli *x, int argc, char **argv);
 void cli_run_move_leader(struct cli *x, int argc, char **argv);

@@ -51,6 +51,7 @@ struct top_member {
     struct cofre_reply *reply; /* NULL: the call failed */
     const char *error;         /* reason if `summary` is NULL */
     const Pbload__SummaryResponse *summary;
+    struct cofre_reply *limits; /* NULL: the member has none to show */
     /* Another endpoint has given the same member's summary; `summary` and
      * `error` are then NULL. */
     bool is_repeated;
@@ -70,6 +71,8 @@ struct top {
     struct top_things owners;       /* Pbload__Owner */
     struct top_things slow;         /* Pbload__Slow */
     struct top_things slow_members; /* Pbload__SlowMember, each member once */
+    struct top_things quotas;       /* Pblim__Quota, the fullest first */
+    struct top_things delayed;      /* Pblim__User, for each member */
     uint64_t leases;
 };
 

@@ -3,9 +3,10 @@
 
 #include "base/mem.h"
 #include "base/table.h"
+#include "limit.h"
 #include "top.h"
 
-enum { ANSWER_MS = 2000 };
+enum { ANSWER_MS = 2000, QUOTAS_MAX = 100 };
 
 void top_open(struct top *t, struct cli *x)
 {
@@ -25,7 +26,8 @@ static void top_release_replies(struct top *t)
 {
     for (size_t i = 0; i < t->member_count; i++) {
         cofre_reply_free(t->members[i].reply);
-        t->members[i].reply = NULL;
+        cofre_reply_free(t->members[i].limits);
+        t->members[i].reply = t->members[i].limits = NULL;
         t->members[i].summary = NULL;
         t->members[i].error = NULL;
         t->members[i].is_repeated = false;
@@ -177,6 +179,29 @@ static struct top_things top_ask_slow_members(struct top *t)
     return all;
 }
 
+/* Quotas are replicated, so those of one member are enough. */
+static void top_merge_limits(struct top *t)
+{
+    struct buf users = BUF_INIT(SIZE_MAX);
+    t->quotas = t->delayed = (struct top_things){0};
+    for (size_t i = 0; i < t->member_count; i++) {
+        struct cofre_reply *reply = t->members[i].limits;
+        const Pblim__ListResponse *r =
+            reply ? CLI_MESSAGE(Pblim__ListResponse, reply) : NULL;
+        if (r && r->n_quotas) {
+            t->quotas.items =
+                arena_dup(&t->arena, r->quotas, r->n_quotas * sizeof(void *));
+            t->quotas.count = r->n_quotas;
+        }
+        if (r && r->n_users) {
+            buf_append(&users, r->users, r->n_users * sizeof(void *));
+            t->delayed.count += r->n_users;
+        }
+    }
+    t->delayed.items = arena_dup(&t->arena, users.data, users.size);
+    buf_release(&users);
+}
+
 static void top_merge_members(struct top *t)
 {
     t->all = (struct top_sums){0};
@@ -198,6 +223,7 @@ static void top_merge_members(struct top *t)
     t->owners = top_ask_gather(t, "owners");
     t->slow = top_ask_gather(t, "slow");
     t->slow_members = top_ask_slow_members(t);
+    top_merge_limits(t);
     for (size_t i = 0; i < t->member_count; i++) {
         const Pbload__SummaryResponse *s = t->members[i].summary;
         double seconds = s ? (double)s->span_ms / 1000 : 0;
@@ -226,7 +252,10 @@ static bool top_is_repeated(const struct top *t, size_t i)
 void top_query(struct top *t)
 {
     Pbload__SummaryRequest request = PBLOAD__SUMMARY_REQUEST__INIT;
+    Pblim__ListRequest limits = PBLIM__LIST_REQUEST__INIT;
     bool has_any = false;
+    limits.serializable = true;
+    limits.fullest = QUOTAS_MAX;
     top_release_replies(t);
     for (size_t i = 0; i < t->member_count; i++) {
         struct top_member *m = &t->members[i];
@@ -246,6 +275,9 @@ void top_query(struct top *t)
         } else if (top_is_repeated(t, i)) {
             m->summary = NULL;
             m->is_repeated = true;
+        } else {
+            /* An older cofre has no limits. */
+            cli_try_call(m->client, &limits.base, &m->limits);
         }
         has_any |= m->summary != NULL;
     }

@@ -1,4 +1,5 @@
 /* The JSON output of cofrectl top; all counts are per second. */
+#include "limit.h"
 #include "top.h"
 
 static void top_json_put_text(struct buf *out, const char *name,
@@ -98,6 +99,16 @@ static void top_json_put_slow_member(struct buf *out, const void *thing)
     cli_json_string(out, slice_str(m->cause));
 }
 
+static void top_json_put_quota(struct buf *out, const void *thing)
+{
+    cli_quota_json(out, thing);
+}
+
+static void top_json_put_delayed(struct buf *out, const void *thing)
+{
+    cli_limit_json(out, thing);
+}
+
 static void top_json_put_members(const struct top *t, struct buf *out)
 {
     const char *separator = "";
@@ -137,5 +148,7 @@ void top_json(struct top *t, struct buf *out)
     put_things(out, "owners", &t->owners, put_owner);
     put_things(out, "slow", &t->slow, put_slow);
     put_things(out, "slow_members", &t->slow_members, top_json_put_slow_member);
+    put_things(out, "quotas", &t->quotas, top_json_put_quota);
+    put_things(out, "delayed", &t->delayed, top_json_put_delayed);
     buf_printf(out, ",\"leases\":%llu}\n", (unsigned long long)t->leases);
 }

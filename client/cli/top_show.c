@@ -1,9 +1,10 @@
 /* Sorts the tables of cofrectl top and fits them to the screen. */
 #include <stdlib.h>
 
+#include "limit.h"
 #include "top.h"
 
-enum { SECTIONS = TOP_TABLES + 4, FIRST_PAGE = TOP_TABLES, HEAD_LINES = 2 };
+enum { SECTIONS = TOP_TABLES + 6, FIRST_PAGE = TOP_TABLES, HEAD_LINES = 2 };
 enum { WIDE = 110 /* minimum width in columns to show the error */ };
 
 const char *const top_order_names[TOP_ORDERS] = {
@@ -306,6 +307,34 @@ static void show_slow(struct top *t, struct page *p, size_t rows)
     }
 }
 
+static void show_quotas(struct top *t, struct page *p, size_t rows)
+{
+    buf_printf(&p->line, "%6s %6s %6s %6s ", "USED", "BYTES", "KEYS", "+HOUR");
+    top_show_end_line(p, slice_str("QUOTA OF"), true);
+    for (size_t i = 0; i < rows; i++) {
+        const Pblim__Quota *q = t->quotas.items[i];
+        put_cell(p, cli_quota_percent(q), "%");
+        put_cell(p, (double)q->bytes, "");
+        put_cell(p, (double)q->keys, "");
+        put_cell(p, q->growth_bytes > 0 ? (double)q->growth_bytes : 0, "");
+        top_show_end_line(p, proto_slice(q->prefix), false);
+    }
+}
+
+static void show_delayed(struct top *t, struct page *p, size_t rows)
+{
+    buf_printf(&p->line, "%6s %6s ", "WAIT", "TOTAL");
+    top_show_end_line(p, slice_str("DELAYED ABOVE THEIR SHARE"), true);
+    for (size_t i = 0; i < rows; i++) {
+        const Pblim__User *u = t->delayed.items[i];
+        put_cell(p, (double)u->waiting, "");
+        put_cell(p, (double)u->delayed, "");
+        top_show_end_line(
+            p, u->name.len ? proto_slice(u->name) : slice_str("(no address)"),
+            false);
+    }
+}
+
 /* ---- the page ---- */
 
 /* Distributes the screen's lines to the tables in turn, until all rows fit or
@@ -379,7 +408,8 @@ void top_show(struct top *t, const struct top_style *style, struct buf *out)
 {
     static void (*const show[])(struct top * t, struct page * p,
                                 size_t rows) = {show_answers, show_watchers,
-                                                show_owners, show_slow};
+                                                show_owners,  show_slow,
+                                                show_quotas,  show_delayed};
     struct page p = {.style = style, .out = out, .line = BUF_INIT(SIZE_MAX)};
     size_t counts[SECTIONS], rows[SECTIONS] = {0};
     top_show_drop_inexact(&t->tables[TOP_KEYS]);
@@ -391,13 +421,15 @@ void top_show(struct top *t, const struct top_style *style, struct buf *out)
     counts[TOP_TABLES + 1] = t->watchers.count;
     counts[TOP_TABLES + 2] = t->owners.count;
     counts[TOP_TABLES + 3] = t->slow.count;
+    counts[TOP_TABLES + 4] = t->quotas.count;
+    counts[TOP_TABLES + 5] = t->delayed.count;
     size_t head = HEAD_LINES + top_show_slow_member_lines(t, style);
     size_t lines = style->height > head ? style->height - head : 0;
     if (style->height == 0) {
         for (int i = 0; i < SECTIONS; i++) {
             rows[i] = counts[i] < style->rows ? counts[i] : style->rows;
         }
-    } else if (lines >= 5 * SECTIONS) {
+    } else if (lines >= 4 * SECTIONS) {
         share_lines(lines, 0, SECTIONS, counts, rows);
     } else if (style->is_second) {
         share_lines(lines, FIRST_PAGE, SECTIONS, counts, rows);

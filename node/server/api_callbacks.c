@@ -28,6 +28,12 @@ static const char *api_callbacks_cluster_version(void *ctx)
     return n->cluster_version;
 }
 
+static double api_callbacks_busy_part(void *ctx)
+{
+    const struct node *n = ctx;
+    return n->grpc ? grpc_server_busy_part(n->grpc) : 0;
+}
+
 static void api_callbacks_identify_history(void *ctx, Pbt__TimesResponse *r)
 {
     const struct history *h = &((const struct node *)ctx)->state.history;
@@ -155,6 +161,8 @@ int node_services_start(struct node *n)
                       .refresh_reports = node_survey_refresh,
                       .findings = node_survey_list,
                       .check_users = node_survey_check_users,
+                      .check_limits = node_survey_check_limits,
+                      .busy_part = api_callbacks_busy_part,
                       .backed_up = node_report_backup,
                       .describe_slowness = node_health_describe,
                       .next_request_id = api_callbacks_next_request_id,

@@ -58,6 +58,7 @@ static const struct feature {
      .stop = {16, node_release_certificates}},
     {.tick = {4, node_health_tick}, .metrics = {1, node_metrics_health}},
     {.metrics = {4, node_metrics_load}},
+    {.metrics = {4, node_metrics_limits}},
     {.start = {3, node_look_ahead_new}, .tick = {2, node_look_ahead_tick}},
     {.tick = {1, node_measure_tick}, .metrics = {3, node_metrics_work}},
     {.metrics = {8, node_metrics_process}},

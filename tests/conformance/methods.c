@@ -88,6 +88,10 @@ const struct method methods[] = {
      &pbload__summary_response__descriptor, UNARY},
     {"Findings.List", "/cofre.Findings/List", &pbf__list_request__descriptor,
      &pbf__list_response__descriptor, UNARY},
+    {"Limits.Set", "/cofre.Limits/Set", &pblim__set_request__descriptor,
+     &pblim__set_response__descriptor, UNARY},
+    {"Limits.List", "/cofre.Limits/List", &pblim__list_request__descriptor,
+     &pblim__list_response__descriptor, UNARY},
 };
 const int method_count = sizeof methods / sizeof *methods;
 

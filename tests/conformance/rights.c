@@ -160,6 +160,8 @@ static const struct rule {
     {"Keys.List key k range_end l", KEYS, {"k-l"}},
     {"Load.Summary", ADMIN},
     {"Findings.List", KNOWN},
+    {"Limits.Set prefix k remove 1", ADMIN},
+    {"Limits.List", KNOWN},
     {"Health.Check", FREE},
     {"Health.List", FREE},
 };

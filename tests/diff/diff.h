@@ -29,6 +29,7 @@
 #include "proto/findings.pb-c.h"
 #include "proto/health.pb-c.h"
 #include "proto/keys.pb-c.h"
+#include "proto/limits.pb-c.h"
 #include "proto/load.pb-c.h"
 #include "proto/lock.pb-c.h"
 #include "proto/rpc.pb-c.h"

@@ -31,6 +31,7 @@ static const struct {
     {"/cofre.Keys/", "a proxy has no store to search"},
     {"/cofre.Load/", "a proxy is no member that could be loaded"},
     {"/cofre.Findings/", "a proxy gets no reports of the members"},
+    {"/cofre.Limits/", "limits are set and counted on the members"},
 };
 
 const char *proxy_exempt_path(const char *path)

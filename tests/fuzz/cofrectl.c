@@ -10,6 +10,7 @@
 #include <stdarg.h>
 
 #include "base/text.h"
+#include "cli/limit.h"
 #include "fuzz.h"
 
 enum { TEXT_MAX = 1 << 20, FLAG_SETS_MAX = 8 };
@@ -141,6 +142,11 @@ static void check_command(struct arena *a, const char *line)
     for (int i = 0; i < count; i++) {
         CHECK(cli_parse_duration(words[i], &ns) != 0 || ns >= 0 ||
               *words[i] == '-');
+        int64_t amount, weight;
+        CHECK(cli_parse_size(words[i], &amount) != 0 || amount > 0);
+        CHECK(cli_parse_count(words[i], &amount) != 0 || amount > 0);
+        CHECK(cli_parse_share(words[i], &amount, &weight) != 0 ||
+              (amount > 0) != (weight > 0));
     }
     const struct cli_command *c =
         cli_tree_find(&cli_root, cli_global_flags, &count, words);

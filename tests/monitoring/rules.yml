@@ -280,6 +280,18 @@ tests:
         eval_time: 2h
         exp_samples:
           - { labels: '{alertname="CofreHookFailing"}', value: 1 }
+  - name: a prefix near its quota, reported by two members
+    interval: 1m
+    input_series:
+      - { series: 'cofre_prefix_quota_highest_ratio{job="cofre",instance="a"}', values: 0.8x150 }
+      - { series: 'cofre_prefix_quota_highest_ratio{job="cofre",instance="b"}', values: 0.8x150 }
+      - { series: 'cofre_findings{job="cofre",instance="a",finding="prefix_quota",severity="warning"}', values: 1x150 }
+      - { series: 'cofre_prefix_quota_highest_ratio{job="other",instance="c"}', values: 0.79x150 }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples:
+          - { labels: '{alertname="CofrePrefixQuotaNearlyFull"}', value: 1 }
   - name: backups that stopped, or never began
     interval: 1m
     input_series:

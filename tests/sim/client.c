@@ -167,6 +167,8 @@ static struct bytes *pack(const struct sim_op *op)
         break;
     case SIM_AUTH:
         return sim_users_pack(op, &rq);
+    case SIM_QUOTA:
+        return sim_quotas_pack(op, &rq);
     case SIM_CONF:
         break;
     }
@@ -315,6 +317,8 @@ void sim_client_write(struct sim *s, struct sim_member *m)
         draw_txn(s, op);
     } else if (op->kind == SIM_AUTH) {
         sim_users_draw(s, op);
+    } else if (op->kind == SIM_PUT && sim_quotas_draw(s, op)) {
+        op->kind = SIM_QUOTA;
     }
     propose(s, m, op);
 }

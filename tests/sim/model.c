@@ -15,12 +15,9 @@ void sim_model_init(struct sim_model *o)
     o->capacity = 1024;
     o->at = mem_zalloc(o->capacity * sizeof *o->at);
     o->logs = mem_zalloc(o->capacity * sizeof *o->logs);
-    o->revision = 1;
-    o->rights = 1;
-    o->compacted = -1;
-    o->at[0].revision = 1;
-    o->at[0].rights = 1;
-    o->at[0].compacted = -1;
+    o->revision = o->at[0].revision = 1;
+    o->rights = o->at[0].rights = 1;
+    o->compacted = o->at[0].compacted = -1;
     for (int k = 0; k < SIM_KEYS; k++) {
         o->newest[k] = -1;
     }
@@ -235,6 +232,8 @@ static int effect(struct sim_model *o, struct sim_op *op, uint64_t index)
         return revoke_lease(o, op, index);
     case SIM_AUTH:
         return sim_users_effect(o, op, index);
+    case SIM_QUOTA:
+        return sim_quotas_effect(o, op);
     case SIM_CONF:
         break; /* no expected result: member lists are compared pairwise */
     }
@@ -279,6 +278,7 @@ static void advance(struct sim *s, struct sim_member *m,
         .revision = o->revision,
         .compacted = o->compacted,
         .rights = o->rights,
+        .quotas = o->quotas,
     };
     sim_trace(s, "m%" PRIu32 " first at %" PRIu64 " revision %" PRIi64,
               m->place, e->index, o->revision);
@@ -344,8 +344,14 @@ static void compare_members(struct sim *s, struct sim_member *m, uint64_t index)
     }
 }
 
-static void compare_numbers(struct sim *s, struct sim_member *m, uint64_t index)
+/* False: the model has no such index. */
+static bool compare_numbers(struct sim *s, struct sim_member *m, uint64_t index)
 {
+    if (index > s->model.applied) {
+        sim_fail(s, "m%" PRIu32 " is at %" PRIu64 ", ahead of all", m->place,
+                 index);
+        return false;
+    }
     const struct sim_at *at = &s->model.at[index];
     const struct mvcc *v = m->node.store.mvcc;
     if (mvcc_revision(v) != at->revision ||
@@ -356,6 +362,8 @@ static void compare_numbers(struct sim *s, struct sim_member *m, uint64_t index)
                  m->place, index, mvcc_revision(v), mvcc_compact_revision(v),
                  at->revision, at->compacted);
     }
+    sim_quotas_compare(s, m, index);
+    return true;
 }
 
 static void compare_kv(struct sim *s, const struct sim_member *m,
@@ -413,12 +421,9 @@ void sim_model_applied(struct sim *s, struct sim_member *m,
                  m->place, e->index, index);
         return;
     }
-    if (index > s->model.applied) {
-        sim_fail(s, "m%" PRIu32 " is at %" PRIu64 ", ahead of all", m->place,
-                 index);
+    if (!compare_numbers(s, m, index)) {
         return;
     }
-    compare_numbers(s, m, index);
     compare_changed(s, m, index);
     compare_members(s, m, index);
     if (e->type == RAFT_ENTRY_CONF_CHANGE || sim_chance(&s->disk, 50)) {
@@ -527,15 +532,9 @@ static void compare_leases(struct sim *s, struct sim_member *m, uint64_t index)
 void sim_model_compare(struct sim *s, struct sim_member *m)
 {
     uint64_t index = mvcc_applied_index(m->node.store.mvcc);
-    if (s->failure[0]) {
+    if (s->failure[0] || !compare_numbers(s, m, index)) {
         return;
     }
-    if (index > s->model.applied) {
-        sim_fail(s, "m%" PRIu32 " is at %" PRIu64 ", ahead of all", m->place,
-                 index);
-        return;
-    }
-    compare_numbers(s, m, index);
     sim_model_compare_range(s, m, 0, SIM_KEYS, 0);
     compare_leases(s, m, index);
     sim_users_compare(s, m, index);

@@ -30,6 +30,7 @@ enum {
     SIM_WATCHERS = 6,
     SIM_OPS_WAITING_MAX = 24,
     SIM_TXN_PUTS_MAX = 3,
+    SIM_PREFIXES = 5,
     SIM_PEOPLE = 4, /* number of user names, and of role names */
 };
 
@@ -147,6 +148,7 @@ enum sim_kind {
     SIM_REVOKE,
     SIM_AUTH,
     SIM_CONF,
+    SIM_QUOTA,
 };
 
 struct sim_op {
@@ -157,7 +159,7 @@ struct sim_op {
     int64_t lease;
     int64_t number; /* SIM_GRANT: TTL; SIM_COMPACT: revision; SIM_TXN: the
                        version to compare with; SIM_AUTH: enum change of
-                       users.c */
+                       users.c; SIM_QUOTA: bytes, or 0 to remove it */
     uint32_t put_count;
     uint8_t put_keys[SIM_TXN_PUTS_MAX];
     struct member_change change;
@@ -198,6 +200,11 @@ struct sim_fact {
     uint64_t from, to; /* log indexes, as in sim_lease */
 };
 
+/* The quota of each prefix of quotas.c; 0: none. */
+struct sim_quotas {
+    int64_t bytes[SIM_PREFIXES];
+};
+
 /* The expected state after an entry was applied. */
 struct sim_at {
     uint64_t term;
@@ -207,6 +214,7 @@ struct sim_at {
     int64_t revision;
     int64_t compacted;
     uint64_t rights; /* revision of the auth store */
+    struct sim_quotas quotas;
 };
 
 struct sim_seen_entry {
@@ -232,6 +240,7 @@ struct sim_model {
     struct sim_fact *facts;
     uint32_t fact_count;
     uint64_t rights;
+    struct sim_quotas quotas;
     int64_t revision;
     int64_t compacted;
     uint64_t leaders[4096]; /* member id of each term's leader; 0: none seen */
@@ -451,6 +460,14 @@ int sim_users_effect(struct sim_model *o, const struct sim_op *op,
                      uint64_t index);
 void sim_users_compare(struct sim *s, const struct sim_member *m,
                        uint64_t index);
+
+/* quotas.c */
+/* True: the operation is to change a quota instead, and has its numbers. */
+bool sim_quotas_draw(struct sim *s, struct sim_op *op);
+struct bytes *sim_quotas_pack(const struct sim_op *op,
+                              Pb__InternalRaftRequest *rq);
+int sim_quotas_effect(struct sim_model *o, const struct sim_op *op);
+void sim_quotas_compare(struct sim *s, struct sim_member *m, uint64_t index);
 
 /* watcher.c */
 void sim_watchers_step(struct sim *s);

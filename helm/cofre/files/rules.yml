@@ -67,7 +67,7 @@ groups:
       - alert: CofreFinding
         expr: >-
           max by (namespace, job, cofre_cluster, finding, severity) (cofre_findings{severity!="info",
-          finding!~"no_leader|no_majority|member_down|member_slow|witness_unavailable|certificate"}) > 0
+          finding!~"no_leader|no_majority|member_down|member_slow|witness_unavailable|certificate|prefix_quota"}) > 0
         for: 5m
         annotations:
           summary: "{{ or $labels.cofre_cluster $labels.job }} has the finding {{ $labels.finding }}"
@@ -139,6 +139,16 @@ groups:
             At 100 % the cluster refuses writes. Compact the history
             (`--auto-compaction-retention`), run `cofrectl defrag --cluster`, or
             raise `--quota-backend-bytes`.
+
+      - alert: CofrePrefixQuotaNearlyFull
+        expr: max by (namespace, job, cofre_cluster) (cofre_prefix_quota_highest_ratio) >= 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A prefix of {{ or $labels.cofre_cluster $labels.job }} uses {{ $value | humanizePercentage }} of its quota"
+          description: >-
+            At 100 % the writes that enlarge it are refused. `cofrectl quota list`
+            names the prefix.
 
       - alert: CofreFragmented
         expr: >-

@@ -76,6 +76,8 @@ void node_counter(struct buf *out, const char *name, const char *help,
 void node_metrics_work(struct node *n, struct buf *out);
 /* metrics_load.c */
 void node_metrics_load(struct node *n, struct buf *out);
+/* metrics_limits.c */
+void node_metrics_limits(struct node *n, struct buf *out);
 /* metrics_process.c */
 void node_metrics_process(struct node *n, struct buf *out);
 uint64_t node_resident_bytes(void);

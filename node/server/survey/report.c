@@ -183,6 +183,10 @@ static void report_put_store(struct node *n, Pbf__Report *r,
             (loop_now_ms(n->loop) - records->compacted_ms) / 1000;
     }
     r->compacts = c->compact_period_ms || c->compact_revisions;
+    struct api_limit_stats limits;
+    api_get_limit_stats(n->api, &limits);
+    r->nearly_full_prefixes = limits.nearly_full_count;
+    r->delayed_clients = limits.delayed_tenant_count;
 }
 
 static void report_put_contacts(struct node *n, Pbf__Report *r,
@@ -288,6 +292,7 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     r->unready = arena_strdup(arena, unready ? unready : "");
     r->separate_host = arena_strdup(arena, separate ? separate : "");
     r->key_count = -1;
+    r->knows_limits = true;
     if (node_lacks_peer_tls(n)) {
         r->plaintext_urls = n->config->initial_advertise_peer_urls.text;
     }

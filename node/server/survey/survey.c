@@ -68,6 +68,7 @@ static void survey_on_answer(void *ctx, int err, int status,
     if (!p->has_failed && (report || !p->is_identified)) {
         p->program = status == 404 ? SURVEY_WITHOUT_USERS : p->probe;
         p->is_identified = true;
+        p->knows_limits = report && report->knows_limits;
     }
     if (report && !p->has_failed) {
         report_merge(p->node, report);
@@ -277,6 +278,44 @@ int node_survey_check_users(void *ctx, bool adds, struct buf *ret_why)
                        "%s does not answer, and may run a version of cofre "
                        "without users; start or remove it first",
                        m->name);
+            return ERR_UNSUPPORTED;
+        }
+    }
+    return err;
+}
+
+/* A member that has not answered since this one started is trusted only if the
+ * cluster has had limits before. */
+int node_survey_check_limits(void *ctx, struct buf *ret_why)
+{
+    struct node *n = ctx;
+    const struct members *ms = node_known_members(n);
+    uint64_t now_ms = loop_now_ms(n->loop);
+    int err = 0;
+    survey_update_peers(n, now_ms);
+    survey_ask_those_due(n, now_ms);
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct member *m = &ms->list[i];
+        const struct survey_peer *p = survey_find(n->survey, m->id);
+        const char *name =
+            m->name[0] || m->peer_url_count == 0 ? m->name : m->peer_urls[0];
+        if (p && survey_is_reachable(p) && !p->is_identified) {
+            err = ERR_AGAIN;
+        } else if (p == NULL || p->knows_limits) {
+            continue;
+        } else if (p->program != SURVEY_UNKNOWN) {
+            buf_printf(ret_why,
+                       "cofre: the member %s runs %s, which has no limits for "
+                       "tenants; %s it first",
+                       name,
+                       p->program == SURVEY_ETCD ? "etcd" : "an older cofre",
+                       p->program == SURVEY_ETCD ? "replace" : "upgrade");
+            return ERR_UNSUPPORTED;
+        } else if (limits_revision(apply_limits(n->store.apply)) == 0) {
+            buf_printf(ret_why,
+                       "cofre: the member %s does not answer, and may have no "
+                       "limits for tenants; start or remove it first",
+                       name);
             return ERR_UNSUPPORTED;
         }
     }

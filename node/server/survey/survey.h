@@ -24,6 +24,7 @@ uint64_t node_survey_refresh(void *node);
 Pbf__ListResponse *node_survey_list(void *node, uint64_t refresh,
                                     struct arena *arena);
 int node_survey_check_users(void *node, bool adds, struct buf *ret_why);
+int node_survey_check_limits(void *node, struct buf *ret_why);
 
 /* report.c */
 void node_report_answer(struct node *n, struct peer_request *rq);

@@ -64,6 +64,7 @@ struct api *api_new(const struct api_config *config)
     }
     api_begin_audit(a);
     api_load_begin(a, table);
+    api_tenants_init(a);
     if (config->loop) {
         a->later = timer_new(config->loop, api_later_fire, a);
         a->room = timer_new(config->loop, api_on_room, a);
@@ -78,6 +79,7 @@ void api_free(struct api *a)
         api_checkpoint_stop(a);
         api_auto_compact_stop(a);
         api_propose_detached_stop(a);
+        api_tenants_release(a);
         timer_free(a->later);
         timer_free(a->room);
         buf_release(&a->scratch);
@@ -158,6 +160,7 @@ void api_tick(struct api *a, uint64_t now_ms)
     api_expire_leases(a);
     api_checkpoint_leases(a);
     api_auto_compact(a);
+    api_tenants_tick(a, now_ms);
     watch_tick(a->config.watch, now_ms);
     if (watch_wants_catch_up(a->config.watch)) {
         api_later(a);
@@ -166,6 +169,7 @@ void api_tick(struct api *a, uint64_t now_ms)
 
 void api_applied(struct api *a)
 {
+    api_space_count(a);
     if (!list_empty(&a->waits) || watch_wants_catch_up(a->config.watch)) {
         api_later(a);
     }

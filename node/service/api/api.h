@@ -60,6 +60,10 @@ struct api_callbacks {
      * entry adds a user or a role. ERR_AGAIN: not known yet; ERR_UNSUPPORTED:
      * *ret_why names the member. May be NULL. */
     int (*check_users)(void *ctx, bool adds, struct buf *ret_why);
+    /* The same for entries of cofre.Limits. May be NULL. */
+    int (*check_limits)(void *ctx, struct buf *ret_why);
+    /* grpc_server_busy_part(). May be NULL. */
+    double (*busy_part)(void *ctx);
     /* A whole snapshot of at least this revision was sent to a client. May be
      * NULL. */
     void (*backed_up)(void *ctx, int64_t revision);
@@ -136,6 +140,26 @@ const struct grpc_method *api_methods(struct api *a, uint32_t *ret_count);
 bool api_intercept(void *ctx, struct grpc_call *call);
 /* Number of calls refused with API_TOO_MANY_REQUESTS. */
 uint64_t api_refused_count(const struct api *a);
+
+enum api_limit_kind {
+    API_LIMIT_BYTES,
+    API_LIMIT_KEYS,
+    API_LIMIT_HISTORY,
+    API_LIMIT_WATCHES,
+    API_LIMIT_CONNECTIONS,
+    API_LIMIT_LEASES,
+    API_LIMIT_KINDS,
+};
+extern const char *const api_limit_names[API_LIMIT_KINDS];
+struct api_limit_stats {
+    uint32_t nearly_full_count; /* prefixes at QUOTA_WARNING_PERCENT or more */
+    double fullest;             /* the highest quota_fullness() */
+    uint64_t refused_counts[API_LIMIT_KINDS];
+    uint64_t waiting_count, delayed_count; /* requests, now and ever */
+    uint32_t delayed_tenant_count;         /* in the last ten seconds */
+};
+void api_get_limit_stats(const struct api *a, struct api_limit_stats *ret);
+
 /* For grpc_server_config.on_handled, at the end of every call. Writes refusals,
  * and calls without a log entry, to the audit log; adds the call to the load
  * summary. */

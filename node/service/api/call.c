@@ -32,6 +32,7 @@ struct detached_proposal {
     struct apply_out out;
     struct api_entry entry;
     struct api_client client;
+    struct api_reserved reserved;
     bool is_own; /* proposed by this member, not by the client */
 };
 
@@ -41,6 +42,7 @@ static void free_detached(struct detached_proposal *o)
     apply_out_release(&o->out);
     api_entry_release(&o->entry);
     api_client_release(&o->client);
+    api_space_release(&o->reserved);
     free(o);
 }
 
@@ -74,12 +76,13 @@ static struct detached_proposal *detached_new(struct api *a,
 }
 
 /* The client has ended its call while the proposal may still be committed. The
- * callers list and the audit log need the result, so a detached proposal takes
- * its place. */
+ * callers list and the audit log need the result, and its space stays reserved,
+ * so a detached proposal takes its place. */
 static void api_call_detach(struct api_call *c)
 {
     struct replica *r = c->api->config.replica;
-    bool is_recorded = c->api->config.callers || c->entry.data;
+    bool is_recorded =
+        c->api->config.callers || c->entry.data || c->reserved.count;
     if (!is_recorded || c->proposal.type != RAFT_ENTRY_NORMAL) {
         replica_propose_cancel(r, &c->proposal);
         return;
@@ -89,6 +92,8 @@ static void api_call_detach(struct api_call *c)
     o->entry = c->entry;
     o->out.lost_keys.max = c->out.lost_keys.max;
     c->entry.data = NULL;
+    o->reserved = c->reserved;
+    c->reserved = (struct api_reserved){0};
     if (!replica_propose_leave(r, &c->proposal, &o->proposal)) {
         free_detached(o);
     }
@@ -110,6 +115,9 @@ void api_call_end(struct grpc_call *call)
     list_remove(&c->wait.link);
     if (c->release) {
         c->release(c);
+    }
+    if (c->reserved.count) {
+        api_space_release(&c->reserved);
     }
     api_entry_release(&c->entry);
     apply_out_release(&c->out);
@@ -176,6 +184,9 @@ static int api_call_prepare(struct api *a, struct replica_proposal *p,
     bool has_token = call && field != ENTRY_AUTHENTICATE;
     int err = has_token ? api_get_caller(a, call, &who) : 0;
     err = err ? err : api_check_reserved(a, &who, field, message);
+    if (err == 0 && field == ENTRY_LEASE_GRANT && who.user.size) {
+        err = api_tenant_check_lease(a, who.user);
+    }
     if (err) {
         return err;
     }
@@ -216,6 +227,9 @@ static void api_call_proposal_done(struct replica_proposal *p, int err)
     c->waiting = API_IDLE;
     c->ready_ms = api_now_ms(a);
     c->index = err ? 0 : a->applying;
+    if (c->reserved.count) {
+        api_space_release(&c->reserved);
+    }
     if (err == 0) {
         api_note_caller(c->api, &c->out, grpc_call_address(c->call));
         api_audit_entry(c->api, c->call, &c->entry, &c->out);
@@ -251,6 +265,7 @@ void api_propose(struct api_call *c, uint32_t field, struct slice message,
     c->proposal.done = api_call_proposal_done;
     c->proceed = proceed;
     c->waiting = API_PROPOSED;
+    c->proposed_bytes = (uint32_t)message.size;
     c->requested_ms = api_now_ms(c->api);
     replica_propose(c->api->config.replica, &c->proposal);
 }

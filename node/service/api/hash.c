@@ -1,6 +1,5 @@
 /* Hash: CRC-32C over the whole store in the order of a snapshot, bucket by
- * bucket, without the three rows that differ between members with equal
- * data. */
+ * bucket, without the rows that differ between members with equal data. */
 #include <stdlib.h>
 
 #include "base/crc32c.h"
@@ -18,7 +17,8 @@ struct hash {
 static bool api_hash_is_left_out(struct slice bucket, struct slice key)
 {
     return slice_eq_str(bucket, "meta") &&
-           (slice_eq_str(key, "consistent_index") ||
+           (slice_starts(key, slice_str(LIMIT_USE_ROWS)) ||
+            slice_eq_str(key, "consistent_index") ||
             slice_eq_str(key, "term") || slice_eq_str(key, "storageVersion"));
 }
 

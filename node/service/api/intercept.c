@@ -2,8 +2,9 @@
  * Checks before every method, in this order: the call must not have waited too
  * long; before this member has joined, and on a learner, only some methods are
  * served; the client's version must be UTF-8; a client that requires a leader
- * is refused without one; with auth on, who.c must admit the user. Streams get
- * their context here, so that the server can end them.
+ * is refused without one; with auth on, who.c must admit the user; share.c
+ * must admit the tenant. Streams get their context here, so that the server can
+ * end them.
  */
 #include "base/err.h"
 #include "base/text.h"
@@ -98,6 +99,9 @@ bool api_intercept(void *ctx, struct grpc_call *call)
     err = err ? err : api_admit(a, call);
     if (err && err != ERR_AGAIN) {
         api_refuse(a, call, err);
+        return false;
+    }
+    if (err == 0 && !api_share_admit(a, call)) {
         return false;
     }
     if (grpc_call_method(call)->kind != GRPC_UNARY) {

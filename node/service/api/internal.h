@@ -13,6 +13,7 @@
 #include "proto/health.pb-c.h"
 #include "ranges.h"
 #include "status.h"
+#include "tenants.h"
 
 enum {
     API_HEADER_BYTES_MAX = 48,
@@ -59,6 +60,8 @@ enum {
     API_SNAPSHOT_CHUNK = 32 << 10,
     API_SNAPSHOT_BATCH = 8, /* chunks prepared at a time */
     API_LEADERLESS_ELECTIONS = 3,
+    /* The compaction of space.c keeps as much history as Kubernetes does. */
+    API_HISTORY_KEPT_MS = 5 * 60 * 1000,
 };
 
 /* A condition polled at every tick and after entries were applied; also one job
@@ -159,6 +162,9 @@ struct api {
     struct slice applied_entry;
     /* The table before api_load_begin() wrapped on_message. */
     const struct grpc_method *plain_methods;
+    struct api_tenants tenants;
+    struct api_wait counting; /* the job of api_space_count() */
+    bool is_count_long;       /* it needs more than one slice */
 };
 
 enum api_waiting { API_IDLE, API_PROPOSED, API_READING };
@@ -179,6 +185,8 @@ struct api_call {
     struct replica_proposal proposal;
     struct replica_read read;
     struct apply_out out;
+    uint32_t proposed_bytes;
+    struct api_reserved reserved;
     struct api_entry entry; /* the last proposed entry */
     int64_t granted_lease;  /* id in LeaseGrant */
     /* For api_explain_slow(): when the call proposed or requested a read index,
@@ -212,6 +220,7 @@ struct api_stream {
      * the stream or its watches if that user may no longer read the keys. */
     struct slice user;
     void (*recheck_user)(struct api_stream *s);
+    struct api_tenant_stream share; /* Watch */
 };
 
 static inline struct api *api_of(const struct grpc_call *call)
@@ -338,6 +347,8 @@ void api_load_answer(struct api *a, const struct grpc_call *call, size_t size,
                      struct slice events, uint32_t event_count);
 /* The user name of the client, or its address without one. */
 struct slice api_client_of(struct api *a, const struct grpc_call *call);
+/* Whether an encoded RangeRequest has a range_end. */
+bool api_load_has_range_end(struct slice request);
 /* The first key in the request; no data if it is no longer known. */
 struct slice api_key_of(const struct api *a, const struct grpc_call *call);
 /* Records the call's client as the owner of the lease. */
@@ -534,6 +545,8 @@ void api_times_history(struct grpc_call *call, struct slice message);
 void api_keys_list(struct grpc_call *call, struct slice message);
 void api_load_summary(struct grpc_call *call, struct slice message);
 void api_findings_list(struct grpc_call *call, struct slice message);
+void api_limits_set(struct grpc_call *call, struct slice message);
+void api_limits_list(struct grpc_call *call, struct slice message);
 
 /* ---- intercept.c ---- */
 /* For on_end of streams without state of their own. */

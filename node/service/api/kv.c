@@ -16,7 +16,12 @@ void api_kv_put(struct grpc_call *call, struct slice message)
         api_fail(call, err);
         return;
     }
-    api_propose(api_call_new(call), ENTRY_PUT, message, api_respond_applied);
+    struct api_call *c = api_call_new(call);
+    if (c->api->tenants.book->count && (err = api_space_reserve_put(c, &put))) {
+        api_fail(call, err);
+        return;
+    }
+    api_propose(c, ENTRY_PUT, message, api_respond_applied);
 }
 
 /* ---- DeleteRange ---- */

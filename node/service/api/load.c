@@ -65,6 +65,11 @@ static struct keys load_decode_keys(struct slice request, bool is_put)
     return k;
 }
 
+bool api_load_has_range_end(struct slice request)
+{
+    return load_decode_keys(request, false).end.size > 0;
+}
+
 static struct keys keys_of_compare(struct slice compare)
 {
     struct proto_field f;
@@ -189,6 +194,7 @@ static void api_load_note(struct api *a, const struct grpc_call *call,
                  .busy_ns = busy_ns},
     };
     load_note(a->config.load, &r);
+    api_share_measure(a, call, keys.end.size > 0, &r.sums);
 }
 
 /* Requests that may take long are always measured; they are rare. */
@@ -196,7 +202,7 @@ static bool api_load_is_whole(uint32_t kind, struct slice message)
 {
     switch (kind) {
     case KIND_KV_Range:
-        return load_decode_keys(message, false).end.size > 0;
+        return api_load_has_range_end(message);
     case KIND_KV_Put:
     case KIND_KV_DeleteRange:
     case KIND_KV_Txn:

@@ -8,10 +8,10 @@
 /* ---- failures ---- */
 void api_session_fail(struct api_call *c, int err)
 {
-    struct api_status s = api_status_of(err);
-    bool deadline = s.code == GRPC_DEADLINE_EXCEEDED;
+    struct api_status s = api_status_now(c->api, err);
+    bool has_code = s.code == GRPC_DEADLINE_EXCEEDED || err == API_OVER_LIMIT;
     c->api->failure = err; /* for api_ended() */
-    grpc_finish(c->call, deadline ? s.code : GRPC_UNKNOWN, s.text);
+    grpc_finish(c->call, has_code ? s.code : GRPC_UNKNOWN, s.text);
     c->api->failure = 0;
 }
 
@@ -93,6 +93,9 @@ void api_session_txn(struct api_session *s, const Pb__TxnRequest *txn,
     struct api_call *c = &s->base;
     int err = api_check_quota(c->api, cost);
     err = err ? err : api_check_txn(txn, c->api->config.txn_ops_max);
+    if (err == 0 && c->api->tenants.book->count) {
+        err = api_space_reserve_txn(c, txn);
+    }
     if (err) {
         api_session_fail(c, err);
         return;

@@ -63,10 +63,17 @@ struct api_status api_status_of(int err)
     return (struct api_status){GRPC_UNKNOWN, err_text(err)};
 }
 
-void api_fail(struct grpc_call *call, int err)
+struct api_status api_status_now(struct api *a, int err)
 {
     struct api_status s = api_status_of(err);
+    s.text = err == API_OVER_LIMIT ? buf_text(&a->tenants.refusal) : s.text;
+    return s;
+}
+
+void api_fail(struct grpc_call *call, int err)
+{
     struct api *a = api_of(call);
+    struct api_status s = api_status_now(a, err);
     a->failure = err; /* for api_ended() */
     a->refused_count += err == API_TOO_MANY_REQUESTS;
     grpc_finish(call, s.code, s.text);

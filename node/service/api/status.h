@@ -29,6 +29,11 @@
     X(LEASE_TTL_TOO_LARGE, OUT_OF_RANGE, "etcdserver: too large lease TTL")   \
     X(NO_SPACE, RESOURCE_EXHAUSTED,                                           \
       "etcdserver: mvcc: database space exceeded")                            \
+    X(OVER_LIMIT, RESOURCE_EXHAUSTED,                                         \
+      "cofre: a limit of the tenant is exceeded")                             \
+    X(NO_SUCH_LIMIT, NOT_FOUND, "cofre: there is no such quota or limit")     \
+    X(TOO_MANY_LIMITS, RESOURCE_EXHAUSTED,                                    \
+      "cofre: at most 50000 prefixes and users can have limits of their own") \
     X(RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED,                                 \
       "grpc: trying to send message larger than max")                         \
     X(LEASE_NOT_FOUND, NOT_FOUND, PROTO_LEASE_NOT_FOUND_TEXT)                 \
@@ -125,6 +130,10 @@ struct api_status {
     const char *text;
 };
 struct api_status api_status_of(int err);
+/* The same for an error that has just occurred, on the loop: the text of
+ * API_OVER_LIMIT then names the tenant and the limit. */
+struct api;
+struct api_status api_status_now(struct api *a, int err);
 
 /* Ends the call with the status of an API_* or ERR_*. */
 void api_fail(struct grpc_call *call, int err);

@@ -54,8 +54,12 @@ void api_kv_txn(struct grpc_call *call, struct slice message)
         return;
     }
     if (!is_read_only(txn)) {
-        api_propose(api_call_new(call), ENTRY_TXN, message,
-                    api_respond_applied);
+        struct api_call *c = api_call_new(call);
+        if (a->tenants.book->count && (err = api_space_reserve_txn(c, txn))) {
+            api_fail(call, err);
+        } else {
+            api_propose(c, ENTRY_TXN, message, api_respond_applied);
+        }
         return;
     }
     api_audit_read(a, call);

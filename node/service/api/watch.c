@@ -56,12 +56,12 @@ static bool api_watch_emit(void *ctx, const struct watch_response *r)
 
 /* A gRPC error as etcd formats it in cancel_reason. */
 struct reason {
-    char text[API_WATCH_HEAD_BYTES_MAX / 2];
+    char text[API_WATCH_HEAD_BYTES_MAX * 5 / 8];
 };
 
-static struct reason reason_of(int err)
+static struct reason reason_of(struct api *a, int err)
 {
-    struct api_status status = api_status_of(err);
+    struct api_status status = api_status_now(a, err);
     struct reason r;
     snprintf(r.text, sizeof r.text, "rpc error: code = %s desc = %s",
              grpc_code_name(status.code), status.text);
@@ -78,7 +78,7 @@ static const char *watch_cancel_reason(void *ctx, struct slice key,
 {
     struct watch_recheck *r = ctx;
     int err = api_stream_authorize(r->stream, key, end);
-    r->reason = reason_of(err);
+    r->reason = reason_of(r->stream->api, err);
     return err ? r->reason.text : NULL;
 }
 
@@ -92,7 +92,7 @@ static void api_watch_recheck_user(struct api_stream *s)
  * stays open. */
 static void api_watch_refuse(struct api_stream *s, int err)
 {
-    struct reason reason = reason_of(err);
+    struct reason reason = reason_of(s->api, err);
     struct watch_response r = {
         .revision = mvcc_revision(*s->api->mvcc),
         .watch_id = -1,
@@ -119,6 +119,7 @@ static int api_watch_create(struct api_stream *s, struct slice message)
     struct proto_watch_create asked;
     int err = proto_decode_watch_create(message, &asked);
     int refusal = err ? 0 : api_watch_authorize(s, &asked);
+    refusal = err || refusal ? refusal : api_tenant_check_watch(s);
     if (refusal) {
         api_audit_watch(s->api, s->call, message, refusal);
         api_watch_refuse(s, refusal);
@@ -187,14 +188,19 @@ void api_watch(struct grpc_call *call, struct slice message)
     }
     if (err) {
         api_fail_unmarshal(call);
-    } else if (s->unread > API_WATCH_UNREAD_MAX) {
+        return;
+    }
+    api_tenant_count_watches(s);
+    if (s->unread > API_WATCH_UNREAD_MAX) {
         grpc_call_hold(call); /* until api_watch_drained() */
     }
+    api_share_pace(s);
 }
 
 void api_watch_end(struct grpc_call *call)
 {
     struct api_stream *s = grpc_call_ctx(call);
+    api_tenant_end_watches(s);
     if (s->state) {
         watch_stream_free(s->state);
         s->state = NULL;

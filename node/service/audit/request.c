@@ -242,12 +242,20 @@ static const struct {
     const char *name;
     enum form form;
 } logged_fields[] = {
-    {"name", PLAIN},     {"user", PLAIN},     {"role", PLAIN},
-    {"perm", NESTED},    {"permType", PLAIN}, {"ID", HEX},
-    {"TTL", PLAIN},      {"lease", HEX},      {"peerURLs", PLAIN},
-    {"memberID", HEX},   {"targetID", HEX},   {"isLearner", PLAIN},
-    {"alarm", PLAIN},    {"action", PLAIN},   {"version", PLAIN},
-    {"revision", PLAIN}, {"physical", PLAIN},
+    {"name", PLAIN},          {"user", PLAIN},
+    {"role", PLAIN},          {"perm", NESTED},
+    {"permType", PLAIN},      {"ID", HEX},
+    {"TTL", PLAIN},           {"lease", HEX},
+    {"peerURLs", PLAIN},      {"memberID", HEX},
+    {"targetID", HEX},        {"isLearner", PLAIN},
+    {"alarm", PLAIN},         {"action", PLAIN},
+    {"version", PLAIN},       {"revision", PLAIN},
+    {"physical", PLAIN},      {"prefix", PLAIN},
+    {"each_role", PLAIN},     {"remove", PLAIN},
+    {"max_bytes", PLAIN},     {"max_keys", PLAIN},
+    {"share_percent", PLAIN}, {"share_weight", PLAIN},
+    {"max_watches", PLAIN},   {"max_connections", PLAIN},
+    {"max_leases", PLAIN},
 };
 
 static bool audit_request_is_open(const char *name, enum form *ret_form)

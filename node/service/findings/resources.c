@@ -108,6 +108,27 @@ static void findings_check_disk(struct findings *f,
     }
 }
 
+/* Every user may read the findings, so they name no tenant. */
+static void findings_check_tenants(struct findings *f)
+{
+    uint32_t count = f->view->own->nearly_full_prefixes;
+    if (count) {
+        findings_add(f, FINDING_PREFIX_QUOTA, NULL,
+                     arena_printf(f->arena, "%" PRIu32 " %s", count,
+                                  count == 1 ? "prefix uses" : "prefixes use"),
+                     NULL);
+    }
+    EACH_MEMBER(m, f->view) {
+        count = m->report ? m->report->delayed_clients : 0;
+        if (count) {
+            findings_add(f, FINDING_CLIENT_DELAYED, m,
+                         arena_printf(f->arena, "%" PRIu32 " %s", count,
+                                      count == 1 ? "client" : "clients"),
+                         NULL);
+        }
+    }
+}
+
 /* ---- history and backups ---- */
 
 /* A client may compact instead of the members, as Kubernetes does. */
@@ -228,6 +249,7 @@ void findings_check_resources(struct findings *f)
         findings_add(f, FINDING_NO_SPACE, NULL, NULL, NULL);
     }
     findings_check_quota(f);
+    findings_check_tenants(f);
     findings_check_history(f);
     findings_check_backups(f);
     findings_compare_members(f);

@@ -106,6 +106,11 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
                        "raise --quota-backend-bytes; or delete keys, and to "
                        "free all history run: cofrectl compaction --physical "
                        "{2}; cofrectl defrag --cluster"},
+    [FINDING_PREFIX_QUOTA] =
+        {"prefix_quota", FINDING_WARNING, "{1} 80 % of the quota or more",
+         "at its quota the writes that enlarge a prefix are refused",
+         "delete keys, or raise the quota; to see the prefixes, run: cofrectl "
+         "quota list"},
     [FINDING_DISK] =
         {"disk", FINDING_WARNING, "the disk of {name} has {1}",
          "the member ends when a write fails, and needs as much free space as "
@@ -141,6 +146,10 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
                                  "the witness is being set up",
                                  "the witness replaces no member yet",
                                  "wait a few seconds"},
+    [FINDING_CLIENT_DELAYED] =
+        {"client_delayed", FINDING_INFO, "{name} is saturated, and delays {1}",
+         "requests above a client's share wait, or are refused",
+         "to see the clients and their requests, run: cofrectl top --cluster"},
     [FINDING_VERSIONS_DIFFER] = {"versions_differ", FINDING_INFO,
                                  "the versions differ: {1}",
                                  "features that need all members are refused",

@@ -2,6 +2,7 @@
 import { call, metrics, recent, statusOf } from "./api.js";
 import * as findings from "./findings.js";
 import * as load from "./load.js";
+import * as quotas from "./quotas.js";
 import { bytes, chart, facts, make, quota } from "./page.js";
 import { count, duration, say } from "./words.js";
 
@@ -70,7 +71,7 @@ export async function look() {
         seen.answeredAt = Date.now();
         seen.changes = sum(numbers, "etcd_server_leader_changes_seen_total");
         seen.recent = await recent();
-        await load.look();
+        await Promise.all([load.look(), quotas.look()]);
         await lookAtMembers(numbers);
         seen.needsLogin = false;
     } catch (error) {
@@ -199,6 +200,7 @@ export function view(actions) {
             chart(say("requests"), seen.recent.requests, (value) => count(value, value < 10 ? 1 : 0)),
             chart(say("latency"), seen.recent.read_ms, milliseconds),
             chart(say("sync"), seen.recent.sync_ms, milliseconds)),
+        quotas.view(),
         load.view(),
         make("div", { class: "card" }, facts([
             [say("changes"), seen.changes],

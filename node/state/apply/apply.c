@@ -42,7 +42,11 @@ void apply_out_release(struct apply_out *out)
 int apply_load(struct apply *a)
 {
     int err = apply_alarms_load(a);
-    return err || *a->db == NULL ? err : auth_load(a->auth, *a->db);
+    if (err || *a->db == NULL) {
+        return err;
+    }
+    err = auth_load(a->auth, *a->db);
+    return err ? err : limits_load(a->limits, *a->db, *a->mvcc);
 }
 
 int apply_new(const struct apply_config *config, struct apply **ret_apply)
@@ -53,6 +57,7 @@ int apply_new(const struct apply_config *config, struct apply **ret_apply)
     a->db = config->db;
     a->lessor = config->lessor;
     a->auth = auth_new(&config->tokens);
+    a->limits = limits_new(a->auth, a->lessor);
     arena_init(&a->arena);
     buf_init(&a->scratch, APPLY_BODY_BYTES_MAX);
     a->allocator = (ProtobufCAllocator){apply_arena_get, arena_drop, &a->arena};
@@ -68,6 +73,7 @@ int apply_new(const struct apply_config *config, struct apply **ret_apply)
 void apply_free(struct apply *a)
 {
     if (a) {
+        limits_free(a->limits);
         auth_free(a->auth);
         arena_release(&a->arena);
         buf_release(&a->scratch);
@@ -79,6 +85,11 @@ void apply_free(struct apply *a)
 struct auth *apply_auth(const struct apply *a)
 {
     return a->auth;
+}
+
+struct limits *apply_limits(const struct apply *a)
+{
+    return a->limits;
 }
 
 void apply_set_store_bytes(struct apply *a, uint64_t bytes)
@@ -220,7 +231,25 @@ static int change_auth(struct apply *a, const struct entry *e, uint64_t index,
     if (err == ERR_INVALID) {
         return ERR_CORRUPT;
     }
+    if (err == 0 && (e->kind == ENTRY_AUTH_ROLE_DELETE ||
+                     e->kind == ENTRY_AUTH_ROLE_GRANT_PERMISSION ||
+                     e->kind == ENTRY_AUTH_ROLE_REVOKE_PERMISSION)) {
+        limits_follow_roles(a->limits);
+    }
     out->err = err;
+    return 0;
+}
+
+static int apply_limits_set(struct apply *a, struct slice message,
+                            struct apply_out *out)
+{
+    const Pblim__SetRequest *r =
+        apply_unpack(a, &pblim__set_request__descriptor, message);
+    if (!r) {
+        return ERR_CORRUPT;
+    }
+    out->err = auth_check_admin(a->auth, &a->who);
+    out->err = out->err ? out->err : limits_set(a->limits, r);
     return 0;
 }
 
@@ -258,6 +287,8 @@ static int apply_dispatch(struct apply *a, const struct entry *e,
         return downgrade_set(a, e->message);
     case ENTRY_DOWNGRADE_VERSION_TEST:
         return 0;
+    case ENTRY_LIMITS_SET:
+        return apply_limits_set(a, e->message, out);
     default:
         return e->kind >= ENTRY_AUTH_ENABLE &&
                        e->kind <= ENTRY_AUTH_ROLE_REVOKE_PERMISSION

@@ -23,6 +23,7 @@
 #include "base/slice.h"
 #include "kvdb/kvdb.h"
 #include "lease/lease.h"
+#include "limit/limit.h"
 #include "mvcc/mvcc.h"
 #include "proto/internal.pb-c.h"
 #include "proto/membership.pb-c.h"
@@ -70,8 +71,8 @@ struct apply_out {
     /* The error for the client: ERR_LEASE_NOT_FOUND, ERR_KEY_NOT_FOUND,
      * ERR_COMPACTED, ERR_FUTURE, ERR_NO_SPACE (quota or NOSPACE alarm),
      * ERR_CORRUPT (CORRUPT alarm), ERR_EXISTS (lease), ERR_TOO_LARGE (lease
-     * TTL, response), ERR_UNSUPPORTED, and the errors of auth_check_*() and
-     * auth_apply(). */
+     * TTL, response), ERR_UNSUPPORTED, and the errors of auth_check_*(),
+     * auth_apply() and limits_set(). */
     int err;
     int64_t revision;  /* for the header */
     bool has_changed;  /* the entry has created this revision */
@@ -89,14 +90,17 @@ struct apply_out {
 void apply_out_init(struct apply_out *out);
 void apply_out_release(struct apply_out *out);
 
-/* Reads alarms, users and roles from the store. ERR_CORRUPT, ERR_IO. */
+/* Reads alarms, users, roles and limits from the store. ERR_CORRUPT, ERR_IO. */
 int apply_new(const struct apply_config *config, struct apply **ret_apply);
-void apply_free(struct apply *a); /* NULL is fine */
-/* Reads alarms, users and roles, which are kept in memory, again after a
- * snapshot has replaced the store. */
+/* Close the store first, because its flushes write the use of quotas. NULL is
+ * fine. */
+void apply_free(struct apply *a);
+/* Reads them again after a snapshot has replaced the store. */
 int apply_load(struct apply *a);
 /* The users and roles; apply owns them. */
 struct auth *apply_auth(const struct apply *a);
+/* The limits of tenants; apply owns them. */
+struct limits *apply_limits(const struct apply *a);
 /* Sets the size of the store, which is compared with the quota. */
 void apply_set_store_bytes(struct apply *a, uint64_t bytes);
 

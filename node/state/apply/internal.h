@@ -12,6 +12,7 @@ struct apply {
     struct lessor *lessor;
     uint64_t store_bytes;
     struct auth *auth;
+    struct limits *limits;
     struct auth_caller who; /* user who proposed the current entry */
     struct apply_alarm *alarms;
     size_t alarm_count;

@@ -39,6 +39,8 @@ int apply_lease_grant(struct apply *a, struct slice message,
     if (out->err) {
         return 0;
     }
+    limits_lease_granted(a->limits, numbers[LEASE_GRANT_REQUEST_ID],
+                         a->who.user);
     int err = proto_add_u64(&out->body, LEASE_GRANT_RESPONSE_ID,
                             (uint64_t)numbers[LEASE_GRANT_REQUEST_ID]);
     err = err ? err
@@ -79,6 +81,7 @@ int apply_lease_revoke(struct apply *a, struct slice message,
     }
     out->lost_count = count;
     free(keys);
+    limits_lease_revoked(a->limits, numbers[LEASE_REVOKE_REQUEST_ID]);
     return err ? err
                : lease_revoke(a->lessor, numbers[LEASE_REVOKE_REQUEST_ID]);
 }

@@ -154,3 +154,37 @@ int auth_get_secret(const struct auth *a, struct slice role,
     *ret_secret = r->permissions[0].key;
     return 0;
 }
+
+struct slice auth_prefix_end(struct slice prefix, uint8_t *to)
+{
+    size_t size = prefix.size;
+    while (size && prefix.data[size - 1] == UINT8_MAX) {
+        size--;
+    }
+    if (size == 0) {
+        return slice_of("", 1);
+    }
+    memcpy(to, prefix.data, size);
+    to[size - 1]++;
+    return slice_of(to, size);
+}
+
+void auth_each_writable_prefix(const struct auth *a,
+                               void (*visit)(void *ctx, struct slice prefix),
+                               void *ctx)
+{
+    struct buf end = BUF_INIT(SIZE_MAX);
+    for (size_t i = 0; i < a->roles.count; i++) {
+        const struct auth_role *r = auth_role_of(a->roles.list[i]);
+        for (size_t k = 0; k < r->count; k++) {
+            const struct auth_permission *p = &r->permissions[k];
+            bool may_write = p->type == 1 || p->type == 2;
+            if (may_write && p->key.size &&
+                buf_reserve(&end, p->key.size) == 0 &&
+                slice_eq(p->end, auth_prefix_end(p->key, end.data))) {
+                visit(ctx, p->key);
+            }
+        }
+    }
+    buf_release(&end);
+}

@@ -76,6 +76,13 @@ int auth_check_admin(const struct auth *a, const struct auth_caller *who);
 int auth_check_keys(const struct auth *a, const struct auth_caller *who,
                     enum auth_right right, struct slice key, struct slice end);
 
+/* Returns the range_end of a prefix; `to` holds prefix.size bytes. */
+struct slice auth_prefix_end(struct slice prefix, uint8_t *to);
+/* Calls `visit` for each permission to write that a role has on a prefix. */
+void auth_each_writable_prefix(const struct auth *a,
+                               void (*visit)(void *ctx, struct slice prefix),
+                               void *ctx);
+
 /* A secret that only root can read: the key of the only permission of a role
  * that no user has. Roles are replicated like keys, but there is no permission
  * to read them. Valid until the next entry. ERR_ROLE_NOT_FOUND,

@@ -29,6 +29,7 @@
 #define RPC_OF_Times "/cofre.Times/"
 #define RPC_OF_Load "/cofre.Load/"
 #define RPC_OF_Findings "/cofre.Findings/"
+#define RPC_OF_Limits "/cofre.Limits/"
 #define RPC_OF_Keys "/cofre.Keys/"
 
 /* The column `gateway` has the messages' names in snake case. protoc-gen-c does
@@ -99,7 +100,9 @@
     X(Times,  History, UNARY,         KEYS,    READS,  PATH("times/history", pbt, history), CALL(times_history)) \
     X(Keys,   List,    UNARY,         KEYS,    READS,  PATH("keys/list", pbk, list), CALL(keys_list)) \
     X(Load,   Summary, UNARY,         ADMIN,   READS,  PATH("load/summary", pbload, summary), AT_ONCE(load_summary)) \
-    X(Findings, List,  UNARY,         USER,    READS,  PATH("findings/list", pbf, list), AT_ONCE(findings_list))
+    X(Findings, List,  UNARY,         USER,    READS,  PATH("findings/list", pbf, list), AT_ONCE(findings_list)) \
+    X(Limits, Set,     UNARY,         ADMIN,   WRITES, PATH("limits/set", pblim, set), CALL(limits_set)) \
+    X(Limits, List,    UNARY,         USER,    READS,  PATH("limits/list", pblim, list), CALL(limits_list))
 /* clang-format on */
 
 #endif

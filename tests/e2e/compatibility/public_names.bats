@@ -43,6 +43,7 @@ page() {
         --metrics extensive --audit-log stdout
     PEER_SCHEME=https cluster_start
     ctl hook add unused/ "http://127.0.0.1:$backups/unused"
+    wait_for 15 ctl quota set unused/ --keys 1
     proxy_start proxy
     background backup "$COFRECTL" --endpoints="$(endpoints)" \
         backup save "$DIR/backups" --every 1h --follow --metrics-port "$backups"

@@ -32,6 +32,8 @@ struct grpc_call {
     bool is_held;
     bool discards;
     const char *common_name;
+    struct grpc_conn_state **conn; /* NULL: the call has no connection */
+    bool closes_conn;
     const char *address; /* NULL: a client at a Unix socket */
     int thread; /* the connection's I/O thread, from 1 on; 0: the loop */
     /* from grpc_call_hand_over() or grpc_call_offload() */
@@ -145,6 +147,14 @@ void grpc_call_resume(struct grpc_call *c)
 struct slice grpc_call_common_name(const struct grpc_call *c)
 {
     return c->common_name ? slice_str(c->common_name) : (struct slice){NULL, 0};
+}
+struct grpc_conn_state **grpc_call_conn_state(const struct grpc_call *c)
+{
+    return c->conn;
+}
+void grpc_call_close_conn(struct grpc_call *c)
+{
+    c->closes_conn = true;
 }
 struct slice grpc_call_address(const struct grpc_call *c)
 {
@@ -445,10 +455,10 @@ static inline int world_new(void **state)
 static inline int world_free(void **state)
 {
     api_free(fake.api);
-    apply_free(fake.apply);
     watch_free(fake.hub);
     lease_free(fake.lessor);
     store_close(&fake.store);
+    apply_free(fake.apply);
     return 0;
 }
 

@@ -269,6 +269,17 @@ static void nothing_compacts(void **state)
     expect(NULL, "not_compacted ");
 }
 
+static void tenants_are_near_their_limits(void **state)
+{
+    begin(3, false);
+    c.reports[0].nearly_full_prefixes = c.reports[1].nearly_full_prefixes = 2;
+    expect(NULL, "prefix_quota ");
+    assert_non_null(strstr(FIRST->cause, "2 prefixes use 80 %"));
+    begin(3, false);
+    c.reports[2].delayed_clients = 1;
+    expect(NULL, "client_delayed ");
+}
+
 static void set_backups(uint32_t count, int64_t age_s, int64_t interval_s)
 {
     for (uint32_t i = 0; i < count; i++) {
@@ -454,6 +465,7 @@ int main(void)
         cmocka_unit_test(a_witness_counts_only_when_it_would_vote),
         cmocka_unit_test(a_store_or_a_disk_fills),
         cmocka_unit_test(nothing_compacts),
+        cmocka_unit_test(tenants_are_near_their_limits),
         cmocka_unit_test(backups_have_stopped),
         cmocka_unit_test(certificates_settings_versions_and_access),
         cmocka_unit_test(names_stay_text),

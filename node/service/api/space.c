@@ -1,0 +1,402 @@
+/*
+ * Checks the quotas of prefixes before a write is proposed, and reserves its
+ * growth until it is applied.
+ *
+ * Far from the limits, a put counts as a new key. Near one, the old values are
+ * looked up, so that a write which does not grow is always accepted. Each
+ * branch of a Txn has to fit, since it is not known yet which one will run.
+ *
+ * History is shared by all tenants, and a compaction deletes that of all. So
+ * the history of a prefix may exceed its quota in bytes as long as the store is
+ * less than half full. Beyond that its puts are refused, and the leader
+ * compacts what is older than API_HISTORY_KEPT_MS.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/array.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "internal.h"
+
+enum {
+    /* Deletions of a Txn, and keys in them, that count against its puts. */
+    CREDITED_RANGES_MAX = 128,
+    CREDITED_KEYS_MAX = 1000,
+};
+
+/* ---- history ---- */
+
+static bool api_space_is_store_half_full(const struct api *a)
+{
+    struct kvdb_stats stats;
+    kvdb_get_stats(*a->db, &stats);
+    return a->config.quota_bytes &&
+           stats.used_bytes + mvcc_delta_bytes(*a->mvcc) >=
+               a->config.quota_bytes / 2;
+}
+
+static bool api_space_has_much_history(const struct api *a,
+                                       const struct quota_account *account)
+{
+    return account->span_count &&
+           quota_history_bytes(account, mvcc_compact_revision(*a->mvcc)) >
+               account->limit.bytes;
+}
+
+static void api_space_compact(struct api *a, uint64_t now_ms)
+{
+    struct api_compactor *compactor = &a->tenants.compactor;
+    const struct quota_book *b = a->tenants.book;
+    const struct quota_account *cause = NULL;
+    if (now_ms >= compactor->next_ms && api_is_leader(a) &&
+        api_space_is_store_half_full(a)) {
+        for (size_t i = 0; i < b->count && cause == NULL; i++) {
+            cause = api_space_has_much_history(a, b->accounts[i])
+                        ? b->accounts[i]
+                        : NULL;
+        }
+    }
+    int64_t revision = api_compactor_due(compactor, now_ms, cause != NULL,
+                                         mvcc_revision(*a->mvcc));
+    if (revision == 0) {
+        return;
+    }
+    bool is_useful = revision > mvcc_compact_revision(*a->mvcc);
+    if (is_useful) {
+        uint8_t message[1 + VARINT_SIZE_MAX];
+        uint8_t *end =
+            proto_u64(message, COMPACTION_REQUEST_REVISION, (uint64_t)revision);
+        log_warn("the store is half full, and the history of a prefix exceeds "
+                 "its quota; compacting all but the last five minutes",
+                 LOG_SLICE("prefix", cause->prefix),
+                 LOG_INT("revision", revision));
+        api_propose_detached(a, NULL, ENTRY_COMPACTION,
+                             slice_of(message, (size_t)(end - message)));
+    }
+    api_compactor_done(compactor, now_ms, is_useful);
+}
+
+/* ---- the growth by one branch ---- */
+
+struct space_plan {
+    struct api *api;
+    bool is_exact;            /* old values are looked up */
+    struct api_growth *items; /* one for each account in which a key is put */
+    size_t count, capacity;
+    uint32_t credited_keys;
+    int err;
+};
+
+/* A deletion only counts in accounts in which the branch puts. */
+static void api_space_add(struct space_plan *p, struct quota_account *account,
+                          struct quota_size size, bool is_put)
+{
+    for (; account; account = account->parent) {
+        size_t at = 0;
+        while (at < p->count && p->items[at].account != account) {
+            at++;
+        }
+        if (at == p->count && is_put) {
+            ARRAY_RESERVE(p->items, p->capacity, p->count + 1, 4);
+            p->items[p->count++] = (struct api_growth){.account = account};
+        }
+        if (at < p->count) {
+            p->items[at].size.bytes += size.bytes;
+            p->items[at].size.keys += size.keys;
+        }
+    }
+}
+
+/* `is_certain`: the put is executed if its branch is, so it may also free
+ * space. */
+static void api_space_add_put(struct space_plan *p, struct slice key,
+                              size_t value_size, bool keeps_value,
+                              bool is_certain)
+{
+    struct quota_account *account = quota_find(p->api->tenants.book, key);
+    int64_t old_size = QUOTA_NO_VALUE;
+    if (account && p->is_exact) {
+        int err = mvcc_value_size(*p->api->mvcc, key, &old_size);
+        p->err = err && err != ERR_KEY_NOT_FOUND ? err : p->err;
+    }
+    struct quota_size size = quota_growth_of(
+        key, old_size, keeps_value ? old_size : (int64_t)value_size);
+    size.bytes = is_certain || size.bytes > 0 ? size.bytes : 0;
+    api_space_add(p, account, size, true);
+}
+
+static void api_space_add_puts(struct space_plan *p, Pb__RequestOp *const *ops,
+                               size_t count, bool is_certain)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (ops[i]->request_case == PB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            const Pb__PutRequest *put = ops[i]->request_put;
+            api_space_add_put(p, proto_slice(put->key), put->value.len,
+                              put->ignore_value, is_certain);
+        } else if (ops[i]->request_case ==
+                   PB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            const Pb__TxnRequest *txn = ops[i]->request_txn;
+            api_space_add_puts(p, txn->success, txn->n_success, false);
+            api_space_add_puts(p, txn->failure, txn->n_failure, false);
+        }
+    }
+}
+
+static bool api_space_credit_key(void *ctx, const struct mvcc_kv *kv)
+{
+    struct space_plan *p = ctx;
+    api_space_add(
+        p, quota_find(p->api->tenants.book, kv->key),
+        quota_growth_of(kv->key, (int64_t)kv->value.size, QUOTA_NO_VALUE),
+        false);
+    return ++p->credited_keys < CREDITED_KEYS_MAX;
+}
+
+/* Whether all keys of the first deletion are before those of the second. */
+static bool api_space_is_before(const Pb__DeleteRangeRequest *first,
+                                const Pb__DeleteRangeRequest *second)
+{
+    struct slice end = proto_slice(first->range_end);
+    struct slice key = proto_slice(second->key);
+    if (end.size == 0) {
+        return slice_cmp(proto_slice(first->key), key) < 0;
+    }
+    return !(end.size == 1 && end.data[0] == 0) && slice_cmp(end, key) <= 0;
+}
+
+/* Deletions may overlap, and each key frees its space only once. */
+static void api_space_add_deletions(struct space_plan *p,
+                                    Pb__RequestOp *const *ops, size_t count)
+{
+    const Pb__DeleteRangeRequest *credited[CREDITED_RANGES_MAX];
+    size_t known = 0;
+    for (size_t i = 0; i < count && known < CREDITED_RANGES_MAX &&
+                       p->credited_keys < CREDITED_KEYS_MAX;
+         i++) {
+        if (ops[i]->request_case !=
+            PB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+            continue;
+        }
+        const Pb__DeleteRangeRequest *d = ops[i]->request_delete_range;
+        size_t k = 0;
+        while (k < known && (api_space_is_before(d, credited[k]) ||
+                             api_space_is_before(credited[k], d))) {
+            k++;
+        }
+        if (k == known) {
+            const struct mvcc_range range = {.key = proto_slice(d->key),
+                                             .end = proto_slice(d->range_end)};
+            int err = mvcc_range(*p->api->mvcc, &range, api_space_credit_key, p,
+                                 NULL);
+            p->err = err ? err : p->err;
+            credited[known++] = d;
+        }
+    }
+}
+
+/* Makes the plan of a branch, exactly if it comes near a limit. */
+static void api_space_plan(struct space_plan *p, Pb__RequestOp *const *ops,
+                           size_t count)
+{
+    api_space_add_puts(p, ops, count, true);
+    for (size_t i = 0; i < p->count && !p->is_exact; i++) {
+        p->is_exact = !quota_has_room(p->items[i].account, p->items[i].size);
+    }
+    if (p->is_exact) {
+        p->count = 0;
+        api_space_add_puts(p, ops, count, true);
+        api_space_add_deletions(p, ops, count);
+    }
+}
+
+/* ---- refusals ---- */
+
+bool api_space_is_visible(const struct api *a, const struct auth_caller *who,
+                          const struct quota_account *account)
+{
+    uint8_t bytes[LIMIT_NAME_SIZE_MAX];
+    struct slice key = account->prefix, end = auth_prefix_end(key, bytes);
+    return auth_check_keys(a->tenants.auth, who, AUTH_READ, key, end) == 0 ||
+           auth_check_keys(a->tenants.auth, who, AUTH_WRITE, key, end) == 0;
+}
+
+/* The use of a prefix that also has the keys of others is left out. */
+static int api_space_refuse(struct api *a, const struct auth_caller *who,
+                            const struct api_growth *g)
+{
+    const struct quota_account *account = g->account;
+    bool is_of_bytes = !quota_fits(account, (struct quota_size){g->size.bytes});
+    struct buf *text =
+        api_tenant_refusal(a, is_of_bytes ? API_LIMIT_BYTES : API_LIMIT_KEYS);
+    int64_t limit = is_of_bytes ? account->limit.bytes : account->limit.keys;
+    int64_t used = is_of_bytes ? account->used.bytes + account->reserved.bytes
+                               : account->used.keys + account->reserved.keys;
+    buf_append_str(text, "the quota of ");
+    api_tenant_quote(text, account->prefix);
+    buf_printf(text, " is exceeded: its limit is %" PRId64 " %s", limit,
+               is_of_bytes ? "bytes" : "keys");
+    if (api_space_is_visible(a, who, account)) {
+        buf_printf(text, ", %" PRId64 " are used", used);
+    }
+    buf_printf(text, ", and the write adds %" PRId64,
+               is_of_bytes ? g->size.bytes : g->size.keys);
+    return API_OVER_LIMIT;
+}
+
+static int api_space_check(struct api *a, const struct auth_caller *who,
+                           const struct api_growth *g)
+{
+    if (!quota_fits(g->account, g->size)) {
+        return api_space_refuse(a, who, g);
+    }
+    if (!api_space_has_much_history(a, g->account) ||
+        !api_space_is_store_half_full(a)) {
+        return 0;
+    }
+    struct buf *text = api_tenant_refusal(a, API_LIMIT_HISTORY);
+    buf_append_str(text, "the old revisions of ");
+    api_tenant_quote(text, g->account->prefix);
+    buf_printf(text,
+               " exceed its quota of %" PRId64 " bytes, and the store is half "
+               "full; writes continue after the next compaction",
+               g->account->limit.bytes);
+    return API_OVER_LIMIT;
+}
+
+/* ---- reservations ---- */
+
+static void api_space_reserve(struct api_reserved *r, struct api_growth g)
+{
+    g.size.bytes = g.size.bytes > 0 ? g.size.bytes : 0;
+    g.size.keys = g.size.keys > 0 ? g.size.keys : 0;
+    quota_reserve(g.account, g.size);
+    if (r->count == 0) {
+        r->first = g;
+    } else {
+        r->others = mem_realloc(r->others, r->count * sizeof g);
+        r->others[r->count - 1] = g;
+    }
+    r->count++;
+}
+
+void api_space_release(struct api_reserved *r)
+{
+    if (r->count) {
+        quota_release(r->first.account, r->first.size);
+    }
+    if (r->count > 1) {
+        for (uint32_t i = 0; i < r->count - 1; i++) {
+            quota_release(r->others[i].account, r->others[i].size);
+        }
+        free(r->others);
+        r->others = NULL;
+    }
+    r->count = 0;
+}
+
+/* Checks all plans, then reserves them, and frees their items. */
+static int api_space_commit(struct api_call *c, const struct auth_caller *who,
+                            struct space_plan *plans, size_t count)
+{
+    int err = 0;
+    for (size_t k = 0; k < count; k++) {
+        err = err ? err : plans[k].err;
+        for (size_t i = 0; i < plans[k].count && err == 0; i++) {
+            err = api_space_check(c->api, who, &plans[k].items[i]);
+        }
+    }
+    for (size_t k = 0; k < count; k++) {
+        for (size_t i = 0; i < plans[k].count && err == 0; i++) {
+            api_space_reserve(&c->reserved, plans[k].items[i]);
+        }
+        free(plans[k].items);
+    }
+    return err;
+}
+
+static struct auth_caller api_space_caller(const struct api_call *c)
+{
+    uint64_t revision = api_auth_revision(c->api);
+    const struct api_tenant *t =
+        revision ? api_tenant_of(c->api, c->call) : NULL;
+    return t && t->is_user ? (struct auth_caller){t->name, revision}
+                           : (struct auth_caller){0};
+}
+
+/* A write without permission is refused when it is applied. Here and for a Txn
+ * it must neither learn a use, nor reserve the space of another tenant. */
+int api_space_reserve_put(struct api_call *c, const struct proto_put *put)
+{
+    struct api *a = c->api;
+    struct quota_account *account = quota_find(a->tenants.book, put->key);
+    if (account == NULL) {
+        return 0;
+    }
+    struct auth_caller who = {0};
+    if (auth_is_on(a->tenants.auth)) {
+        who = api_space_caller(c);
+        if (auth_check_keys(a->tenants.auth, &who, AUTH_WRITE, put->key,
+                            (struct slice){NULL, 0}) != 0) {
+            return 0;
+        }
+    }
+    const struct api_growth g = {
+        account, {(int64_t)(put->key.size + put->value.size), 1}};
+    if (account->parent == NULL && quota_has_room(account, g.size) &&
+        !(api_space_has_much_history(a, account) &&
+          api_space_is_store_half_full(a))) {
+        api_space_reserve(&c->reserved, g);
+        return 0;
+    }
+    struct space_plan plan = {.api = a};
+    for (; account; account = account->parent) {
+        plan.is_exact |= !quota_has_room(account, g.size);
+    }
+    api_space_add_put(&plan, put->key, put->value.size, put->ignore_value,
+                      true);
+    return api_space_commit(c, &who, &plan, 1);
+}
+
+int api_space_reserve_txn(struct api_call *c, const Pb__TxnRequest *txn)
+{
+    struct space_plan plans[] = {{.api = c->api}, {.api = c->api}};
+    struct auth_caller who = api_space_caller(c);
+    if (apply_check_txn(c->api->config.apply, &who, txn) != 0) {
+        return 0;
+    }
+    api_space_plan(&plans[0], txn->success, txn->n_success);
+    api_space_plan(&plans[1], txn->failure, txn->n_failure);
+    return api_space_commit(c, &who, plans, 2);
+}
+
+/* ---- the first count ---- */
+
+/* After an error the next tick tries again; the store reports its damage
+ * itself. The result of a long count is stored at once. */
+static bool api_space_count_slice(struct api_wait *w)
+{
+    struct api *a = container_of(w, struct api, counting);
+    bool more;
+    int err = limits_count_slice(a->tenants.limits, &more);
+    if (err == 0 && !more && a->is_count_long) {
+        mvcc_flush(*a->mvcc, NULL, NULL);
+    }
+    a->is_count_long = more;
+    return err || !more;
+}
+
+void api_space_count(struct api *a)
+{
+    if (!list_empty(&a->tenants.book->counting) &&
+        list_empty(&a->counting.link)) {
+        api_run_in_slices(a, &a->counting, api_space_count_slice);
+    }
+}
+
+void api_space_tick(struct api *a, uint64_t now_ms)
+{
+    api_space_count(a);
+    quota_tick(a->tenants.book, now_ms);
+    api_space_compact(a, now_ms);
+}

@@ -1,0 +1,321 @@
+/* The tenants that this member serves, and the limits of their connections,
+ * watches and leases. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/text.h"
+#include "internal.h"
+
+enum {
+    SWEEP_MS = 10000,
+    RECOUNT_MS = 1000,
+    QUOTED_BYTES_MAX = 100,
+    /* With its gRPC code, the text must fit into a cancel_reason. */
+    WATCH_NAME_BYTES_MAX = 16,
+};
+
+/* ---- the table ---- */
+
+static void api_tenant_unref(struct api_tenant *t)
+{
+    if (atomic_fetch_sub(&t->refs, 1) == 1) {
+        free(t);
+    }
+}
+
+struct limit_numbers api_tenant_limits(const struct api *a, struct slice name,
+                                       bool is_user)
+{
+    const struct auth_caller who = {.user = name};
+    const struct limit_user *u = limits_of_user(a->tenants.limits, name);
+    struct limit_numbers n = u ? u->numbers : (struct limit_numbers){0};
+    if (is_user && auth_check_admin(a->tenants.auth, &who) == 0) {
+        return (struct limit_numbers){0};
+    }
+    if (is_user) {
+        n.watches = n.watches ? n.watches : LIMIT_WATCHES_DEFAULT;
+        n.leases = n.leases ? n.leases : LIMIT_LEASES_DEFAULT;
+        n.connections =
+            n.connections ? n.connections : LIMIT_CONNECTIONS_DEFAULT;
+    }
+    n.watches = n.watches == QUOTA_NONE ? 0 : n.watches;
+    n.leases = n.leases == QUOTA_NONE ? 0 : n.leases;
+    n.connections = n.connections == QUOTA_NONE ? 0 : n.connections;
+    return n;
+}
+
+static void api_tenant_set_share(const struct api *a, struct api_tenant *t)
+{
+    const struct auth_caller who = {.user = t->name};
+    struct limit_numbers n = api_tenant_limits(a, t->name, t->is_user);
+    t->fair.weight = n.share_weight ? (uint32_t)n.share_weight : 1;
+    t->fair.percent_max = (uint32_t)n.share_percent;
+    t->fair.is_exempt =
+        t->is_user && auth_check_admin(a->tenants.auth, &who) == 0;
+}
+
+struct api_tenant *api_tenant_find(const struct api *a, struct slice name,
+                                   bool is_user)
+{
+    for (struct table_link *l =
+             table_find(&a->tenants.by_name, table_hash(name));
+         l; l = table_next(l)) {
+        struct api_tenant *t = container_of(l, struct api_tenant, link);
+        if (t->is_user == is_user && slice_eq(t->name, name)) {
+            return t;
+        }
+    }
+    return NULL;
+}
+
+static struct api_tenant *api_tenant_get(struct api *a, struct slice name,
+                                         bool is_user)
+{
+    struct api_tenant *t = api_tenant_find(a, name, is_user);
+    if (t == NULL) {
+        t = mem_zalloc(sizeof *t + name.size);
+        proto_copy((uint8_t *)(t + 1), name);
+        t->name = slice_of(t + 1, name.size);
+        t->is_user = is_user;
+        atomic_init(&t->refs, 1);
+        fair_client_init(&t->fair);
+        table_add(&a->tenants.by_name, &t->link, table_hash(name));
+        list_append(&a->tenants.all, &t->in_all);
+    }
+    api_tenant_set_share(a, t);
+    return t;
+}
+
+void api_tenants_init(struct api *a)
+{
+    struct api_tenants *all = &a->tenants;
+    all->auth = apply_auth(a->config.apply);
+    all->limits = apply_limits(a->config.apply);
+    all->book = limits_book(all->limits);
+    list_init(&all->all);
+    list_init(&a->counting.link);
+    buf_init(&all->refusal, SIZE_MAX);
+    api_compactor_init(&all->compactor, API_COMPACT_PERIODIC,
+                       API_HISTORY_KEPT_MS);
+    api_share_init(a);
+}
+
+void api_tenants_release(struct api *a)
+{
+    api_share_release(a);
+    list_each(it, next, &a->tenants.all)
+    {
+        api_tenant_unref(container_of(it, struct api_tenant, in_all));
+    }
+    table_release(&a->tenants.by_name);
+    buf_release(&a->tenants.refusal);
+    api_compactor_release(&a->tenants.compactor);
+}
+
+void api_tenants_tick(struct api *a, uint64_t now_ms)
+{
+    struct api_tenants *all = &a->tenants;
+    if (now_ms >= all->sweep_ms ||
+        all->limits_revision != limits_revision(all->limits) ||
+        all->auth_revision != api_auth_revision(a)) {
+        all->sweep_ms = now_ms + SWEEP_MS;
+        all->limits_revision = limits_revision(all->limits);
+        all->auth_revision = api_auth_revision(a);
+        list_each(it, next, &all->all)
+        {
+            struct api_tenant *t = container_of(it, struct api_tenant, in_all);
+            if (atomic_load(&t->refs) > 1 || t->stream_count ||
+                !fair_client_is_idle(&t->fair)) {
+                api_tenant_set_share(a, t);
+                continue;
+            }
+            table_remove(&all->by_name, &t->link);
+            list_remove(&t->in_all);
+            api_tenant_unref(t);
+        }
+    }
+    api_share_tick(a, now_ms);
+    api_space_tick(a, now_ms);
+}
+
+/* ---- refusals ---- */
+
+struct buf *api_tenant_refusal(struct api *a, enum api_limit_kind kind)
+{
+    a->tenants.refused_counts[kind]++;
+    buf_reset(&a->tenants.refusal, SIZE_MAX);
+    buf_append_str(&a->tenants.refusal, "cofre: ");
+    return &a->tenants.refusal;
+}
+
+static void api_tenant_quote_part(struct buf *out, struct slice name,
+                                  size_t most)
+{
+    text_quote(out, slice_of(name.data, name.size < most ? name.size : most));
+    buf_append_str(out, name.size > most ? "..." : "");
+}
+
+void api_tenant_quote(struct buf *out, struct slice name)
+{
+    api_tenant_quote_part(out, name, QUOTED_BYTES_MAX);
+}
+
+static int api_tenant_refuse(struct api *a, enum api_limit_kind kind,
+                             struct slice name, int64_t limit)
+{
+    struct buf *text = api_tenant_refusal(a, kind);
+    api_tenant_quote_part(text, name,
+                          kind == API_LIMIT_WATCHES ? WATCH_NAME_BYTES_MAX
+                                                    : QUOTED_BYTES_MAX);
+    buf_printf(text, " has reached its limit of %" PRId64 " %s", limit,
+               api_limit_names[kind]);
+    return API_OVER_LIMIT;
+}
+
+/* ---- connections ---- */
+
+/* The tenant of a connection's last call. While token and auth revision stay
+ * the same, the token is not looked up again. This only chooses whose limits
+ * apply; it grants no permission. */
+struct api_connection {
+    struct grpc_conn_state base;
+    struct api_tenant *tenant;
+    uint64_t auth_revision;
+    uint64_t token_hash;
+};
+
+static void api_connection_release(struct grpc_conn_state *state)
+{
+    struct api_connection *c = container_of(state, struct api_connection, base);
+    api_tenant_unref(c->tenant);
+    free(c);
+}
+
+/* A connection that changes its user, as a proxy's does, is counted for the new
+ * one without a check, because the calls of others would end with it. */
+static struct api_tenant *api_tenant_identify(struct api *a,
+                                              const struct grpc_call *call,
+                                              struct grpc_conn_state **place,
+                                              struct api_connection now)
+{
+    struct auth_caller who;
+    int err = api_get_caller(a, call, &who);
+    bool is_user = err == 0 && who.user.size;
+    struct api_tenant *t = api_tenant_get(
+        a, is_user ? who.user : grpc_call_address(call), is_user);
+    if (place == NULL || err) {
+        return t;
+    }
+    struct api_connection *c = (struct api_connection *)*place;
+    if (c == NULL || (c->tenant != t && !c->tenant->is_user)) {
+        int64_t limit = api_tenant_limits(a, t->name, is_user).connections;
+        if (limit && (int64_t)atomic_load(&t->refs) > limit) {
+            api_tenant_refuse(a, API_LIMIT_CONNECTIONS, t->name, limit);
+            return NULL;
+        }
+    }
+    atomic_fetch_add(&t->refs, 1);
+    if (c) {
+        api_tenant_unref(c->tenant);
+    } else {
+        c = mem_alloc(sizeof *c);
+        *place = &c->base;
+    }
+    *c = now;
+    c->base.release = api_connection_release;
+    c->tenant = t;
+    return t;
+}
+
+struct api_tenant *api_tenant_of(struct api *a, const struct grpc_call *call)
+{
+    struct grpc_conn_state **place = grpc_call_conn_state(call);
+    const struct api_connection *c =
+        place ? (const struct api_connection *)*place : NULL;
+    uint64_t revision = 0, token_hash = 0;
+    if (auth_is_on(a->tenants.auth)) {
+        revision = auth_revision(a->tenants.auth);
+        token_hash = table_hash(api_token(call));
+    }
+    if (c && c->auth_revision == revision && c->token_hash == token_hash) {
+        return c->tenant;
+    }
+    return api_tenant_identify(
+        a, call, place,
+        (struct api_connection){.auth_revision = revision,
+                                .token_hash = token_hash});
+}
+
+/* ---- leases ---- */
+
+int api_tenant_check_lease(struct api *a, struct slice user)
+{
+    const struct limit_user *u = limits_of_user(a->tenants.limits, user);
+    int64_t limit = u ? api_tenant_limits(a, user, true).leases : 0;
+    return limit && u->lease_count >= limit
+               ? api_tenant_refuse(a, API_LIMIT_LEASES, user, limit)
+               : 0;
+}
+
+/* ---- watches ---- */
+
+static void api_tenant_set_watches(struct api_stream *s, int64_t count)
+{
+    s->share.tenant->watch_count += count - s->share.watch_count;
+    s->share.watch_count = count;
+}
+
+void api_tenant_count_watches(struct api_stream *s)
+{
+    struct watch_stream_stats stats;
+    uint64_t looks = 0;
+    if (s->share.tenant) {
+        watch_stream_get_stats(s->state, &looks, &stats);
+        api_tenant_set_watches(s, (int64_t)stats.watcher_count);
+    }
+}
+
+/* The hub also cancels watches by itself, after a compaction or a change of
+ * permissions. That is noticed only here, before a watch would be refused. */
+static void api_tenant_recount_watches(struct api *a)
+{
+    if (api_now_ms(a) < a->tenants.recount_ms) {
+        return;
+    }
+    a->tenants.recount_ms = api_now_ms(a) + RECOUNT_MS;
+    list_each(it, next, &a->streams)
+    {
+        api_tenant_count_watches(container_of(it, struct api_stream, link));
+    }
+}
+
+int api_tenant_check_watch(struct api_stream *s)
+{
+    struct api *a = s->api;
+    if (s->share.tenant == NULL) {
+        s->share.tenant = api_tenant_of(a, s->call);
+        if (s->share.tenant == NULL) {
+            return API_OVER_LIMIT;
+        }
+        s->share.tenant->stream_count++;
+        list_init(&s->share.delayed.waiter.link);
+    }
+    const struct api_tenant *t = s->share.tenant;
+    int64_t limit = api_tenant_limits(a, t->name, t->is_user).watches;
+    if (limit && t->watch_count >= limit) {
+        api_tenant_recount_watches(a);
+    }
+    return limit && t->watch_count >= limit
+               ? api_tenant_refuse(a, API_LIMIT_WATCHES, t->name, limit)
+               : 0;
+}
+
+void api_tenant_end_watches(struct api_stream *s)
+{
+    if (s->share.tenant) {
+        api_tenant_set_watches(s, 0);
+        fair_cancel(&s->api->tenants.fair, &s->share.delayed.waiter);
+        s->share.tenant->stream_count--;
+        s->share.tenant = NULL;
+    }
+}

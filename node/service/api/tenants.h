@@ -1,0 +1,131 @@
+/*
+ * Enforces the limits of tenants before a request runs or is proposed. A tenant
+ * is a user or, for a call without one, an IP address.
+ *
+ *   tenant.c   which tenant calls; its connections, watches and leases
+ *   share.c    delays its requests while the member is saturated (fair/)
+ *   space.c    the quotas of prefixes (quota/)
+ *   limits.c   the service cofre.Limits
+ */
+#ifndef API_TENANTS_H
+#define API_TENANTS_H
+
+#include <stdatomic.h>
+
+#include "api.h"
+#include "base/table.h"
+#include "compactor.h"
+#include "fair/fair.h"
+#include "limit/limit.h"
+
+struct api_call;
+struct api_stream;
+
+/* A tenant counts as delayed this long after one of its requests has waited. */
+enum { API_DELAYED_MS = 10000 };
+
+struct api_tenant {
+    struct fair_client fair;
+    struct slice name;
+    bool is_user;
+    /* One for the table, and one for each connection, which an I/O thread may
+     * release. */
+    atomic_uint refs;
+    uint32_t stream_count; /* streams of watches */
+    int64_t watch_count;
+    struct table_link link;
+    struct list in_all;
+};
+
+/* A call, or a stream of watches, that waits for its tenant's share. */
+struct api_delayed {
+    struct fair_waiter waiter;
+    struct grpc_call *call;
+    uint64_t refuse_ms; /* it is refused at this time; 0: it is a stream */
+};
+
+/* The part of a stream of watches. All zeros until its first request. */
+struct api_tenant_stream {
+    struct api_tenant *tenant;
+    int64_t watch_count; /* as included in the tenant's */
+    struct api_delayed delayed;
+};
+
+/* The growth that a proposal has reserved in each account. */
+struct api_reserved {
+    uint32_t count;
+    struct api_growth {
+        struct quota_account *account;
+        struct quota_size size;
+    } first, *others; /* `others` is on the heap */
+};
+
+struct api_tenants {
+    const struct auth *auth;
+    struct limits *limits;
+    struct quota_book *book;
+    struct table by_name;
+    struct list all;
+    /* The tenants' shares are those of these revisions. */
+    uint64_t limits_revision, auth_revision;
+    uint64_t sweep_ms;   /* idle tenants are freed at this time */
+    uint64_t recount_ms; /* watches are not counted again before this time */
+    struct fair fair;
+    struct timer *dispatch;
+    uint8_t lanes[LOAD_KINDS_MAX];  /* of each method; FAIR_LANES: none */
+    struct api_compactor compactor; /* for history above a quota */
+    struct buf refusal;             /* the text of the last API_OVER_LIMIT */
+    uint64_t refused_counts[API_LIMIT_KINDS];
+};
+
+/* ---- tenant.c ---- */
+void api_tenants_init(struct api *a);
+void api_tenants_release(struct api *a);
+void api_tenants_tick(struct api *a, uint64_t now_ms);
+/* Valid until the next tick. NULL: the call's connection would exceed the
+ * tenant's limit, which a->tenants.refusal explains. */
+struct api_tenant *api_tenant_of(struct api *a, const struct grpc_call *call);
+/* NULL: the tenant is not known to this member. */
+struct api_tenant *api_tenant_find(const struct api *a, struct slice name,
+                                   bool is_user);
+/* The limits of a user or an address with the defaults filled in; 0: none. */
+struct limit_numbers api_tenant_limits(const struct api *a, struct slice name,
+                                       bool is_user);
+/* Counts a refusal, and returns the buffer for its text. */
+struct buf *api_tenant_refusal(struct api *a, enum api_limit_kind kind);
+/* Appends a quoted prefix or name, shortened if it is long. */
+void api_tenant_quote(struct buf *out, struct slice name);
+/* These return 0 or API_OVER_LIMIT. */
+int api_tenant_check_lease(struct api *a, struct slice user);
+int api_tenant_check_watch(struct api_stream *s);
+/* Call after each request of a stream of watches, and at its end. */
+void api_tenant_count_watches(struct api_stream *s);
+void api_tenant_end_watches(struct api_stream *s);
+
+/* ---- share.c ---- */
+void api_share_init(struct api *a);
+void api_share_release(struct api *a);
+void api_share_tick(struct api *a, uint64_t now_ms);
+/* Inside the interceptor. False: the call is refused. If it has to wait, it is
+ * held. */
+bool api_share_admit(struct api *a, struct grpc_call *call);
+/* Call after each request of a stream of watches: may hold the stream. */
+void api_share_pace(struct api_stream *s);
+/* Reports the measured cost of `count` requests like this call. */
+void api_share_measure(struct api *a, const struct grpc_call *call,
+                       bool is_range, const struct load_sums *sums);
+
+/* ---- space.c ---- */
+/* Only while there are accounts. They check the quotas, and reserve the growth
+ * in c->reserved. API_OVER_LIMIT, and errors of the store. */
+int api_space_reserve_put(struct api_call *c, const struct proto_put *put);
+int api_space_reserve_txn(struct api_call *c, const Pb__TxnRequest *txn);
+void api_space_release(struct api_reserved *r);
+/* Whether the user may see the use of the account. */
+bool api_space_is_visible(const struct api *a, const struct auth_caller *who,
+                          const struct quota_account *account);
+/* Begins to count the keys of new accounts, in slices. */
+void api_space_count(struct api *a);
+void api_space_tick(struct api *a, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,202 @@
+/* The use of one account: changes, the first count, history, growth, its row.
+ */
+#include "base/endian.h"
+#include "quota.h"
+
+/* ---- history ---- */
+
+/* A span is closed when it has an eighth of the limit, so that a compaction in
+ * the middle of the last spans leaves at most that much counted in error. */
+static void quota_add_history(struct quota_account *a,
+                              const struct quota_change *c, int64_t bytes)
+{
+    struct quota_span *spans = a->spans;
+    uint32_t count = a->span_count;
+    if (count && spans[count - 1].revision > c->compact_revision &&
+        spans[count - 1].bytes < a->limit.bytes / QUOTA_SPANS) {
+        spans[count - 1].revision = c->revision;
+        spans[count - 1].bytes += bytes;
+        return;
+    }
+    uint32_t gone = 0;
+    while (gone < count && spans[gone].revision <= c->compact_revision) {
+        gone++;
+    }
+    if (gone == 0 && count == QUOTA_SPANS) {
+        spans[1].bytes += spans[gone++].bytes;
+    }
+    memmove(spans, spans + gone, (count - gone) * sizeof *spans);
+    spans[count - gone] = (struct quota_span){c->revision, bytes};
+    a->span_count = count - gone + 1;
+}
+
+int64_t quota_history_bytes(const struct quota_account *a,
+                            int64_t compact_revision)
+{
+    int64_t bytes = 0;
+    for (uint32_t i = 0; i < a->span_count; i++) {
+        bytes +=
+            a->spans[i].revision > compact_revision ? a->spans[i].bytes : 0;
+    }
+    return bytes;
+}
+
+/* ---- changes ---- */
+
+struct quota_size quota_growth_of(struct slice key, int64_t old_size,
+                                  int64_t new_size)
+{
+    bool was = old_size != QUOTA_NO_VALUE, is = new_size != QUOTA_NO_VALUE;
+    return (struct quota_size){(is ? (int64_t)key.size + new_size : 0) -
+                                   (was ? (int64_t)key.size + old_size : 0),
+                               is - was};
+}
+
+void quota_change(struct quota_book *b, struct quota_account *a,
+                  const struct quota_change *c)
+{
+    struct quota_size growth =
+        quota_growth_of(c->key, c->old_size, c->new_size);
+    int64_t revision_bytes = (int64_t)c->key.size + QUOTA_REVISION_BYTES;
+    /* A deletion also leaves a tombstone. */
+    int64_t history = c->old_size == QUOTA_NO_VALUE
+                          ? 0
+                          : revision_bytes + c->old_size +
+                                (growth.keys < 0 ? revision_bytes : 0);
+    for (; a; a = a->parent) {
+        if (a->is_counted || slice_cmp(c->key, buf_slice(&a->uncounted)) < 0) {
+            a->used.bytes += growth.bytes;
+            a->used.keys += growth.keys;
+        }
+        if (history && a->limit.bytes != QUOTA_NONE) {
+            quota_add_history(a, c, history);
+        }
+        if (list_empty(&a->in_changed)) {
+            list_append(&b->changed, &a->in_changed);
+        }
+    }
+}
+
+bool quota_fits(const struct quota_account *a, struct quota_size growth)
+{
+    return (growth.bytes <= 0 ||
+            a->used.bytes + a->reserved.bytes + growth.bytes <=
+                a->limit.bytes) &&
+           (growth.keys <= 0 ||
+            a->used.keys + a->reserved.keys + growth.keys <= a->limit.keys);
+}
+
+/* ---- the first count ---- */
+
+void quota_count_key(struct quota_account *a, struct slice key,
+                     size_t value_size)
+{
+    a->used.bytes += (int64_t)(key.size + value_size);
+    a->used.keys++;
+    a->uncounted.size = 0;
+    buf_append_slice(&a->uncounted, key);
+    buf_append_byte(&a->uncounted, 0);
+}
+
+static void quota_set_counted(struct quota_account *a)
+{
+    a->is_counted = true;
+    buf_release(&a->uncounted);
+    list_remove(&a->in_counting);
+    list_remove(&a->in_changed);
+    for (int i = 0; i < QUOTA_SAMPLES; i++) {
+        a->samples[i] = a->used.bytes;
+    }
+}
+
+void quota_count_end(struct quota_book *b, struct quota_account *a)
+{
+    quota_set_counted(a);
+    list_append(&b->changed, &a->in_changed);
+}
+
+/* ---- reports ---- */
+
+double quota_fullness(const struct quota_account *a)
+{
+    double bytes = (double)a->used.bytes / (double)a->limit.bytes;
+    double keys = (double)a->used.keys / (double)a->limit.keys;
+    return bytes > keys ? bytes : keys;
+}
+
+size_t quota_select_fullest(struct quota_account **list, size_t count,
+                            size_t most)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct quota_account *a = list[i];
+        double fullness = quota_fullness(a);
+        size_t at = kept;
+        list[i] = list[at];
+        for (; at > 0 && quota_fullness(list[at - 1]) < fullness; at--) {
+            list[at] = list[at - 1];
+        }
+        list[at] = a;
+        kept += kept < most;
+    }
+    return kept;
+}
+
+void quota_tick(struct quota_book *b, uint64_t now_ms)
+{
+    if (now_ms < b->next_sample_ms) {
+        return;
+    }
+    b->next_sample_ms = now_ms + QUOTA_SAMPLE_MS;
+    for (size_t i = 0; i < b->count; i++) {
+        b->accounts[i]->samples[b->oldest_sample] = b->accounts[i]->used.bytes;
+    }
+    b->oldest_sample = (b->oldest_sample + 1) % QUOTA_SAMPLES;
+}
+
+int64_t quota_growth_bytes(const struct quota_book *b,
+                           const struct quota_account *a)
+{
+    return a->is_counted ? a->used.bytes - a->samples[b->oldest_sample] : 0;
+}
+
+/* ---- the row ---- */
+
+enum { QUOTA_PAIR_SIZE = 16 };
+
+size_t quota_encode(const struct quota_account *a,
+                    uint8_t to[QUOTA_ROW_SIZE_MAX])
+{
+    put_be64(to, (uint64_t)a->used.bytes);
+    put_be64(to + 8, (uint64_t)a->used.keys);
+    for (uint32_t i = 0; i < a->span_count; i++) {
+        uint8_t *pair = to + (i + 1) * QUOTA_PAIR_SIZE;
+        put_be64(pair, (uint64_t)a->spans[i].revision);
+        put_be64(pair + 8, (uint64_t)a->spans[i].bytes);
+    }
+    return (a->span_count + 1) * QUOTA_PAIR_SIZE;
+}
+
+void quota_decode(struct quota_account *a, struct slice row)
+{
+    /* Higher numbers cannot be real, and their sums could overflow. */
+    const uint64_t most = UINT64_C(1) << 58;
+    bool is_valid = row.size && row.size <= QUOTA_ROW_SIZE_MAX &&
+                    row.size % QUOTA_PAIR_SIZE == 0 &&
+                    get_be64(row.data) < most;
+    for (size_t at = 8; is_valid && at < row.size; at += QUOTA_PAIR_SIZE) {
+        is_valid = get_be64(row.data + at) < most;
+    }
+    if (!is_valid) {
+        return;
+    }
+    a->used = (struct quota_size){(int64_t)get_be64(row.data),
+                                  (int64_t)get_be64(row.data + 8)};
+    a->span_count = (uint32_t)(row.size / QUOTA_PAIR_SIZE - 1);
+    for (uint32_t i = 0; i < a->span_count; i++) {
+        const uint8_t *pair = row.data + (i + 1) * QUOTA_PAIR_SIZE;
+        a->spans[i] = (struct quota_span){(int64_t)get_be64(pair),
+                                          (int64_t)get_be64(pair + 8)};
+    }
+    quota_set_counted(a);
+}

@@ -1,0 +1,139 @@
+/*
+ * The accounting of quotas: an account for each limited prefix, with the bytes
+ * and keys below it. Prefixes may be nested; a key then counts for each of
+ * them. The size of a key is that of its name and its value.
+ *
+ * On the path of a Put: api checks and reserves the growth -> the entry is
+ * applied -> limit calls quota_change() -> api releases the reservation.
+ *
+ * Pure, and independent of the store: limit/ connects it. Loop thread only.
+ */
+#ifndef QUOTA_QUOTA_H
+#define QUOTA_QUOTA_H
+
+#include "base/buf.h"
+#include "base/list.h"
+
+#define QUOTA_NONE INT64_MAX /* no limit */
+
+enum {
+    QUOTA_NO_VALUE = -1, /* the size of a value: the key does not exist */
+    /* Space that the store needs for a revision, besides key and value. */
+    QUOTA_REVISION_BYTES = 100,
+    QUOTA_SPANS = 8,
+    QUOTA_SAMPLES = 12,
+    QUOTA_SAMPLE_MS = 3600 * 1000 / QUOTA_SAMPLES,
+    QUOTA_WARNING_PERCENT = 80,
+    QUOTA_ROW_SIZE_MAX = 16 * (1 + QUOTA_SPANS),
+};
+
+struct quota_size {
+    int64_t bytes, keys;
+};
+
+/* Old versions that were replaced up to `revision`. A compaction at or above
+ * that revision deletes all of them. */
+struct quota_span {
+    int64_t revision, bytes;
+};
+
+struct quota_account {
+    struct slice prefix;
+    struct quota_account *parent; /* the next shorter prefix; NULL: none */
+    struct quota_size limit;
+    struct quota_size used;
+    struct quota_size reserved; /* growth by writes that are not applied yet */
+    /* Until the existing keys are counted, `used` has only the keys before
+     * `uncounted`. */
+    bool is_counted;
+    struct buf uncounted;
+    struct list in_changed;               /* in quota_book.changed */
+    struct list in_counting;              /* in quota_book.counting */
+    struct quota_span spans[QUOTA_SPANS]; /* the oldest one is first */
+    uint32_t span_count;
+    int64_t samples[QUOTA_SAMPLES]; /* used.bytes, in a ring */
+    uint32_t refs;
+    uint32_t origins; /* for the owner of the book */
+};
+
+struct quota_book {
+    struct quota_account **accounts; /* sorted by prefix */
+    size_t count, capacity;
+    struct list changed;  /* accounts whose rows are outdated */
+    struct list counting; /* accounts that are not counted yet */
+    uint32_t oldest_sample;
+    uint64_t next_sample_ms;
+};
+
+void quota_book_init(struct quota_book *b);
+/* Removes all accounts. The book can be used again. */
+void quota_book_release(struct quota_book *b);
+
+/* The account of exactly this prefix; NULL: none. */
+struct quota_account *quota_get(const struct quota_book *b,
+                                struct slice prefix);
+/* The same, but adds a missing account, without limits and not counted. */
+struct quota_account *quota_add(struct quota_book *b, struct slice prefix);
+void quota_remove(struct quota_book *b, struct quota_account *a);
+/* The account with the longest prefix of the key; NULL: none. */
+struct quota_account *quota_find(const struct quota_book *b, struct slice key);
+
+/* A change of a key by an applied entry. */
+struct quota_change {
+    struct slice key;
+    int64_t old_size, new_size; /* of the value, or QUOTA_NO_VALUE */
+    int64_t revision;
+    int64_t compact_revision;
+};
+struct quota_size quota_growth_of(struct slice key, int64_t old_size,
+                                  int64_t new_size);
+/* `a` is quota_find() of the key. */
+void quota_change(struct quota_book *b, struct quota_account *a,
+                  const struct quota_change *c);
+
+/* Counts an existing key: the first one at or after a->uncounted. */
+void quota_count_key(struct quota_account *a, struct slice key,
+                     size_t value_size);
+/* There is no further key below the prefix. */
+void quota_count_end(struct quota_book *b, struct quota_account *a);
+
+/* Whether the growth fits beside what is used and reserved. A number that does
+ * not grow always fits, also above its limit. */
+bool quota_fits(const struct quota_account *a, struct quota_size growth);
+/* Whether an eighth of each limit would remain after the growth. */
+static inline bool quota_has_room(const struct quota_account *a,
+                                  struct quota_size growth)
+{
+    return a->used.bytes + a->reserved.bytes + growth.bytes <=
+               a->limit.bytes - (a->limit.bytes >> 3) &&
+           a->used.keys + a->reserved.keys + growth.keys <
+               a->limit.keys - (a->limit.keys >> 3);
+}
+/* Keeps the account in memory until quota_release(), also if it is removed. */
+void quota_reserve(struct quota_account *a, struct quota_size growth);
+void quota_release(struct quota_account *a, struct quota_size growth);
+
+/* An upper bound of the space of old versions that were replaced since the
+ * account has a limit in bytes, and are not compacted. */
+int64_t quota_history_bytes(const struct quota_account *a,
+                            int64_t compact_revision);
+/* The higher part of a limit that is used; 1: full. */
+double quota_fullness(const struct quota_account *a);
+/* Moves the `most` fullest accounts to the front of the list, in order, and
+ * returns their number. */
+size_t quota_select_fullest(struct quota_account **list, size_t count,
+                            size_t most);
+/* Samples the use every QUOTA_SAMPLE_MS. */
+void quota_tick(struct quota_book *b, uint64_t now_ms);
+/* The growth in bytes since the oldest sample. */
+int64_t quota_growth_bytes(const struct quota_book *b,
+                           const struct quota_account *a);
+
+/* The use of a counted account as a row: bytes, keys, and then revision and
+ * bytes of each span, in 8 bytes each, big endian. Returns its size. */
+size_t quota_encode(const struct quota_account *a,
+                    uint8_t to[QUOTA_ROW_SIZE_MAX]);
+/* Makes the account a counted one. A malformed row is ignored. */
+void quota_decode(struct quota_account *a, struct slice row);
+
+#endif

@@ -1,0 +1,264 @@
+#!/usr/bin/env bats
+# Limits of tenants: quotas of prefixes, counts of users, and who sees them.
+load ../helper
+load ../users
+# shellcheck source=tests/lib/certificates.bash
+. "$ROOT/tests/lib/certificates.bash"
+
+setup() {
+    cd "$BATS_TEST_TMPDIR" || exit
+}
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+text() { # BYTES
+    head -c "$1" /dev/zero | tr '\0' x
+}
+
+# uses MEMBER PREFIX "BYTES KEYS": whether the member has counted that much.
+uses() {
+    is "$3" "$(ctl_on "$1" quota list -w json | jq -r --arg p "$2" \
+        '.quotas[] | select(.prefix == $p and (.is_counting | not)) | "\(.bytes) \(.keys)"')"
+}
+
+finds() { # TEXT
+    has "$(ctl_on 1 endpoint health --cluster --command-timeout 1s 2>&1 || true)" "$1"
+}
+
+status_of_put() { # MEMBER KEY VALUE
+    curl -s -o answer -w '%{http_code}' -X PUT --data-binary "$3" "$(node_url "$1")/kv/$2"
+}
+
+@test "a quota refuses what grows, on every member, after a crash and after a snapshot" {
+    local i lease
+    cluster_init 3 --snapshot-count 10 --snapshot-catchup-entries 5
+    cluster_start
+    ctl put /a/old "$(text 94)"
+    is 'Quota of "/a/" set' "$(ctl quota set /a/ --bytes 1kB --keys 3)"
+    for i in 1 2 3; do wait_for 10 uses "$i" /a/ "100 1"; done
+    node_kill 3
+    wait_for 15 ctl_on 1 put /a/big "$(text 794)"
+    for i in 1 2; do
+        wait_for 10 uses "$i" /a/ "900 2"
+        refused 'the quota of "/a/" is exceeded: its limit is 1000 bytes, 900 are used, and the write adds 101' \
+            ctl_on "$i" put /a/new "$(text 95)"
+        is 507 "$(status_of_put "$i" %2Fa/new "$(text 95)")"
+        has "$(<answer)" "900 are used"
+    done
+    refused "its limit is 1000 bytes" ctl_on 1 txn <<<"
+put /b/x 1
+put /a/new $(text 95)
+
+"
+    is "" "$(ctl_on 1 get /b/x)"
+    # A Txn fits if it deletes enough.
+    has "$(ctl_on 1 txn <<<"
+del /a/old
+put /a/new $(text 194)
+
+")" SUCCESS
+    uses 1 /a/ "1000 2"
+    wait_for 15 finds "1 prefix uses 80 % of the quota"
+    has "$(curl -s "$(node_url 1)/metrics")" 'cofre_prefix_quota_used_ratio{prefix="/a/"} 1'
+    has "$(ctl_on 1 top --once)" "/a/"
+
+    # Below the present use, everything but growth goes on.
+    ctl_on 1 quota set /a/ --bytes 500
+    ctl_on 1 put /a/big "$(text 700)"
+    refused "its limit is 500 bytes, 906 are used" ctl_on 1 put /a/big "$(text 701)"
+    ctl_on 1 put /b/other "$(text 5000)"
+    ctl_on 1 compaction "$(ctl_on 1 get x -w json | jq .header.revision)"
+    is "" "$(ctl_on 1 alarm list)"
+    ctl_on 1 del /a/big
+    lease=$(ctl_on 1 lease grant 100 | awk '{ print $2 }')
+    ctl_on 1 put /a/1 "" --lease "$lease"
+    ctl_on 1 put /a/2 ""
+    refused "its limit is 3 keys, 3 are used" ctl_on 1 put /a/3 ""
+    ctl_on 1 lease revoke "$lease"
+
+    # Nested prefixes count twice, and the inner quota cannot raise the outer one.
+    ctl_on 1 quota set /a/n --bytes 1MB
+    wait_for 10 uses 1 /a/n "200 1"
+    refused 'the quota of "/a/" is' ctl_on 1 put /a/n2 "$(text 400)"
+
+    for i in $(seq 30); do ctl_on 1 put /b/n "$i"; done >/dev/null
+    node_start 3
+    wait_for 20 uses 3 /a/ "204 2"
+    node_kill 2
+    node_start 2
+    wait_for 20 uses 2 /a/ "204 2"
+    is "/a/2 /a/new /b/n /b/other" "$(ctl get "" --from-key --keys-only | xargs)"
+    is 1 "$(ctl endpoint hashkv -w json | jq '[.[].HashKV.hash] | unique | length')"
+
+    ctl_on 1 snapshot save saved.db
+    ctl quota remove /a/
+    refused "there is no such quota" ctl quota remove /a/
+    ctl put /a/n2 "$(text 400)"
+    cluster_stop
+    cluster_init 1
+    "$COFRECTL" snapshot restore saved.db --name m1 --data-dir "$DIR/1.data" \
+        --initial-cluster "$(<"$DIR/initial")" --initial-advertise-peer-urls "$(peer_url 1)"
+    cluster_start
+    uses 1 /a/ "204 2"
+    refused "its limit is 500 bytes" ctl put /a/n2 "$(text 400)"
+}
+
+@test "malformed limits are refused with their cause" {
+    local size
+    cluster_init 1
+    cluster_start
+    for size in 0 -5 1,5GB 4OOMB 100.000 "" 10%; do
+        refused "it takes a size above 0" ctl quota set /a/ --bytes="$size"
+    done
+    refused "too large" ctl quota set /a/ --bytes 99999999TB
+    refused "needs --bytes or --keys" ctl quota set /a/
+    refused "takes one prefix" ctl quota set /a/ --each-role --keys 1
+    refused "the prefix is empty" ctl quota set "" --keys 1
+    refused "400 bytes" ctl quota set "$(text 401)" --keys 1
+    refused "a cap from 1% to 100%" ctl limit set --user ann --share 10
+    has "$(curl -s -d '{"prefix":"L2Ev","max_keys":-1}' "$(node_url 1)/v3/limits/set")" '"code":3'
+    is 0 "$(ctl quota list -w json | jq '.quotas | length')"
+    ctl quota set /a/ --bytes "1.5 GiB" --keys 100,000
+    is "1610612736 100000" "$(ctl quota list -w json | jq -r '.quotas[0] | "\(.max_bytes) \(.max_keys)"')"
+}
+
+ann_has() { # FIELD COUNT
+    is "$2" "$(as_root limit list -w json | jq ".users[] | select(.name == \"ann\") | .$1")"
+}
+
+@test "a user has its own counts, and sees only its own use" {
+    local lease
+    cluster_init 1 --bcrypt-cost 4
+    ETCD_IO_THREADS=2 cluster_start
+    add_people
+    refused "permission denied" as_ann quota set app/ --keys 5
+    as_root quota set --each-role --keys 2
+    as_root quota set secret/ --keys 1
+    as_root put secret/1 1
+    as_root limit set --user bob --watches 7
+    as_root limit set --user ann --share 10% --watches 1 --connections 2 --leases 1
+    is app/ "$(as_ann quota list -w json | jq -r '.quotas[].prefix')"
+    is "ann 10" "$(as_ann limit list -w json | jq -r '.users[] | "\(.name) \(.share_percent)"')"
+    refused "permission denied" as_ann put secret/2 2
+    is "" "$(curl -s "$(node_url 1)/metrics" | grep secret || true)"
+
+    lease=$(as_ann lease grant 100 | awk '{ print $2 }')
+    refused '"ann" has reached its limit of 1 leases' as_ann lease grant 100
+    node_stop 1
+    ETCD_IO_THREADS=2 node_start 1
+    wait_for 15 ann_has leases 1
+    as_ann lease revoke "$lease"
+    as_ann lease grant 100
+
+    background first "$COFRECTL" --endpoints="$(endpoints)" --user ann:ann-canary watch app/1
+    wait_for 10 ann_has watches 1
+    wait_for 10 ann_has connections 1
+    refused '"ann" has reached its limit of 1 watches' timeout 60 "$COFRECTL" \
+        --endpoints="$(endpoints)" --user ann:ann-canary watch app/2
+    as_root limit set --user ann --connections 1
+    refused '"ann" has reached its limit of 1 connections' as_ann get app/1
+    kill "$(<"$DIR/first.pid")"
+    wait_for 10 ann_has watches 0
+    wait_for 10 as_ann get app/1
+    as_root limit remove --user ann
+    ann_has max_watches 100000
+}
+
+quota_is_refused() { # TEXT
+    has "$(ctl_on 1 quota set /a/ --keys 1 2>&1 || true)" "$1"
+}
+
+@test "a cluster with an etcd refuses limits, and names the member" {
+    has_peer ETCD || skip "no stock etcd"
+    cluster_init 2
+    COFRE=$ETCD node_start 2
+    node_start 1
+    wait_for 20 node_healthy 1
+    wait_for 15 quota_is_refused "the member m2 runs etcd"
+    refused "the member m2 runs etcd" ctl_on 1 limit set --user ann --watches 1
+    refused "the endpoint has no limits for tenants" ctl_on 2 quota list
+}
+
+as() { # NAME ARG...: with the client certificate of the name
+    "$COFRECTL" --endpoints "https://127.0.0.1:$(<"$DIR/1.client")" --cacert ca.pem \
+        --cert "$1.pem" --key "$1.key" "${@:2}"
+}
+
+# The calls of Kamaji's controller for a new tenant, in its order.
+kamaji_create() { # TENANT
+    has "$(as root auth status)" "Authentication Status: true"
+    refused "etcdserver: user name not found" as root user get "$1"
+    as root user add "$1" --no-password
+    refused "etcdserver: role name not found" as root role get "$1"
+    as root role add "$1"
+    as root role grant-permission "$1" readwrite "/$1/" --prefix
+    as root user grant-role "$1" "$1"
+    new_cert "$1" ca clientAuth "DNS:$1"
+}
+
+@test "each tenant that Kamaji creates has a quota, until Kamaji deletes it" {
+    local url
+    new_ca ca
+    new_cert server ca serverAuth,clientAuth IP:127.0.0.1
+    new_cert root ca clientAuth DNS:root
+    cluster_init 1 --client-cert-auth --trusted-ca-file ca.pem --cert-file server.pem --key-file server.key
+    url=https://127.0.0.1:$(<"$DIR/1.client")
+    node_start 1 --listen-client-urls "$url" --advertise-client-urls "$url"
+    wait_for 15 as root user add root --no-password
+    as root user grant-role root root
+    as root auth enable
+    as root quota set --each-role --bytes 1kB
+
+    kamaji_create one
+    kamaji_create two
+    as one put /one/pods/a "$(text 900)"
+    refused 'the quota of "/one/" is exceeded' as one put /one/pods/b "$(text 900)"
+    as two put /two/pods/a "$(text 900)"
+    as root quota set /one/ --bytes 2kB
+    as one put /one/pods/b "$(text 900)"
+    is /two/ "$(as two quota list -w json | jq -r '.quotas[].prefix')"
+    # A migration reads the whole prefix at once.
+    is 2 "$(as root get /one/ --prefix -w json | jq .count)"
+
+    as root role delete two
+    as root del /two/ --prefix
+    as root user delete two
+    is /one/ "$(as root quota list -w json | jq -r '.quotas[].prefix')"
+    refused "permission denied" as two put /two/pods/a 1
+    kamaji_create two
+    is 0 "$(as two quota list -w json | jq '.quotas[0].bytes')"
+}
+
+@test "one prefix is fetched, restored and copied with its leases" {
+    local lease source
+    cluster_init 1
+    cluster_start
+    lease=$(ctl lease grant 1000 | awk '{ print $2 }')
+    ctl put /a/leased 1 --lease "$lease"
+    ctl put /a/plain 2
+    ctl put /b/secret-canary 3 --lease "$(ctl lease grant 1000 | awk '{ print $2 }')"
+    ctl backup save backups
+    ctl backup fetch backups a.db --prefix /a/
+    is 2 "$("$COFRECTL" snapshot status a.db -w json | jq .totalKey)"
+    is 0 "$(grep -c secret-canary a.db || true)"
+
+    ctl lease revoke "$lease"
+    ctl put /a/plain changed
+    ctl put /a/later 4
+    ctl put /b/secret-canary 5
+    ctl undo --prefix /a/ --from a.db --yes
+    is "/a/leased 1 /a/plain 2 /b/secret-canary 5" "$(ctl get / --prefix | xargs)"
+    has "$(ctl lease timetolive "$lease" --keys)" "/a/leased"
+
+    source=$DIR
+    cluster_init 1
+    cluster_start
+    "$COFRECTL" --endpoints "127.0.0.1:$(<"$source/1.client")" copy /a/ "$(endpoints)"
+    DIR=$source cluster_stop
+    is "/a/leased 1 /a/plain 2" "$(ctl get / --prefix | xargs)"
+    has "$(ctl lease list)" "found 1 leases"
+    has "$(ctl lease timetolive "$lease" --keys)" "/a/leased"
+}

@@ -1,0 +1,235 @@
+/* Quotas and shares, where the order of calls and the time matter. */
+#include "../test.h"
+#include "base/rng.h"
+#include "fakes.h"
+
+static uint8_t zeros[1500];
+
+static void set_quota(const char *prefix, int64_t bytes)
+{
+    struct grpc_call c;
+    Pblim__SetRequest r = PBLIM__SET_REQUEST__INIT;
+    r.prefix = data_of(prefix);
+    r.max_bytes = bytes;
+    call_init(&c, "/cofre.Limits/Set");
+    call_pb(&c, &r);
+    commit_all();
+    expect(&c, GRPC_OK, "");
+    call_end(&c);
+}
+
+static const struct quota_account *account_of(const char *prefix)
+{
+    return quota_get(fake.api->tenants.book, slice_str(prefix));
+}
+
+static void begin_put(struct grpc_call *c, const char *key, size_t size)
+{
+    Pb__PutRequest p = PB__PUT_REQUEST__INIT;
+    p.key = data_of(key);
+    p.value = (ProtobufCBinaryData){size, zeros};
+    call_init(c, "/etcdserverpb.KV/Put");
+    call_pb(c, &p);
+}
+
+static enum grpc_code put(const char *key, size_t size)
+{
+    struct grpc_call c;
+    begin_put(&c, key, size);
+    commit_all();
+    assert_true(c.finished);
+    call_end(&c);
+    return c.code;
+}
+
+static void writes_in_flight_count_until_they_end(void **state)
+{
+    struct grpc_call first, second;
+    set_quota("a", 1000);
+    begin_put(&first, "a1", 598);
+    begin_put(&second, "a2", 399);
+    expect(
+        &second, GRPC_RESOURCE_EXHAUSTED,
+        "cofre: the quota of \"a\" is exceeded: its limit is 1000 bytes, 600 "
+        "are used, and the write adds 401");
+    call_end(&second);
+    fail_proposals(ERR_DROPPED);
+    call_end(&first);
+    assert_int_equal(put("a2", 998), GRPC_OK);
+    assert_int_equal(account_of("a")->reserved.bytes, 0);
+}
+
+static void concurrent_puts_through_one_member_stay_below_it(void **state)
+{
+    enum { CALLS = 8, LIMIT = 6000 };
+    struct grpc_call calls[CALLS];
+    struct rng r = {test_env_number("SEED", 1)};
+    int refused = 0, accepted = 0;
+    set_quota("a", LIMIT);
+    set_quota("a1", LIMIT / 3);
+    for (int round = 0; round < 500; round++) {
+        for (int i = 0; i < CALLS; i++) {
+            char key[] = {'a', (char)('0' + rng_below(&r, 3)), (char)('0' + i),
+                          0};
+            begin_put(&calls[i], key, rng_below(&r, 700));
+        }
+        commit_all();
+        for (int i = 0; i < CALLS; i++) {
+            refused += calls[i].code == GRPC_RESOURCE_EXHAUSTED;
+            accepted += calls[i].code == GRPC_OK;
+            call_end(&calls[i]);
+        }
+        assert_in_range(account_of("a")->used.bytes, 0, LIMIT);
+        assert_in_range(account_of("a1")->used.bytes, 0, LIMIT / 3);
+    }
+    assert_int_equal(refused + accepted, 500 * CALLS);
+    assert_true(refused > 500 && accepted > 500);
+}
+
+/* The branch that would not run counts too, and so does a nested Txn. */
+static void each_branch_of_a_txn_has_to_fit(void **state)
+{
+    Pb__PutRequest p = PB__PUT_REQUEST__INIT;
+    Pb__RequestOp op = PB__REQUEST_OP__INIT, *ops = &op;
+    Pb__RequestOp nested = PB__REQUEST_OP__INIT, *nested_ops = &nested;
+    Pb__TxnRequest inner = PB__TXN_REQUEST__INIT, outer = inner;
+    p.key = data_of("a1");
+    p.value.data = zeros;
+    op.request_case = PB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    op.request_put = &p;
+    inner.n_failure = outer.n_success = 1;
+    inner.failure = &ops;
+    nested.request_case = PB__REQUEST_OP__REQUEST_REQUEST_TXN;
+    nested.request_txn = &inner;
+    outer.success = &nested_ops;
+    set_quota("a", 100);
+    for (int i = 0; i < 4; i++) {
+        struct grpc_call c;
+        p.value.len = i % 2 ? 99 : 98;
+        call_init(&c, "/etcdserverpb.KV/Txn");
+        call_pb(&c, i < 2 ? &inner : &outer);
+        commit_all();
+        assert_int_equal(c.code, i % 2 ? GRPC_RESOURCE_EXHAUSTED : GRPC_OK);
+        call_end(&c);
+    }
+}
+
+static void a_key_in_a_loop_cannot_fill_the_store(void **state)
+{
+    uint64_t quota = fake.api->config.quota_bytes = 4 << 20;
+    int count = 0;
+    set_quota("a", 10000);
+    tick(100);
+    while (put("a1", sizeof zeros) == GRPC_OK) {
+        assert_in_range(++count, 0, quota / 2 / sizeof zeros);
+    }
+    assert_true(count > (int)(quota / 8 / sizeof zeros));
+    assert_int_equal(put("b1", sizeof zeros), GRPC_OK);
+    /* Other tenants keep five minutes of history. */
+    for (int s = 0; s < 11 * 60; s++) {
+        tick(1000);
+        commit_all();
+        assert_true(s > 295 || mvcc_compact_revision(fake.store.mvcc) < count);
+    }
+    assert_true(mvcc_compact_revision(fake.store.mvcc) > count);
+    assert_int_equal(put("a1", sizeof zeros), GRPC_OK);
+}
+
+static void a_start_reads_the_use_unless_it_is_outdated(void **state)
+{
+    struct limits *l = fake.api->tenants.limits;
+    assert_int_equal(put("a1", 98), GRPC_OK);
+    set_quota("a", 1000);
+    assert_int_equal(put("a2", 48), GRPC_OK);
+    store_flush(&fake.store);
+    assert_int_equal(limits_load(l, fake.store.db, fake.store.mvcc), 0);
+    assert_true(account_of("a")->is_counted);
+    assert_int_equal(account_of("a")->used.bytes, 150);
+
+    /* A program that does not know the rows changes a key. */
+    mvcc_observe(fake.store.mvcc, NULL);
+    assert_int_equal(put("a3", 8), GRPC_OK);
+    store_flush(&fake.store);
+    assert_int_equal(limits_load(l, fake.store.db, fake.store.mvcc), 0);
+    assert_false(account_of("a")->is_counted);
+    commit_all();
+    assert_true(account_of("a")->is_counted);
+    assert_int_equal(account_of("a")->used.bytes, 160);
+}
+
+/* ---- shares ---- */
+
+static double always_busy(void *ctx)
+{
+    return 1;
+}
+
+/* Returns whether the call is held. */
+static bool intercept(struct grpc_call *c, const char *path,
+                      const char *address)
+{
+    call_init(c, path);
+    c->address = address;
+    c->message = slice_of(zeros, sizeof zeros);
+    assert_true(api_intercept(fake.api, c));
+    return c->is_held;
+}
+
+static bool is_held(const char *path, const char *address)
+{
+    struct grpc_call c;
+    bool result = intercept(&c, path, address);
+    assert_int_equal(c.refs, result);
+    if (result) {
+        c.over = true;
+        tick(0);
+    }
+    buf_release(&c.sent);
+    arena_release(&c.arena);
+    return result;
+}
+
+static void only_the_work_of_the_greedy_client_waits(void **state)
+{
+    static const char put_path[] = "/etcdserverpb.KV/Put";
+    struct grpc_call waits, expires;
+    fake.api->config.callbacks.busy_part = always_busy;
+    for (int i = 0; i < 10; i++) {
+        assert_false(is_held(put_path, "10.0.0.1"));
+        assert_false(is_held(put_path, "10.0.0.2"));
+        tick(100);
+    }
+    for (int i = 0; !is_held(put_path, "10.0.0.1"); i++) {
+        assert_true(i < 100000);
+    }
+    assert_false(is_held(put_path, "10.0.0.2"));
+    assert_false(is_held("/etcdserverpb.KV/Range", "10.0.0.1"));
+    assert_false(is_held("/etcdserverpb.Maintenance/Status", "10.0.0.1"));
+    assert_false(is_held("/grpc.health.v1.Health/Check", "10.0.0.1"));
+    assert_true(intercept(&waits, put_path, "10.0.0.1"));
+    tick(10);
+    assert_false(waits.is_held || waits.finished);
+    call_end(&waits);
+
+    while (!is_held(put_path, "10.0.0.1")) {
+    }
+    assert_true(intercept(&expires, put_path, "10.0.0.1"));
+    tick(fake.api->config.request_timeout_ms + 1);
+    expect(&expires, 2, "etcdserver: too many requests");
+    call_end(&expires);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_new, world_free)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(writes_in_flight_count_until_they_end),
+        TEST(concurrent_puts_through_one_member_stay_below_it),
+        TEST(each_branch_of_a_txn_has_to_fit),
+        TEST(a_key_in_a_loop_cannot_fill_the_store),
+        TEST(a_start_reads_the_use_unless_it_is_outdated),
+        TEST(only_the_work_of_the_greedy_client_waits),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
