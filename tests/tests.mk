@@ -218,7 +218,7 @@ weather: all $(BUILD)/faults/slow_disk $(BUILD)/weather/cofre $(BUILD)/weather/c
 	@BUILD=$(abspath $(BUILD)) tests/weather/weather.sh $(MINUTES) $(SEED) $(ONLY)
 
 # Benchmark: programs and the script that runs them beside etcd.
-BENCH_METERED := $(addprefix $(BUILD)/bench/,beside calls connections fanout keepalive kubernetes large steady stream)
+BENCH_METERED := $(addprefix $(BUILD)/bench/,beside calls connections fanout keepalive kubernetes large steady stream tenants)
 $(BENCH_METERED): $(BUILD)/rel/tests/bench/meter.o
 $(BUILD)/bench/kubernetes: $(patsubst %,$(BUILD)/rel/tests/bench/kube_%.o,compact store watch)
 $(BUILD)/bench/load $(BUILD)/bench/gap $(BENCH_METERED): $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o $(call archives,rel,grpc proto)

@@ -4,7 +4,8 @@
 # fdatasyncs.
 #   tests/bench/bench.sh [one] [three] [keys] [api] [threads] [beside] [tls]
 #       [users] [http] [failover] [pair] [catchup] [compaction] [kubernetes]
-#       [wear] [slow_disk] [frozen_leader] [far]  (default: all but the last three)
+#       [wear] [tenants] [slow_disk] [frozen_leader] [far]
+#   (default: all but the last four)
 # The server runs on core 0, the load on core 1. ETCD names the etcd for the
 # comparison ("": none); by default it is found or built by tests/lib/peers.sh.
 # SCALE is the number of machines of the Kubernetes cluster (default: 5000),
@@ -97,6 +98,12 @@ for what; do
         kubernetes cofre "$BUILD/cofre"
         [ -z "$etcd" ] || kubernetes etcd "$etcd"
         ;;
+    tenants)
+        printf '\n%-21s %7s %7s %7s %6s %7s %5s %6s %8s %8s\n' '200 tenants' writes \
+            'p50 ms' 'p99 ms' failed expired MiB lists puts watches
+        tenants cofre "$BUILD/cofre"
+        [ -z "$etcd" ] || tenants etcd "$etcd"
+        ;;
     pair) pair cofre "$BUILD/cofre" ;;
     far) unshare --net "$0" far_inside ;;
     far_inside)
@@ -109,7 +116,7 @@ for what; do
         [ -z "$etcd" ] || "$what" etcd "$etcd"
         ;;
     *)
-        echo "usage: bench.sh [one] [three] [keys] [api] [threads] [beside] [tls] [users] [http] [failover] [pair] [catchup] [compaction] [kubernetes] [slow_disk] [frozen_leader] [far] [wear]" >&2
+        echo "usage: bench.sh [one] [three] [keys] [api] [threads] [beside] [tls] [users] [http] [failover] [pair] [catchup] [compaction] [kubernetes] [slow_disk] [frozen_leader] [far] [wear] [tenants]" >&2
         exit 2
         ;;
     esac

@@ -1,5 +1,5 @@
 # The cost of authentication: the same requests without users and with a token,
-# and puts while other clients log in.
+# and puts while other clients log in. Also many tenants beside a greedy one.
 # shellcheck shell=bash disable=SC2154 # set by those who source it
 
 ask() { # PATH BODY
@@ -34,4 +34,11 @@ users() { # name binary
     load_program calls login 100 "$1 login" 4 1
     unset TOKEN
     api_end "$1" users
+}
+
+tenants() { # name binary
+    local port
+    api_server "$1" "$2" tenants --bcrypt-cost 4 --quota-backend-bytes $((8 << 30))
+    taskset -c 1 "$BUILD/bench/tenants" "127.0.0.1:$port" "$pid" $((N / 5000)) "$1"
+    api_end "$1" tenants
 }
