@@ -4,9 +4,9 @@
 # cache outside the tree. Prometheus is taken from Debian's package.
 #   tests/lib/peers.sh NAME...     prints a line for each program: its path, or an empty
 #                                  line if it is not available (the reason is on stderr)
-# Names: etcd etcd34 etcdctl etcdutl helm kubeconform compose prometheus promtool versitygw (an
-# S3 server). COFRE_PEERS names the cache. Go verifies the modules with its checksum
-# database.
+# Names: etcd etcd34 etcdctl etcdutl helm kubeconform kube-apiserver compose prometheus promtool
+# versitygw (an S3 server). COFRE_PEERS names the cache. Go verifies the modules with its
+# checksum database.
 set -u
 
 cache=${COFRE_PEERS:-${XDG_CACHE_HOME:-$HOME/.cache}/cofre-peers}
@@ -19,6 +19,15 @@ is_built() { # name version
     [ -x "$cache/$1" ] && [ -f "$cache/.$1-$2" ]
 }
 
+# The module of Kubernetes refers to its libraries by folders, which only its own checkout has.
+# Their releases have the same version with the major number 0.
+replace_staging() { # version
+    file=$(go mod download -json "k8s.io/kubernetes@$1" | sed -n 's/.*"GoMod": "\(.*\)".*/\1/p')
+    sed -n 's#^\s*\(k8s.io/[a-z0-9-]*\) => ./staging.*#\1#p' "$file" | while read -r module; do
+        go mod edit -replace "$module=$module@v0${1#v1}" || exit
+    done
+}
+
 build() { # name module version package
     command -v go >/dev/null || {
         echo "peers: $1 $3 is not here, and no go to build it" >&2
@@ -29,6 +38,7 @@ build() { # name module version package
     (
         cd "$work" &&
             go mod init "peer/$1" &&
+            { [ "$2" != k8s.io/kubernetes ] || replace_staging "$3"; } &&
             go get "$2@$3" &&
             GOGC=400 GOFLAGS='-mod=mod -buildvcs=false' CGO_ENABLED=0 \
                 go build -trimpath -gcflags=all=-dwarf=false \
@@ -103,6 +113,9 @@ for name; do
         ;;
     prometheus | promtool)
         find_or_build "$name" debian "$PROMETHEUS_VERSION" prometheus
+        ;;
+    kube-apiserver)
+        find_or_build kube-apiserver k8s.io/kubernetes v1.34.4 k8s.io/kubernetes/cmd/kube-apiserver
         ;;
     versitygw)
         find_or_build versitygw github.com/versity/versitygw v1.8.0 \
