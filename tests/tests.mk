@@ -1,7 +1,7 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
 .PHONY: test proof test-programs proof-programs lint layers unit sim life sim-bugs sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
-  weather soak bench test-k8s $(addprefix packages-,test fuzz crash weather bench)
+  weather soak bench test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
 # fail, and the others report the tests that they skip.
@@ -165,6 +165,8 @@ systems: all
 arm64-programs:
 	@mkdir -p $(BUILD)
 	@flock $(BUILD)/.arm64 $(MAKE) -s CROSS=aarch64-linux-gnu BUILD=$(BUILD)/arm64-tests CFLAGS='-O0 -g0' all libraries
+api-servers: all
+	@KUBE_APISERVER=$$(tests/lib/peers.sh kube-apiserver) BUILD=$(BUILD) tests/e2e.sh tests/apiservers/tenants.bats
 test-k8s: all
 	@BUILD=$(BUILD) tests/k8s.sh
 # Restarts servers under programs with the client library. make storm RESTARTS=n

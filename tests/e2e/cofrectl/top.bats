@@ -100,7 +100,7 @@ watches_are() {
     as_root top -w json >top.json
     is true "$(jq '[.clients[].name] | contains(["ann"])' top.json)"
     # Metrics need no login.
-    [[ $(curl -s "$(node_url 1)/metrics") != *cofre_prefix* ]]
+    [[ $(curl -s "$(node_url 1)/metrics") != *'{prefix='* ]]
 }
 
 @test "without --note-load top reports why it is empty" {
