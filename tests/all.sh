@@ -66,6 +66,7 @@ suite_model() { make -s model; }
 suite_fuzz() { make -s fuzz; }
 suite_flips() { make -s flips; }
 suite_crash() { make -s crash FAULTS=200; }
+suite_instructions() { make -s instructions; }
 suite_tsan() { make -s tsan; }
 suite_conformance() { tests/conformance/conformance.sh; }
 suite_diff() { make -s diff RUNS=150; }
@@ -281,11 +282,11 @@ proof)
     # Two suites need the programs for arm64, and report it if these are missing.
     make -s arm64-programs >/dev/null 2>&1 || true
     lane 5000 lint crash unit sim life sim-bugs model fuzz arm64 &
-    lane 8500 weather conformance diff tls tsan &
+    lane 8500 weather conformance diff tls tsan instructions &
     FREE_PORTS="$work/free-5000 $work/free-8500" run_suite e2e &
     wait
     close lint unit crash sim life sim-bugs model fuzz arm64 weather conformance diff \
-        tls tsan e2e
+        tls tsan instructions e2e
     ;;
 *)
     echo "usage: tests/all.sh test|proof" >&2

@@ -182,7 +182,7 @@ lint_cppcheck() {
 lint_types() {
     mypy --no-error-summary --config-file client/python/mypy.ini \
         --cache-dir "$BUILD/mypy" client/python/cofre \
-        client/python/build_wheel.py deploy/release/wheel.py
+        client/python/build_wheel.py deploy/release/wheel.py tests/bench/report.py
 }
 
 # Rejects absolute paths that exist on a single machine only, since temporary folders are made by

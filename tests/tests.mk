@@ -1,7 +1,7 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
 .PHONY: test proof test-programs proof-programs lint layers unit sim life sim-bugs sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
-  weather soak bench test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
+  weather soak bench instructions test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
 # fail, and the others report the tests that they skip.
@@ -11,7 +11,7 @@ packages-test packages-weather packages-bench: packages-%: | $(DEPS_STAMP)
 	@deploy/deps.sh $* || true
 conformance diff tls tsan: | packages-test
 weather: | packages-weather
-bench soak: | packages-bench
+bench soak instructions: | packages-bench
 
 $(BUILD)/cofre.san: $(BUILD)/san/node/server/main.o $(call archives,san,server) $(LLHTTP)
 	$(call link,san,$(NODE_LIBS))
@@ -147,7 +147,7 @@ test-programs: all libraries $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$
   $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights) $(BUILD)/crash/flips
 proof-programs: test-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/life.san $(BUILD)/faults/witness_contract $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
   $(addprefix $(BUILD)/tls/,probe hold silent) $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
-  $(BUILD)/bench/load $(BUILD)/bench/steady $(FAULT_PROGRAMS)
+  $(addprefix $(BUILD)/bench/,load steady calls fanout) $(BUILD)/instructions/cofre $(FAULT_PROGRAMS)
 # Programs that make a disk slow and a network distant.
 $(FAULT_PROGRAMS): $(BUILD)/faults/%: $(BUILD)/rel/tests/faults/%.o $(BUILD)/rel/libbase.a
 	$(call link,rel,-lpthread)
@@ -230,13 +230,19 @@ $(BUILD)/bench/client: $(wildcard tests/bench/client/*.go)
 	$(SAY) GO $@
 	$(Q)mkdir -p $@.go && cp $^ $@.go && cd $@.go && export CGO_ENABLED=0 GOFLAGS='-mod=mod -buildvcs=false' && \
 	    { [ -f go.sum ] || { rm -f go.mod && go mod init bench && go get go.etcd.io/etcd/client/v3@v3.7.4; } 2>&1 | sed '/^go: \(added\|creating\|downloading\)/d'; } && \
-	    go build -trimpath -gcflags=all=-dwarf=false -o ../client .
+	    go vet . && go build -trimpath -gcflags=all=-dwarf=false -o ../client .
 $(BUILD)/bench/mvcc_store: $(BUILD)/rel/tests/bench/mvcc_store.o $(call archives,rel,mvcc)
 	$(call link,rel,-llmdb $(CRYPTO) -lpthread)
 $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o
 	$(call link,rel,-lnghttp2)
-bench: all $(FAULT_PROGRAMS) $(addprefix $(BUILD)/bench/,floor body load gap free_port) $(BENCH_METERED)
+bench: all $(FAULT_PROGRAMS) $(addprefix $(BUILD)/bench/,client floor body load gap free_port) $(BENCH_METERED)
 	@BUILD=$(abspath $(BUILD)) tests/bench/bench.sh $(BENCH)
+# Counts the instructions of a put, a get and a watch event, and compares them with the recorded ones.
+$(BUILD)/instructions/cofre: private WRAPPED := clock_gettime
+$(BUILD)/instructions/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/instructions/clock.o $(call archives,rel,server) $(LLHTTP)
+	$(call link,rel,$(NODE_LIBS))
+instructions: all $(BUILD)/instructions/cofre $(addprefix $(BUILD)/bench/,load calls fanout)
+	@BUILD=$(abspath $(BUILD)) tests/instructions/count.sh
 # Measures memory, files and disk of one node during 10 million calls, 100,000 connections and 1,000 defragmentations.
 soak: all $(addprefix $(BUILD)/bench/,load calls free_port)
 	@BUILD=$(abspath $(BUILD)) tests/bench/soak.sh $(or $(CALLS),10000000) $(or $(ROUNDS),1000)

@@ -7,31 +7,35 @@ api_heading() {
         'p99 ms' 'MiB'
 }
 
-# load_program NAME ARGUMENT...: runs a load program against the server with
-# process id $pid, at $url or $port. Waits first, so that the server can finish
-# the work of the previous row.
-load_program() {
-    local name=$1
-    shift
-    sleep 8
-    taskset -c 1 "$BUILD/bench/$name" "${url:-127.0.0.1:$port}" "$pid" "$@"
+# Prints nothing if the server wants a user.
+raft_index() {
+    { ctl "127.0.0.1:$port" endpoint status -w json 2>/dev/null || true; } |
+        sed -n 's/.*"raftIndex":\([0-9]*\).*/\1/p'
 }
 
-# Waits until the loaded data were flushed to the store's file and the server is
-# idle.
+# load_program NAME ARGUMENT...: runs a load program against the server with
+# process id $pid, at $url or $port. Afterwards it waits until the server has
+# flushed what the program has written, so that the next row does not count that.
+load_program() {
+    local name=$1 before
+    shift
+    before=$(raft_index)
+    taskset -c 1 "$BUILD/bench/$name" "${url:-127.0.0.1:$port}" "$pid" "$@"
+    [[ -n $before && $(raft_index) == "$before" ]] || settle
+}
+
+# Waits until the server has flushed, which cofre does within 6 s without writes, and
+# until it is idle.
 settle() {
-    local before after
-    after=$(cpu_ticks "$pid")
-    before=-100
-    while [ $((after - before)) -gt 10 ]; do
+    local before=-100 after
+    sleep 6
+    while after=$(cpu_ticks "$pid") && ((after - before > 1)); do
         before=$after
-        sleep 6
-        after=$(cpu_ticks "$pid")
+        sleep 0.5
     done
 }
 
-api_server() { # NAME BINARY SUFFIX [FLAG...]: sets pid and port
-    local peer
+api_server() { # NAME BINARY SUFFIX [FLAG...]: sets pid, port and peer
     port=$(free_port) peer=$(free_port)
     start "$1" "$2" "$work/$1-$3" "$port" "$peer" "$1=http://127.0.0.1:$peer" \
         "${@:4}"
@@ -44,7 +48,7 @@ api_end() {
 }
 
 api() { # name binary
-    local port
+    local port peer
     api_server "$1" "$2" api
     taskset -c 1 "$BUILD/bench/load" "127.0.0.1:$port" 100000 1024 0 256 ordered
     settle
@@ -71,7 +75,7 @@ api() { # name binary
 # cores.
 threads() { # name binary
     # shellcheck disable=SC2034 # start() reads it
-    local port cores=0,1 state N=$((N * 10))
+    local port peer cores=0,1 state N=$((N * 10))
     api_server "$1" "$2" threads --io-threads 2
     state=$pid/task/$pid
     "$BUILD/bench/load" "127.0.0.1:$port" "$KEYS" 1024 0 256 ordered
@@ -89,7 +93,7 @@ threads() { # name binary
 # several threads, so it has its own row without readers, too.
 beside() { # name binary [FLAG...]
     # shellcheck disable=SC2034 # start() reads it
-    local port cores=0,1 kind
+    local port peer cores=0,1 kind
     api_server "$1" "$2" beside --unsafe-no-fsync "${@:3}"
     "$BUILD/bench/load" "127.0.0.1:$port" 500000 256 0 256 ordered
     settle

@@ -1,19 +1,12 @@
 #!/usr/bin/env bash
-# Measures nodes under load, and compares them with etcd and the baseline
-# (floor.c) in one run: requests/s, server CPU per request, p50/p99, memory,
-# fdatasyncs.
-#   tests/bench/bench.sh [one] [three] [keys] [api] [threads] [beside] [tls]
-#       [users] [http] [failover] [pair] [catchup] [compaction] [kubernetes]
-#       [wear] [tenants] [slow_disk] [frozen_leader] [far]
-#   (default: all but the last four)
-# The server runs on core 0, the load on core 1. ETCD names the etcd for the
-# comparison ("": none); by default it is found or built by tests/lib/peers.sh.
-# SCALE is the number of machines of the Kubernetes cluster (default: 5000),
-# MINUTES the duration of its load and of those of `wear` (2), SECTOR the sector
-# size of the device for `wear` (512), N the number of requests per row
-# (100000; expensive requests are fewer), KILLS the number of killed leaders
-# (50). h2load counts gRPC errors as successes, so rows of writes are checked by
-# the store's revision. Our own load programs check every response.
+# Measures nodes under load, and compares them with etcd and the baseline (floor.c) in
+# one run. docs/benchmarks.md describes the parts and their variables.
+#   tests/bench/bench.sh [PART...]     (default: real)
+#   tests/bench/bench.sh report        runs the parts that the manual shows, and rewrites its tables
+# The server runs on core 0, the load on core 1. ETCD names the etcd for the comparison
+# (none: no comparison); by default it is found or built by tests/lib/peers.sh. h2load
+# counts gRPC errors as successes, so rows of writes are checked by the store's revision.
+# Our own load programs check every response.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")" && pwd)
@@ -40,13 +33,33 @@ N=${N:-100000}
 . "$here/slow.sh"
 # shellcheck source=tests/bench/wear.sh
 . "$here/wear.sh"
+# shellcheck source=tests/bench/real.sh
+. "$here/real.sh"
 
-echo "cofre bench on $(date -u +%F), $(nproc) cores, $(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1), $N requests a row"
+if [ "${1:-}" = report ]; then
+    KILLS=${KILLS:-8} "$0" real_more versions small_memory one connections api failover \
+        kubernetes kubernetes_loop | tee "$BUILD/bench/report.txt"
+    "$here/report.py" "$BUILD/bench/report.txt" "$top/docs/benchmarks.md" "$top/README.md"
+    exit
+fi
+
+echo "cofre bench on $(date -u +%F): $(nproc) cores ($(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1))," \
+    "$(awk '/^MemTotal/ {printf "%.0f", $2 / 2 ^ 20}' /proc/meminfo) GiB of memory, Linux $(uname -r | cut -d. -f1,2)"
 etcd=$(find_etcd || true)
 [ -n "$etcd" ] || echo "no etcd to compare with: set ETCD=, or install go"
-[ $# -gt 0 ] || set -- one three keys api threads beside tls users http failover pair catchup compaction kubernetes wear
+[ $# -gt 0 ] || set -- real
 for what; do
     case $what in
+    real | real_more)
+        real_heading "etcd's Go client"
+        real_baseline
+        "$what" cofre "$BUILD/cofre"
+        [ -z "$etcd" ] || "$what" etcd "$etcd"
+        ;;
+    versions | small_memory)
+        real_heading "etcd's Go client"
+        "$what" cofre "$BUILD/cofre"
+        ;;
     one)
         heading 'one node'
         floor_rows
@@ -94,10 +107,6 @@ for what; do
         http cofre "$BUILD/cofre"
         [ -z "$etcd" ] || http etcd "$etcd"
         ;;
-    kubernetes)
-        kubernetes cofre "$BUILD/cofre"
-        [ -z "$etcd" ] || kubernetes etcd "$etcd"
-        ;;
     tenants)
         printf '\n%-21s %7s %7s %7s %6s %7s %5s %6s %8s %8s\n' '200 tenants' writes \
             'p50 ms' 'p99 ms' failed expired MiB lists puts watches
@@ -110,13 +119,13 @@ for what; do
         far_network cofre "$BUILD/cofre" "${ROUND_TRIP_MS:-80}" "${LOSS:-5}"
         [ -z "$etcd" ] || far_network etcd "$etcd" "${ROUND_TRIP_MS:-80}" "${LOSS:-5}"
         ;;
-    failover | catchup | compaction | slow_disk | frozen_leader | wear)
+    connections | kubernetes | kubernetes_loop | failover | catchup | compaction | slow_disk | frozen_leader | wear)
         echo
         "$what" cofre "$BUILD/cofre"
         [ -z "$etcd" ] || "$what" etcd "$etcd"
         ;;
     *)
-        echo "usage: bench.sh [one] [three] [keys] [api] [threads] [beside] [tls] [users] [http] [failover] [pair] [catchup] [compaction] [kubernetes] [slow_disk] [frozen_leader] [far] [wear] [tenants]" >&2
+        echo "bench: there is no part $what; docs/benchmarks.md lists them" >&2
         exit 2
         ;;
     esac

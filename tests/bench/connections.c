@@ -4,7 +4,6 @@
  * KIND:
  *   full      each makes a full handshake
  *   resumed   each resumes the session of the previous one
- *   idle      all stay open; the result is the server's memory per connection
  * THREADS threads open them, at RATE per second in all.
  */
 #include <arpa/inet.h>
@@ -22,12 +21,12 @@
 #include "base/program.h"
 #include "meter.h"
 
-enum { THREADS = 8, ANSWER_BYTES = 256, SETTLE_US = 200000 };
+enum { THREADS = 8, ANSWER_BYTES = 256 };
 
 static struct {
     struct sockaddr_in server;
     SSL_CTX *ctx;
-    bool resumes, holds;
+    bool resumes;
     uint64_t count;
     uint64_t interval_ns; /* time between two connections; 0: no delay */
     uint64_t begin_ns;
@@ -109,9 +108,7 @@ static void *connect_all(void *ctx)
             SSL_SESSION_free(session);
             session = SSL_get1_session(ssl);
         }
-        if (!run.holds) {
-            part(ssl);
-        }
+        part(ssl);
     }
     SSL_SESSION_free(session);
     return NULL;
@@ -155,22 +152,13 @@ int main(int argc, char **argv)
         bench_fail("%s is no address", url.address.host);
     }
     run.resumes = strcmp(argv[3], "resumed") == 0;
-    run.holds = strcmp(argv[3], "idle") == 0;
     run.count = bench_number(argv[4], 1);
     run.interval_ns = argc > 6 ? 1000000000u / bench_number(argv[6], 1) : 0;
     run.ctx = SSL_CTX_new(TLS_client_method());
     SSL_CTX_set_alpn_protos(run.ctx, h2, sizeof h2 - 1);
     loop_new(&loop);
     run.meter = meter_new(loop, pid);
-    uint64_t before_kb = bench_anonymous_kb(pid);
     connect_from_threads();
-    if (run.holds) {
-        usleep(SETTLE_US);
-        printf("%-38s %48.1f KiB each\n", argv[5],
-               (double)(bench_anonymous_kb(pid) - before_kb) /
-                   (double)run.count);
-    } else {
-        meter_end(run.meter, argv[5], 1);
-    }
-    return 0; /* open connections are closed when the process ends */
+    meter_end(run.meter, argv[5], 1);
+    return 0;
 }

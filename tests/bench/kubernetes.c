@@ -10,6 +10,7 @@
  * The store begins with a lease and a node object for each machine, and
  * PODS_EACH pods. Then pods are created, updated twice and deleted.
  */
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -272,8 +273,8 @@ static void print(const char *label)
     print_seen("change, until a watcher has it",
                kube_watch_times(kube.watchers));
     print_seen("the same from its answer on", kube_watch_delays(kube.watchers));
-    printf("%.1f us of CPU for each of %lu calls, %.0f %% of a core, "
-           "%.0f MiB\n",
+    printf("the server: %.1f us of CPU for each of %lu calls, %.0f %% of a "
+           "core, %.0f MiB\n",
            kube.result.cpu_us / (double)kube.calls, (unsigned long)kube.calls,
            kube.result.cpu_us / kube.result.seconds / 1e4,
            kube.result.most_mib);
@@ -407,6 +408,9 @@ int main(int argc, char **argv)
         kube.listers[i] = bench_channel(kube.loop, argv[1]);
     }
     fill();
+    if (getenv("BENCH_STOP")) { /* the script measures from its SIGCONT on */
+        raise(SIGSTOP);
+    }
     kube.meter = meter_new(kube.loop, (int)bench_number(argv[2], 1));
     kube.watchers = kube_watch(kube.loop, argv[1], EVENT_TTL_S, begin);
     loop_run(kube.loop);

@@ -3,6 +3,7 @@
 work=$(mktemp -d)
 pids=()
 mounts=()
+groups=() # control groups
 
 # end PID...: kills the processes, and discards the shell's messages about it. Only
 # children of this script are killed: the id of one that has ended long ago may now be
@@ -18,6 +19,7 @@ end() {
 cleanup() {
     [ "${#pids[@]}" = 0 ] || end "${pids[@]}"
     [ "${#mounts[@]}" = 0 ] || umount --quiet --lazy "${mounts[@]}" || true
+    [ "${#groups[@]}" = 0 ] || rmdir "${groups[@]}" || true
     rm -rf "$work"
 }
 trap cleanup EXIT
@@ -49,6 +51,11 @@ fsyncs() { # host:port; sum of what either server calls it
         /^cofre_wal_fsync_total / {ours = $2}
         /^etcd_disk_wal_fsync_duration_seconds_count / {theirs = $2}
         END {print ours == "" ? theirs + 0 : ours + 0}'
+}
+
+figure_row() { # LABEL NUMBER DIVISOR UNIT
+    awk -v label="$1" -v n="$2" -v by="$3" -v unit="$4" \
+        'BEGIN {printf "%-66s %9.2f %s\n", label, n / by, unit}'
 }
 
 wait_healthy() {

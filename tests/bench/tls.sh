@@ -4,6 +4,14 @@
 # shellcheck source=tests/lib/certificates.bash
 . "$top/tests/lib/certificates.bash"
 
+# Writes server.pem and server.key to $work.
+tls_certificates() (
+    cd "$work" || exit
+    [ ! -f server.pem ] || exit 0
+    new_ca ca
+    new_cert server ca serverAuth IP:127.0.0.1
+)
+
 # tls_requests LABEL URL: the basic rows at this port.
 tls_requests() {
     local url=$2
@@ -34,18 +42,11 @@ tls() { # name binary
     local port peer plain secure url
     port=$(free_port) peer=$(free_port)
     plain=http://127.0.0.1:$port secure=https://127.0.0.1:$(free_port)
-    (
-        cd "$work" || exit
-        new_ca ca
-        new_cert server ca serverAuth IP:127.0.0.1
-    )
+    tls_certificates
     start "$1" "$2" "$work/$1-tls" "$port" "$peer" "$1=http://127.0.0.1:$peer" \
         --listen-client-urls "$plain,$secure" --cert-file "$work/server.pem" \
         --key-file "$work/server.key"
     wait_healthy "127.0.0.1:$port"
-    # Measured first, because later connections would reuse freed memory.
-    url=$secure
-    load_program connections idle 2000 "$1 idle connection"
     taskset -c 1 "$BUILD/bench/load" "127.0.0.1:$port" 100000 256 0 256 ordered
     settle
     tls_requests "$1 plain" "$plain"

@@ -12,7 +12,7 @@ users_requests() { # LABEL
 }
 
 users() { # name binary
-    local port token logins
+    local port peer token logins
     api_server "$1" "$2" users
     taskset -c 1 "$BUILD/bench/load" "127.0.0.1:$port" 100000 256 0 256 ordered
     settle

@@ -2,17 +2,21 @@
 # device with its own ext4, so that /proc/diskstats counts nothing else.
 # shellcheck shell=bash disable=SC2154 # set by those who source it
 
-# wear_mount: sets `disk` to the mount point and `device` to the device's name.
+# wear_mount NAME: sets `disk` to the mount point and `device` to the device's name.
 wear_mount() {
     local path
+    if [ "$(id -u)" != 0 ] || ! losetup --find >/dev/null 2>&1; then
+        echo "$1: bytes to the device are left out: they need root and a loop device"
+        return 1
+    fi
     disk=$work/disk
     mkdir -p "$disk"
     truncate -s 4G "$work/disk.img"
     path=$(losetup --find --show --sector-size "${SECTOR:-512}" "$work/disk.img")
     device=${path#/dev/}
     # Lazy initialization would write in the background.
-    mkfs.ext4 -q -b 4096 -E lazy_itable_init=0,lazy_journal_init=0 "$path"
-    mount "$path" "$disk"
+    mkfs.ext4 -q -b 4096 -E lazy_itable_init=0,lazy_journal_init=0 "$path" || exit
+    mount "$path" "$disk" || exit
     mounts+=("$disk")
     losetup --detach "$path" # takes effect at the unmount
 }
@@ -45,11 +49,6 @@ wear_puts() {
     syncs=$(($(fsyncs "127.0.0.1:$port") - syncs))
 }
 
-wear_row() { # LABEL NUMBER DIVISOR UNIT
-    awk -v label="$1" -v n="$2" -v by="$3" -v unit="$4" \
-        'BEGIN {printf "%-58s %8.2f %s\n", label, n / by, unit}'
-}
-
 # wear_restart NAME BINARY: kills the server, and measures the time until it
 # answers a linearizable read at the same revision.
 wear_restart() {
@@ -66,29 +65,25 @@ wear_restart() {
         fi
         sleep 0.01
     done
-    wear_row "$1 restart after kill -9" $(($(date +%s%N) - began)) 1e9 s
+    figure_row "$1 restart after kill -9" $(($(date +%s%N) - began)) 1e9 s
 }
 
 wear() { # name binary
     local port peer disk device written syncs keepers=() lease
     local seconds=$((${MINUTES:-2} * 60))
-    if [ "$(id -u)" != 0 ] || ! losetup --find >/dev/null 2>&1; then
-        echo "$1: bytes to the device are left out: they need root and a loop device"
-        return
-    fi
     port=$(free_port) peer=$(free_port)
-    wear_mount
+    wear_mount "$1" || return 0
     wear_start "$1" "$2"
     wait_healthy "127.0.0.1:$port"
     taskset -c 1 "$BUILD/bench/load" "127.0.0.1:$port" 100000 425 0 256 ordered
     settle
     wear_puts "$seconds" 1150 425 100000
-    wear_row "$1 1150 puts a second over 100000 keys" "$written" $((seconds * 1000000)) MB/s
-    wear_row "$1 syncs of the log during these puts" "$syncs" "$seconds" 'a second'
+    figure_row "$1 1150 puts a second over 100000 keys" "$written" $((seconds * 1000000)) MB/s
+    figure_row "$1 syncs of the log during these puts" "$syncs" "$seconds" 'a second'
     wear_restart "$1" "$2"
     wear_end
 
-    wear_mount
+    wear_mount "$1"
     wear_start "$1" "$2"
     wait_healthy "127.0.0.1:$port"
     for _ in $(seq 100); do # a lease is renewed after a third of its TTL
@@ -101,7 +96,7 @@ wear() { # name binary
     settle
     wear_puts "$seconds" 5 64 100
     ctl "127.0.0.1:$port" lease list | grep -x 'found 100 leases' >/dev/null
-    wear_row "$1 100 leases and 5 puts a second" $((written * 60)) $((seconds * 1000000)) MB/min
+    figure_row "$1 100 leases and 5 puts a second" $((written * 60)) $((seconds * 1000000)) MB/min
     end "${keepers[@]}"
     wear_end
 }

@@ -31,7 +31,7 @@ int h2_memory_new_server(struct h2_conn *c, struct h2_frame_buffer *shared,
                          const nghttp2_session_callbacks *callbacks,
                          const nghttp2_option *options);
 
-/* nghttp2's callbacks for a stream's output, in stream.c. */
+/* stream.c: nghttp2's callbacks for a stream's output. */
 ssize_t h2_stream_read(nghttp2_session *ng, int32_t id, uint8_t *data,
                        size_t room, uint32_t *flags, nghttp2_data_source *src,
                        void *ctx);

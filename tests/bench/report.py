@@ -1,0 +1,195 @@
+#!/usr/bin/env python3
+"""Writes the figures of `make bench BENCH=report` into the manual.
+
+    report.py OUTPUT-OF-THE-RUN PAGE...
+
+A page has each table between `<!-- figures: NAME -->` and `<!-- end -->`.
+"""
+
+import math
+import re
+import sys
+from pathlib import Path
+from typing import Callable
+
+Row = list[str]
+
+# The positions of the numbers that follow a label.
+RATE, CPU, P50, P99, MIB = range(5)
+
+
+class Run:
+    """The output of the benchmark: lines of a server's name, a label and numbers."""
+
+    def __init__(self, text: str) -> None:
+        self.lines = [" ".join(line.split()) for line in text.splitlines()]
+
+    def rest(self, start: str) -> str:
+        for line in self.lines:
+            if line.startswith(start):
+                return line[len(start) :]
+        sys.exit(f"report: the run has no line that begins with '{start}'")
+
+    def number(self, start: str, position: int = 0) -> float:
+        numbers = re.findall(r"(?<![\w.])-?\d+(?:\.\d+)?(?![\w.])", self.rest(start))
+        return float(numbers[position])
+
+    def one(self, start: str, position: int = 0) -> str:
+        return rounded(self.number(start, position))
+
+    def both(self, label: str, position: int = 0) -> Row:
+        return [self.one(server + label, position) for server in ("cofre", "etcd")]
+
+    def pair(self, label: str, position: int = 0) -> str:
+        return " / ".join(self.both(label, position))
+
+
+def rounded(number: float) -> str:
+    """Two significant digits below 10, three above: the machine allows no more."""
+    if number == 0:
+        return "0"
+    digits = (1 if abs(number) < 10 else 2) - math.floor(math.log10(abs(number)))
+    return f"{round(number, digits):,.{max(digits, 0)}f}"
+
+
+def real(run: Run) -> list[Row]:
+    rows = [["load", "a second", "CPU, us", "p99, ms", "memory, MiB", "limited by"]]
+    for text, label in [
+        ("put", " put on random keys"),
+        ("linearizable get", " get on random keys"),
+        ("as many gets as puts; p99 of the gets", " get during as many puts"),
+        ("put while 100,000 leases are renewed every 10 s; the CPU includes their grants", " put while 100000 leases are renewed"),
+        ("put during a compaction, 16 at a time", " 16 puts at a time during a compaction"),
+        ("one put at a time", " one put at a time"),
+    ]:
+        limits = " / ".join(run.rest(server + label).split()[-1] for server in ("cofre", "etcd"))
+        rows.append([text, *(run.pair(label, at) for at in (RATE, CPU, P99, MIB)), limits])
+    for text, start in [
+        ("baseline: put", "baseline put on random keys"),
+        ("baseline: get", "baseline get on random keys"),
+        ("cofre: put on 10,000 keys with up to 10 versions", "cofre put, up to 10 versions"),
+        ("cofre: the same with 60 to 70 versions", "cofre put, 60 to 70 versions"),
+        ("cofre: get of 4 KB, 64 at a time, store of 2 GiB in 200 MiB of memory", "cofre get, store of ten times the memory"),
+        ("cofre: put, likewise", "cofre put, store of ten times the memory"),
+    ]:
+        rows.append([text, *(run.one(start, at) for at in (RATE, CPU, P99, MIB)), run.rest(start).split()[-1]])
+    return rows
+
+
+def hot(run: Run) -> list[Row]:
+    rows = [["request", "a second", "CPU, us", "baseline's CPU, us", "p99, ms"]]
+    for text, kind, baseline in [("put", "put", "write"), ("linearizable get", "get", "read")]:
+        label = f" {kind} 16x32"
+        rows.append([text, run.pair(label, RATE), run.pair(label, CPU), run.one(f"floor {baseline} 16x32", CPU), run.pair(label, P99)])
+    return rows
+
+
+def api(run: Run) -> list[Row]:
+    return [["request", "a second", "CPU, us", "p99, ms", "memory, MiB"]] + [
+        [text, *(run.pair(label, at) for at in (RATE, CPU, P99, MIB))]
+        for text, label in [
+            ("range of 1,000 keys of 1 KiB", " range of 1000 keys of 1 KiB"),
+            ("keys-only range of 1,000 keys", " keys-only range of 1000"),
+            ("count of 10,000 keys", " count of 10000 keys"),
+            ("Txn: half compare and put, a quarter miss and get, a quarter only read", " txn, half of them writes"),
+            ("lease keep-alive, 10,000 leases", " lease keep-alive"),
+            ("event for one of 1,000 watchers of a key, one put at a time", " watch event, 1000 watchers"),
+            ("the same, 16 puts at a time", " the same, 16 puts at a time"),
+            ("key of a RangeStream of 500,000 keys; p99 of whole streams", " key of a RangeStream of 500000"),
+        ]
+    ]
+
+
+def connections(run: Run) -> list[Row]:
+    number = run.one("cofre TLS connections at once: number")
+    return [
+        ["what", "cofre", "etcd"],
+        ["idle connection with one watch, KiB", *run.both(" idle connection with a watch, http ")],
+        ["the same with TLS, KiB", *run.both(" idle connection with a watch, https")],
+        [f"{number} TLS connections at once: seconds until all are open", *run.both(" TLS connections at once: all are open after")],
+        ["the same: CPU for each, us", *run.both(" TLS connections at once: CPU for each")],
+    ]
+
+
+def failures(run: Run) -> list[Row]:
+    return [
+        ["what", "cofre", "etcd"],
+        ["restart after `kill -9` under load, a million keys, s", *run.both(" restart after kill -9 under load")],
+        ["three nodes: no write after `kill -9` of the leader, p50, ms", *run.both(": no write after kill -9", 1)],
+        ["the same, longest, ms", *run.both(": no write after kill -9", 3)],
+        ["three nodes: no write while leadership is transferred, p50, ms", *run.both(": no write in a move-leader", 1)],
+    ]
+
+
+def kubernetes(run: Run) -> list[Row]:
+    def row(text: str, label: str, position: int) -> Row:
+        return [text, *run.both(f" own disk: {label}", position)]
+
+    return [
+        ["what", "cofre", "etcd"],
+        row("renewal of a machine's lease, p50, ms", "renewal of a machine's lease", 2),
+        row("renewal of a machine's lease, p99, ms", "renewal of a machine's lease", 3),
+        row("list of a namespace's pods in pages, p99, ms", "pods of a namespace, in pages", 3),
+        row("a change, until a watcher has it, p99, ms", "change, until a watcher has it", 2),
+        row("CPU, % of a core", "the server", 2),
+        row("memory, MiB", "the server", 3),
+    ]
+
+
+def device(run: Run) -> list[Row]:
+    def row(text: str, server: str, label: str) -> Row:
+        return [text, *(f"{run.number(f'{server} {disk}: {label}'):,.0f}" for disk in ("own disk", "loop device"))]
+
+    causes = ["frames of the log", "sectors written again", "zeros ahead of the log", "new pages of the store", "pages of the store written again", "file system"]
+    return [
+        ["MiB", "the machine's disk", "loop device"],
+        row("**etcd**", "etcd", "bytes to the device"),
+        row("**cofre**", "cofre", "bytes to the device"),
+        *(row(cause, "cofre", cause) for cause in causes),
+    ]
+
+
+def headline(run: Run) -> list[Row]:
+    def requests(label: str) -> Row:
+        return [f"{run.one(server + label, CPU)} us, {run.one(server + label, RATE)} a second" for server in ("cofre", "etcd")]
+
+    def with_unit(figures: Row, unit: str) -> Row:
+        return [f"{figure} {unit}" for figure in figures]
+
+    return [
+        ["", "cofre", "etcd 3.7"],
+        ["CPU of a durable put", *requests(" put on random keys")],
+        ["CPU of a linearizable get", *requests(" get on random keys")],
+        ["memory during these puts", *with_unit(run.both(" put on random keys", MIB), "MiB")],
+        ["restart after `kill -9` during these puts", *with_unit(run.both(" restart after kill -9 under load"), "s")],
+        ["three nodes: pause of writes after `kill -9` of the leader", *with_unit(run.both(": no write after kill -9", 1), "ms")],
+    ]
+
+
+TABLES: dict[str, Callable[[Run], list[Row]]] = {
+    table.__name__: table for table in (real, hot, api, connections, failures, kubernetes, device, headline)
+}
+
+
+def render(run: Run, name: str) -> str:
+    if name == "machine":
+        return f"Measured on {run.rest('cofre bench on ')}.\n"
+    head, *rows = TABLES[name](run)
+    lines = ["| " + " | ".join(cells) + " |\n" for cells in (head, *rows)]
+    return "".join([lines[0], "|---" * len(head) + "|\n", *lines[1:]])
+
+
+def main() -> None:
+    run = Run(Path(sys.argv[1]).read_text(encoding="utf-8"))
+    place = re.compile(r"(<!-- figures: (\w+) -->\n).*?(<!-- end -->)", re.S)
+    # No page is written unless the run has the figures of all.
+    pages = {
+        path: place.sub(lambda m: f"{m[1]}\n{render(run, m[2])}\n{m[3]}", path.read_text(encoding="utf-8"))
+        for path in map(Path, sys.argv[2:])
+    }
+    for path, text in pages.items():
+        path.write_text(text, encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main()
