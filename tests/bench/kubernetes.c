@@ -410,6 +410,7 @@ int main(int argc, char **argv)
     fill();
     if (getenv("BENCH_STOP")) { /* the script measures from its SIGCONT on */
         raise(SIGSTOP);
+        uv_update_time(loop_uv(kube.loop));
     }
     kube.meter = meter_new(kube.loop, (int)bench_number(argv[2], 1));
     kube.watchers = kube_watch(kube.loop, argv[1], EVENT_TTL_S, begin);
