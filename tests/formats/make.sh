@@ -5,8 +5,9 @@
 #   BUILD=folder bash tests/formats/make.sh NAME  (NAME: the format's number)
 # For etcd-3.x the folder contains a link named cofre to that etcd. etcd 3.4,
 # which returns no hash of a compacted revision, needs AT="21 64 0".
+# Format 3 needs FLAGS="--snapshot-count 20", so that the index lags.
 # tests/formats/NAME.tar.xz   the data directory of a member that was killed
-# tests/formats/NAME.txt      the member's answers before that
+# tests/formats/NAME.txt      the member's answers at that time
 set -euo pipefail
 
 name=${1:?usage: tests/formats/make.sh NAME}
@@ -26,7 +27,8 @@ trap cleanup EXIT
 
 client=http://127.0.0.1:$(free_port)
 peer=http://127.0.0.1:$(free_port)
-"$BUILD/cofre" --name sample --data-dir "$work/data" \
+# shellcheck disable=SC2086 # FLAGS are words
+"$BUILD/cofre" --name sample --data-dir "$work/data" ${FLAGS:-} \
     --listen-client-urls "$client" --advertise-client-urls "$client" \
     --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" \
     --initial-cluster "sample=$peer" >"$work/log" 2>&1 &
@@ -50,16 +52,18 @@ learner=$(ctl member add gone --learner \
     --peer-urls "http://127.0.0.1:$(free_port)" | awk '{ print $2; exit }')
 ctl member remove "$learner" >/dev/null
 # An idle node flushes the previous writes to the store. The following ones are
-# only in the log.
+# only in the log, or with FLAGS also in records that the index lacks.
 ctl defrag >/dev/null
 sleep 7
+ctl put --lease="$lease" a/4 "has a lease now" >/dev/null
+ctl put leased "has no lease now" >/dev/null
+ctl del a/5 >/dev/null
 for i in $(seq 1 30); do ctl put "b/$i" "only in the log $i"; done >/dev/null
 ctl del b/5 b/7 >/dev/null
+# The copy is made first, because a hash flushes the store.
+kill -STOP "$pid"
+tar -C "$work" --sparse --hole-detection=raw --owner=0 --group=0 --exclude='*-lock' \
+    -cJf "$here/$name.tar.xz" data
+kill -CONT "$pid"
 ask ctl >"$here/$name.txt"
-kill -KILL "$pid"
-wait "$pid" 2>/dev/null || true
-pid=
-rm -f "$work"/data/member/*-lock
-tar -C "$work" --sparse --hole-detection=raw --owner=0 --group=0 -cJf \
-    "$here/$name.tar.xz" data
 ls -l "$here/$name".*

@@ -63,3 +63,24 @@ current_witness() {
     nothing_lost
     members_agree
 }
+
+# Kills the member after some flushes; fails if it has had the time to write the index.
+killed_with_lagging_index() {
+    local i
+    cluster_start --snapshot-count 5
+    for i in {1..20}; do ctl put "key/$i" "$i" >/dev/null || return; done
+    node_kill 1
+    rm -rf "$DIR/copy" && cp -r "$DIR/1.data" "$DIR/copy" &&
+        "$folder/cofrectl" defrag --data-dir "$DIR/copy" 2>&1 | grep "written by a newer version"
+}
+
+@test "the release refuses a store whose index lags, and opens it after an orderly stop" {
+    cluster_init 1
+    wait_for 30 killed_with_lagging_index
+    cluster_start --snapshot-count 5
+    ctl put last "before the stop"
+    node_stop 1
+    COFRE=$folder/cofre cluster_start
+    is 20 "$(ctl get key/ --prefix --print-value-only | grep -c .)"
+    is "before the stop" "$(ctl get last --print-value-only)"
+}
