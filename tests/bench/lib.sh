@@ -68,10 +68,15 @@ wait_healthy() {
     exit 1
 }
 
+in_group() { # COMMAND...
+    [ -z "${group:-}" ] || echo "$BASHPID" >"$group/cgroup.procs"
+    exec "$@"
+}
+
 # start NAME BINARY DIR CLIENT_PORT PEER_PORT CLUSTER [FLAG...]: starts a server
-# on core 0, or on the cores in `cores`.
+# on core 0, or on the cores in `cores`, and in the control group `group`, if set.
 start() {
-    taskset -c "${cores:-0}" "$2" --name "$1" --data-dir "$3" --log-level error \
+    in_group taskset -c "${cores:-0}" "$2" --name "$1" --data-dir "$3" --log-level error \
         --listen-client-urls "http://127.0.0.1:$4" \
         --advertise-client-urls "http://127.0.0.1:$4" \
         --listen-peer-urls "http://127.0.0.1:$5" \

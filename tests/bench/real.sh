@@ -56,6 +56,16 @@ real_fill() {
     settle
 }
 
+# Starts the server again, and waits until it answers a linearizable read.
+real_restart() { # NAME BINARY SUFFIX
+    start "$1" "$2" "$work/$1-$3" "$port" "$peer" "$1=http://127.0.0.1:$peer" \
+        --quota-backend-bytes $((16 << 30))
+    until curl -sf --max-time 20 -d '{"key":"AA=="}' "http://127.0.0.1:$port/v3/kv/range" >/dev/null; do
+        kill -0 "$pid"
+        sleep 0.01
+    done
+}
+
 real() { # name binary
     local port peer result
     real_fill "$1" "$2" real
@@ -87,9 +97,7 @@ real_more() { # name binary
     client put -count $((N * 3 / 2))
     end "$pid"
     began=$(date +%s%N)
-    start "$1" "$2" "$work/$1-real" "$port" "$peer" "$1=http://127.0.0.1:$peer" \
-        --quota-backend-bytes $((16 << 30))
-    until ctl "127.0.0.1:$port" --dial-timeout 100ms get nothing >/dev/null 2>&1; do sleep 0.01; done
+    real_restart "$1" "$2" real
     figure_row "$1 restart after kill -9 under load" $(($(date +%s%N) - began)) 1e9 s
     real_row "$1 put while 100000 leases are renewed" leases -count $((3 * N))
     api_end "$1" real
@@ -155,9 +163,11 @@ small_memory() { # name binary
     fi
     groups+=("$group")
     api_server "$1" "$2" memory --quota-backend-bytes $((16 << 30))
-    echo "$pid" >"$group/cgroup.procs"
     taskset -c 1 "$BUILD/bench/load" "127.0.0.1:$port" "$MILLION" "$bytes" 0 64 ordered
     settle
+    # A node chooses its number of I/O threads at its start, by the size of the store.
+    end "$pid"
+    real_restart "$1" "$2" memory
     real_row "$1 get, store of ten times the memory" get -count $((N / 2)) -bytes "$bytes" -in-flight 4
     real_row "$1 put, store of ten times the memory" put -count $((N / 2)) -bytes "$bytes" -in-flight 4
     api_end "$1" memory

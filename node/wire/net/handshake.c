@@ -162,6 +162,9 @@ static void net_handshake_finish(struct handshake *h)
 {
     struct conn *c = net_handshake_make_conn(h);
     if (c && h->ssl) {
+        if (h->server_name == NULL) {
+            h->loop->handshake_done_ms = loop_now_ms(h->loop);
+        }
         tls_conn_use(c, h->ssl);
         h->ssl = NULL;
     }
@@ -317,7 +320,8 @@ bool net_handshakes_have_room(struct loop *l)
 {
     const struct handshake *h = net_handshake_longest_silent(l);
     return l->handshake_count < TLS_HANDSHAKES_MAX ||
-           (h && loop_now_ms(l) - h->silent_ms >= TLS_SILENCE_MS);
+           (h && loop_now_ms(l) - h->silent_ms >= TLS_SILENCE_MS &&
+            loop_now_ms(l) - l->handshake_done_ms >= TLS_SILENCE_MS);
 }
 
 void net_handshakes_make_room(struct loop *l)

@@ -43,11 +43,12 @@ struct loop {
     struct list handshakes; /* all handshakes that are not in `silent` */
     struct list silent; /* server handshakes that wait for the client, longest
                            wait first */
-    uint32_t handshake_count;    /* in `handshakes` and `silent` */
-    struct list queries;         /* DNS look-ups of net_dial() in progress */
-    struct net_bulk *bulk;       /* NULL until the first job */
-    struct net_bulk *heavy;      /* likewise */
-    struct net_lookups *lookups; /* likewise */
+    uint32_t handshake_count;   /* in `handshakes` and `silent` */
+    uint64_t handshake_done_ms; /* when a client last completed its handshake */
+    struct list queries;        /* DNS look-ups of net_dial() in progress */
+    struct net_bulk *bulk;      /* NULL until the first job */
+    struct net_bulk *heavy;     /* likewise */
+    struct net_lookups *lookups;     /* likewise */
     struct net_confirmed *confirmed; /* likewise */
     struct net_calls *calls;         /* from loop_call() */
     struct list wakers;

@@ -16,7 +16,9 @@
 #include "net/tls.h"
 
 enum {
-    LISTEN_BACKLOG = 1024,
+    /* The kernel lowers it to net.core.somaxconn. A client beyond the backlog
+     * tries again only after seconds. */
+    LISTEN_BACKLOG = 65535,
     ACCEPT_RETRY_MS = 100,
     WARN_INTERVAL_MS = 10000,   /* minimum time between equal warnings */
     REJECTIONS_LOGGED_MAX = 20, /* per WARN_INTERVAL_MS */

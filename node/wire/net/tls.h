@@ -74,7 +74,9 @@ void handshake_cancel(struct handshake *h);
 void net_handshakes_cancel(struct loop *l); /* all of them */
 /* At TLS_HANDSHAKES_MAX, a new handshake replaces that of the client that has
  * been silent for the longest time. have_room() returns false if none has been
- * silent for TLS_SILENCE_MS. */
+ * silent for TLS_SILENCE_MS, or if a client has completed its handshake in this
+ * time. Then the others are probably slow and not stalled, as when thousands
+ * reconnect at once, and each one that is dropped would come back. */
 bool net_handshakes_have_room(struct loop *l);
 void net_handshakes_make_room(struct loop *l);
 

@@ -43,9 +43,11 @@ func idle() string {
 
 // One attempt to open a connection: the handshake, the preface, and the server's SETTINGS.
 // The timeout is that of gRPC's Go client.
-func handshake() (net.Conn, error) {
+func handshake(number int) (net.Conn, error) {
 	const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 	dialer := &net.Dialer{Deadline: time.Now().Add(20 * time.Second)}
+	// With one source address, the kernel's search for a free port costs more than a handshake.
+	dialer.LocalAddr = &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+number%100))}
 	// With X25519 alone both servers do the same work, since OpenSSL 3.0 has no ML-KEM.
 	config := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}, CurvePreferences: []tls.CurveID{tls.X25519}}
 	conn, err := tls.DialWithDialer(dialer, "tcp", strings.TrimPrefix(url, "https://"), config)
@@ -73,7 +75,7 @@ func reconnect() string {
 	for i := range open {
 		clients.Go(func() {
 			for attempt := 0; ; attempt++ {
-				conn, err := handshake()
+				conn, err := handshake(i)
 				if err == nil {
 					open[i] = conn
 					return

@@ -13,12 +13,14 @@ import (
 
 const (
 	leaseCount = 100000
-	leaseTTL   = 30 * time.Second
-	// The client's own KeepAlive renews after a third of the TTL, in rounds of this length.
+	// The TTL outlasts the grants of all leases, which come before the first renewal.
+	leaseTTL      = 5 * time.Minute
+	renewalPeriod = 10 * time.Second
+	// The client's own KeepAlive sends its renewals in rounds of this length.
 	renewalRound = 500 * time.Millisecond
 )
 
-// Renews each lease once in a third of its TTL, and ends the program if one has expired.
+// Renews each lease once in renewalPeriod, and ends the program if one has expired.
 func renew(until context.Context, renewed *atomic.Int64) {
 	stream, err := pb.NewLeaseClient(connect().ActiveConnection()).LeaseKeepAlive(ctx)
 	must(err)
@@ -34,7 +36,7 @@ func renew(until context.Context, renewed *atomic.Int64) {
 	}()
 	rounds := time.Tick(renewalRound)
 	for next := 0; until.Err() == nil; <-rounds {
-		for range leaseCount / int(leaseTTL/3/renewalRound) {
+		for range leaseCount / int(renewalPeriod/renewalRound) {
 			must(stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(next%leaseCount + 1)}))
 			next++
 		}

@@ -376,6 +376,32 @@ static void test_garbage_is_closed(void **state)
     assert_null(far.conn);
 }
 
+/* When thousands reconnect at once, each answers late. Dropping them for new
+ * ones would let none complete. */
+static void test_slow_clients_stay_while_others_complete(void **state)
+{
+    struct sockaddr_in to = {.sin_family = AF_INET,
+                             .sin_port = htons(listener_port(listener)),
+                             .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(connect(fd, (struct sockaddr *)&to, sizeof to), 0);
+    while (list_empty(&loop->silent)) {
+        uv_run(loop_uv(loop), UV_RUN_ONCE);
+    }
+    usleep((TLS_SILENCE_MS + 50) * 1000);
+    connect_both();
+    /* The clock stands until the loop runs again. */
+    loop->uv.time = loop->handshake_done_ms + TLS_SILENCE_MS - 1;
+    if (!list_empty(&loop->silent)) { /* a very busy machine times it out */
+        loop->handshake_count += TLS_HANDSHAKES_MAX;
+        assert_false(net_handshakes_have_room(loop));
+        loop->uv.time++;
+        assert_true(net_handshakes_have_room(loop));
+        loop->handshake_count -= TLS_HANDSHAKES_MAX;
+    }
+    close(fd);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -392,6 +418,7 @@ int main(void)
         TEST(test_bytes_before_a_reset_are_heard),
         TEST(test_the_end_waits_for_the_socket),
         TEST(test_garbage_is_closed),
+        TEST(test_slow_clients_stay_while_others_complete),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     uv_library_shutdown(); /* ends the pool, with what OpenSSL keeps there */
