@@ -12,6 +12,7 @@ users_requests() { # LABEL
 }
 
 users() { # name binary
+    # shellcheck disable=SC2034 # api_server() sets peer
     local port peer token logins
     api_server "$1" "$2" users
     taskset -c 1 "$BUILD/bench/load" "127.0.0.1:$port" 100000 256 0 256 ordered
