@@ -238,8 +238,8 @@ $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o
 bench: all $(FAULT_PROGRAMS) $(addprefix $(BUILD)/bench/,client floor body load gap free_port) $(BENCH_METERED)
 	@BUILD=$(abspath $(BUILD)) tests/bench/bench.sh $(BENCH)
 # Counts the instructions of a put, a get and a watch event, and compares them with the recorded ones.
-$(BUILD)/instructions/cofre: private WRAPPED := clock_gettime
-$(BUILD)/instructions/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/instructions/clock.o $(call archives,rel,server) $(LLHTTP)
+$(BUILD)/instructions/cofre: private WRAPPED := clock_gettime getrusage
+$(BUILD)/instructions/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/instructions/steady.o $(call archives,rel,server) $(LLHTTP)
 	$(call link,rel,$(NODE_LIBS))
 instructions: all $(BUILD)/instructions/cofre $(addprefix $(BUILD)/bench/,load calls fanout)
 	@BUILD=$(abspath $(BUILD)) tests/instructions/count.sh

@@ -9,7 +9,12 @@
 #include "base/endian.h"
 #include "internal.h"
 
-enum { PREFETCH_BYTES = 4096, CACHE_LINE_BYTES = 64 };
+enum { PREFETCH_BYTES = 4096, CACHE_LINE_BYTES = 64, WORD_BYTES = 8 };
+
+static int kvdb_compare_sizes(const MDB_val *a, const MDB_val *b)
+{
+    return (a->mv_size > b->mv_size) - (a->mv_size < b->mv_size);
+}
 
 int kvdb_compare_keys(const MDB_val *wanted, const MDB_val *stored)
 {
@@ -25,17 +30,23 @@ int kvdb_compare_keys(const MDB_val *wanted, const MDB_val *stored)
     const uint8_t *a = wanted->mv_data, *b = stored->mv_data;
     size_t size =
         wanted->mv_size < stored->mv_size ? wanted->mv_size : stored->mv_size;
-    size_t at = 0;
-    for (; at + sizeof(uint64_t) <= size; at += sizeof(uint64_t)) {
+    if (size < WORD_BYTES) {
+        for (size_t at = 0; at < size; at++) {
+            if (a[at] != b[at]) {
+                return a[at] - b[at];
+            }
+        }
+        return kvdb_compare_sizes(wanted, stored);
+    }
+    /* The last word overlaps the one before it. */
+    for (size_t at = 0, last = size - WORD_BYTES;; at += WORD_BYTES) {
+        at = at < last ? at : last;
         uint64_t x = get_be64(a + at), y = get_be64(b + at);
         if (x != y) {
             return x < y ? -1 : 1;
         }
-    }
-    for (; at < size; at++) {
-        if (a[at] != b[at]) {
-            return a[at] - b[at];
+        if (at == last) {
+            return kvdb_compare_sizes(wanted, stored);
         }
     }
-    return (wanted->mv_size > size) - (stored->mv_size > size);
 }

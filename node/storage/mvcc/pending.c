@@ -82,10 +82,15 @@ static struct slice mvcc_pending_encoded(const struct mvcc_pending *p,
     return slice_of(p->rows + at->offset, at[1].offset - at->offset);
 }
 
-static uint64_t mvcc_pending_number(struct slice *rest)
+/* Takes a varint. It needs no checks, because this file has written it. */
+static inline uint64_t mvcc_pending_number(struct slice *rest)
 {
-    uint64_t number = 0;
-    varint_take(rest, &number);
+    const uint8_t *at = rest->data;
+    uint64_t number = *at & 0x7f;
+    for (int shift = 7; *at++ & 0x80; shift += 7) {
+        number |= (uint64_t)(*at & 0x7f) << shift;
+    }
+    *rest = slice_of(at, rest->size - (size_t)(at - rest->data));
     return number;
 }
 

@@ -82,6 +82,7 @@ static void grpc_call_recycle(struct grpc_call *c)
 
 void grpc_call_trim(struct grpc_server *s, uint32_t keep)
 {
+    h2_memory_trim(&s->h2_memory);
     while (s->free_call_count > keep) {
         struct grpc_call *c = s->free_calls;
         s->free_calls = c->next_free;

@@ -141,9 +141,9 @@ struct grpc_server {
     const struct grpc_method **slots;       /* hash table of paths */
     uint32_t slot_mask;
     struct list conns;
-    struct h2_frame_buffer frame_buffer; /* for all of `conns` */
-    struct list locals;       /* calls of this process, see local.c */
-    struct list ready_locals; /* those with something to hand over */
+    struct h2_memory h2_memory; /* for all of `conns` */
+    struct list locals;         /* calls of this process, see local.c */
+    struct list ready_locals;   /* those with something to hand over */
     struct timer *local_timer;
     struct grpc_call *free_calls;
     uint32_t free_call_count;

@@ -261,7 +261,7 @@ void grpc_server_accept_here(struct grpc_server *s, struct conn *c)
     struct h2_config config = {
         .concurrent_streams_max = s->config.concurrent_streams_max,
         .unread = s->config.unread,
-        .frame_buffer = &s->frame_buffer,
+        .memory = &s->h2_memory,
         .events = &events,
         .ctx = gc,
     };

@@ -267,7 +267,7 @@ struct h2_conn *h2_conn_new(const struct h2_config *config)
     nghttp2_option *o = h2_conn_make_options();
     int err = config->is_client
                   ? nghttp2_session_client_new2(&c->ng, cb, c, o)
-                  : h2_memory_new_server(c, config->frame_buffer, cb, o);
+                  : h2_memory_new_server(c, config->memory, cb, o);
     if (err != 0) {
         abort(); /* out of memory */
     }

@@ -112,19 +112,25 @@ struct h2_events {
     void (*on_goaway)(void *ctx, uint32_t code, struct slice debug);
 };
 
-/* Room for one frame of the default size, with its header and padding. */
-struct h2_frame_buffer {
-    uint8_t bytes[16384 + 64];
+/* Memory that the connections of a thread share; see memory.c. It starts as all
+ * zeros, and its fields are private to h2. */
+enum { H2_MEMORY_CLASSES = 16 };
+struct h2_memory {
+    struct h2_block *kept[H2_MEMORY_CLASSES]; /* free blocks by size */
+    uint32_t kept_count;
+    bool offers_frame; /* a session is being created, and has no frame buffer */
+    uint8_t frame[16384 + 64]; /* a frame with its header and padding */
 };
+/* Frees the kept blocks: at any time, and after the last connection. */
+void h2_memory_trim(struct h2_memory *m);
 
 struct h2_config {
     bool is_client;
     uint32_t concurrent_streams_max; /* UINT32_MAX: not announced */
     /* Counts the output of all connections; may be NULL. */
     struct unread *unread;
-    /* Server: shared by the connections of one thread, which it must outlive.
-     * NULL: the connection has its own. */
-    struct h2_frame_buffer *frame_buffer;
+    /* Only for a server, and it must outlive the connection; may be NULL. */
+    struct h2_memory *memory;
     const struct h2_events *events;
     void *ctx;
 };

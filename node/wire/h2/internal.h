@@ -20,14 +20,12 @@ struct h2_conn {
     uint32_t early_count; /* streams with is_early */
     uint32_t sent_count;  /* see h2_conn_sent_count() */
     uint32_t head_bytes;  /* size of the header block that is being read */
-    struct h2_frame_buffer *frame_buffer; /* see memory.c; NULL: not shared */
-    bool wants_frame_buffer;
     bool is_client;
     bool has_goaway; /* GOAWAY was sent or received */
 };
 
 /* memory.c: creates `c->ng`. Returns nghttp2's error code. */
-int h2_memory_new_server(struct h2_conn *c, struct h2_frame_buffer *shared,
+int h2_memory_new_server(struct h2_conn *c, struct h2_memory *m,
                          const nghttp2_session_callbacks *callbacks,
                          const nghttp2_option *options);
 

@@ -97,13 +97,13 @@ static const struct h2_events events = {
     on_close, on_drain,  on_output, on_ping, on_goaway,
 };
 
-static struct h2_frame_buffer frame_buffer;
+static struct h2_memory memory;
 
 static void end_open(struct end *e, bool is_client)
 {
     struct h2_config config = {.is_client = is_client,
                                .concurrent_streams_max = UINT32_MAX,
-                               .frame_buffer = is_client ? NULL : &frame_buffer,
+                               .memory = is_client ? NULL : &memory,
                                .events = &events,
                                .ctx = e};
     *e = (struct end){.wire = BUF_INIT(256 << 20)};
@@ -115,6 +115,7 @@ static void end_open(struct end *e, bool is_client)
 static void end_close(struct end *e)
 {
     h2_conn_free(e->s);
+    h2_memory_trim(&memory);
     list_each(it, safe, &e->streams)
     {
         struct stream *st = container_of(it, struct stream, link);
@@ -473,9 +474,9 @@ static void frame_buffer_is_shared(void **state)
     }
     int frames_in_buffer = 0;
     for (bool more = true; more;) {
-        memset(&frame_buffer, 0xff, sizeof frame_buffer);
+        memset(memory.frame, 0xff, sizeof memory.frame);
         more = h2_conn_send(s.s, &s.wire, 1);
-        frames_in_buffer += frame_buffer.bytes[4] != 0xff;
+        frames_in_buffer += memory.frame[4] != 0xff;
     }
     assert_true(frames_in_buffer > 3 * STREAMS);
     pump(&s, &c, 1 << 20);

@@ -1,12 +1,21 @@
-/* Makes the monotonic clock of a node slow. Its timers, and the flushes that
- * depend on time, then add no instructions on a busy machine. */
+/* Makes the instructions of a node independent of the machine's load. Its
+ * monotonic clock is slow, so that timers and flushes by time add none. And it
+ * sees no page faults, which would make it prefetch keys. */
 #include <stdint.h>
+#include <sys/resource.h>
 #include <time.h>
 
 enum { SLOWER = 100, NS = 1000000000 };
 
 int __real_clock_gettime(clockid_t clock, struct timespec *ret_now);
 int __wrap_clock_gettime(clockid_t clock, struct timespec *ret_now);
+int __wrap_getrusage(int who, struct rusage *ret_usage);
+
+int __wrap_getrusage(int who, struct rusage *ret_usage)
+{
+    *ret_usage = (struct rusage){0};
+    return 0;
+}
 
 int __wrap_clock_gettime(clockid_t clock, struct timespec *ret_now)
 {
