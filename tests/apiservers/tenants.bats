@@ -21,7 +21,7 @@ api_server_start() { # TENANT
         --advertise-address 127.0.0.1 --endpoint-reconciler-type none \
         --tls-cert-file server.pem --tls-private-key-file server.key \
         --token-auth-file tokens.csv --service-cluster-ip-range 10.96.0.0/24 \
-        --service-account-issuer "$1" --service-account-key-file server.key \
+        --service-account-issuer "$1" --service-account-key-file server.pem \
         --service-account-signing-key-file server.key \
         --etcd-servers "https://127.0.0.1:$(<"$DIR/1.client")" --etcd-cafile ca.pem \
         --etcd-certfile "$1.pem" --etcd-keyfile "$1.key" \
@@ -31,6 +31,10 @@ api_server_start() { # TENANT
 request() { # TENANT PATH [OPTION of curl...]
     curl -sS --fail-with-body --max-time 60 --cacert ca.pem -H "Authorization: Bearer secret" \
         "https://127.0.0.1:$(<"$1.port")$2" "${@:3}"
+}
+
+has_started() { # TENANT: it is ready, or has ended
+    node_dead "$1" || { request "$1" /readyz && request "$1" /api/v1/namespaces/default; }
 }
 
 MAPS=/api/v1/namespaces/default/configmaps
@@ -56,8 +60,8 @@ has_events() { # COUNT
     as root quota set /one/ --bytes 1MB
     for tenant in one two; do api_server_start "$tenant"; done
     for tenant in one two; do
-        wait_for 120 request "$tenant" /readyz
-        wait_for 120 request "$tenant" /api/v1/namespaces/default -o /dev/null
+        wait_for 60 has_started "$tenant"
+        node_alive "$tenant"
     done
     background watch curl -sN --cacert ca.pem -H "Authorization: Bearer secret" \
         "https://127.0.0.1:$(<two.port)$MAPS?watch=1"

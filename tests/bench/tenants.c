@@ -304,13 +304,14 @@ static void watch_again(void *ctx, struct slice message)
     send_watch(*call, key_of(&b.greedy, "watched/", ++b.watch_count, text));
 }
 
-/* With the lowest priority, so that it does not delay the measuring thread. */
+/* With a lower priority, so that it does not delay the measuring thread. */
 static void *be_greedy(void *ctx)
 {
     static const struct grpc_client_handler events = {watch_again,
                                                       stream_ended};
     struct loop *l;
-    setpriority(PRIO_PROCESS, (id_t)gettid(), 19);
+    setpriority(PRIO_PROCESS, (id_t)gettid(),
+                getpriority(PRIO_PROCESS, 0) + 10);
     loop_new(&l);
     struct grpc_channel *writes = bench_channel(l, b.address);
     struct grpc_client_call *watches =

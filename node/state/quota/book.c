@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/endian.h"
 #include "quota.h"
 
 void quota_book_init(struct quota_book *b)
@@ -40,13 +41,34 @@ void quota_book_release(struct quota_book *b)
     quota_book_init(b);
 }
 
+/* Unequal results have the order of their names, which saves most comparisons
+ * of strings. */
+static uint64_t quota_sort_key(const struct quota_book *b, struct slice name)
+{
+    uint8_t padded[8] = {0};
+    struct slice rest = slice_from(name, b->common_size);
+    return get_be64(rest.size >= sizeof padded
+                        ? rest.data
+                        : memcpy(padded, rest.data, rest.size));
+}
+
 /* The number of accounts whose prefixes are not above the key. */
 static size_t quota_place_after(const struct quota_book *b, struct slice key)
 {
     size_t low = 0, high = b->count;
+    if (high == 0) {
+        return 0;
+    }
+    struct slice common = slice_of(b->accounts[0]->prefix.data, b->common_size);
+    if (!slice_starts(key, common)) {
+        return slice_cmp(key, common) < 0 ? 0 : high;
+    }
+    uint64_t sort_key = quota_sort_key(b, key);
     while (low < high) {
         size_t middle = (low + high) / 2;
-        if (slice_cmp(b->accounts[middle]->prefix, key) <= 0) {
+        const struct quota_account *a = b->accounts[middle];
+        if (a->sort_key < sort_key ||
+            (a->sort_key == sort_key && slice_cmp(a->prefix, key) <= 0)) {
             low = middle + 1;
         } else {
             high = middle;
@@ -85,6 +107,25 @@ static void quota_move_children(struct quota_book *b, size_t at,
     }
 }
 
+/* For an account that is not in the list yet. */
+static void quota_update_sort_keys(struct quota_book *b,
+                                   struct quota_account *a)
+{
+    size_t size = b->count ? 0 : a->prefix.size;
+    while (b->count && size < b->common_size && size < a->prefix.size &&
+           a->prefix.data[size] == b->accounts[0]->prefix.data[size]) {
+        size++;
+    }
+    if (size != b->common_size) {
+        b->common_size = size;
+        for (size_t i = 0; i < b->count; i++) {
+            b->accounts[i]->sort_key =
+                quota_sort_key(b, b->accounts[i]->prefix);
+        }
+    }
+    a->sort_key = quota_sort_key(b, a->prefix);
+}
+
 struct quota_account *quota_add(struct quota_book *b, struct slice prefix)
 {
     struct quota_account *parent = quota_find(b, prefix);
@@ -101,6 +142,7 @@ struct quota_account *quota_add(struct quota_book *b, struct slice prefix)
     list_append(&b->changed, &a->in_changed);
     list_append(&b->counting, &a->in_counting);
 
+    quota_update_sort_keys(b, a);
     size_t at = quota_place_after(b, prefix);
     ARRAY_RESERVE(b->accounts, b->capacity, b->count + 1, 16);
     memmove(b->accounts + at + 1, b->accounts + at,

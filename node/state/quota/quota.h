@@ -39,6 +39,7 @@ struct quota_span {
 
 struct quota_account {
     struct slice prefix;
+    uint64_t sort_key; /* eight bytes of the prefix, after `common_size` */
     struct quota_account *parent; /* the next shorter prefix; NULL: none */
     struct quota_size limit;
     struct quota_size used;
@@ -59,6 +60,7 @@ struct quota_account {
 struct quota_book {
     struct quota_account **accounts; /* sorted by prefix */
     size_t count, capacity;
+    size_t common_size;   /* all prefixes are equal in so many first bytes */
     struct list changed;  /* accounts whose rows are outdated */
     struct list counting; /* accounts that are not counted yet */
     uint32_t oldest_sample;

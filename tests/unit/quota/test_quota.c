@@ -187,6 +187,36 @@ static void each_of_ten_thousand_accounts_is_found(void **state)
     quota_book_release(&b);
 }
 
+/* The names differ only after eight bytes, or in trailing zeros. */
+static void the_longest_prefix_of_a_binary_key_is_found(void **state)
+{
+    enum { SIZE_MAX_BYTES = 14 };
+    struct rng r = {test_env_number("SEED", 1)};
+    struct quota_book b;
+    uint8_t bytes[SIZE_MAX_BYTES];
+    quota_book_init(&b);
+    for (int i = 0; i < 50000; i++) {
+        struct slice key = slice_of(bytes, 1 + rng_below(&r, sizeof bytes));
+        for (size_t k = 0; k < key.size; k++) {
+            bytes[k] = rng_below(&r, 6) ? 0 : (uint8_t)(255 - rng_below(&r, 2));
+        }
+        const struct quota_account *longest = NULL;
+        for (size_t k = 0; k < b.count; k++) {
+            longest = slice_starts(key, b.accounts[k]->prefix) ? b.accounts[k]
+                                                               : longest;
+            assert_true(k == 0 || slice_cmp(b.accounts[k - 1]->prefix,
+                                            b.accounts[k]->prefix) < 0);
+        }
+        assert_ptr_equal(quota_find(&b, key), longest);
+        if (i % 500 == 0) {
+            quota_book_release(&b);
+        } else if (i % 10 == 1) {
+            quota_add(&b, key);
+        }
+    }
+    quota_book_release(&b);
+}
+
 static void growth_is_that_of_the_last_hour(void **state)
 {
     struct quota_book b;
@@ -224,6 +254,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nested_accounts_equal_the_model),
         cmocka_unit_test(each_of_ten_thousand_accounts_is_found),
+        cmocka_unit_test(the_longest_prefix_of_a_binary_key_is_found),
         cmocka_unit_test(growth_is_that_of_the_last_hour),
         cmocka_unit_test(a_malformed_row_is_counted_again),
     };
