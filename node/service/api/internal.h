@@ -104,6 +104,7 @@ struct api_meter {
     uint64_t received;     /* size of the last request message */
     uint32_t drawn;        /* result of load_draw(); 0: not sampled */
     bool is_whole;         /* every request of this kind and size is measured */
+    struct fair_client *range_client; /* it is one of its open ranges */
     uint64_t busy_ns;
     /* Like busy_ns, for the I/O thread that answers. */
     atomic_uint_least64_t io_thread_ns;

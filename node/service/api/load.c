@@ -258,6 +258,12 @@ static void api_load_on_message(struct grpc_call *call, struct slice message)
         return;
     }
     struct api_meter *m = api_load_measure(call, kind, message, drawn, whole);
+    struct api_tenant *t =
+        kind == KIND_KV_Range && whole ? api_tenant_of(a, call) : NULL;
+    if (t) {
+        m->range_client = &t->fair;
+        fair_open_range(&t->fair);
+    }
     bool has_begun = api_work_begin(a, call);
     plain->on_message(call, message);
     api_work_end(a, has_begun);
@@ -298,6 +304,9 @@ static void load_end_measured(struct api *a, const struct grpc_call *call,
                                                          memory_order_relaxed);
     const struct load_sums sums = {
         .requests = 1, .bytes_in = m->received, .bytes_out = sent};
+    if (m->range_client) {
+        fair_close_range(m->range_client, busy_ns, sent);
+    }
     bool is_large = m->received + sent >= LOAD_LARGE_BYTES ||
                     (m->is_whole && busy_ns >= LOAD_LARGE_NS);
     if (is_large || m->drawn) {

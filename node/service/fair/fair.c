@@ -30,7 +30,7 @@ void fair_init(struct fair *f, uint64_t now_ms)
 
 void fair_client_init(struct fair_client *c)
 {
-    *c = (struct fair_client){.weight = 1};
+    *c = (struct fair_client){.weight = 1, .range_ns = FAIR_UNKNOWN_RANGE_NS};
     list_init(&c->in_active);
     list_init(&c->in_waiting);
     for (int i = 0; i < FAIR_LANES; i++) {
@@ -40,7 +40,8 @@ void fair_client_init(struct fair_client *c)
 
 bool fair_client_is_idle(const struct fair_client *c)
 {
-    return list_empty(&c->in_active) && c->waiting_count == 0;
+    return list_empty(&c->in_active) && c->waiting_count == 0 &&
+           c->open_range_count == 0;
 }
 
 /* ---- buckets ---- */
@@ -83,7 +84,13 @@ static void fair_refill(const struct fair *f, struct fair_client *c,
 static bool fair_has_credit(const struct fair *f, const struct fair_client *c,
                             enum fair_lane lane)
 {
-    return !f->is_sharing || c->is_exempt || c->buckets[lane].credit_ns >= 0;
+    bool has_many_ranges =
+        lane == FAIR_RANGE && f->active_count > 1 &&
+        c->open_range_count >= FAIR_OPEN_RANGES_MIN &&
+        c->open_range_count * c->range_ns >= FAIR_OPEN_RANGES_NS;
+    return c->is_exempt ||
+           (!has_many_ranges &&
+            (!f->is_sharing || c->buckets[lane].credit_ns >= 0));
 }
 
 static void fair_charge(const struct fair *f, struct fair_client *c,
@@ -126,6 +133,19 @@ void fair_measure(struct fair_client *c, enum fair_lane lane, uint64_t count,
     b->measured_count += (double)count;
     b->measured_ns += (double)(busy_ns + FAIR_BYTE_OUT_NS * bytes_out);
     b->mean_ns = (uint64_t)(b->measured_ns / b->measured_count);
+}
+
+void fair_open_range(struct fair_client *c)
+{
+    c->open_range_count++;
+}
+
+void fair_close_range(struct fair_client *c, uint64_t busy_ns,
+                      uint64_t bytes_out)
+{
+    uint64_t cost_ns = busy_ns + FAIR_BYTE_OUT_NS * bytes_out;
+    c->open_range_count--;
+    c->range_ns = cost_ns > c->range_ns / 2 ? cost_ns : c->range_ns / 2;
 }
 
 /* ---- queues ---- */

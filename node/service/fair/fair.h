@@ -15,6 +15,10 @@
  * A client's rate fills a token bucket for each lane, so that its long reads
  * delay neither its writes nor the single key that its health check reads.
  *
+ * An admitted range cannot be slowed down any more, and holds its answer in
+ * memory. So beside other clients, one has only as many open ranges as cost
+ * FAIR_OPEN_RANGES_NS; with that much work the member is not idle.
+ *
  * Pure. api passes each request, and resumes those that have waited.
  */
 #ifndef FAIR_FAIR_H
@@ -35,6 +39,9 @@ enum {
     FAIR_ACTIVE_MS = 2000, /* a client is active this long after a request */
     FAIR_LINGER_MS = 1000, /* sharing lasts this long after the last reason */
     FAIR_BURST_MS = 250,   /* a bucket holds the rate of this time */
+    FAIR_OPEN_RANGES_NS = 20000000,
+    FAIR_OPEN_RANGES_MIN = 2,        /* these are allowed at any cost */
+    FAIR_UNKNOWN_RANGE_NS = 5000000, /* the cost before the first has ended */
     /* Limits of the waiting requests of one client. While all clients together
      * exceed FAIR_ALL_WAITING_BYTES_MAX, that for bytes is a sixteenth. */
     FAIR_WAITING_MAX = 10000,
@@ -56,6 +63,7 @@ struct fair_client {
     uint32_t percent_max; /* of the capacity; 0: no cap */
     bool is_exempt;       /* its requests count, and never wait */
 
+    uint32_t open_range_count;
     uint32_t waiting_count;
     uint64_t waiting_bytes;
     uint64_t delayed_count; /* requests that have waited */
@@ -65,8 +73,10 @@ struct fair_client {
     struct list in_active, in_waiting;
     uint64_t cost_ns, request_count; /* since the last tick */
     uint64_t active_ms, refilled_ms;
-    double usage;    /* cost for each unit of time */
-    double requests; /* in a second */
+    uint64_t range_ns; /* the last range's cost, but at least half of the
+                          previous value */
+    double usage;      /* cost for each unit of time */
+    double requests;   /* in a second */
     struct fair_bucket buckets[FAIR_LANES];
 };
 
@@ -112,7 +122,8 @@ static inline bool fair_admit(struct fair *f, struct fair_client *c,
                               uint64_t now_ms)
 {
     uint64_t cost_ns = fair_cost_ns(c, lane, bytes);
-    if (f->is_sharing || f->waiting_count || list_empty(&c->in_active)) {
+    if (f->is_sharing || f->waiting_count || lane == FAIR_RANGE ||
+        list_empty(&c->in_active)) {
         return fair_admit_shared(f, c, lane, cost_ns, now_ms);
     }
     c->cost_ns += cost_ns;
@@ -138,6 +149,11 @@ void fair_dispatch(struct fair *f, uint64_t now_ms,
  * constants. Later requests of the lane are charged the mean. */
 void fair_measure(struct fair_client *c, enum fair_lane lane, uint64_t count,
                   uint64_t busy_ns, uint64_t bytes_out);
+
+/* An admitted request of FAIR_RANGE has begun, or has ended. */
+void fair_open_range(struct fair_client *c);
+void fair_close_range(struct fair_client *c, uint64_t busy_ns,
+                      uint64_t bytes_out);
 
 /* Computes the shares; call it about ten times a second. `busy`: the part of
  * the time since the last call in which the busiest resource was in use, from 0

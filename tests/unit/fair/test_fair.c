@@ -236,6 +236,38 @@ static void the_queue_of_a_client_is_bounded(void **state)
     assert_int_equal(w.fair.waiting_count + w.fair.waiting_bytes, 0);
 }
 
+static uint32_t open_ranges(struct client *c)
+{
+    while (c->fair.open_range_count < 1000 &&
+           fair_admit(&w.fair, &c->fair, FAIR_RANGE, 0, 0)) {
+        fair_open_range(&c->fair);
+    }
+    return c->fair.open_range_count;
+}
+
+static void close_ranges(struct client *c, uint64_t bytes)
+{
+    while (c->fair.open_range_count) {
+        fair_close_range(&c->fair, 0, bytes);
+    }
+}
+
+static void beside_others_few_long_ranges_are_open(void **state)
+{
+    begin();
+    struct client *first = add(1, 0, 0), *second = add(1, 0, 0);
+    assert_int_equal(open_ranges(first), 1000);
+    assert_int_equal(open_ranges(second), 4);
+    close_ranges(first, 100 << 20);
+    assert_int_equal(open_ranges(first), FAIR_OPEN_RANGES_MIN);
+    assert_true(fair_admit(&w.fair, &first->fair, FAIR_READ, 0, 0));
+    for (int round = 0; round < 2; round++) {
+        close_ranges(second, 1000);
+        open_ranges(second);
+    }
+    assert_int_equal(second->fair.open_range_count, 1000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -243,6 +275,7 @@ int main(void)
         cmocka_unit_test(greedy_clients_get_time_by_their_weights),
         cmocka_unit_test(light_clients_do_not_wait_behind_a_greedy_one),
         cmocka_unit_test(a_cap_holds_and_root_never_waits),
+        cmocka_unit_test(beside_others_few_long_ranges_are_open),
         cmocka_unit_test(the_queue_of_a_client_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
