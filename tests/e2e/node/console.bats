@@ -583,6 +583,12 @@ sentence_of() { # NAME CAUSE
     wait_for 5 focused b
 }
 
+@test "the fullest quotas" {
+    ctl quota set "<b>limited/" --keys 4
+    open_console cluster
+    wait_for 20 page_has "<b>limited/"
+}
+
 @test "the size of the page's files" {
     local file sum=0
     for file in "$ROOT"/node/service/ui/*.{html,css,js,svg}; do
