@@ -149,6 +149,13 @@ uint64_t loop_now_ms(const struct loop *l)
     return 1000;
 }
 
+/* Only the measurement of a thread's load needs libuv, and no target makes it.
+ */
+uv_loop_t *loop_uv(struct loop *l)
+{
+    abort();
+}
+
 uint64_t loop_pass_ns(struct loop *l)
 {
     return loop_now_ns(l);
