@@ -11,6 +11,7 @@ setup() {
 teardown() {
     show_logs
     cluster_stop
+    DIR=${SOURCE:-} cluster_stop
 }
 
 text() { # BYTES
@@ -206,7 +207,7 @@ quota_is_refused() { # TEXT
 }
 
 @test "one prefix is fetched, restored and copied with its leases" {
-    local lease source
+    local lease
     cluster_init 1
     cluster_start
     lease=$(ctl lease grant 1000 | awk '{ print $2 }')
@@ -226,11 +227,10 @@ quota_is_refused() { # TEXT
     is "/a/leased 1 /a/plain 2 /b/secret-canary 5" "$(ctl get / --prefix | xargs)"
     has "$(ctl lease timetolive "$lease" --keys)" "/a/leased"
 
-    source=$DIR
+    SOURCE=$DIR
     cluster_init 1
     cluster_start
-    "$COFRECTL" --endpoints "127.0.0.1:$(<"$source/1.client")" copy /a/ "$(endpoints)"
-    DIR=$source cluster_stop
+    "$COFRECTL" --endpoints "127.0.0.1:$(<"$SOURCE/1.client")" copy /a/ "$(endpoints)"
     is "/a/leased 1 /a/plain 2" "$(ctl get / --prefix | xargs)"
     has "$(ctl lease list)" "found 1 leases"
     has "$(ctl lease timetolive "$lease" --keys)" "/a/leased"
