@@ -84,9 +84,11 @@ void api_later_fire(void *ctx)
     api_expire_leases(a);
     bool more = run_first_slice(&a->slices, SIZE_MAX);
     bool has_room = unread_has_room(a->config.unread);
+    /* A loop without pauses would delay the small requests of other tenants. */
+    bool is_paced = a->room && a->tenants.fair.is_reserving;
     if (has_room) {
         later_begin_reads(a);
-        more |= run_first_slice(&a->reads, API_READS_OPEN_MAX - 1);
+        more |= run_first_slice(&a->reads, API_READS_OPEN_MAX - 1) && !is_paced;
         int err;
         /* After an error of the store, watchers stay where they are until the
          * next tick; the store reports the error itself. */
@@ -97,6 +99,6 @@ void api_later_fire(void *ctx)
     } else if (a->room &&
                (!list_empty(&a->reads) || !list_empty(&a->waiting_reads) ||
                 (!has_room && watch_wants_catch_up(a->config.watch)))) {
-        timer_start(a->room, UNREAD_RETRY_MS, 0);
+        timer_start(a->room, is_paced ? 1 : UNREAD_RETRY_MS, 0);
     }
 }

@@ -288,6 +288,7 @@ static void fair_compute_level(struct fair *f)
     }
     double divisor =
         fmin(1 + light_requests / RESERVE_REQUESTS, RESERVE_DIVISOR_MAX);
+    f->is_reserving = divisor >= 2;
     f->level = fmax(level / divisor, total / weights);
 }
 
@@ -340,6 +341,7 @@ void fair_tick(struct fair *f, uint64_t now_ms, double busy)
             f->is_sharing = false;
         }
     }
+    f->is_reserving = false;
     if (f->is_sharing) {
         fair_compute_level(f);
     }

@@ -90,6 +90,7 @@ struct fair_waiter {
 
 struct fair {
     bool is_sharing;
+    bool is_reserving; /* the reserve is at least half of the level */
     uint32_t active_count;
     uint64_t waiting_count, waiting_bytes, delayed_count;
 

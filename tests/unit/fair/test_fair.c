@@ -172,6 +172,7 @@ static void greedy_clients_get_time_by_their_weights(void **state)
             all += permille_of(&w.clients[i]);
         }
         assert_in_range(all, 850, 1000);
+        assert_false(w.fair.is_reserving);
         for (int i = 0; i < w.count; i++) {
             uint64_t due = all * w.clients[i].fair.weight / weights;
             assert_in_range(permille_of(&w.clients[i]), due * 9 / 10,
@@ -189,6 +190,7 @@ static void light_clients_do_not_wait_behind_a_greedy_one(void **state)
     }
     run();
     assert_in_range(permille_of(greedy), 150, 500);
+    assert_true(w.fair.is_reserving);
     for (int i = 1; i < w.count; i++) {
         const struct client *c = &w.clients[i];
         assert_int_equal(delays_of(c), 0);
