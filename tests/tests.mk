@@ -40,6 +40,7 @@ $(BUILD)/san/tests/unit/raft/test_scenario.o: CPPFLAGS += -DSCENARIO_DIR='"$(CUR
 $(BUILD)/san/tests/unit/backup/test_model: private WRAPPED := time
 $(BUILD)/san/tests/unit/kvdb/test_ahead: private WRAPPED := machine_page_bytes madvise
 $(BUILD)/san/tests/unit/server/test_hooks: private WRAPPED := hooks_new replica_read replica_status httpclient_send
+$(BUILD)/san/tests/unit/server/test_look_ahead: private WRAPPED := getrusage
 $(BUILD)/san/tests/unit/kvdb/test_defrag: private WRAPPED := kvdb_find_map
 $(BUILD)/san/tests/unit/peer/test_snapshot: private WRAPPED := statvfs
 # make unit UNIT="raft wal" runs those of two modules.

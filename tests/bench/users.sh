@@ -38,7 +38,8 @@ users() { # name binary
 }
 
 tenants() { # name binary
-    local port
+    # shellcheck disable=SC2034 # api_server() sets peer
+    local port peer
     api_server "$1" "$2" tenants --bcrypt-cost 4 --quota-backend-bytes $((8 << 30))
     taskset -c 1 "$BUILD/bench/tenants" "127.0.0.1:$port" "$pid" $((N / 5000)) "$1"
     api_end "$1" tenants

@@ -5,8 +5,9 @@
  * their keys. When the entries are applied, the pages are in memory, and the
  * loop thread seldom blocks.
  *
- * This is active only for some seconds after the loop thread has had to wait
- * for a page.
+ * The look-ups make a put a third more expensive. So they are made only for
+ * some seconds after a tick with several waits for a page; a single one may be
+ * for the program's own code.
  */
 #include <sys/resource.h>
 
@@ -14,7 +15,8 @@
 #include "server/internal.h"
 
 enum {
-    ACTIVE_TICKS = 100,     /* after the last page fault */
+    TICK_FAULTS_MIN = 4,
+    ACTIVE_TICKS = 100,     /* after the last tick with so many page faults */
     KEYS_BYTES = 256 << 10, /* queued for a thread; more keys are skipped */
 };
 
@@ -29,7 +31,7 @@ void node_look_ahead_tick(struct node *n)
 {
     struct node_look_ahead *a = &n->look_ahead;
     uint64_t faults = look_ahead_page_faults() + a->pool_page_faults;
-    a->left_ticks = faults > a->page_faults
+    a->left_ticks = faults >= a->page_faults + TICK_FAULTS_MIN
                         ? ACTIVE_TICKS
                         : a->left_ticks - (a->left_ticks > 0);
     a->page_faults = faults;
@@ -116,6 +118,7 @@ void node_look_ahead(struct node *n, const struct raft_ready *ready)
 
 void node_look_ahead_new(struct node *n)
 {
+    n->look_ahead.page_faults = look_ahead_page_faults();
     for (int i = 0; i < NODE_PREFETCHERS; i++) {
         struct node_prefetcher *l = &n->look_ahead.prefetchers[i];
         l->node = n;

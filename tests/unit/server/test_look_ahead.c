@@ -1,4 +1,6 @@
 /* Prefetching keys on other threads while the store changes. */
+#include <sys/resource.h>
+
 #include "../apply/fixture.h"
 #include "server/internal.h"
 
@@ -6,6 +8,15 @@ enum { KEYS = 3000, ENTRIES = 100 };
 
 static struct node n;
 static struct fixture f;
+
+static long page_faults;
+
+int __wrap_getrusage(int who, struct rusage *ret_usage);
+int __wrap_getrusage(int who, struct rusage *ret_usage)
+{
+    *ret_usage = (struct rusage){.ru_majflt = page_faults};
+    return 0;
+}
 
 static int begin(void **state)
 {
@@ -16,6 +27,7 @@ static int begin(void **state)
         fx_put(&f, key, "value", 0);
     }
     store_flush(&f.store);
+    page_faults = 50; /* the start has loaded the program */
     n = (struct node){.store = {.mvcc = f.store.mvcc, .apply = f.apply}};
     assert_int_equal(loop_new(&n.loop), 0);
     node_look_ahead_new(&n);
@@ -79,17 +91,18 @@ static void finish(void)
     }
 }
 
-static void only_after_waits(void **state)
+static void only_after_frequent_waits(void **state)
 {
     struct node_look_ahead *a = &n.look_ahead;
-    node_look_ahead_tick(&n); /* ignore earlier page faults of this process */
-    a->left_ticks = 0;
+    for (int tick = 0; tick < 20; tick++) {
+        page_faults++;
+        node_look_ahead_tick(&n);
+    }
     look(0);
     assert_false(is_busy());
-    a->pool_page_faults++;
+    page_faults += 2;
+    a->pool_page_faults += 2;
     node_look_ahead_tick(&n);
-    uint32_t ticks = a->left_ticks;
-    assert_true(ticks > 0);
     look(0);
     assert_true(is_busy());
     finish();
@@ -127,7 +140,7 @@ static void not_what_is_in_memory(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(only_after_waits, begin, end),
+        cmocka_unit_test_setup_teardown(only_after_frequent_waits, begin, end),
         cmocka_unit_test_setup_teardown(while_the_store_changes, begin, end),
         cmocka_unit_test_setup_teardown(not_what_is_in_memory, begin, end),
     };
