@@ -67,6 +67,16 @@ suite_fuzz() { make -s fuzz; }
 suite_flips() { make -s flips; }
 suite_crash() { make -s crash FAULTS=200; }
 suite_instructions() { make -s instructions; }
+# The benchmark's Go client: its format, go vet, and that it compiles.
+suite_go() {
+    if ! command -v go >/dev/null; then
+        echo "left out: all, because go is not installed"
+    elif ! gofmt -l tests/bench/client | grep . && make -s "${BUILD#"$PWD"/}/bench/client"; then
+        echo "go: 1 passed, 0 failed"
+    else
+        return 1
+    fi
+}
 suite_tsan() { make -s tsan; }
 suite_conformance() { tests/conformance/conformance.sh; }
 suite_diff() { make -s diff RUNS=150; }
@@ -282,11 +292,11 @@ proof)
     # Two suites need the programs for arm64, and report it if these are missing.
     make -s arm64-programs >/dev/null 2>&1 || true
     lane 5000 lint crash unit sim life sim-bugs model fuzz arm64 &
-    lane 8500 weather conformance diff tls tsan instructions &
+    lane 8500 weather conformance diff tls tsan instructions go &
     FREE_PORTS="$work/free-5000 $work/free-8500" run_suite e2e &
     wait
     close lint unit crash sim life sim-bugs model fuzz arm64 weather conformance diff \
-        tls tsan instructions e2e
+        tls tsan instructions go e2e
     ;;
 *)
     echo "usage: tests/all.sh test|proof" >&2

@@ -11,7 +11,7 @@ enum { FRACTION_DIGITS_MAX = 6 };
 struct amount {
     int64_t whole;
     int64_t millionths;
-    char unit[8]; /* in lower case */
+    char unit[8]; /* the unit in lower case */
 };
 
 /* A comma has to be followed by three digits: "1,5" is 1.5 in many countries.

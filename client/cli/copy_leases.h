@@ -6,7 +6,7 @@
 #include "cli.h"
 
 struct copy_lease {
-    int64_t id;    /* in the destination; 0: it has ended in the source */
+    int64_t id; /* the ID in the destination; 0: it has ended in the source */
     int64_t ttl_s; /* as granted */
     struct copy_lease *next_in_batch;
     bool is_in_batch;

@@ -9,7 +9,7 @@
 struct peer_exchange {
     struct peer_client *client;
     struct timer *timer;
-    char *url; /* for the log */
+    char *url; /* names the request in the log */
     char *method;
     char *path;
     struct buf fields;

@@ -156,7 +156,7 @@ struct api_limit_stats {
     double fullest;             /* the highest quota_fullness() */
     uint64_t refused_counts[API_LIMIT_KINDS];
     uint64_t waiting_count, delayed_count; /* requests, now and ever */
-    uint32_t delayed_tenant_count;         /* in the last ten seconds */
+    uint32_t delayed_tenant_count; /* tenants delayed in the last ten seconds */
 };
 void api_get_limit_stats(const struct api *a, struct api_limit_stats *ret);
 

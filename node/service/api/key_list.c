@@ -83,7 +83,7 @@ static size_t key_list_prefix_size(const Pbk__ListRequest *rq, struct slice key)
 
 /* ---- entries ---- */
 
-static Pbk__Entry *key_list_add(struct list_call *l, struct slice name)
+static Pbk__Entry *api_key_list_add(struct list_call *l, struct slice name)
 {
     struct arena *arena = grpc_call_arena(l->base.call);
     if (l->count == l->capacity) {
@@ -108,7 +108,7 @@ static void key_list_count(struct list_call *l, const struct mvcc_kv *kv)
     struct slice name = slice_of(kv->key.data, prefix ? prefix : kv->key.size);
     if (e == NULL || !prefix || !e->is_prefix ||
         !slice_eq(name, slice_of(e->name.data, e->name.len))) {
-        e = key_list_add(l, name);
+        e = api_key_list_add(l, name);
         e->is_prefix = prefix > 0;
     }
     e->keys++;
@@ -152,7 +152,7 @@ static bool key_list_skip(void *ctx, struct slice key)
     struct mvcc_stat change;
     if (l->request->deleted && key_list_is_wanted(l, key) &&
         mvcc_change_at(m, key, mvcc_revision(m), &change) == 0) {
-        key_list_add(l, key);
+        api_key_list_add(l, key);
         l->read++;
     }
     return key_list_go_on(l, key, 0);

@@ -14,7 +14,7 @@ struct api_ranges {
     /* The jobs from `at` to `count` have begun and not ended. */
     struct apply_range_job *jobs;
     size_t count, at;
-    int64_t revision; /* in the response header */
+    int64_t revision; /* the revision for the response header */
     bool is_txn;
     bool has_succeeded; /* TxnResponse.succeeded */
     /* The response after its header is `parts`, followed by `body`. */

@@ -12,7 +12,7 @@
 
 struct read_call {
     struct api_call base;
-    uint64_t auth_revision; /* at the start */
+    uint64_t auth_revision; /* its value when the call began */
     struct api_ranges ranges;
     bool has_jobs;             /* the comparisons are over, the ranges begun */
     const Pb__TxnRequest *txn; /* NULL: the call is a Range */

@@ -19,7 +19,7 @@ enum {
 };
 
 static const struct {
-    const char *start; /* of the method's path */
+    const char *start; /* a prefix of the method's path */
     uint8_t lane;
 } lanes[] = {
     {RPC_PATH(KV, RangeStream), FAIR_RANGE},

@@ -72,8 +72,9 @@ struct api_tenants {
     uint64_t recount_ms; /* watches are not counted again before this time */
     struct fair fair;
     struct timer *dispatch;
-    uint8_t lanes[LOAD_KINDS_MAX];  /* of each method; FAIR_LANES: none */
-    struct api_compactor compactor; /* for history above a quota */
+    uint8_t
+        lanes[LOAD_KINDS_MAX]; /* the lane of each method; FAIR_LANES: none */
+    struct api_compactor compactor; /* compacts history above a quota */
     struct buf refusal;             /* the text of the last API_OVER_LIMIT */
     uint64_t refused_counts[API_LIMIT_KINDS];
 };

@@ -60,7 +60,7 @@ struct fair_bucket {
 struct fair_client {
     /* The caller may change these at any time. */
     uint32_t weight;      /* at least 1 */
-    uint32_t percent_max; /* of the capacity; 0: no cap */
+    uint32_t percent_max; /* percent of the capacity; 0: no cap */
     bool is_exempt;       /* its requests count, and never wait */
 
     uint32_t open_range_count;
@@ -76,7 +76,7 @@ struct fair_client {
     uint64_t range_ns; /* the last range's cost, but at least half of the
                           previous value */
     double usage;      /* cost for each unit of time */
-    double requests;   /* in a second */
+    double requests;   /* requests in a second */
     struct fair_bucket buckets[FAIR_LANES];
 };
 

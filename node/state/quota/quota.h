@@ -48,13 +48,13 @@ struct quota_account {
      * `uncounted`. */
     bool is_counted;
     struct buf uncounted;
-    struct list in_changed;               /* in quota_book.changed */
-    struct list in_counting;              /* in quota_book.counting */
+    struct list in_changed;               /* link in quota_book.changed */
+    struct list in_counting;              /* link in quota_book.counting */
     struct quota_span spans[QUOTA_SPANS]; /* the oldest one is first */
     uint32_t span_count;
     int64_t samples[QUOTA_SAMPLES]; /* used.bytes, in a ring */
     uint32_t refs;
-    uint32_t origins; /* for the owner of the book */
+    uint32_t origins; /* the book's owner defines these bits */
 };
 
 struct quota_book {
@@ -83,7 +83,7 @@ struct quota_account *quota_find(const struct quota_book *b, struct slice key);
 /* A change of a key by an applied entry. */
 struct quota_change {
     struct slice key;
-    int64_t old_size, new_size; /* of the value, or QUOTA_NO_VALUE */
+    int64_t old_size, new_size; /* sizes of the value, or QUOTA_NO_VALUE */
     int64_t revision;
     int64_t compact_revision;
 };

@@ -19,7 +19,7 @@
 #include "base/varint.h"
 
 struct place {
-    uint32_t offset; /* in `rows` */
+    uint32_t offset; /* where the row begins in `rows` */
     uint32_t hash;   /* kept so that a merge does not compute it again */
 };
 

@@ -141,7 +141,7 @@ struct grpc_server {
     const struct grpc_method **slots;       /* hash table of paths */
     uint32_t slot_mask;
     struct list conns;
-    struct h2_memory h2_memory; /* for all of `conns` */
+    struct h2_memory h2_memory; /* shared by all of `conns` */
     struct list locals;         /* calls of this process, see local.c */
     struct list ready_locals;   /* those with something to hand over */
     struct timer *local_timer;
