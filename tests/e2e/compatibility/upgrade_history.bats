@@ -64,19 +64,27 @@ current_witness() {
     members_agree
 }
 
-# Kills the member after some flushes; fails if it has had the time to write the index.
-killed_with_lagging_index() {
+has_ended_or_serves() {
+    node_dead 1 || node_healthy 1
+}
+
+# Kills the member after some flushes, and starts the release. Fails if that serves: on a busy
+# machine the member may have been idle for long enough to write the index.
+release_ends_after_a_crash() {
     local i
-    cluster_start --snapshot-count 5
+    cluster_start --snapshot-count 5 || return
     for i in {1..20}; do ctl put "key/$i" "$i" >/dev/null || return; done
-    node_kill 1
-    rm -rf "$DIR/copy" && cp -r "$DIR/1.data" "$DIR/copy" &&
-        "$folder/cofrectl" defrag --data-dir "$DIR/copy" 2>&1 | grep "written by a newer version"
+    node_kill 1 || return
+    COFRE=$folder/cofre node_start 1
+    wait_for 15 has_ended_or_serves || return
+    node_dead 1 || { node_stop 1 && false; }
 }
 
 @test "the release refuses a store whose index lags, and opens it after an orderly stop" {
     cluster_init 1
-    wait_for 30 killed_with_lagging_index
+    echo 1 >"$DIR/set"
+    wait_for 30 release_ends_after_a_crash
+    grep -q "the store was written by a newer version" "$DIR/1.log"
     cluster_start --snapshot-count 5
     ctl put last "before the stop"
     node_stop 1
