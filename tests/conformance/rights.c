@@ -161,7 +161,7 @@ static const struct rule {
     {"Load.Summary", ADMIN},
     {"Findings.List", KNOWN},
     {"Limits.Set prefix k remove 1", ADMIN},
-    {"Limits.List", KNOWN},
+    {"Limits.List", KEYS},
     {"Health.Check", FREE},
     {"Health.List", FREE},
 };

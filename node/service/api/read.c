@@ -84,6 +84,8 @@ static int api_read_begin_jobs(struct read_call *r)
     if (r->txn) {
         return api_read_choose_branch(r, m);
     }
+    /* After a restart, writes may have come since the last slice. */
+    r->ranges.revision = mvcc_revision(m);
     int err = apply_range_begin(m, &r->range, &r->job);
     r->ranges.jobs = &r->job;
     r->ranges.count = r->has_jobs = err == 0;

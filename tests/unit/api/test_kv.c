@@ -242,14 +242,21 @@ static void range_newest_and_compaction(void **state)
     mvcc_begin(fake.store.mvcc);
     assert_int_equal(mvcc_compact(fake.store.mvcc, 3, NULL, NULL), 0);
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    /* The header must have the revision of the keys, also if a write comes
+     * between the slice that fails and the new start. */
+    api_later_fire(fake.api);
+    mvcc_begin(fake.store.mvcc);
+    assert_int_equal(
+        mvcc_put(fake.store.mvcc, slice_str("kz"), slice_str("v"), 0, NULL), 0);
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
     while (!list_empty(&fake.api->reads)) {
         api_later_fire(fake.api);
     }
     expect(&c, GRPC_OK, "");
     Pb__RangeResponse *r = call_answer(&c, 0, &pb__range_response__descriptor);
-    check_header(r->header, 3);
-    assert_int_equal(r->n_kvs, COUNT + 1);
-    assert_int_equal(r->count, COUNT + 1);
+    check_header(r->header, 4);
+    assert_int_equal(r->n_kvs, COUNT + 2);
+    assert_int_equal(r->count, COUNT + 2);
     FREE(r);
     call_end(&c);
 }
