@@ -7,7 +7,7 @@
 
 struct copy_lease {
     int64_t id; /* the ID in the destination; 0: it has ended in the source */
-    int64_t ttl_s; /* as granted */
+    int64_t ttl_s; /* the TTL that was granted */
     struct copy_lease *next_in_batch;
     bool is_in_batch;
 };

@@ -16,7 +16,8 @@
 
 enum {
     TICK_FAULTS_MIN = 4,
-    ACTIVE_TICKS = 100,     /* after the last tick with so many page faults */
+    ACTIVE_TICKS =
+        100, /* ticks of prefetching after TICK_FAULTS_MIN page faults */
     KEYS_BYTES = 256 << 10, /* queued for a thread; more keys are skipped */
 };
 

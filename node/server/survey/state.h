@@ -22,7 +22,7 @@ struct survey_peer {
     uint64_t connected_ms; /* beginning of the connection; 0: there is none */
     enum survey_program program;    /* kept while the member is down */
     bool is_identified;             /* `program` is that of this connection */
-    bool knows_limits;              /* kept like `program` */
+    bool knows_limits;              /* valid as long as `program` is */
     bool has_failed;                /* the last request has got no answer */
     Pbf__Report *report;            /* NULL: none on this connection */
     struct peer_exchange *exchange; /* NULL: no request is under way */

@@ -104,7 +104,7 @@ struct api_meter {
     uint64_t received;     /* size of the last request message */
     uint32_t drawn;        /* result of load_draw(); 0: not sampled */
     bool is_whole;         /* every request of this kind and size is measured */
-    struct fair_client *range_client; /* it is one of its open ranges */
+    struct fair_client *range_client; /* counts this call as an open range */
     uint64_t busy_ns;
     /* Like busy_ns, for the I/O thread that answers. */
     atomic_uint_least64_t io_thread_ns;
@@ -165,7 +165,7 @@ struct api {
     const struct grpc_method *plain_methods;
     struct api_tenants tenants;
     struct api_wait counting; /* the job of api_space_count() */
-    bool is_count_long;       /* it needs more than one slice */
+    bool is_count_long;       /* the count needs more than one slice */
 };
 
 enum api_waiting { API_IDLE, API_PROPOSED, API_READING };

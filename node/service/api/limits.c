@@ -185,7 +185,7 @@ static int api_limits_by_name(const void *a, const void *b)
                      proto_slice((*(Pblim__User *const *)b)->name));
 }
 
-/* Those with limits or leases, connected users, and delayed addresses. */
+/* Adds users with limits or leases, connected users, and delayed addresses. */
 static void api_limits_add_all_users(struct limits_list_call *l)
 {
     const struct api *a = l->base.api;

@@ -41,13 +41,13 @@ struct api_tenant {
 struct api_delayed {
     struct fair_waiter waiter;
     struct grpc_call *call;
-    uint64_t refuse_ms; /* it is refused at this time; 0: it is a stream */
+    uint64_t refuse_ms; /* when the call is refused; 0: a stream waits */
 };
 
 /* The part of a stream of watches. All zeros until its first request. */
 struct api_tenant_stream {
     struct api_tenant *tenant;
-    int64_t watch_count; /* as included in the tenant's */
+    int64_t watch_count; /* this stream's part of the tenant's count */
     struct api_delayed delayed;
 };
 

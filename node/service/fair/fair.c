@@ -18,7 +18,7 @@ enum {
     RESERVE_DIVISOR_MAX = 4,
     LEVEL_ROUNDS_MAX = 16,
     MEAN_REQUESTS = 256, /* the mean cost is that of about so many requests */
-    MEAN_NS = 100000000, /* or of those that have cost so much */
+    MEAN_NS = 100000000, /* the mean covers at most this total cost */
 };
 
 void fair_init(struct fair *f, uint64_t now_ms)

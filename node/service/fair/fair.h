@@ -40,7 +40,7 @@ enum {
     FAIR_LINGER_MS = 1000, /* sharing lasts this long after the last reason */
     FAIR_BURST_MS = 250,   /* a bucket holds the rate of this time */
     FAIR_OPEN_RANGES_NS = 20000000,
-    FAIR_OPEN_RANGES_MIN = 2,        /* these are allowed at any cost */
+    FAIR_OPEN_RANGES_MIN = 2,        /* open ranges allowed at any cost */
     FAIR_UNKNOWN_RANGE_NS = 5000000, /* the cost before the first has ended */
     /* Limits of the waiting requests of one client. While all clients together
      * exceed FAIR_ALL_WAITING_BYTES_MAX, that for bytes is a sixteenth. */
@@ -82,7 +82,7 @@ struct fair_client {
 
 /* A request that waits. The caller provides the memory. */
 struct fair_waiter {
-    struct list link; /* empty: it does not wait */
+    struct list link; /* empty: the request does not wait */
     struct fair_client *client;
     enum fair_lane lane;
     uint32_t bytes;

@@ -95,7 +95,8 @@ int apply_new(const struct apply_config *config, struct apply **ret_apply);
 /* Close the store first, because its flushes write the use of quotas. NULL is
  * fine. */
 void apply_free(struct apply *a);
-/* Reads them again after a snapshot has replaced the store. */
+/* Reads alarms, users, roles and limits again after a snapshot has replaced the
+ * store. */
 int apply_load(struct apply *a);
 /* The users and roles; apply owns them. */
 struct auth *apply_auth(const struct apply *a);

@@ -107,7 +107,7 @@ static void quota_move_children(struct quota_book *b, size_t at,
     }
 }
 
-/* For an account that is not in the list yet. */
+/* The account must not be in the list yet. */
 static void quota_update_sort_keys(struct quota_book *b,
                                    struct quota_account *a)
 {

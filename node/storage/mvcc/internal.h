@@ -19,9 +19,9 @@ struct mvcc_waiter {
 
 /* The records whose rows LMDB's index may lack. */
 struct mvcc_lag {
-    int64_t revision; /* they are all records above this revision */
-    uint64_t records; /* their number; 0: the index is complete */
-    uint64_t bytes;   /* their size in the deltas */
+    int64_t revision; /* the lag has all records above this revision */
+    uint64_t records; /* number of these records; 0: the index is complete */
+    uint64_t bytes;   /* size of these records in the deltas */
 };
 
 /*
@@ -62,7 +62,7 @@ struct mvcc {
     MDB_txn *view_txn; /* a view's read transaction; NULL: not a view */
     struct mvcc_tables tables;
     uint64_t flush_bytes; /* see struct mvcc_config */
-    bool only_snapshots;  /* likewise */
+    bool only_snapshots;  /* see struct mvcc_config */
     /* time_slice.c */
     uint64_t (*now_ms)(void);
     uint64_t slice_start_ms; /* start of the time slice */
@@ -203,7 +203,7 @@ struct mvcc_flush_step {
     const struct mvcc_delta *delta;
     struct mvcc_pending *pending; /* borrowed; older than the delta */
     bool defers; /* keys with few versions go to `next_pending`, not to LMDB */
-    /* The caller owns it, also after an error. */
+    /* The caller owns the next pending index, also after an error. */
     struct mvcc_pending *next_pending;
     size_t next_rec; /* next record for KVDB_REV */
     uint64_t steps;
