@@ -65,10 +65,11 @@ IN_storage := wal kvdb snapshot mvcc v2entry
 USES_mvcc := kvdb snapshot
 USES_v2entry := proto
 
-IN_consensus := raft health replica formation lifecycle peer witness
+IN_consensus := lineage raft health replica formation lifecycle peer witness
+USES_raft := lineage
 USES_health := proto raft
 USES_replica := proto raft health
-USES_formation := replica
+USES_formation := lineage replica
 USES_lifecycle := formation
 USES_peer := proto net http1 raft snapshot
 USES_witness := net httpclient raft

@@ -109,7 +109,7 @@ lint_layers() {
 
 # Pure modules do no I/O and read no clock, so they may not include the system headers for this.
 lint_pure() {
-    grep -E '^node/[a-z]+/(raft|health|replica|formation|lifecycle|h2|lease|watch|times|callers|load|fair|quota|limit|findings|hooks|apply)/' "$work/sources" \
+    grep -E '^node/[a-z]+/(lineage|raft|health|replica|formation|lifecycle|h2|lease|watch|times|callers|load|fair|quota|limit|findings|hooks|apply)/' "$work/sources" \
         >"$work/pure" || return 0
     banned='unistd|fcntl|poll|time|pthread|signal|dirent|netdb|uv|lmdb|sys/.*'
     banned="$banned|arpa/.*|netinet/.*|microhttpd"

@@ -51,6 +51,7 @@
     /* The simulator of tests/life has to find those that begin with LIFE_. */ \
     X(LIFE_HISTORY_IGNORED) /* exchanges messages with another history */   \
     X(LIFE_CONTRADICTION_IGNORED) /* follows a contradicting leader */      \
+    X(LIFE_EPOCH_IGNORED) /* compares logs by their terms alone */          \
     X(LIFE_COPY_TRUSTED) /* does not compare the witness's storage */       \
     X(LIFE_RENAME_TRUSTED) /* relies on RENAME_NOREPLACE of a share */      \
     X(LIFE_WITNESS_UNREVOKED) /* a recovery leaves the witness valid */     \

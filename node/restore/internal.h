@@ -64,11 +64,14 @@ int restore_copy_store(const char *from, const char *to);
 struct mvcc_snapshot *restore_open_snapshot(const struct restore_store *s);
 
 /* ---- members.c ---- */
-/* Replaces the members in the store at `store`. With `ret_history_id` they form
- * a new cluster: the cluster's version, witness and history are deleted, and
- * the id of that history is returned; 0: it had none. */
-int restore_write_members(const char *store, const struct members *ms,
-                          uint64_t *ret_history_id);
+/* Replaces the members in the store at `store`. */
+int restore_write_members(const char *store, const struct members *ms);
+/* Makes the store in the directory `member`, which is at `revision`, the first
+ * state of a new cluster, and writes the state file. The members stay if `ms`
+ * is NULL. `parting_revision` is the last one in common with the old cluster.
+ */
+int restore_begin_history(const char *member, const struct members *ms,
+                          int64_t revision, int64_t parting_revision);
 
 /* ---- map.c: maps a whole file into memory ---- */
 /* ERR_NOT_FOUND, ERR_IO. */

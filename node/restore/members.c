@@ -1,9 +1,12 @@
-/* Writes the members of a cluster to a store that is not in use. */
+/* Writes the members and the identity of a cluster to a store that is not in
+ * use. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "internal.h"
 #include "kvdb/kvdb.h"
@@ -48,8 +51,10 @@ static void stage_all(struct kvdb *db, const struct members *ms)
     }
 }
 
-int restore_write_members(const char *store, const struct members *ms,
-                          uint64_t *ret_history_id)
+/* With `ret_history_id`, also deletes the rows of the old cluster, and returns
+ * the id of its history; 0: it had none. */
+static int restore_edit_store(const char *store, const struct members *ms,
+                              uint64_t *ret_history_id)
 {
     const struct kvdb_config config = {.path = store};
     struct edit edit = {
@@ -59,7 +64,9 @@ int restore_write_members(const char *store, const struct members *ms,
     if (err != 0) {
         return restore_fail(err, "%s: %s", store, kvdb_error_text());
     }
-    stage_all(db, ms);
+    if (ms) {
+        stage_all(db, ms);
+    }
     if (ret_history_id) {
         struct slice key = slice_str(LIFECYCLE_HISTORY_ROW), row;
         char id[24] = "";
@@ -81,4 +88,32 @@ int restore_write_members(const char *store, const struct members *ms,
     return edit.err ? restore_fail(edit.err, "cannot write %s: %s", store,
                                    err_text(edit.err))
                     : 0;
+}
+
+int restore_write_members(const char *store, const struct members *ms)
+{
+    return restore_edit_store(store, ms, NULL);
+}
+
+int restore_begin_history(const char *member, const struct members *ms,
+                          int64_t revision, int64_t parting_revision)
+{
+    struct lifecycle state = {.history.parting_revision = parting_revision,
+                              .restored_revision = revision};
+    char *store = mem_printf("%s/store.mdb", member);
+    int err = restore_edit_store(store, ms, &state.history.parent);
+    free(store);
+    if (err) {
+        return err;
+    }
+    struct buf json = BUF_INIT(1 << 20);
+    char *path = mem_printf("%s/" LIFECYCLE_FILE, member);
+    lifecycle_encode(&state, &json);
+    int number = file_put(path, buf_slice(&json));
+    free(path);
+    buf_release(&json);
+    return number ? restore_fail(number == ENOSPC ? ERR_NO_SPACE : ERR_IO,
+                                 "cannot write to %s: %s", member,
+                                 strerror(number))
+                  : 0;
 }

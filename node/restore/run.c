@@ -27,7 +27,6 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "internal.h"
-#include "lifecycle/lifecycle.h"
 #include "mvcc/mvcc.h"
 #include "replica/replica.h"
 #include "snapshot/snapshot.h"
@@ -182,24 +181,8 @@ static int restore_run_make_store(struct restore *r)
     if (err != 0) {
         return restore_run_explain(r, err);
     }
-    struct lifecycle state = {
-        .history.parting_revision = revision - r->o->bump_revision,
-        .restored_revision = revision,
-    };
-    err = restore_write_members(r->store, &r->members, &state.history.parent);
-    if (err) {
-        return err;
-    }
-    struct buf json = BUF_INIT(1 << 20);
-    char *path = mem_printf("%s/" LIFECYCLE_FILE, r->part);
-    lifecycle_encode(&state, &json);
-    int number = file_put(path, buf_slice(&json));
-    free(path);
-    buf_release(&json);
-    return number ? restore_fail(number == ENOSPC ? ERR_NO_SPACE : ERR_IO,
-                                 "cannot write to %s: %s", r->part,
-                                 strerror(number))
-                  : 0;
+    return restore_begin_history(r->part, &r->members, revision,
+                                 revision - r->o->bump_revision);
 }
 
 /* ---- the log ---- */

@@ -42,6 +42,7 @@ struct taking {
     bool has_members; /* the store has the members: etcd 3.6 or later */
     struct members members;
     struct etcd_log log;
+    bool is_restored; /* by etcd's tools, and no etcd has run on it since */
     uint64_t snapshot_bytes;
     struct restore_taken *taken;
     atomic_int failed;
@@ -257,15 +258,33 @@ static int restore_take_over_make_store(struct taking *t)
     int64_t revision;
     int err = mvcc_restore(t->snapshot, store, &how, &revision);
     err = err ? restore_fail_snapshot(err, t->snapshot) : 0;
-    if (err == 0 && !t->has_members) {
-        err = restore_write_members(store, &t->members, NULL);
+    const struct members *ms = t->has_members ? NULL : &t->members;
+    if (err == 0 && t->is_restored) {
+        /* The revision may have been bumped, so only the first one is known to
+         * be the old cluster's. */
+        err = restore_begin_history(t->place.part, ms, revision, 1);
+    } else if (err == 0 && ms) {
+        err = restore_write_members(store, ms);
     }
     free(store);
     return err;
 }
 
+/* etcd's restore leaves a snapshot in term 1, which never has a leader. Such a
+ * member begins as one that run.c has restored, one entry later. */
+static void restore_take_over_check_restored(struct taking *t)
+{
+    t->is_restored = t->log.term == 1 && t->log.count == 0 &&
+                     t->applied.index &&
+                     newest_snapshot(&t->log).index == t->applied.index;
+    if (t->is_restored) {
+        t->log.commit = ++t->applied.index;
+    }
+}
+
 static int make_member(struct taking *t)
 {
+    restore_take_over_check_restored(t);
     int err = place_begin(&t->place);
     err = err ? err : restore_take_over_check_room(t);
     err = err ? err : restore_take_over_make_store(t);

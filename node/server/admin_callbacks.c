@@ -96,11 +96,6 @@ static bool admin_callbacks_requests_json(void *ctx, const char *token,
     return api_requests_json(n->api, token, out);
 }
 
-static uint64_t admin_callbacks_history(void *ctx)
-{
-    return node_history_id(ctx);
-}
-
 int node_admin_start(struct node *n)
 {
     const struct config *c = n->config;
@@ -109,7 +104,8 @@ int node_admin_start(struct node *n)
         .server = n->grpc,
         .message_bytes_max = (uint32_t)config_message_bytes_max(c),
         .times = &node_gateway_times,
-        .history = admin_callbacks_history,
+        .mark = node_revision_mark,
+        .has_revision = node_has_revision,
         .ctx = n,
     };
     if (c->enable_grpc_gateway && !n->repair.lacks_store) {

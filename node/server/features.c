@@ -13,6 +13,7 @@
  */
 #include "internal.h"
 #include "server/audit_log/audit.h"
+#include "server/history/aside.h"
 #include "server/history/history.h"
 #include "server/membership/publish.h"
 #include "server/notes/callers.h"
@@ -57,6 +58,8 @@ static const struct feature {
     {.metrics = {9, node_metrics_certificates},
      .stop = {16, node_release_certificates}},
     {.tick = {4, node_health_tick}, .metrics = {1, node_metrics_health}},
+    {.tick = {12, node_history_tick}, .stop = {9, node_history_stop}},
+    {.start = {1, node_aside_start}, .stop = {4, node_aside_stop}},
     {.metrics = {4, node_metrics_load}},
     {.metrics = {4, node_metrics_limits}},
     {.start = {3, node_look_ahead_new}, .tick = {2, node_look_ahead_tick}},
@@ -82,9 +85,6 @@ static const struct feature {
      .stop = {1, node_corruption_stop}},
     {.needs_store = true, .open = {1, node_defragment_first}},
     {.needs_store = true,
-     .tick = {12, node_history_tick},
-     .stop = {9, node_history_stop}},
-    {.needs_store = true,
      .start = {11, node_hooks_start},
      .tick = {9, node_hooks_tick},
      .metrics = {5, node_metrics_hooks},
@@ -102,9 +102,6 @@ static const struct feature {
     {.needs_store = true,
      .tick = {10, node_recent_tick},
      .stop = {13, node_recent_free}},
-    {.needs_store = true,
-     .start = {13, node_restored_start},
-     .stop = {4, node_restored_stop}},
     {.needs_store = true, .start = {10, node_scrub_start}},
     {.needs_store = true,
      .open = {2, node_times_open},

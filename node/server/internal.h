@@ -116,6 +116,7 @@ struct node {
 
     /* The features. Each defines its state in its own folder, and keeps it
      * private unless other folders read it. */
+    struct node_aside *aside;     /* NULL: before the start */
     struct audit *audit;          /* NULL: --audit-log is not set */
     struct node_callers *callers; /* NULL: --note-callers=false */
     struct node_certificates certificates;

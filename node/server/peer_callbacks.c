@@ -12,7 +12,9 @@
 static void peer_message(void *ctx, struct raft_message *m)
 {
     struct node *n = ctx;
-    if (!node_repair_rejects(n, m)) {
+    if (n->state.phase == LIFECYCLE_REMOVED) {
+        raft_message_release(m); /* it must not complete another's quorum */
+    } else if (!node_repair_rejects(n, m)) {
         replica_step(n->replica, m);
     }
 }
@@ -72,11 +74,6 @@ static void peer_other_cluster(void *ctx, uint64_t id)
     loop_stop(n->loop);
 }
 
-static void peer_removed(void *ctx)
-{
-    node_removed_soon(ctx);
-}
-
 static bool peer_is_removed(void *ctx, uint64_t id)
 {
     return node_is_removal_durable(ctx, id);
@@ -99,7 +96,7 @@ int node_peers_start(struct node *n)
                       .snapshot = peer_callbacks_snapshot,
                       .unreachable = peer_unreachable,
                       .snapshot_sent = peer_snapshot_sent,
-                      .removed = peer_removed,
+                      .removed = node_removal_reported,
                       .is_removed = peer_is_removed,
                       .other_cluster = peer_other_cluster,
                       .history = node_history_text,

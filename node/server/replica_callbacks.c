@@ -8,6 +8,7 @@
 #include "internal.h"
 #include "proto/internal.pb-c.h"
 #include "proto/raft.pb-c.h"
+#include "server/history/history.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
 #include "server/notes/times.h"
@@ -96,7 +97,7 @@ static void replica_callbacks_apply_one(void *ctx, const struct raft_entry *e,
         return; /* covered by the snapshot that was just installed */
     }
     node_flush_add_entry(n, e);
-    if (e->type == RAFT_ENTRY_NORMAL && e->data) {
+    if (!node_lineage_apply(n, e) && e->type == RAFT_ENTRY_NORMAL && e->data) {
         replica_callbacks_apply_normal(n, e, p);
         return;
     }
@@ -193,6 +194,9 @@ static void replica_callbacks_changed(void *ctx,
         n->leader_changes++;
         /* before clients write: the earliest time of the next revisions */
         node_times_tick(n);
+    }
+    if (now->role == RAFT_CANDIDATE && now->term != before->term) {
+        raft_add_entropy(replica_raft(n->replica), node_random());
     }
     if (before->role == RAFT_LEADER && now->role != RAFT_LEADER) {
         lease_demote(n->store.lessor);

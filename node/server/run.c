@@ -7,6 +7,7 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "server/history/aside.h"
 #include "server/process/process.h"
 #include "server/repair/corruption.h"
 #include "server/repair/repair.h"
@@ -54,6 +55,7 @@ static void run_on_trim_timer(void *ctx)
     if (n->store.db &&
         n->store.mvcc) { /* NULL while a snapshot is being installed */
         node_trim_memory(n);
+        node_aside_tick(n);
         node_repair_tick(n);
         node_replace_request_promotion(n);
     }

@@ -32,31 +32,31 @@ enum {
     WITNESSES_MAX = 1024,
 };
 
-struct lineage *checks_lineage(const struct node *n)
+struct known_history *checks_history(const struct node *n)
 {
     uint64_t id = node_history_id(n);
-    for (uint32_t i = 0; id && i < world.lineage_count; i++) {
-        if (world.lineages[i]->id == id) {
-            return world.lineages[i];
+    for (uint32_t i = 0; id && i < world.history_count; i++) {
+        if (world.histories[i]->id == id) {
+            return world.histories[i];
         }
     }
     if (id == 0) {
         return NULL;
     }
-    if (world.lineage_count == HISTORIES_MAX) {
+    if (world.history_count == HISTORIES_MAX) {
         life_fail("the run has too many histories");
     }
-    struct lineage *l = mem_zalloc(sizeof *l);
+    struct known_history *l = mem_zalloc(sizeof *l);
     l->id = id;
     l->healthy_ms = UINT64_MAX;
-    return world.lineages[world.lineage_count++] = l;
+    return world.histories[world.history_count++] = l;
 }
 
 /* ---- safety ---- */
 
 /* The writes that the reverted member has forgotten may be lost; afterwards
  * each branch lacks those of the other. */
-void checks_excuse(struct lineage *l, uint64_t since_ms)
+void checks_excuse(struct known_history *l, uint64_t since_ms)
 {
     l->may_branch = true;
     l->lossy_since_ms = l->lossy_since_ms && l->lossy_since_ms < since_ms
@@ -72,7 +72,7 @@ int __wrap_apply_entry(struct apply *a, uint64_t index, uint64_t term,
     int64_t before = mvcc_revision(n->store.mvcc);
     int err = __real_apply_entry(a, index, term, data, out);
     int64_t revision = mvcc_revision(n->store.mvcc);
-    struct lineage *l = checks_lineage(n);
+    struct known_history *l = checks_history(n);
     if (l == NULL || l->may_branch || revision == before) {
         return err;
     }
@@ -150,14 +150,14 @@ static void checks_compare_leader(const struct node *n, const int64_t *own)
 void checks_read(struct process *p, uint64_t began_ms)
 {
     const struct node *n = p->node;
-    const struct lineage *l = checks_lineage(n);
+    const struct known_history *l = checks_history(n);
     if (l == NULL || l->is_unchecked) {
         return;
     }
     int64_t *own = checks_read_keys(n);
     for (uint32_t i = 0; i < world.write_count; i++) {
         const struct write *w = &world.writes[i];
-        if (w->lineage == l && w->acknowledged_ms < began_ms && own[i] == 0 &&
+        if (w->history == l && w->acknowledged_ms < began_ms && own[i] == 0 &&
             !(l->may_branch && w->acknowledged_ms >= l->lossy_since_ms)) {
             life_fail("%s lacks write %" PRIu32 ", which history %" PRIx64
                       " has acknowledged",
@@ -173,9 +173,9 @@ int __wrap_boot_set_aside(struct node *n, const char *why)
 {
     for (uint32_t i = 0; i < world.write_count; i++) {
         const struct write *w = &world.writes[i];
-        if (n->state.phase == LIFECYCLE_YIELDING && w->lineage &&
-            w->lineage->id == node_history_id(n) && w->member_id == n->id &&
-            w->is_durable && !w->lineage->may_branch) {
+        if (n->state.phase == LIFECYCLE_YIELDING && w->history &&
+            w->history->id == node_history_id(n) && w->member_id == n->id &&
+            w->is_durable && !w->history->may_branch) {
             life_fail("%s gives up write %" PRIu32 " without a command",
                       n->config->name, i + 1);
         }
@@ -205,11 +205,11 @@ void __wrap_wal_entry(struct wal *wal, uint64_t term, uint64_t index,
     __real_wal_entry(wal, term, index, type, data);
 }
 
-static void checks_witness(const struct process *p, struct lineage *l)
+static void checks_witness(const struct process *p, struct known_history *l)
 {
     static struct {
         uint64_t id;
-        const struct lineage *lineage;
+        const struct known_history *history;
     } witnesses[WITNESSES_MAX];
     const struct node *n = p->node;
     const struct raft_status *now = replica_status(n->replica);
@@ -219,8 +219,8 @@ static void checks_witness(const struct process *p, struct lineage *l)
     }
     if (witnesses[i].id == 0) {
         witnesses[i].id = n->members.witness;
-        witnesses[i].lineage = l;
-    } else if (witnesses[i].lineage != l && now->role == RAFT_LEADER) {
+        witnesses[i].history = l;
+    } else if (witnesses[i].history != l && now->role == RAFT_LEADER) {
         life_fail("two histories have witness %" PRIx64, n->members.witness);
     }
     if (now->uses_witness && l->revoked_ms && p->began_ms > l->revoked_ms &&
@@ -330,13 +330,13 @@ static bool checks_has_majority(const struct host *h)
             checks_witness_helps(h, voters, count));
 }
 
-static void checks_progress(struct lineage *l)
+static void checks_progress(struct known_history *l)
 {
     bool has_majority = false;
     for (uint32_t i = 0; i < world.host_count && !has_majority; i++) {
         const struct host *h = &world.hosts[i];
         has_majority = checks_is_healthy(h) &&
-                       checks_lineage(host_node(h)) == l &&
+                       checks_history(host_node(h)) == l &&
                        checks_has_majority(h);
     }
     if (!has_majority || l->is_unchecked || l->healthy_ms < world.fault_ms) {
@@ -399,8 +399,8 @@ static void checks_recovery(struct process *p)
         world.share_down_until_ms > p->began_ms) {
         return;
     }
-    for (uint32_t i = 0; i < world.lineage_count; i++) {
-        struct lineage *l = world.lineages[i];
+    for (uint32_t i = 0; i < world.history_count; i++) {
+        struct known_history *l = world.histories[i];
         if (l->id == n->state.history.parent && l->revoked_ms == 0) {
             l->revoked_ms = world.now_ms;
             l->revoked_witness = p->host->recovered_witness;
@@ -413,7 +413,7 @@ static void checks_on_due(void *ctx)
     for (uint32_t i = 0; i < world.host_count; i++) {
         struct host *h = &world.hosts[i];
         struct process *p = h->process;
-        struct lineage *l = host_node(h) ? checks_lineage(p->node) : NULL;
+        struct known_history *l = host_node(h) ? checks_history(p->node) : NULL;
         if (p && p->signal && world.now_ms > p->signal_ms + STOP_MS) {
             life_fail("%s runs on after SIGTERM", h->name);
         }
@@ -424,8 +424,8 @@ static void checks_on_due(void *ctx)
             checks_witness(p, l);
         }
     }
-    for (uint32_t i = 0; i < world.lineage_count; i++) {
-        checks_progress(world.lineages[i]);
+    for (uint32_t i = 0; i < world.history_count; i++) {
+        checks_progress(world.histories[i]);
     }
     checks_copy();
     life_after(CHECK_MS, NULL, checks_on_due, NULL);

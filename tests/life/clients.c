@@ -50,11 +50,11 @@ static void clients_on_put(struct replica_proposal *p, int err)
     }
     life_trace("%s acknowledges write %" PRIu64, w->process->host->name, p->id);
     w->acknowledged_ms = world.now_ms;
-    w->lineage = checks_lineage(w->process->node);
+    w->history = checks_history(w->process->node);
     w->member_id = w->process->node->id;
     w->is_durable = !w->process->is_writing;
-    if (w->lineage) {
-        w->lineage->acknowledged_ms = world.now_ms;
+    if (w->history) {
+        w->history->acknowledged_ms = world.now_ms;
     }
 }
 

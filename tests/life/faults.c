@@ -96,7 +96,7 @@ static bool fault_LOG_DAMAGED(struct host *h)
 
 struct older_copy {
     struct host *host;
-    struct lineage *lineage;
+    struct known_history *history;
     uint64_t made_ms, member_id, last_index;
     char *from, *path;
 };
@@ -104,12 +104,12 @@ struct older_copy {
 static struct older_copy *faults_copy(struct host *h, const char *part)
 {
     const struct node *n = host_node(h);
-    if (n == NULL || checks_lineage(n) == NULL) {
+    if (n == NULL || checks_history(n) == NULL) {
         return NULL;
     }
     struct older_copy *c = mem_alloc(sizeof *c);
     *c = (struct older_copy){h,
-                             checks_lineage(n),
+                             checks_history(n),
                              world.now_ms - SECOND,
                              n->id,
                              replica_status(n->replica)->last_index,
@@ -134,7 +134,7 @@ static void faults_revert_volume(void *ctx)
     }
     host_kill(c->host, 0);
     disk_copy(c->path, c->from);
-    checks_excuse(c->lineage, c->made_ms);
+    checks_excuse(c->history, c->made_ms);
     world.needs_operator = true;
 }
 
@@ -153,7 +153,7 @@ static void faults_revert_log(void *ctx)
     struct older_copy *c = ctx;
     const struct node *n = host_node(c->host);
     if (world.is_calm || n == NULL || n->id != c->member_id ||
-        checks_lineage(n) != c->lineage ||
+        checks_history(n) != c->history ||
         mvcc_durable_index(n->store.mvcc) <= c->last_index) {
         return;
     }
@@ -183,8 +183,8 @@ static bool fault_VOLUME_CLONED(struct host *h)
         life_trace("the volume of %s is cloned to %s", h->name, to->name);
         host_kill(to, 0);
         disk_copy(c->path, to->dir);
-        checks_excuse(c->lineage, c->made_ms);
-        c->lineage->is_unchecked = world.needs_operator = true;
+        checks_excuse(c->history, c->made_ms);
+        c->history->is_unchecked = world.needs_operator = true;
     }
     return c;
 }

@@ -126,7 +126,7 @@ struct process {
 };
 
 /* What the checks know of one history. */
-struct lineage {
+struct known_history {
     uint64_t id;
     struct applied {
         int64_t revision;     /* 0: the slot is free */
@@ -149,10 +149,10 @@ struct write {
     struct apply_out out;
     struct process *process;
     uint64_t sent_ms, acknowledged_ms;
-    struct lineage *lineage; /* that has acknowledged it; NULL: none */
-    uint64_t member_id;      /* that has acknowledged it */
-    bool is_durable;         /* in the log of that member */
-    bool is_appended;        /* a removal: some log has its entry */
+    struct known_history *history; /* that has acknowledged it; NULL: none */
+    uint64_t member_id;            /* that has acknowledged it */
+    bool is_durable;               /* in the log of that member */
+    bool is_appended;              /* a removal: some log has its entry */
 };
 
 struct world {
@@ -180,8 +180,8 @@ struct world {
     uint64_t copy_unseen_ms; /* see checks_copy(); 0: there is no such copy */
     struct write writes[WRITES_MAX];
     uint32_t write_count;
-    struct lineage *lineages[HISTORIES_MAX];
-    uint32_t lineage_count;
+    struct known_history *histories[HISTORIES_MAX];
+    uint32_t history_count;
 };
 
 extern struct world world;
@@ -265,11 +265,12 @@ struct write *clients_write_of(uint64_t request_id); /* NULL: not a client's */
 void locks_begin(void);
 
 /* checks.c */
-struct lineage *checks_lineage(const struct node *n); /* NULL: it has no id */
+struct known_history *
+checks_history(const struct node *n); /* NULL: it has no id */
 /* A linearizable read that began at `began_ms` may be served by `p` now. */
 void checks_read(struct process *p, uint64_t began_ms);
 /* The log of a member of `l` is replaced by its state at `since_ms`. */
-void checks_excuse(struct lineage *l, uint64_t since_ms);
+void checks_excuse(struct known_history *l, uint64_t since_ms);
 void checks_begin(void);
 
 #endif

@@ -13,7 +13,7 @@ static struct contender {
     struct write *request; /* the last grant or attempt */
     int64_t lease;         /* 0: it has none */
     uint64_t renewed_ms;   /* when the last successful renewal was sent */
-    struct lineage
+    struct known_history
         *holds; /* the history in which it has the lock; NULL: none */
 } contenders[CLIENTS];
 
@@ -52,7 +52,7 @@ static void locks_on_attempt(struct replica_proposal *p, int err)
         kv.lease != c->lease) {
         return;
     }
-    c->holds = checks_lineage(world.running->node);
+    c->holds = checks_history(world.running->node);
     const struct contender *other = &contenders[c == contenders];
     if (c->holds && !c->holds->may_branch && other->holds == c->holds &&
         locks_has_lease(other)) {
@@ -97,7 +97,7 @@ static void locks_on_renewed(void *ctx, int err, int64_t ttl_s)
     const struct node *n = host_node(r->process->host);
     if (err == 0 && ttl_s > 0 && c->lease == r->lease && n &&
         r->sent_ms > c->renewed_ms &&
-        (c->holds == NULL || c->holds == checks_lineage(n))) {
+        (c->holds == NULL || c->holds == checks_history(n))) {
         c->renewed_ms = r->sent_ms;
     }
 }

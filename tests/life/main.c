@@ -56,7 +56,7 @@ static _Noreturn void main_run(const struct options *o, uint64_t seed)
         printf("seed %" PRIu64 " ok hash %016" PRIx64 " ms %" PRIu64
                " hosts %" PRIu32 " histories %" PRIu32 " writes %" PRIu32 "\n",
                seed, world.hash, world.now_ms, world.host_count,
-               world.lineage_count, world.write_count);
+               world.history_count, world.write_count);
     }
     fflush(stdout);
     _exit(0);

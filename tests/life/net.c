@@ -118,9 +118,8 @@ static void net_on_dial_answered(void *ctx)
             PEER_HISTORY_SAME) {
         p->writer = d->answerer.process;
         p->active_ms = p->heard_ms = world.now_ms;
-    } else if (p && d->status == 410 && !peers->knows_removal) {
-        peers->knows_removal = true;
-        c->removed(c->ctx);
+    } else if (p && d->status == 410) {
+        c->removed(c->ctx, d->answerer.history);
     } else if (p && d->status == 412 &&
                d->answerer.cluster_id != d->from.cluster_id) {
         c->other_cluster(c->ctx, d->to);

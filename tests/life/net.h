@@ -18,7 +18,6 @@ struct peers {
     struct peer_config config;
     struct peer list[MEMBERS_MAX];
     uint32_t count;
-    bool knows_removal;
 };
 
 /* The header fields of a request. */

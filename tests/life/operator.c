@@ -186,7 +186,7 @@ static bool operator_is_content(void)
 {
     const struct host *h = operator_find_leader();
     const struct node *leader = h ? host_node(h) : NULL;
-    const struct lineage *l = leader ? checks_lineage(leader) : NULL;
+    const struct known_history *l = leader ? checks_history(leader) : NULL;
     bool is_content = l && l->acknowledged_ms + 2 * LOOK_MS > world.now_ms &&
                       leader->members.count == world.host_count &&
                       world.has_witness == (leader->members.witness != 0);

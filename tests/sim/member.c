@@ -221,7 +221,8 @@ static int open_replica(struct sim *s, struct sim_member *m,
     rc.raft.inflight_bytes_max = s->seed % 13 ? 0 : 2000;
     rc.raft.unstable_bytes_max =
         s->seed % 19 < 3 ? s->seed % 19 * 1000 : rc.raft.unstable_bytes_max;
-    rc.raft.skipped_terms_max = 3; /* the model has a table of all terms */
+    /* Every third member behaves as an etcd. */
+    rc.raft.has_epochs = m->place % 3 != 2;
     rc.health.time_divisor = SIM_TIME_DIVISOR;
     rc.request_timeout_ms = 1500;
     node_replica_callbacks(&m->node, &m->callbacks);

@@ -245,7 +245,8 @@ static int effect(struct sim_model *o, struct sim_op *op, uint64_t index)
 static struct sim_op *op_of_entry(struct sim *s, const struct sim_member *m,
                                   const struct raft_entry *e)
 {
-    if (e->data == NULL) {
+    if (e->data == NULL ||
+        epoch_entry_decode(bytes_slice(e->data), &(struct epoch){0})) {
         return NULL;
     }
     return sim_op_of(s, m->callbacks.request_id(m->callbacks.ctx, e));

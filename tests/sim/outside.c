@@ -238,7 +238,7 @@ uint64_t node_history_id(const struct node *n)
     return 0;
 }
 
-void node_history_adopt(struct node *n, const struct history *h)
+void node_history_applied(struct node *n, const struct history *h)
 {
 }
 

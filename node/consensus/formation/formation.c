@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/rng.h"
 
 enum {
     WHY_MAX = 8 << 10,
@@ -44,6 +45,16 @@ static bool formation_is_equal(const struct formation_volumes *a,
 {
     return a->count == b->count &&
            memcmp(a->list, b->list, a->count * sizeof *a->list) == 0;
+}
+
+uint64_t history_id_of_founders(const struct formation_volumes *founders)
+{
+    struct rng mixer = {0};
+    for (uint32_t i = 0; i < founders->count; i++) {
+        struct rng one = {founders->list[i]};
+        mixer.state ^= rng_next(&one); /* independent of the order */
+    }
+    return rng_next(&mixer) | 1;
 }
 
 /* ---- the expected cluster ---- */

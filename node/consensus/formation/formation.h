@@ -22,6 +22,7 @@
 #define FORMATION_FORMATION_H
 
 #include "base/buf.h"
+#include "lineage/lineage.h"
 #include "replica/replica.h"
 
 enum formation_state {
@@ -39,32 +40,6 @@ struct formation_volumes {
 void formation_volumes_encode(const struct formation_volumes *v,
                               struct buf *out);
 
-/*
- * A history is one sequence of entries. The ids of cluster and members derive
- * from URLs and token, so two foundings on the same hosts have equal ones; the
- * id of a history is random. A restore or a forced recovery begins a new
- * history, which is the child of the previous one.
- */
-struct history {
-    uint64_t id;              /* 0: not known, or not chosen yet */
-    uint64_t parent;          /* 0: none, or not known */
-    int64_t parting_revision; /* the last one that is also the parent's */
-};
-
-enum { HISTORY_TEXT_SIZE = 16 + 1 + 16 + 1 + 19 + 1 };
-/* "ID PARENT REVISION", the ids in hexadecimal. ERR_INVALID. */
-void history_encode(const struct history *h, char ret_text[HISTORY_TEXT_SIZE]);
-int history_decode(const char *text, struct history *ret);
-
-/* What `other` is to `own`. */
-enum history_relation {
-    HISTORY_SAME, /* also if an id is not known, and nothing else differs */
-    HISTORY_PARENT,
-    HISTORY_CHILD,
-    HISTORY_UNRELATED,
-};
-enum history_relation history_compare(const struct history *own,
-                                      const struct history *other);
 /* The id of the history that these volumes found; not 0. */
 uint64_t history_id_of_founders(const struct formation_volumes *founders);
 
@@ -94,15 +69,12 @@ struct formation_report {
     struct formation_backup backup;    /* WAITING */
     /* MEMBER: */
     uint64_t member_id;     /* 0: not reported */
-    struct members members; /* `cluster_id` is set, too */
-    bool knows_histories;   /* false: an etcd, or cofre 0.1 */
-    struct history history;
-    bool has_leader;  /* true if not reported */
-    bool was_written; /* the cluster has stored keys or users; true if not
-                         reported */
-    int64_t revision;
-    int64_t restored_revision; /* 0: not restored from a snapshot */
-    int64_t changed_s;         /* Unix time of the last change; 0: not known */
+    struct members members; /* `cluster_id` and `removed` are set, too */
+    struct lineage lineage; /* empty where a member does not report it */
+    bool has_leader;        /* true if not reported */
+    bool was_written;       /* the cluster has stored keys or users; true if not
+                               reported */
+    int64_t changed_s;      /* Unix time of the last change; 0: not known */
 };
 
 /* The JSON of a report. */

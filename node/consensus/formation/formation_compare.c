@@ -6,9 +6,8 @@
 static bool formation_was_left_behind(const struct formation_report *parent,
                                       const struct formation_report *child)
 {
-    return history_compare(&parent->history, &child->history) ==
-               HISTORY_CHILD &&
-           members_find(&child->members, parent->member_id) == NULL;
+    return lineage_descends_from(&child->lineage, parent->lineage.history.id) &&
+           members_is_removed(&child->members, parent->member_id);
 }
 
 static bool formation_is_separate(const struct formation_report *a,
@@ -17,7 +16,7 @@ static bool formation_is_separate(const struct formation_report *a,
     if (a->members.cluster_id != b->members.cluster_id) {
         return true;
     }
-    if (history_compare(&a->history, &b->history) != HISTORY_SAME) {
+    if (history_differs(&a->lineage.history, &b->lineage.history)) {
         return !formation_was_left_behind(a, b) &&
                !formation_was_left_behind(b, a);
     }
@@ -55,8 +54,8 @@ enum formation_relation formation_compare(const struct formation_report *own,
                       ? own->members.count < other->members.count
                   : own->members.cluster_id != other->members.cluster_id
                       ? own->members.cluster_id > other->members.cluster_id
-                  : own->history.id && other->history.id
-                      ? own->history.id > other->history.id
+                  : own->lineage.history.id && other->lineage.history.id
+                      ? own->lineage.history.id > other->lineage.history.id
                       : own->volume > other->volume;
     return yields ? FORMATION_YIELDS : FORMATION_STAYS;
 }

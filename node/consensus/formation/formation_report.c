@@ -9,6 +9,9 @@
 #include "base/text.h"
 #include "formation/formation.h"
 
+/* Only the latest removals are reported. */
+enum { REMOVED_MAX = 256 };
+
 void formation_volumes_encode(const struct formation_volumes *v,
                               struct buf *out)
 {
@@ -39,19 +42,25 @@ void formation_report_encode(const struct formation_report *r, struct buf *out)
         buf_append_str(out, "}\n");
         return;
     }
-    if (r->knows_histories) {
-        char history[HISTORY_TEXT_SIZE];
-        history_encode(&r->history, history);
-        buf_printf(out, ",\"history\":\"%s\"", history);
+    char history[HISTORY_TEXT_SIZE];
+    struct bytes *lineage = lineage_encode(&r->lineage);
+    history_encode(&r->lineage.history, history);
+    buf_printf(out, ",\"history\":\"%s\",\"lineage\":\"", history);
+    text_base64(out, bytes_slice(lineage));
+    bytes_unref(lineage);
+    buf_append_str(out, "\",\"removed\":[");
+    uint32_t count = r->members.removed_count;
+    for (uint32_t i = 0; i < count && i < REMOVED_MAX; i++) {
+        buf_printf(out, "%s\"%" PRIx64 "\"", i ? "," : "",
+                   r->members.removed[count - 1 - i]);
     }
-    buf_printf(out,
-               ",\"cluster\":\"%" PRIx64 "\",\"member\":\"%" PRIx64
-               "\",\"leader\":%s,\"written\":%s,\"revision\":%" PRId64
-               ",\"restored\":%" PRId64 ",\"changed\":%" PRId64 ",\"members\":",
-               r->members.cluster_id, r->member_id,
-               r->has_leader ? "true" : "false",
-               r->was_written ? "true" : "false", r->revision,
-               r->restored_revision, r->changed_s);
+    buf_printf(
+        out,
+        "],\"cluster\":\"%" PRIx64 "\",\"member\":\"%" PRIx64
+        "\",\"leader\":%s,\"written\":%s,\"revision\":%" PRId64
+        ",\"changed\":%" PRId64 ",\"members\":",
+        r->members.cluster_id, r->member_id, r->has_leader ? "true" : "false",
+        r->was_written ? "true" : "false", r->lineage.revision, r->changed_s);
     struct buf list = BUF_INIT(SIZE_MAX);
     members_to_json(&r->members, &list);
     text_json_string(out, buf_slice(&list));
@@ -98,21 +107,38 @@ static int formation_read_waiting(const json_t *root,
     return 0;
 }
 
+/* cofre 0.2 and 0.3 report only the history and the revision. */
+static void formation_read_lineage(const json_t *root, struct lineage *l)
+{
+    const char *text = json_string_value(json_object_get(root, "lineage"));
+    const char *history = json_string_value(json_object_get(root, "history"));
+    json_int_t revision = json_integer_value(json_object_get(root, "revision"));
+    struct buf bytes = BUF_INIT(SIZE_MAX);
+    if (text && text_parse_base64(slice_str(text), &bytes) == 0) {
+        lineage_decode(buf_slice(&bytes), l);
+    }
+    buf_release(&bytes);
+    history_decode(history ? history : "", &l->history);
+    l->revision = revision > 0 ? revision : 0;
+}
+
 static int formation_read_member(const json_t *root, const char *members,
                                  struct formation_report *r)
 {
     int err = members_from_json(slice_str(members), &r->members);
-    const char *history = json_string_value(json_object_get(root, "history"));
+    const json_t *removed = json_object_get(root, "removed");
     r->state = FORMATION_MEMBER;
-    r->knows_histories = history && history_decode(history, &r->history) == 0;
+    formation_read_lineage(root, &r->lineage);
+    for (size_t i = 0;
+         err == 0 && i < json_array_size(removed) && i < REMOVED_MAX; i++) {
+        members_remove(&r->members,
+                       formation_read_number(json_array_get(removed, i)));
+    }
     r->member_id = formation_read_number(json_object_get(root, "member"));
     r->members.cluster_id =
         formation_read_number(json_object_get(root, "cluster"));
     r->has_leader = json_is_true(json_object_get(root, "leader"));
     r->was_written = !json_is_false(json_object_get(root, "written"));
-    r->revision = json_integer_value(json_object_get(root, "revision"));
-    r->restored_revision =
-        json_integer_value(json_object_get(root, "restored"));
     r->changed_s = json_integer_value(json_object_get(root, "changed"));
     return err;
 }

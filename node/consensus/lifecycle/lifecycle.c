@@ -7,14 +7,14 @@
 
 #define TO(phase) (1u << LIFECYCLE_##phase)
 /* What a running member may find. */
-#define FINDINGS (TO(OUTDATED) | TO(YIELDING) | TO(REMOVED) | TO(CONTRADICTED))
+#define FINDINGS (TO(OUTDATED) | TO(YIELDING) | TO(REMOVED) | TO(ADDED))
 
 void lifecycle_enter(struct lifecycle *s, enum lifecycle_phase phase)
 {
     /* Each phase may also end in NORMAL, LEARNER or FORCING, by
      * LIFECYCLE_RESUME or by an operator's decision. */
     static const uint32_t allowed[LIFECYCLE_PHASES] = {
-        [LIFECYCLE_NORMAL] = FINDINGS | TO(REQUESTED) | TO(ADDED),
+        [LIFECYCLE_NORMAL] = FINDINGS | TO(REQUESTED),
         [LIFECYCLE_OUTDATED] = TO(REQUESTED) | TO(REMOVED),
         [LIFECYCLE_REQUESTED] = TO(OUTDATED) | TO(ADDED) | TO(REMOVED),
         [LIFECYCLE_LEARNER] = FINDINGS | TO(REQUESTED),
@@ -60,14 +60,15 @@ enum lifecycle_step lifecycle_decide(const struct lifecycle *s,
     }
     /* A forced recovery may make a removed node a member again. Otherwise the
      * peers report the removal again. */
-    if (s->phase == LIFECYCLE_REMOVED) {
+    if (s->phase == LIFECYCLE_REMOVED || s->phase == LIFECYCLE_CONTRADICTED) {
         return LIFECYCLE_RESUME;
     }
     if (f->log == LIFECYCLE_LOG_UNREAD) {
         return LIFECYCLE_OPEN_LOG;
     }
     if (s->phase == LIFECYCLE_ADDED) {
-        return f->log == LIFECYCLE_LOG_OPEN && f->log_member_id == s->member_id
+        return f->log == LIFECYCLE_LOG_OPEN && f->is_log_empty &&
+                       f->log_member_id == s->member_id
                    ? LIFECYCLE_RESUME
                    : LIFECYCLE_BEGIN_LOG;
     }
@@ -75,9 +76,6 @@ enum lifecycle_step lifecycle_decide(const struct lifecycle *s,
         return f->is_automatic && !has_data && !f->is_founder
                    ? LIFECYCLE_FORM
                    : LIFECYCLE_CREATE_LOG;
-    }
-    if (s->phase == LIFECYCLE_CONTRADICTED && !f->forces) {
-        return LIFECYCLE_REFUSE_CONTRADICTED;
     }
     bool is_outdated =
         s->phase == LIFECYCLE_OUTDATED || s->phase == LIFECYCLE_REQUESTED;

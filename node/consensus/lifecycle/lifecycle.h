@@ -24,7 +24,9 @@ enum lifecycle_phase {
     LIFECYCLE_OUTDATED,
     /* A request to replace the member was sent, and may have succeeded. */
     LIFECYCLE_REQUESTED,
-    /* The cluster has added `member_id`; the old log may still be in place. */
+    /* The member begins an empty log as `member_id`, which the cluster has
+     * added, or which is its own if a leader has superseded its log. The old
+     * log may still be in place. */
     LIFECYCLE_ADDED,
     /* The log of `member_id` exists; the member waits for its promotion. */
     LIFECYCLE_LEARNER,
@@ -35,7 +37,8 @@ enum lifecycle_phase {
     /* The same by an operator's command, whatever the cluster has. */
     LIFECYCLE_ABANDONED,
     LIFECYCLE_REMOVED, /* the cluster has removed the member */
-    /* A leader has committed other entries than this member has. */
+    /* cofre 0.3 has found a leader with other committed entries. A start
+     * resumes, and compares the logs again. */
     LIFECYCLE_CONTRADICTED,
     LIFECYCLE_PHASES,
 };
@@ -51,10 +54,13 @@ struct lifecycle {
     bool is_promoted; /* the member requests its promotion as a learner */
     /* `snapshot restore` ended at this revision; 0: not restored. */
     int64_t restored_revision;
-    bool is_restore_compared; /* with the other members: repair/restored.c */
+    bool is_restore_compared; /* by the hashes of all members */
     /* The store differs from that of a majority, so the log must not be used to
      * rebuild it. */
     bool store_differs;
+    /* The term of the leader that has superseded this member's log, for
+     * raft_config.log_term_min; 0: none has. */
+    uint64_t superseded_term;
     uint64_t revoked_witness; /* id of a witness to be revoked; 0: none */
 };
 
@@ -82,7 +88,8 @@ struct lifecycle_facts {
     bool has_store_file;
     enum lifecycle_log log;
     uint64_t log_member_id; /* of an open log */
-    bool is_founder;        /* result of LIFECYCLE_FORM */
+    bool is_log_empty;
+    bool is_founder; /* result of LIFECYCLE_FORM */
     /* There is no other member, or none of them supports replacements. */
     bool is_irreplaceable;
     bool is_store_open;
@@ -102,8 +109,7 @@ enum lifecycle_step {
     LIFECYCLE_RESUME, /* leave a phase whose cause no longer holds */
     LIFECYCLE_FORCE,  /* continue alone, as a new history */
     LIFECYCLE_SERVE,
-    LIFECYCLE_REFUSE_LOG,          /* it is damaged, short or outdated */
-    LIFECYCLE_REFUSE_CONTRADICTED, /* only an operator can choose a side */
+    LIFECYCLE_REFUSE_LOG, /* it is damaged, short or outdated */
 };
 
 enum lifecycle_step lifecycle_decide(const struct lifecycle *s,

@@ -2,7 +2,8 @@
  * The file of the state. Ids are in hexadecimal, as in the log:
  *   {"format":1,"phase":"normal","history":"ID PARENT REVISION","volume":"ID",
  *    "founders":["ID",..],"member":"ID","cluster":"ID","promoted":false,
- *    "restored":REVISION,"compared":false,"differs":false,"revokes":"ID"}
+ *    "restored":REVISION,"compared":false,"differs":false,"revokes":"ID",
+ *    "superseded":"TERM"}
  * Absent fields are 0, and unknown ones are ignored; a change that older
  * versions must not ignore increments "format".
  */
@@ -51,11 +52,13 @@ void lifecycle_encode(const struct lifecycle *s, struct buf *out)
     buf_printf(out,
                "],\"member\":\"%" PRIx64 "\",\"cluster\":\"%" PRIx64
                "\",\"promoted\":%s,\"restored\":%" PRId64
-               ",\"compared\":%s,\"differs\":%s,\"revokes\":\"%" PRIx64 "\"}\n",
+               ",\"compared\":%s,\"differs\":%s,\"revokes\":\"%" PRIx64
+               "\",\"superseded\":\"%" PRIx64 "\"}\n",
                s->member_id, s->cluster_id, lifecycle_bool_text(s->is_promoted),
                s->restored_revision,
                lifecycle_bool_text(s->is_restore_compared),
-               lifecycle_bool_text(s->store_differs), s->revoked_witness);
+               lifecycle_bool_text(s->store_differs), s->revoked_witness,
+               s->superseded_term);
 }
 
 static bool lifecycle_read_id(const json_t *field, uint64_t *ret)
@@ -81,6 +84,8 @@ static bool lifecycle_read_fields(const json_t *root, struct lifecycle *s)
         lifecycle_read_id(json_object_get(root, "cluster"), &s->cluster_id) &&
         lifecycle_read_id(json_object_get(root, "revokes"),
                           &s->revoked_witness) &&
+        lifecycle_read_id(json_object_get(root, "superseded"),
+                          &s->superseded_term) &&
         json_array_size(founders) <= MEMBERS_MAX;
     for (size_t i = 0; is_valid && i < json_array_size(founders); i++) {
         is_valid = lifecycle_read_id(json_array_get(founders, i),

@@ -131,7 +131,8 @@ size_t peer_message_size(const struct raft_message *m)
         size += bytes_size(PBR_MESSAGE_SNAPSHOT, snapshot_size(m->snapshot));
     }
     return size + shared_size(PBR_MESSAGE_CONTEXT, m->context) +
-           shared_size(PBR_MESSAGE_HEALTH, m->health);
+           shared_size(PBR_MESSAGE_HEALTH, m->health) +
+           shared_size(PBR_MESSAGE_LINEAGE, m->lineage);
 }
 
 uint8_t *peer_put_message(const struct raft_message *m, uint8_t *at)
@@ -155,7 +156,8 @@ uint8_t *peer_put_message(const struct raft_message *m, uint8_t *at)
     at = proto_u64(at, PBR_MESSAGE_REJECT, m->reject);
     at = proto_u64(at, PBR_MESSAGE_REJECT_HINT, m->reject_hint);
     at = put_shared(at, PBR_MESSAGE_CONTEXT, m->context);
-    return put_shared(at, PBR_MESSAGE_HEALTH, m->health);
+    at = put_shared(at, PBR_MESSAGE_HEALTH, m->health);
+    return put_shared(at, PBR_MESSAGE_LINEAGE, m->lineage);
 }
 
 void peer_encode_message(const struct raft_message *m, struct buf *out)
@@ -371,6 +373,9 @@ static int decode_child(const struct proto_field *f, struct raft_message *m,
         return 0;
     case PBR_MESSAGE_HEALTH:
         set_bytes(&m->health, f->bytes);
+        return 0;
+    case PBR_MESSAGE_LINEAGE:
+        set_bytes(&m->lineage, f->bytes);
         return 0;
     default:
         return 0;

@@ -19,7 +19,8 @@ static bool is_continued(const struct peer_frame_writer *w,
 {
     return w->kind == PEER_MSGAPP && m->type == RAFT_MSG_APP && !m->reject &&
            m->index == w->index && m->log_term == w->term &&
-           m->term == w->term && !m->context;
+           m->term == w->term && !m->context &&
+           bytes_slice(m->lineage).size == w->lineage_size;
 }
 
 size_t peer_frame_size_max(const struct raft_message *m)
@@ -52,6 +53,7 @@ static uint8_t *write_whole(struct peer_frame_writer *w,
     if (w->kind == PEER_MSGAPP) {
         *at++ = TYPE_MESSAGE;
         w->term = m->term;
+        w->lineage_size = bytes_slice(m->lineage).size;
         w->index =
             m->entry_count ? m->entries[m->entry_count - 1].index : m->index;
     }
@@ -120,6 +122,8 @@ void peer_frame_reader_release(struct peer_frame_reader *r)
 {
     raft_message_release(&r->app);
     r->app = (struct raft_message){0};
+    bytes_unref(r->lineage);
+    r->lineage = NULL;
     buf_release(&r->partial);
 }
 
@@ -156,6 +160,8 @@ static int peer_frame_on_message(struct peer_frame_reader *r,
     expect_frame(r);
     if (r->kind == PEER_MSGAPP) {
         r->term = m.term;
+        bytes_unref(r->lineage);
+        r->lineage = bytes_ref(m.lineage);
         r->index = m.entry_count ? m.entries[m.entry_count - 1].index : m.index;
     } else if (m.type == RAFT_MSG_HEARTBEAT && m.from == 0 && m.to == 0) {
         /* only shows that the connection is alive */
@@ -194,6 +200,7 @@ static int on_count(struct peer_frame_reader *r, uint64_t count)
         .term = r->term,
         .log_term = r->term,
         .index = r->index,
+        .lineage = bytes_ref(r->lineage),
     };
     r->app_capacity = 0;
     r->app_left = count;

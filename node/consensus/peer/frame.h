@@ -25,6 +25,7 @@ struct peer_frame_writer {
     enum peer_kind kind;
     uint64_t term;
     uint64_t index;
+    size_t lineage_size; /* a shorter lineage is worth a whole message */
 };
 
 /* Upper bound for the number of bytes that peer_frame_write() appends. */
@@ -51,7 +52,9 @@ struct peer_frame_reader {
     uint64_t from;
     uint64_t term;
     uint64_t index;
-    size_t need;             /* size of the item that `state` expects */
+    struct bytes
+        *lineage; /* of the last whole message; frames of type 1 repeat it */
+    size_t need;  /* size of the item that `state` expects */
     struct buf partial;      /* first part of an item that is incomplete */
     struct raft_message app; /* MSG_APP built from a frame of type 1 */
     uint32_t app_capacity;   /* size of its array of entries */

@@ -280,7 +280,6 @@ struct peers {
     struct timer *tick;
     struct timer *later; /* see peers_later() */
     struct rng rng;
-    bool is_removal_reported;  /* callbacks.removed was called */
     uint64_t refused_messages; /* received messages that Raft must not get */
 };
 

@@ -58,8 +58,8 @@ struct peer_callbacks {
     /* peer_send_snapshot() has completed (`ok`) or failed. */
     void (*snapshot_sent)(void *ctx, uint64_t id, bool ok);
     /* A peer answered 410: this member has been removed from the cluster.
-     * Called once. */
-    void (*removed)(void *ctx);
+     * `history` is that peer's PEER_HISTORY_FIELD, or "". */
+    void (*removed)(void *ctx, const char *history);
     /* A peer answered 412: it belongs to another cluster. */
     void (*other_cluster)(void *ctx, uint64_t id);
     bool (*is_removed)(void *ctx, uint64_t id);

@@ -135,9 +135,9 @@ static int peer_stream_in_on_head(void *ctx, const struct http1 *http)
         return 0;
     }
     log_refusal(s, status);
-    if (status == 410 && !peers->is_removal_reported) {
-        peers->is_removal_reported = true;
-        peers->config.callbacks.removed(peers->config.callbacks.ctx);
+    if (status == 410) {
+        peers->config.callbacks.removed(peers->config.callbacks.ctx,
+                                        http1_field(http, PEER_HISTORY_FIELD));
     }
     const char *theirs = http1_field(http, "X-Etcd-Cluster-ID");
     char ours[24];

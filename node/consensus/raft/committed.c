@@ -12,7 +12,9 @@
 int raft_take_committed(struct raft *r, struct raft_message *m)
 {
     uint64_t last = m->index + m->entry_count;
-    int err = raft_replication_is_sound(m) ? 0 : ERR_PROTOCOL;
+    const struct raft_conflict c = raft_epochs_compare(r, m);
+    int err =
+        raft_replication_is_sound(m) && !c.is_committed_here ? 0 : ERR_PROTOCOL;
     /* If the commit index has advanced beyond m->index meanwhile, a leader is
      * sending entries, and these are not needed. */
     if (err == 0 && last > r->log.commit && m->index >= r->log.commit &&
@@ -21,10 +23,11 @@ int raft_take_committed(struct raft *r, struct raft_message *m)
         if (term > r->term || r->role != RAFT_FOLLOWER) {
             raft_election_become_follower(r, term, 0);
         }
-        err = raft_log_matches(&r->log, m->index, m->log_term) ||
+        err = (m->index <= c.common &&
+               raft_log_matches(&r->log, m->index, m->log_term)) ||
                       (HAS_BUG(COMMITTED_UNMATCHED) &&
                        m->index <= raft_log_last(&r->log))
-                  ? raft_replication_merge(r, m)
+                  ? raft_replication_merge(r, m, c.common)
                   : ERR_NOT_FOUND;
         RAFT_DEBUG(r,
                    "%" PRIx64 " received committed entries %" PRIu64
@@ -55,6 +58,7 @@ bool raft_give_committed(const struct raft *r, uint64_t after,
     m.entries = raft_replication_copy(r, from + 1, m.entry_count);
     m.term = m.entry_count ? m.entries[m.entry_count - 1].term : m.log_term;
     m.commit = from + m.entry_count;
+    m.lineage = raft_epochs_encode(r, false);
     *ret = m;
     return true;
 }

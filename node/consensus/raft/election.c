@@ -44,7 +44,6 @@ static void set_leader(struct raft *r, uint64_t leader)
         return;
     }
     r->leader = leader;
-    r->has_recent_term = true;
     if (old == 0) {
         raft_note(r,
                   "raft.node: %" PRIx64 " elected leader %" PRIx64
@@ -109,6 +108,7 @@ static void raft_election_reset(struct raft *r, uint64_t term)
     r->pending_conf_index = 0;
     r->term_first_index = 0;
     raft_read_drop_all(r);
+    raft_epochs_forget_encoded(r);
     raft_witness_reset(r);
     for (uint32_t i = 0; i < r->peer_count; i++) {
         raft_progress_reset(&r->peers[i], raft_log_last(&r->log) + 1);
@@ -164,8 +164,8 @@ static void become_leader(struct raft *r)
      */
     r->pending_conf_index = raft_log_last(&r->log) + 1;
     r->term_first_index = r->pending_conf_index;
-    struct raft_entry empty = {.type = RAFT_ENTRY_NORMAL};
-    int err = raft_replication_propose(r, &empty, 1);
+    struct raft_entry first = {.data = raft_epochs_first_entry(r)};
+    int err = raft_replication_propose(r, &first, 1);
     assert(err == 0);
     (void)err;
 }
@@ -189,6 +189,7 @@ static void request_votes(struct raft *r, bool pre, bool transfer)
                   r->config.id, m.log_term, m.index,
                   pre ? "MsgPreVote" : "MsgVote", m.to, r->term);
         m.context = transfer ? bytes_copy(slice_str(transfer_context)) : NULL;
+        m.lineage = raft_epochs_encode(r, false);
         if (pre) {
             raft_message_send(r, &m);
         } else {
@@ -200,21 +201,9 @@ static void request_votes(struct raft *r, bool pre, bool transfer)
     }
 }
 
-/* See raft_config.skipped_terms_max. Term 1 is that of a new cluster, and the
- * log of a single voter is the only one. */
-static uint64_t raft_election_draw_skipped_terms(struct raft *r)
-{
-    if (r->has_recent_term || r->term <= 1 || r->conf.voter_count < 2 ||
-        r->config.skipped_terms_max == 0) {
-        return 0;
-    }
-    r->has_recent_term = true;
-    return rng_below(&r->rng, r->config.skipped_terms_max + 1);
-}
-
 static void raft_election_campaign(struct raft *r, bool transfer)
 {
-    raft_election_reset(r, r->term + 1 + raft_election_draw_skipped_terms(r));
+    raft_election_reset(r, r->term + 1);
     set_leader(r, 0);
     raft_election_become(r, RAFT_CANDIDATE);
     r->vote = r->config.id;
@@ -277,7 +266,8 @@ void raft_election_vote_persisted(struct raft *r)
 static bool promotable(const struct raft *r)
 {
     return raft_membership_votes(&r->conf, r->config.id) &&
-           r->incoming.index == 0;
+           r->incoming.index == 0 &&
+           raft_log_last_term(&r->log) >= r->config.log_term_min;
 }
 
 /* True when a committed conf change is not applied yet. An election must wait
@@ -390,9 +380,13 @@ void raft_election_vote_requested(struct raft *r, const struct raft_message *m)
     bool pre = m->type == RAFT_MSG_PRE_VOTE;
     bool can_vote = r->vote == m->from || (r->vote == 0 && r->leader == 0) ||
                     (pre && m->term > r->term) || HAS_BUG(VOTE_TWICE);
-    bool granted =
-        can_vote && (raft_log_up_to_date(&r->log, m->index, m->log_term) ||
-                     HAS_BUG(VOTE_FOR_OLDER));
+    bool granted = can_vote && m->log_term >= r->config.log_term_min &&
+                   raft_log_up_to_date(&r->log, m->index, m->log_term);
+    if (granted && raft_epochs_compare(r, m).is_committed_here) {
+        raft_epochs_note_conflict(r, m);
+        granted = false;
+    }
+    granted |= can_vote && HAS_BUG(VOTE_FOR_OLDER);
     if (r->config.has_debug_notes) {
         note_vote(r, m, can_vote, granted);
     }

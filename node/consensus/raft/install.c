@@ -19,6 +19,7 @@ bool raft_install_send(struct raft *r, struct raft_peer *p)
         .to = p->id,
         .term = r->term,
         .snapshot = mem_dup(s, sizeof *s),
+        .lineage = raft_epochs_encode(r, false),
     };
     RAFT_DEBUG(
         r,
@@ -41,45 +42,47 @@ static bool snapshot_is_usable(const struct raft *r,
 }
 
 static bool raft_install_is_in_log(const struct raft *r,
-                                   const struct raft_snapshot_meta *s)
+                                   const struct raft_snapshot_meta *s,
+                                   uint64_t common)
 {
-    return r->incoming.index == 0 &&
+    return r->incoming.index == 0 && s->index <= common &&
            raft_log_matches(&r->log, s->index, s->term);
 }
 
 bool raft_wants_snapshot(const struct raft *r, const struct raft_message *m)
 {
-    return m->snapshot && m->term >= r->term &&
+    const struct raft_conflict c = raft_epochs_compare(r, m);
+    return m->snapshot && m->term >= r->term && !c.is_committed_here &&
            snapshot_is_usable(r, m->snapshot) &&
-           !raft_install_is_in_log(r, m->snapshot);
+           !raft_install_is_in_log(r, m->snapshot, c.common);
 }
 
 /* True when the snapshot must be installed. If the log already contains the
  * snapshot's last entry, it only advances the commit index. */
 static bool raft_install_is_needed(struct raft *r,
-                                   const struct raft_snapshot_meta *s)
+                                   const struct raft_snapshot_meta *s,
+                                   uint64_t common)
 {
     if (!snapshot_is_usable(r, s)) {
         return false;
     }
-    if (raft_install_is_in_log(r, s)) {
+    if (raft_install_is_in_log(r, s, common)) {
         raft_replication_commit_to(r, s->index);
         return false;
     }
     return true;
 }
 
-void raft_install_receive(struct raft *r, const struct raft_message *m)
+void raft_install_receive(struct raft *r, const struct raft_message *m,
+                          uint64_t common)
 {
     raft_election_leader_active(r, m->from);
-    if (m->snapshot == NULL ||
-        raft_replication_contradicts(r, m, m->snapshot->index,
-                                     m->snapshot->term)) {
+    if (m->snapshot == NULL) {
         return;
     }
     const struct raft_snapshot_meta *s = m->snapshot;
-    if (raft_install_is_needed(r, s)) {
-        raft_log_restart(&r->log, s->index, s->term);
+    if (raft_install_is_needed(r, s, common)) {
+        raft_epochs_install(r, m);
         raft_ready_truncated(r, 0);
         r->incoming = *s;
         r->incoming_new = true;

@@ -42,6 +42,7 @@ struct raft_log {
     uint64_t persisting;
     uint64_t stable;
     uint64_t last_conf_index; /* newest conf change in memory; 0: none */
+    struct lineage lineage;   /* also has the epochs that have left memory */
 };
 
 enum raft_vote { RAFT_VOTE_NONE, RAFT_VOTE_GRANTED, RAFT_VOTE_REJECTED };
@@ -147,12 +148,16 @@ struct raft {
     struct raft_witness_request ready_witness; /* in the last ready */
 
     uint32_t stall_ticks, answer_ticks; /* see raft_set_witness_ticks() */
-    /* Since its start this member has known a leader, or has skipped terms. */
-    bool has_recent_term;
+
+    struct rng epoch_rng;
+    /* Leader: its encoded lineage, and the last epoch alone; NULL: not encoded
+     * yet. */
+    struct bytes *all_epochs, *own_epoch;
 
     /* See struct raft_status. */
     uint64_t lost_index;
-    uint64_t contradicted_index, contradicted_by;
+    uint64_t conflict_count, conflict_member;
+    uint64_t superseded_by, superseded_term;
     uint64_t transferee;
     /* This leader was removed from the configuration. It continues to lead,
      * without accepting requests, until another member takes over. */
@@ -172,7 +177,7 @@ struct raft {
     uint32_t read_capacity;
     uint32_t reads_without_round; /* the newest ones, at the end of `reads` */
     uint64_t read_round;          /* number of the newest round */
-    uint64_t term_first_index;    /* leader: index of the term's empty entry */
+    uint64_t term_first_index;    /* leader: index of the term's first entry */
 
     /* The leader sends it to followers that need compacted entries. */
     struct raft_snapshot_meta snapshot;
@@ -235,6 +240,30 @@ uint64_t raft_log_find_term(const struct raft_log *l, uint64_t index,
 bool raft_log_up_to_date(const struct raft_log *l, uint64_t index,
                          uint64_t term);
 
+/* epochs.c */
+/* How the log of a message's sender differs from this member's. */
+struct raft_conflict {
+    /* Entries after this index differ, whatever their terms; UINT64_MAX: the
+     * terms decide. */
+    uint64_t common;
+    bool is_committed_here;  /* the sender lacks a committed entry */
+    bool is_committed_there; /* and has committed one of its own instead */
+};
+struct raft_conflict raft_epochs_compare(const struct raft *r,
+                                         const struct raft_message *m);
+/* The sender of `m` lacks an entry that is committed here. */
+void raft_epochs_note_conflict(struct raft *r, const struct raft_message *m);
+void raft_epochs_reject_leader(struct raft *r, const struct raft_message *m,
+                               const struct raft_conflict *c);
+/* Restarts the log after the snapshot of a MSG_SNAP. */
+void raft_epochs_install(struct raft *r, const struct raft_message *m);
+/* The following return a reference, or NULL without raft_config.has_epochs. */
+struct bytes *raft_epochs_first_entry(struct raft *r);
+struct bytes *raft_epochs_encode(const struct raft *r, bool is_last_only);
+/* The lineage for a leader's message to `p`. */
+struct bytes *raft_epochs_for(struct raft *r, const struct raft_peer *p);
+void raft_epochs_forget_encoded(struct raft *r);
+
 /* progress.c */
 void raft_progress_init(struct raft_peer *p, uint64_t id, bool is_learner,
                         uint64_t next);
@@ -288,7 +317,9 @@ void raft_election_renew(struct raft *r);
 /* replication.c */
 int raft_replication_propose(struct raft *r, struct raft_entry *entries,
                              uint32_t count);
-int raft_replication_append(struct raft *r, struct raft_message *m);
+/* Here and below, `common` is that of struct raft_conflict. */
+int raft_replication_append(struct raft *r, struct raft_message *m,
+                            uint64_t common);
 void raft_replication_answered(struct raft *r, const struct raft_message *m);
 /* The number of entries of from..last that fit into one message; at least one.
  */
@@ -298,17 +329,14 @@ uint32_t raft_replication_fitting(const struct raft *r, uint64_t from,
  */
 struct raft_entry *raft_replication_copy(const struct raft *r, uint64_t from,
                                          uint32_t count);
-/* Whether the entry `index` of `term`, of which the leader's message `m`
- * speaks, differs from one that is committed here. Sets r->contradicted_index
- * if the leader has committed it, too. */
-bool raft_replication_contradicts(struct raft *r, const struct raft_message *m,
-                                  uint64_t index, uint64_t term);
 /* True when indexes are contiguous and terms never decrease. */
 bool raft_replication_is_sound(const struct raft_message *m);
 /* Appends the entries of `m` that the log lacks, after truncating entries that
  * conflict with them. ERR_PROTOCOL: a conflicting entry is committed. */
-int raft_replication_merge(struct raft *r, struct raft_message *m);
-void raft_replication_heartbeat(struct raft *r, const struct raft_message *m);
+int raft_replication_merge(struct raft *r, struct raft_message *m,
+                           uint64_t common);
+void raft_replication_heartbeat(struct raft *r, const struct raft_message *m,
+                                uint64_t common);
 void raft_replication_heartbeat_answered(struct raft *r,
                                          const struct raft_message *m);
 void raft_replication_send_heartbeats(struct raft *r);
@@ -319,7 +347,8 @@ void raft_replication_commit_to(struct raft *r, uint64_t index);
 void raft_replication_tick(struct raft *r);
 
 /* install.c */
-void raft_install_receive(struct raft *r, const struct raft_message *m);
+void raft_install_receive(struct raft *r, const struct raft_message *m,
+                          uint64_t common);
 /* Sends `p` the current snapshot. False: there is none that helps it yet. */
 bool raft_install_send(struct raft *r, struct raft_peer *p);
 

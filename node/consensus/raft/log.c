@@ -84,6 +84,12 @@ static void raft_log_make_room(struct raft_log *l)
 void raft_log_append(struct raft_log *l, const struct raft_entry *e)
 {
     assert(e->index == raft_log_last(l) + 1);
+    if (e->term != raft_log_last_term(l)) {
+        struct epoch epoch = {.term = e->term, .index = e->index};
+        epoch_entry_decode(bytes_slice(e->data), &epoch);
+        lineage_begin(&l->lineage, &epoch);
+    }
+    l->lineage.index = e->index;
     raft_log_make_room(l);
     l->items[l->head + l->count++] = *e;
     l->bytes += e->data ? e->data->size : 0;
@@ -101,6 +107,7 @@ void raft_log_truncate(struct raft_log *l, uint64_t index)
     uint64_t keep = index - l->base_index - 1;
     drop_data(l, keep, l->count - keep);
     l->count = keep;
+    lineage_end_at(&l->lineage, index - 1, raft_log_last_term(l), 0);
     while (l->last_conf_index > l->commit &&
            (l->last_conf_index >= index ||
             raft_log_at(l, l->last_conf_index)->type == RAFT_ENTRY_NORMAL)) {
@@ -162,6 +169,7 @@ void raft_log_restart(struct raft_log *l, uint64_t index, uint64_t term)
     l->applying = index;
     l->persisting = index;
     l->stable = index;
+    lineage_end_at(&l->lineage, index, term, 0);
 }
 
 /* Terms never decrease along a log, so this is a binary search. */

@@ -13,11 +13,13 @@ void raft_message_release(struct raft_message *m)
     free(m->entries);
     bytes_unref(m->context);
     bytes_unref(m->health);
+    bytes_unref(m->lineage);
     free(m->snapshot);
     m->entry_count = 0;
     m->entries = NULL;
     m->context = NULL;
     m->health = NULL;
+    m->lineage = NULL;
     m->snapshot = NULL;
 }
 

@@ -15,11 +15,27 @@ static bool config_valid(const struct raft_config *c)
            c->heartbeat_ticks > 0 && c->inflight_max > 0;
 }
 
+/* The store knows the epochs from before the log in memory. */
+static void raft_restore_lineage(struct raft_log *l,
+                                 const struct raft_restore *s)
+{
+    if (s->lineage == NULL || raft_log_last(l) != s->applied) {
+        return;
+    }
+    l->lineage = *s->lineage;
+    l->lineage.history = (struct history){0};
+    for (uint32_t i = 0; i < l->lineage.count; i++) {
+        l->lineage.epochs[i].revision = 0;
+    }
+    lineage_end_at(&l->lineage, s->applied, raft_log_last_term(l), 0);
+}
+
 static int restore_log(struct raft *r, const struct raft_restore *s)
 {
     struct raft_log *l = &r->log;
     uint64_t term = s->snapshot.term;
     raft_log_init(l, s->snapshot.index, term);
+    raft_restore_lineage(l, s);
     for (uint64_t i = 0; i < s->entry_count; i++) {
         struct raft_entry e = s->entries[i];
         if (e.index != s->snapshot.index + 1 + i || e.term < term) {
@@ -28,6 +44,7 @@ static int restore_log(struct raft *r, const struct raft_restore *s)
         term = e.term;
         bytes_ref(e.data);
         raft_log_append(l, &e);
+        raft_restore_lineage(l, s);
     }
     uint64_t last = raft_log_last(l);
     if (s->applied < s->snapshot.index || s->applied > last ||
@@ -43,6 +60,10 @@ static int restore_log(struct raft *r, const struct raft_restore *s)
     l->commit = s->applied > s->hard.commit ? s->applied : s->hard.commit;
     r->term = s->hard.term;
     r->vote = s->hard.vote;
+    if (r->term < r->config.log_term_min) {
+        r->term = r->config.log_term_min;
+        r->vote = 0;
+    }
     r->ready_hard_state = s->hard;
     r->ready_hard_state.commit = l->commit;
     r->synced_hard_state = s->hard;
@@ -77,6 +98,7 @@ int raft_new(const struct raft_config *config,
     r->config = *config;
     /* Members with equal seeds must not draw equal election timeouts. */
     r->rng.state = config->seed ^ (config->id * 0x9e3779b97f4a7c15u);
+    r->epoch_rng.state = ~r->rng.state;
     int err = restore_log(r, restore);
     if (err == 0) {
         err = raft_membership_init(r, &restore->snapshot.conf);
@@ -117,6 +139,7 @@ void raft_free(struct raft *r)
     for (char *note; (note = raft_take_note(r, &is_debug));) {
         free(note);
     }
+    raft_epochs_forget_encoded(r);
     raft_log_release(&r->log);
     free(r);
 }
@@ -193,8 +216,10 @@ void raft_get_status(const struct raft *r, struct raft_status *ret_status)
     ret_status->transferee = r->transferee;
     ret_status->is_learner = raft_is_learner(r);
     ret_status->lost_index = r->lost_index;
-    ret_status->contradicted_index = r->contradicted_index;
-    ret_status->contradicted_by = r->contradicted_by;
+    ret_status->conflict_count = r->conflict_count;
+    ret_status->conflict_member = r->conflict_member;
+    ret_status->superseded_by = r->superseded_by;
+    ret_status->superseded_term = r->superseded_term;
     ret_status->uses_witness = r->witness.has_record;
     ret_status->waits_for_newer =
         r->leader == 0 && r->witness_refused.term != 0 &&
@@ -245,6 +270,13 @@ uint64_t raft_term_at(const struct raft *r, uint64_t index)
 {
     uint64_t term;
     return raft_log_term(&r->log, index, &term) ? term : 0;
+}
+
+const struct raft_entry *raft_entry_at(const struct raft *r, uint64_t index)
+{
+    return index > r->log.base_index && index <= raft_log_last(&r->log)
+               ? raft_log_at(&r->log, index)
+               : NULL;
 }
 
 uint64_t raft_log_bytes(const struct raft *r)

@@ -30,6 +30,7 @@
 #include <stdint.h>
 
 #include "base/bytes.h"
+#include "lineage/lineage.h"
 
 enum { RAFT_MEMBERS_MAX = 64 }; /* voters and learners of one cluster */
 
@@ -114,6 +115,9 @@ struct raft_message {
     struct bytes *context;      /* one reference or NULL */
     /* A report of health/, which Raft ignores; one reference or NULL. */
     struct bytes *health;
+    /* The encoded lineage of a leader's or candidate's log; one reference, or
+     * NULL if the sender has no epochs. */
+    struct bytes *lineage;
     /* Owned; only MSG_SNAP. The store snapshot is sent separately. */
     struct raft_snapshot_meta *snapshot;
 };
@@ -225,12 +229,14 @@ struct raft_config {
     /* Beyond this, entries after raft_waited_for() are dropped too, although a
      * follower needs them. At least log_bytes_max. */
     uint64_t log_bytes_waited_max;
-    /* A member that campaigns before it has heard of a leader since its start
-     * skips a random number of terms, up to this one. If its log was reverted
-     * to an older copy, it would otherwise repeat a term, and other entries
-     * would get the same index and term. */
-    uint32_t skipped_terms_max;
-    uint64_t seed; /* for the random election timeout */
+    /* False: behaves as an etcd member, whose terms begin with an empty entry.
+     */
+    bool has_epochs;
+    /* The member has given up its log for that of the leader of this term. It
+     * has forgotten what it acknowledged, so it votes only for logs that have
+     * reached the term, its own included. 0: no such limit. */
+    uint64_t log_term_min;
+    uint64_t seed; /* for the random election timeout, and the epoch ids */
     /* Also queue messages of level debug: each vote and each rejected message,
      * with the reason. */
     bool has_debug_notes;
@@ -246,6 +252,7 @@ struct raft_restore {
     const struct raft_entry *entries; /* contiguous from snapshot.index+1;
                                          data is referenced, not taken */
     uint64_t entry_count;
+    const struct lineage *lineage; /* up to `applied`; NULL: not known */
 };
 
 struct raft_read_state {
@@ -302,11 +309,12 @@ struct raft_status {
      * before: it was replaced by an older copy, or a disk has lost synced
      * writes. The member must not vote or acknowledge any more. 0: none. */
     uint64_t lost_index;
-    /* A leader has committed another entry at this index than this member has:
-     * one of them continues an older copy of the log. The member must not serve
-     * any more. 0: none. */
-    uint64_t contradicted_index;
-    uint64_t contradicted_by; /* id of that leader */
+    /* The number of messages from leaders and candidates that lack entries
+     * which are committed here, and the sender of the last one. */
+    uint64_t conflict_count, conflict_member;
+    /* Such a leader has committed other entries with a majority, in a later
+     * term. This member must give up its log and its store. 0: none. */
+    uint64_t superseded_by, superseded_term;
     /* This leader commits entries with the witness instead of a member that
      * does not respond. */
     bool uses_witness;
@@ -506,6 +514,16 @@ const struct raft_conf_state *raft_conf(const struct raft *r);
 
 /* Term of `index`; 0 when it is not in memory. */
 uint64_t raft_term_at(const struct raft *r, uint64_t index);
+
+/* The entry `index`; NULL when it is not in memory. */
+const struct raft_entry *raft_entry_at(const struct raft *r, uint64_t index);
+
+/* The epochs of the whole log, without revisions and history. */
+const struct lineage *raft_lineage(const struct raft *r);
+
+/* Mixes a number into the next epoch id. Without it, a process that is resumed
+ * twice from one memory snapshot would draw the same id twice. */
+void raft_add_entropy(struct raft *r, uint64_t random);
 
 /* Bytes of entry data held in memory. */
 uint64_t raft_log_bytes(const struct raft *r);

@@ -134,6 +134,7 @@ static bool send_append(struct raft *r, struct raft_peer *p, bool with_entries)
             raft_replication_fitting(r, p->next, raft_log_last(&r->log));
         m.entries = raft_replication_copy(r, p->next, m.entry_count);
     }
+    m.lineage = raft_epochs_for(r, p);
     p->sent_commit = r->log.commit;
     raft_progress_sent(r, p, &m);
     raft_message_send(r, &m);
@@ -188,6 +189,7 @@ void raft_replication_send_heartbeats(struct raft *r)
             .term = r->term,
             .commit = p->match < r->log.commit ? p->match : r->log.commit,
             .context = raft_read_context(r),
+            .lineage = raft_epochs_for(r, p),
         };
         raft_message_send(r, &m);
     }
@@ -224,6 +226,9 @@ void raft_replication_commit(struct raft *r)
     if (!raft_log_matches(&r->log, index, r->term) && !HAS_BUG(OLD_TERM)) {
         return;
     }
+    if (r->log.commit < r->term_first_index) {
+        raft_epochs_forget_encoded(r); /* they tell of this commit */
+    }
     raft_replication_commit_to(r, index);
     r->flush = true;
     raft_read_confirm(r);
@@ -245,12 +250,14 @@ bool raft_replication_is_sound(const struct raft_message *m)
     return m->log_term <= m->term;
 }
 
-int raft_replication_merge(struct raft *r, struct raft_message *m)
+int raft_replication_merge(struct raft *r, struct raft_message *m,
+                           uint64_t common)
 {
     struct raft_log *l = &r->log;
     uint32_t i = 0;
     while (i < m->entry_count && m->entries[i].index <= raft_log_last(l) &&
-           (raft_log_matches(l, m->entries[i].index, m->entries[i].term) ||
+           ((m->entries[i].index <= common &&
+             raft_log_matches(l, m->entries[i].index, m->entries[i].term)) ||
             HAS_BUG(KEEP_CONFLICT))) {
         i++;
     }
@@ -279,9 +286,17 @@ static void acknowledge(struct raft *r, uint64_t to, uint64_t index)
     raft_message_send_persisted(r, &m);
 }
 
-static void refuse_entries(struct raft *r, const struct raft_message *m)
+/* The last entry that the leader may have, too. */
+static uint64_t raft_replication_last_shared(const struct raft *r,
+                                             uint64_t common)
 {
-    uint64_t last = raft_log_last(&r->log);
+    return common < raft_log_last(&r->log) ? common : raft_log_last(&r->log);
+}
+
+static void refuse_entries(struct raft *r, const struct raft_message *m,
+                           uint64_t common)
+{
+    uint64_t last = raft_replication_last_shared(r, common);
     struct raft_message answer = {
         .type = RAFT_MSG_APP_RESP,
         .to = m->from,
@@ -296,67 +311,30 @@ static void refuse_entries(struct raft *r, const struct raft_message *m)
                "%" PRIx64 " [logterm: %" PRIu64 ", index: %" PRIu64
                "] rejected MsgApp [logterm: %" PRIu64 ", index: %" PRIu64
                "] from %" PRIx64,
-               r->config.id, raft_log_last_term(&r->log), last, m->log_term,
-               m->index, m->from);
+               r->config.id, raft_log_last_term(&r->log),
+               raft_log_last(&r->log), m->log_term, m->index, m->from);
     raft_message_send(r, &answer);
 }
 
-/* Terms never decrease in a log, so even an entry that has left memory cannot
- * have had a later term than the base. A leader that has not committed its
- * entry may merely be an outdated one, of which this member has not learned
- * because it got the commit index by raft_take_committed(). */
-bool raft_replication_contradicts(struct raft *r, const struct raft_message *m,
-                                  uint64_t index, uint64_t term)
-{
-    uint64_t own;
-    if (index == 0 || index > r->log.commit ||
-        HAS_BUG(LIFE_CONTRADICTION_IGNORED) ||
-        (raft_log_term(&r->log, index, &own) ? term == own
-                                             : term <= r->log.base_term)) {
-        return false;
-    }
-    if (m->commit >= index || m->type == RAFT_MSG_SNAP) {
-        r->contradicted_index = index;
-        r->contradicted_by = m->from;
-    } else {
-        raft_note(r,
-                  "%" PRIx64 " refuses the entries of %" PRIx64
-                  ", which has another entry at the committed index %" PRIu64,
-                  r->config.id, m->from, index);
-    }
-    return true;
-}
-
-static bool append_contradicts(struct raft *r, const struct raft_message *m)
-{
-    bool contradicts =
-        raft_replication_contradicts(r, m, m->index, m->log_term);
-    for (uint32_t i = 0; !contradicts && i < m->entry_count &&
-                         m->entries[i].index <= r->log.commit;
-         i++) {
-        contradicts = raft_replication_contradicts(r, m, m->entries[i].index,
-                                                   m->entries[i].term);
-    }
-    return contradicts;
-}
-
-int raft_replication_append(struct raft *r, struct raft_message *m)
+int raft_replication_append(struct raft *r, struct raft_message *m,
+                            uint64_t common)
 {
     raft_election_leader_active(r, m->from);
-    if (!raft_replication_is_sound(m) || append_contradicts(r, m)) {
+    if (!raft_replication_is_sound(m)) {
         return ERR_PROTOCOL;
     }
     if (m->index < r->log.commit) {
         acknowledge(r, m->from, r->log.commit);
         return 0;
     }
-    if (!raft_log_matches(&r->log, m->index, m->log_term) &&
+    if ((m->index > common ||
+         !raft_log_matches(&r->log, m->index, m->log_term)) &&
         !(HAS_BUG(APPEND_UNMATCHED) && m->index <= raft_log_last(&r->log))) {
-        refuse_entries(r, m);
+        refuse_entries(r, m, common);
         return 0;
     }
     uint64_t last = m->index + m->entry_count;
-    int err = raft_replication_merge(r, m);
+    int err = raft_replication_merge(r, m, common);
     if (err) {
         return err;
     }
@@ -365,13 +343,14 @@ int raft_replication_append(struct raft *r, struct raft_message *m)
     return 0;
 }
 
-void raft_replication_heartbeat(struct raft *r, const struct raft_message *m)
+void raft_replication_heartbeat(struct raft *r, const struct raft_message *m,
+                                uint64_t common)
 {
     raft_election_leader_active(r, m->from);
     /* The leader sends at most the index that this member has acknowledged. It
      * is higher than the last index only if this member has lost its log, or if
      * a snapshot was acknowledged that is not installed yet. */
-    if (m->commit <= raft_log_last(&r->log)) {
+    if (m->commit <= raft_replication_last_shared(r, common)) {
         raft_replication_commit_to(r, m->commit);
     } else if (r->incoming.index == 0) {
         r->lost_index = m->commit;

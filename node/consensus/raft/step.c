@@ -121,13 +121,14 @@ static void timeout_now(struct raft *r, const struct raft_message *m)
     raft_election_start(r, true);
 }
 
-static int raft_step_dispatch(struct raft *r, struct raft_message *m)
+static int raft_step_dispatch(struct raft *r, struct raft_message *m,
+                              uint64_t common)
 {
     switch (m->type) {
     case RAFT_MSG_PROP:
         return raft_step_propose(r, m);
     case RAFT_MSG_APP:
-        return raft_replication_append(r, m);
+        return raft_replication_append(r, m, common);
     case RAFT_MSG_APP_RESP:
         raft_replication_answered(r, m);
         break;
@@ -140,10 +141,10 @@ static int raft_step_dispatch(struct raft *r, struct raft_message *m)
         raft_election_vote_answered(r, m);
         break;
     case RAFT_MSG_SNAP:
-        raft_install_receive(r, m);
+        raft_install_receive(r, m, common);
         break;
     case RAFT_MSG_HEARTBEAT:
-        raft_replication_heartbeat(r, m);
+        raft_replication_heartbeat(r, m, common);
         break;
     case RAFT_MSG_HEARTBEAT_RESP:
         raft_replication_heartbeat_answered(r, m);
@@ -168,18 +169,23 @@ static int raft_step_dispatch(struct raft *r, struct raft_message *m)
 int raft_step(struct raft *r, struct raft_message *m)
 {
     int err = 0;
+    const struct raft_conflict c = is_from_leader(m) && m->term >= r->term
+                                       ? raft_epochs_compare(r, m)
+                                       : (struct raft_conflict){UINT64_MAX};
     if (!raft_message_is_remote(m->type) || m->from == 0 ||
         m->from == r->config.id) {
         /* Also a transfer to the member that leads already: `from` of
          * MSG_TRANSFER_LEADER is the transferee. Nothing has to be done. */
         err = ERR_PROTOCOL;
+    } else if (c.is_committed_here) {
+        raft_epochs_reject_leader(r, m, &c);
     } else if (is_from_leader(m) && r->role == RAFT_LEADER &&
                m->term == r->term) {
         err = ERR_PROTOCOL; /* a second leader in the same term */
     } else if (is_answer(m) && raft_progress_find(r, m->from) == NULL) {
         err = 0; /* from a removed member */
     } else if (check_message_term(r, m)) {
-        err = raft_step_dispatch(r, m);
+        err = raft_step_dispatch(r, m, c.common);
     }
     if (err == ERR_PROTOCOL) {
         RAFT_DEBUG(r,

@@ -3,39 +3,34 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/err.h"
 #include "base/log.h"
-#include "proto/proto.h"
 #include "server/internal.h"
 #include "server/membership/membership.h"
-#include "server/peers/fetch.h"
+#include "server/repair/corruption.h"
 #include "server/start/state.h"
 
 enum {
-    REQUEST_TIMEOUT_MS = 2000,
-    /* The pause after a failed survey doubles up to the second number. */
-    PAUSE_MS_MIN = 200,
-    PAUSE_MS_MAX = 10000,
-    /* A host with another history is reported for this long after its last
-       connection, and logged once in this time. */
+    /* A member whose data does not fit is reported for this long after its last
+       message, and logged once in this time. */
     FOREIGN_MS = 30000,
     TROUBLE_MAX = 256,
 };
 
 struct node_history {
-    struct node *node;
     char text[HISTORY_TEXT_SIZE]; /* see node_history_text() */
-    /* The leader's survey of the other members. */
-    uint32_t requests_left;
-    bool is_supported; /* all members that have answered support ids, and have
-                          none */
-    struct history origin; /* a restored member has reported this history */
-    uint64_t conf_index;   /* node.conf_index at the beginning of the survey */
-    uint64_t next_ms, pause_ms;
+    /* What the members have sent last; the oldest row is reused. */
+    struct history_sender {
+        uint64_t id;
+        struct history history;
+        bool has_accepted; /* it has accepted a stream of this member */
+    } senders[MEMBERS_MAX];
+    uint32_t next_sender;
     struct replica_proposal proposal;
     bool is_proposing;
-    /* The last member with another history; id 0: none. */
+    uint64_t conflict_count; /* Raft's, at the last tick */
+    /* The last member whose data does not fit; id 0: none. */
     uint64_t foreign_id, foreign_ms, logged_ms;
+    bool is_other_history;
     char trouble[TROUBLE_MAX];
 };
 
@@ -43,7 +38,6 @@ static struct node_history *history_of(struct node *n)
 {
     if (n->history == NULL) {
         n->history = mem_zalloc(sizeof *n->history);
-        n->history->node = n;
     }
     return n->history;
 }
@@ -71,22 +65,6 @@ void node_history_stage(struct node *n)
     }
 }
 
-/* Without the id in its state, this member could be taken for one of another
- * history after a restart. */
-void node_history_adopt(struct node *n, const struct history *h)
-{
-    if (node_history_id(n) != 0 || h->id == 0) {
-        return;
-    }
-    n->state.history = *h;
-    if (node_state_save(n) != 0) {
-        log_fatal("cannot store the identity of the cluster's history");
-    }
-    node_history_stage(n);
-    log_info("the history of the cluster has an identity",
-             LOG_ID("history-id", h->id), LOG_ID("parent-id", h->parent));
-}
-
 /* ---- connections ---- */
 
 const char *node_history_text(void *ctx)
@@ -96,81 +74,172 @@ const char *node_history_text(void *ctx)
     return n->history->text;
 }
 
-static void history_note_foreign(struct node *n, uint64_t from,
-                                 const struct history *other)
+static struct history_sender *history_find_sender(struct node *n, uint64_t id)
 {
     struct node_history *h = history_of(n);
-    h->foreign_id = from;
-    h->foreign_ms = loop_now_ms(n->loop);
-    if (h->logged_ms == 0 || h->foreign_ms - h->logged_ms >= FOREIGN_MS) {
-        h->logged_ms = h->foreign_ms;
-        log_error("a peer has the data of another history, which was founded, "
-                  "restored or recovered separately; refusing its messages",
-                  LOG_ID("remote-peer-id", from),
-                  LOG_ID("its-history-id", other->id),
-                  LOG_ID("history-id", node_history_id(n)),
-                  LOG_STR("what-to-do",
-                          "decide which data stay; on the other hosts run "
-                          "cofre-recover --join, or move the data away"));
+    for (uint32_t i = 0; id && i < MEMBERS_MAX; i++) {
+        if (h->senders[i].id == id) {
+            return &h->senders[i];
+        }
     }
+    return NULL;
+}
+
+struct history node_history_of_member(struct node *n, uint64_t id)
+{
+    const struct history_sender *s = history_find_sender(n, id);
+    return s ? s->history : (struct history){0};
+}
+
+/* Returns whether the member is due to be logged. */
+static bool history_note_foreign(struct node *n, uint64_t id,
+                                 bool is_other_history)
+{
+    struct node_history *h = history_of(n);
+    h->foreign_id = id;
+    h->foreign_ms = loop_now_ms(n->loop);
+    h->is_other_history = is_other_history;
+    bool is_due =
+        h->logged_ms == 0 || h->foreign_ms - h->logged_ms >= FOREIGN_MS;
+    h->logged_ms = is_due ? h->foreign_ms : h->logged_ms;
+    return is_due;
+}
+
+/* A member that was restored from another snapshot than the majority is
+ * admitted until it has run once, so that the leader supersedes its log. Later
+ * such a member is the first of the next restore, and must keep its data. It
+ * answers only those that have admitted it. */
+static bool history_is_misrestored(struct node *n, uint64_t from,
+                                   const struct history *other,
+                                   bool has_accepted)
+{
+    const struct history *own = &n->state.history;
+    const struct member *m = members_find(&n->members, from);
+    return own->parting_revision && other->parting_revision &&
+           own->parent == other->parent && m && m->client_url_count == 0 &&
+           (has_accepted || replica_has_leader(n->replica));
 }
 
 enum peer_history node_history_compare(void *ctx, uint64_t from,
                                        const char *text, bool is_accepted)
 {
     struct node *n = ctx;
+    struct node_history *h = history_of(n);
     struct history other;
     if (history_decode(text, &other) != 0) {
-        return PEER_HISTORY_SAME; /* an etcd, or cofre 0.1 */
+        return PEER_HISTORY_SAME; /* an etcd member, or cofre 0.1 */
     }
-    enum history_relation relation = history_compare(&n->state.history, &other);
-    if (relation == HISTORY_SAME) {
-        if (is_accepted) {
-            node_history_adopt(n, &other);
-        }
+    struct history_sender *s = history_find_sender(n, from);
+    is_accepted |= s && s->has_accepted && s->history.id == other.id;
+    if (!history_differs(&n->state.history, &other) ||
+        history_is_misrestored(n, from, &other, is_accepted)) {
+        s = s ? s : &h->senders[h->next_sender++ % MEMBERS_MAX];
+        *s = (struct history_sender){from, other, is_accepted};
         return PEER_HISTORY_SAME;
     }
-    if (relation == HISTORY_PARENT && members_is_removed(&n->members, from)) {
+    if (members_is_removed(&n->members, from) &&
+        lineage_descends_from(node_lineage(n), other.id)) {
         return PEER_HISTORY_LEFT_BEHIND;
     }
-    history_note_foreign(n, from, &other);
+    if (history_note_foreign(n, from, true)) {
+        log_error("a peer has the data of another history, which was "
+                  "bootstrapped, restored or recovered separately; rejecting "
+                  "its messages",
+                  LOG_ID("remote-peer-id", from),
+                  LOG_ID("its-history-id", other.id),
+                  LOG_ID("history-id", node_history_id(n)),
+                  LOG_STR("what-to-do",
+                          "restore all members from one snapshot; or choose "
+                          "the data to keep, and on the other hosts run "
+                          "cofre-recover --join or move the data away"));
+    }
     return PEER_HISTORY_OTHER;
+}
+
+/* With a leader, one side gives its log up and the conflict ends by itself. */
+static void history_check_conflicts(struct node *n)
+{
+    struct node_history *h = history_of(n);
+    const struct raft_status *now = replica_status(n->replica);
+    bool is_new = now->conflict_count != h->conflict_count;
+    h->conflict_count = now->conflict_count;
+    if (is_new && now->leader == 0 &&
+        history_note_foreign(n, now->conflict_member, false)) {
+        log_error("a peer lacks entries that this member has committed, so one "
+                  "of the "
+                  "two runs on an older copy of its data; they cannot form a "
+                  "quorum together",
+                  LOG_ID("remote-peer-id", now->conflict_member),
+                  LOG_STR("what-to-do",
+                          "start the other members; if there is still no "
+                          "leader, run cofre-recover on the host whose data "
+                          "you want to keep"));
+    }
 }
 
 const char *node_history_trouble(struct node *n)
 {
-    struct node_history *h = n->history;
-    const struct member *m =
-        h ? members_find(&n->members, h->foreign_id) : NULL;
+    struct node_history *h = history_of(n);
+    const struct member *m = members_find(&n->members, h->foreign_id);
     if (m == NULL || loop_now_ms(n->loop) - h->foreign_ms >= FOREIGN_MS ||
-        node_connected_ms(n, m->id)) {
+        (h->is_other_history ? node_connected_ms(n, m->id) != 0
+                             : replica_has_leader(n->replica))) {
         return NULL;
     }
     snprintf(h->trouble, sizeof h->trouble,
-             "%s forms a separate cluster: its data are of another history",
+             h->is_other_history
+                 ? "%s forms a separate cluster: its data is of another history"
+                 : "%s has committed other entries than this member",
              m->name[0] ? m->name : m->peer_urls[0]);
     return h->trouble;
 }
 
-/* ---- a cluster without an id ---- */
+/* ---- a member without an id ---- */
 
-/* A restore has set the parent, but not in a member that has joined since. */
-static struct history history_draw(struct node *n)
+/* Without the id in its state, this member could be taken for one of another
+ * history after a restart. */
+static void history_adopt(struct node *n, struct history h)
 {
-    struct history h = n->state.history.parting_revision
-                           ? n->state.history
-                           : history_of(n)->origin;
-    h.id = node_random();
+    if (node_history_id(n) != 0 || h.id == 0) {
+        return;
+    }
+    n->state.history = h;
+    if (node_state_save(n) != 0) {
+        log_fatal("cannot store the identity of the cluster's history");
+    }
+    node_history_stage(n);
+    log_info("the history of the cluster has an identity",
+             LOG_ID("history-id", h.id), LOG_ID("parent-id", h.parent));
+}
+
+/* The parent, which a restore has set, stays. */
+static struct history history_with_id(const struct node *n, uint64_t id)
+{
+    struct history h = n->state.history;
+    h.id = id;
     return h;
 }
 
+/* A member that was restored alone draws its id, so that it differs from hosts
+ * that are left from an earlier restore of the same snapshot. */
 void node_history_start(struct node *n)
 {
-    if (node_history_id(n) == 0 && n->state.history.parting_revision &&
-        n->members.count == 1) {
-        const struct history drawn = history_draw(n);
-        node_history_adopt(n, &drawn);
+    if (node_history_id(n) == 0 &&
+        node_lineage(n)->epochs[0].id == node_restore_id(n) &&
+        node_lineage(n)->count == 1) {
+        history_adopt(n, history_with_id(n, n->members.count == 1
+                                                ? node_random()
+                                                : node_restore_id(n)));
     }
+}
+
+/* The leader's id is first: the entry may be from before a forced recovery. */
+void node_history_applied(struct node *n, const struct history *h)
+{
+    struct raft_status now;
+    raft_get_status(replica_raft(n->replica), &now);
+    history_adopt(n, node_history_of_member(n, now.leader));
+    history_adopt(n, *h);
 }
 
 static void history_on_applied(struct replica_proposal *p, int err)
@@ -178,72 +247,69 @@ static void history_on_applied(struct replica_proposal *p, int err)
     container_of(p, struct node_history, proposal)->is_proposing = false;
 }
 
-static void history_propose(struct node_history *h)
+/* A leader knows that there is no id if it has applied the whole log itself, or
+ * if all members have said that they have none. */
+static void history_lead(struct node *n)
 {
-    struct node *n = h->node;
-    const struct history drawn = history_draw(n);
+    struct node_history *h = history_of(n);
+    struct raft_progress all[MEMBERS_MAX];
+    uint32_t count =
+        raft_get_progress(replica_raft(n->replica), all, MEMBERS_MAX);
+    bool lack_all_id = true;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct history_sender *s = history_find_sender(n, all[i].id);
+        lack_all_id &= s ? s->history.id == 0 : all[i].id == n->id;
+        if (s && all[i].match) {
+            history_adopt(n, s->history);
+        }
+    }
+    if (node_history_id(n) || h->is_proposing ||
+        raft_conf_change_pending(replica_raft(n->replica)) ||
+        !(lack_all_id || node_lineage(n)->epochs[0].index == 1)) {
+        return;
+    }
+    const struct history drawn = history_with_id(n, node_random());
     char text[HISTORY_TEXT_SIZE];
+    if (count == 1) {
+        history_adopt(n, drawn);
+        return;
+    }
     history_encode(&drawn, text);
     h->proposal.done = history_on_applied;
     h->is_proposing =
         node_propose_setting(n, MEMBER_CHANGE_HISTORY, text, &h->proposal);
 }
 
-static void history_on_report(void *ctx, int err, int status,
-                              const char *cluster_id, struct slice body)
+/* Snapshots of one history and revision may still differ, and an etcd member
+ * does not tell from which one it was restored. */
+static void history_compare_restored(struct node *n)
 {
-    struct node_history *h = ctx;
-    struct node *n = h->node;
-    struct formation_report r = {0};
-    h->is_supported &= err == 0 && status == 200 &&
-                       formation_report_decode(body, &r) == 0 &&
-                       r.knows_histories && r.history.id == 0 &&
-                       r.members.cluster_id == n->cluster_id;
-    /* A member from another snapshot is refused once the others have an id, so
-       it must be connected before. */
-    if (r.history.parting_revision &&
-        r.history.parting_revision != n->state.history.parting_revision) {
-        h->is_supported &= node_connected_ms(n, r.member_id) != 0;
+    for (uint32_t i = 0; i < n->members.count; i++) {
+        uint64_t id = n->members.list[i].id;
+        if (id != n->id && n->members.list[i].client_url_count == 0) {
+            return;
+        }
     }
-    if (h->is_supported && r.history.parting_revision) {
-        h->origin = r.history;
-    }
-    formation_report_release(&r);
-    if (--h->requests_left == 0 && h->is_supported && !n->stopping &&
-        h->conf_index == n->conf_index && node_history_id(n) == 0) {
-        history_propose(h);
-    }
+    n->state.is_restore_compared = true;
+    node_state_save(n);
+    node_corruption_compare_once(n);
 }
 
 void node_history_tick(struct node *n)
 {
-    uint64_t now_ms = loop_now_ms(n->loop);
-    if (node_history_id(n) != 0 ||
-        replica_status(n->replica)->role != RAFT_LEADER ||
-        raft_conf_change_pending(replica_raft(n->replica))) {
+    const struct raft_status *now = replica_status(n->replica);
+    uint64_t leader = now->leader;
+    history_check_conflicts(n);
+    if (n->stopping || leader == 0) {
         return;
     }
-    if (n->members.count == 1) {
-        const struct history drawn = history_draw(n);
-        node_history_adopt(n, &drawn);
-        return;
+    if (node_history_id(n) == 0 && leader == n->id) {
+        history_lead(n);
+    } else if (node_history_id(n) == 0) {
+        history_adopt(n, node_history_of_member(n, leader));
     }
-    struct node_history *h = history_of(n);
-    if (h->requests_left || h->is_proposing || now_ms < h->next_ms) {
-        return;
-    }
-    h->pause_ms = h->pause_ms ? 2 * h->pause_ms : PAUSE_MS_MIN;
-    h->pause_ms = h->pause_ms < PAUSE_MS_MAX ? h->pause_ms : PAUSE_MS_MAX;
-    h->next_ms = now_ms + h->pause_ms;
-    h->conf_index = n->conf_index;
-    h->is_supported = true;
-    for (uint32_t i = 0; i < n->members.count; i++) {
-        const struct member *m = &n->members.list[i];
-        if (m->id != n->id) {
-            bool is_sent = node_get(n, m->peer_urls[0], NODE_HOST_PATH,
-                                    REQUEST_TIMEOUT_MS, history_on_report, h);
-            h->requests_left += is_sent;
-            h->is_supported &= is_sent;
-        }
+    if (n->state.restored_revision && !n->state.is_restore_compared &&
+        !n->repair.lacks_store) {
+        history_compare_restored(n);
     }
 }

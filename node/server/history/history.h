@@ -1,37 +1,57 @@
 /*
- * The identity of this member's history (formation/formation.h). Members send
- * it with each connection and request, and refuse those of another history.
+ * This member's place in the cluster's lineage (lineage/lineage.h). Loop thread
+ * only.
  *
- * A member gets it in one of these ways, and keeps it in its state:
- *   - Founders with --initial-cluster-state=auto derive it from their volumes.
+ * Members send their history with each connection and request, and reject those
+ * of another one. A member gets its id in one of these ways, and keeps it in
+ * its state:
+ *   - Founders with --initial-cluster-state=auto derive it from their volumes,
+ *     and the members of a restore from their snapshot.
  *   - A forced recovery, and the only member of a cluster, draw it.
- *   - Otherwise the leader proposes one, as soon as all members have reported
- *     that they support it and have none. So a cluster with an etcd gets none.
- *   - A member without one adopts that of a member that accepts its stream.
- * Loop thread only.
+ *   - Otherwise a leader proposes one, once it knows that there is none.
+ *   - A member without one adopts that of a member with which it replicates.
  */
 #ifndef SERVER_HISTORY_H
 #define SERVER_HISTORY_H
 
-#include "formation/formation.h"
+#include "lineage/lineage.h"
 #include "peer/peer.h"
 
 struct node;
 
+/* ---- epochs.c: the lineage of the store ---- */
+
+/* Up to the last applied entry; valid until the next one is applied. */
+const struct lineage *node_lineage(struct node *n);
+/* Reads the lineage of a store that was just opened. */
+void node_lineage_load(struct node *n);
+/* Call it before an entry is applied. True: the entry only begins an epoch. */
+bool node_lineage_apply(struct node *n, const struct raft_entry *e);
+/* Tells a revision from the same one of another branch, in the IDs of events:
+ * the epoch that wrote it, or else the history; 0: neither is known. */
+uint64_t node_revision_mark(void *node, int64_t revision);
+/* Whether the revision with this mark is one that the store has had. */
+bool node_has_revision(void *node, uint64_t mark, int64_t revision);
+/* The id that all members which were restored from one snapshot derive. */
+uint64_t node_restore_id(const struct node *n);
+
+/* ---- history.c: the id of the history ---- */
+
 /* 0: the cluster has none yet. */
 uint64_t node_history_id(const struct node *n);
 
-/* Before the first connection: a member that was restored alone makes its id,
- * or it could adopt that of a host that is left from an earlier restore. */
+/* Before the first connection: a restored member makes its id. */
 void node_history_start(struct node *n);
-/* Every heartbeat interval: the leader of a cluster without an id makes one. */
+/* Every heartbeat interval: a member without an id adopts or proposes one. */
 void node_history_tick(struct node *n);
 void node_history_stop(struct node *n); /* after replica_stop() */
-/* Keeps `h` unless this member has an id already. */
-void node_history_adopt(struct node *n, const struct history *h);
+/* An entry of the log has the id of `h`. */
+void node_history_applied(struct node *n, const struct history *h);
+/* The history that a member has sent last; its id is 0 if there is none. */
+struct history node_history_of_member(struct node *n, uint64_t id);
 /* Writes the id to the store, for backups, if the member has one. */
 void node_history_stage(struct node *n);
-/* Names a member whose host has another history; NULL: none is known. */
+/* Names a member whose data does not fit this one's; NULL: none is known. */
 const char *node_history_trouble(struct node *n);
 
 /* The callbacks of `peer`. */

@@ -91,10 +91,22 @@ static char *conf_join(char *const *urls, uint32_t count)
     return buf_detach_text(&b);
 }
 
+char *node_found_url(const struct node *n, uint64_t id)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        if (n->host.found[i].id == id) {
+            return n->host.found[i].url;
+        }
+    }
+    return NULL;
+}
+
 static void conf_put_peer(struct node *n, const struct member *m)
 {
+    char *found = node_found_url(n, m->id);
     if (n->peers && m->id != n->id) {
-        peers_put(n->peers, m->id, m->peer_urls, m->peer_url_count);
+        peers_put(n->peers, m->id, found ? &found : m->peer_urls,
+                  found ? 1 : m->peer_url_count);
     }
 }
 
@@ -232,7 +244,7 @@ void node_apply_conf(struct node *n, const struct raft_entry *e,
         node_stage_conf_state(n);
         struct history history;
         if (history_decode(c.history, &history) == 0) {
-            node_history_adopt(n, &history);
+            node_history_applied(n, &history);
         }
         if (c.raise_revision) {
             n->raised_index = e->index;

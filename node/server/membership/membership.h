@@ -20,6 +20,8 @@ bool node_propose_setting(struct node *n, const char *key, const char *value,
 /* Ends the process when the entry is invalid. The caller releases ret->member.
  */
 int node_conf_decode(const struct raft_entry *e, struct member_change *ret);
+/* Where a member runs, if that is not its listed address; otherwise NULL. */
+char *node_found_url(const struct node *n, uint64_t id);
 /* Adds all other members of the list as peers, or updates their URLs. */
 void node_put_peers(struct node *n, const struct members *ms);
 /* The members according to the log; until it has named any, those received from
@@ -48,9 +50,10 @@ void node_committed_encode(const struct node *n, const struct raft_message *m,
 void node_committed_answer(struct node *n, struct slice body,
                            struct peer_request *rq);
 
-/* removed.c: this member was removed from the cluster: logs that and stops */
-void node_removed(void *ctx);
-/* The same, as soon as a majority of the remaining voters has the removal. */
+/* removed.c: this member was removed from the cluster. It logs that and stops,
+ * as soon as a majority of the remaining voters has the removal. */
 void node_removed_soon(struct node *n);
+/* The callback `removed` of `peer`. */
+void node_removal_reported(void *node, const char *history_text);
 
 #endif

@@ -6,6 +6,8 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "membership.h"
+#include "server/history/aside.h"
+#include "server/history/history.h"
 #include "server/internal.h"
 #include "server/peers/fetch.h"
 #include "server/start/state.h"
@@ -28,9 +30,8 @@ struct node_removal {
     } peers[MEMBERS_MAX];
 };
 
-void node_removed(void *ctx)
+static void removed_stop(struct node *n, bool is_left_behind)
 {
-    struct node *n = ctx;
     if (n->stopping) {
         return;
     }
@@ -40,6 +41,7 @@ void node_removed(void *ctx)
     log_warn("data-dir used by this member must be removed",
              LOG_STR("data-dir", n->config->data_dir));
     /* With --initial-cluster-state=auto the next start sets the data aside. */
+    node_aside_record(n, is_left_behind);
     node_state_enter(n, LIFECYCLE_REMOVED);
     n->exit_status = 0;
     node_stop_clients(n);
@@ -105,7 +107,7 @@ static void removed_poll(void *ctx)
     /* The last good store may be the one that is being sent. */
     if (n->snapshots.sending == 0 &&
         (waited_ms >= WAIT_MS_MAX || (waited_ms >= WAIT_MS && is_known))) {
-        node_removed(n);
+        removed_stop(n, false);
     }
 }
 
@@ -116,5 +118,22 @@ void node_removed_soon(struct node *n)
         n->removal->since_ms = loop_now_ms(n->loop);
         n->removal->timer = timer_new(n->loop, removed_poll, n);
         timer_start(n->removal->timer, POLL_MS, POLL_MS);
+    }
+}
+
+/* Only the members of its own history can use this member's vote and entries.
+ * After a forced recovery, the members that were left behind may be a majority
+ * of their old configuration, and could go on acknowledging writes. */
+void node_removal_reported(void *ctx, const char *history_text)
+{
+    struct node *n = ctx;
+    struct history other = {0};
+    history_decode(history_text, &other);
+    if (members_is_removed(&n->members, n->id)
+            ? !history_differs(&n->state.history, &other)
+            : other.id && other.id == node_history_id(n)) {
+        node_removed_soon(n);
+    } else {
+        removed_stop(n, other.id != 0);
     }
 }

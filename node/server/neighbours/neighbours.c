@@ -1,14 +1,13 @@
 /*
  * --initial-cluster-state=auto, while the node runs.
  *
- * Changes this member's peer URLs in the member list after its address or its
- * scheme has changed, and accepts peers without TLS until all members are known
- * by https:// URLs.
- *
  * Finds expected hosts that belong to a cluster of their own. If only one of
  * the two clusters was ever written to, the other one gives way: its node
  * restarts, sets its data aside, and joins. Otherwise nothing is changed, and
  * the log names both clusters.
+ *
+ * Also finds members at other addresses than the member list has, so that they
+ * can elect the leader which they need to correct the list.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -16,7 +15,6 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "base/text.h"
 #include "server/history/history.h"
 #include "server/internal.h"
 #include "server/membership/membership.h"
@@ -41,6 +39,7 @@ struct neighbour {
     const struct member *host; /* an element of `expected` */
     bool is_asked;
     enum formation_relation relation; /* result of the last comparison */
+    uint64_t member_id; /* of this cluster, as last seen there; 0: none */
     uint64_t logged_ms;
 };
 
@@ -50,13 +49,6 @@ struct node_neighbours {
     struct neighbour list[MEMBERS_MAX];
     char trouble[WHY_MAX]; /* see node_neighbours_trouble() */
     uint64_t began_ms, polled_ms;
-    /* The change of this member's own URLs. */
-    struct {
-        bool is_under_way;
-        uint32_t requests_left;
-        bool is_refused; /* an answer forbids the change */
-        uint64_t logged_ms;
-    } move;
 };
 
 /* ---- the report of this host ---- */
@@ -82,13 +74,10 @@ static struct formation_report neighbours_own_report(struct node *n)
         .volume = n->state.volume,
         .founders = n->state.founders,
         .member_id = n->id,
-        .knows_histories = true,
-        .history = n->state.history,
+        .lineage = *node_lineage(n),
         .members = *node_known_members(n),
         .has_leader = replica_has_leader(n->replica),
         .was_written = node_was_written(n),
-        .revision = n->store.mvcc ? mvcc_revision(n->store.mvcc) : 0,
-        .restored_revision = n->state.restored_revision,
         .changed_s = last.to_s,
     };
     r.members.cluster_id = n->cluster_id;
@@ -109,7 +98,7 @@ void node_host_answer(struct node *n, struct peer_request *rq)
 static void neighbours_log_conflict(const struct neighbour *o,
                                     const struct formation_report *r)
 {
-    const struct node *n = o->node;
+    struct node *n = o->node;
     char changed[32] = "not known";
     time_t at = r->changed_s;
     struct tm t;
@@ -121,12 +110,14 @@ static void neighbours_log_conflict(const struct neighbour *o,
               "clusters have data",
               LOG_STR("host", o->host->name),
               LOG_ID("its-cluster-id", r->members.cluster_id),
-              LOG_ID("its-history-id", r->history.id),
-              LOG_INT("its-revision", r->revision),
+              LOG_ID("its-history-id", r->lineage.history.id),
+              LOG_INT("its-revision", r->lineage.revision),
               LOG_STR("its-last-change", changed),
               LOG_ID("cluster-id", n->cluster_id),
               LOG_ID("history-id", node_history_id(n)),
               LOG_INT("revision", mvcc_revision(n->store.mvcc)),
+              LOG_INT("last-common-revision",
+                      lineage_compare(node_lineage(n), &r->lineage).revision),
               LOG_STR("what-to-do",
                       "on each host whose data are to give way, run: "
                       "cofre-recover --join"));
@@ -204,33 +195,73 @@ static void neighbours_compare(struct neighbour *o,
     }
 }
 
+static bool neighbours_is_listed_at(const struct member *m,
+                                    const struct member *host)
+{
+    for (uint32_t i = 0; i < m->peer_url_count; i++) {
+        if (strcmp(url_place(m->peer_urls[i]), url_place(host->peer_urls[0])) ==
+            0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether another expected host was seen to run `m`, which is connected. */
+static bool neighbours_is_elsewhere(struct node *n, const struct member *m)
+{
+    const struct node_neighbours *all = n->host.neighbours;
+    for (uint32_t i = 0; i < all->expected.count; i++) {
+        if (all->list[i].member_id == m->id) {
+            return node_connected_ms(n, m->id);
+        }
+    }
+    return false;
+}
+
+/* Member `id` runs on this host; 0: none does. */
+static void neighbours_locate(struct neighbour *o, uint64_t id)
+{
+    struct node *n = o->node;
+    struct node_found *found = &n->host.found[o - n->host.neighbours->list];
+    const struct member *m = members_find(&n->members, id);
+    bool has_moved = m && !neighbours_is_listed_at(m, o->host);
+    /* While it runs on another host, this one has a copy of it. */
+    if (has_moved && o->member_id != id && neighbours_is_elsewhere(n, m)) {
+        m = NULL;
+        has_moved = false;
+    }
+    o->member_id = m ? id : 0;
+    if (found->id == (has_moved ? id : 0)) {
+        return;
+    }
+    *found = (struct node_found){has_moved ? id : 0, o->host->peer_urls[0]};
+    if (has_moved) {
+        log_info("found a member at another address than the member list has",
+                 LOG_ID("remote-peer-id", id), LOG_STR("peer-url", found->url));
+    }
+    node_put_peers(n, &n->members);
+}
+
 static void neighbours_answered(void *ctx, int err, int status,
                                 const char *cluster_id, struct slice body)
 {
     struct neighbour *o = ctx;
-    struct formation_report r;
+    struct node *n = o->node;
+    struct formation_report r = {0};
     o->is_asked = false;
-    if (err || status != 200 || o->node->stopping ||
-        formation_report_decode(body, &r) != 0) {
+    if (n->stopping || n->host.neighbours == NULL) {
         return;
     }
-    neighbours_compare(o, &r);
-    formation_report_release(&r);
-}
-
-/* A connected member of this cluster needs no request. */
-static bool neighbours_is_member(struct node *n, const struct member *host)
-{
-    for (uint32_t i = 0; i < n->members.count; i++) {
-        const struct member *m = &n->members.list[i];
-        for (uint32_t k = 0; k < m->peer_url_count; k++) {
-            if (strcmp(url_place(m->peer_urls[k]),
-                       url_place(host->peer_urls[0])) == 0) {
-                return m->id == n->id || node_connected_ms(n, m->id);
-            }
-        }
+    if (err == 0 && status == 200) {
+        formation_report_decode(body, &r);
     }
-    return false;
+    neighbours_compare(o, &r);
+    bool is_member = o->relation == FORMATION_SAME &&
+                     r.members.cluster_id == n->cluster_id &&
+                     !history_differs(&n->state.history, &r.lineage.history);
+    neighbours_locate(o, is_member ? r.member_id : 0);
+    formation_report_release(&r);
 }
 
 static void neighbours_poll(struct node *n)
@@ -243,204 +274,12 @@ static void neighbours_poll(struct node *n)
     all->polled_ms = now;
     for (uint32_t i = 0; i < all->expected.count; i++) {
         struct neighbour *o = &all->list[i];
+        neighbours_locate(o, o->member_id); /* the list may have changed */
         if (!o->is_asked && strcmp(o->host->name, n->config->name) != 0 &&
-            !neighbours_is_member(n, o->host)) {
+            !node_connected_ms(n, o->member_id)) {
             o->is_asked = node_get(n, o->host->peer_urls[0], NODE_HOST_PATH,
                                    REQUEST_TIMEOUT_MS, neighbours_answered, o);
         }
-    }
-}
-
-/* ---- the URLs of this member ---- */
-
-static void neighbours_moved(void *ctx, int err)
-{
-    struct node *n = ctx;
-    if (n->host.neighbours == NULL) {
-        return;
-    }
-    n->host.neighbours->move.is_under_way = false;
-    if (err && err != ERR_CLOSED) {
-        log_warn("the cluster has not changed the peer URLs of this member",
-                 LOG_ID("local-member-id", n->id), LOG_ERR(err));
-    }
-}
-
-static void neighbours_propose_urls(struct node *n)
-{
-    const struct url_list *own = &n->config->initial_advertise_peer_urls;
-    const struct member *self = members_find(&n->members, n->id);
-    char *urls[CONFIG_URLS_MAX];
-    memcpy(urls, own->urls, own->count * sizeof *urls);
-    qsort(urls, own->count, sizeof *urls, text_order);
-    log_info("this member has moved; changes its peer URLs in the member list",
-             LOG_ID("local-member-id", n->id),
-             LOG_STR("from", self->peer_urls[0]), LOG_STR("to", own->text));
-    api_set_urls(n->api, n->id, urls, own->count, neighbours_moved, n);
-}
-
-/* The last answer decides: the old URL must not lead to another process with
- * this member's data, and other members must accept TLS if the new URL needs
- * it. */
-static void neighbours_end_request(struct node *n)
-{
-    struct node_neighbours *all = n->host.neighbours;
-    if (--all->move.requests_left) {
-        return;
-    }
-    if (all->move.is_refused || n->stopping ||
-        members_find(&n->members, n->id) == NULL) {
-        all->move.is_under_way = false;
-    } else {
-        neighbours_propose_urls(n);
-    }
-}
-
-static bool neighbours_may_log_move(struct node *n)
-{
-    uint64_t *logged_ms = &n->host.neighbours->move.logged_ms;
-    uint64_t now = loop_now_ms(n->loop);
-    bool is_due = *logged_ms == 0 || now - *logged_ms >= LOG_INTERVAL_MS;
-    *logged_ms = is_due ? now : *logged_ms;
-    return is_due;
-}
-
-static void neighbours_on_old_url(void *ctx, int err, int status,
-                                  const char *cluster_id, struct slice body)
-{
-    struct node *n = ctx;
-    struct node_neighbours *all = n->host.neighbours;
-    struct formation_report r;
-    if (err == 0 && status == 200 && formation_report_decode(body, &r) == 0) {
-        if (r.member_id == n->id && r.process != n->host.process &&
-            r.members.cluster_id == n->cluster_id) {
-            all->move.is_refused = true;
-            if (neighbours_may_log_move(n)) {
-                log_error(
-                    "another process runs as this member at its former address",
-                    LOG_ID("local-member-id", n->id),
-                    LOG_ID("cluster-id", n->cluster_id),
-                    LOG_STR("what-to-do",
-                            "stop one of the two, delete its data directory, "
-                            "and start it again"));
-            }
-        }
-        formation_report_release(&r);
-    }
-    neighbours_end_request(n);
-}
-
-static void neighbours_on_tls(void *ctx, int err, int status,
-                              const char *cluster_id, struct slice body)
-{
-    struct node *n = ctx;
-    n->host.neighbours->move.is_refused |= err != 0;
-    neighbours_end_request(n);
-}
-
-static void neighbours_send(struct node *n, const char *text, bool uses_tls,
-                            const char *path,
-                            void (*done)(void *ctx, int err, int status,
-                                         const char *cluster_id,
-                                         struct slice body))
-{
-    char *changed = mem_printf("https://%s", url_place(text));
-    n->host.neighbours->move.requests_left += node_get(
-        n, uses_tls ? changed : text, path, REQUEST_TIMEOUT_MS, done, n);
-    free(changed);
-}
-
-static bool neighbours_is_plain(const struct member *m)
-{
-    for (uint32_t i = 0; i < m->peer_url_count; i++) {
-        if (strncmp(m->peer_urls[i], "http:", 5) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool neighbours_has_moved(const struct node *n, const struct member *m)
-{
-    const struct url_list *own = &n->config->initial_advertise_peer_urls;
-    for (uint32_t i = 0; i < own->count; i++) {
-        if (!member_has_url(m, own->urls[i])) {
-            return true;
-        }
-    }
-    return own->count != m->peer_url_count;
-}
-
-/* A volume that was moved to another member's host cannot get that member's URL
- * while it is listed. */
-static bool neighbours_is_url_taken(struct node *n)
-{
-    const struct url_list *own = &n->config->initial_advertise_peer_urls;
-    const struct member *other = NULL;
-    for (uint32_t i = 0; i < n->members.count; i++) {
-        const struct member *m = &n->members.list[i];
-        other = m->id != n->id && member_has_url(m, own->urls[0]) ? m : other;
-    }
-    if (other && neighbours_may_log_move(n)) {
-        char *command = mem_printf("if its data are gone for good, run: "
-                                   "cofrectl member remove %" PRIx64,
-                                   other->id);
-        log_error("this member runs at the peer URL of another member",
-                  LOG_ID("local-member-id", n->id),
-                  LOG_STR("peer-url", own->urls[0]),
-                  LOG_STR("what-to-do", command));
-        free(command);
-    }
-    return other != NULL;
-}
-
-static void neighbours_check_urls(struct node *n)
-{
-    struct node_neighbours *all = n->host.neighbours;
-    const struct url_list *own = &n->config->initial_advertise_peer_urls;
-    const struct member *self = members_find(&n->members, n->id);
-    if (all->move.is_under_way || self == NULL || self->peer_url_count == 0 ||
-        !replica_has_leader(n->replica) || !neighbours_has_moved(n, self) ||
-        neighbours_is_url_taken(n)) {
-        return;
-    }
-    all->move.is_under_way = true;
-    all->move.is_refused = false;
-    all->move.requests_left = 1; /* released below */
-    if (strcmp(url_place(self->peer_urls[0]), url_place(own->urls[0])) != 0) {
-        neighbours_send(n, self->peer_urls[0], false, NODE_HOST_PATH,
-                        neighbours_on_old_url);
-    }
-    bool needs_tls =
-        neighbours_is_plain(self) && strncmp(own->urls[0], "https:", 6) == 0;
-    for (uint32_t i = 0; needs_tls && i < n->members.count; i++) {
-        const struct member *m = &n->members.list[i];
-        if (m != self && m->peer_url_count) {
-            neighbours_send(n, m->peer_urls[0], true, "/version",
-                            neighbours_on_tls);
-        }
-    }
-    neighbours_end_request(n);
-}
-
-/* ---- peers without TLS ---- */
-
-/* Until every member is known by an https:// URL, some may still connect
- * without TLS. */
-static void neighbours_set_plain(struct node *n)
-{
-    bool is_plain = false;
-    for (uint32_t i = 0; i < n->members.count; i++) {
-        is_plain |= neighbours_is_plain(&n->members.list[i]);
-    }
-    const struct url_list *urls = &n->config->listen_peer_urls;
-    for (uint32_t i = 0; i < urls->count; i++) {
-        if (strncmp(urls->urls[i], "http:", 5) == 0) {
-            return; /* the configuration decides */
-        }
-    }
-    for (uint32_t i = 0; i < urls->count; i++) {
-        listener_allow_plain(n->listeners.peer[i], is_plain);
     }
 }
 
@@ -452,8 +291,7 @@ static void neighbours_on_tick(void *ctx)
     if (n->stopping || n->repair.lacks_store) {
         return;
     }
-    neighbours_set_plain(n);
-    neighbours_check_urls(n);
+    node_move_tick(n);
     /* A member that is joining cannot know whether its cluster has data. */
     if (n->has_joined) {
         neighbours_poll(n);
@@ -491,6 +329,7 @@ void node_neighbours_stop(struct node *n)
     struct node_neighbours *all = n->host.neighbours;
     if (all) {
         timer_free(all->timer);
+        memset(n->host.found, 0, sizeof n->host.found);
         members_release(&all->expected);
         free(all);
         n->host.neighbours = NULL;

@@ -15,6 +15,19 @@ struct node_host {
                              yet */
     /* NULL without --initial-cluster-state=auto. */
     struct node_neighbours *neighbours;
+    /* For each expected host, the member that runs there although it is listed
+     * with another address; id 0: none. */
+    struct node_found {
+        uint64_t id;
+        char *url;
+    } found[MEMBERS_MAX];
+    /* The change of this member's own URLs. */
+    struct {
+        bool is_under_way;
+        uint32_t requests_left;
+        bool is_refused; /* a response forbids the change */
+        uint64_t logged_ms;
+    } move;
 };
 
 #define NODE_HOST_PATH PEER_HOST_PATH
@@ -28,5 +41,8 @@ const char *node_neighbours_trouble(struct node *n);
 bool node_neighbours_lack(const struct node *n, const struct member *m);
 /* Whether the store or the log has keys, users or roles. */
 bool node_was_written(const struct node *n);
+
+/* move.c: every second. */
+void node_move_tick(struct node *n);
 
 #endif

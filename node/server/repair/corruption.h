@@ -76,8 +76,4 @@ void node_corruption_free(struct node *n);
 void node_corruption_first(struct node *n,
                            void (*done)(struct node *n, int err));
 
-/* ---- restored.c ---- */
-void node_restored_start(struct node *n);
-void node_restored_stop(struct node *n);
-
 #endif

@@ -13,6 +13,7 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "server/history/aside.h"
 #include "server/metrics/metrics.h"
 #include "server/start/boot.h"
 #include "server/start/restart.h"
@@ -205,7 +206,8 @@ void node_repair_tick(struct node *n)
     }
     node_fault_handle(n, repair_has_source(n, &n->members));
     node_members_file_save(n);
-    if (!n->repair.has_damaged_file || mvcc_durable_index(n->store.mvcc) == 0 ||
+    if (!n->repair.has_damaged_file || !node_aside_is_compared(n) ||
+        mvcc_durable_index(n->store.mvcc) == 0 ||
         mvcc_durable_index(n->store.mvcc) < n->repair.damaged_index) {
         return;
     }

@@ -46,7 +46,6 @@ struct node_repair {
         uint64_t next_request_ms;
     } promotion;
     struct node_corruption *corruption;
-    struct node_restored *restored; /* NULL: there is nothing to compare */
     struct node_scrub *scrub;
     struct node_members_file *members_file;
     /* The rest is used only while lacks_store. */

@@ -7,6 +7,9 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "server/history/aside.h"
+#include "server/history/history.h"
+#include "server/membership/membership.h"
 #include "server/peers/forward.h"
 #include "server/start/restart.h"
 #include "server/start/state.h"
@@ -127,22 +130,42 @@ void node_replace_answer(struct node *n, bool is_retry, struct slice body,
 
 /* ---- a log that is not the cluster's ---- */
 
+static int replace_enter_superseded(struct node *n,
+                                    const struct raft_status *now)
+{
+    log_error(
+        "the cluster has committed other entries than this member, after it "
+        "continued from an older copy of a data directory or from another "
+        "snapshot; "
+        "moving this member's data aside, and requesting the cluster's",
+        LOG_ID("local-member-id", n->id),
+        LOG_ID("leader-id", now->superseded_by),
+        LOG_INT("revision", node_lineage(n)->revision),
+        LOG_STR("path", n->paths.member));
+    const struct history leaders =
+        node_history_of_member(n, now->superseded_by);
+    int err = node_aside_record(n, true);
+    if (leaders.id) {
+        n->state.history = leaders;
+    }
+    n->state.superseded_term = now->superseded_term;
+    n->state.is_promoted |= !now->is_learner;
+    return err ? err : replacement_note_added(n, node_known_members(n), n->id);
+}
+
 void node_replace_check(struct node *n)
 {
     const struct raft_status *now = replica_status(n->replica);
     if (n->state.phase == LIFECYCLE_REMOVED) {
-        return; /* the member stops, and its data are not used again */
+        return; /* the member stops, and its data is not used again */
     }
-    if (now->contradicted_index) {
-        log_error(NODE_CONTRADICTED, LOG_ID("local-member-id", n->id),
-                  LOG_ID("leader-id", now->contradicted_by),
-                  LOG_UINT("index", now->contradicted_index),
-                  LOG_UINT("commit-index", now->commit),
-                  LOG_STR("path", n->paths.member),
-                  LOG_STR("what-to-do", NODE_CONTRADICTED_HELP));
-        node_state_enter(n, LIFECYCLE_CONTRADICTED);
+    if (now->superseded_by) {
+        int err = replace_enter_superseded(n, now);
         log_flush(LOG_FLUSH_MS);
-        _exit(1);
+        if (err) {
+            _exit(1);
+        }
+        restart_now();
     }
     if (now->lost_index == 0) {
         return;
@@ -155,7 +178,8 @@ void node_replace_check(struct node *n)
         LOG_UINT("acknowledged-index", now->lost_index),
         LOG_STR("path", n->config->data_dir));
     /* Nothing that was received in this pass is answered. */
-    if (node_state_enter(n, LIFECYCLE_OUTDATED) == 0) {
+    if (node_aside_record(n, false) == 0 &&
+        node_state_enter(n, LIFECYCLE_OUTDATED) == 0) {
         log_flush(LOG_FLUSH_MS);
         restart_now();
     }
@@ -181,7 +205,10 @@ void node_replace_request_promotion(struct node *n)
     bool is_promoted = n->state.is_promoted;
     if (!self->is_learner ||
         (!is_promoted && mvcc_durable_index(n->store.mvcc))) {
-        log_info(replacement_delete(n)
+        if (!node_aside_is_compared(n)) {
+            return;
+        }
+        log_info(node_aside_delete_log(n)
                      ? "the replacement of this member is complete; its "
                        "damaged log is deleted"
                      : "this member has joined the cluster",

@@ -41,11 +41,6 @@ int replacement_write_members(const struct node *n, const struct members *ms);
  * enters LIFECYCLE_ADDED. Logs the error. */
 int replacement_note_added(struct node *n, const struct members *ms,
                            uint64_t id);
-/* Moves the log's files to wal/damaged/, and the store to paths.damaged. 0 or
- * errno. */
-int replacement_move_files(const struct node *n);
-/* Deletes wal/damaged/. False: there was none. */
-bool replacement_delete(const struct node *n);
 
 /* ---- boot_replace.c ---- */
 enum replace_result {
@@ -76,18 +71,9 @@ int boot_replace_log(struct node *n);
  * succeeded although its answer was lost. */
 void node_replace_answer(struct node *n, bool is_retry, struct slice body,
                          struct peer_request *rq);
-#define NODE_CONTRADICTED                                                     \
-    "a leader has committed other entries than this member has: the cluster " \
-    "has continued from an older copy of a data directory, such as the "      \
-    "snapshot of a virtual machine. Only this member may have some "          \
-    "acknowledged writes"
-#define NODE_CONTRADICTED_HELP                                                 \
-    "to keep the cluster's data, move this member's folder away and start it " \
-    "again; to keep this member's, stop the others, move their data away, "    \
-    "and start it once with --force-new-cluster"
-/* Before each pass: restarts the process for a replacement if Raft has found
- * that this member has lost acknowledged entries, and ends it if its committed
- * entries are contradicted. */
+/* Before each pass: restarts the process if Raft has found that this member has
+ * lost acknowledged entries, or that a leader has superseded its log. In the
+ * second case the member keeps its id, and begins an empty log. */
 void node_replace_check(struct node *n);
 /* Every NODE_TRIM_INTERVAL_MS: requests the promotion of a learner that was a
  * voter, and ends the replacement when it is promoted. */

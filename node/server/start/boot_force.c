@@ -57,24 +57,42 @@ static int boot_force_final_members(const struct node *n,
     return err;
 }
 
-static int boot_force_append(struct node *n, struct boot_log *log, int type,
-                             uint64_t id, struct slice context)
+/* Takes over `data`. */
+static int boot_force_append_entry(struct node *n, struct boot_log *log,
+                                   enum raft_entry_type type,
+                                   struct bytes *data)
 {
     struct raft_restore now;
     int err = boot_log_restore(log, n, &now);
-    if (err) {
-        return err;
+    if (err == 0) {
+        uint64_t index = now.snapshot.index + now.entry_count + 1;
+        wal_entry(n->wal, log->hard.term, index, type, bytes_slice(data));
+        err = boot_log_append(log, log->hard.term, index, type,
+                              bytes_slice(data));
     }
-    uint64_t index = now.entry_count
-                         ? now.entries[now.entry_count - 1].index + 1
-                         : now.snapshot.index + 1;
-    struct bytes *data = proto_conf_change(0, type, id, context);
-    wal_entry(n->wal, log->hard.term, index, RAFT_ENTRY_CONF_CHANGE,
-              bytes_slice(data));
-    err = boot_log_append(log, log->hard.term, index, RAFT_ENTRY_CONF_CHANGE,
-                          bytes_slice(data));
     bytes_unref(data);
     return err;
+}
+
+static int boot_force_append(struct node *n, struct boot_log *log, int type,
+                             uint64_t id, struct slice context)
+{
+    return boot_force_append_entry(n, log, RAFT_ENTRY_CONF_CHANGE,
+                                   proto_conf_change(0, type, id, context));
+}
+
+/* The removed members may have other entries at the following indexes. */
+static int boot_force_begin_epoch(struct node *n, struct boot_log *log)
+{
+    uint64_t term = log->hard.term > n->state.superseded_term
+                        ? log->hard.term
+                        : n->state.superseded_term;
+    log->hard.term = term + 1;
+    log->hard.vote = n->id;
+    wal_hard_state(n->wal, log->hard.term, log->hard.vote, log->hard.commit);
+    return boot_force_append_entry(
+        n, log, RAFT_ENTRY_NORMAL,
+        epoch_entry_encode(node_random() | 1, n->state.history.parent));
 }
 
 /* The context of the last removal: the removed members may have acknowledged
@@ -150,6 +168,7 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
     if (err == 0 && has_lost_entries) {
         boot_record_store(n, log);
     }
+    err = err ? err : boot_force_begin_epoch(n, log);
     if (err == 0 && self->is_learner) {
         /* First, because the cluster must always have a voter. */
         char json[96];

@@ -183,11 +183,14 @@ void boot_log_without_store(struct boot_log *log)
 
 /* The requests of a cluster without data are the names of its members and its
  * version. */
-static bool boot_log_is_write(const struct raft_entry *e)
+bool boot_log_is_write(const struct raft_entry *e)
 {
     struct slice rest = bytes_slice(e->data);
     struct proto_field f;
     int more = 0;
+    if (epoch_entry_decode(rest, &(struct epoch){0})) {
+        return false;
+    }
     while (e->type == RAFT_ENTRY_NORMAL && (more = proto_next(&rest, &f)) > 0) {
         if (f.number != ENTRY_ID && f.number != ENTRY_HEADER &&
             f.number != ENTRY_CLUSTER_VERSION_SET &&
@@ -252,6 +255,7 @@ int boot_log_restore(struct boot_log *log, const struct node *n,
         .applied = applied,
         .entries = log->entries + log->first,
         .entry_count = log->count - log->first,
+        .lineage = &n->store.lineage,
     };
     node_conf_of_members(n, &ret_restore->snapshot.conf);
     /* Entries up to `flushed` were committed, even if the store that had them

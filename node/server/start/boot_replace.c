@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "server/history/aside.h"
 #include "server/repair/repair.h"
 #include "server/repair/replace.h"
 #include "state.h"
@@ -224,19 +225,20 @@ int boot_replace_log(struct node *n)
     n->wal = NULL;
     n->id = who.member_id;
     n->cluster_id = who.cluster_id;
-    int number = replacement_move_files(n);
-    if (number) {
-        return boot_refuse("cannot move the damaged log aside", n->paths.wal,
-                           strerror(number));
+    int err = node_aside_record_store(n);
+    err = err ? err : node_aside_move(n, n->state.superseded_term != 0);
+    if (err) {
+        return err;
     }
-    int err = wal_create(&config, &who, &n->wal);
+    err = wal_create(&config, &who, &n->wal);
     if (err) {
         return boot_refuse("cannot create the log", n->paths.wal,
                            wal_error_text());
     }
     n->state.store_differs = false;
+    n->state.restored_revision = 0;
     err = node_state_enter(n, LIFECYCLE_LEARNER);
-    if (err) {
+    if (err || n->state.superseded_term) {
         return err;
     }
     log_info("this member has a new id, and is a learner until it has caught "

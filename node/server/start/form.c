@@ -333,7 +333,7 @@ static int form_add(struct form *f, const struct formation_report *cluster)
     }
     int err = form_add_member(n, &cluster->members, &id, &all, &why);
     if (err == 0) {
-        n->state.history = cluster->history;
+        n->state.history = cluster->lineage.history;
         n->state.is_promoted = true;
         err = boot_make_folders(n);
         err = err ? err : replacement_note_added(n, &all, id);
@@ -363,7 +363,7 @@ static int form_replace(struct form *f, const struct formation_decision *d)
         }
         n->id = d->old->id;
         n->cluster_id = ms->cluster_id;
-        n->state.history = d->cluster->history;
+        n->state.history = d->cluster->lineage.history;
         log_warn("the data of this node are lost: has the cluster replace it",
                  LOG_ID("lost-member-id", n->id),
                  LOG_ID("cluster-id", n->cluster_id));
@@ -393,7 +393,7 @@ static int form_found(struct node *n, const struct formation_report *cluster)
                      : "forms a new cluster",
              LOG_STR("initial-cluster", n->config->initial_cluster));
     n->state.history =
-        cluster ? cluster->history
+        cluster ? cluster->lineage.history
                 : (struct history){history_id_of_founders(&n->state.founders)};
     n->state.is_promoted = false;
     int err = boot_make_folders(n);

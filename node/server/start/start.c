@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "restart.h"
 #include "server/audit_log/audit.h"
+#include "server/history/aside.h"
 #include "server/history/history.h"
 #include "server/repair/replace.h"
 #include "state.h"
@@ -24,7 +25,6 @@ static const char *const step_names[] = {
     [LIFECYCLE_FORCE] = "force",
     [LIFECYCLE_SERVE] = "serve",
     [LIFECYCLE_REFUSE_LOG] = "refuse-log",
-    [LIFECYCLE_REFUSE_CONTRADICTED] = "refuse-contradicted",
 };
 
 struct start {
@@ -80,12 +80,16 @@ static int start_set_aside(struct start *s)
 {
     struct node *n = s->node;
     node_storage_close(n);
-    int err = boot_set_aside(
-        n, n->state.phase == LIFECYCLE_REMOVED
-               ? "the cluster has removed this node; its old data are kept "
-                 "aside"
-               : "this node gives up its own cluster to join that of another "
-                 "host; its data are kept aside");
+    int err =
+        n->state.phase == LIFECYCLE_REMOVED ? node_aside_record_store(n) : 0;
+    err = err ? err
+              : boot_set_aside(n, n->state.phase == LIFECYCLE_REMOVED
+                                      ? "the cluster has removed this node; "
+                                        "its old data are kept "
+                                        "aside"
+                                      : "this node gives up its own cluster to "
+                                        "join that of another "
+                                        "host; its data are kept aside");
     if (err == 0 && s->facts.is_store_open) {
         start_again();
     }
@@ -117,6 +121,7 @@ static int start_open_log(struct start *s)
     s->had_log = true;
     int err = boot_open_log(n, &s->log);
     s->facts.log_member_id = n->id;
+    s->facts.is_log_empty = boot_log_is_empty(&s->log);
     s->facts.log = err ? LIFECYCLE_LOG_DAMAGED : LIFECYCLE_LOG_OPEN;
     /* A crash while the old log was moved aside may have left a part of it. */
     bool is_damaged = err == ERR_CORRUPT || (err == ERR_NOT_FOUND &&
@@ -248,12 +253,9 @@ static int start_execute(struct start *s, enum lifecycle_step step)
         int err = s->facts.is_automatic ? boot_leave_founders(n) : 0;
         return err ? err : boot_start_replica(n, &s->log);
     case LIFECYCLE_REFUSE_LOG:
-        return start_refuse_log(s);
-    case LIFECYCLE_REFUSE_CONTRADICTED:
         break;
     }
-    return boot_refuse(NODE_CONTRADICTED, n->paths.member,
-                       NODE_CONTRADICTED_HELP);
+    return start_refuse_log(s);
 }
 
 int node_boot(struct node *n)

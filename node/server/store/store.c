@@ -198,6 +198,7 @@ int node_store_open(struct node *n)
         err = store_read_downgrade(n);
     }
     if (err == 0) {
+        node_lineage_load(n);
         node_history_stage(n);
     }
     if (err == 0 && n->store.lessor == NULL) {

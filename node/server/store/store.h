@@ -9,6 +9,7 @@
 #include "flush_rule.h"
 #include "kvdb/kvdb.h"
 #include "lease/lease.h"
+#include "lineage/lineage.h"
 #include "mvcc/mvcc.h"
 #include "raft/raft.h"
 #include "watch/watch.h"
@@ -22,6 +23,7 @@ struct store {
      * keep the addresses of these members, and no copies. */
     struct kvdb *db;
     struct mvcc *mvcc;
+    struct lineage lineage; /* see node_lineage() */
     /* These outlast a replacement. */
     struct lessor *lessor;
     struct watch_hub *watch;

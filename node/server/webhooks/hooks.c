@@ -212,10 +212,10 @@ static void hooks_on_omitted(void *ctx, const char *name, int64_t revision)
              LOG_STR("hook", name), LOG_INT("revision", revision));
 }
 
-static uint64_t hooks_on_history(void *ctx)
+static uint64_t hooks_on_mark(void *ctx, int64_t revision)
 {
     const struct node_hooks *all = ctx;
-    return node_history_id(all->node);
+    return node_revision_mark(all->node, revision);
 }
 
 /* ---- driving ---- */
@@ -257,7 +257,7 @@ void node_hooks_start(struct node *n)
         .catch_up = hooks_on_catch_up,
         .report = hooks_on_report,
         .report_omitted = hooks_on_omitted,
-        .history = hooks_on_history,
+        .mark = hooks_on_mark,
         .ctx = all,
     };
     all->node = n;

@@ -89,8 +89,8 @@ struct hooks_callbacks {
     /* The secret in this role, valid during the call that asks. False: there is
      * none. */
     bool (*secret)(void *ctx, struct slice role, struct slice *ret_secret);
-    /* Identifies the history to which the revisions belong; 0: unknown. */
-    uint64_t (*history)(void *ctx);
+    /* Tells a revision from the same one after a restore; 0: unknown. */
+    uint64_t (*mark)(void *ctx, int64_t revision);
     /* Requests a call of hooks_run() soon, but not from inside. */
     void (*wake)(void *ctx);
     /* Requests watch_catch_up() soon. */

@@ -21,12 +21,14 @@
 
 /* A POST contains everything since the previous one, so its end identifies it:
  * who has processed a POST with this id has all changes up to there. After a
- * restore the same revisions have other changes, and another history. */
+ * restore the same revisions have other changes, and another mark. */
 static const char *hook_id(const struct hook *h, struct arena *arena)
 {
     const struct hooks_callbacks *callbacks = &h->all->callbacks;
     const struct hook_place *end = &h->next_place;
-    uint64_t history = callbacks->history(callbacks->ctx);
+    bool has_gap = h->phase == HOOK_GAP || h->phase == HOOK_STATE;
+    uint64_t mark =
+        callbacks->mark(callbacks->ctx, has_gap ? h->gap_until : end->revision);
     const char *place =
         h->phase == HOOK_GAP ? arena_printf(arena, "gap-%" PRId64, h->gap_until)
         : h->phase == HOOK_STATE
@@ -36,8 +38,7 @@ static const char *hook_id(const struct hook *h, struct arena *arena)
             ? arena_printf(arena, "%" PRId64, end->revision)
             : arena_printf(arena, "%" PRId64 "-%u", end->revision, end->index);
     return arena_printf(arena, "%s-%" PRId64 "-%s%s", h->name, h->id, place,
-                        history ? arena_printf(arena, "-h%" PRIx64, history)
-                                : "");
+                        mark ? arena_printf(arena, "-h%" PRIx64, mark) : "");
 }
 
 static void hook_put_signature(struct slice text, struct slice key,

@@ -40,10 +40,11 @@ struct gateway_config {
     uint32_t message_bytes_max; /* gRPC's limit for a request */
     /* The times of revisions; NULL: this process does not record them. */
     const struct gateway_times *times;
-    /* Identifies the history to which the revisions belong; 0 or NULL:
-     * unknown. */
-    uint64_t (*history)(void *ctx);
-    void *ctx; /* passed to `history` and to the functions of `times` */
+    /* The mark tells a revision from the same one after a restore; 0: unknown.
+     * Both are NULL if this process has no store. */
+    uint64_t (*mark)(void *ctx, int64_t revision);
+    bool (*has_revision)(void *ctx, uint64_t mark, int64_t revision);
+    void *ctx; /* passed to these and to the functions of `times` */
 };
 
 /* Callbacks for the response: `head` once, `body` any number of times, `end`

@@ -52,7 +52,7 @@ struct key_conditions {
 /* The revision up to which a client has all changes. */
 struct key_position {
     int64_t revision; /* -1: the present one */
-    uint64_t history; /* to which the revision belongs; 0: unknown */
+    uint64_t mark;    /* see gateway_config.mark; 0: none */
 };
 
 /* The parsed head of an HTTP request. Slices and texts are in the arena. */
@@ -82,7 +82,7 @@ int key_request_read(struct arena *arena, const char *method,
                      struct key_request *ret, const char **ret_why);
 
 /* key_condition.c: pure */
-/* Reads "17" as in an ETag, 17, or 17@HISTORY as in the id of an event. */
+/* Reads "17" as in an ETag, 17, or 17@MARK as in the id of an event. */
 bool key_parse_position(const char *text, struct key_position *ret);
 /* Adds a line of If-Match or If-None-Match. False: it is malformed. */
 bool key_tags_add(struct arena *arena, const struct key_tags **to,

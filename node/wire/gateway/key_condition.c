@@ -58,7 +58,7 @@ bool key_parse_position(const char *text, struct key_position *ret)
     } else {
         size_t size = strcspn(text, "@");
         p.revision = key_revision_in(text, size);
-        if (text[size] && text_parse_u64(text + size + 1, 16, &p.history)) {
+        if (text[size] && text_parse_u64(text + size + 1, 16, &p.mark)) {
             return false;
         }
     }

@@ -32,12 +32,6 @@ static struct key_watch_event key_watch_read_event(struct slice message)
     return e;
 }
 
-static uint64_t key_watch_history(const struct gateway_call *c)
-{
-    const struct gateway_config *config = &c->gateway->config;
-    return config->history ? config->history(config->ctx) : 0;
-}
-
 /* ---- wait: the newest change is the response ---- */
 
 static void key_watch_answer_change(struct gateway_call *c, struct slice events)
@@ -81,11 +75,12 @@ static void key_watch_refuse_position(struct gateway_call *c)
 /* An id is the revision up to which the client has everything. */
 static void key_watch_put_id(struct gateway_call *c, int64_t revision)
 {
-    uint64_t history = key_watch_history(c);
+    const struct gateway_config *config = &c->gateway->config;
+    uint64_t mark = config->mark ? config->mark(config->ctx, revision) : 0;
     c->key->request.after.revision = revision;
     buf_printf(&c->answer, "id: %lld", (long long)revision);
-    if (history) {
-        buf_printf(&c->answer, "@%llx", (unsigned long long)history);
+    if (mark) {
+        buf_printf(&c->answer, "@%llx", (unsigned long long)mark);
     }
     buf_append_byte(&c->answer, '\n');
 }
@@ -279,9 +274,11 @@ static void key_watch_place(struct gateway_call *c)
 {
     struct gateway_key *k = c->key;
     struct key_position *after = &k->request.after;
-    uint64_t history = key_watch_history(c);
-    bool is_foreign = after->revision > k->store_revision ||
-                      (after->history && history && after->history != history);
+    const struct gateway_config *config = &c->gateway->config;
+    bool is_foreign =
+        after->revision > k->store_revision ||
+        (after->mark && config->has_revision &&
+         !config->has_revision(config->ctx, after->mark, after->revision));
     bool is_value = k->request.action == KEY_WAIT && !k->request.is_folder;
     if (after->revision < 0) {
         after->revision = k->store_revision;

@@ -44,19 +44,36 @@ all_have() { # KEYS
     restore 3 "$DIR/3.db"
     local i
     for i in 1 2 3; do node_start "$i"; done
-    wait_for 30 grep -q "restored from another snapshot than the majority" "$DIR/2.log"
+    wait_for 30 grep -q "or from another snapshot" "$DIR/2.log"
     wait_for 30 all_have 6
     wait_for 30 ctl --command-timeout=2s put after 1
-    run ! grep -q "refusing writes" "$DIR"/[123].log
+    run ! grep -q "holds writes that the cluster lacks" "$DIR"/[123].log
 }
 
-@test "three members are restored from three snapshots: writes are refused" {
+@test "the first host of a second restore keeps its data while the first restore runs" {
+    make_snapshots
+    local i
+    for i in 1 2 3; do restore "$i" "$DIR/3.db"; done
+    cluster_start
+    for i in 1 2; do
+        node_kill "$i"
+        rm -r "${DIR:?}/$i.data" "$DIR/$i.log"
+        restore "$i" "$DIR/1.db"
+        node_start "$i"
+        wait_for 30 grep -q "data of another history" "$DIR/$i.log"
+    done
+    wait_for 30 ctl_on 1 put after 1
+    is 2 "$(ctl_on 1 get key --prefix --keys-only | grep -c key)"
+}
+
+@test "three members are restored from three snapshots: none of them leads" {
     make_snapshots
     local i
     for i in 1 2 3; do restore "$i" "$DIR/$i.db"; done
     for i in 1 2 3; do node_start "$i"; done
-    wait_for 30 grep -q "restored from different snapshots" "$DIR/1.log"
-    wait_for 30 eval 'ctl --command-timeout=2s put after 1 2>&1 | grep -i corrupt'
+    wait_for 30 grep -q "restore all members from one snapshot" "$DIR/1.log"
+    run ! ctl --command-timeout=2s put after 1
+    has "$(ctl_on 1 endpoint status -w json)" "forms a separate cluster"
 }
 
 @test "a restored store and an older log in --wal-dir: both are named, and nothing is applied" {

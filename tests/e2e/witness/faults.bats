@@ -25,7 +25,7 @@ revert_machine() { # member
     mv "$DIR/$1.snapshot" "$DIR/$1.data"
 }
 
-@test "a member whose committed entries a reverted one contradicts ends, and names the cause" {
+@test "a member whose committed entries a reverted one has overwritten keeps them aside" {
     cluster_init 2 --witness "$SHARE"
     pair_start
     wait_for 30 writes 1 before
@@ -42,15 +42,10 @@ revert_machine() { # member
     node_start 1
     wait_for 30 ctl_on 1 put owner second
     node_start 2
-    wait_for 30 node_dead 2
-    grep -q 'a leader has committed other entries.*older copy.*--force-new-cluster' "$DIR/2.log"
-    node_start 2
-    wait_for 30 node_dead 2
-    is contradicted "$(phase_of 2)"
-    node_kill 1
-    node_start 2 --force-new-cluster
-    wait_for 30 node_healthy 2
-    is first "$(ctl_on 2 get owner --print-value-only)"
+    wait_for 60 grep -q 'holds writes that the cluster lacks' "$DIR/2.log"
+    wait_for 30 same_contents 1 2
+    is second "$(ctl_on 2 get owner --print-value-only)"
+    grep -qa first "$DIR"/2.data/member.removed-*/store.mdb
 }
 
 @test "a member that is reverted to before the leader's last report does not lead" {

@@ -319,14 +319,14 @@ static void reports_as_json(void **state)
 {
     struct formation_report r = member_report(UINT64_MAX), read;
     struct buf json = BUF_INIT(SIZE_MAX);
-    r.revision = 7;
+    r.lineage.revision = 7;
     r.founders = (struct formation_volumes){.list = {UINT64_MAX}, .count = 1};
     formation_report_encode(&r, &json);
     assert_int_equal(formation_report_decode(buf_slice(&json), &read), 0);
     assert_int_equal(read.state, FORMATION_MEMBER);
     assert_true(read.member_id == UINT64_MAX && read.volume == UINT64_MAX);
     assert_true(read.has_leader && !read.was_written);
-    assert_int_equal(read.revision, 7);
+    assert_int_equal(read.lineage.revision, 7);
     assert_true(read.founders.list[0] == UINT64_MAX);
     assert_int_equal(read.members.count, 2);
     assert_string_equal(read.members.list[1].name, "c");

@@ -28,7 +28,7 @@ static struct {
     struct buf saved; /* the last encoded Txn */
     int saves;
     const char *secret, *headers;
-    uint64_t history;
+    uint64_t mark;
     int64_t omitted;
     char reports[200];
 } f;
@@ -98,9 +98,9 @@ static bool on_secret(void *ctx, struct slice key, struct slice *ret)
     return secret != NULL;
 }
 
-static uint64_t on_history(void *ctx)
+static uint64_t on_mark(void *ctx, int64_t revision)
 {
-    return f.history;
+    return f.mark;
 }
 
 static void on_omitted(void *ctx, const char *name, int64_t revision)
@@ -131,7 +131,7 @@ static int set_up(void **state)
                                               .wake = on_nothing,
                                               .catch_up = on_nothing,
                                               .report = on_report,
-                                              .history = on_history,
+                                              .mark = on_mark,
                                               .report_omitted = on_omitted};
     f.watch = watch_new(&wc);
     f.hooks = hooks_new(f.watch, &callbacks);

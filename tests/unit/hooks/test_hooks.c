@@ -288,7 +288,7 @@ static void test_a_changed_hook_keeps_its_changes(void **state)
 
 static void test_another_history_has_other_ids(void **state)
 {
-    f.history = 0x9f;
+    f.mark = 0x9f;
     put(HOOKS_PREFIX "app", HOOK("app/"));
     run_after(0);
     put("app/a", "1");

@@ -94,7 +94,12 @@ static void file_of_format_1(void **state)
     assert_int_equal(s.history.parting_revision, 67);
     assert_int_equal(s.member_id, 0x25d6);
     lifecycle_encode(&s, &text);
-    assert_string_equal(buf_text(&text), stored);
+    assert_memory_equal(buf_text(&text), stored, sizeof stored - sizeof "}\n");
+    s.superseded_term = 12;
+    buf_reset(&text, text.max);
+    lifecycle_encode(&s, &text);
+    assert_int_equal(lifecycle_decode(buf_slice(&text), &s), 0);
+    assert_int_equal(s.superseded_term, 12);
     buf_release(&text);
 }
 

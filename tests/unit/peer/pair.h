@@ -106,7 +106,7 @@ static inline void side_source_closed(void *ctx)
     ((struct side *)ctx)->sources_closed++;
 }
 
-static inline void side_removed(void *ctx)
+static inline void side_removed(void *ctx, const char *history)
 {
     ((struct side *)ctx)->removed++;
 }

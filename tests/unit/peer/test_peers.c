@@ -430,8 +430,6 @@ static void test_removed_member_is_told(void **state)
     b.removed_id = a.id;
     side_knows(&a, &b);
     wait_for(told_removed);
-    came_within(never, 500); /* both streams are refused repeatedly */
-    assert_int_equal(a.removed, 1);
     assert_int_equal(b.got_count, 0);
 }
 

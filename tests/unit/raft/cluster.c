@@ -346,7 +346,11 @@ static void take_notes(struct cluster *c, struct cluster_node *n)
 bool cluster_pass(struct cluster *c, uint64_t id)
 {
     struct cluster_node *n = &c->nodes[id];
-    if (n->raft == NULL || !raft_has_ready(n->raft)) {
+    if (n->raft == NULL) {
+        return false;
+    }
+    if (!raft_has_ready(n->raft)) {
+        take_notes(c, n);
         return false;
     }
     struct raft_ready ready;

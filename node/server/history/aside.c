@@ -1,0 +1,412 @@
+/* A record has the time in seconds (8 bytes, big endian), one byte that is 1 if
+ * the log has writes beyond the store, and the encoded lineage. */
+#include "aside.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/endian.h"
+#include "base/err.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "history.h"
+#include "server/start/boot.h"
+#include "server/start/restart.h"
+
+#define FORMER "former"
+#define REPLACED "replaced"
+#define MISSING "missing-writes"
+
+enum { HEAD_BYTES = 9, FILE_BYTES_MAX = 64 << 10 };
+
+struct aside_record {
+    int64_t time_s;
+    bool has_log_writes;
+    struct lineage lineage; /* without epochs: the store was not readable */
+};
+
+struct node_aside {
+    bool is_compared;     /* no record is left */
+    char *path, *missing; /* see node_aside_missing() */
+};
+
+static int aside_fail(const char *path, int number)
+{
+    log_error("cannot set old data aside", LOG_STR("path", path),
+              LOG_STR("error", strerror(number)));
+    return ERR_IO;
+}
+
+static bool aside_has(const char *dir, const char *name)
+{
+    char *path = mem_printf("%s/%s", dir, name);
+    bool has = access(path, F_OK) == 0;
+    free(path);
+    return has;
+}
+
+static int aside_put(const char *dir, const char *name, struct slice content)
+{
+    char *path = mem_printf("%s/%s", dir, name);
+    int number = file_put(path, content);
+    int err = number ? aside_fail(path, number) : 0;
+    free(path);
+    return err;
+}
+
+static bool aside_get(const char *dir, const char *name, struct buf *out)
+{
+    char *path = mem_printf("%s/%s", dir, name);
+    bool is_read = file_read(path, out) == 0;
+    free(path);
+    return is_read;
+}
+
+static void aside_unlink(const char *dir, const char *name)
+{
+    char *path = mem_printf("%s/%s", dir, name);
+    unlink(path);
+    free(path);
+}
+
+/* A file that does not exist was moved before a crash, or is optional. */
+static int aside_rename(const char *from_dir, const char *from_name,
+                        const char *to_dir, const char *to_name)
+{
+    char *from = mem_printf("%s/%s", from_dir, from_name);
+    char *to = mem_printf("%s/%s", to_dir, to_name);
+    int err = (rename(from, to) == 0 && file_sync_folder(to_dir) == 0 &&
+               file_sync_folder(from_dir) == 0) ||
+                      errno == ENOENT
+                  ? 0
+                  : aside_fail(from, errno);
+    free(from);
+    free(to);
+    return err;
+}
+
+/* ---- records ---- */
+
+static int aside_write(const struct node *n, const struct lineage *l,
+                       bool has_log_writes)
+{
+    uint8_t head[HEAD_BYTES] = {[8] = has_log_writes};
+    struct buf content = BUF_INIT(FILE_BYTES_MAX);
+    struct bytes *encoded = lineage_encode(l);
+    put_be64(head, (uint64_t)time(NULL));
+    buf_append(&content, head, sizeof head);
+    buf_append_slice(&content, bytes_slice(encoded));
+    int err = aside_put(n->paths.member, FORMER, buf_slice(&content));
+    bytes_unref(encoded);
+    buf_release(&content);
+    return err;
+}
+
+static bool aside_read(const char *dir, const char *name,
+                       struct aside_record *ret)
+{
+    struct buf content = BUF_INIT(FILE_BYTES_MAX);
+    bool exists = aside_get(dir, name, &content);
+    *ret = (struct aside_record){0};
+    if (content.size > HEAD_BYTES) {
+        ret->time_s = (int64_t)get_be64(content.data);
+        ret->has_log_writes = content.data[8];
+        lineage_decode(slice_from(buf_slice(&content), HEAD_BYTES),
+                       &ret->lineage);
+    }
+    buf_release(&content);
+    return exists;
+}
+
+int node_aside_record(struct node *n, bool with_log)
+{
+    struct lineage l = *node_lineage(n);
+    uint64_t applied = l.index;
+    if (l.count == 1 && l.epochs[0].id == node_restore_id(n)) {
+        l.revision = l.history.parting_revision; /* a bump is not a write */
+    }
+    const struct raft *raft = with_log ? replica_raft(n->replica) : NULL;
+    const struct raft_entry *e;
+    for (uint64_t i = applied + 1;
+         l.count && raft && (e = raft_entry_at(raft, i)); i++) {
+        l.index = boot_log_is_write(e) ? i : l.index;
+    }
+    for (uint32_t i = 0; raft && i < raft_lineage(raft)->count; i++) {
+        struct epoch later = raft_lineage(raft)->epochs[i];
+        later.revision = l.revision;
+        if (later.index > applied && later.index <= l.index) {
+            lineage_begin(&l, &later);
+        }
+    }
+    return aside_write(n, &l, l.index > applied);
+}
+
+int node_aside_record_store(struct node *n)
+{
+    if (aside_has(n->paths.member, FORMER) ||
+        access(n->paths.store, F_OK) != 0) {
+        return 0;
+    }
+    /* A damaged store may end the process. The next start then goes on with
+     * this record. */
+    int err = aside_write(n, &(struct lineage){0}, false);
+    if (err) {
+        return err;
+    }
+    const struct kvdb_config kc = boot_kvdb_config(n);
+    if (kvdb_open(&kc, &n->store.db) != 0 ||
+        mvcc_open(&(struct mvcc_config){.db = n->store.db}, &n->store.mvcc) !=
+            0) {
+        /* The damage is noted for the whole process, and would count against
+         * the next store. */
+        log_flush(LOG_FLUSH_MS);
+        restart_now();
+    }
+    node_lineage_load(n);
+    err = node_aside_record(n, false);
+    node_store_close(n);
+    return err;
+}
+
+/* ---- the files of a replacement ---- */
+
+/* The log's files move into a subdirectory, because the log's directory may be
+ * a mount point, which cannot be renamed. */
+static int aside_move_log(const struct node *n)
+{
+    char *to = mem_printf("%s/damaged", n->paths.wal);
+    bool is_made;
+    int err = file_make_folder(to, &is_made) == 0 ? 0 : aside_fail(to, errno);
+    DIR *dir = err ? NULL : opendir(n->paths.wal);
+    for (struct dirent *it; dir && err == 0 && (it = readdir(dir));) {
+        if (strstr(it->d_name, ".wal")) {
+            err = aside_rename(n->paths.wal, it->d_name, to, it->d_name);
+        }
+    }
+    if (dir) {
+        closedir(dir);
+    }
+    free(to);
+    return err;
+}
+
+bool node_aside_delete_log(const struct node *n)
+{
+    char *path = mem_printf("%s/damaged", n->paths.wal);
+    DIR *dir = opendir(path);
+    bool had_log = false;
+    for (struct dirent *it; dir && (it = readdir(dir));) {
+        had_log |= unlinkat(dirfd(dir), it->d_name, 0) == 0;
+    }
+    if (dir) {
+        closedir(dir);
+        rmdir(path);
+    }
+    free(path);
+    return had_log;
+}
+
+/* Makes a member's directory from the files of a replacement, so that they are
+ * not deleted. The record moves last, and determines the name, so that a start
+ * after a crash completes the same directory. */
+static int aside_keep(struct node *n, const char *record_name)
+{
+    struct aside_record r;
+    const char *member = n->paths.member, *wal = n->paths.wal;
+    char name[TEXT_STAMP_SIZE + 8] = "removed-";
+    bool is_made;
+    if (!aside_read(member, record_name, &r)) {
+        return 0;
+    }
+    text_stamp(r.time_s, name + strlen(name));
+    char *to = mem_printf("%s.%s", member, name);
+    int err = file_make_folder(to, &is_made) == 0 ? 0 : aside_fail(to, errno);
+    err = err                     ? err
+          : n->config->wal_dir[0] ? aside_rename(wal, "damaged", wal, name)
+                                  : aside_rename(wal, "damaged", to, "wal");
+    err =
+        err ? err : aside_rename(member, "store.damaged.mdb", to, "store.mdb");
+    err = err ? err : aside_rename(member, record_name, to, FORMER);
+    if (err == 0) {
+        n->repair.has_damaged_file = false;
+        log_warn("moved this member's former data", LOG_STR("path", to));
+    }
+    free(to);
+    return err;
+}
+
+int node_aside_move(struct node *n, bool keeps)
+{
+    const char *member = n->paths.member;
+    /* The files of an earlier replacement may not be compared yet. */
+    int err = aside_has(member, FORMER) ? aside_keep(n, REPLACED) : 0;
+    err = err ? err : aside_move_log(n);
+    err = err ? err
+              : aside_rename(member, "store.mdb", member, "store.damaged.mdb");
+    if (keeps) { /* both describe the revisions of the other branch */
+        unlink(n->paths.times);
+        unlink(n->paths.callers);
+    }
+    return err     ? err
+           : keeps ? aside_keep(n, FORMER)
+                   : aside_rename(member, FORMER, member, REPLACED);
+}
+
+/* ---- the comparison ---- */
+
+/* Describes the writes of `r` that the cluster lacks; NULL: there are none. */
+static char *aside_describe(const struct aside_record *r,
+                            const struct lineage_comparison *c)
+{
+    int64_t first = (c->revision ? c->revision : 1) + 1;
+    int64_t last = r->lineage.revision;
+    if (c->relation != LINEAGE_DIVERGED && c->relation != LINEAGE_UNRELATED) {
+        return NULL;
+    }
+    if (first > last) {
+        return r->has_log_writes
+                   ? mem_printf("writes after revision %" PRId64
+                                " that may have been acknowledged",
+                                last)
+                   : NULL;
+    }
+    /* Without a common epoch, the point of divergence is not known. */
+    return mem_printf("%srevisions %" PRId64 " to %" PRId64 "%s",
+                      c->index && c->revision ? "" : "some or all of the ",
+                      first, last,
+                      r->has_log_writes ? " and later writes in its log" : "");
+}
+
+/* False: the record is still there, and is compared again later. */
+static bool aside_compare(struct node *n, const char *dir)
+{
+    struct aside_record r;
+    if (!aside_read(dir, FORMER, &r)) {
+        return true;
+    }
+    const struct lineage_comparison c =
+        lineage_compare(&r.lineage, node_lineage(n));
+    char *missing = aside_describe(&r, &c);
+    if (c.relation == LINEAGE_DESCENDANT ||
+        (missing && aside_put(dir, MISSING, slice_str(missing)) != 0)) {
+        free(missing);
+        return false;
+    }
+    if (missing) {
+        log_error(
+            "this member's former data holds writes that the cluster lacks",
+            LOG_STR("path", dir), LOG_STR("writes", missing),
+            LOG_STR("what-to-do",
+                    "copy the keys that you need, as "
+                    "docs/failures.md describes, then delete the directory"));
+    } else if (c.relation == LINEAGE_UNKNOWN || r.lineage.count == 0) {
+        log_warn("cannot tell whether this member's former data holds writes "
+                 "that the cluster lacks",
+                 LOG_STR("path", dir));
+    } else {
+        log_info("the cluster has all writes of this member's former data",
+                 LOG_STR("path", dir));
+    }
+    aside_unlink(dir, FORMER);
+    free(missing);
+    return true;
+}
+
+/* The files of a replacement are deleted only if they add nothing, or cannot be
+ * read. */
+static bool aside_compare_replaced(struct node *n)
+{
+    struct aside_record r;
+    if (!aside_read(n->paths.member, REPLACED, &r)) {
+        return true;
+    }
+    const struct lineage_comparison c =
+        lineage_compare(&r.lineage, node_lineage(n));
+    char *missing = aside_describe(&r, &c);
+    bool keeps =
+        r.lineage.revision > 1 && (missing || c.relation == LINEAGE_UNKNOWN);
+    free(missing);
+    if (keeps || c.relation == LINEAGE_DESCENDANT) {
+        return keeps && aside_keep(n, REPLACED) == 0;
+    }
+    aside_unlink(n->paths.member, REPLACED);
+    return true;
+}
+
+/* Compares the records if `compares`, and notes the first directory that has
+ * missing writes. */
+static void aside_scan(struct node *n, bool compares)
+{
+    struct node_aside *a = n->aside;
+    free(a->path);
+    free(a->missing);
+    *a = (struct node_aside){
+        .is_compared = compares ? aside_compare_replaced(n)
+                                : !aside_has(n->paths.member, REPLACED)};
+    DIR *data = opendir(n->config->data_dir);
+    for (struct dirent *it; data && (it = readdir(data));) {
+        if (!slice_starts(slice_str(it->d_name),
+                          slice_str("member.removed-"))) {
+            continue;
+        }
+        char *dir = mem_printf("%s/%s", n->config->data_dir, it->d_name);
+        struct buf text = BUF_INIT(FILE_BYTES_MAX);
+        a->is_compared &=
+            compares ? aside_compare(n, dir) : !aside_has(dir, FORMER);
+        if (a->path == NULL && aside_get(dir, MISSING, &text)) {
+            a->path = mem_strdup(dir);
+            a->missing = mem_strdup(buf_text(&text));
+        }
+        buf_release(&text);
+        free(dir);
+    }
+    if (data) {
+        closedir(data);
+    }
+}
+
+void node_aside_tick(struct node *n)
+{
+    const struct node_aside *a = n->aside;
+    const struct raft_status *now = replica_status(n->replica);
+    bool has_caught_up = now->leader && !n->repair.lacks_store &&
+                         mvcc_applied_term(n->store.mvcc) == now->term;
+    if (a->is_compared ? a->path && !aside_has(a->path, MISSING)
+                       : has_caught_up) {
+        aside_scan(n, has_caught_up);
+    }
+}
+
+bool node_aside_is_compared(const struct node *n)
+{
+    return n->aside->is_compared;
+}
+
+const char *node_aside_missing(const struct node *n, const char **ret_path)
+{
+    *ret_path = n->aside ? n->aside->path : NULL;
+    return n->aside ? n->aside->missing : NULL;
+}
+
+void node_aside_start(struct node *n)
+{
+    aside_unlink(n->paths.member, FORMER);
+    n->aside = mem_zalloc(sizeof *n->aside);
+    aside_scan(n, false);
+}
+
+void node_aside_stop(struct node *n)
+{
+    if (n->aside) {
+        free(n->aside->path);
+        free(n->aside->missing);
+        free(n->aside);
+        n->aside = NULL;
+    }
+}

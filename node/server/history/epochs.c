@@ -1,0 +1,82 @@
+/* The store's list of epochs. It is a row of the store, so it is flushed with
+ * the entries that it describes, and travels in snapshots. */
+#include "base/rng.h"
+#include "history.h"
+#include "server/internal.h"
+
+#define LINEAGE_ROW "cofreLineage"
+
+/* A restored store begins in this term, which never has a leader. */
+enum { RESTORE_TERM = 1 };
+
+const struct lineage *node_lineage(struct node *n)
+{
+    struct lineage *l = &n->store.lineage;
+    l->history = n->state.history;
+    if (n->store.mvcc) { /* NULL while a snapshot is being installed */
+        l->index = mvcc_applied_index(n->store.mvcc);
+        l->revision = mvcc_revision(n->store.mvcc);
+    }
+    return l;
+}
+
+uint64_t node_restore_id(const struct node *n)
+{
+    struct rng mixer = {n->state.history.parent};
+    mixer.state = rng_next(&mixer) ^ (uint64_t)n->state.restored_revision;
+    return rng_next(&mixer) | 1;
+}
+
+void node_lineage_load(struct node *n)
+{
+    struct lineage *l = &n->store.lineage;
+    const struct mvcc *m = n->store.mvcc;
+    struct slice row = {0};
+    kvdb_get(n->store.db, KVDB_META, slice_str(LINEAGE_ROW), &row);
+    lineage_decode(row, l);
+    if (n->state.restored_revision && mvcc_applied_term(m) == RESTORE_TERM) {
+        l->count = 0;
+        lineage_begin(l, &(struct epoch){node_restore_id(n), RESTORE_TERM, 1});
+    }
+    lineage_end_at(l, mvcc_applied_index(m), mvcc_applied_term(m),
+                   mvcc_revision(m));
+}
+
+bool node_lineage_apply(struct node *n, const struct raft_entry *e)
+{
+    if (e->term == mvcc_applied_term(n->store.mvcc)) {
+        return false;
+    }
+    struct epoch epoch = {.term = e->term,
+                          .index = e->index,
+                          .revision = mvcc_revision(n->store.mvcc)};
+    bool has_id = epoch_entry_decode(bytes_slice(e->data), &epoch);
+    /* Without the position, which the store has, the rows of all members are
+     * equal. */
+    struct lineage *l = &n->store.lineage;
+    l->history = (struct history){0};
+    l->index = 0;
+    l->revision = 0;
+    lineage_begin(l, &epoch);
+    struct bytes *row = lineage_encode(l);
+    kvdb_stage_put(n->store.db, KVDB_META, slice_str(LINEAGE_ROW),
+                   bytes_slice(row));
+    bytes_unref(row);
+    return has_id;
+}
+
+uint64_t node_revision_mark(void *ctx, int64_t revision)
+{
+    const struct lineage *l = node_lineage(ctx);
+    uint64_t writer = lineage_writer(l, revision);
+    return writer ? writer : l->history.id;
+}
+
+bool node_has_revision(void *ctx, uint64_t mark, int64_t revision)
+{
+    const struct lineage *l = node_lineage(ctx);
+    enum lineage_relation relation = lineage_locate(mark, revision, l);
+    return relation == LINEAGE_UNKNOWN || mark == l->history.id
+               ? l->history.id == mark || l->history.id == 0
+               : relation == LINEAGE_SAME || relation == LINEAGE_ANCESTOR;
+}
