@@ -43,6 +43,7 @@ $(BUILD)/san/tests/unit/server/test_hooks: private WRAPPED := hooks_new replica_
 $(BUILD)/san/tests/unit/server/test_look_ahead: private WRAPPED := getrusage
 $(BUILD)/san/tests/unit/kvdb/test_defrag: private WRAPPED := kvdb_find_map
 $(BUILD)/san/tests/unit/peer/test_snapshot: private WRAPPED := statvfs
+$(BUILD)/san/tests/unit/wal/test_check: private WRAPPED := pread
 # make unit UNIT="raft wal" runs those of two modules.
 UNIT ?= $(UNIT_MODULES)
 unit: $(foreach m,$(UNIT),$(UNIT_BIN_$(m)))

@@ -24,8 +24,6 @@ enum {
     /* small stores are verified more often than the flag says */
     PAUSE_MS_MAX = 30 * 1000,
     QUICK_SLICES = 1000,
-    LOG_CHECKS = 3, /* consecutive failures that count as damage */
-    LOG_PAUSE_MS = 500,
 };
 
 struct node_scrub {
@@ -35,8 +33,8 @@ struct node_scrub {
     bool is_busy;
     int err;
     uint64_t passes, slices;
-    uint32_t log_failures; /* consecutive */
-    char log_damage[1024]; /* damage found by the last check; "": none */
+    uint64_t frame_end;   /* the argument of wal_check() */
+    char log_error[1024]; /* the reason if that has failed */
 };
 
 static void scrub_read_slice(void *ctx)
@@ -64,9 +62,8 @@ static void scrub_schedule(struct node_scrub *s)
 static void scrub_read_log(void *ctx)
 {
     struct node_scrub *s = ctx;
-    s->err = wal_check(s->node->paths.wal);
-    snprintf(s->log_damage, sizeof s->log_damage, "%s",
-             s->err == ERR_CORRUPT ? wal_error_text() : "");
+    s->err = wal_check(s->node->paths.wal, s->frame_end);
+    snprintf(s->log_error, sizeof s->log_error, "%s", wal_error_text());
 }
 
 static void scrub_renew_log(struct node_scrub *s)
@@ -77,7 +74,7 @@ static void scrub_renew_log(struct node_scrub *s)
                   "and deletes the damaged one as soon as its entries are in "
                   "the store",
                   LOG_STR("path", n->paths.wal),
-                  LOG_STR("damage", s->log_damage));
+                  LOG_STR("damage", s->log_error));
         n->repair.log_is_damaged = true;
         wal_rotate(n->wal);
         node_store_flush(n);
@@ -88,18 +85,14 @@ static void scrub_log_checked(void *ctx)
 {
     struct node_scrub *s = ctx;
     struct node *n = s->node;
-    bool is_bad = s->log_damage[0] != 0;
     s->is_busy = false;
     if (n->stopping || n->store.db == NULL || n->store.mvcc == NULL) {
         return;
     }
-    if (is_bad && ++s->log_failures < LOG_CHECKS) {
-        timer_start(s->timer, LOG_PAUSE_MS, 0);
-        return;
-    }
-    s->log_failures = 0;
-    if (is_bad) {
+    if (s->err == ERR_CORRUPT) {
         scrub_renew_log(s);
+    } else if (s->err) {
+        log_warn("cannot verify the log", LOG_STR("error", s->log_error));
     } else if (n->repair.log_is_damaged) {
         n->repair.log_is_damaged = false;
         n->repair.repaired_s = time(NULL);
@@ -126,7 +119,7 @@ static void scrub_slice_checked(void *ctx)
         if (s->passes++ == 0) {
             log_info("verified the whole store: no damage");
         }
-        s->log_failures = 0;
+        s->frame_end = wal_frame_end(n->wal);
         s->is_busy = true;
         loop_offload_bulk(n->loop, scrub_read_log, scrub_log_checked, s);
     } else {
@@ -139,11 +132,6 @@ static void scrub_next_slice(void *ctx)
     struct node_scrub *s = ctx;
     struct node *n = s->node;
     if (n->stopping || s->is_busy) {
-        return;
-    }
-    if (s->log_failures) {
-        s->is_busy = true;
-        loop_offload_bulk(n->loop, scrub_read_log, scrub_log_checked, s);
         return;
     }
     if (n->store.db == NULL || n->store.mvcc == NULL ||

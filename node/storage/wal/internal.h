@@ -75,6 +75,7 @@ struct wal {
     atomic_uint spare_count;     /* batches in `returned` and `spare` */
     atomic_uint_fast64_t posted; /* number of the last batch in `inbox` */
     atomic_uint_fast64_t durable;
+    atomic_uint_fast64_t frame_end; /* a copy of writer.frame_number */
     atomic_uint_fast64_t fsync_count;
     atomic_uint_fast64_t fsync_ns_total;
     atomic_uint_fast64_t fsync_ns_last;
@@ -95,9 +96,8 @@ int wal_fail(int err, const char *format, ...)
  * ERR_UNSUPPORTED, or the error of a callback. */
 int wal_replay_segments(struct wal *w, const struct wal_replay *replay);
 
-/* Checks every segment and changes nothing; another process or thread may be
- * appending to the last one. */
-int wal_verify_segments(struct wal *w);
+/* wal_check() for the segments in w->writer.segments. */
+int wal_verify_segments(struct wal *w, uint64_t frame_end);
 
 /* Prepares w->writer for frames, after its `fd` has become another segment. */
 void wal_writer_use_segment(struct wal *w);

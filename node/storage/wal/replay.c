@@ -18,8 +18,8 @@
 #include "wal/internal.h"
 #include "wal/io.h"
 
-#define WHAT_TO_DO                                                          \
-    "Check the disk; then remove this member from the cluster, delete its " \
+#define WHAT_TO_DO                                                            \
+    ". Check the disk; then remove this member from the cluster, delete its " \
     "data directory and let it join again, or restore from a snapshot"
 
 struct replayer {
@@ -30,7 +30,8 @@ struct replayer {
     char name[WAL_SEGMENT_NAME_SIZE];
     uint64_t frame_number; /* number that the next frame must have */
     struct wal_state state;
-    bool is_read_only; /* wal_check(): repairs nothing */
+    bool is_read_only;  /* wal_check(): repairs nothing */
+    uint64_t frame_end; /* wal_check() reads only frames with lower numbers */
 };
 
 struct found {
@@ -47,18 +48,30 @@ enum verdict {
     FRAME_INVALID,
 };
 
+/* For wal_check(), a sector that the disk cannot read is damage, and a segment
+ * that is gone was released by the writer. */
 static int io_error(const struct replayer *r)
 {
-    return wal_fail(ERR_IO, "cannot read %s/%s: %s", r->w->dir, r->name,
+    int err = !r->is_read_only  ? ERR_IO
+              : errno == EIO    ? ERR_CORRUPT
+              : errno == ENOENT ? ERR_NOT_FOUND
+                                : ERR_IO;
+    return wal_fail(err, "cannot read %s/%s: %s", r->w->dir, r->name,
                     strerror(errno));
+}
+
+/* A running member repairs its log without an operator. */
+static const char *wal_replay_advice(const struct replayer *r)
+{
+    return r->is_read_only ? "" : WHAT_TO_DO;
 }
 
 static int corrupt(const struct replayer *r, uint64_t offset, const char *why,
                    const char *where)
 {
     return wal_fail(ERR_CORRUPT,
-                    "%s/%s is damaged at offset %" PRIu64 ": %s%s. " WHAT_TO_DO,
-                    r->w->dir, r->name, offset, why, where);
+                    "%s/%s is damaged at offset %" PRIu64 ": %s%s%s", r->w->dir,
+                    r->name, offset, why, where, wal_replay_advice(r));
 }
 
 static int set_invalid(struct found *f, uint64_t at, const char *why)
@@ -279,9 +292,6 @@ static int check_log_end(struct replayer *r, uint64_t at, const struct found *f)
     if (later) {
         return corrupt(r, invalid_at, why, ", and valid frames follow");
     }
-    if (r->is_read_only) {
-        return 0; /* a frame that the writer has not finished */
-    }
     int torn = is_frame_torn(r, at, f, used);
     if (torn < 0) {
         return torn;
@@ -407,46 +417,43 @@ static int check_header(struct replayer *r, const struct wal_header *h,
     return 0;
 }
 
-static int read_frames(struct replayer *r, size_t start, bool last,
+/* With `may_be_torn`, the log may end with a frame that a crash interrupted. */
+static int read_frames(struct replayer *r, uint64_t at, bool may_be_torn,
                        uint64_t *ret_end)
 {
-    uint64_t at = start;
-    for (;;) {
+    int err = 0;
+    while (err == 0 && !(r->is_read_only && r->frame_number >= r->frame_end)) {
         struct found f;
         int verdict = read_frame(r, at, &f);
-        if (verdict < 0) {
-            return verdict;
-        }
         if (verdict != FRAME_VALID) {
             /* If frames are missing at the end of this segment, the header of
              * the next one does not match (check_header()). */
-            int err = last ? check_log_end(r, at, &f)
-                      : verdict == FRAME_INVALID
-                          ? corrupt(r, f.invalid_at, f.why, "")
-                          : 0;
-            if (err == 0) {
-                *ret_end = at;
-            }
-            return err;
+            err = verdict < 0   ? verdict
+                  : may_be_torn ? check_log_end(r, at, &f)
+                  : verdict == FRAME_INVALID
+                      ? corrupt(r, f.invalid_at, f.why, "")
+                      : 0;
+            break;
         }
-        int err = wal_replay_frame(r, at, &f);
-        if (err < 0) {
-            return err;
-        }
+        err = wal_replay_frame(r, at, &f);
         at += (uint64_t)WAL_FRAME_SIZE + f.frame.size + WAL_TRAILER_SIZE;
     }
+    if (err == 0) {
+        *ret_end = at;
+    }
+    return err;
 }
 
-static int replay_segment(struct replayer *r, size_t i)
+static int replay_segment(struct replayer *r, size_t i, bool first)
 {
     struct wal_writer *wr = &r->w->writer;
     const struct wal_segment *segment = &wr->segments.items[i];
     bool last = i + 1 == wr->segments.count;
+    bool continues = last && !r->is_read_only;
     wal_segment_name(r->name, segment);
-    if (i && segment->sequence != r->sequence + 1) {
-        return wal_fail(ERR_CORRUPT,
-                        "the segment before %s/%s is missing. " WHAT_TO_DO,
-                        r->w->dir, r->name);
+    if (!first && segment->sequence != r->sequence + 1) {
+        return wal_fail(ERR_CORRUPT, "the segment before %s/%s is missing%s",
+                        r->w->dir, r->name, wal_replay_advice(r));
     }
     r->sequence = segment->sequence;
     int err = open_segment(r, last);
@@ -457,12 +464,12 @@ static int replay_segment(struct replayer *r, size_t i)
     size_t size;
     err = wal_replay_read_header(r, &header, &size);
     if (err == 0) {
-        err = check_header(r, &header, segment, i == 0);
+        err = check_header(r, &header, segment, first);
     }
     if (err == 0) {
-        err = read_frames(r, size, last, &wr->end);
+        err = read_frames(r, size, continues, &wr->end);
     }
-    if (err == 0 && last && !r->is_read_only) {
+    if (err == 0 && continues) {
         wr->fd = r->cursor.fd;
         wr->file_bytes = r->cursor.file_bytes;
     } else {
@@ -479,7 +486,7 @@ static int check_front(const struct replayer *r)
     if (first->first_index > r->state.snapshot_index + 1) {
         return wal_fail(ERR_CORRUPT,
                         "segments before %016" PRIx64 " are "
-                        "missing in %s. " WHAT_TO_DO,
+                        "missing in %s" WHAT_TO_DO,
                         first->sequence, r->w->dir);
     }
     return 0;
@@ -490,7 +497,7 @@ int wal_replay_segments(struct wal *w, const struct wal_replay *replay)
     struct replayer r = {.w = w, .to = replay, .cursor.fd = -1};
     int err = 0;
     for (size_t i = 0; err == 0 && i < w->writer.segments.count; i++) {
-        err = replay_segment(&r, i);
+        err = replay_segment(&r, i, i == 0);
     }
     if (err == 0) {
         err = check_front(&r);
@@ -521,16 +528,27 @@ static int pass_snapshot(void *ctx, uint64_t index, uint64_t term,
     return 0;
 }
 
-int wal_verify_segments(struct wal *w)
+int wal_verify_segments(struct wal *w, uint64_t frame_end)
 {
     static const struct wal_replay ignore_all = {pass_entry, pass_hard_state,
                                                  pass_snapshot, NULL};
-    struct replayer r = {
-        .w = w, .to = &ignore_all, .cursor.fd = -1, .is_read_only = true};
-    int err = 0;
-    for (size_t i = 0; err == 0 && i < w->writer.segments.count; i++) {
-        err = replay_segment(&r, i);
+    struct replayer r = {.w = w,
+                         .to = &ignore_all,
+                         .cursor.fd = -1,
+                         .is_read_only = true,
+                         .frame_end = frame_end};
+    /* The writer releases the oldest segments first, so the log begins again
+     * after one that is gone. */
+    int err = ERR_NOT_FOUND;
+    for (size_t i = 0; i < w->writer.segments.count; i++) {
+        err = replay_segment(&r, i, err == ERR_NOT_FOUND);
+        if (err != ERR_NOT_FOUND && (err || r.frame_number >= frame_end)) {
+            break;
+        }
     }
     wal_cursor_release(&r.cursor);
-    return err;
+    if (err == 0 && r.frame_number < frame_end) {
+        return corrupt(&r, w->writer.end, "a frame is missing", "");
+    }
+    return err == ERR_NOT_FOUND ? 0 : err;
 }

@@ -121,6 +121,7 @@ static int wal_start(struct wal *w)
 {
     w->state = w->writer.state;
     wal_writer_use_segment(w);
+    atomic_store(&w->frame_end, w->writer.frame_number);
     atomic_store(&w->segment_count, w->writer.segments.count);
     if (w->config.no_thread) {
         return 0;
@@ -286,13 +287,18 @@ int wal_open(const struct wal_config *config, const struct wal_replay *replay,
     return 0;
 }
 
-int wal_check(const char *dir)
+uint64_t wal_frame_end(struct wal *w)
+{
+    return atomic_load(&w->frame_end);
+}
+
+int wal_check(const char *dir, uint64_t frame_end)
 {
     static const struct wal_config config = {.no_thread = true};
     struct wal *w = wal_new(&config, dir);
     int err = open_directory(w);
     err = err ? err : list_segments(w);
-    err = err ? err : wal_verify_segments(w);
+    err = err ? err : wal_verify_segments(w, frame_end);
     wal_close(w);
     return err;
 }

@@ -132,11 +132,14 @@ void wal_wait(struct wal *w);
  * being written is never deleted. */
 void wal_release(struct wal *w, uint64_t index);
 
-/* Verifies the log in `dir` without changing it, on any thread, while its
- * member runs. ERR_CORRUPT, ERR_IO; wal_error_text() has the details. A frame
- * that is being written can look damaged, so a failure counts only if a second
- * call confirms it. */
-int wal_check(const char *dir);
+/* The number of the first frame that is not durable yet. */
+uint64_t wal_frame_end(struct wal *w);
+/* Verifies the log in `dir` without changing it, on any thread, while the
+ * writer runs. `frame_end` is an earlier result of wal_frame_end(). The frames
+ * before it no longer change, so each of them must be valid unless its segment
+ * was released; later ones are not read. ERR_CORRUPT: the log is damaged;
+ * ERR_IO: it could not be verified. wal_error_text() has the details. */
+int wal_check(const char *dir, uint64_t frame_end);
 /* Starts a new segment. Its header repeats the hard state, so a damaged older
  * segment can be deleted as soon as the store holds its entries and
  * wal_release() was called for them. */

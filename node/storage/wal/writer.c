@@ -274,7 +274,7 @@ static void wal_writer_advance(struct wal *w, const struct group *g)
 {
     struct wal_writer *wr = &w->writer;
     wr->end += frame_bytes(g->bytes);
-    wr->frame_number++;
+    atomic_store(&w->frame_end, ++wr->frame_number);
     wr->state = g->batches[g->count - 1]->state_after;
     for (int i = 0; i < g->count; i++) {
         struct wal_batch *b = g->batches[i];

@@ -460,14 +460,14 @@ static void test_damaged_and_renewed(void **state)
     for (uint64_t i = 1; i <= 100; i++) {
         put_entry(w, &want, 1, i, slice_str("a promise"));
         submit_wait(f, w);
-        assert_int_equal(wal_check(f->dir), 0);
+        assert_int_equal(wal_check(f->dir, wal_frame_end(w)), 0);
     }
     char *path = mem_printf("%s/0000000000000000-0000000000000001.wal", f->dir);
     int fd = open(path, O_RDWR | O_CLOEXEC);
     assert_int_equal(pwrite(fd, "X", 1, 300), 1);
     close(fd);
     free(path);
-    assert_int_equal(wal_check(f->dir), ERR_CORRUPT);
+    assert_int_equal(wal_check(f->dir, wal_frame_end(w)), ERR_CORRUPT);
     assert_non_null(strstr(wal_error_text(), "is damaged at offset"));
     wal_hard_state(w, 7, 3, 100);
     wal_rotate(w);
@@ -478,8 +478,9 @@ static void test_damaged_and_renewed(void **state)
     wal_release(w, 101);
     wal_entry(w, 7, 102, 0, (struct slice){NULL, 0});
     submit_wait(f, w);
+    uint64_t frame_end = wal_frame_end(w);
     wal_close(w);
-    assert_int_equal(wal_check(f->dir), 0);
+    assert_int_equal(wal_check(f->dir, frame_end), 0);
     assert_int_equal(open_noting(f, &got, &w), 0);
     assert_non_null(strstr(buf_text(&got), "h 7 3 100"));
     wal_close(w);
