@@ -195,3 +195,23 @@ uint32_t crc32c(uint32_t crc, const void *data, size_t size)
 #endif
     return ~crc32c_by_table(crc, data, size);
 }
+
+/* A CRC is linear, so the difference is the checksum of the error alone. When
+ * the register is run backwards to the wrong byte, only that error is left. */
+void crc32c_correct_byte(uint32_t difference, uint8_t *data, size_t size)
+{
+    uint32_t c = difference, error = 0;
+    size_t error_at = 0;
+    while (size--) {
+        for (int bit = 0; bit < 8; bit++) {
+            c = c >> 31 ? (c ^ POLYNOMIAL) << 1 | 1 : c << 1;
+        }
+        if (c <= UINT8_MAX) {
+            error = c;
+            error_at = size;
+        }
+    }
+    if (error) {
+        data[error_at] ^= (uint8_t)error;
+    }
+}

@@ -14,5 +14,9 @@ uint32_t crc32c(uint32_t crc, const void *data, size_t size);
 /* XOR of the checksums of both. For short slices this takes half the time of
  * two calls. */
 uint32_t crc32c_of_two(struct slice a, struct slice b);
+/* `difference` is the XOR of the expected checksum of `data` and its actual
+ * one. Changes the first byte that alone can explain the difference, if there
+ * is one. That is a guess: other damage can cause the same difference. */
+void crc32c_correct_byte(uint32_t difference, uint8_t *data, size_t size);
 
 #endif

@@ -226,10 +226,10 @@ int node_store_open(struct node *n)
         err = store_connect_apply(n);
     }
     if (err) {
-        log_error("the store cannot be read; restore this member from a "
-                  "snapshot, or remove it and add it again with an empty "
-                  "data directory",
-                  LOG_STR("path", n->paths.store), LOG_ERR(err));
+        log_error(
+            "the store cannot be read; restore this member from a "
+            "snapshot, or save the readable keys with `cofrectl store repair`",
+            LOG_STR("path", n->paths.store), LOG_ERR(err));
     }
     return err;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/crc32c.h"
 #include "base/mem.h"
 
 enum {
@@ -140,4 +141,16 @@ void mvcc_rec_version(const struct mvcc_rec *rec,
         .version = rec->version,
         .lease = rec->lease,
     };
+}
+
+uint32_t mvcc_rec_digest(const struct mvcc_rec *rec)
+{
+    struct slice key = mvcc_rec_key(rec);
+    uint8_t fields[MVCC_VERSION_SIZE];
+    put_le64(fields, (uint64_t)rec->main);
+    put_le64(fields + 8, (uint64_t)rec->create_revision);
+    put_le64(fields + 16, (uint64_t)rec->version);
+    put_le64(fields + 24, (uint64_t)rec->lease);
+    put_le32(fields + 32, rec->sub << 1 | rec->tombstone);
+    return crc32c(crc32c(0, fields, sizeof fields), key.data, key.size);
 }

@@ -80,5 +80,7 @@ size_t mvcc_delta_lower(const struct mvcc_delta *d, int64_t revision);
 
 void mvcc_rec_version(const struct mvcc_rec *rec,
                       struct mvcc_version *ret_version);
+/* A checksum of what the index has of the record: all but its value. */
+uint32_t mvcc_rec_digest(const struct mvcc_rec *rec);
 
 #endif

@@ -39,6 +39,7 @@ static int flush_run(struct kvdb_job *job, MDB_txn *txn)
     if (err != 0) {
         return err;
     }
+    f->state.lag.digest += f->step.digest;
     if (f->step.next_pending == NULL && f->step.delta->rec_count > 0) {
         f->state.lag = (struct mvcc_lag){0};
     }
@@ -108,7 +109,7 @@ static struct mvcc_lag mvcc_flush_next_lag(const struct mvcc *m)
         return lag;
     }
     if (lag.records == 0) {
-        lag.revision = m->durable.revision;
+        lag = (struct mvcc_lag){.revision = m->durable.revision};
     }
     lag.records += m->active->rec_count;
     lag.bytes += m->active->bytes;

@@ -57,6 +57,7 @@ static int append_rec(struct step *s, const struct mvcc_rec *rec)
         return kvdb_err(rc);
     }
     mvcc_row_encode(rev, rec->tombstone, stored, v.mv_data);
+    s->f->digest += mvcc_rec_digest(rec);
     s->bytes += page_share(k.mv_size + v.mv_size + 2 * sizeof(uint64_t));
     return 0;
 }

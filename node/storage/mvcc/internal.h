@@ -22,19 +22,21 @@ struct mvcc_lag {
     int64_t revision; /* the lag has all records above this revision */
     uint64_t records; /* number of these records; 0: the index is complete */
     uint64_t bytes;   /* size of these records in the deltas */
+    uint32_t digest;  /* sum of their mvcc_rec_digest() */
 };
 
 /*
- * The state that the rows on disk belong to, in two rows of KVDB_STATE (numbers
+ * The state that the rows on disk belong to, in rows of KVDB_STATE (numbers
  * are big endian, the CRC-32C covers all before it):
  *
  *   "mvcc"  index 8 | term 8 | revision 8 | [lag] | crc 4
  *   lag     revision 8 | records 8 | bytes 8; only while the index lags, which
  *           makes the file one of format 3
  *   "keys"  index 8 | number of keys 8 | is that number known? 1 | crc 4
+ *   "lag"   digest 8; written only while the index lags
  *
- * Earlier versions do not write the second row, so it is valid only if its
- * index is that of the first.
+ * Earlier versions write only the first row. So "keys" is valid only if its
+ * index is that of "mvcc", and a wrong digest alone is no sign of damage.
  */
 struct mvcc_state {
     uint64_t index;
@@ -194,7 +196,8 @@ void mvcc_seal_index(struct mvcc *m);
  * done. */
 int mvcc_undo(struct mvcc *m);
 
-/* redo.c: rebuilds the pending index. ERR_CORRUPT. */
+/* redo.c: rebuilds the pending index. ERR_CORRUPT: a record is missing, or
+ * damaged so that its key is not known. */
 int mvcc_redo(struct mvcc *m);
 
 /* flush_step.c */
@@ -206,6 +209,7 @@ struct mvcc_flush_step {
     /* The caller owns the next pending index, also after an error. */
     struct mvcc_pending *next_pending;
     size_t next_rec; /* next record for KVDB_REV */
+    uint32_t digest; /* of the records before it, as in struct mvcc_lag */
     uint64_t steps;
     bool in_index; /* KVDB_REV is complete */
     struct mvcc_pending_merge keys;

@@ -57,7 +57,7 @@ struct mvcc_config {
      */
     uint64_t flush_bytes;
     /* No key will be read or written, so the pending index is not rebuilt,
-     * which fails if one of its records is damaged. */
+     * which can fail if one of its records is damaged. */
     bool only_snapshots;
     /* Clock for mvcc_time_slice_is_over(); NULL: a time slice never ends. */
     uint64_t (*now_ms)(void);
@@ -352,7 +352,8 @@ int mvcc_scrub_read(struct mvcc_scrub *s, uint64_t bytes);
 /* Any thread, after each slice. */
 void mvcc_scrub_end(struct mvcc_scrub *s);
 
-/* For the start: calls `attach` for each key that has a lease. */
+/* For the start: calls `attach` for each key that has a lease; in a damaged
+ * store possibly twice. */
 int mvcc_each_leased(struct mvcc *m,
                      void (*attach)(void *ctx, int64_t lease, struct slice key),
                      void *ctx);

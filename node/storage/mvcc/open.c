@@ -143,6 +143,15 @@ static int attach_row(void *ctx, struct slice row, struct slice nothing)
     return err;
 }
 
+static bool attach_found(void *ctx, const struct mvcc_found *found)
+{
+    const struct leased *l = ctx;
+    if (found->stat.lease) {
+        l->attach(l->ctx, found->stat.lease, found->kv.key);
+    }
+    return true;
+}
+
 int mvcc_each_leased(struct mvcc *m,
                      void (*attach)(void *ctx, int64_t lease, struct slice key),
                      void *ctx)
@@ -155,7 +164,16 @@ int mvcc_each_leased(struct mvcc *m,
         }
     }
     struct leased l = {m, attach, ctx};
-    return kvdb_each(m->db, KVDB_LEASE_KEY, attach_row, &l);
+    int err = kvdb_each(m->db, KVDB_LEASE_KEY, attach_row, &l);
+    if (err != ERR_CORRUPT) {
+        return err;
+    }
+    /* A damaged record does not tell its key. The index has all keys and their
+     * leases too, but has to be read as a whole. */
+    kvdb_note_damage(NULL, "the keys of leases cannot be read");
+    const struct mvcc_range all = {.key = slice_of("", 1),
+                                   .end = slice_of("", 1)};
+    return mvcc_scan(m, &all, false, attach_found, &l, NULL);
 }
 
 void mvcc_get_stats(const struct mvcc *m, struct mvcc_stats *ret_stats)

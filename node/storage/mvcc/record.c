@@ -173,6 +173,19 @@ int mvcc_row_decode(struct slice rev, struct slice row, bool *ret_tombstone,
     return 0;
 }
 
+int mvcc_row_guess(struct slice rev, uint8_t *row, size_t size,
+                   bool *ret_tombstone, struct mvcc_kv *ret_kv)
+{
+    if (rev.size != MVCC_REV_SIZE || size < MVCC_ROW_HEADER_SIZE) {
+        return ERR_CORRUPT;
+    }
+    crc32c_correct_byte(get_le32(row) ^ row_crc(rev.data, row + 4, size - 4),
+                        row + 4, size - 4);
+    *ret_tombstone = row[4] & ROW_TOMBSTONE;
+    return mvcc_record_decode(
+        slice_from(slice_of(row, size), MVCC_ROW_HEADER_SIZE), ret_kv);
+}
+
 enum { CHECK_AT = 20 };
 
 /* The lower 16 bits of the CRC-32C, which also detect every single flipped bit;

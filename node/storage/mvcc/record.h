@@ -75,6 +75,11 @@ void mvcc_row_encode(const uint8_t rev[MVCC_REV_SIZE], bool tombstone,
 /* ERR_CORRUPT: wrong checksum. */
 int mvcc_row_decode(struct slice rev, struct slice row, bool *ret_tombstone,
                     struct slice *ret_encoded);
+/* Decodes a copy of a row with a wrong checksum, after correcting it in case a
+ * single byte is wrong. The result is a guess, which the caller has to confirm.
+ * ERR_CORRUPT. */
+int mvcc_row_guess(struct slice rev, uint8_t *row, size_t size,
+                   bool *ret_tombstone, struct mvcc_kv *ret_kv);
 
 /* For the following functions, `row` is the key in KVDB_INDEX. */
 void mvcc_version_encode(struct slice row, const struct mvcc_version *v,

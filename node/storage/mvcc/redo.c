@@ -2,8 +2,13 @@
  * Rebuilds the pending index at a start after a crash, from the records that
  * the index of LMDB may lack. It only reads. Some of these versions may be in
  * LMDB's index already; writing them again changes nothing.
+ *
+ * A damaged record gets its version in the index like any other, so that reads
+ * of its key fail and do not return an older value. Its key and version are
+ * guessed from the damaged bytes, and the digest of the lag confirms the guess.
  */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "base/err.h"
 #include "internal.h"
@@ -15,6 +20,8 @@ struct redo {
     MDB_cursor *revs;
     struct mvcc_delta *batch; /* has keys without values */
     uint64_t records;         /* number of records read so far */
+    uint32_t digest;          /* of these records */
+    uint8_t *guessed; /* a copy of the last damaged row; NULL: there is none */
 };
 
 static void mvcc_redo_merge_batch(struct redo *r)
@@ -37,7 +44,7 @@ static void mvcc_redo_merge_batch(struct redo *r)
 static int mvcc_redo_read_records(void *ctx)
 {
     struct redo *r = ctx;
-    const struct mvcc_lag *lag = &r->m->durable.lag;
+    struct mvcc_lag *lag = &r->m->durable.lag;
     struct kvdb_ahead ahead = {0};
     uint8_t least[MVCC_REV_SIZE];
     mvcc_rev_encode(lag->revision + 1, 0, least);
@@ -49,6 +56,12 @@ static int mvcc_redo_read_records(void *ctx)
         struct mvcc_kv kv;
         kvdb_read_ahead(&ahead, v.mv_data);
         int err = mvcc_read_row(k, v, &tombstone, &kv);
+        if (err) {
+            free(r->guessed);
+            r->guessed = mem_dup(v.mv_data, v.mv_size);
+            err = mvcc_row_guess(kvdb_slice(k), r->guessed, v.mv_size,
+                                 &tombstone, &kv);
+        }
         if (err) {
             return err;
         }
@@ -68,6 +81,7 @@ static int mvcc_redo_read_records(void *ctx)
         };
         mvcc_rev_encode(rec.main, rec.sub + 1, least);
         mvcc_delta_append(r->batch, &rec);
+        r->digest += mvcc_rec_digest(&rec);
         r->records++;
         if (r->batch->bytes >= BATCH_BYTES) {
             mvcc_redo_merge_batch(r);
@@ -83,6 +97,10 @@ static int mvcc_redo_read_records(void *ctx)
                                 " instead of %" PRIu64,
                                 r->records, lag->revision, lag->records);
     }
+    if (r->guessed && r->digest != lag->digest) {
+        return ERR_CORRUPT;
+    }
+    lag->digest = r->digest; /* an earlier version may have left a wrong one */
     mvcc_redo_merge_batch(r);
     return 0;
 }
@@ -97,6 +115,7 @@ int mvcc_redo(struct mvcc *m)
     r.batch = mvcc_delta_new();
     int err = kvdb_try(mvcc_redo_read_records, &r);
     mvcc_delta_unref(r.batch);
+    free(r.guessed);
     mdb_cursor_close(r.revs);
     /* A key may now have any number of pending versions, which makes reads of
      * its old ones slow. */

@@ -10,6 +10,7 @@
 
 #define STATE_KEY "mvcc"
 #define KEYS_KEY "keys"
+#define LAG_KEY "lag"
 #define ROW_INDEX "consistent_index"
 #define ROW_TERM "term"
 
@@ -76,6 +77,10 @@ int mvcc_state_read(MDB_txn *txn, MDB_dbi table, struct mvcc_state *ret_state)
             (struct mvcc_lag){.revision = (int64_t)get_be64(p + LAG_AT),
                               .records = get_be64(p + LAG_AT + 8),
                               .bytes = get_be64(p + LAG_AT + 16)};
+        k = val_str(LAG_KEY);
+        if (mdb_get(txn, table, &k, &v) == 0 && v.mv_size == sizeof(uint64_t)) {
+            ret_state->lag.digest = (uint32_t)get_be64(v.mv_data);
+        }
     }
     read_keys(txn, table, ret_state);
     return 0;
@@ -121,6 +126,9 @@ int mvcc_state_write(MDB_txn *txn, const struct mvcc_tables *t,
     int rc = kvdb_row_put(txn, t->state, &k, &v);
     if (rc == 0) {
         rc = mvcc_state_write_keys(txn, t->state, state);
+    }
+    if (rc == 0 && state->lag.records) {
+        rc = mvcc_state_put_u64(txn, t->state, LAG_KEY, state->lag.digest);
     }
     if (rc == 0 && state->index) {
         rc = mvcc_state_put_u64(txn, t->meta, ROW_INDEX, state->index);

@@ -195,6 +195,127 @@ static void missing_record_is_damage(void **state)
     kvdb_close(f.db);
 }
 
+/* XORs `count` bytes of the row of a revision, from `at` on. */
+struct flip {
+    struct kvdb_job job;
+    MDB_dbi table;
+    int64_t revision;
+    size_t at, count;
+    size_t size; /* result: the size of the row */
+};
+
+static int flip_row(struct kvdb_job *job, MDB_txn *txn)
+{
+    struct flip *l = container_of(job, struct flip, job);
+    uint8_t rev[MVCC_REV_SIZE], row[128];
+    MDB_val k = {sizeof rev, rev}, v;
+    mvcc_rev_encode(l->revision, 0, rev);
+    assert_int_equal(mdb_get(txn, l->table, &k, &v), 0);
+    l->size = v.mv_size;
+    memcpy(row, v.mv_data, l->size);
+    for (size_t i = l->at; i < l->at + l->count; i++) {
+        row[i] ^= (uint8_t)(1 + 37 * i % 255);
+    }
+    return kvdb_err(mdb_put(txn, l->table, &k, &(MDB_val){l->size, row}, 0));
+}
+
+static size_t flip(struct fixture *f, int64_t revision, size_t at, size_t count)
+{
+    struct flip l = {.job = {.run = flip_row, .done = record_is_lost},
+                     .table = kvdb_dbi(f->db, KVDB_REV),
+                     .revision = revision,
+                     .at = at,
+                     .count = count};
+    kvdb_submit(f->db, &l.job);
+    kvdb_drain(f->db);
+    return l.size;
+}
+
+enum { BAD_REVISION = 4, GONE_REVISION = 5, BAD_LEASE = 77 };
+
+/* The index has only the old versions of "bad" and "gone". The lag spans two
+ * flushes. */
+static void lag_behind_changes(struct fixture *f)
+{
+    fixture_new(f);
+    fixture_put(f, "bad", "old");
+    fixture_put(f, "gone", "old");
+    assert_int_equal(fixture_flush(f), 0);
+    mvcc_begin(f->m);
+    fixture_put_one(f, slice_str("bad"), slice_str("a new value"), BAD_LEASE);
+    mvcc_end(f->m, ++f->index, 1);
+    assert_int_equal(fixture_flush_records(f), 0);
+    fixture_delete(f, "gone");
+    fixture_put(f, "good", "v");
+    assert_int_equal(fixture_flush_records(f), 0);
+}
+
+static int restart(struct fixture *f)
+{
+    mvcc_close(f->m);
+    f->m = NULL;
+    return mvcc_open(&(struct mvcc_config){.db = f->db}, &f->m);
+}
+
+static void note_lease(void *ctx, int64_t lease, struct slice key)
+{
+    assert_true(slice_eq_str(key, "bad"));
+    *(int64_t *)ctx = lease;
+}
+
+static void only_bad_is_unreadable(struct fixture *f)
+{
+    struct mvcc_kv kv;
+    struct mvcc_range all = {
+        .key = slice_of("", 1), .end = slice_of("", 1), .count_only = true};
+    int64_t count, lease = 0;
+    assert_int_equal(restart(f), 0);
+    assert_int_equal(mvcc_get(f->m, slice_str("bad"), &kv), ERR_CORRUPT);
+    fixture_expect(f, "good", "v");
+    fixture_expect(f, "gone", NULL);
+    assert_int_equal(mvcc_range(f->m, &all, NULL, NULL, &count), 0);
+    assert_int_equal(count, 2);
+    assert_int_equal(mvcc_each_leased(f->m, note_lease, &lease), 0);
+    assert_int_equal(lease, BAD_LEASE);
+}
+
+static void any_damaged_byte_costs_one_key(void **state)
+{
+    struct fixture f;
+    lag_behind_changes(&f);
+    size_t size = flip(&f, BAD_REVISION, 0, 0);
+    size_t gone_size = flip(&f, GONE_REVISION, 0, 0);
+    for (size_t at = 0; at < size; at++) {
+        flip(&f, BAD_REVISION, at, 1);
+        flip(&f, GONE_REVISION, at % gone_size, 1);
+        only_bad_is_unreadable(&f);
+        flip(&f, BAD_REVISION, at, 1);
+        flip(&f, GONE_REVISION, at % gone_size, 1);
+    }
+    fixture_close(&f);
+}
+
+static void damaged_value_costs_one_key(void **state)
+{
+    struct fixture f;
+    lag_behind_changes(&f);
+    flip(&f, BAD_REVISION, flip(&f, BAD_REVISION, 0, 0) - 12, 10);
+    only_bad_is_unreadable(&f);
+    assert_int_equal(fixture_flush(&f), 0); /* as an orderly stop does */
+    only_bad_is_unreadable(&f);
+    fixture_close(&f);
+}
+
+/* Any key could have an older value than its last one. */
+static void unknown_key_prevents_the_start(void **state)
+{
+    struct fixture f;
+    lag_behind_changes(&f);
+    flip(&f, BAD_REVISION, MVCC_ROW_HEADER_SIZE + 2, 3);
+    assert_int_equal(restart(&f), ERR_CORRUPT);
+    fixture_close(&f);
+}
+
 int main(void)
 {
     usual = mvcc_flush_limits;
@@ -205,6 +326,9 @@ int main(void)
         cmocka_unit_test(close_completes_a_queued_flush),
         cmocka_unit_test(start_rebuilds_several_batches),
         cmocka_unit_test(missing_record_is_damage),
+        cmocka_unit_test(any_damaged_byte_costs_one_key),
+        cmocka_unit_test(damaged_value_costs_one_key),
+        cmocka_unit_test(unknown_key_prevents_the_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
