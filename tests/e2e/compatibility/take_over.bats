@@ -40,6 +40,38 @@ holdings() {
     as_root role get app
 }
 
+# A command of the manual on the host of a member.
+on_host() { # MEMBER COMMAND ARG...
+    local member=$1
+    shift
+    case $1 in
+    systemctl) node_stop "$member" ;;
+    etcd) start_as "$ETCD" "$member" "${@:3}" ;;
+    etcdutl) "$ETCDUTL" "${@:2}" ;;
+    etcdctl)
+        [[ $* != *" ID" ]] || set -- "${@:1:$#-1}" "$(id_of "$member")"
+        wait_for 40 "${ETCDCTL37:-$COFRECTL}" --endpoints "$(endpoints)" "${@:2}"
+        ;;
+    *) "$@" ;;
+    esac
+}
+
+# Runs the commands that follow a paragraph of docs/operating.md.
+roll_back() { # BEGINNING MEMBER
+    local commands command
+    mapfile -t commands < <(
+        awk -v start="**$1" 'index($0, start) == 1 { found = 1 }
+            found && /^    / { print; printed = 1; next }
+            printed { exit }' "$ROOT/docs/operating.md" |
+            sed -e ':join' -e '/\\$/ { N; s/\\\n//; b join }' \
+                -e "s|m1|m$2|g; s|http://10.0.0.1:2380|$(peer_url "$2")|g" \
+                -e "s|/var/lib/etcd|$DIR/$2.data|g"
+    )
+    [ "${#commands[@]}" -gt 3 ]
+    for command in "${commands[@]}"; do eval "on_host $2 $command"; done
+    has "$(tail -n 100 "$DIR/$2.log")" '"caller":"etcdserver/'
+}
+
 @test "the member keeps its keys, history, leases and users" {
     PROGRAM=$ETCD start_cluster 1 --bcrypt-cost 4
     fill 1 200
@@ -61,13 +93,19 @@ holdings() {
     node_stop 1
     start_as "$COFRE" 1
     is "$(printf 'app/x\n1')" "$(as_ann get app/x)"
-    node_stop 1
-    mv "$DIR/1.data" "$DIR/ours"
-    mkdir "$DIR/1.data"
-    mv "$DIR"/ours/etcd-3.7.0-*/member "$DIR/1.data"
-    start_as "$ETCD" 1
+    roll_back "To the state before" 1
     holdings >back
     diff before back
+}
+
+@test "the manual's rollback of a single node keeps later writes" {
+    [ -n "$ETCDUTL" ] || skip "no stock etcdutl"
+    PROGRAM=$ETCD start_cluster 1
+    node_kill 1
+    start_as "$COFRE" 1
+    ctl put later 1
+    roll_back "A single node" 1
+    is 1 "$(ctl get later --print-value-only)"
 }
 
 @test "a new member, and a learner that is promoted" {
@@ -90,7 +128,7 @@ holdings() {
     members_agree
 }
 
-@test "three etcds become three cofres by restarts alone, under writes" {
+@test "three etcd members migrate by restarts alone, and roll back by the manual, under writes" {
     local i revision
     PROGRAM=$ETCD start_cluster 3
     fill 1 50
@@ -119,6 +157,15 @@ holdings() {
     for i in 1 2 3; do
         has "$(cat "$DIR/$i.log")" "took over the data directory of an etcd"
     done
+    rm "$DIR/stop"
+    ctl del /w/ --prefix
+    writer_start
+    for i in 1 2 3; do roll_back "A cluster of three" "$i"; done
+    writes_go_on
+    writer_stop
+    nothing_lost
+    is "value 50" "$(ctl get k0 --print-value-only)"
+    members_agree
 }
 
 @test "the next start completes a migration that was killed at any point" {
