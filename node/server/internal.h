@@ -84,9 +84,10 @@ struct node {
     /* Last entry that raised the revision, see boot_force.c. Members that join
      * get a snapshot instead of it, because an etcd would not raise its. */
     uint64_t raised_index;
-    struct members joined;  /* from peers, until the log names members */
-    bool has_joined;        /* see node_check_joined() */
-    char *cluster_version;  /* NULL: not decided yet */
+    struct members joined; /* from peers, until the log names members */
+    bool has_joined;       /* see node_check_joined() */
+    bool has_taken_over;   /* this start has converted an etcd data directory */
+    char *cluster_version; /* NULL: not decided yet */
     char *downgrade_target; /* NULL: no downgrade is under way */
 
     /* The services for clients, see api_callbacks.c and admin_callbacks.c. */

@@ -25,6 +25,8 @@ struct publication {
 struct node_publish {
     struct publication attributes;
     struct publication version;
+    struct replica_read
+        confirmation; /* replaces `attributes` after a takeover */
     bool is_published;
     bool is_ready;    /* published, and the cluster version is known */
     bool is_checking; /* the other members' versions are being queried */
@@ -114,8 +116,29 @@ void node_publish_installed(struct node *n)
     }
 }
 
+static void publish_confirmed(struct replica_read *rd, int err)
+{
+    struct node_publish *p =
+        container_of(rd, struct node_publish, confirmation);
+    struct node *n = p->attributes.node;
+    if (err == 0) {
+        node_publish_installed(n);
+    }
+    if (err != ERR_CLOSED && !p->is_published) {
+        publish_propose_attributes(n);
+    }
+}
+
 static void publish_propose_attributes(struct node *n)
 {
+    /* Any new entry makes the files that etcd has left an outdated copy of this
+     * member. A read proves just as well that the member has caught up. */
+    const struct member *self = members_find(&n->members, n->id);
+    if (n->has_taken_over && self && publish_has_attributes(n, self)) {
+        n->publish->confirmation.done = publish_confirmed;
+        replica_read(n->replica, &n->publish->confirmation);
+        return;
+    }
     const struct url_list *urls = &n->config->advertise_client_urls;
     Pbm__Attributes attributes = PBM__ATTRIBUTES__INIT;
     char *list[CONFIG_URLS_MAX];

@@ -141,6 +141,7 @@ static int boot_folders_take_over(struct node *n,
         return boot_refuse("cannot take over the data directory of an etcd",
                            n->paths.member, restore_error_text());
     }
+    n->has_taken_over = true;
     log_info("took over the data directory of an etcd",
              LOG_ID("local-member-id", taken.member_id),
              LOG_STR("cluster-version", taken.version),

@@ -108,6 +108,34 @@ roll_back() { # BEGINNING MEMBER
     is 1 "$(ctl get later --print-value-only)"
 }
 
+# Each election adds one entry, so it does not raise this number.
+index_less_term() { # MEMBER
+    ctl_on "$1" endpoint status -w json | jq '.[0].Status | .raftIndex - .raftTerm'
+}
+
+has_cluster_version() {
+    has "$(curl -s "$(node_url 1)/version")" '"etcdcluster":"3.7'
+}
+
+@test "a migration adds no entry, and a cluster rolls back to the old files of one member" {
+    local before
+    PROGRAM=$ETCD start_cluster 3
+    wait_for 20 has_cluster_version
+    ctl_on 1 put early 1
+    before=$(index_less_term 1)
+    node_stop 1
+    : >"$DIR/1.log"
+    start_as "$COFRE" 1
+    wait_for 20 grep -q "ready to serve client requests" "$DIR/1.log"
+    [ "$(index_less_term 1)" -le "$before" ]
+    ctl put late 1
+    node_kill 2
+    node_kill 3
+    roll_back "To the state before" 1
+    is early "$(ctl_on 1 get "" --prefix --keys-only)"
+    ctl_on 1 put alone 1
+}
+
 @test "a new member, and a learner that is promoted" {
     PROGRAM=$ETCD start_cluster 1
     node_kill 1
