@@ -22,9 +22,14 @@ enum health_cause health_cause(const struct health *h, uint64_t id,
         *ret_us = 1000 * (uint64_t)m->stall_worst_ms;
         return HEALTH_CAUSE_STALL;
     }
+    /* Only the leader measures round trips, so without its reports this member
+     * would keep the last figures indefinitely. */
+    if (leader == NULL) {
+        return HEALTH_CAUSE_NONE;
+    }
     /* A round trip includes the stalls at both of its ends. */
-    uint64_t explained_ms = (uint64_t)m->rtt_median_ms + m->stall_worst_ms +
-                            (leader ? leader->stall_worst_ms : 0);
+    uint64_t explained_ms =
+        (uint64_t)m->rtt_median_ms + m->stall_worst_ms + leader->stall_worst_ms;
     if (m->rtt_worst_ms >= explained_ms + HEALTH_STALL_SLOW_MS) {
         *ret_us = 1000 * (uint64_t)m->rtt_worst_ms;
         return HEALTH_CAUSE_NETWORK;

@@ -84,6 +84,30 @@ static void a_timeout_out_of_bounds_gives_the_default(void **state)
     finish();
 }
 
+static void a_slow_round_trip_is_forgotten_without_a_leader(void **state)
+{
+    Pbr__MemberHealth self = PBR__MEMBER_HEALTH__INIT, leader = self;
+    Pbr__MemberHealth *list[] = {&self, &leader};
+    Pbr__Health report = PBR__HEALTH__INIT;
+    uint64_t us;
+    self.has_id = leader.has_id = self.has_rtt_worst_ms = true;
+    self.id = SELF;
+    self.rtt_worst_ms = 5000;
+    leader.id = OTHER;
+    report.members = list;
+    report.n_members = 2;
+    start();
+    deliver(RAFT_MSG_HEARTBEAT, OTHER, packed(&report));
+    deliver(RAFT_MSG_HEARTBEAT, OTHER, packed(&report));
+    assert_int_equal(health_cause(rig.health, SELF, &us), HEALTH_CAUSE_NETWORK);
+    for (int i = 0; i < 1000; i++) {
+        rig.now_ms += health_status(rig.health)->heartbeat_ms;
+        health_tick(rig.health, rig.now_ms, false);
+    }
+    assert_int_equal(health_cause(rig.health, SELF, &us), HEALTH_CAUSE_NONE);
+    finish();
+}
+
 /* Mostly extreme values. */
 static uint64_t draw(struct rng *rng)
 {
@@ -167,6 +191,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_timeout_out_of_bounds_gives_the_default),
+        cmocka_unit_test(a_slow_round_trip_is_forgotten_without_a_leader),
         cmocka_unit_test(drawn_reports_to_a_follower),
         cmocka_unit_test(drawn_reports_to_a_leader),
     };
