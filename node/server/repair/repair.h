@@ -109,6 +109,9 @@ int node_fault_set_aside(void);
 void node_repair_request_start(struct node *n);
 /* True: rejected `m`, an append to this member, and released it. */
 bool node_repair_rejects(struct node *n, struct raft_message *m);
+/* Whether a snapshot is being received or installed, for whatever reason.
+ * *ret_bytes, unless NULL, becomes the size of the part that has arrived. */
+bool node_repair_receives_snapshot(const struct node *n, uint64_t *ret_bytes);
 /* State of the repair as a line of text; NULL: the store is not damaged. */
 const char *node_repair_state(struct node *n);
 

@@ -38,8 +38,7 @@ enum {
 
 /* Whether a snapshot is being received or installed. *ret_bytes: bytes
  * received; may be NULL. */
-static bool repair_snapshot_is_under_way(const struct node *n,
-                                         uint64_t *ret_bytes)
+bool node_repair_receives_snapshot(const struct node *n, uint64_t *ret_bytes)
 {
     struct peer_stats all[MEMBERS_MAX];
     uint32_t count = peer_get_stats(n->peers, all, MEMBERS_MAX);
@@ -248,7 +247,7 @@ static void repair_snapshot_poll(void *ctx)
     struct node_repair *m = &n->repair;
     const struct member *list[MEMBERS_MAX];
     if (n->stopping || n->restarts || m->is_requesting ||
-        repair_snapshot_is_under_way(n, NULL) ||
+        node_repair_receives_snapshot(n, NULL) ||
         loop_now_ms(n->loop) < m->next_request_ms) {
         return;
     }
@@ -284,7 +283,7 @@ const char *node_repair_state(struct node *n)
     if (n->snapshots.install) {
         return PROTO_REPAIR_PREFIX ": the store of another member has come";
     }
-    if (!repair_snapshot_is_under_way(n, &bytes)) {
+    if (!node_repair_receives_snapshot(n, &bytes)) {
         return PROTO_REPAIR_PREFIX ": waiting for the store of another member";
     }
     if (m->expected_bytes == 0) {

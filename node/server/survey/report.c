@@ -210,6 +210,40 @@ static void report_put_contacts(struct node *n, Pbf__Report *r,
     }
 }
 
+/* A leader knows which members lack entries that it had some seconds ago. The
+ * other two signs also work under a leader that does not report that. */
+static bool report_is_stalled(struct node *n, uint64_t id,
+                              const struct raft_progress *all, uint32_t count)
+{
+    const struct survey_records *records = &n->survey->records;
+    const struct health_member *m =
+        health_member(replica_health(n->replica), id);
+    for (uint32_t i = 0; i < count; i++) {
+        if (all[i].id == id && records->term == replica_term(n->replica) &&
+            all[i].match < records->last_indexes[0]) {
+            return true;
+        }
+    }
+    return (m && m->fsync_now_us >= FINDINGS_STALL_S * 1000000) ||
+           (id == n->id && !n->repair.lacks_store &&
+            node_repair_receives_snapshot(n, NULL));
+}
+
+static void report_put_stalled(struct node *n, Pbf__Report *r,
+                               struct arena *arena)
+{
+    const struct raft_conf_state *conf = raft_conf(replica_raft(n->replica));
+    struct raft_progress all[MEMBERS_MAX];
+    uint32_t count = replica_progress(n->replica, all, MEMBERS_MAX);
+    r->stalled_members =
+        arena_alloc(arena, (conf->voter_count + 1) * sizeof(uint64_t));
+    for (uint32_t i = 0; i < conf->voter_count; i++) {
+        if (report_is_stalled(n, conf->voters[i], all, count)) {
+            r->stalled_members[r->n_stalled_members++] = conf->voters[i];
+        }
+    }
+}
+
 /* The options of --auth-token name files, which may differ between hosts. */
 static void report_put_settings(const struct config *c, Pbf__Report *r,
                                 struct arena *arena)
@@ -301,6 +335,7 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
                            records->disk_bytes - records->disk_free_bytes,
                            records->disk_bytes, arena);
     report_put_contacts(n, r, arena);
+    report_put_stalled(n, r, arena);
     node_witness_report(n, r, arena);
     report_put_backups(
         &records->backups, r,
@@ -335,6 +370,13 @@ void node_report_answer(struct node *n, struct peer_request *rq)
 void report_tick(struct node *n, uint64_t now_ms)
 {
     struct survey_records *records = &n->survey->records;
+    const struct raft_status *now = replica_status(n->replica);
+    uint64_t *indexes = records->last_indexes;
+    for (int i = 0; i < FINDINGS_STALL_S; i++) {
+        indexes[i] = records->term == now->term ? indexes[i + 1] : 0;
+    }
+    indexes[FINDINGS_STALL_S] = now->last_index;
+    records->term = now->term;
     if (report_has_store(n)) {
         findings_trend_add(&records->store, now_ms, api_store_bytes(n->api));
         if (records->compact_revision != mvcc_compact_revision(n->store.mvcc)) {

@@ -35,6 +35,9 @@ struct survey_peer {
 
 /* Private to report.c. */
 struct survey_records {
+    /* The last index of the log at each of the last ticks, the oldest first; 0:
+     * that tick was before `term`. */
+    uint64_t last_indexes[FINDINGS_STALL_S + 1], term;
     struct findings_trend store, disk;
     uint64_t disk_bytes, disk_free_bytes; /* 0 and 0: not measured */
     struct survey_disk_job *disk_job;     /* NULL: no measurement under way */

@@ -58,9 +58,25 @@ static bool findings_is_unlisted(const struct findings_view *v,
     return is_unlisted;
 }
 
-static bool findings_is_healthy(const struct findings_member *m)
+/* Members know different things about each other, so one report is enough. */
+static bool findings_is_stalled(const struct findings_view *v,
+                                const struct findings_member *about)
 {
-    return m->is_reachable && !(m->report && m->report->unready[0]);
+    EACH_MEMBER(m, v) {
+        for (size_t i = 0; m->report && i < m->report->n_stalled_members; i++) {
+            if (m->report->stalled_members[i] == about->id) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static bool findings_is_healthy(const struct findings_view *v,
+                                const struct findings_member *m)
+{
+    return m->is_reachable && !(m->report && m->report->unready[0]) &&
+           !findings_is_stalled(v, m);
 }
 
 /* Whether a member follows a leader that answers, and that has not reported
@@ -89,7 +105,7 @@ static uint32_t findings_check_links(struct findings *f)
     bool is_counted[FINDINGS_MEMBERS_MAX];
     uint32_t count = 0;
     EACH_MEMBER(a, v) {
-        bool counts = !a->is_learner && findings_is_healthy(a);
+        bool counts = !a->is_learner && findings_is_healthy(v, a);
         for (const struct findings_member *b = v->members; b < a; b++) {
             if ((findings_lacks_link(a, b) || findings_lacks_link(b, a)) &&
                 f->result->members[a - v->members]->silent_s == 0 &&
@@ -116,7 +132,7 @@ static void findings_list_members(struct findings *f)
         row->id = m->id;
         row->name = findings_clean(f, m->name);
         row->peer_url = findings_clean(f, m->peer_url);
-        row->is_healthy = findings_is_healthy(m);
+        row->is_healthy = findings_is_healthy(v, m);
         row->silent_s = findings_silent_s(v, m);
         if (m->report) {
             row->version = findings_clean(
@@ -144,6 +160,8 @@ static void findings_check_members(struct findings *f, bool has_majority)
         if (m->report && m->report->unready[0]) {
             findings_add(f, FINDING_MEMBER_UNREADY, m, m->report->unready,
                          NULL);
+        } else if (silent_s == 0 && findings_is_stalled(v, m)) {
+            findings_add(f, FINDING_MEMBER_STALLED, m, NULL, NULL);
         }
         /* The other members may well run. */
         if (m->report == v->own && v->own->plaintext_urls[0] && !has_majority) {
@@ -183,7 +201,7 @@ struct findings_witness {
     bool is_wanted; /* the number of voters is even, and one of them has it */
     bool has_obstacle; /* a voter lacks the flag, or reports an error */
     bool is_in_use;
-    /* All have the same witness and an entry of the current term, so that the
+    /* All have the same witness and an entry of the current term, and the
      * witness would give each of them its vote. */
     bool is_settled;
     bool all_report; /* all are reachable, and none is an etcd or a cofre 0.1 */
@@ -211,7 +229,8 @@ findings_witness_of(const struct findings_view *v)
         w.has_obstacle |= !r->has_witness_flag || r->witness_error[0];
         w.is_in_use |= r->uses_witness;
         w.is_settled &= r->witness_id == own->witness_id &&
-                        r->term == own->term && r->last_term == own->term;
+                        !r->lacks_witness_vote && r->term == own->term &&
+                        r->last_term == own->term;
     }
     w.is_wanted &= w.voter_count % 2 == 0;
     return w;
@@ -303,11 +322,14 @@ void findings_check_availability(struct findings *f)
 {
     const struct findings_view *v = f->view;
     const struct findings_witness w = findings_witness_of(v);
-    uint32_t quorum = w.voter_count / 2 + 1, answering = 0, healthy = 0;
+    uint32_t quorum = w.voter_count / 2 + 1, answering = 0, writing = 0,
+             healthy = 0;
     findings_list_members(f);
     EACH_MEMBER(m, v) {
         const Pbf__Member *row = f->result->members[m - v->members];
-        answering += !m->is_learner && row->silent_s == 0;
+        bool answers = !m->is_learner && row->silent_s == 0;
+        answering += answers;
+        writing += answers && !findings_is_stalled(v, m);
         healthy += !m->is_learner && row->is_healthy;
     }
     bool has_witness = w.is_wanted && v->own->witness_id;
@@ -325,7 +347,8 @@ void findings_check_availability(struct findings *f)
     uint32_t votes =
         findings_check_links(f) +
         (has_witness && w.is_settled && !w.has_obstacle && !w.is_in_use);
-    f->result->tolerated_failures = !has_leader      ? -1
+    bool commits = has_leader && writing + has_witness >= quorum;
+    f->result->tolerated_failures = !commits         ? -1
                                     : votes > quorum ? (int32_t)(votes - quorum)
                                                      : 0;
     findings_summarize(f, w.voter_count, healthy);

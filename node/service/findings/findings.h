@@ -28,6 +28,7 @@ enum finding_kind {
     FINDING_MEMBER_UNLISTED,
     FINDING_MEMBER_DOWN,
     FINDING_MEMBER_UNREADY,
+    FINDING_MEMBER_STALLED,
     FINDING_LINK_DOWN,
     FINDING_WITNESS_NOT_SET,
     FINDING_WITNESS_UNAVAILABLE,
@@ -69,6 +70,9 @@ enum {
     FINDINGS_BACKUPS_MAX = 4,
     /* After this time a witness that is still pending counts as unavailable. */
     FINDINGS_WITNESS_WAIT_S = 30,
+    /* A voter that is further behind does not count. This is above the sync of
+     * a slow disk. */
+    FINDINGS_STALL_S = 3,
 };
 
 /* What the member that computes the list knows of a member, or of itself. */

@@ -78,6 +78,12 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
         {"member_unready", FINDING_WARNING, "{name} is not ready: {1}",
          "it serves no clients, and cannot lead",
          "this ends without a command; if it lasts, read the log of {name}"},
+    [FINDING_MEMBER_STALLED] =
+        {"member_stalled", FINDING_WARNING,
+         "{name} responds, but does not keep up with the log",
+         "it counts as a failed voter",
+         "wait if it is catching up; otherwise check the disk of {name}, and "
+         "its network connection to the leader"},
     [FINDING_LINK_DOWN] =
         {"link_down", FINDING_WARNING, "{name} has no connection to {1}",
          "the two do not count for the same majority",
@@ -263,6 +269,7 @@ Pbf__Report *findings_report_decode(struct slice bytes)
 {
     Pbf__Report *r = pbf__report__unpack(NULL, bytes.size, bytes.data);
     if (r && (r->n_contacts > FINDINGS_MEMBERS_MAX ||
+              r->n_stalled_members > FINDINGS_MEMBERS_MAX ||
               r->n_settings > SETTINGS_MAX)) {
         pbf__report__free_unpacked(r, NULL);
         return NULL;

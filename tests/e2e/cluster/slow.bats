@@ -54,13 +54,18 @@ logs_have() { # PATTERN
     wait_for 20 has_recovered
 }
 
-@test "a member whose disk hangs serves its clients, and loses nothing in a crash" {
+tolerates() { # NUMBER FAILURES
+    is "$2" "$(curl -s "$(node_url "$1")/v3/findings/list" -d '{}' | jq '.tolerated_failures // 0')"
+}
+
+@test "a member whose disk hangs serves its clients, counts as failed, and loses nothing in a crash" {
     local i slow
     start_on_slow_disks
     slow=$(($(leader) % 3 + 1))
     echo 600000 >"$DIR/$slow.delay"
     for i in {1..20}; do wait_for 10 ctl_on "$slow" put "key$i" "$i"; done
     is 20 "$(ctl_on "$slow" get key20 --print-value-only)"
+    for i in $(members); do wait_for 20 tolerates "$i" 0; done
     # A hash needs a flush, which must wait for the log.
     run ! ctl_on "$slow" --command-timeout=1s endpoint hashkv
     node_kill "$slow"
@@ -69,6 +74,27 @@ logs_have() { # PATTERN
     wait_for 15 node_healthy "$slow"
     for i in $(members); do wait_for 10 same_contents "$slow" "$i"; done
     is 20 "$(ctl_on "$slow" get key --prefix --keys-only | grep -c key)"
+    for i in $(members); do wait_for 20 tolerates "$i" 1; done
+}
+
+# It sends no measurements, so only the leader knows that it falls behind.
+@test "an etcd member whose disk hangs counts as failed" {
+    [ -n "${ETCD:-}" ] || skip "no stock etcd"
+    local program=$COFRE
+    node_start 1
+    node_start 2
+    wait_for 15 node_healthy 1
+    COFRE=$ETCD
+    use_slow_disks
+    node_start 3
+    COFRE=$program
+    wait_for 20 node_healthy 3
+    echo 600000 >"$DIR/3.delay"
+    is_behind() {
+        ctl_on 1 put a 1 && has "$(ctl_on 2 endpoint health --cluster 2>&1)" "member_stalled: m3"
+    }
+    wait_for 40 is_behind
+    wait_for 20 tolerates 1 0
 }
 
 @test "the highest priority leads, succeeds a leader that stops, and yields to move-leader" {

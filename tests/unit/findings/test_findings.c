@@ -183,6 +183,26 @@ static void a_link_is_cut_or_a_member_is_not_ready(void **state)
            "separate_cluster member_unready member_slow ");
 }
 
+static void a_voter_counts_only_while_it_writes(void **state)
+{
+    uint64_t ids[] = {3, 1};
+    for (int reporter = 0; reporter < 3; reporter++) {
+        begin(3, false);
+        c.reports[reporter].stalled_members = ids;
+        c.reports[reporter].n_stalled_members = 1;
+        expect("3 voters, 2 healthy: survives no failure", "member_stalled ");
+        assert_int_equal(FIRST->member_id, 3);
+    }
+    c.reports[2].n_stalled_members = 2; /* the leader's disk hangs, too */
+    expect("3 voters, 1 healthy: accepts no writes",
+           "member_stalled member_stalled ");
+    begin(3, false);
+    c.reports[0].stalled_members = ids;
+    c.reports[0].n_stalled_members = 1;
+    stop(2, 5);
+    expect("3 voters, 2 healthy: survives no failure", "member_down ");
+}
+
 static void a_witness_counts_only_when_it_would_vote(void **state)
 {
     static const char none[] = "2 voters, 2 healthy: survives no failure";
@@ -208,6 +228,9 @@ static void a_witness_counts_only_when_it_would_vote(void **state)
                         "the witness is not available to m2: no response");
     begin(2, true);
     c.reports[1].last_term--;
+    expect(idle, "witness_pending ");
+    begin(2, true);
+    c.reports[1].lacks_witness_vote = true;
     expect(idle, "witness_pending ");
     begin(2, true);
     c.members[1].report = NULL;
@@ -462,6 +485,7 @@ int main(void)
         cmocka_unit_test(a_member_is_down),
         cmocka_unit_test(there_is_no_leader),
         cmocka_unit_test(a_link_is_cut_or_a_member_is_not_ready),
+        cmocka_unit_test(a_voter_counts_only_while_it_writes),
         cmocka_unit_test(a_witness_counts_only_when_it_would_vote),
         cmocka_unit_test(a_store_or_a_disk_fills),
         cmocka_unit_test(nothing_compacts),
