@@ -96,12 +96,14 @@ static void witness_finish(struct witness *w, int err,
 {
     struct witness_job job = w->job;
     w->job.is_set = false;
-    if (err == 0) {
-        free(w->error);
-        w->error = NULL;
-    }
     witness_report(w, w->kind, &job, err, answer, state);
     witness_begin(w);
+}
+
+static void witness_clear_error(struct witness *w)
+{
+    free(w->error);
+    w->error = NULL;
 }
 
 static void witness_note_error(struct witness *w, const char *why)
@@ -230,8 +232,10 @@ static void witness_replace(struct witness *w,
     witness_state_encode(&w->next, &bytes);
     w->is_busy = true;
     w->deadline_ms = w->now_ms + WITNESS_TIMEOUT_MS;
+    bool is_verified = w->verified_id == w->next.id && !w->is_unsafe;
     w->storage->replace(w->storage, seen, buf_slice(&bytes),
-                        w->kind != WITNESS_ASK);
+                        w->kind == WITNESS_CHECK ? !is_verified
+                                                 : w->kind != WITNESS_ASK);
     buf_release(&bytes);
 }
 
@@ -286,8 +290,10 @@ static void witness_decide_upkeep(struct witness *w,
     } else if (writes && w->kind == WITNESS_STAMP) {
         witness_apply_stamp(&w->next, stamp);
     } else if (writes) {
-        writes = w->verified_id != state->id ||
-                 (stamp->nonce && stamp->nonce != state->nonce);
+        writes = w->verified_id != state->id || stamp->nonce == 0 ||
+                 stamp->nonce != state->nonce;
+    } else {
+        witness_clear_error(w); /* there is nothing that could be written */
     }
     if (writes) {
         witness_replace(w, version);
@@ -400,6 +406,7 @@ static void witness_on_replaced(void *ctx, int err, const char *why)
     }
     if (err == 0) {
         struct raft_witness_state stored = w->next;
+        witness_clear_error(w);
         witness_note_state(w, &stored);
         if (w->kind != WITNESS_ASK) {
             w->verified_id = stored.id;

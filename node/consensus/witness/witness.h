@@ -73,24 +73,25 @@ void witness_ask(struct witness *w, const struct raft_witness_request *rq);
  * that an earlier cluster has left. */
 void witness_create(struct witness *w, const struct witness_stamp *stamp,
                     uint64_t term);
-/* Reads the state. The first check that finds the witness `id` also writes the
- * state back, which proves that this member may write, and that the storage
- * compares versions. If the storage does not, the check ends with
+/* Reads the state, and writes it back if it is that of the witness `id`, which
+ * proves that this member could store a vote. The first check also proves that
+ * the storage compares versions. If the storage does not, the check ends with
  * ERR_UNSUPPORTED, and Raft's requests fail until a later check succeeds. */
 void witness_check(struct witness *w, uint64_t id);
 /* As witness_check(), but stores `stamp` if the storage has this witness. */
 void witness_stamp(struct witness *w, const struct witness_stamp *stamp);
-/* As witness_check(), but a state of the witness `id` with another nonce is
- * written back. A read may be answered from a cache, a replacement cannot; so
- * the state that is reported with another nonce is really the newest. */
+/* As witness_check(), but after the first check only a state with another nonce
+ * is written back. A read may be answered from a cache, a replacement cannot;
+ * so the state that is reported with another nonce is really the newest. */
 void witness_find_nonce(struct witness *w, uint64_t id, uint64_t nonce);
 /* Replaces the state of the witness `id`, if the storage has it, by one that
  * answers its requests with RAFT_WITNESS_REVOKED. */
 void witness_revoke(struct witness *w, uint64_t id);
 /* Ends a request after its timeout. To be called every heartbeat interval. */
 void witness_tick(struct witness *w, uint64_t now_ms);
-/* Why the last request failed, for example "Permission denied"; NULL: it did
- * not. */
+/* Why the storage has failed, for example "Permission denied"; NULL: it works.
+ * A read does not prove that a write would succeed, so the error lasts until
+ * one has, or until a check finds that the storage lacks its witness. */
 const char *witness_error(const struct witness *w);
 
 /* A member that reads a state with lower terms than an earlier state had

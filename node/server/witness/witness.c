@@ -74,7 +74,9 @@ static const char *witness_trouble(const struct node_witness *w)
         return error ? error : "no response";
     }
     if (n->members.witness == 0 || !w->is_missing) {
-        return w->creation_error;
+        return witness_is_obsolete(w)
+                   ? "its state is ahead of the members; it is being replaced"
+                   : w->creation_error;
     }
     if (w->is_recovered) {
         return "another member has continued alone by a forced recovery; this "
@@ -139,6 +141,8 @@ static char *witness_describe_newer(const struct node_witness *w,
 void witness_note_storage(struct node_witness *w, bool is_reachable,
                           uint64_t id, const struct raft_witness_state *state)
 {
+    w->stored = state ? *state : w->stored;
+    is_reachable &= witness_error(w->storage) == NULL;
     bool is_missing = is_reachable && id != 0 &&
                       id == w->node->members.witness &&
                       (state == NULL || state->id != id);
@@ -187,6 +191,24 @@ static void witness_on_answered(void *ctx,
                              state ? state->term : 0);
 }
 
+/* Whether the state that was read last would give this member its vote. */
+static bool witness_would_vote(const struct node_witness *w)
+{
+    const struct raft_status *now = replica_status(w->node->replica);
+    struct raft_witness_state state = w->stored;
+    const struct raft_witness_request rq = {
+        .kind = RAFT_WITNESS_PRE_VOTE,
+        .witness = w->node->members.witness,
+        .from = now->id,
+        .term = state.term + 1,
+        .log_term = now->last_term,
+        .index = now->last_index,
+        .member_count = 1,
+        .members = {now->id},
+    };
+    return raft_witness_decide(&state, &rq) == RAFT_WITNESS_GRANTED;
+}
+
 void node_witness_report(struct node *n, Pbf__Report *r, struct arena *arena)
 {
     const struct raft_status *now = replica_status(n->replica);
@@ -195,6 +217,7 @@ void node_witness_report(struct node *n, Pbf__Report *r, struct arena *arena)
     r->witness_id = n->members.witness;
     r->witness_error = arena_strdup(arena, trouble ? trouble : "");
     r->uses_witness = now->uses_witness;
+    r->lacks_witness_vote = r->witness_id && !witness_would_vote(n->witness);
     if (now->waits_for_newer) {
         char *newer = witness_describe_newer(n->witness, now);
         r->newer_members = arena_strdup(arena, newer);
@@ -204,7 +227,8 @@ void node_witness_report(struct node *n, Pbf__Report *r, struct arena *arena)
 
 bool node_witness_is_available(const struct node *n)
 {
-    return n->members.witness != 0 && witness_trouble(n->witness) == NULL;
+    return n->members.witness != 0 && witness_trouble(n->witness) == NULL &&
+           witness_would_vote(n->witness);
 }
 
 /* ---- revocation by a forced recovery ---- */
@@ -264,7 +288,7 @@ static void witness_check_storage(struct node_witness *w, uint64_t now_ms)
     now = replica_status(n->replica);
     if (stamps) {
         witness_stamp(w->storage, witness_new_stamp(w, n->members.witness));
-    } else if (now->uses_witness) {
+    } else if (now->uses_witness && w->is_reachable) {
         /* The other member reports by this index how much it lacks, should it
          * return alone. */
         w->record.index = now->last_index;
@@ -298,9 +322,12 @@ void node_witness_tick(struct node *n)
         return;
     }
     w->next_ms = now_ms + n->config->election_timeout_ms;
-    if (replica_status(n->replica)->role == RAFT_LEADER) {
+    bool leads = replica_status(n->replica)->role == RAFT_LEADER;
+    if (leads) {
         witness_upkeep(w, now_ms);
-    } else if (w->creation_error) {
+    }
+    if (w->creation_error &&
+        !(leads && node_witness_is_needed(n) && witness_all_respond(n))) {
         witness_note_creation(w, NULL);
     }
 }

@@ -58,6 +58,8 @@ struct node_witness {
     bool is_elsewhere; /* another voter has found the missing state */
     uint64_t lost_id;  /* a witness that no voter has found; 0: none */
     bool is_reachable;
+    struct raft_witness_state
+        stored; /* the last one that was read; id 0: none */
     struct raft_witness_request record; /* the last one that was granted */
     /* The state because of which the witness has refused its vote. */
     struct raft_witness_state newer;
@@ -82,7 +84,10 @@ void witness_note_storage(struct node_witness *w, bool is_reachable,
 void witness_upkeep(struct node_witness *w, uint64_t now_ms);
 /* Whether all voters respond to this leader. */
 bool witness_all_respond(const struct node *n);
-/* `error` is NULL after a success, and when this member stops leading. */
+/* Whether this member leads, all voters respond, and the stored state would
+ * deny some of them their votes, however much they catch up. */
+bool witness_is_obsolete(const struct node_witness *w);
+/* `error` is NULL after a success, and when this member cannot try again. */
 void witness_note_creation(struct node_witness *w, const char *error);
 /* Whether this leader has not verified the storage with its present voters. */
 bool witness_is_unverified(struct node_witness *w);

@@ -3,8 +3,9 @@
  * change of the configuration like any other. The leader adds it when the
  * number of voters is even, and all of them respond and have found it in their
  * storage. The leader removes it when their number is odd, when no voter finds
- * its state, or when a voter uses a copy of the storage. The witness never
- * counts towards a majority before the change is applied.
+ * its state, when a voter uses a copy of the storage, or when its state is
+ * obsolete because all members were restored from an earlier time. The witness
+ * never counts towards a majority before the change is applied.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -160,6 +161,30 @@ bool witness_all_respond(const struct node *n)
     return true;
 }
 
+/* A leader has every committed entry, so a state that names another one, or a
+ * later term, comes from a log that this leader does not continue. */
+static bool witness_state_is_foreign(const struct node *n,
+                                     const struct raft_witness_state *s)
+{
+    const struct raft_status *now = replica_status(n->replica);
+    uint64_t term = raft_term_at(replica_raft(n->replica), s->commit_index);
+    return s->term > now->term || s->commit_term > now->term ||
+           s->commit_index > now->last_index ||
+           (term != 0 && term != s->commit_term);
+}
+
+/* A record whose response was lost excludes a voter, too: the leader does not
+ * know of it, and so never begins the new term that would end it. */
+bool witness_is_obsolete(const struct node_witness *w)
+{
+    const struct node *n = w->node;
+    const struct raft_status *now = replica_status(n->replica);
+    return now->role == RAFT_LEADER && n->members.witness != 0 &&
+           w->stored.id == n->members.witness && witness_all_respond(n) &&
+           (witness_state_is_foreign(n, &w->stored) ||
+            (w->stored.set_term == now->term && !now->uses_witness));
+}
+
 void witness_upkeep(struct node_witness *w, uint64_t now_ms)
 {
     struct node *n = w->node;
@@ -179,11 +204,13 @@ void witness_upkeep(struct node_witness *w, uint64_t now_ms)
     bool is_copied = n->members.witness == w->copied_id;
     bool is_lost = w->is_missing && (n->members.witness == w->lost_id ||
                                      witness_is_revoked(w->storage));
-    if (n->members.witness != 0 && (!is_wanted || is_lost || is_copied)) {
-        log_info(is_wanted && !is_copied
-                     ? "the witness has lost its state; it is replaced"
-                     : "the witness is removed from the cluster",
-                 LOG_ID("witness-id", n->members.witness));
+    if (n->members.witness != 0 &&
+        (!is_wanted || is_lost || is_copied || witness_is_obsolete(w))) {
+        log_info(
+            !is_wanted || is_copied ? "the witness is removed from the cluster"
+            : is_lost ? "the witness has lost its state; it is replaced"
+                      : "the witness is ahead of the members; it is replaced",
+            LOG_ID("witness-id", n->members.witness));
         witness_propose(w, 0);
     } else if (n->members.witness == 0 && is_wanted && verified_id &&
                w->stamp_term == replica_term(n->replica)) {

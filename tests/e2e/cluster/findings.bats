@@ -96,6 +96,17 @@ resolve() { # MEMBER NAME
     wait_for 60 is_not_using_witness
 }
 
+@test "a member's wrong storage is reported only while that member runs" {
+    cluster_init 2 --witness "$BATS_TEST_TMPDIR/share"
+    pair_start
+    node_stop 2
+    node_start 2 --witness "$BATS_TEST_TMPDIR/other"
+    is_reported() { make_leader 1 && finds 1 witness_unavailable "m2 reports"; }
+    wait_for 60 is_reported
+    node_kill 2
+    wait_for 30 lacks 1 witness_unavailable
+}
+
 @test "a leader whose share is not mounted leaves the witness alone" {
     local nas=$BATS_TEST_TMPDIR/nas point=$BATS_TEST_TMPDIR/mnt
     mkdir "$nas"

@@ -72,6 +72,21 @@ revert_machine() { # member
     is first "$(ctl_on 1 get owner --print-value-only)"
 }
 
+@test "both members are restored from an earlier time, and the witness is replaced" {
+    local lead newest
+    cluster_init 2 --witness "$SHARE"
+    pair_start
+    node_kill 1
+    node_kill 2
+    newest=$(find "$SHARE" -name '[0-9]*' -printf '%f\n' | sort -n | tail -n 1)
+    jq -c '.commit.term += 1000000' "$SHARE/$newest" >"$SHARE/$((newest + 1))"
+    cluster_start
+    wait_for 60 is_not_using_witness
+    lead=$(leader)
+    node_kill "$lead"
+    wait_for 30 writes "$(other "$lead")" a
+}
+
 @test "a host that is switched to a copy of the storage is noticed, and the witness removed" {
     cluster_init 2 --witness "$SHARE"
     pair_start

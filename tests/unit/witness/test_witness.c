@@ -2,7 +2,9 @@
 #include "../test.h"
 
 #include <dirent.h>
+#include <signal.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -252,6 +254,34 @@ static void test_bad_storage(void **state)
     free(file);
 }
 
+/* Unlike permissions, this limit also stops root. */
+static void check_on_full_share(struct witness *w)
+{
+    struct rlimit usual;
+    signal(SIGXFSZ, SIG_IGN);
+    getrlimit(RLIMIT_FSIZE, &usual);
+    setrlimit(RLIMIT_FSIZE, &(struct rlimit){0, usual.rlim_max});
+    witness_check(w, ID);
+    await();
+    setrlimit(RLIMIT_FSIZE, &usual);
+}
+
+static void test_unwritable(void **state)
+{
+    struct witness *w = open_witness(path);
+    create(w, ID, 1);
+    check_on_full_share(w);
+    assert_int_equal(checked_err, ERR_IO);
+    /* A request that only reads does not show that the cause is gone. */
+    assert_int_equal(ask(w, RAFT_WITNESS_PRE_VOTE, A, 2, 1),
+                     RAFT_WITNESS_GRANTED);
+    assert_non_null(strstr(witness_error(w), "cannot be written"));
+    witness_check(w, ID);
+    await();
+    assert_null(witness_error(w));
+    witness_close(w);
+}
+
 /* A request that gets no response fails at its deadline, and the next ones work
  * when the storage responds again. */
 static void test_timeout(void **state)
@@ -295,6 +325,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_replaced, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_older_copy, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_bad_storage, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_unwritable, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_timeout, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_places, set_up, tear_down),
     };
