@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/err.h"
+#include "server/history/aside.h"
 #include "server/history/history.h"
 #include "server/membership/membership.h"
 #include "server/peers/plaintext.h"
@@ -325,6 +326,9 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     r->last_term = now->last_term;
     r->unready = arena_strdup(arena, unready ? unready : "");
     r->separate_host = arena_strdup(arena, separate ? separate : "");
+    const char *aside_path, *aside_writes = node_aside_missing(n, &aside_path);
+    r->set_aside_path = arena_strdup(arena, aside_path ? aside_path : "");
+    r->set_aside_writes = arena_strdup(arena, aside_writes ? aside_writes : "");
     r->key_count = -1;
     r->knows_limits = true;
     if (node_lacks_peer_tls(n)) {

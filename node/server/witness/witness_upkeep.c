@@ -167,10 +167,15 @@ static bool witness_state_is_foreign(const struct node *n,
                                      const struct raft_witness_state *s)
 {
     const struct raft_status *now = replica_status(n->replica);
-    uint64_t term = raft_term_at(replica_raft(n->replica), s->commit_index);
+    const struct lineage stamped = {
+        .index = s->commit_index,
+        .count = s->commit_term != 0,
+        .epochs[0] = {.term = s->commit_term, .index = s->commit_index}};
+    enum lineage_relation relation =
+        lineage_compare(&stamped, raft_lineage(replica_raft(n->replica)))
+            .relation;
     return s->term > now->term || s->commit_term > now->term ||
-           s->commit_index > now->last_index ||
-           (term != 0 && term != s->commit_term);
+           s->commit_index > now->last_index || relation == LINEAGE_DIVERGED;
 }
 
 /* A record whose response was lost excludes a voter, too: the leader does not

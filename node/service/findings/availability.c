@@ -157,6 +157,11 @@ static void findings_check_members(struct findings *f, bool has_majority)
             findings_add(f, FINDING_SEPARATE_CLUSTER, m,
                          m->report->separate_host, NULL);
         }
+        if (m->report && m->report->set_aside_path[0]) {
+            findings_add(f, FINDING_WRITES_SET_ASIDE, m,
+                         m->report->set_aside_writes,
+                         m->report->set_aside_path);
+        }
         if (m->report && m->report->unready[0]) {
             findings_add(f, FINDING_MEMBER_UNREADY, m, m->report->unready,
                          NULL);

@@ -107,6 +107,12 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
         {"no_witness", FINDING_WARNING, "the two voters have no witness",
          "writes stop if either fails",
          "add a third host, or restart both with COFRE_WITNESS or --witness"},
+    [FINDING_WRITES_SET_ASIDE] =
+        {"writes_set_aside", FINDING_WARNING,
+         "the former data of {name} holds {1}, which the cluster lacks",
+         "clients may have been told that these writes succeeded",
+         "copy the keys that you need from {2}, as docs/failures.md describes, "
+         "then delete that directory"},
     [FINDING_QUOTA] = {"quota", FINDING_WARNING, "the store of {name} has {1}",
                        "at the quota the cluster refuses writes",
                        "raise --quota-backend-bytes; or delete keys, and to "
