@@ -109,12 +109,14 @@ static void *follow_thread_run(void *ctx)
         int err = follow_step(&t->follow, &why);
         backup_health_set(BACKUP_PART_CHANGES, err == 0);
         if (err) {
-            if (!t->is_failure_reported) {
+            /* The first retry is immediate, since another member may work. */
+            if (t->is_failure_reported) {
+                nanosleep(&pause, NULL);
+            } else {
                 fprintf(stderr, "Error: the changes do not follow: %s\n",
                         buf_text(&why));
             }
             t->is_failure_reported = true;
-            nanosleep(&pause, NULL);
         } else if (t->follow.has_chain) {
             follow_thread_report_progress(t);
         }

@@ -1,8 +1,8 @@
 #include "source.h"
 
 #include <stdlib.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "changes.h"
@@ -18,11 +18,21 @@ enum {
     FIRST_CHANGE_MS = 60000,
     FIRST_CHANGE_INEXACT_MS = 3000,
     REASON_MAX = 4096,
+    /* A member that has not responded after this time may be frozen or cut off
+     * from the others, so the request goes to the next one. */
+    SILENCE_MS = 1000,
+    /* The wait for events from a member that requests have left. */
+    LEFT_BEHIND_MS = 300,
+    /* A member may read its whole store before it responds. It gets this many
+     * timeouts for that, and a millisecond for each KiB. */
+    SCAN_TIMEOUTS = 10,
+    SCAN_BYTES_PER_MS = 1024,
 };
 
 struct source_stream {
     struct cofre *c;
     struct cofre_watcher *watcher; /* NULL: there is none */
+    size_t endpoint;               /* the index of the watcher's */
     bool (*on_event)(void *ctx, const Pb__Event *event);
     void *ctx;
     /* All events up to this revision are delivered. An old etcd sends progress
@@ -45,12 +55,32 @@ struct source {
     uint64_t users_index; /* the version is valid while this is Raft's index */
 };
 
+/* The first two attempts do not count, so that a slow cluster keeps the whole
+ * timeout. */
+static void source_expect_quick_responses(struct source *s)
+{
+    uint64_t silence_ms = cofre_endpoint_count(s->c) > 1 ? SILENCE_MS : 0;
+    cofre_set_silence_limit(s->c, silence_ms);
+    cofre_set_call_timeout(s->c, s->timeout_ms + 3 * silence_ms);
+}
+
+/* Returns the time in which a member has to read its store. */
+static int source_scan_limit(struct source *s, uint64_t *ret_ms)
+{
+    struct cofre_status status = {0};
+    int code = cofre_status(s->c, &status);
+    *ret_ms = SCAN_TIMEOUTS * s->timeout_ms +
+              (uint64_t)status.db_size / SCAN_BYTES_PER_MS;
+    return code;
+}
+
 struct source *source_new(struct cofre *c, uint64_t timeout_ms)
 {
     struct source *s = mem_zalloc(sizeof *s);
     s->c = c;
     s->timeout_ms = timeout_ms;
     cofre_set_failed(c, NULL, NULL);
+    source_expect_quick_responses(s);
     return s;
 }
 
@@ -146,10 +176,14 @@ int source_lease_ttl(struct source *s, int64_t id, int64_t *ret_ttl_s,
 
 int source_snapshot(struct source *s, int fd, struct buf *why)
 {
-
-    cofre_set_call_timeout(s->c, 0);
-    int code = cofre_snapshot(s->c, fd, NULL, NULL, NULL);
-    cofre_set_call_timeout(s->c, s->timeout_ms);
+    uint64_t limit_ms;
+    int code = source_scan_limit(s, &limit_ms);
+    if (code == COFRE_OK) {
+        cofre_set_call_timeout(s->c, 0);
+        cofre_set_silence_limit(s->c, limit_ms);
+        code = cofre_snapshot(s->c, fd, NULL, NULL, NULL);
+        source_expect_quick_responses(s);
+    }
     return source_result(s->c, code, why);
 }
 
@@ -249,6 +283,7 @@ static int source_stream_open(struct source_stream *w, struct cofre *c,
     int code = cofre_status(c, &status);
     if (code == COFRE_OK) {
         w->is_progress_exact = cofre_progress_is_exact(status.version);
+        w->endpoint = cofre_current_endpoint(c);
         w->watcher = cofre_watcher_new(c, source_stream_on_news, w);
         cofre_watcher_on_end(w->watcher, source_stream_on_end);
         cofre_watcher_never_resume(w->watcher);
@@ -259,9 +294,7 @@ static int source_stream_open(struct source_stream *w, struct cofre *c,
 
 static int64_t source_clock_ms(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return (int64_t)(clock_now_ns() / 1000000);
 }
 
 /* Receives events for `limit_ms`, or until those up to `revision` are
@@ -314,8 +347,15 @@ int source_collect(struct source *s, int64_t duration_ms, struct buf *why)
 int source_await(struct source *s, int64_t revision, int64_t limit_ms,
                  bool *ret_is_delivered, struct buf *why)
 {
-    int err = source_stream_run(&s->watch, revision, limit_ms, why);
-    *ret_is_delivered = s->watch.delivered_revision >= revision;
+    struct source_stream *w = &s->watch;
+    bool is_left_behind = w->endpoint != cofre_current_endpoint(s->c);
+    int err = source_stream_run(
+        w, revision, is_left_behind ? LEFT_BEHIND_MS : limit_ms, why);
+    *ret_is_delivered = w->delivered_revision >= revision;
+    if (is_left_behind && !*ret_is_delivered) {
+        source_stream_on_end(w, COFRE_UNAVAILABLE,
+                             "its member does not respond");
+    }
     return err;
 }
 

@@ -55,7 +55,9 @@ int source_watch(struct source *s, int64_t from_revision,
                  struct buf *why);
 void source_unwatch(struct source *s);
 int source_collect(struct source *s, int64_t duration_ms, struct buf *why);
-/* Waits until all events up to `revision` are delivered, at most `limit_ms`. */
+/* Waits until all events up to `revision` are delivered, at most `limit_ms`.
+ * If they are not, and requests have moved to another member, the watch ends.
+ */
 int source_await(struct source *s, int64_t revision, int64_t limit_ms,
                  bool *ret_is_delivered, struct buf *why);
 

@@ -51,6 +51,8 @@ struct save_job {
     struct cli *x;
     struct repository *repository;
     char **endpoints;
+    size_t endpoint_count;
+    size_t endpoint; /* the index of the one to try first */
     struct save_options options;
     struct retention_rule retention;
     int64_t every_s;
@@ -116,9 +118,11 @@ static int backup_save_one(struct save_job *s, struct save_result *ret,
     struct buf reason = BUF_INIT(REPOSITORY_WHY_MAX);
     int err = ERR_UNAVAILABLE;
     *ret = (struct save_result){0};
-    for (char **e = s->endpoints;
-         *e && err == ERR_UNAVAILABLE && ret->stage <= SAVE_RECEIVING; e++) {
-        struct source *source = backup_save_connect(s->x, *e);
+    for (size_t i = 0; i < s->endpoint_count && err == ERR_UNAVAILABLE &&
+                       ret->stage <= SAVE_RECEIVING;
+         i++) {
+        const char *endpoint = s->endpoints[s->endpoint];
+        struct source *source = backup_save_connect(s->x, endpoint);
         buf_release(&ret->change);
         buf_reset(&reason, reason.max);
         err = save_backup(s->repository, source, &s->options, ret, &reason);
@@ -126,8 +130,9 @@ static int backup_save_one(struct save_job *s, struct save_result *ret,
         source_free(source);
         buf_append_str(why, why->size ? "; " : "");
         if (err == ERR_UNAVAILABLE && ret->stage <= SAVE_RECEIVING) {
-            buf_printf(why, "%s: ", *e);
+            buf_printf(why, "%s: ", endpoint);
         }
+        s->endpoint = (s->endpoint + (err != 0)) % s->endpoint_count;
         buf_append_slice(why, buf_slice(&reason));
     }
     buf_release(&reason);
@@ -320,14 +325,13 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
 {
     struct save_job s = {.x = x};
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
-    size_t count = 0;
     if (argc != 1) {
         cli_refuse_usage(x, "backup save needs one argument: a folder or "
                             "s3://bucket/prefix");
     }
     cli_begin(x, CLI_TEXT_ONLY);
     read_flags(&s);
-    s.endpoints = cli_endpoints(x, &count);
+    s.endpoints = cli_endpoints(x, &s.endpoint_count);
     scratch_guard(s.every_s > 0);
     s.repository = backup_save_open(&s, argv[0]);
     if (s.options.streams && !repository_takes_streams(s.repository)) {

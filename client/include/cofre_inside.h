@@ -19,6 +19,12 @@ struct loop *cofre_loop(struct cofre *c);
 /* The number of endpoints, and their texts as configured. */
 size_t cofre_endpoint_count(const struct cofre *c);
 const char *cofre_endpoint(const struct cofre *c, size_t index);
+/* The index of the endpoint that new calls and watchers try first. */
+size_t cofre_current_endpoint(const struct cofre *c);
+/* Limits the time that later calls wait for a message from one endpoint; 0: no
+ * limit. A stream then fails. A unary call, which has to be idempotent, is sent
+ * to the next endpoint with twice the limit. Watchers are not affected. */
+void cofre_set_silence_limit(struct cofre *c, uint64_t limit_ms);
 /* Lets calls fail as those of etcd's client do: not before their deadline, and
  * without the cause in the text. */
 void cofre_imitate_etcd(struct cofre *c);

@@ -35,6 +35,7 @@ struct cofre {
     size_t current; /* index of the endpoint that new calls try first */
     uint64_t dial_timeout_ms;
     uint64_t call_timeout_ms;
+    uint64_t silence_ms;
     uint64_t keepalive_time_ms;
     uint64_t keepalive_timeout_ms;
     size_t request_bytes_max;

@@ -238,6 +238,16 @@ const char *cofre_endpoint(const struct cofre *c, size_t index)
     return c->endpoints[index].text;
 }
 
+size_t cofre_current_endpoint(const struct cofre *c)
+{
+    return c->current;
+}
+
+void cofre_set_silence_limit(struct cofre *c, uint64_t limit_ms)
+{
+    c->silence_ms = limit_ms;
+}
+
 void cofre_set_failed(struct cofre *c,
                       void (*on_failed)(void *ctx,
                                         const struct cofre_failure *f),

@@ -40,6 +40,7 @@ struct cofre_task {
     uint64_t end_ns;              /* deadline, monotonic; 0: none */
     uint64_t sent_ns;             /* start of the current attempt */
     uint64_t pause_ms;
+    uint64_t silence_ms;   /* see cofre_set_silence_limit() */
     size_t first_endpoint; /* index of the round's first endpoint */
     size_t tried_count;    /* endpoints of this round that did not execute it */
     size_t learner_refusals;  /* in this round */
@@ -139,6 +140,22 @@ static uint64_t task_left_ms(const struct cofre_task *t)
     return now >= t->end_ns ? 0 : (t->end_ns - now + 999999) / 1000000;
 }
 
+/* Starts the timer of an attempt, if its time is limited. */
+static void task_limit_attempt(struct cofre_task *t)
+{
+    uint64_t ms = task_left_ms(t);
+    if (t->method.is_idempotent || t->silence_ms) {
+        unsigned doublings =
+            t->retry_count < DOUBLINGS_MAX ? t->retry_count : DOUBLINGS_MAX;
+        uint64_t limit = t->method.is_cleanup ? CLEANUP_MS : IDEMPOTENT_MS;
+        limit = (t->silence_ms ? t->silence_ms : limit) << doublings;
+        ms = ms < limit ? ms : limit;
+    }
+    if (ms != UINT64_MAX) {
+        task_start_timer(t, CALL, ms);
+    }
+}
+
 /* Index of the endpoint of the current attempt. */
 static size_t task_endpoint(const struct cofre_task *t)
 {
@@ -181,6 +198,9 @@ static void task_time_out(struct cofre_task *t, bool connected)
                        : mem_printf("latest balancer error: %s", t->text);
     task_report_failure(t, connected, COFRE_DEADLINE_EXCEEDED, report);
     free(report);
+    if (connected) { /* The member may be frozen or cut off from the others. */
+        task_prefer_endpoint(t, task_endpoint(t) + 1);
+    }
     char *text = t->reason && !t->client->imitates_etcd
                      ? mem_printf("%s: %s", late, t->reason)
                      : mem_strdup(late);
@@ -233,7 +253,8 @@ static void task_on_reached_end(struct cofre_task *t)
         return;
     }
     task_report_failure(t, true, t->code, t->text);
-    bool is_idempotent = t->method.is_idempotent;
+    bool is_idempotent =
+        t->method.is_idempotent || (t->silence_ms && !is_stream(t));
     bool may_repeat = is_idempotent || client_is_read(t->method.path);
     bool is_transient = t->code == COFRE_UNAVAILABLE ||
                         (is_idempotent && t->code == COFRE_DEADLINE_EXCEEDED);
@@ -322,6 +343,9 @@ static void task_take_stream_message(struct cofre_task *t, struct slice message)
         grpc_client_cancel(t->call);
         t->call = NULL;
         task_fail_deferred(t, code, code ? "cannot decode a response" : "");
+    } else if (t->silence_ms) {
+        t->is_deadline_passed = false;
+        task_limit_attempt(t);
     }
 }
 
@@ -350,22 +374,6 @@ static void task_take_status(void *ctx, enum grpc_code code, const char *text)
     t->reason = c->cause ? mem_strdup(c->cause) : NULL;
     task_on_attempt_end(t, end, (int)code, text);
     client_leave(c);
-}
-
-/* Starts the timer of an attempt, if its time is limited. */
-static void task_limit_attempt(struct cofre_task *t)
-{
-    uint64_t ms = task_left_ms(t);
-    if (t->method.is_idempotent) {
-        unsigned doublings =
-            t->retry_count < DOUBLINGS_MAX ? t->retry_count : DOUBLINGS_MAX;
-        uint64_t limit = t->method.is_cleanup ? CLEANUP_MS : IDEMPOTENT_MS;
-        limit <<= doublings;
-        ms = ms < limit ? ms : limit;
-    }
-    if (ms != UINT64_MAX) {
-        task_start_timer(t, CALL, ms);
-    }
 }
 
 struct cofre_task *client_idempotent(struct cofre_task *t)
@@ -517,6 +525,7 @@ struct cofre_task *client_start(struct cofre *c, const struct client_method *m,
     struct cofre_task *t = mem_zalloc(sizeof *t);
     t->client = c;
     t->method = *m;
+    t->silence_ms = c->silence_ms;
     list_append(&c->tasks, &t->link);
     client_wake(c);
     if (m->on_cancel) {

@@ -87,6 +87,16 @@ EOF
     is 2 "$(grep -c ^Proved <<<"$output")"
 }
 
+# Neither a deadline nor a PING ends the wait for this member in time.
+@test "the changes are read from another member if one does not answer" {
+    begin 3
+    follow --command-timeout=1h --keepalive-time=1h
+    wait_for 20 grep "The changes after revision" "$DIR/service.log"
+    node_signal 1 STOP
+    wait_for 30 ctl_on 2 put a 1
+    wait_for 30 reaches 2
+}
+
 @test "a time, after the store has compacted it; keys come back from the backups" {
     local before
     begin 1

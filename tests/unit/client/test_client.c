@@ -20,7 +20,7 @@
 static atomic_int puts_seen, ranges_seen, watches_seen, logins_seen;
 static atomic_int learner_puts; /* the server refuses the first as a learner */
 static atomic_int token_serial; /* tokens of older logins are refused */
-static atomic_bool spoil_snapshot;
+static atomic_bool spoil_snapshot, hangs_once;
 static atomic_llong resumed_at;
 
 static const char *token_of(struct grpc_call *c)
@@ -81,6 +81,9 @@ static void on_range(struct grpc_call *c, struct slice message)
     Pb__RangeResponse answer;
     Pb__KeyValue kv;
     Pb__KeyValue *kvs[] = {&kv};
+    if (atomic_exchange(&hangs_once, false)) {
+        return;
+    }
     if (atomic_fetch_add(&ranges_seen, 1) % 3 != 2) {
         grpc_finish(c, GRPC_UNAVAILABLE, "etcdserver: request timed out");
         return;
@@ -194,6 +197,9 @@ static void on_snapshot(struct grpc_call *c, struct slice message)
         answer.blob =
             (ProtobufCBinaryData){cuts[i + 1] - cuts[i], snapshot + cuts[i]};
         grpc_send(c, &answer.base);
+        if (atomic_exchange(&hangs_once, false)) {
+            return;
+        }
     }
     grpc_finish(c, GRPC_OK, NULL);
 }
@@ -376,6 +382,46 @@ static void test_deadline(void **state)
     cofre_close(c);
 }
 
+/* A member that is cut off from the others accepts calls, and never answers. */
+static void test_the_next_call_avoids_a_silent_endpoint(void **state)
+{
+    struct failures failures = {0};
+    char list[80];
+    snprintf(list, sizeof list, "%s,http://%s", endpoint, endpoint);
+    struct cofre *c = open_client(list, NULL, &failures);
+    assert_int_equal(cofre_put(c, COFRE_STR("a"), COFRE_STR("1"), NULL, NULL),
+                     0);
+    cofre_set_call_timeout(c, 100);
+    assert_int_equal(
+        cofre_put(c, COFRE_STR("hang"), COFRE_STR("1"), NULL, NULL),
+        COFRE_DEADLINE_EXCEEDED);
+    cofre_set_call_timeout(c, HANG_MS);
+    cofre_put(c, COFRE_STR("lease"), COFRE_STR("1"), NULL, NULL);
+    assert_string_equal(failures.last.target, cofre_endpoint(c, 1));
+    cofre_close(c);
+}
+
+static void test_silence_limit(void **state)
+{
+    struct failures failures = {0};
+    struct cofre *c = open_client(endpoint, NULL, &failures);
+    FILE *file = tmpfile();
+    cofre_set_silence_limit(c, 50);
+    atomic_store(&hangs_once, true);
+    assert_int_equal(cofre_get(c, COFRE_STR("a"), NULL, NULL), 0);
+    cofre_set_call_timeout(c, 0);
+    atomic_store(&hangs_once, true);
+    assert_int_equal(cofre_snapshot(c, fileno(file), NULL, NULL, NULL),
+                     COFRE_DEADLINE_EXCEEDED);
+    /* The server may not have seen the call yet. */
+    cofre_set_silence_limit(c, 0);
+    assert_int_equal(cofre_put(c, COFRE_STR("a"), COFRE_STR("1"), NULL, NULL),
+                     0);
+    atomic_store(&hangs_once, false);
+    fclose(file);
+    cofre_close(c);
+}
+
 static void test_login_and_again(void **state)
 {
     struct failures failures = {0};
@@ -537,6 +583,8 @@ int main(void)
         cmocka_unit_test(test_wrong_scheme),
         cmocka_unit_test(test_error_of_proxy),
         cmocka_unit_test(test_deadline),
+        cmocka_unit_test(test_the_next_call_avoids_a_silent_endpoint),
+        cmocka_unit_test(test_silence_limit),
         cmocka_unit_test(test_login_and_again),
         cmocka_unit_test(test_watch_resumes),
         cmocka_unit_test(test_snapshot),
