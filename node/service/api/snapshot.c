@@ -5,6 +5,9 @@
  * for any size of the store.
  *
  *   open (store thread) -> measure (bulk) -> [fill (bulk) -> send (loop)]*
+ *
+ * A call that requires a leader first waits for a read index, so its snapshot
+ * has all acknowledged writes even if a proxy has chosen a member that lags.
  */
 #include <stdlib.h>
 
@@ -16,12 +19,14 @@
 struct snapshot {
     struct api *api;
     struct api_stream *stream; /* NULL: the client has gone */
+    struct replica_read read;
+    bool is_reading; /* `read` is pending */
     struct mvcc_snapshot *snapshot;
     struct snapshot_writer *writer;
     struct snapshot_hash *hash;
     uint64_t bytes;
     uint64_t sent;
-    int64_t revision; /* the store had this revision when the call began */
+    int64_t revision; /* the store had this revision when it was opened */
     /* Owned by a bulk thread while `busy`, else by the loop. */
     struct buf filled;
     bool busy; /* the store thread or a bulk thread is using this struct */
@@ -31,6 +36,9 @@ struct snapshot {
 
 static void snapshot_free(struct snapshot *s)
 {
+    if (s->is_reading) {
+        replica_read_cancel(s->api->config.replica, &s->read);
+    }
     snapshot_writer_free(s->writer);
     if (s->snapshot) {
         mvcc_snapshot_close(s->snapshot);
@@ -182,6 +190,19 @@ static void api_snapshot_opened(void *ctx, struct mvcc_snapshot *snapshot,
                       api_snapshot_measured, s);
 }
 
+static void api_snapshot_begin(struct replica_read *read, int err)
+{
+    struct snapshot *s = container_of(read, struct snapshot, read);
+    s->is_reading = false;
+    if (err) {
+        api_fail(s->stream->call, err); /* api_snapshot_end() frees `s` */
+        return;
+    }
+    s->revision = mvcc_revision(*s->api->mvcc);
+    s->busy = true;
+    mvcc_snapshot_open(*s->api->mvcc, api_snapshot_opened, s);
+}
+
 /* ---- the method ---- */
 void api_snapshot(struct grpc_call *call, struct slice message)
 {
@@ -195,12 +216,16 @@ void api_snapshot(struct grpc_call *call, struct slice message)
     struct snapshot *s = mem_zalloc(sizeof *s);
     s->api = stream->api;
     s->stream = stream;
-    s->revision = mvcc_revision(*s->api->mvcc);
     s->hash = snapshot_hash_new();
     buf_init(&s->filled, SIZE_MAX);
     stream->state = s;
-    s->busy = true;
-    mvcc_snapshot_open(*s->api->mvcc, api_snapshot_opened, s);
+    if (stream->has_leader) {
+        s->read.done = api_snapshot_begin;
+        s->is_reading = true;
+        replica_read(s->api->config.replica, &s->read);
+    } else {
+        api_snapshot_begin(&s->read, 0);
+    }
 }
 
 void api_snapshot_end(struct grpc_call *call)

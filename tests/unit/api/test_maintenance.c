@@ -1,4 +1,5 @@
-/* Hash, and a downgrade that an etcd member has started. */
+/* Hash, the beginning of a Snapshot, and a downgrade that an etcd member has
+ * started. */
 #include "base/crc32c.h"
 #include "base/version.h"
 #include "fakes.h"
@@ -64,6 +65,26 @@ static void hash_for_one_who_left(void **state)
     }
     assert_int_equal(c.count, 0);
     call_end(&c);
+}
+
+/* ---- Snapshot ---- */
+static void snapshot_waits_for_a_read_index(void **state)
+{
+    for (int leaves = 0; leaves < 2; leaves++) {
+        struct grpc_call c;
+        call_init(&c, "/etcdserverpb.Maintenance/Snapshot");
+        c.metadata[0] = "hasleader";
+        c.metadata[1] = "true";
+        assert_true(api_intercept(fake.api, &c));
+        call_message(&c, (struct slice){NULL, 0});
+        assert_int_equal(count_of(&fake.reads), 1);
+        if (!leaves) {
+            confirm_reads(ERR_TIMEOUT);
+            expect(&c, GRPC_UNAVAILABLE, "etcdserver: request timed out");
+        }
+        call_end(&c);
+        assert_true(list_empty(&fake.reads));
+    }
 }
 
 /* ---- Downgrade ---- */
@@ -137,6 +158,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(hash_of_everything),
         TEST(hash_for_one_who_left),
+        TEST(snapshot_waits_for_a_read_index),
         TEST(downgrade_under_way),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
