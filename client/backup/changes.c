@@ -150,6 +150,7 @@ static int take_change(struct slice *rest, struct restore_change *ret)
 int changes_next(struct slice *rest, struct changes_record *ret)
 {
     int64_t n[3];
+    uint64_t id; /* may be negative as an int64_t */
     while (slice_starts(*rest, slice_of(magic, MAGIC_SIZE))) {
         *rest = slice_from(*rest, MAGIC_SIZE);
     }
@@ -162,9 +163,9 @@ int changes_next(struct slice *rest, struct changes_record *ret)
         ret->kind = CHANGES_CHANGE;
         return take_change(rest, &ret->change);
     }
-    if (kind == 'l' && changes_take(rest, n, 2)) {
+    if (kind == 'l' && varint_take(rest, &id) && changes_take(rest, n, 1)) {
         ret->kind = CHANGES_LEASE;
-        ret->lease = (struct restore_lease){n[0], n[1]};
+        ret->lease = (struct restore_lease){(int64_t)id, n[0]};
         return 0;
     }
     if (kind == 't' && changes_take(rest, n, 3)) {

@@ -47,6 +47,7 @@ int recovery_fetch_changes(struct repository *d, struct repository_list *list,
 
 struct collected_changes {
     int64_t after, to;  /* wanted revisions: after < revision <= to */
+    uint32_t next_sub;  /* the number of collected changes of `after` */
     FILE *changes;      /* the wanted changes, encoded as in a change file */
     struct slice rest;  /* the part of `whole` that was not read yet */
     struct slice whole; /* `changes`, mapped into memory */
@@ -83,11 +84,26 @@ static void sort_leases(struct collected_changes *g)
     g->lease_count = kept;
 }
 
+/* Each revision after the first has changes, which are numbered from 0. */
+static bool recovery_fetch_is_next(struct collected_changes *g,
+                                   const struct restore_change *c)
+{
+    bool is_next = c->sub ? c->revision == g->after && c->sub == g->next_sub
+                          : c->revision == g->after + 1;
+    if (is_next) {
+        g->after = c->revision;
+        g->next_sub = c->sub + 1;
+    }
+    return is_next;
+}
+
 /* Copies the wanted changes of a change file to g->changes. */
 static int recovery_fetch_collect_file(struct collected_changes *g,
+                                       const struct change_file *p,
                                        struct slice plain)
 {
     struct changes_record r;
+    int64_t after = g->after, to = p->last < g->to ? p->last : g->to;
     int err;
     for (;;) {
         const uint8_t *start = plain.data;
@@ -96,15 +112,19 @@ static int recovery_fetch_collect_file(struct collected_changes *g,
         }
         if (r.kind == CHANGES_LEASE) {
             recovery_fetch_add_lease(g, &r.lease);
-        } else if (r.kind == CHANGES_CHANGE && r.change.revision > g->after &&
-                   r.change.revision <= g->to) {
+        } else if (r.kind == CHANGES_CHANGE && r.change.revision > after &&
+                   r.change.revision <= to) {
             size_t size = (size_t)(plain.data - start);
+            if (!recovery_fetch_is_next(g, &r.change)) {
+                g->after -= r.change.sub && r.change.revision == g->after;
+                return ERR_CORRUPT;
+            }
             if (fwrite(start, 1, size, g->changes) != size) {
                 return ERR_IO;
             }
         }
     }
-    return err == ERR_NOT_FOUND ? 0 : err;
+    return err != ERR_NOT_FOUND ? err : g->after < to ? ERR_CORRUPT : 0;
 }
 
 /* The change file that contains revision `next` and has the highest last
@@ -143,19 +163,16 @@ static int recovery_fetch_collect(struct repository *d,
         }
         buf_reset(&plain, plain.max);
         err = recovery_fetch_changes(d, list, p, &plain, why);
+        if (!err &&
+            (err = recovery_fetch_collect_file(g, p, buf_slice(&plain))) != 0) {
+            buf_printf(why, "%s/%s: %s", repository_text(d), p->name,
+                       err == ERR_CORRUPT ? "a change is missing or damaged"
+                                          : err_text(err));
+        }
         if (err == ERR_CORRUPT) {
             buf_printf(why, ". --at %" PRId64 " gives the last state before it",
                        g->after);
         }
-        if (err) {
-            continue;
-        }
-        err = recovery_fetch_collect_file(g, buf_slice(&plain));
-        if (err) {
-            buf_printf(why, "%s/%s: %s", repository_text(d), p->name,
-                       err_text(err));
-        }
-        g->after = p->last < g->to ? p->last : g->to;
     }
     buf_release(&plain);
     return err;
@@ -208,18 +225,38 @@ static int recovery_fetch_write(struct collected_changes *g, const char *base,
     return err;
 }
 
+/* The changes continue the content of the base, which may not be what its name
+ * says: that of a streamed backup is chosen before the snapshot is received. */
+static int recovery_fetch_read_base(struct collected_changes *g,
+                                    const char *base, const char *folder,
+                                    struct buf *why)
+{
+    struct restore_status status;
+    int err = restore_status_read(base, folder, &status);
+    if (err) {
+        buf_append_str(why, restore_error_text());
+    } else {
+        g->after = status.store_revision > 1 ? status.store_revision : 1;
+    }
+    return err;
+}
+
 int recovery_fetch(struct repository *d, struct repository_list *list,
                    const struct recovery_point *m, FILE *into, struct buf *why)
 {
     struct scratch_unnamed base = {0}, changes = {0};
-    if (m->revision == m->base.revision) {
+    if (!m->chain) {
         return repository_fetch(d, m->base.name, into, why);
+    }
+    char *folder = scratch_folder_make(why);
+    if (!folder) {
+        return ERR_IO;
     }
     int err = scratch_unnamed_open(&base, scratch_place(), why);
     err = err ? err : scratch_unnamed_open(&changes, scratch_place(), why);
     err = err ? err : repository_fetch(d, m->base.name, base.file, why);
-    struct collected_changes g = {
-        .after = m->base.revision, .to = m->revision, .changes = changes.file};
+    struct collected_changes g = {.to = m->revision, .changes = changes.file};
+    err = err ? err : recovery_fetch_read_base(&g, base.path, folder, why);
     err = err ? err : recovery_fetch_collect(d, list, m, &g, why);
     if (!err) {
         sort_leases(&g);
@@ -228,5 +265,6 @@ int recovery_fetch(struct repository *d, struct repository_list *list,
     free(g.leases);
     scratch_unnamed_close(&base);
     scratch_unnamed_close(&changes);
+    scratch_remove(folder);
     return err;
 }

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -169,11 +170,17 @@ static int save_verify(struct save *s, const char *path, const char *place,
         buf_append_str(why, restore_error_text());
         return err;
     }
-    /* An old etcd compacts the record of the last revision if that is a
-     * deletion. */
-    bool lacks_last =
-        s->before.revision > status.revision && s->before.revision > 1;
-    r->backup.revision = lacks_last ? s->before.revision : status.revision;
+    /* A proxy may pass the request for the snapshot to another member. */
+    if (status.store_revision < s->before.revision && s->before.revision > 1) {
+        buf_printf(why,
+                   "the snapshot has revision %" PRId64
+                   ", but the cluster had reached %" PRId64
+                   ": it came from a member that lags behind",
+                   status.store_revision, s->before.revision);
+        r->stage = SAVE_RECEIVING;
+        return ERR_UNAVAILABLE;
+    }
+    r->backup.revision = status.store_revision;
     r->key_count = status.key_count - (status.bump_revision > 0);
     err = save_label(s, status.bump_revision, why);
     if (!err && s->options->prove) {

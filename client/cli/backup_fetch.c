@@ -222,7 +222,7 @@ static void backup_run_restorable(struct cli *x, int argc, char **argv)
                                 scratch_place(), &status) != 0) {
             cli_exit(CLI_EXIT_ERROR, "%s", restore_error_text());
         }
-        p.revision = status.revision;
+        p.revision = status.store_revision;
     } else if (strncasecmp(argv[0], "s3:", 3) != 0 &&
                access(backup_folder_of(x, argv[0]), F_OK) != 0 &&
                errno == ENOENT) {

@@ -268,7 +268,7 @@ static int read_facts(const char *path, struct backup_facts *ret,
         buf_append_str(why, restore_error_text());
         return err;
     }
-    ret->revision = status.revision;
+    ret->revision = status.store_revision;
     ret->key_count = status.key_count - (status.bump_revision > 0);
     ret->hash = hash.hash;
     return 0;

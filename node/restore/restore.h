@@ -44,8 +44,11 @@ struct restore_options {
 int restore_run(const struct restore_options *options);
 
 struct restore_status {
-    uint32_t hash; /* CRC-32C over all buckets */
-    int64_t revision;
+    uint32_t hash;    /* CRC-32C over all buckets */
+    int64_t revision; /* of the last record, as etcdutl reports it */
+    /* The revision of the store, which is higher if a compaction has passed the
+     * last record, as after a forced recovery; 0: nothing was written. */
+    int64_t store_revision;
     int64_t key_count; /* without deleted keys */
     /* The revision to which the last restore has raised the store; 0: none has.
      * Its record has no key, so clients do not see it; `key_count` includes it,

@@ -47,6 +47,7 @@ static struct model {
     int64_t lease; /* that which new keys may get */
     struct times times;
     unsigned busy_percent; /* of requests during which a client writes */
+    bool has_lagged; /* the last snapshot came from a member that is behind */
 } model;
 
 static int draw(int n)
@@ -302,6 +303,7 @@ int source_snapshot(struct source *source, int fd, struct buf *why)
     if (err) {
         return err;
     }
+    model.has_lagged = s->revision > s->compacted + 2 && draw(8) == 0;
     put_be64((uint8_t *)users, s->users);
     rows[count++] = (struct row){"auth", "u", 1, users, 8};
     /* A row without a key only makes its bucket. */
@@ -309,6 +311,9 @@ int source_snapshot(struct source *source, int fd, struct buf *why)
     for (size_t i = 0; i < s->all.count; i++) {
         struct model_change *r = &s->all.changes[i];
         Pb__KeyValue kv;
+        if (model.has_lagged && r->revision == s->revision) {
+            break;
+        }
         record_event(r, &kv);
         kv.mod_revision = r->value ? r->revision : 0;
         rows[count] = rev_row(r->revision, r->is_delete, values[i],
@@ -317,7 +322,7 @@ int source_snapshot(struct source *source, int fd, struct buf *why)
     }
     rows[count++] = (struct row){"lease"};
     for (int64_t id = 1; id <= model.next_value; id++) {
-        bool exists = id == model.lease;
+        bool exists = id == model.lease || model.has_lagged;
         for (int i = 0; i < KEYS; i++) {
             exists |= store_key(s, i).lease == id;
         }

@@ -145,6 +145,11 @@ static void job_save(void)
     int state = model.state;
     run.is_saving = true;
     int err = save_backup(run.repository, &run.source, &run.options, &r, &why);
+    while (err && model.runs && model.has_lagged) {
+        buf_release(&r.change);
+        model.has_lagged = false;
+        err = save_backup(run.repository, &run.source, &run.options, &r, &why);
+    }
     run.is_saving = false;
     REQUIRE(err == 0 || !model.runs || run.operations_left == 0);
     if (!err) {

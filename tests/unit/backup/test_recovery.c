@@ -394,6 +394,65 @@ static void lost_file(void **state)
     change_writer_release(&p);
 }
 
+static int fetch_last(void)
+{
+    struct repository_list list;
+    struct recovery_point at;
+    FILE *copy = open_copy();
+    assert_int_equal(find(NULL, &at, &list), 0);
+    int err = recovery_fetch(repository, &list, &at, copy, &why);
+    fclose(copy);
+    repository_list_release(&list);
+    return err;
+}
+
+/* The name of a streamed backup is chosen before its content is known. */
+static void backup_with_less_than_its_name(void **state)
+{
+    struct model m = {.revision = FIRST_REVISION, .now_s = START_S};
+    struct change_writer p;
+    ten_files(&m, &p);
+    struct repository_backup b = {.time = m.now_s, .revision = 7};
+    has_state(&(struct at){AT_REVISION, 5}, &past[5 - FIRST_REVISION]);
+    assert_int_equal(repository_store(repository, "copy.db", &b, &why), 0);
+    has_state(NULL, &m);
+    has_state(&(struct at){AT_REVISION, 7}, &past[7 - FIRST_REVISION]);
+    change_writer_release(&p);
+}
+
+static void file_that_lacks_a_revision(void **state)
+{
+    struct model m = {.revision = FIRST_REVISION, .now_s = START_S};
+    struct change_writer p;
+    struct times times;
+    times_init(&times);
+    ten_files(&m, &p);
+    m.revision++;
+    change(&m, &p);
+    store(&p, &m, &times);
+    assert_int_equal(fetch_last(), ERR_CORRUPT);
+    assert_non_null(strstr(buf_text(&why), "--at 11 gives the last state"));
+    change_writer_release(&p);
+}
+
+/* Clients may choose the ID of a lease. */
+static void lease_with_a_negative_id(void **state)
+{
+    struct model m = {.revision = FIRST_REVISION, .now_s = START_S};
+    struct change_writer p;
+    struct times times;
+    times_init(&times);
+    ten_files(&m, &p);
+    m.revision++;
+    m.keys[0].created = m.revision;
+    m.keys[0].version = m.keys[0].value = 1;
+    m.keys[0].lease = -1;
+    tell(&p, &m, 0, false);
+    store(&p, &m, &times);
+    assert_int_equal(fetch_last(), 0);
+    change_writer_release(&p);
+}
+
 /* The cluster was restored from its first backup and writes other changes under
  * the same revisions. */
 static void another_line(void **state)
@@ -516,6 +575,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(any_second, setup, teardown),
         cmocka_unit_test_setup_teardown(damaged_file, setup, teardown),
         cmocka_unit_test_setup_teardown(lost_file, setup, teardown),
+        cmocka_unit_test_setup_teardown(backup_with_less_than_its_name, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(file_that_lacks_a_revision, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(lease_with_a_negative_id, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(another_line, setup, teardown),
         cmocka_unit_test_setup_teardown(thinned, setup, teardown),
         cmocka_unit_test_setup_teardown(one_a_day, setup, teardown),
