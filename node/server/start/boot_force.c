@@ -10,6 +10,7 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/revision_clock.h"
 #include "boot.h"
 #include "proto/proto.h"
 #include "server/history/history.h"
@@ -103,7 +104,7 @@ static int boot_force_remove_others(struct node *n, struct boot_log *log,
 {
     char json[64];
     snprintf(json, sizeof json, "{\"" MEMBER_CHANGE_RAISE "\":%lld}",
-             (long long)MVCC_REVISIONS_LOST_MAX);
+             (long long)revision_clock_skip(mvcc_revision(n->store.mvcc)));
     uint32_t left = ms->count - 1;
     int err = 0;
     for (uint32_t i = 0; err == 0 && i < ms->count; i++) {
@@ -182,7 +183,8 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
         err = boot_force_remove_others(n, log, ms);
     } else if (err == 0 && has_lost_entries) {
         char by[24];
-        snprintf(by, sizeof by, "%lld", (long long)MVCC_REVISIONS_LOST_MAX);
+        snprintf(by, sizeof by, "%lld",
+                 (long long)revision_clock_skip(mvcc_revision(n->store.mvcc)));
         err = boot_force_set(n, log, self, MEMBER_CHANGE_RAISE, by);
     }
     if (err == 0 && ms->count == 1 && ms->witness) {
