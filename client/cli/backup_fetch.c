@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -14,13 +15,26 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/revision_clock.h"
 
-/* `host restorable` has all but the first. */
+#define AT_FLAG                                               \
+    {                                                         \
+        "at", PFLAG_STRING, "",                               \
+            "the state of this time, where the changes were " \
+            "followed: " AT_HELP                              \
+    }
+
 static const struct pflag fetch_flags[] = {
     {"prefix", PFLAG_STRING, "",
      "only the keys with this prefix and their leases, and no users"},
-    {"at", PFLAG_STRING, "",
-     "the state of this time, where the changes were followed: " AT_HELP},
+    AT_FLAG,
+    BACKUP_IDENTITY_FLAG,
+    {NULL}};
+static const struct pflag restorable_flags[] = {
+    AT_FLAG,
+    {"bump", PFLAG_BOOL, "false",
+     "print the --bump-revision that raises this state above all revisions "
+     "that clients may have seen"},
     BACKUP_IDENTITY_FLAG,
     {NULL}};
 static const struct pflag prove_flags[] = {BACKUP_IDENTITY_FLAG, {NULL}};
@@ -205,6 +219,47 @@ static void run_prove(struct cli *x, int argc, char **argv)
 
 enum { EXIT_AMBIGUOUS = 7, EXIT_ABSENT = 8 };
 
+/* Returns the highest revision of all histories, at least `least`. */
+static int64_t backup_highest_revision(struct cli *x, const char *where,
+                                       int64_t least)
+{
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    struct backup_place place;
+    struct repository_list list;
+    backup_place_open(x, backup_folder_of(x, where), &place);
+    if (repository_list(place.repository, &list, &why) != 0) {
+        backup_refuse(&why);
+    }
+    for (size_t i = 0; i < list.count; i++) {
+        least = MAX(least, list.all[i].revision);
+    }
+    for (size_t i = 0; i < list.change_count; i++) {
+        least = MAX(least, list.changes[i].last);
+    }
+    repository_list_release(&list);
+    repository_close(place.repository);
+    return least;
+}
+
+static void backup_print_bump(struct cli *x, const char *where,
+                              int64_t revision)
+{
+    int64_t highest = backup_is_file(where)
+                          ? revision
+                          : backup_highest_revision(x, where, revision);
+    int64_t target = revision_clock_now();
+    if (target <= highest) {
+        target =
+            MIN(highest, INT64_MAX - REVISIONS_LOST_MAX) + REVISIONS_LOST_MAX;
+        fprintf(stderr,
+                "Warning: the backups reach revision %" PRId64
+                ", which is ahead of this host's clock; clients of an earlier "
+                "restore that has no backup may miss changes\n",
+                highest);
+    }
+    printf("%" PRId64 "\n", target - revision);
+}
+
 static void backup_run_restorable(struct cli *x, int argc, char **argv)
 {
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
@@ -253,6 +308,10 @@ static void backup_run_restorable(struct cli *x, int argc, char **argv)
         repository_list_release(&list);
         repository_close(place.repository);
     }
+    if (pflag_bool(&x->flags, "bump")) {
+        backup_print_bump(x, argv[0], p.revision);
+        return;
+    }
     /* The time of an empty store must not compete with that of real data. */
     printf("%" PRId64 " %lld\n", recovery_is_empty(&p) ? 1 : p.revision,
            recovery_is_empty(&p) ? 0 : (long long)p.time);
@@ -265,7 +324,7 @@ const struct cli_command cli_host_restorable = {
     .details = "Prints revision and Unix time of the state that would be "
                "restored. The exit status is\n8 if there is none, and 7 if the "
                "choice among several histories is ambiguous.",
-    .flags = fetch_flags + 1,
+    .flags = restorable_flags,
     .parent = &cli_host,
     .run = backup_run_restorable,
 };

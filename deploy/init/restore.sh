@@ -16,9 +16,6 @@ library=${COFRE_LIBRARY:-/usr/local/lib/cofre}
 # shellcheck source=deploy/init/log.sh
 . "$library/log.sh"
 
-# Added to the backup's revision, so that the revisions of the new cluster are higher than all
-# revisions that clients of the old cluster have seen.
-restore_bump=1000000000
 data=${1#--data-dir=}
 url=$ETCD_INITIAL_ADVERTISE_PEER_URLS
 member=$data/member
@@ -38,6 +35,11 @@ restore_run() { # WORD...
 restore_error() {
     echo "COFRE_RESTORE=$COFRE_RESTORE: $(echo "$output" | sed 's/^Error: //' | tail -n 1)" |
         sed 's/--identity/COFRE_RESTORE_IDENTITY/'
+}
+
+restore_warn() {
+    warnings=$(echo "$output" | sed -n 's/^Warning: //p')
+    [ -z "$warnings" ] || warn "$warnings"
 }
 
 restore_fail() {
@@ -103,13 +105,15 @@ fi
 revision=${COFRE_RESTORE_STATE%% *}
 unset COFRE_RESTORE_STATE
 say "restores $COFRE_RESTORE"
+restore_run host restorable --bump || restore_fail
+restore_warn
+bump=$(echo "$output" | tail -n 1)
 restore_run snapshot restore --data-dir="$restoring/data" \
     --name="$ETCD_NAME" --initial-cluster="$(own_entries)" \
     --initial-advertise-peer-urls="$url" \
     --initial-cluster-token="${ETCD_INITIAL_CLUSTER_TOKEN:-etcd-cluster}" \
-    --bump-revision="$restore_bump" --mark-compacted || restore_fail
-lost=$(echo "$output" | sed -n 's/^Warning: //p')
-[ -z "$lost" ] || warn "$lost"
+    --bump-revision="$bump" --mark-compacted || restore_fail
+restore_warn
 fetched=$(echo "$output" | sed -n 's/^State: //p')
 say "has restored ${fetched:-revision $revision} of $backup"
 if [ -n "${ETCD_WAL_DIR:-}" ]; then

@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/pace.h"
+#include "base/revision_clock.h"
 #include "internal.h"
 #include "kvdb/kvdb.h"
 #include "mvcc/mvcc.h"
@@ -29,6 +30,7 @@ struct losses {
     size_t count, capacity;
     bool is_complete; /* set before the records are read a second time */
     uint64_t index, term;
+    int64_t revision;
 };
 
 /* ---- the old store ---- */
@@ -94,6 +96,7 @@ static int restore_repair_read_old(const char *path, const char *snapshot_path,
     struct mvcc_snapshot *snapshot = restore_open_snapshot(&s);
     if (snapshot) {
         err = restore_repair_write_snapshot(snapshot, snapshot_path, losses);
+        losses->revision = mvcc_revision(s.mvcc);
         losses->index = mvcc_snapshot_index(snapshot);
         losses->term = mvcc_snapshot_term(snapshot);
     } else {
@@ -156,7 +159,8 @@ static int make_repaired_store(const char *snapshot, const char *fresh,
 {
     struct mvcc_restore restore = {.index = losses->index,
                                    .term = losses->term,
-                                   .bump_revision = MVCC_REVISIONS_LOST_MAX};
+                                   .bump_revision =
+                                       revision_clock_skip(losses->revision)};
     uint64_t index, term;
     int64_t revision;
     int err = losses->count

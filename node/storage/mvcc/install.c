@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "base/pace.h"
 #include "base/text.h"
-#include "internal.h"
+#include "compact.h"
 
 enum {
     NAME_SHOWN_BYTES = 60,
@@ -233,18 +233,26 @@ static int mvcc_install_add_record(struct install *in, struct slice rev,
  * --bump-revision` does, so that hashes agree. All new revisions are then above
  * those that clients of the old cluster may have seen after the snapshot was
  * made. */
-static int raise_revision(struct install *in)
+static int raise_revision(struct install *in, MDB_txn *txn)
 {
     int64_t by = in->restore ? in->restore->bump_revision : 0;
     if (by <= 0) {
         return 0;
     }
-    if (by > INT64_MAX - in->last_main) {
+    /* A forced recovery raises the revision by a compaction alone. */
+    int64_t last;
+    int err =
+        mvcc_compact_read(txn, in->tables.meta, MVCC_ROW_SCHEDULED, &last);
+    if (err != 0) {
+        return err;
+    }
+    last = last > in->last_main ? last : in->last_main;
+    if (by > INT64_MAX - last) {
         return ERR_TOO_LARGE;
     }
     struct mvcc_rec rec = {
         .record = bytes_new(0),
-        .main = in->last_main + by,
+        .main = last + by,
     };
     mvcc_delta_append(in->delta, &rec);
     in->compacted = rec.main;
@@ -254,7 +262,7 @@ static int raise_revision(struct install *in)
     return 0;
 }
 
-static int fill_delta(struct install *in)
+static int fill_delta(struct install *in, MDB_txn *txn)
 {
     in->delta = mvcc_delta_new();
     while (!in->snapshot_ended && in->delta->bytes < DELTA_BYTES) {
@@ -271,7 +279,7 @@ static int fill_delta(struct install *in)
         }
     }
     if (in->snapshot_ended) {
-        int err = raise_revision(in);
+        int err = raise_revision(in, txn);
         if (err != 0) {
             return err;
         }
@@ -361,7 +369,7 @@ static int install_run(struct kvdb_job *job, MDB_txn *txn)
         err = copy_tables(in, txn);
         break;
     case PHASE_FILL:
-        err = fill_delta(in);
+        err = fill_delta(in, txn);
         if (err == 0) {
             err = mvcc_install_flush(in, txn);
         }

@@ -253,9 +253,6 @@ bool mvcc_index_lags(const struct mvcc *m);
 int mvcc_compact(struct mvcc *m, int64_t revision,
                  void (*done)(void *ctx, int err), void *ctx);
 
-/* More than the entries that a log can have lost. */
-#define MVCC_REVISIONS_LOST_MAX INT64_C(1000000000)
-
 /* Raises the revision, and compacts all history before it, so that the next
  * revisions are above those of lost entries, and watches that continue after a
  * lost entry end. Between mvcc_begin() and mvcc_end(), without changes. */
@@ -306,7 +303,7 @@ struct mvcc_restore {
 };
 /* As mvcc_install(), but for a new cluster: applied index and term are those
  * of `restore`, not the snapshot's. `bump_revision` > 0 raises the revision to
- * that much above the last record's, and marks all history up to there as
+ * that much above the snapshot's, and marks all history up to there as
  * compacted. ERR_TOO_LARGE: the revision would exceed 2^63 - 1. */
 int mvcc_restore(const char *snapshot_path, const char *db_path,
                  const struct mvcc_restore *restore, int64_t *ret_revision);

@@ -152,6 +152,24 @@ ended() { # NUMBER
     wait_for 30 value 1 /then 2
 }
 
+# The repository knows neither the first restore nor the forced recovery.
+@test "a second restore ends above the revisions of the first" {
+    local seen
+    on 1 put /seen 1
+    seen=$(revision 1)
+    on 1 member add lost --learner --peer-urls "http://$NET.2:2380"
+    host_end 1
+    start 1 HostIP="$NET.1" ETCD_FORCE_NEW_CLUSTER=true
+    wait_for 30 on 1 put /seen 2
+    [ "$(revision 1)" -gt $((seen + 1000)) ]
+    seen=$(revision 1)
+    host_end 1
+    rm -rf "$DIR/1"
+    start 1 HostIP="$NET.1" COFRE_RESTORE="$DIR/backups"
+    wait_for 30 value 1 /then 3
+    [ "$(revision 1)" -gt "$seen" ]
+}
+
 @test "backups of two clusters: the node names both and waits" {
     host_end 1
     rm -rf "$DIR/1" "$DIR/1.log"

@@ -212,6 +212,24 @@ static void test_bumped(void **state)
     assert_int_equal(restore_run(&o), ERR_TOO_LARGE);
 }
 
+/* A forced recovery raises the revision by a compaction, without a record. */
+static void test_bumped_after_a_forced_recovery(void **state)
+{
+    struct restore_options o = options();
+    struct restore_status st;
+    const struct row rows[] = {
+        rev_row(3, false, KV_A3, sizeof KV_A3 - 1),
+        number_row("finishedCompactRev", 1000, finished_bytes),
+        number_row("scheduledCompactRev", 1000, scheduled_bytes),
+    };
+    make_snapshot(SNAPSHOT, rows, sizeof rows / sizeof *rows);
+    assert_int_equal(restore_status_read(SNAPSHOT, ".", &st), 0);
+    assert_int_equal(st.store_revision, 1000);
+    o.bump_revision = 100;
+    assert_int_equal(restore_run(&o), 0);
+    check_store("data/member/store.mdb", 1100);
+}
+
 /* A failed restore leaves no files and no folder. */
 static void test_refused(void **state)
 {
@@ -350,6 +368,7 @@ int main(void)
         cmocka_unit_test_teardown(test_old_snapshot, clean),
         cmocka_unit_test_teardown(test_wal_dir_and_leftovers, clean),
         cmocka_unit_test_teardown(test_bumped, clean),
+        cmocka_unit_test_teardown(test_bumped_after_a_forced_recovery, clean),
         cmocka_unit_test_teardown(test_refused, clean),
         cmocka_unit_test_teardown(test_damaged, clean),
         cmocka_unit_test_teardown(test_status, clean),
