@@ -28,6 +28,7 @@ void change_writer_init(struct change_writer *p, struct repository *d)
     buf_init(&p->changes, CHANGES_PLAIN_MAX);
     buf_init(&p->joined, PACKED_MAX);
     buf_init(&p->newest_change, CHANGES_PLAIN_MAX);
+    buf_init(&p->observations, CHANGES_PLAIN_MAX);
 }
 
 static void change_writer_reset_joined(struct change_writer *p, time_t now)
@@ -56,6 +57,7 @@ void change_writer_begin(struct change_writer *p, time_t chain, time_t until,
     p->newest_sub = 0;
     p->lease_count = 0;
     p->empty_file.name[0] = 0;
+    p->observations.size = p->hashed_size = 0;
     buf_reset(&p->changes, SMALL_BYTES);
     buf_reset(&p->newest_change, SMALL_BYTES);
     change_writer_reset_joined(p, until);
@@ -66,6 +68,7 @@ void change_writer_release(struct change_writer *p)
     buf_release(&p->changes);
     buf_release(&p->joined);
     buf_release(&p->newest_change);
+    buf_release(&p->observations);
     idmap_release(&p->known_leases);
     free(p->leases);
     free(p->small.all);
@@ -106,6 +109,14 @@ void change_writer_take(struct change_writer *p, const Pb__Event *event)
     }
 }
 
+void change_writer_observe(struct change_writer *p, const struct observation *o)
+{
+    p->observations.size = o->has_hash ? 0 : p->hashed_size;
+    changes_add_observation(&p->observations, o);
+    p->hashed_size = o->has_hash ? p->observations.size : p->hashed_size;
+    p->is_new = true;
+}
+
 bool change_writer_are_many(const struct change_writer *p)
 {
     return p->changes.size > SMALL_BYTES;
@@ -144,6 +155,7 @@ static void change_writer_pack(const struct change_writer *p,
     for (size_t i = 0; i < p->lease_count; i++) {
         changes_add_lease(&head, p->leases[i], ttl_s[i]);
     }
+    buf_append_slice(&head, buf_slice(&p->observations));
     const struct slice parts[] = {buf_slice(&head), buf_slice(&p->changes)};
     grpc_gzip_pack(parts, 2, ret);
     buf_release(&head);
@@ -207,11 +219,11 @@ static void change_writer_add_small(struct change_writer *p,
         p->joined_first = p->small.count ? p->joined_first : file->first;
         change_file_list_add(&p->small, file);
         buf_append_slice(&p->joined, buf_slice(packed));
-        p->joined_plain += p->changes.size;
+        p->joined_plain += p->changes.size + p->observations.size;
         p->joined_label = file->label;
     }
     buf_reset(&p->changes, SMALL_BYTES);
-
+    p->observations.size = p->hashed_size = 0;
     p->lease_count = 0;
 }
 
@@ -241,8 +253,10 @@ int change_writer_store(struct change_writer *p, time_t until,
         if (!is_empty) {
             change_writer_add_small(p, &file, &packed);
         }
-        /* This change file replaces the previous empty one. */
-        if (p->empty_file.name[0] && change_writer_may_remove(p)) {
+        /* This change file replaces the previous empty one, unless it has
+         * overwritten it. */
+        if (p->empty_file.name[0] && change_writer_may_remove(p) &&
+            strcmp(p->empty_file.name, file.name) != 0) {
             change_file_list_add(&p->replaced, &p->empty_file);
         }
         p->empty_file = is_empty ? file : (struct change_file){0};

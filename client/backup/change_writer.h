@@ -31,6 +31,12 @@ struct change_writer {
     size_t lease_count, lease_room;
     struct idmap known_leases; /* stored or in `leases`, since the last join */
 
+    /* The newest observation with a hash, and a later one without, as records.
+     * Each empty change file repeats them, because the next file replaces it.
+     */
+    struct buf observations;
+    size_t hashed_size; /* of the first record; 0: there is none */
+
     /* History and ID for the names of the files; set by the caller. */
     struct label label;
     /* The first change of revision `newest`, as label.h takes it. The caller
@@ -51,7 +57,7 @@ struct change_writer {
     time_t removes_from; /* the repository has refused to remove a change file;
                             change files are joined and removed again from this
                             time on */
-    bool is_new;         /* the chain has no change file yet */
+    bool is_new;         /* a change file is due even without a change */
 };
 
 void change_writer_init(struct change_writer *p, struct repository *d);
@@ -66,6 +72,9 @@ void change_writer_begin(struct change_writer *p, time_t chain, time_t until,
 /* Collects an event. Events up to revision p->last are in the repository
  * already and are ignored. */
 void change_writer_take(struct change_writer *p, const Pb__Event *event);
+/* Adds an observation to the next change file. */
+void change_writer_observe(struct change_writer *p,
+                           const struct observation *o);
 /* True if the collected changes exceed the size of a change file and should be
  * stored at once. */
 bool change_writer_are_many(const struct change_writer *p);

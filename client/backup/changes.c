@@ -120,6 +120,14 @@ void changes_add_time(struct buf *plain, const struct times_span *s)
                        3);
 }
 
+void changes_add_observation(struct buf *plain, const struct observation *o)
+{
+    struct buf bytes = BUF_INIT(CHANGES_PLAIN_MAX);
+    observation_encode(o, &bytes);
+    changes_add(plain, &(struct restore_change){.kv = buf_slice(&bytes)});
+    buf_release(&bytes);
+}
+
 /* ---- reading ---- */
 
 static bool changes_take(struct slice *rest, int64_t *numbers, size_t count)
@@ -159,9 +167,9 @@ int changes_next(struct slice *rest, struct changes_record *ret)
     }
     uint8_t kind = rest->data[0];
     *rest = slice_from(*rest, 1);
-    if (kind == 'c') {
-        ret->kind = CHANGES_CHANGE;
-        return take_change(rest, &ret->change);
+    if (kind == 'c' && take_change(rest, &ret->change) == 0) {
+        ret->kind = ret->change.revision ? CHANGES_CHANGE : CHANGES_OBSERVATION;
+        return 0;
     }
     if (kind == 'l' && varint_take(rest, &id) && changes_take(rest, n, 1)) {
         ret->kind = CHANGES_LEASE;

@@ -17,6 +17,9 @@
  *   c  revision, sub, is_delete, size; the KeyValue    a change
  *   l  id, ttl_s                                       a lease
  *   t  revision, from_s, to_s                          a span of times.h
+ *
+ * A change of revision 0 has an observation (observation.h) in the place of its
+ * KeyValue. Readers up to cofre 0.3 skip it, but would reject another letter.
  */
 #ifndef CLIENT_BACKUP_CHANGES_H
 #define CLIENT_BACKUP_CHANGES_H
@@ -25,6 +28,7 @@
 
 #include "base/buf.h"
 #include "label.h"
+#include "observation.h"
 #include "proto/kv.pb-c.h"
 #include "restore/restore.h"
 #include "times/times.h"
@@ -58,12 +62,18 @@ void changes_add(struct buf *plain, const struct restore_change *c);
 void changes_add_event(struct buf *plain, const Pb__Event *event, uint32_t sub);
 void changes_add_lease(struct buf *plain, int64_t id, int64_t ttl_s);
 void changes_add_time(struct buf *plain, const struct times_span *s);
+void changes_add_observation(struct buf *plain, const struct observation *o);
 
 /* ---- reading ---- */
-enum changes_kind { CHANGES_CHANGE, CHANGES_LEASE, CHANGES_TIME };
+enum changes_kind {
+    CHANGES_CHANGE,
+    CHANGES_LEASE,
+    CHANGES_TIME,
+    CHANGES_OBSERVATION
+};
 struct changes_record {
     enum changes_kind kind;
-    struct restore_change change; /* its KeyValue is borrowed */
+    struct restore_change change; /* its KeyValue or observation is borrowed */
     struct restore_lease lease;
     struct times_span time;
 };

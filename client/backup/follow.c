@@ -18,10 +18,12 @@ static const char other_cluster[] = "the stored changes are another cluster's";
 static const char compacted[] =
     "changes are compacted that the backups do not have";
 
-void follow_init(struct follow *f, struct repository *d, struct source *s)
+void follow_init(struct follow *f, struct repository *d, struct source *s,
+                 struct source *observed)
 {
     *f = (struct follow){.source = s};
     change_writer_init(&f->writer, d);
+    observer_init(&f->observer, observed);
     times_init(&f->arrivals);
 }
 
@@ -29,6 +31,7 @@ void follow_release(struct follow *f)
 {
     source_unwatch(f->source);
     change_writer_release(&f->writer);
+    observer_release(&f->observer);
     times_release(&f->arrivals);
 }
 
@@ -183,6 +186,7 @@ static int follow_watch(struct follow *f, struct buf *why)
         err = source_watch(f->source, f->writer.newest + 1, follow_on_event, f,
                            why);
         f->is_watching = err == 0;
+        observer_restart(&f->observer);
     }
     return err;
 }
@@ -237,6 +241,8 @@ static int follow_catch_up(struct follow *f, struct buf *why)
     struct source_state state;
     bool is_complete = false;
     uint64_t users;
+    /* An observation is of the chain's cluster if the watch outlasts it. */
+    bool is_observed = observer_is_ready(&f->observer);
     int err = source_query(f->source, &state, why);
     if (err) {
         return err;
@@ -252,6 +258,9 @@ static int follow_catch_up(struct follow *f, struct buf *why)
                        &is_complete, why);
     if (err) {
         return follow_check_watch(f, err);
+    }
+    if (is_observed) {
+        observer_deliver(&f->observer, w);
     }
     w->label.id = id;
     err = follow_store(f, is_complete ? state.now_s : 0, why);

@@ -11,7 +11,7 @@
 #ifndef CLIENT_BACKUP_FOLLOW_H
 #define CLIENT_BACKUP_FOLLOW_H
 
-#include "change_writer.h"
+#include "observer.h"
 #include "save.h"
 
 enum { FOLLOW_INTERVAL_MS = 2000 }; /* between two change files */
@@ -22,6 +22,7 @@ struct follow {
     bool has_chain;         /* false with a `backup_reason`: steps do nothing */
     int64_t start_revision; /* this process follows the chain after it */
     struct change_writer writer;
+    struct observer observer; /* the caller runs its steps */
 
     /* Private. */
     struct source *source;
@@ -35,7 +36,9 @@ struct follow {
     struct times arrivals;
 };
 
-void follow_init(struct follow *f, struct repository *d, struct source *s);
+/* `observed` is a second connection to the cluster, for the observer. */
+void follow_init(struct follow *f, struct repository *d, struct source *s,
+                 struct source *observed);
 void follow_release(struct follow *f);
 /* Collects changes for one interval, and stores them. Changes that could not be
  * stored are kept for the next step. */

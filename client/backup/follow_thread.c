@@ -16,7 +16,7 @@ struct follow_thread {
     bool has_backup; /* `backup` is new */
     struct save_result backup;
 
-    /* Used by the thread alone. */
+    /* Used by the follower's thread alone, except for the observer in it. */
     struct follow follow;
     bool is_failure_reported;
     bool is_chain_reported;
@@ -125,16 +125,39 @@ static void *follow_thread_run(void *ctx)
     return NULL;
 }
 
+static void *follow_thread_observe(void *ctx)
+{
+    struct observer *o = ctx;
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    for (bool is_reported = false;;) {
+        nanosleep(&(struct timespec){.tv_sec = o->pause_s}, NULL);
+        buf_reset(&why, why.max);
+        int err = observer_step(o, &why);
+        if (err && !is_reported) {
+            fprintf(stderr,
+                    "Warning: the cluster's hash and leases are not recorded: "
+                    "%s\n",
+                    buf_text(&why));
+        }
+        is_reported = err || (is_reported && o->hash_wait_s > 0);
+    }
+    return NULL;
+}
+
 struct follow_thread *follow_thread_start(struct repository *d,
-                                          struct source *s)
+                                          struct source *s,
+                                          struct source *observed)
 {
     struct follow_thread *t = mem_zalloc(sizeof *t);
     pthread_t thread;
     buf_init(&t->backup.change, CHANGES_PLAIN_MAX);
-    follow_init(&t->follow, d, s);
+    follow_init(&t->follow, d, s, observed);
     pthread_mutex_init(&t->lock, NULL);
     thread_cond_init(&t->changed);
     backup_health_set(BACKUP_PART_CHANGES, false);
     errno = thread_start(&thread, "follow", follow_thread_run, t);
+    errno = errno ? errno
+                  : thread_start(&thread, "observe", follow_thread_observe,
+                                 &t->follow.observer);
     return errno ? NULL : t;
 }

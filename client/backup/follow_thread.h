@@ -7,10 +7,12 @@
 
 struct follow_thread;
 
-/* Starts the thread, which owns the repository and the source. NULL: errno has
+/* Starts the threads of the follower and its observer, which own the
+ * repository and the sources. NULL: errno has
  * the reason. */
 struct follow_thread *follow_thread_start(struct repository *d,
-                                          struct source *s);
+                                          struct source *s,
+                                          struct source *observed);
 /* Sleeps for `seconds`, or until a full backup is needed. */
 void follow_thread_pause(struct follow_thread *t, int64_t seconds);
 /* To be called after each full backup. */

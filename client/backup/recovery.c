@@ -132,6 +132,7 @@ recovery_last_state(const struct repository_list *list,
                     const struct repository_backup *b)
 {
     struct recovery_point p = recovery_point_of(b);
+    p.is_last = true;
     const struct recovery_window *w = recovery_window_after(windows, count, b);
     if (w) {
         p.revision = p.revision_latest = w->last;

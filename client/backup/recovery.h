@@ -45,6 +45,7 @@ struct recovery_point {
     /* Its history. Only in the last state of a history, the rest of the label
      * is that of the state. */
     struct label label;
+    bool is_last; /* it was found as the last state of its history */
     /* Only in a last state: changes up to this revision are stored, but a file
      * before them is missing; 0: no. */
     int64_t unreachable_revision;
@@ -67,12 +68,24 @@ bool recovery_is_empty(const struct recovery_point *p);
 int recovery_find(struct repository *d, struct repository_list *list,
                   const struct at *at, struct recovery_point *ret,
                   struct buf *why);
-/* Writes a full backup of this state to the open file. ERR_NOT_FOUND: m->base,
- * or changes after it, are not in the repository. ERR_CORRUPT, ERR_IO,
- * ERR_NO_SPACE.
+
+struct recovery_options {
+    /* Drops all old versions, not only those that the cluster had dropped. */
+    bool compacts_all;
+    /* Not NULL: only observations with a hash count, so that the result can be
+     * compared with the last one. That is returned here, if the changes have
+     * one, and the caller releases it. */
+    struct observation *ret_hashed;
+};
+/* Writes a full backup of this state to the open file, with the compaction and
+ * the leases of the last observation. Leases that keys have are always kept.
+ * ERR_NOT_FOUND: m->base, or changes after it, are not in the repository.
+ * ERR_CORRUPT, ERR_IO, ERR_NO_SPACE.
  */
 int recovery_fetch(struct repository *d, struct repository_list *list,
-                   const struct recovery_point *m, FILE *into, struct buf *why);
+                   const struct recovery_point *m,
+                   struct recovery_options options, FILE *into,
+                   struct buf *why);
 
 /* Like repository_fetch_changes(). ERR_AGAIN: the change file has been replaced
  * since the repository was read, and `list` is updated. */

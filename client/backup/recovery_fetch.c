@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/array.h"
@@ -53,6 +54,11 @@ struct collected_changes {
     struct slice whole; /* `changes`, mapped into memory */
     struct restore_lease *leases;
     size_t lease_count, lease_room;
+    struct restore_status base;
+    int64_t base_time_s;
+    bool needs_hash;             /* observations without one do not count */
+    struct observation observed; /* the last one between the base and `to` */
+    bool has_ended_leases;       /* the result has leases that it lacks */
 };
 
 static void recovery_fetch_add_lease(struct collected_changes *g,
@@ -62,26 +68,49 @@ static void recovery_fetch_add_lease(struct collected_changes *g,
     g->leases[g->lease_count++] = *l;
 }
 
-static int recovery_fetch_by_id(const void *a, const void *b)
-{
-    uint64_t x = (uint64_t)((const struct restore_lease *)a)->id;
-    uint64_t y = (uint64_t)((const struct restore_lease *)b)->id;
-    return x < y ? -1 : x > y;
-}
-
+/* Adds the observed leases, and orders all. */
 static void sort_leases(struct collected_changes *g)
 {
     size_t kept = 0;
+    for (size_t i = 0; i < g->observed.lease_count; i++) {
+        recovery_fetch_add_lease(g, &g->observed.leases[i]);
+    }
     if (g->lease_count) {
         qsort(g->leases, g->lease_count, sizeof *g->leases,
-              recovery_fetch_by_id);
+              observation_lease_order);
     }
     for (size_t i = 0; i < g->lease_count; i++) {
-        if (kept == 0 || g->leases[kept - 1].id != g->leases[i].id) {
-            g->leases[kept++] = g->leases[i];
+        const struct restore_lease *l = &g->leases[i];
+        const struct restore_lease *observed =
+            observation_lease(&g->observed, l->id);
+        if (kept == 0 || g->leases[kept - 1].id != l->id) {
+            g->leases[kept] = observed ? *observed : *l;
+            g->leases[kept++].replaces = observed != NULL;
         }
     }
     g->lease_count = kept;
+}
+
+static int recovery_fetch_observe(struct collected_changes *g,
+                                  struct slice bytes)
+{
+    struct observation o;
+    int err = observation_decode(bytes, &o);
+    if (err) {
+        return err;
+    }
+    /* Leases change without a new revision. */
+    bool is_after_base =
+        o.revision > g->base.store_revision ||
+        (o.revision == g->base.store_revision && o.time_s >= g->base_time_s);
+    if (is_after_base && o.revision <= g->to &&
+        (o.has_hash || !g->needs_hash)) {
+        observation_release(&g->observed);
+        g->observed = o;
+    } else {
+        observation_release(&o);
+    }
+    return 0;
 }
 
 /* Each revision after the first has changes, which are numbered from 0. */
@@ -112,6 +141,9 @@ static int recovery_fetch_collect_file(struct collected_changes *g,
         }
         if (r.kind == CHANGES_LEASE) {
             recovery_fetch_add_lease(g, &r.lease);
+        } else if (r.kind == CHANGES_OBSERVATION &&
+                   recovery_fetch_observe(g, r.change.kv) != 0) {
+            return ERR_CORRUPT;
         } else if (r.kind == CHANGES_CHANGE && r.change.revision > after &&
                    r.change.revision <= to) {
             size_t size = (size_t)(plain.data - start);
@@ -127,24 +159,30 @@ static int recovery_fetch_collect_file(struct collected_changes *g,
     return err != ERR_NOT_FOUND ? err : g->after < to ? ERR_CORRUPT : 0;
 }
 
-/* The change file that contains revision `next` and has the highest last
- * revision; NULL: none. */
+/* The change file that contains the next revision and has the highest last
+ * revision; if all are collected, the newest one that ends there. NULL: none.
+ */
 static const struct change_file *
-recovery_fetch_file_with(const struct repository_list *list,
-                         const struct recovery_point *m, int64_t next)
+recovery_fetch_next_file(const struct repository_list *list,
+                         const struct recovery_point *m, int64_t after)
 {
     const struct change_file *best = NULL;
     for (size_t i = 0; i < list->change_count; i++) {
         const struct change_file *p = &list->changes[i];
-        if (p->label.history == m->label.history && p->chain == m->chain &&
-            p->first <= next && p->last >= next &&
-            (!best || p->last > best->last)) {
+        if (p->label.history != m->label.history || p->chain != m->chain) {
+            continue;
+        }
+        if (after >= m->revision ? p->last == m->revision
+                                 : p->first <= after + 1 && p->last > after &&
+                                       (!best || p->last > best->last)) {
             best = p;
         }
     }
     return best;
 }
 
+/* The last state also needs the newest file, which may have nothing but
+ * observations. */
 static int recovery_fetch_collect(struct repository *d,
                                   struct repository_list *list,
                                   const struct recovery_point *m,
@@ -152,9 +190,17 @@ static int recovery_fetch_collect(struct repository *d,
 {
     struct buf plain = BUF_INIT(CHANGES_PLAIN_MAX);
     int err = 0;
-    while ((!err || err == ERR_AGAIN) && g->after < g->to) {
+    bool needs_newest = m->is_last;
+    while ((!err || err == ERR_AGAIN) && (g->after < g->to || needs_newest)) {
         const struct change_file *p =
-            recovery_fetch_file_with(list, m, g->after + 1);
+            recovery_fetch_next_file(list, m, g->after);
+        if (g->after >= g->to) {
+            err = 0;
+            /* If it is gone, a running follower has stored a later state. */
+            if (!p) {
+                break;
+            }
+        }
         if (!p) {
             buf_printf(why, "%s has no changes from revision %" PRId64 " on",
                        repository_text(d), g->after + 1);
@@ -162,7 +208,9 @@ static int recovery_fetch_collect(struct repository *d,
             break;
         }
         buf_reset(&plain, plain.max);
+        bool is_newest = p == recovery_fetch_next_file(list, m, g->to);
         err = recovery_fetch_changes(d, list, p, &plain, why);
+        needs_newest &= !is_newest || err == ERR_AGAIN;
         if (!err &&
             (err = recovery_fetch_collect_file(g, p, buf_slice(&plain))) != 0) {
             buf_printf(why, "%s/%s: %s", repository_text(d), p->name,
@@ -179,6 +227,12 @@ static int recovery_fetch_collect(struct repository *d,
 }
 
 /* ---- the backup ---- */
+
+static int recovery_fetch_result(int err, struct buf *why)
+{
+    buf_append_str(why, err ? restore_error_text() : "");
+    return err;
+}
 
 static int rewind_changes(void *ctx)
 {
@@ -215,34 +269,47 @@ static int recovery_fetch_write(struct collected_changes *g, const char *base,
     const struct restore_changes c = {rewind_changes,
                                       recovery_fetch_next_change, g, g->leases,
                                       g->lease_count};
-    int err = restore_extend(base, &c, fileno(into));
-    if (err) {
-        buf_append_str(why, restore_error_text());
-    }
+    int err =
+        recovery_fetch_result(restore_extend(base, &c, fileno(into)), why);
     if (size) {
         munmap(at, (size_t)size);
     }
     return err;
 }
 
-/* The changes continue the content of the base, which may not be what its name
- * says: that of a streamed backup is chosen before the snapshot is received. */
-static int recovery_fetch_read_base(struct collected_changes *g,
-                                    const char *base, const char *folder,
-                                    struct buf *why)
+static void recovery_fetch_find_ended(void *ctx, const struct restore_lease *l)
 {
-    struct restore_status status;
-    int err = restore_status_read(base, folder, &status);
-    if (err) {
-        buf_append_str(why, restore_error_text());
-    } else {
-        g->after = status.store_revision > 1 ? status.store_revision : 1;
+    struct collected_changes *g = ctx;
+    g->has_ended_leases |= !observation_lease(&g->observed, l->id);
+}
+
+static bool recovery_fetch_keeps_lease(void *ctx, int64_t id)
+{
+    const struct observation *o = ctx;
+    return o->revision == 0 || observation_lease(o, id);
+}
+
+/* Removes from the backup in `fd` what the cluster had removed. */
+static int recovery_fetch_trim(struct collected_changes *g,
+                               int64_t compact_revision, const char *folder,
+                               int fd)
+{
+    char path[32];
+    snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    int err = g->observed.revision
+                  ? restore_each_lease(path, recovery_fetch_find_ended, g)
+                  : 0;
+    if (!err &&
+        (g->has_ended_leases || compact_revision > g->base.compact_revision)) {
+        err = restore_trim(path, folder, compact_revision,
+                           recovery_fetch_keeps_lease, &g->observed, fd);
     }
     return err;
 }
 
 int recovery_fetch(struct repository *d, struct repository_list *list,
-                   const struct recovery_point *m, FILE *into, struct buf *why)
+                   const struct recovery_point *m,
+                   struct recovery_options options, FILE *into, struct buf *why)
 {
     struct scratch_unnamed base = {0}, changes = {0};
     if (!m->chain) {
@@ -255,16 +322,37 @@ int recovery_fetch(struct repository *d, struct repository_list *list,
     int err = scratch_unnamed_open(&base, scratch_place(), why);
     err = err ? err : scratch_unnamed_open(&changes, scratch_place(), why);
     err = err ? err : repository_fetch(d, m->base.name, base.file, why);
-    struct collected_changes g = {.to = m->revision, .changes = changes.file};
-    err = err ? err : recovery_fetch_read_base(&g, base.path, folder, why);
+    struct collected_changes g = {.to = m->revision,
+                                  .changes = changes.file,
+                                  .base_time_s = m->base.time,
+                                  .needs_hash = options.ret_hashed != NULL};
+    /* The changes continue the content of the base, which may not be what its
+     * name says: that of a stream is chosen before the snapshot is received. */
+    err = err ? err
+              : recovery_fetch_result(
+                    restore_status_read(base.path, folder, &g.base), why);
+    g.after = g.base.store_revision = MAX(g.base.store_revision, 1);
+    g.to = MAX(g.to, 1);
     err = err ? err : recovery_fetch_collect(d, list, m, &g, why);
     if (!err) {
         sort_leases(&g);
         err = recovery_fetch_write(&g, base.path, into, why);
     }
-    free(g.leases);
     scratch_unnamed_close(&base);
     scratch_unnamed_close(&changes);
+    int64_t compact_revision = options.compacts_all && g.whole.size
+                                   ? g.to
+                                   : g.observed.compact_revision;
+    err = err ? err
+              : recovery_fetch_result(recovery_fetch_trim(&g, compact_revision,
+                                                          folder, fileno(into)),
+                                      why);
+    if (!err && options.ret_hashed) {
+        *options.ret_hashed = g.observed;
+    } else {
+        observation_release(&g.observed);
+    }
+    free(g.leases);
     scratch_remove(folder);
     return err;
 }

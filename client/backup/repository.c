@@ -11,7 +11,6 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "grpc/grpc.h"
 #include "leftovers.h"
 #include "scratch.h"
 
@@ -316,9 +315,8 @@ static void sum_name(const char *name, char ret_name[REPOSITORY_NAME_SIZE + 8])
     snprintf(ret_name, REPOSITORY_NAME_SIZE + 8, "%s" REPOSITORY_SUM_END, name);
 }
 
-/* Stores `bytes` as the file `name`. */
-static int repository_store_bytes(struct repository *d, const char *name,
-                                  struct slice bytes, struct buf *why)
+int repository_store_bytes(struct repository *d, const char *name,
+                           struct slice bytes, struct buf *why)
 {
     int fd = -1, err = 0;
     char *path = scratch_file_make(d->scratch, &fd, why);
@@ -502,63 +500,12 @@ int repository_fetch(struct repository *d, const char *name, FILE *into,
 int repository_remove(struct repository *d, const char *name, struct buf *why)
 {
     char sum_file[REPOSITORY_NAME_SIZE + 8];
+    char *observed = mem_printf("%s" REPOSITORY_OBSERVATION_END, name);
     sum_name(name, sum_file);
-    int err = d->driver->remove(d->ctx, name, why);
+    int err = d->driver->remove(d->ctx, observed, why);
+    free(observed);
+    err = err ? err : d->driver->remove(d->ctx, name, why);
     return err ? err : d->driver->remove(d->ctx, sum_file, why);
-}
-
-/* ---- change files ---- */
-
-int repository_store_changes(struct repository *d, struct slice bytes,
-                             struct change_file *p, struct buf *why)
-{
-    struct buf encrypted = BUF_INIT(SIZE_MAX);
-    p->is_encrypted = repository_encrypts(d);
-    if (p->is_encrypted) {
-        codec_encrypt(d->recipients, bytes, &encrypted);
-        bytes = buf_slice(&encrypted);
-    }
-    changes_make_name(p);
-    p->size = bytes.size;
-    int err = repository_store_bytes(d, p->name, bytes, why);
-    buf_release(&encrypted);
-    return err;
-}
-
-int repository_fetch_changes(struct repository *d, const char *name,
-                             struct buf *plain, struct buf *why)
-{
-    char *stored = NULL;
-    size_t size = 0;
-    const char *reason = "too large";
-    FILE *into = open_memstream(&stored, &size);
-    if (!into) {
-        buf_printf(why, "no memory");
-        return ERR_IO;
-    }
-    int err = d->driver->get(d->ctx, name, into, why);
-    fclose(into);
-    char *path = mem_printf("%s/%s", d->text, name);
-    struct buf decrypted = BUF_INIT(SIZE_MAX);
-    struct slice packed = slice_of(stored, size);
-    if (!err && text_ends_with(name, ".age")) {
-        err = codec_decrypt(d->identities, path, packed, &decrypted, why);
-        packed = buf_slice(&decrypted);
-    }
-    if (!err && grpc_gzip_unpack(packed, plain, &reason) != 0) {
-        buf_printf(why, "%s is damaged: %s", path, reason);
-        err = ERR_CORRUPT;
-    }
-    buf_release(&decrypted);
-    free(path);
-    free(stored);
-    return err;
-}
-
-int repository_remove_changes(struct repository *d, const char *name,
-                              struct buf *why)
-{
-    return d->driver->remove(d->ctx, name, why);
 }
 
 struct backup_time_text backup_time_text(time_t time)

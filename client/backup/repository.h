@@ -11,6 +11,8 @@
  *   cofre-20261219T010203Z-4711LABEL-u14.db.zst.age.sha256
  *
  * The checksum is stored first and removed last, so that each snapshot has one.
+ * A third file, whose name ends in .observed, is stored last and removed first.
+ * It has an observation, and is encoded like a change file.
  * The functions ignore all other files in a repository.
  *
  * repository.c calls one of two drivers, repository_folder.c and
@@ -107,6 +109,13 @@ int repository_fetch(struct repository *d, const char *name, FILE *into,
                      struct buf *why);
 int repository_remove(struct repository *d, const char *name, struct buf *why);
 
+/* Stores the observation of the backup `name`. */
+int repository_store_observation(struct repository *d, const char *name,
+                                 const struct observation *o, struct buf *why);
+/* ERR_NOT_FOUND: the backup has none. */
+int repository_fetch_observation(struct repository *d, const char *name,
+                                 struct observation *ret, struct buf *why);
+
 /* ---- change files; gzip has their checksum ---- */
 /* Stores `bytes` as a change file, encrypted if there are recipients, and sets
  * p->name and p->size. */
@@ -132,9 +141,10 @@ struct backup_time_text {
 };
 struct backup_time_text backup_time_text(time_t time);
 
-/* ---- private to repository.c, leftovers.c and the drivers ---- */
+/* ---- private to repository*.c and leftovers.c ---- */
 
-/* Each `name` is that of a backup, of its checksum or of a change file. */
+/* Each `name` is that of a backup, of its checksum or observation, or of a
+ * change file. */
 struct repository_file {
     const char *name;
     uint64_t size; /* bytes */
@@ -180,6 +190,11 @@ struct repository {
 };
 #define REPOSITORY_NAME_BEGIN "cofre-"
 #define REPOSITORY_SUM_END ".sha256" /* follows the backup's name */
+#define REPOSITORY_OBSERVATION_END ".observed"
+
+/* Stores `bytes` as the file `name`. */
+int repository_store_bytes(struct repository *d, const char *name,
+                           struct slice bytes, struct buf *why);
 
 int repository_folder_open(const char *path, bool for_writing, void **ret_ctx,
                            struct buf *why);

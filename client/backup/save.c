@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -18,6 +19,10 @@ struct save {
     const struct save_options *options;
     struct source_state before; /* the snapshot has at least its revision */
     struct save_result *result;
+    struct observation earlier; /* the leases before the snapshot */
+    struct observation observation;
+    int observe_err;
+    struct buf observe_why;
 
     /* The thread that receives a stream. */
     int out_fd;
@@ -69,6 +74,41 @@ static int save_label(struct save *s, int64_t bump_revision, struct buf *why)
     label_set_change(l, buf_slice(&r->change), r->backup.is_encrypted);
     return backup_history_identify(s->repository, s->source, bump_revision,
                                    &l->history, why);
+}
+
+/* Observes the cluster at the backup's revision. The snapshot must have the
+ * leases that existed both before and after it. A backup that cannot be
+ * compared is better than none, so a failure is only reported. */
+static void save_observe(struct save *s)
+{
+    struct observation *o = &s->observation;
+    struct buf *why = &s->observe_why;
+    struct source_state now;
+    uint64_t store_bytes;
+    int64_t revision = MAX(s->result->backup.revision, 1);
+    size_t kept = 0;
+    o->time_s = s->result->backup.time;
+    int err =
+        s->observe_err ? s->observe_err : source_query(s->source, &now, why);
+    /* For a revision that it has compacted to, a member returns the hash from
+     * before the compaction, unless it is asked for its newest one. */
+    if (!err && now.revision == revision) {
+        err = source_hash(s->source, revision, true, o, &store_bytes, why);
+    }
+    if (!err && o->revision != revision) {
+        err = source_hash(s->source, revision, false, o, &store_bytes, why);
+    }
+    err = err ? err : source_leases(s->source, revision, o, why);
+    for (size_t i = 0; i < o->lease_count; i++) {
+        o->leases[kept] = o->leases[i];
+        kept += observation_lease(&s->earlier, o->leases[i].id) != NULL;
+    }
+    o->lease_count = kept;
+    if (err) {
+        observation_release(o);
+        snprintf(s->result->unobserved_reason,
+                 sizeof s->result->unobserved_reason, "%s", buf_text(why));
+    }
 }
 
 /* ---- by a stream ---- */
@@ -149,6 +189,9 @@ static int save_stream(struct save *s, struct buf *why)
     if (!s->has_ended) {
         pthread_join(s->thread, NULL);
     }
+    if (!err) {
+        save_observe(s);
+    }
     return err;
 }
 
@@ -183,10 +226,13 @@ static int save_verify(struct save *s, const char *path, const char *place,
     r->backup.revision = status.store_revision;
     r->key_count = status.key_count - (status.bump_revision > 0);
     err = save_label(s, status.bump_revision, why);
-    if (!err && s->options->prove) {
-        err = s->options->prove(s->options->ctx, path, why);
+    if (err) {
+        return err;
     }
-    return err;
+    save_observe(s);
+    return s->options->prove
+               ? s->options->prove(s->options->ctx, path, &s->observation, why)
+               : 0;
 }
 
 /* Receives the snapshot into the open file, and verifies it. */
@@ -257,7 +303,7 @@ int save_backup(struct repository *d, struct source *source,
                      .source = source,
                      .options = o,
                      .result = ret,
-
+                     .observe_why = BUF_INIT(REPOSITORY_WHY_MAX),
                      .why = BUF_INIT(REPOSITORY_WHY_MAX)};
     time_t now = time(NULL);
     *ret = (struct save_result){
@@ -273,8 +319,17 @@ int save_backup(struct repository *d, struct source *source,
     int err = source_users(source, &ret->backup.users, why);
     err = err ? err : source_query(source, &s.before, why);
     if (!err) {
+        s.observe_err = source_leases(source, s.before.revision, &s.earlier,
+                                      &s.observe_why);
         err = o->streams ? save_stream(&s, why) : save_file(&s, why);
     }
+    if (!err && s.observation.has_hash) {
+        err = repository_store_observation(d, ret->backup.name, &s.observation,
+                                           why);
+    }
+    observation_release(&s.earlier);
+    observation_release(&s.observation);
+    buf_release(&s.observe_why);
     buf_release(&s.why);
     return err;
 }

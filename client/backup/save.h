@@ -1,7 +1,8 @@
 /*
  * Makes one full backup: receives the snapshot, verifies it, finds its history,
- * and stores it, compressed and encrypted if that is wanted. A linearizable
- * read comes first, so the backup has all writes that were acknowledged before.
+ * observes the cluster at its revision, and stores both, compressed and
+ * encrypted if that is wanted. A linearizable read comes first, so the backup
+ * has all writes that were acknowledged before.
  */
 #ifndef CLIENT_BACKUP_SAVE_H
 #define CLIENT_BACKUP_SAVE_H
@@ -22,7 +23,8 @@ struct save_options {
      * verified, and may have later revisions than its name. */
     bool streams;
     /* Tests the plain snapshot before it is stored. NULL: no. */
-    int (*prove)(void *ctx, const char *path, struct buf *why);
+    int (*prove)(void *ctx, const char *path, const struct observation *o,
+                 struct buf *why);
     /* A stage begins. `fd` is the file that grows in it; -1: none. May be NULL.
      */
     void (*on_stage)(void *ctx, enum save_stage stage, int fd);
@@ -34,6 +36,8 @@ struct save_result {
     struct buf change;     /* of its revision; see source_first_change() */
     int64_t key_count;     /* -1: unknown */
     enum save_stage stage; /* the last one that has begun */
+    /* Why the backup has no observation; "": it has one. */
+    char unobserved_reason[256];
 };
 
 /* The caller releases ret->change, also after an error. */

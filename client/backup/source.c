@@ -1,5 +1,6 @@
 #include "source.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -50,6 +51,7 @@ struct source_stream {
 struct source {
     struct cofre *c;
     uint64_t timeout_ms;
+    uint64_t scan_ms; /* set by source_expect_scan() */
     struct source_stream watch;
     uint64_t users_version;
     uint64_t users_index; /* the version is valid while this is Raft's index */
@@ -62,16 +64,6 @@ static void source_expect_quick_responses(struct source *s)
     uint64_t silence_ms = cofre_endpoint_count(s->c) > 1 ? SILENCE_MS : 0;
     cofre_set_silence_limit(s->c, silence_ms);
     cofre_set_call_timeout(s->c, s->timeout_ms + 3 * silence_ms);
-}
-
-/* Returns the time in which a member has to read its store. */
-static int source_scan_limit(struct source *s, uint64_t *ret_ms)
-{
-    struct cofre_status status = {0};
-    int code = cofre_status(s->c, &status);
-    *ret_ms = SCAN_TIMEOUTS * s->timeout_ms +
-              (uint64_t)status.db_size / SCAN_BYTES_PER_MS;
-    return code;
 }
 
 struct source *source_new(struct cofre *c, uint64_t timeout_ms)
@@ -90,6 +82,20 @@ static int source_result(struct cofre *c, int code, struct buf *why)
         buf_append_str(why, cofre_error_text(c));
     }
     return code == COFRE_OK ? 0 : ERR_UNAVAILABLE;
+}
+
+/* Sets the limits for a request for which the member reads its whole store. */
+static int source_expect_scan(struct source *s, uint64_t *ret_store_bytes,
+                              struct buf *why)
+{
+    struct cofre_status status = {0};
+    int err = source_result(s->c, cofre_status(s->c, &status), why);
+    *ret_store_bytes = (uint64_t)status.db_size;
+    s->scan_ms =
+        SCAN_TIMEOUTS * s->timeout_ms + *ret_store_bytes / SCAN_BYTES_PER_MS;
+    cofre_set_silence_limit(s->c, 0);
+    cofre_set_call_timeout(s->c, s->scan_ms);
+    return err;
 }
 
 /* ---- single requests ---- */
@@ -176,15 +182,121 @@ int source_lease_ttl(struct source *s, int64_t id, int64_t *ret_ttl_s,
 
 int source_snapshot(struct source *s, int fd, struct buf *why)
 {
-    uint64_t limit_ms;
-    int code = source_scan_limit(s, &limit_ms);
-    if (code == COFRE_OK) {
+    uint64_t store_bytes;
+    int err = source_expect_scan(s, &store_bytes, why);
+    if (!err) {
+        /* The whole transfer may take any time. */
         cofre_set_call_timeout(s->c, 0);
-        cofre_set_silence_limit(s->c, limit_ms);
-        code = cofre_snapshot(s->c, fd, NULL, NULL, NULL);
-        source_expect_quick_responses(s);
+        cofre_set_silence_limit(s->c, s->scan_ms);
+        err = source_result(s->c, cofre_snapshot(s->c, fd, NULL, NULL, NULL),
+                            why);
     }
-    return source_result(s->c, code, why);
+    source_expect_quick_responses(s);
+    return err;
+}
+
+/* ---- parts of an observation ---- */
+
+static bool source_is_out_of_range(struct source *s, const char *text)
+{
+    return cofre_error_code(s->c) == COFRE_OUT_OF_RANGE &&
+           strstr(cofre_error_text(s->c), text);
+}
+
+/* Repeats a request that a proxy has passed to a member before `revision`. */
+static int source_call_at(struct source *s, int64_t revision, const char *path,
+                          const ProtobufCMessage *request,
+                          const ProtobufCMessageDescriptor *response,
+                          struct cofre_reply **ret_reply, struct buf *why)
+{
+    for (uint64_t ms = 0; ms <= s->timeout_ms; ms += PROGRESS_INTERVAL_MS) {
+        struct cofre_reply *reply = NULL;
+        int code = cofre_call(s->c, path, request, response, &reply);
+        if (code == COFRE_OK &&
+            cofre_reply_header(reply).revision >= revision) {
+            *ret_reply = reply;
+            return 0;
+        }
+        cofre_reply_free(reply);
+        if (code != COFRE_OK && !source_is_out_of_range(s, "future")) {
+            return source_result(s->c, code, why);
+        }
+        cofre_run_for(s->c, PROGRESS_INTERVAL_MS);
+    }
+    buf_printf(why, "the member has not reached revision %" PRId64, revision);
+    return ERR_UNAVAILABLE;
+}
+
+int source_hash(struct source *s, int64_t revision, bool is_newest,
+                struct observation *o, uint64_t *ret_store_bytes,
+                struct buf *why)
+{
+    Pb__HashKVRequest request = PB__HASH_KVREQUEST__INIT;
+    struct cofre_reply *reply = NULL;
+    request.revision = is_newest ? 0 : revision;
+    int err = source_expect_scan(s, ret_store_bytes, why);
+    err = err ? err
+              : source_call_at(s, revision, RPC_PATH(Maintenance, HashKV),
+                               &request.base, &pb__hash_kvresponse__descriptor,
+                               &reply, why);
+    source_expect_quick_responses(s);
+    if (!err) {
+        const Pb__HashKVResponse *m = (const void *)cofre_reply_message(reply);
+        /* Before etcd 3.6 only the header has the revision of the hash. */
+        o->revision = !is_newest         ? revision
+                      : m->hash_revision ? m->hash_revision
+                                         : cofre_reply_header(reply).revision;
+        o->compact_revision = m->compact_revision > 0 ? m->compact_revision : 0;
+        o->hash = m->hash;
+        o->has_hash = true;
+    }
+    cofre_reply_free(reply);
+    return err;
+}
+
+int source_leases(struct source *s, int64_t revision, struct observation *o,
+                  struct buf *why)
+{
+    Pb__LeaseLeasesRequest request = PB__LEASE_LEASES_REQUEST__INIT;
+    struct cofre_reply *reply = NULL;
+    int err =
+        source_call_at(s, revision, RPC_PATH(Lease, LeaseLeases), &request.base,
+                       &pb__lease_leases_response__descriptor, &reply, why);
+    if (err) {
+        return err;
+    }
+    const Pb__LeaseLeasesResponse *m = (const void *)cofre_reply_message(reply);
+    o->leases = mem_zalloc((m->n_leases + 1) * sizeof *o->leases);
+    o->lease_count = m->n_leases;
+    for (size_t i = 0; i < m->n_leases; i++) {
+        o->leases[i].id = m->leases[i]->id;
+    }
+    qsort(o->leases, o->lease_count, sizeof *o->leases,
+          observation_lease_order);
+    cofre_reply_free(reply);
+    return 0;
+}
+
+/* An etcd reports this revision only with a hash. So it is found by bisection,
+ * whose first read usually shows that it has not changed. */
+int source_compact_revision(struct source *s, int64_t revision,
+                            int64_t *compact_revision, struct buf *why)
+{
+    int64_t least = *compact_revision, most = revision;
+    for (int64_t tried = least ? least : 1; least < most;
+         tried = least + (most - least) / 2) {
+        const struct cofre_get_options at = {.revision = tried};
+        int code = cofre_get(s->c, COFRE_STR("backup"), &at, NULL);
+        if (code == COFRE_OK) {
+            most = tried > 1 ? tried : least;
+        } else if (source_is_out_of_range(s, "compacted")) {
+            least = tried + 1;
+        } else {
+            return source_result(s->c, code, why);
+        }
+    }
+    *compact_revision = least;
+    return 0;
 }
 
 /* ---- watches ---- */

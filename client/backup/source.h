@@ -1,6 +1,6 @@
 /*
- * The cluster, as far as backups need it. All requests of save.c, follow.c and
- * history.c pass this interface, so that the model test can replace it.
+ * The cluster, as far as backups need it. All requests of this module
+ * pass this interface, so that the model test can replace it.
  *
  * Functions block, and return 0 or ERR_*. After ERR_UNAVAILABLE `why` has the
  * client's error.
@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "cofre.h"
+#include "observation.h"
 #include "proto/kv.pb-c.h"
 #include "times/times.h"
 
@@ -42,6 +43,22 @@ int source_lease_ttl(struct source *s, int64_t id, int64_t *ret_ttl_s,
 int source_first_change(struct source *s, int64_t revision, struct buf *record,
                         struct buf *why);
 int source_snapshot(struct source *s, int fd, struct buf *why);
+
+/* ---- parts of an observation ----
+ * The cluster has reached `revision`, and the responses come from a member that
+ * has reached it, too. */
+
+/* Sets the hash in `o`, and both revisions to those that it depends on. It is
+ * the hash of `revision`, or with `is_newest` of the member's newest one. */
+int source_hash(struct source *s, int64_t revision, bool is_newest,
+                struct observation *o, uint64_t *ret_store_bytes,
+                struct buf *why);
+/* Sets the leases in `o`, which has none, without their TTLs. */
+int source_leases(struct source *s, int64_t revision, struct observation *o,
+                  struct buf *why);
+/* Raises *compact_revision to that of the cluster, at most to `revision`. */
+int source_compact_revision(struct source *s, int64_t revision,
+                            int64_t *compact_revision, struct buf *why);
 
 /* ---- the watch on all keys ----
  * It does not resume after a lost connection, because another cluster may

@@ -49,8 +49,10 @@ struct backup_state {
         *where; /* names its history if there are several; else as given */
 };
 /* Writes a plain backup to the empty file `into`. `at` is the value of --at;
- * "": the last state. */
-void backup_copy(struct cli *x, const char *where, const char *at, FILE *into,
+ * "": the last state. If the changes have no observation for
+ * options.ret_hashed, it gets that of the full backup, if there is one. */
+void backup_copy(struct cli *x, const char *where, const char *at,
+                 struct recovery_options options, FILE *into,
                  struct backup_state *ret);
 /* Returns a path at which this process can read the plain content of `file`:
  * the file itself, or a temporary one in `folder`. */
@@ -65,20 +67,23 @@ extern const struct cli_command cli_backup_fetch, cli_backup_prove,
 
 /* ---- backup_prove.c ---- */
 struct backup_facts {
-    int64_t revision;
+    int64_t revision, compact_revision;
     int64_t key_count;
     uint32_t hash;   /* HashKV at that revision */
     bool is_counted; /* false: only the hash was compared, because the node has
                         users and the flags name none who may read all keys */
+    /* Why it was not compared with the cluster; NULL: it was. */
+    const char *uncompared_reason;
 };
 
 /* Tests a backup: restores the snapshot at the absolute `path` into a temporary
  * directory, starts a node on it that only this user can reach, and compares
- * the node's content with the snapshot's. Stops the node and removes the
- * directory. ERR_CORRUPT: the content differs, or the node cannot start. Any
- * other error: the test could not be made. After an error `why` has one line of
- * text. */
-int backup_prove(struct cli *x, const char *path, struct backup_facts *ret,
+ * the node's content with the snapshot's, and that with `observed`. Stops the
+ * node and removes the directory. ERR_CORRUPT: the content differs, or the node
+ * cannot start. Any other error: the test could not be made. After an error
+ * `why` has one line of text. */
+int backup_prove(struct cli *x, const char *path,
+                 const struct observation *observed, struct backup_facts *ret,
                  struct buf *why);
 
 /* ---- backup_save.c ---- */

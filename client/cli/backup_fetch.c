@@ -64,14 +64,14 @@ static void backup_fetch_state(struct cli *x, const char *where, FILE *into,
     const char *at = pflag_text(&x->flags, "at");
     struct scratch_unnamed whole;
     if (!pflag_given(&x->flags, "prefix")) {
-        backup_copy(x, where, at, into, ret);
+        backup_copy(x, where, at, (struct recovery_options){0}, into, ret);
         return;
     }
     if (!*prefix) {
         cli_exit(CLI_EXIT_BAD_ARGS, "--prefix is empty");
     }
     backup_open_unnamed(&whole, scratch_place());
-    backup_copy(x, where, at, whole.file, ret);
+    backup_copy(x, where, at, (struct recovery_options){0}, whole.file, ret);
     if (restore_extract(whole.path, slice_str(prefix), fileno(into)) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s", restore_error_text());
     }
@@ -127,19 +127,42 @@ static void run_fetch(struct cli *x, int argc, char **argv)
 
 /* ---- prove ---- */
 
+static void backup_fetch_print_comparison(const struct observation *o,
+                                          const struct backup_facts *f)
+{
+    if (f->uncompared_reason) {
+        printf("Not compared with the cluster: %s\n", f->uncompared_reason);
+        return;
+    }
+    printf("Compared with the cluster: the same hash at revision %" PRId64
+           ", and its %zu leases\n",
+           o->revision, o->lease_count);
+    if (o->revision < f->revision) {
+        printf("Not compared with the cluster: revisions %" PRId64
+               " to %" PRId64 ", which came after that hash\n",
+               o->revision + 1, f->revision);
+    }
+}
+
+/* The backup has to reach `revision`. */
 static void backup_fetch_prove(struct cli *x, const char *name,
-                               const char *path)
+                               const char *path, int64_t revision,
+                               const struct observation *observed)
 {
     struct backup_facts f;
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     char *whole = path[0] == '/' ? mem_strdup(path) : realpath(path, NULL);
     int err = ERR_IO;
     if (whole) {
-        err = backup_prove(x, whole, &f, &why);
+        err = backup_prove(x, whole, observed, &f, &why);
     } else {
         buf_append_str(&why, strerror(errno));
     }
     free(whole);
+    if (!err && f.revision < revision && revision > 1) {
+        buf_printf(&why, "its content ends at revision %" PRId64, f.revision);
+        err = ERR_CORRUPT;
+    }
     if (err) {
         bool is_undecided =
             err == ERR_IO || err == ERR_NO_SPACE || err == ERR_TIMEOUT;
@@ -154,15 +177,20 @@ static void backup_fetch_prove(struct cli *x, const char *name,
     }
     printf("and its hash %" PRIx32 "%s\n", f.hash,
            f.is_counted ? "" : " (with --user root it also counts the keys)");
+    backup_fetch_print_comparison(observed, &f);
 }
 
 static void prove_copy(struct cli *x, const char *where, const char *at,
                        struct backup_state *ret)
 {
     struct scratch_unnamed copy;
+    struct observation observed = {0};
     backup_open_unnamed(&copy, scratch_place());
-    backup_copy(x, where, at, copy.file, ret);
-    backup_fetch_prove(x, ret->text, copy.path);
+    backup_copy(x, where, at,
+                (struct recovery_options){.ret_hashed = &observed}, copy.file,
+                ret);
+    backup_fetch_prove(x, ret->text, copy.path, ret->point.revision, &observed);
+    observation_release(&observed);
     scratch_unnamed_close(&copy);
 }
 
@@ -208,7 +236,8 @@ static void run_prove(struct cli *x, int argc, char **argv)
     if (backup_is_file(argv[0]) &&
         !repository_parse_name(basename(argv[0]), &b)) {
         backup_fetch_prove(x, argv[0],
-                           backup_decode(x, argv[0], scratch_place()));
+                           backup_decode(x, argv[0], scratch_place()), 0,
+                           &(struct observation){0});
         return;
     }
     prove_copy(x, argv[0], "", &state);
@@ -352,9 +381,11 @@ const struct cli_command cli_backup_prove = {
     .details =
         "Restores the last state, or the named backup, into a temporary "
         "folder, starts a node\non it that nobody else can reach, and compares "
-        "revision, keys and hash. Then it\nremoves everything. The exit status "
-        "is 0 when the backup is good. Where the changes\nare followed, the "
-        "state of a drawn second is proved, too.\n\n"
+        "revision, keys and hash with the\nbackup, and hash and leases with "
+        "those that the cluster reported. Then it removes\neverything. The "
+        "exit "
+        "status is 0 when the backup is good. Where the changes are\nfollowed, "
+        "the state of a drawn second is proved, too.\n\n"
         "TMPDIR names the folder; it needs room for the backup and a store of "
         "its size.",
     .flags = prove_flags,

@@ -78,14 +78,15 @@ void backup_place_open(struct cli *x, const char *where,
 /* A running backup save may remove files after the repository was listed; then
  * the state is chosen again. `list` is the last listing. */
 static int backup_copy_state(struct repository *d, const struct at *at,
-                             FILE *into, struct repository_list *list,
+                             struct recovery_options options, FILE *into,
+                             struct repository_list *list,
                              struct recovery_point *ret, struct buf *why)
 {
     int err = repository_list(d, list, why);
     while (!err && (err = recovery_find(d, list, at, ret, why)) == 0) {
         struct buf ignored = BUF_INIT(REPOSITORY_WHY_MAX);
         struct repository_list now;
-        err = recovery_fetch(d, list, ret, into, why);
+        err = recovery_fetch(d, list, ret, options, into, why);
         bool is_listed =
             err == ERR_NOT_FOUND && repository_list(d, &now, &ignored) == 0;
         buf_release(&ignored);
@@ -120,7 +121,8 @@ static void backup_print_doubts(const struct recovery_point *p)
     }
 }
 
-void backup_copy(struct cli *x, const char *where, const char *at, FILE *into,
+void backup_copy(struct cli *x, const char *where, const char *at,
+                 struct recovery_options options, FILE *into,
                  struct backup_state *ret)
 {
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
@@ -142,10 +144,16 @@ void backup_copy(struct cli *x, const char *where, const char *at, FILE *into,
     const struct recovery_point *p = &ret->point;
     cli_progress_begin(x, "fetching the backup", 0);
     cli_progress_watch_file(fileno(into));
-    int err = named->name[0] ? repository_fetch(d, named->name, into, &why)
-                             : backup_copy_state(d, *at ? &time : NULL, into,
-                                                 &list, &ret->point, &why);
+    int err = named->name[0]
+                  ? repository_fetch(d, named->name, into, &why)
+                  : backup_copy_state(d, *at ? &time : NULL, options, into,
+                                      &list, &ret->point, &why);
     cli_progress_end();
+    if (!err && options.ret_hashed && !options.ret_hashed->has_hash) {
+        err = repository_fetch_observation(d, p->base.name, options.ret_hashed,
+                                           &why);
+        err = err == ERR_NOT_FOUND ? 0 : err;
+    }
     if (err) {
         backup_refuse(&why);
     }
@@ -164,6 +172,7 @@ void backup_copy(struct cli *x, const char *where, const char *at, FILE *into,
                     ? arena_printf(a, "revision %" PRId64 " (%s)", p->revision,
                                    backup_time_text(p->time).text)
                     : arena_printf(a, "revision %" PRId64, p->revision);
+    buf_release(&why);
     repository_list_release(&list);
     repository_close(d);
 }

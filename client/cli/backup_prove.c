@@ -10,6 +10,7 @@
 #include <jansson.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -269,12 +270,68 @@ static int read_facts(const char *path, struct backup_facts *ret,
         return err;
     }
     ret->revision = status.store_revision;
+    ret->compact_revision = status.compact_revision;
     ret->key_count = status.key_count - (status.bump_revision > 0);
     ret->hash = hash.hash;
     return 0;
 }
 
-int backup_prove(struct cli *x, const char *path, struct backup_facts *ret,
+struct backup_prove_leases {
+    const struct observation *observed;
+    size_t found_count;
+};
+
+static void backup_prove_find_lease(void *ctx, const struct restore_lease *l)
+{
+    struct backup_prove_leases *p = ctx;
+    const struct restore_lease *o = observation_lease(p->observed, l->id);
+    p->found_count += o && (o->ttl_s == 0 || o->ttl_s == l->ttl_s);
+}
+
+/* Compares the snapshot, which the node has been compared with, because leases
+ * expire on the node, and a hash may need a compaction. */
+static int backup_prove_observed(const char *path, const struct observation *o,
+                                 struct backup_facts *f, struct buf *why)
+{
+    struct backup_prove_leases leases = {o};
+    struct restore_hash hash = {f->hash, f->revision, f->compact_revision};
+    int err = 0;
+    if (!o->has_hash) {
+        f->uncompared_reason = "no hash of it was recorded with this backup";
+        return 0;
+    }
+    if (o->revision != f->revision ||
+        o->compact_revision != f->compact_revision) {
+        err = restore_hash_kv_compacted(path, ".", o->compact_revision,
+                                        o->revision, &hash);
+    }
+    if (err == ERR_COMPACTED ||
+        (!err && hash.compact_revision > MAX(o->compact_revision, 1))) {
+        f->uncompared_reason = "the backup is compacted further than the store "
+                               "whose hash was recorded";
+        return 0;
+    }
+    err =
+        err ? err : restore_each_lease(path, backup_prove_find_lease, &leases);
+    if (err) {
+        buf_printf(why, "the cluster had revision %" PRId64 ": %s", o->revision,
+                   restore_error_text());
+    } else if (hash.hash != o->hash) {
+        buf_printf(why,
+                   "at revision %" PRId64 " the cluster had the hash %" PRIx32
+                   ", and the backup has %" PRIx32,
+                   o->revision, o->hash, hash.hash);
+        err = ERR_CORRUPT;
+    } else if (leases.found_count < o->lease_count) {
+        buf_printf(why, "it lacks %zu of the %zu leases that the cluster had",
+                   o->lease_count - leases.found_count, o->lease_count);
+        err = ERR_CORRUPT;
+    }
+    return err;
+}
+
+int backup_prove(struct cli *x, const char *path,
+                 const struct observation *observed, struct backup_facts *ret,
                  struct buf *why)
 {
     struct restore_options o = {.snapshot = path,
@@ -292,7 +349,10 @@ int backup_prove(struct cli *x, const char *path, struct backup_facts *ret,
         buf_printf(why, "%s: %s", folder, strerror(errno));
         err = ERR_IO;
     }
-    if (!err && (err = read_facts(path, ret, why)) == 0) {
+    *ret = (struct backup_facts){0};
+    err = err ? err : read_facts(path, ret, why);
+    err = err ? err : backup_prove_observed(path, observed, ret, why);
+    if (!err) {
         err = restore_run(&o);
         if (err) {
             buf_append_str(why, restore_error_text());

@@ -71,11 +71,16 @@ static struct source *backup_save_connect(struct cli *x, const char *endpoints)
     return source_new(cli_open_one(x, endpoints), timeout_ms);
 }
 
-static int backup_save_prove(void *ctx, const char *path, struct buf *why)
+static int backup_save_prove(void *ctx, const char *path,
+                             const struct observation *o, struct buf *why)
 {
     struct save_job *s = ctx;
     struct backup_facts facts;
-    return backup_prove(s->x, path, &facts, why);
+    int err = backup_prove(s->x, path, o, &facts, why);
+    if (!err && facts.uncompared_reason) {
+        printf("Not compared with the cluster: %s\n", facts.uncompared_reason);
+    }
+    return err;
 }
 
 static void backup_save_on_stage(void *ctx, enum save_stage stage, int fd)
@@ -108,6 +113,11 @@ static void backup_save_print_result(const struct save_job *s,
            repository_text(s->repository), r->backup.name, r->backup.revision,
            buf_text(&text), s->options.prove ? ", proved" : "");
     fflush(stdout);
+    if (r->unobserved_reason[0]) {
+        fprintf(stderr,
+                "Warning: the cluster's hash and leases are not recorded: %s\n",
+                r->unobserved_reason);
+    }
     buf_release(&text);
 }
 
@@ -347,9 +357,10 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
     }
     if (pflag_bool(&x->flags, "follow")) {
         s.retention.every_s = s.every_s;
-        s.follow = follow_thread_start(
-            backup_save_open(&s, argv[0]),
-            backup_save_connect(x, pflag_text(&x->flags, "endpoints")));
+        const char *all = pflag_text(&x->flags, "endpoints");
+        s.follow = follow_thread_start(backup_save_open(&s, argv[0]),
+                                       backup_save_connect(x, all),
+                                       backup_save_connect(x, all));
         if (!s.follow) {
             cli_exit(CLI_EXIT_ERROR, "no thread: %s", strerror(errno));
         }

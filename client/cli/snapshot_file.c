@@ -238,7 +238,9 @@ static const char *find_snapshot(struct cli *x, const char *where)
     }
     scratch_guard(false);
     backup_open_unnamed(&copy, scratch_place());
-    backup_copy(x, where, at, copy.file, &state);
+    const struct recovery_options options = {
+        .compacts_all = pflag_bool(&x->flags, "mark-compacted")};
+    backup_copy(x, where, at, options, copy.file, &state);
     fprintf(stderr, "Fetched %s\nState: %s\n", state.text, state.when);
     return arena_strdup(&x->flags.arena, copy.path);
 }

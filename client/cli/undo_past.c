@@ -75,7 +75,8 @@ void undo_read_past(struct undo *u)
         return;
     }
     backup_open_unnamed(&copy, scratch_place());
-    backup_copy(u->x, u->repository, at, copy.file, &state);
+    backup_copy(u->x, u->repository, at, (struct recovery_options){0},
+                copy.file, &state);
     u->revision = state.point.revision;
     /* The printed command has a revision, which several histories may have. */
     u->repository = state.where;

@@ -11,12 +11,11 @@
 #include "base/pace.h"
 #include "base/varint.h"
 #include "internal.h"
+#include "proto/proto.h"
 #include "snapshot/snapshot.h"
 
 enum {
     KEY_SIZE_MAX = 18, /* main 8 | '_' | sub 8 | 't' for a deletion */
-    LEASE_ID = 1,      /* field numbers of leasepb.Lease */
-    LEASE_TTL = 2,
     LEASE_SIZE_MAX = 2 * (1 + VARINT_SIZE_MAX),
 };
 
@@ -99,6 +98,37 @@ static int next_key(struct extend *e, struct slice *ret_key,
 
 /* ---- leases ---- */
 
+int64_t restore_lease_ttl(struct slice row)
+{
+    struct proto_field f;
+    int64_t ttl_s = 0;
+    while (proto_next(&row, &f) > 0) {
+        ttl_s = f.number == LEASE_TTL ? (int64_t)f.value : ttl_s;
+    }
+    return ttl_s;
+}
+
+int restore_each_lease(const char *snapshot,
+                       void (*visit)(void *ctx, const struct restore_lease *l),
+                       void *ctx)
+{
+    struct snapshot_reader *r;
+    struct slice id, row;
+    int err = snapshot_reader_open(snapshot, &r);
+    if (err) {
+        return restore_fail_snapshot(err, snapshot);
+    }
+    err = snapshot_reader_bucket(r, "lease");
+    while (!err && (err = snapshot_reader_next(r, &id, &row)) == 0) {
+        if (id.size == sizeof(uint64_t)) {
+            visit(ctx, &(struct restore_lease){(int64_t)get_be64(id.data),
+                                               restore_lease_ttl(row)});
+        }
+    }
+    snapshot_reader_close(r);
+    return err == ERR_NOT_FOUND ? 0 : restore_fail_snapshot(err, snapshot);
+}
+
 static int encode_lease(struct extend *e, struct slice *ret_key,
                         struct slice *ret_value)
 {
@@ -114,7 +144,8 @@ static int encode_lease(struct extend *e, struct slice *ret_key,
     return 0;
 }
 
-/* Merges both lists. If both have an id, the snapshot's lease is used. */
+/* Merges both lists. If both have the same lease, that of the snapshot is
+ * used, which may have a remaining TTL. */
 static int next_lease(struct extend *e, struct slice *ret_key,
                       struct slice *ret_value)
 {
@@ -127,11 +158,14 @@ static int next_lease(struct extend *e, struct slice *ret_key,
         e->key = err ? slice_of(NULL, 0) : e->key;
     }
     if (e->lease < e->changes->lease_count) {
+        const struct restore_lease *l = &e->changes->leases[e->lease];
         uint8_t id[sizeof(uint64_t)];
-        put_be64(id, (uint64_t)e->changes->leases[e->lease].id);
+        put_be64(id, (uint64_t)l->id);
         int order =
             e->key.size ? slice_cmp(slice_of(id, sizeof id), e->key) : -1;
-        if (order < 0) {
+        if (order < 0 || (order == 0 && l->replaces &&
+                          l->ttl_s != restore_lease_ttl(e->value))) {
+            e->has_record = order < 0;
             return encode_lease(e, ret_key, ret_value);
         }
         e->lease += order == 0;
@@ -186,24 +220,32 @@ static int write_hash(struct output *o)
     return restore_extend_write_bytes(o, slice_of(hash, sizeof hash));
 }
 
-int restore_rewrite(const char *snapshot, struct snapshot_reader **reader,
-                    const struct snapshot_source *source, int fd)
+int restore_write(const char *snapshot, const struct snapshot_source *source,
+                  int fd)
 {
     struct output o = {.fd = fd, .hash = snapshot_hash_new()};
     const struct snapshot_sink sink = {restore_extend_write_bytes, &o};
     uint64_t bytes = 0;
-    int err = snapshot_reader_open(snapshot, reader);
-    if (err == 0) {
-        err = snapshot_measure(source, &bytes);
-        err = err ? err : snapshot_write(source, bytes, &sink);
-        err = err ? err : write_hash(&o);
-        snapshot_reader_close(*reader);
-    }
+    int err = snapshot_measure(source, &bytes);
+    err = err ? err : snapshot_write(source, bytes, &sink);
+    err = err ? err : write_hash(&o);
     snapshot_hash_free(o.hash);
     if (o.number) {
         return restore_fail(err, "writing the backup: %s", strerror(o.number));
     }
     return err ? restore_fail_snapshot(err, snapshot) : 0;
+}
+
+int restore_rewrite(const char *snapshot, struct snapshot_reader **reader,
+                    const struct snapshot_source *source, int fd)
+{
+    int err = snapshot_reader_open(snapshot, reader);
+    if (err) {
+        return restore_fail_snapshot(err, snapshot);
+    }
+    err = restore_write(snapshot, source, fd);
+    snapshot_reader_close(*reader);
+    return err;
 }
 
 int restore_extend(const char *snapshot, const struct restore_changes *changes,

@@ -32,6 +32,12 @@ int restore_count_record(struct restore_count *c, struct slice rev,
 /* ---- extend.c ---- */
 struct snapshot_reader;
 struct snapshot_source;
+/* Writes the source with its SHA-256 to the empty file `fd`. Errors of the
+ * source are reported as those of `snapshot`. */
+int restore_write(const char *snapshot, const struct snapshot_source *source,
+                  int fd);
+/* The TTL with which the lease in this row was granted. */
+int64_t restore_lease_ttl(struct slice row);
 /* Opens the snapshot as *reader, from which `source` reads, and writes that
  * source with its SHA-256 to the empty file `fd`. */
 int restore_rewrite(const char *snapshot, struct snapshot_reader **reader,

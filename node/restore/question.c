@@ -1,5 +1,5 @@
-/* Reads keys and hashes of a snapshot by means of a temporary store that is
- * created from it. */
+/* Reads keys and hashes of a snapshot, and trims it, by means of a temporary
+ * store that is created from it. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,10 +8,10 @@
 
 #include "base/endian.h"
 #include "base/err.h"
+#include "base/idmap.h"
 #include "base/mem.h"
 #include "internal.h"
 #include "mvcc/mvcc.h"
-#include "proto/proto.h"
 #include "snapshot/snapshot.h"
 
 struct scratch {
@@ -60,6 +60,32 @@ static int scratch_open(const char *snapshot, const char *folder,
                : scratch_begin(snapshot, s);
 }
 
+static void scratch_note_result(void *ctx, int err)
+{
+    *(int *)ctx = err;
+}
+
+/* Does nothing if the store is compacted that far. It is opened again, because
+ * it would otherwise return the hash from before the compaction. */
+static int scratch_compact(const char *snapshot, struct scratch *s,
+                           int64_t revision)
+{
+    struct mvcc *m = s->store.mvcc;
+    int result = ERR_CANCELED;
+    if (revision <= 0 || revision <= mvcc_compact_revision(m)) {
+        return 0;
+    }
+    mvcc_begin(m);
+    int err = mvcc_compact(m, revision, scratch_note_result, &result);
+    mvcc_end(m, mvcc_applied_index(m) + 1, 1);
+    kvdb_drain(s->store.db);
+    restore_store_close(&s->store);
+    s->store = (struct restore_store){0};
+    err = err ? err : result;
+    return err ? restore_fail_snapshot(err, snapshot)
+               : scratch_begin(snapshot, s);
+}
+
 /* ---- keys ---- */
 
 int restore_count_keys(const char *snapshot, const char *scratch,
@@ -86,15 +112,10 @@ static int64_t restore_question_lease_ttl(struct kvdb *db, int64_t lease)
 {
     uint8_t id[sizeof lease];
     struct slice row = {NULL, 0};
-    struct proto_field f;
-    int64_t ttl_s = 0;
     put_be64(id, (uint64_t)lease);
-    if (lease && kvdb_get(db, KVDB_LEASE, slice_of(id, sizeof id), &row) == 0) {
-        while (proto_next(&row, &f) > 0) {
-            ttl_s = f.number == LEASE_TTL ? (int64_t)f.value : ttl_s;
-        }
-    }
-    return ttl_s;
+    return lease && kvdb_get(db, KVDB_LEASE, slice_of(id, sizeof id), &row) == 0
+               ? restore_lease_ttl(row)
+               : 0;
 }
 
 static bool visit_key(void *ctx, const struct mvcc_kv *kv)
@@ -146,6 +167,13 @@ static void restore_question_hashed(void *ctx, int err,
 int restore_hash_kv(const char *snapshot, const char *scratch, int64_t revision,
                     struct restore_hash *ret_hash)
 {
+    return restore_hash_kv_compacted(snapshot, scratch, 0, revision, ret_hash);
+}
+
+int restore_hash_kv_compacted(const char *snapshot, const char *scratch,
+                              int64_t compact_revision, int64_t revision,
+                              struct restore_hash *ret_hash)
+{
     struct scratch s;
     struct hash_answer a = {.err = ERR_CANCELED};
     struct stat file;
@@ -154,6 +182,7 @@ int restore_hash_kv(const char *snapshot, const char *scratch, int64_t revision,
         return err;
     }
     err = scratch_open(snapshot, scratch, &s);
+    err = err ? err : scratch_compact(snapshot, &s, compact_revision);
     if (err == 0) {
         err = mvcc_hash_kv(s.store.mvcc, revision, restore_question_hashed, &a);
         if (err == 0) {
@@ -174,5 +203,66 @@ int restore_hash_kv(const char *snapshot, const char *scratch, int64_t revision,
         *ret_hash = (struct restore_hash){a.hash.hash, a.hash.hash_revision,
                                           a.hash.compact_revision};
     }
+    return err;
+}
+
+/* ---- trimming ---- */
+
+struct trimming {
+    struct kvdb *db;
+    struct idmap attached; /* the leases that keys have */
+    bool (*keeps_lease)(void *ctx, int64_t id);
+    void *ctx;
+};
+
+static void restore_trim_attach(void *ctx, int64_t lease, struct slice key)
+{
+    struct trimming *t = ctx;
+    idmap_put(&t->attached, (uint64_t)lease, t);
+}
+
+static int restore_trim_lease(void *ctx, struct slice key, struct slice row)
+{
+    struct trimming *t = ctx;
+    uint64_t id = key.size == sizeof id ? get_be64(key.data) : 0;
+    if (id && !idmap_get(&t->attached, id) &&
+        !t->keeps_lease(t->ctx, (int64_t)id)) {
+        kvdb_stage_del(t->db, KVDB_LEASE, key);
+    }
+    return 0;
+}
+
+static int restore_trim_store(const char *snapshot, struct restore_store *s,
+                              struct trimming *t, int fd)
+{
+    int flushed = ERR_CANCELED;
+    int err = mvcc_each_leased(s->mvcc, restore_trim_attach, t);
+    err = err ? err : kvdb_each(s->db, KVDB_LEASE, restore_trim_lease, t);
+    mvcc_flush(s->mvcc, scratch_note_result, &flushed);
+    kvdb_drain(s->db); /* also finishes a compaction that the snapshot began */
+    err = err ? err : flushed;
+    struct mvcc_snapshot *trimmed = err ? NULL : restore_open_snapshot(s);
+    if (!trimmed) {
+        return restore_fail_snapshot(err ? err : ERR_CORRUPT, snapshot);
+    }
+    err = ftruncate(fd, 0) == 0 && lseek(fd, 0, SEEK_SET) == 0
+              ? restore_write(snapshot, mvcc_snapshot_source(trimmed), fd)
+              : restore_fail(ERR_IO, "writing the backup: %s", strerror(errno));
+    mvcc_snapshot_close(trimmed);
+    return err;
+}
+
+int restore_trim(const char *snapshot, const char *scratch,
+                 int64_t compact_revision,
+                 bool (*keeps_lease)(void *ctx, int64_t id), void *ctx, int fd)
+{
+    struct scratch s;
+    struct trimming t = {.keeps_lease = keeps_lease, .ctx = ctx};
+    int err = scratch_open(snapshot, scratch, &s);
+    err = err ? err : scratch_compact(snapshot, &s, compact_revision);
+    t.db = s.store.db;
+    err = err ? err : restore_trim_store(snapshot, &s.store, &t, fd);
+    idmap_release(&t.attached);
+    scratch_close(&s);
     return err;
 }

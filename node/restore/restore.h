@@ -49,7 +49,8 @@ struct restore_status {
     /* The revision of the store, which is higher if a compaction has passed the
      * last record, as after a forced recovery; 0: nothing was written. */
     int64_t store_revision;
-    int64_t key_count; /* without deleted keys */
+    int64_t compact_revision; /* of the last compaction that began; 0: none */
+    int64_t key_count;        /* without deleted keys */
     /* The revision to which the last restore has raised the store; 0: none has.
      * Its record has no key, so clients do not see it; `key_count` includes it,
      * as etcdutl does. */
@@ -75,6 +76,19 @@ struct restore_hash {
  * ERR_FUTURE, and those of restore_status_read(). */
 int restore_hash_kv(const char *snapshot, const char *scratch, int64_t revision,
                     struct restore_hash *ret_hash);
+
+/* The same for a member that has compacted the snapshot to `compact_revision`,
+ * unless it is compacted further. */
+int restore_hash_kv_compacted(const char *snapshot, const char *scratch,
+                              int64_t compact_revision, int64_t revision,
+                              struct restore_hash *ret_hash);
+
+/* Replaces the content of `fd`, which may be the snapshot itself, with the
+ * snapshot after a compaction, and without the leases that no key has and that
+ * `keeps_lease` does not keep. `scratch` and errors as in restore_hash_kv(). */
+int restore_trim(const char *snapshot, const char *scratch,
+                 int64_t compact_revision,
+                 bool (*keeps_lease)(void *ctx, int64_t id), void *ctx, int fd);
 
 struct restore_key {
     struct slice key, value;
@@ -156,7 +170,15 @@ struct restore_change {
 struct restore_lease {
     int64_t id;
     int64_t ttl_s;
+    /* For restore_extend(): a lease of the snapshot that has this ID and
+     * another TTL has ended since. */
+    bool replaces;
 };
+/* Calls `visit` for the leases of a snapshot. Errors as in
+ * restore_status_read(). */
+int restore_each_lease(const char *snapshot,
+                       void (*visit)(void *ctx, const struct restore_lease *l),
+                       void *ctx);
 
 /* Changes in order of (revision, sub). They are read twice. */
 struct restore_changes {

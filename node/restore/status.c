@@ -9,6 +9,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "base/crc32c.h"
@@ -160,8 +161,8 @@ static int restore_status_read_all(struct snapshot_reader *r,
     if (err == 0 && scheduled > c.compacted) {
         err = restore_count_keys(snapshot, scratch, &c.live);
     }
-    int64_t compacted = scheduled > c.compacted ? scheduled : c.compacted;
-    st->store_revision = compacted > st->revision ? compacted : st->revision;
+    st->compact_revision = MAX(MAX(scheduled, c.compacted), 0);
+    st->store_revision = MAX(st->compact_revision, st->revision);
     st->key_count = c.live + c.empty_key;
     st->bump_revision = c.empty_key ? c.empty_key_revision : 0;
     st->bytes = snapshot_reader_bytes(r);

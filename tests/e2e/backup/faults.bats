@@ -220,7 +220,7 @@ save_slowly() {
     # The next command removes the checksums.
     mock_rules
     ctl backup save "$TO"
-    is 2 "$(find "$DIR/objects" -type f | wc -l)"
+    is 3 "$(find "$DIR/objects" -type f | wc -l)"
 }
 
 @test "the next command removes what a crash has left" {
@@ -234,7 +234,7 @@ save_slowly() {
     mock_rules
     ctl backup save "$TO"
     is 0 "$(upload_files)"
-    is 2 "$(find "$DIR/objects" -type f | wc -l)"
+    is 3 "$(find "$DIR/objects" -type f | wc -l)"
     is "" "$(find "${TMPDIR:-/tmp}" -maxdepth 1 -name '.cofre-storing-*' -newer "$DIR/initial")"
     # Another host has crashed two days ago.
     mkdir "$DIR/uploads/old"
@@ -243,7 +243,7 @@ save_slowly() {
     touch -d "2 days ago" "$DIR/uploads/old/key" "$DIR/objects/bucket/cofre/"*-1.db.sha256
     ctl backup save "$TO" --keep 1
     is 0 "$(upload_files)"
-    is 2 "$(find "$DIR/objects" -type f | wc -l)"
+    is 3 "$(find "$DIR/objects" -type f | wc -l)"
 }
 
 @test "a failed upload leaves nothing" {

@@ -50,7 +50,7 @@ end_service() {
     [[ $name =~ ^cofre-[0-9]{8}T[0-9]{6}Z-5-1n[0-9a-f]{6}(-[icu][0-9a-f]+)+\.db$ ]]
     is 600 "$(stat -c %a "$TO/$name")"
     (cd "$TO" && sha256sum -c "$name.sha256")
-    is 2 "$(find "$TO" -type f | wc -l)"
+    is 3 "$(find "$TO" -type f | wc -l)"
 
     has "$(ctl backup list "$TO/")" "$name, "
     has "$(ctl backup list "$TO" -w table)" " 5 │ "
@@ -107,7 +107,7 @@ end_service() {
     node_kill 1
     run -1 ctl --command-timeout=1s backup save "$TO" --keep 1
     is 2 "$(ctl backup list "$TO" | wc -l)"
-    is 6 "$(find "$TO" -type f | wc -l)"
+    is 8 "$(find "$TO" -type f | wc -l)"
 }
 
 # Renames the only backup as if the clock had been ahead.

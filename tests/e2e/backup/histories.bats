@@ -115,7 +115,7 @@ replace_under_follower() {
     run -1 ctl backup remove "$TO/history-9n000000"
     ctl backup remove "$TO/$old"
     ends_at 3 "$TO"
-    is 2 "$(find "$TO" -type f | wc -l)"
+    is 3 "$(find "$TO" -type f | wc -l)"
 }
 
 lacks_permission() {

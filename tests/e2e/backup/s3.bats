@@ -32,7 +32,7 @@ put_12_mb() {
     is "3 4" "$(ctl backup list "$TO" -w json | jq -r 'map(.revision) |
         join(" ")')"
     name=$(ctl backup list "$TO" -w json | jq -r '.[1].name')
-    is 4 "$(find "$DIR/s3/bucket/a/b" -type f | wc -l)"
+    is 6 "$(find "$DIR/s3/bucket/a/b" -type f | wc -l)"
     (cd "$DIR/s3/bucket/a/b" && sha256sum -c "$name.sha256")
     ctl backup fetch "$TO" "$DIR/out"
     cmp "$DIR/out" "$DIR/s3/bucket/a/b/$name"

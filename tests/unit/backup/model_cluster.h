@@ -126,7 +126,9 @@ static void store_read(struct store *s, const char *path)
     assert_int_equal(snapshot_reader_next(reader, &key, &value), 0);
     s->users = get_be64(value.data);
     assert_int_equal(snapshot_reader_bucket(reader, "meta"), 0);
-    assert_int_equal(snapshot_reader_next(reader, &key, &value), 0);
+    do {
+        assert_int_equal(snapshot_reader_next(reader, &key, &value), 0);
+    } while (!slice_eq_str(key, "finishedCompactRev"));
     s->compacted = (int64_t)get_be64(value.data);
     assert_int_equal(snapshot_reader_bucket(reader, "key"), 0);
     while (snapshot_reader_next(reader, &key, &value) == 0) {
@@ -293,6 +295,53 @@ int source_first_change(struct source *s, int64_t revision, struct buf *record,
     return 0;
 }
 
+static bool cluster_has_lease(int64_t id)
+{
+    bool exists = id == model.lease;
+    for (int i = 0; i < KEYS; i++) {
+        exists |= store_key(&model.store, i).lease == id;
+    }
+    return exists;
+}
+
+/* The hash is the index of the state. */
+int source_hash(struct source *s, int64_t revision, bool is_newest,
+                struct observation *o, uint64_t *ret_store_bytes,
+                struct buf *why)
+{
+    int err = cluster_answer(why);
+    int state = model.state;
+    while (!is_newest && model.states[state].revision > revision) {
+        state = model.states[state].parent;
+    }
+    o->revision = model.states[state].revision;
+    o->compact_revision = model.store.compacted;
+    o->hash = (uint32_t)state;
+    o->has_hash = true;
+    *ret_store_bytes = draw(2) ? 0 : 8 << 20;
+    return err;
+}
+
+int source_leases(struct source *s, int64_t revision, struct observation *o,
+                  struct buf *why)
+{
+    int err = cluster_answer(why);
+    o->leases = calloc(KEYS + 1, sizeof *o->leases);
+    for (int64_t id = 1; id <= model.next_value; id++) {
+        if (cluster_has_lease(id)) {
+            o->leases[o->lease_count++].id = id;
+        }
+    }
+    return err;
+}
+
+int source_compact_revision(struct source *s, int64_t revision,
+                            int64_t *compact_revision, struct buf *why)
+{
+    *compact_revision = model.store.compacted;
+    return cluster_answer(why);
+}
+
 int source_snapshot(struct source *source, int fd, struct buf *why)
 {
     static struct row rows[MODEL_CHANGES_MAX + KEYS + 8];
@@ -322,11 +371,7 @@ int source_snapshot(struct source *source, int fd, struct buf *why)
     }
     rows[count++] = (struct row){"lease"};
     for (int64_t id = 1; id <= model.next_value; id++) {
-        bool exists = id == model.lease || model.has_lagged;
-        for (int i = 0; i < KEYS; i++) {
-            exists |= store_key(s, i).lease == id;
-        }
-        if (exists) {
+        if (cluster_has_lease(id) || model.has_lagged) {
             rows[count] = (struct row){"lease", "", 8, "\x10\x1e", 2};
             put_be64(rows[count++].key, (uint64_t)id);
         }

@@ -8,7 +8,8 @@
  *   1. each state that can be fetched has existed;
  *   2. the default restore has every write and every change of users older than
  * 5 s, or it names the histories to choose from;
- *   3. the last such state of each cluster can be fetched.
+ *   3. the last such state of each cluster can be fetched;
+ *   4. the hash that a state is compared with is that of one of its ancestors.
  *
  * BACKUP_RUNS=n draws more sequences, BACKUP_SEED=n repeats one and prints it;
  * with both, that seed is the first.
@@ -120,7 +121,7 @@ static void job_start(void)
     run.repository->driver = &run.driver;
     run.operations_left = -1;
     run.backup_in_s = draw(EVERY_S);
-    follow_init(&run.follow, run.repository, &run.source);
+    follow_init(&run.follow, run.repository, &run.source, &run.source);
 }
 
 static void job_end(void)
@@ -174,6 +175,9 @@ static void pass_time(int64_t seconds)
 static void job_tick(void)
 {
     pass_time(TICK_S);
+    if (run.repository && run.follows && draw(4)) {
+        observer_step(&run.follow.observer, &why);
+    }
     buf_reset(&why, why.max);
     if (run.repository && run.follows) {
         follow_step(&run.follow, &why);
@@ -203,6 +207,17 @@ static void job_work(void)
 
 /* ---- fetching ---- */
 
+/* Whether all writes of state `b` lead to state `a`. */
+static bool descends(int a, int b)
+{
+    const struct state *wanted = &model.states[b];
+    while (a >= 0 && (model.states[a].revision != wanted->revision ||
+                      model.states[a].hash != wanted->hash)) {
+        a = model.states[a].parent;
+    }
+    return a >= 0;
+}
+
 /* `history` NULL: the default one. After success `fetched` has the state. */
 static int fetch(const uint64_t *history, const struct at *at, int *ret_state)
 {
@@ -220,7 +235,10 @@ static int fetch(const uint64_t *history, const struct at *at, int *ret_state)
     REQUIRE(err == 0 || err == ERR_NOT_FOUND || err == ERR_MISMATCH);
     if (!err) {
         FILE *copy = fopen("copy.db", "w+");
-        REQUIRE(recovery_fetch(d, &list, &p, copy, &why) == 0);
+        struct observation hashed = {0};
+        const struct recovery_options options = {.ret_hashed =
+                                                     draw(2) ? &hashed : NULL};
+        REQUIRE(recovery_fetch(d, &list, &p, options, copy, &why) == 0);
         fclose(copy);
         store_read(&fetched, "copy.db");
         REQUIRE(fetched.revision == (p.revision ? p.revision : 1));
@@ -233,22 +251,13 @@ static int fetch(const uint64_t *history, const struct at *at, int *ret_state)
         }
         bool has_existed = i >= 0;
         REQUIRE(has_existed);
+        REQUIRE(!hashed.has_hash || descends(i, (int)hashed.hash));
+        observation_release(&hashed);
         *ret_state = i;
     }
     repository_list_release(&list);
     repository_close(d);
     return err;
-}
-
-/* Whether all writes of state `b` lead to state `a`. */
-static bool descends(int a, int b)
-{
-    const struct state *wanted = &model.states[b];
-    while (a >= 0 && (model.states[a].revision != wanted->revision ||
-                      model.states[a].hash != wanted->hash)) {
-        a = model.states[a].parent;
-    }
-    return a >= 0;
 }
 
 static bool has_keys(const struct promise *p)

@@ -1,0 +1,127 @@
+#include "observer.h"
+
+enum {
+    PAUSE_S_MIN = 2,
+    LEASES_PER_S = 500,         /* listed, on average */
+    HASH_BYTES_PER_S = 1 << 20, /* of the store, on average */
+};
+
+void observer_init(struct observer *o, struct source *s)
+{
+    *o = (struct observer){.source = s, .pause_s = PAUSE_S_MIN};
+    pthread_mutex_init(&o->lock, NULL);
+}
+
+void observer_release(struct observer *o)
+{
+    observation_release(&o->last);
+    pthread_mutex_destroy(&o->lock);
+}
+
+/* Reads the leases, and the TTLs of those that are new. */
+static int observer_read_leases(struct observer *o, struct observation *now,
+                                bool *ret_have_changed, struct buf *why)
+{
+    size_t kept = 0, known_count = 0;
+    int err = source_leases(o->source, now->revision, now, why);
+    for (size_t i = 0; !err && i < now->lease_count; i++) {
+        struct restore_lease l = now->leases[i];
+        const struct restore_lease *known = observation_lease(&o->last, l.id);
+        if (known) {
+            l = *known;
+            known_count++;
+        } else {
+            err = source_lease_ttl(o->source, l.id, &l.ttl_s, why);
+        }
+        now->leases[kept] = l;
+        kept += l.ttl_s > 0;
+    }
+    now->lease_count = kept;
+    *ret_have_changed = known_count != kept || kept != o->last.lease_count;
+    return err;
+}
+
+/* Sets both revisions, and the hash if it is known or due. `last` is of the
+ * same cluster. */
+static int observer_read_store(struct observer *o,
+                               const struct observation *last,
+                               struct observation *now, struct buf *why)
+{
+    struct source_state state;
+    uint64_t store_bytes = 0;
+    int err = source_query(o->source, &state, why);
+    if (err) {
+        return err;
+    }
+    now->revision = state.revision;
+    now->compact_revision = last->compact_revision;
+    err = source_compact_revision(o->source, now->revision,
+                                  &now->compact_revision, why);
+    now->has_hash = last->has_hash && last->revision == now->revision &&
+                    last->compact_revision == now->compact_revision;
+    now->hash = last->hash;
+    if (!err && !now->has_hash && o->hash_wait_s <= 0) {
+        err =
+            source_hash(o->source, now->revision, true, now, &store_bytes, why);
+        /* After a failure the next step does without a hash. */
+        o->hash_wait_s = (int64_t)(store_bytes / HASH_BYTES_PER_S) +
+                         (err ? 2 * o->pause_s : 0);
+    }
+    return err;
+}
+
+int observer_step(struct observer *o, struct buf *why)
+{
+    static const struct observation none;
+    struct observation now = {.time_s = time(NULL)};
+    bool have_leases_changed = false;
+    o->hash_wait_s -= o->pause_s;
+    pthread_mutex_lock(&o->lock);
+    uint64_t watch = o->is_ready ? 0 : o->watch_count;
+    pthread_mutex_unlock(&o->lock);
+    if (watch == 0) {
+        return 0;
+    }
+    const struct observation *last = watch == o->last_watch ? &o->last : &none;
+    int err = observer_read_store(o, last, &now, why);
+    err = err ? err : observer_read_leases(o, &now, &have_leases_changed, why);
+    if (err) {
+        observation_release(&now);
+        return err;
+    }
+    bool is_new = have_leases_changed || now.revision != last->revision ||
+                  now.compact_revision != last->compact_revision ||
+                  now.has_hash != last->has_hash;
+    o->pause_s = PAUSE_S_MIN + (int64_t)now.lease_count / LEASES_PER_S;
+    o->last_watch = watch;
+    pthread_mutex_lock(&o->lock);
+    observation_release(&o->last);
+    o->last = now;
+    o->is_ready = is_new && watch == o->watch_count;
+    pthread_mutex_unlock(&o->lock);
+    return 0;
+}
+
+void observer_restart(struct observer *o)
+{
+    pthread_mutex_lock(&o->lock);
+    o->watch_count++;
+    o->is_ready = false;
+    pthread_mutex_unlock(&o->lock);
+}
+
+bool observer_is_ready(struct observer *o)
+{
+    pthread_mutex_lock(&o->lock);
+    bool is_ready = o->is_ready;
+    pthread_mutex_unlock(&o->lock);
+    return is_ready;
+}
+
+void observer_deliver(struct observer *o, struct change_writer *to)
+{
+    pthread_mutex_lock(&o->lock);
+    change_writer_observe(to, &o->last);
+    o->is_ready = false;
+    pthread_mutex_unlock(&o->lock);
+}

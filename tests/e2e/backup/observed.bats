@@ -1,0 +1,157 @@
+#!/usr/bin/env bats
+# What the backup job observes of the cluster: a restore has its compactions and leases, and
+# backup prove compares with its hash.
+load ../helper
+
+setup() {
+    cluster_init 1
+    TO=$DIR/backups
+}
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+follow() { # FLAG...
+    background service "$COFRECTL" --endpoints="$(endpoints)" \
+        backup save "$TO" --every 1h --follow "$@"
+    wait_for 30 grep "The changes after revision" "$DIR/service.log"
+}
+
+end_follow() {
+    kill "$(<"$DIR/service.pid")"
+    wait "$(<"$DIR/service.pid")"
+}
+
+grant() { # TTL
+    ctl lease grant "$1" | awk '{ print $2 }'
+}
+
+is_compared() { # REVISION LEASES FLAG...
+    has "$(ctl backup prove "$TO" "${@:3}" | sed -n 2p)" "same hash at revision $1, and its $2 leases"
+}
+
+# Replaces the node by one that is restored from the backups.
+restore() { # FLAG...
+    node_kill 1
+    rm -r "$DIR/1.data"
+    "$COFRECTL" snapshot restore "$TO" --data-dir "$DIR/1.data" --name m1 \
+        --initial-cluster "$(<"$DIR/initial")" --initial-advertise-peer-urls "$(peer_url 1)" "$@"
+    node_start 1
+    wait_for 15 node_healthy 1
+}
+
+# Writes 4 MB, of which a tenth is the last version.
+put_versions() {
+    for _ in {1..10}; do head -c 400000 /dev/zero | tr '\0' x | ctl put big; done
+}
+
+is_small() {
+    [ "$(ctl endpoint status -w json | jq '.[0].Status.dbSize')" -lt 2000000 ]
+}
+
+restore_compacted_with_leases() { # PROGRAM
+    local key=$DIR/key ended kept new hash
+    COFRE=$1 cluster_start
+    ended=$(grant 900) kept=$(grant 901)
+    ctl put ended 1 --lease "$ended"
+    follow --prove --encrypt-to "$("$COFRECTL" backup keygen "$key")"
+    ctl lease revoke "$ended"
+    ctl put kept 1 --lease "$kept"
+    put_versions
+    ctl compact 14
+    wait_for 60 is_compared 14 1 --identity "$key"
+    # This changes no revision.
+    new=$(grant 902)
+    wait_for 60 is_compared 14 2 --identity "$key"
+    end_follow
+    is age-encryption.org/v1 "$(head -qn 1 "$TO"/*.observed "$TO"/changes-* | sort -u)"
+    hash=$(ctl endpoint hashkv)
+    restore --identity "$key"
+    is "$hash" "$(ctl endpoint hashkv)"
+    is_small
+    is "$(printf '%s\n' "$kept" "$new" | sort)" "$(ctl lease list | sed 1d | sort)"
+    has "$(ctl lease timetolive "$kept" --keys)" "attached keys([kept])"
+    has "$(ctl lease timetolive "$new")" "granted with TTL(902s)"
+}
+
+@test "a restore has the compaction and the leases of the cluster" {
+    restore_compacted_with_leases "$COFRE"
+}
+
+@test "a restore has the compaction and the leases of an etcd cluster" {
+    [ -n "${ETCD:-}" ] || skip "no etcd"
+    restore_compacted_with_leases "$ETCD"
+}
+
+@test "a restore that marks all as compacted has no old versions" {
+    cluster_start
+    follow
+    put_versions
+    wait_for 30 ctl backup fetch "$TO" "$DIR/last.db" --at 11
+    end_follow
+    restore --bump-revision 1000 --mark-compacted
+    is_small
+}
+
+# edit_changes EXPRESSION: applies a substitution of Perl to the files of changes.
+edit_changes() {
+    local file
+    for file in "$TO"/changes-*; do
+        gunzip <"$file" | perl -0777 -pe "$1" | gzip >"$DIR/edited"
+        mv "$DIR/edited" "$file"
+    done
+}
+
+@test "prove fails for a lost change and for the backup of another timeline" {
+    local file sum
+    cluster_start
+    ctl put a other
+    ctl snapshot save "$DIR/other.db"
+    node_kill 1
+    rm -r "$DIR/1.data"
+    cluster_start
+    ctl put a this
+    follow
+    printf '\nput b 1\nput lost 1\n\n\n' | ctl txn --interactive=false
+    wait_for 60 is_compared 3 0
+    end_follow
+    cp -a "$TO" "$DIR/good"
+
+    # This removes the last change of revision 3, so that no number is missing.
+    edit_changes 's/c\x03\x01\x00.\x0a\x04lost.{9}//s'
+    run -1 ctl backup prove "$TO"
+    has "$output" "is broken: at revision 3 the cluster had the hash"
+
+    cp "$DIR"/good/* "$TO"
+    file=$(find "$TO" -name '*.db')
+    is_compared 3 0
+    cp "$DIR/other.db" "$file"
+    sum=$(sha256sum <"$file")
+    echo "${sum%% *}  ${file##*/}" >"$file.sha256"
+    run -1 ctl backup prove "$TO"
+    has "$output" "is broken: at revision 3 the cluster had the hash"
+    run -1 ctl backup prove "$file"
+    has "$output" "is broken: at revision 2 the cluster had the hash"
+
+    # Backups of cofre 0.3 have no observation.
+    rm "$file.observed"
+    run -0 ctl backup prove "$file"
+    has "$output" "Not compared with the cluster: no hash"
+}
+
+@test "prove fails for a backup that lacks a lease" {
+    local file
+    cluster_start
+    ctl put a 1
+    ctl backup save "$DIR/earlier"
+    grant 900
+    ctl backup save "$TO"
+    is_compared 2 1
+    file=$(find "$TO" -name '*.db')
+    cp "$DIR"/earlier/*.db "$file"
+    cp "$DIR"/earlier/*.sha256 "$file.sha256"
+    run -1 ctl backup prove "$TO"
+    has "$output" "is broken: it lacks 1 of the 1 leases"
+}
