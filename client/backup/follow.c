@@ -47,8 +47,11 @@ static void follow_begin_chain(struct follow *f, const struct recovery_point *p)
 {
     follow_unwatch(f);
     change_writer_begin(&f->writer, p->chain, p->time, p->revision);
-    f->writer.label = (struct label){
-        .is_set = true, .history = p->label.history, .id = p->label.id};
+    f->writer.label =
+        (struct label){.is_set = true, .history = p->label.history};
+    f->marked_revision = p->revision;
+    f->mark = p->label.id;
+    f->history = (struct history){0};
     f->writer.is_new = false;
     f->start_label = p->label;
     f->start_revision = p->revision;
@@ -142,6 +145,25 @@ static bool follow_on_event(void *ctx, const Pb__Event *event)
     return !change_writer_are_many(&f->writer);
 }
 
+/* Changes that have arrived since the last query have only the history's mark.
+ */
+static uint32_t follow_newest_mark(const struct follow *f)
+{
+    return f->marked_revision == f->writer.newest ? f->mark
+                                                  : history_mark(f->history.id);
+}
+
+/* Whether another cluster responds, or another branch. An ID that appears is
+ * that of an upgrade. */
+static bool follow_has_left(const struct follow *f,
+                            const struct source_state *state)
+{
+    return state->revision < f->writer.newest ||
+           (f->history.id && f->history.id != state->lineage.history.id) ||
+           lineage_locate(&state->lineage, f->marked_revision, f->mark) ==
+               LINEAGE_DIVERGED;
+}
+
 /* Ends the chain unless the cluster has its last collected change, and belongs
  * to its history also by the backups that were stored after that change. */
 static int follow_verify(struct follow *f, struct buf *why)
@@ -152,14 +174,16 @@ static int follow_verify(struct follow *f, struct buf *why)
     enum backup_history_relation relation = BACKUP_HISTORY_OTHER;
     struct source_state state;
     uint64_t history = 0;
-    expected.id = w->label.id;
+    expected.id = follow_newest_mark(f);
     if (w->newest_change.size) {
         label_set_change(&expected, buf_slice(&w->newest_change), false);
     }
     int err = source_query(f->source, &state, why);
-    err = err ? err
-              : backup_history_compare(f->source, &state, w->newest, &expected,
-                                       &record, &relation, why);
+    if (!err && !follow_has_left(f, &state)) {
+        f->history = state.lineage.history;
+        err = backup_history_compare(f->source, &state, w->newest, &expected,
+                                     &record, &relation, why);
+    }
     if (!err && relation == BACKUP_HISTORY_SAME) {
         err =
             backup_history_identify(w->repository, f->source, 0, &history, why);
@@ -214,6 +238,7 @@ static int follow_store(struct follow *f, time_t until, struct buf *why)
     struct times_span newest;
     int64_t *ttl_s = mem_zalloc((w->lease_count + 1) * sizeof *ttl_s);
     int err = 0;
+    w->label.id = follow_newest_mark(f);
     for (size_t i = 0; !err && i < w->lease_count; i++) {
         err = source_lease_ttl(f->source, w->leases[i], &ttl_s[i], why);
         ttl_s[i] = ttl_s[i] > 0 ? ttl_s[i] : ENDED_LEASE_TTL_S;
@@ -235,6 +260,29 @@ static int follow_store(struct follow *f, time_t until, struct buf *why)
 }
 
 /* Stores all changes up to the cluster's present revision. */
+/* Marks the newest change. The watch has outlasted the query of `before`, so
+ * that lineage is the chain's. A later one is, too, if it has the same epoch.
+ */
+static int follow_mark(struct follow *f, const struct lineage *before,
+                       struct buf *why)
+{
+    struct source_state now = {.lineage = *before};
+    const struct lineage *l = &now.lineage;
+    int64_t newest = f->writer.newest;
+    int err = before->history.id && newest > before->revision
+                  ? source_query(f->source, &now, why)
+                  : 0;
+    f->history = before->history;
+    if (!err && l->history.id == before->history.id &&
+        l->count == before->count &&
+        (l->count == 0 ||
+         l->epochs[l->count - 1].id == before->epochs[l->count - 1].id)) {
+        f->marked_revision = newest;
+        f->mark = lineage_mark(l, newest);
+    }
+    return err;
+}
+
 static int follow_catch_up(struct follow *f, struct buf *why)
 {
     struct change_writer *w = &f->writer;
@@ -247,10 +295,8 @@ static int follow_catch_up(struct follow *f, struct buf *why)
     if (err) {
         return err;
     }
-    /* Behind a proxy the watch may outlast its cluster. An ID that appears is
-     * that of an upgrade. */
-    uint32_t id = label_id(state.history_id);
-    if (state.revision < w->newest || (w->label.id && w->label.id != id)) {
+    /* Behind a proxy the watch may outlast its cluster. */
+    if (follow_has_left(f, &state)) {
         follow_end_chain(f, other_cluster);
         return 0;
     }
@@ -262,8 +308,8 @@ static int follow_catch_up(struct follow *f, struct buf *why)
     if (is_observed) {
         observer_deliver(&f->observer, w);
     }
-    w->label.id = id;
-    err = follow_store(f, is_complete ? state.now_s : 0, why);
+    err = follow_mark(f, &state.lineage, why);
+    err = err ? err : follow_store(f, is_complete ? state.now_s : 0, why);
     err = err ? err : source_users(f->source, &users, why);
     if (!err && users != f->users) {
         f->backup_reason = "users, roles or limits have changed";

@@ -29,7 +29,11 @@ struct follow {
     bool is_watching;
     /* For revision writer.newest, until writer.newest_change is known. */
     struct label start_label;
-    uint64_t users; /* their version in the newest backup */
+    /* The last revision whose mark is known, and that mark. */
+    int64_t marked_revision;
+    uint32_t mark;
+    struct history history; /* the cluster's, when the watch began */
+    uint64_t users;         /* their version in the newest backup */
     /* The times of the changes as far as they are known without the server:
      * they were made before they arrived, and after writer.until. An etcd does
      * not record times. */

@@ -10,17 +10,18 @@ int backup_history_compare(struct source *s, const struct source_state *state,
                            struct buf *record,
                            enum backup_history_relation *ret, struct buf *why)
 {
-    uint32_t id = label_id(state->history_id);
+    const struct lineage *l = &state->lineage;
+    enum lineage_relation relation = lineage_locate(l, revision, label->id);
     *ret = BACKUP_HISTORY_OTHER;
-    if (state->revision < revision || (label->id && id && label->id != id)) {
+    if (state->revision < revision || relation == LINEAGE_DIVERGED) {
         return 0;
     }
     int err = source_first_change(s, revision, record, why);
     if (err) {
         return err;
     }
-    /* The changes are compared also if the IDs are equal: a cluster keeps its
-     * ID when all its disks are set back to an earlier copy. */
+    /* The changes are compared even if the marks are equal: a process keeps its
+     * epoch when it is resumed from a snapshot of its memory. */
     struct slice change = buf_slice(record);
     bool has_none = slice_eq_str(change, LABEL_NO_RECORD);
     enum label_change kind = label->change_kind;
@@ -28,9 +29,9 @@ int backup_history_compare(struct source *s, const struct source_state *state,
         *ret = has_none ? BACKUP_HISTORY_SAME : BACKUP_HISTORY_OTHER;
     } else if (kind == LABEL_CHANGE_UNKNOWN || change.size == 0 || has_none) {
         /* A cluster does not lose its ID, though a proxy may hide it. */
-        *ret = !label->id ? BACKUP_HISTORY_UNKNOWN
-               : id       ? BACKUP_HISTORY_SAME
-                          : BACKUP_HISTORY_OTHER;
+        *ret = relation == LINEAGE_ANCESTOR      ? BACKUP_HISTORY_SAME
+               : label->id && l->history.id == 0 ? BACKUP_HISTORY_OTHER
+                                                 : BACKUP_HISTORY_UNKNOWN;
     } else if (label_hash(change, kind) == label->change) {
         *ret = BACKUP_HISTORY_SAME;
     }
@@ -71,6 +72,12 @@ int backup_history_read_label(struct repository *d,
     return err;
 }
 
+static bool backup_history_is_restored(const struct source_state *state)
+{
+    return state->lineage.history.parent ||
+           state->lineage.history.parting_revision;
+}
+
 /* Whether the cluster continues the history whose last state is `last`. */
 static int
 backup_history_continues(struct repository *d, struct repository_list *list,
@@ -94,7 +101,8 @@ backup_history_continues(struct repository *d, struct repository_list *list,
                                        &record, ret, why);
     /* The ID of a restored cluster is new, and does not come from an upgrade.
      */
-    if (*ret == BACKUP_HISTORY_UNKNOWN && state->is_restored) {
+    if (*ret == BACKUP_HISTORY_UNKNOWN && backup_history_is_restored(state) &&
+        last->label.id != history_mark(state->lineage.history.id)) {
         *ret = BACKUP_HISTORY_OTHER;
     }
     buf_release(&record);
@@ -111,7 +119,7 @@ static int backup_history_identify_in(struct repository *d,
     size_t count;
     struct recovery_point *all = recovery_last_states(list, &count);
     uint64_t newest = count ? all[count - 1].label.history : 0;
-    bool is_restored = state->is_restored || bump_revision > 0;
+    bool is_restored = backup_history_is_restored(state) || bump_revision > 0;
     bool is_continued = false, were_empty = true;
     int err = 0;
     for (size_t i = count; i > 0 && !err; i--) {

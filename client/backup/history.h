@@ -10,7 +10,8 @@
 
 enum backup_history_relation {
     BACKUP_HISTORY_SAME,
-    BACKUP_HISTORY_UNKNOWN, /* there is no ID, and the revision is compacted */
+    BACKUP_HISTORY_UNKNOWN, /* neither the mark nor the change can be compared
+                             */
     BACKUP_HISTORY_OTHER,
 };
 

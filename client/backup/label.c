@@ -37,12 +37,6 @@ bool label_history_parse(const char *text, uint64_t *ret)
     return strcmp(label_history_text(*ret).text, text) == 0;
 }
 
-uint32_t label_id(uint64_t history_id)
-{
-    uint32_t id = (uint32_t)(history_id ^ history_id >> 32);
-    return id ? id : history_id != 0;
-}
-
 static uint32_t label_digest(const struct buf *text)
 {
     uint8_t digest[EVP_MAX_MD_SIZE];

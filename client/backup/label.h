@@ -3,7 +3,7 @@
  * which a cluster can be recognized as the one that continues it:
  *
  *   -2r9f3c2a-i1234abcd-c5678ef01
- *    history  ID        change
+ *    history  mark      change
  *
  * README.md describes histories. Pure.
  */
@@ -41,16 +41,15 @@ enum label_change {
 struct label {
     bool is_set; /* false: a file of cofre 0.1 */
     uint64_t history;
-    uint32_t id; /* label_id() of the cluster's history ID; 0: it has none */
+    uint32_t id; /* lineage_mark() of the file's last revision; 0: none */
     enum label_change change_kind;
     uint32_t change;
 };
 
-uint32_t label_id(uint64_t history_id);
 /* `record` is a change as in changes.h, or LABEL_NO_RECORD; empty: unknown. */
 uint32_t label_hash(struct slice record, enum label_change kind);
 /* Sets the change, after l->id. A hash allows to test guesses, so the name of
- * an encrypted file has the short one, and none at all if there is an ID. */
+ * an encrypted file has the short one, and none at all if there is a mark. */
 void label_set_change(struct label *l, struct slice record, bool is_encrypted);
 
 void label_append(const struct label *l, struct buf *name);

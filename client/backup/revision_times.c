@@ -10,8 +10,10 @@ static void take_times(const Pbt__TimesResponse *m, struct revision_times *ret)
 {
     ret->now_s = m->now_s;
     ret->compact_revision = m->compact_revision;
-    ret->history_id = m->history_id;
-    ret->is_restored = m->parent_history_id || m->parting_revision;
+    lineage_decode(slice_of(m->lineage.data, m->lineage.len), &ret->lineage);
+    ret->lineage.history = (struct history){m->history_id, m->parent_history_id,
+                                            m->parting_revision};
+    ret->lineage.revision = ret->revision;
     for (size_t i = 0; i < m->n_spans && i < TIMES_SPANS_MAX; i++) {
         const Pbt__Span *s = m->spans[i];
         if (s->revision > times_revision(&ret->times)) {

@@ -3,6 +3,7 @@
 #define CLIENT_BACKUP_REVISION_TIMES_H
 
 #include "cofre.h"
+#include "lineage/lineage.h"
 #include "times/times.h"
 
 struct revision_times {
@@ -10,8 +11,7 @@ struct revision_times {
     int64_t now_s;      /* the server's clock; without times, the local one */
     int64_t revision;   /* the newest */
     int64_t compact_revision; /* the oldest readable one; 0: unknown */
-    uint64_t history_id;      /* 0: the cluster has none */
-    bool is_restored;         /* its history is derived from another one */
+    struct lineage lineage;   /* empty as far as the server reports none */
 };
 
 /* Queries the times of the revisions after `after`. Returns a COFRE_* code; the

@@ -60,7 +60,9 @@ static int save_label(struct save *s, int64_t bump_revision, struct buf *why)
     int err = source_query(s->source, &now, why);
     if (!err &&
         (now.revision < r->backup.revision ||
-         (s->before.history_id && now.history_id != s->before.history_id))) {
+         history_differs(&s->before.lineage.history, &now.lineage.history) ||
+         lineage_compare(&s->before.lineage, &now.lineage).relation ==
+             LINEAGE_DIVERGED)) {
         buf_append_str(why, "another cluster answers than at the beginning");
         err = ERR_UNAVAILABLE;
     }
@@ -70,7 +72,8 @@ static int save_label(struct save *s, int64_t bump_revision, struct buf *why)
     if (err) {
         return err;
     }
-    *l = (struct label){.is_set = true, .id = label_id(now.history_id)};
+    *l = (struct label){.is_set = true,
+                        .id = lineage_mark(&now.lineage, r->backup.revision)};
     label_set_change(l, buf_slice(&r->change), r->backup.is_encrypted);
     return backup_history_identify(s->repository, s->source, bump_revision,
                                    &l->history, why);

@@ -110,9 +110,14 @@ int source_query(struct source *s, struct source_state *ret, struct buf *why)
         code = cofre_get(s->c, COFRE_STR("backup"), NULL, &reply);
     }
     if (code == COFRE_OK) {
-        *ret =
-            (struct source_state){t.now_s, cofre_reply_header(reply).revision,
-                                  t.history_id, t.is_restored};
+        *ret = (struct source_state){
+            t.now_s, cofre_reply_header(reply).revision, t.lineage};
+    }
+    if (code == COFRE_OK && t.lineage.history.id &&
+        t.lineage.revision < ret->revision &&
+        (code = revision_times_query(s->c, INT64_MAX, &t)) == COFRE_OK) {
+        times_release(&t.times);
+        ret->lineage = t.lineage;
     }
     cofre_reply_free(reply);
     return source_result(s->c, code, why);

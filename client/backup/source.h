@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "cofre.h"
+#include "lineage/lineage.h"
 #include "observation.h"
 #include "proto/kv.pb-c.h"
 #include "times/times.h"
@@ -24,8 +25,9 @@ struct source_state {
     int64_t now_s; /* the server's clock; for an etcd, the local one */
     /* Read linearizably: it has all writes acknowledged before `now_s`. */
     int64_t revision;
-    uint64_t history_id; /* 0: an etcd, or a cluster with older members */
-    bool is_restored;    /* the history has begun with the data of another */
+    /* Reaches at least `revision`, unless a proxy has chosen a lagging member.
+     * An etcd has none. */
+    struct lineage lineage;
 };
 int source_query(struct source *s, struct source_state *ret, struct buf *why);
 /* A number that increases with each change of users, roles and limits, and when

@@ -89,11 +89,22 @@ static void add_member_change(struct etcd_log *log, struct etcd_entry e)
     log->member_changes[log->member_change_count++] = e;
 }
 
+static bool etcd_log_sets_attributes(struct slice data)
+{
+    struct proto_field f;
+    while (proto_next(&data, &f) > 0) {
+        if (f.number == ENTRY_CLUSTER_MEMBER_ATTR_SET) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Keeps an entry up to `base` if it changes members or their attributes. */
 static void keep_member_change(struct etcd_log *log, struct etcd_entry e,
                                struct slice data)
 {
-    if (e.type != RAFT_ENTRY_NORMAL) {
+    if (e.type != RAFT_ENTRY_NORMAL || etcd_log_sets_attributes(data)) {
         e.data = bytes_copy(data);
         add_member_change(log, e);
         return;

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "internal.h"
+#include "server/history/history.h"
 #include "server/membership/membership.h"
 #include "server/notes/callers.h"
 #include "server/notes/times.h"
@@ -34,9 +35,15 @@ static double api_callbacks_busy_part(void *ctx)
     return n->grpc ? grpc_server_busy_part(n->grpc) : 0;
 }
 
-static void api_callbacks_identify_history(void *ctx, Pbt__TimesResponse *r)
+static void api_callbacks_identify_history(void *ctx, Pbt__TimesResponse *r,
+                                           struct arena *arena)
 {
-    const struct history *h = &((const struct node *)ctx)->state.history;
+    const struct history *h = &node_lineage(ctx)->history;
+    struct bytes *lineage = lineage_encode(node_lineage(ctx));
+    r->lineage.len = lineage->size;
+    r->lineage.data =
+        memcpy(arena_alloc(arena, lineage->size), lineage->data, lineage->size);
+    bytes_unref(lineage);
     r->history_id = h->id;
     r->parent_history_id = h->parent;
     r->parting_revision = h->parting_revision;

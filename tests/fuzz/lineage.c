@@ -28,7 +28,7 @@ static void run(struct slice input)
                                     back = lineage_compare(&sample, &l);
     CHECK((there.relation == LINEAGE_UNKNOWN) ==
           (back.relation == LINEAGE_UNKNOWN));
-    lineage_locate(lineage_writer(&l, 20), 20, &l);
+    CHECK(lineage_locate(&l, 20, lineage_mark(&l, 20)) != LINEAGE_DIVERGED);
     bytes_unref(first);
     bytes_unref(second);
 }

@@ -55,14 +55,45 @@ void lineage_end_at(struct lineage *l, uint64_t index, uint64_t term,
     l->revision = revision;
 }
 
-uint64_t lineage_writer(const struct lineage *l, int64_t revision)
+/* ---- marks ---- */
+
+uint32_t history_mark(uint64_t id)
 {
-    for (uint32_t i = l->count; i > 0; i--) {
+    uint32_t mark = (uint32_t)(id ^ id >> 32);
+    return mark ? mark : id != 0;
+}
+
+/* The id of the epoch that wrote `revision`; 0: not known. */
+static uint64_t lineage_writer(const struct lineage *l, int64_t revision)
+{
+    for (uint32_t i = l->count; i > 0 && revision <= l->revision; i--) {
         if (l->epochs[i - 1].revision < revision) {
             return l->epochs[i - 1].id;
         }
     }
     return 0;
+}
+
+/* A cluster without a history id may have members that report no epochs. */
+uint32_t lineage_mark(const struct lineage *l, int64_t revision)
+{
+    uint64_t writer = l->history.id ? lineage_writer(l, revision) : 0;
+    return history_mark(writer ? writer : l->history.id);
+}
+
+enum lineage_relation lineage_locate(const struct lineage *l, int64_t revision,
+                                     uint32_t mark)
+{
+    uint32_t of_history = history_mark(l->history.id);
+    if (mark == 0 || of_history == 0 || revision > l->revision) {
+        return LINEAGE_UNKNOWN;
+    }
+    if (mark == lineage_mark(l, revision)) {
+        return LINEAGE_ANCESTOR;
+    }
+    return mark == of_history || lineage_writer(l, revision) == 0
+               ? LINEAGE_UNKNOWN
+               : LINEAGE_DIVERGED;
 }
 
 /* ---- the comparison ---- */
@@ -110,9 +141,6 @@ static struct lineage_comparison lineage_end_of(const struct lineage *l,
 static bool lineage_is_covered(const struct lineage *a, const struct lineage *b)
 {
     const struct epoch *first = &a->epochs[0];
-    if (first->index == 0) {
-        return a->revision <= b->revision && lineage_writer(b, a->revision);
-    }
     /* Terms never decrease along a log. */
     return first->index >= b->epochs[0].index &&
            (first->index <= b->index ||
@@ -156,20 +184,11 @@ struct lineage_comparison lineage_compare(const struct lineage *a,
     } else if (!is_one_history) {
         c.revision = history_common_revision(&a->history, &b->history);
         c.relation = c.revision ? LINEAGE_DIVERGED : LINEAGE_UNRELATED;
-    } else if (a->count && b->count && b->epochs[0].index &&
-               (lineage_is_covered(a, b) ||
-                (a->epochs[0].index && lineage_is_covered(b, a)))) {
+    } else if (a->count && b->count &&
+               (lineage_is_covered(a, b) || lineage_is_covered(b, a))) {
         uint64_t first_a = a->epochs[0].index, first_b = b->epochs[0].index;
         c.relation = LINEAGE_DIVERGED;
         c.index = (first_a > first_b ? first_a : first_b) - 1;
     }
     return c;
-}
-
-enum lineage_relation lineage_locate(uint64_t writer, int64_t revision,
-                                     const struct lineage *l)
-{
-    const struct lineage position = {
-        .revision = revision, .count = 1, .epochs[0].id = writer};
-    return lineage_compare(&position, l).relation;
 }

@@ -49,8 +49,8 @@ struct epoch {
 
 enum { LINEAGE_EPOCHS_MAX = 64 };
 
-/* A position, and the epochs that lead to it. Whoever does not know indexes, or
- * revisions, leaves them 0. */
+/* A position, and the epochs that lead to it. Raft does not know revisions, and
+ * leaves them 0. */
 struct lineage {
     struct history history;
     uint64_t index;
@@ -88,12 +88,16 @@ bool history_differs(const struct history *a, const struct history *b);
  * direct parent also counts if that was left by a restore. */
 bool lineage_descends_from(const struct lineage *l, uint64_t id);
 
-/* The id of the epoch that wrote `revision`; 0: not known. */
-uint64_t lineage_writer(const struct lineage *l, int64_t revision);
-/* Compares the state at `revision`, which the epoch `writer` wrote, with `l`.
- */
-enum lineage_relation lineage_locate(uint64_t writer, int64_t revision,
-                                     const struct lineage *l);
+/* Event IDs and the names of backups have room only for a revision and 32 bits.
+ * This mark is made from the epoch that wrote the revision. If that is not
+ * known, it is the history's mark, which is 0 without an id. */
+uint32_t lineage_mark(const struct lineage *l, int64_t revision);
+uint32_t history_mark(uint64_t id);
+/* What the state with this revision and mark is to `l`: LINEAGE_ANCESTOR, also
+ * if it is the same, LINEAGE_DIVERGED, or LINEAGE_UNKNOWN if only one of the
+ * two knows the epoch, or `l` has not reached the revision. */
+enum lineage_relation lineage_locate(const struct lineage *l, int64_t revision,
+                                     uint32_t mark);
 
 /* Appends an epoch. The oldest one is dropped if the list is full. */
 void lineage_begin(struct lineage *l, const struct epoch *e);

@@ -65,18 +65,15 @@ bool node_lineage_apply(struct node *n, const struct raft_entry *e)
     return has_id;
 }
 
-uint64_t node_revision_mark(void *ctx, int64_t revision)
+uint32_t node_revision_mark(void *ctx, int64_t revision)
 {
-    const struct lineage *l = node_lineage(ctx);
-    uint64_t writer = lineage_writer(l, revision);
-    return writer ? writer : l->history.id;
+    return lineage_mark(node_lineage(ctx), revision);
 }
 
+/* Versions before 0.4 have written the whole id of the history as the mark. */
 bool node_has_revision(void *ctx, uint64_t mark, int64_t revision)
 {
     const struct lineage *l = node_lineage(ctx);
-    enum lineage_relation relation = lineage_locate(mark, revision, l);
-    return relation == LINEAGE_UNKNOWN || mark == l->history.id
-               ? l->history.id == mark || l->history.id == 0
-               : relation == LINEAGE_SAME || relation == LINEAGE_ANCESTOR;
+    return l->history.id == 0 || mark == l->history.id ||
+           lineage_locate(l, revision, history_mark(mark)) == LINEAGE_ANCESTOR;
 }

@@ -248,22 +248,24 @@ static void history_on_applied(struct replica_proposal *p, int err)
 }
 
 /* A leader knows that there is no id if it has applied the whole log itself, or
- * if all members have said that they have none. */
+ * if all members have said that they have none. It makes none beside an etcd
+ * member, whose clients would not get it. */
 static void history_lead(struct node *n)
 {
     struct node_history *h = history_of(n);
     struct raft_progress all[MEMBERS_MAX];
     uint32_t count =
         raft_get_progress(replica_raft(n->replica), all, MEMBERS_MAX);
-    bool lack_all_id = true;
+    bool lack_all_id = true, has_etcd = false;
     for (uint32_t i = 0; i < count; i++) {
         const struct history_sender *s = history_find_sender(n, all[i].id);
         lack_all_id &= s ? s->history.id == 0 : all[i].id == n->id;
+        has_etcd |= s == NULL && all[i].id != n->id && all[i].match;
         if (s && all[i].match) {
             history_adopt(n, s->history);
         }
     }
-    if (node_history_id(n) || h->is_proposing ||
+    if (node_history_id(n) || has_etcd || h->is_proposing ||
         raft_conf_change_pending(replica_raft(n->replica)) ||
         !(lack_all_id || node_lineage(n)->epochs[0].index == 1)) {
         return;

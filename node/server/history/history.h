@@ -27,9 +27,8 @@ const struct lineage *node_lineage(struct node *n);
 void node_lineage_load(struct node *n);
 /* Call it before an entry is applied. True: the entry only begins an epoch. */
 bool node_lineage_apply(struct node *n, const struct raft_entry *e);
-/* Tells a revision from the same one of another branch, in the IDs of events:
- * the epoch that wrote it, or else the history; 0: neither is known. */
-uint64_t node_revision_mark(void *node, int64_t revision);
+/* See lineage_mark(). */
+uint32_t node_revision_mark(void *node, int64_t revision);
 /* Whether the revision with this mark is one that the store has had. */
 bool node_has_revision(void *node, uint64_t mark, int64_t revision);
 /* The id that all members which were restored from one snapshot derive. */

@@ -212,7 +212,7 @@ static void hooks_on_omitted(void *ctx, const char *name, int64_t revision)
              LOG_STR("hook", name), LOG_INT("revision", revision));
 }
 
-static uint64_t hooks_on_mark(void *ctx, int64_t revision)
+static uint32_t hooks_on_mark(void *ctx, int64_t revision)
 {
     const struct node_hooks *all = ctx;
     return node_revision_mark(all->node, revision);

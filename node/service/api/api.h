@@ -79,7 +79,8 @@ struct api_callbacks {
      * tick. The callback may be NULL: times are not recorded. */
     const struct times *(*times)(void *ctx);
     /* Sets the fields of the history's identity. May be NULL. */
-    void (*identify_history)(void *ctx, Pbt__TimesResponse *r);
+    void (*identify_history)(void *ctx, Pbt__TimesResponse *r,
+                             struct arena *arena);
     /* When the entry at `index` was written to the write-ahead log, and when it
      * was synced, on the loop's clock. Both stay unchanged if that is no longer
      * known. The callback may be NULL. */

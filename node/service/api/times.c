@@ -46,7 +46,7 @@ void api_times_list(struct grpc_call *call, struct slice message)
                   grpc_call_arena(call), &r);
     }
     if (callbacks->identify_history) {
-        callbacks->identify_history(callbacks->ctx, &r);
+        callbacks->identify_history(callbacks->ctx, &r, grpc_call_arena(call));
     }
     grpc_reply(call, &r.base);
 }

@@ -90,7 +90,7 @@ struct hooks_callbacks {
      * none. */
     bool (*secret)(void *ctx, struct slice role, struct slice *ret_secret);
     /* Tells a revision from the same one after a restore; 0: unknown. */
-    uint64_t (*mark)(void *ctx, int64_t revision);
+    uint32_t (*mark)(void *ctx, int64_t revision);
     /* Requests a call of hooks_run() soon, but not from inside. */
     void (*wake)(void *ctx);
     /* Requests watch_catch_up() soon. */

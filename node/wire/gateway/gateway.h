@@ -42,7 +42,7 @@ struct gateway_config {
     const struct gateway_times *times;
     /* The mark tells a revision from the same one after a restore; 0: unknown.
      * Both are NULL if this process has no store. */
-    uint64_t (*mark)(void *ctx, int64_t revision);
+    uint32_t (*mark)(void *ctx, int64_t revision);
     bool (*has_revision)(void *ctx, uint64_t mark, int64_t revision);
     void *ctx; /* passed to these and to the functions of `times` */
 };

@@ -156,3 +156,25 @@ health_is() { # PORT STATUS
     run -0 ends_at 24 "$TO/history-0"
     has "$output" "Warning: revisions 25 to 56 are lost"
 }
+
+@test "encrypted changes are not joined with those after a reverted volume" {
+    local i
+    "$COFRECTL" backup keygen "$DIR/key" >"$DIR/public"
+    ctl put old/1 1
+    node_stop 1
+    cp -a "$DIR/1.data" "$DIR/copy"
+    cluster_start
+    follow --encrypt-to "$DIR/public"
+    for i in 2 3; do ctl put "old/$i" 1; done
+    wait_for 30 ends_at 4 "$TO" --identity "$DIR/key"
+    node_kill service
+    lose
+    mv "$DIR/copy" "$DIR/1.data"
+    cluster_start
+    for i in 2 3 4; do ctl put "new/$i" 1; done
+    : >"$DIR/service.log"
+    follow --encrypt-to "$DIR/public"
+    wait_for 30 nth_history 2
+    ends_at 5 "$TO/history-$(nth_history 2)" --identity "$DIR/key"
+    is "new/2 new/3 new/4 old/1" "$(values)"
+}

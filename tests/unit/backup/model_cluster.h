@@ -42,6 +42,7 @@ static struct model {
     int cluster;
     bool runs, is_restored;
     uint64_t history_id;
+    struct lineage lineage; /* only its epochs */
     struct store store;
     int state;
     int64_t lease; /* that which new keys may get */
@@ -160,6 +161,18 @@ static void store_read(struct store *s, const char *path)
 
 /* ---- the cluster ---- */
 
+/* `revision` is the last one before the new leader's writes. */
+static void cluster_elect(int64_t revision)
+{
+    struct lineage *l = &model.lineage;
+    while (l->count && l->epochs[l->count - 1].revision > revision) {
+        l->count--;
+    }
+    l->index++;
+    lineage_begin(l, &(struct epoch){rng_next(&model.rng) | 1, l->index,
+                                     l->index, revision});
+}
+
 static void cluster_note_state(void)
 {
     assert_in_range(model.state_count, 0, STATES_MAX - 1);
@@ -241,9 +254,13 @@ static int cluster_answer(struct buf *why)
 int source_query(struct source *s, struct source_state *ret, struct buf *why)
 {
     int err = cluster_answer(why);
-    *ret = (struct source_state){model.server_clock_s, model.store.revision,
-                                 model.history_id,
-                                 model.history_id && model.is_restored};
+    *ret = (struct source_state){model.server_clock_s, model.store.revision};
+    if (model.history_id) {
+        ret->lineage = model.lineage;
+        ret->lineage.history =
+            (struct history){model.history_id, 0, model.is_restored};
+        ret->lineage.revision = model.store.revision;
+    }
     return err;
 }
 

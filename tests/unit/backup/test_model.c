@@ -348,11 +348,17 @@ static void start_cluster(bool restores)
     model.is_restored = restores && from &&
                         fetch(draw(2) ? NULL : &from->label.history,
                               is_last ? NULL : &at, &model.state) == 0;
+    int64_t stored_revision = from ? from->revision : 0;
     free(all);
     /* A compacted past state needs an ID or a bump; see change_cluster(). */
     bool needs_bump =
         run.upgrades || (!run.has_ids && !is_last && fetched.compacted);
-    bool bumps = model.is_restored && (needs_bump || draw(4));
+    /* The volumes of the last cluster are reverted to a state that the backups
+     * have gone beyond. Its history ID stays. */
+    bool reverts = model.is_restored && model.history_id && !run.upgrades &&
+                   model.states[model.state].cluster == model.cluster &&
+                   fetched.revision < stored_revision && fetched.revision > 1;
+    bool bumps = model.is_restored && !reverts && (needs_bump || draw(4));
     model.store =
         model.is_restored ? fetched : (struct store){.revision = 1, .users = 2};
     if (bumps) {
@@ -365,7 +371,14 @@ static void start_cluster(bool restores)
     model.cluster++;
     model.runs = true;
     model.lease = 0;
-    model.history_id = run.has_ids ? rng_next(&model.rng) | 1 : 0;
+    if (reverts) {
+        TELL("the volumes are reverted\n");
+        model.is_restored = false;
+    } else {
+        model.history_id = run.has_ids ? rng_next(&model.rng) | 1 : 0;
+        model.lineage.count = 0;
+    }
+    cluster_elect(model.is_restored ? 0 : model.store.revision);
     times_release(&model.times);
     times_init(&model.times);
     cluster_note_state();
@@ -418,7 +431,8 @@ static void step(void)
         run.operations_left = run.repository ? draw(6) : -1;
         job_tick();
     } else if (kind == 22) {
-        TELL("the connection breaks\n");
+        TELL("the connection breaks, and another member leads\n");
+        cluster_elect(model.store.revision);
         source_unwatch(&run.source);
     } else if (kind == 23) {
         TELL("a clock jumps by %lld\n", (long long)jump_s);

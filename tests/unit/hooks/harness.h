@@ -28,7 +28,7 @@ static struct {
     struct buf saved; /* the last encoded Txn */
     int saves;
     const char *secret, *headers;
-    uint64_t mark;
+    uint32_t mark;
     int64_t omitted;
     char reports[200];
 } f;
@@ -98,7 +98,7 @@ static bool on_secret(void *ctx, struct slice key, struct slice *ret)
     return secret != NULL;
 }
 
-static uint64_t on_mark(void *ctx, int64_t revision)
+static uint32_t on_mark(void *ctx, int64_t revision)
 {
     return f.mark;
 }

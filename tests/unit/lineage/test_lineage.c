@@ -73,7 +73,10 @@ static void log_continued_by_an_etcd(void **state)
     const struct lineage before = l;
     lineage_end_at(&l, 40, 5, 30);
     assert_int_equal(l.count, 1);
-    assert_int_equal(lineage_writer(&l, 20), 0);
+    l.history.id = 7;
+    assert_int_equal(lineage_mark(&l, 20), history_mark(7));
+    assert_int_equal(lineage_locate(&l, 20, history_mark(0xb)),
+                     LINEAGE_UNKNOWN);
     expect(&before, &l, LINEAGE_UNKNOWN, 0);
 }
 
@@ -142,12 +145,12 @@ static void branch_compare(const struct branch *a, const struct branch *b,
         assert_int_equal(c.relation, right);
         assert_true(c.index >= common && c.revision <= a->revisions[common]);
     }
-    uint64_t writer = lineage_writer(x, x->revision);
-    if (writer && x->revision > y->epochs[0].revision &&
-        x->revision <= y->revision) {
-        enum lineage_relation r = lineage_locate(writer, x->revision, y);
-        assert_int_equal(r == LINEAGE_ANCESTOR,
-                         x->revision <= a->revisions[common]);
+    if (x->revision > x->epochs[0].revision &&
+        x->revision > y->epochs[0].revision && x->revision <= y->revision) {
+        assert_int_equal(
+            lineage_locate(y, x->revision, lineage_mark(x, x->revision)),
+            x->revision <= a->revisions[common] ? LINEAGE_ANCESTOR
+                                                : LINEAGE_DIVERGED);
     }
 }
 
@@ -157,7 +160,7 @@ static void random_branches(void **state)
     uint32_t seen = 0;
     for (uint64_t seed = 1; seed <= 100; seed++) {
         struct rng rng = {seed};
-        all[0] = (struct branch){.lineage.revision = 1, .revisions = {1}};
+        all[0] = (struct branch){.lineage = {{seed}, 0, 1}, .revisions = {1}};
         branch_append(&all[0], &rng);
         for (uint32_t i = 1; i < BRANCHES; i++) {
             all[i] = all[0];
