@@ -5,6 +5,9 @@
 
 #include "base/bug.h"
 
+/* A new store has this revision, which no epoch writes. */
+enum { EMPTY_REVISION = 1 };
+
 #define LESSER(a, b) ((a) < (b) ? (a) : (b))
 
 bool history_differs(const struct history *a, const struct history *b)
@@ -77,7 +80,9 @@ static uint64_t lineage_writer(const struct lineage *l, int64_t revision)
 /* A cluster without a history id may have members that report no epochs. */
 uint32_t lineage_mark(const struct lineage *l, int64_t revision)
 {
-    uint64_t writer = l->history.id ? lineage_writer(l, revision) : 0;
+    uint64_t writer = l->history.id && revision > EMPTY_REVISION
+                          ? lineage_writer(l, revision)
+                          : 0;
     return history_mark(writer ? writer : l->history.id);
 }
 
@@ -91,7 +96,8 @@ enum lineage_relation lineage_locate(const struct lineage *l, int64_t revision,
     if (mark == lineage_mark(l, revision)) {
         return LINEAGE_ANCESTOR;
     }
-    return mark == of_history || lineage_writer(l, revision) == 0
+    return mark == of_history || (revision > EMPTY_REVISION &&
+                                  lineage_writer(l, revision) == 0)
                ? LINEAGE_UNKNOWN
                : LINEAGE_DIVERGED;
 }

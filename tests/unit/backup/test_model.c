@@ -387,6 +387,11 @@ static void start_cluster(bool restores)
         (struct promise){.state = -1,
                          .is_restored = model.is_restored,
                          .is_known_restored = model.is_restored && run.has_ids};
+    /* The job may not see that the revision was lower. */
+    for (bool hides = reverts && draw(2);
+         hides && model.store.revision <= stored_revision;) {
+        cluster_write();
+    }
     TELL("cluster %d: restored %d, revision %lld\n", model.cluster,
          model.is_restored, (long long)model.store.revision);
 }
