@@ -33,3 +33,8 @@ is_not_using_witness() {
     said=$(ctl endpoint health --cluster 2>&1) || return 1
     has "$said" "and a witness, 2 healthy: survives the failure of any one"
 }
+
+# Prints the ID of the witness in the configuration of member 1; fails if there is none.
+current_witness() {
+    grep -o 'switched to witness [0-9a-f]*' "$DIR/1.log" | tail -n1 | cut -d' ' -f4 | grep -vx 0
+}

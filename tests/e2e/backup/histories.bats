@@ -175,6 +175,6 @@ health_is() { # PORT STATUS
     : >"$DIR/service.log"
     follow --encrypt-to "$DIR/public"
     wait_for 30 nth_history 2
-    ends_at 5 "$TO/history-$(nth_history 2)" --identity "$DIR/key"
+    ends_at 5 "$TO/$(nth_history 2)" --identity "$DIR/key"
     is "new/2 new/3 new/4 old/1" "$(values)"
 }

@@ -32,11 +32,6 @@ upgrade_all() {
     for i in $(members); do is "$(history_of 1)" "$(history_of "$i")"; done
 }
 
-# Prints the ID of the witness in the configuration of member 1; fails if there is none.
-current_witness() {
-    grep -o 'switched to witness [0-9a-f]*' "$DIR/1.log" | tail -n1 | cut -d' ' -f4 | grep -vx 0
-}
-
 @test "three members get one id when the last one is upgraded" {
     PROGRAM=$folder/cofre start_cluster 3 --initial-cluster-state auto
     [ -e "$DIR/1.data/formation" ]
