@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/err.h"
 #include "base/file.h"
@@ -11,22 +10,6 @@
 #include "internal.h"
 #include "kvdb/kvdb.h"
 #include "lifecycle/lifecycle.h"
-
-struct edit {
-    struct kvdb_job job;
-    int err;
-};
-
-/* The job only commits the staged rows. */
-static int edit_run(struct kvdb_job *job, MDB_txn *txn)
-{
-    return 0;
-}
-
-static void edit_done(struct kvdb_job *job, int err)
-{
-    container_of(job, struct edit, job)->err = err;
-}
 
 static void stage(struct kvdb *db, enum kvdb_table table, uint64_t id,
                   struct slice value)
@@ -57,8 +40,6 @@ static int restore_edit_store(const char *store, const struct members *ms,
                               uint64_t *ret_history_id)
 {
     const struct kvdb_config config = {.path = store};
-    struct edit edit = {
-        .job = {.run = edit_run, .done = edit_done, .staged = true}};
     struct kvdb *db = NULL;
     int err = kvdb_open(&config, &db);
     if (err != 0) {
@@ -79,15 +60,9 @@ static int restore_edit_store(const char *store, const struct members *ms,
         kvdb_stage_del(db, KVDB_CLUSTER, slice_str("clusterVersion"));
         kvdb_stage_del(db, KVDB_META, slice_str("cofreWitness"));
     }
-    kvdb_submit(db, &edit.job);
-    kvdb_drain(db);
-    kvdb_close(db);
-    char *lock = mem_printf("%s-lock", store);
-    unlink(lock);
-    free(lock);
-    return edit.err ? restore_fail(edit.err, "cannot write %s: %s", store,
-                                   err_text(edit.err))
-                    : 0;
+    err = kvdb_close_edited(db, store);
+    return err ? restore_fail(err, "cannot write %s: %s", store, err_text(err))
+               : 0;
 }
 
 int restore_write_members(const char *store, const struct members *ms)

@@ -1,10 +1,10 @@
 /* The store's list of epochs. It is a row of the store, so it is flushed with
- * the entries that it describes, and travels in snapshots. */
+ * the entries that it describes. */
 #include "base/rng.h"
 #include "history.h"
 #include "server/internal.h"
 
-#define LINEAGE_ROW "cofreLineage"
+#define LINEAGE_ROW "lineage"
 
 /* A restored store begins in this term, which never has a leader. */
 enum { RESTORE_TERM = 1 };
@@ -32,7 +32,7 @@ void node_lineage_load(struct node *n)
     struct lineage *l = &n->store.lineage;
     const struct mvcc *m = n->store.mvcc;
     struct slice row = {0};
-    kvdb_get(n->store.db, KVDB_META, slice_str(LINEAGE_ROW), &row);
+    kvdb_get(n->store.db, KVDB_STATE, slice_str(LINEAGE_ROW), &row);
     lineage_decode(row, l);
     if (n->state.restored_revision && mvcc_applied_term(m) == RESTORE_TERM) {
         l->count = 0;
@@ -40,6 +40,18 @@ void node_lineage_load(struct node *n)
     }
     lineage_end_at(l, mvcc_applied_index(m), mvcc_applied_term(m),
                    mvcc_revision(m));
+}
+
+int node_lineage_install(const char *path, struct slice encoded)
+{
+    struct kvdb *db;
+    int err =
+        kvdb_open(&(struct kvdb_config){.path = path, .no_thread = true}, &db);
+    if (err == 0) {
+        kvdb_stage_put(db, KVDB_STATE, slice_str(LINEAGE_ROW), encoded);
+        err = kvdb_close_edited(db, path);
+    }
+    return err;
 }
 
 bool node_lineage_apply(struct node *n, const struct raft_entry *e)
@@ -51,15 +63,10 @@ bool node_lineage_apply(struct node *n, const struct raft_entry *e)
                           .index = e->index,
                           .revision = mvcc_revision(n->store.mvcc)};
     bool has_id = epoch_entry_decode(bytes_slice(e->data), &epoch);
-    /* Without the position, which the store has, the rows of all members are
-     * equal. */
     struct lineage *l = &n->store.lineage;
-    l->history = (struct history){0};
-    l->index = 0;
-    l->revision = 0;
     lineage_begin(l, &epoch);
     struct bytes *row = lineage_encode(l);
-    kvdb_stage_put(n->store.db, KVDB_META, slice_str(LINEAGE_ROW),
+    kvdb_stage_put(n->store.db, KVDB_STATE, slice_str(LINEAGE_ROW),
                    bytes_slice(row));
     bytes_unref(row);
     return has_id;

@@ -17,6 +17,7 @@
 #include "lineage/lineage.h"
 #include "peer/peer.h"
 
+struct formation_report;
 struct node;
 
 /* ---- epochs.c: the lineage of the store ---- */
@@ -25,6 +26,9 @@ struct node;
 const struct lineage *node_lineage(struct node *n);
 /* Reads the lineage of a store that was just opened. */
 void node_lineage_load(struct node *n);
+/* On any thread: writes the lineage that came with a snapshot to the closed
+ * store that was made from it. Returns the errors of kvdb. */
+int node_lineage_install(const char *path, struct slice encoded);
 /* Call it before an entry is applied. True: the entry only begins an epoch. */
 bool node_lineage_apply(struct node *n, const struct raft_entry *e);
 /* See lineage_mark(). */

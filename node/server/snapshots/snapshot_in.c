@@ -23,6 +23,7 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "server/history/history.h"
 #include "server/internal.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
@@ -94,6 +95,10 @@ static void snapshot_in_fill(void *ctx)
     unlink(in->snapshot);
     if (in->err == ERR_UNSUPPORTED) {
         in->refusal = mem_strdup(mvcc_refusal_text());
+    }
+    if (in->err == 0 && in->message.context) {
+        in->err = node_lineage_install(n->paths.incoming,
+                                       bytes_slice(in->message.context));
     }
     if (in->err == 0) {
         char *complete = snapshot_in_complete_path(n, in->index);

@@ -7,6 +7,7 @@
 
 #include "base/bug.h"
 #include "base/err.h"
+#include "server/history/history.h"
 #include "server/internal.h"
 #include "server/membership/membership.h"
 
@@ -79,6 +80,8 @@ static void snapshot_ready(void *ctx, struct mvcc_snapshot *snapshot, int err)
     struct raft_snapshot_meta *meta = s->message.snapshot;
     meta->index = mvcc_snapshot_index(snapshot);
     meta->term = mvcc_snapshot_term(snapshot);
+    /* Raft's own lineage in the message has no revisions. */
+    s->message.context = lineage_encode(node_lineage(s->node));
     if (!HAS_BUG(SNAPSHOT_OLD_CONF)) {
         /* From the store's members, not from Raft: while this member installs a
          * snapshot, Raft already has the configuration of that one. */

@@ -85,6 +85,9 @@ int kvdb_mark_lagging_index(const struct kvdb *db, MDB_txn *txn, bool lags);
  * transactions of other threads stay valid, even after the file is replaced.
  * NULL is fine. */
 void kvdb_close(struct kvdb *db);
+/* Commits the staged rows, closes the store, which has this path, and deletes
+ * its lock file. Returns the error of the commit. */
+int kvdb_close_edited(struct kvdb *db, const char *path);
 /* Renames the store `from` to `path`, and so replaces the one there, which this
  * process must have closed. Both are in one folder, which the caller has to
  * sync. ERR_IO, ERR_NO_SPACE, ERR_BUSY. */

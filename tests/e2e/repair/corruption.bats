@@ -18,8 +18,7 @@ place() { # of the last entry: the same in both stories
 }
 
 # story NAME VALUE: founds the cluster, puts VALUE, and keeps the resulting data
-# directories and the last index of the log. Both stories begin with the founding,
-# because the first term after a restart is random.
+# directories and the last index of the log.
 story() {
     local i
     cluster_start
@@ -34,6 +33,7 @@ story() {
         wait_for 10 at_place "$i" "$(place)"
     done
     place >"$DIR/$1.place"
+    ctl_on 3 snapshot save "$DIR/flushed.db" # so that a start does not apply the log again
     kill_all
     mkdir -p "$DIR/$1"
     for i in $(members); do
@@ -61,8 +61,9 @@ setup() {
     done
     cmp "$DIR/right.place" "$DIR/wrong.place"
     cp -r "$DIR/right/1.data" "$DIR/right/2.data" "$DIR/wrong/3.data" "$DIR/"
-    # With the ID of its own history the third member would be refused.
+    # The third member would be rejected for the ID of its history, and superseded for its epochs.
     cp "$DIR/right/3.data/member/state" "$DIR/3.data/member/"
+    LC_ALL=C sed -i s/lineage/lineagf/g "$DIR/3.data/member/store.mdb"
 }
 
 id_of() {
