@@ -382,9 +382,12 @@ void raft_election_vote_requested(struct raft *r, const struct raft_message *m)
                     (pre && m->term > r->term) || HAS_BUG(VOTE_TWICE);
     bool granted = can_vote && m->log_term >= r->config.log_term_min &&
                    raft_log_up_to_date(&r->log, m->index, m->log_term);
-    if (granted && raft_epochs_compare(r, m).is_committed_here) {
+    /* A candidate of another branch gets no response. A rejection would keep it
+     * from asking the witness, which can decide between the two. */
+    const struct raft_conflict c = raft_epochs_compare(r, m);
+    if (c.is_committed_here && (granted || c.is_committed_there)) {
         raft_epochs_note_conflict(r, m);
-        granted = false;
+        return;
     }
     granted |= can_vote && HAS_BUG(VOTE_FOR_OLDER);
     if (r->config.has_debug_notes) {

@@ -103,7 +103,9 @@ struct raft_conflict raft_epochs_compare(const struct raft *r,
     bool has_committed_own = false;
     if (has_epochs) {
         bool is_vote = m->type == RAFT_MSG_VOTE || m->type == RAFT_MSG_PRE_VOTE;
-        has_committed_own = other.index >= other.epochs[other.count - 1].index;
+        commit = is_vote ? other.index : commit;
+        has_committed_own =
+            !is_vote && other.index >= other.epochs[other.count - 1].index;
         other.index = is_vote ? m->index : UINT64_MAX; /* a leader appends */
     } else {
         raft_epochs_infer(m, &other);
