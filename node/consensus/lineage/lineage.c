@@ -83,7 +83,7 @@ uint32_t lineage_mark(const struct lineage *l, int64_t revision)
     uint64_t writer = l->history.id && revision > EMPTY_REVISION
                           ? lineage_writer(l, revision)
                           : 0;
-    return history_mark(writer ? writer : l->history.id);
+    return history_mark(l->history.id ^ writer << 1);
 }
 
 enum lineage_relation lineage_locate(const struct lineage *l, int64_t revision,

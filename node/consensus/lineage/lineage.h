@@ -89,8 +89,9 @@ bool history_differs(const struct history *a, const struct history *b);
 bool lineage_descends_from(const struct lineage *l, uint64_t id);
 
 /* Event IDs and the names of backups have room only for a revision and 32 bits.
- * This mark is made from the epoch that wrote the revision. If that is not
- * known, it is the history's mark, which is 0 without an id. */
+ * This mark is made from the history and the epoch that wrote the revision. If
+ * the epoch is not known, it is the history's mark, which is 0 without an id.
+ */
 uint32_t lineage_mark(const struct lineage *l, int64_t revision);
 uint32_t history_mark(uint64_t id);
 /* What the state with this revision and mark is to `l`: LINEAGE_ANCESTOR, also

@@ -178,3 +178,14 @@ health_is() { # PORT STATUS
     ends_at 5 "$TO/$(nth_history 2)" --identity "$DIR/key"
     is "new/2 new/3 new/4 old/1" "$(values)"
 }
+
+@test "a forced recovery begins a new history of backups" {
+    wait_for 15 has_history 1
+    ctl put a 1
+    ctl backup save "$TO"
+    node_stop 1
+    cluster_start --force-new-cluster
+    ctl put b 1
+    ctl backup save "$TO"
+    nth_history 2
+}
