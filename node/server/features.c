@@ -59,6 +59,7 @@ static const struct feature {
      .stop = {16, node_release_certificates}},
     {.tick = {4, node_health_tick}, .metrics = {1, node_metrics_health}},
     {.tick = {12, node_history_tick}, .stop = {9, node_history_stop}},
+    {.tick = {14, node_stranded_tick}},
     {.start = {1, node_aside_start}, .stop = {4, node_aside_stop}},
     {.metrics = {4, node_metrics_load}},
     {.metrics = {4, node_metrics_limits}},

@@ -32,6 +32,9 @@ static void put_answer_head(struct peer_server *s, int status,
             buf_append_str(out, "X-Server-Version: " ETCD_VERSION "\r\n");
         }
     }
+    if (status == 410 && s->peers) {
+        peers_put_history(s->peers, out);
+    }
     http1_date(out);
     if (status != 204) {
         buf_printf(out, "Content-Length: %zu\r\n", size);

@@ -1,16 +1,13 @@
-/* A record has the time in seconds (8 bytes, big endian), one byte that is 1 if
- * the log has writes beyond the store, and the encoded lineage. */
 #include "aside.h"
 
 #include <dirent.h>
 #include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "base/endian.h"
+#include "aside_record.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -23,13 +20,7 @@
 #define REPLACED "replaced"
 #define MISSING "missing-writes"
 
-enum { HEAD_BYTES = 9, FILE_BYTES_MAX = 64 << 10 };
-
-struct aside_record {
-    int64_t time_s;
-    bool has_log_writes;
-    struct lineage lineage; /* without epochs: the store was not readable */
-};
+enum { FILE_BYTES_MAX = 64 << 10 };
 
 struct node_aside {
     bool is_compared;     /* no record is left */
@@ -93,17 +84,12 @@ static int aside_rename(const char *from_dir, const char *from_name,
 
 /* ---- records ---- */
 
-static int aside_write(const struct node *n, const struct lineage *l,
-                       bool has_log_writes)
+static int aside_write(const struct node *n, struct aside_record *r)
 {
-    uint8_t head[HEAD_BYTES] = {[8] = has_log_writes};
     struct buf content = BUF_INIT(FILE_BYTES_MAX);
-    struct bytes *encoded = lineage_encode(l);
-    put_be64(head, (uint64_t)time(NULL));
-    buf_append(&content, head, sizeof head);
-    buf_append_slice(&content, bytes_slice(encoded));
+    r->time_s = time(NULL);
+    aside_record_encode(r, &content);
     int err = aside_put(n->paths.member, FORMER, buf_slice(&content));
-    bytes_unref(encoded);
     buf_release(&content);
     return err;
 }
@@ -113,38 +99,16 @@ static bool aside_read(const char *dir, const char *name,
 {
     struct buf content = BUF_INIT(FILE_BYTES_MAX);
     bool exists = aside_get(dir, name, &content);
-    *ret = (struct aside_record){0};
-    if (content.size > HEAD_BYTES) {
-        ret->time_s = (int64_t)get_be64(content.data);
-        ret->has_log_writes = content.data[8];
-        lineage_decode(slice_from(buf_slice(&content), HEAD_BYTES),
-                       &ret->lineage);
-    }
+    aside_record_decode(buf_slice(&content), ret);
     buf_release(&content);
     return exists;
 }
 
 int node_aside_record(struct node *n, bool with_log)
 {
-    struct lineage l = *node_lineage(n);
-    uint64_t applied = l.index;
-    if (l.count == 1 && l.epochs[0].id == node_restore_id(n)) {
-        l.revision = l.history.parting_revision; /* a bump is not a write */
-    }
-    const struct raft *raft = with_log ? replica_raft(n->replica) : NULL;
-    const struct raft_entry *e;
-    for (uint64_t i = applied + 1;
-         l.count && raft && (e = raft_entry_at(raft, i)); i++) {
-        l.index = boot_log_is_write(e) ? i : l.index;
-    }
-    for (uint32_t i = 0; raft && i < raft_lineage(raft)->count; i++) {
-        struct epoch later = raft_lineage(raft)->epochs[i];
-        later.revision = l.revision;
-        if (later.index > applied && later.index <= l.index) {
-            lineage_begin(&l, &later);
-        }
-    }
-    return aside_write(n, &l, l.index > applied);
+    struct aside_record r;
+    aside_record_make(n, with_log, &r);
+    return aside_write(n, &r);
 }
 
 int node_aside_record_store(struct node *n)
@@ -155,7 +119,7 @@ int node_aside_record_store(struct node *n)
     }
     /* A damaged store may end the process. The next start then goes on with
      * this record. */
-    int err = aside_write(n, &(struct lineage){0}, false);
+    int err = aside_write(n, &(struct aside_record){0});
     if (err) {
         return err;
     }
@@ -177,16 +141,21 @@ int node_aside_record_store(struct node *n)
 /* ---- the files of a replacement ---- */
 
 /* The log's files move into a subdirectory, because the log's directory may be
- * a mount point, which cannot be renamed. */
+ * a mount point, which cannot be renamed. The subdirectory is made only for a
+ * file: after a crash, an empty one could not replace the one that has moved
+ * on.
+ */
 static int aside_move_log(const struct node *n)
 {
     char *to = mem_printf("%s/damaged", n->paths.wal);
     bool is_made;
-    int err = file_make_folder(to, &is_made) == 0 ? 0 : aside_fail(to, errno);
-    DIR *dir = err ? NULL : opendir(n->paths.wal);
+    int err = 0;
+    DIR *dir = opendir(n->paths.wal);
     for (struct dirent *it; dir && err == 0 && (it = readdir(dir));) {
         if (strstr(it->d_name, ".wal")) {
-            err = aside_rename(n->paths.wal, it->d_name, to, it->d_name);
+            err = file_make_folder(to, &is_made) == 0
+                      ? aside_rename(n->paths.wal, it->d_name, to, it->d_name)
+                      : aside_fail(to, errno);
         }
     }
     if (dir) {
@@ -260,29 +229,6 @@ int node_aside_move(struct node *n, bool keeps)
 
 /* ---- the comparison ---- */
 
-/* Describes the writes of `r` that the cluster lacks; NULL: there are none. */
-static char *aside_describe(const struct aside_record *r,
-                            const struct lineage_comparison *c)
-{
-    int64_t first = (c->revision ? c->revision : 1) + 1;
-    int64_t last = r->lineage.revision;
-    if (c->relation != LINEAGE_DIVERGED && c->relation != LINEAGE_UNRELATED) {
-        return NULL;
-    }
-    if (first > last) {
-        return r->has_log_writes
-                   ? mem_printf("writes after revision %" PRId64
-                                " that may have been acknowledged",
-                                last)
-                   : NULL;
-    }
-    /* Without a common epoch, the point of divergence is not known. */
-    return mem_printf("%srevisions %" PRId64 " to %" PRId64 "%s",
-                      c->index && c->revision ? "" : "some or all of the ",
-                      first, last,
-                      r->has_log_writes ? " and later writes in its log" : "");
-}
-
 /* False: the record is still there, and is compared again later. */
 static bool aside_compare(struct node *n, const char *dir)
 {
@@ -292,7 +238,7 @@ static bool aside_compare(struct node *n, const char *dir)
     }
     const struct lineage_comparison c =
         lineage_compare(&r.lineage, node_lineage(n));
-    char *missing = aside_describe(&r, &c);
+    char *missing = aside_record_describe(&r, &c);
     if (c.relation == LINEAGE_DESCENDANT ||
         (missing && aside_put(dir, MISSING, slice_str(missing)) != 0)) {
         free(missing);
@@ -328,9 +274,9 @@ static bool aside_compare_replaced(struct node *n)
     }
     const struct lineage_comparison c =
         lineage_compare(&r.lineage, node_lineage(n));
-    char *missing = aside_describe(&r, &c);
+    char *missing = aside_record_describe(&r, &c);
     bool keeps =
-        r.lineage.revision > 1 && (missing || c.relation == LINEAGE_UNKNOWN);
+        missing || (r.lineage.revision > 1 && c.relation == LINEAGE_UNKNOWN);
     free(missing);
     if (keeps || c.relation == LINEAGE_DESCENDANT) {
         return keeps && aside_keep(n, REPLACED) == 0;

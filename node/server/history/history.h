@@ -62,4 +62,11 @@ const char *node_history_text(void *node);
 enum peer_history node_history_compare(void *node, uint64_t from,
                                        const char *text, bool is_accepted);
 
+/* ---- stranded.c: a branch that no leader reaches ---- */
+
+void node_stranded_tick(struct node *n);
+/* If this member has been without a leader for a while, and the host that sent
+ * `r` has one on another branch, this member stops or restarts. */
+void node_stranded_compare(struct node *n, const struct formation_report *r);
+
 #endif

@@ -53,6 +53,9 @@ void node_committed_answer(struct node *n, struct slice body,
 /* removed.c: this member was removed from the cluster. It logs that and stops,
  * as soon as a majority of the remaining voters has the removal. */
 void node_removed_soon(struct node *n);
+/* The same immediately. `is_left_behind`: the cluster may have continued
+ * without some entries of this member's log. */
+void node_removed(struct node *n, bool is_left_behind);
 /* The callback `removed` of `peer`. */
 void node_removal_reported(void *node, const char *history_text);
 

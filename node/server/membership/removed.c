@@ -3,6 +3,8 @@
  * would start elections and serve stale data. First it sends the entry of the
  * removal to the remaining voters, until a majority has it: see committed.c.
  */
+#include <stdlib.h>
+
 #include "base/err.h"
 #include "base/log.h"
 #include "membership.h"
@@ -30,7 +32,7 @@ struct node_removal {
     } peers[MEMBERS_MAX];
 };
 
-static void removed_stop(struct node *n, bool is_left_behind)
+void node_removed(struct node *n, bool is_left_behind)
 {
     if (n->stopping) {
         return;
@@ -79,12 +81,32 @@ static void removed_send_entries(struct node *n,
     buf_release(&body);
 }
 
+/* The member that reported the removal may be on a branch that has lost its
+ * majority, so the report does not count against a working cluster. */
+static bool removed_is_refuted(struct node *n)
+{
+    if (members_is_removed(&n->members, n->id) ||
+        !replica_has_leader(n->replica)) {
+        return false;
+    }
+    bool is_informing = false;
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        is_informing |= n->removal->peers[i].is_informing;
+    }
+    if (!is_informing) {
+        timer_free(n->removal->timer);
+        free(n->removal);
+        n->removal = NULL;
+    }
+    return true;
+}
+
 static void removed_poll(void *ctx)
 {
     struct node *n = ctx;
     struct node_removal *r = n->removal;
     uint32_t voters = 0, knowing = 0;
-    if (n->stopping) {
+    if (n->stopping || removed_is_refuted(n)) {
         return;
     }
     for (uint32_t i = 0; i < n->members.count; i++) {
@@ -107,7 +129,7 @@ static void removed_poll(void *ctx)
     /* The last good store may be the one that is being sent. */
     if (n->snapshots.sending == 0 &&
         (waited_ms >= WAIT_MS_MAX || (waited_ms >= WAIT_MS && is_known))) {
-        removed_stop(n, false);
+        node_removed(n, false);
     }
 }
 
@@ -134,6 +156,6 @@ void node_removal_reported(void *ctx, const char *history_text)
             : other.id && other.id == node_history_id(n)) {
         node_removed_soon(n);
     } else {
-        removed_stop(n, other.id != 0);
+        node_removed(n, true);
     }
 }

@@ -256,6 +256,7 @@ static void neighbours_answered(void *ctx, int err, int status,
     if (err == 0 && status == 200) {
         formation_report_decode(body, &r);
     }
+    node_stranded_compare(n, &r);
     neighbours_compare(o, &r);
     bool is_member = o->relation == FORMATION_SAME &&
                      r.members.cluster_id == n->cluster_id &&
@@ -274,7 +275,9 @@ static void neighbours_poll(struct node *n)
     all->polled_ms = now;
     for (uint32_t i = 0; i < all->expected.count; i++) {
         struct neighbour *o = &all->list[i];
-        neighbours_locate(o, o->member_id); /* the list may have changed */
+        if (n->host.found[i].id) { /* the list may have its address now */
+            neighbours_locate(o, o->member_id);
+        }
         if (!o->is_asked && strcmp(o->host->name, n->config->name) != 0 &&
             !node_connected_ms(n, o->member_id)) {
             o->is_asked = node_get(n, o->host->peer_urls[0], NODE_HOST_PATH,

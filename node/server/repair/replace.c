@@ -130,27 +130,29 @@ void node_replace_answer(struct node *n, bool is_retry, struct slice body,
 
 /* ---- a log that is not the cluster's ---- */
 
-static int replace_enter_superseded(struct node *n,
-                                    const struct raft_status *now)
+void node_replace_superseded(struct node *n, uint64_t by, uint64_t term,
+                             const struct members *ms)
 {
-    log_error(
-        "the cluster has committed other entries than this member, after it "
-        "continued from an older copy of a data directory or from another "
-        "snapshot; "
-        "moving this member's data aside, and requesting the cluster's",
-        LOG_ID("local-member-id", n->id),
-        LOG_ID("leader-id", now->superseded_by),
-        LOG_INT("revision", node_lineage(n)->revision),
-        LOG_STR("path", n->paths.member));
-    const struct history leaders =
-        node_history_of_member(n, now->superseded_by);
+    log_error("the cluster has committed other entries than this member, after "
+              "it continued from an older copy of a data directory or from "
+              "another snapshot; moving this member's data aside, and "
+              "requesting the cluster's",
+              LOG_ID("local-member-id", n->id), LOG_ID("remote-peer-id", by),
+              LOG_INT("revision", node_lineage(n)->revision),
+              LOG_STR("path", n->paths.member));
+    const struct history theirs = node_history_of_member(n, by);
     int err = node_aside_record(n, true);
-    if (leaders.id) {
-        n->state.history = leaders;
+    if (theirs.id) {
+        n->state.history = theirs;
     }
-    n->state.superseded_term = now->superseded_term;
-    n->state.is_promoted |= !now->is_learner;
-    return err ? err : replacement_note_added(n, node_known_members(n), n->id);
+    n->state.superseded_term = term;
+    n->state.is_promoted |= !replica_status(n->replica)->is_learner;
+    err = err ? err : replacement_note_added(n, ms, n->id);
+    log_flush(LOG_FLUSH_MS);
+    if (err) {
+        _exit(1);
+    }
+    restart_now();
 }
 
 void node_replace_check(struct node *n)
@@ -160,12 +162,8 @@ void node_replace_check(struct node *n)
         return; /* the member stops, and its data is not used again */
     }
     if (now->superseded_by) {
-        int err = replace_enter_superseded(n, now);
-        log_flush(LOG_FLUSH_MS);
-        if (err) {
-            _exit(1);
-        }
-        restart_now();
+        node_replace_superseded(n, now->superseded_by, now->superseded_term,
+                                node_known_members(n));
     }
     if (now->lost_index == 0) {
         return;

@@ -52,18 +52,20 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
         --initial-advertise-peer-urls "$(peer_url "$2")" "${@:3}"
 }
 
-# Members 1 and 2 lose the write `paid`, which member 3 has at revision 3, and write `later`.
-diverge() {
+# Members 1 and 2 lose a command, and write `later`. By default they lose the write `paid`, which
+# member 3 has at revision 3.
+diverge() { # [COMMAND...]
+    [ $# -gt 0 ] || set -- ctl_on 3 put paid 1
     cluster_init 3
     cluster_start
     ctl put common 1
     copy_volume 1
     copy_volume 2
-    wait_for 30 ctl_on 3 put paid 1
-    wait_for 30 has_value 3 paid 1
+    wait_for 30 "$@"
+    wait_for 30 node_healthy 3
     LAST=$(revision_on 3)
     node_stop 3
-    node_kill 1
+    node_dead 1 || node_kill 1
     node_kill 2
     revert_volume 1
     revert_volume 2
@@ -106,6 +108,39 @@ diverge() {
     grep -qa paid "$DIR"/3.data/member.removed-*/store.mdb
 }
 
+@test "a lost change of users is reported, although it made no revision" {
+    diverge ctl_on 3 role add lost
+    node_start 3
+    wait_for 60 grep -q 'holds writes that the cluster lacks.*"possibly changes to users' "$DIR/3.log"
+}
+
+@test "a start that has moved only a part of the data aside is completed by the next one" {
+    local at
+    diverge
+    # The log can move to these directories, and the store cannot.
+    for ((at = EPOCHSECONDS; at < EPOCHSECONDS + 120; at++)); do
+        TZ=UTC printf "$DIR/3.data/member.removed-%(%Y%m%dT%H%M%SZ)T/store.mdb\0" "$at"
+    done | xargs -0 mkdir -p
+    node_start 3
+    wait_for 60 node_dead 3
+    rmdir "$DIR"/3.data/member.removed-*/store.mdb
+    node_start 3
+    wait_for 60 grep -q "holds writes that the cluster lacks.*\"revisions 3 to $LAST" "$DIR/3.log"
+}
+
+remove_first() {
+    ctl_on 3 member remove "$(id_of 1)"
+}
+
+@test "a removal that the majority has lost does not stop its leader" {
+    diverge remove_first
+    wait_for 30 ctl move-leader "$(id_of 1)"
+    node_start 3
+    wait_for 60 has_value 3 later 1
+    wait_for 30 ctl_on 1 put last 1
+    is normal "$(phase_of 1)"
+}
+
 @test "two members of different branches elect no leader, and say why" {
     diverge
     wait_for 30 has_value 2 later 1
@@ -142,6 +177,23 @@ diverge() {
     wait_for 30 grep -q 'holds writes that the cluster lacks.*"revisions 3 to' "$DIR/1.log"
 }
 
+@test "a member that a recovery has left behind reports a write that only its log has" {
+    cluster_init 3 --initial-cluster-state auto
+    cluster_start
+    ctl put common 1
+    wait_for 30 has_value 3 common 1
+    node_stop 3
+    wait_for 30 ctl_on 1 put paid 1
+    node_kill 1
+    node_kill 2
+    node_start 3 --force-new-cluster
+    wait_for 30 ctl_on 3 put recovery 1
+    node_start 1
+    wait_for 20 node_dead 1
+    node_start 1
+    wait_for 60 grep -q 'holds writes that the cluster lacks' "$DIR/1.log"
+}
+
 @test "a member that is removed and joins again reports no missing writes" {
     cluster_init 3 --initial-cluster-state auto
     cluster_start
@@ -173,6 +225,24 @@ diverge() {
     wait_for 30 reports 1 separate_cluster
 }
 
+@test "a member that etcdutl has restored from a later snapshot than the others reports that" {
+    has_peer ETCDUTL || skip "no etcdutl"
+    local i
+    cluster_init 3
+    cluster_start
+    ctl put common 1
+    ctl_on 1 snapshot save "$DIR/older.db"
+    ctl_on 1 put paid 1
+    ctl_on 1 snapshot save "$DIR/backup.db"
+    kill_all
+    restore_with "$ETCDUTL" 3
+    mv "$DIR/older.db" "$DIR/backup.db"
+    for i in 1 2; do restore_with "$ETCDUTL" "$i" && node_start "$i"; done
+    wait_for 30 ctl_on 1 put later 1
+    node_start 3
+    wait_for 60 grep -q 'holds writes that the cluster lacks.*revisions 2 to 3' "$DIR/3.log"
+}
+
 @test "a mixed cluster is restored by each member's own tool" {
     has_peer ETCD && has_peer ETCDUTL || skip "no etcd"
     local i
@@ -181,6 +251,8 @@ diverge() {
     node_start 3
     wait_for 30 ctl_on 3 put a 1
     ctl_on 3 snapshot save "$DIR/backup.db"
+    # An etcd member would keep the epochs, and pass them on as those of the new log.
+    run ! grep -qai lineage "$DIR/backup.db"
     kill_all
     for i in 1 2; do restore_with "$ETCDUTL" "$i" && COFRE=$ETCD node_start "$i"; done
     restore_with "$COFRECTL" 3

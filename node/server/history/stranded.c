@@ -1,0 +1,68 @@
+/*
+ * Raft supersedes a branch by the messages of the other branch's leader. These
+ * never arrive if the two branches disagree about the members: the leader does
+ * not know this member, or this member has removed the leader. So a member that
+ * stays without a leader asks the others for their lineage.
+ */
+#include "history.h"
+#include "server/internal.h"
+#include "server/membership/membership.h"
+#include "server/peers/fetch.h"
+#include "server/repair/replace.h"
+
+enum { LEADERLESS_MS = 5000, POLL_MS = 5000, REQUEST_TIMEOUT_MS = 2000 };
+
+static bool stranded_is_leaderless(struct node *n)
+{
+    return !n->stopping && !n->repair.lacks_store && n->store.mvcc &&
+           !replica_has_leader(n->replica) && n->host.leaderless_ms &&
+           loop_now_ms(n->loop) - n->host.leaderless_ms >= LEADERLESS_MS;
+}
+
+void node_stranded_compare(struct node *n, const struct formation_report *r)
+{
+    const struct lineage *theirs = &r->lineage;
+    if (!stranded_is_leaderless(n) || r->state != FORMATION_MEMBER ||
+        !r->has_leader || r->members.cluster_id != n->cluster_id ||
+        history_differs(&n->state.history, &theirs->history) ||
+        lineage_compare(node_lineage(n), theirs).relation != LINEAGE_DIVERGED) {
+        return;
+    }
+    if (members_find(&r->members, n->id) == NULL) {
+        node_removed(n, true);
+    } else {
+        node_replace_superseded(n, r->member_id,
+                                theirs->epochs[theirs->count - 1].term,
+                                &r->members);
+    }
+}
+
+static void stranded_on_response(void *ctx, int err, int status,
+                                 const char *cluster_id, struct slice body)
+{
+    struct formation_report r;
+    if (err == 0 && status == 200 && formation_report_decode(body, &r) == 0) {
+        node_stranded_compare(ctx, &r);
+        formation_report_release(&r);
+    }
+}
+
+void node_stranded_tick(struct node *n)
+{
+    struct node_host *h = &n->host;
+    uint64_t now = loop_now_ms(n->loop);
+    h->leaderless_ms = replica_has_leader(n->replica) ? 0
+                       : h->leaderless_ms             ? h->leaderless_ms
+                                                      : now;
+    if (!stranded_is_leaderless(n) || now - h->stranded_poll_ms < POLL_MS) {
+        return;
+    }
+    h->stranded_poll_ms = now;
+    for (uint32_t i = 0; i < n->members.count; i++) {
+        const struct member *m = &n->members.list[i];
+        if (m->id != n->id && m->peer_url_count) {
+            node_get(n, m->peer_urls[0], NODE_HOST_PATH, REQUEST_TIMEOUT_MS,
+                     stranded_on_response, n);
+        }
+    }
+}
