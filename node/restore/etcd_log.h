@@ -32,7 +32,7 @@ struct etcd_log {
     struct etcd_entry *entries; /* those after `base` */
     size_t count;
     /* Entries up to `base` that change members or their attributes. Those of
-     * type RAFT_ENTRY_NORMAL were converted by v2entry_convert(). */
+     * etcd's v2 API were converted by v2entry_convert(). */
     struct etcd_entry *member_changes;
     size_t member_change_count;
     struct etcd_position *snapshots; /* in the order of their records */

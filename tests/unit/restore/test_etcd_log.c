@@ -172,6 +172,29 @@ static void gap(void **state)
     buf_release(&b);
 }
 
+/* etcd's store may lack the name of a member that has published it recently. */
+static void applied_attributes_are_kept(void **state)
+{
+    struct etcd_log log;
+    struct buf b = BUF_INIT(1 << 20), request = BUF_INIT(64);
+    proto_add_message(&request, ENTRY_CLUSTER_MEMBER_ATTR_SET,
+                      slice_str("\x08\x07"));
+    mkdir("named", 0700);
+    crc = 0;
+    etcd_record(&b, &crc, CRC, NULL);
+    etcd_record_numbers(&b, &crc, METADATA, 7, 99, 0, NULL);
+    etcd_record_numbers(&b, &crc, ENTRY, 0, 1, 1, buf_text(&request));
+    entry(&b, 1, 2);
+    write_file("named/0000000000000000-0000000000000000.wal", &b);
+    assert_int_equal(etcd_log_read("named", 2, &log), 0);
+    assert_int_equal(log.member_change_count, 1);
+    assert_true(
+        slice_eq(bytes_slice(log.member_changes[0].data), buf_slice(&request)));
+    etcd_log_release(&log);
+    buf_release(&request);
+    buf_release(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +202,7 @@ int main(void)
         cmocka_unit_test(torn),
         cmocka_unit_test(damaged),
         cmocka_unit_test(gap),
+        cmocka_unit_test(applied_attributes_are_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
