@@ -19,7 +19,8 @@ enum {
     EMPTY_INTERVAL_S = 30, /* between two empty change files */
     REFUSAL_S = 24 * 3600, /* pause after the repository has refused to remove a
                               change file */
-    PACKED_MAX = INT32_MAX, /* compressed size of a change file */
+    OBSERVATIONS_BYTES = 16 << 10, /* more are not repeated in the next file */
+    PACKED_MAX = INT32_MAX,        /* compressed size of a change file */
 };
 
 void change_writer_init(struct change_writer *p, struct repository *d)
@@ -57,7 +58,7 @@ void change_writer_begin(struct change_writer *p, time_t chain, time_t until,
     p->newest_sub = 0;
     p->lease_count = 0;
     p->empty_file.name[0] = 0;
-    p->observations.size = p->hashed_size = 0;
+    p->observations.size = 0;
     buf_reset(&p->changes, SMALL_BYTES);
     buf_reset(&p->newest_change, SMALL_BYTES);
     change_writer_reset_joined(p, until);
@@ -107,14 +108,6 @@ void change_writer_take(struct change_writer *p, const Pb__Event *event)
     if (kv->lease) {
         change_writer_add_lease(p, kv->lease);
     }
-}
-
-void change_writer_observe(struct change_writer *p, const struct observation *o)
-{
-    p->observations.size = o->has_hash ? 0 : p->hashed_size;
-    changes_add_observation(&p->observations, o);
-    p->hashed_size = o->has_hash ? p->observations.size : p->hashed_size;
-    p->is_new = true;
 }
 
 bool change_writer_are_many(const struct change_writer *p)
@@ -209,6 +202,22 @@ static void change_writer_join(struct change_writer *p)
     buf_release(&why);
 }
 
+void change_writer_observe(struct change_writer *p, const struct observation *o)
+{
+    /* A restore to a time needs the earlier ones, so their file is kept. No
+     * joined file may span it: recovery.c takes the files to be in the order of
+     * their times. */
+    if (p->observations.size > OBSERVATIONS_BYTES) {
+        if (p->empty_file.name[0]) {
+            change_writer_join(p);
+        }
+        p->empty_file.name[0] = 0;
+        p->observations.size = 0;
+    }
+    changes_add_observation(&p->observations, o);
+    p->is_new = true;
+}
+
 /* Discards the collected changes, which are in the repository as `change file`.
  */
 static void change_writer_add_small(struct change_writer *p,
@@ -223,7 +232,7 @@ static void change_writer_add_small(struct change_writer *p,
         p->joined_label = file->label;
     }
     buf_reset(&p->changes, SMALL_BYTES);
-    p->observations.size = p->hashed_size = 0;
+    p->observations.size = 0;
     p->lease_count = 0;
 }
 

@@ -31,11 +31,9 @@ struct change_writer {
     size_t lease_count, lease_room;
     struct idmap known_leases; /* stored or in `leases`, since the last join */
 
-    /* The newest observation with a hash, and a later one without, as records.
-     * Each empty change file repeats them, because the next file replaces it.
-     */
+    /* The observations since the last file with changes, as records. Each empty
+     * change file repeats them, because the next file replaces it. */
     struct buf observations;
-    size_t hashed_size; /* of the first record; 0: there is none */
 
     /* History and ID for the names of the files; set by the caller. */
     struct label label;
@@ -52,7 +50,7 @@ struct change_writer {
     struct change_file_list small; /* the next join replaces them */
     struct change_file_list
         replaced; /* change files that remain to be removed */
-    /* the newest change file if it is empty; its name is "" if not */
+    /* the empty change file that the next file replaces; the name "": none */
     struct change_file empty_file;
     time_t removes_from; /* the repository has refused to remove a change file;
                             change files are joined and removed again from this
@@ -72,7 +70,7 @@ void change_writer_begin(struct change_writer *p, time_t chain, time_t until,
 /* Collects an event. Events up to revision p->last are in the repository
  * already and are ignored. */
 void change_writer_take(struct change_writer *p, const Pb__Event *event);
-/* Adds an observation to the next change file. */
+/* Adds an observation to the next change file. May join the small ones. */
 void change_writer_observe(struct change_writer *p,
                            const struct observation *o);
 /* True if the collected changes exceed the size of a change file and should be

@@ -41,14 +41,13 @@ static int observer_read_leases(struct observer *o, struct observation *now,
     return err;
 }
 
-/* Sets both revisions, and the hash if it is known or due. `last` is of the
+/* Sets both revisions, and the hash if it is known. `last` is of the
  * same cluster. */
 static int observer_read_store(struct observer *o,
                                const struct observation *last,
                                struct observation *now, struct buf *why)
 {
     struct source_state state;
-    uint64_t store_bytes = 0;
     int err = source_query(o->source, &state, why);
     if (err) {
         return err;
@@ -60,13 +59,18 @@ static int observer_read_store(struct observer *o,
     now->has_hash = last->has_hash && last->revision == now->revision &&
                     last->compact_revision == now->compact_revision;
     now->hash = last->hash;
-    if (!err && !now->has_hash && o->hash_wait_s <= 0) {
-        err =
-            source_hash(o->source, now->revision, true, now, &store_bytes, why);
-        /* After a failure the next step does without a hash. */
-        o->hash_wait_s = (int64_t)(store_bytes / HASH_BYTES_PER_S) +
-                         (err ? 2 * o->pause_s : 0);
-    }
+    return err;
+}
+
+static int observer_read_hash(struct observer *o, struct observation *now,
+                              struct buf *why)
+{
+    uint64_t store_bytes = 0;
+    int err =
+        source_hash(o->source, now->revision, true, now, &store_bytes, why);
+    /* After a failure the next step does without a hash. */
+    o->hash_wait_s =
+        (int64_t)(store_bytes / HASH_BYTES_PER_S) + (err ? 2 * o->pause_s : 0);
     return err;
 }
 
@@ -85,6 +89,10 @@ int observer_step(struct observer *o, struct buf *why)
     const struct observation *last = watch == o->last_watch ? &o->last : &none;
     int err = observer_read_store(o, last, &now, why);
     err = err ? err : observer_read_leases(o, &now, &have_leases_changed, why);
+    /* A hash may take minutes, and the leases must be those of now.time_s. */
+    if (!err && !now.has_hash && o->hash_wait_s <= 0) {
+        err = observer_read_hash(o, &now, why);
+    }
     if (err) {
         observation_release(&now);
         return err;

@@ -73,12 +73,13 @@ struct recovery_options {
     /* Drops all old versions, not only those that the cluster had dropped. */
     bool compacts_all;
     /* Not NULL: only observations with a hash count, so that the result can be
-     * compared with the last one. That is returned here, if the changes have
-     * one, and the caller releases it. */
+     * compared with the last one. That is returned here, if there is one, and
+     * the caller releases it. */
     struct observation *ret_hashed;
 };
 /* Writes a full backup of this state to the open file, with the compaction and
- * the leases of the last observation. Leases that keys have are always kept.
+ * the leases of the last observation up to its revision and before its time.
+ * Leases that keys have are always kept.
  * ERR_NOT_FOUND: m->base, or changes after it, are not in the repository.
  * ERR_CORRUPT, ERR_IO, ERR_NO_SPACE.
  */

@@ -56,8 +56,11 @@ struct collected_changes {
     size_t lease_count, lease_room;
     struct restore_status base;
     int64_t base_time_s;
+    int64_t at_s;                /* the requested second; 0: none */
+    int64_t read_last;           /* the last revision of the files read */
     bool needs_hash;             /* observations without one do not count */
     struct observation observed; /* the last one between the base and `to` */
+    time_t observed_until;       /* of the file that has it */
     bool has_ended_leases;       /* the result has leases that it lacks */
 };
 
@@ -91,7 +94,11 @@ static void sort_leases(struct collected_changes *g)
     g->lease_count = kept;
 }
 
+/* Leases and compactions change without a new revision, so times decide at the
+ * first and the last revision. Elsewhere the order of the files does, which
+ * holds even if the job's clock is wrong. */
 static int recovery_fetch_observe(struct collected_changes *g,
+                                  const struct change_file *p,
                                   struct slice bytes)
 {
     struct observation o;
@@ -99,14 +106,20 @@ static int recovery_fetch_observe(struct collected_changes *g,
     if (err) {
         return err;
     }
-    /* Leases change without a new revision. */
     bool is_after_base =
         o.revision > g->base.store_revision ||
         (o.revision == g->base.store_revision && o.time_s >= g->base_time_s);
-    if (is_after_base && o.revision <= g->to &&
+    bool is_before_end =
+        o.revision < g->to ||
+        (o.revision == g->to && (g->at_s == 0 || o.time_s < g->at_s));
+    bool is_newer =
+        o.revision > g->observed.revision ||
+        (o.revision == g->observed.revision && p->until >= g->observed_until);
+    if (is_after_base && is_before_end && is_newer &&
         (o.has_hash || !g->needs_hash)) {
         observation_release(&g->observed);
         g->observed = o;
+        g->observed_until = p->until;
     } else {
         observation_release(&o);
     }
@@ -134,6 +147,7 @@ static int recovery_fetch_collect_file(struct collected_changes *g,
     struct changes_record r;
     int64_t after = g->after, to = p->last < g->to ? p->last : g->to;
     int err;
+    g->read_last = p->last;
     for (;;) {
         const uint8_t *start = plain.data;
         if ((err = changes_next(&plain, &r)) != 0) {
@@ -142,7 +156,7 @@ static int recovery_fetch_collect_file(struct collected_changes *g,
         if (r.kind == CHANGES_LEASE) {
             recovery_fetch_add_lease(g, &r.lease);
         } else if (r.kind == CHANGES_OBSERVATION &&
-                   recovery_fetch_observe(g, r.change.kv) != 0) {
+                   recovery_fetch_observe(g, p, r.change.kv) != 0) {
             return ERR_CORRUPT;
         } else if (r.kind == CHANGES_CHANGE && r.change.revision > after &&
                    r.change.revision <= to) {
@@ -223,6 +237,87 @@ static int recovery_fetch_collect(struct repository *d,
         }
     }
     buf_release(&plain);
+    return err;
+}
+
+/* ---- observations in other files ---- */
+
+/* True if the file was not needed for its changes, and may have a later
+ * observation of the state: it is empty, or has the revision after g->to. */
+static bool recovery_fetch_may_observe(const struct collected_changes *g,
+                                       const struct recovery_point *m,
+                                       const struct change_file *p)
+{
+    return p->label.history == m->label.history && p->chain == m->chain &&
+           (p->first > p->last || p->last > g->read_last) &&
+           p->first <= g->to + 1 && p->last >= g->observed.revision &&
+           (p->last > g->base.store_revision ||
+            (p->last == g->base.store_revision && p->until >= g->base_time_s));
+}
+
+/* The keys do not depend on these files, so one that is damaged or encrypted
+ * with another key must not prevent the restore. */
+static int recovery_fetch_optional(int err, const struct buf *reason,
+                                   struct buf *why)
+{
+    if (!err || err == ERR_NOT_FOUND || err == ERR_CORRUPT ||
+        err == ERR_DENIED) {
+        return 0;
+    }
+    buf_append_slice(why, buf_slice(reason));
+    return err;
+}
+
+static int recovery_fetch_observations(struct repository *d,
+                                       struct repository_list *list,
+                                       const struct recovery_point *m,
+                                       struct collected_changes *g,
+                                       struct buf *why)
+{
+    struct buf plain = BUF_INIT(CHANGES_PLAIN_MAX);
+    struct buf reason = BUF_INIT(REPOSITORY_WHY_MAX);
+    int err = 0;
+    for (size_t i = 0; !err && i < list->change_count;) {
+        const struct change_file p = list->changes[i++];
+        struct changes_record r;
+        if (!recovery_fetch_may_observe(g, m, &p)) {
+            continue;
+        }
+        buf_reset(&plain, plain.max);
+        buf_reset(&reason, reason.max);
+        err = recovery_fetch_changes(d, list, &p, &plain, &reason);
+        if (err == ERR_AGAIN) {
+            err = 0;
+            i = 0;
+            continue;
+        }
+        struct slice rest = buf_slice(&plain);
+        while (!err && (err = changes_next(&rest, &r)) == 0) {
+            if (r.kind == CHANGES_OBSERVATION) {
+                err = recovery_fetch_observe(g, &p, r.change.kv);
+            }
+        }
+        err = recovery_fetch_optional(err, &reason, why);
+        if (g->at_s && p.last >= g->to && p.until > g->at_s) {
+            break;
+        }
+    }
+    buf_release(&plain);
+    buf_release(&reason);
+    return err;
+}
+
+/* A change file has the leases of all its changes, even of those before the
+ * base or after g->to. Only an observation shows which of them to remove. That
+ * of the base has no TTLs, so it must not pass through sort_leases(). */
+static int recovery_fetch_observe_base(struct repository *d, const char *name,
+                                       struct collected_changes *g,
+                                       struct buf *why)
+{
+    struct buf reason = BUF_INIT(REPOSITORY_WHY_MAX);
+    int err = repository_fetch_observation(d, name, &g->observed, &reason);
+    err = recovery_fetch_optional(err, &reason, why);
+    buf_release(&reason);
     return err;
 }
 
@@ -325,6 +420,7 @@ int recovery_fetch(struct repository *d, struct repository_list *list,
     struct collected_changes g = {.to = m->revision,
                                   .changes = changes.file,
                                   .base_time_s = m->base.time,
+                                  .at_s = m->is_last ? 0 : m->time,
                                   .needs_hash = options.ret_hashed != NULL};
     /* The changes continue the content of the base, which may not be what its
      * name says: that of a stream is chosen before the snapshot is received. */
@@ -334,9 +430,13 @@ int recovery_fetch(struct repository *d, struct repository_list *list,
     g.after = g.base.store_revision = MAX(g.base.store_revision, 1);
     g.to = MAX(g.to, 1);
     err = err ? err : recovery_fetch_collect(d, list, m, &g, why);
+    err = err ? err : recovery_fetch_observations(d, list, m, &g, why);
     if (!err) {
         sort_leases(&g);
         err = recovery_fetch_write(&g, base.path, into, why);
+    }
+    if (!err && g.observed.revision == 0) {
+        err = recovery_fetch_observe_base(d, m->base.name, &g, why);
     }
     scratch_unnamed_close(&base);
     scratch_unnamed_close(&changes);

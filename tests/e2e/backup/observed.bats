@@ -85,6 +85,28 @@ restore_compacted_with_leases() { # PROGRAM
     restore_compacted_with_leases "$ETCD"
 }
 
+@test "a restore to a time has the compaction and the leases of that time" {
+    local ended kept at
+    cluster_start
+    ended=$(grant 900)
+    follow
+    put_versions
+    wait_for 30 ctl backup fetch "$TO" "$DIR/last.db" --at 11
+    # Nothing from here on changes the revision.
+    ctl compact 11
+    ctl lease revoke "$ended"
+    kept=$(grant 901 && grant 902)
+    wait_for 60 is_compared 11 2
+    at=$((EPOCHSECONDS + 1))
+    sleep 1
+    grant 903
+    wait_for 60 is_compared 11 3
+    end_follow
+    restore --at "$(date -u -d "@$at" +%FT%TZ)"
+    is "$(sort <<<"$kept")" "$(ctl lease list | sed 1d | sort)"
+    is_small
+}
+
 @test "a restore that marks all as compacted has no old versions" {
     cluster_start
     follow
