@@ -76,6 +76,9 @@ struct recovery_options {
      * compared with the last one. That is returned here, if there is one, and
      * the caller releases it. */
     struct observation *ret_hashed;
+    /* Gets the error of a file that was skipped, because only observations were
+     * needed from it. May be NULL. */
+    void (*skipped)(const char *why);
 };
 /* Writes a full backup of this state to the open file, with the compaction and
  * the leases of the last observation up to its revision and before its time.

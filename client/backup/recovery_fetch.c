@@ -62,6 +62,7 @@ struct collected_changes {
     struct observation observed; /* the last one between the base and `to` */
     time_t observed_until;       /* of the file that has it */
     bool has_ended_leases;       /* the result has leases that it lacks */
+    void (*skipped)(const char *why); /* see recovery_options */
 };
 
 static void recovery_fetch_add_lease(struct collected_changes *g,
@@ -257,11 +258,15 @@ static bool recovery_fetch_may_observe(const struct collected_changes *g,
 
 /* The keys do not depend on these files, so one that is damaged or encrypted
  * with another key must not prevent the restore. */
-static int recovery_fetch_optional(int err, const struct buf *reason,
-                                   struct buf *why)
+static int recovery_fetch_optional(const struct collected_changes *g, int err,
+                                   struct buf *reason, struct buf *why)
 {
-    if (!err || err == ERR_NOT_FOUND || err == ERR_CORRUPT ||
-        err == ERR_DENIED) {
+    bool is_unreadable = err == ERR_CORRUPT || err == ERR_DENIED;
+    if (is_unreadable && g->skipped) {
+        g->skipped(reason->size ? buf_text(reason)
+                                : "a file of changes is damaged");
+    }
+    if (!err || err == ERR_NOT_FOUND || is_unreadable) {
         return 0;
     }
     buf_append_slice(why, buf_slice(reason));
@@ -297,7 +302,7 @@ static int recovery_fetch_observations(struct repository *d,
                 err = recovery_fetch_observe(g, &p, r.change.kv);
             }
         }
-        err = recovery_fetch_optional(err, &reason, why);
+        err = recovery_fetch_optional(g, err, &reason, why);
         if (g->at_s && p.last >= g->to && p.until > g->at_s) {
             break;
         }
@@ -316,7 +321,7 @@ static int recovery_fetch_observe_base(struct repository *d, const char *name,
 {
     struct buf reason = BUF_INIT(REPOSITORY_WHY_MAX);
     int err = repository_fetch_observation(d, name, &g->observed, &reason);
-    err = recovery_fetch_optional(err, &reason, why);
+    err = recovery_fetch_optional(g, err, &reason, why);
     buf_release(&reason);
     return err;
 }
@@ -421,6 +426,7 @@ int recovery_fetch(struct repository *d, struct repository_list *list,
                                   .changes = changes.file,
                                   .base_time_s = m->base.time,
                                   .at_s = m->is_last ? 0 : m->time,
+                                  .skipped = options.skipped,
                                   .needs_hash = options.ret_hashed != NULL};
     /* The changes continue the content of the base, which may not be what its
      * name says: that of a stream is chosen before the snapshot is received. */

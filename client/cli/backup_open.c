@@ -75,6 +75,14 @@ void backup_place_open(struct cli *x, const char *where,
 
 /* ---- a state of a repository ---- */
 
+static void backup_print_skipped(const char *why)
+{
+    fprintf(stderr,
+            "Warning: %s. The keys are complete, but leases without keys and "
+            "the compaction may be those of an earlier time.\n",
+            why);
+}
+
 /* A running backup save may remove files after the repository was listed; then
  * the state is chosen again. `list` is the last listing. */
 static int backup_copy_state(struct repository *d, const struct at *at,
@@ -82,6 +90,7 @@ static int backup_copy_state(struct repository *d, const struct at *at,
                              struct repository_list *list,
                              struct recovery_point *ret, struct buf *why)
 {
+    options.skipped = backup_print_skipped;
     int err = repository_list(d, list, why);
     while (!err && (err = recovery_find(d, list, at, ret, why)) == 0) {
         struct buf ignored = BUF_INIT(REPOSITORY_WHY_MAX);

@@ -112,6 +112,13 @@ static void note_lease(void *ctx, const struct restore_lease *l)
     *(int *)ctx |= l->id <= 3 ? 1 << l->id : 0;
 }
 
+static int skipped_count; /* in the last fetch */
+
+static void count_skipped(const char *reason)
+{
+    skipped_count++;
+}
+
 static void fetch(const struct at *at, int *ret_leases, int64_t *ret_compacted)
 {
     struct repository_list list;
@@ -120,8 +127,9 @@ static void fetch(const struct at *at, int *ret_leases, int64_t *ret_compacted)
     FILE *copy = fopen("observed.db", "w+");
     assert_int_equal(repository_list(repository, &list, &why), 0);
     assert_int_equal(recovery_find(repository, &list, at, &p, &why), 0);
-    assert_int_equal(recovery_fetch(repository, &list, &p,
-                                    (struct recovery_options){0}, copy, &why),
+    const struct recovery_options options = {.skipped = count_skipped};
+    skipped_count = 0;
+    assert_int_equal(recovery_fetch(repository, &list, &p, options, copy, &why),
                      0);
     fclose(copy);
     repository_list_release(&list);
@@ -259,6 +267,7 @@ static void damaged_observation_of_the_full_backup(void **state)
     free(name);
     put_leased_keys();
     EXPECT(AT(5), A | B | C, 0);
+    assert_int_equal(skipped_count, 1);
 }
 
 /* The file after the state is read for its observations alone. */
@@ -275,6 +284,7 @@ static void damaged_file_after_the_state(void **state)
                      0);
     repository_list_release(&list);
     EXPECT((&(struct at){AT_REVISION, 3}), B, 2);
+    assert_int_equal(skipped_count, 1);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
