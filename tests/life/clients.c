@@ -28,6 +28,11 @@ struct write *clients_write_of(uint64_t request_id)
                : NULL;
 }
 
+size_t clients_value(uint64_t id, char ret[VALUE_SIZE])
+{
+    return (size_t)snprintf(ret, VALUE_SIZE, "<put %" PRIu64 ">", id);
+}
+
 void clients_propose(struct write *w, Pb__InternalRaftRequest *rq,
                      void (*done)(struct replica_proposal *p, int err))
 {
@@ -52,6 +57,8 @@ static void clients_on_put(struct replica_proposal *p, int err)
     w->acknowledged_ms = world.now_ms;
     w->history = checks_history(w->process->node);
     w->member_id = w->process->node->id;
+    w->epoch = branches_epoch(w->process->node);
+    w->revision = mvcc_revision(w->process->node->store.mvcc);
     w->is_durable = !w->process->is_writing;
     if (w->history) {
         w->history->acknowledged_ms = world.now_ms;
@@ -68,7 +75,7 @@ static void clients_on_read(struct replica_read *rd, int err)
 {
     struct reading *r = container_of(rd, struct reading, read);
     if (err == 0) {
-        checks_read(r->process, r->began_ms);
+        branches_check_read(r->process, r->began_ms);
     }
     free(r);
 }
@@ -89,9 +96,11 @@ static void clients_send(void *ctx)
     struct write *w = clients_new_write(p);
     Pb__InternalRaftRequest rq = PB__INTERNAL_RAFT_REQUEST__INIT;
     Pb__PutRequest put = PB__PUT_REQUEST__INIT;
-    char key[16];
+    char key[16], value[VALUE_SIZE];
     put.key.len = (size_t)snprintf(key, sizeof key, "%" PRIu64, w->proposal.id);
     put.key.data = (uint8_t *)key;
+    put.value.len = clients_value(w->proposal.id, value);
+    put.value.data = (uint8_t *)value;
     rq.put = &put;
     clients_propose(w, &rq, clients_on_put);
 }

@@ -89,6 +89,7 @@ static bool fault_LOG_DAMAGED(struct host *h)
     host_kill(h, life_pick(3 * SECOND));
     world.needs_operator = true;
     life_trace("the log of %s is damaged", h->name);
+    aside_forget(h);
     return disk_damage_log(h);
 }
 
@@ -134,7 +135,8 @@ static void faults_revert_volume(void *ctx)
     }
     host_kill(c->host, 0);
     disk_copy(c->path, c->from);
-    checks_excuse(c->history, c->made_ms);
+    aside_forget(c->host);
+    branches_allow(c->history, c->made_ms);
     world.needs_operator = true;
 }
 
@@ -162,6 +164,7 @@ static void faults_revert_log(void *ctx)
     life_note(FAULT_LOG_REVERTED);
     host_kill(c->host, 0);
     disk_copy(c->path, c->from);
+    aside_forget(c->host);
     world.needs_operator = true;
 }
 
@@ -183,8 +186,9 @@ static bool fault_VOLUME_CLONED(struct host *h)
         life_trace("the volume of %s is cloned to %s", h->name, to->name);
         host_kill(to, 0);
         disk_copy(c->path, to->dir);
-        checks_excuse(c->history, c->made_ms);
-        c->history->is_unchecked = world.needs_operator = true;
+        aside_forget(to);
+        branches_allow(c->history, c->made_ms);
+        c->history->has_twins = world.needs_operator = true;
     }
     return c;
 }
@@ -200,6 +204,7 @@ static void faults_mount_volume(void *ctx)
         disk_remove(h->dir);
         rename(h->hidden, h->dir);
         h->hidden = NULL;
+        aside_forget(h);
     }
 }
 
@@ -213,6 +218,7 @@ static bool fault_VOLUME_MISSING(struct host *h)
             host_kill(each, life_pick(3 * SECOND));
             each->hidden = faults_new_path(each);
             rename(each->dir, each->hidden);
+            aside_forget(each);
             life_after(life_pick(2 * FAULT_MS_MAX), NULL, faults_mount_volume,
                        each);
         }

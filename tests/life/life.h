@@ -28,6 +28,7 @@ enum {
     SHARES_MAX = 2, /* the NAS, and a copy of it */
     WRITES_MAX = 4096,
     HISTORIES_MAX = 64,
+    VALUE_SIZE = 16,
     SECOND = 1000,
 };
 
@@ -64,6 +65,23 @@ enum fault {
         FAULT_KINDS
 };
 
+/* Indexes of world.writes. */
+struct write_set {
+    uint64_t bits[WRITES_MAX / 64];
+};
+
+static inline bool write_set_has(const struct write_set *s, uint32_t i)
+{
+    return s->bits[i / 64] >> i % 64 & 1;
+}
+
+/* The clients' keys in a store. */
+struct content {
+    int64_t revision;
+    uint64_t digest; /* of the keys and their revisions */
+    struct write_set keys;
+};
+
 struct process;
 
 struct host {
@@ -81,6 +99,10 @@ struct host {
     bool has_refused;           /* its last start has ended with an error */
     uint64_t recovered_witness; /* configured at its last recovery */
     uint32_t copies;            /* names the folders of this host */
+    /* The writes that its volume has had as committed, since a fault or the
+     * operator has last replaced files there. */
+    struct write_set held;
+    uint64_t replaced_ms;
 };
 
 struct event;
@@ -123,14 +145,18 @@ struct process {
     struct renaming *renamings; /* not synced yet, newest first */
     char *created; /* the last file that this process has put on the share */
     uint32_t share;
+    struct content content;    /* see branches_content() */
+    uint64_t refresh;          /* of the last request for the verdict */
+    uint64_t wrong_verdict_ms; /* since when it is too good; 0: it is not */
 };
 
 /* What the checks know of one history. */
 struct known_history {
     uint64_t id;
     struct applied {
-        int64_t revision;     /* 0: the slot is free */
-        uint64_t digest;      /* of its entry */
+        int64_t revision; /* 0: the slot is free */
+        uint64_t epoch;
+        uint64_t digest;      /* of its entry and of all keys */
     } applied[WRITES_MAX];    /* a hash table */
     uint64_t acknowledged_ms; /* of the last write */
     uint64_t healthy_ms;      /* since when it has had a healthy majority;
@@ -139,7 +165,9 @@ struct known_history {
      * history may have two branches. */
     bool may_branch;
     uint64_t lossy_since_ms; /* later writes may be lost then */
-    bool is_unchecked;       /* two leaders may even have had the same term */
+    uint64_t forgotten_ms;   /* when a member has last lost some */
+    /* A member or the witness exists twice, and votes independently. */
+    bool has_twins;
     uint64_t revoked_ms; /* a recovery must have revoked its witness by then */
     uint64_t revoked_witness;
 };
@@ -151,8 +179,10 @@ struct write {
     uint64_t sent_ms, acknowledged_ms;
     struct known_history *history; /* that has acknowledged it; NULL: none */
     uint64_t member_id;            /* that has acknowledged it */
-    bool is_durable;               /* in the log of that member */
-    bool is_appended;              /* a removal: some log has its entry */
+    uint64_t epoch;
+    int64_t revision;
+    bool is_durable;  /* in the log of that member */
+    bool is_appended; /* a removal: some log has its entry */
 };
 
 struct world {
@@ -259,6 +289,8 @@ struct write *clients_new_write(struct process *p);
 /* Proposes `rq`; its id is the number of the write. */
 void clients_propose(struct write *w, Pb__InternalRaftRequest *rq,
                      void (*done)(struct replica_proposal *p, int err));
+/* The value of a put, which can be found in files; returns its size. */
+size_t clients_value(uint64_t id, char ret[VALUE_SIZE]);
 struct write *clients_write_of(uint64_t request_id); /* NULL: not a client's */
 
 /* locks.c */
@@ -267,10 +299,35 @@ void locks_begin(void);
 /* checks.c */
 struct known_history *
 checks_history(const struct node *n); /* NULL: it has no id */
-/* A linearizable read that began at `began_ms` may be served by `p` now. */
-void checks_read(struct process *p, uint64_t began_ms);
-/* The log of a member of `l` is replaced by its state at `since_ms`. */
-void checks_excuse(struct known_history *l, uint64_t since_ms);
 void checks_begin(void);
+
+/* branches.c */
+/* A member of `l` forgets what it has stored after `since_ms`. */
+void branches_allow(struct known_history *l, uint64_t since_ms);
+void branches_note_entry(struct slice data); /* a log appends it */
+uint64_t branches_epoch(struct node *n);     /* of the last applied entry */
+/* Whether the branch of `n` must have what `l` has acknowledged in `epoch`. */
+bool branches_must_have(struct node *n, const struct known_history *l,
+                        uint64_t epoch, uint64_t acknowledged_ms);
+/* Reads the store only if it has changed otherwise than by an entry. */
+const struct content *branches_content(struct process *p);
+/* A linearizable read that began at `began_ms` may be served by `p` now. */
+void branches_check_read(struct process *p, uint64_t began_ms);
+void branches_begin(void);
+
+/* aside.c */
+void aside_note_durable(struct process *p); /* updates host.held */
+void aside_forget(struct host *h); /* files of its volume are replaced */
+void aside_check(void);            /* when all hosts are one cluster again */
+
+/* progress.c */
+bool progress_is_healthy(const struct host *h);
+/* The healthy voters that agree with the node of `of` on the configuration, and
+ * have links to each other; that node is the first. `failed` has a bit for each
+ * host that does not count. */
+uint32_t progress_find_voters(const struct host *of, uint32_t failed,
+                              struct node **ret);
+void progress_check(struct known_history *l);
+void progress_begin(void);
 
 #endif

@@ -15,6 +15,9 @@ static struct contender {
     uint64_t renewed_ms;   /* when the last successful renewal was sent */
     struct known_history
         *holds; /* the history in which it has the lock; NULL: none */
+    struct acknowledgement {
+        uint64_t epoch, at_ms;
+    } locked, renewed;
 } contenders[CLIENTS];
 
 struct renewing {
@@ -45,17 +48,21 @@ static struct contender *locks_find(const struct replica_proposal *p, int err)
 static void locks_on_attempt(struct replica_proposal *p, int err)
 {
     struct contender *c = locks_find(p, err);
+    struct node *n = world.running->node;
     struct mvcc_kv kv;
-    if (c == NULL ||
-        mvcc_get(world.running->node->store.mvcc, slice_str("lock"), &kv) !=
-            0 ||
+    if (c == NULL || mvcc_get(n->store.mvcc, slice_str("lock"), &kv) != 0 ||
         kv.lease != c->lease) {
         return;
     }
-    c->holds = checks_history(world.running->node);
+    c->holds = checks_history(n);
     const struct contender *other = &contenders[c == contenders];
-    if (c->holds && !c->holds->may_branch && other->holds == c->holds &&
-        locks_has_lease(other)) {
+    c->locked = c->renewed =
+        (struct acknowledgement){branches_epoch(n), world.now_ms};
+    if (c->holds && other->holds == c->holds && locks_has_lease(other) &&
+        branches_must_have(n, c->holds, other->locked.epoch,
+                           other->locked.at_ms) &&
+        branches_must_have(n, c->holds, other->renewed.epoch,
+                           other->renewed.at_ms)) {
         life_fail("two clients hold the lock");
     }
 }
@@ -94,11 +101,12 @@ static void locks_on_renewed(void *ctx, int err, int64_t ttl_s)
 {
     struct renewing *r = ctx;
     struct contender *c = r->contender;
-    const struct node *n = host_node(r->process->host);
+    struct node *n = host_node(r->process->host);
     if (err == 0 && ttl_s > 0 && c->lease == r->lease && n &&
         r->sent_ms > c->renewed_ms &&
         (c->holds == NULL || c->holds == checks_history(n))) {
         c->renewed_ms = r->sent_ms;
+        c->renewed = (struct acknowledgement){branches_epoch(n), world.now_ms};
     }
 }
 

@@ -26,6 +26,7 @@ void operator_wipe(struct host *h, uint64_t pause_ms)
     life_trace("the operator deletes the data of %s", h->name);
     host_kill(h, pause_ms);
     disk_remove(h->dir);
+    aside_forget(h);
     h->hidden = NULL;
     h->forces = h->has_refused = false;
 }
@@ -245,8 +246,9 @@ void operator_repair(void)
             life_run_until(world.now_ms + LOOK_MS);
             if (operator_is_content()) {
                 for (uint32_t i = 0; i < world.host_count; i++) {
-                    checks_read(world.hosts[i].process, world.now_ms);
+                    branches_check_read(world.hosts[i].process, world.now_ms);
                 }
+                aside_check();
                 return;
             }
         }

@@ -1,0 +1,231 @@
+/*
+ * The invariants of availability:
+ *   - While a majority and its links are healthy, writes complete, whatever
+ *     other faults go on.
+ *   - If a member reports that the cluster survives the failure of any k hosts,
+ *     each choice of k hosts leaves such a majority.
+ */
+#include "life.h"
+#include "server/history/history.h"
+#include "server/survey/survey.h"
+
+enum {
+    /* Writes complete within this time, and this many requests to the share. */
+    PROGRESS_MS = 25 * SECOND,
+    PROGRESS_REQUESTS = 14,
+    ASK_MS = 2 * SECOND,
+    /* A verdict may be out of date for this long. Members check the witness's
+       storage only once a minute. */
+    VERDICT_MS = 16 * SECOND,
+    VERDICT_SHARE_MS = 80 * SECOND,
+};
+
+bool progress_is_healthy(const struct host *h)
+{
+    const struct node *n = host_node(h);
+    return n && n->removal == NULL && h->process->signal == 0 &&
+           h->hangs_until_ms <= world.now_ms;
+}
+
+/* Members of two branches do not form a majority together. */
+static bool progress_share_branch(const struct node *a, const struct node *b)
+{
+    if (!checks_history(a) || !checks_history(a)->may_branch) {
+        return true;
+    }
+    const struct lineage_comparison c =
+        lineage_compare(raft_lineage(replica_raft(a->replica)),
+                        raft_lineage(replica_raft(b->replica)));
+    return c.relation != LINEAGE_DIVERGED ||
+           c.index >= replica_status(a->replica)->commit ||
+           c.index >= replica_status(b->replica)->commit;
+}
+
+uint32_t progress_find_voters(const struct host *of, uint32_t failed,
+                              struct node **ret)
+{
+    const struct node *n = host_node(of);
+    const struct raft_conf_state *conf = raft_conf(replica_raft(n->replica));
+    const struct host *hosts[HOSTS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        const struct host *h =
+            &world.hosts[(of->number + i) % world.host_count];
+        struct node *other = host_node(h);
+        const struct member *m =
+            other ? members_find(&n->members, other->id) : NULL;
+        bool counts =
+            m && !m->is_learner && !(failed >> h->number & 1) &&
+            progress_is_healthy(h) && net_host_of(m->peer_urls[0]) == h &&
+            node_history_id(other) == node_history_id(n) &&
+            other->members.witness == n->members.witness &&
+            other->members.removed_count == n->members.removed_count &&
+            raft_conf(replica_raft(other->replica))->voter_count ==
+                conf->voter_count;
+        for (uint32_t k = 0; counts && k < count; k++) {
+            counts =
+                net_is_up(h, hosts[k]) && progress_share_branch(other, ret[k]);
+        }
+        if (counts) {
+            hosts[count] = h;
+            ret[count++] = other;
+        } else if (i == 0) {
+            return 0;
+        }
+    }
+    return count;
+}
+
+/* Whether the witness would vote for the first of the voters. */
+static bool progress_witness_helps(const struct host *h, struct node **voters,
+                                   uint32_t count)
+{
+    const struct raft_status *now = replica_status(voters[0]->replica);
+    struct raft_witness_state state;
+    struct raft_witness_request rq = {
+        .kind = RAFT_WITNESS_PRE_VOTE,
+        .witness = voters[0]->members.witness,
+        .from = now->id,
+        .term = INT64_MAX,
+        .log_term = now->last_term,
+        .index = now->last_index,
+        .member_count = count,
+    };
+    for (uint32_t i = 0; i < count; i++) {
+        rq.members[i] = voters[i]->id;
+    }
+    if (world.share_down_until_ms > world.now_ms ||
+        !voters[0]->config->witness[0]) {
+        return false;
+    }
+    enum raft_witness_answer answer = share_read(h->process->share, &state)
+                                          ? raft_witness_decide(&state, &rq)
+                                          : RAFT_WITNESS_MISSING;
+    bool is_single =
+        raft_conf(replica_raft(voters[0]->replica))->voter_count == 1;
+    return answer == RAFT_WITNESS_GRANTED ||
+           (is_single && answer == RAFT_WITNESS_MISSING);
+}
+
+static bool progress_has_majority(const struct host *h, uint32_t failed)
+{
+    struct node *voters[HOSTS_MAX];
+    const struct node *n = host_node(h);
+    const struct raft_conf_state *conf = raft_conf(replica_raft(n->replica));
+    uint32_t count = progress_find_voters(h, failed, voters);
+    uint32_t needed = (conf->voter_count + (conf->witness != 0)) / 2 + 1;
+    for (uint32_t i = 1; i < count && count < needed; i++) {
+        if (!voters[i]->config->witness[0]) {
+            return false;
+        }
+    }
+    return count >= needed ||
+           (count > 0 && count + 1 == needed && conf->witness &&
+            progress_witness_helps(h, voters, count));
+}
+
+static bool progress_survives(const struct known_history *l, uint32_t failed)
+{
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        const struct host *h = &world.hosts[i];
+        if (progress_is_healthy(h) && checks_history(host_node(h)) == l &&
+            progress_has_majority(h, failed)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void progress_check(struct known_history *l)
+{
+    bool has_majority = progress_survives(l, 0);
+    if (!has_majority || l->healthy_ms < world.fault_ms) {
+        l->healthy_ms = has_majority ? world.now_ms : UINT64_MAX;
+        return;
+    }
+    l->healthy_ms = l->healthy_ms < world.now_ms ? l->healthy_ms : world.now_ms;
+    uint64_t since_ms =
+        l->healthy_ms > l->acknowledged_ms ? l->healthy_ms : l->acknowledged_ms;
+    if (world.now_ms - since_ms >
+        PROGRESS_MS + PROGRESS_REQUESTS * world.share_latency_ms) {
+        life_fail("history %" PRIx64 " has had a healthy majority for %" PRIu64
+                  " ms, and no write completes",
+                  l->id, world.now_ms - since_ms);
+    }
+}
+
+/* ---- the verdict ---- */
+
+/* The number of hosts that may fail, whichever they are; -1: there is no
+ * majority. */
+static int progress_count_tolerated(const struct known_history *l)
+{
+    int tolerated = HOSTS_MAX / 2;
+    for (uint32_t failed = 0; failed < 1u << world.host_count; failed++) {
+        int count = __builtin_popcount(failed);
+        if (count <= tolerated && !progress_survives(l, failed)) {
+            tolerated = count - 1;
+        }
+    }
+    return tolerated;
+}
+
+static uint64_t progress_verdict_ms(const struct process *p)
+{
+    struct raft_witness_state state;
+    uint64_t witness = p->node->members.witness;
+    bool is_lost =
+        witness && (world.share_down_until_ms > world.now_ms ||
+                    !share_read(p->share, &state) || state.id != witness);
+    return (is_lost ? VERDICT_SHARE_MS : VERDICT_MS) +
+           PROGRESS_REQUESTS * world.share_latency_ms;
+}
+
+/* As cofre.Findings/List, which waits for new reports of all members. */
+static void progress_ask_verdict(void *ctx)
+{
+    struct process *p = ctx;
+    struct node *n = host_node(p->host);
+    const struct known_history *l = n ? checks_history(n) : NULL;
+    struct arena arena;
+    if (l == NULL || n->survey == NULL) {
+        return;
+    }
+    int tolerated = progress_count_tolerated(l);
+    if (tolerated >= (int)n->members.count / 2) {
+        p->wrong_verdict_ms = 0;
+        return;
+    }
+    arena_init(&arena);
+    const Pbf__ListResponse *r = node_survey_list(n, p->refresh, &arena);
+    if (r &&
+        (r->tolerated_failures <= tolerated || r->tolerated_failures < 1)) {
+        p->wrong_verdict_ms = 0;
+    } else if (r && p->wrong_verdict_ms <= world.fault_ms) {
+        p->wrong_verdict_ms = world.now_ms;
+    } else if (r &&
+               world.now_ms - p->wrong_verdict_ms > progress_verdict_ms(p)) {
+        life_fail("%s has reported for %" PRIu64
+                  " ms \"%s\", but the cluster survives %d failures",
+                  p->host->name, world.now_ms - p->wrong_verdict_ms, r->summary,
+                  tolerated);
+    }
+    p->refresh = r ? node_survey_refresh(n) : p->refresh;
+    arena_release(&arena);
+}
+
+static void progress_on_due(void *ctx)
+{
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        struct process *p = world.hosts[i].process;
+        if (p) {
+            life_after(0, p, progress_ask_verdict, p);
+        }
+    }
+    life_after(ASK_MS, NULL, progress_on_due, NULL);
+}
+
+void progress_begin(void)
+{
+    progress_on_due(NULL);
+}
