@@ -13,6 +13,7 @@
 #endif
 
 #include "base/log.h"
+#include "base/machine.h"
 #include "life.h"
 #include "server/process/process.h"
 #include "server/repair/repair.h"
@@ -354,6 +355,13 @@ const struct kvdb_damage *__wrap_kvdb_damage(void)
 REPLACES(mem_keep_freed);
 void __wrap_mem_keep_freed(void)
 {
+}
+
+/* A run must not depend on the machine. */
+REPLACES(machine_memory_bytes);
+uint64_t __wrap_machine_memory_bytes(void)
+{
+    return UINT64_C(8) << 30;
 }
 
 /* These would measure the simulator's own memory and page faults. */
