@@ -385,9 +385,10 @@ formation_join(const struct formation *f,
     const struct member *m = formation_find_self(f, &d->cluster->members);
     /* A founder is listed before it has run. The others may have started before
      * it has learned that it is one. With another list it would found another
-     * cluster. */
+     * cluster, and at the former address of another founder take its id. */
     if (m && d->cluster->members.cluster_id == f->expected->cluster_id &&
-        !m->is_learner && m->name[0] && m->client_url_count == 0 &&
+        !m->is_learner && strcmp(m->name, f->self->name) == 0 &&
+        m->client_url_count == 0 &&
         (formation_has_volume(&f->founders, f->volume) ||
          formation_has_volume(&d->cluster->founders, f->volume))) {
         return FORMATION_FOUND;

@@ -95,6 +95,13 @@ static void never_ran(struct situation *s)
     put(&s->reports[0].members, 12, "b", "http://b:1", false);
 }
 
+/* The hosts have exchanged their addresses since the first one has started. */
+static void other_founder_at_its_url(struct situation *s)
+{
+    never_ran(s);
+    put(&s->reports[0].members, 12, "a", "http://b:1", false);
+}
+
 static void at_its_url(struct situation *s)
 {
     others_are_members(s);
@@ -136,6 +143,8 @@ static const struct {
     {"none | all wait without data", all_wait, FORMATION_FOUND, ""},
     {"none | list it as a first member that has never run", never_ran,
      FORMATION_FOUND, ""},
+    {"none | list another first member at its URL", other_founder_at_its_url,
+     FORMATION_REPLACE, ""},
     {"none | list it at its URL", at_its_url, FORMATION_REPLACE, ""},
     {"none | list its name at another URL", at_another_url, FORMATION_WAIT,
      "cofrectl member remove c"},
