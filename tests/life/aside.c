@@ -68,6 +68,7 @@ void aside_forget(struct host *h)
 {
     h->held = (struct write_set){0};
     h->replaced_ms = world.now_ms;
+    h->is_member = false;
 }
 
 /* ---- at the end of a run ---- */

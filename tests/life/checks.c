@@ -160,6 +160,11 @@ static void checks_on_due(void *ctx)
         if (p && p->signal && world.now_ms > p->signal_ms + STOP_MS) {
             life_fail("%s runs on after SIGTERM", h->name);
         }
+        if (p) {
+            h->is_member = l && p->node->has_joined &&
+                           p->node->removal == NULL &&
+                           p->node->state.phase == LIFECYCLE_NORMAL;
+        }
         if (l) {
             checks_recovery(p);
             aside_note_durable(p);

@@ -8,6 +8,7 @@
 enum {
     FAULT_MS_MAX = 100 * SECOND,
     LATENCY_MS_MAX = 10 * SECOND,
+    COPY_MS_MAX = 2 * SECOND, /* between the snapshots of two volumes */
     AIM_MS = 20,
 };
 
@@ -149,6 +150,57 @@ static bool fault_VOLUME_REVERTED(struct host *h)
     return false;
 }
 
+/* Snapshots of all volumes, which a tool such as Velero takes one after the
+ * other while the hosts run. */
+struct volume_set {
+    uint64_t began_ms;
+    char *paths[HOSTS_MAX];
+    uint32_t first, count;
+    bool lacks_member; /* a volume was copied before its host had joined */
+};
+
+static void faults_revert_volumes(void *ctx)
+{
+    const struct volume_set *s = ctx;
+    if (world.is_calm) {
+        return;
+    }
+    life_trace("all volumes are reverted to %" PRIu64, s->began_ms);
+    life_note(FAULT_VOLUMES_REVERTED);
+    world.needs_operator |= s->lacks_member;
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        struct host *h = &world.hosts[i];
+        host_kill(h, life_pick(life_chance(70) ? 3 * SECOND : 20 * SECOND));
+        disk_copy(s->paths[i], h->dir);
+        aside_forget(h);
+    }
+    for (uint32_t i = 0; i < world.history_count; i++) {
+        branches_allow(world.histories[i], s->began_ms - SECOND);
+    }
+}
+
+static void faults_copy_next_volume(void *ctx)
+{
+    struct volume_set *s = ctx;
+    struct host *h = &world.hosts[(s->first + s->count++) % world.host_count];
+    life_trace("the volume of %s is copied", h->name);
+    s->lacks_member |= !h->is_member;
+    s->paths[h->number] = faults_new_path(h);
+    disk_copy(h->dir, s->paths[h->number]);
+    if (s->count < world.host_count) {
+        life_after(life_pick(COPY_MS_MAX), NULL, faults_copy_next_volume, s);
+    } else {
+        life_after(life_pick(FAULT_MS_MAX), NULL, faults_revert_volumes, s);
+    }
+}
+
+static bool fault_VOLUMES_REVERTED(struct host *h)
+{
+    const struct volume_set s = {.began_ms = world.now_ms, .first = h->number};
+    faults_copy_next_volume(mem_dup(&s, sizeof s));
+    return false;
+}
+
 /* Only a log that ends before the store can be recognized. */
 static void faults_revert_log(void *ctx)
 {
@@ -256,6 +308,10 @@ static bool fault_REINSTALL(struct host *h)
     life_trace("all hosts are installed anew");
     for (uint32_t i = 0; i < world.host_count; i++) {
         operator_wipe(&world.hosts[i], life_pick(3 * SECOND));
+        /* With `auto`, a host cannot tell a bootstrap by flags from a cluster
+         * whose data it has lost. */
+        world.needs_operator |=
+            world.hosts[i].is_static != world.hosts[0].is_static;
     }
     return true;
 }
@@ -279,13 +335,49 @@ static bool fault_RECOVER(struct host *h)
     return world.needs_operator = true;
 }
 
-static bool fault_RESTORE(struct host *h)
+static bool faults_restore(struct host *h, bool is_by_etcd)
 {
-    if (life_chance(50) && operator_restore()) {
+    if (life_chance(50) && operator_restore(is_by_etcd)) {
         return world.needs_operator = true;
     }
     operator_back_up(h);
     return false;
+}
+
+static bool fault_RESTORE(struct host *h)
+{
+    return faults_restore(h, false);
+}
+
+static bool fault_RESTORE_BY_ETCD(struct host *h)
+{
+    return faults_restore(h, true);
+}
+
+/* One host gets a new address, and the others learn it at their next start; or
+ * all restart with new addresses, or with those of each other. */
+static bool fault_MOVE(struct host *h)
+{
+    const struct host first = world.hosts[0];
+    bool is_all = life_chance(50), rotates = is_all && life_chance(30);
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        struct host *each = &world.hosts[i];
+        const struct host *next = i + 1 < world.host_count ? each + 1 : &first;
+        if (!is_all && each != h) {
+            continue;
+        }
+        /* The cluster may list a host without data at its old address. */
+        world.needs_operator |= !each->is_member;
+        host_kill(each, life_pick(3 * SECOND));
+        if (rotates) {
+            each->address = next->address;
+            each->url = next->url;
+        } else {
+            net_give_address(each);
+        }
+        life_trace("%s moves to %s", each->name, each->address);
+    }
+    return true;
 }
 
 static bool fault_REMOVE(struct host *h)

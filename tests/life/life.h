@@ -17,6 +17,7 @@
 
 #include "base/err.h"
 #include "base/rng.h"
+#include "restore/restore.h"
 #include "server/internal.h"
 
 /* Declares the replacement of a function. tests/tests.mk passes each name to
@@ -43,12 +44,15 @@ enum {
     X(LOG_REVERTED)   /* an older copy of the log beside the store */         \
     X(VOLUME_MISSING) /* on one host or on all; it may return later */        \
     X(VOLUME_REVERTED)                                                        \
+    X(VOLUMES_REVERTED) /* all, to snapshots of slightly different times */   \
     X(VOLUME_CLONED)                                                          \
     X(LIST_DIFFERS)   /* a host is started with a list of itself alone */     \
     X(STATIC_FLAGS)   /* the first start is without `auto` */                 \
     X(REINSTALL)                                                              \
     X(RECOVER)        /* --force-new-cluster, although others may run */      \
     X(RESTORE)                                                                \
+    X(RESTORE_BY_ETCD) /* etcdutl makes the data directories */               \
+    X(MOVE)           /* one host or all get other addresses */               \
     X(REMOVE)         /* member remove */                                     \
     X(SHARE_SLOW)                                                             \
     X(SHARE_DOWN)                                                             \
@@ -86,7 +90,7 @@ struct process;
 
 struct host {
     uint32_t number;
-    char *name, *url;
+    char *name, *address, *url;
     char *dir;               /* the data directory */
     struct process *process; /* NULL: none runs */
     uint64_t start_ms;       /* the supervisor starts the next process then */
@@ -103,6 +107,7 @@ struct host {
      * operator has last replaced files there. */
     struct write_set held;
     uint64_t replaced_ms;
+    bool is_member; /* its node was last seen as a member that has joined */
 };
 
 struct event;
@@ -204,7 +209,7 @@ struct world {
     /* So many data are gone or apart that only a command can help. */
     bool needs_operator;
     bool has_witness, adapts_timing;
-    bool has_restored_all; /* see operator_restore() */
+    uint32_t address_count;
     uint64_t share_latency_ms, share_down_until_ms;
     bool has_lost_share;     /* the witness's state was deleted or reverted */
     uint64_t copy_unseen_ms; /* see checks_copy(); 0: there is no such copy */
@@ -255,6 +260,7 @@ struct node *host_node(const struct host *h);
 
 /* net.c */
 struct host *net_host_of(const char *url); /* NULL: none has it */
+void net_give_address(struct host *h);     /* one that no host has had */
 bool net_is_up(const struct host *a, const struct host *b);
 
 /* disk.c */
@@ -279,9 +285,14 @@ void operator_recover(struct host *h);
 void operator_wipe(struct host *h, uint64_t pause_ms);
 void operator_remove(struct host *through, uint64_t id);
 void operator_back_up(struct host *h);
-bool operator_restore(void); /* false: there is no backup */
+bool operator_restore(bool is_by_etcd); /* false: there is no backup */
 /* After the faults: follows the manual until all hosts are one cluster. */
 void operator_repair(void);
+
+/* etcdutl.c */
+/* Makes the data directory that `etcdutl snapshot restore` of etcd 3.5 would.
+ */
+void etcdutl_restore(const struct restore_options *o);
 
 /* clients.c */
 void clients_begin(void);

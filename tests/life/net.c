@@ -22,6 +22,12 @@ struct host *net_host_of(const char *url)
     return NULL;
 }
 
+void net_give_address(struct host *h)
+{
+    h->address = mem_printf("192.0.2.%" PRIu32, ++world.address_count);
+    h->url = mem_printf("http://%s:2380", h->address);
+}
+
 bool net_is_up(const struct host *a, const struct host *b)
 {
     return !world.cut[a->number][b->number];
@@ -94,7 +100,7 @@ int net_check_sender(const struct identity *from, uint64_t to)
     }
     if (net_find(peers, from->id) == NULL && from->id != peers->config.self) {
         peers->list[peers->count++] = (struct peer){
-            .id = from->id, .host = from->process->host, .is_remote = true};
+            .id = from->id, .url = from->process->host->url, .is_remote = true};
     }
     return to == peers->config.self ? 200 : 412;
 }
@@ -166,12 +172,13 @@ static void net_on_tick(void *ctx)
     struct process *self = peers->process;
     for (uint32_t i = 0; self->peers == peers && i < peers->count; i++) {
         struct peer *p = &peers->list[i];
-        struct process *to = net_listener_of(p->host);
-        if (!net_is_attached(peers, p) && !p->is_remote && to &&
-            net_is_up(self->host, p->host)) {
+        struct process *to = net_is_attached(peers, p) || p->is_remote
+                                 ? NULL
+                                 : net_listener_of(net_host_of(p->url));
+        if (to && net_is_up(self->host, to->host)) {
             struct dial *d = mem_alloc(sizeof *d);
             *d = (struct dial){.from = net_identity(peers), .to = p->id};
-            life_after(net_delay_ms(self->host, p->host), to, net_on_dial, d);
+            life_after(net_delay_ms(self->host, to->host), to, net_on_dial, d);
         }
     }
     if (self->peers == peers) {
@@ -205,7 +212,7 @@ void __wrap_peers_put(struct peers *peers, uint64_t id, char *const *urls,
     if (p->id != id) {
         *p = (struct peer){.id = id};
     }
-    p->host = net_host_of(urls[0]);
+    p->url = mem_strdup(urls[0]);
     p->is_remote = false;
 }
 
@@ -271,7 +278,8 @@ void __wrap_peer_send(struct peers *peers, struct raft_message *messages,
                 : NULL;
         bool has_stream = back && back->writer == peers->process;
         struct process *to =
-            has_stream ? reader : net_listener_of(p ? p->host : NULL);
+            has_stream ? reader
+                       : net_listener_of(p ? net_host_of(p->url) : NULL);
         if (to == NULL || !net_is_up(self, to->host)) {
             raft_message_release(&messages[i]);
             continue;

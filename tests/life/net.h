@@ -6,7 +6,7 @@
 
 struct peer {
     uint64_t id;
-    struct host *host;
+    const char *url;
     struct process *reader; /* has dialed this member; NULL: none */
     struct process *writer; /* has accepted this member's stream; NULL: none */
     uint64_t active_ms, heard_ms;

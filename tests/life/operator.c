@@ -8,8 +8,8 @@
 #include "base/file.h"
 #include "life.h"
 #include "proto/proto.h"
-#include "restore/restore.h"
 #include "server/history/history.h"
+#include "server/membership/membership.h"
 
 enum {
     /* The cluster gets this time, and this many requests to the share, before
@@ -74,6 +74,13 @@ void operator_remove(struct host *through, uint64_t id)
 
 /* ---- backup and restore ---- */
 
+/* The state that the only backup has. */
+static struct {
+    uint64_t history_id;
+    int64_t revision;
+    bool is_restored_on_all;
+} backup;
+
 static char *operator_backup_path(void)
 {
     return mem_printf("%s/backup", world.dir);
@@ -97,13 +104,18 @@ static void operator_on_snapshot(void *ctx, struct mvcc_snapshot *s, int err)
         file_put(operator_backup_path(), buf_slice(&bytes)) != 0) {
         life_fail("a backup cannot be written");
     }
+    backup.is_restored_on_all = false;
     mvcc_snapshot_close(s);
 }
 
 static void operator_open_snapshot(void *ctx)
 {
     const struct node *n = host_node(ctx);
-    if (n && n->has_joined) {
+    if (n && n->has_joined &&
+        (node_history_id(n) != backup.history_id ||
+         mvcc_revision(n->store.mvcc) > backup.revision)) {
+        backup.history_id = node_history_id(n);
+        backup.revision = mvcc_revision(n->store.mvcc);
         mvcc_snapshot_open(n->store.mvcc, operator_on_snapshot, NULL);
     }
 }
@@ -116,18 +128,19 @@ void operator_back_up(struct host *h)
 }
 
 /* Either as COFRE_RESTORE does it, on one host, or on each with the whole list.
- * The operator may overlook a host. The second form is used once in a run: a
- * host that is left from a restore of the same snapshot with the same flags is
- * taken for a member (docs/failures.md). */
-bool operator_restore(void)
+ * The operator may overlook hosts. The second form is used once for each state:
+ * a host that is left from a restore of the same snapshot with the same flags
+ * is taken for a member (docs/failures.md). */
+bool operator_restore(bool is_by_etcd)
 {
     struct buf list = BUF_INIT(4096);
     uint32_t count =
-        life_chance(50) || world.has_restored_all ? 1 : world.host_count;
+        life_chance(40) || backup.is_restored_on_all ? 1 : world.host_count;
+    uint32_t overlooked_percent = life_chance(70) ? 5 : 40;
     if (access(operator_backup_path(), F_OK) != 0) {
         return false;
     }
-    world.has_restored_all |= count > 1;
+    backup.is_restored_on_all |= count > 1;
     for (uint32_t i = 0; i < count; i++) {
         buf_printf(&list, "%s%s=%s", i ? "," : "", world.hosts[i].name,
                    world.hosts[i].url);
@@ -144,15 +157,18 @@ bool operator_restore(void)
             .skip_hash_check = true,
             .bump_revision = 1000000,
         };
-        if (i > 0 && life_chance(10)) {
+        if (i > 0 && life_chance(overlooked_percent)) {
             continue;
         }
         operator_wipe(h, life_pick(3 * SECOND));
-        if (i < count && restore_run(&o) != 0) {
+        if (i < count && is_by_etcd) {
+            etcdutl_restore(&o);
+        } else if (i < count && restore_run(&o) != 0) {
             life_fail("the restore fails: %s", restore_error_text());
         }
     }
-    life_trace("the operator has restored %" PRIu32 " hosts", count);
+    life_trace("the operator has restored %" PRIu32 " hosts%s", count,
+               is_by_etcd ? " by etcdutl" : "");
     return true;
 }
 
@@ -208,6 +224,22 @@ static void operator_restart(void *ctx)
     host_kill(ctx, 0);
 }
 
+/* A host that has lost its data at a new address logs this command. */
+static void operator_remove_gone(struct host *through)
+{
+    const struct members *ms = &host_node(through)->members;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct member *m = &ms->list[i];
+        const struct host *at = net_host_of(m->peer_urls[0]);
+        if ((at == NULL || (m->name[0] && strcmp(at->name, m->name) != 0)) &&
+            m->id != host_node(through)->id &&
+            !node_connected_ms(host_node(through), m->id)) {
+            operator_remove(through, m->id);
+            return;
+        }
+    }
+}
+
 /* With a leader the other hosts give their data up. Without one the host with
  * the longest log recovers, or a new cluster is installed. */
 static void operator_act(void)
@@ -230,6 +262,9 @@ static void operator_act(void)
             !(has_leader && operator_follows(h, host_node(kept)))) {
             operator_wipe(h, 2 * RESTART_MS);
         }
+    }
+    if (has_leader) {
+        operator_remove_gone(kept);
     }
     if (kept && !(has_leader && operator_follows(kept, host_node(kept)))) {
         operator_recover(kept); /* also a leader with another host's volume */

@@ -155,8 +155,7 @@ static void process_main(void)
         mem_printf("--data-dir=%s", h->dir),
         mem_printf("--initial-advertise-peer-urls=%s", h->url),
         mem_printf("--listen-peer-urls=%s", h->url),
-        mem_printf("--advertise-client-urls=http://192.0.2.%" PRIu32 ":2379",
-                   h->number + 1),
+        mem_printf("--advertise-client-urls=http://%s:2379", h->address),
         process_list_hosts(h),
         mem_printf("--initial-cluster-state=%s", h->is_static ? "new" : "auto"),
         mem_printf("--force-new-cluster=%s", h->forces ? "true" : "false"),
@@ -293,9 +292,13 @@ int __wrap_clock_gettime(clockid_t clock, struct timespec *ret)
     return 0;
 }
 
+/* A start that takes over etcd's data sleeps until its new log is written. */
 REPLACES(usleep);
 int __wrap_usleep(useconds_t us)
 {
+    if (world.running && world.running->wal) {
+        wal_run(world.running->wal);
+    }
     return world.running ? 0 : __real_usleep(us);
 }
 

@@ -225,7 +225,8 @@ void __wrap_peer_send_snapshot(struct peers *peers, struct raft_message *m,
         life_fail("a snapshot cannot be encoded");
     }
     t->exchange->from = net_identity(peers);
-    net_send_request(t->exchange, p ? p->host : NULL, net_on_snapshot, t);
+    net_send_request(t->exchange, p ? net_host_of(p->url) : NULL,
+                     net_on_snapshot, t);
     life_after(1, world.running, closed, ctx);
 }
 
@@ -285,11 +286,10 @@ __wrap_boot_call(struct node *n, const struct boot_client *client,
         return NULL; /* MemberRemove is only for clusters of etcds */
     }
     a->caller = n;
+    char **url = mem_dup(&world.running->host->url, sizeof *url);
     a->change = (struct member_change){
         .type = RAFT_CONF_ADD_LEARNER,
-        .member = {.name = "",
-                   .peer_urls = &world.running->host->url,
-                   .peer_url_count = 1}};
+        .member = {.name = "", .peer_urls = url, .peer_url_count = 1}};
     a->exchange = net_new_exchange(CALL_TIMEOUT_MS, net_on_add_answered, a);
     net_send_request(a->exchange,
                      net_host_of(mem_printf("http://%s:2380", to->host)),

@@ -145,10 +145,10 @@ void life_run(void)
         world.hosts[i] = (struct host){
             .number = i,
             .name = mem_printf("h%" PRIu32, i),
-            .url = mem_printf("http://192.0.2.%" PRIu32 ":2380", i + 1),
             .dir = mem_printf("%s/h%" PRIu32, world.dir, i),
             .start_ms = world.now_ms + life_pick(3 * SECOND),
         };
+        net_give_address(&world.hosts[i]);
     }
     faults_begin();
     process_supervise(NULL);
