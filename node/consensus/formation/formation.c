@@ -360,9 +360,27 @@ static bool formation_has_url(const struct member *m, const struct member *self)
     return false;
 }
 
-/* The entry of this host: by URL, else by name. */
-static const struct member *formation_find_self(const struct formation *f,
-                                                const struct members *ms)
+/* Whether an expected host reports that it runs this member at its URL. */
+static bool formation_is_running(const struct formation *f,
+                                 const struct formation_report *reports,
+                                 const struct member *m)
+{
+    for (uint32_t i = 0; i < f->expected->count; i++) {
+        const struct member *host = &f->expected->list[i];
+        if (host != f->self && reports[i].state == FORMATION_MEMBER &&
+            reports[i].member_id == m->id && formation_has_url(m, host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The entry of this host: by URL, else by name. Another host's member has this
+ * host's name if a copy of its volume has run here. */
+static const struct member *
+formation_find_self(const struct formation *f,
+                    const struct formation_report *reports,
+                    const struct members *ms)
 {
     const struct member *by_name = NULL;
     for (uint32_t i = 0; i < ms->count; i++) {
@@ -370,7 +388,8 @@ static const struct member *formation_find_self(const struct formation *f,
         if (formation_has_url(m, f->self)) {
             return m;
         }
-        if (strcmp(m->name, f->self->name) == 0) {
+        if (strcmp(m->name, f->self->name) == 0 &&
+            !formation_is_running(f, reports, m)) {
             by_name = m;
         }
     }
@@ -382,7 +401,8 @@ formation_join(const struct formation *f,
                const struct formation_report *reports,
                struct formation_decision *d)
 {
-    const struct member *m = formation_find_self(f, &d->cluster->members);
+    const struct member *m =
+        formation_find_self(f, reports, &d->cluster->members);
     /* A founder is listed before it has run. The others may have started before
      * it has learned that it is one. With another list it would found another
      * cluster, and at the former address of another founder take its id. */

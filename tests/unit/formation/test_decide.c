@@ -114,6 +114,12 @@ static void at_another_url(struct situation *s)
     put(&s->reports[0].members, 12, "b", "http://x:1", true);
 }
 
+static void renamed_by_a_copy(struct situation *s)
+{
+    others_are_members(s);
+    put(&s->reports[0].members, 13, "b", "http://c:1", true);
+}
+
 static void without_majority(struct situation *s)
 {
     s->reports[0] = member_report(11);
@@ -148,6 +154,8 @@ static const struct {
     {"none | list it at its URL", at_its_url, FORMATION_REPLACE, ""},
     {"none | list its name at another URL", at_another_url, FORMATION_WAIT,
      "cofrectl member remove c"},
+    {"none | list another host under its name", renamed_by_a_copy,
+     FORMATION_ADD, ""},
     {"none | do not list it", others_are_members, FORMATION_ADD, ""},
     {"none | have data, but no majority", without_majority, FORMATION_WAIT,
      "waits for a majority of the cluster of a"},
