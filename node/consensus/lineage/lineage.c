@@ -80,7 +80,8 @@ static uint64_t lineage_writer(const struct lineage *l, int64_t revision)
 /* A cluster without a history id may have members that report no epochs. */
 uint32_t lineage_mark(const struct lineage *l, int64_t revision)
 {
-    uint64_t writer = l->history.id && revision > EMPTY_REVISION
+    uint64_t writer = l->history.id && revision > EMPTY_REVISION &&
+                              !HAS_BUG(LIFE_MARK_BY_HISTORY)
                           ? lineage_writer(l, revision)
                           : 0;
     return history_mark(l->history.id ^ writer << 1);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "aside_record.h"
+#include "base/bug.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -218,6 +219,10 @@ int node_aside_move(struct node *n, bool keeps)
     err = err ? err : aside_move_log(n);
     err = err ? err
               : aside_rename(member, "store.mdb", member, "store.damaged.mdb");
+    if (HAS_BUG(LIFE_BRANCH_DELETED)) {
+        node_aside_delete_log(n);
+        aside_unlink(member, "store.damaged.mdb");
+    }
     if (keeps) { /* both describe the revisions of the other branch */
         unlink(n->paths.times);
         unlink(n->paths.callers);
@@ -305,7 +310,8 @@ static void aside_scan(struct node *n, bool compares)
         struct buf text = BUF_INIT(FILE_BYTES_MAX);
         a->is_compared &=
             compares ? aside_compare(n, dir) : !aside_has(dir, FORMER);
-        if (a->path == NULL && aside_get(dir, MISSING, &text)) {
+        if (a->path == NULL && !HAS_BUG(LIFE_ASIDE_UNREPORTED) &&
+            aside_get(dir, MISSING, &text)) {
             a->path = mem_strdup(dir);
             a->missing = mem_strdup(buf_text(&text));
         }
