@@ -329,7 +329,9 @@ void raft_election_tick(struct raft *r)
         /* A new election would discard the witness's answer. Members that have
          * returned meanwhile may still decide this one. */
         request_votes(r, r->role == RAFT_PRE_CANDIDATE, false);
-    } else {
+    } else if (r->leader || r->write_count == 0) {
+        /* A member whose disk hangs would win each pre-vote, and its terms
+         * would end the elections of the others. It tries only once. */
         raft_election_start(r, false);
     }
 }
