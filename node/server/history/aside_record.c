@@ -73,8 +73,7 @@ void aside_record_make(struct node *n, bool with_log, struct aside_record *ret)
     *ret = (struct aside_record){.lineage = *node_lineage(n)};
     struct lineage *l = &ret->lineage;
     uint64_t applied = l->index;
-    bool is_as_restored =
-        l->count == 1 && l->epochs[0].id == node_restore_id(n);
+    bool is_as_restored = node_is_as_restored(n);
     /* A bump is not a write. After etcdutl's restore its size is not known, and
      * the parting revision is 1. */
     if (is_as_restored && l->history.parting_revision > 1) {

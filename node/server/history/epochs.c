@@ -1,5 +1,6 @@
 /* The store's list of epochs. It is a row of the store, so it is flushed with
  * the entries that it describes. */
+#include "base/crc32c.h"
 #include "base/rng.h"
 #include "history.h"
 #include "server/internal.h"
@@ -20,9 +21,35 @@ const struct lineage *node_lineage(struct node *n)
     return l;
 }
 
-uint64_t node_restore_id(const struct node *n)
+bool node_is_as_restored(struct node *n)
 {
-    struct rng mixer = {n->state.history.parent};
+    const struct lineage *l = node_lineage(n);
+    return l->count == 1 && l->epochs[0].term == RESTORE_TERM &&
+           l->epochs[0].id;
+}
+
+static int epochs_hash_key(void *ctx, struct slice key, struct slice value)
+{
+    uint32_t *crc = ctx;
+    *crc = crc32c(*crc, key.data, key.size);
+    return 0;
+}
+
+static int epochs_hash_row(void *ctx, struct slice key, struct slice value)
+{
+    epochs_hash_key(ctx, key, value);
+    return epochs_hash_key(ctx, value, key);
+}
+
+/* All members that were restored from one snapshot derive the same id. Users
+ * and leases count, because they change without a revision. */
+static uint64_t epochs_restore_id(const struct node *n)
+{
+    uint32_t crc = 0;
+    kvdb_each(n->store.db, KVDB_AUTH_USERS, epochs_hash_row, &crc);
+    kvdb_each(n->store.db, KVDB_AUTH_ROLES, epochs_hash_row, &crc);
+    kvdb_each(n->store.db, KVDB_LEASE, epochs_hash_key, &crc);
+    struct rng mixer = {n->state.history.parent ^ crc};
     mixer.state = rng_next(&mixer) ^ (uint64_t)n->state.restored_revision;
     return rng_next(&mixer) | 1;
 }
@@ -36,7 +63,8 @@ void node_lineage_load(struct node *n)
     lineage_decode(row, l);
     if (n->state.restored_revision && mvcc_applied_term(m) == RESTORE_TERM) {
         l->count = 0;
-        lineage_begin(l, &(struct epoch){node_restore_id(n), RESTORE_TERM, 1});
+        lineage_begin(l,
+                      &(struct epoch){epochs_restore_id(n), RESTORE_TERM, 1});
     }
     lineage_end_at(l, mvcc_applied_index(m), mvcc_applied_term(m),
                    mvcc_revision(m));

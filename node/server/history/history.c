@@ -224,12 +224,11 @@ static struct history history_with_id(const struct node *n, uint64_t id)
  * that are left from an earlier restore of the same snapshot. */
 void node_history_start(struct node *n)
 {
-    if (node_history_id(n) == 0 &&
-        node_lineage(n)->epochs[0].id == node_restore_id(n) &&
-        node_lineage(n)->count == 1) {
-        history_adopt(n, history_with_id(n, n->members.count == 1
-                                                ? node_random()
-                                                : node_restore_id(n)));
+    if (node_history_id(n) == 0 && node_is_as_restored(n)) {
+        history_adopt(n,
+                      history_with_id(n, n->members.count == 1
+                                             ? node_random()
+                                             : node_lineage(n)->epochs[0].id));
     }
 }
 

@@ -35,8 +35,8 @@ bool node_lineage_apply(struct node *n, const struct raft_entry *e);
 uint32_t node_revision_mark(void *node, int64_t revision);
 /* Whether the revision with this mark is one that the store has had. */
 bool node_has_revision(void *node, uint64_t mark, int64_t revision);
-/* The id that all members which were restored from one snapshot derive. */
-uint64_t node_restore_id(const struct node *n);
+/* Whether the store was restored, and no leader has added to it since. */
+bool node_is_as_restored(struct node *n);
 
 /* ---- history.c: the id of the history ---- */
 
@@ -65,8 +65,10 @@ enum peer_history node_history_compare(void *node, uint64_t from,
 /* ---- stranded.c: a branch that no leader reaches ---- */
 
 void node_stranded_tick(struct node *n);
-/* If this member has been without a leader for a while, and the host that sent
- * `r` has one on another branch, this member stops or restarts. */
+/* Requests the reports of the other members, and compares each. */
+void node_stranded_ask(struct node *n);
+/* Stops or restarts this member if the report shows that the cluster has
+ * continued without it. */
 void node_stranded_compare(struct node *n, const struct formation_report *r);
 
 #endif

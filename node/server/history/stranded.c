@@ -1,8 +1,9 @@
 /*
  * Raft supersedes a branch by the messages of the other branch's leader. These
  * never arrive if the two branches disagree about the members: the leader does
- * not know this member, or this member has removed the leader. So a member that
- * stays without a leader asks the others for their lineage.
+ * not know this member, or one of the two has removed the other. So a member
+ * asks the others for their lineage when it stays without a leader, and when it
+ * is told of a removal that its own log lacks.
  */
 #include "history.h"
 #include "server/internal.h"
@@ -14,21 +15,31 @@ enum { LEADERLESS_MS = 5000, POLL_MS = 5000, REQUEST_TIMEOUT_MS = 2000 };
 
 static bool stranded_is_leaderless(struct node *n)
 {
-    return !n->stopping && !n->repair.lacks_store && n->store.mvcc &&
-           !replica_has_leader(n->replica) && n->host.leaderless_ms &&
+    return !replica_has_leader(n->replica) && n->host.leaderless_ms &&
            loop_now_ms(n->loop) - n->host.leaderless_ms >= LEADERLESS_MS;
 }
 
 void node_stranded_compare(struct node *n, const struct formation_report *r)
 {
     const struct lineage *theirs = &r->lineage;
-    if (!stranded_is_leaderless(n) || r->state != FORMATION_MEMBER ||
-        !r->has_leader || r->members.cluster_id != n->cluster_id ||
-        history_differs(&n->state.history, &theirs->history) ||
-        lineage_compare(node_lineage(n), theirs).relation != LINEAGE_DIVERGED) {
+    if (n->stopping || n->repair.lacks_store || n->store.mvcc == NULL ||
+        r->state != FORMATION_MEMBER ||
+        r->members.cluster_id != n->cluster_id) {
         return;
     }
-    if (members_find(&r->members, n->id) == NULL) {
+    bool is_removed = members_is_removed(&r->members, n->id);
+    if (history_differs(&n->state.history, &theirs->history)) {
+        if (is_removed && lineage_descends_from(theirs, node_history_id(n))) {
+            node_removed(n, true);
+        }
+    } else if (!r->has_leader || !(is_removed || stranded_is_leaderless(n))) {
+        return;
+    } else if (lineage_compare(node_lineage(n), theirs).relation !=
+               LINEAGE_DIVERGED) {
+        if (is_removed) {
+            node_removal_confirmed(n);
+        }
+    } else if (members_find(&r->members, n->id) == NULL) {
         node_removed(n, true);
     } else {
         node_replace_superseded(n, r->member_id,
@@ -47,6 +58,17 @@ static void stranded_on_response(void *ctx, int err, int status,
     }
 }
 
+void node_stranded_ask(struct node *n)
+{
+    for (uint32_t i = 0; i < n->members.count; i++) {
+        const struct member *m = &n->members.list[i];
+        if (m->id != n->id && m->peer_url_count) {
+            node_get(n, m->peer_urls[0], NODE_HOST_PATH, REQUEST_TIMEOUT_MS,
+                     stranded_on_response, n);
+        }
+    }
+}
+
 void node_stranded_tick(struct node *n)
 {
     struct node_host *h = &n->host;
@@ -54,15 +76,9 @@ void node_stranded_tick(struct node *n)
     h->leaderless_ms = replica_has_leader(n->replica) ? 0
                        : h->leaderless_ms             ? h->leaderless_ms
                                                       : now;
-    if (!stranded_is_leaderless(n) || now - h->stranded_poll_ms < POLL_MS) {
-        return;
-    }
-    h->stranded_poll_ms = now;
-    for (uint32_t i = 0; i < n->members.count; i++) {
-        const struct member *m = &n->members.list[i];
-        if (m->id != n->id && m->peer_url_count) {
-            node_get(n, m->peer_urls[0], NODE_HOST_PATH, REQUEST_TIMEOUT_MS,
-                     stranded_on_response, n);
-        }
+    if (!n->stopping && stranded_is_leaderless(n) &&
+        now - h->stranded_poll_ms >= POLL_MS) {
+        h->stranded_poll_ms = now;
+        node_stranded_ask(n);
     }
 }

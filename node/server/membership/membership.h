@@ -56,6 +56,8 @@ void node_removed_soon(struct node *n);
 /* The same immediately. `is_left_behind`: the cluster may have continued
  * without some entries of this member's log. */
 void node_removed(struct node *n, bool is_left_behind);
+/* As node_removed_soon(), after a member with a leader has reported it. */
+void node_removal_confirmed(struct node *n);
 /* The callback `removed` of `peer`. */
 void node_removal_reported(void *node, const char *history_text);
 

@@ -25,6 +25,7 @@ enum {
 struct node_removal {
     struct timer *timer;
     uint64_t since_ms;
+    bool is_confirmed; /* see node_removal_confirmed() */
     struct node_removal_peer {
         struct node *node;
         uint64_t id;
@@ -82,11 +83,14 @@ static void removed_send_entries(struct node *n,
 }
 
 /* The member that reported the removal may be on a branch that has lost its
- * majority, so the report does not count against a working cluster. */
+ * majority, so a member with a leader waits for a confirmation. */
 static bool removed_is_refuted(struct node *n)
 {
-    if (members_is_removed(&n->members, n->id) ||
-        !replica_has_leader(n->replica)) {
+    if (members_is_removed(&n->members, n->id)) {
+        return false;
+    }
+    node_stranded_ask(n);
+    if (n->removal->is_confirmed || !replica_has_leader(n->replica)) {
         return false;
     }
     bool is_informing = false;
@@ -143,6 +147,12 @@ void node_removed_soon(struct node *n)
     }
 }
 
+void node_removal_confirmed(struct node *n)
+{
+    node_removed_soon(n);
+    n->removal->is_confirmed = true;
+}
+
 /* Only the members of its own history can use this member's vote and entries.
  * After a forced recovery, the members that were left behind may be a majority
  * of their old configuration, and could go on acknowledging writes. */
@@ -156,6 +166,6 @@ void node_removal_reported(void *ctx, const char *history_text)
             : other.id && other.id == node_history_id(n)) {
         node_removed_soon(n);
     } else {
-        node_removed(n, true);
+        node_removed(n, other.id != 0);
     }
 }

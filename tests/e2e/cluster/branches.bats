@@ -141,6 +141,37 @@ remove_first() {
     is normal "$(phase_of 1)"
 }
 
+@test "removed members that are reverted stop, although they can elect a leader" {
+    local i
+    cluster_init 3
+    cluster_start
+    for i in 1 2; do copy_volume "$i"; done
+    for i in 1 2; do
+        wait_for 60 ctl_on 3 member remove "$(ctl_on 3 member list | grep ", m$i," | cut -d, -f1)"
+        wait_for 60 node_dead "$i"
+    done
+    wait_for 30 ctl_on 3 put paid 1
+    for i in 1 2; do revert_volume "$i" && node_start "$i"; done
+    for i in 1 2; do wait_for 40 node_dead "$i"; done
+    is removed "$(phase_of 1)"
+}
+
+@test "a learner that has missed its removal stops" {
+    cluster_init 1
+    cluster_start
+    free_port >"$DIR/2.client"
+    free_port >"$DIR/2.peer"
+    ctl member add m2 --learner --peer-urls "$(peer_url 2)"
+    node_start 2 --initial-cluster-state existing --initial-cluster "$(<"$DIR/initial"),m2=$(peer_url 2)"
+    wait_for 30 eval 'ctl member list | grep ", m2,"'
+    node_signal 2 STOP
+    node_stop 1
+    cluster_start
+    ctl member remove "$(ctl member list | grep ', m2,' | cut -d, -f1)"
+    node_signal 2 CONT
+    wait_for 40 node_dead 2
+}
+
 @test "two members of different branches elect no leader, and say why" {
     diverge
     wait_for 30 has_value 2 later 1
@@ -194,6 +225,43 @@ remove_first() {
     wait_for 60 grep -q 'holds writes that the cluster lacks' "$DIR/1.log"
 }
 
+@test "members that a recovery has left behind stop, although the recovered host has moved" {
+    local i
+    cluster_init 3 --initial-cluster-state auto
+    cluster_start
+    ctl put common 1
+    wait_for 30 has_value 3 common 1
+    kill_all
+    free_port >"$DIR/3.peer"
+    for i in $(members); do echo "m$i=$(peer_url "$i")"; done | paste -sd, >"$DIR/initial"
+    node_start 3 --force-new-cluster
+    wait_for 30 ctl_on 3 put recovery 1
+    for i in 1 2; do node_start "$i"; done
+    wait_for 30 eval 'node_dead 1 || node_dead 2'
+    grep -q 'permanently removed' "$DIR/1.log" "$DIR/2.log"
+}
+
+@test "a proposal that was never committed is not missing after etcd members remove its leader" {
+    has_peer ETCD || skip "no etcd"
+    local i id
+    cluster_init 3
+    for i in 1 2; do COFRE=$ETCD node_start "$i"; done
+    node_start 3
+    wait_for 30 ctl_on 3 put common 1
+    id=$(id_of 3)
+    wait_for 30 ctl move-leader "$id"
+    for i in 1 2; do node_kill "$i"; done
+    run ! ctl_on 3 put unacknowledged 1 --command-timeout=1s
+    node_kill 3
+    for i in 1 2; do COFRE=$ETCD node_start "$i"; done
+    wait_for 60 ctl_on 1 member remove "$id"
+    node_start 3 --initial-cluster-state auto
+    wait_for 40 node_dead 3
+    node_start 3 --initial-cluster-state auto
+    wait_for 60 grep -q 'has all writes\|former data holds' "$DIR/3.log"
+    run ! grep -q 'former data holds writes' "$DIR/3.log"
+}
+
 @test "a member that is removed and joins again reports no missing writes" {
     cluster_init 3 --initial-cluster-state auto
     cluster_start
@@ -241,6 +309,23 @@ remove_first() {
     wait_for 30 ctl_on 1 put later 1
     node_start 3
     wait_for 60 grep -q 'holds writes that the cluster lacks.*revisions 2 to 3' "$DIR/3.log"
+}
+
+@test "snapshots of one revision with different roles are not taken for the same" {
+    local i
+    cluster_init 3
+    cluster_start
+    ctl put common 1
+    ctl_on 1 snapshot save "$DIR/backup.db"
+    ctl_on 1 role add newer
+    ctl_on 1 snapshot save "$DIR/newer.db"
+    kill_all
+    restore_with "$COFRECTL" 3
+    mv "$DIR/newer.db" "$DIR/backup.db"
+    for i in 1 2; do restore_with "$COFRECTL" "$i" && node_start "$i"; done
+    wait_for 30 ctl_on 1 put later 1
+    node_start 3
+    wait_for 60 eval 'ctl_on 3 role list | grep newer'
 }
 
 @test "a mixed cluster is restored by each member's own tool" {
