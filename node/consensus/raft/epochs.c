@@ -76,7 +76,8 @@ static void raft_epochs_note_entry(struct lineage *l, uint64_t index,
     l->index = index;
 }
 
-/* A member without epochs shows its log only by the entries that it names. */
+/* A member that has no epochs, or none that are old enough, shows its log only
+ * by the entries that it names. */
 static void raft_epochs_infer(const struct raft_message *m, struct lineage *l)
 {
     l->history = (struct history){0};
@@ -87,7 +88,9 @@ static void raft_epochs_infer(const struct raft_message *m, struct lineage *l)
     } else if (m->type != RAFT_MSG_HEARTBEAT) {
         raft_epochs_note_entry(l, m->index, m->log_term);
     }
-    for (uint32_t i = 0; i < m->entry_count; i++) {
+    /* The first entries are the ones that overlap with this member's log. */
+    for (uint32_t i = 0; i < m->entry_count && l->count < LINEAGE_EPOCHS_MAX;
+         i++) {
         raft_epochs_note_entry(l, m->entries[i].index, m->entries[i].term);
     }
 }
@@ -101,17 +104,20 @@ struct raft_conflict raft_epochs_compare(const struct raft *r,
                       lineage_decode(bytes_slice(m->lineage), &other) == 0 &&
                       other.count;
     bool has_committed_own = false;
+    struct lineage_comparison c = {.relation = LINEAGE_UNKNOWN};
     if (has_epochs) {
         bool is_vote = m->type == RAFT_MSG_VOTE || m->type == RAFT_MSG_PRE_VOTE;
         commit = is_vote ? other.index : commit;
         has_committed_own =
             !is_vote && other.index >= other.epochs[other.count - 1].index;
         other.index = is_vote ? m->index : UINT64_MAX; /* a leader appends */
-    } else {
-        raft_epochs_infer(m, &other);
+        c = lineage_compare(&r->log.lineage, &other);
     }
-    const struct lineage_comparison c =
-        lineage_compare(&r->log.lineage, &other);
+    if (c.relation == LINEAGE_UNKNOWN) {
+        has_epochs = false;
+        raft_epochs_infer(m, &other);
+        c = lineage_compare(&r->log.lineage, &other);
+    }
     bool differs = c.relation == LINEAGE_DIVERGED;
     return (struct raft_conflict){
         .common = differs && has_epochs ? c.index : UINT64_MAX,

@@ -153,6 +153,36 @@ static void leader_without_epochs_supersedes_by_terms(void **state)
     cluster_free(c);
 }
 
+/* Member 3 has "alice" in term 3, at an index where the others have term 2. */
+static void terms_decide_when_the_common_epoch_is_forgotten(void **state)
+{
+    struct cluster *c = cluster_new();
+    struct raft_config config = cluster_config(0);
+    config.has_epochs = true;
+    config.check_quorum = false;
+    cluster_bootstrap(c, 3, 0, &config);
+    cluster_elect(c, 1);
+    struct copy early = copy_of(c, 1);
+    cluster_isolate(c, 2);
+    cluster_elect(c, 3);
+    cluster_elect(c, 1);
+    commit(c, 1, "alice");
+    revert(c, 1, early);
+    cluster_heal(c);
+    cluster_isolate(c, 3);
+    cluster_elect(c, 2);
+    for (int i = 0; i < 5; i++) {
+        commit(c, 2, "bob");
+    }
+    for (int i = 0; i < LINEAGE_EPOCHS_MAX + 6; i++) {
+        cluster_elect(c, 1 + i % 2);
+    }
+    cluster_heal(c);
+    cluster_tick(c, 2, 3);
+    assert_int_equal(cluster_status(c, 3).superseded_by, 2);
+    cluster_free(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -161,6 +191,7 @@ int main(void)
         cmocka_unit_test(no_vote_for_the_other_branch),
         cmocka_unit_test(emptied_member_votes_only_for_the_surviving_branch),
         cmocka_unit_test(leader_without_epochs_supersedes_by_terms),
+        cmocka_unit_test(terms_decide_when_the_common_epoch_is_forgotten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
