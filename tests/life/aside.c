@@ -100,7 +100,8 @@ static bool aside_names_revision(const char *dir, int64_t revision)
     bool names = range &&
                  sscanf(range, "revisions %" SCNd64 " to %" SCNd64, &first,
                         &last) == 2 &&
-                 first <= revision && revision <= last;
+                 first <= revision &&
+                 (revision <= last || strstr(range, "later writes"));
     buf_release(&text);
     return names;
 }
