@@ -204,9 +204,9 @@ static void change_writer_join(struct change_writer *p)
 
 void change_writer_observe(struct change_writer *p, const struct observation *o)
 {
-    /* A restore to a time needs the earlier ones, so their file is kept. No
-     * joined file may span it: recovery.c takes the files to be in the order of
-     * their times. */
+    /* A restore to a time needs the earlier observations, so their file is
+     * kept. No joined file may span it: recovery.c takes the files to be in the
+     * order of their times. */
     if (p->observations.size > OBSERVATIONS_BYTES) {
         if (p->empty_file.name[0]) {
             change_writer_join(p);

@@ -60,7 +60,7 @@ struct collected_changes {
     int64_t read_last;           /* the last revision of the files read */
     bool needs_hash;             /* observations without one do not count */
     struct observation observed; /* the last one between the base and `to` */
-    time_t observed_until;       /* of the file that has it */
+    time_t observed_until;       /* the end time of the file with `observed` */
     bool has_ended_leases;       /* the result has leases that it lacks */
     void (*skipped)(const char *why); /* see recovery_options */
 };

@@ -82,7 +82,7 @@ static inline bool write_set_has(const struct write_set *s, uint32_t i)
 /* The clients' keys in a store. */
 struct content {
     int64_t revision;
-    uint64_t digest; /* of the keys and their revisions */
+    uint64_t digest; /* a hash of the keys and their revisions */
     struct write_set keys;
 };
 
@@ -151,7 +151,7 @@ struct process {
     char *created; /* the last file that this process has put on the share */
     uint32_t share;
     struct content content;    /* see branches_content() */
-    uint64_t refresh;          /* of the last request for the verdict */
+    uint64_t refresh;          /* the survey that the verdict waits for */
     uint64_t wrong_verdict_ms; /* since when it is too good; 0: it is not */
 };
 
@@ -161,7 +161,7 @@ struct known_history {
     struct applied {
         int64_t revision; /* 0: the slot is free */
         uint64_t epoch;
-        uint64_t digest;      /* of its entry and of all keys */
+        uint64_t digest;      /* a hash of the entry and of all keys */
     } applied[WRITES_MAX];    /* a hash table */
     uint64_t acknowledged_ms; /* of the last write */
     uint64_t healthy_ms;      /* since when it has had a healthy majority;
@@ -316,7 +316,8 @@ void checks_begin(void);
 /* A member of `l` forgets what it has stored after `since_ms`. */
 void branches_allow(struct known_history *l, uint64_t since_ms);
 void branches_note_entry(struct slice data); /* a log appends it */
-uint64_t branches_epoch(struct node *n);     /* of the last applied entry */
+/* Returns the ID of the epoch of the last applied entry. */
+uint64_t branches_epoch(struct node *n);
 /* Whether the branch of `n` must have what `l` has acknowledged in `epoch`. */
 bool branches_must_have(struct node *n, const struct known_history *l,
                         uint64_t epoch, uint64_t acknowledged_ms);

@@ -53,8 +53,8 @@ void node_committed_answer(struct node *n, struct slice body,
 /* removed.c: this member was removed from the cluster. It logs that and stops,
  * as soon as a majority of the remaining voters has the removal. */
 void node_removed_soon(struct node *n);
-/* The same immediately. `is_left_behind`: the cluster may have continued
- * without some entries of this member's log. */
+/* Stops the removed member immediately. `is_left_behind`: the cluster may have
+ * continued without some entries of this member's log. */
 void node_removed(struct node *n, bool is_left_behind);
 /* As node_removed_soon(), after a member with a leader has reported it. */
 void node_removal_confirmed(struct node *n);

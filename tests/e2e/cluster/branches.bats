@@ -185,14 +185,19 @@ remove_first() {
     wait_for 60 has_value 3 later 1
 }
 
-@test "members that two recoveries have left behind stop before they acknowledge a write" {
-    local i
+# Member 3 is stopped, and lacks the write `paid`.
+write_without_third() {
     cluster_init 3 --initial-cluster-state auto
     cluster_start
     ctl put common 1
     wait_for 30 has_value 3 common 1
     node_stop 3
     wait_for 30 ctl_on 1 put paid 1
+}
+
+@test "members that two recoveries have left behind stop before they acknowledge a write" {
+    local i
+    write_without_third
     node_stop 1
     node_stop 2
     for i in 1 2; do
@@ -209,12 +214,7 @@ remove_first() {
 }
 
 @test "a member that a recovery has left behind reports a write that only its log has" {
-    cluster_init 3 --initial-cluster-state auto
-    cluster_start
-    ctl put common 1
-    wait_for 30 has_value 3 common 1
-    node_stop 3
-    wait_for 30 ctl_on 1 put paid 1
+    write_without_third
     node_kill 1
     node_kill 2
     node_start 3 --force-new-cluster

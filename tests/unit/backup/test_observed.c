@@ -19,7 +19,7 @@ static struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
 /* ---- the job; times are seconds since START_S ---- */
 
 /* A full backup of revision 1 with lease A. */
-static int setup(void **state)
+static int observed_setup(void **state)
 {
     static char bytes[17];
     const struct row rows[] = {
@@ -36,7 +36,7 @@ static int setup(void **state)
     return repository_store(repository, "observed.db", &base, &why);
 }
 
-static int teardown(void **state)
+static int observed_teardown(void **state)
 {
     change_writer_release(&writer);
     repository_close(repository);
@@ -60,7 +60,7 @@ static void store(int until_s, int changed_s)
 }
 
 /* Overwrites the only key, and stores the change a second later. */
-static void put(int at_s, int leases)
+static void observed_put(int at_s, int leases)
 {
     Pb__KeyValue kv = PB__KEY_VALUE__INIT;
     Pb__Event event = PB__EVENT__INIT;
@@ -90,7 +90,7 @@ static void observe_padded(int at_s, int leases, int64_t compact_revision,
     store(at_s + 1, 0);
 }
 
-static void observe(int at_s, int leases, int64_t compact_revision)
+static void observed_observe(int at_s, int leases, int64_t compact_revision)
 {
     observe_padded(at_s, leases, compact_revision, 0);
 }
@@ -106,7 +106,7 @@ static void observe_base(void)
 
 /* ---- restoring ---- */
 
-static void note_lease(void *ctx, const struct restore_lease *l)
+static void observed_note_lease(void *ctx, const struct restore_lease *l)
 {
     assert_int_equal(l->ttl_s, TTL_S);
     *(int *)ctx |= l->id <= 3 ? 1 << l->id : 0;
@@ -119,7 +119,8 @@ static void count_skipped(const char *reason)
     skipped_count++;
 }
 
-static void fetch(const struct at *at, int *ret_leases, int64_t *ret_compacted)
+static void observed_fetch(const struct at *at, int *ret_leases,
+                           int64_t *ret_compacted)
 {
     struct repository_list list;
     struct recovery_point p;
@@ -134,8 +135,8 @@ static void fetch(const struct at *at, int *ret_leases, int64_t *ret_compacted)
     fclose(copy);
     repository_list_release(&list);
     *ret_leases = 0;
-    assert_int_equal(restore_each_lease("observed.db", note_lease, ret_leases),
-                     0);
+    assert_int_equal(
+        restore_each_lease("observed.db", observed_note_lease, ret_leases), 0);
     assert_int_equal(restore_status_read("observed.db", ".", &status), 0);
     *ret_compacted = status.compact_revision;
 }
@@ -145,7 +146,7 @@ static void fetch(const struct at *at, int *ret_leases, int64_t *ret_compacted)
     do {                                               \
         int found;                                     \
         int64_t compacted;                             \
-        fetch(at, &found, &compacted);                 \
+        observed_fetch(at, &found, &compacted);        \
         assert_int_equal(found, leases);               \
         assert_int_equal(compacted, compact_revision); \
     } while (0)
@@ -154,10 +155,10 @@ static void fetch(const struct at *at, int *ret_leases, int64_t *ret_compacted)
 
 static void later_observation_in_a_joined_file(void **state)
 {
-    put(2, 0);
-    observe(4, A, 0);
-    observe(20, B, 2);
-    put(700, 0);
+    observed_put(2, 0);
+    observed_observe(4, A, 0);
+    observed_observe(20, B, 2);
+    observed_put(700, 0);
     EXPECT(AT(10), A, 0);
     EXPECT(AT(20), A, 0);
     EXPECT(AT(21), B, 2);
@@ -165,22 +166,22 @@ static void later_observation_in_a_joined_file(void **state)
 
 static void observation_after_the_last_change(void **state)
 {
-    put(2, 0);
-    put(4, 0);
-    observe(10, B, 3);
+    observed_put(2, 0);
+    observed_put(4, 0);
+    observed_observe(10, B, 3);
     store(60, 0);
     EXPECT(AT(30), B, 3);
-    put(70, 0);
+    observed_put(70, 0);
     EXPECT(AT(30), B, 3);
     EXPECT((&(struct at){AT_REVISION, 3}), B, 3);
 }
 
 static void expect_each_observation(int padding)
 {
-    put(2, 0);
-    put(4, C);
-    put(6, 0);
-    observe(7, A, 0);
+    observed_put(2, 0);
+    observed_put(4, C);
+    observed_put(6, 0);
+    observed_observe(7, A, 0);
     observe_padded(10, A | B, 0, padding);
     observe_padded(20, B, 2, padding);
     observe_padded(30, C, 2, padding);
@@ -190,7 +191,7 @@ static void expect_each_observation(int padding)
         EXPECT(AT(25), B, 2);
         EXPECT(AT(31), C, 2);
         EXPECT(NULL, C, 2);
-        put(40 + i * 700, 0); /* the second one joins the files */
+        observed_put(40 + i * 700, 0); /* the second one joins the files */
     }
 }
 
@@ -206,9 +207,9 @@ static void several_large_observations_of_a_revision(void **state)
 
 static void no_change_since_the_full_backup(void **state)
 {
-    observe(10, B, 0);
-    observe(20, C, 0);
-    put(30, 0);
+    observed_observe(10, B, 0);
+    observed_observe(20, C, 0);
+    observed_put(30, 0);
     EXPECT(AT(5), A, 0);
     EXPECT(AT(15), B, 0);
     EXPECT(AT(25), C, 0);
@@ -217,29 +218,29 @@ static void no_change_since_the_full_backup(void **state)
 /* The next process does not repeat the observations of the empty file. */
 static void observation_before_a_restart(void **state)
 {
-    put(2, 0);
-    observe(10, B, 2);
+    observed_put(2, 0);
+    observed_observe(10, B, 2);
     change_writer_begin(&writer, writer.chain, writer.until, writer.last);
-    put(20, 0);
-    put(30, 0);
+    observed_put(20, 0);
+    observed_put(30, 0);
     EXPECT(AT(25), B, 2);
     EXPECT(NULL, B, 2);
 }
 
 static void last_state_depends_on_no_clock(void **state)
 {
-    put(2, 0);
-    observe(5000, B, 0);
-    observe(10, C, 2);
+    observed_put(2, 0);
+    observed_observe(5000, B, 0);
+    observed_observe(10, C, 2);
     EXPECT(NULL, C, 2);
 }
 
 /* The joined file has the TTLs of all leases that its changes have. */
 static void put_leased_keys(void)
 {
-    put(2, 0);
-    put(10, B);
-    put(700, C);
+    observed_put(2, 0);
+    observed_put(10, B);
+    observed_put(700, C);
 }
 
 static void observation_of_the_full_backup(void **state)
@@ -274,10 +275,10 @@ static void damaged_observation_of_the_full_backup(void **state)
 static void damaged_file_after_the_state(void **state)
 {
     struct repository_list list;
-    put(2, 0);
-    observe(4, B, 2);
-    put(10, 0);
-    put(20, 0);
+    observed_put(2, 0);
+    observed_observe(4, B, 2);
+    observed_put(10, 0);
+    observed_put(20, 0);
     assert_int_equal(repository_list(repository, &list, &why), 0);
     assert_int_equal(repository_store_bytes(repository, list.changes[2].name,
                                             slice_str("damaged"), &why),
@@ -287,7 +288,8 @@ static void damaged_file_after_the_state(void **state)
     assert_int_equal(skipped_count, 1);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define TEST(name) \
+    cmocka_unit_test_setup_teardown(name, observed_setup, observed_teardown)
 
 int main(void)
 {

@@ -40,10 +40,8 @@ static bool has_entry(struct cluster *c, uint64_t id, uint64_t index,
     return e && slice_eq_str(bytes_slice(e->data), text);
 }
 
-/* Members 3 and 1 lead term 2 one after the other. Each has an entry of its own
- * at index 3; that of member 3 is committed if `is_committed`. Member 3 is cut
- * off, and has restarted. */
-static struct cluster *term_repeated(bool is_committed)
+/* Returns three members, of which member 1 is the leader. */
+static struct cluster *cluster_with_epochs(void)
 {
     struct cluster *c = cluster_new();
     struct raft_config config = cluster_config(0);
@@ -51,6 +49,15 @@ static struct cluster *term_repeated(bool is_committed)
     config.check_quorum = false;
     cluster_bootstrap(c, 3, 0, &config);
     cluster_elect(c, 1);
+    return c;
+}
+
+/* Members 3 and 1 lead term 2 one after the other. Each has an entry of its own
+ * at index 3; that of member 3 is committed if `is_committed`. Member 3 is cut
+ * off, and has restarted. */
+static struct cluster *term_repeated(bool is_committed)
+{
+    struct cluster *c = cluster_with_epochs();
     struct copy early = copy_of(c, 1);
     cluster_isolate(c, 2);
     cluster_elect(c, 3);
@@ -156,12 +163,7 @@ static void leader_without_epochs_supersedes_by_terms(void **state)
 /* Member 3 has "alice" in term 3, at an index where the others have term 2. */
 static void terms_decide_when_the_common_epoch_is_forgotten(void **state)
 {
-    struct cluster *c = cluster_new();
-    struct raft_config config = cluster_config(0);
-    config.has_epochs = true;
-    config.check_quorum = false;
-    cluster_bootstrap(c, 3, 0, &config);
-    cluster_elect(c, 1);
+    struct cluster *c = cluster_with_epochs();
     struct copy early = copy_of(c, 1);
     cluster_isolate(c, 2);
     cluster_elect(c, 3);
