@@ -5,16 +5,12 @@ pids=()
 mounts=()
 groups=() # control groups
 
-# end PID...: kills the processes, and discards the shell's messages about it. Only
-# children of this script are killed: the id of one that has ended long ago may now be
-# that of any process or thread.
-end() {
-    local pid
-    for pid; do
-        ! grep -qsxE "PPid:.($$|$BASHPID)" "/proc/$pid/status" || kill -9 "$pid" || true
-    done
-    wait "$@" || true
-} 2>/dev/null
+# shellcheck source=tests/lib/children.bash
+. "${BASH_SOURCE[0]%/*}/../lib/children.bash"
+
+end() { # PID...
+    end_children KILL "$@"
+}
 
 cleanup() {
     [ "${#pids[@]}" = 0 ] || end "${pids[@]}"

@@ -222,7 +222,7 @@ end_lanes() {
         rm "$file"
     done
 }
-trap 'kill "${lanes[@]}" 2>/dev/null || true; wait || true; cleanup' EXIT
+trap 'end_children TERM "${lanes[@]}"; cleanup' EXIT
 
 # The rows need one leader. With adaptive timeouts a busy machine could cause an election.
 flags=(--watch-progress-notify-interval 200ms --election-timeout 1000)

@@ -14,6 +14,8 @@ export ROOT BUILD COFRE COFRECTL ETCDCTL34 ETCDCTL37 ETCDUTL
 
 # shellcheck source=tests/lib/conditions.bash
 . "$ROOT/tests/lib/conditions.bash"
+# shellcheck source=tests/lib/children.bash
+. "$ROOT/tests/lib/children.bash"
 
 now_ms() {
     echo $((${EPOCHREALTIME/./} / 1000))

@@ -4,10 +4,11 @@
 # available; a script that does not need it sets ETCD='' itself.
 work=$(mktemp -d -p /dev/shm 2>/dev/null || mktemp -d)
 pids=()
+# shellcheck source=tests/lib/children.bash
+. "${BASH_SOURCE[0]%/*}/children.bash"
 
 stop_servers() {
-    for pid in "${pids[@]}"; do kill -KILL "$pid" 2>/dev/null || true; done
-    for pid in "${pids[@]}"; do wait "$pid" 2>/dev/null || true; done
+    end_children KILL "${pids[@]}"
     pids=()
 }
 cleanup() {

@@ -13,6 +13,8 @@ COFRE=$BUILD/cofre PROBE=$BUILD/tls/probe
 work=$(mktemp -d)
 # shellcheck source=tests/lib/ports.bash
 . "$here/../lib/ports.bash"
+# shellcheck source=tests/lib/children.bash
+. "$here/../lib/children.bash"
 # shellcheck source=tests/tls/servers.bash
 . "$here/servers.bash"
 

@@ -150,6 +150,6 @@ server_wait() { # PRODUCT SETUP
 servers_stop() {
     exec 2>/dev/null
     # shellcheck disable=SC2048,SC2086 # words
-    kill -KILL ${PIDS[*]} || true
+    signal_children KILL ${PIDS[*]}
     wait
 }

@@ -12,6 +12,8 @@ TAG=weather-${work##*.}
 export COFRECTL=$BUILD/cofrectl ETCDCTL_COMMAND_TIMEOUT=3s
 # shellcheck source=tests/lib/conditions.bash
 . "$here/../lib/conditions.bash"
+# shellcheck source=tests/lib/children.bash
+. "$here/../lib/children.bash"
 # shellcheck source=tests/e2e/hosts.bash
 . "$here/../e2e/hosts.bash"
 passed=0 failed=0
@@ -155,7 +157,7 @@ lossy() {
 end() { # SIGNAL NUMBER...
     local signal=$1 i
     shift
-    for i; do kill "-$signal" "${pids[i]}" || true; done
+    for i; do signal_children "$signal" "${pids[i]}"; done
     for i; do wait "${pids[i]}" || true; done
 } 2>/dev/null
 

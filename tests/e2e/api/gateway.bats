@@ -12,7 +12,7 @@ teardown_file() {
 }
 
 teardown() {
-    if [ -n "${STREAM:-}" ]; then kill "$STREAM" 2>/dev/null || true; fi
+    signal_children TERM "${STREAM:-}"
     show_logs
 }
 

@@ -19,7 +19,7 @@ setup() {
 }
 
 teardown() {
-    if [ -n "${WRITER:-}" ]; then kill "$WRITER" 2>/dev/null || true; fi
+    signal_children TERM "${WRITER:-}"
     show_logs
     cluster_stop
     hosts_stop

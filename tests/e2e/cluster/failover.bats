@@ -26,11 +26,7 @@ writers_start() {
 }
 
 writers_stop() {
-    local pid
-    for pid in "${WRITERS[@]:-}"; do
-        [ -z "$pid" ] || kill "$pid" 2>/dev/null || true
-        [ -z "$pid" ] || wait "$pid" 2>/dev/null || true
-    done
+    end_children TERM "${WRITERS[@]}"
     WRITERS=()
 }
 

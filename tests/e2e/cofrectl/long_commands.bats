@@ -12,11 +12,8 @@ teardown_file() {
 }
 
 teardown() {
-    local pid
-    for pid in $KEPT; do
-        kill -KILL "$pid" 2>/dev/null || true
-        wait "$pid" 2>/dev/null || true
-    done
+    # shellcheck disable=SC2086 # words
+    end_children KILL $KEPT
     show_logs
 }
 

@@ -14,7 +14,7 @@ teardown() {
     writer_stop
     show_logs
     for watcher in "${DIR:-/nonexistent}"/*.watcher; do
-        [ ! -f "$watcher" ] || kill "$(<"$watcher")" 2>/dev/null || true
+        [ ! -f "$watcher" ] || signal_children TERM "$(<"$watcher")"
     done
     cluster_stop
 }
@@ -222,8 +222,7 @@ watch_start() { # member name
 }
 
 watch_stop() { # name
-    kill "$(<"$DIR/$1.watcher")" 2>/dev/null || true
-    wait "$(<"$DIR/$1.watcher")" 2>/dev/null || true
+    end_children TERM "$(<"$DIR/$1.watcher")"
 }
 
 watched_all() { # name: three lines an event

@@ -28,7 +28,7 @@ setup() {
 }
 
 teardown() {
-    [ -z "${writer:-}" ] || kill "$writer" 2>/dev/null || true
+    signal_children TERM "${writer:-}"
     local i
     for i in 1 2 3 4 5; do
         [ -n "${BATS_TEST_COMPLETED:-}${BATS_TEST_SKIPPED:-}" ] ||

@@ -24,7 +24,7 @@ setup() {
 }
 
 teardown() {
-    [ -z "${writer:-}" ] || kill "$writer" 2>/dev/null || true
+    signal_children TERM "${writer:-}"
     [ -n "${BATS_TEST_COMPLETED:-}${BATS_TEST_SKIPPED:-}" ] ||
         compose logs 2>&1 | grep -E "cofre-start|panic|fatal|error" |
         tail -n 40 | cut -c1-300

@@ -27,7 +27,7 @@ setup() {
 }
 
 teardown() {
-    [ -z "${MIRROR:-}" ] || kill "$MIRROR" 2>/dev/null || true
+    signal_children TERM "${MIRROR:-}"
     show_logs
 }
 
