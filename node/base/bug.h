@@ -59,6 +59,7 @@
     X(LIFE_RENAME_TRUSTED) /* relies on RENAME_NOREPLACE of a share */      \
     X(LIFE_WITNESS_UNREVOKED) /* a recovery leaves the witness valid */     \
     X(LIFE_STALL_IGNORED) /* waits for a follower whose disk hangs */       \
+    X(LIFE_STALLED_COUNTS) /* reports a voter whose disk hangs as healthy */ \
     X(LIFE_VOTE_DISCARDED) /* does not wait for a slow witness */           \
     X(LIFE_WITNESS_ID_DERIVED) /* derives the witness's id from the log */  \
     X(LIFE_SINGLE_WAITS) /* a single voter needs a lost witness */          \

@@ -205,6 +205,7 @@ static void branches_compare_leader(struct process *p)
         const struct node *leader = host_node(&world.hosts[i]);
         if (leader == NULL || leader == n || leader->id != status.leader ||
             replica_term(leader->replica) != status.term ||
+            replica_status(leader->replica)->role != RAFT_LEADER ||
             !peer_is_active(leader->peers, n->id) ||
             !peer_is_active(n->peers, leader->id)) {
             continue;

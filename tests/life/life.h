@@ -150,9 +150,10 @@ struct process {
     struct renaming *renamings; /* not synced yet, newest first */
     char *created; /* the last file that this process has put on the share */
     uint32_t share;
-    struct content content;    /* see branches_content() */
-    uint64_t refresh;          /* the survey that the verdict waits for */
-    uint64_t wrong_verdict_ms; /* since when it is too good; 0: it is not */
+    struct content content;        /* see branches_content() */
+    uint64_t refresh;              /* the survey that the verdict waits for */
+    uint64_t wrong_verdict_ms;     /* since when it is too good; 0: it is not */
+    uint64_t wrong_verdict_causes; /* see progress_digest_causes() */
 };
 
 /* What the checks know of one history. */

@@ -7,6 +7,7 @@
  */
 #include "life.h"
 #include "server/history/history.h"
+#include "server/peers/fetch.h"
 #include "server/survey/survey.h"
 
 enum {
@@ -36,9 +37,28 @@ static bool progress_share_branch(const struct node *a, const struct node *b)
     const struct lineage_comparison c =
         lineage_compare(raft_lineage(replica_raft(a->replica)),
                         raft_lineage(replica_raft(b->replica)));
+    const struct raft_status *x = replica_status(a->replica),
+                             *y = replica_status(b->replica);
+    /* Only the more recent log can win, and the other one must give way. */
+    bool x_is_older = x->last_term != y->last_term
+                          ? x->last_term < y->last_term
+                          : x->last_index <= y->last_index;
+    bool y_is_older = x->last_term != y->last_term
+                          ? y->last_term < x->last_term
+                          : y->last_index <= x->last_index;
     return c.relation != LINEAGE_DIVERGED ||
-           c.index >= replica_status(a->replica)->commit ||
-           c.index >= replica_status(b->replica)->commit;
+           (x_is_older && c.index >= x->commit) ||
+           (y_is_older && c.index >= y->commit);
+}
+
+/* Whether `from` sends its messages for the member of `to` to that host. */
+static bool progress_knows_address(const struct host *from,
+                                   const struct host *to)
+{
+    const struct node *n = host_node(from);
+    const struct member *m = members_find(&n->members, host_node(to)->id);
+    const char *found = m ? node_found_url(n, m->id) : NULL;
+    return m && net_host_of(found ? found : m->peer_urls[0]) == to;
 }
 
 uint32_t progress_find_voters(const struct host *of, uint32_t failed,
@@ -56,15 +76,17 @@ uint32_t progress_find_voters(const struct host *of, uint32_t failed,
             other ? members_find(&n->members, other->id) : NULL;
         bool counts =
             m && !m->is_learner && !(failed >> h->number & 1) &&
-            progress_is_healthy(h) && net_host_of(m->peer_urls[0]) == h &&
+            progress_is_healthy(h) &&
             node_history_id(other) == node_history_id(n) &&
             other->members.witness == n->members.witness &&
             other->members.removed_count == n->members.removed_count &&
             raft_conf(replica_raft(other->replica))->voter_count ==
                 conf->voter_count;
         for (uint32_t k = 0; counts && k < count; k++) {
-            counts =
-                net_is_up(h, hosts[k]) && progress_share_branch(other, ret[k]);
+            counts = other->id != ret[k]->id && net_is_up(h, hosts[k]) &&
+                     progress_knows_address(h, hosts[k]) &&
+                     progress_knows_address(hosts[k], h) &&
+                     progress_share_branch(other, ret[k]);
         }
         if (counts) {
             hosts[count] = h;
@@ -170,15 +192,30 @@ static int progress_count_tolerated(const struct known_history *l)
     return tolerated;
 }
 
-static uint64_t progress_verdict_ms(const struct process *p)
+static bool progress_is_witness_lost(const struct node *n)
 {
     struct raft_witness_state state;
-    uint64_t witness = p->node->members.witness;
-    bool is_lost =
-        witness && (world.share_down_until_ms > world.now_ms ||
-                    !share_read(p->share, &state) || state.id != witness);
-    return (is_lost ? VERDICT_SHARE_MS : VERDICT_MS) +
-           PROGRESS_REQUESTS * world.share_latency_ms;
+    uint64_t witness = n->members.witness;
+    bool is_lost = world.share_down_until_ms > world.now_ms;
+    for (uint32_t i = 0; witness && i < world.host_count; i++) {
+        is_lost |=
+            !share_read(world.hosts[i].share, &state) || state.id != witness;
+    }
+    return witness && is_lost;
+}
+
+/* A digest of what a verdict depends on. Each change takes its own time to be
+ * noticed. */
+static uint64_t progress_digest_causes(const struct node *n)
+{
+    uint64_t digest = progress_is_witness_lost(n);
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        digest = digest << 1 | progress_is_healthy(&world.hosts[i]);
+        for (uint32_t k = 0; k < i; k++) {
+            digest = digest << 1 | world.cut[i][k];
+        }
+    }
+    return digest;
 }
 
 /* As cofre.Findings/List, which waits for new reports of all members. */
@@ -196,15 +233,20 @@ static void progress_ask_verdict(void *ctx)
         p->wrong_verdict_ms = 0;
         return;
     }
+    uint64_t causes = progress_digest_causes(n);
+    uint64_t limit_ms =
+        (progress_is_witness_lost(n) ? VERDICT_SHARE_MS : VERDICT_MS) +
+        PROGRESS_REQUESTS * world.share_latency_ms;
     arena_init(&arena);
     const Pbf__ListResponse *r = node_survey_list(n, p->refresh, &arena);
     if (r &&
         (r->tolerated_failures <= tolerated || r->tolerated_failures < 1)) {
         p->wrong_verdict_ms = 0;
-    } else if (r && p->wrong_verdict_ms <= world.fault_ms) {
+    } else if (r && (p->wrong_verdict_ms <= world.fault_ms ||
+                     p->wrong_verdict_causes != causes)) {
+        p->wrong_verdict_causes = causes;
         p->wrong_verdict_ms = world.now_ms;
-    } else if (r &&
-               world.now_ms - p->wrong_verdict_ms > progress_verdict_ms(p)) {
+    } else if (r && world.now_ms - p->wrong_verdict_ms > limit_ms) {
         life_fail("%s has reported for %" PRIu64
                   " ms \"%s\", but the cluster survives %d failures",
                   p->host->name, world.now_ms - p->wrong_verdict_ms, r->summary,

@@ -120,7 +120,7 @@ static void cluster_version_query_member(struct node_cluster_version *v,
                                          const struct member *m)
 {
     struct url url;
-    if (m->peer_url_count == 0 || url_parse(m->peer_urls[0], &url)) {
+    if (!node_member_url(v->node, m, &url)) {
         v->all_known = false;
         return;
     }

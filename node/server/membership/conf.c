@@ -12,6 +12,7 @@
 #include "proto/proto.h"
 #include "server/history/history.h"
 #include "server/internal.h"
+#include "server/peers/fetch.h"
 #include "server/witness/witness.h"
 
 void node_conf_of_members(const struct node *n, struct raft_conf_state *ret)
@@ -89,16 +90,6 @@ static char *conf_join(char *const *urls, uint32_t count)
         buf_printf(&b, "%s%s", i ? "," : "", urls[i]);
     }
     return buf_detach_text(&b);
-}
-
-char *node_found_url(const struct node *n, uint64_t id)
-{
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
-        if (n->host.found[i].id == id) {
-            return n->host.found[i].url;
-        }
-    }
-    return NULL;
 }
 
 static void conf_put_peer(struct node *n, const struct member *m)

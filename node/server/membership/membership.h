@@ -20,8 +20,6 @@ bool node_propose_setting(struct node *n, const char *key, const char *value,
 /* Ends the process when the entry is invalid. The caller releases ret->member.
  */
 int node_conf_decode(const struct raft_entry *e, struct member_change *ret);
-/* Where a member runs, if that is not its listed address; otherwise NULL. */
-char *node_found_url(const struct node *n, uint64_t id);
 /* Adds all other members of the list as peers, or updates their URLs. */
 void node_put_peers(struct node *n, const struct members *ms);
 /* The members according to the log; until it has named any, those received from

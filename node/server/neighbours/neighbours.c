@@ -207,40 +207,68 @@ static bool neighbours_is_listed_at(const struct member *m,
     return false;
 }
 
-/* Whether another expected host was seen to run `m`, which is connected. */
-static bool neighbours_is_elsewhere(struct node *n, const struct member *m)
+/* Whether the host runs a member that is listed with another address. */
+static bool neighbours_is_unlisted(const struct neighbour *o)
 {
-    const struct node_neighbours *all = n->host.neighbours;
-    for (uint32_t i = 0; i < all->expected.count; i++) {
-        if (all->list[i].member_id == m->id) {
-            return node_connected_ms(n, m->id);
+    const struct member *m = members_find(&o->node->members, o->member_id);
+    return m && !neighbours_is_listed_at(m, o->host);
+}
+
+/* Whether another host runs the same member, and has the better claim: it is
+ * listed, or was found first. This one then has a copy. */
+static bool neighbours_is_copy(const struct neighbour *o)
+{
+    const struct node_host *h = &o->node->host;
+    for (uint32_t i = 0; i < h->neighbours->expected.count; i++) {
+        const struct neighbour *other = &h->neighbours->list[i];
+        if (other != o && other->member_id == o->member_id &&
+            (!neighbours_is_unlisted(other) ||
+             h->found[i].id == o->member_id)) {
+            return true;
         }
     }
     return false;
 }
 
-/* Member `id` runs on this host; 0: none does. */
-static void neighbours_locate(struct neighbour *o, uint64_t id)
+/* Updates the found addresses from the last responses and the member list. */
+static void neighbours_locate(struct node *n)
 {
-    struct node *n = o->node;
-    struct node_found *found = &n->host.found[o - n->host.neighbours->list];
-    const struct member *m = members_find(&n->members, id);
-    bool has_moved = m && !neighbours_is_listed_at(m, o->host);
-    /* While it runs on another host, this one has a copy of it. */
-    if (has_moved && o->member_id != id && neighbours_is_elsewhere(n, m)) {
-        m = NULL;
-        has_moved = false;
+    const struct node_neighbours *all = n->host.neighbours;
+    bool has_changed = false;
+    for (uint32_t i = 0; i < all->expected.count; i++) {
+        const struct neighbour *o = &all->list[i];
+        struct node_found *found = &n->host.found[i];
+        uint64_t id = neighbours_is_unlisted(o) && !neighbours_is_copy(o)
+                          ? o->member_id
+                          : 0;
+        if (found->id == id) {
+            continue;
+        }
+        *found = (struct node_found){id, o->host->peer_urls[0]};
+        has_changed = true;
+        if (id) {
+            log_info(
+                "found a member at another address than the member list has",
+                LOG_ID("remote-peer-id", id), LOG_STR("peer-url", found->url));
+        }
     }
-    o->member_id = m ? id : 0;
-    if (found->id == (has_moved ? id : 0)) {
-        return;
+    if (has_changed) {
+        node_put_peers(n, &n->members);
     }
-    *found = (struct node_found){has_moved ? id : 0, o->host->peer_urls[0]};
-    if (has_moved) {
-        log_info("found a member at another address than the member list has",
-                 LOG_ID("remote-peer-id", id), LOG_STR("peer-url", found->url));
+}
+
+/* A connection to its member vouches for a host, unless that member may have
+ * opened it from another host. */
+static bool neighbours_is_settled(const struct neighbour *o)
+{
+    const struct node_neighbours *all = o->node->host.neighbours;
+    for (uint32_t i = 0; i < all->expected.count; i++) {
+        if (all->list[i].member_id == o->member_id &&
+            neighbours_is_unlisted(&all->list[i])) {
+            return false;
+        }
     }
-    node_put_peers(n, &n->members);
+    return node_connected_ms(o->node, o->member_id) != 0;
 }
 
 static void neighbours_answered(void *ctx, int err, int status,
@@ -261,7 +289,8 @@ static void neighbours_answered(void *ctx, int err, int status,
     bool is_member = o->relation == FORMATION_SAME &&
                      r.members.cluster_id == n->cluster_id &&
                      !history_differs(&n->state.history, &r.lineage.history);
-    neighbours_locate(o, is_member ? r.member_id : 0);
+    o->member_id = is_member ? r.member_id : 0;
+    neighbours_locate(n);
     formation_report_release(&r);
 }
 
@@ -275,11 +304,8 @@ static void neighbours_poll(struct node *n)
     all->polled_ms = now;
     for (uint32_t i = 0; i < all->expected.count; i++) {
         struct neighbour *o = &all->list[i];
-        if (n->host.found[i].id) { /* the list may have its address now */
-            neighbours_locate(o, o->member_id);
-        }
         if (!o->is_asked && strcmp(o->host->name, n->config->name) != 0 &&
-            !node_connected_ms(n, o->member_id)) {
+            !neighbours_is_settled(o)) {
             o->is_asked = node_get(n, o->host->peer_urls[0], NODE_HOST_PATH,
                                    REQUEST_TIMEOUT_MS, neighbours_answered, o);
         }
@@ -297,6 +323,7 @@ static void neighbours_on_tick(void *ctx)
     node_move_tick(n);
     /* A member that is joining cannot know whether its cluster has data. */
     if (n->has_joined) {
+        neighbours_locate(n);
         neighbours_poll(n);
     }
 }

@@ -7,6 +7,26 @@
 #include "server/history/history.h"
 #include "server/internal.h"
 
+char *node_found_url(const struct node *n, uint64_t id)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        if (n->host.found[i].id == id) {
+            return n->host.found[i].url;
+        }
+    }
+    return NULL;
+}
+
+bool node_member_url(const struct node *n, const struct member *m,
+                     struct url *ret)
+{
+    if (m == NULL || m->peer_url_count == 0) {
+        return false;
+    }
+    const char *found = node_found_url(n, m->id);
+    return url_parse(found ? found : m->peer_urls[0], ret) == 0;
+}
+
 struct peer_exchange *node_fetch(struct node *n, const struct url *url,
                                  const char *method, const char *path,
                                  const char *content_type, struct slice body,

@@ -4,7 +4,14 @@
 
 #include "peer/peer.h"
 
+struct member;
 struct node;
+
+/* Where a member runs, if that is not its listed address; otherwise NULL. */
+char *node_found_url(const struct node *n, uint64_t id);
+/* The URL for requests to a member. False: `m` is NULL or has no valid URL. */
+bool node_member_url(const struct node *n, const struct member *m,
+                     struct url *ret);
 
 /* See peer_fetch(). */
 typedef void node_fetch_done(void *ctx, int err, int status,

@@ -84,8 +84,7 @@ void node_member_status(void *ctx, const char *token, uint64_t id,
         buf_release(&body);
         return;
     }
-    if (m == NULL || m->peer_url_count == 0 ||
-        url_parse(m->peer_urls[0], &url) != 0) {
+    if (!node_member_url(n, m, &url)) {
         done(done_ctx, 404, slice_str("{}\n"));
         return;
     }

@@ -67,8 +67,7 @@ void node_query_history(void *ctx, const ProtobufCMessage *request,
     for (uint32_t i = 0; i < n->members.count; i++) {
         const struct member *m = &n->members.list[i];
         struct url url;
-        if (m->id != n->id && m->peer_url_count &&
-            url_parse(m->peer_urls[0], &url) == 0) {
+        if (m->id != n->id && node_member_url(n, m, &url)) {
             q->pending++;
             node_fetch(n, &url, "POST", NODE_HISTORY_PATH, protobuf_type,
                        bytes_slice(body), ANSWER_TIMEOUT_MS,

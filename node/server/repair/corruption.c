@@ -108,8 +108,7 @@ static void corruption_request_repair(struct node *n, uint64_t id)
 {
     const struct member *m = members_find(&n->members, id);
     struct url url;
-    if (m == NULL || m->peer_url_count == 0 ||
-        url_parse(m->peer_urls[0], &url) != 0) {
+    if (!node_member_url(n, m, &url)) {
         corruption_raise_alarms(n, &id, 1);
         return;
     }

@@ -90,7 +90,7 @@ static void peer_hash_request_one(struct peer_hash_round *r,
     struct peer_hash_request *a = &r->requests[r->hashes.count++];
     struct url url;
     *answer = (struct peer_hash_answer){.id = m->id, .err = ERR_UNAVAILABLE};
-    if (m->peer_url_count == 0 || url_parse(m->peer_urls[0], &url)) {
+    if (!node_member_url(r->node, m, &url)) {
         return;
     }
     char body[64], cluster[32];

@@ -134,7 +134,7 @@ static void repair_snapshot_post(struct node *n, const char *path,
 {
     const struct member *source = members_find(&n->joined, n->repair.source_id);
     struct url url;
-    if (source == NULL || url_parse(source->peer_urls[0], &url) != 0) {
+    if (!node_member_url(n, source, &url)) {
         return;
     }
     n->repair.is_requesting = true;

@@ -5,6 +5,7 @@
 #include <sys/statvfs.h>
 #include <time.h>
 
+#include "base/bug.h"
 #include "base/err.h"
 #include "server/history/aside.h"
 #include "server/history/history.h"
@@ -239,7 +240,8 @@ static void report_put_stalled(struct node *n, Pbf__Report *r,
     r->stalled_members =
         arena_alloc(arena, (conf->voter_count + 1) * sizeof(uint64_t));
     for (uint32_t i = 0; i < conf->voter_count; i++) {
-        if (report_is_stalled(n, conf->voters[i], all, count)) {
+        if (report_is_stalled(n, conf->voters[i], all, count) &&
+            !HAS_BUG(LIFE_STALLED_COUNTS)) {
             r->stalled_members[r->n_stalled_members++] = conf->voters[i];
         }
     }

@@ -81,8 +81,7 @@ static void survey_send(struct survey_peer *p, enum survey_program probe)
 {
     const struct member *m = members_find(node_known_members(p->node), p->id);
     struct url url;
-    if (m == NULL || m->peer_url_count == 0 ||
-        url_parse(m->peer_urls[0], &url) != 0) {
+    if (!node_member_url(p->node, m, &url)) {
         p->has_failed = true;
         return;
     }

@@ -108,7 +108,7 @@ enum witness_verify_result node_witness_verify_poll(struct node *n,
         }
         *ret_member = v->member_id = m->id;
         v->is_confirmed = false;
-        if (url_parse(m->peer_urls[0], &url) != 0) {
+        if (!node_member_url(n, m, &url)) {
             return v->result = WITNESS_VERIFY_SILENT;
         }
         char text[VERIFY_TEXT_MAX];
