@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/slice.h"
+#include "mvcc/mvcc.h"
 #include "replica/replica.h"
 #include "restore/restore.h"
 
@@ -72,12 +73,10 @@ struct mvcc_snapshot *restore_open_snapshot(const struct restore_store *s);
 /* ---- members.c ---- */
 /* Replaces the members in the store at `store`. */
 int restore_write_members(const char *store, const struct members *ms);
-/* Makes the store in the directory `member`, which is at `revision`, the first
- * state of a new cluster, and writes the state file. The members stay if `ms`
- * is NULL. `parting_revision` is the last one in common with the old cluster.
- */
+/* Makes the store in the directory `member` the first state of a new cluster,
+ * and writes the state file. The members stay if `ms` is NULL. */
 int restore_begin_history(const char *member, const struct members *ms,
-                          int64_t revision, int64_t parting_revision);
+                          const struct mvcc_restored *restored);
 
 /* ---- map.c: maps a whole file into memory ---- */
 /* ERR_NOT_FOUND, ERR_IO. */

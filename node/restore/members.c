@@ -71,10 +71,11 @@ int restore_write_members(const char *store, const struct members *ms)
 }
 
 int restore_begin_history(const char *member, const struct members *ms,
-                          int64_t revision, int64_t parting_revision)
+                          const struct mvcc_restored *restored)
 {
-    struct lifecycle state = {.history.parting_revision = parting_revision,
-                              .restored_revision = revision};
+    struct lifecycle state = {.history.parting_revision =
+                                  restored->unbumped_revision,
+                              .restored_revision = restored->revision};
     char *store = mem_printf("%s/store.mdb", member);
     int err = restore_edit_store(store, ms, &state.history.parent);
     free(store);

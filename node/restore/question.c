@@ -40,7 +40,7 @@ static int scratch_open(const char *snapshot, const char *folder,
                         struct scratch *s)
 {
     const struct mvcc_restore how = {.index = 1, .term = 1};
-    int64_t revision;
+    struct mvcc_restored restored;
     *s = (struct scratch){.folder = mem_printf("%s/cofre-XXXXXX", folder)};
     if (mkdtemp(s->folder) == NULL) {
         int err =
@@ -55,7 +55,7 @@ static int scratch_open(const char *snapshot, const char *folder,
         int err = restore_copy_store(snapshot, s->path);
         return err ? err : scratch_begin(snapshot, s);
     }
-    int err = mvcc_restore(snapshot, s->path, &how, &revision);
+    int err = mvcc_restore(snapshot, s->path, &how, &restored);
     return err ? restore_fail_snapshot(err, snapshot)
                : scratch_begin(snapshot, s);
 }
@@ -225,7 +225,7 @@ static int restore_trim_lease(void *ctx, struct slice key, struct slice row)
 {
     struct trimming *t = ctx;
     uint64_t id = key.size == sizeof id ? get_be64(key.data) : 0;
-    if (id && !idmap_get(&t->attached, id) &&
+    if (id && t->keeps_lease && !idmap_get(&t->attached, id) &&
         !t->keeps_lease(t->ctx, (int64_t)id)) {
         kvdb_stage_del(t->db, KVDB_LEASE, key);
     }

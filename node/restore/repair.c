@@ -162,9 +162,9 @@ static int make_repaired_store(const char *snapshot, const char *fresh,
                                    .bump_revision =
                                        revision_clock_skip(losses->revision)};
     uint64_t index, term;
-    int64_t revision;
+    struct mvcc_restored restored;
     int err = losses->count
-                  ? mvcc_restore(snapshot, fresh, &restore, &revision)
+                  ? mvcc_restore(snapshot, fresh, &restore, &restored)
                   : mvcc_install(snapshot, fresh, 0, NULL, NULL, &index, &term);
     return err ? restore_fail(err, "the new store: %s", err_text(err)) : 0;
 }

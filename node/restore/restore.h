@@ -17,7 +17,7 @@
 #include "base/slice.h"
 
 struct restore_options {
-    const char *snapshot;
+    const char *snapshot; /* or the store file of a member */
     const char *data_dir;
     const char *wal_dir; /* "" or NULL: inside the data directory */
     const char *name;
@@ -85,7 +85,8 @@ int restore_hash_kv_compacted(const char *snapshot, const char *scratch,
 
 /* Replaces the content of `fd`, which may be the snapshot itself, with the
  * snapshot after a compaction, and without the leases that no key has and that
- * `keeps_lease` does not keep. `scratch` and errors as in restore_hash_kv(). */
+ * `keeps_lease` does not keep; NULL keeps all. `snapshot`, `scratch` and errors
+ * as in restore_hash_kv(). */
 int restore_trim(const char *snapshot, const char *scratch,
                  int64_t compact_revision,
                  bool (*keeps_lease)(void *ctx, int64_t id), void *ctx, int fd);

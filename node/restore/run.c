@@ -14,6 +14,7 @@
  * snapshot. With equal indexes its empty store would remain unnoticed.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -169,20 +170,44 @@ static int restore_run_explain(const struct restore *r, int err)
     return restore_fail_snapshot(err, r->o->snapshot);
 }
 
-static int restore_run_make_store(struct restore *r)
+/* Writes a snapshot of the store file that was given in place of one. */
+static int restore_run_export(const struct restore *r, const char *path)
+{
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return restore_fail(ERR_IO, "%s: %s", path, strerror(errno));
+    }
+    int err = restore_trim(r->o->snapshot, r->part, 0, NULL, NULL, fd);
+    close(fd);
+    return err;
+}
+
+static int restore_run_make_store(struct restore *r, const char *snapshot)
 {
     const struct mvcc_restore how = {
         .index = first_index(r),
         .term = FIRST_TERM,
         .bump_revision = r->o->bump_revision,
     };
-    int64_t revision;
-    int err = mvcc_restore(r->o->snapshot, r->store, &how, &revision);
+    struct mvcc_restored restored;
+    int err = mvcc_restore(snapshot, r->store, &how, &restored);
     if (err != 0) {
         return restore_run_explain(r, err);
     }
-    return restore_begin_history(r->part, &r->members, revision,
-                                 revision - r->o->bump_revision);
+    return restore_begin_history(r->part, &r->members, &restored);
+}
+
+static int restore_run_make_store_of_any(struct restore *r)
+{
+    if (!restore_is_store(r->o->snapshot)) {
+        return restore_run_make_store(r, r->o->snapshot);
+    }
+    char *path = mem_printf("%s/export.db", r->part);
+    int err = restore_run_export(r, path);
+    err = err ? err : restore_run_make_store(r, path);
+    unlink(path);
+    free(path);
+    return err;
 }
 
 /* ---- the log ---- */
@@ -317,7 +342,7 @@ int restore_run(const struct restore_options *options)
         err = make_folders(&r);
     }
     if (err == 0) {
-        err = restore_run_make_store(&r);
+        err = restore_run_make_store_of_any(&r);
     }
     if (err == 0) {
         err = restore_run_make_log(&r);

@@ -255,14 +255,12 @@ static int restore_take_over_make_store(struct taking *t)
     const struct mvcc_restore how = {.index = t->applied.index,
                                      .term = t->applied.term};
     char *store = mem_printf("%s/store.mdb", t->place.part);
-    int64_t revision;
-    int err = mvcc_restore(t->snapshot, store, &how, &revision);
+    struct mvcc_restored restored;
+    int err = mvcc_restore(t->snapshot, store, &how, &restored);
     err = err ? restore_fail_snapshot(err, t->snapshot) : 0;
     const struct members *ms = t->has_members ? NULL : &t->members;
     if (err == 0 && t->is_restored) {
-        /* The revision may have been bumped, so only the first one is known to
-         * be the old cluster's. */
-        err = restore_begin_history(t->place.part, ms, revision, 1);
+        err = restore_begin_history(t->place.part, ms, &restored);
     } else if (err == 0 && ms) {
         err = restore_write_members(store, ms);
     }

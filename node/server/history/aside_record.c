@@ -74,9 +74,8 @@ void aside_record_make(struct node *n, bool with_log, struct aside_record *ret)
     struct lineage *l = &ret->lineage;
     uint64_t applied = l->index;
     bool is_as_restored = node_is_as_restored(n);
-    /* A bump is not a write. After etcdutl's restore its size is not known, and
-     * the parting revision is 1. */
-    if (is_as_restored && l->history.parting_revision > 1) {
+    if (is_as_restored &&
+        l->history.parting_revision) { /* a bump is not a write */
         l->revision = l->history.parting_revision;
     }
     /* An entry that cannot be read may have had any effect. */

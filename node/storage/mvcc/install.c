@@ -66,6 +66,8 @@ struct install {
     struct mvcc_state state;
     const struct mvcc_restore *restore; /* NULL: mvcc_install() */
     int64_t last_main;                  /* revision of the last record */
+    /* If the last record is that of a bump, the revision before it; else 0. */
+    int64_t unbumped;
     int64_t compacted; /* revision up to which a restore marks the history as
                           compacted; 0: none */
     int err;
@@ -222,6 +224,7 @@ static int mvcc_install_add_record(struct install *in, struct slice rev,
                                      .tombstone = tombstone,
                                      .prev_leased = tombstone || kv.version > 1,
                                  });
+    in->unbumped = kv.key.size ? 0 : in->last_main ? in->last_main : 1;
     in->last_main = main;
     if (main > in->state.revision) {
         in->state.revision = main;
@@ -256,6 +259,7 @@ static int raise_revision(struct install *in, MDB_txn *txn)
     };
     mvcc_delta_append(in->delta, &rec);
     in->compacted = rec.main;
+    in->unbumped = last ? last : 1;
     if (rec.main > in->state.revision) {
         in->state.revision = rec.main;
     }
@@ -448,12 +452,13 @@ int mvcc_install(const char *snapshot_path, const char *db_path,
 }
 
 int mvcc_restore(const char *snapshot_path, const char *db_path,
-                 const struct mvcc_restore *restore, int64_t *ret_revision)
+                 const struct mvcc_restore *restore, struct mvcc_restored *ret)
 {
     struct install in = {.restore = restore};
     int err = install_snapshot(snapshot_path, db_path, &in);
     if (err == 0) {
-        *ret_revision = in.state.revision;
+        ret->revision = in.state.revision;
+        ret->unbumped_revision = in.unbumped ? in.unbumped : ret->revision;
     }
     return err;
 }

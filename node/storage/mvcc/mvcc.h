@@ -301,12 +301,17 @@ struct mvcc_restore {
     uint64_t term;
     int64_t bump_revision;
 };
+struct mvcc_restored {
+    int64_t revision;
+    /* The revision before a bump, by this restore or by etcdutl's before it. */
+    int64_t unbumped_revision;
+};
 /* As mvcc_install(), but for a new cluster: applied index and term are those
  * of `restore`, not the snapshot's. `bump_revision` > 0 raises the revision to
  * that much above the snapshot's, and marks all history up to there as
  * compacted. ERR_TOO_LARGE: the revision would exceed 2^63 - 1. */
 int mvcc_restore(const char *snapshot_path, const char *db_path,
-                 const struct mvcc_restore *restore, int64_t *ret_revision);
+                 const struct mvcc_restore *restore, struct mvcc_restored *ret);
 
 struct mvcc_hash {
     uint32_t hash;
