@@ -145,5 +145,10 @@ enum formation_relation {
 };
 enum formation_relation formation_compare(const struct formation_report *own,
                                           const struct formation_report *other);
+/* Whether the cluster with `l` and `ms` has continued the history `history_id`
+ * without its member `member_id`, which must then stop. */
+bool formation_has_left_behind(const struct lineage *l,
+                               const struct members *ms, uint64_t history_id,
+                               uint64_t member_id);
 
 #endif

@@ -1,13 +1,17 @@
 /* Compares the clusters of two hosts that are expected to belong to one. */
 #include "formation/formation.h"
 
-/* A forced recovery of `child` has removed the member that `parent` is of. That
- * member learns it from its peers, and joins again. */
-static bool formation_was_left_behind(const struct formation_report *parent,
-                                      const struct formation_report *child)
+bool formation_has_left_behind(const struct lineage *l,
+                               const struct members *ms, uint64_t history_id,
+                               uint64_t member_id)
 {
-    return lineage_descends_from(&child->lineage, parent->lineage.history.id) &&
-           members_is_removed(&child->members, parent->member_id);
+    /* A recovery could not remove a member that its log did not have yet. */
+    if (lineage_is_recovered_from(l, history_id)) {
+        return members_find(ms, member_id) == NULL;
+    }
+    /* After a restore the old cluster may be meant to go on. */
+    return history_id && l->history.parent == history_id &&
+           members_is_removed(ms, member_id);
 }
 
 static bool formation_is_separate(const struct formation_report *a,
@@ -17,8 +21,12 @@ static bool formation_is_separate(const struct formation_report *a,
         return true;
     }
     if (history_differs(&a->lineage.history, &b->lineage.history)) {
-        return !formation_was_left_behind(a, b) &&
-               !formation_was_left_behind(b, a);
+        /* A member that was left behind learns it from its peers. */
+        return !formation_has_left_behind(&a->lineage, &a->members,
+                                          b->lineage.history.id,
+                                          b->member_id) &&
+               !formation_has_left_behind(&b->lineage, &b->members,
+                                          a->lineage.history.id, a->member_id);
     }
     /* Ids derive from URLs, so hosts that were first known as "localhost" have
      * equal ones. */

@@ -58,6 +58,11 @@ enum lifecycle_step lifecycle_decide(const struct lifecycle *s,
         (s->phase == LIFECYCLE_REMOVED && f->is_automatic)) {
         return LIFECYCLE_SET_ASIDE;
     }
+    /* Members that were left behind may be a majority of their old
+     * configuration, and would acknowledge writes again. */
+    if (s->phase == LIFECYCLE_REMOVED && s->is_left_behind && !f->forces) {
+        return LIFECYCLE_REFUSE_LEFT_BEHIND;
+    }
     /* A forced recovery may make a removed node a member again. Otherwise the
      * peers report the removal again. */
     if (s->phase == LIFECYCLE_REMOVED || s->phase == LIFECYCLE_CONTRADICTED) {

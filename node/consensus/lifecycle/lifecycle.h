@@ -52,6 +52,8 @@ struct lifecycle {
      * `cluster_id` is that of the list for which `founders` were chosen. */
     uint64_t member_id, cluster_id;
     bool is_promoted; /* the member requests its promotion as a learner */
+    /* REMOVED: the cluster may have continued without entries of this log. */
+    bool is_left_behind;
     /* `snapshot restore` ended at this revision; 0: not restored. */
     int64_t restored_revision;
     bool is_restore_compared; /* by the hashes of all members */
@@ -109,6 +111,7 @@ enum lifecycle_step {
     LIFECYCLE_RESUME, /* leave a phase whose cause no longer holds */
     LIFECYCLE_FORCE,  /* continue alone, as a new history */
     LIFECYCLE_SERVE,
+    LIFECYCLE_REFUSE_LEFT_BEHIND,
     LIFECYCLE_REFUSE_LOG, /* it is damaged, short or outdated */
 };
 

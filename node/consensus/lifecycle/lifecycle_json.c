@@ -3,7 +3,7 @@
  *   {"format":1,"phase":"normal","history":"ID PARENT REVISION","volume":"ID",
  *    "founders":["ID",..],"member":"ID","cluster":"ID","promoted":false,
  *    "restored":REVISION,"compared":false,"differs":false,"revokes":"ID",
- *    "superseded":"TERM"}
+ *    "superseded":"TERM","behind":false}
  * Absent fields are 0, and unknown ones are ignored; a change that older
  * versions must not ignore increments "format".
  */
@@ -53,12 +53,12 @@ void lifecycle_encode(const struct lifecycle *s, struct buf *out)
                "],\"member\":\"%" PRIx64 "\",\"cluster\":\"%" PRIx64
                "\",\"promoted\":%s,\"restored\":%" PRId64
                ",\"compared\":%s,\"differs\":%s,\"revokes\":\"%" PRIx64
-               "\",\"superseded\":\"%" PRIx64 "\"}\n",
+               "\",\"superseded\":\"%" PRIx64 "\",\"behind\":%s}\n",
                s->member_id, s->cluster_id, lifecycle_bool_text(s->is_promoted),
                s->restored_revision,
                lifecycle_bool_text(s->is_restore_compared),
                lifecycle_bool_text(s->store_differs), s->revoked_witness,
-               s->superseded_term);
+               s->superseded_term, lifecycle_bool_text(s->is_left_behind));
 }
 
 static bool lifecycle_read_id(const json_t *field, uint64_t *ret)
@@ -92,6 +92,7 @@ static bool lifecycle_read_fields(const json_t *root, struct lifecycle *s)
                                      &s->founders.list[s->founders.count++]);
     }
     s->is_promoted = json_is_true(json_object_get(root, "promoted"));
+    s->is_left_behind = json_is_true(json_object_get(root, "behind"));
     s->restored_revision =
         json_integer_value(json_object_get(root, "restored"));
     s->is_restore_compared = json_is_true(json_object_get(root, "compared"));

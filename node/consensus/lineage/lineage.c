@@ -24,13 +24,14 @@ bool history_differs(const struct history *a, const struct history *b)
             a->parting_revision != b->parting_revision);
 }
 
-bool lineage_descends_from(const struct lineage *l, uint64_t id)
+bool lineage_is_recovered_from(const struct lineage *l, uint64_t id)
 {
-    bool descends = l->history.parent == id;
-    for (uint32_t i = 0; i < l->count; i++) {
-        descends |= l->epochs[i].recovered_from == id;
+    for (uint32_t i = 0; id && i < l->count; i++) {
+        if (l->epochs[i].recovered_from == id) {
+            return true;
+        }
     }
-    return descends && id != 0;
+    return false;
 }
 
 /* ---- the list ---- */
@@ -38,6 +39,15 @@ bool lineage_descends_from(const struct lineage *l, uint64_t id)
 void lineage_begin(struct lineage *l, const struct epoch *e)
 {
     if (l->count == LINEAGE_EPOCHS_MAX) {
+        /* A recovery outlasts any number of elections: the leading run of
+         * recoveries moves up by one epoch, if there is one without. */
+        uint32_t i = 0;
+        while (i < l->count && l->epochs[i].recovered_from) {
+            i++;
+        }
+        for (; i > 0 && i < l->count; i--) {
+            l->epochs[i].recovered_from = l->epochs[i - 1].recovered_from;
+        }
         memmove(l->epochs, l->epochs + 1, --l->count * sizeof *e);
     }
     l->epochs[l->count++] = *e;

@@ -43,7 +43,8 @@ struct epoch {
     uint64_t term;
     uint64_t index;   /* the first entry that is known to belong to it */
     int64_t revision; /* the store's revision before that entry */
-    /* A forced recovery began this epoch, and left the history with this id. */
+    /* A forced recovery has left the history with this id. It began this epoch,
+     * or an earlier one that was dropped from the list. */
     uint64_t recovered_from;
 };
 
@@ -84,9 +85,8 @@ struct lineage_comparison lineage_compare(const struct lineage *a,
  * replicate to each other even where their data is still equal. */
 bool history_differs(const struct history *a, const struct history *b);
 
-/* Whether forced recoveries lead from the history `id` to that of `l`. Its
- * direct parent also counts if that was left by a restore. */
-bool lineage_descends_from(const struct lineage *l, uint64_t id);
+/* Whether forced recoveries lead from the history `id` to that of `l`. */
+bool lineage_is_recovered_from(const struct lineage *l, uint64_t id);
 
 /* Event IDs and the names of backups have room only for a revision and 32 bits.
  * This mark is made from the history and the epoch that wrote the revision. If

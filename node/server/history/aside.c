@@ -211,11 +211,15 @@ static int aside_keep(struct node *n, const char *record_name)
     return err;
 }
 
+int node_aside_keep_replaced(struct node *n)
+{
+    return aside_keep(n, REPLACED);
+}
+
 int node_aside_move(struct node *n, bool keeps)
 {
     const char *member = n->paths.member;
-    /* The files of an earlier replacement may not be compared yet. */
-    int err = aside_has(member, FORMER) ? aside_keep(n, REPLACED) : 0;
+    int err = aside_has(member, FORMER) ? node_aside_keep_replaced(n) : 0;
     err = err ? err : aside_move_log(n);
     err = err ? err
               : aside_rename(member, "store.mdb", member, "store.damaged.mdb");

@@ -27,6 +27,9 @@ struct node;
 int node_aside_record(struct node *n, bool with_log);
 /* The same at a start, from the closed store, unless there is a record. */
 int node_aside_record_store(struct node *n);
+/* Moves the files of a replacement that are not compared yet to a directory
+ * member.removed-TIME, where the comparison still finds them later. */
+int node_aside_keep_replaced(struct node *n);
 /* Moves the log to wal/damaged/ and the store to store.damaged.mdb. `keeps`:
  * they move on to a directory member.removed-TIME, whatever they hold. */
 int node_aside_move(struct node *n, bool keeps);

@@ -137,8 +137,8 @@ enum peer_history node_history_compare(void *ctx, uint64_t from,
         *s = (struct history_sender){from, other, is_accepted};
         return PEER_HISTORY_SAME;
     }
-    if (members_is_removed(&n->members, from) &&
-        lineage_descends_from(node_lineage(n), other.id)) {
+    if (formation_has_left_behind(node_lineage(n), &n->members, other.id,
+                                  from)) {
         return PEER_HISTORY_LEFT_BEHIND;
     }
     if (history_note_foreign(n, from, true)) {

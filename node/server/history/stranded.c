@@ -29,7 +29,8 @@ void node_stranded_compare(struct node *n, const struct formation_report *r)
     }
     bool is_removed = members_is_removed(&r->members, n->id);
     if (history_differs(&n->state.history, &theirs->history)) {
-        if (is_removed && lineage_descends_from(theirs, node_history_id(n))) {
+        if (formation_has_left_behind(theirs, &r->members, node_history_id(n),
+                                      n->id)) {
             node_removed(n, true);
         }
     } else if (!r->has_leader || !(is_removed || stranded_is_leaderless(n))) {
@@ -62,9 +63,10 @@ void node_stranded_ask(struct node *n)
 {
     for (uint32_t i = 0; i < n->members.count; i++) {
         const struct member *m = &n->members.list[i];
-        if (m->id != n->id && m->peer_url_count) {
-            node_get(n, m->peer_urls[0], NODE_HOST_PATH, REQUEST_TIMEOUT_MS,
-                     stranded_on_response, n);
+        struct url url;
+        if (m->id != n->id && node_member_url(n, m, &url)) {
+            node_fetch(n, &url, "GET", NODE_HOST_PATH, NULL, slice_of(NULL, 0),
+                       REQUEST_TIMEOUT_MS, stranded_on_response, n);
         }
     }
 }

@@ -45,6 +45,7 @@ void node_removed(struct node *n, bool is_left_behind)
              LOG_STR("data-dir", n->config->data_dir));
     /* With --initial-cluster-state=auto the next start sets the data aside. */
     node_aside_record(n, is_left_behind);
+    n->state.is_left_behind = is_left_behind;
     node_state_enter(n, LIFECYCLE_REMOVED);
     n->exit_status = 0;
     node_stop_clients(n);
@@ -68,7 +69,7 @@ static void removed_send_entries(struct node *n,
     const struct member *to = members_find(&n->members, other->id);
     struct raft_message m;
     struct url url;
-    if (url_parse(to->peer_urls[0], &url) != 0 ||
+    if (!node_member_url(n, to, &url) ||
         !raft_give_committed(raft, replica_status(n->replica)->commit, &m)) {
         return;
     }
@@ -82,27 +83,18 @@ static void removed_send_entries(struct node *n,
     buf_release(&body);
 }
 
-/* The member that reported the removal may be on a branch that has lost its
- * majority, so a member with a leader waits for a confirmation. */
-static bool removed_is_refuted(struct node *n)
+/* Requests that are under way refer to the removal, so it stays until the last
+ * one has ended. */
+static void removed_cancel(struct node *n)
 {
-    if (members_is_removed(&n->members, n->id)) {
-        return false;
-    }
-    node_stranded_ask(n);
-    if (n->removal->is_confirmed || !replica_has_leader(n->replica)) {
-        return false;
-    }
-    bool is_informing = false;
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
-        is_informing |= n->removal->peers[i].is_informing;
+        if (n->removal->peers[i].is_informing) {
+            return;
+        }
     }
-    if (!is_informing) {
-        timer_free(n->removal->timer);
-        free(n->removal);
-        n->removal = NULL;
-    }
-    return true;
+    timer_free(n->removal->timer);
+    free(n->removal);
+    n->removal = NULL;
 }
 
 static void removed_poll(void *ctx)
@@ -110,8 +102,17 @@ static void removed_poll(void *ctx)
     struct node *n = ctx;
     struct node_removal *r = n->removal;
     uint32_t voters = 0, knowing = 0;
-    if (n->stopping || removed_is_refuted(n)) {
+    if (n->stopping) {
         return;
+    }
+    /* The member that reported the removal may be on a branch that has lost its
+     * majority, so a member with a leader waits for a confirmation. */
+    if (!members_is_removed(&n->members, n->id) && !r->is_confirmed) {
+        node_stranded_ask(n);
+        if (replica_has_leader(n->replica)) {
+            removed_cancel(n);
+            return;
+        }
     }
     for (uint32_t i = 0; i < n->members.count; i++) {
         const struct member *m = &n->members.list[i];

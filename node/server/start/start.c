@@ -24,6 +24,7 @@ static const char *const step_names[] = {
     [LIFECYCLE_RESUME] = "resume",
     [LIFECYCLE_FORCE] = "force",
     [LIFECYCLE_SERVE] = "serve",
+    [LIFECYCLE_REFUSE_LEFT_BEHIND] = "refuse-left-behind",
     [LIFECYCLE_REFUSE_LOG] = "refuse-log",
 };
 
@@ -82,6 +83,7 @@ static int start_set_aside(struct start *s)
     node_storage_close(n);
     int err =
         n->state.phase == LIFECYCLE_REMOVED ? node_aside_record_store(n) : 0;
+    err = err ? err : node_aside_keep_replaced(n);
     err = err ? err
               : boot_set_aside(n, n->state.phase == LIFECYCLE_REMOVED
                                       ? "the cluster has removed this node; "
@@ -252,6 +254,14 @@ static int start_execute(struct start *s, enum lifecycle_step step)
                  LOG_ID("cluster-id", n->cluster_id));
         int err = s->facts.is_automatic ? boot_leave_founders(n) : 0;
         return err ? err : boot_start_replica(n, &s->log);
+    case LIFECYCLE_REFUSE_LEFT_BEHIND:
+        return boot_refuse(
+            "the member has been permanently removed from the cluster, which "
+            "has continued without it",
+            n->paths.member,
+            "start with --initial-cluster-state=auto to join again, or move "
+            "the data away and add the member again; to continue with this "
+            "data instead, start once with --force-new-cluster");
     case LIFECYCLE_REFUSE_LOG:
         break;
     }

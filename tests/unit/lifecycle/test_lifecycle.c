@@ -76,6 +76,17 @@ static void short_log_is_damage(void **state)
     assert_int_equal(lifecycle_decide(&s, &f), LIFECYCLE_FORCE);
 }
 
+static void left_behind_serves_only_by_force(void **state)
+{
+    struct lifecycle s = {.phase = LIFECYCLE_REMOVED};
+    struct lifecycle_facts f = {.log = LIFECYCLE_LOG_UNREAD};
+    assert_int_equal(lifecycle_decide(&s, &f), LIFECYCLE_RESUME);
+    s.is_left_behind = true;
+    assert_int_equal(lifecycle_decide(&s, &f), LIFECYCLE_REFUSE_LEFT_BEHIND);
+    f.forces = true;
+    assert_int_equal(lifecycle_decide(&s, &f), LIFECYCLE_RESUME);
+}
+
 /* Data directories contain this text, so it must be read in every version. */
 static const char stored[] =
     "{\"format\":1,\"phase\":\"added\",\"history\":\"ac84 10f5 67\","
@@ -96,10 +107,12 @@ static void file_of_format_1(void **state)
     lifecycle_encode(&s, &text);
     assert_memory_equal(buf_text(&text), stored, sizeof stored - sizeof "}\n");
     s.superseded_term = 12;
+    s.is_left_behind = true;
     buf_reset(&text, text.max);
     lifecycle_encode(&s, &text);
     assert_int_equal(lifecycle_decode(buf_slice(&text), &s), 0);
     assert_int_equal(s.superseded_term, 12);
+    assert_true(s.is_left_behind);
     buf_release(&text);
 }
 
@@ -122,6 +135,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(steps_have_their_preconditions),
         cmocka_unit_test(short_log_is_damage),
+        cmocka_unit_test(left_behind_serves_only_by_force),
         cmocka_unit_test(file_of_format_1),
         cmocka_unit_test(other_files_are_refused),
     };

@@ -60,9 +60,26 @@ static void across_histories(void **state)
         3,
         {{0, 1, 1, 1}, {0xa, 2, 4, 1}, {0xd, 3, 20, 15, 1}}};
     expect(&old, &recovered, LINEAGE_DIVERGED, 15);
-    assert_true(lineage_descends_from(&recovered_twice, 1));
-    assert_false(lineage_descends_from(&recovered_twice, 3));
-    assert_false(lineage_descends_from(&old, 0));
+    assert_true(lineage_is_recovered_from(&recovered_twice, 1));
+    assert_false(lineage_is_recovered_from(&recovered_twice, 3));
+    assert_false(lineage_is_recovered_from(&old, 0));
+}
+
+static void recoveries_outlast_elections(void **state)
+{
+    struct lineage l = {0};
+    for (uint64_t term = 1; term <= 10 * (LINEAGE_EPOCHS_MAX - 1); term++) {
+        lineage_begin(&l, &(struct epoch){term, term, term, 1,
+                                          term % 10 == 1 ? term : 0});
+    }
+    for (uint64_t term = 1; term <= 10 * (LINEAGE_EPOCHS_MAX - 1); term++) {
+        assert_int_equal(lineage_is_recovered_from(&l, term), term % 10 == 1);
+    }
+    for (uint64_t term = 1001; term <= 1002; term++) {
+        lineage_begin(&l, &(struct epoch){term, term, term, 1, term});
+    }
+    assert_false(lineage_is_recovered_from(&l, 1));
+    assert_true(lineage_is_recovered_from(&l, 11));
 }
 
 static void log_continued_by_an_etcd(void **state)
@@ -195,6 +212,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(histories),
         cmocka_unit_test(across_histories),
+        cmocka_unit_test(recoveries_outlast_elections),
         cmocka_unit_test(log_continued_by_an_etcd),
         cmocka_unit_test(entry_of_an_epoch),
         cmocka_unit_test(random_branches),
