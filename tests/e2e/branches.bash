@@ -29,6 +29,12 @@ kill_all() {
     for i in $(members); do node_kill "$i"; done
 }
 
+# Later starts get these hosts, at their present addresses, as --initial-cluster.
+list_hosts() { # member...
+    local i
+    for i; do echo "m$i=$(peer_url "$i")"; done | paste -sd, >"$DIR/initial"
+}
+
 findings_on() { # member
     ctl_on "$1" endpoint health --cluster 2>&1
 }

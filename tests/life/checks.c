@@ -41,6 +41,18 @@ struct known_history *checks_history(const struct node *n)
     return world.histories[world.history_count++] = l;
 }
 
+/* Before the members have compared the storage, both sides may win. */
+static void checks_allow_twins(const struct process *p)
+{
+    struct known_history *l = p->node ? checks_history(p->node) : NULL;
+    if (l && p->node->members.witness && world.copy_unseen_ms &&
+        p->share != 0 &&
+        replica_status(p->node->replica)->role == RAFT_LEADER) {
+        branches_allow(l, world.now_ms - IN_FLIGHT_MS);
+        l->has_twins = true;
+    }
+}
+
 REPLACES(wal_entry);
 void __wrap_wal_entry(struct wal *wal, uint64_t term, uint64_t index,
                       uint32_t type, struct slice data)
@@ -60,6 +72,7 @@ void __wrap_wal_entry(struct wal *wal, uint64_t term, uint64_t index,
     if (w) {
         w->is_appended = true;
     }
+    checks_allow_twins(world.running);
     branches_note_entry(data);
     __real_wal_entry(wal, term, index, type, data);
 }
@@ -88,13 +101,7 @@ static void checks_witness(const struct process *p, struct known_history *l)
         raft_conf(replica_raft(n->replica))->voter_count > 1) {
         life_fail("%s leads with the witness after a recovery", p->host->name);
     }
-    /* Before the members have compared the storage, both sides may win. A
-     * candidate may lead and write before the next check. */
-    if (world.copy_unseen_ms && p->share != 0 &&
-        (now->role == RAFT_CANDIDATE || now->role == RAFT_LEADER)) {
-        branches_allow(l, world.now_ms - IN_FLIGHT_MS);
-        l->has_twins = true;
-    }
+    checks_allow_twins(p);
 }
 
 /* ---- time that the members get to use the share ---- */

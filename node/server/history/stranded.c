@@ -15,8 +15,7 @@ enum { LEADERLESS_MS = 5000, POLL_MS = 5000, REQUEST_TIMEOUT_MS = 2000 };
 
 static bool stranded_is_leaderless(struct node *n)
 {
-    return !replica_has_leader(n->replica) && n->host.leaderless_ms &&
-           loop_now_ms(n->loop) - n->host.leaderless_ms >= LEADERLESS_MS;
+    return replica_leaderless_ms(n->replica) >= LEADERLESS_MS;
 }
 
 void node_stranded_compare(struct node *n, const struct formation_report *r)
@@ -75,9 +74,6 @@ void node_stranded_tick(struct node *n)
 {
     struct node_host *h = &n->host;
     uint64_t now = loop_now_ms(n->loop);
-    h->leaderless_ms = replica_has_leader(n->replica) ? 0
-                       : h->leaderless_ms             ? h->leaderless_ms
-                                                      : now;
     if (!n->stopping && stranded_is_leaderless(n) &&
         now - h->stranded_poll_ms >= POLL_MS) {
         h->stranded_poll_ms = now;

@@ -107,7 +107,8 @@ static void removed_poll(void *ctx)
     }
     /* The member that reported the removal may be on a branch that has lost its
      * majority, so a member with a leader waits for a confirmation. */
-    if (!members_is_removed(&n->members, n->id) && !r->is_confirmed) {
+    bool has_entry = members_is_removed(&n->members, n->id);
+    if (!has_entry && !r->is_confirmed) {
         node_stranded_ask(n);
         if (replica_has_leader(n->replica)) {
             removed_cancel(n);
@@ -130,7 +131,9 @@ static void removed_poll(void *ctx)
         }
     }
     uint64_t waited_ms = loop_now_ms(n->loop) - r->since_ms;
-    bool is_known = knowing >= voters / 2 + (voters > 0);
+    /* The leader that has confirmed the removal informs the others itself. */
+    bool is_known =
+        knowing >= voters / 2 + (voters > 0) || (!has_entry && r->is_confirmed);
     /* The last good store may be the one that is being sent. */
     if (n->snapshots.sending == 0 &&
         (waited_ms >= WAIT_MS_MAX || (waited_ms >= WAIT_MS && is_known))) {

@@ -285,12 +285,16 @@ static void neighbours_answered(void *ctx, int err, int status,
         formation_report_decode(body, &r);
     }
     node_stranded_compare(n, &r);
-    neighbours_compare(o, &r);
-    bool is_member = o->relation == FORMATION_SAME &&
-                     r.members.cluster_id == n->cluster_id &&
-                     !history_differs(&n->state.history, &r.lineage.history);
-    o->member_id = is_member ? r.member_id : 0;
-    neighbours_locate(n);
+    /* A member that is joining cannot know whether its cluster has data. */
+    if (n->has_joined) {
+        neighbours_compare(o, &r);
+        bool is_member =
+            o->relation == FORMATION_SAME &&
+            r.members.cluster_id == n->cluster_id &&
+            !history_differs(&n->state.history, &r.lineage.history);
+        o->member_id = is_member ? r.member_id : 0;
+        neighbours_locate(n);
+    }
     formation_report_release(&r);
 }
 
@@ -321,11 +325,8 @@ static void neighbours_on_tick(void *ctx)
         return;
     }
     node_move_tick(n);
-    /* A member that is joining cannot know whether its cluster has data. */
-    if (n->has_joined) {
-        neighbours_locate(n);
-        neighbours_poll(n);
-    }
+    neighbours_locate(n);
+    neighbours_poll(n);
 }
 
 void node_neighbours_start(struct node *n)

@@ -21,9 +21,8 @@ struct node_host {
         uint64_t id;
         char *url;
     } found[MEMBERS_MAX];
-    /* For history/stranded.c: since when there is no leader (0: there is one),
-     * and when the other members were last asked. */
-    uint64_t leaderless_ms, stranded_poll_ms;
+    /* When history/stranded.c has last asked the other members. */
+    uint64_t stranded_poll_ms;
     /* The change of this member's own URLs. */
     struct {
         bool is_under_way;

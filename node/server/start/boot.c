@@ -1,5 +1,5 @@
 /*
- * The steps of a start that open log and store, and create the replica. Nothing
+ * The steps of a start that open log and store, and create the replica. No data
  * is deleted here: inconsistent data is refused with a message that names its
  * path and the remedy.
  */
@@ -12,6 +12,8 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "boot.h"
+#include "restart.h"
+#include "server/history/aside.h"
 #include "server/metrics/metrics.h"
 #include "server/repair/repair.h"
 #include "server/server.h"
@@ -227,6 +229,23 @@ int boot_create_log(struct node *n, struct boot_log *log)
 
 /* ---- a member with a log ---- */
 
+/* A member without a store and with an empty log has promised nothing, so it
+ * can begin again as a host without data. */
+static int boot_drop_empty_log(struct node *n)
+{
+    log_warn("the first start was interrupted, and the list of hosts has "
+             "changed since; starting over",
+             LOG_STR("path", n->paths.wal));
+    node_storage_close(n);
+    int err = node_aside_move(n, false);
+    if (err == 0) {
+        node_aside_delete_log(n);
+        log_flush(LOG_FLUSH_MS);
+        restart_now();
+    }
+    return err;
+}
+
 /* The first start of a new cluster was interrupted after the log had been
  * created: write the first entries now. */
 static int boot_write_first_entries_again(struct node *n, struct boot_log *log)
@@ -249,6 +268,10 @@ static int boot_write_first_entries_again(struct node *n, struct boot_log *log)
             boot_first_entries(n->wal, &ms, log);
         }
         members_release(&ms);
+    }
+    if (err == ERR_MISMATCH && boot_is_automatic(n) &&
+        access(n->paths.store, F_OK) != 0) {
+        return boot_drop_empty_log(n);
     }
     return err == 0 ? 0
                     : boot_refuse("the first start of this member was cut off",

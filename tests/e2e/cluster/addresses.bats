@@ -14,8 +14,7 @@ is_listed_as_started() {
 }
 
 restart_with_new_list() {
-    local i
-    for i in $(members); do echo "m$i=$(peer_url "$i")"; done | paste -sd, >"$DIR/initial"
+    list_hosts 1 2 3
     cluster_start
     wait_for 60 is_listed_as_started
     has_value 2 a 1
@@ -45,8 +44,58 @@ restart_with_new_list() {
     kill_all
     mv "$DIR/3.peer" "$DIR/2.peer"
     free_port >"$DIR/3.peer"
-    for i in $(members); do echo "m$i=$(peer_url "$i")"; done | paste -sd, >"$DIR/initial"
+    list_hosts 1 2 3
     for i in 1 2; do node_start "$i"; done
     wait_for 60 ctl_on 1 put b 1
     wait_for 60 reports 1 '3 voters, 2 healthy'
+}
+
+add_third() {
+    free_port >"$DIR/3.client"
+    free_port >"$DIR/3.peer"
+    wait_for 30 ctl_on 1 member add m3 --learner --peer-urls "$(peer_url 3)"
+}
+
+start_third() {
+    node_start 3 --initial-cluster-state existing --initial-cluster "$(<"$DIR/initial"),m3=$(peer_url 3)"
+}
+
+@test "a member that has not joined yet learns of its removal from hosts that have moved" {
+    local i id
+    cluster_init 2 --initial-cluster-state auto
+    use_slow_disks
+    cluster_start
+    add_third
+    id=$(ctl_on 1 member list | grep unstarted | cut -d, -f1)
+    # The leader sends its log to the learner, but cannot commit the learner's name.
+    wait_for 30 ctl move-leader "$(id_of 1)"
+    echo 600000 >"$DIR/2.delay"
+    start_third
+    wait_for 30 grep -q "learners=($id)" "$DIR/3.log"
+    for i in 1 2 3; do node_kill "$i"; done
+    rm "$DIR/2.delay"
+    for i in 1 2; do free_port >"$DIR/$i.peer"; done
+    list_hosts 1 2 3
+    for i in 1 2; do node_start "$i"; done
+    wait_for 60 ctl_on 1 member remove "$id"
+    node_start 3
+    wait_for 20 node_dead 3
+    is removed "$(phase_of 3)"
+}
+
+@test "a host whose first start has left only an empty log joins with another list of hosts" {
+    local i
+    cluster_init 2 --initial-cluster-state auto
+    cluster_start
+    ctl put a 1
+    add_third
+    node_kill 2
+    start_third
+    wait_for 30 grep -q 'starting local member' "$DIR/3.log"
+    node_kill 3
+    rm "$DIR/3.data/member/store.mdb"
+    list_hosts 1 2 3
+    for i in 2 3; do node_start "$i"; done
+    wait_for 60 has_value 3 a 1
+    grep -q 'starting over' "$DIR/3.log"
 }

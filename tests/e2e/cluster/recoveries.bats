@@ -56,7 +56,7 @@ write_without_third() { # [FLAG...]
     wait_for 30 has_value 3 common 1
     kill_all
     free_port >"$DIR/3.peer"
-    for i in $(members); do echo "m$i=$(peer_url "$i")"; done | paste -sd, >"$DIR/initial"
+    list_hosts 1 2 3
     node_start 3 --force-new-cluster
     wait_for 30 ctl_on 3 put recovery 1
     for i in 1 2; do node_start "$i"; done
