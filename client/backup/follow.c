@@ -51,7 +51,7 @@ static void follow_begin_chain(struct follow *f, const struct recovery_point *p)
         (struct label){.is_set = true, .history = p->label.history};
     f->marked_revision = p->revision;
     f->mark = p->label.id;
-    f->history = (struct history){0};
+    f->lineage = (struct lineage){0};
     f->writer.is_new = false;
     f->start_label = p->label;
     f->start_revision = p->revision;
@@ -149,8 +149,9 @@ static bool follow_on_event(void *ctx, const Pb__Event *event)
  */
 static uint32_t follow_newest_mark(const struct follow *f)
 {
-    return f->marked_revision == f->writer.newest ? f->mark
-                                                  : history_mark(f->history.id);
+    return f->marked_revision == f->writer.newest
+               ? f->mark
+               : history_mark(f->lineage.history.id);
 }
 
 /* Whether another cluster responds, or another branch. An ID that appears is
@@ -159,7 +160,10 @@ static bool follow_has_left(const struct follow *f,
                             const struct source_state *state)
 {
     return state->revision < f->writer.newest ||
-           (f->history.id && f->history.id != state->lineage.history.id) ||
+           (f->lineage.history.id &&
+            f->lineage.history.id != state->lineage.history.id) ||
+           lineage_compare(&f->lineage, &state->lineage).relation ==
+               LINEAGE_DIVERGED ||
            lineage_locate(&state->lineage, f->marked_revision, f->mark) ==
                LINEAGE_DIVERGED;
 }
@@ -180,7 +184,7 @@ static int follow_verify(struct follow *f, struct buf *why)
     }
     int err = source_query(f->source, &state, why);
     if (!err && !follow_has_left(f, &state)) {
-        f->history = state.lineage.history;
+        f->lineage = state.lineage;
         err = backup_history_compare(f->source, &state, w->newest, &expected,
                                      &record, &relation, why);
     }
@@ -259,7 +263,6 @@ static int follow_store(struct follow *f, time_t until, struct buf *why)
     return err;
 }
 
-/* Stores all changes up to the cluster's present revision. */
 /* Marks the newest change. The watch has outlasted the query of `before`, so
  * that lineage is the chain's. A later one is, too, if it has the same epoch.
  */
@@ -272,7 +275,7 @@ static int follow_mark(struct follow *f, const struct lineage *before,
     int err = before->history.id && newest > before->revision
                   ? source_query(f->source, &now, why)
                   : 0;
-    f->history = before->history;
+    f->lineage = *before;
     if (!err && l->history.id == before->history.id &&
         l->count == before->count &&
         (l->count == 0 ||
@@ -283,6 +286,7 @@ static int follow_mark(struct follow *f, const struct lineage *before,
     return err;
 }
 
+/* Stores all changes up to the cluster's present revision. */
 static int follow_catch_up(struct follow *f, struct buf *why)
 {
     struct change_writer *w = &f->writer;

@@ -32,7 +32,7 @@ struct follow {
     /* The last revision whose mark is known, and that mark. */
     int64_t marked_revision;
     uint32_t mark;
-    struct history history; /* the cluster's, when the watch began */
+    struct lineage lineage; /* the cluster's at the last query; zeroed: none */
     uint64_t users;         /* their version in the newest backup */
     /* The times of the changes as far as they are known without the server:
      * they were made before they arrived, and after writer.until. An etcd does

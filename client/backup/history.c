@@ -78,17 +78,27 @@ static bool backup_history_is_restored(const struct source_state *state)
            state->lineage.history.parting_revision;
 }
 
+/* What is known about the cluster that is to be backed up. */
+struct backup_history_cluster {
+    struct source_state state;
+    uint64_t users;        /* see source_users() */
+    int64_t bump_revision; /* see backup_history_identify() */
+};
+
 /* Whether the cluster continues the history whose last state is `last`. */
-static int
-backup_history_continues(struct repository *d, struct repository_list *list,
-                         struct source *s, const struct source_state *state,
-                         int64_t bump_revision, struct recovery_point *last,
-                         enum backup_history_relation *ret, struct buf *why)
+static int backup_history_continues(
+    struct repository *d, struct repository_list *list, struct source *s,
+    const struct backup_history_cluster *c, struct recovery_point *last,
+    enum backup_history_relation *ret, struct buf *why)
 {
+    const struct source_state *state = &c->state;
     struct buf record = BUF_INIT(CHANGES_PLAIN_MAX);
     size_t why_size = why->size;
     *ret = BACKUP_HISTORY_OTHER;
-    if (bump_revision > last->revision) {
+    /* Users change without a revision, so a revert may show only in their
+     * version. A server without an ID may not report all parts of it. */
+    if (c->bump_revision > last->revision ||
+        (state->lineage.history.id && c->users < last->base.users)) {
         return 0;
     }
     int err = backup_history_read_label(d, list, last, why);
@@ -109,23 +119,40 @@ backup_history_continues(struct repository *d, struct repository_list *list,
     return err;
 }
 
+/* The last digits of a new history's name. They show whether it has come from
+ * the same cluster as an earlier one, and keep apart two clusters that begin at
+ * once in one repository. */
+static uint32_t backup_history_choose_bits(const struct source_state *state)
+{
+    uint32_t bits = history_mark(state->lineage.history.id);
+    if (bits == 0 && RAND_bytes((uint8_t *)&bits, sizeof bits) != 1) {
+        abort();
+    }
+    return bits & HISTORY_BITS_MASK;
+}
+
 static int backup_history_identify_in(struct repository *d,
                                       struct repository_list *list,
                                       struct source *s,
-                                      const struct source_state *state,
-                                      int64_t bump_revision,
+                                      const struct backup_history_cluster *c,
                                       uint64_t *ret_history, struct buf *why)
 {
     size_t count;
     struct recovery_point *all = recovery_last_states(list, &count);
     uint64_t newest = count ? all[count - 1].label.history : 0;
-    bool is_restored = backup_history_is_restored(state) || bump_revision > 0;
+    uint32_t bits = backup_history_choose_bits(&c->state);
+    bool is_restored =
+        backup_history_is_restored(&c->state) || c->bump_revision > 0;
+    /* A restore begins one history. A later one of that cluster is a revert. */
+    for (size_t i = 0; i < count; i++) {
+        is_restored &= (all[i].label.history & HISTORY_BITS_MASK) != bits;
+    }
     bool is_continued = false, were_empty = true;
     int err = 0;
     for (size_t i = count; i > 0 && !err; i--) {
         enum backup_history_relation relation;
-        err = backup_history_continues(d, list, s, state, bump_revision,
-                                       &all[i - 1], &relation, why);
+        err = backup_history_continues(d, list, s, c, &all[i - 1], &relation,
+                                       why);
         if (i == count && relation != BACKUP_HISTORY_OTHER) {
             is_continued = true;
             if (relation == BACKUP_HISTORY_SAME) {
@@ -144,17 +171,11 @@ static int backup_history_identify_in(struct repository *d,
         were_empty &= recovery_is_empty(&all[i - 1]);
     }
     free(all);
-    /* Two clusters that begin at once in one repository get the same position,
-     * and different random bits. */
-    uint32_t bits;
-    if (RAND_bytes((uint8_t *)&bits, sizeof bits) != 1) {
-        abort();
-    }
     uint64_t position = (newest >> HISTORY_POSITION_SHIFT) + 1;
-    *ret_history = is_continued ? newest
-                                : position << HISTORY_POSITION_SHIFT |
-                                      (is_restored ? HISTORY_RESTORED : 0) |
-                                      (bits & HISTORY_RANDOM_MASK);
+    *ret_history = is_continued
+                       ? newest
+                       : position << HISTORY_POSITION_SHIFT |
+                             (is_restored ? HISTORY_RESTORED : 0) | bits;
     return err;
 }
 
@@ -163,16 +184,16 @@ int backup_history_identify(struct repository *d, struct source *s,
                             struct buf *why)
 {
     struct repository_list list = {0};
-    struct source_state state;
+    struct backup_history_cluster c = {.bump_revision = bump_revision};
     int err = repository_list(d, &list, why);
     if (!err) {
         do {
             /* After the listing, which may have changes that the follower has
              * just stored. */
-            err = source_query(s, &state, why);
+            err = source_query(s, &c.state, why);
+            err = err ? err : source_users(s, &c.users, why);
             err = err ? err
-                      : backup_history_identify_in(d, &list, s, &state,
-                                                   bump_revision, ret_history,
+                      : backup_history_identify_in(d, &list, s, &c, ret_history,
                                                    why);
         } while (err == ERR_AGAIN);
     }

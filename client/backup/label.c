@@ -15,7 +15,7 @@ struct label_history_text label_history_text(uint64_t history)
         snprintf(t.text, sizeof t.text, "%" PRIu64 "%c%06" PRIx64,
                  history >> HISTORY_POSITION_SHIFT,
                  history & HISTORY_RESTORED ? 'r' : 'n',
-                 history & HISTORY_RANDOM_MASK);
+                 history & HISTORY_BITS_MASK);
     }
     return t;
 }
@@ -26,7 +26,7 @@ static const char *label_history_take(const char *text, uint64_t *ret)
     *ret = (uint64_t)strtoull(text, &end, 10) << HISTORY_POSITION_SHIFT;
     if (*end == 'r' || *end == 'n') {
         *ret |= *end == 'r' ? HISTORY_RESTORED : 0;
-        *ret |= strtoull(end + 1, &end, 16) & HISTORY_RANDOM_MASK;
+        *ret |= strtoull(end + 1, &end, 16) & HISTORY_BITS_MASK;
     }
     return end;
 }

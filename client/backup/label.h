@@ -13,17 +13,18 @@
 #include "base/buf.h"
 
 /* A history is a number: its position among those of the repository, from 1,
- * then HISTORY_RESTORED and random bits. Histories therefore sort in the order
- * in which they began, whatever the clocks have shown. 0 is the history of the
- * files of cofre 0.1, whose names have no label. */
+ * then HISTORY_RESTORED and bits of the cluster's ID, or random ones. Histories
+ * therefore sort in the order in which they began, whatever the clocks have
+ * shown. 0 is the history of the files of cofre 0.1, whose names have no label.
+ */
 enum {
-    HISTORY_RANDOM_MASK = (1 << 24) - 1,
+    HISTORY_BITS_MASK = (1 << 24) - 1,
     HISTORY_RESTORED = 1 << 24, /* it began with the data of another one */
     HISTORY_POSITION_SHIFT = 32,
 };
 
 struct label_history_text {
-    char text[24]; /* position, "r" if restored or else "n", random bits */
+    char text[24]; /* position, "r" if restored or else "n", the bits */
 };
 struct label_history_text label_history_text(uint64_t history);
 bool label_history_parse(const char *text, uint64_t *ret);

@@ -2,7 +2,8 @@
 
 enum {
     PAUSE_S_MIN = 2,
-    LEASES_PER_S = 500,         /* listed, on average */
+    LEASES_PER_S = 500, /* listed, on average */
+    KNOWN_TTLS_PER_STEP = 32,
     HASH_BYTES_PER_S = 1 << 20, /* of the store, on average */
 };
 
@@ -18,21 +19,26 @@ void observer_release(struct observer *o)
     pthread_mutex_destroy(&o->lock);
 }
 
-/* Reads the leases, and the TTLs of those that are new. */
+/* Reads the leases, and the TTLs of those that are new. The others take turns,
+ * because a client may grant an ID again with another TTL. */
 static int observer_read_leases(struct observer *o, struct observation *now,
                                 bool *ret_have_changed, struct buf *why)
 {
     size_t kept = 0, known_count = 0;
     int err = source_leases(o->source, now->revision, now, why);
+    o->first_reread = o->first_reread + KNOWN_TTLS_PER_STEP < now->lease_count
+                          ? o->first_reread + KNOWN_TTLS_PER_STEP
+                          : 0;
     for (size_t i = 0; !err && i < now->lease_count; i++) {
         struct restore_lease l = now->leases[i];
         const struct restore_lease *known = observation_lease(&o->last, l.id);
-        if (known) {
+        if (known && (i < o->first_reread ||
+                      i >= o->first_reread + KNOWN_TTLS_PER_STEP)) {
             l = *known;
-            known_count++;
         } else {
             err = source_lease_ttl(o->source, l.id, &l.ttl_s, why);
         }
+        known_count += known && known->ttl_s == l.ttl_s;
         now->leases[kept] = l;
         kept += l.ttl_s > 0;
     }

@@ -22,6 +22,7 @@ struct observer {
     struct source *source;
     uint64_t last_watch; /* `watch_count` when `last` began */
     int64_t pause_s;     /* until the next step */
+    size_t first_reread; /* index of the first known lease whose TTL was read */
     int64_t hash_wait_s; /* until the next hash */
 };
 

@@ -300,7 +300,8 @@ static bool recovery_holds(const struct recovery_window *w, const struct at *at)
 }
 
 /* Takes the newest base, for its users. Of those with the same revision as the
- * state, one that was made after the requested time has later users. */
+ * state, one that was made in the requested second or after it has later users.
+ */
 static void recovery_choose_base(const struct repository_list *list,
                                  const struct recovery_window *w,
                                  struct recovery_point *m)
@@ -308,7 +309,7 @@ static void recovery_choose_base(const struct repository_list *list,
     for (size_t i = 0; i < list->count; i++) {
         const struct repository_backup *b = &list->all[i];
         bool is_later =
-            m->time && b->revision == m->revision && b->time > m->time;
+            m->time && b->revision == m->revision && b->time >= m->time;
         if (recovery_is_base(b, w) && b->revision <= m->revision &&
             (!is_later || !m->base.name[0])) {
             m->base = *b;

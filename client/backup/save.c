@@ -200,6 +200,30 @@ static int save_stream(struct save *s, struct buf *why)
 
 /* ---- by a file ---- */
 
+/* A proxy may pass the request for the snapshot to another member. */
+static bool save_has_lagged(const struct save *s,
+                            const struct restore_status *status,
+                            struct buf *why)
+{
+    /* A new store has the first revision of its users without a row for it. */
+    uint64_t users =
+        source_users_version(MAX(status->auth_revision, 1),
+                             status->is_auth_enabled, status->limits_revision);
+    if (status->store_revision < s->before.revision && s->before.revision > 1) {
+        buf_printf(why,
+                   "the snapshot has revision %" PRId64
+                   ", but the cluster had reached %" PRId64,
+                   status->store_revision, s->before.revision);
+    } else if (users < s->result->backup.users) {
+        buf_append_str(why,
+                       "the snapshot lacks a change of users, roles or limits");
+    } else {
+        return false;
+    }
+    buf_append_str(why, ": it came from a member that lags behind");
+    return true;
+}
+
 /* `place` is a directory in which plain content may be. */
 static int save_verify(struct save *s, const char *path, const char *place,
                        struct buf *why)
@@ -216,13 +240,7 @@ static int save_verify(struct save *s, const char *path, const char *place,
         buf_append_str(why, restore_error_text());
         return err;
     }
-    /* A proxy may pass the request for the snapshot to another member. */
-    if (status.store_revision < s->before.revision && s->before.revision > 1) {
-        buf_printf(why,
-                   "the snapshot has revision %" PRId64
-                   ", but the cluster had reached %" PRId64
-                   ": it came from a member that lags behind",
-                   status.store_revision, s->before.revision);
+    if (save_has_lagged(s, &status, why)) {
         r->stage = SAVE_RECEIVING;
         return ERR_UNAVAILABLE;
     }

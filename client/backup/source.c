@@ -15,9 +15,10 @@
 enum {
     PROGRESS_INTERVAL_MS = 100, /* between two requests for a notification */
     /* Time in which a server must deliver the events of a past revision. Those
-     * of an old etcd count as absent after the shorter one. */
+     * of an old etcd, and of the oldest revision, count as absent after the
+     * shorter one. */
     FIRST_CHANGE_MS = 60000,
-    FIRST_CHANGE_INEXACT_MS = 3000,
+    FIRST_CHANGE_SHORT_MS = 3000,
     REASON_MAX = 4096,
     /* A member that has not responded after this time may be frozen or cut off
      * from the others, so the request goes to the next one. */
@@ -123,8 +124,8 @@ int source_query(struct source *s, struct source_state *ret, struct buf *why)
     return source_result(s->c, code, why);
 }
 
-/* Adds twice the number of changes of limits; an etcd has none. */
-static int source_add_limits(struct source *s)
+/* The number of changes of limits; an etcd has none. */
+static int source_count_limits(struct source *s, uint64_t *ret_revision)
 {
     Pblim__ListRequest request = PBLIM__LIST_REQUEST__INIT;
     struct cofre_reply *reply = NULL;
@@ -133,30 +134,32 @@ static int source_add_limits(struct source *s)
                           &pblim__list_response__descriptor, &reply);
     if (code == COFRE_OK) {
         const Pblim__ListResponse *m = (const void *)cofre_reply_message(reply);
-        s->users_version += 2 * m->revision;
+        *ret_revision = m->revision;
     }
     cofre_reply_free(reply);
     return code == COFRE_UNIMPLEMENTED ? COFRE_OK : code;
 }
 
 /* AuthStatus is an entry of the log. It is repeated only after other entries,
- * so that an idle cluster does not write to its disks. */
+ * so that an idle cluster does not write to its disks. Without a watch that
+ * outlasts both, an equal index may be another cluster's. */
 int source_users(struct source *s, uint64_t *ret_version, struct buf *why)
 {
     Pb__AuthStatusRequest request = PB__AUTH_STATUS_REQUEST__INIT;
     struct cofre_reply *reply = NULL;
     struct cofre_status status;
     int code = cofre_status(s->c, &status);
-    if (code == COFRE_OK &&
-        (!s->users_index || status.raft_index != s->users_index)) {
+    if (code == COFRE_OK && (!s->watch.watcher || !s->users_index ||
+                             status.raft_index != s->users_index)) {
         code = cofre_call(s->c, RPC_PATH(Auth, AuthStatus), &request.base,
                           &pb__auth_status_response__descriptor, &reply);
         if (code == COFRE_OK) {
             const Pb__AuthStatusResponse *m =
                 (const void *)cofre_reply_message(reply);
-            /* Enabling does not raise the revision, and disabling does. */
-            s->users_version = 2 * m->authrevision + (m->enabled != 0);
-            code = source_add_limits(s);
+            uint64_t limits_revision = 0;
+            code = source_count_limits(s, &limits_revision);
+            s->users_version = source_users_version(m->authrevision, m->enabled,
+                                                    limits_revision);
             s->users_index = code == COFRE_OK ? status.raft_index + 1 : 0;
         } else if (code == COFRE_UNIMPLEMENTED) {
             s->users_version = 0;
@@ -202,10 +205,11 @@ int source_snapshot(struct source *s, int fd, struct buf *why)
 
 /* ---- parts of an observation ---- */
 
+/* The code is of no use, because etcd's proxy replaces it with UNKNOWN. */
 static bool source_is_out_of_range(struct source *s, const char *text)
 {
-    return cofre_error_code(s->c) == COFRE_OUT_OF_RANGE &&
-           strstr(cofre_error_text(s->c), text);
+    const char *error = cofre_error_text(s->c);
+    return strstr(error, "mvcc: required revision") && strstr(error, text);
 }
 
 /* Repeats a request that a proxy has passed to a member before `revision`. */
@@ -441,11 +445,32 @@ static int source_stream_run(struct source_stream *w, int64_t revision,
     return w->err ? w->err : source_result(w->c, code, why);
 }
 
+/* Servers reject a comparison with the empty key. A proxy with a namespace
+ * accepts it, because it adds its prefix first. */
+static bool source_has_namespace(struct source *s)
+{
+    Pb__Compare compare = PB__COMPARE__INIT, *all = &compare;
+    Pb__TxnRequest request = PB__TXN_REQUEST__INIT;
+    struct cofre_reply *reply = NULL;
+    request.n_compare = 1;
+    request.compare = &all;
+    int code = cofre_call(s->c, RPC_PATH(KV, Txn), &request.base,
+                          &pb__txn_response__descriptor, &reply);
+    cofre_reply_free(reply);
+    return code == COFRE_OK;
+}
+
 int source_watch(struct source *s, int64_t from_revision,
                  bool (*on_event)(void *ctx, const Pb__Event *event), void *ctx,
                  struct buf *why)
 {
     source_unwatch(s);
+    if (source_has_namespace(s)) {
+        buf_append_str(why,
+                       "the endpoint is a proxy with --namespace, whose watch "
+                       "lacks keys of the backup; use the members' endpoints");
+        return ERR_UNAVAILABLE;
+    }
     return source_stream_open(&s->watch, s->c, from_revision, on_event, ctx,
                               why);
 }
@@ -490,6 +515,13 @@ static bool source_take_first(void *ctx, const Pb__Event *event)
     return false;
 }
 
+static bool source_is_compacted(struct source *s, int64_t revision)
+{
+    const struct cofre_get_options at = {.revision = revision};
+    return cofre_get(s->c, COFRE_STR("backup"), &at, NULL) != COFRE_OK &&
+           source_is_out_of_range(s, "compacted");
+}
+
 int source_first_change(struct source *s, int64_t revision, struct buf *record,
                         struct buf *why)
 {
@@ -500,15 +532,16 @@ int source_first_change(struct source *s, int64_t revision, struct buf *record,
         err = source_stream_open(&w, s->c, revision, source_take_first, &first,
                                  why);
         err = err ? err
-                  : source_stream_run(&w, revision,
-                                      w.is_progress_exact
-                                          ? FIRST_CHANGE_MS
-                                          : FIRST_CHANGE_INEXACT_MS,
-                                      why);
+                  : source_stream_run(&w, revision, FIRST_CHANGE_SHORT_MS, why);
     }
-    if (!err && w.is_progress_exact && w.delivered_revision < revision) {
-        buf_append_str(why, "the server does not deliver past events");
-        err = ERR_UNAVAILABLE;
+    /* A bump has no event, and etcd's proxy sends no progress notification. */
+    if (!err && w.is_progress_exact && w.delivered_revision < revision &&
+        !source_is_compacted(s, revision - 1)) {
+        err = source_stream_run(&w, revision, FIRST_CHANGE_MS, why);
+        if (!err && w.delivered_revision < revision) {
+            buf_append_str(why, "the server does not deliver past events");
+            err = ERR_UNAVAILABLE;
+        }
     }
     if (!err && record->size == 0) {
         buf_append_str(record, LABEL_NO_RECORD);

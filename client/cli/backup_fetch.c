@@ -241,6 +241,12 @@ static void run_prove(struct cli *x, int argc, char **argv)
         return;
     }
     prove_copy(x, argv[0], "", &state);
+    if (state.point.unreachable_revision) {
+        cli_exit(CLI_EXIT_ERROR,
+                 "%s: a file of changes after revision %" PRId64
+                 " is missing; make a new backup",
+                 argv[0], state.point.revision);
+    }
     prove_random_second(x, state.where);
 }
 

@@ -26,6 +26,13 @@
 enum { START_MAX_S = 300, POLL_MS = 20, ANSWER_MAX = 4 << 20 };
 enum { NO_PROGRAM = 127 }; /* exit status: cofre was not found */
 
+/* The directory of the node. Socket paths are limited to 107 bytes, so they
+ * lead through its descriptor. A chdir() would affect the other threads. */
+struct backup_prove_place {
+    int fd;
+    char client[48], peer[48];
+};
+
 /* ---- the node ---- */
 
 /* Executes cofre from this program's directory, or else from PATH. The node's
@@ -33,7 +40,7 @@ enum { NO_PROGRAM = 127 }; /* exit status: cofre was not found */
  * configuration, and a variable that stops webhooks: the targets of those in
  * the backup must get nothing from a test. Older versions of cofre ignore that
  * variable, but would refuse the flag. */
-_Noreturn static void become_node(pid_t parent)
+_Noreturn static void become_node(int dir_fd, pid_t parent)
 {
     char *const words[] = {"cofre",
                            "--name=prove",
@@ -51,14 +58,14 @@ _Noreturn static void become_node(pid_t parent)
     char *const environment[] = {search_path, "ETCD_WEBHOOK_TARGETS=none",
                                  NULL};
     ssize_t size = readlink("/proc/self/exe", path, sizeof path - 16);
-    int log = open("log", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    int log = openat(dir_fd, "log", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     int none = open("/dev/null", O_RDONLY | O_CLOEXEC);
     scratch_free_signals();
     dup2(none, STDIN_FILENO);
     dup2(log, STDOUT_FILENO);
     dup2(log, STDERR_FILENO);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != parent) {
+    if (getppid() != parent || fchdir(dir_fd) != 0) {
         _exit(1);
     }
     if (size > 0) {
@@ -74,10 +81,10 @@ _Noreturn static void become_node(pid_t parent)
 }
 
 /* Appends the last line of the node's log. */
-static void append_log(struct buf *out)
+static void append_log(int dir_fd, struct buf *out)
 {
     char text[4096];
-    FILE *log = fopen("log", "re");
+    FILE *log = fdopen(openat(dir_fd, "log", O_RDONLY | O_CLOEXEC), "r");
     if (!log) {
         return;
     }
@@ -95,11 +102,11 @@ static void append_log(struct buf *out)
 /* ---- queries ---- */
 
 /* Returns the node's revision; -1: it has no leader yet. */
-static int64_t backup_prove_query_revision(void)
+static int64_t backup_prove_query_revision(const struct backup_prove_place *p)
 {
     struct buf text = BUF_INIT(ANSWER_MAX);
     struct http_request r = {
-        .method = "GET", .url = "http://prove/metrics", .socket = "c"};
+        .method = "GET", .url = "http://prove/metrics", .socket = p->client};
     int64_t revision = -1;
     if (http_send(&r, &text) == 200 &&
         cli_metric(buf_text(&text), "etcd_server_has_leader") > 0) {
@@ -112,12 +119,16 @@ static int64_t backup_prove_query_revision(void)
 
 /* Counts the node's keys at a revision. Sets -1 if authentication is enabled
  * and the flags name no user who may read all keys. */
-static int backup_prove_query_count(struct cli *x, int64_t revision,
-                                    int64_t *ret_count, struct buf *why)
+static int backup_prove_query_count(struct cli *x,
+                                    const struct backup_prove_place *p,
+                                    int64_t revision, int64_t *ret_count,
+                                    struct buf *why)
 {
     static uint8_t zero[1];
     struct cofre_reply *reply = NULL;
-    struct cofre *c = cli_open_one(x, "unix://c");
+    char *url = mem_printf("unix://%s", p->client);
+    struct cofre *c = cli_open_one(x, url);
+    free(url);
     Pb__RangeRequest request = PB__RANGE_REQUEST__INIT;
     request.key = request.range_end = (ProtobufCBinaryData){1, zero};
     request.revision = revision;
@@ -140,14 +151,15 @@ static int backup_prove_query_count(struct cli *x, int64_t revision,
     return code == COFRE_OK || needs_user ? 0 : ERR_CORRUPT;
 }
 
-static int backup_prove_query_hash(int64_t revision, uint32_t *ret_hash,
+static int backup_prove_query_hash(const struct backup_prove_place *p,
+                                   int64_t revision, uint32_t *ret_hash,
                                    struct buf *why)
 {
     struct buf answer = BUF_INIT(ANSWER_MAX);
     char *body = mem_printf("{\"revision\":%" PRId64 "}", revision);
     struct http_request r = {.method = "GET",
                              .url = "http://prove/members/hashkv",
-                             .socket = "p",
+                             .socket = p->peer,
                              .body = slice_str(body)};
     int status = http_send(&r, &answer);
     json_t *root = json_loadb((const char *)answer.data, answer.size, 0, NULL);
@@ -167,14 +179,15 @@ static int backup_prove_query_hash(int64_t revision, uint32_t *ret_hash,
 
 /* ---- the test ---- */
 
-static int await_leader(pid_t node, int64_t *ret_revision, struct buf *why)
+static int await_leader(const struct backup_prove_place *p, pid_t node,
+                        int64_t *ret_revision, struct buf *why)
 {
     static const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
     struct timespec begin, now;
     siginfo_t end = {0};
     clock_gettime(CLOCK_MONOTONIC, &begin);
     do {
-        *ret_revision = backup_prove_query_revision();
+        *ret_revision = backup_prove_query_revision(p);
         if (*ret_revision >= 0) {
             return 0;
         }
@@ -183,7 +196,7 @@ static int await_leader(pid_t node, int64_t *ret_revision, struct buf *why)
         if (waitid(P_PID, (id_t)node, &end, WEXITED | WNOHANG | WNOWAIT) == 0 &&
             end.si_pid == node) {
             buf_append_str(why, "the node that was started on it ended: ");
-            append_log(why);
+            append_log(p->fd, why);
             return end.si_code == CLD_EXITED && end.si_status != NO_PROGRAM
                        ? ERR_CORRUPT
                        : ERR_IO;
@@ -198,9 +211,10 @@ static int await_leader(pid_t node, int64_t *ret_revision, struct buf *why)
 
 /* Compares at the backup's revision, because leases that expire during the test
  * delete keys at later revisions. */
-static int backup_prove_compare(struct cli *x, const struct backup_facts *f,
-                                int64_t revision, int64_t *ret_count,
-                                struct buf *why)
+static int backup_prove_compare(struct cli *x,
+                                const struct backup_prove_place *p,
+                                const struct backup_facts *f, int64_t revision,
+                                int64_t *ret_count, struct buf *why)
 {
     uint32_t hash = 0;
     int err = 0;
@@ -211,8 +225,9 @@ static int backup_prove_compare(struct cli *x, const struct backup_facts *f,
                    f->revision, revision);
         return ERR_CORRUPT;
     }
-    if ((err = backup_prove_query_hash(f->revision, &hash, why)) != 0 ||
-        (err = backup_prove_query_count(x, f->revision, ret_count, why)) != 0) {
+    if ((err = backup_prove_query_hash(p, f->revision, &hash, why)) != 0 ||
+        (err = backup_prove_query_count(x, p, f->revision, ret_count, why)) !=
+            0) {
         return err;
     }
     if (hash != f->hash) {
@@ -232,22 +247,22 @@ static int backup_prove_compare(struct cli *x, const struct backup_facts *f,
     return 0;
 }
 
-static int start_and_compare(struct cli *x, struct backup_facts *f,
-                             struct buf *why)
+static int start_and_compare(struct cli *x, const struct backup_prove_place *p,
+                             struct backup_facts *f, struct buf *why)
 {
     int64_t revision, count = 0;
     pid_t parent = getpid(), node = fork();
     if (node == 0) {
-        become_node(parent);
+        become_node(p->fd, parent);
     }
     if (node < 0) {
         buf_printf(why, "no process can be started: %s", strerror(errno));
         return ERR_IO;
     }
     scratch_child(node);
-    int err = await_leader(node, &revision, why);
+    int err = await_leader(p, node, &revision, why);
     if (!err) {
-        err = backup_prove_compare(x, f, revision, &count, why);
+        err = backup_prove_compare(x, p, f, revision, &count, why);
     }
     f->is_counted = count >= 0;
     scratch_child(0);
@@ -256,14 +271,14 @@ static int start_and_compare(struct cli *x, struct backup_facts *f,
     return err;
 }
 
-static int read_facts(const char *path, struct backup_facts *ret,
-                      struct buf *why)
+static int read_facts(const char *path, const char *folder,
+                      struct backup_facts *ret, struct buf *why)
 {
     struct restore_status status;
     struct restore_hash hash;
-    int err = restore_status_read(path, ".", &status);
+    int err = restore_status_read(path, folder, &status);
     if (!err) {
-        err = restore_hash_kv(path, ".", 0, &hash);
+        err = restore_hash_kv(path, folder, 0, &hash);
     }
     if (err) {
         buf_append_str(why, restore_error_text());
@@ -290,7 +305,8 @@ static void backup_prove_find_lease(void *ctx, const struct restore_lease *l)
 
 /* Compares the snapshot, which the node has been compared with, because leases
  * expire on the node, and a hash may need a compaction. */
-static int backup_prove_observed(const char *path, const struct observation *o,
+static int backup_prove_observed(const char *path, const char *folder,
+                                 const struct observation *o,
                                  struct backup_facts *f, struct buf *why)
 {
     struct backup_prove_leases leases = {o};
@@ -302,7 +318,7 @@ static int backup_prove_observed(const char *path, const struct observation *o,
     }
     if (o->revision != f->revision ||
         o->compact_revision != f->compact_revision) {
-        err = restore_hash_kv_compacted(path, ".", o->compact_revision,
+        err = restore_hash_kv_compacted(path, folder, o->compact_revision,
                                         o->revision, &hash);
     }
     if (err == ERR_COMPACTED ||
@@ -330,43 +346,48 @@ static int backup_prove_observed(const char *path, const struct observation *o,
     return err;
 }
 
+static int backup_prove_on_node(struct cli *x, const char *path,
+                                const char *folder, struct backup_facts *f,
+                                struct buf *why)
+{
+    char *data_dir = mem_printf("%s/data", folder);
+    const struct restore_options o = {.snapshot = path,
+                                      .data_dir = data_dir,
+                                      .name = "prove",
+                                      .initial_cluster = "prove=unix://p",
+                                      .token = "prove",
+                                      .advertise_peer_urls = "unix://p"};
+    int err = restore_run(&o);
+    free(data_dir);
+    if (err) {
+        buf_append_str(why, restore_error_text());
+        return err;
+    }
+    struct backup_prove_place p = {
+        .fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    if (p.fd < 0) {
+        buf_printf(why, "%s: %s", folder, strerror(errno));
+        return ERR_IO;
+    }
+    snprintf(p.client, sizeof p.client, "/proc/self/fd/%d/c", p.fd);
+    snprintf(p.peer, sizeof p.peer, "/proc/self/fd/%d/p", p.fd);
+    err = start_and_compare(x, &p, f, why);
+    close(p.fd);
+    return err;
+}
+
 int backup_prove(struct cli *x, const char *path,
                  const struct observation *observed, struct backup_facts *ret,
                  struct buf *why)
 {
-    struct restore_options o = {.snapshot = path,
-                                .data_dir = "data",
-                                .name = "prove",
-                                .initial_cluster = "prove=unix://p",
-                                .token = "prove",
-                                .advertise_peer_urls = "unix://p"};
-    /* Socket paths are limited to 107 bytes: change to the directory and use
-     * relative paths. */
-    int before = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     char *folder = scratch_folder_make(why);
-    int err = folder ? 0 : ERR_IO;
-    if (!err && chdir(folder) != 0) {
-        buf_printf(why, "%s: %s", folder, strerror(errno));
-        err = ERR_IO;
+    if (!folder) {
+        return ERR_IO;
     }
     *ret = (struct backup_facts){0};
-    err = err ? err : read_facts(path, ret, why);
-    err = err ? err : backup_prove_observed(path, observed, ret, why);
-    if (!err) {
-        err = restore_run(&o);
-        if (err) {
-            buf_append_str(why, restore_error_text());
-        } else {
-            err = start_and_compare(x, ret, why);
-        }
-    }
-    if (before < 0 || fchdir(before) != 0) {
-        /* Relative paths of the command line would now refer to other files. */
-        cli_exit(CLI_EXIT_IO, "the folder where cofrectl was started is gone");
-    }
-    close(before);
-    if (folder) {
-        scratch_remove(folder);
-    }
+    int err = read_facts(path, folder, ret, why);
+    err = err ? err : backup_prove_observed(path, folder, observed, ret, why);
+    err = err ? err : backup_prove_on_node(x, path, folder, ret, why);
+    scratch_remove(folder);
     return err;
 }

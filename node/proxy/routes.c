@@ -17,6 +17,10 @@
 #define ROUTE(service, method, kind_, needs, does, gateway, node, proxy) \
     {.path = RPC_PATH(service, method), .kind = GRPC_##kind_, proxy},
 
-const struct proxy_route proxy_routes[] = {RPCS(ROUTE)};
+const struct proxy_route proxy_routes[] = {
+    RPCS(ROUTE)
+    /* A backup job needs these two to tell clusters apart. */
+    ROUTE(Times, List, UNARY, , , , , REPEAT(forward))
+        ROUTE(Limits, List, UNARY, , , , , REPEAT(forward))};
 
 const uint32_t proxy_route_count = sizeof proxy_routes / sizeof *proxy_routes;

@@ -55,6 +55,9 @@ struct restore_status {
      * Its record has no key, so clients do not see it; `key_count` includes it,
      * as etcdutl does. */
     int64_t bump_revision;
+    uint64_t auth_revision; /* 0: users and roles were never changed */
+    bool is_auth_enabled;
+    uint64_t limits_revision;
     uint64_t bytes;   /* size without the SHA-256 at the end */
     char version[32]; /* etcd's version of the store's format; "" before 3.6 */
 };

@@ -95,11 +95,27 @@ int restore_count_record(struct restore_count *c, struct slice rev,
     return 0;
 }
 
+/* Notes a row of the bucket `auth` or `meta`. */
+static void restore_status_note_row(struct slice k, struct slice v,
+                                    struct restore_status *st)
+{
+    if (slice_eq_str(k, "storageVersion") && v.size < sizeof st->version) {
+        memcpy(st->version, v.data, v.size);
+    } else if (slice_eq_str(k, "authEnabled")) {
+        st->is_auth_enabled = v.size == 1 && v.data[0] == 1;
+    } else if (slice_eq_str(k, "authRevision") && v.size == sizeof(uint64_t)) {
+        st->auth_revision = get_be64(v.data);
+    } else if (slice_eq_str(k, "cofreLimit/revision") &&
+               v.size == sizeof(uint64_t)) {
+        st->limits_revision = get_be64(v.data);
+    }
+}
+
 static int read_bucket(struct snapshot_reader *r, const char *name,
                        struct restore_count *c, struct restore_status *st)
 {
     bool keys = strcmp(name, "key") == 0;
-    bool meta = strcmp(name, "meta") == 0;
+    bool has_rows = strcmp(name, "meta") == 0 || strcmp(name, "auth") == 0;
     struct slice k, v;
     int err = snapshot_reader_bucket(r, name);
     st->hash = crc32c(st->hash, name, strlen(name));
@@ -111,9 +127,8 @@ static int read_bucket(struct snapshot_reader *r, const char *name,
             if (err != 0) {
                 return err;
             }
-        } else if (meta && slice_eq_str(k, "storageVersion") &&
-                   v.size < sizeof st->version) {
-            memcpy(st->version, v.data, v.size);
+        } else if (has_rows) {
+            restore_status_note_row(k, v, st);
         }
     }
     return err == ERR_NOT_FOUND

@@ -132,6 +132,56 @@ lacks_permission() {
     wait_for 30 lacks_permission
 }
 
+copy_volume() {
+    wait_for 30 grep -q 'has an identity' "$DIR/1.log"
+    node_stop 1
+    cp -a "$DIR/1.data" "$DIR/copy"
+    cluster_start
+}
+
+revert_volume() {
+    lose
+    mv "$DIR/copy" "$DIR/1.data"
+    cluster_start
+}
+
+@test "a revert that undoes only a change of roles begins a history" {
+    ctl put a 1
+    copy_volume
+    ctl role add the-role
+    ctl backup save "$TO"
+    revert_volume
+    ctl backup save "$TO"
+    ends_at 2 "$TO/$(nth_history 2)"
+    run ! grep -aq the-role "$DIR/state.db"
+}
+
+@test "the follower makes a backup after a revert to as many other changes of roles" {
+    ctl put a 1
+    copy_volume
+    ctl role add undone
+    follow
+    kill -STOP "$(<"$DIR/service.pid")"
+    revert_volume
+    ctl role add the-role
+    kill -CONT "$(<"$DIR/service.pid")"
+    wait_for 30 lacks_permission
+}
+
+@test "a revert of a restored cluster is not taken for another restore" {
+    ctl put old/1 1
+    ctl backup save "$TO"
+    lose
+    restore "$TO"
+    copy_volume
+    ctl put new/1 1
+    ctl backup save "$TO"
+    revert_volume
+    ctl backup save "$TO"
+    run -1 ctl backup fetch "$TO" "$DIR/state.db"
+    has "$output" "name one of them"
+}
+
 health_is() { # PORT STATUS
     is "$2" "$(curl -s -o /dev/null -w '%{http_code}' "http://127.0.0.1:$1/health")"
 }

@@ -177,3 +177,53 @@ edit_changes() {
     run -1 ctl backup prove "$TO"
     has "$output" "is broken: it lacks 1 of the 1 leases"
 }
+
+@test "prove fails if a file of changes is missing" {
+    local revision
+    cluster_start
+    follow
+    for revision in 2 3 4; do
+        ctl put a "$revision"
+        wait_for 30 ctl backup fetch "$TO" "$DIR/last.db" --at "$revision"
+    done
+    end_follow
+    rm "$TO"/changes-*Z-3-3-*
+    run -1 ctl backup prove "$TO"
+    has "$output" "a file of changes after revision 2 is missing"
+}
+
+@test "prove does not change the directory under the follower" {
+    cluster_start
+    cd "$DIR"
+    # The node that prove starts is this script, which keeps it waiting.
+    cp "$COFRECTL" cofrectl
+    printf '#!/bin/sh\n[ ! -e %s/hold ] || { touch %s/held; exec sleep 60; }\nexec %s "$@"\n' \
+        "$DIR" "$DIR" "$COFRE" >cofre
+    chmod +x cofre
+    COFRECTL=./cofrectl TO=backups follow --prove
+    touch hold
+    ctl role add causes-a-backup
+    wait_for 30 test -e held
+    ctl put a 1
+    wait_for 30 ctl backup fetch "$TO" last.db --at 2
+}
+
+has_ttl() { # SECONDS
+    ctl backup fetch "$TO" "$DIR/last.db" || return 1
+    # A lease is stored as its ID and its TTL, each after a tag.
+    LC_ALL=C grep -qaP "\x08\x07\x10$(printf '\\x%02x' "$1")" "$DIR/last.db"
+}
+
+@test "a lease ID that is granted again is restored with its new TTL" {
+    local url
+    cluster_start
+    url=$(node_url 1)/v3/lease
+    follow
+    curl -sf "$url/grant" -d '{"ID": 7, "TTL": 100}'
+    wait_for 30 has_ttl 100
+    kill -STOP "$(<"$DIR/service.pid")"
+    ctl lease revoke 7
+    curl -sf "$url/grant" -d '{"ID": 7, "TTL": 120}'
+    kill -CONT "$(<"$DIR/service.pid")"
+    wait_for 30 has_ttl 120
+}

@@ -41,6 +41,7 @@ static struct model {
     /* The present cluster. */
     int cluster;
     bool runs, is_restored;
+    bool has_parent; /* its history began with a restore */
     uint64_t history_id;
     struct lineage lineage; /* only its epochs */
     struct store store;
@@ -258,7 +259,7 @@ int source_query(struct source *s, struct source_state *ret, struct buf *why)
     if (model.history_id) {
         ret->lineage = model.lineage;
         ret->lineage.history =
-            (struct history){model.history_id, 0, model.is_restored};
+            (struct history){model.history_id, 0, model.has_parent};
         ret->lineage.revision = model.store.revision;
     }
     return err;
@@ -266,7 +267,7 @@ int source_query(struct source *s, struct source_state *ret, struct buf *why)
 
 int source_users(struct source *s, uint64_t *ret_version, struct buf *why)
 {
-    *ret_version = model.store.users;
+    *ret_version = source_users_version(model.store.users, false, 0);
     return cluster_answer(why);
 }
 
@@ -370,8 +371,9 @@ int source_snapshot(struct source *source, int fd, struct buf *why)
         return err;
     }
     model.has_lagged = s->revision > s->compacted + 2 && draw(8) == 0;
-    put_be64((uint8_t *)users, s->users);
-    rows[count++] = (struct row){"auth", "u", 1, users, 8};
+    bool lacks_users = !model.has_lagged && s->users > 2 && draw(8) == 0;
+    put_be64((uint8_t *)users, s->users - lacks_users);
+    rows[count++] = (struct row){"auth", "authRevision", 12, users, 8};
     /* A row without a key only makes its bucket. */
     rows[count++] = (struct row){"key"};
     for (size_t i = 0; i < s->all.count; i++) {
@@ -396,6 +398,7 @@ int source_snapshot(struct source *source, int fd, struct buf *why)
     rows[count++] =
         number_row("finishedCompactRev", (uint64_t)s->compacted, compacted);
     write_snapshot(fdopen(dup(fd), "w"), rows, count);
+    model.has_lagged |= lacks_users;
     return 0;
 }
 

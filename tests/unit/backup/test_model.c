@@ -377,6 +377,7 @@ static void start_cluster(bool restores)
     } else {
         model.history_id = run.has_ids ? rng_next(&model.rng) | 1 : 0;
         model.lineage.count = 0;
+        model.has_parent = model.is_restored;
     }
     cluster_elect(model.is_restored ? 0 : model.store.revision);
     times_release(&model.times);

@@ -121,6 +121,22 @@ static void ten_files(struct model *m, struct change_writer *p)
     times_release(&times);
 }
 
+/* It may have users that were changed later in that second. */
+static void backup_of_the_requested_second(void **state)
+{
+    struct model m = {.revision = FIRST_REVISION, .now_s = START_S};
+    struct change_writer p;
+    struct repository_list list;
+    struct recovery_point at;
+    ten_files(&m, &p);
+    save_next(&m);
+    assert_int_equal(find(&(struct at){AT_TIME, m.now_s}, &at, &list), 0);
+    assert_int_equal(at.revision, m.revision);
+    assert_int_equal(at.base.time, START_S);
+    repository_list_release(&list);
+    change_writer_release(&p);
+}
+
 static char *nth_file(size_t n)
 {
     struct repository_list list;
@@ -391,6 +407,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(any_second, setup, teardown),
+        cmocka_unit_test_setup_teardown(backup_of_the_requested_second, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(damaged_file, setup, teardown),
         cmocka_unit_test_setup_teardown(lost_file, setup, teardown),
         cmocka_unit_test_setup_teardown(backup_with_less_than_its_name, setup,
