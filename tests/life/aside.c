@@ -23,7 +23,7 @@ int __wrap_boot_set_aside(struct node *n, const char *why)
         const struct write *w = &world.writes[i];
         if (n->state.phase == LIFECYCLE_YIELDING && w->history &&
             w->history->id == node_history_id(n) && w->member_id == n->id &&
-            w->is_durable &&
+            w->is_durable && w->process->host == world.running->host &&
             w->acknowledged_ms > world.running->host->replaced_ms) {
             life_fail("%s gives up write %" PRIu32 " without a command",
                       n->config->name, i + 1);
@@ -102,6 +102,9 @@ static bool aside_names_revision(const char *dir, int64_t revision)
                         &last) == 2 &&
                  first <= revision &&
                  (revision <= last || strstr(range, "later writes"));
+    names |=
+        sscanf(buf_text(&text), "writes after revision %" SCNd64, &last) == 1 &&
+        last < revision;
     buf_release(&text);
     return names;
 }

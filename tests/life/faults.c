@@ -257,6 +257,13 @@ static void faults_mount_volume(void *ctx)
         rename(h->hidden, h->dir);
         h->hidden = NULL;
         aside_forget(h);
+        /* A copy of this volume, or a share of its time, may have run since. */
+        uint32_t reverts =
+            1u << FAULT_VOLUMES_REVERTED | 1u << FAULT_SHARE_REVERTED;
+        for (uint32_t i = 0;
+             world.occurred & reverts && i < world.history_count; i++) {
+            branches_allow(world.histories[i], h->hidden_ms - SECOND);
+        }
     }
 }
 
@@ -269,6 +276,7 @@ static bool fault_VOLUME_MISSING(struct host *h)
             life_trace("%s starts without its volume", each->name);
             host_kill(each, life_pick(3 * SECOND));
             each->hidden = faults_new_path(each);
+            each->hidden_ms = world.now_ms;
             rename(each->dir, each->hidden);
             aside_forget(each);
             life_after(life_pick(2 * FAULT_MS_MAX), NULL, faults_mount_volume,

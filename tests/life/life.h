@@ -99,7 +99,8 @@ struct host {
     bool is_static, is_alone, forces, lacks_witness;
     uint32_t share;
     uint32_t syncs_until_crash, syncs_until_signal; /* 0: never */
-    char *hidden;               /* a volume that is not mounted; NULL: none */
+    char *hidden; /* a volume that is not mounted; NULL: none */
+    uint64_t hidden_ms;
     bool has_refused;           /* its last start has ended with an error */
     uint64_t recovered_witness; /* configured at its last recovery */
     uint32_t copies;            /* names the folders of this host */

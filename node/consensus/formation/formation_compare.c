@@ -5,13 +5,12 @@ bool formation_has_left_behind(const struct lineage *l,
                                const struct members *ms, uint64_t history_id,
                                uint64_t member_id)
 {
-    /* A recovery could not remove a member that its log did not have yet. */
-    if (lineage_is_recovered_from(l, history_id)) {
-        return members_find(ms, member_id) == NULL;
-    }
-    /* After a restore the old cluster may be meant to go on. */
-    return history_id && l->history.parent == history_id &&
-           members_is_removed(ms, member_id);
+    /* A recovery ends the old history for all: also for members that its log
+     * did not have yet, and for an earlier copy of the recovered one. Older
+     * versions record only the parent, which a restore has, too. */
+    return lineage_is_recovered_from(l, history_id) ||
+           (history_id && l->history.parent == history_id &&
+            members_is_removed(ms, member_id));
 }
 
 static bool formation_is_separate(const struct formation_report *a,

@@ -36,6 +36,7 @@ struct witness_storage {
                     bool verifies);
     /* No callback follows. */
     void (*close)(struct witness_storage *s);
+    char *key_name; /* if the storage is a key of a cluster; otherwise NULL */
 };
 
 /* storage.c: chooses the kind of storage by the form of `place`. */

@@ -191,6 +191,7 @@ static void witness_key_close(struct witness_storage *base)
     buf_release(&k->body);
     free(k->server);
     free(k->key);
+    free(base->key_name);
     free(k->login);
     free(k->token);
     free(k);
@@ -242,7 +243,7 @@ int witness_key_open(struct loop *loop, const char *url,
     };
     text_percent_decode(&name, slice_str(path + 1));
     text_base64(&key, buf_slice(&name));
-    buf_release(&name);
+    k->base.key_name = buf_detach_text(&name);
     k->key = buf_detach_text(&key);
     k->client = httpclient_new(loop);
     const char *why = httpclient_check_url(k->server);

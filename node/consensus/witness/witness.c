@@ -452,6 +452,17 @@ void witness_tick(struct witness *w, uint64_t now_ms)
     }
 }
 
+const char *witness_key_name(const struct witness *w)
+{
+    return w->storage->key_name;
+}
+
+uint64_t witness_id_in(struct slice bytes)
+{
+    struct raft_witness_state state;
+    return witness_state_decode(bytes, &state) == 0 ? state.id : 0;
+}
+
 const char *witness_error(const struct witness *w)
 {
     return w->error;

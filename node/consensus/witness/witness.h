@@ -93,6 +93,10 @@ void witness_tick(struct witness *w, uint64_t now_ms);
  * A read does not prove that a write would succeed, so the error lasts until
  * one has, or until a check finds that the storage lacks its witness. */
 const char *witness_error(const struct witness *w);
+/* The name of the key, if the storage is another cluster; otherwise NULL. */
+const char *witness_key_name(const struct witness *w);
+/* The ID of the witness whose stored state this is; 0: it is none. */
+uint64_t witness_id_in(struct slice bytes);
 
 /* A member that reads a state with lower terms than an earlier state had
  * revokes the witness, which is then missing for all members. True: the last

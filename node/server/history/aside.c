@@ -265,7 +265,8 @@ static bool aside_compare(struct node *n, const char *dir)
                  "that the cluster lacks",
                  LOG_STR("path", dir));
     } else {
-        log_info("the cluster has all writes of this member's former data",
+        log_info("the cluster has all writes that this member's former data "
+                 "knows to be committed",
                  LOG_STR("path", dir));
     }
     aside_unlink(dir, FORMER);

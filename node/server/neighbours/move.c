@@ -187,7 +187,9 @@ static void move_check_urls(struct node *n)
     for (uint32_t i = 0; needs_tls && i < n->members.count; i++) {
         const struct member *m = &n->members.list[i];
         if (m != self && m->peer_url_count) {
-            move_send(n, m->peer_urls[0], true, "/version", move_on_tls);
+            const char *found = node_found_url(n, m->id);
+            move_send(n, found ? found : m->peer_urls[0], true, "/version",
+                      move_on_tls);
         }
     }
     move_end_request(n);

@@ -59,6 +59,18 @@ void node_witness_ask(void *ctx, const struct raft_witness_request *rq)
     }
 }
 
+/* Cluster IDs would not show this, since clusters that began with the default
+ * URLs have the same. */
+static bool witness_is_in_own_store(const struct node_witness *w)
+{
+    const struct node *n = w->node;
+    const char *key = witness_key_name(w->storage);
+    struct mvcc_kv kv;
+    return key && n->members.witness && n->store.mvcc &&
+           mvcc_get(n->store.mvcc, slice_str(key), &kv) == 0 &&
+           witness_id_in(kv.value) == n->members.witness;
+}
+
 /* Why the witness could not complete a majority; NULL: no cause is known. */
 static const char *witness_trouble(const struct node_witness *w)
 {
@@ -68,6 +80,10 @@ static const char *witness_trouble(const struct node_witness *w)
     }
     if (n->members.witness == 0 && !node_witness_is_needed(n)) {
         return NULL;
+    }
+    if (witness_is_in_own_store(w)) {
+        return "it is a key of this cluster itself, and fails with it; set "
+               "--witness to another cluster";
     }
     if (!w->is_reachable) {
         const char *error = witness_error(w->storage);

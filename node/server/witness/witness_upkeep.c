@@ -93,6 +93,12 @@ void witness_continue_verifying(struct node_witness *w)
     };
     struct node *n = w->node;
     uint64_t id;
+    /* A voter reads one nonce at a time, so a deposed leader would disturb its
+     * successor. */
+    if (replica_status(n->replica)->role != RAFT_LEADER) {
+        w->activity = WITNESS_IDLE;
+        return;
+    }
     enum witness_verify_result result = node_witness_verify_poll(n, &id);
     const struct member *m = members_find(&n->members, id);
     bool is_new = w->stamp.id != n->members.witness;

@@ -99,3 +99,20 @@ start_third() {
     wait_for 60 has_value 3 a 1
     grep -q 'starting over' "$DIR/3.log"
 }
+
+rejects_plaintext() { # member
+    ! curl -sf -m 5 "http://127.0.0.1:$(<"$DIR/$1.peer")/version"
+}
+
+@test "all hosts get new addresses and TLS in one restart" {
+    local i
+    cluster_init 3 --initial-cluster-state auto
+    cluster_start
+    kill_all
+    for i in 1 2 3; do free_port >"$DIR/$i.peer"; done
+    peer_url() { echo "https://127.0.0.1:$(<"$DIR/$1.peer")"; }
+    list_hosts 1 2 3
+    for i in 1 2 3; do node_start "$i" --peer-auto-tls; done
+    wait_for 60 is_listed_as_started
+    wait_for 30 rejects_plaintext 1
+}

@@ -164,7 +164,7 @@ remove_first() {
     wait_for 60 ctl_on 1 member remove "$(id_of 3)"
     wait_for 60 node_dead 3
     node_start 3
-    wait_for 60 grep -q 'the cluster has all writes of this member.s former data' "$DIR/3.log"
+    wait_for 60 grep -q 'the cluster has all writes that this member.s former data' "$DIR/3.log"
 }
 
 @test "the ID of an event is rejected after a revert has given its revision to another write" {

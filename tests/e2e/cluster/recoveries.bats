@@ -101,3 +101,22 @@ write_without_third() { # [FLAG...]
     wait_for 30 node_dead 4
     is removed "$(phase_of 4)"
 }
+
+@test "a recovered member that is reverted to before its recovery joins again" {
+    local i
+    cluster_init 3 --initial-cluster-state auto
+    cluster_start
+    ctl put common 1
+    copy_volume 3
+    kill_all
+    node_start 3 --force-new-cluster
+    wait_for 30 ctl_on 3 put recovery 1
+    for i in 1 2; do rm -r "$DIR/$i.data" && node_start "$i"; done
+    wait_for 90 reports 3 '3 voters, 3 healthy'
+    node_kill 3
+    revert_volume 3
+    node_start 3
+    wait_for 20 node_dead 3
+    node_start 3
+    wait_for 60 has_value 3 recovery 1
+}

@@ -217,3 +217,11 @@ is_complete() { # leader follower
     run ! grep secret "$DIR/1.log" "$DIR/2.log"
     "${ctl[@]}" --user root:secret get pair/witness --print-value-only | jq -e .record
 }
+
+@test "a key of the pair itself does not count as a witness" {
+    local i
+    cluster_init 2
+    for i in 1 2; do node_start "$i" --witness "$(node_url 1)/witness"; done
+    wait_for 60 health_has "a key of this cluster itself"
+    health_has "survives no failure"
+}

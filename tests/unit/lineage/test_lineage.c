@@ -60,6 +60,11 @@ static void across_histories(void **state)
         3,
         {{0, 1, 1, 1}, {0xa, 2, 4, 1}, {0xd, 3, 20, 15, 1}}};
     expect(&old, &recovered, LINEAGE_DIVERGED, 15);
+    /* A leader without epochs was elected in the term that the recovery took.
+     */
+    const struct lineage mixed = {
+        {1}, 30, 20, 2, {{0xa, 2, 4, 1}, {0, 3, 20, 15}}};
+    expect(&mixed, &recovered, LINEAGE_DIVERGED, 15);
     assert_true(lineage_is_recovered_from(&recovered_twice, 1));
     assert_false(lineage_is_recovered_from(&recovered_twice, 3));
     assert_false(lineage_is_recovered_from(&old, 0));
