@@ -207,18 +207,6 @@ static int follow_verify(struct follow *f, struct buf *why)
     return err;
 }
 
-static int follow_watch(struct follow *f, struct buf *why)
-{
-    int err = follow_verify(f, why);
-    if (!err && f->has_chain) {
-        err = source_watch(f->source, f->writer.newest + 1, follow_on_event, f,
-                           why);
-        f->is_watching = err == 0;
-        observer_restart(&f->observer);
-    }
-    return err;
-}
-
 /* Handles the result of a wait for events. */
 static int follow_check_watch(struct follow *f, int err)
 {
@@ -228,6 +216,19 @@ static int follow_check_watch(struct follow *f, int err)
     }
     if (err) {
         follow_unwatch(f);
+    }
+    return err;
+}
+
+static int follow_watch(struct follow *f, struct buf *why)
+{
+    int err = follow_verify(f, why);
+    if (!err && f->has_chain) {
+        err = source_watch(f->source, f->writer.newest + 1, follow_on_event, f,
+                           why);
+        f->is_watching = err == 0;
+        observer_restart(&f->observer);
+        err = follow_check_watch(f, err);
     }
     return err;
 }

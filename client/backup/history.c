@@ -34,8 +34,14 @@ int backup_history_compare(struct source *s, const struct source_state *state,
                                                  : BACKUP_HISTORY_UNKNOWN;
     } else if (label_hash(change, kind) == label->change) {
         *ret = BACKUP_HISTORY_SAME;
+    } else if (relation == LINEAGE_ANCESTOR) {
+        /* A compaction at this revision may have left only its later changes.
+         */
+        int64_t compact_revision = 0;
+        err = source_compact_revision(s, revision, &compact_revision, why);
+        *ret = compact_revision == revision ? BACKUP_HISTORY_SAME : *ret;
     }
-    return 0;
+    return err;
 }
 
 int backup_history_read_label(struct repository *d,
@@ -78,6 +84,21 @@ static bool backup_history_is_restored(const struct source_state *state)
            state->lineage.history.parting_revision;
 }
 
+/* Whether a history of the repository has come from a cluster with this ID. The
+ * name of one that cofre 0.3 has begun does not show that, but its marks do. */
+static bool backup_history_has_id(const struct repository_list *list,
+                                  uint64_t history,
+                                  const struct source_state *state)
+{
+    uint32_t mark = history_mark(state->lineage.history.id);
+    bool has_id = (history & HISTORY_BITS_MASK) == (mark & HISTORY_BITS_MASK);
+    for (size_t i = 0; i < list->count; i++) {
+        const struct label *l = &list->all[i].label;
+        has_id |= l->history == history && l->id == mark;
+    }
+    return mark && has_id;
+}
+
 /* What is known about the cluster that is to be backed up. */
 struct backup_history_cluster {
     struct source_state state;
@@ -112,7 +133,8 @@ static int backup_history_continues(
     /* The ID of a restored cluster is new, and does not come from an upgrade.
      */
     if (*ret == BACKUP_HISTORY_UNKNOWN && backup_history_is_restored(state) &&
-        last->label.id != history_mark(state->lineage.history.id)) {
+        last->label.id != history_mark(state->lineage.history.id) &&
+        !backup_history_has_id(list, last->label.history, state)) {
         *ret = BACKUP_HISTORY_OTHER;
     }
     buf_release(&record);
@@ -140,12 +162,12 @@ static int backup_history_identify_in(struct repository *d,
     size_t count;
     struct recovery_point *all = recovery_last_states(list, &count);
     uint64_t newest = count ? all[count - 1].label.history : 0;
-    uint32_t bits = backup_history_choose_bits(&c->state);
     bool is_restored =
         backup_history_is_restored(&c->state) || c->bump_revision > 0;
     /* A restore begins one history. A later one of that cluster is a revert. */
     for (size_t i = 0; i < count; i++) {
-        is_restored &= (all[i].label.history & HISTORY_BITS_MASK) != bits;
+        is_restored &=
+            !backup_history_has_id(list, all[i].label.history, &c->state);
     }
     bool is_continued = false, were_empty = true;
     int err = 0;
@@ -172,10 +194,10 @@ static int backup_history_identify_in(struct repository *d,
     }
     free(all);
     uint64_t position = (newest >> HISTORY_POSITION_SHIFT) + 1;
-    *ret_history = is_continued
-                       ? newest
-                       : position << HISTORY_POSITION_SHIFT |
-                             (is_restored ? HISTORY_RESTORED : 0) | bits;
+    *ret_history = is_continued ? newest
+                                : position << HISTORY_POSITION_SHIFT |
+                                      (is_restored ? HISTORY_RESTORED : 0) |
+                                      backup_history_choose_bits(&c->state);
     return err;
 }
 

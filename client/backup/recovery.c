@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/err.h"
 #include "base/mem.h"
@@ -17,7 +18,7 @@ bool recovery_is_base(const struct repository_backup *b,
         b->time == w->chain || (b->time > w->chain && b->time <= w->until);
     return b->label.history == w->label.history &&
            (is_in_time || (b->label.is_set && w->label.is_set)) &&
-           b->revision + 1 >= w->first && b->revision <= w->last;
+           b->revision + 1 >= w->first_change && b->revision <= w->last;
 }
 
 /* Moves the window's start to its oldest full backup. False: it has none. */
@@ -48,17 +49,17 @@ struct recovery_window *recovery_windows(const struct repository_list *list,
         struct recovery_window w = {.label = p->label,
                                     .chain = p->chain,
                                     .until = p->until,
-                                    .first = p->first,
+                                    .first_change = p->first,
                                     .last = p->last};
         /* A joined file may close several gaps between the files before it. */
         for (; count > 0; count--) {
             const struct recovery_window *before = &all[count - 1];
             if (before->label.history != w.label.history ||
-                before->chain != w.chain || w.first > before->last + 1) {
+                before->chain != w.chain || w.first_change > before->last + 1) {
                 break;
             }
-            w.first = before->first < w.first ? before->first : w.first;
-            w.until = before->until > w.until ? before->until : w.until;
+            w.first_change = MIN(before->first_change, w.first_change);
+            w.until = MAX(before->until, w.until);
         }
         all[count++] = w;
     }

@@ -17,7 +17,8 @@ struct recovery_window {
     struct label label; /* of its last file */
     time_t chain;
     time_t from, until;
-    int64_t first, last; /* revisions that can be reconstructed */
+    int64_t first, last;  /* revisions that can be reconstructed */
+    int64_t first_change; /* the first revision in its files */
 };
 
 /* Returns the repository's recovery windows, oldest first; the caller frees the

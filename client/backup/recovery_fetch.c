@@ -110,6 +110,7 @@ static int recovery_fetch_observe(struct collected_changes *g,
     bool is_after_base =
         o.revision > g->base.store_revision ||
         (o.revision == g->base.store_revision && o.time_s >= g->base_time_s);
+    is_after_base &= MAX(o.compact_revision, 1) >= g->base.compact_revision;
     bool is_before_end =
         o.revision < g->to ||
         (o.revision == g->to && (g->at_s == 0 || o.time_s < g->at_s));

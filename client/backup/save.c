@@ -81,8 +81,9 @@ static int save_label(struct save *s, int64_t bump_revision, struct buf *why)
 
 /* Observes the cluster at the backup's revision. The snapshot must have the
  * leases that existed both before and after it. A backup that cannot be
- * compared is better than none, so a failure is only reported. */
-static void save_observe(struct save *s)
+ * compared is better than none, so a failure is only reported.
+ * `compact_revision` is the snapshot's; 0: none, or not known. */
+static void save_observe(struct save *s, int64_t compact_revision)
 {
     struct observation *o = &s->observation;
     struct buf *why = &s->observe_why;
@@ -100,6 +101,11 @@ static void save_observe(struct save *s)
     }
     if (!err && o->revision != revision) {
         err = source_hash(s->source, revision, false, o, &store_bytes, why);
+    }
+    if (!err && compact_revision > MAX(o->compact_revision, 1) &&
+        compact_revision != revision) {
+        buf_append_str(why, "the hash came from a member that lags behind");
+        err = ERR_UNAVAILABLE;
     }
     err = err ? err : source_leases(s->source, revision, o, why);
     for (size_t i = 0; i < o->lease_count; i++) {
@@ -193,7 +199,7 @@ static int save_stream(struct save *s, struct buf *why)
         pthread_join(s->thread, NULL);
     }
     if (!err) {
-        save_observe(s);
+        save_observe(s, 0);
     }
     return err;
 }
@@ -250,7 +256,7 @@ static int save_verify(struct save *s, const char *path, const char *place,
     if (err) {
         return err;
     }
-    save_observe(s);
+    save_observe(s, status.compact_revision);
     return s->options->prove
                ? s->options->prove(s->options->ctx, path, &s->observation, why)
                : 0;

@@ -445,6 +445,13 @@ static int source_stream_run(struct source_stream *w, int64_t revision,
     return w->err ? w->err : source_result(w->c, code, why);
 }
 
+static bool source_is_compacted(struct source *s, int64_t revision)
+{
+    const struct cofre_get_options at = {.revision = revision};
+    return cofre_get(s->c, COFRE_STR("backup"), &at, NULL) != COFRE_OK &&
+           source_is_out_of_range(s, "compacted");
+}
+
 /* Servers reject a comparison with the empty key. A proxy with a namespace
  * accepts it, because it adds its prefix first. */
 static bool source_has_namespace(struct source *s)
@@ -470,6 +477,11 @@ int source_watch(struct source *s, int64_t from_revision,
                        "the endpoint is a proxy with --namespace, whose watch "
                        "lacks keys of the backup; use the members' endpoints");
         return ERR_UNAVAILABLE;
+    }
+    /* A watch may start at the compacted revision, but that may lack changes.
+     */
+    if (source_is_compacted(s, from_revision - 1)) {
+        return ERR_COMPACTED;
     }
     return source_stream_open(&s->watch, s->c, from_revision, on_event, ctx,
                               why);
@@ -513,13 +525,6 @@ static bool source_take_first(void *ctx, const Pb__Event *event)
         changes_add_event(f->record, event, 0);
     }
     return false;
-}
-
-static bool source_is_compacted(struct source *s, int64_t revision)
-{
-    const struct cofre_get_options at = {.revision = revision};
-    return cofre_get(s->c, COFRE_STR("backup"), &at, NULL) != COFRE_OK &&
-           source_is_out_of_range(s, "compacted");
 }
 
 int source_first_change(struct source *s, int64_t revision, struct buf *record,

@@ -76,7 +76,7 @@ int source_compact_revision(struct source *s, int64_t revision,
  * or ERR_UNAVAILABLE. */
 
 /* Starts the watch, or replaces it. `on_event` is called only during the two
- * functions that wait; if it returns false, the wait ends. */
+ * functions that wait; if it returns false, the wait ends. ERR_COMPACTED. */
 int source_watch(struct source *s, int64_t from_revision,
                  bool (*on_event)(void *ctx, const Pb__Event *event), void *ctx,
                  struct buf *why);

@@ -321,18 +321,29 @@ static int backup_prove_observed(const char *path, const char *folder,
         err = restore_hash_kv_compacted(path, folder, o->compact_revision,
                                         o->revision, &hash);
     }
-    if (err == ERR_COMPACTED ||
-        (!err && hash.compact_revision > MAX(o->compact_revision, 1))) {
+    bool is_further =
+        err == ERR_COMPACTED ||
+        (!err && hash.compact_revision > MAX(o->compact_revision, 1));
+    if (is_further && f->compact_revision != o->revision) {
+        buf_printf(why,
+                   "it is compacted to revision %" PRId64
+                   ", and the cluster was only to %" PRId64,
+                   f->compact_revision, o->compact_revision);
+        return ERR_CORRUPT;
+    }
+    /* For the revision of a compaction, a member returns the hash from before
+     * it. */
+    if (is_further) {
         f->uncompared_reason = "the backup is compacted further than the store "
                                "whose hash was recorded";
-        return 0;
+        err = 0;
     }
     err =
         err ? err : restore_each_lease(path, backup_prove_find_lease, &leases);
     if (err) {
         buf_printf(why, "the cluster had revision %" PRId64 ": %s", o->revision,
                    restore_error_text());
-    } else if (hash.hash != o->hash) {
+    } else if (!is_further && hash.hash != o->hash) {
         buf_printf(why,
                    "at revision %" PRId64 " the cluster had the hash %" PRIx32
                    ", and the backup has %" PRIx32,

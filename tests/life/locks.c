@@ -13,8 +13,10 @@ static struct contender {
     struct write *request; /* the last grant or attempt */
     int64_t lease;         /* 0: it has none */
     uint64_t renewed_ms;   /* when the last successful renewal was sent */
-    struct known_history
-        *holds; /* the history in which it has the lock; NULL: none */
+    /* The history that has granted the lease. A recovery copies it to another
+     * one, where it expires at another time. */
+    struct known_history *history;
+    bool holds;
     struct acknowledgement {
         uint64_t epoch, at_ms;
     } locked, renewed;
@@ -51,17 +53,18 @@ static void locks_on_attempt(struct replica_proposal *p, int err)
     struct node *n = world.running->node;
     struct mvcc_kv kv;
     if (c == NULL || mvcc_get(n->store.mvcc, slice_str("lock"), &kv) != 0 ||
-        kv.lease != c->lease) {
+        kv.lease != c->lease || checks_history(n) != c->history) {
         return;
     }
-    c->holds = checks_history(n);
+    c->holds = c->history != NULL;
     const struct contender *other = &contenders[c == contenders];
     c->locked = c->renewed =
         (struct acknowledgement){branches_epoch(n), world.now_ms};
-    if (c->holds && other->holds == c->holds && locks_has_lease(other) &&
-        branches_must_have(n, c->holds, other->locked.epoch,
+    if (c->holds && other->holds && other->history == c->history &&
+        locks_has_lease(other) &&
+        branches_must_have(n, c->history, other->locked.epoch,
                            other->locked.at_ms) &&
-        branches_must_have(n, c->holds, other->renewed.epoch,
+        branches_must_have(n, c->history, other->renewed.epoch,
                            other->renewed.at_ms)) {
         life_fail("two clients hold the lock");
     }
@@ -72,6 +75,7 @@ static void locks_on_granted(struct replica_proposal *p, int err)
     struct contender *c = locks_find(p, err);
     if (c) {
         c->lease = (int64_t)p->id;
+        c->history = checks_history(world.running->node);
         c->renewed_ms = c->request->sent_ms;
     }
 }
@@ -103,8 +107,7 @@ static void locks_on_renewed(void *ctx, int err, int64_t ttl_s)
     struct contender *c = r->contender;
     struct node *n = host_node(r->process->host);
     if (err == 0 && ttl_s > 0 && c->lease == r->lease && n &&
-        r->sent_ms > c->renewed_ms &&
-        (c->holds == NULL || c->holds == checks_history(n))) {
+        r->sent_ms > c->renewed_ms && c->history == checks_history(n)) {
         c->renewed_ms = r->sent_ms;
         c->renewed = (struct acknowledgement){branches_epoch(n), world.now_ms};
     }
@@ -144,7 +147,7 @@ static void locks_act(void *ctx)
     } else {
         node_forward_keepalive(n, c->lease, locks_on_renewed, r);
     }
-    if (c->holds == NULL) {
+    if (!c->holds) {
         locks_attempt(c);
     }
 }

@@ -182,6 +182,59 @@ revert_volume() {
     has "$output" "name one of them"
 }
 
+@test "a restored cluster keeps its history after more elections than a member remembers" {
+    ctl put old/1 1
+    ctl backup save "$TO"
+    lose
+    restore "$TO"
+    ctl put new/1 1
+    ctl backup save "$TO"
+    ctl put new/2 1
+    ctl compact 1000000004
+    for _ in {1..66}; do
+        node_kill 1
+        node_start 1
+        wait_for 30 ctl get a
+    done
+    ctl backup save "$TO"
+    run ! nth_history 3
+}
+
+@test "a backup one revision before a chain of changes is not its base" {
+    ctl put old/1 1
+    ctl backup save "$TO"
+    ctl put old/2 1
+    follow
+    ctl put new/1 1
+    wait_for 30 ends_at 4 "$TO"
+    is 1 "$(ctl backup list "$TO" | grep -c 'each second until')"
+}
+
+# Of its three changes, a compaction at this revision leaves only the last.
+put_and_delete() {
+    local k='"key": "aw=="'
+    curl -sf "$(node_url 1)/v3/kv/txn" -d "{\"success\": [
+        {\"request_txn\": {\"success\": [{\"request_put\": {$k}}]}},
+        {\"request_txn\": {\"success\": [{\"request_delete_range\": {$k}}]}},
+        {\"request_put\": {\"key\": \"eg==\"}}]}"
+}
+
+@test "a revision that a compaction has thinned out is neither followed nor another cluster's" {
+    ctl put old/1 1
+    follow
+    wait_for 30 ends_at 2 "$TO" --at 2
+    node_kill service
+    put_and_delete
+    ctl backup save "$TO"
+    ctl compact 3 --physical
+    ctl put new/1 1
+    : >"$DIR/service.log"
+    follow
+    wait_for 30 ends_at 4 "$TO"
+    run ! nth_history 2
+    grep 'changes are compacted that the backups do not have' "$DIR/service.log"
+}
+
 health_is() { # PORT STATUS
     is "$2" "$(curl -s -o /dev/null -w '%{http_code}' "http://127.0.0.1:$1/health")"
 }

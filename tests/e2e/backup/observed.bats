@@ -227,3 +227,17 @@ has_ttl() { # SECONDS
     kill -CONT "$(<"$DIR/service.pid")"
     wait_for 30 has_ttl 120
 }
+
+@test "prove fails for a backup that is compacted further than the cluster was" {
+    local file
+    cluster_start
+    for _ in 1 2 3; do ctl put a 1; done
+    ctl backup save "$TO"
+    ctl compact 3
+    ctl backup save "$DIR/other"
+    file=$(find "$TO" -name '*.db')
+    cp "$DIR"/other/*.db "$file"
+    cp "$DIR"/other/*.sha256 "$file.sha256"
+    run -1 ctl backup prove "$TO"
+    has "$output" "is broken: it is compacted to revision 3"
+}

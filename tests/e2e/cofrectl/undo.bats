@@ -324,11 +324,17 @@ some_are_back() {
 }
 
 @test "a server without timestamps accepts revisions, and another endpoint may have them" {
+    local old
+    old=$("$ROOT/tests/lib/released.sh" f7dcb53 3>&-)
+    [ -n "$old" ] || skip "no binaries of f7dcb53"
     cluster_init 1
     cluster_start
     make_mistakes
-    # The proxy supports only etcd's services, as an older member does.
-    proxy_start p
+    proxy_start own
+    run -0 through own history app/wrong
+    is 2 "${#lines[@]}"
+    # This proxy supports only etcd's services, as an older member does.
+    PROXY=$old/cofre proxy_start p
     refused "no endpoint has recorded the times of revisions" \
         through p undo --prefix app/ --at 10m
     [[ $output != *"unknown service"* ]]
