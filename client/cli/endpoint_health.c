@@ -181,28 +181,52 @@ static void health_warn_of_slow_members(const struct health *all, size_t count)
     }
 }
 
-/* The exit status does not depend on the findings. Without a healthy member
- * they come from the one that has listed the members. A cofre 0.1 has none, and
- * reports its witness and slow members in other calls. */
+/* Zeroed if the server does not tell. */
+static struct cofre_header health_identify(struct cofre *c)
+{
+    struct cofre_reply *reply = NULL;
+    struct cofre_header header = {0};
+    Pb__StatusRequest request = PB__STATUS_REQUEST__INIT;
+    cofre_set_failed(c, NULL, NULL);
+    if (cli_try_call(c, &request.base, &reply) == COFRE_OK) {
+        header = cofre_reply_header(reply);
+    }
+    cofre_reply_free(reply);
+    return header;
+}
+
+/* The exit status does not depend on the findings. They come from the member
+ * that has listed the others, because a listed address may belong to another
+ * cluster by now. If that member is unhealthy, a healthy one knows more. A
+ * cofre 0.1 has none, and reports its witness and slow members in other calls.
+ */
 static void health_print_findings(struct cli *x, const struct health *all,
                                   size_t count)
 {
-    size_t i = 0;
-    while (i < count && !all[i].is_healthy) {
-        i++;
-    }
-    if (i == count) {
-        cli_connect(x, true);
-        cli_findings_print(x->client);
-        return;
-    }
-    for (; i < count; i++) {
-        if (all[i].is_healthy && cli_findings_print(all[i].client)) {
-            return;
+    cli_connect(x, true);
+    const struct cofre_header own = health_identify(x->client);
+    struct cofre **asked = mem_zalloc((count + 1) * sizeof *asked);
+    size_t asked_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct cofre_header h =
+            all[i].is_healthy ? health_identify(all[i].client) : own;
+        if (all[i].is_healthy &&
+            (own.cluster_id == 0 || h.cluster_id == own.cluster_id)) {
+            size_t at = h.member_id == own.member_id ? 0 : asked_count;
+            asked[asked_count++] = asked[at];
+            asked[at] = all[i].client;
         }
     }
+    bool is_printed = asked_count == 0 && cli_findings_print(x->client);
+    for (size_t i = 0; i < asked_count && !is_printed; i++) {
+        is_printed = cli_findings_print(asked[i]);
+    }
+    free(asked);
+    if (is_printed) {
+        return;
+    }
     health_warn_of_slow_members(all, count);
-    for (i = 0; i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         health_warn_of_witness(&all[i]);
     }
 }

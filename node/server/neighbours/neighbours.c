@@ -38,6 +38,8 @@ struct neighbour {
     struct node *node;
     const struct member *host; /* an element of `expected` */
     bool is_asked;
+    bool is_known;       /* a request has ended, also if it failed */
+    bool has_own_writes; /* it has reported writes of this member's cluster */
     enum formation_relation relation; /* result of the last comparison */
     uint64_t member_id; /* of this cluster, as last seen there; 0: none */
     uint64_t logged_ms;
@@ -170,11 +172,20 @@ static void neighbours_compare(struct neighbour *o,
                                const struct formation_report *r)
 {
     struct node *n = o->node;
-    const struct formation_report own = neighbours_own_report(n);
+    const struct node_neighbours *all = n->host.neighbours;
+    struct formation_report own = neighbours_own_report(n);
     uint64_t now = loop_now_ms(n->loop);
+    bool knows_all = true;
+    /* This member may have missed the first writes of its cluster. */
+    for (uint32_t i = 0; i < all->expected.count; i++) {
+        const struct neighbour *other = &all->list[i];
+        own.was_written |= other != o && other->has_own_writes;
+        knows_all &=
+            other->is_known || strcmp(other->host->name, n->config->name) == 0;
+    }
     enum formation_relation before = o->relation;
     o->relation = formation_compare(&own, r);
-    if (o->relation == FORMATION_YIELDS) {
+    if (o->relation == FORMATION_YIELDS && knows_all) {
         neighbours_give_way(o);
     } else if ((o->relation == FORMATION_CONFLICT ||
                 o->relation == FORMATION_COPY) &&
@@ -287,12 +298,14 @@ static void neighbours_answered(void *ctx, int err, int status,
     node_stranded_compare(n, &r);
     /* A member that is joining cannot know whether its cluster has data. */
     if (n->has_joined) {
+        o->is_known = true;
         neighbours_compare(o, &r);
         bool is_member =
             o->relation == FORMATION_SAME &&
             r.members.cluster_id == n->cluster_id &&
             !history_differs(&n->state.history, &r.lineage.history);
         o->member_id = is_member ? r.member_id : 0;
+        o->has_own_writes = is_member && r.was_written;
         neighbours_locate(n);
     }
     formation_report_release(&r);

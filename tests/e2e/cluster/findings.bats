@@ -183,3 +183,17 @@ resolve() { # MEMBER NAME
     is "$(curl -s "$(node_url 1)/metrics" | sed -n 's/^cofre_findings{finding="\(.*\)",severity="\(.*\)".*/\1 \2/p')" \
         "$(sed -n 's/^| `\([a-z_]*\)` | \(critical\|warning\|info\) |.*/\1 \2/p' "$ROOT/docs/monitoring.md")"
 }
+
+@test "the verdict is not that of another cluster at a listed address" {
+    local first other peer
+    cluster_init 3
+    cluster_start
+    first=$(ctl member list | sed -n '1s/.*, m\([0-9]\),.*/\1/p')
+    other=$((first % 3 + 1)) peer=http://127.0.0.1:$(free_port)
+    node_kill "$first"
+    background stranger "$COFRE" --data-dir "$DIR/stranger" --listen-peer-urls "$peer" \
+        --listen-client-urls "$(node_url "$first")" --advertise-client-urls "$(node_url "$first")"
+    wait_for 30 node_healthy "$first"
+    verdict() { has "$(ctl_on "$other" endpoint health --cluster 2>&1)" "3 voters, 2 healthy"; }
+    wait_for 30 verdict
+}

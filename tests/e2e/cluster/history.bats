@@ -175,3 +175,24 @@ is_owner() { # member value
     wait_for 30 node_healthy 3
     is "$(history_of 1)" "$(history_of 3)"
 }
+
+@test "a member that has missed the first write does not leave for the volume of an earlier cluster" {
+    local i
+    cluster_init 3 --initial-cluster-state auto
+    cluster_start
+    ctl put old 1
+    for i in 1 2 3; do node_stop "$i"; done
+    mv "$DIR/2.data" "$DIR/earlier"
+    rm -r "$DIR"/[13].data
+    cluster_start
+    node_stop 3
+    wait_for 30 ctl_on 1 put new 1
+    node_stop 2
+    rm -r "$DIR/2.data"
+    mv "$DIR/earlier" "$DIR/2.data"
+    node_start 2
+    wait_for 30 grep -q 'another history' "$DIR/2.log"
+    node_start 3
+    wait_for 30 ctl_on 3 put later 1 --command-timeout=2s
+    run ! grep 'its cluster has no data' "$DIR/3.log"
+}
