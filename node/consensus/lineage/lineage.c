@@ -124,15 +124,21 @@ static bool epoch_is_same(const struct epoch *a, const struct epoch *b,
 }
 
 /* Finds an epoch that both have. Terms repeat in another history and after a
- * difference, so they count only where the overlap of the lists begins. */
+ * difference, so they count only where the overlap of the lists begins. A
+ * recovery keeps the list, so there equal epochs without ids count, too. */
 static bool lineage_find_shared(const struct lineage *a,
                                 const struct lineage *b, bool is_one_history,
                                 uint32_t *ret_in_a, uint32_t *ret_in_b)
 {
+    bool is_recovery = lineage_is_recovered_from(a, b->history.id) ||
+                       lineage_is_recovered_from(b, a->history.id);
     for (uint32_t k = 0; k < b->count; k++) {
         for (uint32_t i = a->count; i-- > 0;) {
-            if (epoch_is_same(&a->epochs[i], &b->epochs[k],
-                              is_one_history && (i == 0 || k == 0))) {
+            const struct epoch *x = &a->epochs[i], *y = &b->epochs[k];
+            bool is_kept =
+                is_recovery && !x->id && !y->id && x->index == y->index;
+            if (epoch_is_same(
+                    x, y, (is_one_history || is_kept) && (i == 0 || k == 0))) {
                 *ret_in_a = i;
                 *ret_in_b = k;
                 return true;

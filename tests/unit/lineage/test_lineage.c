@@ -65,6 +65,10 @@ static void across_histories(void **state)
     const struct lineage mixed = {
         {1}, 30, 20, 2, {{0xa, 2, 4, 1}, {0, 3, 20, 15}}};
     expect(&mixed, &recovered, LINEAGE_DIVERGED, 15);
+    /* The parting revision does not hold for another branch of the parent. */
+    const struct lineage branch = {
+        {1}, 30, 20, 2, {{0, 1, 1, 1}, {0xf, 2, 4, 1}}};
+    expect(&branch, &recovered, LINEAGE_DIVERGED, 1);
     assert_true(lineage_is_recovered_from(&recovered_twice, 1));
     assert_false(lineage_is_recovered_from(&recovered_twice, 3));
     assert_false(lineage_is_recovered_from(&old, 0));
