@@ -32,11 +32,16 @@ void change_writer_init(struct change_writer *p, struct repository *d)
     buf_init(&p->observations, CHANGES_PLAIN_MAX);
 }
 
+static void change_writer_reset_leases(struct change_writer *p)
+{
+    idmap_release(&p->known_leases);
+    p->known_leases = (struct idmap){0};
+    p->lease_count = 0;
+}
+
 static void change_writer_reset_joined(struct change_writer *p, time_t now)
 {
     buf_reset(&p->joined, JOIN_BYTES);
-    idmap_release(&p->known_leases);
-    p->known_leases = (struct idmap){0};
     p->joined_plain = 0;
     p->joined_at = now;
     p->small.count = 0;
@@ -56,7 +61,7 @@ void change_writer_begin(struct change_writer *p, time_t chain, time_t until,
     p->until = until;
     p->last = p->newest = last;
     p->newest_sub = 0;
-    p->lease_count = 0;
+    change_writer_reset_leases(p);
     p->empty_file.name[0] = 0;
     p->observations.size = 0;
     buf_reset(&p->changes, SMALL_BYTES);
@@ -233,7 +238,7 @@ static void change_writer_add_small(struct change_writer *p,
     }
     buf_reset(&p->changes, SMALL_BYTES);
     p->observations.size = 0;
-    p->lease_count = 0;
+    change_writer_reset_leases(p);
 }
 
 int change_writer_store(struct change_writer *p, time_t until,

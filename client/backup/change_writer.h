@@ -27,9 +27,9 @@ struct change_writer {
     struct buf changes;  /* collected since then, encoded */
     int64_t newest;      /* revision of the last collected change */
     uint32_t newest_sub; /* number of changes in that revision */
-    int64_t *leases; /* leases of these changes whose TTL is not stored yet */
+    int64_t *leases;     /* of these changes; each file has its own */
     size_t lease_count, lease_room;
-    struct idmap known_leases; /* stored or in `leases`, since the last join */
+    struct idmap known_leases; /* those in `leases` */
 
     /* The observations since the last file with changes, as records. Each empty
      * change file repeats them, because the next file replaces it. */

@@ -84,17 +84,23 @@ static bool backup_history_is_restored(const struct source_state *state)
            state->lineage.history.parting_revision;
 }
 
-/* Whether a history of the repository has come from a cluster with this ID. The
- * name of one that cofre 0.3 has begun does not show that, but its marks do. */
+/* Whether a history of the repository has come from the cluster when it had
+ * this ID. The name of one that cofre 0.3 has begun does not show that, but its
+ * marks do. */
 static bool backup_history_has_id(const struct repository_list *list,
                                   uint64_t history,
-                                  const struct source_state *state)
+                                  const struct source_state *state, uint64_t id)
 {
-    uint32_t mark = history_mark(state->lineage.history.id);
+    struct lineage then = state->lineage;
+    uint32_t mark = history_mark(id);
     bool has_id = (history & HISTORY_BITS_MASK) == (mark & HISTORY_BITS_MASK);
+    then.history.id = id;
     for (size_t i = 0; i < list->count; i++) {
-        const struct label *l = &list->all[i].label;
-        has_id |= l->history == history && l->id == mark;
+        const struct repository_backup *b = &list->all[i];
+        has_id |= b->label.history == history &&
+                  (b->label.id == mark ||
+                   lineage_locate(&then, b->revision, b->label.id) ==
+                       LINEAGE_ANCESTOR);
     }
     return mark && has_id;
 }
@@ -134,7 +140,8 @@ static int backup_history_continues(
      */
     if (*ret == BACKUP_HISTORY_UNKNOWN && backup_history_is_restored(state) &&
         last->label.id != history_mark(state->lineage.history.id) &&
-        !backup_history_has_id(list, last->label.history, state)) {
+        !backup_history_has_id(list, last->label.history, state,
+                               state->lineage.history.id)) {
         *ret = BACKUP_HISTORY_OTHER;
     }
     buf_release(&record);
@@ -153,6 +160,41 @@ static uint32_t backup_history_choose_bits(const struct source_state *state)
     return bits & HISTORY_BITS_MASK;
 }
 
+/* Whether an operator has chosen the data of a new history, so that a restore
+ * may prefer it to the earlier ones, whose last states are `all`. */
+static bool backup_history_is_chosen(const struct repository_list *list,
+                                     const struct recovery_point *all,
+                                     size_t count,
+                                     const struct backup_history_cluster *c)
+{
+    const struct lineage *l = &c->state.lineage;
+    const struct recovery_point *newest = NULL;
+    size_t written_count = 0;
+    for (const struct recovery_point *p = all; p < all + count; p++) {
+        /* A restore begins one history. A later one of that cluster is a
+         * revert. */
+        if (backup_history_has_id(list, p->label.history, &c->state,
+                                  l->history.id)) {
+            return false;
+        }
+        newest = recovery_is_empty(p) ? newest : p;
+        written_count += !recovery_is_empty(p);
+    }
+    if (newest == NULL || !lineage_is_recovered_from(l, l->history.parent)) {
+        return backup_history_is_restored(&c->state) || c->bump_revision > 0;
+    }
+    /* A recovery chooses a member, not a cluster. It takes the place of the
+     * history that it continues. */
+    bool continues = false;
+    for (uint32_t i = 0; i < l->count; i++) {
+        continues |=
+            backup_history_has_id(list, newest->label.history, &c->state,
+                                  l->epochs[i].recovered_from);
+    }
+    return continues &&
+           (written_count == 1 || newest->label.history & HISTORY_RESTORED);
+}
+
 static int backup_history_identify_in(struct repository *d,
                                       struct repository_list *list,
                                       struct source *s,
@@ -162,13 +204,7 @@ static int backup_history_identify_in(struct repository *d,
     size_t count;
     struct recovery_point *all = recovery_last_states(list, &count);
     uint64_t newest = count ? all[count - 1].label.history : 0;
-    bool is_restored =
-        backup_history_is_restored(&c->state) || c->bump_revision > 0;
-    /* A restore begins one history. A later one of that cluster is a revert. */
-    for (size_t i = 0; i < count; i++) {
-        is_restored &=
-            !backup_history_has_id(list, all[i].label.history, &c->state);
-    }
+    bool is_restored = backup_history_is_chosen(list, all, count, c);
     bool is_continued = false, were_empty = true;
     int err = 0;
     for (size_t i = count; i > 0 && !err; i--) {

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/mem.h"
 #include "base/thread.h"
 #include "history.h"
 #include "scratch.h"
@@ -206,6 +207,38 @@ static int save_stream(struct save *s, struct buf *why)
 
 /* ---- by a file ---- */
 
+struct save_leases {
+    const struct observation *observed;
+    bool *are_found; /* for each observed lease */
+};
+
+static void save_find_lease(void *ctx, const struct restore_lease *l)
+{
+    struct save_leases *f = ctx;
+    const struct restore_lease *o = observation_lease(f->observed, l->id);
+    if (o) {
+        f->are_found[o - f->observed->leases] = true;
+    }
+}
+
+/* An ID that was listed before and after the snapshot may have been revoked and
+ * granted again in between. */
+static int save_drop_absent_leases(struct observation *o, const char *path,
+                                   struct buf *why)
+{
+    struct save_leases f = {o, mem_zalloc(o->lease_count + 1)};
+    size_t kept = 0;
+    int err = restore_each_lease(path, save_find_lease, &f);
+    for (size_t i = 0; i < o->lease_count; i++) {
+        o->leases[kept] = o->leases[i];
+        kept += f.are_found[i];
+    }
+    o->lease_count = kept;
+    free(f.are_found);
+    buf_append_str(why, err ? restore_error_text() : "");
+    return err;
+}
+
 /* A proxy may pass the request for the snapshot to another member. */
 static bool save_has_lagged(const struct save *s,
                             const struct restore_status *status,
@@ -257,9 +290,10 @@ static int save_verify(struct save *s, const char *path, const char *place,
         return err;
     }
     save_observe(s, status.compact_revision);
-    return s->options->prove
+    err = save_drop_absent_leases(&s->observation, path, why);
+    return !err && s->options->prove
                ? s->options->prove(s->options->ctx, path, &s->observation, why)
-               : 0;
+               : err;
 }
 
 /* Receives the snapshot into the open file, and verifies it. */

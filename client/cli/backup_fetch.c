@@ -279,9 +279,11 @@ static int64_t backup_highest_revision(struct cli *x, const char *where,
 static void backup_print_bump(struct cli *x, const char *where,
                               int64_t revision)
 {
-    int64_t highest = backup_is_file(where)
-                          ? revision
-                          : backup_highest_revision(x, where, revision);
+    struct repository_backup b;
+    int64_t highest =
+        backup_is_file(where) && !repository_parse_name(basename(where), &b)
+            ? revision
+            : backup_highest_revision(x, where, revision);
     int64_t target = revision_clock_now();
     if (target <= highest) {
         target =

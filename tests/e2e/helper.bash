@@ -76,6 +76,11 @@ background() { # NAME COMMAND...
     echo $! >"$DIR/$name.pid"
 }
 
+# A new cluster gets the ID of its history a moment after it begins to serve.
+await_history_id() {
+    wait_for 30 grep -qs '"history":"[1-9a-f]' "$DIR/1.data/member/state"
+}
+
 # The syncs of members that start later are delayed by the milliseconds in $DIR/NUMBER.delay.
 use_slow_disks() {
     local program=$BUILD/faults/slow_disk

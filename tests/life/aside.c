@@ -123,6 +123,10 @@ static void aside_check_write(const struct host *h, uint32_t number)
         }
     }
     globfree(&dirs);
+    /* A snapshot does not tell of which branch it is (docs/failures.md). */
+    if (is_kept && w->history->may_branch && world.has_restored) {
+        return;
+    }
     if (!is_reported ||
         (host_node(h) && node_aside_missing(host_node(h), &path) == NULL)) {
         life_fail("%s %s write %" PRIu32 " of revision %" PRId64

@@ -141,6 +141,7 @@ bool operator_restore(bool is_by_etcd)
         return false;
     }
     backup.is_restored_on_all |= count > 1;
+    world.has_restored = true;
     for (uint32_t i = 0; i < count; i++) {
         buf_printf(&list, "%s%s=%s", i ? "," : "", world.hosts[i].name,
                    world.hosts[i].url);

@@ -3,6 +3,7 @@
 #include "base/crc32c.h"
 #include "base/rng.h"
 #include "history.h"
+#include "limit/limit.h"
 #include "server/internal.h"
 
 #define LINEAGE_ROW "lineage"
@@ -41,11 +42,22 @@ static int epochs_hash_row(void *ctx, struct slice key, struct slice value)
     return epochs_hash_key(ctx, value, key);
 }
 
-/* All members that were restored from one snapshot derive the same id. Users
- * and leases count, because they change without a revision. */
+static int epochs_hash_limit(void *ctx, struct slice key, struct slice value)
+{
+    return slice_starts(key, slice_str(LIMIT_ROWS))
+               ? epochs_hash_row(ctx, key, value)
+               : 0;
+}
+
+/* All members that were restored from one snapshot derive the same id. It
+ * covers all that changes without a revision, and that the effect of an entry
+ * depends on. */
 static uint64_t epochs_restore_id(const struct node *n)
 {
     uint32_t crc = 0;
+    kvdb_each(n->store.db, KVDB_AUTH, epochs_hash_row, &crc);
+    kvdb_each(n->store.db, KVDB_ALARM, epochs_hash_key, &crc);
+    kvdb_each(n->store.db, KVDB_META, epochs_hash_limit, &crc);
     kvdb_each(n->store.db, KVDB_AUTH_USERS, epochs_hash_row, &crc);
     kvdb_each(n->store.db, KVDB_AUTH_ROLES, epochs_hash_row, &crc);
     kvdb_each(n->store.db, KVDB_LEASE, epochs_hash_key, &crc);

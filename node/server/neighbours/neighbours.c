@@ -346,12 +346,14 @@ void node_neighbours_start(struct node *n)
 {
     const struct config *c = n->config;
     const char *why;
-    if (!boot_is_automatic(n)) {
+    if (strcmp(c->initial_cluster_state, "auto") != 0) {
         return;
     }
     struct node_neighbours *all = mem_zalloc(sizeof *all);
     n->host.neighbours = all;
-    if (c->initial_cluster[0] &&
+    /* After a forced recovery the member only corrects its own URLs: a restart
+     * to join another host would force it again. */
+    if (boot_is_automatic(n) && c->initial_cluster[0] &&
         members_parse(c->initial_cluster, c->initial_cluster_token,
                       &all->expected, &why) != 0) {
         log_warn("--initial-cluster cannot be read; does not look for hosts "

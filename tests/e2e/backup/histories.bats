@@ -29,7 +29,7 @@ restore() { # WHERE
     "$COFRECTL" snapshot restore "$1" --data-dir "$DIR/1.data" --name m1 \
         --initial-cluster "$(<"$DIR/initial")" --initial-cluster-token "$(<"$DIR/token")" \
         --initial-advertise-peer-urls "$(peer_url 1)" \
-        --bump-revision 1000000000 --mark-compacted
+        --bump-revision "${BUMP:-1000000000}" --mark-compacted
     node_start 1
     wait_for 15 node_healthy 1
 }
@@ -133,7 +133,7 @@ lacks_permission() {
 }
 
 copy_volume() {
-    wait_for 30 grep -q 'has an identity' "$DIR/1.log"
+    await_history_id
     node_stop 1
     cp -a "$DIR/1.data" "$DIR/copy"
     cluster_start
@@ -233,6 +233,38 @@ put_and_delete() {
     wait_for 30 ends_at 4 "$TO"
     run ! nth_history 2
     grep 'changes are compacted that the backups do not have' "$DIR/service.log"
+}
+
+recover() {
+    node_stop 1
+    node_start 1 --force-new-cluster
+    wait_for 30 ctl put "$1" 1
+    ctl backup save "$TO"
+}
+
+@test "a forced recovery is preferred only if the history that it continues was" {
+    ctl put old/1 1
+    await_history_id
+    ctl backup save "$TO"
+    recover old/2
+    ends_at 3 "$TO"
+    lose
+    cluster_start
+    await_history_id
+    recover new/1
+    run -1 ctl backup fetch "$TO" "$DIR/state.db"
+    has "$output" "name one of them"
+}
+
+@test "the bump for a named backup is above all revisions of its directory" {
+    local first
+    ctl put old/1 1
+    ctl backup save "$TO"
+    first=$(echo "$TO"/*.db)
+    lose
+    BUMP=900000000000000000 restore "$TO"
+    ctl backup save "$TO"
+    [ "$(ctl host restorable --bump "$first")" -gt 900000000000000000 ]
 }
 
 health_is() { # PORT STATUS

@@ -241,3 +241,24 @@ has_ttl() { # SECONDS
     run -1 ctl backup prove "$TO"
     has "$output" "is broken: it is compacted to revision 3"
 }
+
+@test "a key has its lease although the ID was used before the last backup" {
+    local url
+    cluster_start
+    url=$(node_url 1)/v3/lease
+    follow
+    curl -sf "$url/grant" -d '{"ID": 7, "TTL": 100}'
+    ctl put lock 1 --lease 7
+    wait_for 30 ctl backup fetch "$TO" "$DIR/last.db" --at 2
+    kill -STOP "$(<"$DIR/service.pid")"
+    ctl lease revoke 7
+    ctl backup save "$TO"
+    curl -sf "$url/grant" -d '{"ID": 7, "TTL": 120}'
+    ctl put lock 2 --lease 7
+    ctl put later 1
+    kill -CONT "$(<"$DIR/service.pid")"
+    wait_for 30 ctl backup fetch "$TO" "$DIR/last.db" --at 5
+    end_follow
+    restore --at 4
+    has "$(ctl lease timetolive 7)" "granted with TTL"
+}

@@ -17,6 +17,7 @@ teardown() {
 @test "--keep does not delete the last backup of a lost cluster behind cofre's proxy" {
     proxy_start p
     ctl put old 1
+    await_history_id
     through p backup save "$TO" --keep 1
     node_kill 1
     rm -r "$DIR/1.data"

@@ -120,3 +120,14 @@ write_without_third() { # [FLAG...]
     node_start 3
     wait_for 60 has_value 3 recovery 1
 }
+
+@test "a member that is recovered at a new address corrects the list" {
+    cluster_init 3 --initial-cluster-state auto
+    cluster_start
+    kill_all
+    free_port >"$DIR/3.peer"
+    list_hosts 1 2 3
+    node_start 3 --force-new-cluster
+    is_listed() { has "$(ctl_on 3 member list)" "$(peer_url 3)"; }
+    wait_for 30 is_listed
+}

@@ -90,6 +90,26 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     wait_for 60 eval 'ctl_on 3 role list | grep newer'
 }
 
+@test "a member that is restored from before auth enable does not serve without a login" {
+    local i
+    cluster_init 3
+    cluster_start
+    ctl put secret 1
+    ctl user add root:secret
+    ctl user grant-role root root
+    ctl_on 1 snapshot save "$DIR/backup.db"
+    ctl auth enable
+    ctl_on 1 --user root:secret snapshot save "$DIR/newer.db"
+    kill_all
+    restore_with "$COFRECTL" 3
+    mv "$DIR/newer.db" "$DIR/backup.db"
+    for i in 1 2; do restore_with "$COFRECTL" "$i" && node_start "$i"; done
+    wait_for 30 ctl_on 1 --user root:secret put later 1
+    node_start 3
+    wait_for 60 ctl_on 3 --user root:secret get secret
+    run ! ctl_on 3 get secret
+}
+
 @test "a mixed cluster is restored by each member's own tool" {
     has_peer ETCD && has_peer ETCDUTL || skip "no etcd"
     local i
