@@ -158,9 +158,29 @@ static bool progress_survives(const struct known_history *l, uint32_t failed)
     return false;
 }
 
+/* Two copies of one member that have both led contradict each other's messages
+ * until the operator stops one. */
+static bool progress_has_rival_copies(const struct known_history *l)
+{
+    for (uint32_t i = 0; l->has_twins && i < world.host_count; i++) {
+        const struct node *a = host_node(&world.hosts[i]);
+        for (uint32_t k = 0; a && checks_history(a) == l && k < i; k++) {
+            const struct node *b = host_node(&world.hosts[k]);
+            if (b && b->id == a->id && checks_history(b) == l &&
+                lineage_compare(raft_lineage(replica_raft(a->replica)),
+                                raft_lineage(replica_raft(b->replica)))
+                        .relation == LINEAGE_DIVERGED) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 void progress_check(struct known_history *l)
 {
-    bool has_majority = progress_survives(l, 0);
+    bool has_majority =
+        progress_survives(l, 0) && !progress_has_rival_copies(l);
     if (!has_majority || l->healthy_ms < world.fault_ms) {
         l->healthy_ms = has_majority ? world.now_ms : UINT64_MAX;
         return;
