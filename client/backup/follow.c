@@ -1,6 +1,7 @@
 #include "follow.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "base/err.h"
@@ -110,6 +111,22 @@ static bool follow_find_chain(const struct repository_list *list,
     return is_found;
 }
 
+/* Users, leases and compactions change without a revision, so the marks do not
+ * show a revert that has undone only those. The election after it does. */
+static int follow_check_base(struct follow *f, int64_t base_revision,
+                             struct buf *why)
+{
+    struct source_state state;
+    int err = source_query(f->source, &state, why);
+    for (uint32_t i = 0; !err && i < state.lineage.count; i++) {
+        const struct epoch *e = &state.lineage.epochs[i];
+        if (e->id && e->revision == base_revision) {
+            f->backup_reason = "there was an election since the last change";
+        }
+    }
+    return err;
+}
+
 static int follow_resume(struct follow *f, struct buf *why)
 {
     struct repository *d = f->writer.repository;
@@ -122,8 +139,13 @@ static int follow_resume(struct follow *f, struct buf *why)
     if (!follow_find_chain(&list, &end)) {
         follow_end_chain(f, "no changes are stored yet");
     } else if ((err = backup_history_read_label(d, &list, &end, why)) == 0) {
-        follow_begin_chain(f, &end);
-        f->users = end.base.users;
+        err = end.revision == end.base.revision
+                  ? follow_check_base(f, end.revision, why)
+                  : 0;
+        if (!err) {
+            follow_begin_chain(f, &end);
+            f->users = end.base.users;
+        }
     } else if (err == ERR_CORRUPT) {
         follow_end_chain(f, "the newest changes are damaged");
         buf_reset(why, why->max);
@@ -235,6 +257,28 @@ static int follow_watch(struct follow *f, struct buf *why)
 
 /* ---- storing ---- */
 
+/* The times of the arrivals stand in for those that the member does not know.
+ */
+static void follow_complete_times(const struct follow *f,
+                                  const struct times *recorded,
+                                  struct times *ret)
+{
+    const struct times_span unknown =
+        recorded->count == 0 ? (struct times_span){INT64_MAX, 0, INT64_MAX}
+        : recorded->spans[0].from_s == 0 ? recorded->spans[0]
+                                         : (struct times_span){0};
+    times_init(ret);
+    for (uint32_t i = 0; i < f->arrivals.count; i++) {
+        const struct times_span *s = &f->arrivals.spans[i];
+        times_append(
+            ret, (struct times_span){MIN(s->revision, unknown.revision),
+                                     s->from_s, MIN(s->to_s, unknown.to_s)});
+    }
+    for (uint32_t i = 0; i < recorded->count; i++) {
+        times_append(ret, recorded->spans[i]);
+    }
+}
+
 /* `until`: all changes before this second are collected; 0: unknown. */
 static int follow_store(struct follow *f, time_t until, struct buf *why)
 {
@@ -255,8 +299,10 @@ static int follow_store(struct follow *f, time_t until, struct buf *why)
         if (until == 0 && times_of(&recorded, w->newest, &newest) == 0) {
             until = newest.from_s;
         }
-        err = change_writer_store(
-            w, until, recorded.count ? &recorded : &f->arrivals, ttl_s, why);
+        struct times all;
+        follow_complete_times(f, &recorded, &all);
+        err = change_writer_store(w, until, &all, ttl_s, why);
+        times_release(&all);
         times_forget(&f->arrivals, w->last);
         times_release(&recorded);
     }

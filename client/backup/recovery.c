@@ -220,10 +220,8 @@ static int read_times(struct slice plain, struct times *t)
     struct changes_record r;
     int err;
     while ((err = changes_next(&plain, &r)) == 0) {
-        if (r.kind == CHANGES_TIME && r.time.revision > times_revision(t)) {
-            t->sealed = t->count; /* keep spans separate: times_add() must not
-                                     merge them */
-            times_add(t, r.time.revision, r.time.from_s, r.time.to_s);
+        if (r.kind == CHANGES_TIME) {
+            times_append(t, r.time);
         }
     }
     return err == ERR_NOT_FOUND ? 0 : err;

@@ -16,11 +16,8 @@ static void take_times(const Pbt__TimesResponse *m, struct revision_times *ret)
     ret->lineage.revision = ret->revision;
     for (size_t i = 0; i < m->n_spans && i < TIMES_SPANS_MAX; i++) {
         const Pbt__Span *s = m->spans[i];
-        if (s->revision > times_revision(&ret->times)) {
-            /* keep spans separate: times_add() must not merge them */
-            ret->times.sealed = ret->times.count;
-            times_add(&ret->times, s->revision, s->from_s, s->to_s);
-        }
+        times_append(&ret->times,
+                     (struct times_span){s->revision, s->from_s, s->to_s});
     }
 }
 

@@ -177,6 +177,17 @@ int source_times(struct source *s, int64_t after, struct times *ret,
     struct revision_times t;
     int code = revision_times_query(s->c, after, &t);
     *ret = t.times;
+    /* A member forgets the times before a compaction, and its first span then
+     * seems to cover them. */
+    if (ret->count && t.compact_revision > after + 1 &&
+        ret->spans[0].revision >= t.compact_revision) {
+        times_init(ret);
+        times_add(ret, t.compact_revision - 1, 0, t.times.spans[0].to_s);
+        for (uint32_t i = 0; i < t.times.count; i++) {
+            times_append(ret, t.times.spans[i]);
+        }
+        times_release(&t.times);
+    }
     return source_result(s->c, code, why);
 }
 

@@ -41,8 +41,9 @@ static inline uint64_t source_users_version(uint64_t auth_revision,
 {
     return 2 * (auth_revision + limits_revision) + is_auth_enabled;
 }
-/* The times of the revisions after `after`; none for an etcd. The caller
- * releases *ret after success. */
+/* The times of the revisions after `after`; none for an etcd. The first span
+ * begins at 0 if the member does not know them. The caller releases *ret after
+ * success. */
 int source_times(struct source *s, int64_t after, struct times *ret,
                  struct buf *why);
 /* The TTL with which a lease was granted; 0: it has ended. */

@@ -113,6 +113,14 @@ static uint32_t times_find(const struct times *t, int64_t revision)
     return low;
 }
 
+void times_append(struct times *t, struct times_span span)
+{
+    if (span.revision > times_revision(t)) {
+        t->sealed = t->count;
+        times_add(t, span.revision, span.from_s, span.to_s);
+    }
+}
+
 void times_forget(struct times *t, int64_t revision)
 {
     uint32_t old = times_find(t, revision);

@@ -42,6 +42,9 @@ int64_t times_revision(const struct times *t);
 /* All new revisions up to this one were made between `from_s` and `to_s`.
  * `revision` must be above times_revision(). */
 void times_add(struct times *t, int64_t revision, int64_t from_s, int64_t to_s);
+/* Like times_add(), but never merges the span with the last one, and ignores it
+ * unless it has new revisions. */
+void times_append(struct times *t, struct times_span span);
 /* Call when the clock was set back to `now_s`. Since it was wrong before or is
  * wrong now, later spans are extended to begin at the last time before
  * `now_s`. */

@@ -168,6 +168,19 @@ revert_volume() {
     wait_for 30 lacks_permission
 }
 
+@test "so does a follower that was not running during that revert" {
+    ctl put a 1
+    copy_volume
+    ctl role add undone
+    follow
+    wait_for 30 ends_at 2 "$TO" --at 2
+    node_kill service
+    revert_volume
+    ctl role add the-role
+    follow
+    wait_for 30 lacks_permission
+}
+
 @test "a revert of a restored cluster is not taken for another restore" {
     ctl put old/1 1
     ctl backup save "$TO"

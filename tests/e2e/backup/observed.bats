@@ -262,3 +262,25 @@ has_ttl() { # SECONDS
     restore --at 4
     has "$(ctl lease timetolive 7)" "granted with TTL"
 }
+
+@test "changes that are compacted before they are stored keep their times" {
+    local at
+    cluster_start
+    ctl put a 1
+    follow
+    wait_for 30 ctl backup fetch "$TO" "$DIR/last.db" --at 2
+    mv "$TO" "$TO.away" && touch "$TO"
+    wait_for 30 grep 'the changes do not follow' "$DIR/service.log"
+    ctl put a 2
+    sleep 2
+    at=$EPOCHSECONDS
+    # A member forgets old times only if they are half of its list.
+    for _ in 1 2 3; do sleep 1 && ctl put a 3; done
+    ctl compact 6
+    ctl put a 4
+    sleep 2
+    rm "$TO" && mv "$TO.away" "$TO"
+    wait_for 60 ctl backup fetch "$TO" "$DIR/last.db" --at 7
+    run -0 ctl backup fetch "$TO" "$DIR/last.db" --at "$(date -u -d "@$at" +%FT%TZ)"
+    [[ $output == *"revision 3 "* || $output == *"Revisions 3 to"* ]]
+}
