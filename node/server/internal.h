@@ -49,6 +49,7 @@ struct node_paths {
     char *times;       /* <member>/times: the time of each revision */
     char *callers;     /* <member>/callers: the client of each change */
     char *witness;     /* <member>/witness: see witness_seen.c */
+    char *epochs;      /* <member>/epochs: a copy of the store's lineage */
     char *member_list; /* <member>/members: peers that can send a store */
     char *state;       /* <member>/state: see state.h */
     char *early_state; /* <data-dir>/state: the same before <member> exists */

@@ -7,6 +7,8 @@
  *   - A change of members is not appended after its client's timeout.
  *   - A process ends soon after SIGTERM.
  */
+#include <sys/param.h>
+
 #include "life.h"
 #include "proto/raft.pb-c.h"
 #include "server/history/history.h"
@@ -48,8 +50,9 @@ static void checks_allow_twins(const struct process *p)
     if (l && p->node->members.witness && world.copy_unseen_ms &&
         p->share != 0 &&
         replica_status(p->node->replica)->role == RAFT_LEADER) {
-        branches_allow(l, world.now_ms - IN_FLIGHT_MS);
-        l->has_twins = true;
+        branches_allow(l, world.share_copied_ms -
+                              MIN(world.share_copied_ms, IN_FLIGHT_MS));
+        l->has_twins = world.needs_operator = true;
     }
 }
 

@@ -486,7 +486,7 @@ static bool fault_SHARE_COPIED(struct host *h)
     disk_copy(share_path(0), share_path(1));
     h->share = 1;
     host_kill(h, 0);
-    world.copy_unseen_ms = world.now_ms;
+    world.copy_unseen_ms = world.share_copied_ms = world.now_ms;
     return true;
 }
 

@@ -215,6 +215,7 @@ struct world {
     uint64_t share_latency_ms, share_down_until_ms;
     bool has_lost_share; /* the witness's state was deleted or reverted */
     bool has_restored;
+    uint64_t share_copied_ms;
     uint64_t copy_unseen_ms; /* see checks_copy(); 0: there is no such copy */
     struct write writes[WRITES_MAX];
     uint32_t write_count;

@@ -235,7 +235,7 @@ static uint64_t progress_digest_causes(const struct node *n)
             digest = digest << 1 | world.cut[i][k];
         }
     }
-    return digest;
+    return digest ^ world.share_down_until_ms << 32;
 }
 
 /* As cofre.Findings/List, which waits for new reports of all members. */

@@ -8,6 +8,7 @@
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
 #include "server/notes/times.h"
+#include "server/peers/fetch.h"
 #include "server/start/state.h"
 #include "server/witness/witness.h"
 #include "sim.h"
@@ -279,6 +280,15 @@ void node_times_tick(struct node *n)
 }
 
 void node_repair_restart(struct node *n, const char *what)
+{
+}
+
+char *node_found_url(const struct node *n, uint64_t id)
+{
+    return NULL;
+}
+
+void node_copies_save(struct node *n)
 {
 }
 

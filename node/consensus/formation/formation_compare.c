@@ -40,6 +40,15 @@ enum formation_relation formation_compare(const struct formation_report *own,
         own->members.count == 0) {
         return FORMATION_SAME;
     }
+    /* A host that was left behind has not learned it if it still has a leader.
+     */
+    if (other->has_leader &&
+        own->members.cluster_id == other->members.cluster_id &&
+        formation_has_left_behind(&own->lineage, &own->members,
+                                  other->lineage.history.id,
+                                  other->member_id)) {
+        return FORMATION_CONFLICT;
+    }
     if (!formation_is_separate(own, other)) {
         return own->member_id == other->member_id ? FORMATION_COPY
                                                   : FORMATION_SAME;

@@ -309,13 +309,25 @@ uint64_t raft_witness_value(const struct raft *r, const uint64_t *values)
     return found && found + 1 >= raft_quorum_size(r) ? least : 0;
 }
 
+/* After a record, no other member can stand in for one of its set. */
+static bool witness_set_is_active(const struct raft *r)
+{
+    uint64_t values[RAFT_MEMBERS_MAX];
+    for (uint32_t i = 0; i < r->peer_count; i++) {
+        values[i] = !raft_progress_has_failed(r, &r->peers[i]);
+    }
+    return raft_witness_value(r, values) != 0;
+}
+
 bool raft_witness_is_active(const struct raft *r)
 {
     uint32_t complete;
     return r->conf.witness != 0 &&
            witness_count_active(r, &complete) + 1 >= raft_quorum_size(r) &&
-           (r->witness.has_record || r->witness.answer_ticks ||
-            r->witness.lacking_ticks < 2 * r->config.election_ticks);
+           (r->witness.has_record
+                ? witness_set_is_active(r)
+                : r->witness.answer_ticks ||
+                      r->witness.lacking_ticks < 2 * r->config.election_ticks);
 }
 
 void raft_apply_witness(struct raft *r, uint64_t witness,

@@ -166,6 +166,13 @@ static int aside_move_log(const struct node *n)
     return err;
 }
 
+int node_aside_keep_log(const struct node *n, const char *name)
+{
+    int err = aside_move_log(n);
+    return err ? err
+               : aside_rename(n->paths.wal, "damaged", n->paths.wal, name);
+}
+
 bool node_aside_delete_log(const struct node *n)
 {
     char *path = mem_printf("%s/damaged", n->paths.wal);
@@ -227,6 +234,7 @@ int node_aside_move(struct node *n, bool keeps)
         node_aside_delete_log(n);
         aside_unlink(member, "store.damaged.mdb");
     }
+    unlink(n->paths.epochs);
     if (keeps) { /* both describe the revisions of the other branch */
         unlink(n->paths.times);
         unlink(n->paths.callers);

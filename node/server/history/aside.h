@@ -39,6 +39,8 @@ int node_aside_move(struct node *n, bool keeps);
 void node_aside_tick(struct node *n);
 /* Whether the files of a replacement are compared, and may be deleted. */
 bool node_aside_is_compared(const struct node *n);
+/* Moves the log to a subdirectory of its own directory. */
+int node_aside_keep_log(const struct node *n, const char *name);
 /* Deletes wal/damaged/. False: there was none. */
 bool node_aside_delete_log(const struct node *n);
 /* The writes that a directory holds and the cluster lacks, and in *ret_path

@@ -68,10 +68,26 @@ static void aside_record_read_log(struct aside_record *r, struct replica *from,
     }
 }
 
+/* Ends the lineage of a lost store where the log begins. The revision there is
+ * not known any more, so the one before that epoch stands in for it. */
+static void aside_record_without_store(struct node *n, struct aside_record *r)
+{
+    uint64_t base = replica_status(n->replica)->first_index - 1;
+    struct lineage *l = &r->lineage;
+    *l = n->repair.lineage;
+    l->history = n->state.history;
+    lineage_end_at(l, base, raft_term_at(replica_raft(n->replica), base), 1);
+    l->revision = l->count ? l->epochs[l->count - 1].revision : 1;
+    r->key_index = base;
+}
+
 void aside_record_make(struct node *n, bool with_log, struct aside_record *ret)
 {
     *ret = (struct aside_record){.lineage = *node_lineage(n)};
     struct lineage *l = &ret->lineage;
+    if (n->repair.lacks_store && n->replica && n->repair.lineage.count) {
+        aside_record_without_store(n, ret);
+    }
     uint64_t applied = l->index;
     bool is_as_restored = node_is_as_restored(n);
     if (is_as_restored &&
@@ -81,7 +97,11 @@ void aside_record_make(struct node *n, bool with_log, struct aside_record *ret)
     /* An entry that cannot be read may have had any effect. */
     ret->other_index = applied;
     if (n->replica && l->count) {
-        aside_record_read_log(ret, n->replica, with_log ? UINT64_MAX : applied);
+        uint64_t committed = n->repair.lacks_store
+                                 ? replica_status(n->replica)->commit
+                                 : applied;
+        aside_record_read_log(ret, n->replica,
+                              with_log ? UINT64_MAX : committed);
     }
     if (is_as_restored && ret->other_index <= applied) {
         ret->other_index = 0;

@@ -76,7 +76,7 @@ void node_repair_choose(struct node *n, struct boot_log *log)
     m->log_is_complete = boot_log_is_complete(log) && !n->state.store_differs;
     m->has_no_source = getenv(NO_SOURCE) != NULL;
     unsetenv(NO_SOURCE);
-    node_members_file_read(n, &n->joined);
+    node_copies_read_members(n, &n->joined);
     node_fault_handle(n, repair_has_source(n, &n->joined));
     uint64_t offset;
     if (restart_reason(&offset)) {
@@ -100,6 +100,7 @@ void node_repair_choose(struct node *n, struct boot_log *log)
                  LOG_UINT("entries", log->count - log->first));
     } else if (repair_has_peers(n, &n->joined)) {
         m->lacks_store = true;
+        node_copies_read_epochs(n, &m->lineage);
         boot_log_without_store(log);
         m->has_damaged_file = file_mark(n->paths.damaged) == 0;
         m->log_base = log->store_least;
@@ -205,7 +206,7 @@ void node_repair_tick(struct node *n)
         return;
     }
     node_fault_handle(n, repair_has_source(n, &n->members));
-    node_members_file_save(n);
+    node_copies_save(n);
     if (!n->repair.has_damaged_file || !node_aside_is_compared(n) ||
         mvcc_durable_index(n->store.mvcc) == 0 ||
         mvcc_durable_index(n->store.mvcc) < n->repair.damaged_index) {

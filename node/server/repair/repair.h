@@ -20,6 +20,7 @@
 
 #include <inttypes.h>
 
+#include "lineage/lineage.h"
 #include "peer/peer.h"
 #include "replica/replica.h"
 
@@ -47,8 +48,9 @@ struct node_repair {
     } promotion;
     struct node_corruption *corruption;
     struct node_scrub *scrub;
-    struct node_members_file *members_file;
+    struct node_copy *members_copy, *epochs_copy;
     /* The rest is used only while lacks_store. */
+    struct lineage lineage; /* of the lost store, as far as its copy has it */
     uint64_t log_base;  /* index before the log's first entry: the minimum index
                            of a snapshot */
     uint64_t source_id; /* peer that got the last request */
@@ -130,11 +132,13 @@ int node_snapshot_request(struct node *n, uint64_t to, uint64_t index);
 void node_snapshot_answer(struct node *n, struct slice body,
                           struct peer_request *rq);
 
-/* ---- members_file.c ---- */
+/* ---- copies.c ---- */
 /* Reads the member list from its file beside the store. */
-void node_members_file_read(struct node *n, struct members *ret);
-/* Writes the file if the members have changed. */
-void node_members_file_save(struct node *n);
+void node_copies_read_members(struct node *n, struct members *ret);
+/* The same for the epochs; empty if the file is missing. */
+void node_copies_read_epochs(const struct node *n, struct lineage *ret);
+/* Writes the files whose content has changed. */
+void node_copies_save(struct node *n);
 
 /* scrub.c: verifies the store in the background every --store-scrub-period. */
 void node_scrub_start(struct node *n);

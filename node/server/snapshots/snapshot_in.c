@@ -152,21 +152,43 @@ static bool snapshot_in_is_in_log(const struct node_install *in)
            raft_term_at(replica_raft(r), in->index) == in->term;
 }
 
+/* The last index up to which the log agrees with the snapshot, if they differ
+ * after it; otherwise UINT64_MAX. */
+static uint64_t snapshot_in_find_divergence(const struct node_install *in)
+{
+    const struct lineage *own = raft_lineage(replica_raft(in->node->replica));
+    struct lineage theirs;
+    lineage_decode(bytes_slice(in->message.context), &theirs);
+    const struct lineage_comparison c = lineage_compare(own, &theirs);
+    /* Raft's lineage has no revisions, so only the indexes count. */
+    return c.relation == LINEAGE_DIVERGED && c.index < in->index &&
+                   c.index < own->index
+               ? c.index
+               : UINT64_MAX;
+}
+
 /* For a member without a store: the snapshot becomes the store. Raft is not
  * involved, since the log is complete. */
 static void snapshot_in_repair_store(struct node_install *in)
 {
     struct node *n = in->node;
-    if (in->index < n->repair.log_base) {
-        log_warn("the snapshot of a member ends before the log begins",
+    uint64_t common = snapshot_in_find_divergence(in);
+    /* A leader decides which of two branches survives. */
+    bool is_other_branch = common < replica_status(n->replica)->commit;
+    if (in->index < n->repair.log_base || is_other_branch) {
+        log_warn(is_other_branch
+                     ? "the snapshot of a member lacks entries that this "
+                       "member has committed"
+                     : "the snapshot of a member ends before the log begins",
                  LOG_ID("from", in->message.from), LOG_UINT("index", in->index),
                  LOG_UINT("log-begins-after", n->repair.log_base));
         snapshot_in_delete_complete(n, in->index);
-        snapshot_in_answer(in->request, 500, "the snapshot is too old\n");
+        snapshot_in_answer(in->request, 500,
+                           "the snapshot does not fit the log\n");
         snapshot_in_end(in);
         return;
     }
-    if (snapshot_in_is_in_log(in)) {
+    if (common == UINT64_MAX && snapshot_in_is_in_log(in)) {
         /* The entries may not be durable yet, and the store must never be ahead
          * of the log. */
         boot_sync_log(n->wal);
@@ -268,6 +290,8 @@ static void snapshot_in_put_in_place(void *ctx)
                   LOG_STR("path", n->paths.store));
     }
     n->conf_index = in->index;
+    node_copies_save(
+        n); /* the log no longer has the first entry of its epoch */
     node_put_peers(n, &n->members);
     log_info("applied snapshot",
              LOG_UINT("incoming-leader-snapshot-index", in->meta.index),

@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "boot.h"
 #include "restore/restore.h"
+#include "server/history/aside.h"
 
 /* Logs which user lacks which permission, and the command that grants it. */
 static int boot_folders_refuse(const char *path, int number)
@@ -60,6 +61,7 @@ void boot_name_paths(struct node *n)
     p->damaged = mem_printf("%s/store.damaged.mdb", p->member);
     p->blank = mem_printf("%s/store.new.blank.mdb", p->member);
     p->member_list = mem_printf("%s/members", p->member);
+    p->epochs = mem_printf("%s/epochs", p->member);
     p->incoming = mem_printf("%s/store.new.mdb", p->member);
     p->snap = mem_printf("%s/snap", p->member);
     p->times = mem_printf("%s/times", p->member);
@@ -115,8 +117,7 @@ int boot_set_aside(struct node *n, const char *why)
 {
     char end[TEXT_STAMP_SIZE + 8] = "removed-";
     text_stamp(time(NULL), end + strlen(end));
-    int err =
-        n->config->wal_dir[0] ? boot_folders_rename(n->paths.wal, end) : 0;
+    int err = n->config->wal_dir[0] ? node_aside_keep_log(n, end) : 0;
     unlink(n->paths.early_state);
     err = err ? err : boot_folders_rename(n->paths.member, end);
     if (err == 0) {

@@ -255,7 +255,7 @@ int boot_log_restore(struct boot_log *log, const struct node *n,
         .applied = applied,
         .entries = log->entries + log->first,
         .entry_count = log->count - log->first,
-        .lineage = &n->store.lineage,
+        .lineage = log->lacks_store ? &n->repair.lineage : &n->store.lineage,
     };
     node_conf_of_members(n, &ret_restore->snapshot.conf);
     /* Entries up to `flushed` were committed, even if the store that had them

@@ -125,7 +125,7 @@ struct replace_attempt *boot_replace_begin(struct node *n, const char *waiting)
     struct lifecycle *s = &n->state;
     struct members all;
     struct buf json = BUF_INIT(1 << 20);
-    node_members_file_read(n, &all);
+    node_copies_read_members(n, &all);
     const struct member *self = members_find(&all, n->id);
     if (self == NULL || all.count == 1) {
         members_release(&all);

@@ -59,6 +59,46 @@ diverge() { # [COMMAND...]
     is paid "$(keys_set_aside 3 store)"
 }
 
+@test "a member that has lost its store knows that its log is of another branch" {
+    local i
+    cluster_init 3 --snapshot-count 10 --snapshot-catchup-entries 5
+    cluster_start
+    kill_all
+    for i in 1 2; do cp -a "$DIR/$i.data" "$DIR/$i.copy" && node_start "$i"; done
+    # Member 3 gets a snapshot, so its log begins after the first entry of the term.
+    wait_for 30 ctl_on 1 put common 1
+    for _ in {1..40}; do ctl_on 1 put common 1; done
+    node_stop 2
+    node_start 2
+    node_start 3
+    wait_for 30 grep -q 'applied snapshot' "$DIR/3.log"
+    wait_for 30 ctl_on 3 put paid 1
+    node_stop 3
+    for i in 1 2; do node_kill "$i" && revert_volume "$i"; done
+    for i in 1 2; do node_start "$i"; done
+    wait_for 30 ctl_on 1 put later 1
+    for _ in {1..60}; do ctl_on 1 put later 1; done
+    rm "$DIR/3.data/member/store.mdb"
+    node_start 3
+    wait_for 60 grep -q 'holds writes that the cluster lacks' "$DIR/3.log"
+    same_contents 1 3
+}
+
+@test "a removed member leaves a linked directory of its log in place" {
+    mkdir -p "$BATS_TEST_TMPDIR/disk"
+    cluster_init 3 --initial-cluster-state auto
+    ln -s "$BATS_TEST_TMPDIR/disk" "$DIR/wal"
+    node_start 1
+    node_start 2
+    node_start 3 --wal-dir "$DIR/wal"
+    wait_for 60 node_healthy 3
+    wait_for 60 ctl_on 1 member remove "$(id_of 3)"
+    wait_for 60 node_dead 3
+    node_start 3 --wal-dir "$DIR/wal"
+    wait_for 60 node_healthy 3
+    ls "$BATS_TEST_TMPDIR"/disk/*.wal "$BATS_TEST_TMPDIR"/disk/removed-*/*.wal
+}
+
 @test "a lost change of users is reported, although it made no revision" {
     diverge ctl_on 3 role add lost
     node_start 3

@@ -131,3 +131,19 @@ write_without_third() { # [FLAG...]
     is_listed() { has "$(ctl_on 3 member list)" "$(peer_url 3)"; }
     wait_for 30 is_listed
 }
+
+@test "a recovered member reports those that it has left behind and that cannot find it" {
+    local i
+    cluster_init 3 --initial-cluster-state auto
+    cluster_start
+    ctl put common 1
+    kill_all
+    node_start 3 --force-new-cluster
+    wait_for 30 ctl_on 3 put recovery 1
+    node_stop 3
+    for i in 1 2; do node_start "$i"; done
+    free_port >"$DIR/3.peer"
+    list_hosts 1 2 3
+    node_start 3
+    wait_for 60 reports 3 separate_cluster
+}
