@@ -9,7 +9,7 @@
  * votes; see branches_allow(). The invariants then hold for each branch.
  */
 #include "base/table.h"
-#include "life.h"
+#include "net.h"
 #include "server/history/history.h"
 
 enum { EPOCHS_MAX = 2048, BACKUPS_MAX = 256, BACKUP_MS = 5 * SECOND };
@@ -207,7 +207,8 @@ static void branches_compare_leader(struct process *p)
             replica_term(leader->replica) != status.term ||
             replica_status(leader->replica)->role != RAFT_LEADER ||
             !peer_is_active(leader->peers, n->id) ||
-            !peer_is_active(n->peers, leader->id)) {
+            !peer_is_active(n->peers, leader->id) ||
+            net_find(n->peers, leader->id)->writer != world.hosts[i].process) {
             continue;
         }
         const struct content *a = branches_content(p),

@@ -258,8 +258,9 @@ static void faults_mount_volume(void *ctx)
         h->hidden = NULL;
         aside_forget(h);
         /* A copy of this volume, or a share of its time, may have run since. */
-        uint32_t reverts =
-            1u << FAULT_VOLUMES_REVERTED | 1u << FAULT_SHARE_REVERTED;
+        uint32_t reverts = 1u << FAULT_VOLUMES_REVERTED |
+                           1u << FAULT_SHARE_REVERTED |
+                           1u << FAULT_SHARE_COPIED;
         for (uint32_t i = 0;
              world.occurred & reverts && i < world.history_count; i++) {
             branches_allow(world.histories[i], h->hidden_ms - SECOND);
@@ -434,7 +435,8 @@ static void faults_aim_at_single_voter(void *ctx)
     for (uint32_t i = 0; i < world.host_count && !world.is_calm; i++) {
         struct host *h = &world.hosts[i];
         const struct node *n = host_node(h);
-        if (n && n->members.witness && n->members.count == 1 &&
+        if (n && n->members.witness &&
+            raft_conf(replica_raft(n->replica))->voter_count == 1 &&
             life_chance(10) && world.aimed_kills++ < AIMED_KILLS_MAX) {
             host_kill(h, 0);
             fault_SHARE_EMPTIED(h);
