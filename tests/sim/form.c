@@ -87,7 +87,12 @@ static void run_round(struct sim *s, struct sim_member *m)
         begin_host(s, m);
     } else {
         h->stored = h->state.founders;
-        h->waits = d.action == FORMATION_WAIT;
+        /* A member that has never learned the founders cannot vouch for this
+         * one, which is then replaced. The simulator of tests/life does that.
+         */
+        h->waits =
+            d.action == FORMATION_WAIT ||
+            (d.action == FORMATION_REPLACE && d.cluster->founders.count == 0);
     }
     if (h->waits) {
         /* continues in the next round */

@@ -188,12 +188,12 @@ struct lineage_comparison lineage_compare(const struct lineage *a,
     bool is_one_history = !history_differs(&a->history, &b->history);
     uint32_t i, k;
     if (lineage_find_shared(a, b, is_one_history, &i, &k)) {
-        /* Only the first epoch of a list can lack an id that its leader drew.
-         */
-        while (i + 1 < a->count && k + 1 < b->count &&
-               a->epochs[i + 1].index == b->epochs[k + 1].index &&
-               !a->epochs[i + 1].id == !b->epochs[k + 1].id &&
-               epoch_is_same(&a->epochs[i + 1], &b->epochs[k + 1], true)) {
+        /* A recovery may take the term of a leader without epochs. */
+        while (
+            i + 1 < a->count && k + 1 < b->count &&
+            a->epochs[i + 1].index == b->epochs[k + 1].index &&
+            (is_one_history || !a->epochs[i + 1].id == !b->epochs[k + 1].id) &&
+            epoch_is_same(&a->epochs[i + 1], &b->epochs[k + 1], true)) {
             i++;
             k++;
         }

@@ -91,6 +91,15 @@ static void recoveries_outlast_elections(void **state)
     assert_true(lineage_is_recovered_from(&l, 11));
 }
 
+/* Raft makes such a list from the entries of a leader without epochs. */
+static void terms_stand_in_for_all_ids(void **state)
+{
+    const struct lineage own = {{0}, 3, 0, 2, {{0, 1, 1}, {0xa, 2, 3}}};
+    const struct lineage inferred = {{0}, 9, 0, 2, {{0, 1, 2}, {0, 2, 3}}};
+    assert_int_equal(lineage_compare(&own, &inferred).relation,
+                     LINEAGE_ANCESTOR);
+}
+
 static void log_continued_by_an_etcd(void **state)
 {
     struct lineage l = {.count = 2, .epochs = {{0xa, 2, 4, 1}, {0xb, 3, 9, 5}}};
@@ -222,6 +231,7 @@ int main(void)
         cmocka_unit_test(histories),
         cmocka_unit_test(across_histories),
         cmocka_unit_test(recoveries_outlast_elections),
+        cmocka_unit_test(terms_stand_in_for_all_ids),
         cmocka_unit_test(log_continued_by_an_etcd),
         cmocka_unit_test(entry_of_an_epoch),
         cmocka_unit_test(random_branches),
