@@ -63,13 +63,12 @@ diverge() { # [COMMAND...]
     local i
     cluster_init 3 --snapshot-count 10 --snapshot-catchup-entries 5
     cluster_start
-    kill_all
+    node_kill 3
+    for _ in {1..40}; do wait_for 30 ctl_on 1 put common 1; done
+    # A start trims the log. So member 3 gets a snapshot, and its log begins within the term.
+    for i in 1 2; do node_stop "$i"; done
     for i in 1 2; do cp -a "$DIR/$i.data" "$DIR/$i.copy" && node_start "$i"; done
-    # Member 3 gets a snapshot, so its log begins after the first entry of the term.
     wait_for 30 ctl_on 1 put common 1
-    for _ in {1..40}; do ctl_on 1 put common 1; done
-    node_stop 2
-    node_start 2
     node_start 3
     wait_for 30 grep -q 'applied snapshot' "$DIR/3.log"
     wait_for 30 ctl_on 3 put paid 1
@@ -77,7 +76,7 @@ diverge() { # [COMMAND...]
     for i in 1 2; do node_kill "$i" && revert_volume "$i"; done
     for i in 1 2; do node_start "$i"; done
     wait_for 30 ctl_on 1 put later 1
-    for _ in {1..60}; do ctl_on 1 put later 1; done
+    for _ in {1..20}; do wait_for 30 ctl_on 1 put later 1; done
     rm "$DIR/3.data/member/store.mdb"
     node_start 3
     wait_for 60 grep -q 'holds writes that the cluster lacks' "$DIR/3.log"
