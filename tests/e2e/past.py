@@ -262,6 +262,17 @@ def live_leases(client):
     return {int(one["ID"]) for one in answer.get("leases", [])}
 
 
+def revoke_short_leases(client):
+    """An earlier undo has granted them again, and they would expire during the next."""
+    for lease in live_leases(client):
+        body = {"ID": str(lease)}
+        if int(client.call("root", "lease/timetolive", body).get("grantedTTL", 0)) < 3600:
+            try:
+                client.call("root", "lease/revoke", body)
+            except Refused as refused:
+                assert refused.code == GONE, refused
+
+
 def contents(client):
     body = {"key": to_text("app/"), "range_end": to_text("app0")}
     answer = client.call("root", "kv/range", body)
@@ -275,6 +286,7 @@ def utc(second):
 
 def go_back(model, client, at, words):
     """Undoes all changes after `at`, and compares every key."""
+    revoke_short_leases(client)
     done = cofrectl("undo", "--prefix", "app/", "--at", at, "--yes", "-w", "json", *words)
     assert done.returncode == 0, f"{at} {words}: {done.stderr}"
     revision = json.loads(done.stdout)["revision"]
@@ -284,6 +296,9 @@ def go_back(model, client, at, words):
                 for k, (value, lease) in model.state(revision).items()}
     found = contents(client)
     wrong = [k for k in expected.keys() | found.keys() if expected.get(k) != found.get(k)]
+    if wrong and words:  # --from grants leases again, and a short one may have expired since
+        lives, state = live_leases(client) | {0}, model.state(revision)
+        wrong = [k for k in wrong if k in found or state[k][1] in lives]
     assert not wrong, f"{at} {words} is revision {revision}; wrong are " + \
         ", ".join(f"{k}: {found.get(k)} for {expected.get(k)}" for k in wrong[:3])
     return revision, int(doubt.group(1)) if doubt else revision
