@@ -6,6 +6,7 @@
 # be met are skipped, and the summary lists them with the reason.
 # With CHANGED=1 `test` runs only the suites of files that have changed since its last
 # successful run, and `proof` skips the suites that have passed with the same files.
+# SYSTEMS=0 leaves out the builds for other systems and machines, and those of a release.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 BUILD=$(realpath -m "${BUILD:-build}")
@@ -82,7 +83,13 @@ suite_conformance() { tests/conformance/conformance.sh; }
 suite_diff() { make -s diff RUNS=150; }
 suite_tls() { make -s tls; }
 suite_weather() { tests/weather/weather.sh 3 1; }
-suite_arm64() { tests/arm64.sh; }
+suite_arm64() {
+    if [[ ${SYSTEMS:-1} == 0 ]]; then
+        echo "left out: all, which \`make proof\` runs"
+    else
+        tests/arm64.sh
+    fi
+}
 suite_e2e() { tests/e2e.sh "${e2e_files[@]}"; }
 suite_e2e-changed() {
     FIRST='' ETCD='' ETCDCTL37='' ETCDUTL='' tests/e2e.sh "${changed_files[@]}"
@@ -290,7 +297,7 @@ proof)
         prometheus promtool versitygw >"$work/peers" 2>&1 &
     make -s proof-programs || exit 1
     # Two suites need the programs for arm64, and report it if these are missing.
-    make -s arm64-programs >/dev/null 2>&1 || true
+    [[ ${SYSTEMS:-1} == 0 ]] || make -s arm64-programs >/dev/null 2>&1 || true
     lane 5000 lint crash unit sim life sim-bugs model fuzz arm64 &
     lane 8500 weather conformance diff tls tsan instructions go &
     FREE_PORTS="$work/free-5000 $work/free-8500" run_suite e2e &

@@ -6,8 +6,8 @@
 # BUILD, COFRE and COFRECTL as everywhere. ETCD, ETCDCTL34, ETCDCTL37 and ETCDUTL may name etcd's
 # programs; else they are found or built by peers.sh.
 # FIRST=1 runs only the tests with the tag "first", the most common uses, and builds no other
-# programs. CHANGED=1 skips files that have passed with the same programs, SYSTEMS=0 the file
-# checkout/systems.bats. FREE_PORTS names files to which other suites write their range of ports
+# programs. CHANGED=1 skips files that have passed with the same programs, SYSTEMS=0 the files
+# checkout/{systems,release}.bats. FREE_PORTS names files to which other suites write their range of ports
 # when they end; each allows one more parallel group of tests.
 set -euo pipefail
 
@@ -158,8 +158,9 @@ if [[ $# == 0 && -n $FIRST ]]; then
     set -- "${files[@]}"
 fi
 if [[ $# == 0 && ${SYSTEMS:-1} == 0 ]]; then
-    echo "left out: the builds on minimal Debian 12 and 13, which \`make systems\` runs"
-    mapfile -t files < <(printf '%s\n' "$here"/tests/e2e/*/*.bats | grep -v /checkout/systems.bats)
+    echo "left out: the builds of a release and on minimal Debian, which \`make proof\` runs"
+    mapfile -t files < <(printf '%s\n' "$here"/tests/e2e/*/*.bats |
+        grep -vE '/checkout/(systems|release)\.bats')
     set -- "${files[@]}"
 fi
 [[ $# -gt 0 ]] || set -- "$here"/tests/e2e/*/*.bats
