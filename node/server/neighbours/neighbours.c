@@ -38,7 +38,9 @@ struct neighbour {
     struct node *node;
     const struct member *host; /* an element of `expected` */
     bool is_asked;
-    bool is_known;       /* a request has ended, also if it failed */
+    bool is_stranger; /* its cluster has a leader, and has never heard of this
+                         member */
+    bool is_known;    /* a request has ended, also if it failed */
     bool has_own_writes; /* it has reported writes of this member's cluster */
     enum formation_relation relation; /* result of the last comparison */
     uint64_t member_id; /* of this cluster, as last seen there; 0: none */
@@ -282,6 +284,28 @@ static bool neighbours_is_settled(const struct neighbour *o)
     return node_connected_ms(o->node, o->member_id) != 0;
 }
 
+/* The cluster that has added this member may have joined another one before
+ * this member has caught up. */
+static void neighbours_check_orphan(struct neighbour *o,
+                                    const struct formation_report *r)
+{
+    struct node *n = o->node;
+    const struct node_neighbours *all = n->host.neighbours;
+    bool is_orphan = !n->stopping && n->state.phase == LIFECYCLE_LEARNER &&
+                     !node_was_written(n);
+    o->is_stranger = r->state == FORMATION_MEMBER && r->has_leader &&
+                     !members_find(&r->members, n->id) &&
+                     !members_is_removed(&r->members, n->id);
+    for (uint32_t i = 0; i < all->expected.count; i++) {
+        const struct neighbour *other = &all->list[i];
+        is_orphan &= other->is_stranger ||
+                     strcmp(other->host->name, n->config->name) == 0;
+    }
+    if (is_orphan) {
+        neighbours_give_way(o);
+    }
+}
+
 static void neighbours_answered(void *ctx, int err, int status,
                                 const char *cluster_id, struct slice body)
 {
@@ -307,6 +331,8 @@ static void neighbours_answered(void *ctx, int err, int status,
         o->member_id = is_member ? r.member_id : 0;
         o->has_own_writes = is_member && r.was_written;
         neighbours_locate(n);
+    } else {
+        neighbours_check_orphan(o, &r);
     }
     formation_report_release(&r);
 }

@@ -159,6 +159,14 @@ static uint64_t snapshot_in_find_divergence(const struct node_install *in)
     const struct lineage *own = raft_lineage(replica_raft(in->node->replica));
     struct lineage theirs;
     lineage_decode(bytes_slice(in->message.context), &theirs);
+    /* No leader would supersede a log that has joined its epoch, whatever came
+     * before. */
+    uint64_t last_id = own->count ? own->epochs[own->count - 1].id : 0;
+    for (uint32_t i = 0; last_id && i < theirs.count; i++) {
+        if (theirs.epochs[i].id == last_id) {
+            return UINT64_MAX;
+        }
+    }
     const struct lineage_comparison c = lineage_compare(own, &theirs);
     /* Raft's lineage has no revisions, so only the indexes count. */
     return c.relation == LINEAGE_DIVERGED && c.index < in->index &&
