@@ -27,9 +27,10 @@ struct change_writer {
     struct buf changes;  /* collected since then, encoded */
     int64_t newest;      /* revision of the last collected change */
     uint32_t newest_sub; /* number of changes in that revision */
-    int64_t *leases;     /* of these changes; each file has its own */
+    /* Each file stores the leases of all its changes. */
+    int64_t *leases;
     size_t lease_count, lease_room;
-    struct idmap known_leases; /* those in `leases` */
+    struct idmap known_leases; /* It has the IDs in `leases`. */
 
     /* The observations since the last file with changes, as records. Each empty
      * change file repeats them, because the next file replaces it. */

@@ -90,7 +90,8 @@ static void sort_leases(struct collected_changes *g)
         if (kept == 0 || g->leases[kept - 1].id != l->id) {
             g->leases[kept] = observed ? *observed : *l;
             g->leases[kept++].replaces = observed != NULL;
-        } else if (!observed) { /* of two TTLs, the longer one loses no key */
+        } else if (!observed) {
+            /* The longer of two TTLs lets no key expire early. */
             g->leases[kept - 1].ttl_s =
                 MAX(g->leases[kept - 1].ttl_s, l->ttl_s);
         }

@@ -33,8 +33,8 @@ int source_query(struct source *s, struct source_state *ret, struct buf *why);
 /* A number that increases with each change of users, roles and limits, and when
  * authentication is enabled or disabled. 0: an etcd 3.4, which has none. */
 int source_users(struct source *s, uint64_t *ret_version, struct buf *why);
-/* That number. Enabling does not raise the revision of the users, and disabling
- * does. */
+/* Computes the version that source_users() returns. Enabling authentication
+ * does not raise the auth revision, and disabling it does. */
 static inline uint64_t source_users_version(uint64_t auth_revision,
                                             bool is_auth_enabled,
                                             uint64_t limits_revision)

@@ -181,7 +181,7 @@ static void health_warn_of_slow_members(const struct health *all, size_t count)
     }
 }
 
-/* Zeroed if the server does not tell. */
+/* Returns the header of a Status response, or zeros if the call fails. */
 static struct cofre_header health_identify(struct cofre *c)
 {
     struct cofre_reply *reply = NULL;

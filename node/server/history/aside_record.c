@@ -90,8 +90,8 @@ void aside_record_make(struct node *n, bool with_log, struct aside_record *ret)
     }
     uint64_t applied = l->index;
     bool is_as_restored = node_is_as_restored(n);
-    if (is_as_restored &&
-        l->history.parting_revision) { /* a bump is not a write */
+    /* A revision bump is not a write. */
+    if (is_as_restored && l->history.parting_revision) {
         l->revision = l->history.parting_revision;
     }
     /* An entry that cannot be read may have had any effect. */

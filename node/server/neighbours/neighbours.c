@@ -38,10 +38,12 @@ struct neighbour {
     struct node *node;
     const struct member *host; /* an element of `expected` */
     bool is_asked;
-    bool is_stranger; /* its cluster has a leader, and has never heard of this
-                         member */
-    bool is_known;    /* a request has ended, also if it failed */
-    bool has_own_writes; /* it has reported writes of this member's cluster */
+    /* The host's cluster has a leader, and has never listed this member. */
+    bool is_stranger;
+    /* A request to the host has ended, successfully or not. */
+    bool is_known;
+    /* The host has reported writes of this member's cluster. */
+    bool has_own_writes;
     enum formation_relation relation; /* result of the last comparison */
     uint64_t member_id; /* of this cluster, as last seen there; 0: none */
     uint64_t logged_ms;

@@ -50,7 +50,8 @@ struct node_repair {
     struct node_scrub *scrub;
     struct node_copy *members_copy, *epochs_copy;
     /* The rest is used only while lacks_store. */
-    struct lineage lineage; /* of the lost store, as far as its copy has it */
+    /* The lineage of the lost store is read from the file `epochs`. */
+    struct lineage lineage;
     uint64_t log_base;  /* index before the log's first entry: the minimum index
                            of a snapshot */
     uint64_t source_id; /* peer that got the last request */
@@ -135,7 +136,8 @@ void node_snapshot_answer(struct node *n, struct slice body,
 /* ---- copies.c ---- */
 /* Reads the member list from its file beside the store. */
 void node_copies_read_members(struct node *n, struct members *ret);
-/* The same for the epochs; empty if the file is missing. */
+/* Reads the epochs from their file. The list is empty if the file is missing.
+ */
 void node_copies_read_epochs(const struct node *n, struct lineage *ret);
 /* Writes the files whose content has changed. */
 void node_copies_save(struct node *n);

@@ -298,8 +298,8 @@ static void snapshot_in_put_in_place(void *ctx)
                   LOG_STR("path", n->paths.store));
     }
     n->conf_index = in->index;
-    node_copies_save(
-        n); /* the log no longer has the first entry of its epoch */
+    /* The log no longer has the first entry of its epoch. */
+    node_copies_save(n);
     node_put_peers(n, &n->members);
     log_info("applied snapshot",
              LOG_UINT("incoming-leader-snapshot-index", in->meta.index),

@@ -59,8 +59,8 @@ void node_witness_ask(void *ctx, const struct raft_witness_request *rq)
     }
 }
 
-/* Cluster IDs would not show this, since clusters that began with the default
- * URLs have the same. */
+/* The store is searched because cluster IDs are not unique: all clusters that
+ * began with the default URLs have the same ID. */
 static bool witness_is_in_own_store(const struct node_witness *w)
 {
     const struct node *n = w->node;

@@ -163,17 +163,22 @@ edit_changes() {
     has "$output" "Not compared with the cluster: no hash"
 }
 
-@test "prove fails for a backup that lacks a lease" {
+# Replaces the backup and its checksum, and keeps the observation.
+replace_backup_from() { # DIRECTORY
     local file
+    file=$(find "$TO" -name '*.db')
+    cp "$1"/*.db "$file"
+    cp "$1"/*.sha256 "$file.sha256"
+}
+
+@test "prove fails for a backup that lacks a lease" {
     cluster_start
     ctl put a 1
     ctl backup save "$DIR/earlier"
     grant 900
     ctl backup save "$TO"
     is_compared 2 1
-    file=$(find "$TO" -name '*.db')
-    cp "$DIR"/earlier/*.db "$file"
-    cp "$DIR"/earlier/*.sha256 "$file.sha256"
+    replace_backup_from "$DIR/earlier"
     run -1 ctl backup prove "$TO"
     has "$output" "is broken: it lacks 1 of the 1 leases"
 }
@@ -229,15 +234,12 @@ has_ttl() { # SECONDS
 }
 
 @test "prove fails for a backup that is compacted further than the cluster was" {
-    local file
     cluster_start
     for _ in 1 2 3; do ctl put a 1; done
     ctl backup save "$TO"
     ctl compact 3
     ctl backup save "$DIR/other"
-    file=$(find "$TO" -name '*.db')
-    cp "$DIR"/other/*.db "$file"
-    cp "$DIR"/other/*.sha256 "$file.sha256"
+    replace_backup_from "$DIR/other"
     run -1 ctl backup prove "$TO"
     has "$output" "is broken: it is compacted to revision 3"
 }
