@@ -292,6 +292,8 @@ static void send_out(struct conn *c, const struct buf *out)
     if (rest.size) {
         buf_append_slice(&c->backlog, rest);
         c->sent = 0;
+        /* A flush that on_flush has asked for waits for the backlog too. */
+        list_remove(&c->dirty_link);
     }
 }
 
@@ -299,6 +301,7 @@ static void net_conn_flush(struct conn *c)
 {
     struct buf *out = &c->loop->out;
     bool more = false;
+    assert(c->backlog.size == 0); /* new output would overtake it */
     c->wants_flush = false;
     if (c->handler && c->handler->on_flush) {
         out->size = 0;

@@ -1,95 +1,4 @@
-#include "../test.h"
-
-#include <arpa/inet.h>
-#include <errno.h>
-#include <stdint.h>
-#include <stdlib.h>
-#include <unistd.h>
-
-#include "base/err.h"
-#include "net/net.h"
-
-enum { PEERS_MAX = 32 };
-
-struct peer {
-    struct fixture *f;
-    struct conn *conn;
-    struct buf in;
-    size_t to_send; /* bytes on_flush still has to make */
-    int closed;     /* on_closed calls */
-    int err;
-};
-
-struct fixture {
-    struct loop *loop;
-    struct listener *listener;
-    struct timer *guard;
-    struct dial *dial;
-    struct peer served[PEERS_MAX];
-    int served_count;
-    struct peer client;
-    int dial_err, dialed;
-    bool close_all_on_data;
-    bool timed_out;
-    bool (*is_done)(struct fixture *f);
-    const struct conn_handler *server_handler;
-    int detached_fd;
-};
-
-static void check(struct fixture *f)
-{
-    if (f->is_done && f->is_done(f)) {
-        loop_stop(f->loop);
-    }
-}
-
-static void on_data(void *ctx, struct slice data)
-{
-    struct peer *p = ctx;
-    buf_append_slice(&p->in, data);
-    if (p->f->close_all_on_data) {
-        for (int i = 0; i < p->f->served_count; i++) {
-            if (p->f->served[i].closed == 0) {
-                conn_close(p->f->served[i].conn, false);
-            }
-        }
-    }
-    check(p->f);
-}
-
-static bool on_flush(void *ctx, struct buf *out)
-{
-    struct peer *p = ctx;
-    size_t n = p->to_send < NET_FLUSH_BYTES ? p->to_send : NET_FLUSH_BYTES;
-    if (n == 0) {
-        return false;
-    }
-    buf_reserve(out, n);
-    memset(out->data + out->size, 'x', n);
-    out->size += n;
-    p->to_send -= n;
-    return p->to_send > 0;
-}
-
-static void on_closed(void *ctx, int err)
-{
-    struct peer *p = ctx;
-    p->closed++;
-    p->err = err;
-    check(p->f);
-}
-
-static const struct conn_handler handler = {
-    .on_data = on_data, .on_flush = on_flush, .on_closed = on_closed};
-
-static void on_accepted(void *ctx, struct conn *c)
-{
-    struct fixture *f = ctx;
-    struct peer *p = &f->served[f->served_count++];
-    *p = (struct peer){.f = f, .conn = c, .in = BUF_INIT(64 << 20)};
-    conn_set_handler(c, f->server_handler, p);
-    check(f);
-}
+#include "listening.h"
 
 static void on_dialed(void *ctx, struct conn *c, int err)
 {
@@ -101,49 +10,6 @@ static void on_dialed(void *ctx, struct conn *c, int err)
         conn_set_handler(c, &handler, &f->client);
     }
     check(f);
-}
-
-static void on_guard(void *ctx)
-{
-    struct fixture *f = ctx;
-    f->timed_out = true;
-    loop_stop(f->loop);
-}
-
-static int set_up(void **state)
-{
-    struct fixture *f = calloc(1, sizeof *f);
-    struct net_address a = {.host = "127.0.0.1"};
-    assert_int_equal(loop_new(&f->loop), 0);
-    assert_int_equal(listener_open(f->loop, &a, on_accepted, f, &f->listener),
-                     0);
-    f->server_handler = &handler;
-    f->guard = timer_new(f->loop, on_guard, f);
-    *state = f;
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    struct fixture *f = *state;
-    listener_close(f->listener);
-    timer_free(f->guard);
-    loop_free(f->loop);
-    for (int i = 0; i < f->served_count; i++) {
-        buf_release(&f->served[i].in);
-    }
-    buf_release(&f->client.in);
-    free(f);
-    return 0;
-}
-
-static void run_until(struct fixture *f, bool (*is_done)(struct fixture *f))
-{
-    f->is_done = is_done;
-    timer_start(f->guard, HANG_MS, 0);
-    loop_run(f->loop);
-    timer_stop(f->guard);
-    assert_false(f->timed_out);
 }
 
 static bool is_connected(struct fixture *f)
@@ -184,6 +50,66 @@ static void sends_more_than_fits(void **state)
     conn_pause(f->client.conn, false);
     run_until(f, client_has_8m);
     assert_int_equal(conn_backlog(f->served[0].conn), 0);
+}
+
+enum { NUMBERS = 1 << 20 };
+
+/* A sender of consecutive numbers, and the other end of its socket. */
+struct numbers {
+    struct conn *conn;
+    int reader_fd;
+    uint32_t next;
+    struct buf received;
+};
+
+static void read_numbers(struct numbers *n)
+{
+    uint8_t bytes[4096];
+    ssize_t size;
+    while ((size = recv(n->reader_fd, bytes, sizeof bytes, MSG_DONTWAIT)) > 0) {
+        buf_append(&n->received, bytes, (size_t)size);
+    }
+}
+
+/* Asks for the next flush as HTTP/2 does when a stream has drained. The reader
+ * empties the socket in the meantime. */
+static bool flush_numbers(void *ctx, struct buf *out)
+{
+    struct numbers *n = ctx;
+    read_numbers(n);
+    for (; n->next < NUMBERS && out->size < NET_FLUSH_BYTES; n->next++) {
+        buf_append(out, &n->next, sizeof n->next);
+    }
+    if (n->next < NUMBERS) {
+        conn_want_flush(n->conn);
+    }
+    return false;
+}
+
+static void output_does_not_overtake_the_backlog(void **state)
+{
+    static const struct conn_handler h = {.on_flush = flush_numbers};
+    struct fixture *f = *state;
+    int fds[2], room = NET_FLUSH_BYTES / 8;
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
+    setsockopt(fds[0], SOL_SOCKET, SO_SNDBUF, &room, sizeof room);
+    struct numbers n = {.conn = conn_adopt(f->loop, fds[0]),
+                        .reader_fd = fds[1],
+                        .received = BUF_INIT(64 << 20)};
+    conn_set_handler(n.conn, &h, &n);
+    conn_want_flush(n.conn);
+    while (n.next < NUMBERS || conn_backlog(n.conn)) {
+        uv_run(loop_uv(f->loop), UV_RUN_NOWAIT);
+        read_numbers(&n);
+    }
+    conn_set_handler(n.conn, NULL, NULL);
+    assert_int_equal(n.received.size, NUMBERS * sizeof n.next);
+    for (uint32_t i = 0, number; i < NUMBERS; i++) {
+        memcpy(&number, n.received.data + i * sizeof number, sizeof number);
+        assert_int_equal(number, i);
+    }
+    buf_release(&n.received);
+    close(n.reader_fd);
 }
 
 static uint64_t most_waited_ms;
@@ -279,26 +205,6 @@ static void drains_to_a_slow_reader(void **state)
     assert_int_equal(f->client.in.size, all);
 }
 
-static bool all_served_closed(struct fixture *f)
-{
-    for (int i = 0; i < f->served_count; i++) {
-        if (!f->served[i].closed) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static int connect_raw(struct fixture *f)
-{
-    struct sockaddr_in in = {.sin_family = AF_INET,
-                             .sin_port = htons(listener_port(f->listener)),
-                             .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(connect(fd, (struct sockaddr *)&in, sizeof in), 0);
-    return fd;
-}
-
 static bool sixteen_served(struct fixture *f)
 {
     return f->served_count == 16;
@@ -341,11 +247,6 @@ static void say_and_reset(int fd, size_t size)
     free(text);
 }
 
-static bool one_served(struct fixture *f)
-{
-    return f->served_count == 1;
-}
-
 enum { LAST_WORDS = 60000 };
 
 static void reads_what_came_before_a_reset(void **state)
@@ -382,84 +283,6 @@ static void reads_it_after_a_failed_send_and_a_pause(void **state)
     run_until(f, all_served_closed);
     assert_int_equal(p->in.size, LAST_WORDS);
     assert_int_equal(p->err, ERR_IO);
-}
-
-static void on_sniff(void *ctx)
-{
-    struct peer *p = ctx;
-    char head[16] = "";
-    int n = conn_peek(p->conn, head, sizeof head);
-    assert_true(n > 0);
-    p->to_send++; /* counts the calls */
-    if (n >= 5 && memcmp(head, "OTHER", 5) == 0) {
-        p->f->detached_fd = conn_detach_fd(p->conn);
-        check(p->f);
-    } else if (n >= 5) {
-        conn_set_handler(p->conn, &handler, p);
-        p->to_send = 0;
-    }
-}
-
-static const struct conn_handler sniffer = {.on_readable = on_sniff,
-                                            .on_closed = on_closed};
-
-static bool first_has_8(struct fixture *f)
-{
-    return f->served_count && f->served[0].in.size == 8;
-}
-
-static bool second_is_detached(struct fixture *f)
-{
-    return f->detached_fd > 0;
-}
-
-static bool two_served(struct fixture *f)
-{
-    return f->served_count == 2;
-}
-
-static void sniffs_without_taking(void **state)
-{
-    struct fixture *f = *state;
-    f->server_handler = &sniffer;
-    int a = connect_raw(f), b = connect_raw(f);
-    run_until(f, two_served);
-    assert_int_equal(write(a, "HEL", 3), 3);
-    f->is_done = NULL;
-    for (int i = 0; i < 20; i++) {
-        uv_run(loop_uv(f->loop), UV_RUN_NOWAIT);
-    }
-    /* Called once for the same bytes. */
-    assert_int_equal(f->served[0].to_send, 1);
-    assert_int_equal(write(a, "LOyou", 5), 5);
-    run_until(f, first_has_8);
-    assert_memory_equal(f->served[0].in.data, "HELLOyou", 8);
-    assert_int_equal(write(b, "OTHER", 5), 5);
-    run_until(f, second_is_detached);
-    f->is_done = NULL;
-    uv_run(loop_uv(f->loop), UV_RUN_NOWAIT);
-    char text[8] = "";
-    assert_int_equal(read(f->detached_fd, text, sizeof text), 5);
-    assert_string_equal(text, "OTHER");
-    assert_int_equal(f->served[1].closed, 0);
-    close(f->detached_fd);
-    close(a);
-    close(b);
-}
-
-/* An incomplete first line followed by the end of the stream. */
-static void closes_a_sniffed_connection_that_ends(void **state)
-{
-    struct fixture *f = *state;
-    f->server_handler = &sniffer;
-    int fd = connect_raw(f);
-    run_until(f, one_served);
-    assert_int_equal(write(fd, "HEL", 3), 3);
-    shutdown(fd, SHUT_WR);
-    run_until(f, all_served_closed);
-    assert_int_equal(f->served[0].err, 0);
-    assert_true(f->served[0].to_send <= 2);
-    close(fd);
 }
 
 static void tells_why_a_dial_failed(void **state)
@@ -536,46 +359,15 @@ static void listens_on_unix_paths(void **state)
     assert_int_equal(access("cofre.sock", F_OK), -1);
 }
 
-/* Unix sockets ignore SO_RCVLOWAT. */
-static void sniffs_on_unix_paths_without_a_busy_loop(void **state)
-{
-    struct fixture *f = *state;
-    struct listener *li = NULL;
-    struct net_address a = {.path = "sniff.sock"};
-    f->server_handler = &sniffer;
-    assert_int_equal(listener_open(f->loop, &a, on_accepted, f, &li), 0);
-    int fd = socket(AF_UNIX, SOCK_STREAM, 0);
-    struct sockaddr to = {.sa_family = AF_UNIX, .sa_data = "sniff.sock"};
-    assert_int_equal(connect(fd, &to, sizeof to), 0);
-    assert_int_equal(write(fd, "HEL", 3), 3);
-    run_until(f, one_served);
-    f->is_done = NULL;
-    uint64_t start = loop_now_ms(f->loop);
-    for (int i = 0; i < 1000; i++) {
-        uv_run(loop_uv(f->loop), UV_RUN_NOWAIT);
-    }
-    /* At most one call every 10 ms. */
-    uint64_t passed = loop_now_ms(f->loop) - start;
-    assert_in_range(f->served[0].to_send, 1, passed / 10 + 2);
-    assert_int_equal(write(fd, "LOyou", 5), 5);
-    run_until(f, first_has_8);
-    close(fd);
-    listener_close(li);
-}
-
-#define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(sends_more_than_fits),
+        TEST(output_does_not_overtake_the_backlog),
         TEST(knows_how_long_requests_wait),
         TEST(drains_before_it_closes),
         TEST(drains_to_a_slow_reader),
-        TEST(closes_a_sniffed_connection_that_ends),
-        TEST(sniffs_on_unix_paths_without_a_busy_loop),
         TEST(closes_others_in_the_same_pass),
-        TEST(sniffs_without_taking),
         TEST(tells_why_a_dial_failed),
         TEST(cancels_a_dial),
         TEST(refuses_a_taken_port),
