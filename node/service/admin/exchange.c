@@ -53,7 +53,7 @@ static void admin_exchange_resume(struct admin_exchange *x)
     if (x->is_suspended) {
         x->is_suspended = false;
         MHD_resume_connection(x->conn);
-        admin_port_wake(x->port);
+        admin_daemon_wake(x->socket->daemon);
     }
 }
 
@@ -242,7 +242,7 @@ static void exchange_end_body(struct admin_exchange *x)
     x->is_body_over = true;
     if (rq && rq->is_websocket && rq->access == ADMIN_ACCESS_OK) {
         struct MHD_Response *upgrade =
-            admin_websocket_accept(rq, x->port, &x->websocket);
+            admin_websocket_accept(rq, x->socket->daemon, &x->websocket);
         if (upgrade) {
             x->response = upgrade;
             x->status = 101;

@@ -32,24 +32,24 @@ enum {
 
 /* ---- running ---- */
 
-static void admin_port_run(void *ctx)
+static void admin_daemon_run(void *ctx)
 {
-    struct admin_port *port = ctx;
+    struct admin_daemon *d = ctx;
     uint64_t timeout_ms;
-    MHD_run(port->daemon);
-    if (MHD_get_timeout64(port->daemon, &timeout_ms) == MHD_YES) {
-        timer_start(port->timer, timeout_ms, 0);
+    MHD_run(d->mhd);
+    if (MHD_get_timeout64(d->mhd, &timeout_ms) == MHD_YES) {
+        timer_start(d->timer, timeout_ms, 0);
     }
 }
 
-static void admin_port_on_ready(uv_poll_t *poll, int status, int events)
+static void admin_daemon_on_ready(uv_poll_t *poll, int status, int events)
 {
-    admin_port_run(poll->data);
+    admin_daemon_run(poll->data);
 }
 
-void admin_port_wake(struct admin_port *port)
+void admin_daemon_wake(struct admin_daemon *d)
 {
-    timer_start(port->timer, 0, 0);
+    timer_start(d->timer, 0, 0);
 }
 
 /* ---- connections ---- */
@@ -72,6 +72,7 @@ static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,
     }
     struct admin_link *link = *context;
     int step = is_new ? 1 : -1;
+    link->daemon->connections += step;
     if (link->is_spare) {
         port->spares += step;
     } else {
@@ -84,6 +85,49 @@ static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,
         MHD_set_connection_option(conn, MHD_CONNECTION_OPTION_TIMEOUT,
                                   (unsigned)SPARE_TIMEOUT_S);
     }
+}
+
+/* NULL: the process has no more files. */
+static struct admin_daemon *admin_daemon_new(struct admin_port *port)
+{
+    struct MHD_Daemon *mhd = MHD_start_daemon(
+        MHD_USE_EPOLL | MHD_USE_NO_THREAD_SAFETY | MHD_USE_NO_LISTEN_SOCKET |
+            MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE,
+        0, NULL, NULL, admin_on_request, port, MHD_OPTION_NOTIFY_COMPLETED,
+        admin_on_completed, NULL, MHD_OPTION_URI_LOG_CALLBACK, admin_on_target,
+        port, MHD_OPTION_NOTIFY_CONNECTION, admin_port_on_connection, port,
+        MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT_MAX,
+        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_TIMEOUT_S,
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)MEMORY_BYTES,
+        /* Ambiguous requests are refused. */
+        MHD_OPTION_CLIENT_DISCIPLINE_LVL, 1, MHD_OPTION_END);
+    if (mhd == NULL) {
+        return NULL;
+    }
+    struct loop *loop = port->admin->config.loop;
+    struct admin_daemon *d = mem_zalloc(sizeof *d);
+    int fd = MHD_get_daemon_info(mhd, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+    if (uv_poll_init(loop_uv(loop), &d->poll, fd) != 0) {
+        MHD_stop_daemon(mhd);
+        free(d);
+        return NULL;
+    }
+    d->mhd = mhd;
+    d->poll.data = d;
+    uv_poll_start(&d->poll, UV_READABLE, admin_daemon_on_ready);
+    d->timer = timer_new(loop, admin_daemon_run, d);
+    return d;
+}
+
+/* The first daemon with room, or the last one if none can be added. */
+static struct admin_daemon *admin_port_pick_daemon(struct admin_port *port)
+{
+    struct admin_daemon *d = port->daemons;
+    while (d->connections >= ADMIN_DAEMON_CONNECTIONS &&
+           (d->next || (d->next = admin_daemon_new(port)))) {
+        d = d->next;
+    }
+    return d;
 }
 
 /* Logged once, until connections are accepted again. */
@@ -109,14 +153,15 @@ void admin_port_take(struct admin_port *port, struct conn *c)
     port->is_full &= is_spare;
     struct admin_link *link =
         mem_alloc(sizeof *link + strlen(conn_remote(c)) + 1);
+    struct admin_daemon *d = link->daemon = admin_port_pick_daemon(port);
     link->is_tls = conn_is_tls(c);
     link->is_spare = is_spare;
     strcpy(link->remote, conn_remote(c));
     link->fd = conn_plain_fd(c);
     port->arriving = link;
     if (link->fd >= 0) {
-        MHD_add_connection(port->daemon, link->fd, NULL, 0);
-        admin_port_wake(port);
+        MHD_add_connection(d->mhd, link->fd, NULL, 0);
+        admin_daemon_wake(d);
     }
     free(port->arriving); /* NULL if the connection has got it */
     port->arriving = NULL;
@@ -131,46 +176,27 @@ int admin_port_open(struct admin *a, bool is_metrics_only,
     port->admin = a;
     port->is_metrics_only = is_metrics_only;
     port->files_max = net_files_max() / 4 * 3;
-    port->daemon = MHD_start_daemon(
-        MHD_USE_EPOLL | MHD_USE_NO_THREAD_SAFETY | MHD_USE_NO_LISTEN_SOCKET |
-            MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE,
-        0, NULL, NULL, admin_on_request, port, MHD_OPTION_NOTIFY_COMPLETED,
-        admin_on_completed, NULL, MHD_OPTION_URI_LOG_CALLBACK, admin_on_target,
-        port, MHD_OPTION_NOTIFY_CONNECTION, admin_port_on_connection, port,
-        MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT_MAX,
-        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_TIMEOUT_S,
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)MEMORY_BYTES,
-        /* Ambiguous requests are refused. */
-        MHD_OPTION_CLIENT_DISCIPLINE_LVL, 1, MHD_OPTION_END);
-    if (port->daemon == NULL) {
+    port->daemons = admin_daemon_new(port);
+    if (port->daemons == NULL) {
         free(port);
         return ERR_IO;
     }
-    int fd =
-        MHD_get_daemon_info(port->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
-    if (uv_poll_init(loop_uv(a->config.loop), &port->poll, fd) != 0) {
-        MHD_stop_daemon(port->daemon);
-        free(port);
-        return ERR_IO;
-    }
-    port->poll.data = port;
-    uv_poll_start(&port->poll, UV_READABLE, admin_port_on_ready);
-    port->timer = timer_new(a->config.loop, admin_port_run, port);
     *ret_port = port;
     return 0;
 }
 
-static void admin_port_free(uv_handle_t *poll)
+static void admin_daemon_free(uv_handle_t *poll)
 {
     free(poll->data);
 }
 
 void admin_port_close(struct admin_port *port)
 {
-    if (port) {
-        uv_close((uv_handle_t *)&port->poll, admin_port_free);
-        MHD_run(port->daemon); /* sends the last responses */
-        MHD_stop_daemon(port->daemon);
-        timer_free(port->timer);
+    for (struct admin_daemon *d = port ? port->daemons : NULL; d; d = d->next) {
+        uv_close((uv_handle_t *)&d->poll, admin_daemon_free);
+        MHD_run(d->mhd); /* sends the last responses */
+        MHD_stop_daemon(d->mhd);
+        timer_free(d->timer);
     }
+    free(port);
 }

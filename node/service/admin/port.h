@@ -6,12 +6,21 @@
 
 #include "internal.h"
 
-/* One libmicrohttpd daemon and its connections. */
-struct admin_port {
-    struct admin *admin;
-    struct MHD_Daemon *daemon;
+/* libmicrohttpd walks all suspended connections of a daemon whenever one of
+ * them is resumed, so a port divides its connections among several daemons. */
+enum { ADMIN_DAEMON_CONNECTIONS = 512 };
+
+struct admin_daemon {
+    struct admin_daemon *next;
+    struct MHD_Daemon *mhd;
     uv_poll_t poll; /* polls the daemon's epoll descriptor */
     struct timer *timer;
+    uint32_t connections;
+};
+
+struct admin_port {
+    struct admin *admin;
+    struct admin_daemon *daemons; /* at least one */
     bool is_metrics_only;
     /* Connections within the limit, and their files. */
     uint32_t connections;
@@ -24,6 +33,7 @@ struct admin_port {
 
 /* What is known about a connection. */
 struct admin_link {
+    struct admin_daemon *daemon;
     int fd;
     bool is_tls;
     bool is_spare;
@@ -39,7 +49,7 @@ void admin_port_close(struct admin_port *port);
 /* Takes ownership of the connection. */
 void admin_port_take(struct admin_port *port, struct conn *c);
 /* Lets libmicrohttpd run soon, after a connection was resumed or closed. */
-void admin_port_wake(struct admin_port *port);
+void admin_daemon_wake(struct admin_daemon *d);
 
 /* exchange.c */
 /* The callbacks of libmicrohttpd; `cls` is the port. */
@@ -63,7 +73,7 @@ struct admin_websocket;
  * belongs to the caller until the upgrade sets *owner to NULL. Returns NULL if
  * the request was refused, and thereby freed. */
 struct MHD_Response *admin_websocket_accept(struct admin_request *rq,
-                                            struct admin_port *port,
+                                            struct admin_daemon *daemon,
                                             struct admin_websocket **owner);
 void admin_websocket_free(struct admin_websocket *ws); /* NULL is fine */
 void admin_websocket_stop_all(struct admin *a);

@@ -24,7 +24,8 @@
 enum { MESSAGE_BYTES_MAX = 16 << 20 };
 
 struct admin_websocket {
-    struct admin_port *port;
+    struct admin *admin;
+    struct admin_daemon *daemon;
     struct admin_websocket **owner; /* see admin_websocket_accept() */
     struct MHD_UpgradeResponseHandle *handle;
     struct gateway_call *call; /* NULL: finished */
@@ -199,7 +200,7 @@ static bool admin_websocket_on_flush(void *ctx, struct buf *out)
 static void end_websocket(struct admin_websocket *ws)
 {
     MHD_upgrade_action(ws->handle, MHD_UPGRADE_ACTION_CLOSE);
-    admin_port_wake(ws->port);
+    admin_daemon_wake(ws->daemon);
     list_remove(&ws->link);
     admin_websocket_free(ws);
 }
@@ -220,7 +221,7 @@ static void on_upgrade(void *cls, struct MHD_Connection *conn, void *state,
         .on_flush = admin_websocket_on_flush,
         .on_closed = on_websocket_closed};
     struct admin_websocket *ws = cls;
-    struct admin *a = ws->port->admin;
+    struct admin *a = ws->admin;
     int copy = a->is_stopping ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, 0);
     *ws->owner = NULL;
     ws->handle = handle;
@@ -313,7 +314,7 @@ static void websocket_start_call(struct admin_websocket *ws,
 }
 
 struct MHD_Response *admin_websocket_accept(struct admin_request *rq,
-                                            struct admin_port *port,
+                                            struct admin_daemon *daemon,
                                             struct admin_websocket **owner)
 {
     const char *protocol = admin_websocket_header(rq, "Sec-WebSocket-Protocol");
@@ -330,7 +331,8 @@ struct MHD_Response *admin_websocket_accept(struct admin_request *rq,
         return NULL;
     }
     struct admin_websocket *ws = mem_zalloc(sizeof *ws);
-    ws->port = port;
+    ws->admin = rq->admin;
+    ws->daemon = daemon;
     ws->owner = owner;
     *owner = ws;
     frame_decoder_init(&ws->decoder, MESSAGE_BYTES_MAX);

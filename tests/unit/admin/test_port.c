@@ -5,10 +5,11 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "admin/admin.h"
+#include "admin/port.h"
 #include "base/mem.h"
 #include "net/net.h"
 
@@ -181,11 +182,42 @@ static void test_a_refused_connection_is_closed_once(void **state)
     stop(&f);
 }
 
+static void test_connections_are_divided_among_daemons(void **state)
+{
+    enum { ALL = ADMIN_DAEMON_CONNECTIONS + 2 };
+    struct fixture f;
+    struct rlimit files;
+    int fds[ALL];
+    char text[300];
+    getrlimit(RLIMIT_NOFILE, &files);
+    files.rlim_cur = 4 * ALL;
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+    start(&f);
+    f.admin->config.connections_max = ALL;
+    for (int i = 0; i < ALL; i++) {
+        fds[i] = connect_to(&f);
+    }
+    const struct admin_daemon *first = f.admin->client->daemons;
+    assert_int_equal(first->connections, ADMIN_DAEMON_CONNECTIONS);
+    assert_int_equal(first->next->connections, 2);
+    ask(fds[ALL - 1], "GET", "/held");
+    while (f.held_count == 0) {
+        turn(&f);
+    }
+    admin_answer(f.held[0], 200, "text/plain", slice_str("resumed"));
+    hear(&f, fds[ALL - 1], "resumed", text, sizeof text);
+    for (int i = 0; i < ALL; i++) {
+        close(fds[i]);
+    }
+    stop(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_health_has_room_when_all_places_are_taken),
         cmocka_unit_test(test_a_refused_connection_is_closed_once),
+        cmocka_unit_test(test_connections_are_divided_among_daemons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
