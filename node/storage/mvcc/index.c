@@ -34,7 +34,7 @@ void mvcc_index_close(struct mvcc_index *x)
     if (x->cursor) {
         mdb_cursor_close(x->cursor);
     }
-    free(x->bucket);
+    free(x->bucket.entries);
     *x = (struct mvcc_index){0};
 }
 
@@ -42,7 +42,8 @@ static int mvcc_index_compare_entries(const void *a, const void *b)
 {
     const struct mvcc_index_entry *x = a;
     const struct mvcc_index_entry *y = b;
-    return slice_cmp(x->key, y->key);
+    return slice_cmp(slice_from(x->key, MVCC_SHORT_KEY_SIZE_MAX),
+                     slice_from(y->key, MVCC_SHORT_KEY_SIZE_MAX));
 }
 
 static int add_to_bucket(struct mvcc_index *x, MDB_val row)
@@ -56,8 +57,12 @@ static int add_to_bucket(struct mvcc_index *x, MDB_val row)
     if (rc != 0) {
         return kvdb_err(rc);
     }
-    ARRAY_RESERVE(x->bucket, x->bucket_capacity, x->bucket_count + 1, 8);
-    x->bucket[x->bucket_count++] =
+    if (whole.mv_size <= MVCC_SHORT_KEY_SIZE_MAX) {
+        return kvdb_note_damage(row.mv_data, "a long key has lost its end");
+    }
+    ARRAY_RESERVE(x->bucket.entries, x->bucket.capacity, x->bucket.count + 1,
+                  8);
+    x->bucket.entries[x->bucket.count++] =
         (struct mvcc_index_entry){kvdb_slice(row), kvdb_slice(whole)};
     return 0;
 }
@@ -68,7 +73,8 @@ static int collect_bucket(struct mvcc_index *x, MDB_val row)
 {
     struct slice prefix = slice_of(row.mv_data, MVCC_SHORT_KEY_SIZE_MAX);
     int rc = 0;
-    x->bucket_count = 0;
+    x->bucket.count = 0;
+    x->bucket.is_sorted = false;
     while (rc == 0 && row.mv_size == MVCC_LONG_ROW_SIZE &&
            slice_starts(kvdb_slice(row), prefix)) {
         int err = add_to_bucket(x, row);
@@ -81,11 +87,24 @@ static int collect_bucket(struct mvcc_index *x, MDB_val row)
     if (rc != 0 && rc != MDB_NOTFOUND) {
         return kvdb_err(rc);
     }
-    qsort(x->bucket, x->bucket_count, sizeof x->bucket[0],
+    qsort(x->bucket.entries, x->bucket.count, sizeof x->bucket.entries[0],
           mvcc_index_compare_entries);
-    x->bucket_pos = 0;
-    x->in_bucket = true;
+    x->bucket.is_sorted = true;
     return 0;
+}
+
+static int enter_bucket(struct mvcc_index *x, MDB_val row)
+{
+    bool is_known = x->bucket.is_sorted &&
+                    memcmp(x->bucket.entries[0].row.data, row.mv_data,
+                           MVCC_SHORT_KEY_SIZE_MAX) == 0;
+    int err = is_known ? 0 : collect_bucket(x, row);
+    if (err == 0) {
+        x->bucket_pos = 0;
+        x->in_bucket = true;
+        x->key = x->bucket.entries[0].key;
+    }
+    return err;
 }
 
 /* Verifies the row before or after the position of a missing row. */
@@ -153,17 +172,13 @@ static int seek_row(struct mvcc_index *x, MDB_val row, MDB_cursor_op op)
         x->first = kvdb_slice(data);
         return 0;
     }
-    int err = collect_bucket(x, row);
-    if (err == 0) {
-        x->key = x->bucket[0].key;
-    }
-    return err;
+    return enter_bucket(x, row);
 }
 
 static int leave_bucket(struct mvcc_index *x)
 {
     uint8_t after[MVCC_LONG_ROW_SIZE + 1];
-    memcpy(after, x->bucket[0].row.data, MVCC_SHORT_KEY_SIZE_MAX);
+    memcpy(after, x->bucket.entries[0].row.data, MVCC_SHORT_KEY_SIZE_MAX);
     memset(after + MVCC_SHORT_KEY_SIZE_MAX, 0xff, 8);
     after[MVCC_LONG_ROW_SIZE] = 0;
     return seek_row(x, (MDB_val){sizeof after, after}, MDB_SET_RANGE);
@@ -174,10 +189,23 @@ static int seek_long(struct mvcc_index *x, struct slice key)
     uint8_t first[MVCC_LONG_ROW_SIZE] = {0};
     memcpy(first, key.data, MVCC_SHORT_KEY_SIZE_MAX);
     int err = seek_row(x, (MDB_val){sizeof first, first}, MDB_SET_RANGE);
-    while (err == 0 && slice_cmp(x->key, key) < 0) {
-        err = mvcc_index_next(x);
+    if (err || !x->in_bucket) {
+        return err;
     }
-    return err;
+    size_t end = x->bucket.count;
+    while (x->bucket_pos < end) {
+        size_t middle = (x->bucket_pos + end) / 2;
+        if (slice_cmp(x->bucket.entries[middle].key, key) < 0) {
+            x->bucket_pos = middle + 1;
+        } else {
+            end = middle;
+        }
+    }
+    if (end == x->bucket.count) {
+        return leave_bucket(x);
+    }
+    x->key = x->bucket.entries[end].key;
+    return 0;
 }
 
 int mvcc_index_seek(struct mvcc_index *x, struct slice key)
@@ -221,8 +249,8 @@ int mvcc_index_next(struct mvcc_index *x)
     if (!x->in_bucket) {
         return next_row(x);
     }
-    if (++x->bucket_pos < x->bucket_count) {
-        x->key = x->bucket[x->bucket_pos].key;
+    if (++x->bucket_pos < x->bucket.count) {
+        x->key = x->bucket.entries[x->bucket_pos].key;
         return 0;
     }
     return leave_bucket(x);
@@ -297,7 +325,7 @@ int mvcc_index_at(struct mvcc_index *x, int64_t revision,
         return only_version(x, revision, ret_version);
     }
     if (x->in_bucket) {
-        struct slice row = x->bucket[x->bucket_pos].row;
+        struct slice row = x->bucket.entries[x->bucket_pos].row;
         return mvcc_index_row(x->cursor, val_of(row), revision, ret_version);
     }
     return last_up_to(x->cursor, val_of(x->key), revision, ret_version);

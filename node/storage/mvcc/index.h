@@ -1,7 +1,8 @@
 /*
  * Reads KVDB_INDEX in the order of whole keys. The rows of short keys are in
  * that order already. Long keys with the same first 500 bytes are collected and
- * sorted when the cursor reaches the first of them.
+ * sorted when the cursor reaches the first of them, unless they are the last
+ * ones that it has sorted.
  */
 #ifndef MVCC_INDEX_H
 #define MVCC_INDEX_H
@@ -14,6 +15,13 @@ struct mvcc_index_entry {
     struct slice key;
 };
 
+/* Borrows from one read transaction. */
+struct mvcc_bucket {
+    struct mvcc_index_entry *entries;
+    size_t count, capacity;
+    bool is_sorted; /* it has all its keys, in their order */
+};
+
 struct mvcc_index {
     MDB_txn *txn;
     MDB_dbi long_key;
@@ -21,10 +29,8 @@ struct mvcc_index {
     struct slice key;     /* key at the cursor, borrowed from the transaction */
     struct slice first;   /* its oldest version; unset in a bucket */
     const uint8_t *place; /* last row; kvdb_is_in_place() held for its page */
-    /* The bucket of long keys at the cursor, if `in_bucket`. */
-    struct mvcc_index_entry *bucket;
-    size_t bucket_count;
-    size_t bucket_capacity;
+    /* The last bucket of long keys; the cursor is in it if `in_bucket`. */
+    struct mvcc_bucket bucket;
     size_t bucket_pos;
     bool in_bucket;
 };

@@ -107,6 +107,9 @@ struct mvcc {
     /* a cursor for look-ups of single keys in LMDB */
     struct mvcc_index point;
     uint64_t point_reader; /* kvdb_reader_number() of its transaction */
+    /* the long keys that the last scan has sorted, and their transaction */
+    struct mvcc_bucket bucket;
+    uint64_t bucket_reader;
 
     struct list flush_running; /* struct mvcc_waiter of the running flush */
     struct list flush_queued;  /* struct mvcc_waiter of the next flush */
@@ -130,6 +133,8 @@ static inline MDB_txn *mvcc_reader(const struct mvcc *m)
 {
     return m->view_txn ? m->view_txn : kvdb_reader(m->db);
 }
+/* Changes whenever mvcc_reader() is another transaction. */
+uint64_t mvcc_reader_number(const struct mvcc *m);
 /* The cursor for look-ups of single keys, moved to the current read
  * transaction. */
 int mvcc_point(struct mvcc *m, struct mvcc_index **ret_index);
@@ -165,7 +170,8 @@ int mvcc_rec_kv(const struct mvcc_rec *rec, struct mvcc_kv *ret_kv);
 int64_t mvcc_first_in_delta(const struct mvcc *m);
 
 /* range.c: as mvcc_range(), but `visit` also gets the stat of each key. Without
- * `values`, `kv` has only what is in the index. */
+ * `values`, `kv` has only what is in the index. `stat.sub` may be 0 for a
+ * single key, whose record does not have it. */
 struct mvcc_found {
     struct mvcc_kv kv;
     struct mvcc_stat stat;

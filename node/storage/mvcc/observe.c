@@ -27,8 +27,8 @@ static int mvcc_observe_value_size(struct mvcc *m, struct slice key,
             row.mv_size >= MVCC_ROW_HEADER_SIZE &&
             mvcc_record_decode(
                 slice_from(kvdb_slice(row), MVCC_ROW_HEADER_SIZE), &kv) == 0 &&
-            kv.mod_revision == stat->mod_revision;
-        /* An ordinary read reports the damage. */
+            kv.mod_revision == stat->mod_revision && slice_eq(kv.key, key);
+        /* An ordinary read needs no `sub`, and reports any damage. */
         err =
             is_plausible ? 0 : mvcc_get_at(m, key, mvcc_read_revision(m), &kv);
     }

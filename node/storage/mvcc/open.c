@@ -51,6 +51,7 @@ static int read_state(struct mvcc *m, int64_t *ret_scheduled)
 static void mvcc_open_release(struct mvcc *m)
 {
     mvcc_index_close(&m->point);
+    free(m->bucket.entries);
     mvcc_delta_unref(m->active);
     mvcc_delta_unref(m->frozen);
     mvcc_pending_unref(m->pending);

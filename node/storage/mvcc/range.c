@@ -36,6 +36,25 @@ static void pending_step(struct merge *g)
                      : (struct mvcc_pending_row){0};
 }
 
+/* A long range is read in many scans, which would each sort the same long keys.
+ * So the store keeps the last bucket while its transaction lasts. */
+static void merge_borrow_bucket(struct merge *g)
+{
+    struct mvcc *m = g->m;
+    g->index.bucket = m->bucket;
+    g->index.bucket.is_sorted &= m->bucket_reader == mvcc_reader_number(m);
+    m->bucket = (struct mvcc_bucket){0};
+}
+
+static void merge_return_bucket(struct merge *g)
+{
+    if (g->index.bucket.is_sorted && g->m->bucket.entries == NULL) {
+        g->m->bucket = g->index.bucket;
+        g->m->bucket_reader = mvcc_reader_number(g->m);
+        g->index.bucket = (struct mvcc_bucket){0};
+    }
+}
+
 static int merge_open(struct merge *g, struct mvcc *m, struct slice key)
 {
     mvcc_tree_seek(&m->active->tree, key, &g->delta[SOURCE_ACTIVE]);
@@ -47,6 +66,7 @@ static int merge_open(struct merge *g, struct mvcc *m, struct slice key)
     int err = mvcc_index_open(mvcc_reader(m), m->tables.index,
                               m->tables.long_key, &g->index);
     if (err == 0) {
+        merge_borrow_bucket(g);
         err = mvcc_index_seek(&g->index, key);
         if (err == ERR_NOT_FOUND) {
             g->index_at_end = true;
@@ -288,6 +308,7 @@ static int scan_many(struct mvcc *m, const struct mvcc_range *range,
     if (all.merge.revs) {
         mdb_cursor_close(all.merge.revs);
     }
+    merge_return_bucket(&all.merge);
     mvcc_index_close(&all.merge.index);
     return err;
 }

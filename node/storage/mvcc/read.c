@@ -29,11 +29,16 @@ int mvcc_check_revision(const struct mvcc *m, int64_t revision)
     return revision < m->compact_revision ? ERR_COMPACTED : 0;
 }
 
+uint64_t mvcc_reader_number(const struct mvcc *m)
+{
+    return m->view_txn ? 0 : kvdb_reader_number(m->db);
+}
+
 /* Keeps one cursor, and moves it to each new read transaction. */
 int mvcc_point(struct mvcc *m, struct mvcc_index **ret_index)
 {
     MDB_txn *txn = mvcc_reader(m);
-    uint64_t number = m->view_txn ? 0 : kvdb_reader_number(m->db);
+    uint64_t number = mvcc_reader_number(m);
     int err = 0;
     if (m->point.cursor == NULL) {
         err = mvcc_index_open(txn, m->tables.index, m->tables.long_key,

@@ -4,6 +4,8 @@
  * pending index, and copies of the records in the active delta, because the
  * loop continues to change that delta.
  */
+#include <stdlib.h>
+
 #include "internal.h"
 
 enum {
@@ -156,6 +158,7 @@ void mvcc_view_free(struct mvcc_view *v)
             v->m.point.cursor = NULL;
         }
         mvcc_index_close(&v->m.point);
+        free(v->m.bucket.entries);
         mvcc_delta_unref(v->m.active);
         mvcc_delta_unref(v->m.frozen);
         mvcc_pending_unref(v->m.pending);

@@ -152,11 +152,49 @@ static void test_collisions(void **state)
     free(data);
 }
 
+static size_t sorted_count;
+
+void __real_qsort(void *base, size_t count, size_t size,
+                  int (*compare)(const void *, const void *));
+void __wrap_qsort(void *base, size_t count, size_t size,
+                  int (*compare)(const void *, const void *));
+void __wrap_qsort(void *base, size_t count, size_t size,
+                  int (*compare)(const void *, const void *))
+{
+    sorted_count += count;
+    __real_qsort(base, count, size, compare);
+}
+
+/* A deletion scans its range in batches. */
+static void test_a_bucket_is_sorted_once(void **state)
+{
+    enum { KEYS = 3000 };
+    struct fixture f;
+    char key[MVCC_LONG_ROW_SIZE + 1];
+    int64_t count;
+    fixture_new(&f);
+    for (int i = 0; i < KEYS; i++) {
+        snprintf(key, sizeof key, "%0*d", MVCC_LONG_ROW_SIZE, i);
+        put_key(&f, slice_str(key));
+    }
+    assert_int_equal(fixture_flush(&f), 0);
+    sorted_count = 0;
+    mvcc_begin(f.m);
+    assert_int_equal(mvcc_delete_range(f.m, slice_str("0"), slice_str("1"),
+                                       false, NULL, NULL, &count),
+                     0);
+    assert_int_equal(count, KEYS);
+    assert_int_equal(sorted_count, KEYS);
+    mvcc_end(f.m, ++f.index, 1);
+    fixture_close(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_length),
         cmocka_unit_test(test_collisions),
+        cmocka_unit_test(test_a_bucket_is_sorted_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
