@@ -60,6 +60,9 @@ struct undo {
     int64_t *leases;
     size_t lease_count;
     bool has_leases;
+    /* Keys are deleted first and created last, so that a prefix whose quota is
+     * full has room for them. This reorders `keys`. */
+    bool deletes_first;
 
     /* Results of undo_write(). */
     int64_t revision_first, revision_last; /* 0: nothing was written */

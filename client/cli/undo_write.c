@@ -31,14 +31,19 @@ struct work {
     struct undo *u;
     /* protects the fields below and the results in `u` */
     pthread_mutex_t mutex;
-    size_t next;
+    size_t next, end; /* the keys of this phase that nobody has taken */
     size_t txn_keys;
+    /* Pending writes reserve more of a quota than they need. After a quota has
+     * rejected one, each transaction holds this lock exclusively. */
+    pthread_rwlock_t sending;
+    atomic_bool is_serial;
 };
 
 struct writer {
     struct work *work;
     struct cofre *client;
     pthread_t thread;
+    bool was_alone; /* no other transaction ran beside its last one */
 };
 
 static atomic_bool is_interrupted;
@@ -200,7 +205,9 @@ static bool undo_write_may_retry(struct writer *r, struct undo_key *keys,
     struct work *w = r->work;
     char *text = mem_strdup(cofre_error_text(r->client));
     bool may_again = false;
-    if (undo_write_is_too_large(code, text) && count > 1) {
+    if (!r->was_alone && strstr(text, PROTO_QUOTA_TEXT)) {
+        w->is_serial = may_again = true;
+    } else if (undo_write_is_too_large(code, text) && count > 1) {
         pthread_mutex_lock(&w->mutex);
         w->txn_keys = w->txn_keys < count ? w->txn_keys : (count + 1) / 2;
         pthread_mutex_unlock(&w->mutex);
@@ -238,7 +245,11 @@ static int send_open(struct writer *r, struct undo_key *keys, size_t count)
             undo_write_add(t, &keys[i]);
         }
     }
+    r->was_alone = r->work->is_serial;
+    (r->was_alone ? pthread_rwlock_wrlock
+                  : pthread_rwlock_rdlock)(&r->work->sending);
     int code = cofre_txn_commit(r->client, t, &is_written, &reply);
+    pthread_rwlock_unlock(&r->work->sending);
     if (code == COFRE_OK && is_written) {
         undo_write_set_open(keys, count, UNDO_WRITTEN);
         undo_write_note_success(r->work, cofre_reply_header(reply).revision);
@@ -293,7 +304,7 @@ static size_t undo_write_take(struct work *w, struct undo_key **ret_keys)
     pthread_mutex_lock(&w->mutex);
     *ret_keys = u->keys + w->next;
     bool is_over = u->error || atomic_load(&is_interrupted);
-    while (!is_over && w->next < u->count && count < w->txn_keys &&
+    while (!is_over && w->next < w->end && count < w->txn_keys &&
            (count == 0 || bytes < TXN_BYTES)) {
         bytes += u->keys[w->next].key.size + u->keys[w->next].value.size;
         w->next++;
@@ -315,23 +326,8 @@ static void *writer_main(void *ctx)
     return NULL;
 }
 
-void undo_write(struct undo *u)
+static void undo_write_phase(struct writer *writers, size_t count)
 {
-    struct work w = {.u = u, .txn_keys = TXN_KEYS};
-    struct writer writers[WRITERS_MAX];
-    size_t count = u->count / TXN_KEYS + 1;
-    count = count < WRITERS_MAX ? count : WRITERS_MAX;
-    pthread_mutex_init(&w.mutex, NULL);
-    signal(SIGINT, undo_write_on_interrupt);
-    signal(SIGTERM, undo_write_on_interrupt);
-    for (size_t i = 0; i < count; i++) {
-        writers[i] = (struct writer){
-            .work = &w,
-            .client = cli_open_one(u->x, pflag_text(&u->x->flags, "endpoints")),
-        };
-        cofre_set_failed(writers[i].client, NULL, NULL);
-    }
-    cli_progress_begin(u->x, "writing", u->count);
     size_t started = 1; /* this thread is the first */
     while (started < count &&
            pthread_create(&writers[started].thread, NULL, writer_main,
@@ -342,6 +338,54 @@ void undo_write(struct undo *u)
     for (size_t i = 1; i < started; i++) {
         pthread_join(writers[i].thread, NULL);
     }
+}
+
+static int undo_write_compare(const void *a, const void *b)
+{
+    const struct undo_key *x = a, *y = b;
+    return x->kind != y->kind ? (int)y->kind - (int)x->kind
+                              : slice_cmp(x->key, y->key);
+}
+
+/* A single writer keeps the order without phases, and may need only one
+ * transaction. */
+static void undo_write_phases(struct work *w, struct writer *writers,
+                              size_t count)
+{
+    struct undo *u = w->u;
+    bool has_phases = u->deletes_first && u->count > TXN_KEYS;
+    if (u->deletes_first) {
+        qsort(u->keys, u->count, sizeof *u->keys, undo_write_compare);
+    }
+    while (w->next == w->end && w->end < u->count) {
+        do {
+            w->end++;
+        } while (
+            w->end < u->count &&
+            (!has_phases || u->keys[w->end].kind == u->keys[w->next].kind));
+        undo_write_phase(writers, count);
+    }
+}
+
+void undo_write(struct undo *u)
+{
+    struct work w = {.u = u, .txn_keys = TXN_KEYS};
+    struct writer writers[WRITERS_MAX];
+    size_t count = u->count ? (u->count - 1) / TXN_KEYS + 1 : 1;
+    count = count < WRITERS_MAX ? count : WRITERS_MAX;
+    pthread_mutex_init(&w.mutex, NULL);
+    pthread_rwlock_init(&w.sending, NULL);
+    signal(SIGINT, undo_write_on_interrupt);
+    signal(SIGTERM, undo_write_on_interrupt);
+    for (size_t i = 0; i < count; i++) {
+        writers[i] = (struct writer){
+            .work = &w,
+            .client = cli_open_one(u->x, pflag_text(&u->x->flags, "endpoints")),
+        };
+        cofre_set_failed(writers[i].client, NULL, NULL);
+    }
+    cli_progress_begin(u->x, "writing", u->count);
+    undo_write_phases(&w, writers, count);
     cli_progress_end();
     for (size_t i = 0; i < count; i++) {
         cofre_close(writers[i].client);
@@ -349,5 +393,6 @@ void undo_write(struct undo *u)
     if (atomic_load(&is_interrupted) && !u->error) {
         u->error = "interrupted";
     }
+    pthread_rwlock_destroy(&w.sending);
     pthread_mutex_destroy(&w.mutex);
 }

@@ -3,7 +3,8 @@
  * all connections of a process, on any thread. While it is exceeded, no read of
  * keys begins or continues, so clients that read get their answers later, and
  * the connections with the largest unread output are closed if their clients do
- * not read at all.
+ * not read at all. A single response may exceed the limit, but all together
+ * have a ceiling, at which the one that grows fails.
  */
 #ifndef BASE_UNREAD_H
 #define BASE_UNREAD_H
@@ -22,6 +23,7 @@ enum {
      * their clients have read nothing in so many intervals. */
     UNREAD_CHECK_MS = 250,
     UNREAD_CHECKS_MAX = 4,
+    UNREAD_CEILING_FACTOR = 4, /* the ceiling as a multiple of the limit */
 };
 
 struct unread {
@@ -31,8 +33,7 @@ struct unread {
     atomic_uint_least32_t holders; /* connections with unread output */
 };
 
-/* Sets the limit to an eighth of the memory of this process. Reads that have
- * begun may need as much again. */
+/* Sets the limit to an eighth of the memory of this process. */
 void unread_init(struct unread *u);
 
 /* Whether a read may continue. `u` may be NULL here and below. */
@@ -46,6 +47,15 @@ static inline bool unread_may_begin(const struct unread *u)
 {
     return u == NULL || u->max == 0 ||
            atomic_load(&u->used) + atomic_load(&u->begun) <= u->max;
+}
+
+/* Bytes that are left below the ceiling; negative above it. */
+static inline int64_t unread_left(const struct unread *u)
+{
+    return u == NULL || u->max == 0
+               ? INT64_MAX
+               : UNREAD_CEILING_FACTOR * u->max - atomic_load(&u->used) -
+                     atomic_load(&u->begun);
 }
 
 /* Adds what a read holds that is not complete; at its end with a minus sign. */

@@ -209,6 +209,10 @@ static void api_call_proposal_done(struct replica_proposal *p, int err);
 void api_applying(struct api *a, const struct raft_entry *e,
                   struct replica_proposal *p)
 {
+    if (p && p->out && e->type == RAFT_ENTRY_NORMAL) {
+        struct apply_out *out = p->out;
+        out->body.max = api_body_bytes_max(a->config.unread);
+    }
     if (p && p->done == api_call_proposal_done) {
         a->applying = e->index;
         a->applied_entry = bytes_slice(e->data);
@@ -439,5 +443,9 @@ void api_respond_body(struct api *a, struct grpc_call *call, int64_t revision,
 
 void api_respond_applied(struct api_call *c)
 {
-    api_respond(c->api, c->call, c->out.revision, buf_slice(&c->out.body));
+    /* The call may outlive the pass, and only the copy counts as unread. */
+    struct buf body = c->out.body;
+    c->out.body = (struct buf)BUF_INIT(body.max);
+    api_respond(c->api, c->call, c->out.revision, buf_slice(&body));
+    buf_release(&body);
 }

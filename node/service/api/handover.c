@@ -65,6 +65,9 @@ static bool api_handover_work(struct grpc_call *call, void *ctx)
     int err = grpc_call_alive(call)
                   ? api_ranges_read_slice(r, mvcc_view_store(r->view))
                   : ERR_CLOSED;
+    if (err == 0 && r->at < r->count) {
+        err = api_parts_count(&r->parts, &w->body);
+    }
     bool is_over = err || r->at == r->count;
     if (is_over) {
         err = err ? err : api_handover_respond(call, w);
@@ -74,8 +77,6 @@ static bool api_handover_work(struct grpc_call *call, void *ctx)
         }
         api_ranges_release(r);
         buf_release(&w->body);
-    } else {
-        api_parts_count(&r->parts, &w->body);
     }
     api_handover_worked(m, since_ns);
     return is_over;

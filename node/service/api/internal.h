@@ -28,6 +28,8 @@ enum {
     API_CHECKPOINT_PERIOD_MS = 500,
     API_CHECKPOINTS_MAX = 1000, /* in one entry */
     API_SMALL_BODY = 4096,      /* larger answers are shared, not copied */
+    /* A response of this size never fails for lack of memory. */
+    API_RESPONSE_BYTES_MIN = 4 << 20,
     /* A larger buffer is handed over to the call. */
     API_SCRATCH_KEEP = 256 << 10,
     API_SLICE_BYTES = 512 << 10, /* a slice ends soon after this many bytes */

@@ -88,7 +88,10 @@ void api_later_fire(void *ctx)
     bool is_paced = a->room && a->tenants.fair.is_reserving;
     if (has_room) {
         later_begin_reads(a);
-        more |= run_first_slice(&a->reads, API_READS_OPEN_MAX - 1) && !is_paced;
+        /* Short of memory, only one response grows. */
+        size_t others =
+            unread_may_begin(a->config.unread) ? API_READS_OPEN_MAX - 1 : 0;
+        more |= run_first_slice(&a->reads, others) && !is_paced;
         int err;
         /* After an error of the store, watchers stay where they are until the
          * next tick; the store reports the error itself. */

@@ -60,11 +60,22 @@ int api_parts_add(struct api_parts *p, struct buf *body)
     return 0;
 }
 
-void api_parts_count(struct api_parts *p, const struct buf *body)
+int api_parts_count(struct api_parts *p, const struct buf *body)
 {
     size_t bytes = p->size + body->size;
     unread_count_read(p->unread, (int64_t)bytes - (int64_t)p->unread_bytes);
     p->unread_bytes = bytes;
+    return bytes > API_RESPONSE_BYTES_MIN && unread_left(p->unread) < 0
+               ? ERR_TOO_LARGE
+               : 0;
+}
+
+size_t api_body_bytes_max(const struct unread *u)
+{
+    int64_t half = unread_left(u) / 2;
+    return half < API_RESPONSE_BYTES_MIN ? API_RESPONSE_BYTES_MIN
+           : half > APPLY_BODY_BYTES_MAX ? APPLY_BODY_BYTES_MAX
+                                         : (size_t)half;
 }
 
 int api_parts_step(struct mvcc *m, struct api_parts *p,

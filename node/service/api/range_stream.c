@@ -153,7 +153,7 @@ static enum range_stream_step api_range_stream_step(struct range_stream *s,
 {
     bool is_whole = false, is_last = false;
     s->err = range_stream_read(s, m, &is_whole, &is_last);
-    api_parts_count(&s->parts, &s->body);
+    s->err = s->err ? s->err : api_parts_count(&s->parts, &s->body);
     if (s->err || is_last) {
         return STEP_LAST;
     }
@@ -416,7 +416,7 @@ static struct range_stream *range_stream_new(struct api_stream *stream,
     s->is_sorted = !range->count_only &&
                    range->sort_target != PB__RANGE_REQUEST__SORT_TARGET__KEY;
     s->message_bytes_target = a->config.request_bytes_max;
-    buf_init(&s->sorted, APPLY_BODY_BYTES_MAX);
+    buf_init(&s->sorted, api_body_bytes_max(a->config.unread));
     buf_init(&s->body, APPLY_BODY_BYTES_MAX);
     buf_init(&s->until, APPLY_BODY_BYTES_MAX);
     arena_init(&s->view_arena);

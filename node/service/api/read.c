@@ -155,9 +155,11 @@ static bool api_read_next_slice(struct read_call *r)
         return false;
     }
     if (err == 0 && (!r->has_jobs || ranges->at < ranges->count)) {
-        return false;
-    }
-    if (err == 0) {
+        err = r->has_jobs ? api_parts_count(&ranges->parts, ranges->body) : 0;
+        if (err == 0) {
+            return false;
+        }
+    } else if (err == 0) {
         err = r->auth_revision == api_auth_revision(a)
                   ? api_parts_respond(&ranges->parts, ranges->body, a, call,
                                       ranges->revision)
@@ -175,9 +177,6 @@ static bool api_read_continue(struct api_wait *w)
     struct api *a = r->base.api;
     bool is_work = api_work_begin(a, r->base.call);
     bool is_over = api_read_next_slice(r);
-    if (!is_over) {
-        api_parts_count(&r->ranges.parts, r->ranges.body);
-    }
     api_work_end(a, is_work);
     return is_over;
 }
@@ -241,7 +240,6 @@ static void api_read_serve(struct api_call *c)
     if (!is_alone) {
         buf_trim(body);
     }
-    api_parts_count(&r->ranges.parts, body);
     api_read_in_slices(a, &c->wait, api_read_continue);
 }
 

@@ -1,6 +1,6 @@
 /*
  * Checks the quotas of prefixes before a write is proposed, and reserves its
- * growth until it is applied.
+ * worst case until it is applied.
  *
  * Far from the limits, a put counts as a new key. Near one, the old values are
  * looked up, so that a write which does not grow is always accepted. Each
@@ -85,12 +85,21 @@ struct space_plan {
     struct api_growth *items; /* one for each account in which a key is put */
     size_t count, capacity;
     uint32_t credited_keys;
+    /* The branch deletes all keys from this one on; no data: it does not. As in
+     * etcd, only such a deletion may overlap a put. */
+    struct slice cleared;
     int err;
 };
 
+static void api_space_sum(struct quota_size *sum, struct quota_size more)
+{
+    sum->bytes += more.bytes;
+    sum->keys += more.keys;
+}
+
 /* A deletion only counts in accounts in which the branch puts. */
 static void api_space_add(struct space_plan *p, struct quota_account *account,
-                          struct quota_size size, bool is_put)
+                          struct quota_claim claim, bool is_put)
 {
     for (; account; account = account->parent) {
         size_t at = 0;
@@ -102,8 +111,10 @@ static void api_space_add(struct space_plan *p, struct quota_account *account,
             p->items[p->count++] = (struct api_growth){.account = account};
         }
         if (at < p->count) {
-            p->items[at].size.bytes += size.bytes;
-            p->items[at].size.keys += size.keys;
+            struct quota_claim *sum = &p->items[at].claim;
+            api_space_sum(&sum->net, claim.net);
+            api_space_sum(&sum->growth, claim.growth);
+            api_space_sum(&sum->worst, claim.worst);
         }
     }
 }
@@ -116,14 +127,20 @@ static void api_space_add_put(struct space_plan *p, struct slice key,
 {
     struct quota_account *account = quota_find(p->api->tenants.book, key);
     int64_t old_size = QUOTA_NO_VALUE;
-    if (account && p->is_exact) {
+    bool is_cleared = p->cleared.data && slice_cmp(key, p->cleared) >= 0;
+    if (account && p->is_exact && !is_cleared) {
         int err = mvcc_value_size(*p->api->mvcc, key, &old_size);
         p->err = err && err != ERR_KEY_NOT_FOUND ? err : p->err;
     }
-    struct quota_size size = quota_growth_of(
-        key, old_size, keeps_value ? old_size : (int64_t)value_size);
-    size.bytes = is_certain || size.bytes > 0 ? size.bytes : 0;
-    api_space_add(p, account, size, true);
+    struct quota_claim claim = {0};
+    if (!keeps_value || is_cleared) {
+        struct quota_size size =
+            quota_growth_of(key, old_size, (int64_t)value_size);
+        claim.growth = size.bytes > 0 ? size : claim.growth;
+        claim.net = is_certain ? size : claim.growth;
+        claim.worst = quota_growth_of(key, QUOTA_NO_VALUE, (int64_t)value_size);
+    }
+    api_space_add(p, account, claim, true);
 }
 
 static void api_space_add_puts(struct space_plan *p, Pb__RequestOp *const *ops,
@@ -146,11 +163,31 @@ static void api_space_add_puts(struct space_plan *p, Pb__RequestOp *const *ops,
 static bool api_space_credit_key(void *ctx, const struct mvcc_kv *kv)
 {
     struct space_plan *p = ctx;
-    api_space_add(
-        p, quota_find(p->api->tenants.book, kv->key),
-        quota_growth_of(kv->key, (int64_t)kv->value.size, QUOTA_NO_VALUE),
-        false);
+    const struct quota_claim claim = {
+        .net =
+            quota_growth_of(kv->key, (int64_t)kv->value.size, QUOTA_NO_VALUE)};
+    api_space_add(p, quota_find(p->api->tenants.book, kv->key), claim, false);
     return ++p->credited_keys < CREDITED_KEYS_MAX;
+}
+
+static bool api_space_has_open_end(const Pb__DeleteRangeRequest *d)
+{
+    return d->range_end.len == 1 && d->range_end.data[0] == 0;
+}
+
+static void api_space_find_cleared(struct space_plan *p,
+                                   Pb__RequestOp *const *ops, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const Pb__DeleteRangeRequest *d = ops[i]->request_delete_range;
+        if (ops[i]->request_case ==
+                PB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE &&
+            api_space_has_open_end(d) &&
+            (p->cleared.data == NULL ||
+             slice_cmp(proto_slice(d->key), p->cleared) < 0)) {
+            p->cleared = proto_slice(d->key);
+        }
+    }
 }
 
 /* Whether all keys of the first deletion are before those of the second. */
@@ -162,7 +199,7 @@ static bool api_space_is_before(const Pb__DeleteRangeRequest *first,
     if (end.size == 0) {
         return slice_cmp(proto_slice(first->key), key) < 0;
     }
-    return !(end.size == 1 && end.data[0] == 0) && slice_cmp(end, key) <= 0;
+    return !api_space_has_open_end(first) && slice_cmp(end, key) <= 0;
 }
 
 /* Deletions may overlap, and each key frees its space only once. */
@@ -201,10 +238,12 @@ static void api_space_plan(struct space_plan *p, Pb__RequestOp *const *ops,
 {
     api_space_add_puts(p, ops, count, true);
     for (size_t i = 0; i < p->count && !p->is_exact; i++) {
-        p->is_exact = !quota_has_room(p->items[i].account, p->items[i].size);
+        p->is_exact =
+            !quota_has_room(p->items[i].account, p->items[i].claim.worst);
     }
     if (p->is_exact) {
         p->count = 0;
+        api_space_find_cleared(p, ops, count);
         api_space_add_puts(p, ops, count, true);
         api_space_add_deletions(p, ops, count);
     }
@@ -223,32 +262,37 @@ bool api_space_is_visible(const struct api *a, const struct auth_caller *who,
 
 /* The use of a prefix that also has the keys of others is left out. */
 static int api_space_refuse(struct api *a, const struct auth_caller *who,
-                            const struct api_growth *g)
+                            const struct api_growth *g, bool is_of_bytes)
 {
     const struct quota_account *account = g->account;
-    bool is_of_bytes = !quota_fits(account, (struct quota_size){g->size.bytes});
     struct buf *text =
         api_tenant_refusal(a, is_of_bytes ? API_LIMIT_BYTES : API_LIMIT_KEYS);
     int64_t limit = is_of_bytes ? account->limit.bytes : account->limit.keys;
     int64_t used = is_of_bytes ? account->used.bytes + account->reserved.bytes
                                : account->used.keys + account->reserved.keys;
-    buf_append_str(text, "the quota of ");
+    buf_append_str(text, PROTO_QUOTA_TEXT);
     api_tenant_quote(text, account->prefix);
     buf_printf(text, " is exceeded: its limit is %" PRId64 " %s", limit,
                is_of_bytes ? "bytes" : "keys");
     if (api_space_is_visible(a, who, account)) {
         buf_printf(text, ", %" PRId64 " are used", used);
     }
-    buf_printf(text, ", and the write adds %" PRId64,
-               is_of_bytes ? g->size.bytes : g->size.keys);
+    int64_t added = is_of_bytes ? g->claim.net.bytes : g->claim.net.keys;
+    if (added > 0) {
+        buf_printf(text, ", and the write adds %" PRId64, added);
+    } else {
+        buf_append_str(text, ", and concurrent writes may need the space that "
+                             "this one frees; try again");
+    }
     return API_OVER_LIMIT;
 }
 
 static int api_space_check(struct api *a, const struct auth_caller *who,
                            const struct api_growth *g)
 {
-    if (!quota_fits(g->account, g->size)) {
-        return api_space_refuse(a, who, g);
+    enum quota_verdict verdict = quota_check(g->account, &g->claim);
+    if (verdict != QUOTA_FITS) {
+        return api_space_refuse(a, who, g, verdict == QUOTA_OVER_BYTES);
     }
     if (!api_space_has_much_history(a, g->account) ||
         !api_space_is_store_half_full(a)) {
@@ -268,9 +312,7 @@ static int api_space_check(struct api *a, const struct auth_caller *who,
 
 static void api_space_reserve(struct api_reserved *r, struct api_growth g)
 {
-    g.size.bytes = g.size.bytes > 0 ? g.size.bytes : 0;
-    g.size.keys = g.size.keys > 0 ? g.size.keys : 0;
-    quota_reserve(g.account, g.size);
+    quota_reserve(g.account, &g.claim);
     if (r->count == 0) {
         r->first = g;
     } else {
@@ -283,11 +325,11 @@ static void api_space_reserve(struct api_reserved *r, struct api_growth g)
 void api_space_release(struct api_reserved *r)
 {
     if (r->count) {
-        quota_release(r->first.account, r->first.size);
+        quota_release(r->first.account, &r->first.claim);
     }
     if (r->count > 1) {
         for (uint32_t i = 0; i < r->count - 1; i++) {
-            quota_release(r->others[i].account, r->others[i].size);
+            quota_release(r->others[i].account, &r->others[i].claim);
         }
         free(r->others);
         r->others = NULL;
@@ -341,17 +383,18 @@ int api_space_reserve_put(struct api_call *c, const struct proto_put *put)
             return 0;
         }
     }
-    const struct api_growth g = {
-        account, {(int64_t)(put->key.size + put->value.size), 1}};
-    if (account->parent == NULL && quota_has_room(account, g.size) &&
+    const struct quota_size size = {(int64_t)(put->key.size + put->value.size),
+                                    1};
+    if (account->parent == NULL && quota_has_room(account, size) &&
         !(api_space_has_much_history(a, account) &&
           api_space_is_store_half_full(a))) {
-        api_space_reserve(&c->reserved, g);
+        api_space_reserve(&c->reserved,
+                          (struct api_growth){account, {size, size, size}});
         return 0;
     }
     struct space_plan plan = {.api = a};
     for (; account; account = account->parent) {
-        plan.is_exact |= !quota_has_room(account, g.size);
+        plan.is_exact |= !quota_has_room(account, size);
     }
     api_space_add_put(&plan, put->key, put->value.size, put->ignore_value,
                       true);

@@ -35,7 +35,12 @@
     X(TOO_MANY_LIMITS, RESOURCE_EXHAUSTED,                                    \
       "cofre: at most 50000 prefixes and users can have limits of their own") \
     X(RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED,                                 \
-      "grpc: trying to send message larger than max")                         \
+      "grpc: trying to send message larger than max: a response may have "    \
+      "2 GiB, and all responses half of the node's memory; read in pages. "   \
+      "If the request was a write, it has been applied")                      \
+    X(WATCH_KEYS_TOO_LARGE, RESOURCE_EXHAUSTED,                               \
+      "cofre: watches on keys above 1 KiB already use 1/16 of the node's "    \
+      "memory")                                                               \
     X(LEASE_NOT_FOUND, NOT_FOUND, PROTO_LEASE_NOT_FOUND_TEXT)                 \
     X(LEASE_EXISTS, FAILED_PRECONDITION, "etcdserver: lease already exists")  \
     X(NOT_LEADER, FAILED_PRECONDITION, "etcdserver: not leader")              \

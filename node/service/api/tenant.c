@@ -199,11 +199,12 @@ static struct api_tenant *api_tenant_identify(struct api *a,
                                               struct api_connection now)
 {
     struct auth_caller who;
-    int err = api_get_caller(a, call, &who);
-    bool is_user = err == 0 && who.user.size;
+    bool is_user = api_get_caller(a, call, &who) == 0 && who.user.size;
     struct api_tenant *t = api_tenant_get(
         a, is_user ? who.user : grpc_call_address(call), is_user);
-    if (place == NULL || err) {
+    /* A call without a user tells nothing about the next one with the same
+     * token: see auth_find_certificate_user(). */
+    if (place == NULL || (!is_user && auth_is_on(a->tenants.auth))) {
         return t;
     }
     struct api_connection *c = (struct api_connection *)*place;

@@ -56,7 +56,7 @@ struct api_reserved {
     uint32_t count;
     struct api_growth {
         struct quota_account *account;
-        struct quota_size size;
+        struct quota_claim claim;
     } first, *others; /* `others` is on the heap */
 };
 

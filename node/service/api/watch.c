@@ -114,12 +114,29 @@ static int api_watch_authorize(struct api_stream *s,
                : api_authorize_keys(s->api, s->call, AUTH_READ, key, w->end);
 }
 
+/* The number of watches bounds the memory of short keys. */
+static int api_watch_check_size(const struct api *a,
+                                const struct proto_watch_create *w)
+{
+    const struct unread *u = a->config.unread;
+    size_t size = w->key.size + w->end.size;
+    struct watch_stats stats;
+    if (size <= WATCH_SHORT_BYTES_MAX || u == NULL) {
+        return 0;
+    }
+    watch_get_stats(a->config.watch, &stats);
+    return stats.long_key_bytes + size > (uint64_t)u->max / 2
+               ? API_WATCH_KEYS_TOO_LARGE
+               : 0;
+}
+
 static int api_watch_create(struct api_stream *s, struct slice message)
 {
     struct proto_watch_create asked;
     int err = proto_decode_watch_create(message, &asked);
     int refusal = err ? 0 : api_watch_authorize(s, &asked);
     refusal = err || refusal ? refusal : api_tenant_check_watch(s);
+    refusal = err || refusal ? refusal : api_watch_check_size(s->api, &asked);
     if (refusal) {
         api_audit_watch(s->api, s->call, message, refusal);
         api_watch_refuse(s, refusal);

@@ -348,6 +348,7 @@ int apply_entry(struct apply *a, uint64_t index, uint64_t term,
                           : apply_dispatch(a, &e, index, to);
     if (a->overflow) {
         to->err = ERR_TOO_LARGE;
+        buf_release(&to->body);
     }
     mvcc_end(m, index, term);
     to->revision = mvcc_revision(m);

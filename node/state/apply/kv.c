@@ -143,6 +143,7 @@ int apply_do_delete(struct apply *a, const struct proto_delete *del,
 {
     bool pairs = del->prev_kv && body;
     buf_reset(&a->scratch, 1 << 16);
+    a->scratch.max = pairs ? body->max - body->size : a->scratch.max;
     struct delete_run run = {.a = a, .body = pairs ? &a->scratch : NULL};
     int64_t count = 0;
     int err = mvcc_delete_range(*a->mvcc, del->key, del->end, pairs, deleted,
@@ -157,6 +158,7 @@ int apply_do_delete(struct apply *a, const struct proto_delete *del,
     if (err == 0 && pairs) {
         err = buf_append_slice(body, buf_slice(&a->scratch));
     }
+    buf_reset(&a->scratch, 1 << 16);
     return apply_check_overflow(a, err);
 }
 

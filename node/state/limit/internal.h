@@ -11,7 +11,7 @@
 #define LIMIT_ROW_USER LIMIT_ROWS "user/"
 #define LIMIT_ROW_REVISION LIMIT_ROWS "revision"
 #define LIMIT_ROW_USE LIMIT_USE_ROWS "prefix/"
-#define LIMIT_ROW_USE_REVISION LIMIT_USE_ROWS "revision"
+#define LIMIT_ROW_USE_REVISION LIMIT_USE_ROWS "counted"
 #define LIMIT_ROW_LEASE LIMIT_USE_ROWS "lease/"
 
 /* Bits of quota_account.origins. */

@@ -12,13 +12,14 @@
  *                            a pblim.SetRequest
  *   cofreLimit/revision      the number of changes of these rows
  *   cofreUse/prefix/PREFIX   see quota_encode(); missing: not counted yet
- *   cofreUse/revision        the revision of the store that these rows describe
+ *   cofreUse/counted         the revision of the store that these rows describe
  *   cofreUse/lease/ID        the name of the user who was granted the lease
  *
  * Numbers have 8 bytes, big endian. A cluster in which no limit was ever set
  * has none of these rows. Programs that change keys and do not know the rows,
- * such as an etcd or `backup fetch --at`, leave a lower cofreUse/revision; then
- * all prefixes are counted again.
+ * such as an etcd or `backup fetch --at`, leave a lower cofreUse/counted; then
+ * all prefixes are counted again. So does cofre 0.3, whose counts can be wrong,
+ * and which has the same number in cofreUse/revision.
  *
  * Pure, except that it reads mvcc. Loop thread only.
  */

@@ -77,13 +77,26 @@ void quota_change(struct quota_book *b, struct quota_account *a,
     }
 }
 
-bool quota_fits(const struct quota_account *a, struct quota_size growth)
+static bool quota_exceeds(int64_t used, int64_t more, int64_t limit)
 {
-    return (growth.bytes <= 0 ||
-            a->used.bytes + a->reserved.bytes + growth.bytes <=
-                a->limit.bytes) &&
-           (growth.keys <= 0 ||
-            a->used.keys + a->reserved.keys + growth.keys <= a->limit.keys);
+    return more > 0 && used + more > limit;
+}
+
+/* An overwrite that enlarges no key needs no room, unless a pending write
+ * counts on the space of such a key. */
+enum quota_verdict quota_check(const struct quota_account *a,
+                               const struct quota_claim *c)
+{
+    if ((c->growth.bytes || a->trade_count) &&
+        quota_exceeds(a->used.bytes, a->reserved.bytes + c->net.bytes,
+                      a->limit.bytes)) {
+        return QUOTA_OVER_BYTES;
+    }
+    return (c->growth.keys || a->trade_count) &&
+                   quota_exceeds(a->used.keys, a->reserved.keys + c->net.keys,
+                                 a->limit.keys)
+               ? QUOTA_OVER_KEYS
+               : QUOTA_FITS;
 }
 
 /* ---- the first count ---- */

@@ -161,16 +161,24 @@ void quota_remove(struct quota_book *b, struct quota_account *a)
     quota_close_account(a);
 }
 
-void quota_reserve(struct quota_account *a, struct quota_size growth)
+static bool quota_is_trade(const struct quota_claim *c)
 {
-    a->reserved.bytes += growth.bytes;
-    a->reserved.keys += growth.keys;
+    return c->growth.bytes &&
+           (c->net.bytes < c->growth.bytes || c->net.keys < c->growth.keys);
+}
+
+void quota_reserve(struct quota_account *a, const struct quota_claim *c)
+{
+    a->reserved.bytes += c->worst.bytes;
+    a->reserved.keys += c->worst.keys;
+    a->trade_count += quota_is_trade(c);
     a->refs++;
 }
 
-void quota_release(struct quota_account *a, struct quota_size growth)
+void quota_release(struct quota_account *a, const struct quota_claim *c)
 {
-    a->reserved.bytes -= growth.bytes;
-    a->reserved.keys -= growth.keys;
+    a->reserved.bytes -= c->worst.bytes;
+    a->reserved.keys -= c->worst.keys;
+    a->trade_count -= quota_is_trade(c);
     quota_unref(a);
 }

@@ -31,6 +31,14 @@ struct quota_size {
     int64_t bytes, keys;
 };
 
+/* What a write does to an account. It is admitted by the present values of its
+ * keys, but other writes may change them before it is applied. */
+struct quota_claim {
+    struct quota_size net;    /* with the space that it frees */
+    struct quota_size growth; /* of the keys that it adds or enlarges */
+    struct quota_size worst;  /* if none of its keys exists any more */
+};
+
 /* Old versions that were replaced up to `revision`. A compaction at or above
  * that revision deletes all of them. */
 struct quota_span {
@@ -43,7 +51,10 @@ struct quota_account {
     struct quota_account *parent; /* the next shorter prefix; NULL: none */
     struct quota_size limit;
     struct quota_size used;
-    struct quota_size reserved; /* growth by writes that are not applied yet */
+    /* The worst case of the writes that are not applied yet, and how many of
+     * them pay for one key with the space of another. */
+    struct quota_size reserved;
+    uint32_t trade_count;
     /* Until the existing keys are counted, `used` has only the keys before
      * `uncounted`. */
     bool is_counted;
@@ -99,9 +110,11 @@ void quota_count_key(struct quota_account *a, struct slice key,
 /* There is no further key below the prefix. */
 void quota_count_end(struct quota_book *b, struct quota_account *a);
 
-/* Whether the growth fits beside what is used and reserved. A number that does
- * not grow always fits, also above its limit. */
-bool quota_fits(const struct quota_account *a, struct quota_size growth);
+enum quota_verdict { QUOTA_FITS, QUOTA_OVER_BYTES, QUOTA_OVER_KEYS };
+/* Whether the write fits beside what is used and reserved, in any order of the
+ * writes. One that does not grow also fits above the limit. */
+enum quota_verdict quota_check(const struct quota_account *a,
+                               const struct quota_claim *c);
 /* Whether an eighth of each limit would remain after the growth. */
 static inline bool quota_has_room(const struct quota_account *a,
                                   struct quota_size growth)
@@ -112,8 +125,8 @@ static inline bool quota_has_room(const struct quota_account *a,
                a->limit.keys - (a->limit.keys >> 3);
 }
 /* Keeps the account in memory until quota_release(), also if it is removed. */
-void quota_reserve(struct quota_account *a, struct quota_size growth);
-void quota_release(struct quota_account *a, struct quota_size growth);
+void quota_reserve(struct quota_account *a, const struct quota_claim *c);
+void quota_release(struct quota_account *a, const struct quota_claim *c);
 
 /* An upper bound of the space of old versions that were replaced since the
  * account has a limit in bytes, and are not compacted. */

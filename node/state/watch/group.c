@@ -4,7 +4,14 @@
 
 #include "internal.h"
 
-static struct watch_group *group_new(struct slice key, struct slice end)
+static size_t group_long_bytes(const struct watch_group *g)
+{
+    size_t size = g->key.size + g->end.size;
+    return size > WATCH_SHORT_BYTES_MAX ? size : 0;
+}
+
+static struct watch_group *group_new(struct watch_hub *h, struct slice key,
+                                     struct slice end)
 {
     struct watch_group *g = mem_zalloc(sizeof *g + key.size + end.size);
     uint8_t *bytes = (uint8_t *)(g + 1);
@@ -17,6 +24,7 @@ static struct watch_group *group_new(struct slice key, struct slice end)
     g->key = slice_of(bytes, key.size);
     g->end = slice_of(bytes + key.size, end.size);
     list_init(&g->watchers);
+    h->stats.long_key_bytes += group_long_bytes(g);
     return g;
 }
 
@@ -41,14 +49,14 @@ struct watch_group *watch_group_get(struct watch_hub *h, struct slice key,
         uint64_t hash = table_hash(key);
         g = watch_group_find_key(h, key, hash);
         if (!g) {
-            g = group_new(key, end);
+            g = group_new(h, key, end);
             table_add(&h->groups, &g->link, hash);
         }
         return g;
     }
     g = watch_tree_find(h->ranges, key, end);
     if (!g) {
-        g = group_new(key, end);
+        g = group_new(h, key, end);
         h->ranges = watch_tree_insert(h->ranges, g);
     }
     return g;
@@ -64,6 +72,7 @@ void watch_group_put(struct watch_hub *h, struct watch_group *g)
     } else {
         h->ranges = watch_tree_remove(h->ranges, g);
     }
+    h->stats.long_key_bytes -= group_long_bytes(g);
     free(g);
 }
 

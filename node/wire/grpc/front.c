@@ -226,7 +226,8 @@ static void grpc_front_start_job(const struct relay_answer *a)
     timer_start(f->later, 0, 0);
 }
 
-/* Runs a slice of the first job. */
+/* Runs a slice of the first job. Short of memory, it stays first, so that only
+ * one response grows. */
 static void grpc_front_run_first_job(struct grpc_front *f)
 {
     struct job *w = container_of(f->jobs.next, struct job, link);
@@ -234,7 +235,8 @@ static void grpc_front_run_first_job(struct grpc_front *f)
         list_remove(&w->link);
         grpc_call_unref(w->call);
         free(w);
-    } else if (++w->slice_count == WORK_SLICES_IN_ROW) {
+    } else if (++w->slice_count >= WORK_SLICES_IN_ROW &&
+               unread_may_begin(f->server->config.unread)) {
         w->slice_count = 0;
         list_remove(&w->link);
         list_insert(&f->jobs, WORK_OPEN_MAX - 1, &w->link);

@@ -191,6 +191,8 @@ bool proto_is_learner_text(const char *text);
 /* The beginning of the error by which a member reports that it waits for the
  * store of another member. The command line and the console recognize it. */
 #define PROTO_REPAIR_PREFIX "mending"
+/* Precedes the prefix in the error of a write that exceeds a quota. */
+#define PROTO_QUOTA_TEXT "the quota of "
 /* Whether the text is an error of etcd's API, and not one of gRPC or of the
  * connection. */
 bool proto_is_api_error(const char *text);

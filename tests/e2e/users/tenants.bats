@@ -235,3 +235,72 @@ quota_is_refused() { # TEXT
     has "$(ctl lease list)" "found 1 leases"
     has "$(ctl lease timetolive "$lease" --keys)" "/a/leased"
 }
+
+@test "a first call without a user does not lift the quota of its connection" {
+    local url call
+    kamaji_start
+    kamaji_create one
+    as root quota set --each-role --bytes 50
+    url=https://127.0.0.1:$(<"$DIR/1.client")/etcdserverpb.KV/Put
+    printf '\0\0\0\0\x6e\x0a\x06/one/a\x12\x64%s' "$(text 100)" >put
+    call=(-s --http2 --cacert ca.pem --cert one.pem --key one.key -D - -o /dev/null
+        -w 'connects=%{num_connects}\n' -H 'content-type: application/grpc' --data-binary @put "$url")
+    run curl "${call[@]}" -H 'grpcgateway-accept: */*' --next "${call[@]}"
+    has "$output" connects=0
+    has "$output" "is exceeded"
+    is "" "$(as root get /one/a)"
+}
+
+# Leaves the small one of two keys that one Txn has written.
+delete_with_prev_kv() { # PREFIX
+    ctl quota set "$1" --bytes 1kB
+    ctl txn <<<"
+put ${1}0 1
+put ${1}1 $(text 500)
+
+"
+    ctl endpoint hashkv # flushes the store
+    ctl del "${1}1" --prev-kv
+}
+
+@test "a deletion with --prev-kv is counted, and the wrong count of cofre 0.3 is corrected" {
+    local old
+    old=$("$ROOT/tests/lib/released.sh" f7dcb53 3>&-)
+    [ -n "$old" ] || skip "no binaries of f7dcb53"
+    cluster_init 1
+    COFRE=$old/cofre cluster_start
+    delete_with_prev_kv /a/
+    uses 1 /a/ "504 1"
+    node_stop 1
+    cluster_start
+    wait_for 30 uses 1 /a/ "5 1"
+    delete_with_prev_kv /b/
+    uses 1 /b/ "5 1"
+}
+
+@test "undo restores a prefix whose quota is full of other keys" {
+    import_keys() { seq -f 'k%g=v' "$2" >keys.env && ctl import keys.env --to "$1" >/dev/null; }
+    cluster_init 1
+    cluster_start
+    ctl quota set /a/ --keys 2000
+    import_keys /a/deployments/ 1000
+    ctl snapshot save a.db
+    ctl del /a/ --prefix
+    import_keys /a/events/ 2000
+    ctl undo --prefix /a/ --from a.db --yes
+    is 1000 "$(ctl get /a/deployments/ --prefix --keys-only | grep -c /a/)"
+    is "" "$(ctl get /a/events/ --prefix)"
+}
+
+@test "undo's own transactions do not keep each other out of a nearly full quota" {
+    import_values() { seq -f "k%04g=$(text "$1")" 1000 >keys.env && ctl import keys.env --to /a/ >/dev/null; }
+    cluster_init 1
+    cluster_start
+    import_values 2001
+    ctl snapshot save a.db
+    import_values 2000
+    ctl quota set /a/ --bytes 2009000
+    wait_for 30 uses 1 /a/ "2008000 1000"
+    ctl undo --prefix /a/ --from a.db --yes
+    uses 1 /a/ "2009000 1000"
+}

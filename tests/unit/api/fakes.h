@@ -283,6 +283,9 @@ static inline void commit(void)
         list_remove(&p->link);
         struct bytes *data = p->data;
         assert_int_equal(apply_request_id(bytes_slice(data)), p->id);
+        api_applying(
+            fake.api,
+            &(struct raft_entry){.index = fake.index + 1, .data = data}, p);
         assert_int_equal(
             apply_entry(fake.apply, ++fake.index, 1, bytes_slice(data), p->out),
             0);

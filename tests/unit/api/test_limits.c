@@ -86,6 +86,98 @@ static void concurrent_puts_through_one_member_stay_below_it(void **state)
     assert_true(refused > 500 && accepted > 500);
 }
 
+/* Deletes `old`, or all from it on if it is `key`, and puts `key` unless it is
+ * NULL. */
+static void begin_rename(struct grpc_call *c, const char *old, const char *key,
+                         size_t size)
+{
+    Pb__DeleteRangeRequest d = PB__DELETE_RANGE_REQUEST__INIT;
+    Pb__PutRequest p = PB__PUT_REQUEST__INIT;
+    Pb__RequestOp first = PB__REQUEST_OP__INIT, second = first;
+    Pb__RequestOp *ops[] = {&first, &second};
+    Pb__TxnRequest txn = PB__TXN_REQUEST__INIT;
+    d.key = data_of(old);
+    d.range_end = (ProtobufCBinaryData){key == old, zeros};
+    first.request_case = PB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+    first.request_delete_range = &d;
+    p.key = data_of(key ? key : "");
+    p.value = (ProtobufCBinaryData){size, zeros};
+    second.request_case = PB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    second.request_put = &p;
+    txn.success = ops;
+    txn.n_success = key ? 2 : 1;
+    call_init(c, "/etcdserverpb.KV/Txn");
+    call_pb(c, &txn);
+}
+
+static void concurrent_renames_and_overwrites_stay_below_it(void **state)
+{
+    enum { CALLS = 6, KEYS = 16, LIMIT = 500 };
+    struct grpc_call calls[CALLS];
+    struct rng r = {test_env_number("SEED", 1)};
+    int refused = 0;
+    set_quota("a", LIMIT);
+    for (int round = 0; round < 1000; round++) {
+        for (int i = 0; i < CALLS; i++) {
+            uint64_t from = rng_below(&r, KEYS), kind = rng_below(&r, 8);
+            uint64_t to = (from + 1 + rng_below(&r, KEYS - 1)) % KEYS;
+            const char old[] = {'a', (char)('a' + from), 0};
+            const char key[] = {'a', (char)('a' + to), 0};
+            size_t size = rng_below(&r, 4) ? 98 : 48;
+            if (kind < 4) {
+                begin_put(&calls[i], key, size);
+            } else {
+                begin_rename(&calls[i], old, kind == 4 ? NULL : key, size);
+            }
+        }
+        commit_all();
+        for (int i = 0; i < CALLS; i++) {
+            refused += calls[i].code != GRPC_OK;
+            call_end(&calls[i]);
+        }
+        assert_in_range(account_of("a")->used.bytes, 0, LIMIT);
+    }
+    assert_in_range(refused, 500, 1000 * CALLS - 1000);
+}
+
+static void a_full_prefix_takes_overwrites_and_one_rename(void **state)
+{
+    struct grpc_call first, second;
+    set_quota("a", 200);
+    assert_int_equal(put("a1", 98), GRPC_OK);
+    assert_int_equal(put("a2", 98), GRPC_OK);
+    for (int renames = 0; renames <= 1; renames++) {
+        if (renames) {
+            begin_rename(&first, "a1", "a3", 98);
+        } else {
+            begin_put(&first, "a1", 98);
+        }
+        begin_put(&second, "a1", 98);
+        commit_all();
+        assert_int_equal(first.code, GRPC_OK);
+        assert_int_equal(second.code,
+                         renames ? GRPC_RESOURCE_EXHAUSTED : GRPC_OK);
+        call_end(&first);
+        call_end(&second);
+    }
+    assert_non_null(strstr(second.text, "try again"));
+}
+
+static void a_key_that_is_deleted_and_put_frees_its_space_once(void **state)
+{
+    const char *key = "a1";
+    set_quota("a", 100);
+    assert_int_equal(put(key, 98), GRPC_OK);
+    for (size_t size = 98; size <= 99; size++) {
+        struct grpc_call c;
+        begin_rename(&c, key, key, size);
+        commit_all();
+        assert_int_equal(c.code,
+                         size == 98 ? GRPC_OK : GRPC_RESOURCE_EXHAUSTED);
+        call_end(&c);
+    }
+}
+
 /* The branch that would not run counts too, and so does a nested Txn. */
 static void each_branch_of_a_txn_has_to_fit(void **state)
 {
@@ -226,6 +318,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(writes_in_flight_count_until_they_end),
         TEST(concurrent_puts_through_one_member_stay_below_it),
+        TEST(concurrent_renames_and_overwrites_stay_below_it),
+        TEST(a_full_prefix_takes_overwrites_and_one_rename),
+        TEST(a_key_that_is_deleted_and_put_frees_its_space_once),
         TEST(each_branch_of_a_txn_has_to_fit),
         TEST(a_key_in_a_loop_cannot_fill_the_store),
         TEST(a_start_reads_the_use_unless_it_is_outdated),

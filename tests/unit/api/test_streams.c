@@ -66,6 +66,38 @@ static void slow_watch_stream(void **state)
     assert_int_equal(stats.stream_count + stats.watcher_count, 0);
 }
 
+static bool is_watch_created(struct grpc_call *c, uint8_t first, size_t size)
+{
+    uint8_t key[2 * WATCH_SHORT_BYTES_MAX] = {first};
+    Pb__WatchCreateRequest q = PB__WATCH_CREATE_REQUEST__INIT;
+    q.key = (ProtobufCBinaryData){size, key};
+    create(c, &q);
+    Pb__WatchResponse *r =
+        call_answer(c, c->count - 1, &pb__watch_response__descriptor);
+    bool is_created = !r->canceled;
+    assert_true(is_created ||
+                strstr(r->cancel_reason, "1/16 of the node's memory"));
+    FREE(r);
+    return is_created;
+}
+
+static void long_keys_of_watches_have_a_limit(void **state)
+{
+    enum { LONG = WATCH_SHORT_BYTES_MAX + 1 };
+    static struct unread unread = {.max = 4 * LONG};
+    fake.api->config.unread = &unread;
+    for (int round = 0; round < 2; round++) {
+        struct grpc_call c;
+        stream_begin(&c, "/etcdserverpb.Watch/Watch");
+        assert_true(is_watch_created(&c, 'a', LONG));
+        assert_false(is_watch_created(&c, 'b', LONG + 1));
+        assert_true(is_watch_created(&c, 'b', LONG));
+        assert_false(is_watch_created(&c, 'c', LONG));
+        assert_true(is_watch_created(&c, 'c', LONG - 1));
+        call_end(&c);
+    }
+}
+
 /* Clients that do not read their answers are stopped by flow control, and
  * continue when they have read them. */
 static void unread_answers(void **state)
@@ -405,6 +437,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_new, world_free)
     const struct CMUnitTest tests[] = {
         TEST(slow_watch_stream),
+        TEST(long_keys_of_watches_have_a_limit),
         TEST(unread_answers),
         TEST(forwarded_renewals),
         TEST(keepalive_leader),

@@ -177,6 +177,46 @@ static void long_compares(void **state)
     assert_int_equal(after.txn_total - before.txn_total, 1);
 }
 
+/* Lists 8 MB, on the loop, on an I/O thread and in a Txn that writes. */
+static void responses_have_a_ceiling(void **state)
+{
+    static struct unread unread;
+    Pb__RangeRequest all = PB__RANGE_REQUEST__INIT;
+    Pb__PutRequest put = PB__PUT_REQUEST__INIT;
+    Pb__RequestOp list = PB__REQUEST_OP__INIT, write = list;
+    Pb__RequestOp *ops[] = {&list, &list, &list, &write};
+    Pb__TxnRequest txn = PB__TXN_REQUEST__INIT;
+    all.key = put.key = data_of("m");
+    all.range_end = data_of("n");
+    list.request_case = PB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    list.request_range = &all;
+    write.request_case = PB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    write.request_put = &put;
+    txn.success = ops;
+    put_many(7000, 360);
+    store_flush(&fake.store);
+    fake.api->config.unread = &unread;
+    for (int i = 0; i < 6; i++) {
+        struct grpc_call c;
+        bool fits = i >= 3, writes = i % 3 == 2;
+        int64_t revision = mvcc_revision(fake.store.mvcc);
+        unread.max = fits ? 8 << 20 : 1 << 20;
+        txn.n_success = 3 + writes;
+        if (writes) {
+            call_init(&c, "/etcdserverpb.KV/Txn");
+            call_pb(&c, &txn);
+            commit_all();
+            assert_int_equal(((struct api_call *)c.ctx)->out.body.capacity, 0);
+        } else {
+            read_txn(&c, &txn, i % 3);
+        }
+        assert_int_equal(c.code, fits ? GRPC_OK : GRPC_RESOURCE_EXHAUSTED);
+        assert_int_equal(mvcc_revision(fake.store.mvcc), revision + writes);
+        call_end(&c);
+        assert_int_equal(unread.begun, 0);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -184,6 +224,7 @@ int main(void)
         TEST(long_reads),
         TEST(long_reads_begin_again),
         TEST(long_compares),
+        TEST(responses_have_a_ceiling),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
