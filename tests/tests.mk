@@ -40,8 +40,10 @@ $(BUILD)/san/tests/unit/raft/test_scenario.o: CPPFLAGS += -DSCENARIO_DIR='"$(CUR
 $(BUILD)/san/tests/unit/backup/test_model: private WRAPPED := time
 $(BUILD)/san/tests/unit/kvdb/test_ahead: private WRAPPED := machine_page_bytes madvise
 $(BUILD)/san/tests/unit/server/test_hooks: private WRAPPED := hooks_new replica_read replica_status httpclient_send
+$(BUILD)/san/tests/unit/server/test_move: private WRAPPED := replica_propose replica_has_leader node_get
 $(BUILD)/san/tests/unit/server/test_look_ahead: private WRAPPED := getrusage
 $(BUILD)/san/tests/unit/kvdb/test_defrag: private WRAPPED := kvdb_find_map
+$(BUILD)/san/tests/unit/mvcc/test_longkey: private WRAPPED := qsort
 $(BUILD)/san/tests/unit/peer/test_snapshot: private WRAPPED := statvfs
 $(BUILD)/san/tests/unit/wal/test_check: private WRAPPED := pread
 # make unit UNIT="raft wal" runs those of two modules.
@@ -233,7 +235,7 @@ $(BUILD)/bench/client: $(wildcard tests/bench/client/*.go)
 	$(SAY) GO $@
 	$(Q)mkdir -p $@.go && cp $^ $@.go && cd $@.go && export CGO_ENABLED=0 GOFLAGS='-mod=mod -buildvcs=false' && \
 	    { [ -f go.sum ] || { rm -f go.mod && go mod init bench && go get go.etcd.io/etcd/client/v3@v3.7.4; } 2>&1 | sed '/^go: \(added\|creating\|downloading\)/d'; } && \
-	    go vet . && go build -trimpath -gcflags=all=-dwarf=false -o ../client .
+	    go build -trimpath -gcflags=all=-dwarf=false -o ../client . && go vet -trimpath -gcflags=all=-dwarf=false .
 $(BUILD)/bench/mvcc_store: $(BUILD)/rel/tests/bench/mvcc_store.o $(call archives,rel,mvcc)
 	$(call link,rel,-llmdb $(CRYPTO) -lpthread)
 $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o

@@ -86,6 +86,7 @@ check_settings
     (umask 077 && mkdir -p "$data" && echo "${ETCD_ADVERTISE_CLIENT_URLS%%,*}" >"$data/client-url")
 # The data directory is passed as a flag, because cofre-leave finds it in the command line.
 unset ETCD_DATA_DIR
+export ETCD_INITIAL_CLUSTER_STATE=auto
 if [ -e "$data/recover" ]; then
     # cofre-recover has created this file: the node continues as a cluster of one member.
     rm "$data/recover"
@@ -93,6 +94,6 @@ if [ -e "$data/recover" ]; then
     exec cofre --data-dir="$data" --force-new-cluster "$@"
 fi
 # The node executes this program when all hosts wait without data for the backup.
-export COFRE_RESTORE_PROGRAM="$library/restore.sh" ETCD_INITIAL_CLUSTER_STATE=auto
+export COFRE_RESTORE_PROGRAM="$library/restore.sh"
 [ ! -e "$data/restoring" ] || exec "$COFRE_RESTORE_PROGRAM" --data-dir="$data" "$@"
 exec cofre --data-dir="$data" "$@"

@@ -55,6 +55,7 @@
     X(LIFE_MARK_BY_HISTORY) /* marks backups without their epoch */         \
     X(LIFE_ASIDE_UNREPORTED) /* does not report lost writes */              \
     X(LIFE_BRANCH_DELETED) /* deletes data that it should move */           \
+    X(LIFE_FOREIGN_LOG_SERVED) /* applies the log of another history */     \
     X(LIFE_COPY_TRUSTED) /* does not compare the witness's storage */       \
     X(LIFE_RENAME_TRUSTED) /* relies on RENAME_NOREPLACE of a share */      \
     X(LIFE_WITNESS_UNREVOKED) /* a recovery leaves the witness valid */     \

@@ -152,6 +152,7 @@ int node_services_start(struct node *n)
         .election_timeout_ms = n->config->election_timeout_ms,
         .request_timeout_ms = config_request_timeout_ms(n->config),
         .strict_reconfig = n->config->strict_reconfig_check,
+        .learners_max = n->config->max_learners,
         .bcrypt_cost = (uint32_t)n->config->bcrypt_cost,
         .knows_by_certificate = n->config->client_tls.client_cert_auth,
         .lease_checkpoints = n->config->gates & GATE_LEASE_CHECKPOINT,

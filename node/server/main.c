@@ -7,6 +7,7 @@
 #include "net/net.h"
 #include "proxy/proxy.h"
 #include "server.h"
+#include "server/start/restart.h"
 #include "tcpproxy/tcpproxy.h"
 
 int main(int argc, char **argv)
@@ -27,6 +28,7 @@ int main(int argc, char **argv)
         return tcpproxy_main(argc - 1, argv + 1);
     }
     if (config_load(argc, argv, &c, &status) == CONFIG_RUN) {
+        c.force_new_cluster &= !restart_was_forced();
         server_step_down(c.data_dir, c.wal_dir,
                          c.client_tls.cert_file[0] || c.peer_tls.cert_file[0]);
         status = server_run(&c);

@@ -80,10 +80,15 @@ static void replica_callbacks_apply_normal(struct node *n,
         if (err == ERR_CORRUPT) {
             node_repair_restart(n, "an entry cannot be applied to it");
         }
-        log_fatal("an entry of the log cannot be applied to this store; "
-                  "continuing would make this member differ from the others",
-                  LOG_UINT("index", e->index), LOG_UINT("term", e->term),
-                  LOG_ERR(err), LOG_STR("path", n->paths.store));
+        log_fatal(
+            "an entry of the log cannot be applied to this store; "
+            "continuing would make this member differ from the others",
+            LOG_UINT("index", e->index), LOG_UINT("term", e->term),
+            LOG_ERR(err), LOG_STR("path", n->paths.store),
+            LOG_STR(
+                "what-to-do",
+                "check the disk. If the store is damaged, restore a backup, or "
+                "save the readable keys with: cofrectl store repair DATA-DIR"));
     }
     api_follow_rights(n->api);
     watch_notify(n->store.watch);

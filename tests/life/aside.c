@@ -32,6 +32,16 @@ int __wrap_boot_set_aside(struct node *n, const char *why)
     return __real_boot_set_aside(n, why);
 }
 
+/* The directory that is kept has the earlier writes: see aside_check(). */
+REPLACES(node_aside_move);
+int __wrap_node_aside_move(struct node *n, bool keeps)
+{
+    if (keeps) {
+        world.running->host->replaced_ms = world.now_ms;
+    }
+    return __real_node_aside_move(n, keeps);
+}
+
 /* ---- the writes that a volume holds ---- */
 
 static void aside_hold(struct process *p)

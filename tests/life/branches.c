@@ -49,6 +49,11 @@ void branches_note_entry(struct slice data)
     }
 }
 
+uint64_t branches_began_ms(uint64_t epoch)
+{
+    return branches_find_epoch(epoch)->began_ms;
+}
+
 uint64_t branches_epoch(struct node *n)
 {
     const struct lineage *l = node_lineage(n);

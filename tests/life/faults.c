@@ -6,13 +6,12 @@
 #include "life.h"
 
 enum {
-    FAULT_MS_MAX = 100 * SECOND,
     LATENCY_MS_MAX = 10 * SECOND,
-    COPY_MS_MAX = 2 * SECOND, /* between the snapshots of two volumes */
+    STALL_MS_MAX = 6 * SECOND,
     AIM_MS = 20,
 };
 
-static struct host *faults_pick_host(void)
+struct host *faults_pick_host(void)
 {
     return &world.hosts[life_pick(world.host_count)];
 }
@@ -22,14 +21,14 @@ static uint64_t faults_pick_duration_ms(void)
     return life_chance(50) ? life_pick(3 * SECOND) : life_pick(FAULT_MS_MAX);
 }
 
-static char *faults_new_path(struct host *h)
+char *faults_new_path(struct host *h)
 {
     return mem_printf("%s.%" PRIu32, h->dir, h->copies++);
 }
 
 /* ---- machines ---- */
 
-static bool fault_CRASH(struct host *h)
+bool fault_CRASH(struct host *h)
 {
     bool is_all = life_chance(15);
     for (uint32_t i = 0; i < world.host_count; i++) {
@@ -41,13 +40,13 @@ static bool fault_CRASH(struct host *h)
 }
 
 /* These two are noted when they strike. */
-static bool fault_CRASH_AT_SYNC(struct host *h)
+bool fault_CRASH_AT_SYNC(struct host *h)
 {
     h->syncs_until_crash = 1 + (uint32_t)life_pick(20);
     return false;
 }
 
-static bool fault_SIGNAL(struct host *h)
+bool fault_SIGNAL(struct host *h)
 {
     host_signal(h);
     h->syncs_until_signal = (uint32_t)life_pick(6);
@@ -70,14 +69,14 @@ static void faults_cut(const struct host *h, const struct host *only)
     }
 }
 
-static bool fault_CUT(struct host *h)
+bool fault_CUT(struct host *h)
 {
     faults_cut(h, life_chance(70) ? NULL : faults_pick_host());
     life_after(faults_pick_duration_ms(), NULL, faults_heal, NULL);
     return world.host_count > 1;
 }
 
-static bool fault_DISK_HANGS(struct host *h)
+bool fault_DISK_HANGS(struct host *h)
 {
     h->hangs_until_ms = world.now_ms + faults_pick_duration_ms();
     life_trace("the disk of %s hangs until %" PRIu64, h->name,
@@ -85,7 +84,7 @@ static bool fault_DISK_HANGS(struct host *h)
     return true;
 }
 
-static bool fault_LOG_DAMAGED(struct host *h)
+bool fault_LOG_DAMAGED(struct host *h)
 {
     host_kill(h, life_pick(3 * SECOND));
     world.needs_operator = true;
@@ -94,197 +93,37 @@ static bool fault_LOG_DAMAGED(struct host *h)
     return disk_damage_log(h);
 }
 
-/* ---- older copies of volumes ---- */
-
-struct older_copy {
-    struct host *host;
-    struct known_history *history;
-    uint64_t made_ms, member_id, last_index;
-    char *from, *path;
-};
-
-static struct older_copy *faults_copy(struct host *h, const char *part)
+static void faults_find_damage(void *ctx)
 {
-    const struct node *n = host_node(h);
-    if (n == NULL || checks_history(n) == NULL) {
-        return NULL;
-    }
-    struct older_copy *c = mem_alloc(sizeof *c);
-    *c = (struct older_copy){h,
-                             checks_history(n),
-                             world.now_ms - SECOND,
-                             n->id,
-                             replica_status(n->replica)->last_index,
-                             mem_printf("%s%s", h->dir, part),
-                             faults_new_path(h)};
-    disk_copy(c->from, c->path);
-    return c;
+    kvdb_note_damage(NULL, "a fault of the simulator");
 }
 
-/* The other hosts are down or cut off at first, so that the copy leads. */
-static void faults_revert_volume(void *ctx)
+void faults_delete_store(struct host *h)
 {
-    struct older_copy *c = ctx;
-    if (world.is_calm) {
-        return;
-    }
-    life_trace("the volume of %s is reverted to %" PRIu64, c->host->name,
-               c->made_ms);
-    life_note(FAULT_VOLUME_REVERTED);
-    for (uint32_t i = 0; life_chance(50) && i < world.host_count; i++) {
-        host_kill(&world.hosts[i], 5 * SECOND + life_pick(30 * SECOND));
-    }
-    host_kill(c->host, 0);
-    disk_copy(c->path, c->from);
-    aside_forget(c->host);
-    branches_allow(c->history, c->made_ms);
-    world.needs_operator = true;
+    life_trace("the store of %s is deleted", h->name);
+    life_note(FAULT_STORE_DAMAGED);
+    aside_forget(h);
+    unlink(mem_printf("%s/member/store.mdb", h->dir));
 }
 
-static bool fault_VOLUME_REVERTED(struct host *h)
+/* A store in which a read has found damage is still readable here, so a node
+ * that finds no other one continues with all of its keys. */
+bool fault_STORE_DAMAGED(struct host *h)
 {
-    struct older_copy *c = faults_copy(h, "");
-    if (c) {
-        life_after(life_pick(FAULT_MS_MAX), NULL, faults_revert_volume, c);
+    if (host_node(h) == NULL) {
+        return false;
     }
-    return false;
-}
-
-/* Snapshots of all volumes, which a tool such as Velero takes one after the
- * other while the hosts run. */
-struct volume_set {
-    uint64_t began_ms;
-    char *paths[HOSTS_MAX];
-    uint32_t first, count;
-    bool lacks_member; /* a volume was copied before its host had joined */
-};
-
-static void faults_revert_volumes(void *ctx)
-{
-    const struct volume_set *s = ctx;
-    if (world.is_calm) {
-        return;
-    }
-    life_trace("all volumes are reverted to %" PRIu64, s->began_ms);
-    life_note(FAULT_VOLUMES_REVERTED);
-    world.needs_operator |= s->lacks_member;
-    for (uint32_t i = 0; i < world.host_count; i++) {
-        struct host *h = &world.hosts[i];
-        host_kill(h, life_pick(life_chance(70) ? 3 * SECOND : 20 * SECOND));
-        disk_copy(s->paths[i], h->dir);
+    if (life_chance(50)) {
+        life_trace("the store of %s is damaged", h->name);
         aside_forget(h);
+        life_after(0, h->process, faults_find_damage, NULL);
+        return true;
     }
-    for (uint32_t i = 0; i < world.history_count; i++) {
-        branches_allow(world.histories[i], s->began_ms - SECOND);
-    }
-}
-
-static void faults_copy_next_volume(void *ctx)
-{
-    struct volume_set *s = ctx;
-    struct host *h = &world.hosts[(s->first + s->count++) % world.host_count];
-    life_trace("the volume of %s is copied", h->name);
-    s->lacks_member |= !h->is_member;
-    s->paths[h->number] = faults_new_path(h);
-    disk_copy(h->dir, s->paths[h->number]);
-    if (s->count < world.host_count) {
-        life_after(life_pick(COPY_MS_MAX), NULL, faults_copy_next_volume, s);
-    } else {
-        life_after(life_pick(FAULT_MS_MAX), NULL, faults_revert_volumes, s);
-    }
-}
-
-static bool fault_VOLUMES_REVERTED(struct host *h)
-{
-    const struct volume_set s = {.began_ms = world.now_ms, .first = h->number};
-    faults_copy_next_volume(mem_dup(&s, sizeof s));
-    return false;
-}
-
-/* Only a log that ends before the store can be recognized. */
-static void faults_revert_log(void *ctx)
-{
-    struct older_copy *c = ctx;
-    const struct node *n = host_node(c->host);
-    if (world.is_calm || n == NULL || n->id != c->member_id ||
-        checks_history(n) != c->history ||
-        mvcc_durable_index(n->store.mvcc) <= c->last_index) {
-        return;
-    }
-    life_trace("the log of %s is reverted to %" PRIu64, c->host->name,
-               c->made_ms);
-    life_note(FAULT_LOG_REVERTED);
-    host_kill(c->host, 0);
-    disk_copy(c->path, c->from);
-    aside_forget(c->host);
-    world.needs_operator = true;
-}
-
-static bool fault_LOG_REVERTED(struct host *h)
-{
-    struct older_copy *c = faults_copy(h, "/member/wal");
-    if (c) {
-        life_after(life_pick(FAULT_MS_MAX), NULL, faults_revert_log, c);
-    }
-    return false;
-}
-
-/* Two processes with one member id vote and acknowledge independently. */
-static bool fault_VOLUME_CLONED(struct host *h)
-{
-    struct host *to = faults_pick_host();
-    struct older_copy *c = to != h ? faults_copy(h, "") : NULL;
-    if (c) {
-        life_trace("the volume of %s is cloned to %s", h->name, to->name);
-        host_kill(to, 0);
-        disk_copy(c->path, to->dir);
-        aside_forget(to);
-        branches_allow(c->history, c->made_ms);
-        c->history->has_twins = world.needs_operator = true;
-    }
-    return c;
-}
-
-/* ---- missing volumes ---- */
-
-static void faults_mount_volume(void *ctx)
-{
-    struct host *h = ctx;
-    if (h->hidden && !world.is_calm) {
-        life_trace("%s gets its old volume back", h->name);
-        host_kill(h, life_pick(3 * SECOND));
-        disk_remove(h->dir);
-        rename(h->hidden, h->dir);
-        h->hidden = NULL;
-        aside_forget(h);
-        /* A copy of this volume, or a share of its time, may have run since. */
-        uint32_t reverts = 1u << FAULT_VOLUMES_REVERTED |
-                           1u << FAULT_SHARE_REVERTED |
-                           1u << FAULT_SHARE_COPIED;
-        for (uint32_t i = 0;
-             world.occurred & reverts && i < world.history_count; i++) {
-            branches_allow(world.histories[i], h->hidden_ms - SECOND);
-        }
-    }
-}
-
-static bool fault_VOLUME_MISSING(struct host *h)
-{
-    bool is_all = life_chance(40);
-    for (uint32_t i = 0; i < world.host_count; i++) {
-        struct host *each = &world.hosts[i];
-        if ((is_all || each == h) && each->hidden == NULL) {
-            life_trace("%s starts without its volume", each->name);
-            host_kill(each, life_pick(3 * SECOND));
-            each->hidden = faults_new_path(each);
-            each->hidden_ms = world.now_ms;
-            rename(each->dir, each->hidden);
-            aside_forget(each);
-            life_after(life_pick(2 * FAULT_MS_MAX), NULL, faults_mount_volume,
-                       each);
-        }
-    }
-    return world.needs_operator = true;
+    struct node *voters[HOSTS_MAX];
+    world.needs_operator |= progress_find_voters(h, 0, voters) < 2;
+    host_kill(h, life_pick(3 * SECOND));
+    faults_delete_store(h);
+    return true;
 }
 
 /* ---- the operator ---- */
@@ -298,7 +137,7 @@ static void faults_complete_list(void *ctx)
     }
 }
 
-static bool fault_LIST_DIFFERS(struct host *h)
+bool fault_LIST_DIFFERS(struct host *h)
 {
     life_trace("%s gets a list of itself alone", h->name);
     h->is_alone = true;
@@ -307,26 +146,33 @@ static bool fault_LIST_DIFFERS(struct host *h)
     return world.needs_operator = true;
 }
 
-static bool fault_STATIC_FLAGS(struct host *h)
+bool fault_STATIC_FLAGS(struct host *h)
 {
     return false; /* see faults_begin() */
 }
 
-static bool fault_REINSTALL(struct host *h)
+/* With `auto`, a host cannot tell a bootstrap by flags from a cluster whose
+ * data it has lost. */
+static void faults_note_mixed_flags(void)
+{
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        world.needs_operator |=
+            world.hosts[i].is_static != world.hosts[0].is_static;
+    }
+}
+
+bool fault_REINSTALL(struct host *h)
 {
     life_trace("all hosts are installed anew");
     for (uint32_t i = 0; i < world.host_count; i++) {
         operator_wipe(&world.hosts[i], life_pick(3 * SECOND));
-        /* With `auto`, a host cannot tell a bootstrap by flags from a cluster
-         * whose data it has lost. */
-        world.needs_operator |=
-            world.hosts[i].is_static != world.hosts[0].is_static;
     }
+    faults_note_mixed_flags();
     return true;
 }
 
 /* The others return later, perhaps without a link to the recovered host. */
-static bool fault_RECOVER(struct host *h)
+bool fault_RECOVER(struct host *h)
 {
     if (host_node(h) == NULL) {
         return false;
@@ -353,19 +199,26 @@ static bool faults_restore(struct host *h, bool is_by_etcd)
     return false;
 }
 
-static bool fault_RESTORE(struct host *h)
+bool fault_RESTORE(struct host *h)
 {
     return faults_restore(h, false);
 }
 
-static bool fault_RESTORE_BY_ETCD(struct host *h)
+bool fault_RESTORE_BY_ETCD(struct host *h)
 {
     return faults_restore(h, true);
 }
 
+static bool faults_may_be_stranded(const struct host *h)
+{
+    const struct node *n = host_node(h);
+    return world.occurred >> FAULT_VOLUMES_REVERTED & 1 &&
+           (n == NULL || !replica_has_leader(n->replica));
+}
+
 /* One host gets a new address, and the others learn it at their next start; or
  * all restart with new addresses, or with those of each other. */
-static bool fault_MOVE(struct host *h)
+bool fault_MOVE(struct host *h)
 {
     const struct host first = world.hosts[0];
     bool is_all = life_chance(50), rotates = is_all && life_chance(30);
@@ -375,8 +228,10 @@ static bool fault_MOVE(struct host *h)
         if (!is_all && each != h) {
             continue;
         }
-        /* The cluster may list a host without data at its old address. */
-        world.needs_operator |= !each->is_member;
+        /* The cluster may list a host without data at its old address, and a
+         * host on another branch is about to give up its data. */
+        world.needs_operator |=
+            !each->is_member || faults_may_be_stranded(each);
         host_kill(each, life_pick(3 * SECOND));
         if (rotates) {
             each->address = next->address;
@@ -389,36 +244,46 @@ static bool fault_MOVE(struct host *h)
     return true;
 }
 
-static bool fault_REMOVE(struct host *h)
+static void faults_remove_member(void *ctx)
 {
+    struct host *h = ctx;
     const struct node *n = host_node(h);
-    if (n == NULL || n->members.count < 2) {
-        return false;
+    if (n && n->members.count > 1 && !world.is_calm) {
+        life_note(FAULT_REMOVE);
+        operator_remove(h, n->members.list[life_pick(n->members.count)].id);
     }
-    operator_remove(h, n->members.list[life_pick(n->members.count)].id);
-    return true;
+}
+
+/* With a witness, the leader holds the request of a host whose disk hangs. */
+bool fault_REMOVE(struct host *h)
+{
+    bool hangs =
+        life_has(FAULT_DISK_HANGS) && life_chance(30) && fault_DISK_HANGS(h);
+    life_after(hangs ? life_pick(STALL_MS_MAX) : 0, NULL, faults_remove_member,
+               h);
+    return false;
 }
 
 /* ---- the share ---- */
 
-static bool fault_SHARE_SLOW(struct host *h)
+bool fault_SHARE_SLOW(struct host *h)
 {
     return false; /* see faults_begin() */
 }
 
-static bool fault_SHARE_SMB(struct host *h)
+bool fault_SHARE_SMB(struct host *h)
 {
     return false; /* see share.c */
 }
 
-static bool fault_SHARE_DOWN(struct host *h)
+bool fault_SHARE_DOWN(struct host *h)
 {
     world.share_down_until_ms = world.now_ms + faults_pick_duration_ms();
     life_trace("the share is down until %" PRIu64, world.share_down_until_ms);
     return true;
 }
 
-static bool fault_SHARE_EMPTIED(struct host *h)
+bool fault_SHARE_EMPTIED(struct host *h)
 {
     life_trace("the share is emptied");
     disk_remove(share_path(0));
@@ -471,7 +336,7 @@ static void faults_revert_share(void *ctx)
     }
 }
 
-static bool fault_SHARE_REVERTED(struct host *h)
+bool fault_SHARE_REVERTED(struct host *h)
 {
     char *copy = faults_new_path(h);
     disk_copy(share_path(0), copy);
@@ -479,7 +344,7 @@ static bool fault_SHARE_REVERTED(struct host *h)
     return false;
 }
 
-static bool fault_SHARE_COPIED(struct host *h)
+bool fault_SHARE_COPIED(struct host *h)
 {
     if (access(share_path(1), F_OK) == 0) {
         return false;
@@ -492,7 +357,7 @@ static bool fault_SHARE_COPIED(struct host *h)
     return true;
 }
 
-static bool fault_SHARE_UNSET(struct host *h)
+bool fault_SHARE_UNSET(struct host *h)
 {
     h->lacks_witness = !h->lacks_witness;
     life_trace("%s is started %s --witness", h->name,
@@ -505,7 +370,6 @@ static bool fault_SHARE_UNSET(struct host *h)
 
 static void faults_on_due(void *ctx)
 {
-    /* True: the fault has occurred. */
     static bool (*const faults[FAULT_KINDS])(struct host * h) = {
 #define FAULT_FUNCTION(name) fault_##name,
         FAULTS(FAULT_FUNCTION)
@@ -562,6 +426,7 @@ void faults_end(void)
     life_trace("the faults end");
     world.is_calm = true;
     faults_heal(NULL);
+    faults_note_mixed_flags();
     world.share_down_until_ms = 0;
     for (uint32_t i = 0; i < world.host_count; i++) {
         struct host *h = &world.hosts[i];

@@ -31,6 +31,7 @@ enum {
     HISTORIES_MAX = 64,
     VALUE_SIZE = 16,
     SECOND = 1000,
+    FAULT_MS_MAX = 100 * SECOND,
 };
 
 /* clang-format off */
@@ -42,6 +43,7 @@ enum {
     X(DISK_HANGS)                                                             \
     X(LOG_DAMAGED)    /* garbage in a sector, or a misdirected write */       \
     X(LOG_REVERTED)   /* an older copy of the log beside the store */         \
+    X(STORE_DAMAGED)  /* a read finds damage, or the file is gone */          \
     X(VOLUME_MISSING) /* on one host or on all; it may return later */        \
     X(VOLUME_REVERTED)                                                        \
     X(VOLUMES_REVERTED) /* all, to snapshots of slightly different times */   \
@@ -280,7 +282,15 @@ void disk_use(void);
 char *share_path(uint32_t number);
 bool share_read(uint32_t number, struct raft_witness_state *ret);
 
+/* faults.c and volumes.c. True: the fault has occurred. */
+#define FAULT_DECLARATION(name) bool fault_##name(struct host *h);
+FAULTS(FAULT_DECLARATION)
+#undef FAULT_DECLARATION
+
 /* faults.c */
+struct host *faults_pick_host(void);
+char *faults_new_path(struct host *h);
+void faults_delete_store(struct host *h); /* its process must have ended */
 void faults_begin(void);
 void faults_end(void);
 
@@ -320,6 +330,7 @@ void checks_begin(void);
 /* A member of `l` forgets what it has stored after `since_ms`. */
 void branches_allow(struct known_history *l, uint64_t since_ms);
 void branches_note_entry(struct slice data); /* a log appends it */
+uint64_t branches_began_ms(uint64_t epoch);  /* 0: no log has had it */
 /* Returns the ID of the epoch of the last applied entry. */
 uint64_t branches_epoch(struct node *n);
 /* Whether the branch of `n` must have what `l` has acknowledged in `epoch`. */

@@ -13,8 +13,9 @@
 
 enum {
     /* The cluster gets this time, and this many requests to the share, before
-     * each action of the operator. */
-    PATIENCE_MS = 60 * SECOND,
+     * each action of the operator. A leader retries the witness once a minute.
+     */
+    PATIENCE_MS = 75 * SECOND,
     PATIENCE_REQUESTS = 20,
     ACTIONS_MAX = 6,
     LOOK_MS = SECOND,
@@ -74,12 +75,23 @@ void operator_remove(struct host *through, uint64_t id)
 
 /* ---- backup and restore ---- */
 
-/* The state that the only backup has. */
+/* The state that the only backup has, and those that all hosts have got. */
 static struct {
     uint64_t history_id;
     int64_t revision;
-    bool is_restored_on_all;
-} backup;
+} backup, restored_on_all[HISTORIES_MAX];
+static uint32_t restored_on_all_count;
+
+static bool operator_has_restored_on_all(void)
+{
+    for (uint32_t i = 0; i < restored_on_all_count; i++) {
+        if (restored_on_all[i].history_id == backup.history_id &&
+            restored_on_all[i].revision == backup.revision) {
+            return true;
+        }
+    }
+    return false;
+}
 
 static char *operator_backup_path(void)
 {
@@ -104,7 +116,6 @@ static void operator_on_snapshot(void *ctx, struct mvcc_snapshot *s, int err)
         file_put(operator_backup_path(), buf_slice(&bytes)) != 0) {
         life_fail("a backup cannot be written");
     }
-    backup.is_restored_on_all = false;
     mvcc_snapshot_close(s);
 }
 
@@ -134,13 +145,16 @@ void operator_back_up(struct host *h)
 bool operator_restore(bool is_by_etcd)
 {
     struct buf list = BUF_INIT(4096);
-    uint32_t count =
-        life_chance(40) || backup.is_restored_on_all ? 1 : world.host_count;
+    uint32_t count = life_chance(40) || operator_has_restored_on_all()
+                         ? 1
+                         : world.host_count;
     uint32_t overlooked_percent = life_chance(70) ? 5 : 40;
     if (access(operator_backup_path(), F_OK) != 0) {
         return false;
     }
-    backup.is_restored_on_all |= count > 1;
+    if (count > 1 && restored_on_all_count < HISTORIES_MAX) {
+        restored_on_all[restored_on_all_count++] = backup;
+    }
     world.has_restored = true;
     for (uint32_t i = 0; i < count; i++) {
         buf_printf(&list, "%s%s=%s", i ? "," : "", world.hosts[i].name,
@@ -212,6 +226,8 @@ static bool operator_is_content(void)
         const struct node *n = host_node(&world.hosts[i]);
         is_content =
             operator_follows(&world.hosts[i], leader) &&
+            strcmp(members_find(&leader->members, n->id)->name,
+                   world.hosts[i].name) == 0 &&
             n->state.phase == LIFECYCLE_NORMAL &&
             !replica_is_learner(n->replica) &&
             mvcc_revision(n->store.mvcc) == mvcc_revision(leader->store.mvcc);

@@ -57,8 +57,8 @@ static bool progress_knows_address(const struct host *from,
 {
     const struct node *n = host_node(from);
     const struct member *m = members_find(&n->members, host_node(to)->id);
-    const char *found = m ? node_found_url(n, m->id) : NULL;
-    return m && net_host_of(found ? found : m->peer_urls[0]) == to;
+    struct url url;
+    return node_member_url(n, m, &url) && net_host_of(url.text) == to;
 }
 
 uint32_t progress_find_voters(const struct host *of, uint32_t failed,
@@ -120,6 +120,20 @@ static bool progress_witness_helps(const struct host *h, struct node **voters,
         !voters[0]->config->witness[0]) {
         return false;
     }
+    /* A candidate does not request the vote of the witness after a voter has
+     * rejected it, even if the disk of that voter hangs: one of another branch,
+     * or one with entries that the candidate's reverted log has lost. */
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        const struct host *other = &world.hosts[i];
+        const struct node *n = host_node(other);
+        if (n && other->hangs_until_ms > world.now_ms && net_is_up(h, other) &&
+            checks_history(n) == checks_history(voters[0]) &&
+            (!progress_share_branch(n, voters[0]) ||
+             (checks_history(n) && checks_history(n)->may_branch &&
+              replica_status(n->replica)->last_index > now->last_index))) {
+            return false;
+        }
+    }
     enum raft_witness_answer answer = share_read(h->process->share, &state)
                                           ? raft_witness_decide(&state, &rq)
                                           : RAFT_WITNESS_MISSING;
@@ -158,29 +172,30 @@ static bool progress_survives(const struct known_history *l, uint32_t failed)
     return false;
 }
 
-/* Two copies of one member that have both led contradict each other's messages
- * until the operator stops one. */
-static bool progress_has_rival_copies(const struct known_history *l)
+/* The hosts that run copies of one member, which take each other's messages.
+ * Copies that have both led disturb all hosts until the operator stops one. */
+static uint32_t progress_find_copies(const struct known_history *l)
 {
+    uint32_t hosts = 0;
     for (uint32_t i = 0; l->has_twins && i < world.host_count; i++) {
         const struct node *a = host_node(&world.hosts[i]);
         for (uint32_t k = 0; a && checks_history(a) == l && k < i; k++) {
             const struct node *b = host_node(&world.hosts[k]);
-            if (b && b->id == a->id && checks_history(b) == l &&
-                lineage_compare(raft_lineage(replica_raft(a->replica)),
-                                raft_lineage(replica_raft(b->replica)))
-                        .relation == LINEAGE_DIVERGED) {
-                return true;
+            if (b && b->id == a->id && checks_history(b) == l) {
+                const struct lineage_comparison c =
+                    lineage_compare(raft_lineage(replica_raft(a->replica)),
+                                    raft_lineage(replica_raft(b->replica)));
+                hosts |= c.relation == LINEAGE_DIVERGED ? UINT32_MAX
+                                                        : 1u << i | 1u << k;
             }
         }
     }
-    return false;
+    return hosts;
 }
 
 void progress_check(struct known_history *l)
 {
-    bool has_majority =
-        progress_survives(l, 0) && !progress_has_rival_copies(l);
+    bool has_majority = progress_survives(l, progress_find_copies(l));
     if (!has_majority || l->healthy_ms < world.fault_ms) {
         l->healthy_ms = has_majority ? world.now_ms : UINT64_MAX;
         return;
@@ -238,6 +253,24 @@ static uint64_t progress_digest_causes(const struct node *n)
     return digest ^ world.share_down_until_ms << 32;
 }
 
+/* The model leaves out a member that has missed a change of the voters,
+ * although it still votes. `n` has to know the change itself. */
+static bool progress_has_lagging_voter(const struct node *n)
+{
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        const struct node *other = host_node(&world.hosts[i]);
+        if (other && members_find(&n->members, other->id) &&
+            checks_history(other) == checks_history(n) &&
+            mvcc_applied_index(other->store.mvcc) < n->conf_index &&
+            other->members.count == n->members.count &&
+            other->members.removed_count == n->members.removed_count &&
+            other->members.witness == n->members.witness) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* As cofre.Findings/List, which waits for new reports of all members. */
 static void progress_ask_verdict(void *ctx)
 {
@@ -254,9 +287,10 @@ static void progress_ask_verdict(void *ctx)
         return;
     }
     uint64_t causes = progress_digest_causes(n);
-    uint64_t limit_ms =
-        (progress_is_witness_lost(n) ? VERDICT_SHARE_MS : VERDICT_MS) +
-        PROGRESS_REQUESTS * world.share_latency_ms;
+    bool is_of_share = progress_is_witness_lost(n) ||
+                       world.occurred >> FAULT_SHARE_REVERTED & 1;
+    uint64_t limit_ms = (is_of_share ? VERDICT_SHARE_MS : VERDICT_MS) +
+                        PROGRESS_REQUESTS * world.share_latency_ms;
     arena_init(&arena);
     const Pbf__ListResponse *r = node_survey_list(n, p->refresh, &arena);
     if (r &&
@@ -266,7 +300,9 @@ static void progress_ask_verdict(void *ctx)
                      p->wrong_verdict_causes != causes)) {
         p->wrong_verdict_causes = causes;
         p->wrong_verdict_ms = world.now_ms;
-    } else if (r && world.now_ms - p->wrong_verdict_ms > limit_ms) {
+    } else if (r && world.now_ms - p->wrong_verdict_ms > limit_ms &&
+               r->tolerated_failures >
+                   tolerated + progress_has_lagging_voter(n)) {
         life_fail("%s has reported for %" PRIu64
                   " ms \"%s\", but the cluster survives %d failures",
                   p->host->name, world.now_ms - p->wrong_verdict_ms, r->summary,

@@ -283,9 +283,11 @@ void node_repair_restart(struct node *n, const char *what)
 {
 }
 
-char *node_found_url(const struct node *n, uint64_t id)
+uint32_t node_member_urls(const struct node *n, const struct member *m,
+                          char *const **ret_urls)
 {
-    return NULL;
+    *ret_urls = m->peer_urls;
+    return m->peer_url_count;
 }
 
 void node_copies_save(struct node *n)

@@ -32,6 +32,26 @@ static bool formation_is_separate(const struct formation_report *a,
     return a->member_id == b->member_id && a->volume != b->volume;
 }
 
+/* Whether `other` has a leader although it was left behind, or on another
+ * branch than the leader of `own`. It may know none of the hosts that could
+ * tell it so. */
+static bool formation_serves_apart(const struct formation_report *own,
+                                   const struct formation_report *other)
+{
+    if (!other->has_leader ||
+        own->members.cluster_id != other->members.cluster_id) {
+        return false;
+    }
+    if (history_differs(&own->lineage.history, &other->lineage.history)) {
+        return formation_has_left_behind(&own->lineage, &own->members,
+                                         other->lineage.history.id,
+                                         other->member_id);
+    }
+    return own->has_leader &&
+           lineage_compare(&own->lineage, &other->lineage).relation ==
+               LINEAGE_DIVERGED;
+}
+
 enum formation_relation formation_compare(const struct formation_report *own,
                                           const struct formation_report *other)
 {
@@ -40,13 +60,7 @@ enum formation_relation formation_compare(const struct formation_report *own,
         own->members.count == 0) {
         return FORMATION_SAME;
     }
-    /* A host that was left behind has not learned it if it still has a leader.
-     */
-    if (other->has_leader &&
-        own->members.cluster_id == other->members.cluster_id &&
-        formation_has_left_behind(&own->lineage, &own->members,
-                                  other->lineage.history.id,
-                                  other->member_id)) {
+    if (formation_serves_apart(own, other)) {
         return FORMATION_CONFLICT;
     }
     if (!formation_is_separate(own, other)) {

@@ -54,7 +54,7 @@ enum lifecycle_step lifecycle_decide(const struct lifecycle *s,
                                      const struct lifecycle_facts *f)
 {
     bool has_data = f->log != LIFECYCLE_LOG_ABSENT || f->has_store_file;
-    if (s->phase == LIFECYCLE_ABANDONED ||
+    if ((s->phase == LIFECYCLE_ABANDONED && !f->forces) ||
         (s->phase == LIFECYCLE_REMOVED && f->is_automatic)) {
         return LIFECYCLE_SET_ASIDE;
     }

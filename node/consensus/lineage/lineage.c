@@ -36,6 +36,16 @@ bool lineage_is_recovered_from(const struct lineage *l, uint64_t id)
 
 /* ---- the list ---- */
 
+uint64_t lineage_epoch_id(const struct lineage *l, uint64_t term)
+{
+    for (uint32_t i = l->count; term > 1 && i > 0; i--) {
+        if (l->epochs[i - 1].term == term) {
+            return l->epochs[i - 1].id;
+        }
+    }
+    return 0;
+}
+
 void lineage_begin(struct lineage *l, const struct epoch *e)
 {
     if (l->count == LINEAGE_EPOCHS_MAX) {

@@ -100,6 +100,9 @@ uint32_t history_mark(uint64_t id);
 enum lineage_relation lineage_locate(const struct lineage *l, int64_t revision,
                                      uint32_t mark);
 
+/* The ID that the first entry of this term has in the log; 0: not known. Term 1
+ * has no leader, and therefore no such entry. */
+uint64_t lineage_epoch_id(const struct lineage *l, uint64_t term);
 /* Appends an epoch. The oldest one is dropped if the list is full. */
 void lineage_begin(struct lineage *l, const struct epoch *e);
 /* Moves the end of `l` to the entry `index` of `term`, and drops later epochs.

@@ -14,6 +14,8 @@
 
 #include "internal.h"
 
+enum { SKIPPED_TERMS_MAX = 1 << 16 };
+
 static const char transfer_context[] = "CampaignTransfer";
 
 static void raft_election_become(struct raft *r, enum raft_role role)
@@ -44,6 +46,7 @@ static void set_leader(struct raft *r, uint64_t leader)
         return;
     }
     r->leader = leader;
+    r->has_recent_term = true;
     if (old == 0) {
         raft_note(r,
                   "raft.node: %" PRIx64 " elected leader %" PRIx64
@@ -201,9 +204,24 @@ static void request_votes(struct raft *r, bool pre, bool transfer)
     }
 }
 
+/* Entries without an epoch ID are compared by their terms alone. If this log is
+ * an older copy, other members may have such entries of the next terms, so the
+ * first election after a start avoids them. Term 1 has no leader. */
+static uint64_t raft_election_draw_skipped_terms(struct raft *r)
+{
+    uint64_t last_term = raft_log_last_term(&r->log);
+    if (r->has_recent_term || !r->config.has_epochs || last_term <= 1 ||
+        r->conf.voter_count < 2 ||
+        lineage_epoch_id(&r->log.lineage, last_term)) {
+        return 0;
+    }
+    r->has_recent_term = true;
+    return rng_below(&r->rng, SKIPPED_TERMS_MAX);
+}
+
 static void raft_election_campaign(struct raft *r, bool transfer)
 {
-    raft_election_reset(r, r->term + 1);
+    raft_election_reset(r, r->term + 1 + raft_election_draw_skipped_terms(r));
     set_leader(r, 0);
     raft_election_become(r, RAFT_CANDIDATE);
     r->vote = r->config.id;
@@ -334,6 +352,12 @@ void raft_election_tick(struct raft *r)
          * would end the elections of the others. It tries only once. */
         raft_election_start(r, false);
     }
+}
+
+bool raft_hears_leader(const struct raft *r)
+{
+    return r->leader != 0 && (r->role == RAFT_LEADER ||
+                              r->election_elapsed < r->election_timeout);
 }
 
 bool raft_election_in_lease(const struct raft *r)

@@ -148,6 +148,8 @@ struct raft {
     struct raft_witness_request ready_witness; /* in the last ready */
 
     uint32_t stall_ticks, answer_ticks; /* see raft_set_witness_ticks() */
+    /* Since its start this member has known a leader, or has skipped terms. */
+    bool has_recent_term;
 
     struct rng epoch_rng;
     /* Leader: its encoded lineage, and the last epoch alone; NULL: not encoded

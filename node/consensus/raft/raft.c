@@ -254,6 +254,7 @@ uint32_t raft_get_progress(const struct raft *r, struct raft_progress *ret,
                 p->state == RAFT_SNAPSHOT ? p->pending_snapshot : 0,
             .state = p->state,
             .recent_active = p->recent_active || p->id == r->config.id,
+            .silent_ticks = p->silent_ticks,
             .is_silent = raft_progress_has_failed(r, p),
             .is_learner = p->is_learner,
         };

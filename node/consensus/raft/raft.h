@@ -335,6 +335,7 @@ struct raft_progress {
     /* No response for an election timeout; with a witness also no progress of
      * `match`, see raft_set_witness_ticks(). */
     bool is_silent;
+    uint32_t silent_ticks; /* since the last response */
     bool is_learner;
 };
 
@@ -490,6 +491,9 @@ uint64_t raft_waited_for(const struct raft *r, bool also_silent);
 void raft_set_snapshot(struct raft *r, const struct raft_snapshot_meta *meta);
 
 void raft_get_status(const struct raft *r, struct raft_status *ret_status);
+/* Whether the leader was heard within the election timeout. A member that may
+ * not campaign, such as a learner, keeps its leader even if it was not. */
+bool raft_hears_leader(const struct raft *r);
 /* Single fields of the status, since every request needs them. */
 bool raft_is_learner(const struct raft *r);
 uint64_t raft_term(const struct raft *r);

@@ -144,6 +144,12 @@ void raft_witness_reset(struct raft *r)
     }
 }
 
+/* Whether the leader has lacked a quorum for two election timeouts. */
+static bool witness_is_overdue(const struct raft *r)
+{
+    return r->witness.lacking_ticks >= 2 * r->config.election_ticks;
+}
+
 static void witness_request(struct raft *r, enum raft_witness_kind kind)
 {
     struct raft_witness_request *rq = &r->witness.request;
@@ -167,8 +173,10 @@ static void witness_request(struct raft *r, enum raft_witness_kind kind)
     }
     r->witness.is_waiting = true;
     r->witness.is_new = true;
+    /* A leader that cannot commit must step down in spite of retries. */
     r->witness.answer_ticks =
-        HAS_BUG(LIFE_VOTE_DISCARDED) ? 0 : r->answer_ticks;
+        witness_is_overdue(r) || HAS_BUG(LIFE_VOTE_DISCARDED) ? 0
+                                                              : r->answer_ticks;
 }
 
 static bool witness_same_vote(const struct raft_witness_request *a,
@@ -326,8 +334,7 @@ bool raft_witness_is_active(const struct raft *r)
            witness_count_active(r, &complete) + 1 >= raft_quorum_size(r) &&
            (r->witness.has_record
                 ? witness_set_is_active(r)
-                : r->witness.answer_ticks ||
-                      r->witness.lacking_ticks < 2 * r->config.election_ticks);
+                : r->witness.answer_ticks || !witness_is_overdue(r));
 }
 
 void raft_apply_witness(struct raft *r, uint64_t witness,

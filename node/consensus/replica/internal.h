@@ -42,7 +42,10 @@ struct replica {
     struct raft_status status;  /* at the end of the last pass */
     struct raft_status current; /* result of replica_status() */
     uint64_t last_leader;       /* 0: none was known since the start */
-    bool removes_witness;       /* see replica_removes_witness() */
+    /* A change has waited for the removal of the witness in this tick, and for
+     * so many ticks before. */
+    bool waits_for_witness;
+    uint32_t witness_wait_ticks;
     uint64_t now_ms;
     uint64_t leaderless_since_ms; /* 0: there is a leader */
     bool stopping;

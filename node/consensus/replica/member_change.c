@@ -28,6 +28,16 @@ void member_change_setting_json(const struct member *self, const char *key,
     buf_printf(out, ",\"%s\":\"%s\"}", key, value);
 }
 
+/* 0: the key is missing or malformed. */
+static int64_t member_change_read_number(const json_t *root, const char *key)
+{
+    const char *text = json_string_value(json_object_get(root, key));
+    uint64_t number;
+    return text && text_parse_u64(text, 10, &number) == 0 && number <= INT64_MAX
+               ? (int64_t)number
+               : 0;
+}
+
 static void member_change_read_settings(struct slice json,
                                         struct member_change *c)
 {
@@ -38,12 +48,9 @@ static void member_change_read_settings(struct slice json,
         json_string_value(json_object_get(root, MEMBER_CHANGE_WITNESS));
     const char *history =
         json_string_value(json_object_get(root, MEMBER_CHANGE_HISTORY));
-    const char *raise =
-        json_string_value(json_object_get(root, MEMBER_CHANGE_RAISE));
-    uint64_t by;
-    if (raise && text_parse_u64(raise, 10, &by) == 0 && by <= INT64_MAX) {
-        c->raise_revision = (int64_t)by;
-    }
+    c->raise_revision = member_change_read_number(root, MEMBER_CHANGE_RAISE);
+    c->names_limit = json_object_get(root, MEMBER_CHANGE_LEARNERS) != NULL;
+    c->learners_max = member_change_read_number(root, MEMBER_CHANGE_LEARNERS);
     snprintf(c->history, sizeof c->history, "%s", history ? history : "");
     c->sets_witness = id && text_parse_u64(id, 16, &c->witness) == 0;
     json_decref(root);
@@ -61,7 +68,7 @@ int member_change_decode(struct slice data, struct member_change *ret_change)
         bool promote = false;
         err = member_from_json(proto_slice(cc->context), &c.member, &promote);
         c.promote = promote && c.type == RAFT_CONF_ADD_NODE;
-        if (c.type == RAFT_CONF_UPDATE_NODE) {
+        if (c.type != RAFT_CONF_ADD_NODE) {
             member_change_read_settings(proto_slice(cc->context), &c);
         }
         err = err || c.member.id != cc->node_id ? ERR_CORRUPT : 0;
@@ -144,7 +151,8 @@ int member_change_check(const struct members *ms, const struct member_change *c,
     }
     if (!c->promote &&
         (c->type == RAFT_CONF_ADD_NODE || c->type == RAFT_CONF_ADD_LEARNER)) {
-        return check_add(ms, c, learners_max);
+        return check_add(ms, c,
+                         c->names_limit ? c->learners_max : learners_max);
     }
     if (known == NULL) {
         return ERR_NOT_FOUND;

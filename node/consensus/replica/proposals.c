@@ -81,14 +81,22 @@ bool replica_change_waits(struct replica *r, const struct bytes *data)
     member_release(&c.member);
     bool waits = w.changes_voters && !(w.removes_silent_voter &&
                                        (now.uses_witness || w.has_majority));
-    r->removes_witness |= waits && !w.has_silent_voter && !now.uses_witness;
+    r->waits_for_witness |= waits && !w.has_silent_voter && !now.uses_witness;
     return waits;
 }
 
-bool replica_removes_witness(struct replica *r)
+/* A voter that has just failed does not count as silent yet. The witness would
+ * help to commit its own removal, and leave the others without a majority. */
+bool replica_removes_witness(const struct replica *r)
 {
-    bool removes = r->removes_witness;
-    r->removes_witness = false;
+    struct raft_progress all[MEMBERS_MAX];
+    uint32_t count = raft_get_progress(r->raft, all, MEMBERS_MAX);
+    bool removes = r->witness_wait_ticks > 0;
+    for (uint32_t i = 0; i < count; i++) {
+        /* One tick is for a response that was under way. */
+        removes &= all[i].is_learner ||
+                   all[i].silent_ticks + 1 < r->witness_wait_ticks;
+    }
     return removes;
 }
 

@@ -147,6 +147,9 @@ void replica_tick(struct replica *r, uint64_t now_ms)
     }
     health_tick(r->health, now_ms, !list_empty(&r->persists));
     replica_set_witness_ticks(r);
+    r->witness_wait_ticks =
+        r->waits_for_witness ? r->witness_wait_ticks + 1 : 0;
+    r->waits_for_witness = false;
     raft_tick(r->raft);
     replica_proposals_retry(r);
     replica_proposals_expire(r);

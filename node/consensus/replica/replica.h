@@ -26,6 +26,7 @@
 enum {
     MEMBERS_MAX = RAFT_MEMBERS_MAX,
     MEMBER_URLS_MAX = 16,
+    MEMBERS_JSON_MAX = 4 << 20, /* bytes of the list as JSON */
 };
 
 struct member {
@@ -117,6 +118,10 @@ struct member_change {
     /* The same for the identity of the history, as history_encode() writes it;
      * "": the change has none. */
     char history[64];
+    /* ADD_LEARNER: --max-learners of the proposer, so that all members apply
+     * the same limit. An etcd or an older cofre names none. */
+    bool names_limit;
+    int64_t learners_max;
 };
 enum {
     /* A member counts as healthy when it has been connected for this
@@ -130,7 +135,8 @@ enum {
  * was removed before; ERR_EXISTS: the id is in use; ERR_REFUSED: a peer URL is
  * in use; ERR_TOO_LARGE: too many learners; ERR_INVALID: the member to promote
  * is a voter; ERR_NO_SPACE: too many members; ERR_BUSY: it would remove the
- * last voter; ERR_UNSUPPORTED: unknown type.
+ * last voter; ERR_UNSUPPORTED: unknown type. `learners_max` is for a change
+ * that names no limit.
  */
 int member_change_check(const struct members *ms,
                         const struct member_change *change,
@@ -154,6 +160,7 @@ int member_change_decode(struct slice data, struct member_change *ret_change);
 #define MEMBER_CHANGE_WITNESS "witness"
 #define MEMBER_CHANGE_HISTORY "history"
 #define MEMBER_CHANGE_RAISE "raiseRevision"
+#define MEMBER_CHANGE_LEARNERS "maxLearners"
 void member_change_setting_json(const struct member *self, const char *key,
                                 const char *value, struct buf *out);
 /* Carries out a change that member_change_check() has accepted. */
@@ -298,9 +305,9 @@ void replica_witness_applied(struct replica *r, uint64_t witness);
 void replica_witness_answered(struct replica *r,
                               const struct raft_witness_request *rq,
                               enum raft_witness_answer answer, uint64_t term);
-/* Whether, since the last call, a change of the voters has waited for the
- * removal of the witness. */
-bool replica_removes_witness(struct replica *r);
+/* Whether a change of the voters waits for the removal of the witness, and all
+ * voters have responded since it began to wait. */
+bool replica_removes_witness(const struct replica *r);
 struct raft *replica_raft(struct replica *r);
 struct health *replica_health(struct replica *r);
 const struct raft_status *replica_status(struct replica *r);

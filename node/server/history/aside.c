@@ -18,7 +18,8 @@
 #include "server/start/restart.h"
 
 #define FORMER "former"
-#define REPLACED "replaced"
+/* The name "replaced" is taken: state_markers.c deletes that file. */
+#define REPLACED "former.moved"
 #define MISSING "missing-writes"
 
 enum { FILE_BYTES_MAX = 64 << 10 };

@@ -7,7 +7,7 @@
  * before that. Loop thread only.
  *
  *   member/former       the record of the store and log in member/
- *   member/replaced     the same after a replacement has moved them, to
+ *   member/former.moved the same after a replacement has moved them, to
  *                       store.damaged.mdb and wal/damaged/
  *   member.removed-TIME/former           a record that is not compared yet
  *   member.removed-TIME/missing-writes   the result, as long as it is reported

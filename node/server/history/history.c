@@ -172,8 +172,9 @@ static void history_check_conflicts(struct node *n)
                   LOG_ID("remote-peer-id", now->conflict_member),
                   LOG_STR("what-to-do",
                           "start the other members; if there is still no "
-                          "leader, run cofre-recover on the host whose data "
-                          "you want to keep"));
+                          "leader, run cofre-recover --join on the hosts whose "
+                          "data you want to give up, and then cofre-recover on "
+                          "the one whose data you want to keep"));
     }
 }
 

@@ -12,6 +12,21 @@
 #include "server/repair/replace.h"
 
 enum { LEADERLESS_MS = 5000, POLL_MS = 5000, REQUEST_TIMEOUT_MS = 2000 };
+/* After a longer pause of its process, a member may still believe in a leader
+ * for so many election timeouts, which Raft counts in ticks. */
+enum { PAUSE_MS = 3000, DOUBTED_TIMEOUTS = 3 };
+
+static bool stranded_was_paused(struct node *n)
+{
+    return n->host.tick_ms && loop_now_ms(n->loop) - n->host.tick_ms > PAUSE_MS;
+}
+
+bool node_leader_is_current(struct node *n)
+{
+    return raft_hears_leader(replica_raft(n->replica)) &&
+           !stranded_was_paused(n) &&
+           loop_now_ms(n->loop) >= n->host.leader_doubted_ms;
+}
 
 static bool stranded_is_leaderless(struct node *n)
 {
@@ -74,6 +89,11 @@ void node_stranded_tick(struct node *n)
 {
     struct node_host *h = &n->host;
     uint64_t now = loop_now_ms(n->loop);
+    if (stranded_was_paused(n)) {
+        h->leader_doubted_ms =
+            now + DOUBTED_TIMEOUTS * n->config->election_timeout_ms;
+    }
+    h->tick_ms = now;
     if (!n->stopping && stranded_is_leaderless(n) &&
         now - h->stranded_poll_ms >= POLL_MS) {
         h->stranded_poll_ms = now;

@@ -94,10 +94,10 @@ static char *conf_join(char *const *urls, uint32_t count)
 
 static void conf_put_peer(struct node *n, const struct member *m)
 {
-    char *found = node_found_url(n, m->id);
+    char *const *urls;
+    uint32_t count = node_member_urls(n, m, &urls);
     if (n->peers && m->id != n->id) {
-        peers_put(n->peers, m->id, found ? &found : m->peer_urls,
-                  found ? 1 : m->peer_url_count);
+        peers_put(n->peers, m->id, urls, count);
     }
 }
 

@@ -116,6 +116,16 @@ void node_publish_installed(struct node *n)
     }
 }
 
+void node_publish_again(struct node *n)
+{
+    struct node_publish *p = n->publish;
+    const struct member *self = members_find(&n->members, n->id);
+    if (p && p->is_published && !p->attributes.is_waiting && self &&
+        !publish_has_attributes(n, self)) {
+        publish_propose_attributes(n);
+    }
+}
+
 static void publish_confirmed(struct replica_read *rd, int err)
 {
     struct node_publish *p =

@@ -23,6 +23,9 @@ void node_publish_stop(struct node *n);
 /* A snapshot was installed. It may cover the entry with this member's name,
  * which is then never applied here. */
 void node_publish_installed(struct node *n);
+/* Restores the name and the client URLs if a copy of this member has published
+ * its own. */
+void node_publish_again(struct node *n);
 /* The leader proposes a cluster version, unless one is under way. */
 void node_publish_version(struct node *n, struct version_number to);
 void node_set_cluster_version(struct node *n, const char *version);

@@ -1,7 +1,7 @@
 /*
  * Changes this member's peer URLs in the member list after its address or its
  * scheme has changed, and accepts peers without TLS until all members are known
- * by https:// URLs.
+ * by https:// URLs. Also restores what a copy of this member has overwritten.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "server/internal.h"
 #include "server/membership/membership.h"
+#include "server/membership/publish.h"
 #include "server/peers/fetch.h"
 
 enum { REQUEST_TIMEOUT_MS = 2000, LOG_INTERVAL_MS = 60000 };
@@ -151,7 +152,9 @@ static bool move_is_url_taken(struct node *n)
         const struct member *m = &n->members.list[i];
         other = m->id != n->id && member_has_url(m, own->urls[0]) ? m : other;
     }
-    if (other && node_found_url(n, other->id)) {
+    char *const *urls;
+    if (other && node_member_urls(n, other, &urls) &&
+        urls != other->peer_urls) {
         move_release_url(n);
     } else if (other && move_may_log(n)) {
         char *command = mem_printf("if its data are gone for good, run: "
@@ -171,8 +174,16 @@ static void move_check_urls(struct node *n)
     const struct url_list *own = &n->config->initial_advertise_peer_urls;
     const struct member *self = members_find(&n->members, n->id);
     if (n->host.move.is_under_way || self == NULL ||
-        self->peer_url_count == 0 || !replica_has_leader(n->replica) ||
-        !move_has_moved(n, self) || move_is_url_taken(n)) {
+        self->peer_url_count == 0 || !replica_has_leader(n->replica)) {
+        return;
+    }
+    /* Of two copies of a member only one is at the listed URLs, so they do not
+     * overwrite each other's name in turn. */
+    if (!move_has_moved(n, self)) {
+        node_publish_again(n);
+        return;
+    }
+    if (move_is_url_taken(n)) {
         return;
     }
     n->host.move.is_under_way = true;
@@ -186,10 +197,9 @@ static void move_check_urls(struct node *n)
         move_is_plain(self) && strncmp(own->urls[0], "https:", 6) == 0;
     for (uint32_t i = 0; needs_tls && i < n->members.count; i++) {
         const struct member *m = &n->members.list[i];
-        if (m != self && m->peer_url_count) {
-            const char *found = node_found_url(n, m->id);
-            move_send(n, found ? found : m->peer_urls[0], true, "/version",
-                      move_on_tls);
+        char *const *urls;
+        if (m != self && node_member_urls(n, m, &urls)) {
+            move_send(n, urls[0], true, "/version", move_on_tls);
         }
     }
     move_end_request(n);

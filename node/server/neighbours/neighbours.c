@@ -20,7 +20,6 @@
 #include "server/membership/membership.h"
 #include "server/notes/times.h"
 #include "server/peers/fetch.h"
-#include "server/start/boot.h"
 #include "server/start/state.h"
 
 enum {
@@ -37,7 +36,7 @@ enum {
 struct neighbour {
     struct node *node;
     const struct member *host; /* an element of `expected` */
-    bool is_asked;
+    bool is_self, is_asked;
     /* The host's cluster has a leader, and has never listed this member. */
     bool is_stranger;
     /* A request to the host has ended, successfully or not. */
@@ -82,7 +81,7 @@ static struct formation_report neighbours_own_report(struct node *n)
         .member_id = n->id,
         .lineage = *node_lineage(n),
         .members = *node_known_members(n),
-        .has_leader = replica_has_leader(n->replica),
+        .has_leader = node_leader_is_current(n),
         .was_written = node_was_written(n),
         .changed_s = last.to_s,
     };
@@ -184,8 +183,7 @@ static void neighbours_compare(struct neighbour *o,
     for (uint32_t i = 0; i < all->expected.count; i++) {
         const struct neighbour *other = &all->list[i];
         own.was_written |= other != o && other->has_own_writes;
-        knows_all &=
-            other->is_known || strcmp(other->host->name, n->config->name) == 0;
+        knows_all &= other->is_known || other->is_self;
     }
     enum formation_relation before = o->relation;
     o->relation = formation_compare(&own, r);
@@ -299,9 +297,7 @@ static void neighbours_check_orphan(struct neighbour *o,
                      !members_find(&r->members, n->id) &&
                      !members_is_removed(&r->members, n->id);
     for (uint32_t i = 0; i < all->expected.count; i++) {
-        const struct neighbour *other = &all->list[i];
-        is_orphan &= other->is_stranger ||
-                     strcmp(other->host->name, n->config->name) == 0;
+        is_orphan &= all->list[i].is_stranger || all->list[i].is_self;
     }
     if (is_orphan) {
         neighbours_give_way(o);
@@ -349,8 +345,7 @@ static void neighbours_poll(struct node *n)
     all->polled_ms = now;
     for (uint32_t i = 0; i < all->expected.count; i++) {
         struct neighbour *o = &all->list[i];
-        if (!o->is_asked && strcmp(o->host->name, n->config->name) != 0 &&
-            !neighbours_is_settled(o)) {
+        if (!o->is_asked && !o->is_self && !neighbours_is_settled(o)) {
             o->is_asked = node_get(n, o->host->peer_urls[0], NODE_HOST_PATH,
                                    REQUEST_TIMEOUT_MS, neighbours_answered, o);
         }
@@ -379,9 +374,7 @@ void node_neighbours_start(struct node *n)
     }
     struct node_neighbours *all = mem_zalloc(sizeof *all);
     n->host.neighbours = all;
-    /* After a forced recovery the member only corrects its own URLs: a restart
-     * to join another host would force it again. */
-    if (boot_is_automatic(n) && c->initial_cluster[0] &&
+    if (c->initial_cluster[0] &&
         members_parse(c->initial_cluster, c->initial_cluster_token,
                       &all->expected, &why) != 0) {
         log_warn("--initial-cluster cannot be read; does not look for hosts "
@@ -390,8 +383,11 @@ void node_neighbours_start(struct node *n)
                  LOG_STR("initial-cluster", c->initial_cluster));
     }
     for (uint32_t i = 0; i < all->expected.count; i++) {
+        const struct member *host = &all->expected.list[i];
         all->list[i] =
-            (struct neighbour){.node = n, .host = &all->expected.list[i]};
+            (struct neighbour){.node = n,
+                               .host = host,
+                               .is_self = strcmp(host->name, c->name) == 0};
     }
     all->began_ms = loop_now_ms(n->loop);
     all->timer = timer_new(n->loop, neighbours_on_tick, n);

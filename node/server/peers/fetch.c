@@ -7,24 +7,24 @@
 #include "server/history/history.h"
 #include "server/internal.h"
 
-char *node_found_url(const struct node *n, uint64_t id)
+uint32_t node_member_urls(const struct node *n, const struct member *m,
+                          char *const **ret_urls)
 {
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
-        if (n->host.found[i].id == id) {
-            return n->host.found[i].url;
+        if (n->host.found[i].id == m->id) {
+            *ret_urls = &n->host.found[i].url;
+            return 1;
         }
     }
-    return NULL;
+    *ret_urls = m->peer_urls;
+    return m->peer_url_count;
 }
 
 bool node_member_url(const struct node *n, const struct member *m,
                      struct url *ret)
 {
-    if (m == NULL || m->peer_url_count == 0) {
-        return false;
-    }
-    const char *found = node_found_url(n, m->id);
-    return url_parse(found ? found : m->peer_urls[0], ret) == 0;
+    char *const *urls;
+    return m && node_member_urls(n, m, &urls) && url_parse(urls[0], ret) == 0;
 }
 
 struct peer_exchange *node_fetch(struct node *n, const struct url *url,

@@ -7,8 +7,10 @@
 struct member;
 struct node;
 
-/* Where a member runs, if that is not its listed address; otherwise NULL. */
-char *node_found_url(const struct node *n, uint64_t id);
+/* The URL at which a member was found, if that is not a listed one; otherwise
+ * its listed URLs. Returns their number. */
+uint32_t node_member_urls(const struct node *n, const struct member *m,
+                          char *const **ret_urls);
 /* The URL for requests to a member. False: `m` is NULL or has no valid URL. */
 bool node_member_url(const struct node *n, const struct member *m,
                      struct url *ret);

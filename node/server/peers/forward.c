@@ -151,8 +151,9 @@ static void forward_attempt(void *ctx)
         forward_conclude(f, ERR_CLOSED, 0, NULL);
         return;
     }
-    if (m == NULL || m->peer_url_count == 0 || m->id == n->id ||
-        url_parse(m->peer_urls[f->next_url++ % m->peer_url_count], &url) != 0) {
+    char *const *urls;
+    uint32_t count = m && m->id != n->id ? node_member_urls(n, m, &urls) : 0;
+    if (count == 0 || url_parse(urls[f->next_url++ % count], &url) != 0) {
         forward_retry(f);
         return;
     }

@@ -15,7 +15,8 @@
 #include "server/internal.h"
 #include "server/membership/membership.h"
 
-enum { LIST_BYTES_MAX = 4 << 20 };
+/* The epochs need far less than the members. */
+enum { COPY_BYTES_MAX = MEMBERS_JSON_MAX };
 
 struct node_copy {
     struct buf text; /* contents of the file */
@@ -45,7 +46,7 @@ static void copies_put(struct node *n, struct node_copy **copy,
                        const char *path, struct slice content)
 {
     if (*copy == NULL) {
-        const struct node_copy empty = {BUF_INIT(LIST_BYTES_MAX), path};
+        const struct node_copy empty = {BUF_INIT(COPY_BYTES_MAX), path};
         *copy = mem_dup(&empty, sizeof empty);
     }
     struct node_copy *o = *copy;
@@ -60,7 +61,7 @@ static void copies_put(struct node *n, struct node_copy **copy,
 void node_copies_save(struct node *n)
 {
     if (node_known_members(n)->count) {
-        struct buf json = BUF_INIT(LIST_BYTES_MAX);
+        struct buf json = BUF_INIT(COPY_BYTES_MAX);
         node_members_json(n, &json);
         copies_put(n, &n->repair.members_copy, n->paths.member_list,
                    buf_slice(&json));
@@ -80,7 +81,7 @@ void node_copies_save(struct node *n)
 
 void node_copies_read_epochs(const struct node *n, struct lineage *ret)
 {
-    struct buf encoded = BUF_INIT(LIST_BYTES_MAX);
+    struct buf encoded = BUF_INIT(COPY_BYTES_MAX);
     file_read(n->paths.epochs, &encoded);
     lineage_decode(buf_slice(&encoded), ret);
     buf_release(&encoded);
@@ -108,7 +109,7 @@ void node_copies_read_members(struct node *n, struct members *ret)
 {
     const struct config *c = n->config;
     const char *why;
-    struct buf text = BUF_INIT(LIST_BYTES_MAX);
+    struct buf text = BUF_INIT(COPY_BYTES_MAX);
     file_read(n->paths.member_list, &text);
     if (members_from_json(buf_slice(&text), ret) != 0) {
         *ret = (struct members){0};

@@ -90,6 +90,7 @@ void node_repair_choose(struct node *n, struct boot_log *log)
     if (has_store || boot_log_is_empty(log)) {
         return;
     }
+    node_copies_read_epochs(n, &m->lineage);
     if (m->log_is_complete && log->base_index == 0) {
         /* The file also marks that a repair is under way; it may be missing
          * because an operator has deleted the damaged store. */
@@ -100,7 +101,6 @@ void node_repair_choose(struct node *n, struct boot_log *log)
                  LOG_UINT("entries", log->count - log->first));
     } else if (repair_has_peers(n, &n->joined)) {
         m->lacks_store = true;
-        node_copies_read_epochs(n, &m->lineage);
         boot_log_without_store(log);
         m->has_damaged_file = file_mark(n->paths.damaged) == 0;
         m->log_base = log->store_least;

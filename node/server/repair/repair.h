@@ -49,9 +49,9 @@ struct node_repair {
     struct node_corruption *corruption;
     struct node_scrub *scrub;
     struct node_copy *members_copy, *epochs_copy;
-    /* The rest is used only while lacks_store. */
-    /* The lineage of the lost store is read from the file `epochs`. */
+    /* The lineage of a lost store, from the file `epochs`; otherwise empty. */
     struct lineage lineage;
+    /* The rest is used only while lacks_store. */
     uint64_t log_base;  /* index before the log's first entry: the minimum index
                            of a snapshot */
     uint64_t source_id; /* peer that got the last request */

@@ -14,6 +14,9 @@
 #include "server/start/restart.h"
 #include "server/start/state.h"
 
+#define NO_MAJORITY \
+    "the other members would have no majority without this one\n"
+
 enum { VOTE_PAUSE_MS = 1000 };
 
 /* ---- requests of other members ---- */
@@ -42,9 +45,7 @@ static void replace_on_replaced(void *ctx, int err, uint64_t id)
                  LOG_ID("added-member-id", id));
         replace_answer_members(h->node, h->rq);
     } else if (err == ERR_BUSY || err == ERR_UNAVAILABLE) {
-        node_answer(
-            h->rq, REPLACE_REJECTED,
-            "the other members would have no majority without this one\n");
+        node_answer(h->rq, REPLACE_REJECTED, NO_MAJORITY);
     } else {
         node_answer(h->rq, REPLACE_UNCERTAIN,
                     "the leader has not made the change\n");
@@ -75,6 +76,21 @@ static bool replace_is_done(const struct members *ms, const struct member *old)
     return m && m->id != old->id && m->is_learner && m->name[0] == 0;
 }
 
+/* A removal that is appended without a majority would be committed later,
+ * possibly by the very member that it removes. */
+static bool replace_has_majority(struct node *n, const struct member *old)
+{
+    const struct members *ms = &n->members;
+    uint32_t all = ms->witness != 0, present = all;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct member *m = &ms->list[i];
+        all += !m->is_learner;
+        present += !m->is_learner && m != old &&
+                   (m->id == n->id || node_connected_ms(n, m->id));
+    }
+    return present > all / 2;
+}
+
 static void replace_member(struct node *n, const struct member *old,
                            bool is_retry, struct peer_request *rq)
 {
@@ -98,6 +114,8 @@ static void replace_member(struct node *n, const struct member *old,
     } else if (known && node_connected_ms(n, old->id)) {
         node_answer(rq, REPLACE_REJECTED,
                     "a node with the id of this member is running\n");
+    } else if (known && !replace_has_majority(n, known)) {
+        node_answer(rq, REPLACE_REJECTED, NO_MAJORITY);
     } else if (replace_find_joining(ms, old) && !(known && ms->witness)) {
         /* With a witness, no learner is promoted while a voter is silent: that
          * voter is removed first, and added when it asks again. */

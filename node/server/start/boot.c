@@ -360,6 +360,15 @@ int boot_open_store(struct node *n, bool had_log, struct boot_log *log)
     err = node_store_open(n);
     if (err == ERR_CORRUPT && had_log) {
         node_repair_restart(n, "it cannot be opened");
+    } else if (err == 0 && !boot_log_is_short(log, n) &&
+               boot_log_is_foreign(log, n)) {
+        /* The log or the store may have the only copy of acknowledged writes.
+         */
+        return boot_refuse(
+            "the log is of another history or branch than the store",
+            n->paths.wal,
+            "put back the directories that belong together; or empty both, and "
+            "the cluster replaces this member");
     } else if (err == 0 && boot_log_has_gap(log, n)) {
         node_repair_restart(n, "it ends before the log begins");
     }

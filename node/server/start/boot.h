@@ -30,12 +30,16 @@ struct boot_log {
     /* Limits for flushed entries that are kept for followers. */
     uint64_t keep_entries;
     uint64_t keep_bytes;
+    /* The IDs of the last epochs, from their first entries and from the records
+     * of flushes. */
+    struct lineage epochs;
     bool is_behind_store; /* the store is ahead of the log, whose entries were
                              all dropped */
 };
 
 /* First byte of a snapshot record in the WAL: the store was flushed up to this
- * index, or replaced by a snapshot. */
+ * index, or replaced by a snapshot. BOOT_MARK_FLUSH may be followed by the ID
+ * of the epoch of that index, in 8 bytes. */
 enum {
     BOOT_MARK_FLUSH = WAL_MARK_FLUSH,
     BOOT_MARK_INSTALL = WAL_MARK_INSTALL,
@@ -47,6 +51,9 @@ void boot_log_release(struct boot_log *log);
 void boot_log_clear(struct boot_log *log); /* state after boot_log_init() */
 int boot_log_append(struct boot_log *log, uint64_t term, uint64_t index,
                     uint32_t type, struct slice data);
+/* Whether the log is of another history or branch than the open store, or than
+ * the lost one. */
+bool boot_log_is_foreign(const struct boot_log *log, const struct node *n);
 void boot_log_replay(struct boot_log *log, struct wal_replay *ret_replay);
 /* The log was created, but has no record. */
 bool boot_log_is_empty(const struct boot_log *log);

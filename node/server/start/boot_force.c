@@ -25,6 +25,37 @@ static int boot_force_fail(const struct node *n, const char *what,
     return ERR_INVALID;
 }
 
+static bool boot_force_is_own_removal(const struct node *n,
+                                      const struct raft_entry *e)
+{
+    struct member_change c;
+    if (e->type == RAFT_ENTRY_NORMAL || node_conf_decode(e, &c) != 0) {
+        return false;
+    }
+    bool is_own = c.type == RAFT_CONF_REMOVE_NODE && c.member.id == n->id;
+    member_release(&c.member);
+    return is_own;
+}
+
+/* Empties the entries after `commit` that would remove this member. Returns the
+ * position of the first one in log->entries, or log->count. */
+static uint64_t boot_force_cancel_removals(const struct node *n,
+                                           struct boot_log *log,
+                                           uint64_t commit)
+{
+    uint64_t first = log->count;
+    for (uint64_t i = log->count; i-- > log->first;) {
+        struct raft_entry *e = &log->entries[i];
+        if (e->index > commit && boot_force_is_own_removal(n, e)) {
+            log->bytes -= e->data->size;
+            bytes_unref(e->data);
+            *e = (struct raft_entry){.term = e->term, .index = e->index};
+            first = i;
+        }
+    }
+    return first;
+}
+
 /* The members after all entries of the log have been applied. */
 static int boot_force_final_members(const struct node *n,
                                     const struct boot_log *log,
@@ -150,8 +181,9 @@ static int boot_force_begin_history(struct node *n, const struct members *ms)
     return node_state_enter(n, LIFECYCLE_FORCING);
 }
 
+/* The entries from position `changed` on differ from those on disk. */
 static int boot_force_rewrite(struct node *n, struct boot_log *log,
-                              const struct members *ms)
+                              const struct members *ms, uint64_t changed)
 {
     const struct member *self = members_find(ms, n->id);
     if (self == NULL) {
@@ -165,6 +197,10 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
             "restore a snapshot");
     }
     int err = boot_force_begin_history(n, ms);
+    for (uint64_t i = changed; err == 0 && i < log->count; i++) {
+        const struct raft_entry *e = &log->entries[i];
+        wal_entry(n->wal, e->term, e->index, e->type, bytes_slice(e->data));
+    }
     bool has_lost_entries = log->is_behind_store;
     if (err == 0 && has_lost_entries) {
         boot_record_store(n, log);
@@ -216,9 +252,10 @@ int boot_force_new(struct node *n, struct boot_log *log)
     log_warn("forcing a new cluster with this member as the only one",
              LOG_ID("local-member-id", n->id),
              LOG_ID("cluster-id", n->cluster_id));
+    uint64_t changed = boot_force_cancel_removals(n, log, now.hard.commit);
     err = boot_force_final_members(n, log, &ms);
     if (err == 0) {
-        err = boot_force_rewrite(n, log, &ms);
+        err = boot_force_rewrite(n, log, &ms, changed);
     }
     members_release(&ms);
     return err;

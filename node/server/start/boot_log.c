@@ -4,6 +4,8 @@
  */
 #include <stdlib.h>
 
+#include "base/bug.h"
+#include "base/endian.h"
 #include "base/err.h"
 #include "boot.h"
 #include "server/membership/membership.h"
@@ -40,6 +42,8 @@ static uint64_t boot_log_last_index(const struct boot_log *log)
 static void boot_log_drop_last(struct boot_log *log)
 {
     struct raft_entry *e = &log->entries[--log->count];
+    struct lineage *l = &log->epochs;
+    l->count -= l->count && l->epochs[l->count - 1].index == e->index;
     log->bytes -= bytes_slice(e->data).size;
     bytes_unref(e->data);
 }
@@ -118,6 +122,10 @@ int boot_log_append(struct boot_log *log, uint64_t term, uint64_t index,
         .data = data.size ? bytes_copy(data) : NULL,
     };
     log->bytes += data.size;
+    struct epoch e = {.term = term, .index = index};
+    if (type == RAFT_ENTRY_NORMAL && epoch_entry_decode(data, &e)) {
+        lineage_begin(&log->epochs, &e);
+    }
     boot_log_trim(log);
     return 0;
 }
@@ -147,6 +155,11 @@ static int boot_log_on_snapshot(void *ctx, uint64_t index, uint64_t term,
         log->base_index = index;
         log->base_term = term;
         log->installed = index;
+        log->epochs.count = 0;
+    } else if (mark.size > sizeof(uint64_t) && log->epochs.count == 0) {
+        /* The first entry of this epoch is no longer in the log. */
+        lineage_begin(&log->epochs,
+                      &(struct epoch){get_be64(mark.data + 1), term});
     }
     if (index > log->flushed) {
         log->flushed = index;
@@ -222,6 +235,43 @@ bool boot_log_is_short(const struct boot_log *log, const struct node *n)
 {
     return !log->lacks_store &&
            mvcc_durable_index(n->store.mvcc) > boot_log_last_index(log);
+}
+
+/* Whether the log contradicts an epoch of `l`: the log has another ID for that
+ * term, or has committed another entry at the first index of the epoch. */
+static bool boot_log_contradicts(const struct boot_log *log,
+                                 const struct lineage *l)
+{
+    const struct lineage *own = &log->epochs;
+    for (const struct epoch *e = l->epochs; e < l->epochs + l->count; e++) {
+        uint64_t id = lineage_epoch_id(own, e->term);
+        /* A long list may have lost its oldest epochs. */
+        bool is_covered = log->oldest && e->index >= log->oldest &&
+                          e->index > log->installed &&
+                          e->index <= log->hard.commit &&
+                          own->count < LINEAGE_EPOCHS_MAX / 2;
+        if (e->id && e->term > 1 && e->id != id && (id || is_covered)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool boot_log_is_foreign(const struct boot_log *log, const struct node *n)
+{
+    uint64_t applied = log->lacks_store ? 0 : mvcc_durable_index(n->store.mvcc);
+    bool is_foreign = boot_log_contradicts(log, &n->store.lineage) ||
+                      boot_log_contradicts(log, &n->repair.lineage);
+    /* A forced recovery has continued the log, but not the rest of the data. */
+    is_foreign |= lineage_is_recovered_from(&log->epochs, n->state.history.id);
+    if (applied > log->base_index && applied <= boot_log_last_index(log)) {
+        uint64_t term = mvcc_durable_term(n->store.mvcc);
+        is_foreign |=
+            term &&
+            term !=
+                log->entries[log->first + applied - log->base_index - 1].term;
+    }
+    return is_foreign && !HAS_BUG(LIFE_FOREIGN_LOG_SERVED);
 }
 
 int boot_log_restore(struct boot_log *log, const struct node *n,

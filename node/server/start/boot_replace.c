@@ -207,10 +207,11 @@ int boot_replace(struct node *n, const char *damage)
     boot_replace_end(a);
     if (answer == REMOVED) {
         node_state_enter(n, LIFECYCLE_REMOVED);
-        return boot_refuse("the cluster has removed this member",
-                           n->config->data_dir,
-                           "delete the data directory; to have the member "
-                           "back, add it again");
+        return boot_refuse(
+            "the cluster has removed this member", n->config->data_dir,
+            "start with --initial-cluster-state=auto to join again, or move "
+            "the data away and add the member again; keep the data, which may "
+            "have writes that the cluster lacks");
     }
     return answer == REPLACED        ? 0
            : answer == NOT_SUPPORTED ? ERR_NOT_FOUND

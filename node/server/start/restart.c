@@ -10,6 +10,7 @@
 #include "net/net.h"
 
 #define VARIABLE "COFRE_RESTART_REASON"
+#define FORCED_VARIABLE "COFRE_WAS_FORCED"
 #define NO_REASON "----------------" /* as long as a number in hexadecimal */
 
 enum { ARGUMENTS_BYTES_MAX = 2 << 20 }; /* the kernel's limit */
@@ -52,6 +53,16 @@ bool restart_reason(uint64_t *ret_number)
 {
     *ret_number = last_reason;
     return has_reason;
+}
+
+void restart_note_forced(void)
+{
+    setenv(FORCED_VARIABLE, "1", 1);
+}
+
+bool restart_was_forced(void)
+{
+    return getenv(FORCED_VARIABLE) != NULL;
 }
 
 /* Signals that are blocked stay so after execv(), so all are unblocked. This

@@ -10,6 +10,11 @@
 void restart_prepare(void);
 /* True: restart_with(*ret_number) has started this program. */
 bool restart_reason(uint64_t *ret_number);
+/* --force-new-cluster has had its effect. After a restart it would take the
+ * cluster from the members that have joined since. */
+void restart_note_forced(void);
+/* Whether this process has called restart_note_forced() before a restart. */
+bool restart_was_forced(void);
 /* Closes and frees nothing, as if the process had been killed. Any thread; also
  * from a signal handler. */
 _Noreturn void restart_now(void);

@@ -189,6 +189,17 @@ static int start_mark_outdated(struct node *n)
     return err;
 }
 
+static int start_force(struct start *s)
+{
+    s->facts.forces = false;
+    s->facts.log = LIFECYCLE_LOG_OPEN;
+    int err = boot_force_new(s->node, &s->log);
+    if (err == 0) {
+        restart_note_forced();
+    }
+    return err;
+}
+
 static int start_resume(struct node *n)
 {
     if (n->state.phase == LIFECYCLE_YIELDING) {
@@ -244,9 +255,7 @@ static int start_execute(struct start *s, enum lifecycle_step step)
     case LIFECYCLE_RESUME:
         return start_resume(n);
     case LIFECYCLE_FORCE:
-        s->facts.forces = false;
-        s->facts.log = LIFECYCLE_LOG_OPEN;
-        return boot_force_new(n, &s->log);
+        return start_force(s);
     case LIFECYCLE_SERVE:
         log_info(s->had_log ? "restarting local member"
                             : "starting local member",

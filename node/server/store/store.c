@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/bug.h"
+#include "base/endian.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -280,6 +281,15 @@ void node_store_check(const struct node *n)
            replica_status(n->replica)->commit);
 }
 
+/* The ID of the epoch ties the log to this store: see boot_log_is_foreign(). */
+static void store_record_flush(struct node *n, uint64_t index, uint64_t term)
+{
+    uint8_t mark[1 + sizeof(uint64_t)] = {BOOT_MARK_FLUSH};
+    uint64_t id = lineage_epoch_id(&n->store.lineage, term);
+    put_be64(mark + 1, id);
+    wal_snapshot(n->wal, index, term, slice_of(mark, id ? sizeof mark : 1));
+}
+
 static void store_flushed(void *ctx, int err)
 {
     struct node *n = ctx;
@@ -292,9 +302,7 @@ static void store_flushed(void *ctx, int err)
                          : mvcc_durable_index(n->store.mvcc);
     uint64_t keep =
         n->repair.log_is_damaged ? 0 : n->config->snapshot_catchup_entries;
-    const uint8_t mark = BOOT_MARK_FLUSH;
-    wal_snapshot(n->wal, index, mvcc_durable_term(n->store.mvcc),
-                 slice_of(&mark, 1));
+    store_record_flush(n, index, mvcc_durable_term(n->store.mvcc));
     wal_submit(n->wal, false);
     if (index > n->store.wal_released + keep) {
         n->store.wal_released = index - keep;

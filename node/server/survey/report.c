@@ -326,6 +326,8 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     r->leader = now->leader;
     r->term = now->term;
     r->last_term = now->last_term;
+    r->last_index = now->last_index;
+    r->voter_count = raft_conf(replica_raft(n->replica))->voter_count;
     r->unready = arena_strdup(arena, unready ? unready : "");
     r->separate_host = arena_strdup(arena, separate ? separate : "");
     const char *aside_path, *aside_writes = node_aside_missing(n, &aside_path);

@@ -117,7 +117,7 @@ static void survey_forget_connection(struct survey_peer *p)
     p->exchange = NULL;
     survey_set_report(p, NULL);
     p->is_identified = p->has_failed = false;
-    p->asked_ms = 0;
+    p->asked_ms = p->answered_refresh = 0;
 }
 
 static struct survey_peer *survey_find(const struct node_survey *s, uint64_t id)

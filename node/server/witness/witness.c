@@ -56,6 +56,8 @@ void node_witness_ask(void *ctx, const struct raft_witness_request *rq)
     struct node *n = ctx;
     if (n->witness && n->witness->storage) {
         witness_ask(n->witness->storage, rq);
+    } else {
+        replica_witness_answered(n->replica, rq, RAFT_WITNESS_FAILED, 0);
     }
 }
 

@@ -116,6 +116,7 @@ struct api_config {
     uint64_t election_timeout_ms;
     uint64_t request_timeout_ms;
     bool strict_reconfig; /* refuse changes that could lose the quorum */
+    int64_t learners_max;
     /* How much history automatic compaction keeps; both 0: it is off. */
     uint64_t compact_period_ms;
     int64_t compact_revisions; /* if compact_period_ms is 0 */

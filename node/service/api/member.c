@@ -81,6 +81,11 @@ void api_propose_change(struct api *a, const struct member_change *change,
     if (change->promote) {
         buf_printf(&json, "{\"id\":%llu,\"peerURLs\":null,\"isPromote\":true}",
                    (unsigned long long)m.id);
+    } else if (m.is_learner) {
+        char limit[24];
+        snprintf(limit, sizeof limit, "%lld",
+                 (long long)a->config.learners_max);
+        member_change_setting_json(&m, MEMBER_CHANGE_LEARNERS, limit, &json);
     } else if (change->type != RAFT_CONF_REMOVE_NODE) {
         member_to_json(&m, false, &json);
     }

@@ -97,6 +97,19 @@ static bool findings_has_leader(const struct findings_view *v)
     return false;
 }
 
+/* A member that lags may have missed a change of the voters. */
+static bool findings_knows_voters(const struct findings_view *v, uint32_t count)
+{
+    EACH_MEMBER(m, v) {
+        const Pbf__Report *r = m->report;
+        if (r && r->leader == m->id && r->voter_count &&
+            r->voter_count != count) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Adds the broken links, and returns the number of healthy voters that are all
  * connected to each other. Of each broken link one end is left out. */
 static uint32_t findings_check_links(struct findings *f)
@@ -138,6 +151,8 @@ static void findings_list_members(struct findings *f)
             row->version = findings_clean(
                 f, arena_printf(f->arena, "cofre %s", m->report->version));
             row->commit = findings_clean(f, m->report->commit);
+            row->last_term = m->report->last_term;
+            row->last_index = m->report->last_index;
         } else if (m->program) {
             row->version = findings_clean(f, m->program);
         }
@@ -327,8 +342,10 @@ void findings_check_availability(struct findings *f)
 {
     const struct findings_view *v = f->view;
     const struct findings_witness w = findings_witness_of(v);
-    uint32_t quorum = w.voter_count / 2 + 1, answering = 0, writing = 0,
-             healthy = 0;
+    /* A witness stays beside an odd number of voters until all respond. */
+    bool has_witness = v->own->witness_id;
+    uint32_t quorum = (w.voter_count + has_witness) / 2 + 1;
+    uint32_t answering = 0, writing = 0, healthy = 0;
     findings_list_members(f);
     EACH_MEMBER(m, v) {
         const Pbf__Member *row = f->result->members[m - v->members];
@@ -337,7 +354,6 @@ void findings_check_availability(struct findings *f)
         writing += answers && !findings_is_stalled(v, m);
         healthy += !m->is_learner && row->is_healthy;
     }
-    bool has_witness = w.is_wanted && v->own->witness_id;
     bool has_leader =
         findings_has_leader(v) && answering + has_witness >= quorum;
     bool has_majority = has_leader || answering >= quorum;
@@ -353,8 +369,9 @@ void findings_check_availability(struct findings *f)
         findings_check_links(f) +
         (has_witness && w.is_settled && !w.has_obstacle && !w.is_in_use);
     bool commits = has_leader && writing + has_witness >= quorum;
-    f->result->tolerated_failures = !commits         ? -1
-                                    : votes > quorum ? (int32_t)(votes - quorum)
-                                                     : 0;
+    bool has_spare = votes > quorum && findings_knows_voters(v, w.voter_count);
+    f->result->tolerated_failures = !commits    ? -1
+                                    : has_spare ? (int32_t)(votes - quorum)
+                                                : 0;
     findings_summarize(f, w.voter_count, healthy);
 }

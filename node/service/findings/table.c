@@ -74,10 +74,11 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
         {"member_down", FINDING_WARNING, "{name} has not answered for {1}",
          "{2}",
          "start it; if it is lost for good, run: cofrectl member remove {id}"},
-    [FINDING_MEMBER_UNREADY] =
-        {"member_unready", FINDING_WARNING, "{name} is not ready: {1}",
-         "it serves no clients, and cannot lead",
-         "this ends without a command; if it lasts, read the log of {name}"},
+    [FINDING_MEMBER_UNREADY] = {"member_unready", FINDING_WARNING,
+                                "{name} is not ready: {1}",
+                                "it may not serve clients, or lead",
+                                "this usually ends without a command; if it "
+                                "lasts, read the log of {name}"},
     [FINDING_MEMBER_STALLED] =
         {"member_stalled", FINDING_WARNING,
          "{name} responds, but does not keep up with the log",

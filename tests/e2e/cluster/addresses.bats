@@ -36,10 +36,11 @@ restart_with_new_list() {
     restart_with_new_list
 }
 
-@test "a member at the address of a missing one is asked for its report there" {
-    local i
+@test "a member at the address of a missing one gets the requests of the others there" {
+    local i id lease
     cluster_init 3 --initial-cluster-state auto
     cluster_start
+    id=$(id_of 2)
     ctl put a 1
     kill_all
     mv "$DIR/3.peer" "$DIR/2.peer"
@@ -48,6 +49,10 @@ restart_with_new_list() {
     for i in 1 2; do node_start "$i"; done
     wait_for 60 ctl_on 1 put b 1
     wait_for 60 reports 1 '3 voters, 2 healthy'
+    # A follower forwards the renewal of a lease to the leader.
+    wait_for 30 ctl move-leader "$id"
+    lease=$(ctl_on 1 lease grant 600 | cut -d' ' -f2)
+    ctl_on 1 lease keep-alive --once "$lease"
 }
 
 add_third() {
@@ -90,6 +95,9 @@ start_third() {
     ctl put a 1
     add_third
     node_kill 2
+    # A leader would send its log to the learner.
+    is_leaderless() { has "$(curl -s "$(node_url 1)/metrics")" 'etcd_server_has_leader 0'; }
+    wait_for 30 is_leaderless
     start_third
     wait_for 30 grep -q 'starting local member' "$DIR/3.log"
     node_kill 3

@@ -54,6 +54,10 @@ diverge() { # [COMMAND...]
     diverge
     dd if=/dev/urandom of="$(echo "$DIR"/3.data/member/wal/*.wal)" bs=64 count=1 seek=4 conv=notrunc
     node_start 3
+    # The comparison is due two seconds after the replacement, and must survive a restart.
+    wait_for 60 grep -q 'has a new id' "$DIR/3.log"
+    node_kill 3
+    node_start 3
     wait_for 60 has_value 3 later 1
     wait_for 30 grep -q "holds writes that the cluster lacks.*\"revisions 3 to $LAST" "$DIR/3.log"
     is paid "$(keys_set_aside 3 store)"
@@ -96,6 +100,40 @@ diverge() { # [COMMAND...]
     node_start 3 --wal-dir "$DIR/wal"
     wait_for 60 node_healthy 3
     ls "$BATS_TEST_TMPDIR"/disk/*.wal "$BATS_TEST_TMPDIR"/disk/removed-*/*.wal
+}
+
+@test "a member whose directory of the log is lost is replaced once its data directory is empty" {
+    cluster_init 3 --initial-cluster-state auto
+    node_start 1
+    node_start 2
+    node_start 3 --wal-dir "$DIR/wal"
+    wait_for 60 ctl_on 3 put a 1
+    node_stop 3
+    rm -r "$DIR/wal"
+    node_start 3 --wal-dir "$DIR/wal"
+    wait_for 60 node_dead 3
+    grep -q 'the store is here but its log is not' "$DIR/3.log"
+    rm -r "$DIR/3.data"
+    node_start 3 --wal-dir "$DIR/wal"
+    wait_for 60 has_value 3 a 1
+}
+
+@test "the log of an earlier cluster is not applied to the store" {
+    local i
+    cluster_init 3
+    cluster_start
+    for i in {1..30}; do ctl put "old$i" 1; done
+    kill_all
+    mv "$DIR/3.data/member/wal" "$DIR/old.wal"
+    rm -r "$DIR"/[123].data
+    cluster_start
+    ctl put a 1
+    node_stop 3
+    rm -r "$DIR/3.data/member/wal"
+    mv "$DIR/old.wal" "$DIR/3.data/member/wal"
+    node_start 3
+    wait_for 60 node_dead 3
+    grep -q 'the log is of another history or branch' "$DIR/3.log"
 }
 
 @test "a lost change of users is reported, although it made no revision" {
@@ -224,4 +262,53 @@ remove_first() {
     node_start 1
     wait_for 30 ctl put events/c other
     wait_for 30 eval 'resumed | grep "event: compacted"'
+}
+
+reports_leader() { # MEMBER true|false
+    is "$2" "$(curl -s "$(peer_url "$1")/cofre/host" | jq .leader)"
+}
+
+# A member without a leader gives up its branch for one that reports a leader.
+@test "neither a learner nor a paused member reports a leader that is gone" {
+    cluster_init 1
+    cluster_start
+    free_port >"$DIR/2.client"
+    free_port >"$DIR/2.peer"
+    ctl member add m2 --learner --peer-urls "$(peer_url 2)"
+    node_start 2 --initial-cluster-state existing --initial-cluster "$(<"$DIR/initial"),m2=$(peer_url 2)"
+    wait_for 30 reports_leader 2 true
+    node_kill 1
+    wait_for 30 reports_leader 2 false
+    node_start 1
+    wait_for 30 reports_leader 2 true
+    node_signal 2 STOP
+    node_signal 1 STOP
+    sleep 4 # the length of the pause
+    node_signal 2 CONT
+    reports_leader 2 false
+}
+
+@test "snapshots of volumes without epochs, taken in different terms, do not diverge" {
+    local i old
+    old=$("$ROOT/tests/lib/released.sh" f7dcb53 3>&-)
+    [ -n "$old" ] || skip "no binaries of f7dcb53"
+    cluster_init 3
+    COFRE=$old/cofre cluster_start
+    wait_for 30 ctl move-leader "$(id_of 3)"
+    ctl put common 1
+    for i in 1 2; do
+        wait_for 30 has_value "$i" common 1
+        node_signal "$i" STOP
+        cp -a "$DIR/$i.data" "$DIR/$i.copy"
+        node_signal "$i" CONT
+    done
+    wait_for 30 ctl move-leader "$(id_of 1)"
+    wait_for 30 ctl_on 3 put paid 1
+    node_stop 3
+    for i in 1 2; do node_kill "$i" && revert_volume "$i"; done
+    for i in 1 2; do node_start "$i"; done
+    for i in {1..8}; do wait_for 30 ctl_on 1 put later "$i"; done
+    node_start 3
+    wait_for 60 has_value 3 later 8
+    same_contents 1 3
 }

@@ -357,6 +357,18 @@ nothing_lost_here() {
     is 4 "$(ctl_on 1 member list --consistency=s | grep -c .)"
 }
 
+@test "members with different --max-learners have the same member list" {
+    cluster_init 2 --strict-reconfig-check=false
+    node_start 1 --max-learners=2
+    node_start 2
+    wait_for 30 ctl_on 1 put a 1
+    ctl_on 1 member add a --peer-urls=http://127.0.0.1:1 --learner
+    run -1 ctl_on 2 member add b --peer-urls=http://127.0.0.1:2 --learner
+    has "$output" "too many learner members in cluster"
+    ctl_on 1 member add c --peer-urls=http://127.0.0.1:3 --learner
+    is "$(ctl_on 1 member list)" "$(ctl_on 2 member list)"
+}
+
 cluster_version_is() { # member version
     curl -sf "$(node_url "$1")/version" |
         grep -q "\"etcdcluster\":\"$2\""

@@ -47,8 +47,8 @@ at_place() {
         [.raftTerm, .raftIndex, .raftAppliedIndex]')" = "$2" ]
 }
 
-# Combines the data of two runs: three members with logs that are equal for
-# Raft, the third of which has another value.
+# Combines the data of two runs: three members with the same log, the third of
+# which has another value in its store.
 setup() {
     local try
     cluster_init 3
@@ -60,9 +60,9 @@ setup() {
         echo "try $try: $(cat "$DIR/right.place" "$DIR/wrong.place")"
     done
     cmp "$DIR/right.place" "$DIR/wrong.place"
-    cp -r "$DIR/right/1.data" "$DIR/right/2.data" "$DIR/wrong/3.data" "$DIR/"
-    # The third member would be rejected for the ID of its history, and superseded for its epochs.
-    cp "$DIR/right/3.data/member/state" "$DIR/3.data/member/"
+    cp -r "$DIR"/right/{1,2,3}.data "$DIR/"
+    cp "$DIR/wrong/3.data/member/store.mdb" "$DIR/3.data/member/"
+    # With its epochs, the store would be rejected as one of another history.
     LC_ALL=C sed -i s/lineage/lineagf/g "$DIR/3.data/member/store.mdb"
 }
 
@@ -113,6 +113,10 @@ waits_for_a_word() {
     is "" "$(alarms)"
     ctl put key three
     wait_for 15 holds 3 three
+    wait_for 30 grep -q "the store is mended" "$DIR/3.log"
+    node_kill 3
+    node_start 3
+    wait_for 15 node_healthy 3
 }
 
 @test "a member that restarts during the request for its repair raises no alarm" {

@@ -318,6 +318,18 @@ put_another_page() { # STORE PAGE
     is 2 "$(ctl get /k/1 --print-value-only)"
 }
 
+@test "a single member that cannot apply a write names the command that saves its keys" {
+    restored 1
+    ctl put /z 1
+    node_stop 1
+    LC_ALL=C sed -i 's,/k/1199,/k/119X,g' "$(store_of 1)"
+    node_start 1
+    wait_for 30 ctl get /k/1
+    run ! ctl put /k/119X 2
+    wait_for 30 node_dead 1
+    grep -q 'cannot be applied to this store.*cofrectl store repair' "$DIR/1.log"
+}
+
 @test "no member has a store: each continues with the damaged one that it has kept" {
     local i
     restored 3

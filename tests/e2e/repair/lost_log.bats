@@ -27,6 +27,10 @@ has_place_again() { # MEMBER
     grep -q '"the replacement of this member is complete' "$DIR/$1.log" && node_healthy "$1"
 }
 
+last_index_of() { # MEMBER
+    curl -s "$(node_url "$1")/metrics" | grep '^cofre_raft_last_log_index '
+}
+
 fill() {
     local i
     for i in $(seq 30); do ctl put "/k/$i" "value-$i" >/dev/null; done
@@ -128,6 +132,24 @@ stays_out_when_removed() {
     wait_for 20 node_dead "$member"
     has "$(cat "$DIR/$member.log")" "the cluster has removed this member"
     voters 2
+}
+
+@test "a leader that has just lost its majority appends no replacement" {
+    local before
+    cluster_init 3 --election-timeout 5000
+    cluster_start
+    fill
+    wait_for 30 ctl move-leader "$(id_of 1)"
+    wait_for 30 ctl_on 1 put last 1
+    node_kill 2
+    node_kill 3
+    flip_log 2
+    before=$(last_index_of 1)
+    node_start 2
+    wait_for 30 grep -q 'waits for its replacement.*no majority' "$DIR/2.log"
+    is "$before" "$(last_index_of 1)"
+    node_start 3
+    wait_for 60 has_place_again 2
 }
 
 @test "a member that an operator removes while it waits does not join again" {

@@ -163,3 +163,28 @@ is_removal_held() { # member id
     node_kill "$lead"
     wait_for 30 writes "$(other "$lead")" b
 }
+
+@test "a leader without the flag steps down when it needs the witness" {
+    cluster_init 2 --witness "$SHARE"
+    pair_start
+    node_stop 1
+    node_start 1 --witness ''
+    wait_for 30 node_healthy 1
+    wait_for 30 ctl move-leader "$(id_of 1)"
+    node_kill 2
+    wait_for 30 grep -q 'has no record of the witness' "$DIR/1.log"
+    wait_for 30 grep -q 'stepped down to follower' "$DIR/1.log"
+}
+
+@test "a follower that returns at once without its data is replaced" {
+    local lead follower
+    cluster_init 2 --witness "$SHARE" --initial-cluster-state auto --election-timeout 3000
+    pair_start
+    wait_for 30 writes 1 before
+    lead=$(leader) follower=$(other "$(leader)")
+    node_kill "$follower"
+    rm -r "$DIR/$follower.data"
+    node_start "$follower"
+    wait_for 60 writes "$follower" after
+    writes "$lead" after
+}

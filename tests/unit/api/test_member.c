@@ -50,12 +50,14 @@ static void add(void **state)
     char *urls[] = {(char *)(uintptr_t) " http://y:1 "};
     q.peerurls = urls;
     q.n_peerurls = 1;
+    fake.api->config.learners_max = 2;
     for (int learner = 0; learner < 2; learner++) {
         q.islearner = learner;
         call_init(&c, "/etcdserverpb.Cluster/MemberAdd");
         call_pb(&c, &q);
         conclude(learner ? 3 : 0, 0,
-                 learner ? ",\"peerURLs\":[\"http://y:1\"],\"isLearner\":true}"
+                 learner ? ",\"peerURLs\":[\"http://y:1\"],\"isLearner\":true,"
+                           "\"maxLearners\":\"2\"}"
                          : ",\"peerURLs\":[\"http://y:1\"]}");
         expect(&c, GRPC_OK, "");
         call_end(&c);

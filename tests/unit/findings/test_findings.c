@@ -122,6 +122,15 @@ static void healthy_clusters_have_no_findings(void **state)
     begin(4, true);
     expect("4 voters and a witness, 4 healthy: survives the failure of any two",
            "");
+    begin(5, true);
+    for (int i = 0; i < 5; i++) {
+        c.reports[i].witness_id = 77;
+    }
+    expect("5 voters and a witness, 5 healthy: survives the failure of any two",
+           "");
+    c.reports[1].witness_error = text("no response");
+    expect("5 voters and a witness, 5 healthy: survives the failure of any one",
+           "witness_unavailable ");
     begin(4, false);
     c.members[3].is_learner = true;
     expect("3 voters, 3 healthy: survives the failure of any one", "");
@@ -201,6 +210,19 @@ static void a_voter_counts_only_while_it_writes(void **state)
     c.reports[0].n_stalled_members = 1;
     stop(2, 5);
     expect("3 voters, 2 healthy: survives no failure", "member_down ");
+}
+
+static void a_member_that_has_missed_a_new_voter_promises_nothing(void **state)
+{
+    begin(3, false);
+    for (int i = 0; i < 3; i++) {
+        c.reports[i].leader = 2;
+    }
+    c.reports[1].voter_count = 3;
+    c.reports[2].voter_count = 2;
+    expect("3 voters, 3 healthy: survives the failure of any one", "");
+    c.reports[1].voter_count = 4;
+    expect("3 voters, 3 healthy: survives no failure", "");
 }
 
 static void a_witness_counts_only_when_it_would_vote(void **state)
@@ -486,6 +508,7 @@ int main(void)
         cmocka_unit_test(there_is_no_leader),
         cmocka_unit_test(a_link_is_cut_or_a_member_is_not_ready),
         cmocka_unit_test(a_voter_counts_only_while_it_writes),
+        cmocka_unit_test(a_member_that_has_missed_a_new_voter_promises_nothing),
         cmocka_unit_test(a_witness_counts_only_when_it_would_vote),
         cmocka_unit_test(a_store_or_a_disk_fills),
         cmocka_unit_test(nothing_compacts),

@@ -147,7 +147,7 @@ static const struct {
     const char *why; /* part of the reason */
 } rows[] = {
     {"none | all wait without data", all_wait, FORMATION_FOUND, ""},
-    {"none | list it as a first member that has never run", never_ran,
+    {"none | formed their cluster with it, and it has never run", never_ran,
      FORMATION_FOUND, ""},
     {"none | list another first member at its URL", other_founder_at_its_url,
      FORMATION_REPLACE, ""},

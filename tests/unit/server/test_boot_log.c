@@ -30,6 +30,46 @@ static void whole_from_the_first_entry(void **state)
     boot_log_release(&log);
 }
 
+static void append_epoch(struct boot_log *log, uint64_t term, uint64_t index,
+                         uint64_t id)
+{
+    struct bytes *data = epoch_entry_encode(id, 0);
+    assert_int_equal(
+        boot_log_append(log, term, index, RAFT_ENTRY_NORMAL, bytes_slice(data)),
+        0);
+    bytes_unref(data);
+}
+
+static bool is_foreign(struct boot_log *log, uint64_t term, uint64_t id)
+{
+    static struct node n;
+    n.repair.lineage = (struct lineage){.count = 1, .epochs[0] = {id, term}};
+    log->lacks_store = true;
+    return boot_log_is_foreign(log, &n);
+}
+
+static void epochs_tie_the_log_to_its_store(void **state)
+{
+    const uint8_t flush[] = {BOOT_MARK_FLUSH, 0, 0, 0, 0, 0, 0, 0, 21};
+    struct boot_log log;
+    struct wal_replay replay;
+    boot_log_init(&log, UINT64_MAX, UINT64_MAX);
+    boot_log_replay(&log, &replay);
+    /* Only the record of a flush has the ID of term 2. */
+    assert_int_equal(replay.snapshot(&log, 8, 2, slice_of(flush, sizeof flush)),
+                     0);
+    assert_false(is_foreign(&log, 2, 21));
+    assert_false(is_foreign(&log, 2, 0));
+    assert_true(is_foreign(&log, 2, 23));
+    append_epoch(&log, 3, 9, 31);
+    assert_true(is_foreign(&log, 3, 33));
+    append_epoch(&log, 3, 9, 33); /* replaces the uncommitted entry */
+    assert_false(is_foreign(&log, 3, 33));
+    snapshot(&log, 20, BOOT_MARK_INSTALL);
+    assert_false(is_foreign(&log, 2, 23));
+    boot_log_release(&log);
+}
+
 static void not_after_an_snapshot(void **state)
 {
     struct boot_log log;
@@ -58,6 +98,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(whole_from_the_first_entry),
+        cmocka_unit_test(epochs_tie_the_log_to_its_store),
         cmocka_unit_test(not_after_an_snapshot),
         cmocka_unit_test(not_without_its_oldest_segment),
     };

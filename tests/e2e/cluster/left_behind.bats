@@ -147,3 +147,24 @@ write_without_third() { # [FLAG...]
     node_start 3
     wait_for 60 reports 3 separate_cluster
 }
+
+@test "a replaced member that is reverted to the time when it was alone is reported" {
+    local i
+    cluster_init 3 --initial-cluster-state auto
+    list_hosts 1
+    node_start 1
+    wait_for 30 ctl_on 1 put common 1
+    copy_volume 1
+    list_hosts 1 2 3
+    for i in 2 3; do node_start "$i"; done
+    wait_for 90 reports 1 '3 voters, 3 healthy'
+    node_kill 1
+    rm -r "$DIR/1.data"
+    node_start 1
+    wait_for 90 has_value 1 common 1
+    node_kill 1
+    revert_volume 1
+    list_hosts 1
+    node_start 1
+    wait_for 60 reports 2 separate_cluster
+}

@@ -1,0 +1,163 @@
+#!/usr/bin/env bats
+# A forced recovery: when cofre-recover allows it, and how the recovered node continues.
+load ../helper
+load ../branches
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+# cofre-recover finds the node by the command line that cofre-start gives it.
+start_as_kit() { # MEMBER FLAG...
+    printf '#!/bin/bash\nexec -a cofre %q --data-dir=%q "$@"\n' "$COFRE" "$DIR/$1.data" >"$DIR/$1.start"
+    chmod +x "$DIR/$1.start"
+    COFRE=$DIR/$1.start node_start "$@"
+}
+
+recover_on() { # MEMBER
+    ETCD_DATA_DIR=$DIR/$1.data ctl_on "$1" host recover
+}
+
+@test "two members that were both recovered by force report each other" {
+    local i
+    cluster_init 2 --initial-cluster-state auto
+    cluster_start
+    ctl put a 1
+    kill_all
+    for i in 1 2; do node_start "$i" --force-new-cluster; done
+    for i in 1 2; do wait_for 60 reports "$i" separate_cluster; done
+}
+
+@test "a learner does not prevent a recovery, and can be recovered when no voter is left" {
+    cluster_init 2
+    start_as_kit 1
+    node_start 2
+    wait_for 30 ctl_on 1 put a 1
+    free_port >"$DIR/3.client"
+    free_port >"$DIR/3.peer"
+    wait_for 30 ctl_on 1 member add m3 --learner --peer-urls "$(peer_url 3)"
+    start_as_kit 3 --initial-cluster-state existing --initial-cluster "$(<"$DIR/initial"),m3=$(peer_url 3)"
+    wait_for 30 grep -q 'ready to serve client requests' "$DIR/3.log"
+    wait_for 30 ctl move-leader "$(id_of 2)"
+    node_kill 2
+    wait_for 30 recover_on 1
+    has "$(recover_on 3 2>&1 || true)" "this node is a learner: run this on m1"
+    node_kill 1
+    recover_on 3
+}
+
+@test "a node that has moved since its majority was lost can be recovered" {
+    cluster_init 3 --initial-cluster-state auto
+    cluster_start
+    ctl put a 1
+    kill_all
+    free_port >"$DIR/1.client"
+    free_port >"$DIR/1.peer"
+    list_hosts 1 2 3
+    start_as_kit 1
+    wait_for 30 recover_on 1
+}
+
+@test "a recovered node does not force a new cluster again when it repairs its store" {
+    local i
+    cluster_init 3 --initial-cluster-state auto
+    cluster_start
+    ctl put a 1
+    kill_all
+    node_start 1 --force-new-cluster
+    wait_for 30 ctl_on 1 put b 1
+    for i in 2 3; do rm -r "$DIR/$i.data" && node_start "$i"; done
+    wait_for 60 reports 1 '3 voters, 3 healthy'
+    curl -fsS -X POST "$(peer_url 1)/cofre/differs"
+    wait_for 60 grep -q 'the store is mended' "$DIR/1.log"
+    is 1 "$(grep -c 'forcing a new cluster' "$DIR/1.log")"
+}
+
+@test "a cluster with users can be recovered, although no login works" {
+    cluster_init 3 --bcrypt-cost 4
+    start_as_kit 1
+    node_start 2
+    node_start 3
+    wait_for 30 ctl_on 1 user add root:secret
+    ctl_on 1 auth enable
+    node_kill 2
+    node_kill 3
+    wait_for 30 recover_on 1
+    has "$(ETCDCTL_USER=root:secret recover_on 1)" "Lost: m"
+}
+
+@test "the log of a recovery is not continued with the data directory from before it" {
+    cluster_init 1 --wal-dir "$BATS_TEST_TMPDIR/wal"
+    cluster_start
+    wait_for 30 has_history 1
+    node_stop 1
+    cp -a "$DIR/1.data" "$DIR/1.copy"
+    cluster_start --force-new-cluster
+    ctl put a 1
+    node_stop 1
+    revert_volume 1
+    node_start 1
+    wait_for 60 node_dead 1
+    grep -q 'the log is of another history or branch' "$DIR/1.log"
+}
+
+@test "a node whose log has its own uncommitted removal can be recovered, with the later entries" {
+    local id
+    cluster_init 2 --strict-reconfig-check=false --election-timeout 5000
+    use_slow_disks
+    cluster_start
+    id=$(id_of 1)
+    wait_for 30 ctl move-leader "$id"
+    ctl_on 1 put a 1
+    echo 600000 >"$DIR/2.delay"
+    last_index() { curl -s "$(node_url 1)/metrics" | sed -n 's/^cofre_raft_last_log_index //p'; }
+    has_grown_from() { [ "$(last_index)" -gt "$1" ]; }
+    append() {
+        local before
+        before=$(last_index)
+        background "$1" "$COFRECTL" --endpoints "$(node_url 1)" "$@"
+        wait_for 30 has_grown_from "$before"
+    }
+    append member remove "$id"
+    append put b 2
+    node_kill 2
+    node_stop 1
+    node_start 1 --force-new-cluster
+    wait_for 30 has_value 1 b 2
+    node_kill 1
+    node_start 1
+    wait_for 30 has_value 1 b 2
+}
+
+@test "the files that a node has given up by --join can be read" {
+    cluster_init 1
+    start_as_kit 1
+    wait_for 30 ctl put a 1
+    ctl put b 1
+    ETCD_DATA_DIR=$DIR/1.data ctl host recover --join --yes
+    wait_for 30 node_dead 1
+    cluster_start
+    has "$(keys_set_aside 1)" b
+}
+
+@test "a node without a store is not the one to recover, although its log is longer" {
+    local i
+    cluster_init 5 --snapshot-count 10 --snapshot-catchup-entries 5
+    for i in $(members); do start_as_kit "$i"; done
+    wait_for 30 ctl_on 5 put a 1
+    node_kill 4
+    node_stop 5
+    for i in {1..40}; do wait_for 30 ctl_on 1 put b "$i"; done
+    # A start trims the log, so member 4 gets a snapshot, and cannot rebuild its store.
+    for i in 1 2 3; do node_stop "$i"; done
+    for i in 1 2 3; do node_start "$i"; done
+    node_start 4
+    wait_for 60 has_value 4 b 40
+    for i in 1 2 3 4; do node_kill "$i"; done
+    rm "$DIR/4.data/member/store.mdb"
+    for i in 4 5; do start_as_kit "$i"; done
+    says() { has "$(recover_on "$1" 2>&1)" "$2"; }
+    wait_for 60 says 4 "this node has lost its store: run this on m5"
+    wait_for 60 says 5 "m4 has a longer log, but no store"
+}
