@@ -35,6 +35,7 @@
 
 enum {
     CHANGES_NAME_SIZE = 160,
+    CHANGES_UNKNOWN_TTL_S = 60,  /* for a lease whose TTL was never read */
     CHANGES_PLAIN_MAX = 1 << 30, /* bytes of an uncompressed change file */
 };
 

@@ -9,8 +9,10 @@
 #include "history.h"
 
 enum {
-    /* Stored for leases that ended before their TTL was read. */
-    ENDED_LEASE_TTL_S = 60,
+    /* The repository is listed after this many steps, and one more for each
+     * AUDIT_FILES_PER_STEP change files that it has. */
+    AUDIT_STEPS = 5,
+    AUDIT_FILES_PER_STEP = 50,
     /* While the repository fails, no more changes are collected than this. */
     UNSTORED_BYTES_MAX = CHANGES_PLAIN_MAX / 4,
 };
@@ -22,7 +24,7 @@ static const char compacted[] =
 void follow_init(struct follow *f, struct repository *d, struct source *s,
                  struct source *observed)
 {
-    *f = (struct follow){.source = s};
+    *f = (struct follow){.source = s, .steps_until_audit = AUDIT_STEPS};
     change_writer_init(&f->writer, d);
     observer_init(&f->observer, observed);
     times_init(&f->arrivals);
@@ -279,6 +281,24 @@ static void follow_complete_times(const struct follow *f,
     }
 }
 
+/* Only leases that the observer does not know yet cost a request. */
+static int follow_read_ttls(struct follow *f, int64_t *ret_ttl_s,
+                            struct buf *why)
+{
+    const struct change_writer *w = &f->writer;
+    struct restore_lease *all = mem_zalloc((w->lease_count + 1) * sizeof *all);
+    for (size_t i = 0; i < w->lease_count; i++) {
+        all[i].id = w->leases[i];
+        all[i].ttl_s = observer_lease_ttl(&f->observer, w->leases[i]);
+    }
+    int err = source_lease_ttls(f->source, all, w->lease_count, why);
+    for (size_t i = 0; i < w->lease_count; i++) {
+        ret_ttl_s[i] = all[i].ttl_s > 0 ? all[i].ttl_s : CHANGES_UNKNOWN_TTL_S;
+    }
+    free(all);
+    return err;
+}
+
 /* `until`: all changes before this second are collected; 0: unknown. */
 static int follow_store(struct follow *f, time_t until, struct buf *why)
 {
@@ -286,12 +306,8 @@ static int follow_store(struct follow *f, time_t until, struct buf *why)
     struct times recorded;
     struct times_span newest;
     int64_t *ttl_s = mem_zalloc((w->lease_count + 1) * sizeof *ttl_s);
-    int err = 0;
     w->label.id = follow_newest_mark(f);
-    for (size_t i = 0; !err && i < w->lease_count; i++) {
-        err = source_lease_ttl(f->source, w->leases[i], &ttl_s[i], why);
-        ttl_s[i] = ttl_s[i] > 0 ? ttl_s[i] : ENDED_LEASE_TTL_S;
-    }
+    int err = follow_read_ttls(f, ttl_s, why);
     err = err ? err
               : source_times(f->source, w->last ? w->last - 1 : 0, &recorded,
                              why);
@@ -368,6 +384,37 @@ static int follow_catch_up(struct follow *f, struct buf *why)
     return err;
 }
 
+/* Ends the chain if its last change cannot be restored, for example because
+ * files were deleted, or were written while their disk was not mounted. */
+static int follow_audit(struct follow *f, struct buf *why)
+{
+    const struct change_writer *w = &f->writer;
+    struct repository_list list;
+    size_t count;
+    bool is_restorable = false;
+    int err = repository_list(w->repository, &list, why);
+    if (err) {
+        return err;
+    }
+    struct recovery_point *last = recovery_last_states(&list, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (last[i].label.history == w->label.history) {
+            is_restorable =
+                last[i].revision >= w->last &&
+                !repository_lacks_sum(w->repository, last[i].base.name);
+            f->users = last[i].base.users;
+        }
+    }
+    if (!is_restorable) {
+        follow_end_chain(f, "files that the last changes need are missing");
+    }
+    f->steps_until_audit =
+        AUDIT_STEPS + list.change_count / AUDIT_FILES_PER_STEP;
+    free(last);
+    repository_list_release(&list);
+    return 0;
+}
+
 int follow_step(struct follow *f, struct buf *why)
 {
     int err = f->has_chain || f->backup_reason ? 0 : follow_resume(f, why);
@@ -382,5 +429,8 @@ int follow_step(struct follow *f, struct buf *why)
               ? follow_check_watch(
                     f, source_collect(f->source, FOLLOW_INTERVAL_MS, why))
               : follow_watch(f, why);
-    return err || !f->has_chain ? err : follow_catch_up(f, why);
+    err = err || !f->has_chain ? err : follow_catch_up(f, why);
+    f->steps_until_audit -= f->steps_until_audit > 0;
+    return err || !f->has_chain || f->steps_until_audit ? err
+                                                        : follow_audit(f, why);
 }

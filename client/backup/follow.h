@@ -27,6 +27,7 @@ struct follow {
     /* Private. */
     struct source *source;
     bool is_watching;
+    size_t steps_until_audit;
     /* For revision writer.newest, until writer.newest_change is known. */
     struct label start_label;
     /* The last revision whose mark is known, and that mark. */

@@ -84,9 +84,18 @@ static bool backup_history_is_restored(const struct source_state *state)
            state->lineage.history.parting_revision;
 }
 
+static bool backup_history_is_marked(const struct lineage *l, uint64_t history,
+                                     const struct label *label,
+                                     int64_t revision)
+{
+    return label->history == history &&
+           (label->id == history_mark(l->history.id) ||
+            lineage_locate(l, revision, label->id) == LINEAGE_ANCESTOR);
+}
+
 /* Whether a history of the repository has come from the cluster when it had
- * this ID. The name of one that cofre 0.3 has begun does not show that, but its
- * marks do. */
+ * this ID. The name does not show that if cofre 0.3 has begun it, or if the
+ * cluster had no ID yet; the marks do. */
 static bool backup_history_has_id(const struct repository_list *list,
                                   uint64_t history,
                                   const struct source_state *state, uint64_t id)
@@ -97,10 +106,12 @@ static bool backup_history_has_id(const struct repository_list *list,
     then.history.id = id;
     for (size_t i = 0; i < list->count; i++) {
         const struct repository_backup *b = &list->all[i];
-        has_id |= b->label.history == history &&
-                  (b->label.id == mark ||
-                   lineage_locate(&then, b->revision, b->label.id) ==
-                       LINEAGE_ANCESTOR);
+        has_id |=
+            backup_history_is_marked(&then, history, &b->label, b->revision);
+    }
+    for (size_t i = 0; i < list->change_count; i++) {
+        const struct change_file *p = &list->changes[i];
+        has_id |= backup_history_is_marked(&then, history, &p->label, p->last);
     }
     return mark && has_id;
 }

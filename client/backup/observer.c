@@ -29,15 +29,20 @@ static int observer_read_leases(struct observer *o, struct observation *now,
     o->first_reread = o->first_reread + KNOWN_TTLS_PER_STEP < now->lease_count
                           ? o->first_reread + KNOWN_TTLS_PER_STEP
                           : 0;
-    for (size_t i = 0; !err && i < now->lease_count; i++) {
-        struct restore_lease l = now->leases[i];
-        const struct restore_lease *known = observation_lease(&o->last, l.id);
+    for (size_t i = 0; i < now->lease_count; i++) {
+        const struct restore_lease *known =
+            observation_lease(&o->last, now->leases[i].id);
         if (known && (i < o->first_reread ||
                       i >= o->first_reread + KNOWN_TTLS_PER_STEP)) {
-            l = *known;
-        } else {
-            err = source_lease_ttl(o->source, l.id, &l.ttl_s, why);
+            now->leases[i] = *known;
         }
+    }
+    err =
+        err ? err
+            : source_lease_ttls(o->source, now->leases, now->lease_count, why);
+    for (size_t i = 0; !err && i < now->lease_count; i++) {
+        const struct restore_lease l = now->leases[i];
+        const struct restore_lease *known = observation_lease(&o->last, l.id);
         known_count += known && known->ttl_s == l.ttl_s;
         now->leases[kept] = l;
         kept += l.ttl_s > 0;
@@ -107,8 +112,8 @@ int observer_step(struct observer *o, struct buf *why)
                   now.compact_revision != last->compact_revision ||
                   now.has_hash != last->has_hash;
     o->pause_s = PAUSE_S_MIN + (int64_t)now.lease_count / LEASES_PER_S;
-    o->last_watch = watch;
     pthread_mutex_lock(&o->lock);
+    o->last_watch = watch;
     observation_release(&o->last);
     o->last = now;
     o->is_ready = is_new && watch == o->watch_count;
@@ -130,6 +135,15 @@ bool observer_is_ready(struct observer *o)
     bool is_ready = o->is_ready;
     pthread_mutex_unlock(&o->lock);
     return is_ready;
+}
+
+int64_t observer_lease_ttl(struct observer *o, int64_t id)
+{
+    pthread_mutex_lock(&o->lock);
+    const struct restore_lease *l = observation_lease(&o->last, id);
+    int64_t ttl_s = l && o->last_watch == o->watch_count ? l->ttl_s : 0;
+    pthread_mutex_unlock(&o->lock);
+    return ttl_s;
 }
 
 void observer_deliver(struct observer *o, struct change_writer *to)

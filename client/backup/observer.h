@@ -17,10 +17,10 @@ struct observer {
     uint64_t watch_count; /* the number of observer_restart() calls */
     bool is_ready;        /* the follower has not taken `last` yet */
     struct observation last;
+    uint64_t last_watch; /* `watch_count` when `last` began */
 
     /* Used by the observer's thread alone. */
     struct source *source;
-    uint64_t last_watch; /* `watch_count` when `last` began */
     int64_t pause_s;     /* until the next step */
     size_t first_reread; /* index of the first known lease whose TTL was read */
     int64_t hash_wait_s; /* until the next hash */
@@ -37,6 +37,8 @@ int observer_step(struct observer *o, struct buf *why);
  * discarded. */
 void observer_restart(struct observer *o);
 bool observer_is_ready(struct observer *o);
+/* The TTL of a lease in the last observation of this watch; 0: not known. */
+int64_t observer_lease_ttl(struct observer *o, int64_t id);
 /* Passes on the observation that is ready. */
 void observer_deliver(struct observer *o, struct change_writer *to);
 

@@ -9,9 +9,13 @@
 
 #include "base/array.h"
 #include "base/err.h"
+#include "base/idmap.h"
 #include "base/mem.h"
+#include "proto/proto.h"
 #include "recovery.h"
 #include "scratch.h"
+
+enum { KV_LEASE = 6 }; /* the field number in a KeyValue */
 
 static bool recovery_has_file(const struct repository_list *list,
                               const char *name)
@@ -54,6 +58,7 @@ struct collected_changes {
     struct slice whole; /* `changes`, mapped into memory */
     struct restore_lease *leases;
     size_t lease_count, lease_room;
+    struct idmap used_leases; /* the IDs that the wanted changes have */
     struct restore_status base;
     int64_t base_time_s;
     int64_t at_s;                /* the requested second; 0: none */
@@ -70,6 +75,21 @@ static void recovery_fetch_add_lease(struct collected_changes *g,
 {
     ARRAY_RESERVE(g->leases, g->lease_room, g->lease_count + 1, 64);
     g->leases[g->lease_count++] = *l;
+}
+
+/* Files of cofre 0.3 name a lease only at its first use in a chain, so they
+ * lack one that was granted again after the base. TTL 0 stands for unknown. */
+static void recovery_fetch_add_used_lease(struct collected_changes *g,
+                                          struct slice kv)
+{
+    struct proto_field f;
+    while (proto_next(&kv, &f) > 0) {
+        int64_t id = f.number == KV_LEASE ? (int64_t)f.value : 0;
+        if (id && !idmap_get(&g->used_leases, (uint64_t)id)) {
+            idmap_put(&g->used_leases, (uint64_t)id, g);
+            recovery_fetch_add_lease(g, &(struct restore_lease){.id = id});
+        }
+    }
 }
 
 /* Adds the observed leases, and orders all. */
@@ -97,6 +117,9 @@ static void sort_leases(struct collected_changes *g)
         }
     }
     g->lease_count = kept;
+    for (struct restore_lease *l = g->leases; kept--; l++) {
+        l->ttl_s = l->ttl_s || l->replaces ? l->ttl_s : CHANGES_UNKNOWN_TTL_S;
+    }
 }
 
 /* Leases and compactions change without a new revision, so times decide at the
@@ -174,6 +197,7 @@ static int recovery_fetch_collect_file(struct collected_changes *g,
             if (fwrite(start, 1, size, g->changes) != size) {
                 return ERR_IO;
             }
+            recovery_fetch_add_used_lease(g, r.change.kv);
         }
     }
     return err != ERR_NOT_FOUND ? err : g->after < to ? ERR_CORRUPT : 0;
@@ -201,8 +225,8 @@ recovery_fetch_next_file(const struct repository_list *list,
     return best;
 }
 
-/* The last state also needs the newest file, which may have nothing but
- * observations. */
+/* The last state also needs the observations of the newest file. If that file
+ * is empty, recovery_fetch_observations() reads it instead. */
 static int recovery_fetch_collect(struct repository *d,
                                   struct repository_list *list,
                                   const struct recovery_point *m,
@@ -217,7 +241,7 @@ static int recovery_fetch_collect(struct repository *d,
         if (g->after >= g->to) {
             err = 0;
             /* If it is gone, a running follower has stored a later state. */
-            if (!p) {
+            if (!p || p->first > p->last) {
                 break;
             }
         }
@@ -254,11 +278,12 @@ static bool recovery_fetch_may_observe(const struct collected_changes *g,
                                        const struct recovery_point *m,
                                        const struct change_file *p)
 {
+    int64_t last = MAX(p->last, 1); /* the files of an empty store have 0 */
     return p->label.history == m->label.history && p->chain == m->chain &&
            (p->first > p->last || p->last > g->read_last) &&
-           p->first <= g->to + 1 && p->last >= g->observed.revision &&
-           (p->last > g->base.store_revision ||
-            (p->last == g->base.store_revision && p->until >= g->base_time_s));
+           p->first <= g->to + 1 && last >= g->observed.revision &&
+           (last > g->base.store_revision ||
+            (last == g->base.store_revision && p->until >= g->base_time_s));
 }
 
 /* The keys do not depend on these files, so one that is damaged or encrypted
@@ -464,6 +489,7 @@ int recovery_fetch(struct repository *d, struct repository_list *list,
         observation_release(&g.observed);
     }
     free(g.leases);
+    idmap_release(&g.used_leases);
     scratch_remove(folder);
     return err;
 }

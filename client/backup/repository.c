@@ -449,6 +449,15 @@ static int read_sum(struct repository *d, const char *name,
     return err;
 }
 
+bool repository_lacks_sum(struct repository *d, const char *name)
+{
+    char sum[REPOSITORY_SUM_SIZE];
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    int err = read_sum(d, name, sum, &why);
+    buf_release(&why);
+    return err == ERR_NOT_FOUND || err == ERR_CORRUPT;
+}
+
 /* Copies the file as it is stored. */
 static int repository_fetch_stored(struct repository *d, const char *name,
                                    FILE *into, struct buf *why)

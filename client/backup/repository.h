@@ -107,6 +107,8 @@ int repository_store_stream(struct repository *d, int fd,
  * malformed. ERR_DENIED: the private key is missing. */
 int repository_fetch(struct repository *d, const char *name, FILE *into,
                      struct buf *why);
+/* Whether the checksum of a backup is known to be missing or malformed. */
+bool repository_lacks_sum(struct repository *d, const char *name);
 int repository_remove(struct repository *d, const char *name, struct buf *why);
 
 /* Stores the observation of the backup `name`. */

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "changes.h"
+#include "lease_ttls.h"
 #include "proto/limits.pb-c.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
@@ -191,12 +192,10 @@ int source_times(struct source *s, int64_t after, struct times *ret,
     return source_result(s->c, code, why);
 }
 
-int source_lease_ttl(struct source *s, int64_t id, int64_t *ret_ttl_s,
-                     struct buf *why)
+int source_lease_ttls(struct source *s, struct restore_lease *leases,
+                      size_t count, struct buf *why)
 {
-    int64_t left_s;
-    return source_result(
-        s->c, cofre_lease_time_to_live(s->c, id, &left_s, ret_ttl_s), why);
+    return lease_ttls_query(s->c, leases, count, why);
 }
 
 int source_snapshot(struct source *s, int fd, struct buf *why)

@@ -46,9 +46,10 @@ static inline uint64_t source_users_version(uint64_t auth_revision,
  * success. */
 int source_times(struct source *s, int64_t after, struct times *ret,
                  struct buf *why);
-/* The TTL with which a lease was granted; 0: it has ended. */
-int source_lease_ttl(struct source *s, int64_t id, int64_t *ret_ttl_s,
-                     struct buf *why);
+/* Replaces each TTL of 0 by the one with which the lease was granted, unless
+ * the lease has ended. */
+int source_lease_ttls(struct source *s, struct restore_lease *leases,
+                      size_t count, struct buf *why);
 /* Appends the first change of a revision as label.h takes it: a record of
  * changes.h, LABEL_NO_RECORD, or nothing if the revision is compacted. */
 int source_first_change(struct source *s, int64_t revision, struct buf *record,

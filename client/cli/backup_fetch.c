@@ -81,6 +81,29 @@ static void backup_fetch_state(struct cli *x, const char *where, FILE *into,
                      cli_quoted(&x->flags.arena, slice_str(prefix)), ret->text);
 }
 
+/* In a repository, the fetched file would replace a backup or count as another
+ * history. */
+static void backup_fetch_check_target(const char *target)
+{
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    struct repository *d = NULL;
+    struct repository_list list = {0};
+    struct stat st;
+    if (stat(target, &st) == 0 && S_ISDIR(st.st_mode) &&
+        repository_open(target, false, &d, &why) == 0) {
+        if (repository_list(d, &list, &why) == 0 && list.count &&
+            !repository_lacks_sum(d, list.all[0].name)) {
+            cli_exit(CLI_EXIT_BAD_ARGS,
+                     "%s holds backups; fetch into another directory, or name "
+                     "a file",
+                     target);
+        }
+        repository_list_release(&list);
+        repository_close(d);
+    }
+    buf_release(&why);
+}
+
 static void run_fetch(struct cli *x, int argc, char **argv)
 {
     struct backup_state state;
@@ -93,6 +116,7 @@ static void run_fetch(struct cli *x, int argc, char **argv)
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     scratch_guard(false);
+    backup_fetch_check_target(argv[1]);
     const char *path = backup_fetch_target(x, argv[1], "");
     char *part = scratch_file_make(cli_folder_of(x, path), &fd, &why);
     if (!part) {

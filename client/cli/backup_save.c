@@ -226,6 +226,7 @@ _Noreturn static void save_at_intervals(struct save_job *s)
 {
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     int64_t wait = first_wait(s), retry_s = 0;
+    bool awaits_cluster = false;
     if (wait > 0) {
         backup_save_print_next("The newest backup is young enough; next one",
                                wait);
@@ -242,11 +243,18 @@ _Noreturn static void save_at_intervals(struct save_job *s)
         int err = backup_save_one(s, &r, &why);
         s->has_failed = err && (s->has_failed || r.stage > SAVE_CONNECTING);
         backup_health_set(BACKUP_PART_FULL, !err);
-        if (err) {
+        /* A cluster that returns may need a full backup before any of its
+         * changes can be stored, so it is polled without a longer pause. */
+        bool was_awaited = awaits_cluster;
+        awaits_cluster = err && s->follow && r.stage == SAVE_CONNECTING;
+        if (awaits_cluster && was_awaited) {
+            buf_reset(&why, why.max);
+            wait = RETRY_S_MIN;
+        } else if (err) {
             s->metrics.failures++;
             backup_metrics_set(&s->metrics);
             backup_save_print_error("no backup: ", &why);
-            retry_s = retry_s ? 2 * retry_s : RETRY_S_MIN;
+            retry_s = retry_s && !awaits_cluster ? 2 * retry_s : RETRY_S_MIN;
             retry_s = retry_s < RETRY_S_MAX ? retry_s : RETRY_S_MAX;
             wait = s->every_s < retry_s ? s->every_s : retry_s;
             backup_save_print_next("Trying again", wait);

@@ -44,7 +44,7 @@ static const char *host_data_dir_of(struct cli *x, const char *process)
     return found;
 }
 
-void host_find_node(struct cli *x, struct host_node *ret)
+void host_find_process(struct cli *x, struct host_node *ret)
 {
     const char *wanted = getenv("ETCD_DATA_DIR");
     int count = 0;
@@ -69,6 +69,12 @@ void host_find_node(struct cli *x, struct host_node *ret)
                          "one"
                        : "no node runs here that cofre-start has started");
     }
+}
+
+/* Also connects to the node. Ends the process if it does not answer. */
+static void host_find_node(struct cli *x, struct host_node *ret)
+{
+    host_find_process(x, ret);
     cli_connect(x, true);
     Pb__StatusRequest request = PB__STATUS_REQUEST__INIT;
     struct cofre_reply *reply = cli_call(x, &request.base, NULL);
@@ -76,7 +82,7 @@ void host_find_node(struct cli *x, struct host_node *ret)
     cofre_reply_free(reply);
 }
 
-const Pb__MemberListResponse *host_members(struct cli *x)
+static const Pb__MemberListResponse *host_members(struct cli *x)
 {
     /* The reply is not freed: the process ends soon. */
     Pb__MemberListRequest request = PB__MEMBER_LIST_REQUEST__INIT;

@@ -10,11 +10,9 @@ struct host_node {
     uint64_t id; /* the node's member ID */
 };
 
-/* Finds the node, and connects to it. If several run here, ETCD_DATA_DIR
- * selects one. Ends the process if there is none, or if it does not answer. */
-void host_find_node(struct cli *x, struct host_node *ret);
-/* The member list as this node has it, which needs no leader. */
-const Pb__MemberListResponse *host_members(struct cli *x);
+/* Finds the node, but not its ID. If several run here, ETCD_DATA_DIR selects
+ * one. Ends the process if there is none. */
+void host_find_process(struct cli *x, struct host_node *ret);
 /* The path of a file in the node's data directory. */
 const char *host_path(struct cli *x, const struct host_node *h,
                       const char *name);

@@ -4,6 +4,9 @@
  * the others join. With --join the node gives up the separate cluster that it
  * belongs to, and joins that of the other hosts. The kit has it as
  * cofre-recover. Without --yes it only prints what it would do.
+ *
+ * A login needs a leader, so the members are known from the data directory and
+ * from their metrics.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -14,15 +17,19 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/text.h"
 #include "host.h"
+#include "proto/findings.pb-c.h"
+#include "replica/replica.h"
 
-enum { MEMBERS_MAX = 64, SURVEYS_MAX = 5, PAUSE_S = 2 };
+enum { SURVEYS_MAX = 5, PAUSE_S = 2 };
 
 struct recover_member {
     uint64_t id;
     const char *name;
     bool is_voter, answers, has_leader;
+    bool lacks_store;     /* it waits for the store of another member */
     uint64_t term, index; /* position of the last log entry */
 };
 
@@ -33,29 +40,105 @@ struct recover_survey {
 
 /* ---- the members ---- */
 
-static void recover_look(struct cli *x, struct recover_survey *ret)
+/* A member that has moved is not at its listed client URL, and without a leader
+ * the list cannot change. The node of this host may still have its report. */
+static void recover_add_reports(struct cli *x, struct recover_survey *s)
 {
-    const Pb__MemberListResponse *all = host_members(x);
-    struct buf answer = BUF_INIT(CLI_METRICS_MAX);
-    *ret = (struct recover_survey){0};
-    for (size_t i = 0; i < all->n_members && i < MEMBERS_MAX; i++) {
-        const Pb__Member *m = all->members[i];
-        struct recover_member *r = &ret->list[ret->count++];
-        *r = (struct recover_member){
-            .id = m->id, .name = m->name, .is_voter = !m->islearner};
-        answer.size = 0;
-        if (m->n_clienturls &&
-            cli_read_metrics(x, m->clienturls[0], &answer) == 0) {
-            const char *text = buf_text(&answer);
-            double term = cli_metric(text, "cofre_raft_last_log_term");
-            double index = cli_metric(text, "cofre_raft_last_log_index");
-            r->answers = term >= 0 && index >= 0;
-            r->term = r->answers ? (uint64_t)term : 0;
-            r->index = r->answers ? (uint64_t)index : 0;
-            r->has_leader = cli_metric(text, "etcd_server_has_leader") > 0;
+    Pbf__ListRequest request = PBF__LIST_REQUEST__INIT;
+    struct cofre_reply *reply = NULL;
+    if (x->client == NULL) {
+        return;
+    }
+    /* Reports need a login if there are users, and cofre 0.1 has none. */
+    if (cli_try_call(x->client, &request.base, &reply) != COFRE_OK) {
+        cofre_close(x->client);
+        x->client = NULL;
+        return;
+    }
+    const Pbf__ListResponse *all = CLI_MESSAGE(Pbf__ListResponse, reply);
+    for (size_t i = 0; i < all->n_members; i++) {
+        const Pbf__Member *m = all->members[i];
+        for (struct recover_member *r = s->list; r < s->list + s->count; r++) {
+            if (r->id == m->id && m->last_index && m->silent_s == 0) {
+                r->has_leader =
+                    r->answers ? r->has_leader : all->tolerated_failures >= 0;
+                r->answers = true;
+                r->term = m->last_term;
+                r->index = m->last_index;
+            }
         }
     }
+    cofre_reply_free(reply);
+}
+
+/* Returns the ID of the member at `url`, and sets its state; 0: no response. */
+static uint64_t recover_ask(struct cli *x, const char *url,
+                            struct recover_member *ret)
+{
+    static const char label[] = "\netcd_server_id{server_id=\"";
+    struct buf answer = BUF_INIT(CLI_METRICS_MAX);
+    const char *text =
+        cli_read_metrics(x, url, &answer) == 0 ? buf_text(&answer) : "";
+    const char *at = strstr(text, label);
+    uint64_t id = at ? strtoull(at + sizeof label - 1, NULL, 16) : 0;
+    double term = cli_metric(text, "cofre_raft_last_log_term");
+    double index = cli_metric(text, "cofre_raft_last_log_index");
+    ret->answers = term >= 0 && index >= 0;
+    ret->term = ret->answers ? (uint64_t)term : 0;
+    ret->index = ret->answers ? (uint64_t)index : 0;
+    ret->has_leader = cli_metric(text, "etcd_server_has_leader") > 0;
+    ret->lacks_store =
+        cli_metric(text, "cofre_store_damaged") > 0 &&
+        cli_metric(text, "etcd_debugging_mvcc_current_revision") <= 1;
     buf_release(&answer);
+    return id;
+}
+
+static void recover_read_members(struct cli *x, const struct host_node *h,
+                                 struct members *ret)
+{
+    const char *path = host_path(x, h, "member/members");
+    struct buf json = BUF_INIT(MEMBERS_JSON_MAX);
+    int number = file_read(path, &json);
+    if (number || members_from_json(buf_slice(&json), ret) != 0) {
+        cli_exit(CLI_EXIT_IO,
+                 "cannot read the members of this node's cluster: %s: %s", path,
+                 number ? strerror(number) : "the file is damaged");
+    }
+    buf_release(&json);
+}
+
+/* Also sets h->id. */
+static void recover_look(struct cli *x, struct host_node *h,
+                         struct recover_survey *ret)
+{
+    struct members all;
+    struct recover_member own;
+    size_t count;
+    const char *own_url = cli_endpoints(x, &count)[0];
+    h->id = recover_ask(x, own_url, &own);
+    if (h->id == 0) {
+        cli_exit(CLI_EXIT_BAD_CONNECTION,
+                 "the node of this host does not respond at %s", own_url);
+    }
+    recover_read_members(x, h, &all);
+    *ret = (struct recover_survey){0};
+    for (uint32_t i = 0; i < all.count && i < MEMBERS_MAX; i++) {
+        const struct member *m = &all.list[i];
+        struct recover_member *r = &ret->list[ret->count++];
+        if (m->id == h->id) {
+            *r = own;
+        } else if (m->client_url_count &&
+                   recover_ask(x, m->client_urls[0], r) != m->id) {
+            /* Another member may have that URL now. */
+            *r = (struct recover_member){0};
+        }
+        r->id = m->id;
+        r->name = arena_strdup(&x->flags.arena, m->name);
+        r->is_voter = !m->is_learner;
+    }
+    members_release(&all);
+    recover_add_reports(x, ret);
 }
 
 static bool recover_is_equal(const struct recover_survey *a,
@@ -74,14 +157,15 @@ static bool recover_is_equal(const struct recover_survey *a,
 /* Returns the first survey that equals the previous one, or the last. A single
  * one can be wrong: a node reports a dead leader until its election timeout,
  * and a busy node may not answer in time. */
-static void recover_look_twice(struct cli *x, struct recover_survey *ret)
+static void recover_look_twice(struct cli *x, struct host_node *h,
+                               struct recover_survey *ret)
 {
     struct recover_survey before;
-    recover_look(x, ret);
+    recover_look(x, h, ret);
     for (int i = 1; i < SURVEYS_MAX; i++) {
         before = *ret;
         sleep(PAUSE_S);
-        recover_look(x, ret);
+        recover_look(x, h, ret);
         if (recover_is_equal(&before, ret)) {
             return;
         }
@@ -96,9 +180,22 @@ static bool recover_has_more(const struct recover_member *a,
     return a->term > b->term || (a->term == b->term && a->index > b->index);
 }
 
+static void recover_print_longer_logs(const struct recover_survey *s,
+                                      const struct recover_member *self)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        const struct recover_member *m = &s->list[i];
+        if (m->answers && recover_has_more(m, self)) {
+            printf("%s has a longer log, but %s. The cluster will lack its "
+                   "later writes.\n",
+                   m->name, m->lacks_store ? "no store" : "is a learner");
+        }
+    }
+}
+
 /* Ends the process unless this node may continue alone: there is no leader, no
- * majority of the voters answers, and no log of the others is more up to date
- * by Raft's rule. */
+ * majority of the voters answers, and no voter with a store has a log that is
+ * more up to date by Raft's rule. */
 static void recover_check(const struct recover_survey *s,
                           const struct host_node *h)
 {
@@ -106,7 +203,9 @@ static void recover_check(const struct recover_survey *s,
     size_t voters = 0, alive = 0;
     for (size_t i = 0; i < s->count; i++) {
         const struct recover_member *m = &s->list[i];
-        if (m->has_leader) {
+        /* A learner never campaigns, so it does not notice that its leader is
+         * gone. */
+        if (m->has_leader && m->is_voter) {
             cli_exit(CLI_EXIT_ERROR,
                      "the cluster has a leader and works: there "
                      "is nothing to recover");
@@ -114,7 +213,7 @@ static void recover_check(const struct recover_survey *s,
         voters += m->is_voter;
         alive += m->is_voter && m->answers;
         self = m->id == h->id ? m : self;
-        if (m->is_voter && m->answers &&
+        if (m->is_voter && m->answers && !m->lacks_store &&
             (best == NULL || recover_has_more(m, best))) {
             best = m;
         }
@@ -122,20 +221,31 @@ static void recover_check(const struct recover_survey *s,
     if (alive * 2 > voters) {
         cli_exit(CLI_EXIT_ERROR,
                  "%zu of %zu voters answer, which is a majority: find out what "
-                 "keeps them from electing a leader, the network or a disk",
+                 "keeps them from electing a leader, the network or a disk. If "
+                 "their logs say that they have committed different entries, "
+                 "first run cofre-recover --join on the hosts whose data you "
+                 "want to give up",
                  alive, voters);
     }
-    if (self == NULL || !self->is_voter || !self->answers) {
-        cli_exit(CLI_EXIT_ERROR, "this node is a learner, or does not say how "
-                                 "far its log reaches");
-    }
-    if (best && recover_has_more(best, self)) {
+    if (self == NULL || !self->answers) {
+        cli_exit(
+            CLI_EXIT_ERROR,
+            "this node is no member, or does not say how far its log reaches");
+    } else if (self->lacks_store) {
+        cli_exit(CLI_EXIT_ERROR, "this node has lost its store: run this on %s",
+                 best ? best->name
+                      : "a node that has one, or restore a backup");
+    } else if (best && !self->is_voter) {
+        cli_exit(CLI_EXIT_ERROR, "this node is a learner: run this on %s",
+                 best->name);
+    } else if (best && recover_has_more(best, self)) {
         cli_exit(CLI_EXIT_ERROR,
                  "%s has more of what was written: run this there", best->name);
     }
     printf("%zu of %zu voters answer. They are no majority, so nothing can be "
            "written.\n",
            alive, voters);
+    recover_print_longer_logs(s, self);
 }
 
 static void recover_print_names(const struct recover_survey *s, bool answers,
@@ -164,34 +274,58 @@ static void recover_mark(struct cli *x, const struct host_node *h,
     }
 }
 
-static void recover_join(struct cli *x, const struct host_node *h)
+/* False: the node serves no snapshot, and x->client has the cause. */
+static bool recover_save(struct cli *x, const char *path)
 {
+    Pb__StatusRequest request = PB__STATUS_REQUEST__INIT;
+    x->client = cli_open_one(x, pflag_text(&x->flags, "endpoints"));
+    if (cofre_login(x->client) != COFRE_OK ||
+        cli_try_call(x->client, &request.base, NULL) != COFRE_OK) {
+        return false;
+    }
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        cli_exit(CLI_EXIT_IO, "%s: %s", path, strerror(errno));
+    }
+    cofre_stream_without_leader(x->client);
+    cofre_set_call_timeout(x->client, 0);
+    bool is_saved = cofre_snapshot(x->client, fd, NULL, NULL, NULL) == COFRE_OK;
+    if (!is_saved) {
+        unlink(path);
+    } else if (fsync(fd) != 0) {
+        cli_exit(CLI_EXIT_IO, "%s: %s", path, strerror(errno));
+    }
+    close(fd);
+    return is_saved;
+}
+
+/* The node may be one that cannot serve clients. Its next start keeps the old
+ * files in any case. */
+static void recover_join(struct cli *x)
+{
+    struct host_node h;
     char time_text[TEXT_STAMP_SIZE];
-    text_stamp(time(NULL), time_text);
-    const char *backup = arena_printf(&x->flags.arena, "%s/separate-%s.db",
-                                      h->data_dir, time_text);
+    host_find_process(x, &h);
     if (!pflag_bool(&x->flags, "yes")) {
         printf(
             "This node gives up its own cluster, and joins that of the other "
             "hosts.\nIts data are saved in %s before.\n"
             "Nothing has been changed. To do it: cofre-recover --join --yes\n",
-            h->data_dir);
+            h.data_dir);
         return;
     }
-    int fd = open(backup, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0) {
-        cli_exit(CLI_EXIT_IO, "%s: %s", backup, strerror(errno));
+    text_stamp(time(NULL), time_text);
+    const char *backup = arena_printf(&x->flags.arena, "%s/separate-%s.db",
+                                      h.data_dir, time_text);
+    if (recover_save(x, backup)) {
+        printf("The data are saved in %s.\n", backup);
+    } else {
+        printf("No snapshot was saved: %s\nThe node keeps its old files in "
+               "%s/member.removed-<time>.\n",
+               cli_error_text(x->client, &x->flags.arena), h.data_dir);
     }
-    if (cofre_snapshot(x->client, fd, NULL, NULL, NULL) != COFRE_OK ||
-        fsync(fd) != 0) {
-        cli_exit(CLI_EXIT_ERROR, "%s: %s", backup,
-                 cli_error_text(x->client, &x->flags.arena));
-    }
-    close(fd);
-    recover_mark(x, h, "yields", "by command\n");
-    printf("The data are saved in %s. The node restarts now, and joins the "
-           "cluster of the other hosts.\n",
-           backup);
+    recover_mark(x, &h, "yields", "by command\n");
+    puts("The node restarts now, and joins the cluster of the other hosts.");
 }
 
 void host_run_recover(struct cli *x, int argc, char **argv)
@@ -202,12 +336,13 @@ void host_run_recover(struct cli *x, int argc, char **argv)
         cli_refuse_usage(x, "takes --join, --yes or nothing");
     }
     cli_begin(x, CLI_TEXT_ONLY);
-    host_find_node(x, &h);
     if (pflag_bool(&x->flags, "join")) {
-        recover_join(x, &h);
+        recover_join(x);
         return;
     }
-    recover_look_twice(x, &s);
+    host_find_process(x, &h);
+    x->client = cli_open_one(x, pflag_text(&x->flags, "endpoints"));
+    recover_look_twice(x, &h, &s);
     recover_check(&s, &h);
     recover_print_names(&s, false, 0, "Lost: ", "\n");
     printf("This node goes on alone, with everything in its log");

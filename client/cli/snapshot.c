@@ -87,7 +87,8 @@ static void snapshot_run_save(struct cli *x, int argc, char **argv)
                  "multiple [%s]",
                  pflag_text(&x->flags, "endpoints"));
     }
-    cli_connect(x, pflag_given(&x->flags, "command-timeout"));
+    cofre_stream_without_leader(
+        cli_connect(x, pflag_given(&x->flags, "command-timeout")));
     int fd = open(part, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0 || fchmod(fd, 0600) != 0) {
         refuse_file(part, errno);

@@ -25,6 +25,9 @@ size_t cofre_current_endpoint(const struct cofre *c);
  * limit. A stream then fails. A unary call, which has to be idempotent, is sent
  * to the next endpoint with twice the limit. Watchers are not affected. */
 void cofre_set_silence_limit(struct cofre *c, uint64_t limit_ms);
+/* Lets later streams, such as a snapshot, use a member that has no leader or
+ * lags behind it. */
+void cofre_stream_without_leader(struct cofre *c);
 /* Lets calls fail as those of etcd's client do: not before their deadline, and
  * without the cause in the text. */
 void cofre_imitate_etcd(struct cofre *c);

@@ -52,7 +52,7 @@ size_t client_metadata(const struct cofre *c, bool require_leader,
         ret_metadata[n++] = "token";
         ret_metadata[n++] = c->token;
     }
-    if (require_leader) {
+    if (require_leader && !c->streams_without_leader) {
         ret_metadata[n++] = "hasleader";
         ret_metadata[n++] = "true";
     }

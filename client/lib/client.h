@@ -52,6 +52,7 @@ struct cofre {
     bool was_reached; /* a server has answered */
     bool imitates_etcd;
     bool fails_when_refused;
+    bool streams_without_leader;
     bool stopped; /* cofre_stop() */
     atomic_bool interrupted;
     struct waker *waker; /* stops the loop for cofre_interrupt() */

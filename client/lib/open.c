@@ -243,6 +243,11 @@ size_t cofre_current_endpoint(const struct cofre *c)
     return c->current;
 }
 
+void cofre_stream_without_leader(struct cofre *c)
+{
+    c->streams_without_leader = true;
+}
+
 void cofre_set_silence_limit(struct cofre *c, uint64_t limit_ms)
 {
     c->silence_ms = limit_ms;

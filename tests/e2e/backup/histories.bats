@@ -337,3 +337,22 @@ health_is() { # PORT STATUS
     ctl backup save "$TO"
     nth_history 2
 }
+
+@test "a forced recovery continues a history whose full backup is older than the cluster's ID" {
+    local i
+    cluster_stop
+    cluster_init 3
+    TO=$DIR/backups
+    node_start 1
+    node_start 2
+    wait_for 30 ctl_on 1 put a 1
+    follow
+    node_start 3
+    wait_for 30 has_history 1
+    ctl put b 1
+    wait_for 30 ends_at 3 "$TO"
+    for i in 1 2 3; do node_kill "$i"; done
+    node_start 1 --force-new-cluster
+    wait_for 30 nth_history 2
+    ctl_on 1 backup fetch "$TO" "$DIR/state.db"
+}

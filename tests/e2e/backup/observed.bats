@@ -286,3 +286,61 @@ has_ttl() { # SECONDS
     run -0 ctl backup fetch "$TO" "$DIR/last.db" --at "$(date -u -d "@$at" +%FT%TZ)"
     [[ $output == *"revision 3 "* || $output == *"Revisions 3 to"* ]]
 }
+
+has_last_state() { # KEY
+    rm -f "$DIR/last.db"
+    ctl backup fetch "$TO" "$DIR/last.db" && grep -qa "$1" "$DIR/last.db"
+}
+
+@test "the job makes a full backup when files that its changes need are gone" {
+    cluster_start
+    follow
+    ctl put first 1
+    wait_for 30 has_last_state first
+    rm "$TO"/*.db*
+    ctl put second 1
+    wait_for 60 has_last_state second
+    grep 'files that the last changes need are missing' "$DIR/service.log"
+    rm "$TO"/*.sha256
+    ctl put third 1
+    wait_for 60 has_last_state third
+    ctl role add fourth
+    wait_for 30 has_last_state fourth
+    wait_for 30 ls "$TO"/*-u2.db.observed
+    rm "$TO"/*-u2.db*
+    wait_for 60 has_last_state fourth
+    run ! ctl backup fetch "$TO" "$TO"
+    has "$output" "holds backups"
+}
+
+count_calls() { # METHOD
+    curl -s "$(node_url 1)/metrics" | awk -v m="\"$1\"" '/^grpc_server_started_total/ && index($0, m) { print $2 }'
+}
+
+@test "changes cost no request for the leases that the job knows" {
+    local leases lists ttls
+    cluster_start
+    leases=$(for _ in {1..100}; do grant 900; done)
+    follow
+    ctl put first 1
+    wait_for 30 is_compared 2 100
+    lists=$(count_calls LeaseLeases) ttls=$(count_calls LeaseTimeToLive)
+    { echo && awk '{ print "put key" $1 " 1 --lease " $1 }' <<<"$leases" && printf '\n\n'; } | ctl txn --interactive=false
+    wait_for 30 has_last_state "key$(tail -n1 <<<"$leases")"
+    ttls=$(($(count_calls LeaseTimeToLive) - ttls))
+    lists=$(($(count_calls LeaseLeases) - lists))
+    # Each listing of the leases is followed by 32 requests for known ones.
+    ((ttls <= 32 * (lists + 1)))
+}
+
+@test "the job does not lengthen its pauses while the cluster is down" {
+    cluster_start
+    follow --every 3s --command-timeout 300ms
+    node_kill 1
+    wait_for 30 grep 'Trying again' "$DIR/service.log"
+    sleep 6
+    is 1 "$(grep -c 'Trying again' "$DIR/service.log")"
+    node_start 1
+    wait_for 30 ctl put later 1
+    wait_for 30 has_last_state later
+}

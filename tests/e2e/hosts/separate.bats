@@ -73,6 +73,41 @@ restart_together() {
     "$COFRECTL" snapshot status "$DIR"/3/*/separate-*.db
 }
 
+@test "a node without a leader, and one that serves no clients, can give way" {
+    local data
+    start_apart
+    restart_together
+    wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
+    wait_for 30 on 3 put /old 1
+    host_end 3
+    mv "$DIR/3" "$DIR/old"
+    start_apart
+    on 1 put /new 1
+    restart_together
+    wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
+    host_end 3
+    rm -r "$DIR/3"
+    mv "$DIR/old" "$DIR/3"
+    start 3 COFRE_HOSTS="$(all 3)"
+    wait_for 30 grep "both clusters have data" "$DIR/3.log"
+    on 3 snapshot save "$DIR/without-leader.db"
+    has "$(recover 3 --join --yes)" "The data are saved"
+    wait_for 60 value 3 /new 1
+    wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
+
+    host_end 2
+    host_end 3
+    data=$(readlink -f "$DIR"/3/*.etcd)
+    rm -r "$data"/member.removed-*
+    dd if=/dev/urandom of="$(echo "$data"/member/wal/*.wal)" bs=64 count=1 seek=4 conv=notrunc
+    start 3 COFRE_HOSTS="$(all 3)"
+    wait_for 30 grep "waits for its replacement" "$DIR/3.log"
+    has "$(recover 3 --join --yes)" "No snapshot was saved"
+    start 2 COFRE_HOSTS="$(all 3)"
+    wait_for 60 value 3 /new 1
+    grep -qa /new "$data"/member.removed-*/store.mdb
+}
+
 recover() { # NUMBER ARGUMENT...
     in_ns "$1" env PATH="$DIR/bin:$PATH" COFRE_LIBRARY="$ROOT/deploy/init" \
         ETCD_DATA_DIR="$(readlink -f "$DIR/$1"/*.etcd)" \

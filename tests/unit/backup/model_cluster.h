@@ -287,11 +287,13 @@ int source_times(struct source *s, int64_t after, struct times *ret,
     return err;
 }
 
-int source_lease_ttl(struct source *s, int64_t id, int64_t *ret_ttl_s,
-                     struct buf *why)
+int source_lease_ttls(struct source *s, struct restore_lease *leases,
+                      size_t count, struct buf *why)
 {
-    *ret_ttl_s = 30;
-    return cluster_answer(why);
+    for (size_t i = 0; i < count; i++) {
+        leases[i].ttl_s = 30;
+    }
+    return count ? cluster_answer(why) : 0;
 }
 
 int source_first_change(struct source *s, int64_t revision, struct buf *record,

@@ -233,8 +233,8 @@ static void file_that_lacks_a_revision(void **state)
     change_writer_release(&p);
 }
 
-/* Clients may choose the ID of a lease. */
-static void lease_with_a_negative_id(void **state)
+/* Stores ten files, and one more with a key that has this lease. */
+static void store_key_with_lease(int64_t lease, bool has_record)
 {
     struct model m = {.revision = FIRST_REVISION, .now_s = START_S};
     struct change_writer p;
@@ -244,16 +244,49 @@ static void lease_with_a_negative_id(void **state)
     m.revision++;
     m.keys[0].created = m.revision;
     m.keys[0].version = m.keys[0].value = 1;
-    m.keys[0].lease = -1;
+    m.keys[0].lease = lease;
     tell(&p, &m, 0, false);
+    p.lease_count = has_record ? p.lease_count : 0;
     store(&p, &m, &times);
-    assert_int_equal(fetch_last(), 0);
     change_writer_release(&p);
+}
+
+/* Clients may choose the ID of a lease. */
+static void lease_with_a_negative_id(void **state)
+{
+    store_key_with_lease(-1, true);
+    assert_int_equal(fetch_last(), 0);
 }
 
 static void note_ttl(void *ctx, const struct restore_lease *l)
 {
     ((int64_t *)ctx)[l->id] = l->ttl_s;
+}
+
+/* cofre 0.3 wrote such files after an ID was granted again. */
+static void lease_without_a_record(void **state)
+{
+    int64_t ttl_s[256] = {0};
+    store_key_with_lease(255, false);
+    assert_int_equal(fetch_last(), 0);
+    assert_int_equal(restore_each_lease("copy.db", note_ttl, ttl_s), 0);
+    assert_int_equal(ttl_s[255], CHANGES_UNKNOWN_TTL_S);
+}
+
+static void damaged_empty_file(void **state)
+{
+    struct model m = {.revision = FIRST_REVISION, .now_s = START_S};
+    struct change_writer p;
+    struct times times;
+    times_init(&times);
+    ten_files(&m, &p);
+    m.now_s += 60;
+    store(&p, &m, &times);
+    char *path = nth_file(10);
+    assert_int_equal(truncate(path, 10), 0);
+    has_state(NULL, &m);
+    free(path);
+    change_writer_release(&p);
 }
 
 /* Lease 120 of the full backup has been granted again with another TTL, and
@@ -417,6 +450,9 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(lease_with_a_negative_id, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(lease_without_a_record, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(damaged_empty_file, setup, teardown),
         cmocka_unit_test_setup_teardown(compaction_and_leases, setup, teardown),
         cmocka_unit_test_setup_teardown(another_line, setup, teardown),
         cmocka_unit_test_setup_teardown(thinned, setup, teardown),
