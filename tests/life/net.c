@@ -98,9 +98,13 @@ int net_check_sender(const struct identity *from, uint64_t to)
     if (status != 200 || c->is_removed(c->ctx, from->id)) {
         return status != 200 ? status : 410;
     }
-    if (net_find(peers, from->id) == NULL && from->id != peers->config.self) {
-        peers->list[peers->count++] = (struct peer){
-            .id = from->id, .url = from->process->host->url, .is_remote = true};
+    struct peer *p = net_find(peers, from->id);
+    if (p == NULL && from->id != peers->config.self) {
+        p = &peers->list[peers->count++];
+        *p = (struct peer){.id = from->id, .is_remote = true};
+    }
+    if (p && p->is_remote) {
+        p->url = from->process->host->url;
     }
     return to == peers->config.self ? 200 : 412;
 }

@@ -285,7 +285,8 @@ struct peers {
 
 struct peer *peers_find(struct peers *peers, uint64_t id);
 /* Adds a sender that is not in this member's list of members, so that Raft's
- * responses can be sent to it by POST. `urls` is comma-separated. */
+ * responses can be sent to it by POST, or updates its address. `urls` is
+ * comma-separated. */
 void peers_add_remote(struct peers *peers, uint64_t id, const char *urls);
 /* Schedules work that must not run inside the current call: freeing removed
  * peers, and reporting lost messages and ended snapshots. */

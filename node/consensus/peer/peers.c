@@ -365,13 +365,16 @@ void peers_add_remote(struct peers *peers, uint64_t id, const char *urls)
         }
         urls += size + (urls[size] == ',');
     }
+    struct peer *p = peers_find(peers, id);
     if (!count || id == 0 || id == peers->config.self ||
-        peers_find(peers, id) || count_remotes(peers) == PEER_REMOTES_MAX) {
+        (p ? !p->is_remote : count_remotes(peers) == PEER_REMOTES_MAX)) {
         return;
     }
-    struct peer *p = new_peer(peers, id);
+    p = p ? p : new_peer(peers, id);
     p->is_remote = true;
-    peer_set_urls(p, parsed, count);
+    if (!peer_has_same_urls(p, parsed, count)) {
+        peer_set_urls(p, parsed, count);
+    }
 }
 
 /* ---- messages ---- */

@@ -129,7 +129,7 @@ static uint64_t note_sender(struct peer_server *s)
         return 0;
     }
     struct peer *p = peers_find(s->peers, from);
-    if (p) {
+    if (p && !p->is_remote) {
         peer_instream_redial_soon(&p->in[PEER_MSGAPP]);
         peer_instream_redial_soon(&p->in[PEER_MESSAGE]);
     } else {

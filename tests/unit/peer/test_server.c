@@ -144,6 +144,9 @@ static void test_unknown_dialer_becomes_an_address(void **state)
     assert_true(p->is_remote);
     assert_int_equal(p->url_count, 2);
     raw_end();
+    peers_add_remote(b.peers, 0xa, second);
+    assert_int_equal(p->url_count, 1);
+    assert_string_equal(p->urls[0].text, second);
     for (uint64_t id = 0x100; id < 0x100 + 2 * PEER_REMOTES_MAX; id++) {
         peers_add_remote(b.peers, id, first);
     }
