@@ -57,8 +57,10 @@ suite_parsers() { make -s parsers; }
 suite_sim() { make -s sim RUNS="$SIM_RUNS" SEED="$SIM_SEED"; }
 suite_life() {
     if [[ $kind == test ]]; then
-        # With this seed, a member's connections keep changing while a link is down.
-        "$BUILD/life.rel" --seed 3708115 && "$BUILD/life.rel" --runs 100
+        # 3708115: a member's connections keep changing while a link is down.
+        # 3922713: a member without a store is offered one of a later branch.
+        "$BUILD/life.rel" --seed 3708115 && "$BUILD/life.rel" --seed 3922713 &&
+            "$BUILD/life.rel" --runs 100
     else
         make -s life RUNS=100 SEED=101
     fi

@@ -160,11 +160,14 @@ static uint64_t snapshot_in_find_divergence(const struct node_install *in)
     struct lineage theirs;
     lineage_decode(bytes_slice(in->message.context), &theirs);
     /* No leader would supersede a log that has joined its epoch, whatever came
-     * before. */
+     * before. The log differs only where it exceeds that epoch. */
     uint64_t last_id = own->count ? own->epochs[own->count - 1].id : 0;
     for (uint32_t i = 0; last_id && i < theirs.count; i++) {
         if (theirs.epochs[i].id == last_id) {
-            return UINT64_MAX;
+            uint64_t last = i + 1 < theirs.count
+                                ? theirs.epochs[i + 1].index - 1
+                                : UINT64_MAX;
+            return last < in->index && last < own->index ? last : UINT64_MAX;
         }
     }
     const struct lineage_comparison c = lineage_compare(own, &theirs);
