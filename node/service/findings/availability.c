@@ -221,6 +221,8 @@ struct findings_witness {
     bool is_wanted; /* the number of voters is even, and one of them has it */
     bool has_obstacle; /* a voter lacks the flag, or reports an error */
     bool is_in_use;
+    bool
+        fails_leader; /* the leader reports an error, and does not use it yet */
     /* All have the same witness and an entry of the current term, and the
      * witness would give each of them its vote. */
     bool is_settled;
@@ -248,6 +250,8 @@ findings_witness_of(const struct findings_view *v)
         w.is_wanted |= r->has_witness_flag;
         w.has_obstacle |= !r->has_witness_flag || r->witness_error[0];
         w.is_in_use |= r->uses_witness;
+        w.fails_leader |= r->leader == m->id && r->term >= own->term &&
+                          r->witness_error[0] && !r->uses_witness;
         w.is_settled &= r->witness_id == own->witness_id &&
                         !r->lacks_witness_vote && r->term == own->term &&
                         r->last_term == own->term;
@@ -368,7 +372,8 @@ void findings_check_availability(struct findings *f)
     uint32_t votes =
         findings_check_links(f) +
         (has_witness && w.is_settled && !w.has_obstacle && !w.is_in_use);
-    bool commits = has_leader && writing + has_witness >= quorum;
+    bool commits =
+        has_leader && writing + (has_witness && !w.fails_leader) >= quorum;
     bool has_spare = votes > quorum && findings_knows_voters(v, w.voter_count);
     f->result->tolerated_failures = !commits    ? -1
                                     : has_spare ? (int32_t)(votes - quorum)

@@ -263,6 +263,13 @@ static void a_witness_counts_only_when_it_would_vote(void **state)
     stop(1, 4);
     expect("2 voters and a witness, 1 healthy: survives no failure",
            "member_down witness_in_use ");
+    /* A leader needs the witness only until it has begun to use it. */
+    c.reports[0].witness_error = text("no response");
+    assert_int_equal(findings_compute(&c.view, &c.arena)->tolerated_failures,
+                     0);
+    c.reports[0].uses_witness = false;
+    expect("2 voters and a witness, 1 healthy: accepts no writes",
+           "member_down witness_unavailable ");
 }
 
 static void a_store_or_a_disk_fills(void **state)
