@@ -103,6 +103,10 @@ void faults_delete_store(struct host *h)
     life_trace("the store of %s is deleted", h->name);
     life_note(FAULT_STORE_DAMAGED);
     aside_forget(h);
+    /* Only the store shows that a log is older, so the host is now reverted. */
+    if (h->old_log_history && h->has_refused) {
+        branches_allow(h->old_log_history, h->old_log_ms);
+    }
     unlink(mem_printf("%s/member/store.mdb", h->dir));
 }
 

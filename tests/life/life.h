@@ -103,6 +103,9 @@ struct host {
     uint32_t syncs_until_crash, syncs_until_signal; /* 0: never */
     char *hidden; /* a volume that is not mounted; NULL: none */
     uint64_t hidden_ms;
+    /* The history and the time of an older log that it has got; NULL: none. */
+    struct known_history *old_log_history;
+    uint64_t old_log_ms;
     bool has_refused;           /* its last start has ended with an error */
     uint64_t recovered_witness; /* configured at its last recovery */
     uint32_t copies;            /* names the folders of this host */

@@ -75,18 +75,21 @@ void operator_remove(struct host *through, uint64_t id)
 
 /* ---- backup and restore ---- */
 
-/* The state that the only backup has, and those that all hosts have got. */
-static struct {
+/* The states of the last snapshot that was begun, of the only backup, and of
+ * those that all hosts have got. A snapshot has a revision between that of its
+ * beginning and that of its completion. */
+static struct backup_state {
     uint64_t history_id;
-    int64_t revision;
-} backup, restored_on_all[HISTORIES_MAX];
+    int64_t first_revision, last_revision;
+} begun, backup, restored_on_all[HISTORIES_MAX];
 static uint32_t restored_on_all_count;
 
 static bool operator_has_restored_on_all(void)
 {
     for (uint32_t i = 0; i < restored_on_all_count; i++) {
         if (restored_on_all[i].history_id == backup.history_id &&
-            restored_on_all[i].revision == backup.revision) {
+            restored_on_all[i].first_revision <= backup.last_revision &&
+            restored_on_all[i].last_revision >= backup.first_revision) {
             return true;
         }
     }
@@ -116,6 +119,8 @@ static void operator_on_snapshot(void *ctx, struct mvcc_snapshot *s, int err)
         file_put(operator_backup_path(), buf_slice(&bytes)) != 0) {
         life_fail("a backup cannot be written");
     }
+    backup = *(const struct backup_state *)ctx;
+    backup.last_revision = mvcc_revision(world.running->node->store.mvcc);
     mvcc_snapshot_close(s);
 }
 
@@ -123,11 +128,12 @@ static void operator_open_snapshot(void *ctx)
 {
     const struct node *n = host_node(ctx);
     if (n && n->has_joined &&
-        (node_history_id(n) != backup.history_id ||
-         mvcc_revision(n->store.mvcc) > backup.revision)) {
-        backup.history_id = node_history_id(n);
-        backup.revision = mvcc_revision(n->store.mvcc);
-        mvcc_snapshot_open(n->store.mvcc, operator_on_snapshot, NULL);
+        (node_history_id(n) != begun.history_id ||
+         mvcc_revision(n->store.mvcc) > begun.first_revision)) {
+        begun.history_id = node_history_id(n);
+        begun.first_revision = mvcc_revision(n->store.mvcc);
+        mvcc_snapshot_open(n->store.mvcc, operator_on_snapshot,
+                           mem_dup(&begun, sizeof begun));
     }
 }
 

@@ -133,6 +133,14 @@ static bool progress_witness_helps(const struct host *h, struct node **voters,
               replica_status(n->replica)->last_index > now->last_index))) {
             return false;
         }
+        /* A leader stays while a majority responds, even if it has lost its
+         * storage and another member has a copy. */
+        if (n && n->id == now->leader && net_is_up(h, other) &&
+            other->process->share != h->process->share &&
+            replica_status(n->replica)->role == RAFT_LEADER &&
+            !share_read(other->process->share, &state)) {
+            return false;
+        }
     }
     enum raft_witness_answer answer = share_read(h->process->share, &state)
                                           ? raft_witness_decide(&state, &rq)
