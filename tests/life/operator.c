@@ -81,6 +81,7 @@ void operator_remove(struct host *through, uint64_t id)
 static struct backup_state {
     uint64_t history_id;
     int64_t first_revision, last_revision;
+    struct mvcc *store; /* valid until the snapshot is complete */
 } begun, backup, restored_on_all[HISTORIES_MAX];
 static uint32_t restored_on_all_count;
 
@@ -120,7 +121,7 @@ static void operator_on_snapshot(void *ctx, struct mvcc_snapshot *s, int err)
         life_fail("a backup cannot be written");
     }
     backup = *(const struct backup_state *)ctx;
-    backup.last_revision = mvcc_revision(world.running->node->store.mvcc);
+    backup.last_revision = mvcc_revision(backup.store);
     mvcc_snapshot_close(s);
 }
 
@@ -130,6 +131,7 @@ static void operator_open_snapshot(void *ctx)
     if (n && n->has_joined &&
         (node_history_id(n) != begun.history_id ||
          mvcc_revision(n->store.mvcc) > begun.first_revision)) {
+        begun.store = n->store.mvcc;
         begun.history_id = node_history_id(n);
         begun.first_revision = mvcc_revision(n->store.mvcc);
         mvcc_snapshot_open(n->store.mvcc, operator_on_snapshot,

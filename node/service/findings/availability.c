@@ -221,8 +221,8 @@ struct findings_witness {
     bool is_wanted; /* the number of voters is even, and one of them has it */
     bool has_obstacle; /* a voter lacks the flag, or reports an error */
     bool is_in_use;
-    bool
-        fails_leader; /* the leader reports an error, and does not use it yet */
+    /* The leader reports an error of the witness, and does not use it yet. */
+    bool fails_leader;
     /* All have the same witness and an entry of the current term, and the
      * witness would give each of them its vote. */
     bool is_settled;
