@@ -58,7 +58,8 @@ static int publish(void **state)
         (struct url_list){.urls = {own_peer}, .count = 1};
     config.advertise_client_urls =
         (struct url_list){.urls = {own_client}, .count = 1};
-    node = (struct node){.config = &config, .id = 1, .cluster_version = "3.7"};
+    node =
+        (struct node){.config = &config, .id = 1, .cluster_version = "3.7.0"};
     members_put(&node.members,
                 &(struct member){.id = node.id,
                                  .name = "",
