@@ -23,8 +23,9 @@ struct node_host {
     } found[MEMBERS_MAX];
     /* When history/stranded.c has last asked the other members. */
     uint64_t stranded_poll_ms;
-    uint64_t tick_ms;           /* time of the last tick; 0: none yet */
-    uint64_t leader_doubted_ms; /* until then; see node_leader_is_current() */
+    uint64_t tick_ms; /* time of the last tick; 0: none yet */
+    /* node_leader_is_current() is false until this time. */
+    uint64_t leader_doubted_ms;
     /* The change of this member's own URLs. */
     struct {
         bool is_under_way;

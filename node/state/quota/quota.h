@@ -34,9 +34,12 @@ struct quota_size {
 /* What a write does to an account. It is admitted by the present values of its
  * keys, but other writes may change them before it is applied. */
 struct quota_claim {
-    struct quota_size net;    /* with the space that it frees */
-    struct quota_size growth; /* of the keys that it adds or enlarges */
-    struct quota_size worst;  /* if none of its keys exists any more */
+    /* The change of the account, including the space that the write frees. */
+    struct quota_size net;
+    /* The growth of only those keys that the write adds or enlarges. */
+    struct quota_size growth;
+    /* The growth if all keys that the write puts are new. */
+    struct quota_size worst;
 };
 
 /* Old versions that were replaced up to `revision`. A compaction at or above

@@ -48,9 +48,10 @@ enum {
     WATCH_PASS_PAIRS_MAX = 32768,  /* pairs of an event and a watcher */
     WATCH_PASS_WATCHERS_MAX = 512, /* watchers that take part */
     WATCH_PASS_LOOKS_MAX = 4096,   /* watchers examined for taking part */
-    WATCH_SHORT_BYTES_MAX = 1024,  /* of key and range_end together */
     WATCH_PROGRESS_JITTER = 10,    /* percent of the progress interval */
     WATCH_PROGRESS_DOUBLINGS = 6,  /* limit for progress_doublings */
+    /* A watch is short if its key and range_end together fit in this size. */
+    WATCH_SHORT_BYTES_MAX = 1024,
 };
 
 /* One response, for the callback. `revision` is the header's, even if 0. */
@@ -155,7 +156,8 @@ struct watch_stats {
     uint64_t watcher_count;
     uint64_t unsynced_count; /* etcd calls them slow watchers */
     uint64_t events_total;
-    uint64_t long_key_bytes; /* of those above WATCH_SHORT_BYTES_MAX */
+    /* The total size of the watched ranges above WATCH_SHORT_BYTES_MAX. */
+    uint64_t long_key_bytes;
 };
 void watch_get_stats(const struct watch_hub *h, struct watch_stats *ret_stats);
 

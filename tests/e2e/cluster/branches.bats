@@ -184,13 +184,17 @@ remove_first() {
     is removed "$(phase_of 1)"
 }
 
-@test "a learner that has missed its removal stops" {
-    cluster_init 1
-    cluster_start
+start_learner_m2() {
     free_port >"$DIR/2.client"
     free_port >"$DIR/2.peer"
     ctl member add m2 --learner --peer-urls "$(peer_url 2)"
     node_start 2 --initial-cluster-state existing --initial-cluster "$(<"$DIR/initial"),m2=$(peer_url 2)"
+}
+
+@test "a learner that has missed its removal stops" {
+    cluster_init 1
+    cluster_start
+    start_learner_m2
     wait_for 30 eval 'ctl member list | grep ", m2,"'
     node_signal 2 STOP
     node_stop 1
@@ -272,10 +276,7 @@ reports_leader() { # MEMBER true|false
 @test "neither a learner nor a paused member reports a leader that is gone" {
     cluster_init 1
     cluster_start
-    free_port >"$DIR/2.client"
-    free_port >"$DIR/2.peer"
-    ctl member add m2 --learner --peer-urls "$(peer_url 2)"
-    node_start 2 --initial-cluster-state existing --initial-cluster "$(<"$DIR/initial"),m2=$(peer_url 2)"
+    start_learner_m2
     wait_for 30 reports_leader 2 true
     node_kill 1
     wait_for 30 reports_leader 2 false
