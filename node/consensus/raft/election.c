@@ -401,6 +401,16 @@ static void note_vote(struct raft *r, const struct raft_message *m,
         m->index, r->term, reason);
 }
 
+/* Whether the candidate lacks only entries that are neither durable here nor
+ * known to be committed. */
+static bool lacks_only_unstable(const struct raft_log *l,
+                                const struct raft_message *m)
+{
+    return m->index >= l->stable && m->index >= l->commit &&
+           m->index < raft_log_last(l) &&
+           raft_log_matches(l, m->index, m->log_term);
+}
+
 void raft_election_vote_requested(struct raft *r, const struct raft_message *m)
 {
     bool pre = m->type == RAFT_MSG_PRE_VOTE;
@@ -413,6 +423,10 @@ void raft_election_vote_requested(struct raft *r, const struct raft_message *m)
     const struct raft_conflict c = raft_epochs_compare(r, m);
     if (c.is_committed_here && (granted || c.is_committed_there)) {
         raft_epochs_note_conflict(r, m);
+        return;
+    }
+    /* Nor does one that this member could only beat once its disk responds. */
+    if (pre && r->conf.witness && lacks_only_unstable(&r->log, m)) {
         return;
     }
     granted |= can_vote && HAS_BUG(VOTE_FOR_OLDER);
