@@ -80,17 +80,16 @@ static void clients_on_read(struct replica_read *rd, int err)
     free(r);
 }
 
-static void clients_send(void *ctx)
+static bool clients_are_served(const struct process *p)
+{
+    const struct node *n = host_node(p->host);
+    return n && !replica_is_learner(n->replica);
+}
+
+static void clients_write(void *ctx)
 {
     struct process *p = ctx;
-    struct node *n = host_node(p->host);
-    if (n == NULL || replica_is_learner(n->replica)) {
-        return;
-    }
-    if (life_chance(40)) {
-        struct reading *r = mem_alloc(sizeof *r);
-        *r = (struct reading){{.done = clients_on_read}, p, world.now_ms};
-        replica_read(n->replica, &r->read);
+    if (!clients_are_served(p)) {
         return;
     }
     struct write *w = clients_new_write(p);
@@ -103,6 +102,28 @@ static void clients_send(void *ctx)
     put.value.data = (uint8_t *)value;
     rq.put = &put;
     clients_propose(w, &rq, clients_on_put);
+}
+
+void clients_write_everywhere(void)
+{
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        struct process *p = world.hosts[i].process;
+        if (p) {
+            life_after(0, p, clients_write, p);
+        }
+    }
+}
+
+static void clients_send(void *ctx)
+{
+    struct process *p = ctx;
+    if (clients_are_served(p) && life_chance(40)) {
+        struct reading *r = mem_alloc(sizeof *r);
+        *r = (struct reading){{.done = clients_on_read}, p, world.now_ms};
+        replica_read(p->node->replica, &r->read);
+    } else {
+        clients_write(p);
+    }
 }
 
 static void clients_on_due(void *ctx)

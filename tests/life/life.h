@@ -313,6 +313,7 @@ void etcdutl_restore(const struct restore_options *o);
 
 /* clients.c */
 void clients_begin(void);
+void clients_write_everywhere(void);
 struct write *clients_new_write(struct process *p);
 /* Proposes `rq`; its id is the number of the write. */
 void clients_propose(struct write *w, Pb__InternalRaftRequest *rq,

@@ -14,6 +14,7 @@ enum {
     /* Writes complete within this time, and this many requests to the share. */
     PROGRESS_MS = 25 * SECOND,
     PROGRESS_REQUESTS = 14,
+    LAST_WRITES_MS = 2 * SECOND,
     ASK_MS = 2 * SECOND,
     /* A verdict may be out of date for this long. Members check the witness's
        storage only once a minute. */
@@ -211,8 +212,13 @@ void progress_check(struct known_history *l)
     l->healthy_ms = l->healthy_ms < world.now_ms ? l->healthy_ms : world.now_ms;
     uint64_t since_ms =
         l->healthy_ms > l->acknowledged_ms ? l->healthy_ms : l->acknowledged_ms;
-    if (world.now_ms - since_ms >
-        PROGRESS_MS + PROGRESS_REQUESTS * world.share_latency_ms) {
+    uint64_t limit_ms =
+        PROGRESS_MS + PROGRESS_REQUESTS * world.share_latency_ms;
+    /* The random clients may have missed the hosts of the majority. */
+    if (world.now_ms - since_ms > limit_ms - LAST_WRITES_MS) {
+        clients_write_everywhere();
+    }
+    if (world.now_ms - since_ms > limit_ms) {
         life_fail("history %" PRIx64 " has had a healthy majority for %" PRIu64
                   " ms, and no write completes",
                   l->id, world.now_ms - since_ms);
