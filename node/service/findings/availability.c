@@ -221,13 +221,29 @@ struct findings_witness {
     bool is_wanted; /* the number of voters is even, and one of them has it */
     bool has_obstacle; /* a voter lacks the flag, or reports an error */
     bool is_in_use;
-    /* The leader reports an error of the witness, and does not use it yet. */
+    /* The leader does not use the witness, and reports an error of it or has
+     * waited for it too long. */
     bool fails_leader;
     /* All have the same witness and an entry of the current term, and the
      * witness would give each of them its vote. */
     bool is_settled;
     bool all_report; /* all are reachable, and none is an etcd or a cofre 0.1 */
 };
+
+/* Whether `from` has missed a voter for longer than it takes to begin using the
+ * witness. A storage that hangs causes an error only much later. */
+static bool findings_is_overdue(const struct findings_view *v,
+                                const struct findings_member *from)
+{
+    enum { OVERDUE_S = 5 };
+    EACH_MEMBER(m, v) {
+        const Pbf__Contact *c = findings_contact(from, m->id);
+        if (!m->is_learner && c && c->silent_s >= OVERDUE_S) {
+            return true;
+        }
+    }
+    return false;
+}
 
 static struct findings_witness
 findings_witness_of(const struct findings_view *v)
@@ -251,7 +267,8 @@ findings_witness_of(const struct findings_view *v)
         w.has_obstacle |= !r->has_witness_flag || r->witness_error[0];
         w.is_in_use |= r->uses_witness;
         w.fails_leader |= r->leader == m->id && r->term >= own->term &&
-                          r->witness_error[0] && !r->uses_witness;
+                          !r->uses_witness &&
+                          (r->witness_error[0] || findings_is_overdue(v, m));
         w.is_settled &= r->witness_id == own->witness_id &&
                         !r->lacks_witness_vote && r->term == own->term &&
                         r->last_term == own->term;

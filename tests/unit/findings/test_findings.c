@@ -270,6 +270,13 @@ static void a_witness_counts_only_when_it_would_vote(void **state)
     c.reports[0].uses_witness = false;
     expect("2 voters and a witness, 1 healthy: accepts no writes",
            "member_down witness_unavailable ");
+    /* A storage that hangs has not caused an error yet. */
+    c.reports[0].witness_error = text("");
+    assert_int_equal(findings_compute(&c.view, &c.arena)->tolerated_failures,
+                     0);
+    stop(1, 5);
+    expect("2 voters and a witness, 1 healthy: accepts no writes",
+           "member_down ");
 }
 
 static void a_store_or_a_disk_fills(void **state)
@@ -428,6 +435,9 @@ static void the_summary_promises_no_more_than_the_model(void **state)
                 cuts++;
             }
         }
+        c.reports[0].uses_witness =
+            c.reports[0].witness_id &&
+            2 * (uint32_t)__builtin_popcount(alive) == count;
         int least = MAX; /* failures that stop writes */
         for (uint32_t lost = 0; lost < 1U << count; lost++) {
             if (__builtin_popcount(lost) < least &&
