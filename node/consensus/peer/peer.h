@@ -171,6 +171,9 @@ int peer_fetch_field(struct peer_exchange *x, const char *name,
 /* True while a stream from this peer is attached, or when the newest connection
  * to or from it succeeded. */
 bool peer_is_active(struct peers *peers, uint64_t id);
+/* The URL of a stream from this peer, or else the one that is being tried.
+ * Borrowed; NULL: the peer is unknown, or has no valid URL. */
+const struct url *peer_url_in_use(struct peers *peers, uint64_t id);
 
 /* Writes the stats of at most `capacity` peers and returns the number of peers.
  */

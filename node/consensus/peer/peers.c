@@ -446,6 +446,18 @@ bool peer_is_active(struct peers *peers, uint64_t id)
     return p && p->is_active;
 }
 
+const struct url *peer_url_in_use(struct peers *peers, uint64_t id)
+{
+    const struct peer *p = peers_find(peers, id);
+    if (p == NULL) {
+        return NULL;
+    }
+    /* The URLs may have changed since the stream was opened. */
+    const struct peer_instream *s = &p->in[PEER_MESSAGE];
+    return s->is_attached && s->url_at < p->url_count ? &p->urls[s->url_at]
+                                                      : peer_url(p);
+}
+
 void peers_put_history(const struct peers *peers, struct buf *out)
 {
     const struct peer_callbacks *callbacks = &peers->config.callbacks;

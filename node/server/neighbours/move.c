@@ -197,9 +197,9 @@ static void move_check_urls(struct node *n)
         move_is_plain(self) && strncmp(own->urls[0], "https:", 6) == 0;
     for (uint32_t i = 0; needs_tls && i < n->members.count; i++) {
         const struct member *m = &n->members.list[i];
-        char *const *urls;
-        if (m != self && node_member_urls(n, m, &urls)) {
-            move_send(n, urls[0], true, "/version", move_on_tls);
+        struct url url;
+        if (m != self && node_member_url(n, m, &url)) {
+            move_send(n, url.text, true, "/version", move_on_tls);
         }
     }
     move_end_request(n);

@@ -220,11 +220,14 @@ static bool neighbours_is_listed_at(const struct member *m,
     return false;
 }
 
-/* Whether the host runs a member that is listed with another address. */
+/* Whether the host runs a member that is listed with another address, or that
+ * was added after the last change that this member knows. */
 static bool neighbours_is_unlisted(const struct neighbour *o)
 {
-    const struct member *m = members_find(&o->node->members, o->member_id);
-    return m && !neighbours_is_listed_at(m, o->host);
+    const struct members *known = &o->node->members;
+    const struct member *m = members_find(known, o->member_id);
+    return m ? !neighbours_is_listed_at(m, o->host)
+             : o->member_id && !members_is_removed(known, o->member_id);
 }
 
 /* Whether another host runs the same member, and has the better claim: it is
@@ -243,6 +246,19 @@ static bool neighbours_is_copy(const struct neighbour *o)
     return false;
 }
 
+/* An unknown member may be the leader, which cannot reach this member after a
+ * move unless this member connects to it. */
+static void neighbours_connect(struct node *n)
+{
+    node_put_peers(n, &n->members);
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        const struct node_found *found = &n->host.found[i];
+        if (found->id && !members_find(&n->members, found->id)) {
+            peers_put(n->peers, found->id, &found->url, 1);
+        }
+    }
+}
+
 /* Updates the found addresses from the last responses and the member list. */
 static void neighbours_locate(struct node *n)
 {
@@ -257,16 +273,19 @@ static void neighbours_locate(struct node *n)
         if (found->id == id) {
             continue;
         }
+        if (found->id && !members_find(&n->members, found->id)) {
+            peers_remove(n->peers, found->id);
+        }
         *found = (struct node_found){id, o->host->peer_urls[0]};
         has_changed = true;
         if (id) {
-            log_info(
-                "found a member at another address than the member list has",
-                LOG_ID("remote-peer-id", id), LOG_STR("peer-url", found->url));
+            log_info("found a member at an address that the member list lacks",
+                     LOG_ID("remote-peer-id", id),
+                     LOG_STR("peer-url", found->url));
         }
     }
     if (has_changed) {
-        node_put_peers(n, &n->members);
+        neighbours_connect(n);
     }
 }
 

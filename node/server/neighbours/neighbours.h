@@ -15,8 +15,8 @@ struct node_host {
                              yet */
     /* NULL without --initial-cluster-state=auto. */
     struct node_neighbours *neighbours;
-    /* For each expected host, the member that runs there although it is listed
-     * with another address; id 0: none. */
+    /* For each expected host, the member that runs there although the member
+     * list does not say so; id 0: none. */
     struct node_found {
         uint64_t id;
         char *url;

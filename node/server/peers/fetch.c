@@ -24,7 +24,14 @@ bool node_member_url(const struct node *n, const struct member *m,
                      struct url *ret)
 {
     char *const *urls;
-    return m && node_member_urls(n, m, &urls) && url_parse(urls[0], ret) == 0;
+    uint32_t count = m ? node_member_urls(n, m, &urls) : 0;
+    const struct url *in_use =
+        count > 1 && n->peers ? peer_url_in_use(n->peers, m->id) : NULL;
+    if (in_use) {
+        *ret = *in_use;
+        return true;
+    }
+    return count && url_parse(urls[0], ret) == 0;
 }
 
 struct peer_exchange *node_fetch(struct node *n, const struct url *url,

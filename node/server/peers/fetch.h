@@ -11,7 +11,8 @@ struct node;
  * its listed URLs. Returns their number. */
 uint32_t node_member_urls(const struct node *n, const struct member *m,
                           char *const **ret_urls);
-/* The URL for requests to a member. False: `m` is NULL or has no valid URL. */
+/* The URL for requests to a member; of several, the one that Raft uses. False:
+ * `m` is NULL or has no valid URL. */
 bool node_member_url(const struct node *n, const struct member *m,
                      struct url *ret);
 

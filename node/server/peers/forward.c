@@ -21,7 +21,6 @@ struct forward {
     struct bytes *body; /* NULL: no body */
     char *token;        /* the client's auth token; NULL: none */
     uint64_t deadline_ms;
-    uint32_t next_url;
     bool is_repeated; /* not the first attempt */
     struct timer *pause;
     bool had_leader;
@@ -151,9 +150,7 @@ static void forward_attempt(void *ctx)
         forward_conclude(f, ERR_CLOSED, 0, NULL);
         return;
     }
-    char *const *urls;
-    uint32_t count = m && m->id != n->id ? node_member_urls(n, m, &urls) : 0;
-    if (count == 0 || url_parse(urls[f->next_url++ % count], &url) != 0) {
+    if (now->leader == n->id || !node_member_url(n, m, &url)) {
         forward_retry(f);
         return;
     }

@@ -47,8 +47,8 @@ int boot_check_lost(struct node *n, const struct members *ms)
     struct lost_check a = {.loop = n->loop, .self = n->id};
     for (uint32_t i = 0; i < ms->count; i++) {
         const struct member *m = &ms->list[i];
-        if (m->id != n->id && m->peer_url_count) {
-            a.requests_left += node_get(n, m->peer_urls[0], "/members",
+        for (uint32_t k = 0; m->id != n->id && k < m->peer_url_count; k++) {
+            a.requests_left += node_get(n, m->peer_urls[k], "/members",
                                         ASK_TIMEOUT_MS, boot_lost_answered, &a);
         }
     }

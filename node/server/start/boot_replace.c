@@ -32,6 +32,7 @@ struct replace_attempt {
     struct members now;    /* REPLACED: the list with the new member */
     char reason[REASON_BYTES]; /* reason in the last log message */
     uint64_t next_log_ms;
+    uint32_t round_count; /* each round tries the next URL of a member */
 };
 
 static const struct member *boot_replace_find_new(const struct members *ms,
@@ -107,7 +108,8 @@ static enum replace_result boot_replace_request(struct replace_attempt *a,
         node_state_enter(a->node, LIFECYCLE_REQUESTED) != 0) {
         return RETRY;
     }
-    int err = boot_fetch(a->node, whom->peer_urls[0], "POST",
+    const char *url = whom->peer_urls[a->round_count % whom->peer_url_count];
+    int err = boot_fetch(a->node, url, "POST",
                          a->is_uncertain ? NODE_REPLACE_PATH "/again"
                                          : NODE_REPLACE_PATH,
                          a->json, &r);
@@ -186,6 +188,7 @@ enum replace_result boot_replace_round(struct replace_attempt *a)
         count++;
         not_supported += answer == NOT_SUPPORTED;
     }
+    a->round_count++;
     return not_supported == count ? NOT_SUPPORTED : RETRY;
 }
 

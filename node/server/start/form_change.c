@@ -85,7 +85,11 @@ static ProtobufCMessage *form_call_any(struct node *n, const struct members *to,
         const struct member *m = &to->list[i];
         struct url url;
         bool has_refused = false;
-        if (m->client_url_count && url_parse(m->client_urls[0], &url) == 0) {
+        for (uint32_t k = 0;
+             k < m->client_url_count && response == NULL && !has_refused; k++) {
+            if (url_parse(m->client_urls[k], &url) != 0) {
+                continue;
+            }
             response = boot_call(n, &client, &url.address, url.tls, path,
                                  request, type, &error);
             has_refused = proto_is_api_error(buf_text(&error));

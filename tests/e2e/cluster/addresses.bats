@@ -124,3 +124,76 @@ rejects_plaintext() { # member
     wait_for 60 is_listed_as_started
     wait_for 30 rejects_plaintext 1
 }
+
+@test "a member returns at a new address, and the leader was added in its absence" {
+    local id
+    cluster_init 5 --initial-cluster-state auto
+    cluster_start
+    node_kill 5
+    wait_for 30 ctl_on 2 put a 1
+    id=$(id_of 1)
+    node_kill 1
+    rm -r "$DIR/1.data"
+    node_start 1
+    is_replaced() { [ "$(id_of 1)" != "$id" ] && ctl --command-timeout=2s move-leader "$(id_of 1)"; }
+    wait_for 90 is_replaced
+    free_port >"$DIR/5.peer"
+    list_hosts 1 2 3 4 5
+    node_start 5
+    wait_for 60 has_value 5 a 1
+    wait_for 60 is_listed_as_started
+}
+
+# Each member has two peer URLs, and listens only on the second.
+start_on_second_url() { # member
+    local port
+    port=$(<"$DIR/$1.peer")
+    node_start "$1" --listen-peer-urls "http://127.0.0.2:$port" \
+        --initial-advertise-peer-urls "http://127.0.0.1:$port,http://127.0.0.2:$port"
+}
+
+start_all_on_second_urls() {
+    local i
+    cluster_init 3 "$@"
+    sed -Ei 's|(m[0-9])=http://127.0.0.1(:[0-9]+)|&,\1=http://127.0.0.2\2|g' "$DIR/initial"
+    for i in 1 2 3; do start_on_second_url "$i"; done
+    wait_for 60 ctl put a 1
+    wait_for 30 has_value 3 a 1
+}
+
+@test "while only the second peer URLs work, the verdict is true" {
+    start_all_on_second_urls
+    wait_for 30 reports 1 '3 voters, 3 healthy: survives the failure of any one'
+}
+
+@test "while only the second peer URLs work, a member gets a store, and is replaced" {
+    local i
+    start_all_on_second_urls
+    ctl_on 1 snapshot save "$DIR/snapshot"
+    kill_all
+    for i in 1 2 3; do
+        rm -r "$DIR/$i.data"
+        "$COFRECTL" snapshot restore "$DIR/snapshot" --name "m$i" --data-dir "$DIR/$i.data" \
+            --initial-cluster "$(<"$DIR/initial")" \
+            --initial-advertise-peer-urls "$(grep -o "m$i=[^,]*" "$DIR/initial" | cut -d= -f2 | paste -sd,)"
+        start_on_second_url "$i"
+    done
+    wait_for 60 has_value 3 a 1
+    node_stop 3
+    rm "$DIR/3.data/member/store.mdb"
+    start_on_second_url 3
+    wait_for 40 grep -q 'the store is mended' "$DIR/3.log"
+    wait_for 30 has_value 3 a 1
+    node_stop 3
+    printf '\xa5' | dd of="$(echo "$DIR"/3.data/member/wal/*.wal | cut -d' ' -f1)" bs=1 seek=17 conv=notrunc status=none
+    start_on_second_url 3
+    wait_for 60 grep -q 'the replacement of this member is complete' "$DIR/3.log"
+}
+
+@test "while only the second peer URLs work, a member that has lost its data does not bootstrap again" {
+    start_all_on_second_urls
+    node_kill 3
+    rm -r "$DIR/3.data"
+    start_on_second_url 3
+    wait_for 30 grep -q 'has already been bootstrapped' "$DIR/3.log"
+}
