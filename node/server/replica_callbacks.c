@@ -169,6 +169,11 @@ void node_offer_snapshot(struct node *n)
         raft_compact(raft, n->raised_index);
     } else if (end > now.first_index + slack) {
         raft_compact(raft, end);
+    } else if (now.first_index == 1 &&
+               limits_revision(apply_limits(n->store.apply))) {
+        /* A new member then gets a snapshot. It may be an etcd member, which
+         * cannot apply the entries that have set limits. */
+        raft_compact(raft, 1);
     }
 }
 
