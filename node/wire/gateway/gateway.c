@@ -113,9 +113,9 @@ static void gateway_on_message(void *ctx, struct slice message)
     struct gateway_call *c = ctx;
     if (c->route->kind != GRPC_UNARY) {
         gateway_stream_message(c, message);
-    } else if (pbjson_from_proto(c->route->response, message, &c->answer) !=
-               0) {
-        c->is_failed = true;
+    } else {
+        c->json_err =
+            pbjson_from_proto(c->route->response, message, &c->answer);
     }
 }
 
@@ -127,7 +127,10 @@ static void gateway_on_status(void *ctx, enum grpc_code code, const char *text)
         gateway_stream_status(c, code, text);
         return;
     }
-    if (code == GRPC_OK && c->is_failed) {
+    if (code == GRPC_OK && c->json_err == ERR_TOO_LARGE) {
+        code = GRPC_RESOURCE_EXHAUSTED;
+        text = GRPC_LOCAL_TOO_LARGE_TEXT;
+    } else if (code == GRPC_OK && c->json_err) {
         code = GRPC_INTERNAL;
         text = "the answer could not be converted to JSON";
     }
@@ -296,7 +299,9 @@ struct gateway_call *gateway_start(struct gateway *g, const char *method,
     c->ctx = ctx;
     c->channel = grpc_channel_new_local(g->config.loop, g->config.server);
     buf_init(&c->body, gateway_body_bytes_max(g, path));
-    buf_init(&c->answer, GATEWAY_JSON_BYTES_MAX);
+    size_t most = 2 * (size_t)grpc_local_bytes_max(g->config.server);
+    buf_init(&c->answer,
+             most < GATEWAY_JSON_BYTES_MAX ? most : GATEWAY_JSON_BYTES_MAX);
     gateway_metadata_read(&c->metadata, remote, headers);
     if (gateway_is_key_path(path)) {
         gateway_key_start(c, method, path, headers);

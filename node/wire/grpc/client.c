@@ -104,9 +104,15 @@ void grpc_client_data(struct h2_stream *st, struct slice data)
     while (c->channel) {
         uint8_t flag = 0;
         struct slice message;
-        int rc =
-            grpc_reader_next(&c->reader, &data, INT32_MAX, &flag, &message);
+        uint32_t most =
+            c->local ? grpc_local_bytes_max(c->channel->local) : INT32_MAX;
+        int rc = grpc_reader_next(&c->reader, &data, most, &flag, &message);
         if (rc == 0) {
+            return;
+        }
+        if (rc < 0 && c->local) {
+            grpc_client_report(c, GRPC_ANSWERED, GRPC_RESOURCE_EXHAUSTED,
+                               GRPC_LOCAL_TOO_LARGE_TEXT);
             return;
         }
         if (rc < 0 || flag != 0) {

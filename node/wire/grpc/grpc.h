@@ -307,6 +307,13 @@ struct grpc_channel *grpc_channel_new(struct loop *l,
  * server must outlive it. */
 struct grpc_channel *grpc_channel_new_local(struct loop *l,
                                             struct grpc_server *server);
+/* The largest response on such a channel. It is less than on others, because
+ * the response is copied and converted in this process. */
+uint32_t grpc_local_bytes_max(const struct grpc_server *server);
+#define GRPC_LOCAL_TOO_LARGE_TEXT                                              \
+    "cofre: over HTTP a response may have 1/16 of the node's memory, and 1/8 " \
+    "as JSON; read in pages, or use gRPC. If the request was a write, it has " \
+    "been applied"
 /* Uses TLS for future connections. */
 void grpc_channel_use_tls(struct grpc_channel *ch, struct tls *t);
 /* Stops or resumes reading. While it is stopped, the server's output fills the

@@ -44,6 +44,13 @@ void grpc_local_wake(struct grpc_local *l)
 
 /* ---- the client's side ---- */
 
+uint32_t grpc_local_bytes_max(const struct grpc_server *server)
+{
+    const struct unread *u = server->config.unread;
+    int64_t most = u && u->max ? u->max / 2 : INT32_MAX;
+    return most < INT32_MAX ? (uint32_t)most : INT32_MAX;
+}
+
 void grpc_local_open(struct grpc_client_call *client, const char *path,
                      const char *const *metadata, uint64_t deadline_ms)
 {
