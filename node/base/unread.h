@@ -1,10 +1,10 @@
 /*
  * A limit for the memory of responses that clients have not read yet, shared by
- * all connections of a process, on any thread. While it is exceeded, no read of
- * keys begins or continues, so clients that read get their answers later, and
- * the connections with the largest unread output are closed if their clients do
- * not read at all. A single response may exceed the limit, but all together
- * have a ceiling, at which the one that grows fails.
+ * all connections of a process, on any thread. While it is exceeded, no large
+ * read of keys begins or continues, so clients that read get their answers
+ * later, and the connections with the largest unread output are closed if their
+ * clients do not read at all. A single response may exceed the limit, but all
+ * together have a ceiling, at which the one that grows fails.
  */
 #ifndef BASE_UNREAD_H
 #define BASE_UNREAD_H

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/log.h"
+#include "base/machine.h"
 #include "base/mem.h"
 #include "internal.h"
 #include "server/history/history.h"
@@ -121,6 +122,17 @@ static int api_callbacks_start_io_threads(struct node *n)
     return err;
 }
 
+static uint64_t api_callbacks_write_work_max(const struct config *c)
+{
+    const uint64_t most = 1 << 30, quarter = machine_memory_bytes() / 4;
+    uint64_t derived = quarter < most ? quarter : most;
+    /* The largest request must fit, with all its copies. */
+    uint64_t least = 16 * c->max_request_bytes;
+    return c->max_write_work_bytes ? c->max_write_work_bytes
+           : derived > least       ? derived
+                                   : least;
+}
+
 int node_services_start(struct node *n)
 {
     api_callbacks_seed_request_ids(n);
@@ -149,6 +161,7 @@ int node_services_start(struct node *n)
         .quota_bytes = config_quota_bytes(n->config),
         .request_bytes_max = (uint32_t)n->config->max_request_bytes,
         .txn_ops_max = (uint32_t)n->config->max_txn_ops,
+        .write_work_max = api_callbacks_write_work_max(n->config),
         .election_timeout_ms = n->config->election_timeout_ms,
         .request_timeout_ms = config_request_timeout_ms(n->config),
         .strict_reconfig = n->config->strict_reconfig_check,

@@ -140,7 +140,7 @@ struct process {
     struct event *inbox;
     struct waker *wakers[8];
     uint32_t waker_count;
-    struct pass_hook *hook;
+    struct list hooks;
     bool stops_loop;
     struct waker *signal_waker;
     int signal;

@@ -42,8 +42,10 @@ void __wrap_loop_run(struct loop *l)
         bool has_work;
         do {
             has_work = loop_fire_wakers(p);
-            if (p->hook) {
-                p->hook->run(p->hook);
+            list_each(it, next, &p->hooks)
+            {
+                struct pass_hook *h = container_of(it, struct pass_hook, link);
+                h->run(h);
             }
             has_work |= p->db && p->host->hangs_until_ms <= world.now_ms &&
                         kvdb_run(p->db);
@@ -66,7 +68,7 @@ void __wrap_loop_stop(struct loop *l)
 REPLACES(loop_add_hook);
 void __wrap_loop_add_hook(struct loop *l, struct pass_hook *h)
 {
-    l->process->hook = h;
+    list_append(&l->process->hooks, &h->link);
 }
 
 REPLACES(loop_now_ms);

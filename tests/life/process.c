@@ -186,6 +186,7 @@ static void process_start(struct host *h)
         .loop.process = p,
         .share = h->share,
     };
+    list_init(&p->hooks);
     struct coroutine *c = &p->coroutine;
     void *stack = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE,
                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);

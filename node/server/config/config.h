@@ -76,6 +76,7 @@ struct config {
     int64_t quota_backend_bytes;
     uint64_t max_txn_ops;
     uint64_t max_request_bytes;
+    uint64_t max_write_work_bytes; /* 0: derived from the memory */
     uint64_t max_concurrent_streams;
     uint64_t io_threads; /* 0: the number of processors minus one */
     int64_t grpc_keepalive_min_time_ns;

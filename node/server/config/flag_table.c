@@ -79,6 +79,10 @@ const struct flag flag_table[] = {
     {"max-request-bytes", "1572864",
      "size of the largest request that a client may send",
      AT(max_request_bytes), FLAG_UINT, FLAG_WORKS, 0, FLAGS_LIMITS},
+    {"max-write-work-bytes", "0",
+     "most bytes that one write may read or change, counting 256 for each key; "
+     "0: a quarter of the memory, at most 1 GiB",
+     AT(max_write_work_bytes), FLAG_UINT, FLAG_WORKS, 0, FLAGS_LIMITS},
     {"max-concurrent-streams", "4294967295",
      "most calls at a time on one connection of a client",
      AT(max_concurrent_streams), FLAG_UINT32, FLAG_WORKS, 0, FLAGS_LIMITS},

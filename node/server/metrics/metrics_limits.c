@@ -46,6 +46,10 @@ void node_metrics_limits(struct node *n, struct buf *out)
         buf_printf(out, "cofre_limit_refusals_total{limit=\"%s\"} %llu\n",
                    api_limit_names[i], (unsigned long long)s.refused_counts[i]);
     }
+    node_gauge(out, "cofre_loop_pass_work_max_bytes",
+               "The most work on the store in one pass of the event loop: "
+               "bytes read or written, and 256 for each key.",
+               (double)s.pass_work_max);
     node_gauge(out, "cofre_share_waiting_requests",
                "Requests that wait because their client exceeds its share.",
                (double)s.waiting_count);

@@ -68,6 +68,8 @@ struct api *api_new(const struct api_config *config)
     if (config->loop) {
         a->later = timer_new(config->loop, api_later_fire, a);
         a->room = timer_new(config->loop, api_on_room, a);
+        a->passes.hook.run = api_room_end_pass;
+        loop_add_hook(config->loop, &a->passes.hook);
     }
     return a;
 }
@@ -80,6 +82,9 @@ void api_free(struct api *a)
         api_auto_compact_stop(a);
         api_propose_detached_stop(a);
         api_tenants_release(a);
+        if (a->config.loop) {
+            list_remove(&a->passes.hook.link);
+        }
         timer_free(a->later);
         timer_free(a->room);
         buf_release(&a->scratch);
@@ -169,6 +174,7 @@ void api_tick(struct api *a, uint64_t now_ms)
 
 void api_applied(struct api *a)
 {
+    api_room_renew(a);
     api_space_count(a);
     if (!list_empty(&a->waits) || watch_wants_catch_up(a->config.watch)) {
         api_later(a);

@@ -113,6 +113,7 @@ struct api_config {
     uint64_t quota_bytes; /* 0: no quota */
     uint32_t request_bytes_max;
     uint32_t txn_ops_max;
+    uint64_t write_work_max; /* of one write, see mvcc_work() */
     uint64_t election_timeout_ms;
     uint64_t request_timeout_ms;
     bool strict_reconfig; /* refuse changes that could lose the quorum */
@@ -150,6 +151,7 @@ enum api_limit_kind {
     API_LIMIT_WATCHES,
     API_LIMIT_CONNECTIONS,
     API_LIMIT_LEASES,
+    API_LIMIT_WORK,
     API_LIMIT_KINDS,
 };
 extern const char *const api_limit_names[API_LIMIT_KINDS];
@@ -159,6 +161,7 @@ struct api_limit_stats {
     uint64_t refused_counts[API_LIMIT_KINDS];
     uint64_t waiting_count, delayed_count; /* requests, now and ever */
     uint32_t delayed_tenant_count; /* tenants delayed in the last ten seconds */
+    uint64_t pass_work_max; /* the most mvcc_work() in a pass of the loop */
 };
 void api_get_limit_stats(const struct api *a, struct api_limit_stats *ret);
 

@@ -42,7 +42,7 @@ static void free_detached(struct detached_proposal *o)
     apply_out_release(&o->out);
     api_entry_release(&o->entry);
     api_client_release(&o->client);
-    api_space_release(&o->reserved);
+    api_write_release(o->api, &o->reserved);
     free(o);
 }
 
@@ -76,13 +76,13 @@ static struct detached_proposal *detached_new(struct api *a,
 }
 
 /* The client has ended its call while the proposal may still be committed. The
- * callers list and the audit log need the result, and its space stays reserved,
+ * callers list and the audit log need the result, and its work stays reserved,
  * so a detached proposal takes its place. */
 static void api_call_detach(struct api_call *c)
 {
     struct replica *r = c->api->config.replica;
     bool is_recorded =
-        c->api->config.callers || c->entry.data || c->reserved.count;
+        c->api->config.callers || c->entry.data || c->reserved.tenant;
     if (!is_recorded || c->proposal.type != RAFT_ENTRY_NORMAL) {
         replica_propose_cancel(r, &c->proposal);
         return;
@@ -116,9 +116,10 @@ void api_call_end(struct grpc_call *call)
     if (c->release) {
         c->release(c);
     }
-    if (c->reserved.count) {
-        api_space_release(&c->reserved);
+    if (c->queued) {
+        api_write_dequeue(c);
     }
+    api_write_release(c->api, &c->reserved);
     api_entry_release(&c->entry);
     apply_out_release(&c->out);
 }
@@ -128,7 +129,7 @@ bool api_is_leader(const struct api *a)
     return replica_status(a->config.replica)->role == RAFT_LEADER;
 }
 
-static void api_call_fail(struct api_call *c, int err)
+void api_call_fail(struct api_call *c, int err)
 {
     if (c->failed) {
         c->failed(c, err);
@@ -231,9 +232,7 @@ static void api_call_proposal_done(struct replica_proposal *p, int err)
     c->waiting = API_IDLE;
     c->ready_ms = api_now_ms(a);
     c->index = err ? 0 : a->applying;
-    if (c->reserved.count) {
-        api_space_release(&c->reserved);
-    }
+    api_write_release(a, &c->reserved);
     if (err == 0) {
         api_note_caller(c->api, &c->out, grpc_call_address(c->call));
         api_audit_entry(c->api, c->call, &c->entry, &c->out);
@@ -339,14 +338,10 @@ static bool api_call_has_room(struct api_wait *w)
     return true;
 }
 
-void api_begin_read(struct api_call *c, void (*proceed)(struct api_call *c))
+void api_defer_read(struct api_call *c, void (*proceed)(struct api_call *c))
 {
     c->proceed = proceed;
-    if (unread_may_begin(c->api->config.unread)) {
-        c->proceed(c);
-    } else {
-        api_wait_for_room(c->api, &c->wait, api_call_has_room);
-    }
+    api_wait_for_room(c->api, &c->wait, api_call_has_room);
 }
 
 static void api_call_read_done(struct replica_read *rd, int err)
@@ -358,8 +353,6 @@ static void api_call_read_done(struct replica_read *rd, int err)
     c->ready_ms = api_now_ms(a);
     if (err) {
         api_call_fail(c, err);
-    } else if (c->needs_room) {
-        api_begin_read(c, c->proceed);
     } else {
         c->proceed(c);
     }

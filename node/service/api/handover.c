@@ -66,7 +66,7 @@ static bool api_handover_work(struct grpc_call *call, void *ctx)
                   ? api_ranges_read_slice(r, mvcc_view_store(r->view))
                   : ERR_CLOSED;
     if (err == 0 && r->at < r->count) {
-        err = api_parts_count(&r->parts, &w->body);
+        err = api_ranges_count(r);
     }
     bool is_over = err || r->at == r->count;
     if (is_over) {

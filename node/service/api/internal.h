@@ -62,16 +62,9 @@ enum {
     API_SNAPSHOT_CHUNK = 32 << 10,
     API_SNAPSHOT_BATCH = 8, /* chunks prepared at a time */
     API_LEADERLESS_ELECTIONS = 3,
-    /* The compaction of space.c keeps as much history as Kubernetes does. */
+    /* The compaction of footprint.c keeps as much history as Kubernetes does.
+     */
     API_HISTORY_KEPT_MS = 5 * 60 * 1000,
-};
-
-/* A condition polled at every tick and after entries were applied; also one job
- * of api_run_in_slices(). */
-struct api_wait {
-    struct list link;
-    bool (*poll)(struct api_wait *w); /* true: finished, remove it */
-    uint32_t slice_count; /* slices run since the job came first in the queue */
 };
 
 /* An expired lease whose revocation is proposed. */
@@ -166,6 +159,8 @@ struct api {
     /* The table before api_load_begin() wrapped on_message. */
     const struct grpc_method *plain_methods;
     struct api_tenants tenants;
+    struct api_writes writes;
+    struct api_passes passes;
     struct api_wait counting; /* the job of api_space_count() */
     bool is_count_long;       /* the count needs more than one slice */
 };
@@ -190,8 +185,9 @@ struct api_call {
     struct apply_out out;
     uint32_t proposed_bytes;
     struct api_reserved reserved;
-    struct api_entry entry; /* the last proposed entry */
-    int64_t granted_lease;  /* id in LeaseGrant */
+    struct api_queued_write *queued; /* NULL: it does not wait in write.c */
+    struct api_entry entry;          /* the last proposed entry */
+    int64_t granted_lease;           /* id in LeaseGrant */
     /* For api_explain_slow(): when the call proposed or requested a read index,
      * when it got the result, and the index of its entry. 0: not yet. */
     uint64_t requested_ms, ready_ms;
@@ -201,8 +197,6 @@ struct api_call {
     /* Called after the proposal was applied without an error, or when the read
      * index is confirmed. */
     void (*proceed)(struct api_call *c);
-    /* The response has keys: proceed() waits until there is room for it. */
-    bool needs_room;
     /* Replaces api_fail(); may be NULL. */
     void (*failed)(struct api_call *c, int err);
     /* Releases what the RPC holds outside the call's memory; may be NULL. */
@@ -262,8 +256,9 @@ void api_call_end(struct grpc_call *call);
 void api_propose(struct api_call *c, uint32_t field, struct slice message,
                  void (*proceed)(struct api_call *c));
 void api_read(struct api_call *c, void (*proceed)(struct api_call *c));
-/* Calls c->proceed when there is room for a response, by default at once. */
-void api_begin_read(struct api_call *c, void (*proceed)(struct api_call *c));
+/* Calls `proceed` in a later pass, when there is room for a response. */
+void api_defer_read(struct api_call *c, void (*proceed)(struct api_call *c));
+void api_call_fail(struct api_call *c, int err);
 void api_wait_for(struct api *a, struct api_wait *w,
                   bool (*poll)(struct api_wait *w));
 /* Sends the response header and `body`, then status OK. */
@@ -454,21 +449,6 @@ void api_expire_stop(struct api *a);
 /* ---- checkpoint.c ---- */
 void api_checkpoint_leases(struct api *a);
 void api_checkpoint_stop(struct api *a);
-
-/* ---- later.c: long jobs in slices, between passes of the loop ---- */
-void api_later(struct api *a);
-void api_later_fire(void *ctx);
-/* Calls `slice` repeatedly, in turn with other jobs, until it returns true. */
-void api_run_in_slices(struct api *a, struct api_wait *w,
-                       bool (*slice)(struct api_wait *w));
-
-/* The same for a job that reads keys for a response. It pauses while unread
- * responses exceed their limit. */
-void api_read_in_slices(struct api *a, struct api_wait *w,
-                        bool (*slice)(struct api_wait *w));
-/* Calls `begin` once, when unread responses are below their limit. */
-void api_wait_for_room(struct api *a, struct api_wait *w,
-                       bool (*begin)(struct api_wait *w));
 
 /* ---- findings.c ---- */
 /* The first finding about this member that belongs into a status; NULL: none.

@@ -16,12 +16,8 @@ void api_kv_put(struct grpc_call *call, struct slice message)
         api_fail(call, err);
         return;
     }
-    struct api_call *c = api_call_new(call);
-    if (c->api->tenants.book->count && (err = api_space_reserve_put(c, &put))) {
-        api_fail(call, err);
-        return;
-    }
-    api_propose(c, ENTRY_PUT, message, api_respond_applied);
+    const struct apply_write w = {.put = &put, .message = message};
+    api_write(api_call_new(call), &w, api_respond_applied);
 }
 
 /* ---- DeleteRange ---- */
@@ -37,8 +33,8 @@ void api_kv_delete_range(struct grpc_call *call, struct slice message)
         api_fail(call, err);
         return;
     }
-    api_propose(api_call_new(call), ENTRY_DELETE_RANGE, message,
-                api_respond_applied);
+    const struct apply_write w = {.del = &del, .message = message};
+    api_write(api_call_new(call), &w, api_respond_applied);
 }
 
 /* ---- Compact ---- */

@@ -67,7 +67,7 @@ static bool run_first_slice(struct list *jobs, size_t others)
 static void later_begin_reads(struct api *a)
 {
     for (int i = 0; i < API_READS_BEGUN && !list_empty(&a->waiting_reads) &&
-                    unread_may_begin(a->config.unread);
+                    api_room_for_read(a);
          i++) {
         struct list *first = a->waiting_reads.next;
         struct api_wait *w = container_of(first, struct api_wait, link);
@@ -97,6 +97,8 @@ void api_later_fire(void *ctx)
          * next tick; the store reports the error itself. */
         more |= watch_catch_up(a->config.watch, &err);
     }
+    more |= !list_empty(&a->waiting_reads) && !is_paced &&
+            unread_may_begin(a->config.unread);
     if (more) {
         api_later(a);
     } else if (a->room &&

@@ -13,6 +13,7 @@ const char *const api_limit_names[API_LIMIT_KINDS] = {
     [API_LIMIT_WATCHES] = "watches",
     [API_LIMIT_CONNECTIONS] = "connections",
     [API_LIMIT_LEASES] = "leases",
+    [API_LIMIT_WORK] = "work",
 };
 
 /* ---- Set ---- */
@@ -258,7 +259,8 @@ void api_get_limit_stats(const struct api *a, struct api_limit_stats *ret)
 {
     const struct api_tenants *all = &a->tenants;
     *ret = (struct api_limit_stats){.waiting_count = all->fair.waiting_count,
-                                    .delayed_count = all->fair.delayed_count};
+                                    .delayed_count = all->fair.delayed_count,
+                                    .pass_work_max = a->passes.work_max};
     memcpy(ret->refused_counts, all->refused_counts,
            sizeof ret->refused_counts);
     for (size_t i = 0; i < all->book->count; i++) {

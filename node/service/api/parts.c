@@ -60,9 +60,9 @@ int api_parts_add(struct api_parts *p, struct buf *body)
     return 0;
 }
 
-int api_parts_count(struct api_parts *p, const struct buf *body)
+int api_parts_count(struct api_parts *p, size_t other_bytes)
 {
-    size_t bytes = p->size + body->size;
+    size_t bytes = p->size + other_bytes;
     unread_count_read(p->unread, (int64_t)bytes - (int64_t)p->unread_bytes);
     p->unread_bytes = bytes;
     return bytes > API_RESPONSE_BYTES_MIN && unread_left(p->unread) < 0

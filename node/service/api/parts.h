@@ -35,9 +35,10 @@ int api_parts_step(struct mvcc *m, struct api_parts *p,
 /* Sends head and parts as one message, and empties the parts. */
 void api_parts_send(struct api_parts *p, struct grpc_call *call,
                     struct slice head);
-/* Call between the slices of a read: counts the memory of its answer.
+/* Call between the slices of a read: counts the memory of its parts, and
+ * `other_bytes`.
  * ERR_TOO_LARGE: the read must end, because responses exceed their ceiling. */
-int api_parts_count(struct api_parts *p, const struct buf *body);
+int api_parts_count(struct api_parts *p, size_t other_bytes);
 /* The limit of an answer that is made in one buffer, and then copied. */
 size_t api_body_bytes_max(const struct unread *u);
 void api_parts_release(struct api_parts *p);

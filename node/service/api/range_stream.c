@@ -146,6 +146,20 @@ static int range_stream_read(struct range_stream *s, struct mvcc *m,
     return err;
 }
 
+static int range_stream_count(struct range_stream *s)
+{
+    return api_parts_count(&s->parts, s->body.size + s->sorted.size +
+                                          apply_range_held_bytes(&s->job));
+}
+
+/* A sorted range does not wait for its client: its memory is taken already, and
+ * only as output does it count against the connection. */
+static bool range_stream_is_ahead(const struct range_stream *s,
+                                  const struct grpc_call *call)
+{
+    return !s->is_sorted && grpc_call_queued(call) > API_STREAM_QUEUE_BYTES;
+}
+
 /* Reads one slice, and sends the message if it is complete and not the last. */
 static enum range_stream_step api_range_stream_step(struct range_stream *s,
                                                     struct grpc_call *call,
@@ -153,7 +167,7 @@ static enum range_stream_step api_range_stream_step(struct range_stream *s,
 {
     bool is_whole = false, is_last = false;
     s->err = range_stream_read(s, m, &is_whole, &is_last);
-    s->err = s->err ? s->err : api_parts_count(&s->parts, &s->body);
+    s->err = s->err ? s->err : range_stream_count(s);
     if (s->err || is_last) {
         return STEP_LAST;
     }
@@ -168,8 +182,10 @@ static enum range_stream_step api_range_stream_step(struct range_stream *s,
     range_stream_adapt_keys(s, size);
     range_stream_begin_message(s);
     s->offloaded_bytes += size;
-    return grpc_call_queued(call) > API_STREAM_QUEUE_BYTES ? STEP_WAIT
-                                                           : STEP_MORE;
+    s->err = range_stream_count(s);
+    return s->err                           ? STEP_LAST
+           : range_stream_is_ahead(s, call) ? STEP_WAIT
+                                            : STEP_MORE;
 }
 
 /* ---- the I/O thread ---- */
@@ -227,7 +243,7 @@ static void api_range_stream_drained(struct grpc_call *call)
 /* True: the queue is full; the stream continues when the client has read. */
 static bool range_stream_wait_for_client(struct range_stream *s)
 {
-    if (grpc_call_queued(s->call) <= API_STREAM_QUEUE_BYTES) {
+    if (!range_stream_is_ahead(s, s->call)) {
         return false;
     }
     grpc_call_on_drain(s->call, API_STREAM_QUEUE_BYTES / 4,
@@ -366,8 +382,7 @@ static void api_range_stream_start(struct range_stream *s)
     s->revision = mvcc_revision(*a->mvcc);
     s->message_keys = API_STREAM_FIRST_KEYS;
     range_stream_begin_message(s);
-    if (!unread_may_begin(a->config.unread) ||
-        !api_range_stream_next_slice(s)) {
+    if (!api_room_for_read(a) || !api_range_stream_next_slice(s)) {
         api_read_in_slices(a, &s->wait, api_range_stream_run);
     }
 }

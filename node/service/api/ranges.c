@@ -117,6 +117,12 @@ int api_ranges_read_slice(struct api_ranges *r, struct mvcc *m)
     return err;
 }
 
+int api_ranges_count(struct api_ranges *r)
+{
+    return api_parts_count(
+        &r->parts, r->body->size + apply_range_held_bytes(&r->jobs[r->at]));
+}
+
 void api_ranges_release(struct api_ranges *r)
 {
     for (; r->at < r->count; r->at++) {

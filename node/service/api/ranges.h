@@ -33,6 +33,8 @@ struct api_ranges {
 /* Reads one slice: several short ranges, or a part of a long one. The response
  * is complete when `at` has reached `count`. Errors of api_parts_step(). */
 int api_ranges_read_slice(struct api_ranges *r, struct mvcc *m);
+/* api_parts_count() for a response that is not complete. */
+int api_ranges_count(struct api_ranges *r);
 /* Releases all but `body`, and leaves a response without ranges. */
 void api_ranges_release(struct api_ranges *r);
 

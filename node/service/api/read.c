@@ -155,7 +155,7 @@ static bool api_read_next_slice(struct read_call *r)
         return false;
     }
     if (err == 0 && (!r->has_jobs || ranges->at < ranges->count)) {
-        err = r->has_jobs ? api_parts_count(&ranges->parts, ranges->body) : 0;
+        err = r->has_jobs ? api_ranges_count(ranges) : 0;
         if (err == 0) {
             return false;
         }
@@ -243,12 +243,46 @@ static void api_read_serve(struct api_call *c)
     api_read_in_slices(a, &c->wait, api_read_continue);
 }
 
+/* Short of memory: responds if one slice is enough and the tenant has room. */
+static bool api_read_serve_small(struct read_call *r)
+{
+    struct api *a = r->base.api;
+    struct grpc_call *call = r->base.call;
+    struct api_ranges *ranges = &r->ranges;
+    struct api_tenant *t = api_tenant_of(a, call);
+    if (t == NULL || api_read_authorize(r) != 0) {
+        return false;
+    }
+    ranges->body = &a->scratch;
+    api_read_take_revision(r);
+    bool is_served = api_read_begin_jobs(r) == 0 && r->has_jobs &&
+                     api_ranges_read_slice(ranges, *a->mvcc) == 0 &&
+                     ranges->at == ranges->count &&
+                     api_room_take(a, t, a->scratch.size);
+    if (is_served) {
+        api_respond_body(a, call, ranges->revision, ranges->body);
+    } else {
+        api_read_release(&r->base);
+    }
+    return is_served;
+}
+
+static void api_read_begin(struct api_call *c)
+{
+    struct read_call *r = container_of(c, struct read_call, base);
+    if (api_room_for_read(c->api)) {
+        api_read_serve(c);
+    } else if (!api_room_in_pass(c->api) || !api_read_serve_small(r)) {
+        api_read_keep_range(r);
+        api_defer_read(c, api_read_serve);
+    }
+}
+
 /* ---- the methods ---- */
 static struct read_call *api_read_call_new(struct grpc_call *call)
 {
     struct read_call *r = api_call_new_sized(call, sizeof *r);
     r->base.release = api_read_release;
-    r->base.needs_room = true;
     r->ranges.parts.unread = r->base.api->config.unread;
     return r;
 }
@@ -260,9 +294,9 @@ void api_txn_read(struct grpc_call *call, const Pb__TxnRequest *txn,
     r->txn = txn;
     r->ranges.is_txn = true;
     if (api_can_read_locally(r->base.api, is_serializable)) {
-        api_begin_read(&r->base, api_read_serve);
+        api_read_begin(&r->base);
     } else {
-        api_read(&r->base, api_read_serve);
+        api_read(&r->base, api_read_begin);
     }
 }
 
@@ -292,15 +326,10 @@ void api_kv_range(struct grpc_call *call, struct slice message)
     r->is_kept = is_message_kept;
     if (!api_can_read_locally(a, range.serializable)) {
         api_read_keep_range(r);
-        api_read(&r->base, api_read_serve);
+        api_read(&r->base, api_read_begin);
         return;
     }
     r->base.requested_ms = api_now_ms(a);
     r->base.is_read = true;
-    if (unread_may_begin(a->config.unread)) {
-        api_read_serve(&r->base);
-    } else {
-        api_read_keep_range(r);
-        api_begin_read(&r->base, api_read_serve);
-    }
+    api_read_begin(&r->base);
 }

@@ -43,14 +43,6 @@ static void api_session_applied(struct api_call *c)
     api_run_in_slices(c->api, &api_session_of(c)->wake, api_session_go_on);
 }
 
-static void api_session_propose(struct api_session *s, uint32_t field,
-                                struct slice message,
-                                void (*proceed)(struct api_call *c))
-{
-    s->proceed = proceed;
-    api_propose(&s->base, field, message, api_session_applied);
-}
-
 /* ---- the lease ---- */
 static void api_session_granted(struct api_call *c)
 {
@@ -81,9 +73,10 @@ void api_session_begin(struct api_session *s, int64_t lease,
     uint8_t *end =
         proto_u64(message, LEASE_GRANT_REQUEST_TTL, API_SESSION_TTL_S);
     end = proto_u64(end, LEASE_GRANT_REQUEST_ID, (uint64_t)s->lease);
-    api_session_propose(s, ENTRY_LEASE_GRANT,
-                        slice_of(message, (size_t)(end - message)),
-                        api_session_granted);
+    s->proceed = api_session_granted;
+    api_propose(&s->base, ENTRY_LEASE_GRANT,
+                slice_of(message, (size_t)(end - message)),
+                api_session_applied);
 }
 
 /* ---- transactions ---- */
@@ -93,9 +86,6 @@ void api_session_txn(struct api_session *s, const Pb__TxnRequest *txn,
     struct api_call *c = &s->base;
     int err = api_check_quota(c->api, cost);
     err = err ? err : api_check_txn(txn, c->api->config.txn_ops_max);
-    if (err == 0 && c->api->tenants.book->count) {
-        err = api_space_reserve_txn(c, txn);
-    }
     if (err) {
         api_session_fail(c, err);
         return;
@@ -105,7 +95,12 @@ void api_session_txn(struct api_session *s, const Pb__TxnRequest *txn,
     size_t size = protobuf_c_message_get_packed_size(&txn->base);
     uint8_t *data = arena_alloc(grpc_call_arena(c->call), size);
     protobuf_c_message_pack(&txn->base, data);
-    api_session_propose(s, ENTRY_TXN, slice_of(data, size), proceed);
+    struct apply_write w = {.message = slice_of(data, size)};
+    w.txn = grpc_unpack(c->call, &pb__txn_request__descriptor, w.message);
+    s->proceed = proceed;
+    if (w.txn) {
+        api_write(c, &w, api_session_applied);
+    }
 }
 
 /* Returns the last field of the message with this number; all zeros: none. */

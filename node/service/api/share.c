@@ -3,7 +3,8 @@
  * wait. A held call keeps its stream open, so a client with a bounded number of
  * calls sends no more; a held stream of watches is stopped by flow control.
  * Renewals of leases, health checks, Status, logins and all calls of root are
- * never held.
+ * never held, and nothing is while no limit is set: a client's small lists
+ * would wait behind its large ones.
  */
 #include "internal.h"
 
@@ -124,7 +125,7 @@ bool api_share_admit(struct api *a, struct grpc_call *call)
         api_fail(call, API_OVER_LIMIT);
         return false;
     }
-    if (lane == LANE_NONE) {
+    if (lane == LANE_NONE || !limits_exist(a->tenants.limits)) {
         return true;
     }
     struct slice message = grpc_call_message(call);
@@ -147,7 +148,8 @@ void api_share_pace(struct api_stream *s)
     struct api *a = s->api;
     struct api_tenant *t = s->share.tenant;
     struct api_delayed *d = &s->share.delayed;
-    if (t == NULL || !grpc_call_alive(s->call)) {
+    if (t == NULL || !grpc_call_alive(s->call) ||
+        !limits_exist(a->tenants.limits)) {
         return;
     }
     if (!list_empty(&d->waiter.link)) {

@@ -5,17 +5,11 @@
  * Far from the limits, a put counts as a new key. Near one, the old values are
  * looked up, so that a write which does not grow is always accepted. Each
  * branch of a Txn has to fit, since it is not known yet which one will run.
- *
- * History is shared by all tenants, and a compaction deletes that of all. So
- * the history of a prefix may exceed its quota in bytes as long as the store is
- * less than half full. Beyond that its puts are refused, and the leader
- * compacts what is older than API_HISTORY_KEPT_MS.
  */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "base/log.h"
 #include "base/text.h"
 #include "internal.h"
 
@@ -24,58 +18,6 @@ enum {
     CREDITED_RANGES_MAX = 128,
     CREDITED_KEYS_MAX = 1000,
 };
-
-/* ---- history ---- */
-
-static bool api_space_is_store_half_full(const struct api *a)
-{
-    struct kvdb_stats stats;
-    kvdb_get_stats(*a->db, &stats);
-    return a->config.quota_bytes &&
-           stats.used_bytes + mvcc_delta_bytes(*a->mvcc) >=
-               a->config.quota_bytes / 2;
-}
-
-static bool api_space_has_much_history(const struct api *a,
-                                       const struct quota_account *account)
-{
-    return account->span_count &&
-           quota_history_bytes(account, mvcc_compact_revision(*a->mvcc)) >
-               account->limit.bytes;
-}
-
-static void api_space_compact(struct api *a, uint64_t now_ms)
-{
-    struct api_compactor *compactor = &a->tenants.compactor;
-    const struct quota_book *b = a->tenants.book;
-    const struct quota_account *cause = NULL;
-    if (now_ms >= compactor->next_ms && api_is_leader(a) &&
-        api_space_is_store_half_full(a)) {
-        for (size_t i = 0; i < b->count && cause == NULL; i++) {
-            cause = api_space_has_much_history(a, b->accounts[i])
-                        ? b->accounts[i]
-                        : NULL;
-        }
-    }
-    int64_t revision = api_compactor_due(compactor, now_ms, cause != NULL,
-                                         mvcc_revision(*a->mvcc));
-    if (revision == 0) {
-        return;
-    }
-    bool is_useful = revision > mvcc_compact_revision(*a->mvcc);
-    if (is_useful) {
-        uint8_t message[1 + VARINT_SIZE_MAX];
-        uint8_t *end =
-            proto_u64(message, COMPACTION_REQUEST_REVISION, (uint64_t)revision);
-        log_warn("the store is half full, and the history of a prefix exceeds "
-                 "its quota; compacting all but the last five minutes",
-                 LOG_SLICE("prefix", cause->prefix),
-                 LOG_INT("revision", revision));
-        api_propose_detached(a, NULL, ENTRY_COMPACTION,
-                             slice_of(message, (size_t)(end - message)));
-    }
-    api_compactor_done(compactor, now_ms, is_useful);
-}
 
 /* ---- the growth by one branch ---- */
 
@@ -294,24 +236,14 @@ static int api_space_check(struct api *a, const struct auth_caller *who,
     if (verdict != QUOTA_FITS) {
         return api_space_refuse(a, who, g, verdict == QUOTA_OVER_BYTES);
     }
-    if (!api_space_has_much_history(a, g->account) ||
-        !api_space_is_store_half_full(a)) {
-        return 0;
-    }
-    struct buf *text = api_tenant_refusal(a, API_LIMIT_HISTORY);
-    buf_append_str(text, "the old revisions of ");
-    api_tenant_quote(text, g->account->prefix);
-    buf_printf(text,
-               " exceed its quota of %" PRId64 " bytes, and the store is half "
-               "full; writes continue after the next compaction",
-               g->account->limit.bytes);
-    return API_OVER_LIMIT;
+    return api_footprint_check(a, g->account, g->claim.worst);
 }
 
 /* ---- reservations ---- */
 
-static void api_space_reserve(struct api_reserved *r, struct api_growth g)
+static void api_space_reserve(struct api_call *c, struct api_growth g)
 {
+    struct api_reserved *r = &c->reserved;
     quota_reserve(g.account, &g.claim);
     if (r->count == 0) {
         r->first = g;
@@ -350,7 +282,7 @@ static int api_space_commit(struct api_call *c, const struct auth_caller *who,
     }
     for (size_t k = 0; k < count; k++) {
         for (size_t i = 0; i < plans[k].count && err == 0; i++) {
-            api_space_reserve(&c->reserved, plans[k].items[i]);
+            api_space_reserve(c, plans[k].items[i]);
         }
         free(plans[k].items);
     }
@@ -386,11 +318,13 @@ int api_space_reserve_put(struct api_call *c, const struct proto_put *put)
     const struct quota_size size = {(int64_t)(put->key.size + put->value.size),
                                     1};
     if (account->parent == NULL && quota_has_room(account, size) &&
-        !(api_space_has_much_history(a, account) &&
-          api_space_is_store_half_full(a))) {
-        api_space_reserve(&c->reserved,
-                          (struct api_growth){account, {size, size, size}});
-        return 0;
+        !put->ignore_value) {
+        int err = api_footprint_check(a, account, size);
+        if (err == 0) {
+            api_space_reserve(c,
+                              (struct api_growth){account, {size, size, size}});
+        }
+        return err;
     }
     struct space_plan plan = {.api = a};
     for (; account; account = account->parent) {
@@ -441,5 +375,5 @@ void api_space_tick(struct api *a, uint64_t now_ms)
 {
     api_space_count(a);
     quota_tick(a->tenants.book, now_ms);
-    api_space_compact(a, now_ms);
+    api_footprint_compact(a, now_ms);
 }

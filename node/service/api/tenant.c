@@ -79,6 +79,8 @@ static struct api_tenant *api_tenant_get(struct api *a, struct slice name,
         t->is_user = is_user;
         atomic_init(&t->refs, 1);
         fair_client_init(&t->fair);
+        list_init(&t->writes.queue);
+        list_init(&t->writes.in_queued);
         table_add(&a->tenants.by_name, &t->link, table_hash(name));
         list_append(&a->tenants.all, &t->in_all);
     }
@@ -93,6 +95,7 @@ void api_tenants_init(struct api *a)
     all->limits = apply_limits(a->config.apply);
     all->book = limits_book(all->limits);
     list_init(&all->all);
+    list_init(&a->writes.tenants);
     list_init(&a->counting.link);
     buf_init(&all->refusal, SIZE_MAX);
     api_compactor_init(&all->compactor, API_COMPACT_PERIODIC,
@@ -125,6 +128,7 @@ void api_tenants_tick(struct api *a, uint64_t now_ms)
         {
             struct api_tenant *t = container_of(it, struct api_tenant, in_all);
             if (atomic_load(&t->refs) > 1 || t->stream_count ||
+                t->writes.work || t->writes.queued_work ||
                 !fair_client_is_idle(&t->fair)) {
                 api_tenant_set_share(a, t);
                 continue;
@@ -136,6 +140,7 @@ void api_tenants_tick(struct api *a, uint64_t now_ms)
     }
     api_share_tick(a, now_ms);
     api_space_tick(a, now_ms);
+    api_write_wake(a);
 }
 
 /* ---- refusals ---- */

@@ -5,6 +5,9 @@
  *   tenant.c   which tenant calls; its connections, watches and leases
  *   share.c    delays its requests while the member is saturated (fair/)
  *   space.c    the quotas of prefixes (quota/)
+ *   footprint.c  their history and overhead
+ *   write.c    reserves the work of its writes
+ *   room.c     its responses while memory is short
  *   limits.c   the service cofre.Limits
  */
 #ifndef API_TENANTS_H
@@ -16,6 +19,7 @@
 #include "base/table.h"
 #include "compactor.h"
 #include "fair/fair.h"
+#include "later.h"
 #include "limit/limit.h"
 
 struct api_call;
@@ -33,6 +37,15 @@ struct api_tenant {
     atomic_uint refs;
     uint32_t stream_count; /* streams of watches */
     int64_t watch_count;
+    struct {
+        /* Of the writes that are proposed and not applied: their work, the sum
+         * of apply_shape.added, and its highest value since there was none. */
+        uint64_t work, added, largest;
+        struct list queue, in_queued; /* the link in api_writes.tenants */
+        uint64_t queued_work;
+    } writes;
+    /* The part of its allowance that it has used in that shortage. */
+    uint64_t shortage, shortage_bytes;
     struct table_link link;
     struct list in_all;
 };
@@ -51,13 +64,31 @@ struct api_tenant_stream {
     struct api_delayed delayed;
 };
 
-/* The growth that a proposal has reserved in each account. */
+/* What a proposal has reserved: its work, and its growth in each account. */
 struct api_reserved {
+    struct api_tenant *tenant; /* NULL: nothing is reserved */
+    uint64_t work, added;
     uint32_t count;
     struct api_growth {
         struct quota_account *account;
         struct quota_claim claim;
     } first, *others; /* `others` is on the heap */
+};
+
+struct api_writes {
+    uint64_t work, added, queued_work; /* sums over all tenants */
+    struct list tenants;               /* those whose queue is not empty */
+    bool is_running;                   /* `job` is scheduled */
+    struct api_wait job;
+};
+
+struct api_passes {
+    struct pass_hook hook;
+    /* mvcc_work() at the start of the pass, and after its last entry. */
+    uint64_t began, reads_began;
+    uint64_t work_max; /* the most in one pass */
+    uint64_t shortage; /* counts the shortages of memory that have ended */
+    bool is_short;
 };
 
 struct api_tenants {
@@ -115,6 +146,35 @@ void api_share_pace(struct api_stream *s);
 /* Reports the measured cost of `count` requests like this call. */
 void api_share_measure(struct api *a, const struct grpc_call *call,
                        bool is_range, const struct load_sums *sums);
+
+/* ---- write.c ---- */
+/* Proposes a write of keys, now or later, or rejects it. A Txn, and a message
+ * that is not the call's own, must be in the call's memory. */
+void api_write(struct api_call *c, const struct apply_write *w,
+               void (*proceed)(struct api_call *c));
+/* Only if c->queued is set. */
+void api_write_dequeue(struct api_call *c);
+void api_write_release(struct api *a, struct api_reserved *r);
+/* Lets the writes that wait try again. */
+void api_write_wake(struct api *a);
+
+/* ---- room.c ---- */
+/* Whether this pass of the loop has time for another read. */
+bool api_room_in_pass(const struct api *a);
+/* The same, and there is memory for a response of any size. */
+bool api_room_for_read(const struct api *a);
+/* Whether the tenant may get a response of this size now, which then counts. */
+bool api_room_take(struct api *a, struct api_tenant *t, uint64_t bytes);
+/* Call after entries were applied, whose work must not starve the reads. */
+void api_room_renew(struct api *a);
+void api_room_end_pass(struct pass_hook *h);
+
+/* ---- footprint.c ---- */
+/* API_OVER_LIMIT: the store has no room for a put of this size in the account.
+ */
+int api_footprint_check(struct api *a, const struct quota_account *account,
+                        struct quota_size put);
+void api_footprint_compact(struct api *a, uint64_t now_ms);
 
 /* ---- space.c ---- */
 /* Only while there are accounts. They check the quotas, and reserve the growth

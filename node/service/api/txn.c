@@ -54,12 +54,8 @@ void api_kv_txn(struct grpc_call *call, struct slice message)
         return;
     }
     if (!is_read_only(txn)) {
-        struct api_call *c = api_call_new(call);
-        if (a->tenants.book->count && (err = api_space_reserve_txn(c, txn))) {
-            api_fail(call, err);
-        } else {
-            api_propose(c, ENTRY_TXN, message, api_respond_applied);
-        }
+        const struct apply_write w = {.txn = txn, .message = message};
+        api_write(api_call_new(call), &w, api_respond_applied);
         return;
     }
     api_audit_read(a, call);

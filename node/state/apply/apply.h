@@ -174,6 +174,8 @@ int apply_range_begin(struct mvcc *m, const struct proto_range *range,
  * ERR_CORRUPT; ERR_IO. */
 int apply_range_step(struct mvcc *m, struct apply_range_job *job,
                      struct buf *body);
+/* The memory that a sorted Range holds between two steps. */
+size_t apply_range_held_bytes(const struct apply_range_job *job);
 void apply_range_end(struct apply_range_job *job);
 /* Executes a whole Range. */
 int apply_range(struct apply *a, const struct proto_range *range,
@@ -217,5 +219,45 @@ struct apply_alarm {
 const struct apply_alarm *apply_alarms(const struct apply *a,
                                        size_t *ret_count);
 bool apply_alarm_active(const struct apply *a, int32_t type);
+
+/* ---- the work of a write, in the unit of mvcc_work() ---- */
+/* It is estimated before the write is proposed, since an entry is applied in
+ * one step and cannot be rejected then. Both branches of a Txn count. */
+
+/* One of the pointers is set. */
+struct apply_write {
+    const struct proto_put *put;
+    const struct proto_delete *del;
+    const Pb__TxnRequest *txn;
+    struct slice message; /* the encoded request */
+};
+
+/* What is known without the store. */
+struct apply_shape {
+    uint64_t work;  /* that of the request itself */
+    uint64_t added; /* the work of reading all that it puts */
+    /* How often it reads or copies the value of a single key. */
+    uint32_t value_count;
+    uint32_t span_count; /* these keys, and its ranges */
+    bool has_range;
+};
+struct apply_shape apply_shape_of(const struct apply_write *w);
+
+/* Reads the store in steps, as the write would. */
+struct apply_weighing {
+    struct apply_span *spans;
+    uint32_t count, at;
+    struct buf from; /* the next key of spans[at]; empty: its first */
+    /* The most spans that have a key in common. A key that is put before the
+     * write is applied adds its work so many times. */
+    uint32_t depth;
+    uint64_t work;  /* found so far */
+    uint64_t bytes; /* those of them that may be part of the response */
+};
+/* The keys of the write must outlive the weighing. */
+void apply_weigh_begin(const struct apply_write *w, struct apply_weighing *ret);
+/* It is complete when `at` has reached `count`. Errors of mvcc_range(). */
+int apply_weigh_step(struct mvcc *m, struct apply_weighing *g);
+void apply_weigh_end(struct apply_weighing *g);
 
 #endif

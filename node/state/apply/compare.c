@@ -105,6 +105,13 @@ static bool apply_compare_skip(void *ctx, struct slice key)
     return apply_compare_continue(ctx, key, 0);
 }
 
+/* Lease and value are in the record, the rest is in the index. */
+bool apply_compare_reads_record(const Pb__Compare *c)
+{
+    return c->target == PB__COMPARE__COMPARE_TARGET__VALUE ||
+           c->target == PB__COMPARE__COMPARE_TARGET__LEASE;
+}
+
 static int apply_compare_read(struct mvcc *m, struct compare_run *run)
 {
     const Pb__Compare *c = run->compare;
@@ -114,9 +121,7 @@ static int apply_compare_read(struct mvcc *m, struct compare_run *run)
         .key = begun ? buf_slice(&job->from) : proto_slice(c->key),
         .end = proto_slice(c->range_end),
         .revision = job->revision,
-        /* Lease and value are in the record, the rest is in the index. */
-        .keys_only = c->target != PB__COMPARE__COMPARE_TARGET__VALUE &&
-                     c->target != PB__COMPARE__COMPARE_TARGET__LEASE,
+        .keys_only = !apply_compare_reads_record(c),
         .skip = apply_compare_skip,
     };
     if (!begun) {

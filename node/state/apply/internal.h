@@ -97,5 +97,6 @@ void *apply_unpack(struct apply *a, const ProtobufCMessageDescriptor *d,
 
 /* compare.c: evaluates all comparisons of a Txn, without nested ones. */
 int apply_compares(struct mvcc *m, const Pb__TxnRequest *txn, bool *ret_holds);
+bool apply_compare_reads_record(const Pb__Compare *c);
 
 #endif

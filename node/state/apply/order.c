@@ -26,6 +26,7 @@ struct apply_order {
     bool copies_keys; /* keys from the index are valid only during the read */
     struct arena keys;
     size_t count;     /* keys in all runs */
+    size_t bytes;     /* their memory */
     struct run *runs; /* a heap after the last read, unless is_backward */
     size_t run_count, run_capacity;
     bool is_read; /* all keys have been read */
@@ -90,6 +91,7 @@ static void apply_order_add(struct apply_order *o, const struct mvcc_kv *kv)
     }
     r->end++;
     o->count++;
+    o->bytes += sizeof *kv + (o->copies_keys ? kv->key.size : 0);
 }
 
 struct reading {
@@ -268,6 +270,11 @@ static int send(struct mvcc *m, struct apply_range_job *job, struct buf *body,
     job->more = is_cut;
     *ret_done = o->sent == most;
     return err;
+}
+
+size_t apply_range_held_bytes(const struct apply_range_job *job)
+{
+    return job->order ? job->order->bytes : 0;
 }
 
 void apply_order_free(struct apply_order *o)

@@ -88,6 +88,8 @@ int limits_count_slice(struct limits *l, bool *ret_more);
 struct quota_book *limits_book(struct limits *l);
 /* Whether the account's prefix has no quota but that of each role. */
 bool limits_is_of_role(const struct quota_account *a);
+/* Whether any quota or limit is set. */
+bool limits_exist(const struct limits *l);
 /* The number of changes of limits in this cluster. */
 uint64_t limits_revision(const struct limits *l);
 /* NULL: there is no quota for each role. */

@@ -75,6 +75,11 @@ const struct limit_numbers *limits_of_roles(const struct limits *l)
     return l->has_roles ? &l->roles : NULL;
 }
 
+bool limits_exist(const struct limits *l)
+{
+    return l->set_count || l->has_roles;
+}
+
 uint64_t limits_revision(const struct limits *l)
 {
     return l->revision;

@@ -88,6 +88,12 @@ void mvcc_time_slice_begin(struct mvcc *m);
  * was not read. True if the time slice is used up. */
 bool mvcc_time_slice_is_over(struct mvcc *m, size_t bytes);
 
+/* The work that this thread has done on the store since it was opened: the
+ * bytes of keys and values that it has read or written, and MVCC_ROW_WORK for
+ * each row, which is about its cost in time, and in memory if it changes. */
+enum { MVCC_ROW_WORK = 256 };
+uint64_t mvcc_work(const struct mvcc *m);
+
 struct mvcc_range {
     struct slice key;
     struct slice end; /* empty: one key; "\0": all >= key */

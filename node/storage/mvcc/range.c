@@ -212,6 +212,7 @@ static int run_merge(struct merge *g, struct scan *s)
     while (smallest_key(g, &key)) {
         struct mvcc_rec *rec;
         struct mvcc_version v;
+        g->m->work += MVCC_ROW_WORK + key.size;
         int err = mvcc_range_take(g, key, &rec, &v);
         if (err == ERR_NOT_FOUND) {
             if (s->skip && !s->skip(s->skip_ctx, key)) {
@@ -229,6 +230,7 @@ static int run_merge(struct merge *g, struct scan *s)
             if (err != 0) {
                 return err;
             }
+            g->m->work += found.kv.encoded.size;
             wanted = s->visit(s->ctx, &found);
         }
         s->count++;
@@ -244,6 +246,7 @@ static int scan_one(struct mvcc *m, const struct mvcc_range *range,
 {
     struct mvcc_found found;
     int err;
+    m->work += MVCC_ROW_WORK;
     if (!values && revision == mvcc_read_revision(m)) {
         err = mvcc_stat(m, range->key, &found.stat);
         if (err == 0) {

@@ -201,17 +201,18 @@ static int mvcc_read_get(struct mvcc *m, struct slice key, int64_t revision,
         return ERR_KEY_NOT_FOUND;
     }
     struct mvcc_rec *rec = find_rec(m, key, revision);
-    if (rec) {
-        return rec->tombstone ? ERR_KEY_NOT_FOUND : mvcc_rec_kv(rec, ret_kv);
-    }
     struct mvcc_version v;
-    int err = find_version(m, key, revision, &v);
-    if (err == 0) {
-        err = mvcc_load(mvcc_reader(m), m->tables.rev, v.main, v.sub, ret_kv);
+    int err;
+    if (rec) {
+        err = rec->tombstone ? ERR_KEY_NOT_FOUND : mvcc_rec_kv(rec, ret_kv);
+    } else {
+        err = find_version(m, key, revision, &v);
+        err = err ? err
+                  : mvcc_load(mvcc_reader(m), m->tables.rev, v.main, v.sub,
+                              ret_kv);
+        err = err ? err : mvcc_check_key(key, ret_kv);
     }
-    if (err == 0) {
-        err = mvcc_check_key(key, ret_kv);
-    }
+    m->work += err ? 0 : ret_kv->encoded.size;
     return err;
 }
 

@@ -28,3 +28,8 @@ bool mvcc_time_slice_is_over(struct mvcc *m, size_t bytes)
     m->is_slice_late = m->now_ms() - m->slice_start_ms >= TIME_SLICE_MS;
     return m->is_slice_late;
 }
+
+uint64_t mvcc_work(const struct mvcc *m)
+{
+    return m->work;
+}

@@ -59,6 +59,7 @@ static void mvcc_write_append(struct mvcc *m, struct mvcc_rec *rec,
     rec->sub = m->txn_changes++;
     rec->key_size = (uint32_t)key.size;
     rec->prev_leased = prev && prev->lease != 0;
+    m->work += MVCC_ROW_WORK + rec->record->size;
     mvcc_delta_append(m->active, rec);
 }
 

@@ -154,7 +154,7 @@ start_on_second_url() { # member
 
 start_all_on_second_urls() {
     local i
-    cluster_init 3 "$@"
+    cluster_init 3
     sed -Ei 's|(m[0-9])=http://127.0.0.1(:[0-9]+)|&,\1=http://127.0.0.2\2|g' "$DIR/initial"
     for i in 1 2 3; do start_on_second_url "$i"; done
     wait_for 60 ctl put a 1

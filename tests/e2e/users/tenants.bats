@@ -182,6 +182,38 @@ quota_is_refused() { # TEXT
     refused "the endpoint has no limits for tenants" ctl_on 2 quota list
 }
 
+@test "an etcd member joins a cluster that has had limits" {
+    has_peer ETCD || skip "no stock etcd"
+    cluster_init 1
+    cluster_start
+    ctl quota set /a/ --keys 5
+    ctl put /a/k v
+    free_port >"$DIR/2.client"
+    free_port >"$DIR/2.peer"
+    ctl member add m2 --learner --peer-urls "$(peer_url 2)"
+    # The restart loads the whole log again.
+    node_kill 1
+    cluster_start
+    COFRE=$ETCD node_start 2 --initial-cluster-state existing \
+        --initial-cluster "$(<"$DIR/initial"),m2=$(peer_url 2)"
+    has_key() { is v "$(ctl_on 2 get "$1" --consistency s --print-value-only)"; }
+    wait_for 30 has_key /a/k
+    ctl put /a/later v
+    wait_for 30 has_key /a/later
+}
+
+@test "over HTTP a response that would exhaust the memory is rejected" {
+    local i
+    cluster_init 1
+    (ulimit -S -d 524288 && node_start 1)
+    wait_for 15 node_healthy 1
+    text 1000000 >value
+    for i in $(seq 40); do ctl put "/a/$i" <value; done >/dev/null
+    list() { curl -s -d "{\"key\":\"L2Ev\",\"range_end\":\"L2Ew\",\"limit\":$1}" "$(node_url 1)/v3/kv/range"; }
+    has "$(list 0)" "read in pages, or use gRPC"
+    is 20 "$(list 20 | jq '.kvs | length')"
+}
+
 @test "each tenant that Kamaji creates has a quota, until Kamaji deletes it" {
     kamaji_start
     as root quota set --each-role --bytes 1kB

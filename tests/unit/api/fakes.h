@@ -306,7 +306,7 @@ static inline void commit_all(void)
     do {
         commit();
         api_later_fire(fake.api);
-    } while (!list_empty(&fake.proposals));
+    } while (!list_empty(&fake.proposals) || fake.api->writes.is_running);
 }
 
 static inline void fail_proposals(int err)
@@ -441,6 +441,7 @@ static inline int world_new(void **state)
         .quota_bytes = 64 << 20,
         .request_bytes_max = 2000,
         .txn_ops_max = 4,
+        .write_work_max = 1 << 30,
         .election_timeout_ms = 1000,
         .request_timeout_ms = 7000,
         .strict_reconfig = true,

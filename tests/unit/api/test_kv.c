@@ -32,8 +32,11 @@ static void put_entry_is_canonical(void **state)
     assert_int_equal(p->data->size, sizeof want);
     assert_memory_equal(p->data->data, want, sizeof want);
     assert_int_equal(p->type, RAFT_ENTRY_NORMAL);
-    call_end(&c); /* the client cancels the call, which removes the proposal */
-    assert_true(list_empty(&fake.proposals));
+    /* The proposal outlives a canceled call, and so does its reservation. */
+    call_end(&c);
+    assert_true(fake.api->writes.work > 0);
+    fail_proposals(ERR_DROPPED);
+    assert_int_equal(fake.api->writes.work, 0);
 }
 
 /* The size limit includes the id that the server adds to the request. */
@@ -55,8 +58,9 @@ static void put_at_the_limit(void **state)
                 fake.proposals.next, struct replica_proposal, link);
             assert_int_equal(proposal->data->size, LIMIT);
         }
+        assert_int_equal(count_of(&fake.proposals), !over);
+        commit();
         call_end(&c);
-        assert_true(list_empty(&fake.proposals));
     }
 }
 

@@ -227,6 +227,48 @@ static void a_key_in_a_loop_cannot_fill_the_store(void **state)
     assert_int_equal(put("a1", sizeof zeros), GRPC_OK);
 }
 
+static void a_quiet_prefix_borrows_while_a_churning_one_is_stopped(void **state)
+{
+    fake.api->config.quota_bytes = 4 << 20;
+    set_quota("a", 10000);
+    set_quota("b", 10000);
+    tick(100);
+    for (int i = 0; i < 20; i++) {
+        assert_int_equal(put("b1", sizeof zeros), GRPC_OK);
+    }
+    for (int i = 0; put("a1", sizeof zeros) == GRPC_OK; i++) {
+        assert_true(i < 2000);
+    }
+    assert_int_equal(put("b1", sizeof zeros), GRPC_OK);
+}
+
+/* The quotas add up to 99 % of the store's, and each key is tiny or large. */
+static void quotas_below_that_of_the_store_raise_no_alarm(void **state)
+{
+    enum { QUOTA = 3 << 20 };
+    static const char *const prefixes[] = {"a", "b", "c"};
+    struct rng r = {test_env_number("SEED", 1)};
+    fake.api->config.quota_bytes = QUOTA;
+    for (int i = 0; i < 3; i++) {
+        set_quota(prefixes[i], QUOTA / 100 * 33);
+    }
+    tick(100);
+    for (int i = 0; i < 3; i++) {
+        char key[16];
+        int count = 0;
+        do {
+            snprintf(key, sizeof key, "%s%08x", prefixes[i],
+                     (unsigned)rng_below(&r, INT32_MAX));
+            if (++count % 500 == 0) {
+                store_flush(&fake.store);
+            }
+        } while (put(key, i == 0 ? 1 : sizeof zeros) == GRPC_OK);
+        assert_true(count > 100 || i == 2);
+        assert_false(api_alarm_is_raised(fake.api, 7, PB__ALARM_TYPE__NOSPACE));
+    }
+    assert_int_equal(put("other", 1), GRPC_OK);
+}
+
 static void a_start_reads_the_use_unless_it_is_outdated(void **state)
 {
     struct limits *l = fake.api->tenants.limits;
@@ -286,6 +328,14 @@ static void only_the_work_of_the_greedy_client_waits(void **state)
     static const char put_path[] = "/etcdserverpb.KV/Put";
     struct grpc_call waits, expires;
     fake.api->config.callbacks.busy_part = always_busy;
+    /* Without any limit nothing waits. */
+    for (int i = 0; i < 100000; i++) {
+        assert_false(is_held(put_path, i < 10 ? "10.0.0.2" : "10.0.0.1"));
+        if (i < 20) {
+            tick(100);
+        }
+    }
+    set_quota("z", 1);
     for (int i = 0; i < 10; i++) {
         assert_false(is_held(put_path, "10.0.0.1"));
         assert_false(is_held(put_path, "10.0.0.2"));
@@ -323,6 +373,8 @@ int main(void)
         TEST(a_key_that_is_deleted_and_put_frees_its_space_once),
         TEST(each_branch_of_a_txn_has_to_fit),
         TEST(a_key_in_a_loop_cannot_fill_the_store),
+        TEST(a_quiet_prefix_borrows_while_a_churning_one_is_stopped),
+        TEST(quotas_below_that_of_the_store_raise_no_alarm),
         TEST(a_start_reads_the_use_unless_it_is_outdated),
         TEST(only_the_work_of_the_greedy_client_waits),
     };

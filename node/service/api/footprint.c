@@ -1,0 +1,136 @@
+/*
+ * Keeps prefixes from filling the store with what their quotas do not count:
+ * old revisions, and the overhead of each key. With these, a prefix has a
+ * footprint, which may exceed its quota in bytes by borrowing free space.
+ *
+ * The more the store fills, the less may be borrowed, so the prefix that has
+ * borrowed most is stopped first. Only a compaction of the whole store frees
+ * history; the leader then compacts what is older than API_HISTORY_KEPT_MS.
+ */
+#include <inttypes.h>
+
+#include "base/log.h"
+#include "internal.h"
+
+static int64_t api_footprint_history(const struct api *a,
+                                     const struct quota_account *account)
+{
+    return quota_history_bytes(account, mvcc_compact_revision(*a->mvcc));
+}
+
+static int64_t api_footprint_of(const struct api *a,
+                                const struct quota_account *account,
+                                struct quota_size put)
+{
+    int64_t keys = account->used.keys + account->reserved.keys + put.keys;
+    return account->used.bytes + account->reserved.bytes + put.bytes +
+           keys * QUOTA_REVISION_BYTES + api_footprint_history(a, account);
+}
+
+/* A flush may copy every used page, so free pages count up to that number. */
+static int64_t api_footprint_of_store(const struct api *a)
+{
+    struct kvdb_stats stats;
+    kvdb_get_stats(*a->db, &stats);
+    uint64_t most = 2 * stats.used_bytes;
+    return (int64_t)((stats.filled_bytes < most ? stats.filled_bytes : most) +
+                     mvcc_delta_bytes(*a->mvcc));
+}
+
+/* A prefix may borrow twice what is free of three quarters of the store: half
+ * of an empty store, and nothing of the last quarter. */
+static bool api_footprint_borrows_too_much(const struct api *a,
+                                           const struct quota_account *account,
+                                           int64_t footprint)
+{
+    int64_t borrowed = footprint - account->limit.bytes;
+    int64_t lendable = (int64_t)(a->config.quota_bytes / 4 * 3);
+    return borrowed > 0 && borrowed / 2 > lendable - api_footprint_of_store(a);
+}
+
+/* Whether the write could lead to NOSPACE, which would stop all prefixes. The
+ * margin is for partly filled pages; larger prefixes stop earlier. */
+static bool api_footprint_nears_alarm(const struct api *a, int64_t footprint,
+                                      struct quota_size put)
+{
+    uint64_t quota = a->config.quota_bytes;
+    return api_store_bytes(a) + a->writes.added + (uint64_t)put.bytes +
+               (uint64_t)footprint / 16 >
+           quota - quota / 32;
+}
+
+int api_footprint_check(struct api *a, const struct quota_account *account,
+                        struct quota_size put)
+{
+    if (a->config.quota_bytes == 0 || account->limit.bytes == QUOTA_NONE) {
+        return 0;
+    }
+    int64_t footprint = api_footprint_of(a, account, put);
+    bool borrows = api_footprint_borrows_too_much(a, account, footprint);
+    if (!borrows && !api_footprint_nears_alarm(a, footprint, put)) {
+        return 0;
+    }
+    struct buf *text = api_tenant_refusal(a, API_LIMIT_HISTORY);
+    if (borrows) {
+        buf_printf(text, "with old revisions and %d bytes for each key, ",
+                   QUOTA_REVISION_BYTES);
+        api_tenant_quote(text, account->prefix);
+        buf_printf(text,
+                   " exceeds its quota of %" PRId64 " bytes, and the store is "
+                   "filling up; wait for the next compaction, or delete keys",
+                   account->limit.bytes);
+    } else {
+        buf_append_str(text, "the store is nearly full, so ");
+        api_tenant_quote(text, account->prefix);
+        buf_append_str(text, " accepts no puts; compact and defragment the "
+                             "store, or raise --quota-backend-bytes");
+    }
+    return API_OVER_LIMIT;
+}
+
+/* The first prefix that a compaction would help; NULL: none. */
+static const struct quota_account *api_footprint_find_churn(const struct api *a)
+{
+    const struct quota_book *b = a->tenants.book;
+    bool is_half_full =
+        (uint64_t)api_footprint_of_store(a) >= a->config.quota_bytes / 2;
+    for (size_t i = 0; i < b->count; i++) {
+        const struct quota_account *account = b->accounts[i];
+        int64_t history = api_footprint_history(a, account);
+        const struct quota_size largest = {a->config.request_bytes_max, 1};
+        if ((is_half_full && history > account->limit.bytes) ||
+            (history &&
+             api_footprint_borrows_too_much(
+                 a, account, api_footprint_of(a, account, largest)))) {
+            return account;
+        }
+    }
+    return NULL;
+}
+
+void api_footprint_compact(struct api *a, uint64_t now_ms)
+{
+    struct api_compactor *compactor = &a->tenants.compactor;
+    bool may_compact = a->config.quota_bytes && a->tenants.book->count &&
+                       now_ms >= compactor->next_ms && api_is_leader(a);
+    const struct quota_account *cause =
+        may_compact ? api_footprint_find_churn(a) : NULL;
+    int64_t revision = api_compactor_due(compactor, now_ms, cause != NULL,
+                                         mvcc_revision(*a->mvcc));
+    if (revision == 0) {
+        return;
+    }
+    bool is_useful = revision > mvcc_compact_revision(*a->mvcc);
+    if (is_useful) {
+        uint8_t message[1 + VARINT_SIZE_MAX];
+        uint8_t *end =
+            proto_u64(message, COMPACTION_REQUEST_REVISION, (uint64_t)revision);
+        log_warn("the store is filling up, and a prefix exceeds its quota with "
+                 "its history; compacting all but the last five minutes",
+                 LOG_SLICE("prefix", cause->prefix),
+                 LOG_INT("revision", revision));
+        api_propose_detached(a, NULL, ENTRY_COMPACTION,
+                             slice_of(message, (size_t)(end - message)));
+    }
+    api_compactor_done(compactor, now_ms, is_useful);
+}

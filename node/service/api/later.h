@@ -1,0 +1,34 @@
+/* Long jobs in slices, between passes of the loop. */
+#ifndef API_LATER_H
+#define API_LATER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/list.h"
+
+struct api;
+
+/* A condition polled at every tick and after entries were applied; also one job
+ * of api_run_in_slices(). */
+struct api_wait {
+    struct list link;
+    bool (*poll)(struct api_wait *w); /* true: finished, remove it */
+    uint32_t slice_count; /* slices run since the job came first in the queue */
+};
+
+void api_later(struct api *a);
+void api_later_fire(void *ctx);
+/* Calls `slice` repeatedly, in turn with other jobs, until it returns true. */
+void api_run_in_slices(struct api *a, struct api_wait *w,
+                       bool (*slice)(struct api_wait *w));
+
+/* The same for a job that reads keys for a response. It pauses while unread
+ * responses exceed their limit. */
+void api_read_in_slices(struct api *a, struct api_wait *w,
+                        bool (*slice)(struct api_wait *w));
+/* Calls `begin` once, when unread responses are below their limit. */
+void api_wait_for_room(struct api *a, struct api_wait *w,
+                       bool (*begin)(struct api_wait *w));
+
+#endif

@@ -1,0 +1,73 @@
+/*
+ * Room for responses, and for the work of reads in one pass of the loop.
+ *
+ * While unread responses exceed their limit (base/unread.h), large ones wait.
+ * The clients that cause this must not stop the others, so small responses are
+ * still made, and each tenant has an allowance until the shortage ends.
+ */
+#include "internal.h"
+
+enum {
+    SMALL_BYTES = 16 << 10,
+    /* After this much mvcc_work() in a pass, further reads wait for the next.
+     */
+    PASS_WORK_MAX = 16 << 20,
+};
+
+static uint64_t api_room_work(const struct api *a)
+{
+    return *a->mvcc ? mvcc_work(*a->mvcc) : 0;
+}
+
+static uint64_t api_room_work_since(const struct api *a, uint64_t before)
+{
+    uint64_t work = api_room_work(a);
+    return work >= before ? work - before : work; /* a new store begins at 0 */
+}
+
+void api_room_renew(struct api *a)
+{
+    a->passes.reads_began = api_room_work(a);
+}
+
+bool api_room_in_pass(const struct api *a)
+{
+    return a->config.loop == NULL ||
+           api_room_work_since(a, a->passes.reads_began) < PASS_WORK_MAX;
+}
+
+bool api_room_for_read(const struct api *a)
+{
+    return unread_may_begin(a->config.unread) && api_room_in_pass(a);
+}
+
+bool api_room_take(struct api *a, struct api_tenant *t, uint64_t bytes)
+{
+    const struct unread *u = a->config.unread;
+    if (bytes == 0 || unread_may_begin(u) ||
+        (bytes <= SMALL_BYTES && unread_left(u) > 0)) {
+        return true;
+    }
+    if (t->shortage != a->passes.shortage) {
+        t->shortage = a->passes.shortage;
+        t->shortage_bytes = 0;
+    }
+    a->passes.is_short = true;
+    bool fits = t->shortage_bytes + bytes <= API_RESPONSE_BYTES_MIN;
+    t->shortage_bytes += fits ? bytes : 0;
+    return fits;
+}
+
+void api_room_end_pass(struct pass_hook *h)
+{
+    struct api *a = container_of(h, struct api, passes.hook);
+    struct api_passes *p = &a->passes;
+    uint64_t work = api_room_work_since(a, p->began);
+    p->work_max = work > p->work_max ? work : p->work_max;
+    p->began = p->reads_began = api_room_work(a);
+    if (p->is_short && unread_may_begin(a->config.unread)) {
+        p->is_short = false;
+        p->shortage++;
+        api_write_wake(a);
+    }
+}

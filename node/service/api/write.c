@@ -1,0 +1,289 @@
+/*
+ * Admits writes of keys by their work (apply/weigh.c), which stays reserved
+ * until they are applied. So the entries that the loop applies in one pass, and
+ * their responses, are bounded.
+ *
+ * While little is reserved, a write without ranges reserves its worst case, and
+ * the store is not read. Any other waits in its tenant's queue, where it is
+ * weighed in slices. The later writes of the tenant wait behind it, so only its
+ * earlier ones can add to the work, and these are known.
+ */
+#include <inttypes.h>
+
+#include "internal.h"
+
+enum {
+    /* Fractions of the limit for one write: */
+    UNWEIGHED_DIVISOR = 4, /* reserved by worst cases */
+    LIGHT_DIVISOR = 64,    /* what a tenant may have whatever others do */
+};
+
+/* A write in a tenant's queue; in the call's memory. */
+struct api_queued_write {
+    struct list link;
+    struct api_call *call;
+    struct api_tenant *tenant;
+    void (*proceed)(struct api_call *c);
+    struct apply_write write;
+    union {
+        struct proto_put put;
+        struct proto_delete del;
+    };
+    struct apply_shape shape;
+    struct apply_weighing weighing; /* `spans` NULL: not begun */
+    /* The tenant's `added` and `largest` when the weighing began. */
+    uint64_t unseen, largest;
+    uint64_t refuse_ms;
+};
+
+enum write_progress { WRITE_LEFT, WRITE_WEIGHS, WRITE_WAITS };
+
+/* ---- reservations ---- */
+
+static bool api_write_run(struct api_wait *w);
+
+void api_write_wake(struct api *a)
+{
+    struct api_writes *all = &a->writes;
+    if (!list_empty(&all->tenants) && !all->is_running) {
+        all->is_running = true;
+        api_run_in_slices(a, &all->job, api_write_run);
+    }
+}
+
+void api_write_release(struct api *a, struct api_reserved *r)
+{
+    struct api_tenant *t = r->tenant;
+    if (r->count) {
+        api_space_release(r);
+    }
+    if (t) {
+        r->tenant = NULL;
+        t->writes.work -= r->work;
+        t->writes.added -= r->added;
+        t->writes.largest = t->writes.work ? t->writes.largest : 0;
+        a->writes.work -= r->work;
+        a->writes.added -= r->added;
+        api_write_wake(a);
+    }
+}
+
+/* Checks the quotas, reserves, and proposes. */
+static void api_write_propose(struct api_call *c, struct api_tenant *t,
+                              const struct apply_write *w, uint64_t work,
+                              uint64_t added,
+                              void (*proceed)(struct api_call *c))
+{
+    struct api *a = c->api;
+    int err = a->tenants.book->count == 0 ? 0
+              : w->put                    ? api_space_reserve_put(c, w->put)
+              : w->txn                    ? api_space_reserve_txn(c, w->txn)
+                                          : 0;
+    if (err) {
+        api_call_fail(c, err);
+        return;
+    }
+    c->reserved.tenant = t;
+    c->reserved.work = work;
+    c->reserved.added = added;
+    t->writes.work += work;
+    t->writes.added += added;
+    t->writes.largest = added > t->writes.largest ? added : t->writes.largest;
+    a->writes.work += work;
+    a->writes.added += added;
+    api_propose(c,
+                w->put   ? ENTRY_PUT
+                : w->txn ? ENTRY_TXN
+                         : ENTRY_DELETE_RANGE,
+                w->message, proceed);
+}
+
+/* ---- the queues ---- */
+
+void api_write_dequeue(struct api_call *c)
+{
+    struct api_queued_write *q = c->queued;
+    struct api_tenant *t = q->tenant;
+    c->queued = NULL;
+    apply_weigh_end(&q->weighing);
+    list_remove(&q->link);
+    t->writes.queued_work -= q->shape.work;
+    c->api->writes.queued_work -= q->shape.work;
+    if (list_empty(&t->writes.queue)) {
+        list_remove(&t->writes.in_queued);
+    }
+    api_write_wake(c->api);
+}
+
+static enum write_progress api_write_reject(struct api_queued_write *q, int err)
+{
+    api_write_dequeue(q->call);
+    api_call_fail(q->call, err);
+    return WRITE_LEFT;
+}
+
+static int api_write_explain_limit(struct api *a)
+{
+    buf_printf(api_tenant_refusal(a, API_LIMIT_WORK),
+               "the write would read or change more than %" PRIu64
+               " bytes, counting %d for each key (--max-write-work-bytes); "
+               "split it into smaller ranges, or compact the history if many "
+               "of its keys are deleted",
+               a->config.write_work_max, MVCC_ROW_WORK);
+    return API_OVER_LIMIT;
+}
+
+static enum write_progress api_write_step(struct api_queued_write *q)
+{
+    struct api_call *c = q->call;
+    struct api *a = c->api;
+    struct api_tenant *t = q->tenant;
+    struct apply_weighing *g = &q->weighing;
+    uint64_t limit = a->config.write_work_max;
+    if (g->spans == NULL) {
+        apply_weigh_begin(&q->write, g);
+        q->unseen = t->writes.added;
+        q->largest = t->writes.largest;
+    }
+    int err = apply_weigh_step(*a->mvcc, g);
+    uint64_t own = q->shape.work + g->work + g->depth * q->shape.added;
+    if (err || own > limit) {
+        return api_write_reject(q, err ? err : api_write_explain_limit(a));
+    }
+    if (g->at < g->count) {
+        return WRITE_WEIGHS;
+    }
+    uint64_t unseen = q->shape.has_range ? g->depth * q->unseen
+                                         : q->shape.value_count * q->largest;
+    uint64_t work = own + unseen;
+    if (work > limit && t->writes.work == 0) {
+        apply_weigh_end(g); /* nothing is unseen any more */
+        return WRITE_WEIGHS;
+    }
+    bool fits = t->writes.work + work <= limit / LIGHT_DIVISOR ||
+                (work <= limit &&
+                 a->writes.work + work <= limit + limit / UNWEIGHED_DIVISOR);
+    if (!fits || !api_room_take(a, t, g->bytes + unseen)) {
+        return api_now_ms(a) < q->refuse_ms
+                   ? WRITE_WAITS
+                   : api_write_reject(q, API_TOO_MANY_REQUESTS);
+    }
+    api_write_dequeue(c);
+    api_write_propose(c, t, &q->write, work, q->shape.added, q->proceed);
+    return WRITE_LEFT;
+}
+
+/* Advances the first writes of the tenants in turn. True: all that are left
+ * have to wait. */
+static bool api_write_run(struct api_wait *w)
+{
+    struct api *a = container_of(w, struct api, writes.job);
+    struct list *tenants = &a->writes.tenants;
+    const struct api_tenant *first_waiting = NULL;
+    uint64_t end_work = mvcc_work(*a->mvcc) + API_SLICE_BYTES;
+    for (int steps = 0; !list_empty(tenants); steps++) {
+        struct api_tenant *t =
+            container_of(tenants->next, struct api_tenant, writes.in_queued);
+        if (t == first_waiting) {
+            break;
+        }
+        if (first_waiting == NULL &&
+            (steps >= APPLY_STEP_KEYS || mvcc_work(*a->mvcc) >= end_work)) {
+            return false;
+        }
+        list_remove(&t->writes.in_queued);
+        list_append(tenants, &t->writes.in_queued);
+        struct api_queued_write *q =
+            container_of(t->writes.queue.next, struct api_queued_write, link);
+        bool is_work = api_work_begin(a, q->call->call);
+        bool waits = api_write_step(q) == WRITE_WAITS;
+        api_work_end(a, is_work);
+        first_waiting = !waits ? NULL : first_waiting ? first_waiting : t;
+    }
+    a->writes.is_running = false;
+    return true;
+}
+
+/* A write without permission is rejected when it is applied, and must not learn
+ * how many keys there are. */
+static bool api_write_is_denied(struct api_call *c, const struct apply_write *w)
+{
+    struct api *a = c->api;
+    struct auth_caller who;
+    if (!auth_is_on(a->tenants.auth)) {
+        return false;
+    }
+    if (api_get_caller(a, c->call, &who) != 0) {
+        return true;
+    }
+    if (w->txn) {
+        return apply_check_txn(a->config.apply, &who, w->txn) != 0;
+    }
+    return auth_check_keys(a->tenants.auth, &who, AUTH_WRITE,
+                           w->put ? w->put->key : w->del->key,
+                           w->put ? (struct slice){NULL, 0} : w->del->end) != 0;
+}
+
+static void api_write_enqueue(struct api_queued_write first)
+{
+    struct api_call *c = first.call;
+    struct api *a = c->api;
+    struct api_tenant *t = first.tenant;
+    uint64_t limit = a->config.write_work_max;
+    if (t->writes.queued_work >
+        (a->writes.queued_work > limit ? limit / LIGHT_DIVISOR : limit)) {
+        api_call_fail(c, API_TOO_MANY_REQUESTS);
+        return;
+    }
+    struct arena *arena = grpc_call_arena(c->call);
+    struct api_queued_write *q = c->queued = arena_alloc(arena, sizeof *q);
+    *q = first;
+    q->refuse_ms = api_now_ms(a) + a->config.request_timeout_ms;
+    struct apply_write *w = &q->write;
+    if (w->message.data == grpc_call_message(c->call).data) {
+        w->message = grpc_call_keep_message(c->call);
+    }
+    if (w->put) {
+        proto_decode_put(w->message, &q->put);
+        w->put = &q->put;
+    } else if (w->del) {
+        proto_decode_delete(w->message, &q->del);
+        w->del = &q->del;
+    }
+    if (list_empty(&t->writes.queue)) {
+        list_append(&a->writes.tenants, &t->writes.in_queued);
+    }
+    list_append(&t->writes.queue, &q->link);
+    t->writes.queued_work += q->shape.work;
+    a->writes.queued_work += q->shape.work;
+    api_write_wake(a);
+}
+
+void api_write(struct api_call *c, const struct apply_write *w,
+               void (*proceed)(struct api_call *c))
+{
+    struct api *a = c->api;
+    struct api_tenant *t = api_tenant_of(a, c->call);
+    if (t == NULL) {
+        api_call_fail(c, API_OVER_LIMIT);
+        return;
+    }
+    struct apply_shape shape = apply_shape_of(w);
+    uint64_t worst =
+        shape.work + (uint64_t)shape.value_count * a->config.request_bytes_max;
+    if (!shape.has_range && list_empty(&t->writes.queue) &&
+        a->writes.work + worst <=
+            a->config.write_work_max / UNWEIGHED_DIVISOR &&
+        (shape.value_count == 0 || unread_may_begin(a->config.unread))) {
+        api_write_propose(c, t, w, worst, shape.added, proceed);
+    } else if (w->message.size > a->config.request_bytes_max ||
+               api_write_is_denied(c, w)) {
+        api_write_propose(c, t, w, shape.work, 0, proceed);
+    } else {
+        api_write_enqueue((struct api_queued_write){.call = c,
+                                                    .tenant = t,
+                                                    .proceed = proceed,
+                                                    .write = *w,
+                                                    .shape = shape});
+    }
+}

@@ -1,0 +1,277 @@
+/* Estimates the work of a write before it is proposed. */
+#include <stdlib.h>
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "internal.h"
+
+enum {
+    /* A request is in memory as received, as an entry, in the log's buffer and
+     * as records. */
+    REQUEST_COPIES = 4,
+    /* A kept value is read, copied, and stored again. */
+    KEPT_VALUE_COPIES = 3,
+};
+
+struct apply_span {
+    struct slice key, end;
+    int64_t revision;
+    int64_t values_left;   /* later keys are read only in the index */
+    uint32_t value_copies; /* 0: no value is read */
+    bool is_returned;      /* the response has the keys */
+    bool is_deleted;       /* each key gets a tombstone and an event */
+};
+
+/* ---- the operations ---- */
+
+struct weigh_walk {
+    struct apply_shape shape;
+    struct apply_span *spans; /* NULL: they are only counted */
+};
+
+static void weigh_add(struct weigh_walk *w, struct apply_span span)
+{
+    w->shape.work += MVCC_ROW_WORK;
+    if (span.end.size == 0 && span.value_copies == 0) {
+        return;
+    }
+    w->shape.has_range |= span.end.size > 0;
+    w->shape.value_count += span.end.size ? 0 : span.value_copies;
+    span.values_left = span.values_left > 0 ? span.values_left : INT64_MAX;
+    if (w->spans) {
+        w->spans[w->shape.span_count] = span;
+    }
+    w->shape.span_count++;
+}
+
+static void weigh_add_put(struct weigh_walk *w, const struct proto_put *put)
+{
+    uint32_t copies = put->ignore_value ? KEPT_VALUE_COPIES : put->prev_kv;
+    w->shape.added += MVCC_ROW_WORK + 2 * put->key.size + put->value.size;
+    weigh_add(w, (struct apply_span){.key = put->key,
+                                     .value_copies = copies,
+                                     .is_returned = put->prev_kv});
+}
+
+static void weigh_add_delete(struct weigh_walk *w, const struct proto_delete *d)
+{
+    weigh_add(w, (struct apply_span){.key = d->key,
+                                     .end = d->end,
+                                     .value_copies = d->prev_kv,
+                                     .is_returned = d->prev_kv,
+                                     .is_deleted = true});
+}
+
+static void weigh_add_range(struct weigh_walk *w, const struct proto_range *r)
+{
+    bool is_index_only = r->count_only || apply_range_is_index_only(r);
+    bool reads_all = apply_range_is_filtered(r) || apply_range_is_sorted(r);
+    weigh_add(w, (struct apply_span){.key = r->key,
+                                     .end = r->end,
+                                     .revision = r->revision,
+                                     .values_left = reads_all ? 0 : r->limit,
+                                     .value_copies =
+                                         !is_index_only || r->end.size == 0,
+                                     .is_returned = !r->count_only});
+}
+
+static void weigh_add_txn(struct weigh_walk *w, const Pb__TxnRequest *txn);
+
+static void weigh_add_ops(struct weigh_walk *w, Pb__RequestOp *const *ops,
+                          size_t count)
+{
+    struct proto_range range;
+    struct proto_put put;
+    struct proto_delete del;
+    for (size_t i = 0; i < count; i++) {
+        switch (ops[i]->request_case) {
+        case PB__REQUEST_OP__REQUEST_REQUEST_RANGE:
+            apply_range_of(ops[i]->request_range, &range);
+            weigh_add_range(w, &range);
+            break;
+        case PB__REQUEST_OP__REQUEST_REQUEST_PUT:
+            apply_put_of(ops[i]->request_put, &put);
+            weigh_add_put(w, &put);
+            break;
+        case PB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+            apply_delete_of(ops[i]->request_delete_range, &del);
+            weigh_add_delete(w, &del);
+            break;
+        case PB__REQUEST_OP__REQUEST_REQUEST_TXN:
+            weigh_add_txn(w, ops[i]->request_txn);
+            break;
+        default:
+            break;
+        }
+    }
+}
+
+static void weigh_add_txn(struct weigh_walk *w, const Pb__TxnRequest *txn)
+{
+    w->shape.work += MVCC_ROW_WORK;
+    for (size_t i = 0; i < txn->n_compare; i++) {
+        const Pb__Compare *c = txn->compare[i];
+        weigh_add(w, (struct apply_span){.key = proto_slice(c->key),
+                                         .end = proto_slice(c->range_end),
+                                         .value_copies =
+                                             apply_compare_reads_record(c)});
+    }
+    weigh_add_ops(w, txn->success, txn->n_success);
+    weigh_add_ops(w, txn->failure, txn->n_failure);
+}
+
+static struct apply_shape weigh_walk(const struct apply_write *write,
+                                     struct apply_span *spans)
+{
+    struct weigh_walk w = {.shape.work = REQUEST_COPIES * write->message.size,
+                           .spans = spans};
+    if (write->put) {
+        weigh_add_put(&w, write->put);
+    } else if (write->del) {
+        weigh_add_delete(&w, write->del);
+    } else {
+        weigh_add_txn(&w, write->txn);
+    }
+    return w.shape;
+}
+
+struct apply_shape apply_shape_of(const struct apply_write *w)
+{
+    return weigh_walk(w, NULL);
+}
+
+/* ---- the depth ---- */
+
+/* At the same key, ranges end, then spans begin, then single keys end. */
+enum weigh_edge_kind { EDGE_RANGE_END, EDGE_BEGIN, EDGE_KEY_END };
+
+struct weigh_edge {
+    struct slice key;
+    enum weigh_edge_kind kind;
+};
+
+static int weigh_edge_order(const void *first, const void *second)
+{
+    const struct weigh_edge *a = first, *b = second;
+    int order = slice_cmp(a->key, b->key);
+    return order ? order : (int)a->kind - (int)b->kind;
+}
+
+static uint32_t weigh_depth(const struct apply_span *spans, uint32_t count)
+{
+    struct weigh_edge *edges =
+        mem_alloc((2 * (size_t)count + 1) * sizeof *edges);
+    size_t n = 0;
+    for (const struct apply_span *s = spans; s < spans + count; s++) {
+        bool is_open = s->end.size == 1 && s->end.data[0] == 0;
+        if (s->end.size == 0) {
+            edges[n++] = (struct weigh_edge){s->key, EDGE_KEY_END};
+        } else if (slice_cmp(s->key, s->end) < 0 && !is_open) {
+            edges[n++] = (struct weigh_edge){s->end, EDGE_RANGE_END};
+        } else if (!is_open) {
+            continue;
+        }
+        edges[n++] = (struct weigh_edge){s->key, EDGE_BEGIN};
+    }
+    qsort(edges, n, sizeof *edges, weigh_edge_order);
+    uint32_t depth = 0, most = 0;
+    for (size_t i = 0; i < n; i++) {
+        depth = edges[i].kind == EDGE_BEGIN ? depth + 1 : depth - 1;
+        most = depth > most ? depth : most;
+    }
+    free(edges);
+    return most;
+}
+
+/* ---- the store ---- */
+
+struct weigh_step {
+    struct mvcc *m;
+    struct apply_weighing *weighing;
+    struct apply_span *span;
+    bool reads_values;
+    uint64_t end_work; /* the step ends at this mvcc_work() */
+    bool is_cut;
+    int err;
+};
+
+static bool weigh_continue(struct weigh_step *s, struct slice key, size_t bytes)
+{
+    bool has_all_values = s->reads_values && s->span->values_left == 0;
+    if (s->span->end.size &&
+        (has_all_values || mvcc_work(s->m) >= s->end_work ||
+         mvcc_time_slice_is_over(s->m, bytes))) {
+        s->is_cut = true;
+        s->err = apply_continue_after(&s->weighing->from, key);
+    }
+    return !s->is_cut;
+}
+
+static bool weigh_skip(void *ctx, struct slice key)
+{
+    struct weigh_step *s = ctx;
+    s->weighing->work += MVCC_ROW_WORK + key.size;
+    return weigh_continue(s, key, 0);
+}
+
+static bool weigh_visit(void *ctx, const struct mvcc_kv *kv)
+{
+    struct weigh_step *s = ctx;
+    struct apply_span *span = s->span;
+    uint64_t row = MVCC_ROW_WORK + kv->key.size;
+    s->weighing->work += row + (span->is_deleted ? row : 0) +
+                         (uint64_t)span->value_copies * kv->encoded.size;
+    if (span->values_left) {
+        span->values_left--;
+        s->weighing->bytes += span->is_returned ? row + kv->value.size : 0;
+    }
+    return weigh_continue(s, kv->key, kv->encoded.size);
+}
+
+void apply_weigh_begin(const struct apply_write *w, struct apply_weighing *ret)
+{
+    uint32_t count = apply_shape_of(w).span_count;
+    *ret = (struct apply_weighing){
+        .spans = mem_alloc((count + 1) * sizeof *ret->spans), .count = count};
+    weigh_walk(w, ret->spans);
+    ret->depth = weigh_depth(ret->spans, count);
+    buf_init(&ret->from, APPLY_BODY_BYTES_MAX);
+}
+
+int apply_weigh_step(struct mvcc *m, struct apply_weighing *g)
+{
+    struct weigh_step s = {.m = m,
+                           .weighing = g,
+                           .end_work =
+                               mvcc_work(m) + APPLY_STEP_KEYS * MVCC_ROW_WORK};
+    mvcc_time_slice_begin(m);
+    while (g->at < g->count && !s.is_cut && mvcc_work(m) < s.end_work) {
+        struct apply_span *span = s.span = &g->spans[g->at];
+        s.reads_values = span->value_copies && span->values_left;
+        /* A future revision may exist when the write is applied. */
+        const struct mvcc_range range = {
+            .key = g->from.size ? buf_slice(&g->from) : span->key,
+            .end = span->end,
+            .revision =
+                mvcc_check_revision(m, span->revision) ? 0 : span->revision,
+            .keys_only = !s.reads_values,
+            .skip = weigh_skip,
+        };
+        int err = mvcc_range(m, &range, weigh_visit, &s, NULL);
+        if (err || s.err) {
+            return err ? err : s.err;
+        }
+        if (!s.is_cut) {
+            g->from.size = 0;
+            g->at++;
+        }
+    }
+    return 0;
+}
+
+void apply_weigh_end(struct apply_weighing *g)
+{
+    free(g->spans);
+    buf_release(&g->from);
+    *g = (struct apply_weighing){0};
+}

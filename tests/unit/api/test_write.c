@@ -1,0 +1,249 @@
+/* The work of writes, and reads and writes while memory is short. */
+#include "../apply/txns.h"
+#include "../test.h"
+#include "base/rng.h"
+#include "fakes.h"
+
+enum { KEYS = 5000, VALUE_BYTES = 300, ROW = MVCC_ROW_WORK };
+
+static struct unread unread;
+
+static int begin(void **state)
+{
+    static const uint8_t value[VALUE_BYTES];
+    arena_init(&tx_arena);
+    world_new(state);
+    unread = (struct unread){.max = 8 << 20};
+    fake.api->config.unread = &unread;
+    for (int i = 0; i < KEYS; i++) {
+        struct slice key = slice_str(arena_printf(&tx_arena, "m%04d", i));
+        mvcc_begin(fake.store.mvcc);
+        mvcc_put(fake.store.mvcc, key, slice_of(value, sizeof value), 0, NULL);
+        mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    }
+    return 0;
+}
+
+static int end(void **state)
+{
+    assert_int_equal(fake.api->writes.work, 0);
+    assert_int_equal(fake.api->writes.queued_work, 0);
+    arena_release(&tx_arena);
+    return world_free(state);
+}
+
+/* Runs the slices, and applies nothing. */
+static void weigh(void)
+{
+    for (int i = 0; fake.api->writes.is_running; i++) {
+        uint64_t before = mvcc_work(fake.store.mvcc);
+        assert_true(i < 1000);
+        api_later_fire(fake.api);
+        assert_in_range(mvcc_work(fake.store.mvcc) - before, 0, 3 << 20);
+    }
+}
+
+static void settle(void)
+{
+    for (weigh(); !list_empty(&fake.proposals); weigh()) {
+        commit();
+    }
+}
+
+static void send_ops(struct grpc_call *c, const char *address,
+                     Pb__RequestOp **ops, size_t count)
+{
+    Pb__TxnRequest txn = PB__TXN_REQUEST__INIT;
+    txn.success = ops;
+    txn.n_success = count;
+    call_init(c, "/etcdserverpb.KV/Txn");
+    c->address = address;
+    call_pb(c, &txn);
+}
+
+#define SEND(c, address, ...)                              \
+    send_ops(c, address, (Pb__RequestOp *[]){__VA_ARGS__}, \
+             sizeof(Pb__RequestOp *[]){__VA_ARGS__} / sizeof(void *))
+
+static void expect_and_end(struct grpc_call *c, enum grpc_code code)
+{
+    assert_true(c->finished);
+    assert_int_equal(c->code, code);
+    call_end(c);
+}
+
+static void too_much_work_is_rejected_before_it_is_proposed(void **state)
+{
+    struct grpc_call c;
+    fake.api->config.write_work_max = KEYS * (ROW + VALUE_BYTES) * 3 / 2;
+    int64_t revision = mvcc_revision(fake.store.mvcc);
+    SEND(&c, "a", put("x", "1"), get("m", "n", 0), get("m", "n", 0));
+    settle();
+    assert_non_null(strstr(c.text, "--max-write-work-bytes"));
+    expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
+    assert_int_equal(mvcc_revision(fake.store.mvcc), revision);
+
+    SEND(&c, "a", put("x", "1"), get("m", "n", 0));
+    settle();
+    expect_and_end(&c, GRPC_OK);
+
+    /* Beyond a limit, keys are only counted. */
+    Pb__RequestOp *page = get("m", "n", 0);
+    page->request_range->limit = 10;
+    SEND(&c, "a", put("x", "1"), page, page);
+    settle();
+    expect_and_end(&c, GRPC_OK);
+
+    /* Deleted keys keep their values at an earlier revision. */
+    SEND(&c, "a", del("m", "n"));
+    settle();
+    expect_and_end(&c, GRPC_OK);
+    Pb__RequestOp *past = get("m", "n", revision);
+    SEND(&c, "a", put("x", "1"), past, past);
+    settle();
+    expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
+}
+
+static void heavy_writes_take_turns_and_light_ones_pass(void **state)
+{
+    struct grpc_call first, second, behind, gone, light, late;
+    fake.api->config.write_work_max = KEYS * (ROW + VALUE_BYTES) * 5 / 4;
+    SEND(&first, "a", put("x", "1"), get("m", "n", 0));
+    SEND(&second, "a", put("x", "2"), get("m", "n", 0));
+    SEND(&gone, "a", put("x", "3"));
+    SEND(&behind, "a", put("x", "4"));
+    SEND(&late, "c", put("z", "1"), get("m", "n", 0));
+    SEND(&light, "b", del("y", "z"));
+    weigh();
+    assert_int_equal(count_of(&fake.proposals), 2);
+    call_end(&gone);
+    commit();
+    expect_and_end(&first, GRPC_OK);
+    expect_and_end(&light, GRPC_OK);
+    weigh();
+    assert_false(second.finished || behind.finished || late.finished);
+
+    /* Whichever still waits gives up in time. */
+    tick(fake.api->config.request_timeout_ms + 1);
+    weigh();
+    assert_true(second.finished != late.finished);
+    assert_string_equal(second.finished ? second.text : late.text,
+                        "etcdserver: too many requests");
+    settle();
+    expect_and_end(&behind, GRPC_OK);
+    call_end(&second);
+    call_end(&late);
+}
+
+static Pb__RequestOp *random_op(struct rng *r, int place)
+{
+    /* Puts and deletions of one Txn must not overlap. */
+    uint64_t at = 1000 * (uint64_t)place + rng_below(r, 8);
+    char *key = arena_printf(&tx_arena, "m%04u", (unsigned)at);
+    char *far = arena_printf(&tx_arena, "m%04u",
+                             (unsigned)(at + 1 + rng_below(r, 900)));
+    char *value = arena_printf(&tx_arena, "%*d", (int)rng_below(r, 400), 1);
+    switch (rng_below(r, 8)) {
+    case 0:
+        return get("m", "n", 0);
+    case 1:
+        return get(key, far, 0);
+    case 2:
+        return get(key, "", 0);
+    case 3:
+        return del(key, rng_below(r, 20) ? "" : far);
+    case 4:
+        return put_same(key);
+    case 5:
+        return put(
+            arena_printf(&tx_arena, "%s/%u", key, (unsigned)rng_below(r, 999)),
+            value);
+    default:
+        return put(key, value);
+    }
+}
+
+static void the_reservation_covers_the_work(void **state)
+{
+    enum { CALLS = 8, OPS = 4 };
+    struct rng r = {test_env_number("SEED", 1)};
+    struct grpc_call calls[CALLS];
+    for (int round = 0; round < 40; round++) {
+        for (int i = 0; i < CALLS; i++) {
+            Pb__RequestOp *ops[OPS];
+            for (int k = 0; k < OPS; k++) {
+                ops[k] = k ? random_op(&r, k) : put("x", "1");
+            }
+            send_ops(&calls[i], "a", ops, 1 + rng_below(&r, OPS));
+        }
+        weigh();
+        assert_int_equal(count_of(&fake.proposals), CALLS);
+        uint64_t reserved = fake.api->writes.work;
+        uint64_t before = mvcc_work(fake.store.mvcc);
+        commit();
+        assert_in_range(mvcc_work(fake.store.mvcc) - before, 1, reserved);
+        for (int i = 0; i < CALLS; i++) {
+            call_end(&calls[i]);
+        }
+    }
+}
+
+static void read_range(struct grpc_call *c, const char *address,
+                       const char *end)
+{
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    q.key = data_of("m0000");
+    q.range_end = data_of(end);
+    q.serializable = true;
+    call_init(c, "/etcdserverpb.KV/Range");
+    c->address = address;
+    call_pb(c, &q);
+}
+
+static void short_of_memory_only_large_responses_wait(void **state)
+{
+    struct grpc_call c, list, write;
+    unread.used = unread.max + 1;
+    read_range(&list, "a", "n");
+    SEND(&write, "a", put("x", "1"), get("m", "n", 0), get("m", "n", 0));
+    int count = 0;
+    for (read_range(&c, "a", "m0200"); c.finished;
+         read_range(&c, "a", "m0200")) {
+        assert_in_range(++count, 0, 100);
+        expect_and_end(&c, GRPC_OK);
+    }
+    assert_true(count > 50);
+    call_end(&c);
+    read_range(&c, "a", "");
+    expect_and_end(&c, GRPC_OK);
+
+    /* Another tenant has its allowance even above the ceiling. */
+    unread.used = UNREAD_CEILING_FACTOR * unread.max + 1;
+    read_range(&c, "b", "m0200");
+    expect_and_end(&c, GRPC_OK);
+    SEND(&c, "b", put("x", "1"), get("m0000", "", 0));
+    settle();
+    expect_and_end(&c, GRPC_OK);
+    assert_false(list.finished || write.finished);
+
+    unread.used = 0;
+    api_room_end_pass(&fake.api->passes.hook);
+    settle();
+    for (int i = 0; !list.finished && i < 1000; i++) {
+        api_later_fire(fake.api);
+    }
+    expect_and_end(&list, GRPC_OK);
+    expect_and_end(&write, GRPC_OK);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+    const struct CMUnitTest tests[] = {
+        TEST(too_much_work_is_rejected_before_it_is_proposed),
+        TEST(heavy_writes_take_turns_and_light_ones_pass),
+        TEST(the_reservation_covers_the_work),
+        TEST(short_of_memory_only_large_responses_wait),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
