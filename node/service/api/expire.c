@@ -15,14 +15,17 @@ static void expire_revoked(struct replica_proposal *p, int err)
     apply_out_release(&r->out);
 }
 
+/* NULL: too many revocations are pending, or too many of their keys. */
 static struct api_revoke *expire_free_slot(struct api *a)
 {
-    for (uint32_t i = 0; i < API_REVOKES_MAX; i++) {
-        if (!a->revokes[i].busy) {
-            return &a->revokes[i];
-        }
+    struct api_revoke *slot = NULL;
+    uint64_t work = 0;
+    for (struct api_revoke *r = a->revokes; r < a->revokes + API_REVOKES_MAX;
+         r++) {
+        work += r->busy ? r->work : 0;
+        slot = slot || r->busy ? slot : r;
     }
-    return NULL;
+    return work <= a->config.write_work_max / 16 ? slot : NULL;
 }
 
 static bool expire_revoke_one(struct api *a, struct api_revoke *r)
@@ -36,6 +39,7 @@ static bool expire_revoke_one(struct api *a, struct api_revoke *r)
     r->api = a;
     r->busy = true;
     r->lease = id;
+    r->work = apply_revocation_work(a->config.apply, id);
     apply_out_init(&r->out);
     r->out.lost_keys.max = a->audits_leases ? API_LOST_KEYS_BYTES : 0;
     r->proposal.out = a->audits_leases ? &r->out : NULL;

@@ -73,6 +73,7 @@ struct api_revoke {
     struct api *api;
     bool busy;
     int64_t lease;
+    uint64_t work;
     struct apply_out out; /* deleted keys, for the audit log */
 };
 

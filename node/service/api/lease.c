@@ -69,8 +69,10 @@ void api_lease_revoke(struct grpc_call *call, struct slice message)
         api_fail_unmarshal(call);
         return;
     }
-    api_propose(api_call_new(call), ENTRY_LEASE_REVOKE, message,
-                api_respond_applied);
+    const struct apply_write w = {.revoked_lease =
+                                      (int64_t)numbers[LEASE_REVOKE_REQUEST_ID],
+                                  .message = message};
+    api_write(api_call_new(call), &w, api_respond_applied);
 }
 
 /* ---- time to live ---- */

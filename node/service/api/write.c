@@ -68,17 +68,36 @@ void api_write_release(struct api *a, struct api_reserved *r)
     }
 }
 
+/* A revocation cannot be rejected, so the keys of a lease are limited. */
+static int api_write_check_lease(struct api *a, const struct api_tenant *t,
+                                 const struct apply_shape *shape)
+{
+    uint64_t limit = a->config.write_work_max;
+    if (shape->lease_work == 0 ||
+        shape->lease_work + 2 * (t->writes.added + shape->added) <= limit) {
+        return 0;
+    }
+    buf_printf(api_tenant_refusal(a, API_LIMIT_WORK),
+               "the lease has too many keys: revoking it could change more "
+               "than %" PRIu64 " bytes (--max-write-work-bytes); use another "
+               "lease",
+               limit);
+    return API_OVER_LIMIT;
+}
+
 /* Checks the quotas, reserves, and proposes. */
 static void api_write_propose(struct api_call *c, struct api_tenant *t,
-                              const struct apply_write *w, uint64_t work,
-                              uint64_t added,
+                              const struct apply_write *w,
+                              const struct apply_shape *shape, uint64_t work,
                               void (*proceed)(struct api_call *c))
 {
     struct api *a = c->api;
-    int err = a->tenants.book->count == 0 ? 0
-              : w->put                    ? api_space_reserve_put(c, w->put)
-              : w->txn                    ? api_space_reserve_txn(c, w->txn)
-                                          : 0;
+    uint64_t added = shape->added;
+    int err = api_write_check_lease(a, t, shape);
+    if (err == 0 && added && a->tenants.book->count) {
+        err = w->put ? api_space_reserve_put(c, w->put)
+                     : api_space_reserve_txn(c, w->txn);
+    }
     if (err) {
         api_call_fail(c, err);
         return;
@@ -94,7 +113,8 @@ static void api_write_propose(struct api_call *c, struct api_tenant *t,
     api_propose(c,
                 w->put   ? ENTRY_PUT
                 : w->txn ? ENTRY_TXN
-                         : ENTRY_DELETE_RANGE,
+                : w->del ? ENTRY_DELETE_RANGE
+                         : ENTRY_LEASE_REVOKE,
                 w->message, proceed);
 }
 
@@ -141,12 +161,13 @@ static enum write_progress api_write_step(struct api_queued_write *q)
     struct apply_weighing *g = &q->weighing;
     uint64_t limit = a->config.write_work_max;
     if (g->spans == NULL) {
-        apply_weigh_begin(&q->write, g);
+        apply_weigh_begin(a->config.apply, &q->write, g);
         q->unseen = t->writes.added;
         q->largest = t->writes.largest;
     }
     int err = apply_weigh_step(*a->mvcc, g);
     uint64_t own = q->shape.work + g->work + g->depth * q->shape.added;
+    own = q->write.revoked_lease && own > limit ? limit : own;
     if (err || own > limit) {
         return api_write_reject(q, err ? err : api_write_explain_limit(a));
     }
@@ -169,7 +190,9 @@ static enum write_progress api_write_step(struct api_queued_write *q)
                    : api_write_reject(q, API_TOO_MANY_REQUESTS);
     }
     api_write_dequeue(c);
-    api_write_propose(c, t, &q->write, work, q->shape.added, q->proceed);
+    /* Its leases may have grown while it has waited. */
+    const struct apply_shape shape = apply_shape_of(a->config.apply, &q->write);
+    api_write_propose(c, t, &q->write, &shape, work, q->proceed);
     return WRITE_LEFT;
 }
 
@@ -210,7 +233,7 @@ static bool api_write_is_denied(struct api_call *c, const struct apply_write *w)
 {
     struct api *a = c->api;
     struct auth_caller who;
-    if (!auth_is_on(a->tenants.auth)) {
+    if (!auth_is_on(a->tenants.auth) || !(w->txn || w->put || w->del)) {
         return false;
     }
     if (api_get_caller(a, c->call, &who) != 0) {
@@ -268,17 +291,18 @@ void api_write(struct api_call *c, const struct apply_write *w,
         api_call_fail(c, API_OVER_LIMIT);
         return;
     }
-    struct apply_shape shape = apply_shape_of(w);
+    struct apply_shape shape = apply_shape_of(a->config.apply, w);
     uint64_t worst =
         shape.work + (uint64_t)shape.value_count * a->config.request_bytes_max;
     if (!shape.has_range && list_empty(&t->writes.queue) &&
         a->writes.work + worst <=
             a->config.write_work_max / UNWEIGHED_DIVISOR &&
         (shape.value_count == 0 || unread_may_begin(a->config.unread))) {
-        api_write_propose(c, t, w, worst, shape.added, proceed);
+        api_write_propose(c, t, w, &shape, worst, proceed);
     } else if (w->message.size > a->config.request_bytes_max ||
                api_write_is_denied(c, w)) {
-        api_write_propose(c, t, w, shape.work, 0, proceed);
+        api_write_propose(c, t, w, &(struct apply_shape){0}, shape.work,
+                          proceed);
     } else {
         api_write_enqueue((struct api_queued_write){.call = c,
                                                     .tenant = t,

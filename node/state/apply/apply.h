@@ -224,11 +224,12 @@ bool apply_alarm_active(const struct apply *a, int32_t type);
 /* It is estimated before the write is proposed, since an entry is applied in
  * one step and cannot be rejected then. Both branches of a Txn count. */
 
-/* One of the pointers is set. */
 struct apply_write {
+    /* The request is one of these four. */
     const struct proto_put *put;
     const struct proto_delete *del;
     const Pb__TxnRequest *txn;
+    int64_t revoked_lease;
     struct slice message; /* the encoded request */
 };
 
@@ -240,8 +241,12 @@ struct apply_shape {
     uint32_t value_count;
     uint32_t span_count; /* these keys, and its ranges */
     bool has_range;
+    /* The most work of revoking a lease that it attaches a key to. */
+    uint64_t lease_work;
 };
-struct apply_shape apply_shape_of(const struct apply_write *w);
+struct apply_shape apply_shape_of(const struct apply *a,
+                                  const struct apply_write *w);
+uint64_t apply_revocation_work(const struct apply *a, int64_t lease);
 
 /* Reads the store in steps, as the write would. */
 struct apply_weighing {
@@ -255,7 +260,8 @@ struct apply_weighing {
     uint64_t bytes; /* those of them that may be part of the response */
 };
 /* The keys of the write must outlive the weighing. */
-void apply_weigh_begin(const struct apply_write *w, struct apply_weighing *ret);
+void apply_weigh_begin(const struct apply *a, const struct apply_write *w,
+                       struct apply_weighing *ret);
 /* It is complete when `at` has reached `count`. Errors of mvcc_range(). */
 int apply_weigh_step(struct mvcc *m, struct apply_weighing *g);
 void apply_weigh_end(struct apply_weighing *g);

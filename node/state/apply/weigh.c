@@ -24,7 +24,13 @@ struct apply_span {
 
 /* ---- the operations ---- */
 
+uint64_t apply_revocation_work(const struct apply *a, int64_t lease)
+{
+    return lease ? 2 * lease_key_bytes(a->lessor, lease, MVCC_ROW_WORK) : 0;
+}
+
 struct weigh_walk {
+    const struct apply *apply;
     struct apply_shape shape;
     struct apply_span *spans; /* NULL: they are only counted */
 };
@@ -47,6 +53,10 @@ static void weigh_add(struct weigh_walk *w, struct apply_span span)
 static void weigh_add_put(struct weigh_walk *w, const struct proto_put *put)
 {
     uint32_t copies = put->ignore_value ? KEPT_VALUE_COPIES : put->prev_kv;
+    uint64_t lease_work = apply_revocation_work(w->apply, put->lease);
+    if (lease_work > w->shape.lease_work) {
+        w->shape.lease_work = lease_work;
+    }
     w->shape.added += MVCC_ROW_WORK + 2 * put->key.size + put->value.size;
     weigh_add(w, (struct apply_span){.key = put->key,
                                      .value_copies = copies,
@@ -120,24 +130,30 @@ static void weigh_add_txn(struct weigh_walk *w, const Pb__TxnRequest *txn)
     weigh_add_ops(w, txn->failure, txn->n_failure);
 }
 
-static struct apply_shape weigh_walk(const struct apply_write *write,
+static struct apply_shape weigh_walk(const struct apply *a,
+                                     const struct apply_write *write,
                                      struct apply_span *spans)
 {
-    struct weigh_walk w = {.shape.work = REQUEST_COPIES * write->message.size,
+    struct weigh_walk w = {.apply = a,
+                           .shape.work = REQUEST_COPIES * write->message.size,
                            .spans = spans};
     if (write->put) {
         weigh_add_put(&w, write->put);
     } else if (write->del) {
         weigh_add_delete(&w, write->del);
-    } else {
+    } else if (write->txn) {
         weigh_add_txn(&w, write->txn);
+    } else {
+        w.shape.work +=
+            MVCC_ROW_WORK + apply_revocation_work(a, write->revoked_lease);
     }
     return w.shape;
 }
 
-struct apply_shape apply_shape_of(const struct apply_write *w)
+struct apply_shape apply_shape_of(const struct apply *a,
+                                  const struct apply_write *w)
 {
-    return weigh_walk(w, NULL);
+    return weigh_walk(a, w, NULL);
 }
 
 /* ---- the depth ---- */
@@ -228,12 +244,13 @@ static bool weigh_visit(void *ctx, const struct mvcc_kv *kv)
     return weigh_continue(s, kv->key, kv->encoded.size);
 }
 
-void apply_weigh_begin(const struct apply_write *w, struct apply_weighing *ret)
+void apply_weigh_begin(const struct apply *a, const struct apply_write *w,
+                       struct apply_weighing *ret)
 {
-    uint32_t count = apply_shape_of(w).span_count;
+    uint32_t count = apply_shape_of(a, w).span_count;
     *ret = (struct apply_weighing){
         .spans = mem_alloc((count + 1) * sizeof *ret->spans), .count = count};
-    weigh_walk(w, ret->spans);
+    weigh_walk(a, w, ret->spans);
     ret->depth = weigh_depth(ret->spans, count);
     buf_init(&ret->from, APPLY_BODY_BYTES_MAX);
 }

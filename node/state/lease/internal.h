@@ -18,6 +18,7 @@ struct lease {
     ptrdiff_t slot;      /* index in the heap, or LEASE_NO_SLOT */
     struct list keys;
     size_t key_count;
+    uint64_t key_bytes;
 };
 
 struct lease_key {

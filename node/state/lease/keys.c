@@ -24,6 +24,7 @@ static void drop_key(struct lessor *l, struct lease_key *k)
     table_remove(&l->keys, &k->link);
     list_remove(&k->in_lease);
     k->lease->key_count--;
+    k->lease->key_bytes -= k->size;
     free(k);
 }
 
@@ -39,6 +40,7 @@ int lease_attach(struct lessor *l, int64_t id, struct slice key)
     if (k) {
         list_remove(&k->in_lease);
         k->lease->key_count--;
+        k->lease->key_bytes -= k->size;
     } else {
         k = mem_alloc(sizeof *k + key.size);
         k->size = (uint32_t)key.size;
@@ -50,6 +52,7 @@ int lease_attach(struct lessor *l, int64_t id, struct slice key)
     k->lease = lease;
     list_append(&lease->keys, &k->in_lease);
     lease->key_count++;
+    lease->key_bytes += k->size;
     return 0;
 }
 
@@ -99,4 +102,10 @@ int lease_keys(const struct lessor *l, int64_t id, struct slice **ret_keys,
     *ret_keys = keys;
     *ret_count = count;
     return 0;
+}
+
+uint64_t lease_key_bytes(const struct lessor *l, int64_t id, uint64_t each)
+{
+    const struct lease *lease = lease_find(l, id);
+    return lease ? lease->key_bytes + lease->key_count * each : 0;
 }

@@ -75,6 +75,9 @@ void lease_detach(struct lessor *l, int64_t id, struct slice key);
  * ERR_LEASE_NOT_FOUND. */
 int lease_keys(const struct lessor *l, int64_t id, struct slice **ret_keys,
                size_t *ret_count);
+/* The size of the attached keys, plus `each` for each of them; 0 if there is no
+ * such lease. */
+uint64_t lease_key_bytes(const struct lessor *l, int64_t id, uint64_t each);
 
 /* ---- leader ---- */
 /* This member became leader: each lease expires after extend_ms plus its TTL,

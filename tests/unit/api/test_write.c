@@ -135,6 +135,50 @@ static void heavy_writes_take_turns_and_light_ones_pass(void **state)
     call_end(&late);
 }
 
+static enum grpc_code put_leased(int64_t lease, int number)
+{
+    struct grpc_call c;
+    Pb__RequestOp *op =
+        put(arena_printf(&tx_arena, "%d/%d", (int)lease, number), "");
+    op->request_put->lease = lease;
+    SEND(&c, "a", op);
+    settle();
+    assert_true(c.finished);
+    call_end(&c);
+    return c.code;
+}
+
+static void leases_stay_small_enough_to_be_revoked(void **state)
+{
+    enum { LIMIT = 100000, LEASES = 4 };
+    struct grpc_call calls[2];
+    fake.api->config.write_work_max = LIMIT;
+    for (int64_t id = 1, ttl_s; id <= LEASES; id++) {
+        int count = 0;
+        assert_int_equal(lease_grant(fake.lessor, id, 10, fake.now_ms, &ttl_s),
+                         0);
+        while (put_leased(id, count) == GRPC_OK) {
+            assert_in_range(++count, 0, LIMIT / ROW / 2);
+        }
+        assert_true(count > LIMIT / ROW / 3);
+    }
+    for (int i = 0; i < 2; i++) {
+        Pb__LeaseRevokeRequest r = PB__LEASE_REVOKE_REQUEST__INIT;
+        r.id = 1 + i;
+        call_init(&calls[i], "/etcdserverpb.Lease/LeaseRevoke");
+        call_pb(&calls[i], &r);
+    }
+    weigh();
+    assert_int_equal(count_of(&fake.proposals), 1);
+    settle();
+    expect_and_end(&calls[0], GRPC_OK);
+    expect_and_end(&calls[1], GRPC_OK);
+    tick(11000);
+    assert_int_equal(count_of(&fake.proposals), 1);
+    commit_all();
+    assert_int_equal(lease_count(fake.lessor), 0);
+}
+
 static Pb__RequestOp *random_op(struct rng *r, int place)
 {
     /* Puts and deletions of one Txn must not overlap. */
@@ -242,6 +286,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(too_much_work_is_rejected_before_it_is_proposed),
         TEST(heavy_writes_take_turns_and_light_ones_pass),
+        TEST(leases_stay_small_enough_to_be_revoked),
         TEST(the_reservation_covers_the_work),
         TEST(short_of_memory_only_large_responses_wait),
     };
