@@ -149,7 +149,7 @@ static void host_remove(struct cli *x, const struct host_node *h,
                             (code == COFRE_UNAVAILABLE &&
                              proto_is_api_error(cofre_error_text(client)));
         if (i == TRIES_MAX || !is_temporary) {
-            unlink(host_path(x, h, CONTAINER_LEFT));
+            unlink(host_path(x, h, CONTAINER_LEAVING));
             cli_exit(CLI_EXIT_ERROR, "the cluster refuses it: %s",
                      cli_error_text(client, &x->flags.arena));
         }
@@ -184,8 +184,10 @@ static void host_run_leave(struct cli *x, int argc, char **argv)
     host_move_leader(x, &h, all, &order);
     host_wait_for_turn(x, &h, all, &order);
     container_id(&container);
-    host_put(x, &h, CONTAINER_LEFT, buf_slice(&container));
+    host_put(x, &h, CONTAINER_LEAVING, buf_slice(&container));
     host_remove(x, &h, buf_text(&others));
+    host_put(x, &h, CONTAINER_LEFT, buf_slice(&container));
+    unlink(host_path(x, &h, CONTAINER_LEAVING));
     puts("This node has left the cluster. Now remove its container, or disable "
          "its service.");
     buf_release(&others);

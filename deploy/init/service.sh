@@ -91,7 +91,7 @@ replica_inherit() {
             # The number may have belonged to a replica that has left.
             [ ! -e "$data/member" ] || mv "$data/member" "$data/member.removed-$(date +%s)"
             mv "$sibling/member" "$data/member" || continue
-            rm -f "$data/left"
+            rm -f "$data/left" "$data/leaving"
             say "goes on with the data of ${sibling##*/}, whose container is gone"
             return
         fi

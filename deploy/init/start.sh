@@ -76,7 +76,7 @@ case $data in
 esac
 ! cofrectl host has-left "$data" || stay_out
 [ -z "${COFRE_SERVICE:-}" ] || replica_look
-rm -f "$data/left"
+rm -f "$data/left" "$data/leaving"
 check_settings
 [ -e "$data/member" ] || check_count
 [ -z "$hosts" ] || say "this host is $own_host, of $(list_hosts)"

@@ -27,20 +27,38 @@ void container_id(struct buf *out)
     }
 }
 
-bool container_has_left(const char *data_dir)
+static bool container_is_named_in(const char *data_dir, const char *name)
 {
-    char *path = mem_printf("%s/" CONTAINER_LEFT, data_dir);
+    char *path = mem_printf("%s/%s", data_dir, name);
     struct buf noted = BUF_INIT(FILE_BYTES_MAX), own = BUF_INIT(FILE_BYTES_MAX);
-    bool has_left = false;
+    bool is_named = false;
     container_id(&own);
     if (file_read(path, &noted) == 0) {
         while (noted.size && noted.data[noted.size - 1] == '\n') {
             noted.size--;
         }
-        has_left = slice_eq(buf_slice(&noted), buf_slice(&own));
+        is_named = slice_eq(buf_slice(&noted), buf_slice(&own));
     }
     free(path);
     buf_release(&noted);
     buf_release(&own);
-    return has_left;
+    return is_named;
+}
+
+static bool container_is_removed(const char *data_dir)
+{
+    char *path = mem_printf("%s/member/state", data_dir);
+    struct buf state = BUF_INIT(SIZE_MAX);
+    bool is_removed = file_read(path, &state) == 0 &&
+                      strstr(buf_text(&state), "\"phase\":\"removed\"");
+    free(path);
+    buf_release(&state);
+    return is_removed;
+}
+
+bool container_has_left(const char *data_dir)
+{
+    return container_is_named_in(data_dir, CONTAINER_LEFT) ||
+           (container_is_named_in(data_dir, CONTAINER_LEAVING) &&
+            container_is_removed(data_dir));
 }

@@ -4,6 +4,9 @@
  * the node ran, also after a restart. A new container with the same volume
  * joins the cluster as a new node. On a host without containers the file is
  * valid until the data directory is deleted.
+ *
+ * Until the cluster has confirmed the removal, the file is named `leaving`. It
+ * then counts only if the node itself has recorded its removal.
  */
 #ifndef BASE_CONTAINER_H
 #define BASE_CONTAINER_H
@@ -13,6 +16,7 @@
 #include "buf.h"
 
 #define CONTAINER_LEFT "left"
+#define CONTAINER_LEAVING "leaving"
 
 /* Appends an id of this container; nothing on a host. */
 void container_id(struct buf *out);
