@@ -30,6 +30,7 @@ struct recover_member {
     const char *name;
     bool is_voter, answers, has_leader;
     bool lacks_store;     /* it waits for the store of another member */
+    bool has_witness;     /* its cluster has one, or is setting one up */
     uint64_t term, index; /* position of the last log entry */
 };
 
@@ -87,6 +88,7 @@ static uint64_t recover_ask(struct cli *x, const char *url,
     ret->term = ret->answers ? (uint64_t)term : 0;
     ret->index = ret->answers ? (uint64_t)index : 0;
     ret->has_leader = cli_metric(text, "etcd_server_has_leader") > 0;
+    ret->has_witness = cli_metric(text, "cofre_witness_available") >= 0;
     ret->lacks_store =
         cli_metric(text, "cofre_store_damaged") > 0 &&
         cli_metric(text, "etcd_debugging_mvcc_current_revision") <= 1;
@@ -128,10 +130,13 @@ static void recover_look(struct cli *x, struct host_node *h,
         struct recover_member *r = &ret->list[ret->count++];
         if (m->id == h->id) {
             *r = own;
-        } else if (m->client_url_count &&
-                   recover_ask(x, m->client_urls[0], r) != m->id) {
+        }
+        for (uint32_t k = 0;
+             m->id != h->id && k < m->client_url_count && !r->answers; k++) {
             /* Another member may have that URL now. */
-            *r = (struct recover_member){0};
+            if (recover_ask(x, m->client_urls[k], r) != m->id) {
+                *r = (struct recover_member){0};
+            }
         }
         r->id = m->id;
         r->name = arena_strdup(&x->flags.arena, m->name);
@@ -218,7 +223,8 @@ static void recover_check(const struct recover_survey *s,
             best = m;
         }
     }
-    if (alive * 2 > voters) {
+    /* A witness stays beside an odd number of voters until all respond. */
+    if (alive * 2 > voters + (self && self->has_witness)) {
         cli_exit(CLI_EXIT_ERROR,
                  "%zu of %zu voters answer, which is a majority: find out what "
                  "keeps them from electing a leader, the network or a disk. If "

@@ -174,7 +174,7 @@ static void metrics_put_store(struct node *n, struct buf *out)
                (double)replica_status(n->replica)->last_index);
     node_gauge(out, "cofre_raft_log_bytes", "Log entries held in memory.",
                (double)raft_log_bytes(replica_raft(n->replica)));
-    if (node_witness_is_needed(n)) {
+    if (node_witness_is_needed(n) || n->members.witness) {
         node_gauge(out, "cofre_witness_available",
                    "Whether the witness could replace a member that fails.",
                    node_witness_is_available(n));

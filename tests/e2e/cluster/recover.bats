@@ -161,3 +161,39 @@ recover_on() { # MEMBER
     wait_for 60 says 4 "this node has lost its store: run this on m5"
     wait_for 60 says 5 "m4 has a longer log, but no store"
 }
+
+@test "two of three voters can be recovered when a witness that is left over is lost" {
+    local i id
+    cluster_init 4 --witness "$BATS_TEST_TMPDIR/nas/witness"
+    mkdir "$BATS_TEST_TMPDIR/nas"
+    cluster_start
+    wait_for 60 reports 1 'survives the failure of any two'
+    id=$(id_of 4)
+    for i in 3 4; do node_kill "$i"; done
+    wait_for 60 ctl_on 1 member remove "$id"
+    wait_for 30 reports 2 '3 voters and a witness'
+    for i in 1 2; do node_stop "$i"; done
+    rm -r "$BATS_TEST_TMPDIR/nas"
+    for i in 1 2; do start_as_kit "$i"; done
+    can_recover() { recover_on 1 || recover_on 2; }
+    wait_for 20 can_recover
+}
+
+@test "a node starts again after an interrupted cofre-leave, and not after its removal" {
+    local i id
+    cluster_init 3
+    start_as_kit 1
+    for i in 2 3; do node_start "$i"; done
+    wait_for 30 ctl_on 1 put a 1
+    id=$(id_of 1)
+    node_kill 3
+    wait_for 30 reports 2 '2 healthy'
+    ETCD_DATA_DIR=$DIR/1.data background leave "$COFRECTL" --endpoints "$(node_url 1)" host leave
+    wait_for 30 compgen -G "$DIR/1.data/le*"
+    node_kill leave
+    run -1 "$COFRECTL" host has-left "$DIR/1.data"
+    node_start 3
+    wait_for 60 ctl_on 2 member remove "$id"
+    wait_for 30 node_dead 1
+    "$COFRECTL" host has-left "$DIR/1.data"
+}
