@@ -59,7 +59,9 @@ suite_life() {
     if [[ $kind == test ]]; then
         # 3708115: a member's connections keep changing while a link is down.
         # 3922713: a member without a store is offered one of a later branch.
+        # 3991873: a reverted leader gets a read from a member that it has forgotten.
         "$BUILD/life.rel" --seed 3708115 && "$BUILD/life.rel" --seed 3922713 &&
+            "$BUILD/life.rel" --seed 3991873 &&
             "$BUILD/life.rel" --runs 100
     else
         make -s life RUNS=100 SEED=101

@@ -145,6 +145,11 @@ int raft_read_requested(struct raft *r, struct raft_message *m)
         if (m->entry_count != 1) {
             return ERR_PROTOCOL;
         }
+        /* Only heartbeats show whether the sender is on this leader's branch,
+         * and only members get them. */
+        if (raft_progress_find(r, m->from) == NULL) {
+            return ERR_DROPPED;
+        }
         int err = raft_read_add(r, m->from, 0, m->entries[0].data);
         if (err == 0) {
             m->entries[0].data = NULL;
