@@ -1,7 +1,7 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
 .PHONY: test proof test-programs proof-programs lint layers unit sim life sim-bugs sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
-  weather soak bench instructions test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
+  weather greedy soak bench instructions test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
 # fail, and the others report the tests that they skip.
@@ -152,7 +152,7 @@ test-programs: all libraries $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$
   $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights) $(BUILD)/crash/flips
 proof-programs: test-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/life.san $(BUILD)/faults/witness_contract $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
   $(addprefix $(BUILD)/tls/,probe hold silent) $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
-  $(addprefix $(BUILD)/bench/,load steady calls fanout) $(BUILD)/instructions/cofre $(FAULT_PROGRAMS)
+  $(addprefix $(BUILD)/bench/,load steady calls fanout) $(BUILD)/instructions/cofre $(BUILD)/greedy $(FAULT_PROGRAMS)
 # Programs that make a disk slow and a network distant.
 $(FAULT_PROGRAMS): $(BUILD)/faults/%: $(BUILD)/rel/tests/faults/%.o $(BUILD)/rel/libbase.a
 	$(call link,rel,-lpthread)
@@ -223,6 +223,12 @@ $(BUILD)/weather/clients: $(patsubst %,$(BUILD)/rel/tests/weather/%.o,clients se
 	$(call link,rel,$(CLIENT_LIBS))
 weather: all $(BUILD)/faults/slow_disk $(BUILD)/weather/cofre $(BUILD)/weather/clients
 	@BUILD=$(abspath $(BUILD)) tests/weather/weather.sh $(MINUTES) $(SEED) $(ONLY)
+
+# Runs the most expensive valid requests of one tenant next to a quiet tenant. make greedy TIME=seconds SEED=first; tests/greedy/greedy.sh has more variables.
+$(BUILD)/greedy: $(patsubst %.c,$(BUILD)/rel/%.o,$(wildcard tests/greedy/*.c)) $(call archives,rel,grpc proto)
+	$(call link,rel,$(CLIENT_LIBS))
+greedy: all $(BUILD)/greedy | packages-test
+	@BUILD=$(abspath $(BUILD)) tests/greedy/greedy.sh $(SEED) $(or $(TIME),60)
 
 # Benchmark: programs and the script that runs them beside etcd.
 BENCH_METERED := $(addprefix $(BUILD)/bench/,beside calls connections fanout keepalive kubernetes large steady stream tenants)

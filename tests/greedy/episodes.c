@@ -1,0 +1,237 @@
+/* The kinds of episodes, and the data sets on which they run. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "greedy.h"
+
+enum { SENT_BYTES_MAX = 200 << 20 }; /* bounds the generator's own memory */
+
+static uint64_t at_most(uint64_t n, uint64_t max)
+{
+    return n < max ? n : max;
+}
+
+static uint64_t fire(struct rng *r, struct volley v)
+{
+    volley_start(&v, r);
+    return volley_finish(&v);
+}
+
+/* Many calls with requests of up to `bytes`, on one or many connections. */
+static struct volley crowd(struct rng *r, struct volley v, uint64_t bytes)
+{
+    v.count = v.count ? v.count : PICK(r, 16, 64, 400);
+    v.window = at_most(v.count / PICK(r, 1, 1, 8), SENT_BYTES_MAX / bytes);
+    v.connection_count = v.reader ? PICK(r, 2, 16, 200) : PICK(r, 1, 8, 200);
+    v.connection_count = at_most(v.connection_count, v.count);
+    return v;
+}
+
+static uint64_t span_bytes(void)
+{
+    return 2 * (data.shared_bytes + data.tail_bytes) + 100;
+}
+
+/* A volley of one of the methods that read or write much. */
+enum method { RANGE, STREAM, READING_TXN, WRITING_TXN, PUT, REWRITE, DELETE };
+
+static uint64_t fire_method(struct rng *r, enum method m, enum reader reader,
+                            uint64_t count)
+{
+    static const struct volley methods[] = {
+        [RANGE] = {KV "Range", encode_range},
+        [STREAM] = {KV "RangeStream", encode_stream},
+        [READING_TXN] = {KV "Txn", encode_reading_txn},
+        [WRITING_TXN] = {KV "Txn", encode_writing_txn},
+        [PUT] = {KV "Put", encode_put},
+        [REWRITE] = {KV "Txn", encode_rewrite},
+        [DELETE] = {KV "DeleteRange", encode_delete},
+    };
+    struct volley v = methods[m];
+    v.reader = reader;
+    v.count = count;
+    bool is_txn = m == READING_TXN || m == WRITING_TXN || m == REWRITE;
+    return fire(r,
+                crowd(r, v,
+                      is_txn ? REQUEST_BYTES_MAX
+                             : span_bytes() + (m == PUT) * data.value_bytes));
+}
+
+/* Writes more than the quota, and more history than the prefix may borrow. */
+static uint64_t run_fills(struct rng *r)
+{
+    data.count *= PICK(r, 1, 8);
+    struct volley v = {KV "Txn", encode_fill, .count = 1000};
+    return fire(r, crowd(r, v, REQUEST_BYTES_MAX));
+}
+
+static uint64_t run_ranges(struct rng *r)
+{
+    return fire_method(r, RANGE, READS_PROMPTLY, 0);
+}
+
+static uint64_t run_streams(struct rng *r)
+{
+    return fire_method(r, STREAM, READS_PROMPTLY, 0);
+}
+
+static uint64_t run_reading_txns(struct rng *r)
+{
+    return fire_method(r, READING_TXN, READS_PROMPTLY, 0);
+}
+
+static uint64_t run_writing_txns(struct rng *r)
+{
+    return fire_method(r, WRITING_TXN, READS_PROMPTLY, 0);
+}
+
+static uint64_t run_rewrites(struct rng *r)
+{
+    return fire_method(r, REWRITE, READS_PROMPTLY, 0);
+}
+
+static uint64_t run_deletes(struct rng *r)
+{
+    return fire_method(r, DELETE, READS_PROMPTLY, 0);
+}
+
+static uint64_t run_slow_readers(struct rng *r)
+{
+    enum reader reader = PICK(r, READS_SLOWLY, READS_NOTHING);
+    return fire_method(r, rng_below(r, DELETE + 1), reader, 0);
+}
+
+static uint64_t run_abandoned(struct rng *r)
+{
+    return fire_method(r, rng_below(r, DELETE + 1), ABANDONS_CALLS, 2000);
+}
+
+static uint64_t run_thousands(struct rng *r)
+{
+    uint64_t count = PICK(r, 2000, 8000, 20000);
+    return fire_method(r, PICK(r, RANGE, STREAM, PUT, PUT), READS_PROMPTLY,
+                       count);
+}
+
+static uint64_t run_watches(struct rng *r)
+{
+    struct volley v = {WATCH, encode_watch, .count = PICK(r, 1, 10, 200)};
+    v.connection_count = at_most(v.count, PICK(r, 1, 200));
+    v.reader = PICK(r, READS_PROMPTLY, READS_SLOWLY, READS_NOTHING);
+    v.watch_count =
+        1 + at_most(PICK(r, 20, 2000, 50000), SENT_BYTES_MAX / span_bytes()) /
+                v.count;
+    volley_start(&v, r);
+    fire_method(r, PICK(r, PUT, REWRITE, DELETE), READS_PROMPTLY, 0);
+    return volley_finish(&v);
+}
+
+static uint64_t run_leases(struct rng *r)
+{
+    struct volley list = {LEASE "LeaseTimeToLive", encode_lease};
+    fire(r, crowd(r, list, 100));
+    return fire(r,
+                (struct volley){LEASE "LeaseRevoke", encode_lease, .count = 1});
+}
+
+static uint64_t run_locks(struct rng *r)
+{
+    struct volley v = {"/v3lockpb.Lock/Lock", encode_lock};
+    return fire(r, crowd(r, v, 100));
+}
+
+/* The responses are read one after the other, so most of them have to wait. */
+static uint64_t run_http(struct rng *r)
+{
+#define SPAN "\"key\":\"L2Iv\",\"range_end\":\"L2Iw\"" /* the prefix */
+    static const char *const requests[][2] = {
+        {"/v3/kv/range", "{" SPAN ",\"count_only\":true}"},
+        {"/v3/kv/range", "{" SPAN "}"},
+        {"/v3/kv/range", "{" SPAN ",\"limit\":20}"},
+        {"/v3/kv/range", "{" SPAN ",\"limit\":50000,\"keys_only\":true}"},
+        {"/v3/kv/range", "{" SPAN ",\"limit\":5000,\"sort_target\":\"VALUE\"}"},
+        {"/v3/kv/txn", "{\"success\":[{\"request_range\":{" SPAN "}},"
+                       "{\"request_range\":{" SPAN "}}]}"},
+        {"/v3/kv/deleterange", "{" SPAN ",\"prev_kv\":true}"},
+    };
+    struct buf text = BUF_INIT(8192);
+    int sockets[64];
+    uint64_t count = PICK(r, 8, 24, 64), succeeded = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        size_t at = i == 0 ? 0 : i == count - 1 ? 6 : 1 + rng_below(r, 5);
+        sockets[i] = http_ask(&greedy, requests[at][0], requests[at][1]);
+    }
+    for (uint64_t i = 0; i < count; i++) {
+        if (i < 8) {
+            succeeded += http_finish(sockets[i], &text);
+        } else {
+            close(sockets[i]);
+        }
+    }
+    buf_release(&text);
+    return succeeded;
+}
+
+const struct kind kinds[] = {
+    {"tiny-keys", run_fills, TINY_KEYS, 5},
+    {"long-keys", run_fills, LONG_KEYS, 5},
+    {"large-values", run_fills, LARGE_VALUES, 5},
+    {"ranges", run_ranges, ANY_SHAPE, 3},
+    {"streams", run_streams, ANY_SHAPE, 3},
+    {"reading-txns", run_reading_txns, ANY_SHAPE, 3},
+    {"writing-txns", run_writing_txns, ANY_SHAPE, 3},
+    {"rewrites", run_rewrites, ANY_SHAPE, 3},
+    {"deletes", run_deletes, ANY_SHAPE, 3},
+    {"leases", run_leases, ANY_SHAPE, 1},
+    {"watches", run_watches, ANY_SHAPE, 5},
+    {"slow-readers", run_slow_readers, ANY_SHAPE, 1},
+    {"abandoned", run_abandoned, ANY_SHAPE, 1},
+    {"thousands", run_thousands, ANY_SHAPE, 5},
+    {"locks", run_locks, ANY_SHAPE, 1},
+    {"http", run_http, ANY_SHAPE, 2},
+};
+const size_t kind_count = sizeof kinds / sizeof *kinds;
+
+static void draw_data_set(struct rng *r, enum shape shape)
+{
+    shape = shape ? shape : TINY_KEYS + rng_below(r, 4);
+    uint64_t bytes = PICK(r, 10, 40, 140) * 1000000;
+    if (shape == TINY_KEYS) {
+        data.count = PICK(r, 30000, 200000, 700000);
+        return;
+    }
+    if (shape == LONG_KEYS) {
+        uint64_t padding = PICK(r, 600, 4000, 60000, 300000);
+        *(PICK(r, 0, 1) ? &data.shared_bytes : &data.tail_bytes) = padding;
+        bytes /= PICK(r, 1, 4); /* a long key takes four times its size */
+    } else {
+        data.value_bytes = shape == LARGE_VALUES ? PICK(r, 100000, 1400000)
+                                                 : PICK(r, 1000, 5000);
+    }
+    data.count = bytes / (span_bytes() / 2 + data.value_bytes);
+}
+
+uint64_t episode_run(const struct kind *k, uint64_t seed, struct rng *r)
+{
+    struct buf b = BUF_INIT(SIZE_MAX);
+    data = (struct data_set){.id = seed, .is_leased = k->run == run_leases};
+    draw_data_set(r, k->shape);
+    printf("episode %lu, %s: %lu keys padded by %lu + %lu, values of %lu\n",
+           seed, k->name, data.count, data.shared_bytes, data.tail_bytes,
+           data.value_bytes);
+    proto_add_u64(&b, LEASE_GRANT_REQUEST_TTL, 86400);
+    struct slice granted = user_ask(&root, LEASE "LeaseGrant", &b);
+    data.lease = field_of(granted, LEASE_GRANT_RESPONSE_ID).value;
+    data.first_revision = revision_of(granted);
+    if (k->run != run_fills) {
+        struct volley fill = {KV "Txn", encode_fill, .window = 1,
+                              .is_patient = true};
+        fill.count = (data.count - 1) / keys_per_fill() + 1;
+        if (fire(r, fill) * 2 < fill.count) {
+            return 0; /* successes on a few keys would prove nothing */
+        }
+    }
+    data.revision =
+        revision_of(user_ask(&root, "/etcdserverpb.Maintenance/Status", &b));
+    return k->run(r);
+}

@@ -1,0 +1,146 @@
+/*
+ * Checks the promises of docs/tenants.md: a greedy tenant sends the most
+ * expensive valid requests, and a quiet tenant must not notice.
+ *
+ * main.c runs episodes and checks the node after each. An episode (episodes.c)
+ * writes a data set and sends volleys of calls (calls.c), whose messages come
+ * from requests.c. The quiet tenant (quiet.c) has its own thread and loop.
+ */
+#ifndef GREEDY_H
+#define GREEDY_H
+
+#include "base/rng.h"
+#include "grpc/grpc.h"
+#include "proto/proto.h"
+
+/* The greedy tenant may use all keys from its prefix on, so that its open-ended
+ * ranges are valid. The quiet tenant's prefix sorts before it. */
+#define QUIET_PREFIX "/a/"
+#define GREEDY_PREFIX "/b/"
+#define GREEDY_END "/b0"
+#define KV "/etcdserverpb.KV/"
+#define LEASE "/etcdserverpb.Lease/"
+#define WATCH "/etcdserverpb.Watch/Watch"
+#define PICK(rng, ...)                           \
+    ((const uint64_t[]){__VA_ARGS__})[rng_below( \
+        rng, sizeof((const uint64_t[]){__VA_ARGS__}) / sizeof(uint64_t))]
+
+enum {
+    /* Only ends a run that hangs. No machine is so busy. */
+    DEADLINE_MS = 300000,
+    /* Below the default of --max-request-bytes. */
+    REQUEST_BYTES_MAX = 1500000,
+};
+
+/* ---- main.c ---- */
+extern struct url node_url;
+/* Prints the message and how to repeat the episode, and exits. Any thread. */
+void greedy_fail(const char *format, ...)
+    __attribute__((format(printf, 1, 2), noreturn));
+
+/* ---- calls.c ---- */
+struct user {
+    struct loop *loop;
+    struct grpc_channel *channel;
+    char token[256];
+};
+extern struct user root, greedy;
+
+/* The password is the name. */
+void user_log_in(struct user *u, struct loop *l, const char *name);
+/* Makes a call that must succeed, and empties `request`. The response is valid
+ * until the next call of this thread. */
+struct slice user_ask(struct user *u, const char *path, struct buf *request);
+/* The same, but passes each message of the response to `on_message`. */
+void user_stream(struct user *u, const char *path, struct buf *request,
+                 void (*on_message)(void *ctx, struct slice message));
+/* The last field with this number; all zero if it is missing. */
+struct proto_field field_of(struct slice message, uint32_t number);
+/* The revision in the header of a response. */
+uint64_t revision_of(struct slice response);
+/* Sends an HTTP request, a GET if `json` is empty, and returns the socket. */
+int http_ask(const struct user *u, const char *path, const char *json);
+/* Reads the response, keeps its beginning in `text`, and closes the socket.
+ * Returns whether the status is 200. */
+bool http_finish(int fd, struct buf *text);
+
+/* The first connection of a volley always reads promptly. */
+enum reader { READS_PROMPTLY, READS_SLOWLY, READS_NOTHING, ABANDONS_CALLS };
+
+/* Calls of the greedy tenant with one method. Any of them may be rejected. */
+struct volley {
+    const char *path;
+    void (*encode)(struct buf *b, struct rng *r, uint64_t index);
+    uint64_t count;
+    uint64_t window;           /* most open calls; 0: all */
+    uint64_t connection_count; /* 0: one */
+    uint64_t watch_count;      /* requests on each stream; 0: unary calls */
+    enum reader reader;
+    bool is_patient; /* waits for all calls, however long they take */
+    /* The rest is private. */
+    struct rng rng;
+    struct grpc_channel **channels;
+    struct timer *timer;
+    uint64_t sent, ended, answered, succeeded, ticks;
+};
+void volley_start(struct volley *v, struct rng *r);
+/* Waits for the calls, but once one has a response, only until the volley is
+ * two seconds old. Closes the connections, which abandons the others. Returns
+ * the number of successful calls, or of watch responses with events. */
+uint64_t volley_finish(struct volley *v);
+
+/* ---- requests.c ---- */
+/* The keys of an episode: the prefix, `id`, `shared_bytes` of padding, the
+ * index, and `tail_bytes` of padding. */
+struct data_set {
+    uint64_t id, count, shared_bytes, tail_bytes, value_bytes;
+    uint64_t lease;                    /* granted for each episode */
+    bool is_leased;                    /* the keys are attached to it */
+    uint64_t first_revision, revision; /* before and after they were written */
+};
+extern struct data_set data;
+
+/* Enclose an operation in a branch of a Txn. */
+struct marks {
+    size_t op, request;
+};
+struct marks op_begin(struct buf *b, uint32_t branch, uint32_t request);
+void op_end(struct buf *b, struct marks m);
+void add_key(struct buf *b, uint32_t field, uint64_t index);
+/* The number of keys that encode_fill() puts. */
+uint64_t keys_per_fill(void);
+/* Encoders for volleys. */
+void encode_fill(struct buf *b, struct rng *r, uint64_t index);
+void encode_rewrite(struct buf *b, struct rng *r, uint64_t index);
+void encode_put(struct buf *b, struct rng *r, uint64_t index);
+void encode_range(struct buf *b, struct rng *r, uint64_t index);
+void encode_stream(struct buf *b, struct rng *r, uint64_t index);
+void encode_delete(struct buf *b, struct rng *r, uint64_t index);
+void encode_reading_txn(struct buf *b, struct rng *r, uint64_t index);
+void encode_writing_txn(struct buf *b, struct rng *r, uint64_t index);
+void encode_watch(struct buf *b, struct rng *r, uint64_t index);
+void encode_lease(struct buf *b, struct rng *r, uint64_t index);
+void encode_lock(struct buf *b, struct rng *r, uint64_t index);
+
+/* ---- episodes.c ---- */
+enum shape { ANY_SHAPE, TINY_KEYS, LONG_KEYS, LARGE_VALUES, ORDINARY_KEYS };
+
+struct kind {
+    const char *name;
+    uint64_t (*run)(struct rng *r); /* returns the number of successes */
+    enum shape shape;
+    uint64_t successes_min; /* in a whole run */
+};
+extern const struct kind kinds[];
+extern const size_t kind_count;
+
+/* Writes a data set and runs the episode. Returns the number of successes. */
+uint64_t episode_run(const struct kind *k, uint64_t seed, struct rng *r);
+
+/* ---- quiet.c ---- */
+void quiet_start(void);
+/* Waits for a whole round of the quiet tenant's requests and their events.
+ * Returns the revision that its watch has reached. */
+uint64_t quiet_await_round(void);
+
+#endif

@@ -1,0 +1,140 @@
+/* The quiet tenant: the small requests of a Kubernetes, one after the other.
+ * Each must succeed. It has its own thread, so that it reads its responses
+ * while the generator is busy. */
+#include <pthread.h>
+#include <stdatomic.h>
+#include <unistd.h>
+
+#include "greedy.h"
+
+enum { KEYS = 50, VALUE_BYTES = 1000, PAUSE_US = 5000, TTL_S = 3600 };
+
+static struct user quiet;
+static atomic_ulong round_count, written_revision, watched_revision;
+
+static void quiet_on_events(void *ctx, struct slice message)
+{
+    struct proto_field f;
+    while (proto_next(&message, &f) > 0) {
+        if (f.number == WATCH_RESPONSE_CANCELED) {
+            greedy_fail("the quiet tenant's watch was canceled");
+        }
+        if (f.number == WATCH_RESPONSE_EVENTS) {
+            struct slice kv = field_of(f.bytes, EVENT_KV).bytes;
+            watched_revision = field_of(kv, KEY_VALUE_MOD_REVISION).value;
+        }
+    }
+}
+
+static void quiet_on_watch_end(void *ctx, enum grpc_code code, const char *why)
+{
+    greedy_fail("the quiet tenant's watch has ended: %s", why);
+}
+
+static void quiet_add_prefix(struct buf *b)
+{
+    proto_add_bytes(b, RANGE_REQUEST_KEY, slice_str(QUIET_PREFIX));
+    proto_add_bytes(b, RANGE_REQUEST_RANGE_END, slice_str("/a0"));
+}
+
+static void quiet_watch(uint64_t revision)
+{
+    static const struct grpc_client_handler handler = {quiet_on_events,
+                                                       quiet_on_watch_end};
+    const char *metadata[] = {"token", quiet.token, NULL};
+    struct buf b = BUF_INIT(SIZE_MAX);
+    size_t mark;
+    proto_begin(&b, WATCH_REQUEST_CREATE_REQUEST, &mark);
+    quiet_add_prefix(&b);
+    proto_add_u64(&b, WATCH_CREATE_REQUEST_START_REVISION, revision);
+    proto_add_u64(&b, WATCH_CREATE_REQUEST_PREV_KV, 1);
+    proto_end(&b, mark);
+    grpc_client_send_bytes(
+        grpc_client_start(quiet.channel, WATCH, metadata, 0, &handler, NULL),
+        buf_slice(&b));
+    buf_release(&b);
+}
+
+static void quiet_add_put(struct buf *b, struct slice key, uint64_t lease)
+{
+    static const uint8_t value[VALUE_BYTES];
+    proto_add_bytes(b, PUT_REQUEST_KEY, key);
+    proto_add_bytes(b, PUT_REQUEST_VALUE, slice_of(value, sizeof value));
+    proto_add_u64(b, PUT_REQUEST_LEASE, lease);
+}
+
+/* Replaces the key if it has this revision, and otherwise reads it. */
+static void quiet_swap(struct slice key, uint64_t revision)
+{
+    struct buf b = BUF_INIT(SIZE_MAX);
+    size_t mark;
+    proto_begin(&b, TXN_REQUEST_COMPARE, &mark);
+    proto_add_u64(&b, COMPARE_TARGET, 2 /* MOD */);
+    proto_add_bytes(&b, COMPARE_KEY, key);
+    proto_add_u64(&b, COMPARE_MOD_REVISION, revision);
+    proto_end(&b, mark);
+    struct marks m = op_begin(&b, TXN_REQUEST_SUCCESS, REQUEST_OP_REQUEST_PUT);
+    quiet_add_put(&b, key, 0);
+    op_end(&b, m);
+    m = op_begin(&b, TXN_REQUEST_FAILURE, REQUEST_OP_REQUEST_RANGE);
+    proto_add_bytes(&b, RANGE_REQUEST_KEY, key);
+    op_end(&b, m);
+    struct slice response = user_ask(&quiet, KV "Txn", &b);
+    if (!field_of(response, TXN_RESPONSE_SUCCEEDED).value) {
+        greedy_fail("the quiet tenant's comparison has failed");
+    }
+    written_revision = revision_of(response);
+}
+
+static void *quiet_run(void *ctx)
+{
+    struct buf b = BUF_INIT(SIZE_MAX);
+    struct loop *l;
+    loop_new(&l);
+    user_log_in(&quiet, l, "quiet");
+    proto_add_u64(&b, LEASE_GRANT_REQUEST_TTL, TTL_S);
+    struct slice granted = user_ask(&quiet, LEASE "LeaseGrant", &b);
+    uint64_t lease = field_of(granted, LEASE_GRANT_RESPONSE_ID).value;
+    quiet_watch(revision_of(granted) + 1);
+    for (;; round_count++) {
+        usleep(PAUSE_US);
+        char name[] = QUIET_PREFIX "A";
+        name[sizeof name - 2] += round_count % KEYS;
+        struct slice key = slice_str(name);
+        quiet_add_put(&b, key, lease);
+        quiet_swap(key, revision_of(user_ask(&quiet, KV "Put", &b)));
+        proto_add_bytes(&b, RANGE_REQUEST_KEY, key);
+        user_ask(&quiet, KV "Range", &b);
+        quiet_add_prefix(&b);
+        user_ask(&quiet, KV "Range", &b);
+        proto_add_u64(&b, LEASE_KEEP_ALIVE_REQUEST_ID, lease);
+        struct slice renewed = user_ask(&quiet, LEASE "LeaseKeepAlive", &b);
+        if (field_of(renewed, LEASE_KEEP_ALIVE_RESPONSE_TTL).value != TTL_S) {
+            greedy_fail("the quiet tenant has lost its lease");
+        }
+    }
+    return NULL;
+}
+
+void quiet_start(void)
+{
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, quiet_run, NULL) != 0) {
+        greedy_fail("cannot start a thread");
+    }
+}
+
+uint64_t quiet_await_round(void)
+{
+    for (uint64_t goal = round_count + 2; round_count < goal;) {
+        usleep(1000);
+    }
+    uint64_t revision = written_revision;
+    for (int waited_ms = 0; watched_revision < revision; waited_ms++) {
+        if (waited_ms > DEADLINE_MS) {
+            greedy_fail("the quiet tenant's watch receives no events");
+        }
+        usleep(1000);
+    }
+    return revision;
+}

@@ -1,0 +1,289 @@
+/* Encodes the greedy tenant's requests for the current data set. Sizes are
+ * drawn from a logarithmic scale, so that some requests are just below each
+ * limit of the node, wherever it is. */
+#include "greedy.h"
+
+enum {
+    OPS_MAX = 128, /* the default of --max-txn-ops */
+    /* Range, DeleteRange and WatchCreate have their keys in these fields. */
+    KEY = 1,
+    RANGE_END = 2,
+};
+
+struct data_set data;
+
+static void add_padding(struct buf *b, uint64_t size)
+{
+    buf_reserve(b, size);
+    memset(b->data + b->size, 'x', size);
+    b->size += size;
+}
+
+void add_key(struct buf *b, uint32_t field, uint64_t index)
+{
+    size_t mark;
+    proto_begin(b, field, &mark);
+    buf_printf(b, GREEDY_PREFIX "%lu/", (unsigned long)data.id);
+    add_padding(b, data.shared_bytes);
+    buf_printf(b, "%07lu", (unsigned long)index);
+    add_padding(b, data.tail_bytes);
+    proto_end(b, mark);
+}
+
+/* An upper bound for a key and the fields around it. */
+static uint64_t key_bytes(void)
+{
+    return data.shared_bytes + data.tail_bytes + 64;
+}
+
+/* Adds a range of about count / 2^shift keys. With 0 it is the whole prefix, or
+ * open-ended. */
+static void add_span(struct buf *b, struct rng *r, uint64_t shift,
+                     uint32_t key_field, uint32_t end_field)
+{
+    if (shift == 0) {
+        proto_add_bytes(b, key_field, slice_str(GREEDY_PREFIX));
+        proto_add_bytes(b, end_field,
+                        PICK(r, 0, 1) ? slice_str(GREEDY_END)
+                                      : slice_of("", 1));
+        return;
+    }
+    uint64_t count = 1 + (data.count >> shift);
+    uint64_t first = PICK(r, 0, 1) * rng_below(r, data.count - count + 1);
+    add_key(b, key_field, first);
+    add_key(b, end_field, first + count);
+}
+
+static uint64_t draw_shift(struct rng *r)
+{
+    return PICK(r, 0, 0, 0, 1, 1, 2, 3, 5, 8);
+}
+
+static uint64_t draw_old_revision(struct rng *r)
+{
+    return data.first_revision +
+           rng_below(r, data.revision - data.first_revision + 1);
+}
+
+static void add_put(struct buf *b, uint64_t index, bool ignores_value,
+                    bool wants_previous)
+{
+    add_key(b, PUT_REQUEST_KEY, index % data.count);
+    if (!ignores_value) {
+        size_t mark;
+        proto_begin(b, PUT_REQUEST_VALUE, &mark);
+        add_padding(b, data.value_bytes);
+        proto_end(b, mark);
+    }
+    proto_add_u64(b, PUT_REQUEST_LEASE, data.is_leased ? data.lease : 0);
+    proto_add_u64(b, PUT_REQUEST_PREV_KV, wants_previous);
+    proto_add_u64(b, PUT_REQUEST_IGNORE_VALUE, ignores_value);
+}
+
+static void add_range(struct buf *b, struct rng *r, uint64_t shift)
+{
+    add_span(b, r, shift, KEY, RANGE_END);
+    proto_add_u64(b, RANGE_REQUEST_LIMIT, PICK(r, 0, 0, 0, 1, 500));
+    proto_add_u64(b, RANGE_REQUEST_REVISION,
+                  PICK(r, 0, 0, 1) * draw_old_revision(r));
+    proto_add_u64(b, RANGE_REQUEST_SERIALIZABLE, PICK(r, 0, 1));
+    proto_add_u64(b, RANGE_REQUEST_KEYS_ONLY, PICK(r, 0, 0, 0, 1));
+    proto_add_u64(b, RANGE_REQUEST_COUNT_ONLY, PICK(r, 0, 0, 0, 0, 1));
+}
+
+static void add_order(struct buf *b, struct rng *r)
+{
+    if (PICK(r, 0, 1)) {
+        proto_add_u64(b, RANGE_REQUEST_SORT_ORDER, 1 + rng_below(r, 2));
+        proto_add_u64(b, RANGE_REQUEST_SORT_TARGET, rng_below(r, 5));
+    }
+}
+
+struct marks op_begin(struct buf *b, uint32_t branch, uint32_t request)
+{
+    struct marks m;
+    proto_begin(b, branch, &m.op);
+    proto_begin(b, request, &m.request);
+    return m;
+}
+
+void op_end(struct buf *b, struct marks m)
+{
+    proto_end(b, m.request);
+    proto_end(b, m.op);
+}
+
+/* ---- many puts in one Txn ---- */
+
+static uint64_t puts_that_fit(uint64_t value_bytes)
+{
+    uint64_t count = REQUEST_BYTES_MAX / (key_bytes() + value_bytes);
+    count = count < data.count ? count : data.count;
+    return count < 4096 ? count : 4096;
+}
+
+uint64_t keys_per_fill(void)
+{
+    return puts_that_fit(data.value_bytes);
+}
+
+/* A nested Txn may have the operations that its parents leave, so 64 times 64
+ * puts is the most for two levels. */
+static void add_puts(struct buf *b, uint64_t first, uint64_t count,
+                     bool ignores_value, bool wants_previous)
+{
+    for (uint64_t i = 0; i < count;) {
+        struct marks txn =
+            op_begin(b, TXN_REQUEST_SUCCESS, REQUEST_OP_REQUEST_TXN);
+        do {
+            struct marks put =
+                op_begin(b, TXN_REQUEST_SUCCESS, REQUEST_OP_REQUEST_PUT);
+            add_put(b, first + i, ignores_value, wants_previous);
+            op_end(b, put);
+        } while (++i < count && i % 64);
+        op_end(b, txn);
+    }
+}
+
+void encode_fill(struct buf *b, struct rng *r, uint64_t index)
+{
+    add_puts(b, index * keys_per_fill(), keys_per_fill(), false, false);
+}
+
+void encode_rewrite(struct buf *b, struct rng *r, uint64_t index)
+{
+    uint64_t count = 1 + ((puts_that_fit(0) - 1) >> draw_shift(r));
+    add_puts(b, index * count, count, true, PICK(r, 0, 1));
+}
+
+/* ---- deep and wide Txns ---- */
+
+struct txn_plan {
+    uint64_t width, shift;
+    uint32_t request; /* of the innermost operations; 0: only comparisons */
+    bool has_compares;
+};
+
+static void add_txn(struct buf *b, struct rng *r, const struct txn_plan *p,
+                    uint64_t depth)
+{
+    for (uint64_t i = 0; i < p->width; i++) {
+        if (b->size + 4 * key_bytes() > REQUEST_BYTES_MAX) {
+            return;
+        }
+        if (p->has_compares || !p->request) {
+            /* It holds for every key, so that all of them are read. */
+            size_t mark;
+            proto_begin(b, TXN_REQUEST_COMPARE, &mark);
+            proto_add_u64(b, COMPARE_RESULT, 3 /* NOT_EQUAL */);
+            proto_add_u64(b, COMPARE_TARGET, PICK(r, 2, 3) /* MOD, VALUE */);
+            add_span(b, r, p->shift, COMPARE_KEY, COMPARE_RANGE_END);
+            proto_add_bytes(b, COMPARE_VALUE, slice_str("y"));
+            proto_end(b, mark);
+        }
+        uint32_t request = depth > 1 ? REQUEST_OP_REQUEST_TXN : p->request;
+        if (!request) {
+            continue;
+        }
+        struct marks m = op_begin(b, TXN_REQUEST_SUCCESS, request);
+        if (depth > 1) {
+            add_txn(b, r, p, depth - 1);
+        } else if (request == REQUEST_OP_REQUEST_RANGE) {
+            add_range(b, r, p->shift);
+            add_order(b, r);
+        } else {
+            add_span(b, r, p->shift, KEY, RANGE_END);
+            proto_add_u64(b, DELETE_RANGE_REQUEST_PREV_KV, PICK(r, 0, 1));
+        }
+        op_end(b, m);
+    }
+}
+
+/* Leaves room for one more operation. */
+static void add_drawn_txn(struct buf *b, struct rng *r, uint32_t request)
+{
+    uint64_t depth = PICK(r, 1, 1, 1, 2, 3, 12, OPS_MAX - 1);
+    struct txn_plan p = {.request = request};
+    p.width = 1 + (((OPS_MAX - 1) / depth - 1) >> PICK(r, 0, 0, 2, 4, 6));
+    p.shift = PICK(r, 0, 0, 1, 3, 5, 7, 10, 13, 20);
+    p.has_compares = PICK(r, 0, 1);
+    add_txn(b, r, &p, depth);
+}
+
+void encode_reading_txn(struct buf *b, struct rng *r, uint64_t index)
+{
+    add_drawn_txn(b, r, PICK(r, 0, REQUEST_OP_REQUEST_RANGE));
+}
+
+void encode_writing_txn(struct buf *b, struct rng *r, uint64_t index)
+{
+    /* Deletions are rare, because they leave nothing to read for the others. */
+    if (rng_below(r, 6) == 0) {
+        add_drawn_txn(b, r, REQUEST_OP_REQUEST_DELETE_RANGE);
+        return;
+    }
+    struct marks m = op_begin(b, TXN_REQUEST_SUCCESS, REQUEST_OP_REQUEST_PUT);
+    proto_add_bytes(b, PUT_REQUEST_KEY, slice_str(GREEDY_PREFIX "written"));
+    op_end(b, m);
+    encode_reading_txn(b, r, index);
+}
+
+/* ---- other requests ---- */
+
+void encode_put(struct buf *b, struct rng *r, uint64_t index)
+{
+    bool ignores_value = PICK(r, 0, 1);
+    add_put(b, index, ignores_value, PICK(r, 0, 1));
+}
+
+void encode_range(struct buf *b, struct rng *r, uint64_t index)
+{
+    add_range(b, r, draw_shift(r));
+    add_order(b, r);
+}
+
+/* RangeStream supports no other order than that of the keys. */
+void encode_stream(struct buf *b, struct rng *r, uint64_t index)
+{
+    add_range(b, r, draw_shift(r));
+}
+
+void encode_delete(struct buf *b, struct rng *r, uint64_t index)
+{
+    add_span(b, r, draw_shift(r), KEY, RANGE_END);
+    proto_add_u64(b, DELETE_RANGE_REQUEST_PREV_KV, PICK(r, 0, 1, 1));
+}
+
+void encode_watch(struct buf *b, struct rng *r, uint64_t index)
+{
+    size_t mark;
+    proto_begin(b, WATCH_REQUEST_CREATE_REQUEST, &mark);
+    add_span(b, r, draw_shift(r), KEY, RANGE_END);
+    proto_add_u64(b, WATCH_CREATE_REQUEST_START_REVISION,
+                  PICK(r, 0, 1) * draw_old_revision(r));
+    proto_add_u64(b, WATCH_CREATE_REQUEST_PREV_KV, PICK(r, 0, 1, 1));
+    proto_add_u64(b, WATCH_CREATE_REQUEST_FRAGMENT, PICK(r, 0, 1));
+    proto_end(b, mark);
+}
+
+/* For LeaseTimeToLive, which lists the keys, and for LeaseRevoke, which ignores
+ * the second field. */
+void encode_lease(struct buf *b, struct rng *r, uint64_t index)
+{
+    proto_add_u64(b, LEASE_TIME_TO_LIVE_REQUEST_ID, data.lease);
+    proto_add_u64(b, LEASE_TIME_TO_LIVE_REQUEST_KEYS, 1);
+}
+
+/* Every key under the name counts as an earlier holder of the lock, so a call
+ * with the name of the data set searches it and then waits. */
+void encode_lock(struct buf *b, struct rng *r, uint64_t index)
+{
+    size_t mark;
+    proto_begin(b, LOCK_REQUEST_NAME, &mark);
+    buf_printf(b, GREEDY_PREFIX "%lu", (unsigned long)data.id);
+    if (index % 8 == 0) {
+        buf_printf(b, "-free-%lu", (unsigned long)index);
+    }
+    proto_end(b, mark);
+    proto_add_u64(b, LOCK_REQUEST_LEASE, data.lease);
+}
