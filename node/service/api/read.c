@@ -154,6 +154,10 @@ static bool api_read_next_slice(struct read_call *r)
         api_read_take_revision(r);
         return false;
     }
+    if (err == 0 && ranges->parts.size &&
+        ranges->parts.size > grpc_call_response_bytes_max(call)) {
+        err = API_HTTP_RESPONSE_TOO_LARGE;
+    }
     if (err == 0 && (!r->has_jobs || ranges->at < ranges->count)) {
         err = r->has_jobs ? api_ranges_count(ranges) : 0;
         if (err == 0) {

@@ -230,6 +230,8 @@ void grpc_send_parts(struct grpc_call *c, struct slice head,
 void grpc_finish(struct grpc_call *c, enum grpc_code code, const char *text);
 /* grpc_send + grpc_finish(OK). */
 void grpc_reply(struct grpc_call *c, const ProtobufCMessage *message);
+/* The largest message that the call's client can receive. */
+uint32_t grpc_call_response_bytes_max(const struct grpc_call *c);
 /* Number of bytes in all messages that were sent. */
 uint64_t grpc_call_sent(const struct grpc_call *c);
 /* A pointer for the module that measures load; NULL until it is set. */

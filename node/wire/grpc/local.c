@@ -82,6 +82,12 @@ void grpc_local_open(struct grpc_client_call *client, const char *path,
 
 /* ---- the server's side ---- */
 
+uint32_t grpc_call_response_bytes_max(const struct grpc_call *c)
+{
+    bool is_local = c->front == NULL && c->local;
+    return is_local ? grpc_local_bytes_max(c->server) : INT32_MAX;
+}
+
 static size_t grpc_local_chunk_bytes(const struct h2_chunk *chunk)
 {
     return chunk->size + (chunk->tail ? chunk->tail->size : 0);

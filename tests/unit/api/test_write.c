@@ -280,6 +280,25 @@ static void short_of_memory_only_large_responses_wait(void **state)
     expect_and_end(&write, GRPC_OK);
 }
 
+static void a_read_ends_when_its_client_cannot_receive_it(void **state)
+{
+    struct grpc_call c;
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    q.key = data_of("m");
+    q.range_end = data_of("n");
+    q.serializable = true;
+    uint64_t before = mvcc_work(fake.store.mvcc);
+    call_init(&c, "/etcdserverpb.KV/Range");
+    c.response_bytes_max = 1000;
+    call_pb(&c, &q);
+    for (int i = 0; !c.finished && i < 1000; i++) {
+        api_later_fire(fake.api);
+    }
+    expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
+    assert_true(mvcc_work(fake.store.mvcc) - before <
+                KEYS * (ROW + VALUE_BYTES) / 2);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -288,6 +307,7 @@ int main(void)
         TEST(heavy_writes_take_turns_and_light_ones_pass),
         TEST(leases_stay_small_enough_to_be_revoked),
         TEST(the_reservation_covers_the_work),
+        TEST(a_read_ends_when_its_client_cannot_receive_it),
         TEST(short_of_memory_only_large_responses_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
