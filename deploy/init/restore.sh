@@ -78,9 +78,11 @@ own_entries() {
 }
 
 if [ -e "$restoring" ]; then
-    # Deletes the files of an interrupted restoration. If the log's folder is a mount point, only
-    # its contents can be deleted.
-    rm -rf "$member" "$wal" 2>/dev/null || true
+    # An interrupted restore may have moved its log, but $member appears only in its last step.
+    # If the log's folder is a mount point, only its contents can be deleted.
+    if [ -e "$restoring/data/member" ] && [ ! -e "$member" ]; then
+        rm -rf "$wal" 2>/dev/null || true
+    fi
     rm -rf "$restoring"
     [ -n "$is_only" ] || exec cofre "$@"
 fi
@@ -120,6 +122,7 @@ if [ -n "${ETCD_WAL_DIR:-}" ]; then
     mkdir -p "$wal"
     mv "$restoring"/data/member/wal/* "$wal/"
     rmdir "$restoring/data/member/wal"
+    sync
 fi
 mv "$restoring/data/member" "$member"
 sync

@@ -115,8 +115,8 @@ ended() { # NUMBER
 
 @test "an interrupted restore starts again; also with a separate log folder" {
     local data=$DIR/1/data
-    mkdir -p "$data/restoring" "$data/member" "$DIR/log"
-    touch "$data/member/store.mdb" "$DIR/log/0.wal"
+    mkdir -p "$data/restoring/data/member" "$DIR/log"
+    touch "$data/restoring/data/member/store.mdb" "$DIR/log/0.wal"
     start 1 HostIP="$NET.1" COFRE_RESTORE="$DIR/backup.db" \
         ETCD_DATA_DIR="$data" ETCD_WAL_DIR="$DIR/log"
     wait_for 30 value 1 /old 1
@@ -124,9 +124,12 @@ ended() { # NUMBER
     [ ! -e "$data/restoring" ]
     [ ! -e "$data/member/wal" ]
     host_end 1
+    # What is left of an interrupted restore does not make a member's data disposable.
+    mkdir -p "$data/restoring/data/member"
     start 1 HostIP="$NET.1" COFRE_RESTORE="$DIR/backup.db" \
         ETCD_DATA_DIR="$data" ETCD_WAL_DIR="$DIR/log"
     wait_for 30 value 1 /more 1
+    [ ! -e "$data/restoring" ]
 }
 
 @test "with a time: the state of that second" {
