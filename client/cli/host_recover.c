@@ -30,7 +30,7 @@ struct recover_member {
     const char *name;
     bool is_voter, answers, has_leader;
     bool lacks_store;     /* it waits for the store of another member */
-    bool has_witness;     /* its cluster has one, or is setting one up */
+    bool has_witness;     /* its cluster has or needs a witness */
     uint64_t term, index; /* position of the last log entry */
 };
 

@@ -74,7 +74,7 @@ static void count_scanned(void *ctx, struct slice message)
 
 /* Scans at the revision of the list, because the quiet tenant keeps writing and
  * an abandoned write may still be applied. */
-static void check_counts(void)
+static void greedy_check_counts(void)
 {
     struct buf b = BUF_INIT(SIZE_MAX);
     struct slice response = user_ask(&root, "/cofre.Limits/List", &b);
@@ -127,7 +127,7 @@ static uint64_t check_work_and_alarms(void)
 
 /* Deletes the data set in parts that are below the limit of a write. Without a
  * compaction its history burdens the next episode. */
-static void clean_up(bool compacts)
+static void greedy_clean_up(bool compacts)
 {
     struct buf b = BUF_INIT(SIZE_MAX);
     uint64_t step = 4 * keys_per_fill();
@@ -155,8 +155,8 @@ static uint64_t run_and_check(const struct kind *k)
     uint64_t succeeded = episode_run(k, seed, &r);
     quiet_await_round();
     uint64_t work = check_work_and_alarms();
-    check_counts();
-    clean_up(compacts || succeeded == 0);
+    greedy_check_counts();
+    greedy_clean_up(compacts || succeeded == 0);
     check_work_and_alarms();
     printf("    %lu succeeded in %lu ms; most work in a pass: %lu MiB\n",
            succeeded, loop_clock_ms(root.loop) - began_ms, work >> 20);

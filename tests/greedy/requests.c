@@ -65,8 +65,8 @@ static uint64_t draw_old_revision(struct rng *r)
            rng_below(r, data.revision - data.first_revision + 1);
 }
 
-static void add_put(struct buf *b, uint64_t index, bool ignores_value,
-                    bool wants_previous)
+static void requests_add_put(struct buf *b, uint64_t index, bool ignores_value,
+                             bool wants_previous)
 {
     add_key(b, PUT_REQUEST_KEY, index % data.count);
     if (!ignores_value) {
@@ -138,7 +138,7 @@ static void add_puts(struct buf *b, uint64_t first, uint64_t count,
         do {
             struct marks put =
                 op_begin(b, TXN_REQUEST_SUCCESS, REQUEST_OP_REQUEST_PUT);
-            add_put(b, first + i, ignores_value, wants_previous);
+            requests_add_put(b, first + i, ignores_value, wants_previous);
             op_end(b, put);
         } while (++i < count && i % 64);
         op_end(b, txn);
@@ -160,12 +160,13 @@ void encode_rewrite(struct buf *b, struct rng *r, uint64_t index)
 
 struct txn_plan {
     uint64_t width, shift;
-    uint32_t request; /* of the innermost operations; 0: only comparisons */
+    uint32_t request; /* The kind of the innermost operations; 0: there are only
+                         comparisons. */
     bool has_compares;
 };
 
-static void add_txn(struct buf *b, struct rng *r, const struct txn_plan *p,
-                    uint64_t depth)
+static void requests_add_txn(struct buf *b, struct rng *r,
+                             const struct txn_plan *p, uint64_t depth)
 {
     for (uint64_t i = 0; i < p->width; i++) {
         if (b->size + 4 * key_bytes() > REQUEST_BYTES_MAX) {
@@ -187,7 +188,7 @@ static void add_txn(struct buf *b, struct rng *r, const struct txn_plan *p,
         }
         struct marks m = op_begin(b, TXN_REQUEST_SUCCESS, request);
         if (depth > 1) {
-            add_txn(b, r, p, depth - 1);
+            requests_add_txn(b, r, p, depth - 1);
         } else if (request == REQUEST_OP_REQUEST_RANGE) {
             add_range(b, r, p->shift);
             add_order(b, r);
@@ -207,7 +208,7 @@ static void add_drawn_txn(struct buf *b, struct rng *r, uint32_t request)
     p.width = 1 + (((OPS_MAX - 1) / depth - 1) >> PICK(r, 0, 0, 2, 4, 6));
     p.shift = PICK(r, 0, 0, 1, 3, 5, 7, 10, 13, 20);
     p.has_compares = PICK(r, 0, 1);
-    add_txn(b, r, &p, depth);
+    requests_add_txn(b, r, &p, depth);
 }
 
 void encode_reading_txn(struct buf *b, struct rng *r, uint64_t index)
@@ -233,7 +234,7 @@ void encode_writing_txn(struct buf *b, struct rng *r, uint64_t index)
 void encode_put(struct buf *b, struct rng *r, uint64_t index)
 {
     bool ignores_value = PICK(r, 0, 1);
-    add_put(b, index, ignores_value, PICK(r, 0, 1));
+    requests_add_put(b, index, ignores_value, PICK(r, 0, 1));
 }
 
 void encode_range(struct buf *b, struct rng *r, uint64_t index)

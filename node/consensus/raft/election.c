@@ -403,8 +403,8 @@ static void note_vote(struct raft *r, const struct raft_message *m,
 
 /* Whether the candidate lacks only entries that are neither durable here nor
  * known to be committed. */
-static bool lacks_only_unstable(const struct raft_log *l,
-                                const struct raft_message *m)
+static bool raft_election_lacks_only_unstable(const struct raft_log *l,
+                                              const struct raft_message *m)
 {
     return m->index >= l->stable && m->index >= l->commit &&
            m->index < raft_log_last(l) &&
@@ -425,8 +425,10 @@ void raft_election_vote_requested(struct raft *r, const struct raft_message *m)
         raft_epochs_note_conflict(r, m);
         return;
     }
-    /* Nor does one that this member could only beat once its disk responds. */
-    if (pre && r->conf.witness && lacks_only_unstable(&r->log, m)) {
+    /* For the same reason a pre-vote is not rejected because of unstable
+     * entries. If the disk hangs, this member cannot become the leader. */
+    if (pre && r->conf.witness &&
+        raft_election_lacks_only_unstable(&r->log, m)) {
         return;
     }
     granted |= can_vote && HAS_BUG(VOTE_FOR_OLDER);

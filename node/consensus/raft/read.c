@@ -146,7 +146,7 @@ int raft_read_requested(struct raft *r, struct raft_message *m)
             return ERR_PROTOCOL;
         }
         /* Only heartbeats show whether the sender is on this leader's branch,
-         * and only members get them. */
+         * and only members get heartbeats. */
         if (raft_progress_find(r, m->from) == NULL) {
             return ERR_DROPPED;
         }

@@ -113,7 +113,8 @@ struct api_config {
     uint64_t quota_bytes; /* 0: no quota */
     uint32_t request_bytes_max;
     uint32_t txn_ops_max;
-    uint64_t write_work_max; /* of one write, see mvcc_work() */
+    /* The most work that one write may cause, in the unit of mvcc_work(). */
+    uint64_t write_work_max;
     uint64_t election_timeout_ms;
     uint64_t request_timeout_ms;
     bool strict_reconfig; /* refuse changes that could lose the quorum */

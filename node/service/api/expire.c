@@ -15,7 +15,7 @@ static void expire_revoked(struct replica_proposal *p, int err)
     apply_out_release(&r->out);
 }
 
-/* NULL: too many revocations are pending, or too many of their keys. */
+/* NULL: too many revocations are pending, or they delete too many keys. */
 static struct api_revoke *expire_free_slot(struct api *a)
 {
     struct api_revoke *slot = NULL;

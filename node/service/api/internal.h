@@ -186,7 +186,7 @@ struct api_call {
     struct apply_out out;
     uint32_t proposed_bytes;
     struct api_reserved reserved;
-    struct api_queued_write *queued; /* NULL: it does not wait in write.c */
+    struct api_queued_write *queued; /* NULL: the call is not queued */
     struct api_entry entry;          /* the last proposed entry */
     int64_t granted_lease;           /* id in LeaseGrant */
     /* For api_explain_slow(): when the call proposed or requested a read index,

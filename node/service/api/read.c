@@ -247,7 +247,8 @@ static void api_read_serve(struct api_call *c)
     api_read_in_slices(a, &c->wait, api_read_continue);
 }
 
-/* Short of memory: responds if one slice is enough and the tenant has room. */
+/* While memory is short, a read is served only if it needs one slice and its
+ * tenant has room for the response. */
 static bool api_read_serve_small(struct read_call *r)
 {
     struct api *a = r->base.api;

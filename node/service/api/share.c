@@ -3,8 +3,8 @@
  * wait. A held call keeps its stream open, so a client with a bounded number of
  * calls sends no more; a held stream of watches is stopped by flow control.
  * Renewals of leases, health checks, Status, logins and all calls of root are
- * never held, and nothing is while no limit is set: a client's small lists
- * would wait behind its large ones.
+ * never held. While no limit is set, no request is held, because a client's
+ * small lists would wait behind its large ones.
  */
 #include "internal.h"
 

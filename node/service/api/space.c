@@ -241,9 +241,8 @@ static int api_space_check(struct api *a, const struct auth_caller *who,
 
 /* ---- reservations ---- */
 
-static void api_space_reserve(struct api_call *c, struct api_growth g)
+static void api_space_reserve(struct api_reserved *r, struct api_growth g)
 {
-    struct api_reserved *r = &c->reserved;
     quota_reserve(g.account, &g.claim);
     if (r->count == 0) {
         r->first = g;
@@ -282,7 +281,7 @@ static int api_space_commit(struct api_call *c, const struct auth_caller *who,
     }
     for (size_t k = 0; k < count; k++) {
         for (size_t i = 0; i < plans[k].count && err == 0; i++) {
-            api_space_reserve(c, plans[k].items[i]);
+            api_space_reserve(&c->reserved, plans[k].items[i]);
         }
         free(plans[k].items);
     }
@@ -321,7 +320,7 @@ int api_space_reserve_put(struct api_call *c, const struct proto_put *put)
         !put->ignore_value) {
         int err = api_footprint_check(a, account, size);
         if (err == 0) {
-            api_space_reserve(c,
+            api_space_reserve(&c->reserved,
                               (struct api_growth){account, {size, size, size}});
         }
         return err;

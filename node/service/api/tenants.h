@@ -38,13 +38,15 @@ struct api_tenant {
     uint32_t stream_count; /* streams of watches */
     int64_t watch_count;
     struct {
-        /* Of the writes that are proposed and not applied: their work, the sum
-         * of apply_shape.added, and its highest value since there was none. */
+        /* These describe the writes that are proposed and not applied. `added`
+         * is the sum of apply_shape.added, and `largest` is its highest value
+         * since no write was pending. */
         uint64_t work, added, largest;
         struct list queue, in_queued; /* the link in api_writes.tenants */
         uint64_t queued_work;
     } writes;
-    /* The part of its allowance that it has used in that shortage. */
+    /* The tenant has used `shortage_bytes` of its allowance during the shortage
+     * with this number. */
     uint64_t shortage, shortage_bytes;
     struct table_link link;
     struct list in_all;

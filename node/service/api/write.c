@@ -4,18 +4,19 @@
  * their responses, are bounded.
  *
  * While little is reserved, a write without ranges reserves its worst case, and
- * the store is not read. Any other waits in its tenant's queue, where it is
- * weighed in slices. The later writes of the tenant wait behind it, so only its
- * earlier ones can add to the work, and these are known.
+ * the store is not read. Any other write waits in its tenant's queue, where it
+ * is weighed in slices. The later writes of the tenant wait behind it, so only
+ * its earlier ones can add to the work, and these are known.
  */
 #include <inttypes.h>
 
 #include "internal.h"
 
 enum {
-    /* Fractions of the limit for one write: */
-    UNWEIGHED_DIVISOR = 4, /* reserved by worst cases */
-    LIGHT_DIVISOR = 64,    /* what a tenant may have whatever others do */
+    /* Writes that are not weighed may reserve this fraction of the limit. */
+    UNWEIGHED_DIVISOR = 4,
+    /* A tenant may reserve this fraction regardless of other tenants. */
+    LIGHT_DIVISOR = 64,
 };
 
 /* A write in a tenant's queue; in the call's memory. */
@@ -161,7 +162,7 @@ static enum write_progress api_write_step(struct api_queued_write *q)
     struct apply_weighing *g = &q->weighing;
     uint64_t limit = a->config.write_work_max;
     if (g->spans == NULL) {
-        apply_weigh_begin(a->config.apply, &q->write, g);
+        apply_weigh_begin(a->config.apply, &q->write, &q->shape, g);
         q->unseen = t->writes.added;
         q->largest = t->writes.largest;
     }
@@ -178,7 +179,8 @@ static enum write_progress api_write_step(struct api_queued_write *q)
                                          : q->shape.value_count * q->largest;
     uint64_t work = own + unseen;
     if (work > limit && t->writes.work == 0) {
-        apply_weigh_end(g); /* nothing is unseen any more */
+        apply_weigh_end(
+            g); /* All earlier writes are applied, so weigh again. */
         return WRITE_WEIGHS;
     }
     bool fits = t->writes.work + work <= limit / LIGHT_DIVISOR ||
@@ -190,14 +192,14 @@ static enum write_progress api_write_step(struct api_queued_write *q)
                    : api_write_reject(q, API_TOO_MANY_REQUESTS);
     }
     api_write_dequeue(c);
-    /* Its leases may have grown while it has waited. */
+    /* The leases may have gained keys while the write was queued. */
     const struct apply_shape shape = apply_shape_of(a->config.apply, &q->write);
     api_write_propose(c, t, &q->write, &shape, work, q->proceed);
     return WRITE_LEFT;
 }
 
-/* Advances the first writes of the tenants in turn. True: all that are left
- * have to wait. */
+/* Advances the first writes of the tenants in turn. True: all remaining
+ * writes have to wait. */
 static bool api_write_run(struct api_wait *w)
 {
     struct api *a = container_of(w, struct api, writes.job);

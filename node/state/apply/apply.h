@@ -221,8 +221,8 @@ const struct apply_alarm *apply_alarms(const struct apply *a,
 bool apply_alarm_active(const struct apply *a, int32_t type);
 
 /* ---- the work of a write, in the unit of mvcc_work() ---- */
-/* It is estimated before the write is proposed, since an entry is applied in
- * one step and cannot be rejected then. Both branches of a Txn count. */
+/* The work is estimated before the write is proposed, since an entry is applied
+ * in one step and cannot be rejected then. Both branches of a Txn count. */
 
 struct apply_write {
     /* The request is one of these four. */
@@ -233,15 +233,15 @@ struct apply_write {
     struct slice message; /* the encoded request */
 };
 
-/* What is known without the store. */
+/* What is known about a write without reading the store. */
 struct apply_shape {
-    uint64_t work;  /* that of the request itself */
-    uint64_t added; /* the work of reading all that it puts */
-    /* How often it reads or copies the value of a single key. */
+    uint64_t work;  /* The work of handling the request's own bytes. */
+    uint64_t added; /* The work of reading everything that the write puts. */
+    /* How often the write reads or copies the value of a single key. */
     uint32_t value_count;
-    uint32_t span_count; /* these keys, and its ranges */
+    uint32_t span_count; /* The number of such keys and of ranges. */
     bool has_range;
-    /* The most work of revoking a lease that it attaches a key to. */
+    /* The most work of revoking a lease that the write attaches a key to. */
     uint64_t lease_work;
 };
 struct apply_shape apply_shape_of(const struct apply *a,
@@ -256,13 +256,15 @@ struct apply_weighing {
     /* The most spans that have a key in common. A key that is put before the
      * write is applied adds its work so many times. */
     uint32_t depth;
-    uint64_t work;  /* found so far */
-    uint64_t bytes; /* those of them that may be part of the response */
+    uint64_t work;  /* The work that the steps have found so far. */
+    uint64_t bytes; /* An upper bound of the size of the response. */
 };
 /* The keys of the write must outlive the weighing. */
 void apply_weigh_begin(const struct apply *a, const struct apply_write *w,
+                       const struct apply_shape *shape,
                        struct apply_weighing *ret);
-/* It is complete when `at` has reached `count`. Errors of mvcc_range(). */
+/* The weighing is complete when `at` has reached `count`. Errors of
+ * mvcc_range(). */
 int apply_weigh_step(struct mvcc *m, struct apply_weighing *g);
 void apply_weigh_end(struct apply_weighing *g);
 

@@ -32,7 +32,7 @@ uint64_t apply_revocation_work(const struct apply *a, int64_t lease)
 struct weigh_walk {
     const struct apply *apply;
     struct apply_shape shape;
-    struct apply_span *spans; /* NULL: they are only counted */
+    struct apply_span *spans; /* NULL: the spans are only counted */
 };
 
 static void weigh_add(struct weigh_walk *w, struct apply_span span)
@@ -245,9 +245,10 @@ static bool weigh_visit(void *ctx, const struct mvcc_kv *kv)
 }
 
 void apply_weigh_begin(const struct apply *a, const struct apply_write *w,
+                       const struct apply_shape *shape,
                        struct apply_weighing *ret)
 {
-    uint32_t count = apply_shape_of(a, w).span_count;
+    uint32_t count = shape->span_count;
     *ret = (struct apply_weighing){
         .spans = mem_alloc((count + 1) * sizeof *ret->spans), .count = count};
     weigh_walk(a, w, ret->spans);

@@ -74,7 +74,7 @@ struct gateway_call {
     bool was_sent;     /* the gRPC call was started */
     bool is_paused;    /* see gateway_pause() */
     bool has_head;     /* handler->head was called */
-    int json_err;      /* of converting the response to JSON */
+    int json_err;      /* The error of converting the response to JSON. */
     /* An error that is found without a call to the server; 0: none. */
     enum grpc_code early;
     const char *early_text;

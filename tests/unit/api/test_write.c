@@ -8,7 +8,7 @@ enum { KEYS = 5000, VALUE_BYTES = 300, ROW = MVCC_ROW_WORK };
 
 static struct unread unread;
 
-static int begin(void **state)
+static int writes_set_up(void **state)
 {
     static const uint8_t value[VALUE_BYTES];
     arena_init(&tx_arena);
@@ -24,7 +24,7 @@ static int begin(void **state)
     return 0;
 }
 
-static int end(void **state)
+static int writes_tear_down(void **state)
 {
     assert_int_equal(fake.api->writes.work, 0);
     assert_int_equal(fake.api->writes.queued_work, 0);
@@ -43,7 +43,7 @@ static void weigh(void)
     }
 }
 
-static void settle(void)
+static void apply_all_writes(void)
 {
     for (weigh(); !list_empty(&fake.proposals); weigh()) {
         commit();
@@ -78,29 +78,29 @@ static void too_much_work_is_rejected_before_it_is_proposed(void **state)
     fake.api->config.write_work_max = KEYS * (ROW + VALUE_BYTES) * 3 / 2;
     int64_t revision = mvcc_revision(fake.store.mvcc);
     SEND(&c, "a", put("x", "1"), get("m", "n", 0), get("m", "n", 0));
-    settle();
+    apply_all_writes();
     assert_non_null(strstr(c.text, "--max-write-work-bytes"));
     expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
     assert_int_equal(mvcc_revision(fake.store.mvcc), revision);
 
     SEND(&c, "a", put("x", "1"), get("m", "n", 0));
-    settle();
+    apply_all_writes();
     expect_and_end(&c, GRPC_OK);
 
     /* Beyond a limit, keys are only counted. */
     Pb__RequestOp *page = get("m", "n", 0);
     page->request_range->limit = 10;
     SEND(&c, "a", put("x", "1"), page, page);
-    settle();
+    apply_all_writes();
     expect_and_end(&c, GRPC_OK);
 
     /* Deleted keys keep their values at an earlier revision. */
     SEND(&c, "a", del("m", "n"));
-    settle();
+    apply_all_writes();
     expect_and_end(&c, GRPC_OK);
     Pb__RequestOp *past = get("m", "n", revision);
     SEND(&c, "a", put("x", "1"), past, past);
-    settle();
+    apply_all_writes();
     expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
 }
 
@@ -129,20 +129,20 @@ static void heavy_writes_take_turns_and_light_ones_pass(void **state)
     assert_true(second.finished != late.finished);
     assert_string_equal(second.finished ? second.text : late.text,
                         "etcdserver: too many requests");
-    settle();
+    apply_all_writes();
     expect_and_end(&behind, GRPC_OK);
     call_end(&second);
     call_end(&late);
 }
 
-static enum grpc_code put_leased(int64_t lease, int number)
+static enum grpc_code put_with_lease_of(int64_t lease, int number)
 {
     struct grpc_call c;
     Pb__RequestOp *op =
         put(arena_printf(&tx_arena, "%d/%d", (int)lease, number), "");
     op->request_put->lease = lease;
     SEND(&c, "a", op);
-    settle();
+    apply_all_writes();
     assert_true(c.finished);
     call_end(&c);
     return c.code;
@@ -157,7 +157,7 @@ static void leases_stay_small_enough_to_be_revoked(void **state)
         int count = 0;
         assert_int_equal(lease_grant(fake.lessor, id, 10, fake.now_ms, &ttl_s),
                          0);
-        while (put_leased(id, count) == GRPC_OK) {
+        while (put_with_lease_of(id, count) == GRPC_OK) {
             assert_in_range(++count, 0, LIMIT / ROW / 2);
         }
         assert_true(count > LIMIT / ROW / 3);
@@ -170,7 +170,7 @@ static void leases_stay_small_enough_to_be_revoked(void **state)
     }
     weigh();
     assert_int_equal(count_of(&fake.proposals), 1);
-    settle();
+    apply_all_writes();
     expect_and_end(&calls[0], GRPC_OK);
     expect_and_end(&calls[1], GRPC_OK);
     tick(11000);
@@ -266,13 +266,13 @@ static void short_of_memory_only_large_responses_wait(void **state)
     read_range(&c, "b", "m0200");
     expect_and_end(&c, GRPC_OK);
     SEND(&c, "b", put("x", "1"), get("m0000", "", 0));
-    settle();
+    apply_all_writes();
     expect_and_end(&c, GRPC_OK);
     assert_false(list.finished || write.finished);
 
     unread.used = 0;
     api_room_end_pass(&fake.api->passes.hook);
-    settle();
+    apply_all_writes();
     for (int i = 0; !list.finished && i < 1000; i++) {
         api_later_fire(fake.api);
     }
@@ -301,7 +301,8 @@ static void a_read_ends_when_its_client_cannot_receive_it(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+#define TEST(name) \
+    cmocka_unit_test_setup_teardown(name, writes_set_up, writes_tear_down)
     const struct CMUnitTest tests[] = {
         TEST(too_much_work_is_rejected_before_it_is_proposed),
         TEST(heavy_writes_take_turns_and_light_ones_pass),
