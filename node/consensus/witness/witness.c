@@ -31,7 +31,8 @@ struct witness_job {
     struct raft_witness_request request; /* WITNESS_ASK */
     /* All other kinds have stamp.id; WITNESS_CHECK may have a nonce to find. */
     struct witness_stamp stamp;
-    uint64_t term; /* WITNESS_CREATE */
+    uint64_t term;    /* WITNESS_CREATE */
+    bool was_missing; /* WITNESS_REVOKE: the storage had no such witness */
 };
 
 struct witness {
@@ -82,7 +83,7 @@ static void witness_report(struct witness *w, enum witness_job_kind kind,
         c->stamped(c->ctx, err, state);
         break;
     case WITNESS_REVOKE:
-        c->revoked(c->ctx, err);
+        c->revoked(c->ctx, err, job->was_missing);
         break;
     default:
         c->checked(c->ctx, err, state);
@@ -277,17 +278,33 @@ static void witness_decide_creation(struct witness *w,
     }
 }
 
-/* WITNESS_CHECK, WITNESS_STAMP and WITNESS_REVOKE. */
+/* A leader that already has a record continues if the state is merely missing,
+ * so a missing state is replaced as well. Another witness is left alone. */
+static void witness_decide_revocation(struct witness *w,
+                                      const struct raft_witness_state *state,
+                                      const struct witness_version *version)
+{
+    uint64_t id = w->job.stamp.id;
+    bool is_vacant = state->id == 0 || state->id == WITNESS_ID_REVOKED;
+    w->job.was_missing |= state->id != id && state->revoked != id;
+    if (state->id == id || (is_vacant && state->revoked != id)) {
+        w->next = (struct raft_witness_state){.id = WITNESS_ID_REVOKED,
+                                              .revoked = id};
+        witness_replace(w, version);
+    } else {
+        witness_clear_error(w);
+        witness_finish(w, 0, RAFT_WITNESS_GRANTED, state);
+    }
+}
+
+/* WITNESS_CHECK and WITNESS_STAMP. */
 static void witness_decide_upkeep(struct witness *w,
                                   const struct raft_witness_state *state,
                                   const struct witness_version *version)
 {
     const struct witness_stamp *stamp = &w->job.stamp;
     bool writes = state->id != 0 && state->id == stamp->id;
-    if (writes && w->kind == WITNESS_REVOKE) {
-        w->next = (struct raft_witness_state){.id = WITNESS_ID_REVOKED,
-                                              .revoked = stamp->id};
-    } else if (writes && w->kind == WITNESS_STAMP) {
+    if (writes && w->kind == WITNESS_STAMP) {
         witness_apply_stamp(&w->next, stamp);
     } else if (writes) {
         writes = w->verified_id != state->id || stamp->nonce == 0 ||
@@ -341,6 +358,8 @@ static void witness_decide(struct witness *w,
         witness_decide_request(w, state, version);
     } else if (w->kind == WITNESS_CREATE) {
         witness_decide_creation(w, state, version);
+    } else if (w->kind == WITNESS_REVOKE) {
+        witness_decide_revocation(w, state, version);
     } else {
         witness_decide_upkeep(w, state, version);
     }

@@ -39,8 +39,9 @@ struct witness_callbacks {
     void (*checked)(void *ctx, int err, const struct raft_witness_state *state);
     /* The same for witness_stamp(). */
     void (*stamped)(void *ctx, int err, const struct raft_witness_state *state);
-    /* The result of witness_revoke(). */
-    void (*revoked)(void *ctx, int err);
+    /* The result of witness_revoke(). `was_missing`: the storage had no state
+     * of that witness, so it may not be the storage of the other members. */
+    void (*revoked)(void *ctx, int err, bool was_missing);
     void *ctx;
 };
 
@@ -84,8 +85,8 @@ void witness_stamp(struct witness *w, const struct witness_stamp *stamp);
  * is written back. A read may be answered from a cache, a replacement cannot;
  * so the state that is reported with another nonce is really the newest. */
 void witness_find_nonce(struct witness *w, uint64_t id, uint64_t nonce);
-/* Replaces the state of the witness `id`, if the storage has it, by one that
- * answers its requests with RAFT_WITNESS_REVOKED. */
+/* Replaces the state of the witness `id`, or a missing one, by one that answers
+ * its requests with RAFT_WITNESS_REVOKED. */
 void witness_revoke(struct witness *w, uint64_t id);
 /* Ends a request after its timeout. To be called every heartbeat interval. */
 void witness_tick(struct witness *w, uint64_t now_ms);

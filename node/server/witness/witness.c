@@ -251,7 +251,7 @@ bool node_witness_is_available(const struct node *n)
 
 /* ---- revocation by a forced recovery ---- */
 
-static void witness_on_revoked(void *ctx, int err)
+static void witness_on_revoked(void *ctx, int err, bool was_missing)
 {
     struct node_witness *w = ctx;
     struct node *n = w->node;
@@ -265,8 +265,14 @@ static void witness_on_revoked(void *ctx, int err)
                  LOG_STR("error", error ? error : "no response"));
         return;
     }
-    log_info("revoked the witness of the cluster before the recovery",
-             LOG_ID("witness-id", n->state.revoked_witness));
+    if (was_missing) {
+        log_warn("the storage had no state of the witness to revoke; do not "
+                 "start the removed members unless they use the same storage",
+                 LOG_STR("witness", w->place));
+    } else {
+        log_info("revoked the witness of the cluster before the recovery",
+                 LOG_ID("witness-id", n->state.revoked_witness));
+    }
     n->state.revoked_witness = 0;
     node_state_save(n);
 }

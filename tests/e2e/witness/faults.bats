@@ -115,6 +115,19 @@ revert_machine() { # member
     run ! writes 2 b
 }
 
+@test "a recovery revokes a witness whose state was lost, and says that it was" {
+    cluster_init 2 --witness "$SHARE"
+    pair_start
+    node_kill 1
+    node_kill 2
+    rm -r "${SHARE:?}"/*
+    node_start 1 --force-new-cluster
+    wait_for 30 grep -q 'had no state of the witness' "$DIR/1.log"
+    node_kill 1
+    node_start 2
+    wait_for 30 grep -q 'has no vote of the witness.*a forced recovery has revoked it' "$DIR/2.log"
+}
+
 @test "writes go on while the follower's disk hangs; a removal that times out has no effect" {
     local lead slow
     cluster_init 2 --witness "$SHARE"
