@@ -200,12 +200,19 @@ serves_all() { # MEMBER
     node_healthy "$1" && is_whole "$1"
 }
 
+# Damage to a page that nobody reads remains undetected, so it can add up over the rounds. One
+# member is spared, because a repair needs one sound store.
+draw_member() { # SPARED
+    echo $((($1 + $(draw 2)) % 3 + 1))
+}
+
 @test "random damage, found at a start" {
-    local round member
+    local round member spared
     restored 3
+    spared=$(a_follower)
     RANDOM=$SEED
     for ((round = 0; round < ROUNDS; round++)); do
-        member=$(($(draw 3) + 1))
+        member=$(draw_member "$spared")
         node_kill "$member"
         damage "$member"
         node_start "$member"
@@ -256,12 +263,13 @@ put_another_page() { # STORE PAGE
 # The damage is detected by reads of clients and not in the background, because pages of the
 # index have no checksums.
 @test "lost pages in running members" {
-    local round member
+    local round member spared
     restored 3
+    spared=$(a_follower)
     writer_start
     RANDOM=$SEED
     for ((round = 0; round < ROUNDS; round++)); do
-        member=$(($(draw 3) + 1))
+        member=$(draw_member "$spared")
         damage "$member" $((1 + $(draw 2)))
         no_wrong_answer "$member"
         wait_for 30 serves_all "$member"
