@@ -128,9 +128,14 @@ int boot_replica(struct node *n, struct boot_log *log,
     struct raft_restore restore;
     int err = boot_log_restore(log, n, &restore);
     if (err) {
-        return boot_refuse("log and store do not fit together", n->paths.wal,
-                           "restore this member from a snapshot, or remove it "
-                           "and add it again with an empty data directory");
+        return boot_refuse(
+            "log and store do not fit together", n->paths.wal,
+            n->config->wal_dir[0]
+                ? "check that the disks of --data-dir and --wal-dir are "
+                  "mounted; if one is lost, empty both directories, and the "
+                  "cluster replaces this member"
+                : "restore this member from a snapshot, or remove it and add "
+                  "it again with an empty data directory");
     }
     if (log->is_behind_store) {
         boot_record_store(n, log);

@@ -281,6 +281,20 @@ put_another_page() { # STORE PAGE
     wait_for 30 same_contents 1 3
 }
 
+@test "a member that has only its --wal-dir left says how it is replaced" {
+    restored 3 --initial-cluster-state auto
+    node_stop 3
+    mv "$DIR/3.data/member/wal" "$DIR/wal"
+    rm -r "$DIR/3.data"
+    # Flags that list the other members would let it request their store.
+    node_start 3 --wal-dir "$DIR/wal" --initial-cluster "m3=$(peer_url 3)"
+    wait_for 15 node_dead 3
+    grep -q 'log and store do not fit together.*empty both' "$DIR/3.log"
+    rm -r "$DIR/3.data" "$DIR/wal"
+    node_start 3 --wal-dir "$DIR/wal"
+    wait_for 60 serves_all 3
+}
+
 @test "a single member: the store is rebuilt from the log, or the damage is reported" {
     cluster_init 1
     cluster_start
