@@ -176,8 +176,8 @@ void api_share_measure(struct api *a, const struct grpc_call *call,
     struct api_tenant *t =
         lane < FAIR_LANES && sums->requests ? api_tenant_of(a, call) : NULL;
     if (t) {
-        fair_measure(&t->fair, lane, sums->requests, sums->busy_ns,
-                     sums->bytes_out);
+        fair_measure(&a->tenants.fair, &t->fair, lane, sums->requests,
+                     sums->busy_ns, sums->bytes_out);
     }
 }
 

@@ -99,7 +99,9 @@ static void fair_charge(const struct fair *f, struct fair_client *c,
     c->cost_ns += cost_ns;
     c->request_count++;
     if (f->is_sharing && !c->is_exempt) {
-        c->buckets[lane].credit_ns -= (double)cost_ns;
+        struct fair_bucket *b = &c->buckets[lane];
+        b->credit_ns -= (double)cost_ns;
+        b->reserved_ns += (double)b->mean_ns;
     }
 }
 
@@ -122,16 +124,23 @@ bool fair_admit_shared(struct fair *f, struct fair_client *c,
     return true;
 }
 
-void fair_measure(struct fair_client *c, enum fair_lane lane, uint64_t count,
-                  uint64_t busy_ns, uint64_t bytes_out)
+void fair_measure(const struct fair *f, struct fair_client *c,
+                  enum fair_lane lane, uint64_t count, uint64_t busy_ns,
+                  uint64_t bytes_out)
 {
     struct fair_bucket *b = &c->buckets[lane];
+    double cost_ns = (double)(busy_ns + FAIR_BYTE_OUT_NS * bytes_out);
+    if (f->is_sharing && !c->is_exempt) {
+        double refund_ns = fmin(b->reserved_ns, (double)(count * b->mean_ns));
+        b->reserved_ns -= refund_ns;
+        b->credit_ns += refund_ns - cost_ns;
+    }
     if (b->measured_count > MEAN_REQUESTS || b->measured_ns > MEAN_NS) {
         b->measured_count /= 2;
         b->measured_ns /= 2;
     }
     b->measured_count += (double)count;
-    b->measured_ns += (double)(busy_ns + FAIR_BYTE_OUT_NS * bytes_out);
+    b->measured_ns += cost_ns;
     b->mean_ns = (uint64_t)(b->measured_ns / b->measured_count);
 }
 
@@ -312,6 +321,7 @@ static void fair_update_client(struct fair *f, struct fair_client *c,
     /* A debt ends with the sharing. */
     for (int i = 0; !f->is_sharing && i < FAIR_LANES; i++) {
         c->buckets[i].credit_ns = fmax(c->buckets[i].credit_ns, 0);
+        c->buckets[i].reserved_ns = 0;
     }
 }
 

@@ -51,7 +51,8 @@ enum {
 
 struct fair_bucket {
     struct list waiters;
-    double credit_ns; /* below 0: the next request has to wait */
+    double credit_ns;   /* below 0: the next request has to wait */
+    double reserved_ns; /* estimates that were charged and are not settled */
     /* The measured cost and the number of the last requests, and their mean. */
     double measured_ns, measured_count;
     uint64_t mean_ns;
@@ -147,9 +148,10 @@ void fair_dispatch(struct fair *f, uint64_t now_ms,
                    void (*run)(void *ctx, struct fair_waiter *w), void *ctx);
 
 /* Records what `count` requests have cost in addition to fair_cost_ns()'s
- * constants. Later requests of the lane are charged the mean. */
-void fair_measure(struct fair_client *c, enum fair_lane lane, uint64_t count,
-                  uint64_t busy_ns, uint64_t bytes_out);
+ * constants, and charges that instead of the mean which they had reserved. */
+void fair_measure(const struct fair *f, struct fair_client *c,
+                  enum fair_lane lane, uint64_t count, uint64_t busy_ns,
+                  uint64_t bytes_out);
 
 /* An admitted request of FAIR_RANGE has begun, or has ended. */
 void fair_open_range(struct fair_client *c);

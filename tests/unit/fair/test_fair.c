@@ -100,8 +100,8 @@ static void serve_one_ms(void)
             call->is_open = false;
             c->served_count++;
             c->latency_ms += w.now_ms - call->began_ms;
-            fair_measure(&c->fair, FAIR_READ, 1, c->cost_ns - FAIR_REQUEST_NS,
-                         0);
+            fair_measure(&w.fair, &c->fair, FAIR_READ, 1,
+                         c->cost_ns - FAIR_REQUEST_NS, 0);
         }
     }
 }
@@ -219,6 +219,25 @@ static void a_cap_holds_and_root_never_waits(void **state)
     assert_true(fair_client_is_idle(&other->fair));
 }
 
+/* 300 ms at a tenth of the capacity are paid after 3 s, within WARM_MS. */
+static void a_client_pays_what_its_requests_cost(void **state)
+{
+    begin();
+    struct client *capped = add(300000, 1, 0);
+    add(1000, 8, 10);
+    capped->fair.percent_max = 10;
+    run();
+    capped->cost_ns = 10000;
+    run();
+    assert_int_equal(delays_of(capped), 0);
+
+    /* Cheap requests do not buy a burst of expensive ones. */
+    capped->cost_ns = 100000000;
+    capped->call_count = 20;
+    run();
+    assert_in_range(permille_of(capped), 0, 40);
+}
+
 static void the_queue_of_a_client_is_bounded(void **state)
 {
     struct fair_waiter waiters[18];
@@ -277,6 +296,7 @@ int main(void)
         cmocka_unit_test(greedy_clients_get_time_by_their_weights),
         cmocka_unit_test(light_clients_do_not_wait_behind_a_greedy_one),
         cmocka_unit_test(a_cap_holds_and_root_never_waits),
+        cmocka_unit_test(a_client_pays_what_its_requests_cost),
         cmocka_unit_test(beside_others_few_long_ranges_are_open),
         cmocka_unit_test(the_queue_of_a_client_is_bounded),
     };
