@@ -71,7 +71,8 @@ int restore_copy_store(const char *from, const char *to);
 struct mvcc_snapshot *restore_open_snapshot(const struct restore_store *s);
 
 /* ---- members.c ---- */
-/* Replaces the members in the store at `store`. */
+/* Deletes the witness of the store at `store`, and replaces its members unless
+ * `ms` is NULL. */
 int restore_write_members(const char *store, const struct members *ms);
 /* Makes the store in the directory `member` the first state of a new cluster,
  * and writes the state file. The members stay if `ms` is NULL. */

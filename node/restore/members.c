@@ -35,7 +35,8 @@ static void stage_all(struct kvdb *db, const struct members *ms)
 }
 
 /* With `ret_history_id`, also deletes the rows of the old cluster, and returns
- * the id of its history; 0: it had none. */
+ * the id of its history; 0: it had none. The witness is always deleted: an etcd
+ * keeps the row of a snapshot, but is never a voter beside a witness. */
 static int restore_edit_store(const char *store, const struct members *ms,
                               uint64_t *ret_history_id)
 {
@@ -58,8 +59,8 @@ static int restore_edit_store(const char *store, const struct members *ms,
         *ret_history_id = strtoull(id, NULL, 16);
         kvdb_stage_del(db, KVDB_META, key);
         kvdb_stage_del(db, KVDB_CLUSTER, slice_str("clusterVersion"));
-        kvdb_stage_del(db, KVDB_META, slice_str("cofreWitness"));
     }
+    kvdb_stage_del(db, KVDB_META, slice_str("cofreWitness"));
     err = kvdb_close_edited(db, store);
     return err ? restore_fail(err, "cannot write %s: %s", store, err_text(err))
                : 0;

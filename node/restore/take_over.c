@@ -261,7 +261,7 @@ static int restore_take_over_make_store(struct taking *t)
     const struct members *ms = t->has_members ? NULL : &t->members;
     if (err == 0 && t->is_restored) {
         err = restore_begin_history(t->place.part, ms, &restored);
-    } else if (err == 0 && ms) {
+    } else if (err == 0) {
         err = restore_write_members(store, ms);
     }
     free(store);

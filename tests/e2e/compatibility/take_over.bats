@@ -4,6 +4,7 @@
 load ../helper
 load ../members
 load ../users
+load ../witness
 
 setup() {
     [ -n "${ETCD:-}" ] || skip "no stock etcd"
@@ -326,4 +327,21 @@ refuses() { # REASON FLAG...
         --initial-advertise-peer-urls "$(peer_url 1)"
     start_as "$COFRE" 1
     ctl endpoint hashkv | cut -d, -f2- | diff before -
+}
+
+@test "the witness of a backup does not return after an etcd has run on it" {
+    [ -n "$ETCDUTL" ] || skip "no stock etcdutl"
+    start_cluster 2 --witness "$BATS_TEST_TMPDIR/share"
+    wait_for 60 has_witness 1
+    ctl_on 1 snapshot save image.db
+    cluster_stop
+    cluster_init 1
+    "$ETCDUTL" snapshot restore image.db --data-dir "$DIR/1.data" \
+        --name m1 --initial-cluster "$(<"$DIR/initial")" \
+        --initial-cluster-token "$(<"$DIR/token")" \
+        --initial-advertise-peer-urls "$(peer_url 1)"
+    start_as "$ETCD" 1
+    node_stop 1
+    start_as "$COFRE" 1
+    ctl_on 1 put a 1
 }
