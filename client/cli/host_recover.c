@@ -29,6 +29,7 @@ struct recover_member {
     uint64_t id;
     const char *name;
     bool is_voter, answers, has_leader;
+    bool hides_log;       /* it runs, but does not report the end of its log */
     bool lacks_store;     /* it waits for the store of another member */
     bool has_witness;     /* its cluster has or needs a witness */
     uint64_t term, index; /* position of the last log entry */
@@ -85,6 +86,7 @@ static uint64_t recover_ask(struct cli *x, const char *url,
     double term = cli_metric(text, "cofre_raft_last_log_term");
     double index = cli_metric(text, "cofre_raft_last_log_index");
     ret->answers = term >= 0 && index >= 0;
+    ret->hides_log = id != 0 && !ret->answers;
     ret->term = ret->answers ? (uint64_t)term : 0;
     ret->index = ret->answers ? (uint64_t)index : 0;
     ret->has_leader = cli_metric(text, "etcd_server_has_leader") > 0;
@@ -131,8 +133,9 @@ static void recover_look(struct cli *x, struct host_node *h,
         if (m->id == h->id) {
             *r = own;
         }
-        for (uint32_t k = 0;
-             m->id != h->id && k < m->client_url_count && !r->answers; k++) {
+        for (uint32_t k = 0; m->id != h->id && k < m->client_url_count &&
+                             !r->answers && !r->hides_log;
+             k++) {
             /* Another member may have that URL now. */
             if (recover_ask(x, m->client_urls[k], r) != m->id) {
                 *r = (struct recover_member){0};
@@ -153,6 +156,7 @@ static bool recover_is_equal(const struct recover_survey *a,
     for (size_t i = 0; is_equal && i < a->count; i++) {
         const struct recover_member *m = &a->list[i], *n = &b->list[i];
         is_equal = m->id == n->id && m->answers == n->answers &&
+                   m->hides_log == n->hides_log &&
                    m->has_leader == n->has_leader && m->term == n->term &&
                    m->index == n->index;
     }
@@ -205,6 +209,7 @@ static void recover_check(const struct recover_survey *s,
                           const struct host_node *h)
 {
     const struct recover_member *self = NULL, *best = NULL;
+    const struct recover_member *unknown = NULL;
     size_t voters = 0, alive = 0;
     for (size_t i = 0; i < s->count; i++) {
         const struct recover_member *m = &s->list[i];
@@ -216,7 +221,8 @@ static void recover_check(const struct recover_survey *s,
                      "is nothing to recover");
         }
         voters += m->is_voter;
-        alive += m->is_voter && m->answers;
+        alive += m->is_voter && (m->answers || m->hides_log);
+        unknown = m->is_voter && m->hides_log && !m->answers ? m : unknown;
         self = m->id == h->id ? m : self;
         if (m->is_voter && m->answers && !m->lacks_store &&
             (best == NULL || recover_has_more(m, best))) {
@@ -237,6 +243,13 @@ static void recover_check(const struct recover_survey *s,
         cli_exit(
             CLI_EXIT_ERROR,
             "this node is no member, or does not say how far its log reaches");
+    } else if (unknown) {
+        cli_exit(CLI_EXIT_ERROR,
+                 "%s is running and may have more writes, but does not report "
+                 "the length of its log. Start this version of cofre on its "
+                 "data directory "
+                 "and try again, or stop it to give up those writes",
+                 unknown->name);
     } else if (self->lacks_store) {
         cli_exit(CLI_EXIT_ERROR, "this node has lost its store: run this on %s",
                  best ? best->name

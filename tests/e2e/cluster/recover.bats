@@ -47,6 +47,21 @@ recover_on() { # MEMBER
     recover_on 3
 }
 
+@test "a voter that runs etcd is not taken for lost" {
+    local i
+    [ -n "${ETCD:-}" ] || skip "no stock etcd"
+    cluster_init 4
+    start_as_kit 1
+    COFRE=$ETCD node_start 2
+    for i in 3 4; do node_start "$i"; done
+    for i in 1 2 3 4; do wait_for 30 node_healthy "$i"; done
+    for i in 3 4; do node_kill "$i"; done
+    is_refused() { has "$(recover_on 1 2>&1)" "m2 is running and may have more writes"; }
+    wait_for 30 is_refused
+    node_kill 2
+    wait_for 30 recover_on 1
+}
+
 @test "a node that has moved since its majority was lost can be recovered" {
     cluster_init 3 --initial-cluster-state auto
     cluster_start
