@@ -63,6 +63,10 @@ static void fair_refill(const struct fair *f, struct fair_client *c,
     double full_ns = ms_ns * FAIR_BURST_MS / FAIR_LANES;
     double left_ns = ms_ns * (double)(now_ms - c->refilled_ms);
     c->refilled_ms = now_ms;
+    for (int i = 0; i < FAIR_LANES; i++) {
+        struct fair_bucket *b = &c->buckets[i];
+        b->credit_ns = fmax(b->credit_ns, -ms_ns * FAIR_DEBT_MS);
+    }
     for (int round = 0; round < FAIR_LANES && left_ns > 0; round++) {
         int open = 0;
         for (int i = 0; i < FAIR_LANES; i++) {

@@ -231,11 +231,15 @@ static void a_client_pays_what_its_requests_cost(void **state)
     run();
     assert_int_equal(delays_of(capped), 0);
 
-    /* Cheap requests do not buy a burst of expensive ones. */
-    capped->cost_ns = 100000000;
-    capped->call_count = 20;
+    /* Paying for all of this burst would take minutes. */
+    capped->cost_ns = 400000000;
+    capped->call_count = 50;
     run();
-    assert_in_range(permille_of(capped), 0, 40);
+    capped->cost_ns = 10000;
+    capped->call_count = 1;
+    run();
+    run();
+    assert_int_equal(delays_of(capped), 0);
 }
 
 static void the_queue_of_a_client_is_bounded(void **state)
