@@ -164,6 +164,13 @@ static void formation_choose(struct formation *f,
                             "forms no other one");
         return;
     }
+    if (f->has_former_members) {
+        buf_append_str(why,
+                       "waiting for the cluster that removed this node; "
+                       "list its hosts, or move member.removed-* out of the "
+                       "data directory to bootstrap a new cluster");
+        return;
+    }
     f->founders = round->present;
 }
 

@@ -101,8 +101,11 @@ struct formation {
     /* Time of the last connection by a member with data, which may not be one
      * of the expected hosts; 0: none. */
     uint64_t called_ms;
-    const struct formation_report
-        *caller; /* report of that member; NULL: none */
+    /* This host was removed from a cluster whose hosts it does not expect. */
+    bool has_former_members;
+    /* The report of the member that has connected, or of a former one; NULL:
+     * none. */
+    const struct formation_report *caller;
 };
 
 /* Text that is equal on two hosts if they expect the same cluster: token,

@@ -21,6 +21,7 @@
 /* The name "replaced" is taken: state_markers.c deletes that file. */
 #define REPLACED "former.moved"
 #define MISSING "missing-writes"
+#define DIRECTORY_PREFIX "member.removed-"
 
 enum { FILE_BYTES_MAX = 64 << 10 };
 
@@ -245,6 +246,26 @@ int node_aside_move(struct node *n, bool keeps)
                    : aside_rename(member, FORMER, member, REPLACED);
 }
 
+void node_aside_read_members(const struct node *n, struct members *ret)
+{
+    *ret = (struct members){0};
+    DIR *data = opendir(n->config->data_dir);
+    for (struct dirent *it; data && !ret->count && (it = readdir(data));) {
+        char *dir = mem_printf("%s/%s", n->config->data_dir, it->d_name);
+        struct buf json = BUF_INIT(MEMBERS_JSON_MAX);
+        if (slice_starts(slice_str(it->d_name), slice_str(DIRECTORY_PREFIX)) &&
+            aside_has(dir, FORMER) && aside_get(dir, "members", &json) &&
+            members_from_json(buf_slice(&json), ret) != 0) {
+            *ret = (struct members){0};
+        }
+        buf_release(&json);
+        free(dir);
+    }
+    if (data) {
+        closedir(data);
+    }
+}
+
 /* ---- the comparison ---- */
 
 /* False: the record is still there, and is compared again later. */
@@ -316,8 +337,7 @@ static void aside_scan(struct node *n, bool compares)
                                 : !aside_has(n->paths.member, REPLACED)};
     DIR *data = opendir(n->config->data_dir);
     for (struct dirent *it; data && (it = readdir(data));) {
-        if (!slice_starts(slice_str(it->d_name),
-                          slice_str("member.removed-"))) {
+        if (!slice_starts(slice_str(it->d_name), slice_str(DIRECTORY_PREFIX))) {
             continue;
         }
         char *dir = mem_printf("%s/%s", n->config->data_dir, it->d_name);

@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "restart.h"
+#include "server/history/aside.h"
 #include "server/peers/fetch.h"
 #include "state.h"
 
@@ -106,6 +107,9 @@ static int form_begin(struct form *f)
             s->self = &f->expected.list[i];
         }
     }
+    if (f->expected.count == 1) {
+        node_aside_read_members(n, &f->former);
+    }
     const char *restore = getenv(NODE_RESTORE);
     s->restores = restore && restore[0];
     s->backup = form_read_backup();
@@ -129,6 +133,7 @@ static void form_end(struct form *f)
     form_release_reports(f);
     boot_replace_end(f->replacing);
     members_release(&f->expected);
+    members_release(&f->former);
     member_release(&f->caller_host);
     free(f->state.expects);
     free(f->replacing_list);
@@ -283,9 +288,27 @@ static void form_send(const struct form_request *q)
              form_answered, copy);
 }
 
+/* A cluster does not connect to a host that it has removed. The host asks its
+ * former members in turn, and stays with one that has a leader. */
+static void form_choose_former(struct form *f)
+{
+    for (uint32_t i = 0; i < f->former.count && !f->caller.has_leader; i++) {
+        const struct member *m =
+            &f->former.list[(f->state.rounds + i) % f->former.count];
+        if (m->peer_url_count &&
+            !member_has_url(f->state.self, m->peer_urls[0])) {
+            member_release(&f->caller_host);
+            f->caller_host = member_copy(m);
+            f->state.has_former_members = true;
+            return;
+        }
+    }
+}
+
 static void form_collect(struct form *f)
 {
     uint32_t left = 0;
+    form_choose_former(f);
     form_release_reports(f);
     for (uint32_t i = 0; i < f->expected.count; i++) {
         const struct member *host = &f->expected.list[i];

@@ -14,6 +14,8 @@ struct form {
     struct formation_report reports[MEMBERS_MAX];
     struct formation_report caller; /* see struct formation */
     struct member caller_host;      /* name and URLs of `caller` */
+    /* The cluster that has removed this host, if no other host is expected. */
+    struct members former;
     /* Requests to the member whose volume this host has lost; NULL: none. */
     struct replace_attempt *replacing;
     char *replacing_list; /* JSON of the members that get them */

@@ -87,6 +87,21 @@ diverge() { # [COMMAND...]
     same_contents 1 3
 }
 
+@test "a removed member that lists only itself joins again, and bootstraps no cluster" {
+    cluster_init 3 --initial-cluster-state auto
+    cluster_start
+    ctl put a 1
+    wait_for 60 ctl_on 1 member remove "$(id_of 3)"
+    wait_for 60 node_dead 3
+    node_kill 1
+    node_kill 2
+    node_start 3 --initial-cluster "m3=$(peer_url 3)"
+    wait_for 15 grep -q 'waiting for the cluster that removed this node' "$DIR/3.log"
+    node_start 1
+    node_start 2
+    wait_for 60 has_value 3 a 1
+}
+
 @test "a removed member leaves a linked directory of its log in place" {
     mkdir -p "$BATS_TEST_TMPDIR/disk"
     cluster_init 3 --initial-cluster-state auto
