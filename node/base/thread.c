@@ -8,8 +8,12 @@
 
 #include "base/mem.h"
 
-/* A third of the CPU time of a thread with nice 0. */
-enum { NICE_TO_OTHERS = 5 };
+enum {
+    /* A third of the CPU time of a thread with nice 0. */
+    NICE_TO_OTHERS = 5,
+    /* `ulimit -d` counts whole stacks, whose default is 8 MiB. */
+    STACK_BYTES = 2 << 20,
+};
 
 int thread_start(pthread_t *ret_thread, const char *name,
                  void *(*run)(void *ctx), void *ctx)
@@ -21,7 +25,11 @@ int thread_start(pthread_t *ret_thread, const char *name,
     sigdelset(&all, SIGSEGV);
     sigdelset(&all, SIGABRT);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    int failed = pthread_create(ret_thread, NULL, run, ctx);
+    pthread_attr_t attributes;
+    pthread_attr_init(&attributes);
+    pthread_attr_setstacksize(&attributes, STACK_BYTES);
+    int failed = pthread_create(ret_thread, &attributes, run, ctx);
+    pthread_attr_destroy(&attributes);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (!failed) {
         pthread_setname_np(*ret_thread, name);
