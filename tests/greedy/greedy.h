@@ -137,6 +137,12 @@ extern const size_t kind_count;
 /* Writes a data set and runs the episode. Returns the number of successes. */
 uint64_t episode_run(const struct kind *k, uint64_t seed, struct rng *r);
 
+/* ---- memory.c ---- */
+/* Fails the run as soon as the process exceeds 512 MiB. */
+void memory_watch(const char *process_id);
+/* The most bytes since the last call. */
+uint64_t memory_take_most(void);
+
 /* ---- quiet.c ---- */
 void quiet_start(void);
 /* Waits for a whole round of the quiet tenant's requests and their events.

@@ -24,6 +24,9 @@ set_up() { # THREADS
     start cofre "$BUILD/cofre" 1 --io-threads "$1" --quota-backend-bytes $((1 << 30)) \
         --bcrypt-cost 4 --auth-token-ttl 86400 --election-timeout 50000
     ulimit -S -d "$(ulimit -H -d)"
+    # The node has derived its limits by now. With I/O threads it has several heaps, whose
+    # address space `ulimit -d` counts even after it is freed; memory.c checks what is resident.
+    (($1 == 1)) || prlimit --pid "${started[0]}" --data="$(prlimit --data --raw --noheadings -o HARD):"
     for name in root quiet greedy; do
         ctl user add "$name:$name"
         ctl role add "$name"
@@ -41,7 +44,8 @@ passed=0 failed=0
 for threads in ${THREADS:-1 2}; do
     echo "-- seed $1, --io-threads $threads"
     set_up "$threads"
-    if foreground "$BUILD/greedy" "$urls" "$threads" "$1" "$2" "${EPISODES:-0}" "${KIND:-}"; then
+    if foreground "$BUILD/greedy" "$urls" "$threads" "$1" "$2" "${EPISODES:-0}" \
+        "${started[0]}" "${KIND:-}"; then
         passed=$((passed + 1))
     else
         failed=$((failed + 1))

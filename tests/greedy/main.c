@@ -1,7 +1,7 @@
 /*
  * Runs episodes against a node that greedy.sh has set up, and checks it after
  * each:
- *   greedy URL THREADS SEED SECONDS EPISODES [KIND]
+ *   greedy URL THREADS SEED SECONDS EPISODES PID [KIND]
  * Episodes have consecutive seeds, and a seed selects the kind. EPISODES 0:
  * until the time is over and each kind has had enough successes. THREADS is
  * only for the command that repeats a failure.
@@ -158,8 +158,10 @@ static uint64_t run_and_check(const struct kind *k)
     greedy_check_counts();
     greedy_clean_up(compacts || succeeded == 0);
     check_work_and_alarms();
-    printf("    %lu succeeded in %lu ms; most work in a pass: %lu MiB\n",
-           succeeded, loop_clock_ms(root.loop) - began_ms, work >> 20);
+    printf("    %lu succeeded in %lu ms, with %lu MiB; most work in a pass: "
+           "%lu MiB\n",
+           succeeded, loop_clock_ms(root.loop) - began_ms,
+           memory_take_most() >> 20, work >> 20);
     return succeeded;
 }
 
@@ -167,10 +169,11 @@ int main(int argc, char **argv)
 {
     uint64_t successes[KINDS_MAX] = {0}, attempts[KINDS_MAX] = {0};
     struct loop *l;
-    only_kind = argc > 6 ? argv[6] : "";
-    if (argc < 6 || url_parse(argv[1], &node_url) != 0 ||
+    only_kind = argc > 7 ? argv[7] : "";
+    if (argc < 7 || url_parse(argv[1], &node_url) != 0 ||
         (*only_kind && strcmp(kind_of(0)->name, only_kind) != 0)) {
-        puts("usage: greedy URL THREADS SEED SECONDS EPISODES [KIND]; kinds:");
+        puts("usage: greedy URL THREADS SEED SECONDS EPISODES PID [KIND]; "
+             "kinds:");
         for (size_t i = 0; i < kind_count; i++) {
             printf("  %s\n", kinds[i].name);
         }
@@ -185,6 +188,7 @@ int main(int argc, char **argv)
     uint64_t episodes = strtoull(argv[5], NULL, 10);
     user_log_in(&root, l, "root");
     user_log_in(&greedy, l, "greedy");
+    memory_watch(argv[6]);
     quiet_start();
     /* The run ends when all kinds in a row were skipped. */
     for (size_t skipped = 0; skipped < kind_count; seed++) {
