@@ -337,6 +337,14 @@ int etcd_log_read(const char *dir, uint64_t base, struct etcd_log *ret_log)
                                        dir);
     for (int i = 0; i < count; i++) {
         char *path = mem_printf("%s/%s", dir, files[i]->d_name);
+        /* A log of cofre has the same names, and would look like a torn one. */
+        if (i == 0 && !etcd_log_is_file(dir, files[i]->d_name)) {
+            err = restore_fail(ERR_CORRUPT,
+                               "%s is not a file of etcd's log; use the "
+                               "--wal-dir that etcd has used, if any, and move "
+                               "an earlier log of cofre away",
+                               path);
+        }
         err = err ? err : read_file(&r, path, i == count - 1);
         free(path);
         free(files[i]);

@@ -299,9 +299,26 @@ static int make_member(struct taking *t)
     return place_replace(&t->place, taken->aside);
 }
 
+/* An etcd that is started on cofre's directory creates a store of its own. */
+static int restore_take_over_check_alone(const struct taking *t)
+{
+    char *own = mem_printf("%s/store.mdb", t->place.member);
+    int err =
+        restore_take_over_exists(own)
+            ? restore_fail(
+                  ERR_EXISTS,
+                  "there is a store of cofre, %s, and one of etcd, %s; "
+                  "move the one that you do not want out of the data directory",
+                  own, t->snapshot)
+            : 0;
+    free(own);
+    return err;
+}
+
 static int restore_take_over_take(struct taking *t)
 {
-    int err = lock_etcd_store(t);
+    int err = restore_take_over_check_alone(t);
+    err = err ? err : lock_etcd_store(t);
     err = err ? err : read_etcd_store(t);
     err = err ? err : restore_take_over_read_log(t);
     err = err ? err : restore_take_over_read_members(t);

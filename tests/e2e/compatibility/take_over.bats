@@ -269,6 +269,25 @@ refuses() { # REASON FLAG...
     refuses "an etcd's log is here, and its store is not"
 }
 
+@test "the files of cofre are not overwritten, and not read as etcd's" {
+    start_cluster 1 --wal-dir "$PWD/wal"
+    ctl put a 1
+    node_stop 1
+    : >"$DIR/flags"
+    start_as "$ETCD" 1
+    node_stop 1
+    echo "$COFRE" >"$DIR/1.as"
+    find "$DIR/1.data" -type f -exec md5sum {} + | sort >sums
+    refuses "there is a store of cofre" --wal-dir "$PWD/wal"
+    mv "$DIR/1.data/member/store.mdb" .
+    find "$DIR/1.data" -type f -exec md5sum {} + | sort >sums
+    refuses "is not a file of etcd's log" --wal-dir "$PWD/wal"
+    mv store.mdb "$DIR/1.data/member"
+    rm "$DIR/1.data/member/snap/db"
+    start_as "$COFRE" 1 --wal-dir "$PWD/wal"
+    is 1 "$(ctl get a --print-value-only)"
+}
+
 @test "without space for a second copy the error has the required size" {
     PROGRAM=$ETCD start_cluster 1
     fill 1 20
