@@ -53,7 +53,6 @@ METHOD(user_list, ENTRY_AUTH_USER_LIST, user_list)
 METHOD(user_delete, ENTRY_AUTH_USER_DELETE, user_delete)
 METHOD(grant_role, ENTRY_AUTH_USER_GRANT_ROLE, user_grant_role)
 METHOD(revoke_role, ENTRY_AUTH_USER_REVOKE_ROLE, user_revoke_role)
-METHOD(role_add, ENTRY_AUTH_ROLE_ADD, role_add)
 METHOD(role_get, ENTRY_AUTH_ROLE_GET, role_get)
 METHOD(role_list, ENTRY_AUTH_ROLE_LIST, role_list)
 METHOD(role_delete, ENTRY_AUTH_ROLE_DELETE, role_delete)
@@ -61,6 +60,28 @@ METHOD(grant_permission, ENTRY_AUTH_ROLE_GRANT_PERMISSION,
        role_grant_permission)
 METHOD(revoke_permission, ENTRY_AUTH_ROLE_REVOKE_PERMISSION,
        role_revoke_permission)
+
+/* False: the call is ended. An etcd member would apply the entry, and this one
+ * could not store it. */
+static bool api_auth_check_name(struct grpc_call *call, struct slice name)
+{
+    if (name.size > KVDB_KEY_SIZE_MAX) {
+        grpc_finish(call, GRPC_INVALID_ARGUMENT,
+                    "cofre: the name of a user or role may have 511 bytes");
+    }
+    return name.size <= KVDB_KEY_SIZE_MAX;
+}
+
+void api_auth_role_add(struct grpc_call *call, struct slice message)
+{
+    struct slice fields[FIELDS] = {{NULL, 0}};
+    if (api_auth_decode(call, &pb__auth_role_add_request__descriptor, message,
+                        fields) &&
+        api_auth_check_name(call, fields[AUTH_ROLE_ADD_REQUEST_NAME])) {
+        api_propose(api_call_new(call), ENTRY_AUTH_ROLE_ADD, message,
+                    api_respond_applied);
+    }
+}
 
 /* ---- work with passwords ---- */
 
@@ -165,6 +186,9 @@ static void auth_hash_then_propose(struct grpc_call *call, uint32_t field,
     struct slice options = {NULL, 0};
     if (field == ENTRY_AUTH_USER_ADD) {
         options = fields[AUTH_USER_ADD_REQUEST_OPTIONS];
+        if (!api_auth_check_name(call, name)) {
+            return;
+        }
     }
     if (has_zero(password)) {
         grpc_finish(call, GRPC_INVALID_ARGUMENT,

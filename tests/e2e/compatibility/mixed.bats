@@ -187,6 +187,20 @@ is_mended() { # member
     leads 4
 }
 
+@test "a name that only etcd could store is not proposed" {
+    local name
+    printf -v name '%0512d' 0
+    start_cluster 1
+    member_add 2 --learner
+    echo "$ETCD" >"$DIR/2.as"
+    learns_and_votes 2
+    run ! ctl_on 1 role add "$name"
+    run ! ctl_on 1 user add "$name:password"
+    is "" "$(ctl_on 2 role list && ctl_on 2 user list)"
+    has "$output" "may have 511 bytes"
+    ctl_on 1 role add "${name:1}"
+}
+
 @test "an etcd joins a pair with a witness by a snapshot" {
     start_cluster 2 --snapshot-catchup-entries 10 --witness "$BATS_TEST_TMPDIR/share"
     wait_for 60 has_witness 1
