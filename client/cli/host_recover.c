@@ -29,7 +29,7 @@ struct recover_member {
     uint64_t id;
     const char *name;
     bool is_voter, answers, has_leader;
-    bool hides_log;       /* it runs, but does not report the end of its log */
+    bool hides_log;       /* it runs, but reports no last log index */
     bool lacks_store;     /* it waits for the store of another member */
     bool has_witness;     /* its cluster has or needs a witness */
     uint64_t term, index; /* position of the last log entry */
@@ -244,12 +244,12 @@ static void recover_check(const struct recover_survey *s,
             CLI_EXIT_ERROR,
             "this node is no member, or does not say how far its log reaches");
     } else if (unknown) {
-        cli_exit(CLI_EXIT_ERROR,
-                 "%s is running and may have more writes, but does not report "
-                 "the length of its log. Start this version of cofre on its "
-                 "data directory "
-                 "and try again, or stop it to give up those writes",
-                 unknown->name);
+        cli_exit(
+            CLI_EXIT_ERROR,
+            "%s is running and may have more writes, but does not report "
+            "the length of its log. Start this version of cofre on its "
+            "data directory and try again, or stop it to give up those writes",
+            unknown->name);
     } else if (self->lacks_store) {
         cli_exit(CLI_EXIT_ERROR, "this node has lost its store: run this on %s",
                  best ? best->name

@@ -337,7 +337,8 @@ int etcd_log_read(const char *dir, uint64_t base, struct etcd_log *ret_log)
                                        dir);
     for (int i = 0; i < count; i++) {
         char *path = mem_printf("%s/%s", dir, files[i]->d_name);
-        /* A log of cofre has the same names, and would look like a torn one. */
+        /* cofre's segments have the same file names, and would be read as a
+         * torn write. */
         if (i == 0 && !etcd_log_is_file(dir, files[i]->d_name)) {
             err = restore_fail(ERR_CORRUPT,
                                "%s is not a file of etcd's log; use the "

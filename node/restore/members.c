@@ -35,8 +35,9 @@ static void stage_all(struct kvdb *db, const struct members *ms)
 }
 
 /* With `ret_history_id`, also deletes the rows of the old cluster, and returns
- * the id of its history; 0: it had none. The witness is always deleted: an etcd
- * keeps the row of a snapshot, but is never a voter beside a witness. */
+ * the id of its history; 0: it had none. The witness's row is always deleted:
+ * etcd keeps it from a snapshot, but a cluster with an etcd voter has no
+ * witness. */
 static int restore_edit_store(const char *store, const struct members *ms,
                               uint64_t *ret_history_id)
 {

@@ -299,8 +299,8 @@ static int make_member(struct taking *t)
     return place_replace(&t->place, taken->aside);
 }
 
-/* An etcd that is started on cofre's directory creates a store of its own. */
-static int restore_take_over_check_alone(const struct taking *t)
+/* If etcd is started on cofre's data directory, it creates a second store. */
+static int restore_take_over_check_one_store(const struct taking *t)
 {
     char *own = mem_printf("%s/store.mdb", t->place.member);
     int err =
@@ -317,7 +317,7 @@ static int restore_take_over_check_alone(const struct taking *t)
 
 static int restore_take_over_take(struct taking *t)
 {
-    int err = restore_take_over_check_alone(t);
+    int err = restore_take_over_check_one_store(t);
     err = err ? err : lock_etcd_store(t);
     err = err ? err : read_etcd_store(t);
     err = err ? err : restore_take_over_read_log(t);

@@ -140,8 +140,8 @@ uint64_t episode_run(const struct kind *k, uint64_t seed, struct rng *r);
 /* ---- memory.c ---- */
 /* Fails the run as soon as the process exceeds 512 MiB. */
 void memory_watch(const char *process_id);
-/* The most bytes since the last call. */
-uint64_t memory_take_most(void);
+/* Returns the peak memory in bytes since the last call. */
+uint64_t memory_take_peak(void);
 
 /* ---- quiet.c ---- */
 void quiet_start(void);

@@ -161,7 +161,7 @@ static uint64_t run_and_check(const struct kind *k)
     printf("    %lu succeeded in %lu ms, with %lu MiB; most work in a pass: "
            "%lu MiB\n",
            succeeded, loop_clock_ms(root.loop) - began_ms,
-           memory_take_most() >> 20, work >> 20);
+           memory_take_peak() >> 20, work >> 20);
     return succeeded;
 }
 

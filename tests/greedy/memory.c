@@ -11,7 +11,7 @@
 enum { MEMORY_BYTES_MAX = 512 << 20, SAMPLE_US = 2000 };
 
 static char path[64];
-static atomic_ulong most_bytes;
+static atomic_ulong peak_bytes;
 
 static void *memory_run(void *ctx)
 {
@@ -26,7 +26,7 @@ static void *memory_run(void *ctx)
         if (bytes > MEMORY_BYTES_MAX) {
             greedy_fail("the node uses %lu MiB of memory", bytes >> 20);
         }
-        most_bytes = bytes > most_bytes ? bytes : most_bytes;
+        peak_bytes = bytes > peak_bytes ? bytes : peak_bytes;
     }
     return NULL;
 }
@@ -40,7 +40,7 @@ void memory_watch(const char *process_id)
     }
 }
 
-uint64_t memory_take_most(void)
+uint64_t memory_take_peak(void)
 {
-    return atomic_exchange(&most_bytes, 0);
+    return atomic_exchange(&peak_bytes, 0);
 }

@@ -165,10 +165,11 @@ static void formation_choose(struct formation *f,
         return;
     }
     if (f->has_former_members) {
-        buf_append_str(why,
-                       "waiting for the cluster that removed this node; "
-                       "list its hosts, or move member.removed-* out of the "
-                       "data directory to bootstrap a new cluster");
+        buf_append_str(
+            why,
+            "waiting for the cluster that removed this node; "
+            "list its hosts, or move member.removed-* out of the "
+            "data directory to bootstrap a new cluster; then restart the node");
         return;
     }
     f->founders = round->present;

@@ -279,7 +279,8 @@ static void witness_decide_creation(struct witness *w,
 }
 
 /* A leader that already has a record continues if the state is merely missing,
- * so a missing state is replaced as well. Another witness is left alone. */
+ * so a missing state is replaced as well. The state of another witness is kept.
+ */
 static void witness_decide_revocation(struct witness *w,
                                       const struct raft_witness_state *state,
                                       const struct witness_version *version)

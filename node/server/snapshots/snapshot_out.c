@@ -87,8 +87,9 @@ static void snapshot_ready(void *ctx, struct mvcc_snapshot *snapshot, int err)
          * snapshot, Raft already has the configuration of that one. */
         node_conf_of_members(s->node, &meta->conf);
     }
-    /* The witness makes an etcd panic. Beside a witness an etcd can only be a
-     * learner, which does not need it: a promotion removes it first. */
+    /* etcd panics on a ConfState with a witness. In such a cluster an etcd
+     * member is always a learner, and learners do not need the field, because
+     * the witness is removed before a promotion. */
     const struct member *to = members_find(&s->node->members, s->message.to);
     if (to && to->is_learner) {
         meta->conf.witness = 0;

@@ -289,7 +289,7 @@ static void form_send(const struct form_request *q)
 }
 
 /* A cluster does not connect to a host that it has removed. The host asks its
- * former members in turn, and stays with one that has a leader. */
+ * former members in turn, and keeps asking one that reports a leader. */
 static void form_choose_former(struct form *f)
 {
     for (uint32_t i = 0; i < f->former.count && !f->caller.has_leader; i++) {

@@ -61,8 +61,8 @@ METHOD(grant_permission, ENTRY_AUTH_ROLE_GRANT_PERMISSION,
 METHOD(revoke_permission, ENTRY_AUTH_ROLE_REVOKE_PERMISSION,
        role_revoke_permission)
 
-/* False: the call is ended. An etcd member would apply the entry, and this one
- * could not store it. */
+/* False: the name is too long for an LMDB key, and the call is ended. The
+ * request must not be proposed, because an etcd member would apply it. */
 static bool api_auth_check_name(struct grpc_call *call, struct slice name)
 {
     if (name.size > KVDB_KEY_SIZE_MAX) {

@@ -39,7 +39,7 @@ enum {
     FAIR_ACTIVE_MS = 2000, /* a client is active this long after a request */
     FAIR_LINGER_MS = 1000, /* sharing lasts this long after the last reason */
     FAIR_BURST_MS = 250,   /* a bucket holds the rate of this time */
-    FAIR_DEBT_MS = 5000,   /* and owes at most that of this time */
+    FAIR_DEBT_MS = 5000,   /* the largest debt is repaid in this time */
     FAIR_OPEN_RANGES_NS = 20000000,
     FAIR_OPEN_RANGES_MIN = 2,        /* open ranges allowed at any cost */
     FAIR_UNKNOWN_RANGE_NS = 5000000, /* the cost before the first has ended */

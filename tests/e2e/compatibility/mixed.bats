@@ -201,7 +201,7 @@ is_mended() { # member
     ctl_on 1 role add "${name:1}"
 }
 
-@test "an etcd joins a pair with a witness by a snapshot" {
+@test "an etcd member joins a pair with a witness by a snapshot" {
     start_cluster 2 --snapshot-catchup-entries 10 --witness "$BATS_TEST_TMPDIR/share"
     wait_for 60 has_witness 1
     fill /a/

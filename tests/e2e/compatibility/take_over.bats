@@ -348,7 +348,7 @@ refuses() { # REASON FLAG...
     ctl endpoint hashkv | cut -d, -f2- | diff before -
 }
 
-@test "the witness of a backup does not return after an etcd has run on it" {
+@test "the witness of a backup does not return after etcd has run on the data" {
     [ -n "$ETCDUTL" ] || skip "no stock etcdutl"
     start_cluster 2 --witness "$BATS_TEST_TMPDIR/share"
     wait_for 60 has_witness 1

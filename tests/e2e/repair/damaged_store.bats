@@ -286,7 +286,7 @@ put_another_page() { # STORE PAGE
     node_stop 3
     mv "$DIR/3.data/member/wal" "$DIR/wal"
     rm -r "$DIR/3.data"
-    # Flags that list the other members would let it request their store.
+    # Flags that list the other members would let this member request their store.
     node_start 3 --wal-dir "$DIR/wal" --initial-cluster "m3=$(peer_url 3)"
     wait_for 15 node_dead 3
     grep -q 'log and store do not fit together.*empty both' "$DIR/3.log"

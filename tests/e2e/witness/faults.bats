@@ -115,7 +115,7 @@ revert_machine() { # member
     run ! writes 2 b
 }
 
-@test "a recovery revokes a witness whose state was lost, and says that it was" {
+@test "a recovery revokes a witness whose state was lost, and logs a warning" {
     cluster_init 2 --witness "$SHARE"
     pair_start
     node_kill 1
