@@ -87,13 +87,6 @@ static void snapshot_ready(void *ctx, struct mvcc_snapshot *snapshot, int err)
          * snapshot, Raft already has the configuration of that one. */
         node_conf_of_members(s->node, &meta->conf);
     }
-    /* etcd panics on a ConfState with a witness. In such a cluster an etcd
-     * member is always a learner, and learners do not need the field, because
-     * the witness is removed before a promotion. */
-    const struct member *to = members_find(&s->node->members, s->message.to);
-    if (to && to->is_learner) {
-        meta->conf.witness = 0;
-    }
     loop_offload_bulk(s->node->loop, snapshot_out_measure,
                       snapshot_out_measured, s);
 }
