@@ -151,6 +151,25 @@ static int restore_etcd_log_take_entry(struct reading *r,
     return 0;
 }
 
+/* A snapshot from the leader supersedes an uncommitted entry at its index, and
+ * those after it. They remain in etcd's files. */
+static void drop_superseded(struct reading *r, struct etcd_position snapshot)
+{
+    struct etcd_log *log = r->log;
+    if (snapshot.index == 0 || snapshot.index < r->base ||
+        snapshot.index > r->last) {
+        return;
+    }
+    uint64_t term = snapshot.index == r->base
+                        ? log->base.term
+                        : log->entries[snapshot.index - r->base - 1].term;
+    if (term && term != snapshot.term) {
+        drop_from(log, snapshot.index);
+        r->last = snapshot.index - 1;
+        log->base.term = snapshot.index == r->base ? 0 : log->base.term;
+    }
+}
+
 static int restore_etcd_log_take_record(struct reading *r, uint64_t kind,
                                         struct slice data)
 {
@@ -176,6 +195,7 @@ static int restore_etcd_log_take_record(struct reading *r, uint64_t kind,
             log->snapshots, (log->snapshot_count + 1) * sizeof *log->snapshots);
         log->snapshots[log->snapshot_count++] =
             (struct etcd_position){n.at[1], n.at[2]};
+        drop_superseded(r, log->snapshots[log->snapshot_count - 1]);
         return 0;
     default:
         return ERR_CORRUPT;
@@ -374,9 +394,6 @@ void etcd_log_advance(struct etcd_log *log, struct etcd_position to)
     size_t gone = 0;
     while (gone < log->count && log->entries[gone].index <= to.index) {
         struct etcd_entry *e = &log->entries[gone++];
-        if (e->index == to.index && to.term && e->term != to.term) {
-            drop_list(log->entries, &log->count, to.index + 1);
-        }
         keep_member_change(log, *e, bytes_slice(e->data));
         bytes_unref(e->data);
     }

@@ -48,8 +48,7 @@ bool etcd_log_is_file(const char *dir, const char *name);
  * ERR_NOT_FOUND (no log), ERR_CORRUPT, ERR_IO. */
 int etcd_log_read(const char *dir, uint64_t base, struct etcd_log *ret_log);
 void etcd_log_release(struct etcd_log *log);
-/* Moves `base` to `to`, and drops the entries up to there. If the log has an
- * entry of another term at that index, it also drops those after it. */
+/* Moves `base` to `to`, and drops the entries up to there. */
 void etcd_log_advance(struct etcd_log *log, struct etcd_position to);
 
 #endif

@@ -172,6 +172,39 @@ static void gap(void **state)
     buf_release(&b);
 }
 
+/* A deposed leader has the uncommitted entries 5 to 12, and is sent a snapshot
+ * at index 8. Its store may be before or at the snapshot. */
+static void superseded_entries_are_dropped(void **state)
+{
+    for (int i = 0; i < 4; i++) {
+        struct etcd_log log;
+        struct buf b = BUF_INIT(1 << 20);
+        uint64_t applied = i & 1 ? 8 : 4;
+        bool is_continued = i & 2;
+        crc = 0;
+        etcd_record(&b, &crc, CRC, NULL);
+        for (uint64_t k = 1; k <= 12; k++) {
+            entry(&b, 2, k);
+        }
+        etcd_record_numbers(&b, &crc, SNAPSHOT, 8, 3, 0, NULL);
+        if (is_continued) {
+            entry(&b, 3, 9);
+        }
+        mkdir("deposed", 0700);
+        write_file("deposed/0000000000000000-0000000000000000.wal", &b);
+        assert_int_equal(etcd_log_read("deposed", applied, &log), 0);
+        etcd_log_advance(&log, (struct etcd_position){8, 3});
+        assert_int_equal(log.base.index, 8);
+        assert_int_not_equal(log.base.term, 2);
+        assert_int_equal(log.count, is_continued);
+        if (is_continued) {
+            assert_int_equal(log.entries[0].term, 3);
+        }
+        etcd_log_release(&log);
+        buf_release(&b);
+    }
+}
+
 /* etcd's store may lack the name of a member that has published it recently. */
 static void applied_attributes_are_kept(void **state)
 {
@@ -202,6 +235,7 @@ int main(void)
         cmocka_unit_test(torn),
         cmocka_unit_test(damaged),
         cmocka_unit_test(gap),
+        cmocka_unit_test(superseded_entries_are_dropped),
         cmocka_unit_test(applied_attributes_are_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
