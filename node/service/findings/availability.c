@@ -209,7 +209,10 @@ static void findings_check_members(struct findings *f, bool has_majority)
         }
     }
     if (!has_majority && v->own->plaintext_urls[0] == '\0') {
-        findings_add(f, FINDING_NO_MAJORITY, NULL, times, names);
+        /* A single voter can lack only the vote of its witness. */
+        findings_add(f, FINDING_NO_MAJORITY, NULL,
+                     *names ? times : "the witness",
+                     *names ? names : "the storage of the witness");
     }
 }
 

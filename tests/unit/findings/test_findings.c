@@ -225,6 +225,15 @@ static void a_member_that_has_missed_a_new_voter_promises_nothing(void **state)
     expect("3 voters, 3 healthy: survives no failure", "");
 }
 
+static void single_voter_lacks_only_its_witness(void **state)
+{
+    begin(1, true);
+    c.reports[0].witness_id = 77;
+    c.reports[0].leader = 0;
+    expect(NULL, "no_majority ");
+    assert_non_null(strstr(FIRST->cause, "does not answer: the witness"));
+}
+
 static void a_witness_counts_only_when_it_would_vote(void **state)
 {
     static const char none[] = "2 voters, 2 healthy: survives no failure";
@@ -526,6 +535,7 @@ int main(void)
         cmocka_unit_test(a_link_is_cut_or_a_member_is_not_ready),
         cmocka_unit_test(a_voter_counts_only_while_it_writes),
         cmocka_unit_test(a_member_that_has_missed_a_new_voter_promises_nothing),
+        cmocka_unit_test(single_voter_lacks_only_its_witness),
         cmocka_unit_test(a_witness_counts_only_when_it_would_vote),
         cmocka_unit_test(a_store_or_a_disk_fills),
         cmocka_unit_test(nothing_compacts),
