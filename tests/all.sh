@@ -60,9 +60,13 @@ suite_life() {
         # 3708115: a member's connections keep changing while a link is down.
         # 3922713: a member without a store is offered one of a later branch.
         # 3991873: a reverted leader gets a read from a member that it has forgotten.
-        "$BUILD/life.rel" --seed 3708115 && "$BUILD/life.rel" --seed 3922713 &&
-            "$BUILD/life.rel" --seed 3991873 &&
-            "$BUILD/life.rel" --runs 100
+        # 4363611: a host moves before the other first member has started.
+        # 4372440: a member without a store is removed.
+        local seed
+        for seed in 3708115 3922713 3991873 4363611 4372440; do
+            "$BUILD/life.rel" --seed "$seed" || return 1
+        done
+        "$BUILD/life.rel" --runs 100
     else
         make -s life RUNS=100 SEED=101
     fi

@@ -412,14 +412,23 @@ formation_join(const struct formation *f,
     const struct member *m =
         formation_find_self(f, reports, &d->cluster->members);
     /* A founder is listed before it has run. The others may have started before
-     * it has learned that it is one. With another list it would found another
-     * cluster, and at the former address of another founder take its id. */
-    if (m && d->cluster->members.cluster_id == f->expected->cluster_id &&
-        !m->is_learner && strcmp(m->name, f->self->name) == 0 &&
+     * it has learned that it is one. Its name has to match, because it may have
+     * the former address of another founder. */
+    if (m && !m->is_learner && strcmp(m->name, f->self->name) == 0 &&
         m->client_url_count == 0 &&
         (formation_has_volume(&f->founders, f->volume) ||
          formation_has_volume(&d->cluster->founders, f->volume))) {
-        return FORMATION_FOUND;
+        if (d->cluster->members.cluster_id == f->expected->cluster_id) {
+            return FORMATION_FOUND;
+        }
+        /* The list of hosts has changed. The cluster still has the first one if
+         * it has applied only the entries that add its first members. */
+        if (!d->cluster->has_leader &&
+            d->cluster->lineage.index == d->cluster->members.count &&
+            formation_has_volume(&d->cluster->founders, f->volume)) {
+            d->first_members = &d->cluster->members;
+            return FORMATION_FOUND;
+        }
     }
     if (!d->cluster->has_leader) {
         buf_printf(&d->why,

@@ -126,6 +126,8 @@ struct formation_decision {
     enum formation_action action;
     /* ADD, REPLACE: the report of a member of the cluster */
     const struct formation_report *cluster;
+    /* FOUND: the first members, if they differ from the expected hosts */
+    const struct members *first_members;
     const struct member *old; /* REPLACE: an element of cluster->members */
     struct buf why;           /* one sentence for the log; may be empty */
 };

@@ -106,11 +106,12 @@ static void removed_poll(void *ctx)
         return;
     }
     /* The member that reported the removal may be on a branch that has lost its
-     * majority, so a member with a leader waits for a confirmation. */
+     * majority, so a member that hears a leader waits for a confirmation. A
+     * member that cannot campaign never forgets its last leader. */
     bool has_entry = members_is_removed(&n->members, n->id);
     if (!has_entry && !r->is_confirmed) {
         node_stranded_ask(n);
-        if (replica_has_leader(n->replica)) {
+        if (raft_hears_leader(replica_raft(n->replica))) {
             removed_cancel(n);
             return;
         }

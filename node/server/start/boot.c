@@ -207,7 +207,8 @@ static int boot_create_log_of(struct node *n, const struct members *ms,
     return err;
 }
 
-int boot_create_log(struct node *n, struct boot_log *log)
+int boot_create_log(struct node *n, const struct members *first_members,
+                    struct boot_log *log)
 {
     struct members ms;
     int err = boot_discover(n);
@@ -221,7 +222,8 @@ int boot_create_log(struct node *n, struct boot_log *log)
     node_log_settings(n, false);
     err = boot_make_folders(n);
     if (err == 0) {
-        err = boot_create_log_of(n, &ms, log);
+        err = boot_create_log_of(n, first_members->count ? first_members : &ms,
+                                 log);
     }
     members_release(&ms);
     return err;

@@ -97,8 +97,10 @@ bool boot_is_automatic(const struct node *n); /* --initial-cluster-state=auto */
 /* boot.c: the steps of a start that open files. They log their errors. */
 struct kvdb_config boot_kvdb_config(struct node *n);
 struct wal_config boot_wal_config(struct node *n);
-/* Creates the log of a new member, as --initial-cluster and its state say. */
-int boot_create_log(struct node *n, struct boot_log *log);
+/* Creates the log of a new member, as --initial-cluster and its state say. If
+ * `first_members` is not empty, it replaces that list. */
+int boot_create_log(struct node *n, const struct members *first_members,
+                    struct boot_log *log);
 /* Sets the member's ids as far as the log has them. Errors of wal_open() are
  * not logged; ERR_INVALID is. */
 int boot_open_log(struct node *n, struct boot_log *log);
@@ -176,8 +178,9 @@ int boot_fetch(struct node *n, const char *at, const char *method,
 #define NODE_RESTORE "COFRE_RESTORE"
 #define NODE_RESTORE_PROGRAM "COFRE_RESTORE_PROGRAM"
 /* Returns when this host is a founder, or in the phase LIFECYCLE_ADDED. Logs
- * errors. */
-int boot_form(struct node *n);
+ * errors. *ret_first_members stays empty, unless the cluster has begun with
+ * another list than --initial-cluster. */
+int boot_form(struct node *n, struct members *ret_first_members);
 /* For a host that has data: gives it a volume that is no founder. */
 int boot_leave_founders(struct node *n);
 

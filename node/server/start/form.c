@@ -409,9 +409,15 @@ static int form_replace(struct form *f, const struct formation_decision *d)
     return result == REPLACED ? 0 : result == NOT_STORED ? ERR_IO : ERR_AGAIN;
 }
 
-/* `cluster`: the report of a founder that has started; NULL: none has. */
-static int form_found(struct node *n, const struct formation_report *cluster)
+static int form_found(struct form *f, const struct formation_decision *d)
 {
+    struct node *n = f->node;
+    /* The report of a founder that has started; NULL: none has. */
+    const struct formation_report *cluster = d->cluster;
+    for (uint32_t i = 0; d->first_members && i < d->first_members->count; i++) {
+        members_put(f->first_members, &d->first_members->list[i]);
+        f->first_members->cluster_id = d->first_members->cluster_id;
+    }
     log_info(cluster ? "starts as one of the first members"
                      : "forms a new cluster",
              LOG_STR("initial-cluster", n->config->initial_cluster));
@@ -460,7 +466,7 @@ static int form_step(struct form *f)
             err = ERR_AGAIN;
             break;
         case FORMATION_FOUND:
-            err = form_found(f->node, d.cluster);
+            err = form_found(f, &d);
             break;
         case FORMATION_READ_BACKUPS:
         case FORMATION_RESTORE:
@@ -480,9 +486,9 @@ static int form_step(struct form *f)
 
 /* ---- interface ---- */
 
-int boot_form(struct node *n)
+int boot_form(struct node *n, struct members *ret_first_members)
 {
-    struct form f = {.node = n};
+    struct form f = {.node = n, .first_members = ret_first_members};
     int err = form_begin(&f);
     err = err ? err : form_listen(&f);
     while (err == 0 && (err = form_step(&f)) == ERR_AGAIN) {

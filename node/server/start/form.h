@@ -8,7 +8,8 @@
 
 struct form {
     struct node *node;
-    struct members expected; /* --initial-cluster, with this host */
+    struct members expected;       /* --initial-cluster, with this host */
+    struct members *first_members; /* see boot_form() */
     struct formation state;
     /* One for each expected host. */
     struct formation_report reports[MEMBERS_MAX];

@@ -32,6 +32,7 @@ struct start {
     struct node *node;
     struct lifecycle_facts facts;
     struct boot_log log;
+    struct members first_members; /* see boot_form() */
     bool had_log; /* the log was not created by LIFECYCLE_CREATE_LOG */
 };
 
@@ -100,7 +101,7 @@ static int start_set_aside(struct start *s)
 
 static int start_form(struct start *s)
 {
-    int err = boot_form(s->node);
+    int err = boot_form(s->node, &s->first_members);
     s->facts.is_founder = s->node->state.phase != LIFECYCLE_ADDED;
     return err;
 }
@@ -114,7 +115,9 @@ static int start_create_log(struct start *s)
         unlink(n->paths.state);
     }
     s->facts.log = LIFECYCLE_LOG_OPEN;
-    return boot_create_log(n, &s->log);
+    int err = boot_create_log(n, &s->first_members, &s->log);
+    members_release(&s->first_members);
+    return err;
 }
 
 static int start_open_log(struct start *s)

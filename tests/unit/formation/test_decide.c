@@ -185,6 +185,29 @@ static void without_data(void **state)
     }
 }
 
+/* Host a has bootstrapped with b, and has moved before b could start. */
+static void founder_adopts_the_first_list(void **state)
+{
+    struct situation s;
+    struct formation_decision d;
+    begin(&s);
+    without_majority(&s);
+    struct formation_report *a = &s.reports[0];
+    put(&a->members, 12, "b", "http://b:1", false);
+    a->members.cluster_id = 8;
+    a->founders = (struct formation_volumes){.list = {1, 2, 3}, .count = HOSTS};
+    for (a->lineage.index = HOSTS; a->lineage.index <= HOSTS + 1;
+         a->lineage.index++) {
+        bool is_first_list = a->lineage.index == HOSTS;
+        formation_decide(&s.f, s.reports, 1, &d);
+        assert_int_equal(d.action,
+                         is_first_list ? FORMATION_FOUND : FORMATION_WAIT);
+        assert_ptr_equal(d.first_members, is_first_list ? &a->members : NULL);
+        buf_release(&d.why);
+    }
+    end(&s);
+}
+
 static enum formation_action decide(struct situation *s, uint64_t now_ms,
                                     const char *part_of_why)
 {
@@ -375,6 +398,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(without_data),
         cmocka_unit_test(founders),
+        cmocka_unit_test(founder_adopts_the_first_list),
         cmocka_unit_test(newest_backup_restores),
         cmocka_unit_test(restore_needs_all_reports),
         cmocka_unit_test(first_host_restores_with_older_versions),
