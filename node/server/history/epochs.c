@@ -82,16 +82,9 @@ void node_lineage_load(struct node *n)
                    mvcc_revision(m));
 }
 
-int node_lineage_install(const char *path, struct slice encoded)
+void node_lineage_stage(struct kvdb *db, struct slice encoded)
 {
-    struct kvdb *db;
-    int err =
-        kvdb_open(&(struct kvdb_config){.path = path, .no_thread = true}, &db);
-    if (err == 0) {
-        kvdb_stage_put(db, KVDB_STATE, slice_str(LINEAGE_ROW), encoded);
-        err = kvdb_close_edited(db, path);
-    }
-    return err;
+    kvdb_stage_put(db, KVDB_STATE, slice_str(LINEAGE_ROW), encoded);
 }
 
 bool node_lineage_apply(struct node *n, const struct raft_entry *e)
@@ -106,8 +99,7 @@ bool node_lineage_apply(struct node *n, const struct raft_entry *e)
     struct lineage *l = &n->store.lineage;
     lineage_begin(l, &epoch);
     struct bytes *row = lineage_encode(l);
-    kvdb_stage_put(n->store.db, KVDB_STATE, slice_str(LINEAGE_ROW),
-                   bytes_slice(row));
+    node_lineage_stage(n->store.db, bytes_slice(row));
     bytes_unref(row);
     return has_id;
 }

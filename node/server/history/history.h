@@ -18,6 +18,7 @@
 #include "peer/peer.h"
 
 struct formation_report;
+struct kvdb;
 struct node;
 
 /* ---- epochs.c: the lineage of the store ---- */
@@ -26,9 +27,8 @@ struct node;
 const struct lineage *node_lineage(struct node *n);
 /* Reads the lineage of a store that was just opened. */
 void node_lineage_load(struct node *n);
-/* On any thread: writes the lineage that came with a snapshot to the closed
- * store that was made from it. Returns the errors of kvdb. */
-int node_lineage_install(const char *path, struct slice encoded);
+/* On the thread that owns `db`. */
+void node_lineage_stage(struct kvdb *db, struct slice encoded);
 /* Call it before an entry is applied. True: the entry only begins an epoch. */
 bool node_lineage_apply(struct node *n, const struct raft_entry *e);
 /* See lineage_mark(). */

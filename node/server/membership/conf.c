@@ -73,13 +73,7 @@ void node_stage_conf_state(struct node *n)
     buf_append_str(&json, "\"auto_leave\":false}");
     kvdb_stage_put(n->store.db, KVDB_META, slice_str("confState"),
                    buf_slice(&json));
-    kvdb_stage_del(n->store.db, KVDB_META, slice_str(NODE_WITNESS_ROW));
-    if (conf.witness) {
-        char id[24];
-        snprintf(id, sizeof id, "%" PRIx64, conf.witness);
-        kvdb_stage_put(n->store.db, KVDB_META, slice_str(NODE_WITNESS_ROW),
-                       slice_str(id));
-    }
+    node_witness_row_stage(n->store.db, conf.witness);
     buf_release(&json);
 }
 

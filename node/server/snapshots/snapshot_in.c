@@ -28,6 +28,7 @@
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
 #include "server/start/boot.h"
+#include "server/witness/witness.h"
 
 #define COMPLETE_PREFIX "store.new."
 
@@ -83,6 +84,27 @@ static bool snapshot_in_has_member(const void *ctx, uint64_t id)
     return has;
 }
 
+/* Makes the message agree with the new store at `path`. A sender that includes
+ * its lineage has the right witness in its store, and may have omitted it from
+ * the message. With other senders the message counts: etcd keeps the row of a
+ * witness that was removed long ago. */
+static int snapshot_in_reconcile(struct raft_message *m, const char *path)
+{
+    struct kvdb *db;
+    int err =
+        kvdb_open(&(struct kvdb_config){.path = path, .no_thread = true}, &db);
+    if (err) {
+        return err;
+    }
+    if (m->context) {
+        m->snapshot->conf.witness = node_witness_row_read(db);
+        node_lineage_stage(db, bytes_slice(m->context));
+    } else {
+        node_witness_row_stage(db, m->snapshot->conf.witness);
+    }
+    return kvdb_close_edited(db, path);
+}
+
 /* On a bulk thread. */
 static void snapshot_in_fill(void *ctx)
 {
@@ -96,9 +118,8 @@ static void snapshot_in_fill(void *ctx)
     if (in->err == ERR_UNSUPPORTED) {
         in->refusal = mem_strdup(mvcc_refusal_text());
     }
-    if (in->err == 0 && in->message.context) {
-        in->err = node_lineage_install(n->paths.incoming,
-                                       bytes_slice(in->message.context));
+    if (in->err == 0) {
+        in->err = snapshot_in_reconcile(&in->message, n->paths.incoming);
     }
     if (in->err == 0) {
         char *complete = snapshot_in_complete_path(n, in->index);

@@ -87,6 +87,12 @@ static void snapshot_ready(void *ctx, struct mvcc_snapshot *snapshot, int err)
          * snapshot, Raft already has the configuration of that one. */
         node_conf_of_members(s->node, &meta->conf);
     }
+    /* etcd panics on a ConfState with a witness, and can only be a learner in
+     * such a cluster. cofre finds the witness in the store. */
+    const struct member *to = members_find(&s->node->members, s->message.to);
+    if (to && to->is_learner) {
+        meta->conf.witness = 0;
+    }
     loop_offload_bulk(s->node->loop, snapshot_out_measure,
                       snapshot_out_measured, s);
 }

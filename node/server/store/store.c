@@ -52,13 +52,8 @@ static int store_read_members(struct node *n)
         err =
             kvdb_each(n->store.db, KVDB_MEMBERS_REMOVED, store_read_removed, n);
     }
+    n->members.witness = node_witness_row_read(n->store.db);
     struct slice row;
-    if (err == 0 && kvdb_get(n->store.db, KVDB_META,
-                             slice_str(NODE_WITNESS_ROW), &row) == 0) {
-        char id[24];
-        snprintf(id, sizeof id, "%.*s", (int)row.size, (const char *)row.data);
-        n->members.witness = strtoull(id, NULL, 16);
-    }
     if (err == 0 && kvdb_get(n->store.db, KVDB_CLUSTER,
                              slice_str("clusterVersion"), &row) == 0) {
         char *text = mem_printf("%.*s", (int)row.size, (const char *)row.data);

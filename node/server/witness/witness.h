@@ -7,11 +7,8 @@
 #include "findings/findings.h"
 #include "replica/replica.h"
 
+struct kvdb;
 struct node;
-
-/* Key of the witness's id, in hexadecimal, in KVDB_META; absent without one. */
-#define NODE_WITNESS_ROW "cofreWitness"
-
 struct peer_request;
 struct witness;
 struct witness_stamp;
@@ -38,6 +35,11 @@ bool node_witness_is_available(const struct node *n);
 struct witness *node_witness_storage(struct node *n); /* NULL: it is not set */
 /* The callback of the replica. */
 void node_witness_ask(void *ctx, const struct raft_witness_request *rq);
+
+/* witness_row.c: the ID of the witness in a store; 0: none. On the thread that
+ * owns `db`. */
+uint64_t node_witness_row_read(struct kvdb *db);
+void node_witness_row_stage(struct kvdb *db, uint64_t id);
 
 /* witness_seen.c: keeps the newest state of the witness that this member has
  * seen in a file, so that it refuses an older copy also after a restart. */

@@ -2,6 +2,7 @@
 # Clusters with members of both cofre and etcd.
 load ../helper
 load ../members
+load ../witness
 # shellcheck source=tests/lib/certificates.bash
 . "$ROOT/tests/lib/certificates.bash"
 
@@ -198,6 +199,27 @@ is_mended() { # member
     is "" "$(ctl_on 2 role list && ctl_on 2 user list)"
     has "$output" "may have 511 bytes"
     ctl_on 1 role add "${name:1}"
+}
+
+@test "an etcd member joins a pair with a witness by a snapshot" {
+    start_cluster 2 --snapshot-catchup-entries 10 --witness "$BATS_TEST_TMPDIR/share"
+    wait_for 60 has_witness 1
+    fill /a/
+    member_add 3 --learner
+    echo "$ETCD" >"$DIR/3.as"
+    printf '%s\n' --snapshot-catchup-entries=10 --snapshot-count=10 >"$DIR/flags"
+    learns_and_votes 3
+    has "$(cat "$DIR/3.log")" "applied snapshot"
+    hashes_agree
+    # The etcd member's store still has the row of the removed witness.
+    leads 3
+    fill /b/
+    all_connected
+    member_add 4 --learner
+    learns_and_votes 4
+    has "$(cat "$DIR/4.log")" "applied snapshot"
+    hashes_agree
+    run ! grep 'switched to witness' "$DIR/4.log"
 }
 
 @test "an etcd joins a cofre as learner, catches up, votes and leads" {
