@@ -231,6 +231,14 @@ void grpc_client_close(struct h2_stream *st, uint32_t code)
                            "error reading from server: EOF");
         return;
     }
+    /* The server resets the stream at the deadline, possibly before our timer
+     * has fired. */
+    if (code == NGHTTP2_CANCEL && c->deadline_ms &&
+        loop_clock_ms(c->channel->loop) >= c->deadline_ms) {
+        grpc_client_report(c, GRPC_ANSWERED, GRPC_DEADLINE_EXCEEDED,
+                           "context deadline exceeded");
+        return;
+    }
     char text[96];
     snprintf(text, sizeof text,
              "stream terminated by RST_STREAM with error code: %s",
@@ -360,6 +368,7 @@ grpc_client_start(struct grpc_channel *ch, const char *path,
     list_append(&ch->calls, &c->link);
     if (deadline_ms) {
         c->deadline = timer_new(ch->loop, grpc_client_on_deadline, c);
+        c->deadline_ms = loop_now_ms(ch->loop) + deadline_ms;
         timer_start(c->deadline, deadline_ms, 0);
     }
     if (ch->local) {

@@ -52,6 +52,7 @@ struct grpc_client_call {
     struct grpc_reader reader;
     struct grpc_local *local; /* NULL: the call uses HTTP/2 */
     struct timer *deadline;
+    uint64_t deadline_ms; /* on the loop's clock; 0: none */
     size_t nv_count;
     bool is_open;
     bool is_too_large; /* its headers exceed the server's limit */

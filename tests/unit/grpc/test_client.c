@@ -1,6 +1,10 @@
 /* The gRPC client with cofre's gRPC server, over sockets. */
 #include "harness.h"
 
+#include <unistd.h>
+
+#include "grpc/client.h"
+
 struct answer {
     struct fixture *f;
     struct buf got;
@@ -198,6 +202,26 @@ static void own_deadline(void **state)
     grpc_channel_free(ch);
 }
 
+/* The loop is late, and sees the server's reset before its own timer. */
+static void a_reset_at_the_deadline(void **state)
+{
+    enum { DEADLINE_MS = 200 };
+    struct fixture *f = *state;
+    struct grpc_channel *ch = channel(f);
+    struct answer a = fresh(f);
+    struct grpc_client_call *c = start(ch, "/t.T/Hold", &a, DEADLINE_MS);
+    grpc_client_send_bytes(c, slice_str("x"));
+    WAIT_FOR(f, f->held || a.statuses);
+    if (a.statuses == 0) {
+        usleep(DEADLINE_MS * 1000);
+        timer_stop(c->deadline);
+    }
+    WAIT_FOR(f, a.statuses);
+    assert_int_equal(a.code, GRPC_DEADLINE_EXCEEDED);
+    spin(f);
+    grpc_channel_free(ch);
+}
+
 /* On the wire a deadline has eight digits at most. */
 static void long_deadlines(void **state)
 {
@@ -374,6 +398,7 @@ int main(void)
         TEST(streams_both_ways),
         TEST(large_answers_flow),
         TEST(own_deadline),
+        TEST(a_reset_at_the_deadline),
         TEST(nobody_there),
         TEST(connects_again),
         TEST(tells_how_a_call_behind_a_proxy_ended),
