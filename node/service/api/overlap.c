@@ -22,9 +22,9 @@ struct deletion {
 
 struct writes {
     struct table puts;
+    /* Sorted by key, and each reaches further than the one before. */
     struct deletion *deletions;
     size_t deletion_count;
-    size_t deletion_capacity;
 };
 
 static void api_overlap_release(struct writes *w)
@@ -54,15 +54,18 @@ static bool has_put(const struct writes *w, struct slice key)
 
 static bool is_deleted(const struct writes *w, struct slice key)
 {
-    for (size_t i = 0; i < w->deletion_count; i++) {
-        const struct deletion *d = &w->deletions[i];
-        if (d->end.size == 0
-                ? slice_eq(d->key, key)
-                : slice_cmp(d->key, key) <= 0 && slice_cmp(key, d->end) < 0) {
-            return true;
+    size_t low = 0, high = w->deletion_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (slice_cmp(w->deletions[middle].key, key) <= 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
         }
     }
-    return false;
+    const struct deletion *d = low ? &w->deletions[low - 1] : NULL;
+    return d &&
+           (d->end.size ? slice_cmp(key, d->end) < 0 : slice_eq(d->key, key));
 }
 
 static int add_put(struct writes *w, struct slice key)
@@ -76,10 +79,62 @@ static int add_put(struct writes *w, struct slice key)
     return 0;
 }
 
-static void add_deletion(struct writes *w, struct deletion d)
+static bool reaches_further(const struct deletion *a, const struct deletion *b)
 {
-    ARRAY_RESERVE(w->deletions, w->deletion_capacity, w->deletion_count + 1, 8);
-    w->deletions[w->deletion_count++] = d;
+    int order =
+        slice_cmp(a->end.size ? a->end : a->key, b->end.size ? b->end : b->key);
+    return order ? order > 0 : a->end.size == 0 && b->end.size > 0;
+}
+
+/* `more` is sorted by key. */
+static void add_deletions(struct writes *w, const struct deletion *more,
+                          size_t more_count)
+{
+    if (more_count == 0) {
+        return;
+    }
+    struct deletion *all =
+        mem_alloc((w->deletion_count + more_count) * sizeof *all);
+    size_t count = 0;
+    for (size_t i = 0, k = 0; i < w->deletion_count || k < more_count;) {
+        bool is_old = k == more_count ||
+                      (i < w->deletion_count &&
+                       slice_cmp(w->deletions[i].key, more[k].key) <= 0);
+        const struct deletion *d = is_old ? &w->deletions[i++] : &more[k++];
+        if (count == 0 || reaches_further(d, &all[count - 1])) {
+            all[count++] = *d;
+        }
+    }
+    free(w->deletions);
+    w->deletions = all;
+    w->deletion_count = count;
+}
+
+static int compare_deletions(const void *a, const void *b)
+{
+    return slice_cmp(((const struct deletion *)a)->key,
+                     ((const struct deletion *)b)->key);
+}
+
+static void add_deletions_of(struct writes *w, Pb__RequestOp **ops,
+                             size_t op_count)
+{
+    struct deletion *list = NULL;
+    size_t count = 0, capacity = 0;
+    for (size_t i = 0; i < op_count; i++) {
+        if (ops[i]->request_case ==
+            PB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+            const Pb__DeleteRangeRequest *d = ops[i]->request_delete_range;
+            ARRAY_RESERVE(list, capacity, count + 1, 8);
+            list[count++] = (struct deletion){proto_slice(d->key),
+                                              proto_slice(d->range_end)};
+        }
+    }
+    if (count) {
+        qsort(list, count, sizeof *list, compare_deletions);
+    }
+    add_deletions(w, list, count);
+    free(list);
 }
 
 /* `other`: the alternative branch; keys that it also puts are no duplicates. */
@@ -113,12 +168,8 @@ static int add_nested(struct writes *w, const Pb__TxnRequest *txn)
         err ? err : api_overlap_collect(txn->failure, txn->n_failure, &failure);
     err = err ? err : add_puts_of(w, &success, NULL);
     err = err ? err : add_puts_of(w, &failure, &success);
-    for (size_t i = 0; i < success.deletion_count && err == 0; i++) {
-        add_deletion(w, success.deletions[i]);
-    }
-    for (size_t i = 0; i < failure.deletion_count && err == 0; i++) {
-        add_deletion(w, failure.deletions[i]);
-    }
+    add_deletions(w, success.deletions, success.deletion_count);
+    add_deletions(w, failure.deletions, failure.deletion_count);
     api_overlap_release(&success);
     api_overlap_release(&failure);
     return err;
@@ -128,14 +179,7 @@ static int api_overlap_collect(Pb__RequestOp **ops, size_t count,
                                struct writes *w)
 {
     int err = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (ops[i]->request_case ==
-            PB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
-            const Pb__DeleteRangeRequest *d = ops[i]->request_delete_range;
-            add_deletion(w, (struct deletion){proto_slice(d->key),
-                                              proto_slice(d->range_end)});
-        }
-    }
+    add_deletions_of(w, ops, count);
     for (size_t i = 0; i < count && err == 0; i++) {
         if (ops[i]->request_case == PB__REQUEST_OP__REQUEST_REQUEST_TXN) {
             err = add_nested(w, ops[i]->request_txn);
