@@ -1,28 +1,37 @@
 /* Checks the permissions that an operation needs. */
-#include <stdlib.h>
-
 #include "base/err.h"
 #include "internal.h"
 
 static const struct slice one_key = {NULL, 0};
+
+struct lease_rights {
+    const struct auth *auth;
+    const struct auth_caller *who;
+    enum auth_right right;
+};
+
+static int apply_rights_check_leased(void *ctx, struct slice key)
+{
+    const struct lease_rights *r = ctx;
+    return auth_check_keys(r->auth, r->who, r->right, key, one_key);
+}
 
 /* A user who attaches a key to a lease can revoke the lease, which deletes its
  * other keys, or keep them alive. So the user must be allowed to write them. */
 int apply_check_lease(struct apply *a, const struct auth_caller *who,
                       int64_t lease, enum auth_right right)
 {
-    struct slice *keys;
-    size_t count;
-    if (!auth_is_on(a->auth) || auth_check_admin(a->auth, who) == 0 ||
-        lease_keys(a->lessor, lease, &keys, &count) != 0) {
+    if (!auth_is_on(a->auth) || auth_check_admin(a->auth, who) == 0) {
         return 0;
     }
-    int err = 0;
-    for (size_t i = 0; i < count && err == 0; i++) {
-        err = auth_check_keys(a->auth, who, right, keys[i], one_key);
-    }
-    free(keys);
-    return err;
+    struct lease_rights r = {a->auth, who, right};
+    const struct lease_checker by = {
+        .name = who->user,
+        .rules = 2 * auth_revision(a->auth) + (right == AUTH_WRITE),
+        .check = apply_rights_check_leased,
+        .ctx = &r,
+    };
+    return lease_check_keys(a->lessor, lease, &by);
 }
 
 static int check_put(struct apply *a, const struct auth_caller *who,

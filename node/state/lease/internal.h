@@ -9,6 +9,14 @@
 
 enum { LEASE_NO_SLOT = -1 };
 
+/* The result of the last lease_check_keys(). */
+struct lease_checked {
+    const struct list *last; /* the keys up to this one have passed */
+    uint64_t rules;
+    size_t name_size;
+    uint8_t name[];
+};
+
 struct lease {
     int64_t id;
     int64_t ttl_s;
@@ -19,6 +27,7 @@ struct lease {
     struct list keys;
     size_t key_count;
     uint64_t key_bytes;
+    struct lease_checked *checked; /* NULL: none */
 };
 
 struct lease_key {

@@ -19,12 +19,21 @@ struct lease_key *lease_find_key(const struct lessor *l, struct slice key,
     return NULL;
 }
 
+static void lease_unlink_key(struct lease_key *k)
+{
+    struct lease *lease = k->lease;
+    if (lease->checked && lease->checked->last == &k->in_lease) {
+        lease->checked->last = k->in_lease.prev;
+    }
+    list_remove(&k->in_lease);
+    lease->key_count--;
+    lease->key_bytes -= k->size;
+}
+
 static void drop_key(struct lessor *l, struct lease_key *k)
 {
     table_remove(&l->keys, &k->link);
-    list_remove(&k->in_lease);
-    k->lease->key_count--;
-    k->lease->key_bytes -= k->size;
+    lease_unlink_key(k);
     free(k);
 }
 
@@ -38,9 +47,7 @@ int lease_attach(struct lessor *l, int64_t id, struct slice key)
     struct lease_key *k =
         HAS_BUG(LEASE_SHARES_KEY) ? NULL : lease_find_key(l, key, hash);
     if (k) {
-        list_remove(&k->in_lease);
-        k->lease->key_count--;
-        k->lease->key_bytes -= k->size;
+        lease_unlink_key(k);
     } else {
         k = mem_alloc(sizeof *k + key.size);
         k->size = (uint32_t)key.size;
@@ -76,6 +83,53 @@ void lease_drop_keys(struct lessor *l, struct lease *lease)
         drop_key(l, container_of(it, struct lease_key, in_lease));
     }
     assert(lease->key_count == 0);
+    free(lease->checked);
+    lease->checked = NULL;
+}
+
+/* The list element up to which the keys have passed this check before. */
+static const struct list *lease_checked_until(struct lease *lease,
+                                              const struct lease_checker *by)
+{
+    enum { FEW_KEYS = 16 }; /* not worth remembering */
+    struct lease_checked *c = lease->checked;
+    if (c && c->rules == by->rules &&
+        slice_eq(slice_of(c->name, c->name_size), by->name)) {
+        return c->last;
+    }
+    free(c);
+    c = lease->checked = lease->key_count > FEW_KEYS
+                             ? mem_alloc(sizeof *c + by->name.size)
+                             : NULL;
+    if (c) {
+        *c = (struct lease_checked){&lease->keys, by->rules, by->name.size};
+        if (by->name.size) {
+            memcpy(c->name, by->name.data, by->name.size);
+        }
+    }
+    return &lease->keys;
+}
+
+int lease_check_keys(struct lessor *l, int64_t id,
+                     const struct lease_checker *by)
+{
+    struct lease *lease = lease_find(l, id);
+    if (lease == NULL || lease->key_count == 0) {
+        return 0;
+    }
+    const struct list *last = lease_checked_until(lease, by);
+    last = last->next == &lease->keys ? last->prev : last;
+    int err = 0;
+    while (err == 0 && last->next != &lease->keys) {
+        const struct lease_key *k =
+            container_of(last->next, struct lease_key, in_lease);
+        err = by->check(by->ctx, slice_of(k->data, k->size));
+        last = err ? last : last->next;
+    }
+    if (lease->checked) {
+        lease->checked->last = last;
+    }
+    return err;
 }
 
 static int compare_slices(const void *a, const void *b)

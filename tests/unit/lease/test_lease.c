@@ -311,6 +311,56 @@ static void heap_model(void **state)
     lease_free(l);
 }
 
+static struct {
+    uint64_t denied; /* one bit for each key */
+    int count;
+} checks;
+
+static int check_key(void *ctx, struct slice key)
+{
+    checks.count++;
+    return checks.denied >> key.data[0] & 1 ? ERR_DENIED : 0;
+}
+
+static void checked_keys_are_skipped_and_the_result_is_the_same(void **state)
+{
+    enum { KEYS = 64, STEPS = 50000 };
+    struct lessor *l = fresh();
+    struct rng r = {test_env_number("SEED", 1)};
+    struct lease_checker by = {.name = slice_str("a"), .check = check_key};
+    uint64_t attached[3] = {0}; /* for each lease; 0 stands for none */
+    int denials = 0;
+    grant(l, 1, 10, 0);
+    grant(l, 2, 10, 0);
+    for (int i = 0; i < STEPS; i++) {
+        uint8_t key = (uint8_t)rng_below(&r, KEYS);
+        int64_t id = rng_below(&r, 3) ? 1 : 2 * (int64_t)rng_below(&r, 2);
+        for (int64_t k = 0; k < 3; k++) {
+            attached[k] &= ~(UINT64_C(1) << key);
+            if (id == 0) {
+                lease_detach(l, k, slice_of(&key, 1));
+            }
+        }
+        attached[id] |= UINT64_C(1) << key;
+        lease_attach(l, id, slice_of(&key, 1));
+        if (rng_below(&r, 100) == 0) {
+            checks.denied = rng_below(&r, 2) << rng_below(&r, KEYS);
+            if (rng_below(&r, 2)) {
+                by.rules++;
+            } else {
+                by.name = slice_str(by.name.data[0] == 'a' ? "b" : "a");
+            }
+        }
+        int before = checks.count, err = lease_check_keys(l, 1, &by);
+        assert_int_equal(err, attached[1] & checks.denied ? ERR_DENIED : 0);
+        assert_true(checks.count > before || attached[1] == 0);
+        denials += err != 0;
+    }
+    assert_in_range(denials, STEPS / 10, STEPS / 2);
+    assert_in_range(checks.count, STEPS / 2, 3 * STEPS);
+    lease_free(l);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -324,6 +374,7 @@ int main(void)
         cmocka_unit_test(keys_move_and_go),
         cmocka_unit_test(promotion_spreads),
         cmocka_unit_test(heap_model),
+        cmocka_unit_test(checked_keys_are_skipped_and_the_result_is_the_same),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
