@@ -24,7 +24,8 @@ static int64_t api_footprint_of(const struct api *a,
 {
     int64_t keys = account->used.keys + account->reserved.keys + put.keys;
     return account->used.bytes + account->reserved.bytes + put.bytes +
-           keys * QUOTA_REVISION_BYTES + api_footprint_history(a, account);
+           keys * QUOTA_REVISION_BYTES + account->long_key_bytes +
+           api_footprint_history(a, account);
 }
 
 /* A flush may copy every used page, so free pages count up to that number. */
@@ -72,8 +73,8 @@ int api_footprint_check(struct api *a, const struct quota_account *account,
     }
     struct buf *text = api_tenant_refusal(a, API_LIMIT_HISTORY);
     if (borrows) {
-        buf_printf(text, "with old revisions and %d bytes for each key, ",
-                   QUOTA_REVISION_BYTES);
+        buf_append_str(text,
+                       "with old revisions and the overhead of its keys, ");
         api_tenant_quote(text, account->prefix);
         buf_printf(text,
                    " exceeds its quota of %" PRId64 " bytes, and the store is "

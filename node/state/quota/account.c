@@ -58,15 +58,18 @@ void quota_change(struct quota_book *b, struct quota_account *a,
     struct quota_size growth =
         quota_growth_of(c->key, c->old_size, c->new_size);
     int64_t revision_bytes = (int64_t)c->key.size + QUOTA_REVISION_BYTES;
+    int64_t long_key_bytes = quota_long_key_bytes(c->key.size);
     /* A deletion also leaves a tombstone. */
-    int64_t history = c->old_size == QUOTA_NO_VALUE
-                          ? 0
-                          : revision_bytes + c->old_size +
-                                (growth.keys < 0 ? revision_bytes : 0);
+    int64_t history =
+        c->old_size == QUOTA_NO_VALUE
+            ? 0
+            : revision_bytes + c->old_size +
+                  (growth.keys < 0 ? revision_bytes + long_key_bytes : 0);
     for (; a; a = a->parent) {
         if (a->is_counted || slice_cmp(c->key, buf_slice(&a->uncounted)) < 0) {
             a->used.bytes += growth.bytes;
             a->used.keys += growth.keys;
+            a->long_key_bytes += growth.keys * long_key_bytes;
         }
         if (history && a->limit.bytes != QUOTA_NONE) {
             quota_add_history(a, c, history);
@@ -106,6 +109,7 @@ void quota_count_key(struct quota_account *a, struct slice key,
 {
     a->used.bytes += (int64_t)(key.size + value_size);
     a->used.keys++;
+    a->long_key_bytes += quota_long_key_bytes(key.size);
     a->uncounted.size = 0;
     buf_append_slice(&a->uncounted, key);
     buf_append_byte(&a->uncounted, 0);
@@ -187,15 +191,17 @@ size_t quota_encode(const struct quota_account *a,
         put_be64(pair, (uint64_t)a->spans[i].revision);
         put_be64(pair + 8, (uint64_t)a->spans[i].bytes);
     }
-    return (a->span_count + 1) * QUOTA_PAIR_SIZE;
+    size_t size = (a->span_count + 1) * QUOTA_PAIR_SIZE;
+    put_be64(to + size, (uint64_t)a->long_key_bytes);
+    return size + 8;
 }
 
 void quota_decode(struct quota_account *a, struct slice row)
 {
     /* Higher numbers cannot be real, and their sums could overflow. */
     const uint64_t most = UINT64_C(1) << 58;
-    bool is_valid = row.size && row.size <= QUOTA_ROW_SIZE_MAX &&
-                    row.size % QUOTA_PAIR_SIZE == 0 &&
+    bool is_valid = row.size >= QUOTA_PAIR_SIZE &&
+                    row.size <= QUOTA_ROW_SIZE_MAX && row.size % 8 == 0 &&
                     get_be64(row.data) < most;
     for (size_t at = 8; is_valid && at < row.size; at += QUOTA_PAIR_SIZE) {
         is_valid = get_be64(row.data + at) < most;
@@ -203,13 +209,17 @@ void quota_decode(struct quota_account *a, struct slice row)
     if (!is_valid) {
         return;
     }
-    a->used = (struct quota_size){(int64_t)get_be64(row.data),
-                                  (int64_t)get_be64(row.data + 8)};
     a->span_count = (uint32_t)(row.size / QUOTA_PAIR_SIZE - 1);
     for (uint32_t i = 0; i < a->span_count; i++) {
         const uint8_t *pair = row.data + (i + 1) * QUOTA_PAIR_SIZE;
         a->spans[i] = (struct quota_span){(int64_t)get_be64(pair),
                                           (int64_t)get_be64(pair + 8)};
     }
-    quota_set_counted(a);
+    if (row.size % QUOTA_PAIR_SIZE &&
+        get_be64(row.data + row.size - 8) < most) {
+        a->used = (struct quota_size){(int64_t)get_be64(row.data),
+                                      (int64_t)get_be64(row.data + 8)};
+        a->long_key_bytes = (int64_t)get_be64(row.data + row.size - 8);
+        quota_set_counted(a);
+    }
 }

@@ -24,7 +24,7 @@ enum {
     QUOTA_SAMPLES = 12,
     QUOTA_SAMPLE_MS = 3600 * 1000 / QUOTA_SAMPLES,
     QUOTA_WARNING_PERCENT = 80,
-    QUOTA_ROW_SIZE_MAX = 16 * (1 + QUOTA_SPANS),
+    QUOTA_ROW_SIZE_MAX = 16 * (1 + QUOTA_SPANS) + 8,
 };
 
 struct quota_size {
@@ -54,6 +54,7 @@ struct quota_account {
     struct quota_account *parent; /* the next shorter prefix; NULL: none */
     struct quota_size limit;
     struct quota_size used;
+    int64_t long_key_bytes; /* quota_long_key_bytes() of the used keys */
     /* The worst case of the writes that are not applied yet, and how many of
      * them pay for one key with the space of another. */
     struct quota_size reserved;
@@ -93,6 +94,17 @@ struct quota_account *quota_add(struct quota_book *b, struct slice prefix);
 void quota_remove(struct quota_book *b, struct quota_account *a);
 /* The account with the longest prefix of the key; NULL: none. */
 struct quota_account *quota_find(const struct quota_book *b, struct slice key);
+
+/* The further space that the store needs for a key of this size, if it is too
+ * long for LMDB: a row of its own, and copies in the index and the pages. */
+static inline int64_t quota_long_key_bytes(size_t size)
+{
+    enum { SHORT_BYTES_MAX = 500, PAGES_BYTES = 8192 };
+    size_t most = size + PAGES_BYTES;
+    return size <= SHORT_BYTES_MAX
+               ? 0
+               : (int64_t)(4 * size < most ? 4 * size : most);
+}
 
 /* A change of a key by an applied entry. */
 struct quota_change {
@@ -147,11 +159,14 @@ void quota_tick(struct quota_book *b, uint64_t now_ms);
 int64_t quota_growth_bytes(const struct quota_book *b,
                            const struct quota_account *a);
 
-/* The use of a counted account as a row: bytes, keys, and then revision and
- * bytes of each span, in 8 bytes each, big endian. Returns its size. */
+/* The use of a counted account as a row: bytes, keys, revision and bytes of
+ * each span, and long_key_bytes, in 8 bytes each, big endian. Returns its size.
+ */
 size_t quota_encode(const struct quota_account *a,
                     uint8_t to[QUOTA_ROW_SIZE_MAX]);
-/* Makes the account a counted one. A malformed row is ignored. */
+/* Makes the account a counted one. A malformed row is ignored. From a row
+ * without long_key_bytes only the spans are taken, and the keys are counted
+ * again. */
 void quota_decode(struct quota_account *a, struct slice row);
 
 #endif

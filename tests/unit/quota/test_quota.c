@@ -242,10 +242,42 @@ static void a_malformed_row_is_counted_again(void **state)
     quota_book_init(&b);
     struct quota_account *a = quota_add(&b, slice_str("k"));
     for (size_t size = 0; size <= sizeof row; size++) {
-        memset(row, size % 16 || size > QUOTA_ROW_SIZE_MAX ? 0 : 0xff, size);
+        memset(row, size % 8 || size > QUOTA_ROW_SIZE_MAX ? 0 : 0xff, size);
         quota_decode(a, slice_of(row, size));
         assert_false(a->is_counted);
     }
+    quota_book_release(&b);
+}
+
+static void long_keys_have_an_overhead_that_old_rows_lack(void **state)
+{
+    static const uint8_t key[1000] = "k";
+    uint8_t row[QUOTA_ROW_SIZE_MAX];
+    struct quota_book b;
+    quota_book_init(&b);
+    struct quota_account *a = quota_add(&b, slice_str("k"));
+    a->limit.bytes = LIMIT_BYTES;
+    quota_count_key(a, slice_of(key, 600), 1);
+    quota_count_end(&b, a);
+    quota_change(
+        &b, a,
+        &(struct quota_change){slice_of(key, 1000), QUOTA_NO_VALUE, 1, 1, 0});
+    assert_int_equal(a->long_key_bytes, 4 * 1600);
+    quota_change(
+        &b, a,
+        &(struct quota_change){slice_of(key, 600), 1, QUOTA_NO_VALUE, 2, 0});
+    int64_t history = quota_history_bytes(a, 0);
+    assert_true(history > 4 * 600);
+    size_t size = quota_encode(a, row);
+
+    struct quota_account *again = quota_add(&b, slice_str("l"));
+    quota_decode(again, slice_of(row, size - 8));
+    assert_false(again->is_counted);
+    assert_int_equal(again->used.keys, 0);
+    assert_int_equal(quota_history_bytes(again, 0), history);
+    quota_decode(again, slice_of(row, size));
+    assert_true(again->is_counted);
+    assert_int_equal(again->long_key_bytes, 4 * 1000);
     quota_book_release(&b);
 }
 
@@ -257,6 +289,7 @@ int main(void)
         cmocka_unit_test(the_longest_prefix_of_a_binary_key_is_found),
         cmocka_unit_test(growth_is_that_of_the_last_hour),
         cmocka_unit_test(a_malformed_row_is_counted_again),
+        cmocka_unit_test(long_keys_have_an_overhead_that_old_rows_lack),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
