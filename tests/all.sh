@@ -92,6 +92,8 @@ suite_conformance() { tests/conformance/conformance.sh; }
 suite_diff() { make -s diff RUNS=150; }
 suite_tls() { make -s tls; }
 suite_weather() { tests/weather/weather.sh 3 1; }
+# One episode of each kind.
+suite_greedy() { THREADS=1 EPISODES=19 make -s greedy SEED=1; }
 suite_arm64() {
     if [[ ${SYSTEMS:-1} == 0 ]]; then
         echo "left out: all, which \`make proof\` runs"
@@ -308,11 +310,11 @@ proof)
     # Two suites need the programs for arm64, and report it if these are missing.
     [[ ${SYSTEMS:-1} == 0 ]] || make -s arm64-programs >/dev/null 2>&1 || true
     lane 5000 lint crash unit sim life sim-bugs model fuzz arm64 &
-    lane 8500 weather conformance diff tls tsan instructions go &
+    lane 8500 weather conformance diff tls tsan instructions go greedy &
     FREE_PORTS="$work/free-5000 $work/free-8500" run_suite e2e &
     wait
     close lint unit crash sim life sim-bugs model fuzz arm64 weather conformance diff \
-        tls tsan instructions go e2e
+        tls tsan instructions go greedy e2e
     ;;
 *)
     echo "usage: tests/all.sh test|proof" >&2

@@ -99,6 +99,12 @@ static void on_rpc_handled(void *ctx, const struct grpc_call *call,
     }
 }
 
+static void on_rpc_released(void *ctx, const struct grpc_charge *charge)
+{
+    const struct node *n = ctx;
+    api_released(n->api, charge);
+}
+
 static bool on_intercept(void *ctx, struct grpc_call *call)
 {
     struct node *n = ctx;
@@ -133,6 +139,13 @@ static uint64_t api_callbacks_write_work_max(const struct config *c)
                                    : least;
 }
 
+/* Clients cannot receive a message of 2 GiB. */
+static uint64_t api_callbacks_revision_bytes_max(const struct node *n)
+{
+    const int64_t most = INT32_MAX - (1 << 20);
+    return (uint64_t)(n->unread.max < most ? n->unread.max : most);
+}
+
 int node_services_start(struct node *n)
 {
     api_callbacks_seed_request_ids(n);
@@ -140,6 +153,9 @@ int node_services_start(struct node *n)
     struct watch_config wc = {
         .mvcc = &n->store.mvcc,
         .response_bytes_max = config_message_bytes_max(n->config),
+        .work_max = API_PASS_WORK_MAX,
+        .revision_bytes_max = api_callbacks_revision_bytes_max(n),
+        .unread = &n->unread,
         .progress_interval_ms =
             (uint64_t)n->config->watch_progress_notify_interval_ns / 1000000,
         .seed = loop_now_ns(n->loop),
@@ -215,6 +231,7 @@ int node_services_start(struct node *n)
         .method_count = n->metrics.method_count,
         .on_started = on_rpc_started,
         .on_handled = on_rpc_handled,
+        .on_released = on_rpc_released,
         .intercept = on_intercept,
         .ctx = n,
         /* With --listen-client-http-urls, the client ports serve gRPC only. */

@@ -213,16 +213,21 @@ void volley_start(struct volley *v, struct rng *r)
     volley_send(v);
 }
 
-uint64_t volley_finish(struct volley *v)
+void volley_abandon(struct volley *v)
 {
-    awaited = v;
-    loop_run(greedy.loop);
-    awaited = NULL;
     timer_free(v->timer);
     v->timer = NULL;
     for (uint64_t i = 0; i < v->connection_count; i++) {
         grpc_channel_free(v->channels[i]);
     }
     free(v->channels);
+}
+
+uint64_t volley_finish(struct volley *v)
+{
+    awaited = v;
+    loop_run(greedy.loop);
+    awaited = NULL;
+    volley_abandon(v);
     return v->succeeded;
 }

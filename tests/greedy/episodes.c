@@ -126,10 +126,55 @@ static uint64_t run_watches(struct rng *r)
     return volley_finish(&v);
 }
 
+/* The watchers exist before the whole data set is deleted. */
+static uint64_t run_crowded_watches(struct rng *r)
+{
+    struct volley v = {WATCH, encode_crowded_watch,
+                       .count = PICK(r, 1, 10, 200)};
+    v.connection_count = v.count;
+    v.reader = PICK(r, READS_PROMPTLY, READS_SLOWLY, READS_NOTHING);
+    v.watch_count = PICK(r, 200, 5000) / v.count;
+    volley_start(&v, r);
+    fire_method(r, RANGE, READS_PROMPTLY, 1);
+    fire_method(r, PICK(r, REWRITE, DELETE, DELETE), READS_PROMPTLY, 16);
+    return volley_finish(&v);
+}
+
+static struct volley large_crowd(struct rng *r, struct volley v, uint64_t bytes)
+{
+    v.count = PICK(r, 64, 400, 2000);
+    v.reader = PICK(r, READS_PROMPTLY, READS_SLOWLY, READS_NOTHING);
+    return crowd(r, v, bytes);
+}
+
+static uint64_t run_elections(struct rng *r)
+{
+    struct volley campaigns =
+        large_crowd(r, (struct volley){ELECTION "Campaign", encode_campaign},
+                    ELECTION_BYTES_MAX);
+    struct volley observers =
+        large_crowd(r, (struct volley){ELECTION "Observe", encode_leader},
+                    ELECTION_BYTES_MAX / 4);
+    volley_start(&campaigns, r);
+    volley_start(&observers, r);
+    struct volley v = {ELECTION "Leader", encode_leader};
+    uint64_t succeeded = fire(r, large_crowd(r, v, ELECTION_BYTES_MAX / 4));
+    volley_abandon(&campaigns);
+    volley_abandon(&observers);
+    return succeeded;
+}
+
+static uint64_t run_searches(struct rng *r)
+{
+    struct volley v = {"/cofre.Keys/List", encode_key_list};
+    return fire(r, large_crowd(r, v, span_bytes()));
+}
+
 static uint64_t run_leases(struct rng *r)
 {
     struct volley list = {LEASE "LeaseTimeToLive", encode_lease};
-    fire(r, crowd(r, list, 100));
+    fire_method(r, REWRITE, READS_PROMPTLY, 16);
+    fire(r, large_crowd(r, list, 100));
     return fire(r,
                 (struct volley){LEASE "LeaseRevoke", encode_lease, .count = 1});
 }
@@ -189,6 +234,9 @@ const struct kind kinds[] = {
     {"thousands", run_thousands, ANY_SHAPE, 5},
     {"locks", run_locks, ANY_SHAPE, 1},
     {"http", run_http, ANY_SHAPE, 2},
+    {"crowded-watches", run_crowded_watches, ANY_SHAPE, 1},
+    {"elections", run_elections, ANY_SHAPE, 1},
+    {"searches", run_searches, ANY_SHAPE, 1},
 };
 const size_t kind_count = sizeof kinds / sizeof *kinds;
 

@@ -20,6 +20,7 @@
 #define GREEDY_END "/b0"
 #define KV "/etcdserverpb.KV/"
 #define LEASE "/etcdserverpb.Lease/"
+#define ELECTION "/v3electionpb.Election/"
 #define WATCH "/etcdserverpb.Watch/Watch"
 #define PICK(rng, ...)                           \
     ((const uint64_t[]){__VA_ARGS__})[rng_below( \
@@ -30,6 +31,8 @@ enum {
     DEADLINE_MS = 300000,
     /* Below the default of --max-request-bytes. */
     REQUEST_BYTES_MAX = 1500000,
+    /* The name of an election is in a Txn three times. */
+    ELECTION_BYTES_MAX = REQUEST_BYTES_MAX / 3,
 };
 
 /* ---- main.c ---- */
@@ -88,6 +91,8 @@ void volley_start(struct volley *v, struct rng *r);
  * two seconds old. Closes the connections, which abandons the others. Returns
  * the number of successful calls, or of watch responses with events. */
 uint64_t volley_finish(struct volley *v);
+/* Closes the connections without waiting. */
+void volley_abandon(struct volley *v);
 
 /* ---- requests.c ---- */
 /* The keys of an episode: the prefix, `id`, `shared_bytes` of padding, the
@@ -119,6 +124,10 @@ void encode_delete(struct buf *b, struct rng *r, uint64_t index);
 void encode_reading_txn(struct buf *b, struct rng *r, uint64_t index);
 void encode_writing_txn(struct buf *b, struct rng *r, uint64_t index);
 void encode_watch(struct buf *b, struct rng *r, uint64_t index);
+void encode_crowded_watch(struct buf *b, struct rng *r, uint64_t index);
+void encode_leader(struct buf *b, struct rng *r, uint64_t index);
+void encode_campaign(struct buf *b, struct rng *r, uint64_t index);
+void encode_key_list(struct buf *b, struct rng *r, uint64_t index);
 void encode_lease(struct buf *b, struct rng *r, uint64_t index);
 void encode_lock(struct buf *b, struct rng *r, uint64_t index);
 

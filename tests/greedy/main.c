@@ -19,7 +19,7 @@
 #define WORK_METRIC "\ncofre_loop_pass_work_max_bytes "
 
 enum {
-    PASS_WORK_BYTES_MAX = 256 << 20,
+    PASS_WORK_BYTES_MAX = 512 << 20,
     /* Episodes of a kind after the time is over, until it has succeeded. */
     ATTEMPTS_MAX = 10,
     KINDS_MAX = 32,

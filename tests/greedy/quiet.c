@@ -1,6 +1,6 @@
-/* The quiet tenant: the small requests of a Kubernetes, one after the other.
- * Each must succeed. It has its own thread, so that it reads its responses
- * while the generator is busy. */
+/* The quiet tenant: the small requests of a Kubernetes and a lock, one after
+ * the other. Each must succeed. It has its own thread, so that it reads its
+ * responses while the generator is busy. */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <unistd.h>
@@ -86,6 +86,18 @@ static void quiet_swap(struct slice key, uint64_t revision)
     written_revision = revision_of(response);
 }
 
+/* Nobody else takes this lock. */
+static void quiet_lock(uint64_t lease)
+{
+    struct buf b = BUF_INIT(SIZE_MAX);
+    proto_add_bytes(&b, LOCK_REQUEST_NAME, slice_str(QUIET_PREFIX "lock"));
+    proto_add_u64(&b, LOCK_REQUEST_LEASE, lease);
+    struct slice locked = user_ask(&quiet, "/v3lockpb.Lock/Lock", &b);
+    proto_add_bytes(&b, UNLOCK_REQUEST_KEY,
+                    field_of(locked, LOCK_RESPONSE_KEY).bytes);
+    user_ask(&quiet, "/v3lockpb.Lock/Unlock", &b);
+}
+
 static void *quiet_run(void *ctx)
 {
     struct buf b = BUF_INIT(SIZE_MAX);
@@ -107,6 +119,10 @@ static void *quiet_run(void *ctx)
         user_ask(&quiet, KV "Range", &b);
         quiet_add_prefix(&b);
         user_ask(&quiet, KV "Range", &b);
+        quiet_lock(lease);
+        proto_add_u64(&b, LEASE_TIME_TO_LIVE_REQUEST_ID, lease);
+        proto_add_u64(&b, LEASE_TIME_TO_LIVE_REQUEST_KEYS, 1);
+        user_ask(&quiet, LEASE "LeaseTimeToLive", &b);
         proto_add_u64(&b, LEASE_KEEP_ALIVE_REQUEST_ID, lease);
         struct slice renewed = user_ask(&quiet, LEASE "LeaseKeepAlive", &b);
         if (field_of(renewed, LEASE_KEEP_ALIVE_RESPONSE_TTL).value != TTL_S) {

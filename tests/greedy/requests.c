@@ -1,7 +1,10 @@
 /* Encodes the greedy tenant's requests for the current data set. Sizes are
  * drawn from a logarithmic scale, so that some requests are just below each
  * limit of the node, wherever it is. */
+#include <stdio.h>
+
 #include "greedy.h"
+#include "proto/keys.pb-c.h"
 
 enum {
     OPS_MAX = 128, /* the default of --max-txn-ops */
@@ -287,4 +290,56 @@ void encode_lock(struct buf *b, struct rng *r, uint64_t index)
     }
     proto_end(b, mark);
     proto_add_u64(b, LOCK_REQUEST_LEASE, data.lease);
+}
+
+/* Many watchers of the whole data set, each with a range of its own. */
+void encode_crowded_watch(struct buf *b, struct rng *r, uint64_t index)
+{
+    char end[32];
+    size_t mark;
+    snprintf(end, sizeof end, GREEDY_END "%lu",
+             (unsigned long)rng_below(r, 5000));
+    proto_begin(b, WATCH_REQUEST_CREATE_REQUEST, &mark);
+    proto_add_bytes(b, KEY, slice_str(GREEDY_PREFIX));
+    proto_add_bytes(b, RANGE_END, slice_str(end));
+    proto_add_u64(b, WATCH_CREATE_REQUEST_PREV_KV, PICK(r, 0, 1));
+    proto_end(b, mark);
+}
+
+/* For Leader and Observe, to which the data set is a queue of candidates. Some
+ * names are long instead. */
+void encode_leader(struct buf *b, struct rng *r, uint64_t index)
+{
+    size_t mark;
+    proto_begin(b, LEADER_REQUEST_NAME, &mark);
+    buf_printf(b, GREEDY_PREFIX "%lu", (unsigned long)data.id);
+    add_padding(b, index % 4 == 3 ? ELECTION_BYTES_MAX : 0);
+    proto_end(b, mark);
+}
+
+/* All candidates wait behind the data set, and share one key. */
+void encode_campaign(struct buf *b, struct rng *r, uint64_t index)
+{
+    size_t mark;
+    encode_leader(b, r, index);
+    proto_add_u64(b, CAMPAIGN_REQUEST_LEASE, data.lease);
+    proto_begin(b, CAMPAIGN_REQUEST_VALUE, &mark);
+    add_padding(b, index % 4 == 3 ? 0 : ELECTION_BYTES_MAX);
+    proto_end(b, mark);
+}
+
+/* For Keys/List, with a search for a long part of a name. */
+void encode_key_list(struct buf *b, struct rng *r, uint64_t index)
+{
+    Pbk__ListRequest rq = PBK__LIST_REQUEST__INIT;
+    struct buf part = BUF_INIT(SIZE_MAX);
+    add_padding(&part, 1 + data.shared_bytes / 2);
+    buf_append_byte(&part, '0');
+    rq.key = proto_binary(slice_str(GREEDY_PREFIX));
+    rq.range_end = proto_binary(slice_str(GREEDY_END));
+    rq.contains = proto_binary(slice_of(part.data, PICK(r, 0, part.size)));
+    rq.largest = PICK(r, 0, 1);
+    buf_reserve(b, pbk__list_request__get_packed_size(&rq));
+    b->size += pbk__list_request__pack(&rq, b->data + b->size);
+    buf_release(&part);
 }

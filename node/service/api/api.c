@@ -44,7 +44,7 @@ struct api *api_new(const struct api_config *config)
     list_init(&a->waits);
     list_init(&a->slices);
     list_init(&a->reads);
-    list_init(&a->waiting_reads);
+    api_turns_init(a);
     list_init(&a->detached);
     list_init(&a->resets);
     list_init(&a->calls);

@@ -27,6 +27,10 @@
 
 struct api;
 
+/* After this much work in a pass of the loop, further reads wait for the next
+ * pass. The unit is that of mvcc_work(). */
+enum { API_PASS_WORK_MAX = 16 << 20 };
+
 /* Provided by the server, for what is outside this module. */
 struct api_callbacks {
     /* LeaseKeepAlive and LeaseTimeToLive are answered by the leader; on any
@@ -153,6 +157,7 @@ enum api_limit_kind {
     API_LIMIT_CONNECTIONS,
     API_LIMIT_LEASES,
     API_LIMIT_WORK,
+    API_LIMIT_MEMORY,
     API_LIMIT_KINDS,
 };
 extern const char *const api_limit_names[API_LIMIT_KINDS];
@@ -162,7 +167,7 @@ struct api_limit_stats {
     uint64_t refused_counts[API_LIMIT_KINDS];
     uint64_t waiting_count, delayed_count; /* requests, now and ever */
     uint32_t delayed_tenant_count; /* tenants delayed in the last ten seconds */
-    uint64_t pass_work_max; /* the most mvcc_work() in a pass of the loop */
+    uint64_t pass_work_max;        /* the most work in a pass of the loop */
 };
 void api_get_limit_stats(const struct api *a, struct api_limit_stats *ret);
 
@@ -171,6 +176,8 @@ void api_get_limit_stats(const struct api *a, struct api_limit_stats *ret);
  * summary. */
 void api_ended(struct api *a, const struct grpc_call *call,
                enum grpc_code code);
+/* For grpc_server_config.on_released. */
+void api_released(struct api *a, const struct grpc_charge *charge);
 /* Call before an entry is applied and p->done runs; `e` is borrowed until then.
  * `p` NULL: no proposal on this member waits for the entry. */
 void api_applying(struct api *a, const struct raft_entry *e,

@@ -262,6 +262,9 @@ void api_propose(struct api_call *c, uint32_t field, struct slice message,
         api_call_fail(c, err);
         return;
     }
+    if (field == ENTRY_LEASE_GRANT) {
+        api_write_reserve_lease(c);
+    }
     api_entry_keep(c->api, c->call, &c->entry, field, message.size,
                    c->proposal.data, &c->out);
     c->proposal.out = &c->out;
@@ -329,21 +332,6 @@ void api_propose_detached_stop(struct api *a)
 }
 
 /* ---- reads and waits ---- */
-static bool api_call_has_room(struct api_wait *w)
-{
-    struct api_call *c = container_of(w, struct api_call, wait);
-    bool is_work = api_work_begin(c->api, c->call);
-    c->proceed(c);
-    api_work_end(c->api, is_work);
-    return true;
-}
-
-void api_defer_read(struct api_call *c, void (*proceed)(struct api_call *c))
-{
-    c->proceed = proceed;
-    api_wait_for_room(c->api, &c->wait, api_call_has_room);
-}
-
 static void api_call_read_done(struct replica_read *rd, int err)
 {
     struct api_call *c = container_of(rd, struct api_call, read);
@@ -354,7 +342,7 @@ static void api_call_read_done(struct replica_read *rd, int err)
     if (err) {
         api_call_fail(c, err);
     } else {
-        c->proceed(c);
+        api_call_take_turn(c, c->proceed);
     }
     api_work_end(a, is_work);
 }

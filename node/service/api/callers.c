@@ -88,5 +88,5 @@ void api_times_callers(struct grpc_call *call, struct slice message)
     for (size_t i = 0; a->config.callers && i < rq->n_changes; i++) {
         add_caller(a, arena, rq->changes[i], &r);
     }
-    grpc_reply(call, &r.base);
+    api_reply(call, &r.base);
 }

@@ -7,7 +7,6 @@
 struct election_call {
     struct api_session session;
     const Pbe__LeaderKey *leader; /* from the request */
-    struct slice value;
 };
 
 static const struct election_call *election_of(struct api_session *s)
@@ -32,18 +31,17 @@ static void if_leader(struct api_session *s, const Pbe__LeaderKey *leader,
 }
 
 static void put_if_leader(struct api_session *s, const Pbe__LeaderKey *leader,
-                          struct slice value,
                           void (*proceed)(struct api_call *c))
 {
     Pb__PutRequest put = PB__PUT_REQUEST__INIT;
     put.key = leader->key;
-    put.value = proto_binary(value);
+    put.value = proto_binary(s->value);
     put.lease = s->lease;
     Pb__RequestOp then = PB__REQUEST_OP__INIT;
     then.request_case = PB__REQUEST_OP__REQUEST_REQUEST_PUT;
     then.request_put = &put;
-    if_leader(s, leader, &then, apply_cost_put(proto_slice(leader->key), value),
-              proceed);
+    if_leader(s, leader, &then,
+              apply_cost_put(proto_slice(leader->key), s->value), proceed);
 }
 
 /* ---- Campaign ---- */
@@ -75,8 +73,7 @@ static void election_value_updated(struct api_call *c)
 
 static void api_election_in_queue(struct api_session *s)
 {
-    struct slice value = election_of(s)->value;
-    if (!s->existed || slice_eq(s->old_value, value)) {
+    if (!s->has_other_value) {
         api_session_wait(s, API_ELECTION_NOT_LEADER, election_won);
         return;
     }
@@ -84,23 +81,23 @@ static void api_election_in_queue(struct api_session *s)
     Pbe__LeaderKey own = PBE__LEADER_KEY__INIT;
     own.key = proto_binary(s->key);
     own.rev = s->create_revision;
-    put_if_leader(s, &own, value, election_value_updated);
+    put_if_leader(s, &own, election_value_updated);
 }
 
 static void api_election_campaign(struct api_session *s)
 {
-    api_session_enter(s, s->name, election_of(s)->value, api_election_in_queue);
+    api_session_enter(s, api_election_in_queue);
 }
 
 void api_campaign(struct grpc_call *call, struct slice message)
 {
     const Pbe__CampaignRequest *q =
         grpc_unpack(call, &pbe__campaign_request__descriptor, message);
-    if (q) {
-        struct election_call *e = api_session_new(call, sizeof *e);
-        e->session.name = proto_slice(q->name);
-        e->value = proto_slice(q->value);
-        api_session_begin(&e->session, q->lease, api_election_campaign);
+    struct api_session *s = q ? api_session_new(call, sizeof *s) : NULL;
+    if (s) {
+        s->name = proto_slice(q->name);
+        s->value = proto_slice(q->value);
+        api_session_begin(s, q->lease, api_election_campaign);
     }
 }
 
@@ -110,12 +107,15 @@ static void election_begin(struct grpc_call *call, const Pbe__LeaderKey *leader,
                            void (*next)(struct api_session *s))
 {
     struct election_call *e = api_session_new(call, sizeof *e);
+    if (e == NULL) {
+        return;
+    }
     if (!leader) {
         api_session_fail(&e->session.base, API_LEADER_MISSING);
         return;
     }
     e->leader = leader;
-    e->value = value;
+    e->session.value = value;
     api_session_begin(&e->session, leader->lease, next);
 }
 
@@ -130,8 +130,7 @@ static void proclaimed(struct api_call *c)
 
 static void proclaim(struct api_session *s)
 {
-    const struct election_call *k = election_of(s);
-    put_if_leader(s, k->leader, k->value, proclaimed);
+    put_if_leader(s, election_of(s)->leader, proclaimed);
 }
 
 void api_proclaim(struct grpc_call *call, struct slice message)
@@ -175,6 +174,9 @@ static void election_answer_leader(struct api_call *c)
                                                      : err);
         return;
     }
+    if (!api_call_take_room(c, kv.encoded.size, election_answer_leader)) {
+        return;
+    }
     struct buf *body = &c->api->scratch;
     buf_reset(body, API_SCRATCH_KEEP);
     err = proto_add_message(body, LEADER_RESPONSE_KV, kv.encoded);
@@ -190,8 +192,8 @@ void api_leader(struct grpc_call *call, struct slice message)
 {
     const Pbe__LeaderRequest *q =
         grpc_unpack(call, &pbe__leader_request__descriptor, message);
-    if (q) {
-        struct api_session *s = api_session_new(call, sizeof *s);
+    struct api_session *s = q ? api_session_new(call, sizeof *s) : NULL;
+    if (s) {
         s->prefix =
             api_session_prefix(grpc_call_arena(call), proto_slice(q->name));
         api_read(&s->base, election_answer_leader);

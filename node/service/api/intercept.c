@@ -101,7 +101,7 @@ bool api_intercept(void *ctx, struct grpc_call *call)
         api_refuse(a, call, err);
         return false;
     }
-    if (err == 0 && !api_share_admit(a, call)) {
+    if (!api_share_admit(a, call, err == 0)) {
         return false;
     }
     if (grpc_call_method(call)->kind != GRPC_UNARY) {

@@ -39,8 +39,6 @@ enum {
     /* Long reads that take turns. All others have run one slice at most,
      * because an unfinished answer holds memory. */
     API_READS_OPEN_MAX = 8,
-    /* Reads that begin in one pass after they have waited for room. */
-    API_READS_BEGUN = 16,
     /* Refcount header, see api_body_begin(). */
     API_BODY_ROOM = sizeof(struct bytes),
     API_STREAM_FIRST_KEYS = 10,       /* in the first RangeStreamResponse */
@@ -118,14 +116,13 @@ struct api {
     size_t ids_size;
     struct list streams;
     struct list waits;
-    struct list calls;         /* unary calls in progress, oldest first */
-    struct list detached;      /* proposals without a waiting call */
-    struct list slices;        /* jobs of api_run_in_slices() */
-    struct list reads;         /* jobs of api_read_in_slices() */
-    struct list waiting_reads; /* see api_wait_for_room() */
-    struct timer *room;        /* calls api_later() when reads wait for room */
-    struct buf scratch;        /* body of the current answer */
-    struct timer *later;       /* fires api_later_fire() */
+    struct list calls;    /* unary calls in progress, oldest first */
+    struct list detached; /* proposals without a waiting call */
+    struct list slices;   /* jobs of api_run_in_slices() */
+    struct list reads;    /* jobs of api_read_in_slices() */
+    struct timer *room;   /* calls api_later() when reads wait for room */
+    struct buf scratch;   /* body of the current answer */
+    struct timer *later;  /* fires api_later_fire() */
     bool later_armed;
     struct api_revoke revokes[API_REVOKES_MAX];
     uint32_t revoke_budget;
@@ -162,6 +159,7 @@ struct api {
     struct api_tenants tenants;
     struct api_writes writes;
     struct api_passes passes;
+    struct api_turns turns;
     struct api_wait counting; /* the job of api_space_count() */
     bool is_count_long;       /* the count needs more than one slice */
 };
@@ -256,9 +254,8 @@ void *api_call_new_sized(struct grpc_call *call, size_t size);
 void api_call_end(struct grpc_call *call);
 void api_propose(struct api_call *c, uint32_t field, struct slice message,
                  void (*proceed)(struct api_call *c));
+/* Calls `proceed` after a read index, when it is the call's turn. */
 void api_read(struct api_call *c, void (*proceed)(struct api_call *c));
-/* Calls `proceed` in a later pass, when there is room for a response. */
-void api_defer_read(struct api_call *c, void (*proceed)(struct api_call *c));
 void api_call_fail(struct api_call *c, int err);
 void api_wait_for(struct api *a, struct api_wait *w,
                   bool (*poll)(struct api_wait *w));

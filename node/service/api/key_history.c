@@ -134,7 +134,7 @@ static void key_history_reply(struct history_call *h)
     Pb__ResponseHeader header;
     api_header_pb(h->base.api, mvcc_revision(*h->base.api->mvcc), &header);
     h->response.header = &header;
-    grpc_reply(h->base.call, &h->response.base);
+    api_reply(h->base.call, &h->response.base);
 }
 
 /* `answers`: the encoded responses, one after the other. Protobuf decodes them

@@ -13,6 +13,8 @@ enum {
     KEY_LIST_ENTRIES_MAX = 1000, /* in a response */
     /* Entries from which a request selects the largest ones. */
     KEY_LIST_LARGEST_OF = 10000,
+    /* A request ends once the names of its entries have this size. */
+    KEY_LIST_NAME_BYTES = 1 << 20,
 };
 
 struct list_call {
@@ -23,32 +25,26 @@ struct list_call {
     size_t stop; /* number of entries at which the request ends */
     Pbk__Entry *entries;
     size_t count, capacity;
+    size_t name_bytes;
     int64_t read;
     struct slice next_key; /* empty: the range is complete */
 };
 
 /* ---- which keys are listed ---- */
 
-static bool key_list_contains(struct slice name, struct slice lower)
-{
-    for (size_t at = 0; at + lower.size <= name.size; at++) {
-        size_t same = 0;
-        while (same < lower.size &&
-               (name.data[at + same] == lower.data[same] ||
-                tolower(name.data[at + same]) == lower.data[same])) {
-            same++;
-        }
-        if (same == lower.size) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Whether the name is one that the request searches for. */
 static bool key_list_is_wanted(const struct list_call *l, struct slice name)
 {
-    return l->contains.size == 0 || key_list_contains(name, l->contains);
+    if (l->contains.size == 0 || name.size < l->contains.size) {
+        return l->contains.size == 0;
+    }
+    struct buf *lower = &l->base.api->scratch;
+    buf_reset(lower, API_SCRATCH_KEEP);
+    buf_append_slice(lower, name);
+    for (size_t i = 0; i < lower->size; i++) {
+        lower->data[i] = (uint8_t)tolower(lower->data[i]);
+    }
+    return memmem(lower->data, lower->size, l->contains.data, l->contains.size);
 }
 
 static bool key_list_is_lock(const struct mvcc_kv *kv)
@@ -97,6 +93,7 @@ static Pbk__Entry *api_key_list_add(struct list_call *l, struct slice name)
     }
     Pbk__Entry *e = &l->entries[l->count++];
     pbk__entry__init(e);
+    l->name_bytes += name.size;
     e->name = proto_binary(arena_slice(arena, name));
     return e;
 }
@@ -123,8 +120,8 @@ static void key_list_count(struct list_call *l, const struct mvcc_kv *kv)
 
 static bool key_list_go_on(struct list_call *l, struct slice key, size_t bytes)
 {
-    if (l->count < l->stop &&
-        !mvcc_time_slice_is_over(*l->base.api->mvcc, bytes)) {
+    if (l->count < l->stop && l->name_bytes < KEY_LIST_NAME_BYTES &&
+        !mvcc_time_slice_is_over(*l->base.api->mvcc, key.size + bytes)) {
         return true;
     }
     uint8_t *next = arena_zalloc(grpc_call_arena(l->base.call), key.size + 1);
@@ -210,7 +207,7 @@ static void key_list_reply(struct list_call *l)
     }
     r.next_key = proto_binary(l->next_key);
     r.read = l->read;
-    grpc_reply(l->base.call, &r.base);
+    api_reply(l->base.call, &r.base);
 }
 
 static void key_list_serve(struct api_call *c)
@@ -225,6 +222,10 @@ static void key_list_serve(struct api_call *c)
         .skip = key_list_skip,
     };
     int err = api_authorize_read(c->api, c->call, range.key, range.end);
+    if (err == 0 &&
+        !api_call_take_room(c, KEY_LIST_NAME_BYTES, key_list_serve)) {
+        return;
+    }
     if (err == 0) {
         mvcc_time_slice_begin(m);
         err = mvcc_range(m, &range, key_list_visit, l, NULL);

@@ -35,14 +35,6 @@ void api_read_in_slices(struct api *a, struct api_wait *w,
     api_later(a);
 }
 
-void api_wait_for_room(struct api *a, struct api_wait *w,
-                       bool (*begin)(struct api_wait *w))
-{
-    w->poll = begin;
-    list_append(&a->waiting_reads, &w->link);
-    api_later(a);
-}
-
 /* Runs a slice of the first job, which stays first for API_SLICES_IN_ROW
  * slices: alternating would hold every answer's memory at once and finish them
  * all later. Then `others` jobs run before it does again. True: more slices
@@ -63,31 +55,18 @@ static bool run_first_slice(struct list *jobs, size_t others)
     return !list_empty(jobs);
 }
 
-/* Begins reads that have waited for room. */
-static void later_begin_reads(struct api *a)
-{
-    for (int i = 0; i < API_READS_BEGUN && !list_empty(&a->waiting_reads) &&
-                    api_room_for_read(a);
-         i++) {
-        struct list *first = a->waiting_reads.next;
-        struct api_wait *w = container_of(first, struct api_wait, link);
-        list_remove(first);
-        w->poll(w);
-    }
-}
-
 void api_later_fire(void *ctx)
 {
     struct api *a = ctx;
     a->later_armed = false;
     api_poll_waits(a);
     api_expire_leases(a);
-    bool more = run_first_slice(&a->slices, SIZE_MAX);
+    bool more = api_turns_give(a);
+    more |= run_first_slice(&a->slices, SIZE_MAX);
     bool has_room = unread_has_room(a->config.unread);
     /* A loop without pauses would delay the small requests of other tenants. */
     bool is_paced = a->room && a->tenants.fair.is_reserving;
     if (has_room) {
-        later_begin_reads(a);
         /* Short of memory, only one response grows. */
         size_t others =
             unread_may_begin(a->config.unread) ? API_READS_OPEN_MAX - 1 : 0;
@@ -97,12 +76,12 @@ void api_later_fire(void *ctx)
          * next tick; the store reports the error itself. */
         more |= watch_catch_up(a->config.watch, &err);
     }
-    more |= !list_empty(&a->waiting_reads) && !is_paced &&
-            unread_may_begin(a->config.unread);
+    bool needs_memory = !list_empty(&a->turns.queues[API_NEEDS_MEMORY]);
+    more |= needs_memory && !is_paced && unread_may_begin(a->config.unread);
     if (more) {
         api_later(a);
     } else if (a->room &&
-               (!list_empty(&a->reads) || !list_empty(&a->waiting_reads) ||
+               (!list_empty(&a->reads) || needs_memory ||
                 (!has_room && watch_wants_catch_up(a->config.watch)))) {
         timer_start(a->room, is_paced ? 1 : UNREAD_RETRY_MS, 0);
     }

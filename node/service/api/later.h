@@ -27,8 +27,5 @@ void api_run_in_slices(struct api *a, struct api_wait *w,
  * responses exceed their limit. */
 void api_read_in_slices(struct api *a, struct api_wait *w,
                         bool (*slice)(struct api_wait *w));
-/* Calls `begin` once, when unread responses are below their limit. */
-void api_wait_for_room(struct api *a, struct api_wait *w,
-                       bool (*begin)(struct api_wait *w));
 
 #endif

@@ -81,7 +81,22 @@ struct ttl_call {
     int64_t id;
     bool keys;
     uint64_t deadline_ms;
+    int64_t forwarded_bytes; /* counted as unread until the leader responds */
 };
+
+enum {
+    /* The memory and the work for listing a lease or a key, besides the key. */
+    ROW_BYTES = 64,
+    /* A forwarded response is received, decoded and encoded again. */
+    FORWARDED_COPIES = 3,
+};
+
+static uint64_t lease_response_bytes(const struct ttl_call *t)
+{
+    return t->keys
+               ? lease_key_bytes(t->base.api->config.lessor, t->id, ROW_BYTES)
+               : 0;
+}
 
 static int lease_encode_keys(struct api *a, int64_t id, struct buf *body)
 {
@@ -104,7 +119,7 @@ static void lease_answer_ttl(const struct ttl_call *t)
     const struct api_call *c = &t->base;
     struct api *a = c->api;
     struct buf *body = &a->scratch;
-    buf_reset(body, API_SCRATCH_KEEP);
+    api_body_begin(body);
     int64_t id = t->id;
     struct lease_info info = {.ttl_s = 0, .remaining_s = -1};
     int found = lease_get(a->config.lessor, id, api_now_ms(a), &info);
@@ -122,7 +137,7 @@ static void lease_answer_ttl(const struct ttl_call *t)
     if (err) {
         api_fail(c->call, err);
     } else {
-        api_respond(a, c->call, mvcc_revision(*a->mvcc), buf_slice(body));
+        api_respond_body(a, c->call, mvcc_revision(*a->mvcc), body);
     }
 }
 
@@ -148,8 +163,10 @@ static void api_lease_forwarded(void *ctx, int err,
     struct api_call *c = ctx;
     struct grpc_call *call = c->call;
     Pb__LeaseTimeToLiveResponse expired = PB__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
+    const struct ttl_call *t = container_of(c, struct ttl_call, base);
+    unread_count_read(c->api->config.unread, -t->forwarded_bytes);
     if (err == ERR_LEASE_NOT_FOUND) { /* the answer of an etcd */
-        expired.id = container_of(c, struct ttl_call, base)->id;
+        expired.id = t->id;
         expired.ttl = -1;
         r = &expired;
         err = 0;
@@ -169,40 +186,52 @@ static void api_lease_forwarded(void *ctx, int err,
     grpc_call_unref(call);
 }
 
-/* Answers if this member is the primary lessor and either has the lease or has
- * applied all committed entries; forwards to the leader if it is a follower.
- * False: try again later. */
-static bool lease_try_ttl(struct ttl_call *t)
+/* The primary lessor knows a lease that it has, and that a lease is missing
+ * once it has applied all committed entries. A leader becomes primary with its
+ * first applied entry. A follower can always forward the request. */
+static bool lease_is_known(const struct ttl_call *t)
 {
-    struct api_call *c = &t->base;
-    struct api *a = c->api;
+    const struct api *a = t->base.api;
     const struct raft_status *s = replica_status(a->config.replica);
-    if (lease_is_primary(a->config.lessor)) {
-        if (!lease_exists(a->config.lessor, t->id) && s->applied < s->commit) {
-            return false;
-        }
+    return lease_is_primary(a->config.lessor)
+               ? lease_exists(a->config.lessor, t->id) ||
+                     s->applied >= s->commit
+               : s->role != RAFT_LEADER;
+}
+
+static bool lease_poll_ttl(struct api_wait *w);
+
+static void lease_serve_ttl(struct api_call *c)
+{
+    struct ttl_call *t = container_of(c, struct ttl_call, base);
+    struct api *a = c->api;
+    uint64_t bytes = lease_response_bytes(t);
+    if (!lease_is_known(t)) {
+        t->deadline_ms = api_now_ms(a) + API_APPLIED_WAIT_MS;
+        api_wait_for(a, &c->wait, lease_poll_ttl);
+    } else if (!api_call_take_room(c, bytes, lease_serve_ttl)) {
+        return;
+    } else if (lease_is_primary(a->config.lessor)) {
         lease_answer_ttl(t);
-        return true;
+    } else {
+        t->forwarded_bytes = FORWARDED_COPIES * (int64_t)bytes;
+        unread_count_read(a->config.unread, t->forwarded_bytes);
+        grpc_call_ref(c->call);
+        a->config.callbacks.forward_timetolive(a->config.callbacks.ctx, t->id,
+                                               t->keys, api_lease_forwarded, c);
     }
-    if (s->role == RAFT_LEADER) {
-        return false; /* elected, but its first entry is not applied yet */
-    }
-    grpc_call_ref(c->call);
-    a->config.callbacks.forward_timetolive(a->config.callbacks.ctx, t->id,
-                                           t->keys, api_lease_forwarded, c);
-    return true;
 }
 
 static bool lease_poll_ttl(struct api_wait *w)
 {
     struct ttl_call *t = container_of(w, struct ttl_call, base.wait);
-    if (lease_try_ttl(t)) {
-        return true;
-    }
-    if (api_now_ms(t->base.api) < t->deadline_ms) {
+    if (lease_is_known(t)) {
+        api_call_take_turn(&t->base, lease_serve_ttl);
+    } else if (api_now_ms(t->base.api) < t->deadline_ms) {
         return false;
+    } else {
+        api_fail(t->base.call, API_TIMEOUT_APPLY);
     }
-    api_fail(t->base.call, API_TIMEOUT_APPLY);
     return true;
 }
 
@@ -216,21 +245,20 @@ void api_lease_time_to_live(struct grpc_call *call, struct slice message)
     struct ttl_call *t = api_call_new_sized(call, sizeof *t);
     t->id = (int64_t)numbers[LEASE_TIME_TO_LIVE_REQUEST_ID];
     t->keys = numbers[LEASE_TIME_TO_LIVE_REQUEST_KEYS] != 0;
-    t->deadline_ms = api_now_ms(t->base.api) + API_APPLIED_WAIT_MS;
-    if (!lease_try_ttl(t)) {
-        api_wait_for(t->base.api, &t->base.wait, lease_poll_ttl);
-    }
+    api_call_take_turn(&t->base, lease_serve_ttl);
 }
 
 /* ---- list ---- */
-void api_lease_leases(struct grpc_call *call, struct slice message)
+static void lease_serve_list(struct api_call *c)
 {
-    if (!grpc_unpack(call, &pb__lease_leases_request__descriptor, message)) {
+    struct api *a = c->api;
+    struct grpc_call *call = c->call;
+    if (!api_call_take_room(c, lease_count(a->config.lessor) * ROW_BYTES,
+                            lease_serve_list)) {
         return;
     }
-    struct api *a = api_of(call);
     struct buf *body = &a->scratch;
-    buf_reset(body, API_SCRATCH_KEEP);
+    api_body_begin(body);
     int64_t *ids;
     size_t count = lease_list(a->config.lessor, &ids);
     int err = 0;
@@ -247,6 +275,13 @@ void api_lease_leases(struct grpc_call *call, struct slice message)
     if (err) {
         api_fail(call, err);
     } else {
-        api_respond(a, call, mvcc_revision(*a->mvcc), buf_slice(body));
+        api_respond_body(a, call, mvcc_revision(*a->mvcc), body);
+    }
+}
+
+void api_lease_leases(struct grpc_call *call, struct slice message)
+{
+    if (grpc_unpack(call, &pb__lease_leases_request__descriptor, message)) {
+        api_call_take_turn(api_call_new(call), lease_serve_list);
     }
 }

@@ -4,7 +4,10 @@
 #include "base/array.h"
 #include "internal.h"
 
-enum { FULLEST_MAX = 100 };
+enum {
+    FULLEST_MAX = 100,
+    ROW_BYTES = 256, /* the memory and the work for listing a quota or a user */
+};
 
 const char *const api_limit_names[API_LIMIT_KINDS] = {
     [API_LIMIT_BYTES] = "bytes",
@@ -14,6 +17,7 @@ const char *const api_limit_names[API_LIMIT_KINDS] = {
     [API_LIMIT_CONNECTIONS] = "connections",
     [API_LIMIT_LEASES] = "leases",
     [API_LIMIT_WORK] = "work",
+    [API_LIMIT_MEMORY] = "memory",
 };
 
 /* ---- Set ---- */
@@ -218,6 +222,11 @@ static void api_limits_answer(struct api_call *c)
         api_fail(c->call, err);
         return;
     }
+    uint64_t bytes =
+        ROW_BYTES * (a->tenants.book->count + a->tenants.by_name.count);
+    if (!api_call_take_room(c, bytes, api_limits_answer)) {
+        return;
+    }
     if (auth_check_admin(a->tenants.auth, &who) == 0) {
         const struct limit_numbers *roles = limits_of_roles(a->tenants.limits);
         r.each_role = roles ? api_limits_new_quota(grpc_call_arena(c->call),
@@ -233,7 +242,7 @@ static void api_limits_answer(struct api_call *c)
     r.users = l->users;
     r.n_users = l->user_count;
     r.revision = limits_revision(a->tenants.limits);
-    grpc_reply(c->call, &r.base);
+    api_reply(c->call, &r.base);
     free(r.users);
 }
 
@@ -247,7 +256,7 @@ void api_limits_list(struct grpc_call *call, struct slice message)
     struct limits_list_call *l = api_call_new_sized(call, sizeof *l);
     l->fullest = r->fullest < FULLEST_MAX ? r->fullest : FULLEST_MAX;
     if (api_can_read_locally(l->base.api, r->serializable)) {
-        api_limits_answer(&l->base);
+        api_call_take_turn(&l->base, api_limits_answer);
     } else {
         api_read(&l->base, api_limits_answer);
     }

@@ -5,8 +5,10 @@
 #include "session.h"
 
 /* ---- Lock ---- */
-static void api_lock_answer(struct api_session *s, int64_t revision)
+static void api_lock_acquired(struct api_session *s)
 {
+    int64_t revision =
+        s->has_waited ? mvcc_revision(*s->base.api->mvcc) : s->header_revision;
     Pb__ResponseHeader header;
     api_header_pb(s->base.api, revision, &header);
     Pbl__LockResponse r = PBL__LOCK_RESPONSE__INIT;
@@ -16,23 +18,14 @@ static void api_lock_answer(struct api_session *s, int64_t revision)
     grpc_reply(s->base.call, &r.base);
 }
 
-static void api_lock_acquired(struct api_session *s)
-{
-    api_lock_answer(s, mvcc_revision(*s->base.api->mvcc));
-}
-
 static void api_lock_in_queue(struct api_session *s)
 {
-    if (api_session_is_behind(s)) {
-        api_session_wait(s, API_SESSION_EXPIRED, api_lock_acquired);
-    } else {
-        api_lock_answer(s, s->header_revision);
-    }
+    api_session_wait(s, API_SESSION_EXPIRED, api_lock_acquired);
 }
 
 static void lock_enter_queue(struct api_session *s)
 {
-    api_session_enter(s, s->name, (struct slice){NULL, 0}, api_lock_in_queue);
+    api_session_enter(s, api_lock_in_queue);
 }
 
 void api_lock(struct grpc_call *call, struct slice message)
@@ -53,8 +46,10 @@ void api_lock(struct grpc_call *call, struct slice message)
         return;
     }
     struct api_session *s = api_session_new(call, sizeof *s);
-    s->name = arena_slice(grpc_call_arena(call), name);
-    api_session_begin(s, lease, lock_enter_queue);
+    if (s) {
+        s->name = arena_slice(grpc_call_arena(call), name);
+        api_session_begin(s, lease, lock_enter_queue);
+    }
 }
 
 /* ---- Unlock ---- */
@@ -73,6 +68,9 @@ void api_unlock(struct grpc_call *call, struct slice message)
         return;
     }
     struct api_session *s = api_session_new(call, sizeof *s);
+    if (s == NULL) {
+        return;
+    }
     if (key.size == 0) {
         api_session_fail(&s->base, API_KEY_EMPTY);
         return;

@@ -30,6 +30,7 @@ static void send_kv(struct observer *o, int64_t revision, struct slice kv)
 {
     uint8_t header[API_HEADER_BYTES_MAX];
     size_t size = api_header(o->stream->api, revision, header);
+    api_room_spend(o->stream->api, kv.size);
     struct bytes *all = bytes_new(
         size + proto_head_size(LEADER_RESPONSE_KV, kv.size) + kv.size);
     uint8_t *to = proto_copy(all->data, slice_of(header, size));
@@ -108,7 +109,8 @@ static bool api_observe_emit(void *ctx, const struct watch_response *r)
     }
     o->over = o->over || r->canceled;
     if (o->over && list_empty(&o->wake.link)) {
-        api_run_in_slices(o->stream->api, &o->wake, api_observe_go_on);
+        api_turn_await(o->stream->call, API_NEEDS_TIME, &o->wake,
+                       api_observe_go_on);
     }
     struct grpc_call *call = o->stream->call;
     if (grpc_call_queued(call) <= API_WATCH_QUEUE_BYTES) {
@@ -153,9 +155,15 @@ static void api_observe_look(struct observer *o)
         struct watch_create all = {
             .key = o->prefix, .end = o->end, .no_delete = true};
         api_observe_watch(o, &all, true);
+    } else if (err == API_OVER_LIMIT) {
+        api_fail(o->stream->call, err);
     } else if (err) {
         grpc_finish(o->stream->call, GRPC_UNKNOWN,
                     "election: observe closed early");
+    } else if (!api_room_take(a, api_charged_tenant(o->stream->call),
+                              kv.encoded.size)) {
+        api_turn_await(o->stream->call, API_NEEDS_MEMORY, &o->wake,
+                       api_observe_go_on);
     } else {
         send_kv(o, mvcc_revision(*a->mvcc), kv.encoded);
         struct watch_create one = {.key = kv.key};
@@ -197,7 +205,8 @@ static void observe_read_done(struct replica_read *rd, int err)
         grpc_finish(o->stream->call, GRPC_UNKNOWN,
                     "election: observe closed early");
     } else {
-        api_observe_look(o);
+        api_turn_await(o->stream->call, API_NEEDS_TIME, &o->wake,
+                       api_observe_go_on);
     }
 }
 
@@ -206,6 +215,12 @@ void api_observe(struct grpc_call *call, struct slice message)
     struct api_stream *stream = grpc_call_ctx(call);
     if (stream->state) {
         return; /* a second request message is ignored */
+    }
+    /* The name is copied into a range and a watch. */
+    enum { REQUEST_COPIES = 5 };
+    if (api_charge(call, REQUEST_COPIES * message.size)) {
+        api_fail(call, API_OVER_LIMIT);
+        return;
     }
     const Pbe__LeaderRequest *q =
         grpc_unpack(call, &pbe__leader_request__descriptor, message);

@@ -3,6 +3,7 @@
  * before its own, so that a deletion wakes one waiter and not all. The entries
  * applied on this member are enough to decide: no older key can still appear.
  */
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "proto/proto.h"
@@ -14,7 +15,15 @@ struct queue_search {
     bool oldest;
     int64_t best; /* create revision; 0: none found */
     struct slice key;
+    const struct mvcc *mvcc;
+    uint64_t end_work; /* the mvcc_work() at which the search is given up */
 };
+
+static bool api_queue_may_go_on(void *ctx, struct slice key)
+{
+    const struct queue_search *l = ctx;
+    return mvcc_work(l->mvcc) < l->end_work;
+}
 
 static bool api_queue_visit(void *ctx, const struct mvcc_kv *kv)
 {
@@ -25,7 +34,7 @@ static bool api_queue_visit(void *ctx, const struct mvcc_kv *kv)
         l->best = kv->create_revision;
         l->key = kv->key;
     }
-    return true;
+    return api_queue_may_go_on(l, kv->key);
 }
 
 /* The range_end of the prefix: '0' follows '/'. */
@@ -50,23 +59,30 @@ int api_session_find(struct api *a, struct slice prefix, int64_t max,
                      bool oldest, struct mvcc_kv *ret_kv)
 {
     uint8_t *end = mem_alloc(prefix.size);
-    struct mvcc_range range = {
-        .key = prefix, .end = api_queue_end_of(prefix, end), .keys_only = true};
-    struct queue_search l = {.max = max, .oldest = oldest};
+    struct mvcc_range range = {.key = prefix,
+                               .end = api_queue_end_of(prefix, end),
+                               .keys_only = true,
+                               .skip = api_queue_may_go_on};
+    uint64_t limit = a->config.write_work_max;
+    struct queue_search l = {.max = max,
+                             .oldest = oldest,
+                             .mvcc = *a->mvcc,
+                             .end_work = mvcc_work(*a->mvcc) + limit};
     mvcc_note_range(*a->mvcc);
     int err = mvcc_range(*a->mvcc, &range, api_queue_visit, &l, NULL);
     free(end);
+    if (err == 0 && mvcc_work(*a->mvcc) >= l.end_work) {
+        buf_printf(api_tenant_refusal(a, API_LIMIT_WORK),
+                   "the keys under the name of this lock or election take "
+                   "more than %" PRIu64 " bytes (--max-write-work-bytes); use "
+                   "a name of its own, or compact the history",
+                   limit);
+        return API_OVER_LIMIT;
+    }
     if (err == 0 && l.best == 0) {
         err = ERR_KEY_NOT_FOUND;
     }
     return err ? err : mvcc_get(*a->mvcc, l.key, ret_kv);
-}
-
-bool api_session_is_behind(struct api_session *s)
-{
-    struct mvcc_kv kv;
-    return api_session_find(s->base.api, s->prefix, s->create_revision - 1,
-                            true, &kv) == 0;
 }
 
 /* ---- waiting ---- */
@@ -128,7 +144,7 @@ static bool api_queue_emit(void *ctx, const struct watch_response *r)
     struct api_session *s = ctx;
     bool is_changed = r->event_count > 0 || r->canceled;
     if (is_changed && list_empty(&s->wake.link)) {
-        api_run_in_slices(s->base.api, &s->wake, queue_woken);
+        api_turn_await(s->base.call, API_NEEDS_TIME, &s->wake, queue_woken);
     }
     return true;
 }

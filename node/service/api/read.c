@@ -275,11 +275,11 @@ static bool api_read_serve_small(struct read_call *r)
 static void api_read_begin(struct api_call *c)
 {
     struct read_call *r = container_of(c, struct read_call, base);
-    if (api_room_for_read(c->api)) {
+    if (unread_may_begin(c->api->config.unread)) {
         api_read_serve(c);
-    } else if (!api_room_in_pass(c->api) || !api_read_serve_small(r)) {
+    } else if (!api_read_serve_small(r)) {
         api_read_keep_range(r);
-        api_defer_read(c, api_read_serve);
+        api_call_await(c, API_NEEDS_MEMORY, api_read_serve);
     }
 }
 
@@ -299,7 +299,7 @@ void api_txn_read(struct grpc_call *call, const Pb__TxnRequest *txn,
     r->txn = txn;
     r->ranges.is_txn = true;
     if (api_can_read_locally(r->base.api, is_serializable)) {
-        api_read_begin(&r->base);
+        api_call_take_turn(&r->base, api_read_begin);
     } else {
         api_read(&r->base, api_read_begin);
     }
@@ -336,5 +336,8 @@ void api_kv_range(struct grpc_call *call, struct slice message)
     }
     r->base.requested_ms = api_now_ms(a);
     r->base.is_read = true;
-    api_read_begin(&r->base);
+    if (!api_turn_is_free(a)) {
+        api_read_keep_range(r);
+    }
+    api_call_take_turn(&r->base, api_read_begin);
 }

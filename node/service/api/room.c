@@ -7,22 +7,25 @@
  */
 #include "internal.h"
 
-enum {
-    SMALL_BYTES = 16 << 10,
-    /* After this much mvcc_work() in a pass, further reads wait for the next.
-     */
-    PASS_WORK_MAX = 16 << 20,
-};
+enum { SMALL_BYTES = 16 << 10 };
 
 static uint64_t api_room_work(const struct api *a)
 {
-    return *a->mvcc ? mvcc_work(*a->mvcc) : 0;
+    struct watch_stats watches;
+    watch_get_stats(a->config.watch, &watches);
+    return (*a->mvcc ? mvcc_work(*a->mvcc) : 0) + watches.work_total +
+           a->passes.spent;
 }
 
 static uint64_t api_room_work_since(const struct api *a, uint64_t before)
 {
     uint64_t work = api_room_work(a);
-    return work >= before ? work - before : work; /* a new store begins at 0 */
+    return work >= before ? work - before : 0; /* a new store begins at 0 */
+}
+
+void api_room_spend(struct api *a, uint64_t work)
+{
+    a->passes.spent += work;
 }
 
 void api_room_renew(struct api *a)
@@ -33,7 +36,7 @@ void api_room_renew(struct api *a)
 bool api_room_in_pass(const struct api *a)
 {
     return a->config.loop == NULL ||
-           api_room_work_since(a, a->passes.reads_began) < PASS_WORK_MAX;
+           api_room_work_since(a, a->passes.reads_began) < API_PASS_WORK_MAX;
 }
 
 bool api_room_for_read(const struct api *a)
@@ -47,6 +50,9 @@ bool api_room_take(struct api *a, struct api_tenant *t, uint64_t bytes)
     if (bytes == 0 || unread_may_begin(u) ||
         (bytes <= SMALL_BYTES && unread_left(u) > 0)) {
         return true;
+    }
+    if (t == NULL) {
+        return false;
     }
     if (t->shortage != a->passes.shortage) {
         t->shortage = a->passes.shortage;
@@ -65,6 +71,7 @@ void api_room_end_pass(struct pass_hook *h)
     uint64_t work = api_room_work_since(a, p->began);
     p->work_max = work > p->work_max ? work : p->work_max;
     p->began = p->reads_began = api_room_work(a);
+    watch_renew(a->config.watch);
     if (p->is_short && unread_may_begin(a->config.unread)) {
         p->is_short = false;
         p->shortage++;

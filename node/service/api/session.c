@@ -17,6 +17,12 @@ void api_session_fail(struct api_call *c, int err)
 
 void *api_session_new(struct grpc_call *call, size_t size)
 {
+    /* The name is copied into the key, a Txn and the watches. */
+    enum { REQUEST_COPIES = 11 };
+    if (api_charge(call, REQUEST_COPIES * grpc_call_message(call).size)) {
+        api_fail(call, API_OVER_LIMIT);
+        return NULL;
+    }
     struct api_session *s = api_call_new_sized(call, size);
     list_init(&s->wake.link);
     s->base.failed = api_session_fail;
@@ -29,18 +35,11 @@ void api_session_respond_header(struct api_call *c)
 }
 
 /* ---- proposals ---- */
-static bool api_session_go_on(struct api_wait *w)
-{
-    struct api_session *s = container_of(w, struct api_session, wake);
-    s->proceed(&s->base);
-    return true;
-}
-
 /* The next step may propose, which must not happen while entries are being
  * applied. */
 static void api_session_applied(struct api_call *c)
 {
-    api_run_in_slices(c->api, &api_session_of(c)->wake, api_session_go_on);
+    api_call_await(c, API_NEEDS_TIME, api_session_of(c)->proceed);
 }
 
 /* ---- the lease ---- */
@@ -142,7 +141,7 @@ static struct slice api_session_key_of(const struct api_session *s)
     return slice_of(text, s->prefix.size + (size_t)n);
 }
 
-/* Copies create revision and value of the existing key, which is
+/* Takes create revision and value from the existing key, which is
  * TxnResponse.responses[0].response_range.kvs[0]. */
 static void session_key_existed(struct api_session *s)
 {
@@ -151,11 +150,10 @@ static void session_key_existed(struct api_session *s)
     struct slice range =
         session_find_field(op, RESPONSE_OP_RESPONSE_RANGE).bytes;
     struct slice kv = session_find_field(range, RANGE_RESPONSE_KVS).bytes;
-    s->existed = true;
     s->create_revision =
         (int64_t)session_find_field(kv, KEY_VALUE_CREATE_REVISION).value;
-    s->old_value = arena_slice(grpc_call_arena(s->base.call),
-                               session_find_field(kv, KEY_VALUE_VALUE).bytes);
+    s->has_other_value =
+        !slice_eq(s->value, session_find_field(kv, KEY_VALUE_VALUE).bytes);
 }
 
 static void session_entered(struct api_call *c)
@@ -165,14 +163,14 @@ static void session_entered(struct api_call *c)
     if (!api_txn_succeeded(c)) {
         session_key_existed(s);
     }
+    buf_release(&c->out.body);
     s->next(s);
 }
 
-void api_session_enter(struct api_session *s, struct slice name,
-                       struct slice value, void (*next)(struct api_session *s))
+void api_session_enter(struct api_session *s,
+                       void (*next)(struct api_session *s))
 {
-    s->name = name;
-    s->prefix = api_session_prefix(grpc_call_arena(s->base.call), name);
+    s->prefix = api_session_prefix(grpc_call_arena(s->base.call), s->name);
     s->key = api_session_key_of(s);
     s->next = next;
     int err = api_session_may_read(s->base.api, s->base.call, s->prefix);
@@ -186,7 +184,7 @@ void api_session_enter(struct api_session *s, struct slice name,
     absent.key = proto_binary(s->key);
     Pb__PutRequest put = PB__PUT_REQUEST__INIT;
     put.key = proto_binary(s->key);
-    put.value = proto_binary(value);
+    put.value = proto_binary(s->value);
     put.lease = s->lease;
     Pb__RangeRequest get = PB__RANGE_REQUEST__INIT;
     get.key = proto_binary(s->key);
@@ -200,5 +198,5 @@ void api_session_enter(struct api_session *s, struct slice name,
     txn.success = (Pb__RequestOp *[]){&then};
     txn.failure = (Pb__RequestOp *[]){&other};
     txn.n_compare = txn.n_success = txn.n_failure = 1;
-    api_session_txn(s, &txn, apply_cost_put(s->key, value), session_entered);
+    api_session_txn(s, &txn, apply_cost_put(s->key, s->value), session_entered);
 }

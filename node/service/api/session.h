@@ -20,15 +20,14 @@ enum { API_SESSION_TTL_S = 60 };
 struct api_session {
     struct api_call base;
     int64_t lease;
-    struct slice name;
+    struct slice name, value;
     struct slice prefix; /* "<name>/" */
     struct slice key;    /* "<name>/<lease in hex>" */
     int64_t create_revision;
     /* Revision of the transaction that created the key. */
     int64_t header_revision;
-    bool existed;           /* the key existed before */
-    struct slice old_value; /* value of the existing key */
-    bool queued;            /* the key must be deleted when the call ends */
+    bool has_other_value; /* the key existed before, but not with `value` */
+    bool queued;          /* the key must be deleted when the call ends */
     bool has_waited;
     int gone; /* ERR_* of the call if its key is deleted while it waits */
     /* Watches the preceding key and the session's key. */
@@ -43,17 +42,16 @@ static inline struct api_session *api_session_of(struct api_call *c)
     return container_of(c, struct api_session, base);
 }
 
-/* Allocates a struct that begins with an api_session; the rest is zeroed. */
+/* Allocates a struct that begins with an api_session; the rest is zeroed. NULL:
+ * the call was rejected. */
 void *api_session_new(struct grpc_call *call, size_t size);
 /* Uses `lease`, or grants a new one if it is 0, then calls `next`. */
 void api_session_begin(struct api_session *s, int64_t lease,
                        void (*next)(struct api_session *s));
-/* Sets prefix and key, creates the key with `value` unless it exists, then
+/* Sets prefix and key, creates the key with s->value unless it exists, then
  * calls `next`. */
-void api_session_enter(struct api_session *s, struct slice name,
-                       struct slice value, void (*next)(struct api_session *s));
-/* True if an older key exists below the prefix. */
-bool api_session_is_behind(struct api_session *s);
+void api_session_enter(struct api_session *s,
+                       void (*next)(struct api_session *s));
 /* Waits until no older key exists, then calls `next`. The call fails with
  * `gone` if its own key is deleted first, usually because the lease expired. If
  * the call ends before, its key is deleted. */
@@ -77,7 +75,8 @@ struct slice api_session_prefix(struct arena *arena, struct slice name);
 int api_session_may_read(struct api *a, const struct grpc_call *call,
                          struct slice prefix);
 /* The first (`oldest`) or last created key below the prefix with a create
- * revision of at most `max`, with kv.encoded set; ERR_KEY_NOT_FOUND. */
+ * revision of at most `max`, with kv.encoded set. ERR_KEY_NOT_FOUND;
+ * API_OVER_LIMIT: the search is more work than a write may be. */
 int api_session_find(struct api *a, struct slice prefix, int64_t max,
                      bool oldest, struct mvcc_kv *ret_kv);
 

@@ -113,19 +113,21 @@ static bool api_share_hold_call(struct api *a, struct grpc_call *call,
 
 /* ---- admission ---- */
 
-bool api_share_admit(struct api *a, struct grpc_call *call)
+bool api_share_admit(struct api *a, struct grpc_call *call, bool is_known)
 {
     uint8_t lane = a->tenants.lanes[grpc_call_method(call) - a->methods];
-    if (lane == LANE_FREE) {
-        return true;
-    }
-    struct api_tenant *t = api_tenant_of(a, call);
+    bool is_free = lane == LANE_FREE || !is_known;
+    struct api_tenant *t =
+        is_free ? api_tenant_get(a, grpc_call_address(call), false)
+                : api_tenant_of(a, call);
     if (t == NULL) {
         grpc_call_close_conn(call);
+    }
+    if (t == NULL || api_charge_begin(call, t) != 0) {
         api_fail(call, API_OVER_LIMIT);
         return false;
     }
-    if (lane == LANE_NONE || !limits_exist(a->tenants.limits)) {
+    if (is_free || lane == LANE_NONE || !limits_exist(a->tenants.limits)) {
         return true;
     }
     struct slice message = grpc_call_message(call);

@@ -68,8 +68,8 @@ struct api_tenant *api_tenant_find(const struct api *a, struct slice name,
     return NULL;
 }
 
-static struct api_tenant *api_tenant_get(struct api *a, struct slice name,
-                                         bool is_user)
+struct api_tenant *api_tenant_get(struct api *a, struct slice name,
+                                  bool is_user)
 {
     struct api_tenant *t = api_tenant_find(a, name, is_user);
     if (t == NULL) {
@@ -79,6 +79,7 @@ static struct api_tenant *api_tenant_get(struct api *a, struct slice name,
         t->is_user = is_user;
         atomic_init(&t->refs, 1);
         fair_client_init(&t->fair);
+        api_queues_init(t->queues);
         list_init(&t->writes.queue);
         list_init(&t->writes.in_queued);
         table_add(&a->tenants.by_name, &t->link, table_hash(name));
@@ -127,8 +128,9 @@ void api_tenants_tick(struct api *a, uint64_t now_ms)
         list_each(it, next, &all->all)
         {
             struct api_tenant *t = container_of(it, struct api_tenant, in_all);
-            if (atomic_load(&t->refs) > 1 || t->stream_count ||
+            if (atomic_load(&t->refs) > 1 || t->call_count || t->stream_count ||
                 t->writes.work || t->writes.queued_work ||
+                t->writes.lease_count || !api_queues_are_idle(t->queues) ||
                 !fair_client_is_idle(&t->fair)) {
                 api_tenant_set_share(a, t);
                 continue;
@@ -257,8 +259,9 @@ struct api_tenant *api_tenant_of(struct api *a, const struct grpc_call *call)
 int api_tenant_check_lease(struct api *a, struct slice user)
 {
     const struct limit_user *u = limits_of_user(a->tenants.limits, user);
+    const struct api_tenant *t = api_tenant_find(a, user, true);
     int64_t limit = u ? api_tenant_limits(a, user, true).leases : 0;
-    return limit && u->lease_count >= limit
+    return limit && u->lease_count + (t ? t->writes.lease_count : 0) >= limit
                ? api_tenant_refuse(a, API_LIMIT_LEASES, user, limit)
                : 0;
 }

@@ -7,7 +7,9 @@
  *   space.c    the quotas of prefixes (quota/)
  *   footprint.c  their history and overhead
  *   write.c    reserves the work of its writes
+ *   charge.c   the memory of its open calls
  *   room.c     its responses while memory is short
+ *   turns.c    its reads while they wait for time or memory
  *   limits.c   the service cofre.Limits
  */
 #ifndef API_TENANTS_H
@@ -28,6 +30,19 @@ struct api_stream;
 /* A tenant counts as delayed this long after one of its requests has waited. */
 enum { API_DELAYED_MS = 10000 };
 
+/* What a read waits for. */
+enum api_need { API_NEEDS_TIME, API_NEEDS_MEMORY, API_NEEDS };
+
+struct api_queue {
+    struct list waits;
+    struct list link; /* in api_turns.queues, until `waits` is found empty */
+};
+
+struct api_turns {
+    struct list queues[API_NEEDS];
+    struct api_queue of_nobody[API_NEEDS];
+};
+
 struct api_tenant {
     struct fair_client fair;
     struct slice name;
@@ -37,6 +52,8 @@ struct api_tenant {
     atomic_uint refs;
     uint32_t stream_count; /* streams of watches */
     int64_t watch_count;
+    uint64_t call_count, call_bytes; /* see charge.c */
+    struct api_queue queues[API_NEEDS];
     struct {
         /* These describe the writes that are proposed and not applied. `added`
          * is the sum of apply_shape.added, and `largest` is its highest value
@@ -44,6 +61,7 @@ struct api_tenant {
         uint64_t work, added, largest;
         struct list queue, in_queued; /* the link in api_writes.tenants */
         uint64_t queued_work;
+        int64_t lease_count; /* proposed grants */
     } writes;
     /* The tenant has used `shortage_bytes` of its allowance during the shortage
      * with this number. */
@@ -70,6 +88,7 @@ struct api_tenant_stream {
 struct api_reserved {
     struct api_tenant *tenant; /* NULL: nothing is reserved */
     uint64_t work, added;
+    bool is_lease;
     uint32_t count;
     struct api_growth {
         struct quota_account *account;
@@ -86,7 +105,8 @@ struct api_writes {
 
 struct api_passes {
     struct pass_hook hook;
-    /* mvcc_work() at the start of the pass, and after its last entry. */
+    uint64_t spent; /* the sum of api_room_spend() */
+    /* All work up to the start of the pass, and up to its last entry. */
     uint64_t began, reads_began;
     uint64_t work_max; /* the most in one pass */
     uint64_t shortage; /* counts the shortages of memory that have ended */
@@ -110,6 +130,7 @@ struct api_tenants {
     struct api_compactor compactor; /* compacts history above a quota */
     struct buf refusal;             /* the text of the last API_OVER_LIMIT */
     uint64_t refused_counts[API_LIMIT_KINDS];
+    uint64_t call_bytes; /* the sum over all tenants */
 };
 
 /* ---- tenant.c ---- */
@@ -119,6 +140,9 @@ void api_tenants_tick(struct api *a, uint64_t now_ms);
 /* Valid until the next tick. NULL: the call's connection would exceed the
  * tenant's limit, which a->tenants.refusal explains. */
 struct api_tenant *api_tenant_of(struct api *a, const struct grpc_call *call);
+/* Finds or adds a tenant. Valid until the next tick. */
+struct api_tenant *api_tenant_get(struct api *a, struct slice name,
+                                  bool is_user);
 /* NULL: the tenant is not known to this member. */
 struct api_tenant *api_tenant_find(const struct api *a, struct slice name,
                                    bool is_user);
@@ -141,8 +165,8 @@ void api_share_init(struct api *a);
 void api_share_release(struct api *a);
 void api_share_tick(struct api *a, uint64_t now_ms);
 /* Inside the interceptor. False: the call is refused. If it has to wait, it is
- * held. */
-bool api_share_admit(struct api *a, struct grpc_call *call);
+ * held. `is_known`: this member can tell the call's user. */
+bool api_share_admit(struct api *a, struct grpc_call *call, bool is_known);
 /* Call after each request of a stream of watches: may hold the stream. */
 void api_share_pace(struct api_stream *s);
 /* Reports the measured cost of `count` requests like this call. */
@@ -156,11 +180,48 @@ void api_write(struct api_call *c, const struct apply_write *w,
                void (*proceed)(struct api_call *c));
 /* Only if c->queued is set. */
 void api_write_dequeue(struct api_call *c);
+/* Counts the call's lease for its tenant until the grant is applied. */
+void api_write_reserve_lease(struct api_call *c);
 void api_write_release(struct api *a, struct api_reserved *r);
 /* Lets the writes that wait try again. */
 void api_write_wake(struct api *a);
 
+/* ---- charge.c ---- */
+/* Charges a tenant for a new call until it is released. API_OVER_LIMIT. */
+int api_charge_begin(struct grpc_call *call, struct api_tenant *t);
+/* Adds memory that the method is going to keep. API_OVER_LIMIT. */
+int api_charge(struct grpc_call *call, uint64_t bytes);
+/* grpc_reply() for a message that was built in the call's memory, which is
+ * charged until the client has read it. */
+void api_reply(struct grpc_call *call, const ProtobufCMessage *message);
+struct api_tenant *api_charged_tenant(struct grpc_call *call);
+
+/* ---- turns.c ---- */
+void api_queues_init(struct api_queue queues[API_NEEDS]);
+bool api_queues_are_idle(const struct api_queue queues[API_NEEDS]);
+void api_turns_init(struct api *a);
+/* Whether a read may begin now, without waiting for its turn. */
+bool api_turn_is_free(const struct api *a);
+/* Calls `begin` once in a later pass, unless `w` is removed from its list. It
+ * may propose. */
+void api_turn_await(struct grpc_call *call, enum api_need need,
+                    struct api_wait *w, bool (*begin)(struct api_wait *w));
+/* Begins the reads that this pass has room for. True: more wait for time. */
+bool api_turns_give(struct api *a);
+/* api_turn_await() for a unary call. */
+void api_call_await(struct api_call *c, enum api_need need,
+                    void (*proceed)(struct api_call *c));
+/* Calls `proceed` now, or when it is the call's turn. */
+void api_call_take_turn(struct api_call *c,
+                        void (*proceed)(struct api_call *c));
+/* Whether the call may make a response of this size now, which counts as work.
+ * If not, `retry` is called when there is memory for it. */
+bool api_call_take_room(struct api_call *c, uint64_t bytes,
+                        void (*retry)(struct api_call *c));
+
 /* ---- room.c ---- */
+/* Counts work that is not done by the store or the watch hub. */
+void api_room_spend(struct api *a, uint64_t work);
 /* Whether this pass of the loop has time for another read. */
 bool api_room_in_pass(const struct api *a);
 /* The same, and there is memory for a response of any size. */

@@ -5,13 +5,24 @@
 #include "internal.h"
 #include "proto/times.pb-c.h"
 
-static void add_spans(const struct times *t, int64_t after, struct arena *arena,
-                      Pbt__TimesResponse *r)
+struct times_call {
+    struct api_call base;
+    int64_t after_revision;
+};
+
+/* The index of the first span after a revision. */
+static uint32_t api_times_first_span(const struct times *t, int64_t after)
 {
     uint32_t first = t->count;
     while (first > 0 && t->spans[first - 1].revision > after) {
         first--;
     }
+    return first;
+}
+
+static void add_spans(const struct times *t, uint32_t first,
+                      struct arena *arena, Pbt__TimesResponse *r)
+{
     r->n_spans = t->count - first;
     Pbt__Span *spans = arena_alloc(arena, r->n_spans * sizeof *spans + 1);
     r->spans = arena_alloc(arena, r->n_spans * sizeof *r->spans + 1);
@@ -25,14 +36,20 @@ static void add_spans(const struct times *t, int64_t after, struct arena *arena,
     }
 }
 
-void api_times_list(struct grpc_call *call, struct slice message)
+static void api_times_serve(struct api_call *c)
 {
-    const Pbt__TimesRequest *request = (const Pbt__TimesRequest *)grpc_unpack(
-        call, &pbt__times_request__descriptor, message);
-    if (!request) {
+    const struct api *a = c->api;
+    struct grpc_call *call = c->call;
+    const struct api_callbacks *callbacks = &a->config.callbacks;
+    const struct times *times =
+        callbacks->times ? callbacks->times(callbacks->ctx) : NULL;
+    int64_t after = container_of(c, struct times_call, base)->after_revision;
+    uint32_t first = times ? api_times_first_span(times, after) : 0;
+    if (times &&
+        !api_call_take_room(c, (times->count - first) * sizeof(Pbt__Span),
+                            api_times_serve)) {
         return;
     }
-    const struct api *a = api_of(call);
     int64_t compacted = mvcc_compact_revision(*a->mvcc);
     Pb__ResponseHeader header;
     api_header_pb(a, mvcc_revision(*a->mvcc), &header);
@@ -40,13 +57,22 @@ void api_times_list(struct grpc_call *call, struct slice message)
     r.header = &header;
     r.now_s = time(NULL);
     r.compact_revision = compacted > 0 ? compacted : 0;
-    const struct api_callbacks *callbacks = &a->config.callbacks;
-    if (callbacks->times) {
-        add_spans(callbacks->times(callbacks->ctx), request->after_revision,
-                  grpc_call_arena(call), &r);
+    if (times) {
+        add_spans(times, first, grpc_call_arena(call), &r);
     }
     if (callbacks->identify_history) {
         callbacks->identify_history(callbacks->ctx, &r, grpc_call_arena(call));
     }
-    grpc_reply(call, &r.base);
+    api_reply(call, &r.base);
+}
+
+void api_times_list(struct grpc_call *call, struct slice message)
+{
+    const Pbt__TimesRequest *request =
+        grpc_unpack(call, &pbt__times_request__descriptor, message);
+    if (request) {
+        struct times_call *t = api_call_new_sized(call, sizeof *t);
+        t->after_revision = request->after_revision;
+        api_call_take_turn(&t->base, api_times_serve);
+    }
 }

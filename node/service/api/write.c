@@ -62,10 +62,20 @@ void api_write_release(struct api *a, struct api_reserved *r)
         r->tenant = NULL;
         t->writes.work -= r->work;
         t->writes.added -= r->added;
+        t->writes.lease_count -= r->is_lease;
         t->writes.largest = t->writes.work ? t->writes.largest : 0;
         a->writes.work -= r->work;
         a->writes.added -= r->added;
         api_write_wake(a);
+    }
+}
+
+void api_write_reserve_lease(struct api_call *c)
+{
+    struct api_tenant *t = api_tenant_of(c->api, c->call);
+    if (t) {
+        c->reserved = (struct api_reserved){.tenant = t, .is_lease = true};
+        t->writes.lease_count++;
     }
 }
 
@@ -104,6 +114,7 @@ static void api_write_propose(struct api_call *c, struct api_tenant *t,
         return;
     }
     c->reserved.tenant = t;
+    c->reserved.is_lease = false;
     c->reserved.work = work;
     c->reserved.added = added;
     t->writes.work += work;

@@ -11,8 +11,9 @@ static void check_watcher(const struct watch_stream *s, const struct watcher *w)
     assert(w->stream == s);
     assert((w->synced || w->is_offloaded) == list_empty(&w->in_unsynced));
     assert(!w->is_offloaded || (!w->synced && s->offload));
-    assert(w->synced || !w->future);
-    assert(w->future || w->next_revision <= mvcc_revision(*s->hub->mvcc) + 1);
+    assert(w->synced == !list_empty(&w->in_group));
+    assert(!list_empty(&w->in_early) ||
+           w->next_revision <= mvcc_revision(*s->hub->mvcc) + 1);
     assert(w->batch == WATCH_NO_BATCH && !w->in_pass);
 }
 

@@ -23,7 +23,8 @@ static struct watch_group *group_new(struct watch_hub *h, struct slice key,
     }
     g->key = slice_of(bytes, key.size);
     g->end = slice_of(bytes + key.size, end.size);
-    list_init(&g->watchers);
+    list_init(&g->watchers[WATCH_LIVE]);
+    list_init(&g->watchers[WATCH_IN_PASS]);
     h->stats.long_key_bytes += group_long_bytes(g);
     return g;
 }
@@ -52,19 +53,20 @@ struct watch_group *watch_group_get(struct watch_hub *h, struct slice key,
             g = group_new(h, key, end);
             table_add(&h->groups, &g->link, hash);
         }
-        return g;
+    } else {
+        g = watch_tree_find(h->ranges, key, end);
+        if (!g) {
+            g = group_new(h, key, end);
+            h->ranges = watch_tree_insert(h->ranges, g);
+        }
     }
-    g = watch_tree_find(h->ranges, key, end);
-    if (!g) {
-        g = group_new(h, key, end);
-        h->ranges = watch_tree_insert(h->ranges, g);
-    }
+    g->watcher_count++;
     return g;
 }
 
 void watch_group_put(struct watch_hub *h, struct watch_group *g)
 {
-    if (!list_empty(&g->watchers)) {
+    if (--g->watcher_count) {
         return;
     }
     if (g->end.size == 0) {
@@ -76,7 +78,27 @@ void watch_group_put(struct watch_hub *h, struct watch_group *g)
     free(g);
 }
 
-void watch_groups_of(struct watch_hub *h, struct slice key,
+void watch_group_join(struct watcher *w, enum watch_audience audience)
+{
+    struct watch_group *g = w->group;
+    bool is_first = list_empty(&g->watchers[audience]);
+    list_append(&g->watchers[audience], &w->in_group);
+    if (is_first && g->end.size) {
+        watch_tree_refresh(w->stream->hub->ranges, g);
+    }
+}
+
+void watch_group_leave(struct watcher *w, enum watch_audience audience)
+{
+    struct watch_group *g = w->group;
+    list_remove(&w->in_group);
+    if (list_empty(&g->watchers[audience]) && g->end.size) {
+        watch_tree_refresh(w->stream->hub->ranges, g);
+    }
+}
+
+void watch_groups_of(struct watch_hub *h, enum watch_audience audience,
+                     struct slice key,
                      void (*found)(void *ctx, struct watch_group *g), void *ctx)
 {
     if (h->groups.count) {
@@ -85,5 +107,5 @@ void watch_groups_of(struct watch_hub *h, struct slice key,
             found(ctx, g);
         }
     }
-    watch_tree_stab(h->ranges, key, found, ctx);
+    watch_tree_stab(h->ranges, audience, key, found, ctx);
 }

@@ -7,18 +7,37 @@
 #include "base/table.h"
 #include "watch.h"
 
+/* The watchers that an event is matched against. All others cost nothing. */
+enum watch_audience {
+    WATCH_LIVE,    /* the synced ones */
+    WATCH_IN_PASS, /* those that take part in the running catch-up pass */
+    WATCH_AUDIENCES,
+};
+
+/* Even without a budget, an event reaches this many watchers, and a revision
+ * has this many responses, of up to WATCH_FREE_BYTES each. So the watchers of
+ * one client seldom delay those of another. */
+enum { WATCH_FREE_WATCHERS = 8, WATCH_FREE_BYTES = 16 << 10 };
+
+/* The part of watch_config.work_max that is used. */
+struct watch_spent {
+    uint64_t matching, encoding;
+};
+
 /* The watchers of one key or one range. */
 struct watch_group {
-    struct list watchers;
-    struct slice key; /* owned */
-    struct slice end; /* owned; empty: the group watches one key */
+    struct list watchers[WATCH_AUDIENCES];
+    uint64_t watcher_count; /* includes those in no audience */
+    struct slice key;       /* owned */
+    struct slice end;       /* owned; empty: the group watches one key */
     union {
         struct table_link link; /* for one key: in watch_hub.groups */
         struct {                /* for a range: node of the interval tree */
             struct watch_group *left;
             struct watch_group *right;
-            /* The group with the greatest end in this subtree. */
-            const struct watch_group *last;
+            /* Of the groups in this subtree that have watchers in the audience,
+             * the one with the greatest end; NULL: none has. */
+            const struct watch_group *last[WATCH_AUDIENCES];
             int height;
         };
     };
@@ -29,7 +48,8 @@ enum { WATCH_NO_BATCH = 0 };
 /* Clients may create many watchers, so the size of this struct is checked
  * below. */
 struct watcher {
-    struct list in_group;
+    struct list in_group; /* empty when in no audience */
+    struct list in_early; /* see watch_stream.early */
     struct list in_stream;
     struct list in_unsynced; /* empty when synced or offloaded */
     struct table_link by_id; /* hub.ids */
@@ -44,7 +64,6 @@ struct watcher {
     bool no_put : 1;
     bool no_delete : 1;
     bool synced : 1;
-    bool future : 1;       /* created with a start revision in the future */
     bool in_pass : 1;      /* takes part in the running catch-up pass */
     bool had_events : 1;   /* received events since the last progress tick */
     bool is_offloaded : 1; /* see offload.c */
@@ -55,11 +74,13 @@ struct watch_stream {
     struct watch_hub *hub;
     struct list in_hub;
     struct list watchers;
+    struct list early; /* those whose start revision may be in the future */
     uint64_t watcher_count;
     uint64_t unsynced_count;
     uint64_t progress_count;       /* watchers with progress_notify */
     uint64_t offloaded_count;      /* unsynced watchers that are offloaded */
     struct watch_offload *offload; /* NULL: none are */
+    int64_t offload_from; /* earlier revisions are too large for offload.c */
     int64_t next_id;
     uint64_t progress_due_ms;
     /* The interval is doubled this many times, because the client was still
@@ -102,8 +123,7 @@ struct watch_slot {
     struct watcher *watcher;
     uint32_t first; /* index + 1 of the first pair */
     uint32_t last;  /* index + 1 of the last pair */
-    uint32_t count;
-    uint32_t lead; /* index + 1 of the slot with the `join` of its group */
+    uint32_t lead;  /* index + 1 of the slot with the `join` of its group */
     struct watch_join join; /* used only in the first slot of a group */
 };
 
@@ -116,6 +136,11 @@ struct watch_batch {
     struct watch_slot *slots;
     uint32_t slot_count, slot_capacity;
     uint64_t bytes;
+    enum watch_audience audience;
+    struct watch_spent *spent;
+    /* The watchers that the last event has found beyond the budget. */
+    struct watcher **surplus;
+    uint32_t surplus_count, surplus_capacity;
 };
 
 struct watch_hub {
@@ -132,6 +157,10 @@ struct watch_hub {
     uint64_t ready; /* number of these whose stream is not full */
     uint32_t offloaded_count; /* streams with a struct watch_offload */
     struct watch_batch batch;
+    struct watch_spent live; /* by watch_notify(), since watch_renew() */
+    /* The hub of offload.c leaves large revisions to the main hub. */
+    bool is_offload;
+    int64_t too_large; /* the revision at which it has stopped; 0: none */
     /* The watchers that take part in the running catch-up pass. */
     struct watcher *pass[WATCH_PASS_WATCHERS_MAX];
     uint32_t pass_count;
@@ -140,15 +169,21 @@ struct watch_hub {
 };
 
 /* group.c */
-/* Finds or creates the group of this range; an empty `end` means one key. */
+/* Finds or creates the group of this range, and counts a watcher for it. An
+ * empty `end` means one key. */
 struct watch_group *watch_group_get(struct watch_hub *h, struct slice key,
                                     struct slice end);
-/* Frees the group when it has no watchers left. */
+/* Frees the group when its last watcher is gone. */
 void watch_group_put(struct watch_hub *h, struct watch_group *g);
-/* Calls `found` for each group whose key or range contains `key`. */
-void watch_groups_of(struct watch_hub *h, struct slice key,
+void watch_group_join(struct watcher *w, enum watch_audience audience);
+void watch_group_leave(struct watcher *w, enum watch_audience audience);
+/* Calls `found` for each group whose key or range contains `key`. It may leave
+ * out those without watchers in the audience. */
+void watch_groups_of(struct watch_hub *h, enum watch_audience audience,
+                     struct slice key,
                      void (*found)(void *ctx, struct watch_group *g),
                      void *ctx);
+
 /* tree.c */
 struct watch_group *watch_tree_find(struct watch_group *root, struct slice key,
                                     struct slice end);
@@ -156,21 +191,29 @@ struct watch_group *watch_tree_insert(struct watch_group *root,
                                       struct watch_group *g);
 struct watch_group *watch_tree_remove(struct watch_group *root,
                                       struct watch_group *g);
-/* Calls `found` for each group whose range contains `key`. */
-void watch_tree_stab(struct watch_group *root, struct slice key,
+/* Call it when an audience of `g` has become empty, or is no longer empty. */
+void watch_tree_refresh(struct watch_group *root, const struct watch_group *g);
+/* Calls `found` for each group with watchers in the audience whose range
+ * contains `key`. */
+void watch_tree_stab(struct watch_group *root, enum watch_audience audience,
+                     struct slice key,
                      void (*found)(void *ctx, struct watch_group *g),
                      void *ctx);
 
 /* batch.c */
 void watch_batch_release(struct watch_batch *b);
 void watch_batch_reset(struct watch_batch *b);
-/* Adds an event for all watchers of its key for which `wants` returns true. */
-void watch_batch_add(struct watch_hub *h, const struct mvcc_event *event,
-                     bool (*wants)(const struct watcher *w,
-                                   const struct mvcc_event *event));
-/* Sends the events of one watcher. False: its stream is full now. */
-bool watch_batch_emit(struct watch_hub *h, const struct watch_slot *slot,
-                      int64_t revision);
+/* Adds an event for the watchers of its key in the batch's audience. The caller
+ * has to take the batch's `surplus` out of the audience. */
+void watch_batch_add(struct watch_hub *h, const struct mvcc_event *event);
+
+/* response.c */
+/* Sends a watcher its events of the batch, if the budget allows it. `rank`: the
+ * number of watchers before it in the batch. The watcher needs the history from
+ * the returned revision on, or INT64_MAX if it got all events. 0: it was
+ * canceled, and is freed. */
+int64_t watch_respond(struct watch_hub *h, struct watch_slot *slot,
+                      uint32_t rank, int64_t revision);
 
 /* offload.c */
 /* Stops the other thread, because one of the detached watchers is removed. */
@@ -189,5 +232,11 @@ void watch_unsync(struct watcher *w, int64_t next_revision);
 void watch_sync(struct watcher *w);
 /* Removes and frees a watcher without sending a response. */
 void watch_drop(struct watcher *w);
+/* The same with a response; `reason` may be NULL. */
+void watch_end(struct watcher *w, const char *reason);
+/* Whether the watcher's start revision is above `revision`. */
+bool watch_is_early(const struct watcher *w, int64_t revision);
+/* The watcher has received all events below this revision. */
+void watch_advance(struct watcher *w, int64_t next_revision);
 
 #endif

@@ -57,11 +57,13 @@ static struct watch_offload *watch_offload_create(struct watch_stream *s,
     const struct watch_config config = {
         .mvcc = &a->history,
         .response_bytes_max = s->hub->config.response_bytes_max,
+        .work_max = s->hub->config.work_max,
     };
     a->history = history;
     a->stream = s;
     a->from = s->hub;
     a->hub = watch_new(&config);
+    a->hub->is_offload = true;
     a->copies = watch_stream_new(a->hub, 0, emit, ctx);
     s->offload = a;
     s->hub->offloaded_count++;
@@ -101,6 +103,7 @@ struct watch_offload *watch_offload_new(struct watch_stream *s,
                                         watch_emit *emit, void *ctx)
 {
     int64_t first = mvcc_compact_revision(history);
+    first = first > s->offload_from ? first : s->offload_from;
     int64_t last = mvcc_revision(history) + 1 - least;
     int looks = LOOKS_MAX;
     if (s->blocked || s->offload || s->unsynced_count == 0 ||
@@ -128,7 +131,8 @@ struct watch_offload *watch_offload_new(struct watch_stream *s,
 bool watch_offload_step(struct watch_offload *a)
 {
     int err; /* ignored: the main hub will get the same error */
-    return !atomic_load(&a->is_stopped) && watch_catch_up(a->hub, &err);
+    return !atomic_load(&a->is_stopped) && watch_catch_up(a->hub, &err) &&
+           a->hub->too_large == 0;
 }
 
 void watch_offload_stop(struct watch_offload *a)
@@ -150,7 +154,7 @@ static void watch_offload_take_back(struct watch_stream *s,
     if (w && w->is_offloaded) { /* otherwise a new watcher has the id */
         w->is_offloaded = false;
         w->had_events |= copy->had_events;
-        w->next_revision = copy->next_revision;
+        watch_advance(w, copy->next_revision);
         s->offloaded_count--;
         s->hub->ready += !s->blocked;
         list_append(&s->hub->unsynced, &w->in_unsynced);
@@ -169,6 +173,9 @@ void watch_offload_end(struct watch_offload *a)
     }
     if (s) {
         s->offload = NULL;
+        if (a->hub->too_large) {
+            s->offload_from = a->hub->too_large + 1;
+        }
     }
     a->from->offloaded_count--;
     a->from->stats.events_total += a->hub->stats.events_total;

@@ -1,8 +1,8 @@
 /*
  * An interval tree of watched ranges: an AVL tree ordered by (key, end). Each
- * node stores the greatest end in its subtree, so that a search for the ranges
- * that contain a key skips subtrees that end before it. Recursion depth is the
- * height of the tree, at most 1.45 log2(n).
+ * node stores the greatest end in its subtree for each audience, so that a
+ * search for the ranges that contain a key skips subtrees that end before it.
+ * Recursion depth is the height of the tree, at most 1.45 log2(n).
  */
 #include "internal.h"
 
@@ -32,16 +32,20 @@ static int height(const struct watch_group *g)
     return g ? g->height : 0;
 }
 
+static const struct watch_group *later_of(const struct watch_group *a,
+                                          const struct watch_group *b)
+{
+    return a == NULL || (b && compare_ends(b->end, a->end) > 0) ? b : a;
+}
+
 static void update(struct watch_group *g)
 {
     int left = height(g->left), right = height(g->right);
     g->height = (left > right ? left : right) + 1;
-    g->last = g;
-    if (g->left && compare_ends(g->left->last->end, g->last->end) > 0) {
-        g->last = g->left->last;
-    }
-    if (g->right && compare_ends(g->right->last->end, g->last->end) > 0) {
-        g->last = g->right->last;
+    for (int i = 0; i < WATCH_AUDIENCES; i++) {
+        const struct watch_group *last = list_empty(&g->watchers[i]) ? NULL : g;
+        last = later_of(last, g->left ? g->left->last[i] : NULL);
+        g->last[i] = later_of(last, g->right ? g->right->last[i] : NULL);
     }
 }
 
@@ -146,19 +150,30 @@ struct watch_group *watch_tree_remove(struct watch_group *root,
     return balance(top);
 }
 
-void watch_tree_stab(struct watch_group *root, struct slice key,
+void watch_tree_refresh(struct watch_group *root, const struct watch_group *g)
+{
+    if (root != g) {
+        bool is_left = watch_tree_compare(root, g->key, g->end) < 0;
+        watch_tree_refresh(is_left ? root->left : root->right, g);
+    }
+    update(root);
+}
+
+void watch_tree_stab(struct watch_group *root, enum watch_audience audience,
+                     struct slice key,
                      void (*found)(void *ctx, struct watch_group *g), void *ctx)
 {
-    while (root) {
-        struct slice greatest = root->last->end;
+    while (root && root->last[audience]) {
+        struct slice greatest = root->last[audience]->end;
         if (!is_open_end(greatest) && slice_cmp(key, greatest) >= 0) {
             return; /* all ranges in this subtree end at or before the key */
         }
-        watch_tree_stab(root->left, key, found, ctx);
+        watch_tree_stab(root->left, audience, key, found, ctx);
         if (slice_cmp(key, root->key) < 0) {
             return; /* this range and all to the right begin after the key */
         }
-        if (is_open_end(root->end) || slice_cmp(key, root->end) < 0) {
+        if (!list_empty(&root->watchers[audience]) &&
+            (is_open_end(root->end) || slice_cmp(key, root->end) < 0)) {
             found(ctx, root);
         }
         root = root->right;

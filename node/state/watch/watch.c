@@ -15,6 +15,9 @@ struct watch_hub *watch_new(const struct watch_config *config)
 {
     struct watch_hub *h = mem_zalloc(sizeof *h);
     h->config = *config;
+    h->config.work_max = config->work_max ? config->work_max : UINT64_MAX;
+    h->config.revision_bytes_max =
+        config->revision_bytes_max ? config->revision_bytes_max : UINT64_MAX;
     h->mvcc = config->mvcc;
     h->revision = mvcc_revision(*h->mvcc);
     h->rng.state = config->seed;
@@ -51,8 +54,8 @@ void watch_resync(struct watch_hub *h)
         list_each(jt, safer, &s->watchers)
         {
             struct watcher *w = container_of(jt, struct watcher, in_stream);
-            bool is_early = w->future && w->next_revision > h->revision;
-            if (w->synced && !is_early && !HAS_BUG(WATCH_GAP)) {
+            if (w->synced && !watch_is_early(w, h->revision) &&
+                !HAS_BUG(WATCH_GAP)) {
                 watch_unsync(w, next);
             }
         }
@@ -60,26 +63,6 @@ void watch_resync(struct watch_hub *h)
 }
 
 /* ---- new events ---- */
-static bool wants_live(const struct watcher *w, const struct mvcc_event *e)
-{
-    return w->synced && e->mod_revision >= w->next_revision;
-}
-
-/* Sends a watcher its events of the batch. False: the stream was full already,
- * so the watcher must get them from the history later. */
-static bool watch_send_events(struct watch_hub *h, struct watch_slot *slot,
-                              int64_t revision)
-{
-    struct watch_stream *s = slot->watcher->stream;
-    if (s->blocked) {
-        return false;
-    }
-    if (!watch_batch_emit(h, slot, revision)) {
-        watch_stream_block(s);
-    }
-    return true;
-}
-
 void watch_notify(struct watch_hub *h)
 {
     h->revision = mvcc_revision(*h->mvcc);
@@ -91,23 +74,36 @@ void watch_notify(struct watch_hub *h)
     if (count == 0) {
         return;
     }
-    for (uint32_t i = 0; i < count; i++) {
-        watch_batch_add(h, &events[i], wants_live);
-    }
+    struct watch_batch *b = &h->batch;
     int64_t revision = events[0].mod_revision;
-    for (uint32_t i = 0; i < h->batch.slot_count; i++) {
-        struct watch_slot *slot = &h->batch.slots[i];
-        if (!watch_send_events(h, slot, revision)) {
-            watch_unsync(slot->watcher, revision);
+    b->audience = WATCH_LIVE;
+    b->spent = &h->live;
+    for (uint32_t i = 0; i < count; i++) {
+        watch_batch_add(h, &events[i]);
+        for (uint32_t k = 0; k < b->surplus_count; k++) {
+            watch_unsync(b->surplus[k], revision);
         }
     }
-    watch_batch_reset(&h->batch);
+    for (uint32_t i = 0; i < b->slot_count; i++) {
+        struct watcher *w = b->slots[i].watcher;
+        if (w->synced &&
+            watch_respond(h, &b->slots[i], i, revision) == revision) {
+            watch_unsync(w, revision);
+        }
+    }
+    watch_batch_reset(b);
+}
+
+void watch_renew(struct watch_hub *h)
+{
+    h->live = (struct watch_spent){0};
 }
 
 /* ---- catching up ---- */
-static bool wants_history(const struct watcher *w, const struct mvcc_event *e)
+static void watch_leave_pass(struct watcher *w)
 {
-    return w->in_pass && e->mod_revision >= w->next_revision;
+    w->in_pass = false;
+    watch_group_leave(w, WATCH_IN_PASS);
 }
 
 struct pass {
@@ -126,6 +122,7 @@ static bool pass_full(const struct pass *p)
     return p->is_late || p->read >= WATCH_PASS_EVENTS_MAX ||
            p->sent_revisions >= WATCH_PASS_REVISIONS_MAX ||
            b->pair_count >= WATCH_PASS_PAIRS_MAX ||
+           b->spent->matching > p->hub->config.work_max / 2 ||
            b->bytes >= WATCH_PASS_BYTES_MAX;
 }
 
@@ -144,7 +141,10 @@ static bool watch_read_event(void *ctx, const struct mvcc_event *event)
     p->read++;
     p->is_late = mvcc_time_slice_is_over(*p->hub->mvcc, event->record->size) ||
                  p->is_late;
-    watch_batch_add(p->hub, event, wants_history);
+    watch_batch_add(p->hub, event);
+    for (uint32_t i = 0; i < p->hub->batch.surplus_count; i++) {
+        watch_leave_pass(p->hub->batch.surplus[i]);
+    }
     return true;
 }
 
@@ -191,6 +191,7 @@ static int64_t watch_choose_pass(struct watch_hub *h)
         } else if (h->pass_count == 0 || w->next_revision >= from) {
             from = h->pass_count ? from : w->next_revision;
             w->in_pass = true;
+            watch_group_join(w, WATCH_IN_PASS);
             h->pass[h->pass_count++] = w;
         }
     }
@@ -198,19 +199,23 @@ static int64_t watch_choose_pass(struct watch_hub *h)
 }
 
 /* Ends a pass for one watcher: sends its events of the batch, after which it
- * has received all events below `next_revision`. */
-static void watch_end_pass_for(struct watch_hub *h, struct watcher *w,
+ * has received all events below `next_revision`, if the budget allows it. */
+static void watch_end_pass_for(struct watch_hub *h, uint32_t rank,
                                int64_t next_revision, int64_t current)
 {
+    struct watcher *w = h->pass[rank];
+    if (w->batch) {
+        struct watch_slot *slot = &h->batch.slots[w->batch - 1];
+        int64_t unsent = watch_respond(h, slot, rank, current);
+        if (unsent == 0) {
+            return;
+        }
+        next_revision = unsent < next_revision ? unsent : next_revision;
+    }
     /* The pass may have ended below this watcher's next revision. If that is in
      * the future, the watcher becomes synced. */
     if (w->next_revision < next_revision) {
-        struct watch_slot *slot =
-            w->batch ? &h->batch.slots[w->batch - 1] : NULL;
-        if (slot && !watch_send_events(h, slot, current)) {
-            return;
-        }
-        w->next_revision = next_revision;
+        watch_advance(w, next_revision);
         move_to_end(&h->unsynced, w);
     }
     if (w->next_revision > current) {
@@ -222,9 +227,11 @@ static void watch_end_pass(struct watch_hub *h, int64_t next_revision, bool ok)
 {
     int64_t current = mvcc_revision(*h->mvcc);
     for (uint32_t i = 0; i < h->pass_count; i++) {
-        h->pass[i]->in_pass = false;
-        if (ok) {
-            watch_end_pass_for(h, h->pass[i], next_revision, current);
+        if (h->pass[i]->in_pass) {
+            watch_leave_pass(h->pass[i]);
+            if (ok) {
+                watch_end_pass_for(h, i, next_revision, current);
+            }
         }
     }
 }
@@ -242,6 +249,9 @@ bool watch_catch_up(struct watch_hub *h, int *ret_err)
         return watch_wants_catch_up(h);
     }
     struct pass p = {.hub = h, .revision = from - 1};
+    struct watch_spent spent = {0};
+    h->batch.audience = WATCH_IN_PASS;
+    h->batch.spent = &spent;
     mvcc_time_slice_begin(*h->mvcc);
     int err = 0;
     if (from <= mvcc_revision(*h->mvcc)) {
@@ -250,6 +260,7 @@ bool watch_catch_up(struct watch_hub *h, int *ret_err)
     watch_end_pass(h, p.cut ? p.revision : mvcc_revision(*h->mvcc) + 1,
                    err == 0);
     watch_batch_reset(&h->batch);
+    h->batch.spent = NULL;
     *ret_err = err;
     return err == 0 && watch_wants_catch_up(h);
 }

@@ -8,20 +8,20 @@
  * the watchers by key (hash table) and by range (interval tree), encodes the
  * event once, and sends the same bytes to every stream.
  *
- *   created --> synced  <----------------+     gets events from watch_notify()
- *      |          | stream full, or the  | has received all events
- *      |          v store was replaced   |
- *      +------> unsynced ----------------+     gets events from
- * watch_catch_up() |                            or from another thread
- * (offload.c) | its next revision was compacted
- *                 v
+ *   created --> synced <-------------+    gets events from watch_notify()
+ *      |          | deferred, or the | has received all events
+ *      |          v store replaced   |
+ *      +------> unsynced ------------+    gets events from watch_catch_up(),
+ *                 |                       or from another thread (offload.c)
+ *                 v its next revision was compacted
  *              cancelled
  *
  * A watcher's position is its next_revision: it has received all events below
  * that revision and none from it on. Nothing is buffered for a stream whose
  * client reads too slowly: its watchers become unsynced and get the events from
- * the history later. All events of a revision for one watcher are in one
- * response, unless it is fragmented.
+ * the history later. Watchers are deferred in the same way when a pass of the
+ * loop has used up its budget, or memory is short. All events of a revision for
+ * one watcher are in one response, unless it is fragmented.
  *
  * Loop thread only, except for watch_offload_step().
  */
@@ -33,6 +33,7 @@
 
 #include "base/bytes.h"
 #include "base/slice.h"
+#include "base/unread.h"
 #include "mvcc/mvcc.h"
 
 struct watch_hub;
@@ -50,6 +51,8 @@ enum {
     WATCH_PASS_LOOKS_MAX = 4096,   /* watchers examined for taking part */
     WATCH_PROGRESS_JITTER = 10,    /* percent of the progress interval */
     WATCH_PROGRESS_DOUBLINGS = 6,  /* limit for progress_doublings */
+    /* The work of matching an event to a watcher, in bytes. */
+    WATCH_VISIT_WORK = 32,
     /* A watch is short if its key and range_end together fit in this size. */
     WATCH_SHORT_BYTES_MAX = 1024,
 };
@@ -79,6 +82,14 @@ struct watch_config {
     struct mvcc *const *mvcc;
     /* Larger responses are split for watchers that asked for fragments. */
     uint64_t response_bytes_max;
+    /* The budget of watch_notify() between two calls of watch_renew(), and that
+     * of a catch-up pass: so much work for matching, and as much for encoding.
+     * 0: no limit. */
+    uint64_t work_max;
+    /* A watcher with prev_kv is canceled if its events of one revision are
+     * larger. 0: no limit. */
+    uint64_t revision_bytes_max;
+    const struct unread *unread;   /* NULL: memory is never short */
     uint64_t progress_interval_ms; /* 0: no progress notifications */
     uint64_t seed;                 /* for the jitter of the progress interval */
 };
@@ -128,6 +139,8 @@ void watch_progress(struct watch_stream *s);
 /* Sends mvcc_events() to the synced watchers. To be called after each
  * mvcc_end(). */
 void watch_notify(struct watch_hub *h);
+/* Renews the budget of watch_notify(), once in each pass of the loop. */
+void watch_renew(struct watch_hub *h);
 /* Sends older events to unsynced watchers, in one bounded pass over the
  * history. True: another pass would find work. *ret_err is an error of the
  * store; 0: none. */
@@ -156,6 +169,7 @@ struct watch_stats {
     uint64_t watcher_count;
     uint64_t unsynced_count; /* etcd calls them slow watchers */
     uint64_t events_total;
+    uint64_t work_total; /* see WATCH_VISIT_WORK; and the bytes encoded */
     /* The total size of the watched ranges above WATCH_SHORT_BYTES_MAX. */
     uint64_t long_key_bytes;
 };

@@ -30,14 +30,25 @@ struct watcher *watch_find(const struct watch_stream *s, int64_t id)
 }
 
 /* ---- states ---- */
-void watch_unsync(struct watcher *w, int64_t next_revision)
+bool watch_is_early(const struct watcher *w, int64_t revision)
+{
+    return !list_empty(&w->in_early) && w->next_revision > revision;
+}
+
+void watch_advance(struct watcher *w, int64_t next_revision)
 {
     if (w->next_revision < next_revision) {
         w->next_revision = next_revision;
+        list_remove(&w->in_early);
     }
-    w->future = false;
+}
+
+void watch_unsync(struct watcher *w, int64_t next_revision)
+{
+    watch_advance(w, next_revision);
     if (w->synced) {
         w->synced = false;
+        watch_group_leave(w, WATCH_LIVE);
         if (!HAS_BUG(WATCH_FORGOTTEN)) {
             list_append(&w->stream->hub->unsynced, &w->in_unsynced);
         }
@@ -51,6 +62,7 @@ void watch_sync(struct watcher *w)
 {
     assert(!w->synced);
     w->synced = true;
+    watch_group_join(w, WATCH_LIVE);
     list_remove(&w->in_unsynced);
     w->stream->unsynced_count--;
     w->stream->hub->stats.unsynced_count--;
@@ -72,7 +84,8 @@ void watch_drop(struct watcher *w)
         watch_sync(w);
     }
     table_remove(&h->ids, &w->by_id);
-    list_remove(&w->in_group);
+    watch_group_leave(w, WATCH_LIVE);
+    list_remove(&w->in_early);
     list_remove(&w->in_stream);
     watch_group_put(h, w->group);
     s->watcher_count--;
@@ -98,6 +111,7 @@ struct watch_stream *watch_stream_new(struct watch_hub *h, uint64_t now_ms,
     s->emit = emit;
     s->ctx = ctx;
     list_init(&s->watchers);
+    list_init(&s->early);
     list_append(&h->streams, &s->in_hub);
     schedule_progress(s, now_ms);
     h->stats.stream_count++;
@@ -173,8 +187,9 @@ struct watcher *watch_add(struct watch_stream *s, const struct watch_create *c,
     w->no_delete = c->no_delete;
     w->synced = true;
     list_init(&w->in_unsynced);
+    list_init(&w->in_early);
     w->group = watch_group_get(h, key, c->end);
-    list_append(&w->group->watchers, &w->in_group);
+    watch_group_join(w, WATCH_LIVE);
     list_append(&s->watchers, &w->in_stream);
     table_add(&h->ids, &w->by_id, id_hash(s, w->id));
     s->watcher_count++;
@@ -207,7 +222,7 @@ void watch_create(struct watch_stream *s, const struct watch_create *create)
         w->next_revision = revision + 1;
     } else if (create->start_revision > revision) {
         w->next_revision = create->start_revision;
-        w->future = true;
+        list_append(&s->early, &w->in_early);
     } else {
         watch_unsync(w, create->start_revision);
     }
@@ -219,7 +234,7 @@ void watch_create(struct watch_stream *s, const struct watch_create *create)
     s->emit(s->ctx, &r);
 }
 
-static void end_watcher(struct watcher *w, const char *reason)
+void watch_end(struct watcher *w, const char *reason)
 {
     struct watch_stream *s = w->stream;
     struct watch_response r = {
@@ -236,7 +251,7 @@ void watch_cancel(struct watch_stream *s, int64_t watch_id)
 {
     struct watcher *w = watch_find(s, watch_id);
     if (w) {
-        end_watcher(w, NULL);
+        watch_end(w, NULL);
     }
 }
 
@@ -250,16 +265,9 @@ void watch_review(struct watch_stream *s,
         struct watcher *w = container_of(it, struct watcher, in_stream);
         const char *reason = objection(ctx, w->group->key, w->group->end);
         if (reason) {
-            end_watcher(w, reason);
+            watch_end(w, reason);
         }
     }
-}
-
-/* True when the watcher is synced and its start revision is not in the future.
- */
-static bool watcher_is_current(const struct watcher *w, int64_t revision)
-{
-    return w->synced && !(w->future && w->next_revision > revision);
 }
 
 void watch_progress(struct watch_stream *s)
@@ -268,12 +276,13 @@ void watch_progress(struct watch_stream *s)
     if (s->watcher_count == 0 || s->unsynced_count || s->blocked) {
         return;
     }
-    list_each(it, next, &s->watchers)
+    list_each(it, next, &s->early)
     {
-        if (!watcher_is_current(container_of(it, struct watcher, in_stream),
-                                revision)) {
+        if (watch_is_early(container_of(it, struct watcher, in_early),
+                           revision)) {
             return;
         }
+        list_remove(it);
     }
     struct watch_response r = {.revision = revision, .watch_id = -1};
     s->emit(s->ctx, &r);
@@ -306,8 +315,8 @@ static void progress_of(struct watch_stream *s, int64_t revision)
     list_each(it, next, &s->watchers)
     {
         struct watcher *w = container_of(it, struct watcher, in_stream);
-        if (w->progress_notify && !w->had_events &&
-            watcher_is_current(w, revision)) {
+        if (w->progress_notify && !w->had_events && w->synced &&
+            !watch_is_early(w, revision)) {
             struct watch_response r = {.revision = revision, .watch_id = w->id};
             /* The loop continues on a full stream, since the last watchers
              * would otherwise never get a notification. */

@@ -174,6 +174,10 @@ static void grpc_back_close_call(struct grpc_call *c,
         grpc_call_settle_at(c, r->code, loop_pass_ns(c->server->loop));
         grpc_back_end_at_pass(c);
     }
+    c->is_closed = true;
+    if (c->awaits_close) {
+        grpc_call_unref(c);
+    }
     grpc_back_release(c); /* the reference of this request */
 }
 
@@ -242,6 +246,10 @@ void grpc_back_end_calls(struct grpc_relay *r)
         struct grpc_call *c = r->ending;
         r->ending = c->next_free;
         grpc_call_end(c);
-        grpc_call_unref(c);
+        c->awaits_close =
+            c->charge.bytes > GRPC_LARGE_CHARGE_BYTES && !c->is_closed;
+        if (!c->awaits_close) {
+            grpc_call_unref(c);
+        }
     }
 }

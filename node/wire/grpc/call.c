@@ -55,6 +55,9 @@ static void grpc_call_recycle(struct grpc_call *c)
     c->head_bytes = 0;
     grpc_call_count_partial(c);
     s->call_count--;
+    if (c->charge.account && !s->is_freed) {
+        s->config.on_released(s->config.ctx, &c->charge);
+    }
     if (c->front) {
         grpc_back_release(c);
     } else if (s->free_call_count < GRPC_FREE_CALLS_MAX && !s->is_freed) {
@@ -284,6 +287,11 @@ void grpc_call_set_meter(struct grpc_call *c, void *meter)
 void *grpc_call_meter(const struct grpc_call *c)
 {
     return c->meter;
+}
+
+struct grpc_charge *grpc_call_charge(struct grpc_call *c)
+{
+    return &c->charge;
 }
 
 size_t grpc_call_queued(const struct grpc_call *c)

@@ -93,6 +93,12 @@ struct grpc_pages {
     void *ctx;
 };
 
+/* The memory of a call, and whom the server's owner has charged for it. */
+struct grpc_charge {
+    void *account; /* NULL: nobody */
+    uint64_t bytes;
+};
+
 struct grpc_server_config {
     uint32_t message_bytes_max;      /* limit for received messages */
     uint32_t concurrent_streams_max; /* UINT32_MAX: not announced */
@@ -106,6 +112,9 @@ struct grpc_server_config {
     void (*on_started)(void *ctx, const struct grpc_method *m);
     void (*on_handled)(void *ctx, const struct grpc_call *call,
                        enum grpc_code code, uint64_t took_ns);
+    /* The memory of a charged call is freed, which may be long after its end if
+     * the client does not read the response. */
+    void (*on_released)(void *ctx, const struct grpc_charge *charge);
     /* Called for each call before its method (leader and learner checks).
      * false: it has answered with grpc_finish(). May be NULL. */
     bool (*intercept)(void *ctx, struct grpc_call *call);
@@ -237,6 +246,8 @@ uint64_t grpc_call_sent(const struct grpc_call *c);
 /* A pointer for the module that measures load; NULL until it is set. */
 void grpc_call_set_meter(struct grpc_call *c, void *meter);
 void *grpc_call_meter(const struct grpc_call *c);
+/* All zeros until the server's owner changes it. */
+struct grpc_charge *grpc_call_charge(struct grpc_call *c);
 /* Bytes that were sent but not yet passed to the socket, because of flow
  * control or a slow reader. */
 size_t grpc_call_queued(const struct grpc_call *c);

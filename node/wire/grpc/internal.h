@@ -21,6 +21,13 @@ enum {
      */
     GRPC_PARTIAL_BYTES_MIN = 128 << 20,
     GRPC_LONG_HEAD_BYTES = 4 << 10,
+    /* With a larger charge, a call stays charged until its I/O thread has
+     * closed the stream, which costs one more message between the threads. */
+    GRPC_LARGE_CHARGE_BYTES = 16 << 10,
+    /* Once a thread has one call for so many bytes of the limit for incomplete
+     * messages, a connection with GRPC_FEW_STREAMS streams can open no more. */
+    GRPC_IDLE_CALL_BYTES = 1 << 10,
+    GRPC_FEW_STREAMS = 100,
     GRPC_STOP_MS = 800,
     GRPC_COMMON_NAME_MAX = 64 << 10,
     GRPC_STRIKES_MAX = 2,
@@ -94,6 +101,9 @@ struct grpc_call {
     bool has_ended; /* on_end has run */
     /* The server's thread has released it; see relay.h. */
     bool is_released;
+    /* For the server's thread: the stream is closed; the call has ended, and is
+     * kept until then. */
+    bool is_closed, awaits_close;
     /* Answered by its I/O thread; see grpc_call_hand_over(). */
     bool was_handed_over;
     uint8_t code; /* status, once finished */
@@ -101,6 +111,7 @@ struct grpc_call {
     uint32_t refs;
     void *ctx;
     void *meter;
+    struct grpc_charge charge;
     uint64_t message_bytes; /* in sent messages */
     void (*resume)(struct grpc_call *c);
     struct wheel_node deadline;

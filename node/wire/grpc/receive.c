@@ -39,9 +39,15 @@ void grpc_receive_message(struct grpc_call *c, struct slice message,
     }
 }
 
+/* Small messages have a reserve, so that a flood of large ones does not stop
+ * them. */
 static bool grpc_receive_is_over_limit(const struct grpc_call *c)
 {
-    return c->server->partial_bytes > c->server->partial_bytes_max;
+    enum { SMALL_BYTES = 64 << 10 };
+    size_t max = c->server->partial_bytes_max;
+    bool is_small =
+        c->reader.length <= SMALL_BYTES && c->held.size <= SMALL_BYTES;
+    return c->server->partial_bytes > (is_small ? max + max / 4 : max);
 }
 
 static void grpc_receive_refuse(struct grpc_call *c)

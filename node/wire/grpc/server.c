@@ -12,7 +12,13 @@
 
 static struct h2_stream *grpc_server_on_begin(void *ctx, int32_t id)
 {
-    return &grpc_call_new(ctx)->stream;
+    struct grpc_conn *gc = ctx;
+    const struct grpc_server *s = gc->server;
+    if (s->call_count > s->partial_bytes_max / GRPC_IDLE_CALL_BYTES &&
+        h2_conn_stream_count(gc->h2) >= GRPC_FEW_STREAMS) {
+        return NULL;
+    }
+    return &grpc_call_new(gc)->stream;
 }
 
 static void grpc_server_on_close(struct h2_stream *st, uint32_t code)

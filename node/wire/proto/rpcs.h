@@ -50,7 +50,7 @@
     X(Lease,       LeaseRevoke,          UNARY,         USER,    WRITES, PATH("lease/revoke", pb, lease_revoke),                    CALL(lease_revoke),           WAIT(writing))      \
     X(Lease,       LeaseKeepAlive,       BIDI_STREAM,   USER,    READS,  PATH("lease/keepalive", pb, lease_keep_alive),             BIDI(keepalive),              BIDI(keepalive))    \
     X(Lease,       LeaseTimeToLive,      UNARY,         USER,    READS,  PATH("lease/timetolive", pb, lease_time_to_live),          CALL(lease_time_to_live),     READ(timetolive))   \
-    X(Lease,       LeaseLeases,          UNARY,         USER,    READS,  PATH("lease/leases", pb, lease_leases),                    AT_ONCE(lease_leases),        READ(forward))      \
+    X(Lease,       LeaseLeases,          UNARY,         USER,    READS,  PATH("lease/leases", pb, lease_leases),                    CALL(lease_leases),        READ(forward))      \
     X(Cluster,     MemberList,           UNARY,         USER,    READS,  PATH("cluster/member/list", pb, member_list),              CALL(member_list),            REPEAT(memberlist)) \
     X(Cluster,     MemberAdd,            UNARY,         ADMIN,   ACTS,   PATH("cluster/member/add", pb, member_add),                CALL(member_add),             ONCE(forward))      \
     X(Cluster,     MemberRemove,         UNARY,         ADMIN,   ACTS,   PATH("cluster/member/remove", pb, member_remove),          CALL(member_remove),          ONCE(forward))      \
@@ -95,7 +95,7 @@
     X(Health, Check,   UNARY,         NOTHING, READS,  NO_PATH, AT_ONCE(health_check)) \
     X(Health, Watch,   SERVER_STREAM, NOTHING, READS,  NO_PATH, OPEN(health_watch))    \
     X(Health, List,    UNARY,         NOTHING, READS,  NO_PATH, AT_ONCE(health_list))  \
-    X(Times,  List,    UNARY,         USER,    READS,  NO_PATH, AT_ONCE(times_list))   \
+    X(Times,  List,    UNARY,         USER,    READS,  NO_PATH, CALL(times_list))      \
     X(Times,  Callers, UNARY,         KEYS,    READS,  NO_PATH, AT_ONCE(times_callers)) \
     X(Times,  History, UNARY,         KEYS,    READS,  PATH("times/history", pbt, history), CALL(times_history)) \
     X(Keys,   List,    UNARY,         KEYS,    READS,  PATH("keys/list", pbk, list), CALL(keys_list)) \

@@ -130,7 +130,7 @@ ann_has() { # FIELD COUNT
 }
 
 @test "a user has its own counts, and sees only its own use" {
-    local lease
+    local lease token
     cluster_init 1 --bcrypt-cost 4
     ETCD_IO_THREADS=2 cluster_start
     add_people
@@ -151,7 +151,13 @@ ann_has() { # FIELD COUNT
     ETCD_IO_THREADS=2 node_start 1
     wait_for 15 ann_has leases 1
     as_ann lease revoke "$lease"
-    as_ann lease grant 100
+    # Grants that are not applied yet count too.
+    token=$(curl -s "$(node_url 1)/v3/auth/authenticate" \
+        -d '{"name": "ann", "password": "ann-canary"}' | jq -r .token)
+    curl -s --parallel --parallel-immediate -H "Authorization: $token" -d '{"TTL": 100}' \
+        "$(node_url 1)/v3/lease/grant?[1-50]" >/dev/null
+    wait_for 10 ann_has connections 0
+    ann_has leases 1
 
     background first "$COFRECTL" --endpoints="$(endpoints)" --user ann:ann-canary watch app/1
     wait_for 10 ann_has watches 1

@@ -26,6 +26,7 @@ struct grpc_call {
     size_t queued; /* result of grpc_call_queued() */
     uint64_t waited_ms, deadline_ns;
     void *meter;
+    struct grpc_charge charge;
     void (*resume)(struct grpc_call *c);
     uint32_t refs;
     struct slice message;
@@ -207,6 +208,10 @@ uint32_t grpc_call_response_bytes_max(const struct grpc_call *c)
 uint64_t grpc_call_sent(const struct grpc_call *c)
 {
     return c->sent.size;
+}
+struct grpc_charge *grpc_call_charge(struct grpc_call *c)
+{
+    return &c->charge;
 }
 void grpc_call_set_meter(struct grpc_call *c, void *meter)
 {
@@ -493,7 +498,14 @@ static inline void call_message(struct grpc_call *c, struct slice message)
     memcpy(borrowed, message.data ? message.data : (const uint8_t *)"",
            message.size);
     c->message = slice_of(borrowed, message.size);
-    c->method->on_message(c, c->message);
+    /* Most tests skip the interceptor. */
+    if (c->charge.account == NULL &&
+        api_charge_begin(
+            c, api_tenant_get(fake.api, grpc_call_address(c), false))) {
+        api_fail(c, API_OVER_LIMIT);
+    } else {
+        c->method->on_message(c, c->message);
+    }
     free(borrowed);
 }
 
@@ -514,6 +526,9 @@ static inline void call_end(struct grpc_call *c)
         c->method->on_end(c);
     }
     assert_int_equal(c->refs, 0);
+    if (c->charge.account) {
+        api_released(fake.api, &c->charge);
+    }
     buf_release(&c->sent);
     arena_release(&c->arena);
 }

@@ -106,6 +106,30 @@ static void the_largest_in_slices(void **state)
     assert_int_equal(sums.most, 4007);
 }
 
+/* Trying each position of each name would not end within the time of a test. */
+static void long_names_are_searched_and_returned_in_parts(void **state)
+{
+    enum { KEYS = 30, NAME_BYTES = 400000 };
+    static char name[NAME_BYTES + 1];
+    memset(name, 'B', NAME_BYTES);
+    for (int i = 0; i < KEYS; i++) {
+        memcpy(name + NAME_BYTES - 3, (char[]){'x', '-', (char)('A' + i)}, 3);
+        put(name, 1);
+    }
+    Pbk__ListRequest rq = PBK__LIST_REQUEST__INIT;
+    struct grpc_call c;
+    rq.key = data_of("A");
+    rq.range_end = data_of("C");
+    rq.contains = (ProtobufCBinaryData){NAME_BYTES / 2 - 2,
+                                        (uint8_t *)name + NAME_BYTES / 2};
+    call_init(&c, "/cofre.Keys/List");
+    call_pb(&c, &rq);
+    confirm_reads(0);
+    expect(&c, GRPC_OK, "");
+    assert_in_range(c.sent.size, NAME_BYTES, 5 * NAME_BYTES);
+    call_end(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -113,6 +137,9 @@ int main(void)
                                         world_free),
         cmocka_unit_test_setup_teardown(the_largest_in_slices, world_new,
                                         world_free),
+        cmocka_unit_test_setup_teardown(
+            long_names_are_searched_and_returned_in_parts, world_new,
+            world_free),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

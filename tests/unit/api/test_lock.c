@@ -9,20 +9,26 @@ static void grant(int64_t id)
     assert_int_equal(lease_grant(fake.lessor, id, 60, fake.now_ms, &ttl), 0);
 }
 
-/* Runs until no proposal, read or slice is left. */
+static bool has_jobs(void)
+{
+    return !list_empty(&fake.api->slices) ||
+           !list_empty(&fake.api->turns.queues[API_NEEDS_TIME]);
+}
+
+/* Runs until no proposal, read or job is left. */
 static void settle(void)
 {
     do {
         commit();
         confirm_reads(0);
-        while (!list_empty(&fake.api->slices)) {
+        while (has_jobs()) {
             api_later_fire(fake.api);
         }
         if (watch_wants_catch_up(fake.hub)) {
             api_later_fire(fake.api);
         }
     } while (!list_empty(&fake.proposals) || !list_empty(&fake.reads) ||
-             !list_empty(&fake.api->slices));
+             has_jobs());
 }
 
 static bool has_key(const char *key)
@@ -97,6 +103,29 @@ static void the_read_after_the_wait_fails(void **state)
     assert_int_equal(stats.stream_count, 0);
 }
 
+/* The search reads all keys under the name in one step. */
+static void a_name_with_too_many_keys_is_rejected(void **state)
+{
+    struct grpc_call c;
+    char key[16];
+    mvcc_begin(fake.store.mvcc);
+    for (int i = 0; i < 1000; i++) {
+        snprintf(key, sizeof key, "r/k%d", i);
+        mvcc_put(fake.store.mvcc, slice_str(key), slice_str("v"), 0, NULL);
+    }
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    grant(1);
+    fake.api->config.write_work_max = 200 * MVCC_ROW_WORK;
+    uint64_t before = mvcc_work(fake.store.mvcc);
+    lock_begin(&c, "r", 1);
+    assert_int_equal(c.code, GRPC_RESOURCE_EXHAUSTED);
+    assert_in_range(mvcc_work(fake.store.mvcc) - before, 0,
+                    300 * MVCC_ROW_WORK);
+    call_end(&c);
+    settle();
+    assert_false(has_key("r/1"));
+}
+
 /* ---- Election ---- */
 static void campaign_begin(struct grpc_call *c, int64_t lease,
                            const char *value)
@@ -120,9 +149,8 @@ static void a_candidate_without_a_key_never_leads(void **state)
     campaign_begin(&a, 1, "one");
     campaign_begin(&b, 2, "two");
     delete_key("e/1");
-    while (list_empty(&fake.reads)) {
-        api_later_fire(fake.api);
-    }
+    api_later_fire(fake.api);
+    assert_false(list_empty(&fake.reads));
     delete_key("e/2");
     settle();
     failed(&b, 2, "election: not leader");
@@ -185,6 +213,7 @@ int main(void)
         TEST(the_log_fails),
         TEST(the_read_after_the_wait_fails),
         TEST(a_candidate_without_a_key_never_leads),
+        TEST(a_name_with_too_many_keys_is_rejected),
         TEST(observing_a_burst),
         TEST(observing_fails),
     };

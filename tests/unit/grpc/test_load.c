@@ -3,6 +3,8 @@
 
 #include <sys/resource.h>
 
+#include "grpc/internal.h"
+
 static void on_resume(struct grpc_call *c)
 {
     fixture->drains++;
@@ -241,6 +243,20 @@ static void partial_messages_are_bounded(void **state)
     free(big);
 }
 
+static void small_messages_have_a_reserve(void **state)
+{
+    enum { SIZE = 60000 }; /* several frames */
+    static const uint8_t value[SIZE];
+    struct fixture *f = *state;
+    struct exchange x;
+    f->server->partial_bytes_max = SIZE - 1000;
+    begin(f, &x, "/t.T/Echo");
+    message(&x, 0, value, SIZE);
+    done(&x);
+    run(f);
+    expect_echo(&x, value, SIZE);
+}
+
 /* A few bytes on the wire: HPACK repeats an earlier value by its index. */
 static void long_heads_are_bounded(void **state)
 {
@@ -278,6 +294,26 @@ static void long_heads_are_bounded(void **state)
     free(x);
 }
 
+/* Streams without a message are not charged to anybody. */
+static void idle_streams_are_bounded(void **state)
+{
+    enum { N = 600, ADMITTED = 300 };
+    struct fixture *f = *state;
+    struct exchange *x = calloc(N, sizeof *x);
+    f->server->partial_bytes_max = (ADMITTED - 1) * GRPC_IDLE_CALL_BYTES;
+    for (int i = 0; i < N; i++) {
+        begin(f, &x[i], "/t.T/Echo");
+    }
+    WAIT_FOR(f, x[N - 1].closed);
+    for (int i = 0; i < N; i++) {
+        assert_int_equal(x[i].closed, i >= ADMITTED);
+        assert_true(i < ADMITTED || x[i].code == NGHTTP2_REFUSED_STREAM);
+        h2_stream_reset(&x[i].h2, NGHTTP2_CANCEL);
+    }
+    run(f);
+    free(x);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -288,6 +324,8 @@ int main(void)
     /* Takes long, and does not depend on I/O threads. */
     const struct CMUnitTest memory[] = {
         TEST(partial_messages_are_bounded),
+        TEST(idle_streams_are_bounded),
+        TEST(small_messages_have_a_reserve),
         TEST(long_heads_are_bounded),
     };
     int failed = cmocka_run_group_tests(memory, NULL, NULL);

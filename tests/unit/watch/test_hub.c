@@ -339,8 +339,8 @@ static void store_replaced(void **state)
     put("a", "5");
     expect("0@5 0 1");
     put("a", "6");
-    expect("0@6 0 1");
     expect("1@6 0 1");
+    expect("0@6 0 1");
     assert_int_equal(f.count, 0);
 }
 
@@ -423,6 +423,93 @@ static void few_are_offloaded_and_many_stay_together(void **state)
     }
 }
 
+/* ---- budgets ---- */
+enum { WORK_MAX = 64 << 10, CROWD = 300 };
+
+static void use_budget(uint64_t revision_bytes_max)
+{
+    watch_stream_free(f.stream);
+    watch_free(f.hub);
+    f.hub = watch_new(
+        &(struct watch_config){.mvcc = &f.store.mvcc,
+                               .work_max = WORK_MAX,
+                               .revision_bytes_max = revision_bytes_max});
+    f.stream = watch_stream_new(f.hub, 0, emit, NULL);
+}
+
+static void put_keys(int count, const char *value)
+{
+    char key[16];
+    for (int i = 0; i < count; i++) {
+        snprintf(key, sizeof key, "k%04d", i);
+        put(key, value);
+    }
+}
+
+static void delete_keys(void)
+{
+    mvcc_begin(f.store.mvcc);
+    mvcc_delete_range(f.store.mvcc, slice_str("k"), slice_str("l"), false, NULL,
+                      NULL, &(int64_t){0});
+    mvcc_end(f.store.mvcc, ++f.index, 1);
+    watch_notify(f.hub);
+}
+
+static struct watch_stats stats_now(void)
+{
+    struct watch_stats stats;
+    watch_get_stats(f.hub, &stats);
+    return stats;
+}
+
+/* Each watcher has its own range, so no two share a response. */
+static void a_crowd_gets_a_large_revision_in_many_passes(void **state)
+{
+    enum {
+        KEYS = 500,
+        PASS_MAX = 2 * WORK_MAX + 9 * KEYS * (WATCH_VISIT_WORK + 20)
+    };
+    char last[16];
+    use_budget(0);
+    put_keys(KEYS, "v");
+    for (int i = 0; i < CROWD; i++) {
+        snprintf(last, sizeof last, "l%d", i);
+        create((struct watch_create){.key = S("k"), .end = slice_str(last)});
+    }
+    create((struct watch_create){.key = S("a")});
+    delete_keys();
+    assert_in_range(stats_now().work_total, 1, PASS_MAX);
+
+    /* The budget is used up, but a watcher outside the crowd is not delayed. */
+    f.count = 0;
+    put("a", "1");
+    expect("300@503 0 1");
+    for (bool more = true; more;) {
+        uint64_t before = stats_now().work_total;
+        more = catch_up();
+        assert_in_range(stats_now().work_total - before, 0, PASS_MAX);
+        watch_check(f.hub);
+    }
+    assert_int_equal(stats_now().events_total, KEYS * CROWD + 1);
+    assert_int_equal(stats_now().unsynced_count, 0);
+}
+
+static void too_many_previous_values_cancel_only_their_watcher(void **state)
+{
+    use_budget(5000);
+    put_keys(100,
+             "a value of more than fifty bytes, which is written 100 times");
+    create(
+        (struct watch_create){.key = S("k"), .end = S("l"), .prev_kv = true});
+    create((struct watch_create){.key = S("k"), .end = S("l")});
+    f.count = 0;
+    delete_keys();
+    assert_non_null(
+        strstr(f.said[0], "0@102 canceled 0 0 cofre: the events of one"));
+    assert_string_equal(f.said[1], "1@102 0 100");
+    watch_check(f.hub);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -438,6 +525,8 @@ int main(void)
         TEST(fragments),
         TEST(store_replaced),
         TEST(many_ranges),
+        TEST(a_crowd_gets_a_large_revision_in_many_passes),
+        TEST(too_many_previous_values_cancel_only_their_watcher),
         TEST(few_are_offloaded_and_many_stay_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

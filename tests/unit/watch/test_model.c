@@ -409,6 +409,7 @@ static void step(void)
         }
         break;
     case 11:
+        watch_renew(world.hub);
         kvdb_poll(world.store.db);
         break;
     case 12:
@@ -463,6 +464,7 @@ static void run(uint64_t seed)
     struct watch_config config = {
         .mvcc = &world.store.mvcc,
         .response_bytes_max = RESPONSE_MAX,
+        .work_max = seed % 3 * 700,
     };
     world.hub = watch_new(&config);
     for (int i = 0; i < STREAMS; i++) {

@@ -1,0 +1,75 @@
+/*
+ * Limits the memory of a tenant's open calls: their requests, and what the
+ * methods keep while they wait. Responses count as unread (room.c).
+ */
+#include <inttypes.h>
+
+#include "internal.h"
+
+enum {
+    CALL_BYTES = 2 << 10, /* the structs of an idle call */
+    /* Calls up to this size may exceed the limit by half, so that large calls
+     * of a tenant do not stop its small ones. */
+    SMALL_CALL_BYTES = 16 << 10,
+    /* While all tenants together have twice the limit, each has this fraction
+     * of it. */
+    CROWDED_DIVISOR = 16,
+};
+
+struct api_tenant *api_charged_tenant(struct grpc_call *call)
+{
+    return grpc_call_charge(call)->account;
+}
+
+int api_charge(struct grpc_call *call, uint64_t bytes)
+{
+    struct api *a = api_of(call);
+    struct grpc_charge *charge = grpc_call_charge(call);
+    struct api_tenant *t = charge->account;
+    uint64_t max = a->config.unread ? (uint64_t)a->config.unread->max : 0;
+    max /= a->tenants.call_bytes > 2 * max ? CROWDED_DIVISOR : 1;
+    if (charge->bytes + bytes <= SMALL_CALL_BYTES) {
+        max += max / 2;
+    }
+    if (max && t->call_bytes - charge->bytes > max) {
+        struct buf *text = api_tenant_refusal(a, API_LIMIT_MEMORY);
+        buf_append_str(text, "the open calls of ");
+        api_tenant_quote(text, t->name);
+        buf_printf(text,
+                   " take more than %" PRIu64 " bytes of memory; make fewer "
+                   "or smaller calls at the same time",
+                   max);
+        return API_OVER_LIMIT;
+    }
+    charge->bytes += bytes;
+    t->call_bytes += bytes;
+    a->tenants.call_bytes += bytes;
+    return 0;
+}
+
+void api_reply(struct grpc_call *call, const ProtobufCMessage *message)
+{
+    uint64_t used = grpc_call_arena(call)->used;
+    uint64_t charged = grpc_call_charge(call)->bytes;
+    if (used > charged && api_charge(call, used - charged) != 0) {
+        api_fail(call, API_OVER_LIMIT);
+    } else {
+        grpc_reply(call, message);
+    }
+}
+
+int api_charge_begin(struct grpc_call *call, struct api_tenant *t)
+{
+    grpc_call_charge(call)->account = t;
+    t->call_count++;
+    return api_charge(call, CALL_BYTES + grpc_call_arena(call)->used +
+                                grpc_call_message(call).size);
+}
+
+void api_released(struct api *a, const struct grpc_charge *charge)
+{
+    struct api_tenant *t = charge->account;
+    t->call_count--;
+    t->call_bytes -= charge->bytes;
+    a->tenants.call_bytes -= charge->bytes;
+}

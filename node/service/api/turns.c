@@ -1,0 +1,129 @@
+/*
+ * Reads that cannot begin now, because the pass of the loop has done enough
+ * work or memory is short. Each tenant has its own queues, and the tenants take
+ * turns, so a read waits for one read of each other tenant at most.
+ */
+#include "internal.h"
+
+enum {
+    /* The least work of a turn, which bounds their number in a pass. */
+    TURN_WORK = 4 << 10,
+    /* Reads that begin in one pass after they have waited for memory. */
+    MEMORY_TURNS_MAX = 16,
+};
+
+void api_queues_init(struct api_queue queues[API_NEEDS])
+{
+    for (int need = 0; need < API_NEEDS; need++) {
+        list_init(&queues[need].waits);
+        list_init(&queues[need].link);
+    }
+}
+
+bool api_queues_are_idle(const struct api_queue queues[API_NEEDS])
+{
+    return list_empty(&queues[API_NEEDS_TIME].link) &&
+           list_empty(&queues[API_NEEDS_MEMORY].link);
+}
+
+void api_turns_init(struct api *a)
+{
+    for (int need = 0; need < API_NEEDS; need++) {
+        list_init(&a->turns.queues[need]);
+    }
+    api_queues_init(a->turns.of_nobody);
+}
+
+bool api_turn_is_free(const struct api *a)
+{
+    return list_empty(&a->turns.queues[API_NEEDS_TIME]) && api_room_in_pass(a);
+}
+
+void api_turn_await(struct grpc_call *call, enum api_need need,
+                    struct api_wait *w, bool (*begin)(struct api_wait *w))
+{
+    struct api *a = api_of(call);
+    struct api_tenant *t = api_charged_tenant(call);
+    struct api_queue *q = t ? &t->queues[need] : &a->turns.of_nobody[need];
+    w->poll = begin;
+    list_append(&q->waits, &w->link);
+    if (list_empty(&q->link)) {
+        list_append(&a->turns.queues[need], &q->link);
+    }
+    api_later(a);
+}
+
+/* Begins the first read of the next tenant. False: no read waits. */
+static bool api_turn_give(struct api *a, enum api_need need)
+{
+    struct list *queues = &a->turns.queues[need];
+    while (!list_empty(queues)) {
+        struct api_queue *q =
+            container_of(queues->next, struct api_queue, link);
+        list_remove(&q->link);
+        if (list_empty(&q->waits)) {
+            continue; /* its calls have ended */
+        }
+        struct api_wait *w = container_of(q->waits.next, struct api_wait, link);
+        list_remove(&w->link);
+        if (!list_empty(&q->waits)) {
+            list_append(queues, &q->link);
+        }
+        api_room_spend(a, TURN_WORK);
+        w->poll(w);
+        return true;
+    }
+    return false;
+}
+
+bool api_turns_give(struct api *a)
+{
+    /* One read of each kind begins in any case, so none of them starves. */
+    while (api_turn_give(a, API_NEEDS_TIME) && api_room_in_pass(a)) {
+    }
+    for (int i = 0; i < MEMORY_TURNS_MAX && (i == 0 || api_room_in_pass(a)) &&
+                    unread_may_begin(a->config.unread) &&
+                    api_turn_give(a, API_NEEDS_MEMORY);
+         i++) {
+    }
+    return !list_empty(&a->turns.queues[API_NEEDS_TIME]);
+}
+
+/* ---- unary calls ---- */
+
+static bool api_turn_has_come(struct api_wait *w)
+{
+    struct api_call *c = container_of(w, struct api_call, wait);
+    struct api *a = c->api;
+    bool is_work = api_work_begin(a, c->call);
+    c->proceed(c);
+    api_work_end(a, is_work);
+    return true;
+}
+
+void api_call_await(struct api_call *c, enum api_need need,
+                    void (*proceed)(struct api_call *c))
+{
+    c->proceed = proceed;
+    api_turn_await(c->call, need, &c->wait, api_turn_has_come);
+}
+
+void api_call_take_turn(struct api_call *c, void (*proceed)(struct api_call *c))
+{
+    if (api_turn_is_free(c->api)) {
+        proceed(c);
+    } else {
+        api_call_await(c, API_NEEDS_TIME, proceed);
+    }
+}
+
+bool api_call_take_room(struct api_call *c, uint64_t bytes,
+                        void (*retry)(struct api_call *c))
+{
+    if (!api_room_take(c->api, api_charged_tenant(c->call), bytes)) {
+        api_call_await(c, API_NEEDS_MEMORY, retry);
+        return false;
+    }
+    api_room_spend(c->api, bytes);
+    return true;
+}

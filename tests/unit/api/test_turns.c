@@ -1,0 +1,150 @@
+/* One tenant's calls neither take all memory nor delay another tenant's. */
+#include "../test.h"
+#include "fakes.h"
+#include "proto/election.pb-c.h"
+
+enum { CALLS = 100, VALUE_BYTES = 1 << 20, LEASED_KEYS = 20000 };
+
+static struct unread unread;
+static struct grpc_call calls[CALLS];
+static uint8_t zeros[VALUE_BYTES];
+
+static int turns_set_up(void **state)
+{
+    world_new(state);
+    unread = (struct unread){.max = 8 << 20};
+    fake.api->config.unread = &unread;
+    mvcc_begin(fake.store.mvcc);
+    mvcc_put(fake.store.mvcc, slice_str("e/1"), slice_of(zeros, VALUE_BYTES), 0,
+             NULL);
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    return 0;
+}
+
+static int turns_tear_down(void **state)
+{
+    assert_int_equal(fake.api->tenants.call_bytes, 0);
+    return world_free(state);
+}
+
+static void send_from(struct grpc_call *c, const char *address,
+                      const char *path, const void *request)
+{
+    call_init(c, path);
+    c->address = address;
+    c->discards = true;
+    call_pb(c, request);
+}
+
+static int count_finished(enum grpc_code code)
+{
+    int count = 0;
+    for (int i = 0; i < CALLS; i++) {
+        count += calls[i].finished && calls[i].code == code;
+    }
+    return count;
+}
+
+static void end_calls(void)
+{
+    for (int i = 0; i < CALLS; i++) {
+        call_end(&calls[i]);
+    }
+}
+
+/* Each response has about 1 MB. The second tenant asks last. */
+static void check_large_responses(const char *path, const void *request)
+{
+    enum { OTHERS = 10 };
+    unread.used = unread.max + 1;
+    for (int i = 0; i < CALLS; i++) {
+        send_from(&calls[i], i < CALLS - OTHERS ? "a" : "b", path, request);
+    }
+    confirm_reads(0);
+    api_later_fire(fake.api);
+    assert_in_range(count_finished(GRPC_OK), 2, 8); /* two allowances */
+
+    unread.used = 0;
+    api_later_fire(fake.api);
+    assert_true(calls[CALLS - 1].finished);
+    assert_false(calls[CALLS / 2].finished);
+    for (int i = 0; i < CALLS; i++) {
+        api_later_fire(fake.api);
+    }
+    assert_int_equal(count_finished(GRPC_OK), CALLS);
+    end_calls();
+}
+
+static void leaders_wait_for_memory_in_turns(void **state)
+{
+    Pbe__LeaderRequest q = PBE__LEADER_REQUEST__INIT;
+    q.name = data_of("e");
+    check_large_responses("/v3electionpb.Election/Leader", &q);
+}
+
+static void the_keys_of_a_lease_wait_for_memory_in_turns(void **state)
+{
+    Pb__LeaseTimeToLiveRequest q = PB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    q.id = 1;
+    q.keys = true;
+    assert_int_equal(lease_grant(fake.lessor, 1, 60, 0, &(int64_t){0}), 0);
+    for (int i = 0; i < LEASED_KEYS; i++) {
+        lease_attach(fake.lessor, 1, slice_of(&i, sizeof i));
+    }
+    check_large_responses("/etcdserverpb.Lease/LeaseTimeToLive", &q);
+}
+
+static void lists_of_leases_wait_for_memory_in_turns(void **state)
+{
+    Pb__LeaseLeasesRequest q = PB__LEASE_LEASES_REQUEST__INIT;
+    for (int i = 1; i <= LEASED_KEYS; i++) {
+        assert_int_equal(lease_grant(fake.lessor, i, 60, 0, &(int64_t){0}), 0);
+    }
+    check_large_responses("/etcdserverpb.Lease/LeaseLeases", &q);
+}
+
+static void open_calls_are_limited_for_each_tenant(void **state)
+{
+    static const char path[] = "/v3electionpb.Election/Leader";
+    struct grpc_call c;
+    Pbe__LeaderRequest large = PBE__LEADER_REQUEST__INIT, small = large;
+    large.name = (ProtobufCBinaryData){100000, zeros};
+    small.name = data_of("e");
+    for (int i = 0; i < CALLS; i++) {
+        send_from(&calls[i], "a", path, &large);
+    }
+    assert_in_range(count_finished(GRPC_RESOURCE_EXHAUSTED), 90, 95);
+    assert_string_equal(
+        calls[CALLS - 1].text,
+        "cofre: the open calls of \"a\" take more than 8388608 bytes of "
+        "memory; make fewer or smaller calls at the same time");
+    for (int i = 0; i < CALLS; i++) {
+        if (calls[i].finished) {
+            call_end(&calls[i]);
+            call_init(&calls[i], path);
+        }
+    }
+    send_from(&c, "a", path, &small);
+    assert_false(c.finished);
+    call_end(&c);
+    send_from(&c, "b", path, &large);
+    assert_false(c.finished);
+    call_end(&c);
+    end_calls();
+    send_from(&c, "a", path, &large);
+    assert_false(c.finished);
+    call_end(&c);
+}
+
+int main(void)
+{
+#define TEST(name) \
+    cmocka_unit_test_setup_teardown(name, turns_set_up, turns_tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(leaders_wait_for_memory_in_turns),
+        TEST(the_keys_of_a_lease_wait_for_memory_in_turns),
+        TEST(lists_of_leases_wait_for_memory_in_turns),
+        TEST(open_calls_are_limited_for_each_tenant),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
