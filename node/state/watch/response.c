@@ -234,23 +234,27 @@ int64_t watch_respond(struct watch_hub *h, struct watch_slot *slot,
     if (w->stream->blocked || (is_spent && rank >= WATCH_FREE_WATCHERS)) {
         return b->events[b->pairs[slot->first - 1].event].mod_revision;
     }
-    bool is_short = is_spent || !has_room;
-    int64_t next = INT64_MAX;
-    if (is_short || slot->first != slot->last) {
-        /* Without prev_kv, the limit of a write also limits its events. */
-        next = watch_response_fit(h, slot,
-                                  is_short        ? WATCH_FREE_BYTES
-                                  : h->is_offload ? RESPONSE_FULL_BYTES
-                                  : w->prev_kv    ? c->revision_bytes_max
-                                                  : UINT64_MAX);
-    }
+    /* A catch-up pass of the main hub begins only when memory is free, so it
+     * alone makes the largest responses. Without prev_kv, the limit of a write
+     * also limits its events. */
+    bool is_short = is_spent || !has_room, is_live = b->audience == WATCH_LIVE;
+    uint64_t bytes_max = is_short        ? WATCH_FREE_BYTES
+                         : is_live       ? c->work_max
+                         : h->is_offload ? RESPONSE_FULL_BYTES
+                         : w->prev_kv    ? c->revision_bytes_max
+                                         : UINT64_MAX;
+    int64_t next = is_short || slot->first != slot->last
+                       ? watch_response_fit(h, slot, bytes_max)
+                       : INT64_MAX;
     if (slot->first) {
         if (!watch_response_emit(h, slot, revision)) {
             watch_stream_block(w->stream);
         }
-    } else if (!is_short && h->is_offload) {
+    } else if (is_short || is_live) {
+        return next;
+    } else if (h->is_offload) {
         h->too_large = next;
-    } else if (!is_short) {
+    } else {
         slot->watcher = NULL;
         w->batch = WATCH_NO_BATCH;
         watch_end(w, TOO_LARGE);

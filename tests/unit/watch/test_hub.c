@@ -496,17 +496,21 @@ static void a_crowd_gets_a_large_revision_in_many_passes(void **state)
 
 static void too_many_previous_values_cancel_only_their_watcher(void **state)
 {
-    use_budget(5000);
-    put_keys(100,
-             "a value of more than fifty bytes, which is written 100 times");
+    char value[1000] = "";
+    memset(value, 'v', sizeof value - 1);
+    use_budget(WORK_MAX);
+    put_keys(100, value);
     create(
         (struct watch_create){.key = S("k"), .end = S("l"), .prev_kv = true});
     create((struct watch_create){.key = S("k"), .end = S("l")});
     f.count = 0;
     delete_keys();
+    while (catch_up()) {
+    }
+    assert_int_equal(f.count, 2);
+    expect("1@102 0 100");
     assert_non_null(
         strstr(f.said[0], "0@102 canceled 0 0 cofre: the events of one"));
-    assert_string_equal(f.said[1], "1@102 0 100");
     watch_check(f.hub);
 }
 
