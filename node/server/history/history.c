@@ -16,6 +16,10 @@ enum {
     TROUBLE_MAX = 256,
 };
 
+/* As the parent in PEER_HISTORY_FIELD, without an id: see
+ * history_is_inherited(). Older versions ignore it. */
+#define INHERITED_PARENT UINT64_MAX
+
 struct node_history {
     char text[HISTORY_TEXT_SIZE]; /* see node_history_text() */
     /* What the members have sent last; the oldest row is reused. */
@@ -67,10 +71,32 @@ void node_history_stage(struct node *n)
 
 /* ---- connections ---- */
 
+static bool history_has_started(const struct node *n, uint64_t id)
+{
+    const struct member *m = members_find(&n->members, id);
+    return m == NULL || m->client_url_count > 0;
+}
+
+/* Whether this member has run in a cluster, but its data tells nothing about
+ * the history: it was taken over from etcd, and has seen no cofre leader since.
+ */
+static bool history_is_inherited(struct node *n)
+{
+    if (node_history_id(n) || n->state.history.parting_revision ||
+        n->store.mvcc == NULL || members_find(&n->members, n->id) == NULL ||
+        !history_has_started(n, n->id)) {
+        return false;
+    }
+    const struct lineage *l = node_lineage(n);
+    return l->count > 0 && l->epochs[l->count - 1].id == 0;
+}
+
 const char *node_history_text(void *ctx)
 {
+    static const struct history inherited = {.parent = INHERITED_PARENT};
     struct node *n = ctx;
-    history_encode(&n->state.history, history_of(n)->text);
+    history_encode(history_is_inherited(n) ? &inherited : &n->state.history,
+                   history_of(n)->text);
     return n->history->text;
 }
 
@@ -89,6 +115,18 @@ struct history node_history_of_member(struct node *n, uint64_t id)
 {
     const struct history_sender *s = history_find_sender(n, id);
     return s ? s->history : (struct history){0};
+}
+
+/* Whether any member of this history has accepted a stream of this one. */
+static bool history_has_accepted(struct node *n, uint64_t history_id)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        const struct history_sender *s = &history_of(n)->senders[i];
+        if (s->has_accepted && s->history.id == history_id) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Returns whether the member is due to be logged. */
@@ -114,9 +152,8 @@ static bool history_is_misrestored(struct node *n, uint64_t from,
                                    bool has_accepted)
 {
     const struct history *own = &n->state.history;
-    const struct member *m = members_find(&n->members, from);
     return own->parting_revision && other->parting_revision &&
-           own->parent == other->parent && m && m->client_url_count == 0 &&
+           own->parent == other->parent && !history_has_started(n, from) &&
            (has_accepted || replica_has_leader(n->replica));
 }
 
@@ -131,8 +168,20 @@ enum peer_history node_history_compare(void *ctx, uint64_t from,
     }
     struct history_sender *s = history_find_sender(n, from);
     is_accepted |= s && s->has_accepted && s->history.id == other.id;
-    if (!history_differs(&n->state.history, &other) ||
-        history_is_misrestored(n, from, &other, is_accepted)) {
+    /* Inherited data of a member that has never started in this history is of
+     * an earlier cluster with the same ids. Only this side can tell, so the
+     * other waits until it is accepted. */
+    bool is_inherited = other.id == 0 && other.parent == INHERITED_PARENT;
+    bool is_left_over =
+        is_inherited && node_history_id(n) && !history_has_started(n, from);
+    other.parent = is_inherited ? 0 : other.parent;
+    if (other.id && !is_accepted && history_is_inherited(n) &&
+        !history_has_accepted(n, other.id)) {
+        return PEER_HISTORY_OTHER;
+    }
+    if (!is_left_over &&
+        (!history_differs(&n->state.history, &other) ||
+         history_is_misrestored(n, from, &other, is_accepted))) {
         s = s ? s : &h->senders[h->next_sender++ % MEMBERS_MAX];
         *s = (struct history_sender){from, other, is_accepted};
         return PEER_HISTORY_SAME;

@@ -364,3 +364,31 @@ refuses() { # REASON FLAG...
     start_as "$COFRE" 1
     ctl_on 1 put a 1
 }
+
+@test "a restored cluster rejects a host that kept the data directory of its etcd" {
+    local i
+    PROGRAM=$ETCD start_cluster 3
+    ctl put a 1
+    ctl_on 1 snapshot save image.db
+    ctl_on 3 put old 1
+    for i in 1 2 3; do node_kill "$i"; done
+    for i in 1 2; do
+        rm -r "$DIR/$i.data"
+        "$COFRECTL" snapshot restore image.db --data-dir "$DIR/$i.data" \
+            --name "m$i" --initial-cluster "$(<"$DIR/initial")" \
+            --initial-cluster-token "$(<"$DIR/token")" \
+            --initial-advertise-peer-urls "$(peer_url "$i")"
+        echo "$COFRE" >"$DIR/$i.as"
+        run_member "$i"
+    done
+    wait_for 30 node_healthy 1
+    fill_on() { for i in $(seq 30); do ctl_on "$1" put new "$i"; done; }
+    fill_on 1
+    echo "$COFRE" >"$DIR/3.as"
+    run_member 3
+    reports_it() { ctl_on 1 endpoint health --cluster 2>&1 | grep 'separate_cluster'; }
+    wait_for 60 reports_it
+    run ! node_healthy 3
+    is 30 "$(ctl_on 1 get new --print-value-only)"
+    is "" "$(ctl_on 1 get old)"
+}
