@@ -15,7 +15,7 @@ struct h2_conn {
     struct h2_stream *current; /* the last one looked up */
     struct unread *unread;     /* NULL: not counted */
     struct unread_conn own_unread;
-    uint64_t output_bytes; /* memory of the output sent or dropped, ever */
+    uint64_t output_bytes; /* DATA that was sent, ever */
     uint32_t stream_count;
     uint32_t early_count; /* streams with is_early */
     uint32_t sent_count;  /* see h2_conn_sent_count() */
@@ -41,10 +41,7 @@ void h2_stream_drop_output(struct h2_stream *st);
 static inline void h2_conn_count_sent(struct h2_conn *c,
                                       const struct h2_chunk *k)
 {
-    if (k->unread) {
-        c->own_unread.bytes -= k->unread;
-        c->output_bytes += k->unread;
-    }
+    c->own_unread.bytes -= k->unread;
 }
 
 static inline void h2_conn_notify(struct h2_conn *c)

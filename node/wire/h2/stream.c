@@ -144,6 +144,7 @@ int h2_stream_send_data(nghttp2_session *ng, nghttp2_frame *frame,
     struct h2_stream *st = src->ptr;
     buf_append(c->out, head, 9);
     st->queued -= size;
+    c->output_bytes += size;
     h2_stream_count_taken(st, size);
     while (size) {
         size -= h2_stream_take(st, c->out, size);

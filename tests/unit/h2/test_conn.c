@@ -98,12 +98,14 @@ static const struct h2_events events = {
 };
 
 static struct h2_memory memory;
+static struct unread unread;
 
 static void end_open(struct end *e, bool is_client)
 {
     struct h2_config config = {.is_client = is_client,
                                .concurrent_streams_max = UINT32_MAX,
                                .memory = is_client ? NULL : &memory,
+                               .unread = is_client ? NULL : &unread,
                                .events = &events,
                                .ctx = e};
     *e = (struct end){.wire = BUF_INIT(256 << 20)};
@@ -285,6 +287,25 @@ static void stalled_stream_blocks_no_other(void **state)
     answer(slow_s, 1000, NULL, false);
     pump(&s, &c, 1 << 20);
     assert_int_equal(slow_s->drains, 1); /* once for each request */
+    end_close(&c);
+    end_close(&s);
+}
+
+static void a_part_of_a_chunk_counts_as_reading(void **state)
+{
+    struct end c, s;
+    end_open(&c, true);
+    end_open(&s, false);
+    ask(&c, 1, false);
+    pump(&c, &s, 1 << 20);
+    answer(last(&s), 1 << 20, NULL, false);
+    for (int i = 0; i < 2 * UNREAD_CHECKS_MAX; i++) {
+        h2_conn_send(s.s, &s.wire, s.wire.size + 1000);
+        assert_false(h2_conn_is_stalled(s.s));
+    }
+    for (int i = 1; i <= UNREAD_CHECKS_MAX; i++) {
+        assert_int_equal(h2_conn_is_stalled(s.s), i == UNREAD_CHECKS_MAX);
+    }
     end_close(&c);
     end_close(&s);
 }
@@ -497,6 +518,7 @@ int main(void)
         cmocka_unit_test(early_end_is_followed_by_reset),
         cmocka_unit_test(stalled_stream_blocks_no_other),
         cmocka_unit_test(long_answers_interleave),
+        cmocka_unit_test(a_part_of_a_chunk_counts_as_reading),
         cmocka_unit_test(many_streams),
         cmocka_unit_test(resets_are_no_crime),
         cmocka_unit_test(refusing_and_going),
