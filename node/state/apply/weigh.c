@@ -275,7 +275,11 @@ int apply_weigh_step(struct mvcc *m, struct apply_weighing *g)
             .keys_only = !s.reads_values,
             .skip = weigh_skip,
         };
+        bool is_new_span = g->from.size == 0;
+        uint64_t sorted = mvcc_sorting_work(m);
         int err = mvcc_range(m, &range, weigh_visit, &s, NULL);
+        /* The first span is exempt, so that such keys can always be deleted. */
+        g->work += is_new_span && g->at ? mvcc_sorting_work(m) - sorted : 0;
         if (err || s.err) {
             return err ? err : s.err;
         }

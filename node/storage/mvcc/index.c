@@ -90,6 +90,7 @@ static int collect_bucket(struct mvcc_index *x, MDB_val row)
     qsort(x->bucket.entries, x->bucket.count, sizeof x->bucket.entries[0],
           mvcc_index_compare_entries);
     x->bucket.is_sorted = true;
+    x->sorted_count += x->bucket.count;
     return 0;
 }
 
@@ -167,7 +168,10 @@ static int seek_row(struct mvcc_index *x, MDB_val row, MDB_cursor_op op)
                                              "place of another one");
     }
     x->place = row.mv_data;
-    if (row.mv_size != MVCC_LONG_ROW_SIZE) {
+    if (row.mv_size != MVCC_LONG_ROW_SIZE ||
+        (x->end.size &&
+         slice_cmp(slice_of(row.mv_data, MVCC_SHORT_KEY_SIZE_MAX), x->end) >=
+             0)) {
         x->key = kvdb_slice(row);
         x->first = kvdb_slice(data);
         return 0;

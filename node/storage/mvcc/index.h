@@ -33,6 +33,10 @@ struct mvcc_index {
     struct mvcc_bucket bucket;
     size_t bucket_pos;
     bool in_bucket;
+    /* Empty, or the caller needs no key from this one on. The cursor then stops
+     * at the first row of a bucket beyond it, without sorting the bucket. */
+    struct slice end;
+    uint64_t sorted_count; /* keys of all buckets that were sorted */
 };
 
 int mvcc_index_open(MDB_txn *txn, MDB_dbi index, MDB_dbi long_key,

@@ -66,7 +66,7 @@ struct mvcc {
     uint64_t flush_bytes; /* see struct mvcc_config */
     bool only_snapshots;  /* see struct mvcc_config */
     /* time_slice.c */
-    uint64_t work; /* see mvcc_work() */
+    uint64_t work, sorting_work; /* see mvcc_work() */
     uint64_t (*now_ms)(void);
     uint64_t slice_start_ms; /* start of the time slice */
     uint64_t slice_bytes;    /* bytes read since the clock was last read */

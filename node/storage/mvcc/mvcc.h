@@ -93,6 +93,9 @@ bool mvcc_time_slice_is_over(struct mvcc *m, size_t bytes);
  * each row, which is about its cost in time, and in memory if it changes. */
 enum { MVCC_ROW_WORK = 256 };
 uint64_t mvcc_work(const struct mvcc *m);
+/* The part of it for sorting long keys with the same beginning, which a range
+ * does however few of them it needs. */
+uint64_t mvcc_sorting_work(const struct mvcc *m);
 
 struct mvcc_range {
     struct slice key;

@@ -66,6 +66,7 @@ static int merge_open(struct merge *g, struct mvcc *m, struct slice key)
     int err = mvcc_index_open(mvcc_reader(m), m->tables.index,
                               m->tables.long_key, &g->index);
     if (err == 0) {
+        g->index.end = g->end;
         merge_borrow_bucket(g);
         err = mvcc_index_seek(&g->index, key);
         if (err == ERR_NOT_FOUND) {
@@ -311,6 +312,10 @@ static int scan_many(struct mvcc *m, const struct mvcc_range *range,
     if (all.merge.revs) {
         mdb_cursor_close(all.merge.revs);
     }
+    uint64_t sorting = all.merge.index.sorted_count *
+                       (MVCC_ROW_WORK + MVCC_SHORT_KEY_SIZE_MAX);
+    m->work += sorting;
+    m->sorting_work += sorting;
     merge_return_bucket(&all.merge);
     mvcc_index_close(&all.merge.index);
     return err;

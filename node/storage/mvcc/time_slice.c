@@ -33,3 +33,8 @@ uint64_t mvcc_work(const struct mvcc *m)
 {
     return m->work;
 }
+
+uint64_t mvcc_sorting_work(const struct mvcc *m)
+{
+    return m->sorting_work;
+}

@@ -299,6 +299,36 @@ static void a_read_ends_when_its_client_cannot_receive_it(void **state)
                 KEYS * (ROW + VALUE_BYTES) / 2);
 }
 
+static const char *long_key(char first, const char *rest)
+{
+    return arena_printf(&tx_arena, "%c%0510d%s", first, 0, rest);
+}
+
+/* A range sorts all long keys with the same beginning, even if it is empty. */
+static void sorting_long_keys_counts_as_work(void **state)
+{
+    enum { LONG_KEYS = 500 };
+    struct grpc_call c;
+    mvcc_begin(fake.store.mvcc);
+    for (int i = 0; i < 2 * LONG_KEYS; i++) {
+        const char *key =
+            long_key("xy"[i % 2], arena_printf(&tx_arena, "%d", i));
+        mvcc_put(fake.store.mvcc, slice_str(key), slice_str(""), 0, NULL);
+    }
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    store_flush(&fake.store);
+    fake.api->config.request_bytes_max = 10000;
+    fake.api->config.write_work_max = LONG_KEYS * ROW * 2;
+    SEND(&c, "a", put("a", ""), del("w", "x"), del("x1", "y"));
+    apply_all_writes();
+    expect_and_end(&c, GRPC_OK);
+    assert_int_equal(mvcc_sorting_work(fake.store.mvcc), 0);
+    SEND(&c, "a", put("a", ""), get(long_key('x', "a"), "x1", 0),
+         get(long_key('y', "a"), "z", 0));
+    apply_all_writes();
+    expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
+}
+
 int main(void)
 {
 #define TEST(name) \
@@ -308,6 +338,7 @@ int main(void)
         TEST(heavy_writes_take_turns_and_light_ones_pass),
         TEST(leases_stay_small_enough_to_be_revoked),
         TEST(the_reservation_covers_the_work),
+        TEST(sorting_long_keys_counts_as_work),
         TEST(a_read_ends_when_its_client_cannot_receive_it),
         TEST(short_of_memory_only_large_responses_wait),
     };
