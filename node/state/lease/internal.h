@@ -9,8 +9,9 @@
 
 enum { LEASE_NO_SLOT = -1 };
 
-/* The result of the last lease_check_keys(). */
+/* The result of a recent lease_check_keys(). */
 struct lease_checked {
+    struct lease_checked *older;
     const struct list *last; /* the keys up to this one have passed */
     uint64_t rules;
     size_t name_size;

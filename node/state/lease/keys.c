@@ -22,8 +22,8 @@ struct lease_key *lease_find_key(const struct lessor *l, struct slice key,
 static void lease_unlink_key(struct lease_key *k)
 {
     struct lease *lease = k->lease;
-    if (lease->checked && lease->checked->last == &k->in_lease) {
-        lease->checked->last = k->in_lease.prev;
+    for (struct lease_checked *c = lease->checked; c; c = c->older) {
+        c->last = c->last == &k->in_lease ? k->in_lease.prev : c->last;
     }
     list_remove(&k->in_lease);
     lease->key_count--;
@@ -83,31 +83,46 @@ void lease_drop_keys(struct lessor *l, struct lease *lease)
         drop_key(l, container_of(it, struct lease_key, in_lease));
     }
     assert(lease->key_count == 0);
-    free(lease->checked);
-    lease->checked = NULL;
+    while (lease->checked) {
+        struct lease_checked *c = lease->checked;
+        lease->checked = c->older;
+        free(c);
+    }
 }
 
-/* The list element up to which the keys have passed this check before. */
-static const struct list *lease_checked_until(struct lease *lease,
+/* Finds or adds the record of this checker, and makes it the newest. NULL: the
+ * lease has too few keys for that to pay. */
+static struct lease_checked *lease_checked_by(struct lease *lease,
                                               const struct lease_checker *by)
 {
-    enum { FEW_KEYS = 16 }; /* not worth remembering */
-    struct lease_checked *c = lease->checked;
-    if (c && c->rules == by->rules &&
-        slice_eq(slice_of(c->name, c->name_size), by->name)) {
-        return c->last;
+    enum { FEW_KEYS = 16, RECORDS_MAX = 8 };
+    if (lease->key_count <= FEW_KEYS) {
+        return NULL;
     }
-    free(c);
-    c = lease->checked = lease->key_count > FEW_KEYS
-                             ? mem_alloc(sizeof *c + by->name.size)
-                             : NULL;
-    if (c) {
-        *c = (struct lease_checked){&lease->keys, by->rules, by->name.size};
+    struct lease_checked **link = &lease->checked, *c;
+    for (int i = 1; (c = *link) != NULL; i++, link = &c->older) {
+        bool is_same = c->rules == by->rules &&
+                       slice_eq(slice_of(c->name, c->name_size), by->name);
+        if (is_same || i == RECORDS_MAX) {
+            *link = c->older;
+            if (!is_same) {
+                free(c);
+                c = NULL;
+            }
+            break;
+        }
+    }
+    if (c == NULL) {
+        c = mem_alloc(sizeof *c + by->name.size);
+        *c = (struct lease_checked){NULL, &lease->keys, by->rules,
+                                    by->name.size};
         if (by->name.size) {
             memcpy(c->name, by->name.data, by->name.size);
         }
     }
-    return &lease->keys;
+    c->older = lease->checked;
+    lease->checked = c;
+    return c;
 }
 
 int lease_check_keys(struct lessor *l, int64_t id,
@@ -117,7 +132,8 @@ int lease_check_keys(struct lessor *l, int64_t id,
     if (lease == NULL || lease->key_count == 0) {
         return 0;
     }
-    const struct list *last = lease_checked_until(lease, by);
+    struct lease_checked *checked = lease_checked_by(lease, by);
+    const struct list *last = checked ? checked->last : &lease->keys;
     last = last->next == &lease->keys ? last->prev : last;
     int err = 0;
     while (err == 0 && last->next != &lease->keys) {
@@ -126,8 +142,8 @@ int lease_check_keys(struct lessor *l, int64_t id,
         err = by->check(by->ctx, slice_of(k->data, k->size));
         last = err ? last : last->next;
     }
-    if (lease->checked) {
-        lease->checked->last = last;
+    if (checked) {
+        checked->last = last;
     }
     return err;
 }

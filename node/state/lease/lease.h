@@ -84,8 +84,8 @@ struct lease_checker {
     void *ctx;
 };
 /* Returns the first error of the check for an attached key; 0 also if there is
- * no such lease. Keys that have passed in the last call for this lease are
- * skipped if the checker is the same, but at least one key is checked. */
+ * no such lease. Keys that have passed a recent call with the same checker
+ * are skipped, but at least one key is checked. */
 int lease_check_keys(struct lessor *l, int64_t id,
                      const struct lease_checker *by);
 /* The size of the attached keys, plus `each` for each of them; 0 if there is no

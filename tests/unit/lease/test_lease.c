@@ -319,7 +319,7 @@ static struct {
 static int check_key(void *ctx, struct slice key)
 {
     checks.count++;
-    return checks.denied >> key.data[0] & 1 ? ERR_DENIED : 0;
+    return ctx && checks.denied >> key.data[0] & 1 ? ERR_DENIED : 0;
 }
 
 static void checked_keys_are_skipped_and_the_result_is_the_same(void **state)
@@ -345,18 +345,17 @@ static void checked_keys_are_skipped_and_the_result_is_the_same(void **state)
         lease_attach(l, id, slice_of(&key, 1));
         if (rng_below(&r, 100) == 0) {
             checks.denied = rng_below(&r, 2) << rng_below(&r, KEYS);
-            if (rng_below(&r, 2)) {
-                by.rules++;
-            } else {
-                by.name = slice_str(by.name.data[0] == 'a' ? "b" : "a");
-            }
+            by.rules++;
         }
+        by.name = slice_str(i % 2 ? "a" : "b");
+        by.ctx = i % 2 ? &checks : NULL; /* "b" may access all keys */
         int before = checks.count, err = lease_check_keys(l, 1, &by);
-        assert_int_equal(err, attached[1] & checks.denied ? ERR_DENIED : 0);
+        assert_int_equal(err,
+                         i % 2 && attached[1] & checks.denied ? ERR_DENIED : 0);
         assert_true(checks.count > before || attached[1] == 0);
         denials += err != 0;
     }
-    assert_in_range(denials, STEPS / 10, STEPS / 2);
+    assert_in_range(denials, STEPS / 20, STEPS / 2);
     assert_in_range(checks.count, STEPS / 2, 3 * STEPS);
     lease_free(l);
 }
