@@ -45,17 +45,18 @@ static bool api_footprint_borrows_too_much(const struct api *a,
                                            int64_t footprint)
 {
     int64_t borrowed = footprint - account->limit.bytes;
-    int64_t lendable = (int64_t)(a->config.quota_bytes / 4 * 3);
+    int64_t lendable =
+        (int64_t)(a->config.quota_bytes / 4 * 3) - account->reserved.bytes;
     return borrowed > 0 && borrowed / 2 > lendable - api_footprint_of_store(a);
 }
 
 /* Whether the write could lead to NOSPACE, which would stop all prefixes. The
  * margin is for partly filled pages; larger prefixes stop earlier. */
 static bool api_footprint_nears_alarm(const struct api *a, int64_t footprint,
-                                      struct quota_size put)
+                                      int64_t pending_bytes)
 {
     uint64_t quota = a->config.quota_bytes;
-    return api_store_bytes(a) + a->writes.added + (uint64_t)put.bytes +
+    return api_store_bytes(a) + a->writes.added + (uint64_t)pending_bytes +
                (uint64_t)footprint / 16 >
            quota - quota / 32;
 }
@@ -68,7 +69,8 @@ int api_footprint_check(struct api *a, const struct quota_account *account,
     }
     int64_t footprint = api_footprint_of(a, account, put);
     bool borrows = api_footprint_borrows_too_much(a, account, footprint);
-    if (!borrows && !api_footprint_nears_alarm(a, footprint, put)) {
+    if (!borrows && !api_footprint_nears_alarm(
+                        a, footprint, account->reserved.bytes + put.bytes)) {
         return 0;
     }
     struct buf *text = api_tenant_refusal(a, API_LIMIT_HISTORY);

@@ -27,11 +27,20 @@ struct space_plan {
     struct api_growth *items; /* one for each account in which a key is put */
     size_t count, capacity;
     uint32_t credited_keys;
+    int64_t
+        pending_size; /* no pending write of the tenant has a larger value */
     /* The branch deletes all keys from this one on; no data: it does not. As in
      * etcd, only such a deletion may overlap a put. */
     struct slice cleared;
     int err;
 };
+
+static struct space_plan api_space_new_plan(const struct api_call *c)
+{
+    const struct api_tenant *t = api_tenant_of(c->api, c->call);
+    return (struct space_plan){
+        .api = c->api, .pending_size = t ? (int64_t)t->writes.largest : 0};
+}
 
 static void api_space_sum(struct quota_size *sum, struct quota_size more)
 {
@@ -70,7 +79,7 @@ static void api_space_add_put(struct space_plan *p, struct slice key,
     struct quota_account *account = quota_find(p->api->tenants.book, key);
     int64_t old_size = QUOTA_NO_VALUE;
     bool is_cleared = p->cleared.data && slice_cmp(key, p->cleared) >= 0;
-    if (account && p->is_exact && !is_cleared) {
+    if (account && (p->is_exact || keeps_value) && !is_cleared) {
         int err = mvcc_value_size(*p->api->mvcc, key, &old_size);
         p->err = err && err != ERR_KEY_NOT_FOUND ? err : p->err;
     }
@@ -81,6 +90,11 @@ static void api_space_add_put(struct space_plan *p, struct slice key,
         claim.growth = size.bytes > 0 ? size : claim.growth;
         claim.net = is_certain ? size : claim.growth;
         claim.worst = quota_growth_of(key, QUOTA_NO_VALUE, (int64_t)value_size);
+    } else {
+        /* The value is stored again, which adds to the history. */
+        claim.worst.bytes =
+            (int64_t)key.size +
+            (old_size > p->pending_size ? old_size : p->pending_size);
     }
     api_space_add(p, account, claim, true);
 }
@@ -325,7 +339,7 @@ int api_space_reserve_put(struct api_call *c, const struct proto_put *put)
         }
         return err;
     }
-    struct space_plan plan = {.api = a};
+    struct space_plan plan = api_space_new_plan(c);
     for (; account; account = account->parent) {
         plan.is_exact |= !quota_has_room(account, size);
     }
@@ -336,7 +350,7 @@ int api_space_reserve_put(struct api_call *c, const struct proto_put *put)
 
 int api_space_reserve_txn(struct api_call *c, const Pb__TxnRequest *txn)
 {
-    struct space_plan plans[] = {{.api = c->api}, {.api = c->api}};
+    struct space_plan plans[] = {api_space_new_plan(c), api_space_new_plan(c)};
     struct auth_caller who = api_space_caller(c);
     if (apply_check_txn(c->api->config.apply, &who, txn) != 0) {
         return 0;

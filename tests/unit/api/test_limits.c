@@ -363,6 +363,30 @@ static void only_the_work_of_the_greedy_client_waits(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_new, world_free)
 
+static void pending_puts_that_keep_their_value_count_as_history(void **state)
+{
+    enum { CALLS = 1000 };
+    struct grpc_call *calls = calloc(CALLS, sizeof *calls);
+    Pb__PutRequest p = PB__PUT_REQUEST__INIT;
+    p.key = data_of("a1");
+    p.ignore_value = true;
+    fake.api->config.quota_bytes = 1 << 20;
+    set_quota("a", 100000);
+    assert_int_equal(put("a1", sizeof zeros), GRPC_OK);
+    for (int i = 0; i < CALLS; i++) {
+        call_init(&calls[i], "/etcdserverpb.KV/Put");
+        call_pb(&calls[i], &p);
+    }
+    commit_all();
+    size_t stored = 0;
+    for (int i = 0; i < CALLS; i++) {
+        stored += calls[i].code == GRPC_OK ? sizeof zeros : 0;
+        call_end(&calls[i]);
+    }
+    assert_in_range(stored, sizeof zeros, 1 << 20);
+    free(calls);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -373,6 +397,7 @@ int main(void)
         TEST(a_key_that_is_deleted_and_put_frees_its_space_once),
         TEST(each_branch_of_a_txn_has_to_fit),
         TEST(a_key_in_a_loop_cannot_fill_the_store),
+        TEST(pending_puts_that_keep_their_value_count_as_history),
         TEST(a_quiet_prefix_borrows_while_a_churning_one_is_stopped),
         TEST(quotas_below_that_of_the_store_raise_no_alarm),
         TEST(a_start_reads_the_use_unless_it_is_outdated),
