@@ -71,11 +71,11 @@ void api_later_fire(void *ctx)
         size_t others =
             unread_may_begin(a->config.unread) ? API_READS_OPEN_MAX - 1 : 0;
         more |= run_first_slice(&a->reads, others) && !is_paced;
-        int err;
-        /* After an error of the store, watchers stay where they are until the
-         * next tick; the store reports the error itself. */
-        more |= watch_catch_up(a->config.watch, &err);
     }
+    int err;
+    /* After an error of the store, watchers stay where they are until the next
+     * tick; the store reports the error itself. */
+    more |= watch_catch_up(a->config.watch, &err);
     bool needs_memory = !list_empty(&a->turns.queues[API_NEEDS_MEMORY]);
     more |= needs_memory && !is_paced && unread_may_begin(a->config.unread);
     if (more) {

@@ -19,6 +19,9 @@ enum watch_audience {
  * one client seldom delay those of another. */
 enum { WATCH_FREE_WATCHERS = 8, WATCH_FREE_BYTES = 16 << 10 };
 
+/* The largest response while memory is short: the largest event fits. */
+enum { WATCH_SHORT_RESPONSE_BYTES = 4 << 20 };
+
 /* The part of watch_config.work_max that is used. */
 struct watch_spent {
     uint64_t matching, encoding;
@@ -152,9 +155,13 @@ struct watch_hub {
     struct watch_group *ranges; /* groups of a range: root of the tree */
     struct table ids;           /* (stream, id) -> watcher */
     struct list streams;
-    struct list
-        unsynced;   /* queue of unsynced watchers that are not offloaded */
-    uint64_t ready; /* number of these whose stream is not full */
+    /* The unsynced watchers that are not offloaded. Those that have exceeded
+     * the budget of a pass are `crowded`; the two queues have passes in turn,
+     * unless memory is short.
+     */
+    struct list unsynced, crowded;
+    bool is_turn_of_crowded;
+    uint64_t ready;           /* number of these whose stream is not full */
     uint32_t offloaded_count; /* streams with a struct watch_offload */
     struct watch_batch batch;
     struct watch_spent live; /* by watch_notify(), since watch_renew() */
@@ -210,8 +217,8 @@ void watch_batch_add(struct watch_hub *h, const struct mvcc_event *event);
 /* response.c */
 /* Sends a watcher its events of the batch, if the budget allows it. `rank`: the
  * number of watchers before it in the batch. The watcher needs the history from
- * the returned revision on, or INT64_MAX if it got all events. 0: it was
- * canceled, and is freed. */
+ * the returned revision on, or INT64_MAX if it got all events. If it got none,
+ * slot->first is 0 afterwards. 0: it was canceled, and is freed. */
 int64_t watch_respond(struct watch_hub *h, struct watch_slot *slot,
                       uint32_t rank, int64_t revision);
 

@@ -229,16 +229,23 @@ int64_t watch_respond(struct watch_hub *h, struct watch_slot *slot,
     struct watch_batch *b = &h->batch;
     struct watcher *w = slot->watcher;
     bool has_room = unread_has_room(c->unread);
-    bool is_spent = b->spent->encoding >= c->work_max ||
-                    (!has_room && unread_left(c->unread) <= 0);
-    if (w->stream->blocked || (is_spent && rank >= WATCH_FREE_WATCHERS)) {
-        return b->events[b->pairs[slot->first - 1].event].mod_revision;
+    bool is_live = b->audience == WATCH_LIVE;
+    bool is_spent = b->spent->encoding >= c->work_max;
+    /* A catch-up pass has few watchers, so each may get a small response. */
+    bool is_rationed =
+        (is_live && is_spent) || (!has_room && unread_left(c->unread) <= 0);
+    if (w->stream->blocked || (is_rationed && rank >= WATCH_FREE_WATCHERS)) {
+        int64_t first = b->events[b->pairs[slot->first - 1].event].mod_revision;
+        slot->first = 0;
+        return first;
     }
-    /* A catch-up pass of the main hub begins only when memory is free, so it
-     * alone makes the largest responses. Without prev_kv, the limit of a write
-     * also limits its events. */
-    bool is_short = is_spent || !has_room, is_live = b->audience == WATCH_LIVE;
-    uint64_t bytes_max = is_short        ? WATCH_FREE_BYTES
+    /* Only a catch-up pass of the main hub makes the largest responses, when no
+     * write's response is in memory beside them. Without prev_kv, the limit of
+     * a write also limits its events. */
+    bool is_short = is_spent || !has_room;
+    bool is_least = is_spent || unread_left(c->unread) <= 0;
+    uint64_t bytes_max = is_least        ? WATCH_FREE_BYTES
+                         : is_short      ? WATCH_SHORT_RESPONSE_BYTES
                          : is_live       ? c->work_max
                          : h->is_offload ? RESPONSE_FULL_BYTES
                          : w->prev_kv    ? c->revision_bytes_max

@@ -23,6 +23,7 @@ struct watch_hub *watch_new(const struct watch_config *config)
     h->rng.state = config->seed;
     list_init(&h->streams);
     list_init(&h->unsynced);
+    list_init(&h->crowded);
     return h;
 }
 
@@ -62,6 +63,12 @@ void watch_resync(struct watch_hub *h)
     }
 }
 
+static void move_to_end(struct list *queue, struct watcher *w)
+{
+    list_remove(&w->in_unsynced);
+    list_append(queue, &w->in_unsynced);
+}
+
 /* ---- new events ---- */
 void watch_notify(struct watch_hub *h)
 {
@@ -82,6 +89,7 @@ void watch_notify(struct watch_hub *h)
         watch_batch_add(h, &events[i]);
         for (uint32_t k = 0; k < b->surplus_count; k++) {
             watch_unsync(b->surplus[k], revision);
+            move_to_end(&h->crowded, b->surplus[k]);
         }
     }
     for (uint32_t i = 0; i < b->slot_count; i++) {
@@ -144,6 +152,7 @@ static bool watch_read_event(void *ctx, const struct mvcc_event *event)
     watch_batch_add(p->hub, event);
     for (uint32_t i = 0; i < p->hub->batch.surplus_count; i++) {
         watch_leave_pass(p->hub->batch.surplus[i]);
+        move_to_end(&p->hub->crowded, p->hub->batch.surplus[i]);
     }
     return true;
 }
@@ -160,12 +169,6 @@ static void cancel_compacted(struct watcher *w, int64_t compact_revision)
     s->emit(s->ctx, &r);
 }
 
-static void move_to_end(struct list *queue, struct watcher *w)
-{
-    list_remove(&w->in_unsynced);
-    list_append(queue, &w->in_unsynced);
-}
-
 /* Chooses the watchers of a pass, and cancels those whose next revision was
  * compacted. A pass begins at the next revision of the first watcher in the
  * queue whose stream is not full; watchers with a higher next revision take
@@ -178,7 +181,11 @@ static int64_t watch_choose_pass(struct watch_hub *h)
     uint64_t looks = h->stats.unsynced_count;
     looks = looks < WATCH_PASS_LOOKS_MAX ? looks : WATCH_PASS_LOOKS_MAX;
     h->pass_count = 0;
-    list_each(it, next, &h->unsynced)
+    h->is_turn_of_crowded =
+        !list_empty(&h->crowded) && unread_has_room(h->config.unread) &&
+        (!h->is_turn_of_crowded || list_empty(&h->unsynced));
+    struct list *queue = h->is_turn_of_crowded ? &h->crowded : &h->unsynced;
+    list_each(it, next, queue)
     {
         struct watcher *w = container_of(it, struct watcher, in_unsynced);
         if (looks-- == 0 || h->pass_count == WATCH_PASS_WATCHERS_MAX) {
@@ -187,7 +194,7 @@ static int64_t watch_choose_pass(struct watch_hub *h)
         if (w->next_revision < compacted) {
             cancel_compacted(w, compacted);
         } else if (w->stream->blocked) {
-            move_to_end(&h->unsynced, w);
+            move_to_end(queue, w);
         } else if (h->pass_count == 0 || w->next_revision >= from) {
             from = h->pass_count ? from : w->next_revision;
             w->in_pass = true;
@@ -208,6 +215,11 @@ static void watch_end_pass_for(struct watch_hub *h, uint32_t rank,
         struct watch_slot *slot = &h->batch.slots[w->batch - 1];
         int64_t unsent = watch_respond(h, slot, rank, current);
         if (unsent == 0) {
+            return;
+        }
+        if (slot->first == 0 && !w->stream->blocked) {
+            watch_advance(w, unsent);
+            move_to_end(&h->crowded, w);
             return;
         }
         next_revision = unsent < next_revision ? unsent : next_revision;
@@ -246,7 +258,7 @@ bool watch_catch_up(struct watch_hub *h, int *ret_err)
     *ret_err = 0;
     int64_t from = watch_choose_pass(h);
     if (h->pass_count == 0) {
-        return watch_wants_catch_up(h);
+        return watch_wants_catch_up(h) && unread_has_room(h->config.unread);
     }
     struct pass p = {.hub = h, .revision = from - 1};
     struct watch_spent spent = {0};

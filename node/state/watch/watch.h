@@ -142,7 +142,7 @@ void watch_notify(struct watch_hub *h);
 /* Renews the budget of watch_notify(), once in each pass of the loop. */
 void watch_renew(struct watch_hub *h);
 /* Sends older events to unsynced watchers, in one bounded pass over the
- * history. True: another pass would find work. *ret_err is an error of the
+ * history. True: another pass would find work now. *ret_err is an error of the
  * store; 0: none. */
 bool watch_catch_up(struct watch_hub *h, int *ret_err);
 /* True when a pass would find work. */

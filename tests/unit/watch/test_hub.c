@@ -426,6 +426,8 @@ static void few_are_offloaded_and_many_stay_together(void **state)
 /* ---- budgets ---- */
 enum { WORK_MAX = 64 << 10, CROWD = 300 };
 
+static struct unread unread;
+
 static void use_budget(uint64_t revision_bytes_max)
 {
     watch_stream_free(f.stream);
@@ -433,6 +435,7 @@ static void use_budget(uint64_t revision_bytes_max)
     f.hub = watch_new(
         &(struct watch_config){.mvcc = &f.store.mvcc,
                                .work_max = WORK_MAX,
+                               .unread = &unread,
                                .revision_bytes_max = revision_bytes_max});
     f.stream = watch_stream_new(f.hub, 0, emit, NULL);
 }
@@ -484,13 +487,21 @@ static void a_crowd_gets_a_large_revision_in_many_passes(void **state)
     f.count = 0;
     put("a", "1");
     expect("300@503 0 1");
+    create((struct watch_create){.key = S("a"), .start_revision = 503});
+    catch_up();
+    catch_up();
+    bool is_served = false;
+    for (int i = 0; i < f.count; i++) {
+        is_served |= strcmp(f.said[i], "301@503 0 1") == 0;
+    }
+    assert_true(is_served);
     for (bool more = true; more;) {
         uint64_t before = stats_now().work_total;
         more = catch_up();
         assert_in_range(stats_now().work_total - before, 0, PASS_MAX);
         watch_check(f.hub);
     }
-    assert_int_equal(stats_now().events_total, KEYS * CROWD + 1);
+    assert_int_equal(stats_now().events_total, KEYS * CROWD + 2);
     assert_int_equal(stats_now().unsynced_count, 0);
 }
 
@@ -514,6 +525,30 @@ static void too_many_previous_values_cancel_only_their_watcher(void **state)
     watch_check(f.hub);
 }
 
+static void short_of_memory_ordinary_events_are_still_sent(void **state)
+{
+    static char value[2 * WORK_MAX / 3];
+    memset(value, 'v', sizeof value - 1);
+    use_budget(0);
+    unread = (struct unread){.max = 1 << 20, .used = 2 << 20};
+    create((struct watch_create){.key = S("a")});
+    put("a", value);
+    create((struct watch_create){.key = S("a"), .start_revision = 1});
+    catch_up();
+    assert_int_equal(stats_now().events_total, 2);
+
+    /* At the ceiling they wait, and the passes end. */
+    unread.used = UNREAD_CEILING_FACTOR * unread.max;
+    put("a", value);
+    catch_up();
+    assert_false(catch_up());
+    assert_int_equal(stats_now().events_total, 2);
+    unread = (struct unread){0};
+    while (catch_up()) {
+    }
+    assert_int_equal(stats_now().events_total, 4);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -529,6 +564,7 @@ int main(void)
         TEST(fragments),
         TEST(store_replaced),
         TEST(many_ranges),
+        TEST(short_of_memory_ordinary_events_are_still_sent),
         TEST(a_crowd_gets_a_large_revision_in_many_passes),
         TEST(too_many_previous_values_cancel_only_their_watcher),
         TEST(few_are_offloaded_and_many_stay_together),
