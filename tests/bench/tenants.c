@@ -12,7 +12,6 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -304,14 +303,14 @@ static void watch_again(void *ctx, struct slice message)
     send_watch(*call, key_of(&b.greedy, "watched/", ++b.watch_count, text));
 }
 
-/* With a lower priority, so that it does not delay the measuring thread. */
+/* It shares a core with the measuring thread. With a higher nice value alone,
+ * Linux would let it finish its time slice first. */
 static void *be_greedy(void *ctx)
 {
     static const struct grpc_client_handler events = {watch_again,
                                                       stream_ended};
     struct loop *l;
-    setpriority(PRIO_PROCESS, (id_t)gettid(),
-                getpriority(PRIO_PROCESS, 0) + 10);
+    pthread_setschedparam(pthread_self(), SCHED_IDLE, &(struct sched_param){0});
     loop_new(&l);
     struct grpc_channel *writes = bench_channel(l, b.address);
     struct grpc_client_call *watches =
