@@ -99,6 +99,11 @@ static void on_rpc_handled(void *ctx, const struct grpc_call *call,
     }
 }
 
+static void on_rpc_grown(void *ctx, struct grpc_call *call)
+{
+    api_grown(call);
+}
+
 static void on_rpc_released(void *ctx, const struct grpc_charge *charge)
 {
     const struct node *n = ctx;
@@ -231,6 +236,7 @@ int node_services_start(struct node *n)
         .method_count = n->metrics.method_count,
         .on_started = on_rpc_started,
         .on_handled = on_rpc_handled,
+        .on_grown = on_rpc_grown,
         .on_released = on_rpc_released,
         .intercept = on_intercept,
         .ctx = n,

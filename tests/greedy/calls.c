@@ -91,7 +91,7 @@ void user_log_in(struct user *u, struct loop *l, const char *name)
 
 /* ---- HTTP ---- */
 
-int http_ask(const struct user *u, const char *path, const char *json)
+int http_begin(const struct user *u, const char *path, size_t body_size)
 {
     struct sockaddr_in to = {.sin_family = AF_INET,
                              .sin_port = htons(node_url.address.port),
@@ -104,8 +104,15 @@ int http_ask(const struct user *u, const char *path, const char *json)
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     dprintf(fd,
             "%s %s HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n"
-            "Authorization: %s\r\nContent-Length: %zu\r\n\r\n%s",
-            *json ? "POST" : "GET", path, u->token, strlen(json), json);
+            "Authorization: %s\r\nContent-Length: %zu\r\n\r\n",
+            body_size ? "POST" : "GET", path, u->token, body_size);
+    return fd;
+}
+
+int http_ask(const struct user *u, const char *path, const char *json)
+{
+    int fd = http_begin(u, path, strlen(json));
+    dprintf(fd, "%s", json);
     return fd;
 }
 

@@ -217,6 +217,40 @@ static uint64_t run_http(struct rng *r)
     return succeeded;
 }
 
+/* Each body is white space, and its last two bytes come when all have begun. */
+static uint64_t run_uploads(struct rng *r)
+{
+    enum { COUNT = 250 };
+    struct buf text = BUF_INIT(REQUEST_BYTES_MAX);
+    int sockets[COUNT];
+    uint64_t succeeded = 0;
+    while (buf_append_byte(&text, ' ') == 0) {
+    }
+    for (int i = 0; i < COUNT; i++) {
+        sockets[i] =
+            http_begin(&greedy, "/v3/maintenance/status", text.size + 2);
+        dprintf(sockets[i], "%.*s", (int)text.size, (const char *)text.data);
+    }
+    quiet_await_round();
+    for (int i = 0; i < COUNT; i++) {
+        dprintf(sockets[i], "{}");
+        succeeded += http_finish(sockets[i], &text);
+    }
+    buf_release(&text);
+    return succeeded;
+}
+
+/* The streams stay open. */
+static uint64_t run_unknown_fields(struct rng *r)
+{
+    struct volley v = {"/grpc.health.v1.Health/Watch", encode_unknown_fields,
+                       .count = 64};
+    volley_start(&v, r);
+    uint64_t succeeded = fire_method(r, RANGE, READS_PROMPTLY, 0);
+    volley_abandon(&v);
+    return succeeded;
+}
+
 const struct kind kinds[] = {
     {"tiny-keys", run_fills, TINY_KEYS, 5},
     {"long-keys", run_fills, LONG_KEYS, 5},
@@ -237,6 +271,8 @@ const struct kind kinds[] = {
     {"crowded-watches", run_crowded_watches, ANY_SHAPE, 1},
     {"elections", run_elections, ANY_SHAPE, 1},
     {"searches", run_searches, ANY_SHAPE, 1},
+    {"uploads", run_uploads, ANY_SHAPE, 1},
+    {"unknown-fields", run_unknown_fields, ANY_SHAPE, 1},
 };
 const size_t kind_count = sizeof kinds / sizeof *kinds;
 

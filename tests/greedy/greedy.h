@@ -61,6 +61,8 @@ void user_stream(struct user *u, const char *path, struct buf *request,
 struct proto_field field_of(struct slice message, uint32_t number);
 /* The revision in the header of a response. */
 uint64_t revision_of(struct slice response);
+/* Sends the head of an HTTP request, and returns the socket. */
+int http_begin(const struct user *u, const char *path, size_t body_size);
 /* Sends an HTTP request, a GET if `json` is empty, and returns the socket. */
 int http_ask(const struct user *u, const char *path, const char *json);
 /* Reads the response, keeps its beginning in `text`, and closes the socket.
@@ -128,6 +130,7 @@ void encode_crowded_watch(struct buf *b, struct rng *r, uint64_t index);
 void encode_leader(struct buf *b, struct rng *r, uint64_t index);
 void encode_campaign(struct buf *b, struct rng *r, uint64_t index);
 void encode_key_list(struct buf *b, struct rng *r, uint64_t index);
+void encode_unknown_fields(struct buf *b, struct rng *r, uint64_t index);
 void encode_lease(struct buf *b, struct rng *r, uint64_t index);
 void encode_lock(struct buf *b, struct rng *r, uint64_t index);
 

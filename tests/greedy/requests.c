@@ -343,3 +343,12 @@ void encode_key_list(struct buf *b, struct rng *r, uint64_t index)
     b->size += pbk__list_request__pack(&rq, b->data + b->size);
     buf_release(&part);
 }
+
+/* Decoded, these take many times their size. */
+void encode_unknown_fields(struct buf *b, struct rng *r, uint64_t index)
+{
+    for (uint64_t size = REQUEST_BYTES_MAX >> PICK(r, 0, 0, 3, 8);
+         b->size < size;) {
+        proto_add_u64(b, 15, 1);
+    }
+}

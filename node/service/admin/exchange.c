@@ -39,7 +39,8 @@ struct admin_exchange {
     size_t out_at; /* bytes at the front of `out` that are sent */
     size_t sent;   /* bytes of the response that libmicrohttpd has taken */
     struct unread_conn unread;
-    char target[]; /* as received */
+    size_t counted; /* see exchange_count_body() */
+    char target[];  /* as received */
 };
 
 static void exchange_suspend(struct admin_exchange *x)
@@ -253,6 +254,18 @@ static void exchange_end_body(struct admin_exchange *x)
     }
 }
 
+/* libmicrohttpd reads a body into half of the connection's memory, even if the
+ * request ignores it. False: arriving requests exceed their limit. */
+static bool exchange_count_body(struct admin_exchange *x, size_t bytes)
+{
+    enum { BUFFER_BYTES_MAX = 512 << 10 };
+    struct gateway *g = x->port->admin->config.gateway;
+    return g == NULL || bytes == x->counted ||
+           gateway_count_partial(g, &x->counted,
+                                 bytes < BUFFER_BYTES_MAX ? bytes
+                                                          : BUFFER_BYTES_MAX);
+}
+
 /* libmicrohttpd calls this with the head, with each piece of the body, at its
  * end, and when the connection is resumed. */
 enum MHD_Result admin_on_request(void *cls, struct MHD_Connection *conn,
@@ -274,8 +287,9 @@ enum MHD_Result admin_on_request(void *cls, struct MHD_Connection *conn,
         if (x->request) {
             admin_request_body(x->request, slice_of(body, *body_size));
         }
+        bool fits = exchange_count_body(x, x->counted + *body_size);
         *body_size = 0;
-        return MHD_YES;
+        return fits ? MHD_YES : MHD_NO;
     }
     if (!x->is_body_over) {
         exchange_end_body(x);
@@ -303,6 +317,7 @@ void admin_on_completed(void *cls, struct MHD_Connection *conn, void **state,
     }
     *state = NULL;
     exchange_cancel(x);
+    exchange_count_body(x, 0);
     if (x->response) {
         MHD_destroy_response(x->response);
     }

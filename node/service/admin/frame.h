@@ -30,6 +30,7 @@ enum {
     FRAME_CLOSE_NORMAL = 1000,
     FRAME_CLOSE_PROTOCOL = 1002,
     FRAME_CLOSE_TOO_LARGE = 1009,
+    FRAME_CLOSE_TRY_AGAIN = 1013, /* from the IANA registry */
     FRAME_HEAD_MAX = 14,
     FRAME_CONTROL_MAX = 125, /* bytes of a control frame */
     /* Sec-WebSocket-Accept with its terminating zero. */

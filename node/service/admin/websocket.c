@@ -32,6 +32,7 @@ struct admin_websocket {
     struct list link;
     struct conn *conn;
     struct frame_decoder decoder;
+    size_t counted;  /* see gateway_count_partial() */
     struct buf line; /* incomplete line of the response */
     struct buf out;  /* unsent frames */
     bool is_body_over;
@@ -48,6 +49,9 @@ void admin_websocket_free(struct admin_websocket *ws)
         gateway_cancel(ws->call);
     }
     frame_decoder_release(&ws->decoder);
+    if (ws->counted) {
+        gateway_count_partial(ws->admin->config.gateway, &ws->counted, 0);
+    }
     buf_release(&ws->line);
     buf_release(&ws->out);
     free(ws);
@@ -180,6 +184,15 @@ static void admin_websocket_on_data(void *ctx, struct slice data)
         } else if (kind != FRAME_NONE) {
             on_frame(ws, kind, payload);
         }
+    }
+    struct buf *message = &ws->decoder.message;
+    if (message->size == 0) {
+        buf_release(message);
+    }
+    if (!gateway_count_partial(ws->admin->config.gateway, &ws->counted,
+                               message->capacity) &&
+        message->size) {
+        send_close(ws, FRAME_CLOSE_TRY_AGAIN);
     }
 }
 

@@ -176,7 +176,8 @@ void api_get_limit_stats(const struct api *a, struct api_limit_stats *ret);
  * summary. */
 void api_ended(struct api *a, const struct grpc_call *call,
                enum grpc_code code);
-/* For grpc_server_config.on_released. */
+/* For grpc_server_config.on_grown and on_released. */
+void api_grown(struct grpc_call *call);
 void api_released(struct api *a, const struct grpc_charge *charge);
 /* Call before an entry is applied and p->done runs; `e` is borrowed until then.
  * `p` NULL: no proposal on this member waits for the entry. */

@@ -90,9 +90,11 @@ static bool has_zero(struct slice password)
     return password.size && memchr(password.data, 0, password.size);
 }
 
-/* On the heap, since the call may end while the thread pool works. */
+/* The call's context. While a thread works on it, it holds a reference to the
+ * gRPC call. */
 struct password_job {
-    struct api_call *c; /* holds a reference to the gRPC call */
+    struct api_call base;
+    struct slice given; /* the password in the call's message */
     char *password;     /* zero-terminated */
     char *hash;         /* to verify; NULL: hash the password */
     uint32_t cost;
@@ -114,15 +116,15 @@ static void api_auth_work(void *ctx)
 static void api_auth_worked(void *ctx)
 {
     struct password_job *s = ctx;
-    struct grpc_call *call = s->c->call;
+    struct grpc_call *call = s->base.call;
     OPENSSL_cleanse(s->password, strlen(s->password));
+    free(s->password);
+    s->base.api->turns.hashing_count--;
+    api_later(s->base.api);
     if (grpc_call_alive(call)) {
         s->done(s);
     }
     grpc_call_unref(call);
-    free(s->password);
-    free(s->hash);
-    free(s);
 }
 
 static char *api_auth_text_of(struct slice s)
@@ -141,11 +143,20 @@ static void offload(const struct api *a, void (*run)(void *ctx),
     }
 }
 
-static void api_auth_start(struct password_job *s, struct slice password)
+static bool api_auth_take_turn(struct api_wait *w)
 {
-    s->password = api_auth_text_of(password);
-    grpc_call_ref(s->c->call);
-    offload(s->c->api, api_auth_work, api_auth_worked, s);
+    struct password_job *s = container_of(w, struct password_job, base.wait);
+    s->password = api_auth_text_of(s->given);
+    s->base.api->turns.hashing_count++;
+    grpc_call_ref(s->base.call);
+    offload(s->base.api, api_auth_work, api_auth_worked, s);
+    return true;
+}
+
+static void api_auth_start(struct password_job *s, struct api_tenant *t)
+{
+    api_turn_await_as(s->base.api, t, API_NEEDS_HASHER, &s->base.wait,
+                      api_auth_take_turn);
 }
 
 /* ---- new passwords ---- */
@@ -156,7 +167,7 @@ static void propose_hash(struct password_job *s)
     bool is_new = s->field == ENTRY_AUTH_USER_ADD;
     struct buf entry = BUF_INIT(APPLY_BODY_BYTES_MAX), text = BUF_INIT(1000);
     if (s->err) {
-        grpc_finish(s->c->call, GRPC_UNKNOWN,
+        grpc_finish(s->base.call, GRPC_UNKNOWN,
                     "bcrypt: password length exceeds 72 bytes");
         return;
     }
@@ -169,7 +180,7 @@ static void propose_hash(struct password_job *s)
                     is_new ? AUTH_USER_ADD_REQUEST_HASHED_PASSWORD
                            : AUTH_USER_CHANGE_PASSWORD_REQUEST_HASHED_PASSWORD,
                     buf_slice(&text));
-    api_propose(s->c, s->field, buf_slice(&entry), api_respond_applied);
+    api_propose(&s->base, s->field, buf_slice(&entry), api_respond_applied);
     buf_release(&entry);
     buf_release(&text);
 }
@@ -195,19 +206,18 @@ static void auth_hash_then_propose(struct grpc_call *call, uint32_t field,
                     "a password cannot have a zero byte");
         return;
     }
-    struct password_job *s = mem_zalloc(sizeof *s);
-    s->c = api_call_new(call);
+    struct password_job *s = api_call_new_sized(call, sizeof *s);
+    s->given = password;
     s->name = name;
     s->options = options;
     s->field = field;
-    s->cost = s->c->api->config.bcrypt_cost;
+    s->cost = s->base.api->config.bcrypt_cost;
     s->done = propose_hash;
     if (auth_says_no_password(options)) {
         propose_hash(s); /* with an empty hash, which is never compared */
-        free(s);
         return;
     }
-    api_auth_start(s, password);
+    api_auth_start(s, api_charged_tenant(call));
 }
 
 void api_auth_user_add(struct grpc_call *call, struct slice message)
@@ -225,9 +235,7 @@ void api_auth_change_password(struct grpc_call *call, struct slice message)
 /* ---- logging in ---- */
 
 struct login {
-    struct api_call base;
-    struct slice name;
-    struct slice password; /* in the call's message */
+    struct password_job job;
     uint64_t auth_revision;
     struct jwt *signer;
     struct buf token;
@@ -240,14 +248,14 @@ static void api_auth_compare(struct api_call *c);
 static void api_auth_sign(void *ctx)
 {
     struct login *l = ctx;
-    l->sign_err = jwt_sign(l->signer, l->name, l->auth_revision,
+    l->sign_err = jwt_sign(l->signer, l->job.name, l->auth_revision,
                            (uint64_t)time(NULL), &l->token);
 }
 
 static void auth_signed(void *ctx)
 {
     struct login *l = ctx;
-    struct grpc_call *call = l->base.call;
+    struct grpc_call *call = l->job.base.call;
     bool is_alive = grpc_call_alive(call);
     if (is_alive && l->sign_err) {
         grpc_finish(call, GRPC_UNKNOWN,
@@ -255,9 +263,9 @@ static void auth_signed(void *ctx)
                         ? "auth: token signing attempted with verify-only key"
                         : "auth: the token could not be signed");
     } else if (is_alive) {
-        proto_add_bytes(&l->base.out.body, AUTHENTICATE_RESPONSE_TOKEN,
+        proto_add_bytes(&l->job.base.out.body, AUTHENTICATE_RESPONSE_TOKEN,
                         buf_slice(&l->token));
-        api_respond_applied(&l->base);
+        api_respond_applied(&l->job.base);
     }
     buf_release(&l->token);
     jwt_unref(l->signer);
@@ -268,10 +276,11 @@ static void auth_signed(void *ctx)
  * another password now: compare again. */
 static void auth_login_applied(struct api_call *c)
 {
-    struct login *l = container_of(c, struct login, base);
+    struct login *l = container_of(c, struct login, job.base);
     struct jwt *signer = auth_signer(apply_auth(c->api->config.apply));
     if (l->auth_revision == api_auth_revision(c->api)) {
-        OPENSSL_cleanse((void *)(uintptr_t)l->password.data, l->password.size);
+        OPENSSL_cleanse((void *)(uintptr_t)l->job.given.data,
+                        l->job.given.size);
         if (signer && c->out.err == 0) {
             l->signer = jwt_ref(signer);
             buf_init(&l->token, APPLY_BODY_BYTES_MAX);
@@ -291,24 +300,24 @@ static void propose_token(struct password_job *s)
 {
     static const char letters[] =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    struct login *l = container_of(s->c, struct login, base);
+    struct login *l = container_of(s, struct login, job);
     uint8_t prefix[PREFIX_SIZE];
     if (s->err) {
-        api_fail(s->c->call, ERR_BAD_LOGIN);
+        api_fail(s->base.call, ERR_BAD_LOGIN);
         return;
     }
     if (RAND_bytes(prefix, sizeof prefix) != 1) {
-        api_fail(s->c->call, ERR_IO);
+        api_fail(s->base.call, ERR_IO);
         return;
     }
     for (size_t i = 0; i < sizeof prefix; i++) {
         prefix[i] = (uint8_t)letters[prefix[i] % (sizeof letters - 1)];
     }
     struct buf entry = BUF_INIT(APPLY_BODY_BYTES_MAX);
-    proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_NAME, l->name);
+    proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_NAME, l->job.name);
     proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_SIMPLE_TOKEN,
                     slice_of(prefix, sizeof prefix));
-    api_propose(&l->base, ENTRY_AUTHENTICATE, buf_slice(&entry),
+    api_propose(&l->job.base, ENTRY_AUTHENTICATE, buf_slice(&entry),
                 auth_login_applied);
     buf_release(&entry);
 }
@@ -317,20 +326,21 @@ static void propose_token(struct password_job *s)
  * to there. */
 static void api_auth_compare(struct api_call *c)
 {
-    struct login *l = container_of(c, struct login, base);
+    struct login *l = container_of(c, struct login, job.base);
     struct slice hash;
-    int err = auth_get_hash(apply_auth(c->api->config.apply), l->name, &hash);
-    err = err == 0 && has_zero(l->password) ? ERR_BAD_LOGIN : err;
+    int err =
+        auth_get_hash(apply_auth(c->api->config.apply), l->job.name, &hash);
+    err = err == 0 && has_zero(l->job.given) ? ERR_BAD_LOGIN : err;
     if (err) {
         api_fail(c->call, err);
         return;
     }
     l->auth_revision = api_auth_revision(c->api);
-    struct password_job *s = mem_zalloc(sizeof *s);
-    s->c = c;
-    s->hash = api_auth_text_of(hash);
-    s->done = propose_token;
-    api_auth_start(s, l->password);
+    l->job.hash = arena_printf(grpc_call_arena(c->call), "%.*s", (int)hash.size,
+                               (const char *)hash.data);
+    l->job.done = propose_token;
+    /* By user, since many may share an address. */
+    api_auth_start(&l->job, api_tenant_get(c->api, l->job.name, true));
 }
 
 void api_auth_authenticate(struct grpc_call *call, struct slice message)
@@ -341,7 +351,7 @@ void api_auth_authenticate(struct grpc_call *call, struct slice message)
         return;
     }
     struct login *l = api_call_new_sized(call, sizeof *l);
-    l->name = fields[AUTHENTICATE_REQUEST_NAME];
-    l->password = fields[AUTHENTICATE_REQUEST_PASSWORD];
-    api_read(&l->base, api_auth_compare);
+    l->job.name = fields[AUTHENTICATE_REQUEST_NAME];
+    l->job.given = fields[AUTHENTICATE_REQUEST_PASSWORD];
+    api_read(&l->job.base, api_auth_compare);
 }

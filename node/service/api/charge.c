@@ -21,6 +21,13 @@ struct api_tenant *api_charged_tenant(struct grpc_call *call)
     return grpc_call_charge(call)->account;
 }
 
+static void api_charge_add(struct grpc_call *call, uint64_t bytes)
+{
+    grpc_call_charge(call)->bytes += bytes;
+    api_charged_tenant(call)->call_bytes += bytes;
+    api_of(call)->tenants.call_bytes += bytes;
+}
+
 int api_charge(struct grpc_call *call, uint64_t bytes)
 {
     struct api *a = api_of(call);
@@ -41,10 +48,13 @@ int api_charge(struct grpc_call *call, uint64_t bytes)
                    max);
         return API_OVER_LIMIT;
     }
-    charge->bytes += bytes;
-    t->call_bytes += bytes;
-    a->tenants.call_bytes += bytes;
+    api_charge_add(call, bytes);
     return 0;
+}
+
+void api_grown(struct grpc_call *call)
+{
+    api_charge_add(call, grpc_call_arena(call)->used);
 }
 
 void api_reply(struct grpc_call *call, const ProtobufCMessage *message)

@@ -51,6 +51,9 @@ enum {
     /* Watch responses to requests of a client that does not read them, at which
      * its requests are not read either. */
     API_WATCH_UNREAD_MAX = 65536,
+    /* While memory is short, a stream with more unsent gets no further requests
+     * served. */
+    API_SHORT_QUEUE_BYTES = 1 << 10,
     API_KEEPALIVE_UNREAD_BYTES = 1 << 20,
     /* Unanswered requests of one stream at which the client is stopped; it
      * continues at half of them. */

@@ -218,10 +218,12 @@ static void keepalive_drained(struct grpc_call *call);
 static void keepalive_control_flow(struct api_stream *s)
 {
     struct keepalive *ka = s->state;
-    bool is_unread = grpc_call_queued(s->call) > API_KEEPALIVE_UNREAD_BYTES;
+    size_t most = unread_has_room(s->api->config.unread)
+                      ? API_KEEPALIVE_UNREAD_BYTES
+                      : API_SHORT_QUEUE_BYTES;
+    bool is_unread = grpc_call_queued(s->call) > most;
     if (is_unread) {
-        grpc_call_on_drain(s->call, API_KEEPALIVE_UNREAD_BYTES / 2,
-                           keepalive_drained);
+        grpc_call_on_drain(s->call, most / 2, keepalive_drained);
     }
     if (!ka->is_held && (is_unread || ka->count >= API_KEEPALIVE_QUEUE_MAX)) {
         ka->is_held = true;

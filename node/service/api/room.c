@@ -51,9 +51,6 @@ bool api_room_take(struct api *a, struct api_tenant *t, uint64_t bytes)
         (bytes <= SMALL_BYTES && unread_left(u) > 0)) {
         return true;
     }
-    if (t == NULL) {
-        return false;
-    }
     if (t->shortage != a->passes.shortage) {
         t->shortage = a->passes.shortage;
         t->shortage_bytes = 0;

@@ -30,8 +30,13 @@ struct api_stream;
 /* A tenant counts as delayed this long after one of its requests has waited. */
 enum { API_DELAYED_MS = 10000 };
 
-/* What a read waits for. */
-enum api_need { API_NEEDS_TIME, API_NEEDS_MEMORY, API_NEEDS };
+/* What a call waits for. */
+enum api_need {
+    API_NEEDS_TIME,
+    API_NEEDS_MEMORY,
+    API_NEEDS_HASHER, /* a thread that hashes passwords */
+    API_NEEDS,
+};
 
 struct api_queue {
     struct list waits;
@@ -40,7 +45,7 @@ struct api_queue {
 
 struct api_turns {
     struct list queues[API_NEEDS];
-    struct api_queue of_nobody[API_NEEDS];
+    uint32_t hashing_count; /* passwords that the threads have */
 };
 
 struct api_tenant {
@@ -206,6 +211,9 @@ bool api_turn_is_free(const struct api *a);
  * may propose. */
 void api_turn_await(struct grpc_call *call, enum api_need need,
                     struct api_wait *w, bool (*begin)(struct api_wait *w));
+/* The same in the queue of a given tenant. */
+void api_turn_await_as(struct api *a, struct api_tenant *t, enum api_need need,
+                       struct api_wait *w, bool (*begin)(struct api_wait *w));
 /* Begins the reads that this pass has room for. True: more wait for time. */
 bool api_turns_give(struct api *a);
 /* api_turn_await() for a unary call. */

@@ -1,7 +1,8 @@
 /*
  * Reads that cannot begin now, because the pass of the loop has done enough
- * work or memory is short. Each tenant has its own queues, and the tenants take
- * turns, so a read waits for one read of each other tenant at most.
+ * work or memory is short, and logins that wait for a thread. Each tenant has
+ * its own queues, and the tenants take turns, so a read waits for one read of
+ * each other tenant at most.
  */
 #include "internal.h"
 
@@ -10,6 +11,8 @@ enum {
     TURN_WORK = 4 << 10,
     /* Reads that begin in one pass after they have waited for memory. */
     MEMORY_TURNS_MAX = 16,
+    /* Enough to keep the threads busy. What they have cannot be canceled. */
+    HASHING_MAX = 4,
 };
 
 void api_queues_init(struct api_queue queues[API_NEEDS])
@@ -22,8 +25,11 @@ void api_queues_init(struct api_queue queues[API_NEEDS])
 
 bool api_queues_are_idle(const struct api_queue queues[API_NEEDS])
 {
-    return list_empty(&queues[API_NEEDS_TIME].link) &&
-           list_empty(&queues[API_NEEDS_MEMORY].link);
+    bool are_idle = true;
+    for (int need = 0; need < API_NEEDS; need++) {
+        are_idle &= list_empty(&queues[need].link);
+    }
+    return are_idle;
 }
 
 void api_turns_init(struct api *a)
@@ -31,7 +37,6 @@ void api_turns_init(struct api *a)
     for (int need = 0; need < API_NEEDS; need++) {
         list_init(&a->turns.queues[need]);
     }
-    api_queues_init(a->turns.of_nobody);
 }
 
 bool api_turn_is_free(const struct api *a)
@@ -42,9 +47,13 @@ bool api_turn_is_free(const struct api *a)
 void api_turn_await(struct grpc_call *call, enum api_need need,
                     struct api_wait *w, bool (*begin)(struct api_wait *w))
 {
-    struct api *a = api_of(call);
-    struct api_tenant *t = api_charged_tenant(call);
-    struct api_queue *q = t ? &t->queues[need] : &a->turns.of_nobody[need];
+    api_turn_await_as(api_of(call), api_charged_tenant(call), need, w, begin);
+}
+
+void api_turn_await_as(struct api *a, struct api_tenant *t, enum api_need need,
+                       struct api_wait *w, bool (*begin)(struct api_wait *w))
+{
+    struct api_queue *q = &t->queues[need];
     w->poll = begin;
     list_append(&q->waits, &w->link);
     if (list_empty(&q->link)) {
@@ -85,6 +94,9 @@ bool api_turns_give(struct api *a)
                     unread_may_begin(a->config.unread) &&
                     api_turn_give(a, API_NEEDS_MEMORY);
          i++) {
+    }
+    while (a->turns.hashing_count < HASHING_MAX &&
+           api_turn_give(a, API_NEEDS_HASHER)) {
     }
     return !list_empty(&a->turns.queues[API_NEEDS_TIME]);
 }

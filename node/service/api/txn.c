@@ -40,14 +40,12 @@ void api_kv_txn(struct grpc_call *call, struct slice message)
         api_fail(call, API_TOO_MANY_OPS);
         return;
     }
-    size_t used = grpc_call_arena(call)->used;
     const Pb__TxnRequest *txn =
         grpc_unpack(call, &pb__txn_request__descriptor, message);
     if (!txn) {
         return;
     }
-    int err = api_charge(call, grpc_call_arena(call)->used - used);
-    err = err ? err : api_check_quota(a, apply_cost_txn(txn));
+    int err = api_check_quota(a, apply_cost_txn(txn));
     err = err ? err : api_check_txn(txn, a->config.txn_ops_max);
     err = err ? err : api_check_overlap(txn->success, txn->n_success);
     err = err ? err : api_check_overlap(txn->failure, txn->n_failure);

@@ -210,6 +210,10 @@ void api_watch(struct grpc_call *call, struct slice message)
     api_tenant_count_watches(s);
     if (s->unread > API_WATCH_UNREAD_MAX) {
         grpc_call_hold(call); /* until api_watch_drained() */
+    } else if (!unread_has_room(s->api->config.unread) &&
+               grpc_call_queued(call) > API_SHORT_QUEUE_BYTES) {
+        grpc_call_on_drain(call, API_SHORT_QUEUE_BYTES, api_watch_drained);
+        grpc_call_hold(call);
     }
     api_share_pace(s);
 }

@@ -70,6 +70,19 @@ void gateway_call_head(struct gateway_call *c, enum grpc_code code,
     c->handler->head(c->ctx, gateway_http_status(code), headers, is_stream);
 }
 
+void gateway_drop_body(struct gateway_call *c)
+{
+    buf_release(&c->body);
+    if (c->body_counted) {
+        gateway_count_partial(c->gateway, &c->body_counted, 0);
+    }
+}
+
+bool gateway_count_partial(struct gateway *g, size_t *counted, size_t bytes)
+{
+    return grpc_server_count_partial(g->config.server, counted, bytes);
+}
+
 static void gateway_free_call(struct gateway_call *c)
 {
     gateway_key_free(c->key);
@@ -78,7 +91,7 @@ static void gateway_free_call(struct gateway_call *c)
     }
     grpc_channel_free(c->channel);
     gateway_metadata_release(&c->metadata);
-    buf_release(&c->body);
+    gateway_drop_body(c);
     buf_release(&c->answer);
     free(c);
 }
@@ -181,7 +194,7 @@ static void gateway_send_unary(struct gateway_call *c)
     } else if (err) {
         gateway_call_fail(c, GRPC_INVALID_ARGUMENT, buf_text(&why));
     } else {
-        buf_release(&c->body);
+        gateway_drop_body(c);
         gateway_call_open(c);
         grpc_client_send_bytes(c->rpc, buf_slice(&g->wire));
         grpc_client_half_close(c->rpc);
@@ -196,11 +209,24 @@ void gateway_body(struct gateway_call *c, struct slice data)
         return;
     }
     if (buf_append_slice(&c->body, data) != 0) {
-        buf_release(&c->body);
+        gateway_drop_body(c);
         c->is_too_large = true;
     }
-    if (c->route && c->route->kind == GRPC_BIDI_STREAM) {
+    if (gateway_takes_many(c)) {
         gateway_stream_body(c, false);
+    }
+    if (c->body.size == 0) {
+        gateway_drop_body(c);
+    } else if (!gateway_count_partial(c->gateway, &c->body_counted,
+                                      c->body.capacity)) {
+        gateway_drop_body(c);
+        c->early = GRPC_RESOURCE_EXHAUSTED;
+        c->early_text = GRPC_PARTIAL_TEXT;
+        if (c->rpc) { /* a stream that has begun */
+            grpc_client_cancel(c->rpc);
+            c->rpc = NULL;
+            gateway_stream_status(c, c->early, c->early_text);
+        }
     }
 }
 

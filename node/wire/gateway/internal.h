@@ -64,10 +64,11 @@ struct gateway_call {
     const struct gateway_handler *handler;
     void *ctx;
     struct gateway_metadata metadata;
-    struct buf body;   /* not yet parsed */
-    struct buf answer; /* JSON that is being written */
-    bool is_too_large; /* the body was too large and is dropped */
-    bool is_body_bad;  /* a stream's body is not JSON; the rest is ignored */
+    struct buf body;     /* not yet parsed */
+    size_t body_counted; /* see grpc_server_count_partial() */
+    struct buf answer;   /* JSON that is being written */
+    bool is_too_large;   /* the body was too large and is dropped */
+    bool is_body_bad;    /* a stream's body is not JSON; the rest is ignored */
     bool is_body_complete;
     int open_watches;  /* /v3/watch: created and not canceled */
     bool was_canceled; /* one of the watches was canceled */
@@ -104,6 +105,7 @@ struct key_logins *gateway_logins_new(void);
 void gateway_logins_free(struct key_logins *all);
 
 /* gateway.c */
+void gateway_drop_body(struct gateway_call *c);
 /* Starts the gRPC call, without a message. */
 void gateway_call_open(struct gateway_call *c);
 /* Responds with an error and ends the call. Only before gateway_call_head(). */

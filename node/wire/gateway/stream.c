@@ -77,7 +77,7 @@ void gateway_stream_body(struct gateway_call *c, bool is_end)
             buf_append_str(&why, "the request is too large");
         }
         c->is_body_bad = true;
-        buf_release(&c->body);
+        gateway_drop_body(c);
         if (gateway_stream_is_watch(c) && c->rpc == NULL) {
             c->early = GRPC_INVALID_ARGUMENT;
             c->early_text = arena_strdup(&c->metadata.arena, buf_text(&why));
@@ -95,7 +95,7 @@ void gateway_stream_body(struct gateway_call *c, bool is_end)
         gateway_call_open(c);
     }
     c->is_body_complete = true;
-    buf_release(&c->body);
+    gateway_drop_body(c);
     if (!gateway_stream_end_if_unwatched(c)) {
         grpc_client_half_close(c->rpc); /* a watch goes on after it */
     }

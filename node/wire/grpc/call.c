@@ -108,11 +108,25 @@ void grpc_call_trim_slowly(void *server)
     }
 }
 
-void grpc_call_count_partial(struct grpc_call *c)
+/* Small requests have a reserve, so that a flood of large ones does not stop
+ * them. */
+bool grpc_server_count_partial(struct grpc_server *s, size_t *counted,
+                               size_t bytes)
 {
-    size_t bytes = c->reader.body.capacity + c->held.capacity + c->head_bytes;
-    c->server->partial_bytes += bytes - c->partial_bytes;
-    c->partial_bytes = bytes;
+    enum { SMALL_BYTES = 64 << 10 };
+    size_t max = s->partial_bytes_max;
+    s->partial_bytes += bytes - *counted;
+    *counted = bytes;
+    return s->partial_bytes <= (bytes <= SMALL_BYTES ? max + max / 4 : max);
+}
+
+bool grpc_call_count_partial(struct grpc_call *c)
+{
+    size_t message =
+        c->is_delivered ? 0 : c->reader.body.capacity + c->inflated.capacity;
+    return grpc_server_count_partial(c->server, &c->partial_bytes,
+                                     message + c->held.capacity +
+                                         c->head_bytes);
 }
 
 bool grpc_call_begin(struct grpc_call *c)

@@ -267,6 +267,10 @@ void grpc_front_end_works(struct grpc_front *f)
 static void grpc_front_take_answer(struct relay_answer *a)
 {
     struct grpc_call *c = a->call;
+    if (c->partial_bytes && c->method->kind != GRPC_BIDI_STREAM) {
+        c->is_delivered = true;
+        grpc_call_count_partial(c);
+    }
     for (struct h2_chunk *k = a->first; k; k = k->next) {
         unread_count_used(c->server->config.unread, -(int64_t)k->unread);
         k->unread = 0;

@@ -112,6 +112,8 @@ struct grpc_server_config {
     void (*on_started)(void *ctx, const struct grpc_method *m);
     void (*on_handled)(void *ctx, const struct grpc_call *call,
                        enum grpc_code code, uint64_t took_ns);
+    /* After on_message, the arena of a charged call exceeds its charge. */
+    void (*on_grown)(void *ctx, struct grpc_call *call);
     /* The memory of a charged call is freed, which may be long after its end if
      * the client does not read the response. */
     void (*on_released)(void *ctx, const struct grpc_charge *charge);
@@ -159,6 +161,13 @@ void grpc_server_get_method_stats(const struct grpc_server *s,
                                   struct grpc_method_stats *ret);
 void grpc_server_get_stats(const struct grpc_server *s,
                            struct grpc_server_stats *ret);
+
+/* Requests that are still arriving have a common limit for their memory. This
+ * changes the part of one request from *counted to `bytes`. False: the limit is
+ * exceeded, and the request must be rejected unless it is complete. */
+bool grpc_server_count_partial(struct grpc_server *s, size_t *counted,
+                               size_t bytes);
+#define GRPC_PARTIAL_TEXT "grpc: too many bytes of incomplete messages"
 
 /* The part of the time since the last call in which the busiest of the server's
  * threads has not waited for events, from 0 to 1. The first call returns 0. */

@@ -15,7 +15,7 @@ int grpc_gzip_pack(const struct slice *parts, size_t count, struct buf *out)
     for (size_t i = 0; i < count; i++) {
         size += parts[i].size;
     }
-    if (deflateInit2(&z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, GZIP_WINDOW, 8,
+    if (deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, GZIP_WINDOW, 8,
                      Z_DEFAULT_STRATEGY) != Z_OK) {
         abort(); /* out of memory */
     }

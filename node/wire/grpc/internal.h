@@ -108,6 +108,9 @@ struct grpc_call {
     bool was_handed_over;
     uint8_t code; /* status, once finished */
     bool has_message;
+    /* The server's thread has the only message, and its owner answers for the
+     * memory. */
+    bool is_delivered;
     uint32_t refs;
     void *ctx;
     void *meter;
@@ -161,6 +164,9 @@ struct grpc_server {
     uint32_t call_count; /* calls in use */
     size_t partial_bytes;
     size_t partial_bytes_max;
+    /* The bytes that were compressed in the pass that began at this time. */
+    size_t gzip_bytes;
+    uint64_t gzip_pass_ns;
     struct timer *trim_timer;
     bool is_trimming;
     struct wheel wheel;
@@ -208,8 +214,8 @@ void grpc_call_settle_at(struct grpc_call *c, enum grpc_code code,
 void grpc_call_end(struct grpc_call *c); /* calls on_end, once */
 void grpc_call_trim(struct grpc_server *s, uint32_t keep);
 void grpc_call_trim_slowly(void *server);
-/* Updates the call's share of server->partial_bytes. */
-void grpc_call_count_partial(struct grpc_call *c);
+/* grpc_server_count_partial() for the call's buffers. */
+bool grpc_call_count_partial(struct grpc_call *c);
 /* Reports the start and calls the interceptor. False: the call is finished. */
 bool grpc_call_begin(struct grpc_call *c);
 static inline bool grpc_call_is_unary(const struct grpc_call *c)

@@ -16,15 +16,15 @@ static void grpc_receive_give(struct grpc_call *c)
     } else {
         c->method->on_message(c, c->message);
     }
+    if (c->charge.account && c->arena.used > c->charge.bytes) {
+        c->server->config.on_grown(c->server->config.ctx, c);
+    }
 }
 
 void grpc_receive_message(struct grpc_call *c, struct slice message,
                           bool is_lasting)
 {
     struct grpc_server_stats *stats = &c->server->stats;
-    if (c->scratch.head) {
-        arena_reset(&c->scratch);
-    }
     stats->bytes_received += message.size;
     stats->messages_received++;
     c->server->method_stats[c->method - c->server->config.methods].received++;
@@ -34,26 +34,18 @@ void grpc_receive_message(struct grpc_call *c, struct slice message,
     if (!grpc_receive_is_single(c) || grpc_call_begin(c)) {
         grpc_receive_give(c);
     }
+    if (c->scratch.head) {
+        arena_reset(&c->scratch);
+    }
     if (!c->message_is_lasting) {
         c->message = (struct slice){NULL, 0};
     }
 }
 
-/* Small messages have a reserve, so that a flood of large ones does not stop
- * them. */
-static bool grpc_receive_is_over_limit(const struct grpc_call *c)
-{
-    enum { SMALL_BYTES = 64 << 10 };
-    size_t max = c->server->partial_bytes_max;
-    bool is_small =
-        c->reader.length <= SMALL_BYTES && c->held.size <= SMALL_BYTES;
-    return c->server->partial_bytes > (is_small ? max + max / 4 : max);
-}
-
 static void grpc_receive_refuse(struct grpc_call *c)
 {
-    grpc_finish(c, GRPC_RESOURCE_EXHAUSTED,
-                "grpc: too many bytes of incomplete messages");
+    grpc_finish(c, GRPC_RESOURCE_EXHAUSTED, GRPC_PARTIAL_TEXT);
+    buf_release(&c->inflated);
     buf_release(&c->reader.body);
     buf_release(&c->held);
     grpc_call_count_partial(c);
@@ -62,8 +54,7 @@ static void grpc_receive_refuse(struct grpc_call *c)
 static void grpc_receive_buffer(struct grpc_call *c, struct slice data)
 {
     buf_append_slice(&c->held, data);
-    grpc_call_count_partial(c);
-    if (grpc_receive_is_over_limit(c)) {
+    if (!grpc_call_count_partial(c)) {
         grpc_receive_refuse(c);
     }
 }
@@ -135,6 +126,8 @@ static void grpc_receive_inflate(struct grpc_call *c, struct slice message)
                     arena_printf(&c->arena,
                                  "grpc: failed to decompress the message: %s",
                                  why));
+    } else if (!grpc_call_count_partial(c)) {
+        grpc_receive_refuse(c);
     } else {
         grpc_receive_message(c, buf_slice(&c->inflated),
                              grpc_receive_is_single(c));
@@ -163,6 +156,19 @@ static void grpc_receive_deliver(struct grpc_call *c, uint8_t flag,
     }
 }
 
+/* After a message. The only one of a call stays in its buffer. */
+static void grpc_receive_drop_buffers(struct grpc_call *c)
+{
+    enum { KEPT_BYTES = 1 << 10 };
+    if (grpc_receive_is_single(c)) {
+        c->is_delivered = c->server->front == NULL;
+    } else {
+        buf_release(&c->inflated);
+        buf_reset(&c->reader.body, KEPT_BYTES);
+    }
+    grpc_call_count_partial(c);
+}
+
 void grpc_receive_data(struct h2_stream *st, struct slice data)
 {
     struct grpc_call *c = grpc_call_of(st);
@@ -188,17 +194,17 @@ void grpc_receive_data(struct h2_stream *st, struct slice data)
                                      c->reader.length, max));
             return;
         }
-        grpc_call_count_partial(c);
         if (rc == 0) {
             break;
         }
         grpc_receive_deliver(c, flag, message);
+        grpc_receive_drop_buffers(c);
         if (c->is_held && !grpc_receive_is_single(c) && data.size) {
             grpc_receive_buffer(c, data);
             return;
         }
     }
-    if (grpc_receive_is_over_limit(c) && grpc_reader_is_cut(&c->reader)) {
+    if (!grpc_call_count_partial(c) && grpc_reader_is_cut(&c->reader)) {
         grpc_receive_refuse(c);
     }
 }

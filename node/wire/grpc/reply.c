@@ -104,6 +104,24 @@ static void grpc_reply_write_chunk(struct grpc_call *c, struct h2_chunk *chunk,
     grpc_reply_put_chunk(c, chunk);
 }
 
+/* Whether to compress a message of this size, which then counts. Compression
+ * occupies the thread, and gRPC allows to omit it for any message. */
+static bool grpc_reply_takes_gzip(struct grpc_call *c, size_t size)
+{
+    enum { PASS_BYTES_MAX = 4 << 20 };
+    struct grpc_server *s = c->server;
+    if (!c->is_gzip) {
+        return false;
+    }
+    if (s->gzip_pass_ns != loop_pass_ns(s->loop)) {
+        s->gzip_pass_ns = loop_pass_ns(s->loop);
+        s->gzip_bytes = 0;
+    }
+    bool fits = s->gzip_bytes + size <= PASS_BYTES_MAX;
+    s->gzip_bytes += fits ? size : 0;
+    return fits;
+}
+
 static void grpc_reply_write_gzipped(struct grpc_call *c,
                                      const struct slice *parts, size_t count)
 {
@@ -128,7 +146,7 @@ void grpc_send(struct grpc_call *c, const ProtobufCMessage *message)
     size_t size = protobuf_c_message_get_packed_size(message);
     struct h2_chunk *chunk = grpc_reply_new_chunk(c, size);
     protobuf_c_message_pack(message, chunk->data + GRPC_PREFIX_BYTES);
-    if (c->is_gzip) {
+    if (grpc_reply_takes_gzip(c, size)) {
         struct slice part = slice_of(chunk->data + GRPC_PREFIX_BYTES, size);
         grpc_reply_write_gzipped(c, &part, 1);
         h2_chunk_free(chunk);
@@ -161,13 +179,13 @@ void grpc_send_parts(struct grpc_call *c, struct slice head,
     if (!grpc_call_alive(c)) {
         return;
     }
-    if (c->is_gzip) {
-        grpc_reply_send_gzipped(c, head, parts, count);
-        return;
-    }
     size_t size = head.size;
     for (size_t i = 0; i < count; i++) {
         size += parts[i]->size;
+    }
+    if (grpc_reply_takes_gzip(c, size)) {
+        grpc_reply_send_gzipped(c, head, parts, count);
+        return;
     }
     struct h2_chunk *chunk = grpc_reply_new_chunk(c, head.size);
     grpc_reply_put_prefix(chunk, false, size);
@@ -204,6 +222,17 @@ static struct h2_chunk *grpc_reply_parts_of(struct h2_chunk *first,
     return c;
 }
 
+static void grpc_reply_put_chunks(struct grpc_call *c, struct h2_chunk *first,
+                                  const struct h2_chunk *end)
+{
+    while (first != end) {
+        struct h2_chunk *next = first->next;
+        first->next = NULL;
+        grpc_reply_put_chunk(c, first);
+        first = next;
+    }
+}
+
 /* Compresses messages that the server's thread has encoded without compression.
  * That thread counts uncompressed bytes in grpc_call_queued(), so the bytes
  * saved by gzip count as sent. */
@@ -217,11 +246,16 @@ static void grpc_reply_gzip_chunks(struct grpc_call *c, struct h2_chunk *first)
         for (size_t i = 0; i < count; i++) {
             size += all[i].size;
         }
-        size_t before = c->stream.queued;
-        grpc_reply_write_gzipped(c, all, count);
-        h2_stream_count_taken(&c->stream, size - (c->stream.queued - before));
+        if (grpc_reply_takes_gzip(c, size)) {
+            size_t before = c->stream.queued;
+            grpc_reply_write_gzipped(c, all, count);
+            h2_stream_count_taken(&c->stream,
+                                  size - (c->stream.queued - before));
+            h2_chunks_free(first, end);
+        } else {
+            grpc_reply_put_chunks(c, first, end);
+        }
         buf_release(&parts);
-        h2_chunks_free(first, end);
         first = end;
     }
 }
@@ -230,13 +264,8 @@ void grpc_reply_chunks(struct grpc_call *c, struct h2_chunk *first)
 {
     if (c->is_gzip) {
         grpc_reply_gzip_chunks(c, first);
-        return;
-    }
-    while (first) {
-        struct h2_chunk *next = first->next;
-        first->next = NULL;
-        grpc_reply_put_chunk(c, first);
-        first = next;
+    } else {
+        grpc_reply_put_chunks(c, first, NULL);
     }
 }
 

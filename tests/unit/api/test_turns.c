@@ -136,6 +136,75 @@ static void open_calls_are_limited_for_each_tenant(void **state)
     call_end(&c);
 }
 
+static void short_of_memory_streams_with_unread_responses_are_held(void **state)
+{
+    Pb__WatchProgressRequest progress = PB__WATCH_PROGRESS_REQUEST__INIT;
+    Pb__WatchRequest watch = PB__WATCH_REQUEST__INIT;
+    Pb__LeaseKeepAliveRequest renewal = PB__LEASE_KEEP_ALIVE_REQUEST__INIT;
+    watch.request_union_case =
+        PB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
+    watch.progress_request = &progress;
+    const void *requests[] = {&watch, &renewal};
+    const char *paths[] = {"/etcdserverpb.Watch/Watch",
+                           "/etcdserverpb.Lease/LeaseKeepAlive"};
+    for (int i = 0; i < 2; i++) {
+        struct grpc_call c;
+        call_init(&c, paths[i]);
+        assert_true(api_intercept(fake.api, &c));
+        c.queued = 2 * API_SHORT_QUEUE_BYTES;
+        for (int is_short = 0; is_short < 2; is_short++) {
+            unread.used = unread.max + is_short;
+            call_pb(&c, requests[i]);
+            assert_int_equal(c.is_held, is_short);
+        }
+        c.queued = 0;
+        c.resume(&c);
+        assert_false(c.is_held);
+        call_end(&c);
+    }
+}
+
+static void change_auth(const char *path, const void *request)
+{
+    struct grpc_call c;
+    send_from(&c, "a", path, request);
+    commit_all();
+    assert_true(c.finished && c.code == GRPC_OK);
+    call_end(&c);
+}
+
+static void logins_take_turns_by_user_and_end_with_their_calls(void **state)
+{
+    Pb__AuthUserAddRequest user = PB__AUTH_USER_ADD_REQUEST__INIT;
+    Pb__AuthUserGrantRoleRequest grant = PB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    Pb__AuthEnableRequest enable = PB__AUTH_ENABLE_REQUEST__INIT;
+    Pb__AuthenticateRequest login = PB__AUTHENTICATE_REQUEST__INIT;
+    char root[] = "root", quiet[] = "quiet";
+    fake.api->config.bcrypt_cost = 4;
+    user.name = user.password = quiet;
+    change_auth("/etcdserverpb.Auth/UserAdd", &user);
+    user.name = user.password = grant.user = grant.role = root;
+    change_auth("/etcdserverpb.Auth/UserAdd", &user);
+    change_auth("/etcdserverpb.Auth/UserGrantRole", &grant);
+    change_auth("/etcdserverpb.Auth/AuthEnable", &enable);
+    for (int i = 0; i < CALLS; i++) {
+        login.name = login.password = i < CALLS - 1 ? root : quiet;
+        send_from(&calls[i], "a", "/etcdserverpb.Auth/Authenticate", &login);
+    }
+    confirm_reads(0);
+    for (int i = 5; i < CALLS - 1; i++) {
+        call_end(&calls[i]);
+        call_init(&calls[i], "/etcdserverpb.Auth/Authenticate");
+    }
+    api_later_fire(fake.api);
+    const struct api_call *last = grpc_call_ctx(&calls[CALLS - 1]);
+    assert_ptr_equal(fake.proposals.next->next, &last->proposal.link);
+    uint64_t index = fake.index;
+    commit();
+    assert_int_equal(fake.index - index, 6);
+    end_calls();
+}
+
 int main(void)
 {
 #define TEST(name) \
@@ -145,6 +214,8 @@ int main(void)
         TEST(the_keys_of_a_lease_wait_for_memory_in_turns),
         TEST(lists_of_leases_wait_for_memory_in_turns),
         TEST(open_calls_are_limited_for_each_tenant),
+        TEST(short_of_memory_streams_with_unread_responses_are_held),
+        TEST(logins_take_turns_by_user_and_end_with_their_calls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

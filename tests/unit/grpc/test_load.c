@@ -257,6 +257,53 @@ static void small_messages_have_a_reserve(void **state)
     expect_echo(&x, value, SIZE);
 }
 
+static void complete_messages_no_longer_count(void **state)
+{
+    static const uint8_t value[200000];
+    struct fixture *f = *state;
+    struct exchange x[2];
+    begin(f, &x[0], "/t.T/Chat");
+    begin(f, &x[1], "/t.T/Hold");
+    for (int i = 0; i < 2; i++) {
+        message(&x[i], 0, value, sizeof value);
+    }
+    WAIT_FOR(f, f->server->stats.messages_received == 2);
+    assert_int_equal(f->server->partial_bytes, 0);
+    for (int i = 0; i < 2; i++) {
+        h2_stream_reset(&x[i].h2, NGHTTP2_CANCEL);
+    }
+    run(f);
+    buf_release(&x[0].body);
+}
+
+static void send_large_and_small(struct grpc_call *c, struct slice m)
+{
+    static const uint8_t value[5 << 20];
+    grpc_send_bytes(c, slice_of(value, m.size ? sizeof value : 1000), NULL);
+    grpc_finish(c, GRPC_OK, NULL);
+}
+
+/* Compressing a large response would occupy the thread for too long. */
+static void only_small_responses_are_compressed(void **state)
+{
+    const char *const headers[] = {":method",       "POST",  ":scheme",
+                                   "http",          ":path", "/t.T/Custom",
+                                   ":authority",    "x",     TYPE,
+                                   "grpc-encoding", "gzip",  NULL};
+    struct fixture *f = *state;
+    custom = send_large_and_small;
+    for (size_t is_large = 0; is_large < 2; is_large++) {
+        struct exchange x;
+        begin_with(f, &x, headers);
+        message(&x, 0, "x", is_large);
+        done(&x);
+        run(f);
+        assert_int_equal(x.body.data[0], !is_large);
+        assert_int_equal(get_be32(x.body.data + 1) + 5, x.body.size);
+        expect(&x, 200, 0, "");
+    }
+}
+
 /* A few bytes on the wire: HPACK repeats an earlier value by its index. */
 static void long_heads_are_bounded(void **state)
 {
@@ -317,15 +364,20 @@ static void idle_streams_are_bounded(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(stalled_stream),      TEST(many_streams),
-        TEST(held_stream),         TEST(reset_storm),
-        TEST(lost_while_flushing), TEST(unread_answers_are_bounded),
+        TEST(stalled_stream),
+        TEST(many_streams),
+        TEST(held_stream),
+        TEST(reset_storm),
+        TEST(lost_while_flushing),
+        TEST(unread_answers_are_bounded),
+        TEST(only_small_responses_are_compressed),
     };
     /* Takes long, and does not depend on I/O threads. */
     const struct CMUnitTest memory[] = {
         TEST(partial_messages_are_bounded),
         TEST(idle_streams_are_bounded),
         TEST(small_messages_have_a_reserve),
+        TEST(complete_messages_no_longer_count),
         TEST(long_heads_are_bounded),
     };
     int failed = cmocka_run_group_tests(memory, NULL, NULL);
