@@ -300,7 +300,7 @@ static void a_part_of_a_chunk_counts_as_reading(void **state)
     pump(&c, &s, 1 << 20);
     answer(last(&s), 1 << 20, NULL, false);
     for (int i = 0; i < 2 * UNREAD_CHECKS_MAX; i++) {
-        h2_conn_send(s.s, &s.wire, s.wire.size + 1000);
+        h2_conn_send(s.s, &s.wire, 1000);
         assert_false(h2_conn_is_stalled(s.s));
     }
     for (int i = 1; i <= UNREAD_CHECKS_MAX; i++) {
