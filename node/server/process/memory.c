@@ -3,7 +3,8 @@
  * the pool. Under load the heap keeps it: returning memory and requesting it
  * again for each answer costs more than the answer itself. Allocations block
  * while memory is returned (4 ms for 50 MiB, measured), so under load this is
- * done every BUSY_TICKS_MAX intervals only.
+ * done every BUSY_TICKS_MAX intervals only, and not while the member divides
+ * its time among tenants.
  */
 #include "process.h"
 #include "server/internal.h"
@@ -57,7 +58,8 @@ void node_trim_memory(struct node *n)
     if (t->is_busy || now == t->work_trimmed) {
         return;
     }
-    if (!is_idle && ++t->busy_ticks < BUSY_TICKS_MAX) {
+    if (!is_idle &&
+        (++t->busy_ticks < BUSY_TICKS_MAX || api_is_sharing(n->api))) {
         return;
     }
     t->busy_ticks = 0;

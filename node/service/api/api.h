@@ -146,6 +146,8 @@ void api_set_joined(struct api *a);
 const struct grpc_method *api_methods(struct api *a, uint32_t *ret_count);
 /* For grpc_server_config.intercept; ctx is the api. */
 bool api_intercept(void *ctx, struct grpc_call *call);
+/* Whether the member is saturated, and delays tenants above their share. */
+bool api_is_sharing(const struct api *a);
 /* Number of calls refused with API_TOO_MANY_REQUESTS. */
 uint64_t api_refused_count(const struct api *a);
 

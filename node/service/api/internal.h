@@ -127,6 +127,7 @@ struct api {
     struct buf scratch;   /* body of the current answer */
     struct timer *later;  /* fires api_later_fire() */
     bool later_armed;
+    uint64_t next_slice_ms; /* of `reads`, while they are paced */
     struct api_revoke revokes[API_REVOKES_MAX];
     uint32_t revoke_budget;
     uint64_t revoke_refill_ms;

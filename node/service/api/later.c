@@ -66,11 +66,12 @@ void api_later_fire(void *ctx)
     bool has_room = unread_has_room(a->config.unread);
     /* A loop without pauses would delay the small requests of other tenants. */
     bool is_paced = a->room && a->tenants.fair.is_reserving;
-    if (has_room) {
+    if (has_room && (!is_paced || api_clock_ms(a) >= a->next_slice_ms)) {
         /* Short of memory, only one response grows. */
         size_t others =
             unread_may_begin(a->config.unread) ? API_READS_OPEN_MAX - 1 : 0;
         more |= run_first_slice(&a->reads, others) && !is_paced;
+        a->next_slice_ms = is_paced ? api_clock_ms(a) + 1 : 0;
     }
     int err;
     /* After an error of the store, watchers stay where they are until the next

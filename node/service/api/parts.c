@@ -88,7 +88,8 @@ int api_parts_step(struct mvcc *m, struct api_parts *p,
         size_t more = body->size - before;
         made += more;
         /* A step that ended before it was full has used up its time. */
-        bool again = more >= APPLY_STEP_BYTES && made < API_SLICE_BYTES;
+        bool again =
+            more >= APPLY_STEP_BYTES && made < API_SLICE_BYTES && !p->is_paced;
         if (err || job->done || job->paused || job->is_short ||
             body->size < APPLY_STEP_BYTES) {
             return err;

@@ -14,6 +14,7 @@ struct api_parts {
     size_t count, capacity;
     size_t size;           /* total bytes */
     struct unread *unread; /* counts the memory of the unfinished answer */
+    bool is_paced;         /* a slice has only one step */
     size_t unread_bytes;   /* counted there */
 };
 

@@ -115,6 +115,7 @@ int api_view_on_loop(struct api *a, struct grpc_call *call,
 static int api_read_on_loop(struct api *a, struct grpc_call *call,
                             struct api_ranges *r)
 {
+    r->parts.is_paced = a->tenants.fair.is_reserving;
     bool is_sorted = r->is_long && r->jobs[r->at].lasts;
     int err = is_sorted && r->view == NULL
                   ? api_view_on_loop(a, call, &r->jobs[r->at], &r->view)

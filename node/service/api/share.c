@@ -200,6 +200,11 @@ static double api_share_busy_part(const struct api *a)
     return log > threads ? log : threads;
 }
 
+bool api_is_sharing(const struct api *a)
+{
+    return a->tenants.fair.is_sharing;
+}
+
 void api_share_tick(struct api *a, uint64_t now_ms)
 {
     struct fair *f = &a->tenants.fair;
