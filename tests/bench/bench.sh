@@ -113,6 +113,10 @@ for what; do
         tenants cofre "$BUILD/cofre"
         [ -z "$etcd" ] || tenants etcd "$etcd"
         ;;
+    sharing)
+        api_heading 'beside three busy users'
+        sharing cofre "$BUILD/cofre"
+        ;;
     pair) pair cofre "$BUILD/cofre" ;;
     far) unshare --net "$0" far_inside ;;
     far_inside)
