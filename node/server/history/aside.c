@@ -290,7 +290,9 @@ static bool aside_compare(struct node *n, const char *dir)
             LOG_STR("what-to-do",
                     "copy the keys that you need, as "
                     "docs/failures.md describes, then delete the directory"));
-    } else if (c.relation == LINEAGE_UNKNOWN || r.lineage.count == 0) {
+    } else if (c.relation == LINEAGE_UNKNOWN || r.lineage.count == 0 ||
+               r.lineage.epochs[r.lineage.count - 1].id == 0) {
+        /* Entries without an epoch id were compared only by their terms. */
         log_warn("cannot tell whether this member's former data holds writes "
                  "that the cluster lacks",
                  LOG_STR("path", dir));

@@ -16,10 +16,6 @@ enum {
     TROUBLE_MAX = 256,
 };
 
-/* As the parent in PEER_HISTORY_FIELD, without an id: see
- * history_is_inherited(). Older versions ignore it. */
-#define INHERITED_PARENT UINT64_MAX
-
 struct node_history {
     char text[HISTORY_TEXT_SIZE]; /* see node_history_text() */
     /* What the members have sent last; the oldest row is reused. */
@@ -77,9 +73,8 @@ static bool history_has_started(const struct node *n, uint64_t id)
     return m == NULL || m->client_url_count > 0;
 }
 
-/* Whether this member has run in a cluster, but its data tells nothing about
- * the history: it was taken over from etcd, and has seen no cofre leader since.
- */
+/* Whether this member has run under an etcd leader, and its cluster has had no
+ * history id since. */
 static bool history_is_inherited(struct node *n)
 {
     if (node_history_id(n) || n->state.history.parting_revision ||
@@ -88,16 +83,37 @@ static bool history_is_inherited(struct node *n)
         return false;
     }
     const struct lineage *l = node_lineage(n);
-    return l->count > 0 && l->epochs[l->count - 1].id == 0;
+    for (uint32_t i = 0; i < l->count; i++) {
+        if (l->epochs[i].id == 0 && l->epochs[i].term > 1) {
+            return true;
+        }
+    }
+    return false;
 }
 
+/* A member with inherited data sends its revision in place of the parent, which
+ * older versions ignore without an id and a parting revision. */
 const char *node_history_text(void *ctx)
 {
-    static const struct history inherited = {.parent = INHERITED_PARENT};
     struct node *n = ctx;
-    history_encode(history_is_inherited(n) ? &inherited : &n->state.history,
-                   history_of(n)->text);
+    struct history h = n->state.history;
+    if (history_is_inherited(n)) {
+        h.parent = (uint64_t)node_lineage(n)->revision;
+    }
+    history_encode(&h, history_of(n)->text);
     return n->history->text;
+}
+
+/* Whether a member's inherited data is that of an earlier cluster with the same
+ * ids: it ends before this history's restore, or its owner is one of the first
+ * members and has never started here. */
+static bool history_is_left_over(const struct node *n, uint64_t from,
+                                 int64_t revision)
+{
+    return node_history_id(n) &&
+           (revision < n->state.restored_revision ||
+            (!history_has_started(n, from) &&
+             members_cluster_id(&n->members) == n->cluster_id));
 }
 
 static struct history_sender *history_find_sender(struct node *n, uint64_t id)
@@ -117,12 +133,14 @@ struct history node_history_of_member(struct node *n, uint64_t id)
     return s ? s->history : (struct history){0};
 }
 
-/* Whether any member of this history has accepted a stream of this one. */
+/* Whether any member has accepted a stream of this one, in this history or
+ * before it had an id. */
 static bool history_has_accepted(struct node *n, uint64_t history_id)
 {
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
         const struct history_sender *s = &history_of(n)->senders[i];
-        if (s->has_accepted && s->history.id == history_id) {
+        if (s->has_accepted &&
+            (s->history.id == history_id || s->history.id == 0)) {
             return true;
         }
     }
@@ -168,13 +186,11 @@ enum peer_history node_history_compare(void *ctx, uint64_t from,
     }
     struct history_sender *s = history_find_sender(n, from);
     is_accepted |= s && s->has_accepted && s->history.id == other.id;
-    /* Inherited data of a member that has never started in this history is of
-     * an earlier cluster with the same ids. Only this side can tell, so the
-     * other waits until it is accepted. */
-    bool is_inherited = other.id == 0 && other.parent == INHERITED_PARENT;
+    bool is_inherited = !other.id && !other.parting_revision && other.parent;
     bool is_left_over =
-        is_inherited && node_history_id(n) && !history_has_started(n, from);
+        is_inherited && history_is_left_over(n, from, (int64_t)other.parent);
     other.parent = is_inherited ? 0 : other.parent;
+    /* Only the others can tell whether this member's data is left over. */
     if (other.id && !is_accepted && history_is_inherited(n) &&
         !history_has_accepted(n, other.id)) {
         return PEER_HISTORY_OTHER;
@@ -182,6 +198,8 @@ enum peer_history node_history_compare(void *ctx, uint64_t from,
     if (!is_left_over &&
         (!history_differs(&n->state.history, &other) ||
          history_is_misrestored(n, from, &other, is_accepted))) {
+        is_accepted |= s && s->has_accepted && s->history.id == 0 &&
+                       history_is_inherited(n);
         s = s ? s : &h->senders[h->next_sender++ % MEMBERS_MAX];
         *s = (struct history_sender){from, other, is_accepted};
         return PEER_HISTORY_SAME;

@@ -365,30 +365,72 @@ refuses() { # REASON FLAG...
     ctl_on 1 put a 1
 }
 
-@test "a restored cluster rejects a host that kept the data directory of its etcd" {
+# Replaces an etcd cluster by a restore of image.db on some of its hosts.
+restore_on() { # "MEMBER..." [FLAG...]
+    local i
+    for i in $1; do
+        mv "$DIR/$i.data" "$DIR/$i.old"
+        "$COFRECTL" snapshot restore image.db --data-dir "$DIR/$i.data" \
+            --name "m$i" --initial-cluster "$(<"$DIR/initial")" \
+            --initial-cluster-token "$(<"$DIR/token")" \
+            --initial-advertise-peer-urls "$(peer_url "$i")" "${@:2}"
+        echo "$COFRE" >"$DIR/$i.as"
+        run_member "$i"
+    done
+    for i in $1; do wait_for 30 node_healthy "$i"; done
+    for i in $(seq 30); do ctl_on 1 put new "$i"; done
+}
+
+etcd_with_a_backup() {
     local i
     PROGRAM=$ETCD start_cluster 3
     ctl put a 1
     ctl_on 1 snapshot save image.db
     ctl_on 3 put old 1
     for i in 1 2 3; do node_kill "$i"; done
-    for i in 1 2; do
-        rm -r "$DIR/$i.data"
-        "$COFRECTL" snapshot restore image.db --data-dir "$DIR/$i.data" \
-            --name "m$i" --initial-cluster "$(<"$DIR/initial")" \
-            --initial-cluster-token "$(<"$DIR/token")" \
-            --initial-advertise-peer-urls "$(peer_url "$i")"
-        echo "$COFRE" >"$DIR/$i.as"
-        run_member "$i"
-    done
-    wait_for 30 node_healthy 1
-    fill_on() { for i in $(seq 30); do ctl_on "$1" put new "$i"; done; }
-    fill_on 1
+}
+
+reports_a_separate_cluster() {
+    ctl_on 1 endpoint health --cluster 2>&1 | grep separate_cluster
+}
+
+the_third_host_is_rejected() {
     echo "$COFRE" >"$DIR/3.as"
     run_member 3
-    reports_it() { ctl_on 1 endpoint health --cluster 2>&1 | grep 'separate_cluster'; }
-    wait_for 60 reports_it
-    run ! node_healthy 3
+    wait_for 60 reports_a_separate_cluster
+    refused "" node_healthy 3
     is 30 "$(ctl_on 1 get new --print-value-only)"
     is "" "$(ctl_on 1 get old)"
+}
+
+@test "a restored cluster rejects a host that kept the data directory of its etcd" {
+    etcd_with_a_backup
+    restore_on "1 2"
+    the_third_host_is_rejected
+}
+
+@test "a restored cluster rejects a host that returns to the data directory of its etcd" {
+    etcd_with_a_backup
+    restore_on "1 2 3" --bump-revision 1000 --mark-compacted
+    node_stop 3
+    rm -r "$DIR/3.data"
+    mv "$DIR/3.old" "$DIR/3.data"
+    the_third_host_is_rejected
+}
+
+@test "a member that lags behind is migrated last" {
+    local i
+    PROGRAM=$ETCD start_cluster 3
+    node_stop 1
+    wait_for 30 ctl_on 2 put b 1
+    ctl_on 3 put b 2
+    for i in 2 3; do node_kill "$i"; done
+    for i in 1 2 3; do echo "$COFRE" >"$DIR/$i.as"; done
+    for i in 2 3; do run_member "$i"; done
+    wait_for 30 ctl_on 2 put c 1
+    # The leader then delays its snapshot, and draws the history's id first.
+    sleep 3
+    run_member 1
+    wait_for 60 node_healthy 1
+    is 2 "$(ctl_on 1 get b --print-value-only)"
 }
