@@ -7,10 +7,8 @@
 /* ---- Lock ---- */
 static void api_lock_acquired(struct api_session *s)
 {
-    int64_t revision =
-        s->has_waited ? mvcc_revision(*s->base.api->mvcc) : s->header_revision;
     Pb__ResponseHeader header;
-    api_header_pb(s->base.api, revision, &header);
+    api_header_pb(s->base.api, mvcc_revision(*s->base.api->mvcc), &header);
     Pbl__LockResponse r = PBL__LOCK_RESPONSE__INIT;
     r.header = &header;
     r.key = proto_binary(s->key);

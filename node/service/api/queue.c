@@ -124,9 +124,9 @@ static bool queue_woken(struct api_wait *w)
     return true;
 }
 
-/* After a read index: a deletion of the session's key may have been committed
- * but not applied here, and then the next one in the queue already holds the
- * lock. */
+/* A session that has waited calls this after a read index: a deletion of the
+ * session's key may have been committed but not applied here, and then the next
+ * one in the queue already holds the lock. */
 static void api_queue_on_first(struct api_call *c)
 {
     struct api_session *s = api_session_of(c);
@@ -159,7 +159,7 @@ static void queue_watch_predecessor(struct api_session *s)
         if (s->has_waited) {
             api_read(&s->base, api_queue_on_first);
         } else {
-            s->next(s);
+            api_queue_on_first(&s->base);
         }
         return;
     }

@@ -103,6 +103,37 @@ static void the_read_after_the_wait_fails(void **state)
     assert_int_equal(stats.stream_count, 0);
 }
 
+/* Entries are applied between the creation of the key and the search for an
+ * older one. */
+static void the_queue_changes_before_the_first_search(void **state)
+{
+    Pbl__LockRequest q = PBL__LOCK_REQUEST__INIT;
+    q.name = data_of("r");
+    q.lease = 2;
+    grant(1);
+    grant(2);
+    for (int keeps_key = 0; keeps_key < 2; keeps_key++) {
+        struct grpc_call a, b;
+        lock_begin(&a, "r", 1);
+        call_init(&b, "/v3lockpb.Lock/Lock");
+        call_pb(&b, &q);
+        commit();
+        delete_key(keeps_key ? "other" : "r/2");
+        delete_key("r/1");
+        settle();
+        if (keeps_key) {
+            Pbl__LockResponse *r =
+                call_answer(&b, 0, &pbl__lock_response__descriptor);
+            check_header(r->header, mvcc_revision(fake.store.mvcc));
+            FREE(r);
+        } else {
+            assert_true(b.finished && b.code != GRPC_OK);
+        }
+        call_end(&a);
+        call_end(&b);
+    }
+}
+
 /* The search reads all keys under the name in one step. */
 static void a_name_with_too_many_keys_is_rejected(void **state)
 {
@@ -214,6 +245,7 @@ int main(void)
         TEST(the_read_after_the_wait_fails),
         TEST(a_candidate_without_a_key_never_leads),
         TEST(a_name_with_too_many_keys_is_rejected),
+        TEST(the_queue_changes_before_the_first_search),
         TEST(observing_a_burst),
         TEST(observing_fails),
     };
