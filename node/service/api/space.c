@@ -352,7 +352,7 @@ int api_space_reserve_txn(struct api_call *c, const Pb__TxnRequest *txn)
 {
     struct space_plan plans[] = {api_space_new_plan(c), api_space_new_plan(c)};
     struct auth_caller who = api_space_caller(c);
-    if (apply_check_txn(c->api->config.apply, &who, txn) != 0) {
+    if (apply_check_txn_keys(c->api->config.apply, &who, txn) != 0) {
         return 0;
     }
     api_space_plan(&plans[0], txn->success, txn->n_success);

@@ -253,7 +253,7 @@ static bool api_write_is_denied(struct api_call *c, const struct apply_write *w)
         return true;
     }
     if (w->txn) {
-        return apply_check_txn(a->config.apply, &who, w->txn) != 0;
+        return apply_check_txn_keys(a->config.apply, &who, w->txn) != 0;
     }
     return auth_check_keys(a->tenants.auth, &who, AUTH_WRITE,
                            w->put ? w->put->key : w->del->key,

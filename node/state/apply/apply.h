@@ -198,6 +198,10 @@ void apply_compare_end(struct apply_compare_job *job);
  * and in nested ones. Errors are those of auth_check_keys(). */
 int apply_check_txn(struct apply *a, const struct auth_caller *who,
                     const Pb__TxnRequest *txn);
+/* The same without the leases, whose keys may change before the Txn is applied.
+ * A Txn that fails this check will be rejected when it is applied. */
+int apply_check_txn_keys(struct apply *a, const struct auth_caller *who,
+                         const Pb__TxnRequest *txn);
 /* Checks that the caller has `right` on all keys of the lease; root always has.
  */
 int apply_check_lease(struct apply *a, const struct auth_caller *who,

@@ -64,10 +64,11 @@ int apply_may_delete(struct apply *a, const struct auth_caller *who,
 
 static int apply_rights_check_ops(struct apply *a,
                                   const struct auth_caller *who,
-                                  Pb__RequestOp **ops, size_t count);
+                                  Pb__RequestOp **ops, size_t count,
+                                  bool with_leases);
 
 static int check_txn(struct apply *a, const struct auth_caller *who,
-                     const Pb__TxnRequest *txn)
+                     const Pb__TxnRequest *txn, bool with_leases)
 {
     int err = 0;
     for (size_t i = 0; i < txn->n_compare && err == 0; i++) {
@@ -76,13 +77,15 @@ static int check_txn(struct apply *a, const struct auth_caller *who,
                               proto_slice(c->range_end));
     }
     err = err ? err
-              : apply_rights_check_ops(a, who, txn->success, txn->n_success);
+              : apply_rights_check_ops(a, who, txn->success, txn->n_success,
+                                       with_leases);
     return err ? err
-               : apply_rights_check_ops(a, who, txn->failure, txn->n_failure);
+               : apply_rights_check_ops(a, who, txn->failure, txn->n_failure,
+                                        with_leases);
 }
 
 static int apply_rights_check_op(struct apply *a, const struct auth_caller *who,
-                                 const Pb__RequestOp *op)
+                                 const Pb__RequestOp *op, bool with_leases)
 {
     struct proto_put put;
     struct proto_delete del;
@@ -93,12 +96,13 @@ static int apply_rights_check_op(struct apply *a, const struct auth_caller *who,
                                proto_slice(op->request_range->range_end));
     case PB__REQUEST_OP__REQUEST_REQUEST_PUT:
         apply_put_of(op->request_put, &put);
+        put.lease = with_leases ? put.lease : 0;
         return check_put(a, who, &put);
     case PB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
         apply_delete_of(op->request_delete_range, &del);
         return apply_may_delete(a, who, &del);
     case PB__REQUEST_OP__REQUEST_REQUEST_TXN:
-        return check_txn(a, who, op->request_txn);
+        return check_txn(a, who, op->request_txn, with_leases);
     default:
         return 0;
     }
@@ -106,11 +110,12 @@ static int apply_rights_check_op(struct apply *a, const struct auth_caller *who,
 
 static int apply_rights_check_ops(struct apply *a,
                                   const struct auth_caller *who,
-                                  Pb__RequestOp **ops, size_t count)
+                                  Pb__RequestOp **ops, size_t count,
+                                  bool with_leases)
 {
     int err = 0;
     for (size_t i = 0; i < count && err == 0; i++) {
-        err = apply_rights_check_op(a, who, ops[i]);
+        err = apply_rights_check_op(a, who, ops[i], with_leases);
     }
     return err;
 }
@@ -118,5 +123,11 @@ static int apply_rights_check_ops(struct apply *a,
 int apply_check_txn(struct apply *a, const struct auth_caller *who,
                     const Pb__TxnRequest *txn)
 {
-    return auth_is_on(a->auth) ? check_txn(a, who, txn) : 0;
+    return auth_is_on(a->auth) ? check_txn(a, who, txn, true) : 0;
+}
+
+int apply_check_txn_keys(struct apply *a, const struct auth_caller *who,
+                         const Pb__TxnRequest *txn)
+{
+    return auth_is_on(a->auth) ? check_txn(a, who, txn, false) : 0;
 }

@@ -11,15 +11,19 @@ enum {
     REQUEST_COPIES = 4,
     /* A kept value is read, copied, and stored again. */
     KEPT_VALUE_COPIES = 3,
+    WEIGH_RESPONSE_ROW = 16, /* the fields around a record in a response */
 };
 
 struct apply_span {
     struct slice key, end;
     int64_t revision;
-    int64_t values_left;   /* later keys are read only in the index */
-    uint32_t value_copies; /* 0: no value is read */
-    bool is_returned;      /* the response has the keys */
-    bool is_deleted;       /* each key gets a tombstone and an event */
+    /* At most so many values are read; 0: all. They may be any of the range,
+     * because others can be deleted first. */
+    int64_t limit;
+    uint64_t sum, largest, counted; /* sizes of records */
+    uint32_t value_copies;          /* 0: no value is read */
+    bool is_returned;               /* the response has the keys */
+    bool is_deleted;                /* each key gets a tombstone and an event */
 };
 
 /* ---- the operations ---- */
@@ -43,7 +47,6 @@ static void weigh_add(struct weigh_walk *w, struct apply_span span)
     }
     w->shape.has_range |= span.end.size > 0;
     w->shape.value_count += span.end.size ? 0 : span.value_copies;
-    span.values_left = span.values_left > 0 ? span.values_left : INT64_MAX;
     if (w->spans) {
         w->spans[w->shape.span_count] = span;
     }
@@ -79,7 +82,7 @@ static void weigh_add_range(struct weigh_walk *w, const struct proto_range *r)
     weigh_add(w, (struct apply_span){.key = r->key,
                                      .end = r->end,
                                      .revision = r->revision,
-                                     .values_left = reads_all ? 0 : r->limit,
+                                     .limit = reads_all ? 0 : r->limit,
                                      .value_copies =
                                          !is_index_only || r->end.size == 0,
                                      .is_returned = !r->count_only});
@@ -205,7 +208,6 @@ struct weigh_step {
     struct mvcc *m;
     struct apply_weighing *weighing;
     struct apply_span *span;
-    bool reads_values;
     uint64_t end_work; /* the step ends at this mvcc_work() */
     bool is_cut;
     int err;
@@ -213,10 +215,8 @@ struct weigh_step {
 
 static bool weigh_continue(struct weigh_step *s, struct slice key, size_t bytes)
 {
-    bool has_all_values = s->reads_values && s->span->values_left == 0;
-    if (s->span->end.size &&
-        (has_all_values || mvcc_work(s->m) >= s->end_work ||
-         mvcc_time_slice_is_over(s->m, bytes))) {
+    if (s->span->end.size && (mvcc_work(s->m) >= s->end_work ||
+                              mvcc_time_slice_is_over(s->m, bytes))) {
         s->is_cut = true;
         s->err = apply_continue_after(&s->weighing->from, key);
     }
@@ -235,12 +235,18 @@ static bool weigh_visit(void *ctx, const struct mvcc_kv *kv)
     struct weigh_step *s = ctx;
     struct apply_span *span = s->span;
     uint64_t row = MVCC_ROW_WORK + kv->key.size;
-    s->weighing->work += row + (span->is_deleted ? row : 0) +
-                         (uint64_t)span->value_copies * kv->encoded.size;
-    if (span->values_left) {
-        span->values_left--;
-        s->weighing->bytes += span->is_returned ? row + kv->value.size : 0;
-    }
+    uint64_t size = span->value_copies ? kv->encoded.size : kv->key.size;
+    span->sum += size + WEIGH_RESPONSE_ROW;
+    span->largest = size > span->largest ? size : span->largest;
+    uint64_t each = span->largest + WEIGH_RESPONSE_ROW;
+    bool is_limited =
+        span->limit > 0 && (uint64_t)span->limit <= span->sum / each;
+    uint64_t more =
+        (is_limited ? (uint64_t)span->limit * each : span->sum) - span->counted;
+    span->counted += more;
+    s->weighing->work +=
+        row + (span->is_deleted ? row : 0) + span->value_copies * more;
+    s->weighing->bytes += span->is_returned ? more : 0;
     return weigh_continue(s, kv->key, kv->encoded.size);
 }
 
@@ -265,14 +271,13 @@ int apply_weigh_step(struct mvcc *m, struct apply_weighing *g)
     mvcc_time_slice_begin(m);
     while (g->at < g->count && !s.is_cut && mvcc_work(m) < s.end_work) {
         struct apply_span *span = s.span = &g->spans[g->at];
-        s.reads_values = span->value_copies && span->values_left;
         /* A future revision may exist when the write is applied. */
         const struct mvcc_range range = {
             .key = g->from.size ? buf_slice(&g->from) : span->key,
             .end = span->end,
             .revision =
                 mvcc_check_revision(m, span->revision) ? 0 : span->revision,
-            .keys_only = !s.reads_values,
+            .keys_only = span->value_copies == 0,
             .skip = weigh_skip,
         };
         bool is_new_span = g->from.size == 0;

@@ -299,6 +299,28 @@ static void a_read_ends_when_its_client_cannot_receive_it(void **state)
                 KEYS * (ROW + VALUE_BYTES) / 2);
 }
 
+static void a_limit_may_select_the_largest_values(void **state)
+{
+    enum { LARGE = 10, LARGE_BYTES = 100000 };
+    static const uint8_t value[LARGE_BYTES];
+    struct grpc_call c;
+    mvcc_begin(fake.store.mvcc);
+    for (int i = 0; i < 2 * LARGE; i++) {
+        mvcc_put(fake.store.mvcc,
+                 slice_str(arena_printf(&tx_arena, "k%02d", i)),
+                 slice_of(value, i < LARGE ? 1 : LARGE_BYTES), 0, NULL);
+    }
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    fake.api->config.write_work_max = LARGE * LARGE_BYTES / 2;
+    for (int limit = LARGE; limit > 0; limit -= LARGE - 1) {
+        Pb__RequestOp *range = get("k", "l", 0);
+        range->request_range->limit = limit;
+        SEND(&c, "a", del("k00", "k10"), range);
+        apply_all_writes();
+        expect_and_end(&c, limit == 1 ? GRPC_OK : GRPC_RESOURCE_EXHAUSTED);
+    }
+}
+
 static const char *long_key(char first, const char *rest)
 {
     return arena_printf(&tx_arena, "%c%0510d%s", first, 0, rest);
@@ -338,6 +360,7 @@ int main(void)
         TEST(heavy_writes_take_turns_and_light_ones_pass),
         TEST(leases_stay_small_enough_to_be_revoked),
         TEST(the_reservation_covers_the_work),
+        TEST(a_limit_may_select_the_largest_values),
         TEST(sorting_long_keys_counts_as_work),
         TEST(a_read_ends_when_its_client_cannot_receive_it),
         TEST(short_of_memory_only_large_responses_wait),
