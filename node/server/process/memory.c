@@ -3,8 +3,8 @@
  * the pool. Under load the heap keeps it: returning memory and requesting it
  * again for each answer costs more than the answer itself. Allocations block
  * while memory is returned (4 ms for 50 MiB, measured), so under load this is
- * done every BUSY_TICKS_MAX intervals only, and not while the member divides
- * its time among tenants.
+ * done every BUSY_TICKS_MAX intervals only, and not while a member with ample
+ * memory divides its time among tenants.
  */
 #include "process.h"
 #include "server/internal.h"
@@ -14,6 +14,8 @@ enum {
     IDLE_WORK_MAX = 1000,
     /* busy intervals until memory is returned nevertheless */
     BUSY_TICKS_MAX = 5,
+    /* The limit for unread responses with 4 GiB of memory. */
+    AMPLE_UNREAD_BYTES = 512 << 20,
 };
 
 struct node_trim {
@@ -59,7 +61,8 @@ void node_trim_memory(struct node *n)
         return;
     }
     if (!is_idle &&
-        (++t->busy_ticks < BUSY_TICKS_MAX || api_is_sharing(n->api))) {
+        (++t->busy_ticks < BUSY_TICKS_MAX ||
+         (api_is_sharing(n->api) && n->unread.max > AMPLE_UNREAD_BYTES))) {
         return;
     }
     t->busy_ticks = 0;

@@ -73,5 +73,6 @@ void admin_tick(struct admin *a, uint64_t now_ms)
     if (now_ms - a->unread_poll_ms >= UNREAD_CHECK_MS) {
         a->unread_poll_ms = now_ms;
         admin_exchange_check_unread(a);
+        admin_websocket_check_unread(a);
     }
 }

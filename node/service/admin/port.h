@@ -66,6 +66,7 @@ void admin_exchange_find_hangups(struct admin *a);
 /* Closes connections whose clients do not read, if there is no room for the
  * responses of others. */
 void admin_exchange_check_unread(struct admin *a);
+void admin_websocket_check_unread(struct admin *a);
 
 /* websocket.c */
 struct admin_websocket;

@@ -35,10 +35,20 @@ struct admin_websocket {
     size_t counted;  /* see gateway_count_partial() */
     struct buf line; /* incomplete line of the response */
     struct buf out;  /* unsent frames */
+    struct unread_conn unread;
+    uint64_t sent_bytes;
+    uint8_t pong[FRAME_CONTROL_MAX], pong_size; /* only if `owes_pong` */
+    bool owes_pong;
     bool is_body_over;
     bool is_paused;
     bool is_closing;
 };
+
+static void websocket_count_unread(struct admin_websocket *ws)
+{
+    ws->unread.bytes = ws->out.capacity;
+    unread_report(ws->admin->config.unread, &ws->unread);
+}
 
 void admin_websocket_free(struct admin_websocket *ws)
 {
@@ -54,6 +64,7 @@ void admin_websocket_free(struct admin_websocket *ws)
     }
     buf_release(&ws->line);
     buf_release(&ws->out);
+    websocket_count_unread(ws);
     free(ws);
 }
 
@@ -72,6 +83,7 @@ static void send_frame(struct admin_websocket *ws, uint8_t opcode,
 {
     if (!ws->is_closing) {
         frame_encode(&ws->out, opcode, payload);
+        websocket_count_unread(ws);
         conn_want_flush(ws->conn);
     }
 }
@@ -103,7 +115,7 @@ static void admin_websocket_on_body(void *ctx, struct slice data)
         }
         if (end) {
             send_frame(ws, FRAME_OPCODE_TEXT, buf_slice(&ws->line));
-            ws->line.size = 0;
+            buf_release(&ws->line);
         }
         data = slice_from(data, end ? size + 1 : size);
     }
@@ -159,7 +171,16 @@ static void on_frame(struct admin_websocket *ws, enum frame_kind kind,
         admin_websocket_on_message(ws, payload);
         break;
     case FRAME_PING:
-        send_frame(ws, FRAME_OPCODE_PONG, payload);
+        /* RFC 6455, 5.5.3: only the latest ping needs a response. */
+        if (ws->out.size <= ADMIN_OUT_HIGH) {
+            send_frame(ws, FRAME_OPCODE_PONG, payload);
+        } else {
+            ws->owes_pong = true;
+            ws->pong_size = (uint8_t)payload.size;
+            if (payload.size) {
+                memcpy(ws->pong, payload.data, payload.size);
+            }
+        }
         break;
     case FRAME_CLOSE: /* echo the close code */
         send_frame(ws, FRAME_OPCODE_CLOSE,
@@ -203,6 +224,16 @@ static bool admin_websocket_on_flush(void *ctx, struct buf *out)
         ws->out.size < NET_FLUSH_BYTES ? ws->out.size : NET_FLUSH_BYTES;
     buf_append(out, ws->out.data, size);
     buf_consume(&ws->out, size);
+    ws->sent_bytes += size;
+    if (ws->owes_pong && ws->out.size <= ADMIN_OUT_HIGH && !ws->is_closing) {
+        ws->owes_pong = false;
+        frame_encode(&ws->out, FRAME_OPCODE_PONG,
+                     slice_of(ws->pong, ws->pong_size));
+    }
+    if (ws->out.size == 0) {
+        buf_release(&ws->out);
+        websocket_count_unread(ws);
+    }
     if (ws->is_paused && ws->out.size <= ADMIN_OUT_LOW && ws->call) {
         ws->is_paused = false;
         gateway_pause(ws->call, false);
@@ -374,5 +405,23 @@ void admin_websocket_stop_all(struct admin *a)
         conn_set_handler(ws->conn, NULL, NULL);
         conn_close(ws->conn, false);
         end_websocket(ws);
+    }
+}
+
+void admin_websocket_check_unread(struct admin *a)
+{
+    struct unread *u = a->config.unread;
+    if (unread_has_room(u)) {
+        return;
+    }
+    list_each(it, next, &a->websockets)
+    {
+        struct admin_websocket *ws =
+            container_of(it, struct admin_websocket, link);
+        if (unread_is_stalled(u, &ws->unread, ws->sent_bytes)) {
+            unread_log_closed(u, conn_remote(ws->conn), ws->unread.bytes);
+            ws->is_closing = true;
+            conn_close(ws->conn, false);
+        }
     }
 }

@@ -19,9 +19,11 @@ struct observer {
     struct replica_read read;
     bool reading;
     struct watch_stream *watch;
-    bool any;        /* the whole prefix is watched, until the first put */
-    bool over;       /* the current watch is finished */
-    struct buf next; /* the key to watch next; empty: search for the leader */
+    bool any;  /* the whole prefix is watched, until the first put */
+    bool over; /* the current watch is finished */
+    /* The key to watch next, in `next_events`; NULL: search for the leader. */
+    struct slice next;
+    struct bytes *next_events;
     int64_t next_revision;
     struct api_wait wake;
 };
@@ -70,7 +72,8 @@ static struct event api_observe_decode(struct slice message)
     return e;
 }
 
-static void api_observe_take_event(struct observer *o, const struct event *e)
+static void api_observe_take_event(struct observer *o, struct bytes *events,
+                                   const struct event *e)
 {
     if (!e->deleted) {
         send_kv(o, e->mod_revision, e->kv);
@@ -78,8 +81,8 @@ static void api_observe_take_event(struct observer *o, const struct event *e)
     if (o->any && !e->deleted) {
         o->over = true;
         o->next_revision = e->mod_revision + 1;
-        /* Keys are far below the buffer's limit. */
-        buf_append_slice(&o->next, e->key);
+        o->next = e->key;
+        o->next_events = bytes_ref(events);
     } else if (!o->any && e->deleted) {
         o->over = true;
     }
@@ -104,7 +107,7 @@ static bool api_observe_emit(void *ctx, const struct watch_response *r)
     while (!o->over && proto_next(&rest, &f) > 0) {
         if (f.number == WATCH_RESPONSE_EVENTS && f.wire == PROTO_BYTES) {
             struct event e = api_observe_decode(f.bytes);
-            api_observe_take_event(o, &e);
+            api_observe_take_event(o, r->events, &e);
         }
     }
     o->over = o->over || r->canceled;
@@ -175,16 +178,16 @@ static bool api_observe_go_on(struct api_wait *w)
 {
     struct observer *o = container_of(w, struct observer, wake);
     api_observe_stop_watching(o);
-    if (o->next.size == 0) {
+    if (o->next_events == NULL) {
         api_observe_look(o);
         return true;
     }
-    struct buf key = o->next;
-    buf_init(&o->next, APPLY_BODY_BYTES_MAX);
-    struct watch_create one = {.key = buf_slice(&key),
+    struct bytes *events = o->next_events;
+    o->next_events = NULL;
+    struct watch_create one = {.key = o->next,
                                .start_revision = o->next_revision};
     api_observe_watch(o, &one, false);
-    buf_release(&key);
+    bytes_unref(events);
     return true;
 }
 
@@ -235,7 +238,6 @@ void api_observe(struct grpc_call *call, struct slice message)
     end[o->prefix.size - 1]++;
     o->end = slice_of(end, o->prefix.size);
     list_init(&o->wake.link);
-    buf_init(&o->next, APPLY_BODY_BYTES_MAX);
     stream->state = o;
     stream->recheck_user = api_observe_look_again;
     api_stream_set_user(stream);
@@ -253,7 +255,7 @@ void api_observe_end(struct grpc_call *call)
             replica_read_cancel(stream->api->config.replica, &o->read);
         }
         api_observe_stop_watching(o);
-        buf_release(&o->next);
+        bytes_unref(o->next_events);
         stream->state = NULL;
         free(o);
     }

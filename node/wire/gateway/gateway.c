@@ -73,6 +73,8 @@ void gateway_call_head(struct gateway_call *c, enum grpc_code code,
 void gateway_drop_body(struct gateway_call *c)
 {
     buf_release(&c->body);
+    free(c->scanner);
+    c->scanner = NULL;
     if (c->body_counted) {
         gateway_count_partial(c->gateway, &c->body_counted, 0);
     }
@@ -129,6 +131,9 @@ static void gateway_on_message(void *ctx, struct slice message)
     } else {
         c->json_err =
             pbjson_from_proto(c->route->response, message, &c->answer);
+        if (c->answer.size > GATEWAY_KEPT_BYTES) {
+            buf_trim(&c->answer); /* it is copied once more */
+        }
     }
 }
 

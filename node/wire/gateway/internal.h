@@ -64,11 +64,12 @@ struct gateway_call {
     const struct gateway_handler *handler;
     void *ctx;
     struct gateway_metadata metadata;
-    struct buf body;     /* not yet parsed */
-    size_t body_counted; /* see grpc_server_count_partial() */
-    struct buf answer;   /* JSON that is being written */
-    bool is_too_large;   /* the body was too large and is dropped */
-    bool is_body_bad;    /* a stream's body is not JSON; the rest is ignored */
+    struct buf body;                /* not yet parsed */
+    struct pbjson_scanner *scanner; /* of a stream's `body` */
+    size_t body_counted;            /* see grpc_server_count_partial() */
+    struct buf answer;              /* JSON that is being written */
+    bool is_too_large;              /* the body was too large and is dropped */
+    bool is_body_bad; /* a stream's body is not JSON; the rest is ignored */
     bool is_body_complete;
     int open_watches;  /* /v3/watch: created and not canceled */
     bool was_canceled; /* one of the watches was canceled */

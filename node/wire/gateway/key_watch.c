@@ -11,6 +11,8 @@
 
 /* Below the timeouts of proxies for a silent response: 50 s in Debian's
  * HAProxy, 60 s in nginx. */
+/* Room for the lines around an event, and for one `too_large`. */
+enum { EVENT_TEXT_BYTES = 512 };
 enum { HEARTBEAT_MS = 10000 };
 
 struct key_watch_event {
@@ -126,6 +128,17 @@ static void key_watch_begin_events(struct gateway_call *c)
     timer_start(k->timer, HEARTBEAT_MS, HEARTBEAT_MS);
 }
 
+/* The client would get the same revision again if it reconnected, so the id
+ * moves past it. */
+static void key_watch_end_too_large(struct gateway_call *c, int64_t revision)
+{
+    buf_printf(&c->answer, "event: too_large\ndata: {\"revision\":%lld}\n",
+               (long long)revision);
+    key_watch_end_event(c, revision, true);
+    key_watch_flush(c);
+    gateway_call_end(c, true);
+}
+
 static void key_watch_send_events(struct gateway_call *c, struct slice message)
 {
     struct buf *out = &c->answer;
@@ -144,6 +157,12 @@ static void key_watch_send_events(struct gateway_call *c, struct slice message)
             key_watch_end_event(c, last, e.pair.revision != last);
         }
         last = e.pair.revision;
+        /* JSON takes up to six bytes for one. */
+        if (6 * (e.pair.key.size + e.pair.value.size) + EVENT_TEXT_BYTES >
+            out->max - out->size) {
+            key_watch_end_too_large(c, last);
+            return;
+        }
         buf_printf(out, "event: %s\ndata: {", e.is_delete ? "delete" : "put");
         text_json_field(out, "key", e.pair.key);
         buf_printf(out, ",\"revision\":%lld", (long long)last);

@@ -21,14 +21,15 @@ static bool gateway_stream_is_watch(const struct gateway_call *c)
     return strcmp(c->route->path, "/v3/watch") == 0;
 }
 
-/* Sends the first JSON value of the body. 1: sent; 0: incomplete. */
-static int gateway_stream_send_next(struct gateway_call *c, bool is_end,
-                                    struct buf *why)
+/* Sends the first JSON value of `rest`, and removes it. 1: sent; 0: incomplete.
+ */
+static int gateway_stream_send_next(struct gateway_call *c, struct slice *rest,
+                                    bool is_end, struct buf *why)
 {
     struct slice value;
     size_t next = 0;
     struct buf *wire = &c->gateway->wire;
-    int rc = pbjson_scan(buf_slice(&c->body), is_end, &value, &next, why);
+    int rc = pbjson_scan_more(&c->scanner, *rest, is_end, &value, &next, why);
     if (rc != 1) {
         return rc;
     }
@@ -44,7 +45,7 @@ static int gateway_stream_send_next(struct gateway_call *c, bool is_end,
         gateway_stream_is_watch(c) &&
         gateway_stream_has_field(buf_slice(wire), WATCH_REQUEST_CREATE_REQUEST);
     grpc_client_send_bytes(c->rpc, buf_slice(wire));
-    buf_consume(&c->body, next);
+    *rest = slice_from(*rest, next);
     return 1;
 }
 
@@ -65,9 +66,13 @@ static bool gateway_stream_end_if_unwatched(struct gateway_call *c)
 void gateway_stream_body(struct gateway_call *c, bool is_end)
 {
     struct buf why = BUF_INIT(64 << 10);
+    struct slice rest = buf_slice(&c->body);
     int rc = 1;
     while (rc == 1 && !c->is_body_bad && !c->is_too_large) {
-        rc = gateway_stream_send_next(c, is_end, &why);
+        rc = gateway_stream_send_next(c, &rest, is_end, &why);
+    }
+    if (rest.size < c->body.size) {
+        buf_consume(&c->body, c->body.size - rest.size);
     }
     /* If the rest of the body is not JSON, a keep-alive ends as if the body
      * were complete. A watch continues with the earlier requests; without any

@@ -8,6 +8,14 @@
 
 enum { GZIP_WINDOW = 15 + 16, GROW = 16 << 10 };
 
+void grpc_gzip_renew(struct grpc_server *s)
+{
+    if (s->gzip_pass_ns != loop_pass_ns(s->loop)) {
+        s->gzip_pass_ns = loop_pass_ns(s->loop);
+        s->gzip_bytes = s->swollen_bytes = 0;
+    }
+}
+
 int grpc_gzip_pack(const struct slice *parts, size_t count, struct buf *out)
 {
     z_stream z = {0};

@@ -164,8 +164,9 @@ struct grpc_server {
     uint32_t call_count; /* calls in use */
     size_t partial_bytes;
     size_t partial_bytes_max;
-    /* The bytes that were compressed in the pass that began at this time. */
+    /* The work of gzip in the pass that began at this time. */
     size_t gzip_bytes;
+    size_t swollen_bytes; /* see grpc_receive_inflate() */
     uint64_t gzip_pass_ns;
     struct timer *trim_timer;
     bool is_trimming;
@@ -214,6 +215,8 @@ void grpc_call_settle_at(struct grpc_call *c, enum grpc_code code,
 void grpc_call_end(struct grpc_call *c); /* calls on_end, once */
 void grpc_call_trim(struct grpc_server *s, uint32_t keep);
 void grpc_call_trim_slowly(void *server);
+/* Sets the counts of gzip to 0 in a new pass of the loop. */
+void grpc_gzip_renew(struct grpc_server *s);
 /* grpc_server_count_partial() for the call's buffers. */
 bool grpc_call_count_partial(struct grpc_call *c);
 /* Reports the start and calls the interceptor. False: the call is finished. */

@@ -108,14 +108,26 @@ void grpc_call_resume(struct grpc_call *c)
     }
 }
 
+/* A pass reads a limited number of bytes, but these may inflate a thousandfold.
+ * So what messages have beyond an ordinary ratio is limited too. */
 static void grpc_receive_inflate(struct grpc_call *c, struct slice message)
 {
+    enum { RATIO = 16, SMALL_BYTES = 4 << 10, SWOLLEN_BYTES_MAX = 32 << 20 };
+    struct grpc_server *s = c->server;
     const char *why = NULL;
-    uint32_t max = c->server->config.message_bytes_max;
+    uint32_t max = s->config.message_bytes_max;
+    size_t ordinary = RATIO * message.size + SMALL_BYTES;
+    grpc_gzip_renew(s);
+    bool is_rationed = s->swollen_bytes > SWOLLEN_BYTES_MAX && ordinary < max;
     buf_release(&c->inflated);
-    c->inflated.max = max;
+    c->inflated.max = is_rationed ? ordinary : max;
     int err = grpc_gzip_unpack(message, &c->inflated, &why);
-    if (err == ERR_TOO_LARGE) {
+    s->swollen_bytes +=
+        c->inflated.size > ordinary ? c->inflated.size - ordinary : 0;
+    if (err == ERR_TOO_LARGE && is_rationed) {
+        grpc_finish(c, GRPC_RESOURCE_EXHAUSTED,
+                    "grpc: too many highly compressed messages at once");
+    } else if (err == ERR_TOO_LARGE) {
         grpc_finish(c, GRPC_RESOURCE_EXHAUSTED,
                     arena_printf(&c->arena,
                                  "grpc: received message after "
@@ -156,13 +168,15 @@ static void grpc_receive_deliver(struct grpc_call *c, uint8_t flag,
     }
 }
 
-/* After a message. The only one of a call stays in its buffer. */
+/* After a message. The only one of a call stays in its buffer, unless it was
+ * rejected. */
 static void grpc_receive_drop_buffers(struct grpc_call *c)
 {
     enum { KEPT_BYTES = 1 << 10 };
-    if (grpc_receive_is_single(c)) {
+    if (grpc_receive_is_single(c) && c->is_begun) {
         c->is_delivered = c->server->front == NULL;
     } else {
+        c->message = (struct slice){NULL, 0};
         buf_release(&c->inflated);
         buf_reset(&c->reader.body, KEPT_BYTES);
     }

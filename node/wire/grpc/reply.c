@@ -113,10 +113,7 @@ static bool grpc_reply_takes_gzip(struct grpc_call *c, size_t size)
     if (!c->is_gzip) {
         return false;
     }
-    if (s->gzip_pass_ns != loop_pass_ns(s->loop)) {
-        s->gzip_pass_ns = loop_pass_ns(s->loop);
-        s->gzip_bytes = 0;
-    }
+    grpc_gzip_renew(s);
     bool fits = s->gzip_bytes + size <= PASS_BYTES_MAX;
     s->gzip_bytes += fits ? size : 0;
     return fits;

@@ -28,6 +28,13 @@ enum {
  */
 int pbjson_scan(struct slice text, bool is_end, struct slice *ret_value,
                 size_t *ret_next, struct buf *why);
+/* The same for a text that grows. While the value is incomplete, *kept has the
+ * progress, so that no byte is scanned twice. It is NULL at first; the caller
+ * frees it with free(). */
+struct pbjson_scanner;
+int pbjson_scan_more(struct pbjson_scanner **kept, struct slice text,
+                     bool is_end, struct slice *ret_value, size_t *ret_next,
+                     struct buf *why);
 
 /*
  * Appends the protobuf encoding of the message that `value` describes (one JSON

@@ -6,7 +6,10 @@
  */
 #include <stdio.h>
 
+#include <stdlib.h>
+
 #include "base/err.h"
+#include "base/mem.h"
 #include "pbjson.h"
 
 enum state {
@@ -30,7 +33,7 @@ enum state {
     EXPONENT_DIGITS,
 };
 
-struct scanner {
+struct pbjson_scanner {
     enum state state;
     uint32_t depth;
     uint32_t hex;
@@ -39,10 +42,11 @@ struct scanner {
     const char *literal; /* rest of the literal that is being read */
     const char *literal_name;
     struct buf *why;
+    size_t start, at; /* of the value, and of the next byte */
     uint8_t is_object[PBJSON_NESTING_MAX / 8 + 1]; /* one bit for each level */
 };
 
-static bool pbjson_scan_in_object(const struct scanner *s)
+static bool pbjson_scan_in_object(const struct pbjson_scanner *s)
 {
     return s->depth && (s->is_object[s->depth / 8] >> (s->depth % 8) & 1);
 }
@@ -66,7 +70,8 @@ static void pbjson_scan_put_quoted(struct buf *b, uint8_t c)
     }
 }
 
-static int pbjson_scan_fail(struct scanner *s, uint8_t c, const char *where)
+static int pbjson_scan_fail(struct pbjson_scanner *s, uint8_t c,
+                            const char *where)
 {
     buf_append_str(s->why, "invalid character ");
     pbjson_scan_put_quoted(s->why, c);
@@ -74,7 +79,7 @@ static int pbjson_scan_fail(struct scanner *s, uint8_t c, const char *where)
     return ERR_INVALID;
 }
 
-static int pbjson_scan_open_level(struct scanner *s, bool is_object)
+static int pbjson_scan_open_level(struct pbjson_scanner *s, bool is_object)
 {
     if (s->depth == PBJSON_NESTING_MAX) {
         buf_append_str(s->why, "exceeded max depth");
@@ -88,19 +93,19 @@ static int pbjson_scan_open_level(struct scanner *s, bool is_object)
     return 0;
 }
 
-static void pbjson_scan_end_value(struct scanner *s)
+static void pbjson_scan_end_value(struct pbjson_scanner *s)
 {
     s->state = AFTER_VALUE;
     s->is_over = s->depth == 0;
 }
 
-static void pbjson_scan_close_level(struct scanner *s)
+static void pbjson_scan_close_level(struct pbjson_scanner *s)
 {
     s->depth--;
     pbjson_scan_end_value(s);
 }
 
-static int pbjson_scan_begin_literal(struct scanner *s, const char *name)
+static int pbjson_scan_begin_literal(struct pbjson_scanner *s, const char *name)
 {
     s->literal_name = name;
     s->literal = name + 1;
@@ -108,7 +113,7 @@ static int pbjson_scan_begin_literal(struct scanner *s, const char *name)
     return 0;
 }
 
-static int pbjson_scan_begin_value(struct scanner *s, uint8_t c)
+static int pbjson_scan_begin_value(struct pbjson_scanner *s, uint8_t c)
 {
     switch (c) {
     case '{':
@@ -140,7 +145,8 @@ static int pbjson_scan_begin_value(struct scanner *s, uint8_t c)
     }
 }
 
-static int pbjson_scan_begin_key(struct scanner *s, uint8_t c, bool may_close)
+static int pbjson_scan_begin_key(struct pbjson_scanner *s, uint8_t c,
+                                 bool may_close)
 {
     if (c == '}' && may_close) {
         pbjson_scan_close_level(s);
@@ -155,7 +161,7 @@ static int pbjson_scan_begin_key(struct scanner *s, uint8_t c, bool may_close)
     return 0;
 }
 
-static int pbjson_scan_after_value(struct scanner *s, uint8_t c)
+static int pbjson_scan_after_value(struct pbjson_scanner *s, uint8_t c)
 {
     bool is_object = pbjson_scan_in_object(s);
     if (c == ',') {
@@ -170,7 +176,7 @@ static int pbjson_scan_after_value(struct scanner *s, uint8_t c)
     return 0;
 }
 
-static int pbjson_scan_in_string(struct scanner *s, uint8_t c)
+static int pbjson_scan_in_string(struct pbjson_scanner *s, uint8_t c)
 {
     if (c == '"') {
         if (s->is_key) {
@@ -186,7 +192,7 @@ static int pbjson_scan_in_string(struct scanner *s, uint8_t c)
     return 0;
 }
 
-static int pbjson_scan_in_escape(struct scanner *s, uint8_t c)
+static int pbjson_scan_in_escape(struct pbjson_scanner *s, uint8_t c)
 {
     if (c == 'u') {
         s->hex = 0;
@@ -199,7 +205,7 @@ static int pbjson_scan_in_escape(struct scanner *s, uint8_t c)
     return 0;
 }
 
-static int pbjson_scan_in_hex(struct scanner *s, uint8_t c)
+static int pbjson_scan_in_hex(struct pbjson_scanner *s, uint8_t c)
 {
     bool is_hex = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') ||
                   (c >= 'A' && c <= 'F');
@@ -212,7 +218,7 @@ static int pbjson_scan_in_hex(struct scanner *s, uint8_t c)
     return 0;
 }
 
-static int pbjson_scan_in_literal(struct scanner *s, uint8_t c)
+static int pbjson_scan_in_literal(struct pbjson_scanner *s, uint8_t c)
 {
     if (c != (uint8_t)*s->literal) {
         char where[64];
@@ -237,7 +243,7 @@ static bool pbjson_scan_is_digit(uint8_t c)
 }
 
 /* 1: the number is complete, and the byte is not part of it. */
-static int pbjson_scan_in_number(struct scanner *s, uint8_t c)
+static int pbjson_scan_in_number(struct pbjson_scanner *s, uint8_t c)
 {
     switch (s->state) {
     case MINUS:
@@ -283,7 +289,7 @@ static int pbjson_scan_in_number(struct scanner *s, uint8_t c)
 }
 
 /* 0: the byte is consumed; 1: the value ended before this byte. */
-static int pbjson_scan_step(struct scanner *s, uint8_t c)
+static int pbjson_scan_step(struct pbjson_scanner *s, uint8_t c)
 {
     if (s->state >= MINUS) {
         int rc = pbjson_scan_in_number(s, c);
@@ -329,23 +335,23 @@ static int pbjson_scan_step(struct scanner *s, uint8_t c)
     }
 }
 
-static bool pbjson_scan_is_complete_number(const struct scanner *s)
+static bool pbjson_scan_is_complete_number(const struct pbjson_scanner *s)
 {
     return s->depth == 0 &&
            (s->state == ZERO || s->state == DIGITS || s->state == FRACTION ||
             s->state == EXPONENT_DIGITS);
 }
 
-int pbjson_scan(struct slice text, bool is_end, struct slice *ret_value,
-                size_t *ret_next, struct buf *why)
+static int pbjson_scan_on(struct pbjson_scanner *s, struct slice text,
+                          bool is_end, struct slice *ret_value,
+                          size_t *ret_next)
 {
-    struct scanner s = {.state = BEGIN_VALUE, .why = why};
-    size_t start = 0, at;
-    while (start < text.size && pbjson_scan_is_blank(text.data[start])) {
-        start++;
+    while (s->at == s->start && s->at < text.size &&
+           pbjson_scan_is_blank(text.data[s->at])) {
+        s->start = ++s->at;
     }
-    for (at = start; at < text.size && !s.is_over; at++) {
-        int rc = pbjson_scan_step(&s, text.data[at]);
+    for (; s->at < text.size && !s->is_over; s->at++) {
+        int rc = pbjson_scan_step(s, text.data[s->at]);
         if (rc < 0) {
             return rc;
         }
@@ -353,15 +359,35 @@ int pbjson_scan(struct slice text, bool is_end, struct slice *ret_value,
             break;
         }
     }
-    if (s.is_over ||
-        (is_end && at > start && pbjson_scan_is_complete_number(&s))) {
-        *ret_value = slice_of(text.data + start, at - start);
-        *ret_next = at;
+    bool is_cut = is_end && s->at > s->start;
+    if (s->is_over || (is_cut && pbjson_scan_is_complete_number(s))) {
+        *ret_value = slice_of(text.data + s->start, s->at - s->start);
+        *ret_next = s->at;
         return 1;
     }
-    if (is_end && at > start) {
-        buf_append_str(why, "unexpected EOF");
+    if (is_cut) {
+        buf_append_str(s->why, "unexpected EOF");
         return ERR_INVALID;
     }
     return 0;
+}
+
+int pbjson_scan(struct slice text, bool is_end, struct slice *ret_value,
+                size_t *ret_next, struct buf *why)
+{
+    struct pbjson_scanner s = {.state = BEGIN_VALUE, .why = why};
+    return pbjson_scan_on(&s, text, is_end, ret_value, ret_next);
+}
+
+int pbjson_scan_more(struct pbjson_scanner **kept, struct slice text,
+                     bool is_end, struct slice *ret_value, size_t *ret_next,
+                     struct buf *why)
+{
+    struct pbjson_scanner s =
+        *kept ? **kept : (struct pbjson_scanner){.state = BEGIN_VALUE};
+    s.why = why;
+    int rc = pbjson_scan_on(&s, text, is_end, ret_value, ret_next);
+    free(*kept);
+    *kept = rc == 0 && text.size ? mem_dup(&s, sizeof s) : NULL;
+    return rc;
 }

@@ -148,6 +148,36 @@ b64() {
     node_healthy 1
 }
 
+anonymous_kib() {
+    awk '/^RssAnon/ { print $2 }' "/proc/$(<"$DIR/1.pid")/status"
+}
+
+@test "pings of a client that does not read take no memory" {
+    local before
+    before=$(anonymous_kib)
+    ws_open /v3/watch
+    python3 -c 'import sys
+sys.stdout.buffer.write((b"\x89\xfd\0\0\0\0" + b"p" * 125) * 1000000)' >&"$WS"
+    (($(anonymous_kib) - before < 30000))
+}
+
+@test "a socket keeps no memory of an event that it has sent" {
+    local i before fds=()
+    for i in $(seq 40); do
+        ws_open /v3/watch
+        ws_frame 81 "{\"create_request\":{\"key\":\"$(b64 large)\"}}"
+        came='' ws_until '*"created":true*'
+        fds+=("$WS")
+    done
+    before=$(anonymous_kib)
+    head -c 1400000 /dev/zero | tr '\0' v | ctl put large
+    for i in "${fds[@]}"; do head -c 1860000 <&"$i" >/dev/null; done
+    has_shrunk() { (($(anonymous_kib) - before < 40000)); }
+    wait_for 60 has_shrunk
+    for i in "${fds[@]}"; do exec {i}>&-; done
+    WS=
+}
+
 @test "sockets that hang up, or stay open when the member stops" {
     local i fds=()
     for i in $(seq 1 40); do

@@ -342,3 +342,37 @@ put ${1}1 $(text 500)
     ctl undo --prefix /a/ --from a.db --yes
     uses 1 /a/ "2009000 1000"
 }
+
+# Whether a user may attach a key to a lease can change before the Txn is applied.
+@test "a Txn that names the lease of another user is checked against its quota" {
+    local lease token
+    cluster_init 1 --bcrypt-cost 4
+    cluster_start
+    add_people
+    as_root quota set app/ --bytes 5
+    lease=$(as_root lease grant 100 | awk '{ print $2 }')
+    as_root put secret 1 --lease "$lease"
+    token=$(curl -s "$(node_url 1)/v3/auth/authenticate" \
+        -d '{"name": "ann", "password": "ann-canary"}' | jq -r .token)
+    has "$(curl -s -H "Authorization: $token" "$(node_url 1)/v3/kv/txn" -d "{
+        \"success\": [{\"request_put\": {\"key\": \"$(printf app/long | base64)\"}}],
+        \"failure\": [{\"request_put\": {\"key\": \"$(printf app/ | base64)\",
+            \"lease\": \"$((16#$lease))\"}}]}")" "is exceeded"
+}
+
+@test "an event stream says that a revision is too large" {
+    local i puts=()
+    cluster_init 1
+    ulimit -S -d 524288
+    cluster_start
+    # Each byte takes six in JSON.
+    for i in $(seq 12); do
+        head -c 1000000 /dev/zero | tr '\0' '\1' | ctl put "a/$i"
+        puts+=("{\"request_put\": {\"key\": \"$(printf "a/%s" "$i" | base64)\", \"ignore_value\": true}}")
+    done
+    background events curl -sN --max-time 300 -H 'Accept: text/event-stream' "$(node_url 1)/kv/a/"
+    wait_for 30 grep -q '^id: ' "$DIR/events.log"
+    curl -sf "$(node_url 1)/v3/kv/txn" -d "{\"success\": [$(IFS=,; echo "${puts[*]}")]}"
+    wait_for 60 grep -q '^event: too_large' "$DIR/events.log"
+    sed -n 's/^data: //p' "$DIR/events.log" | jq -e .revision
+}

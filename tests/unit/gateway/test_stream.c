@@ -1,6 +1,8 @@
 /* Streaming calls over HTTP. */
 #include "harness.h"
 
+#include "gateway/internal.h"
+
 static void watch(void **state)
 {
     static const char body[] = "{\"create_request\":{}} "
@@ -31,6 +33,27 @@ static void watch(void **state)
     assert_string_equal((char *)a.body.data,
                         "{\"error\":{\"code\":14,\"message\":\"etcdserver: no "
                         "leader\",\"grpc_code\":14,\"http_code\":503}}\n");
+    done(&a);
+}
+
+/* Scanning the body again for each byte would not end within the time of a
+ * test. */
+static void a_long_request_byte_by_byte(void **state)
+{
+    struct answer a;
+    begin(&a, "POST", "/v3/watch", no_headers);
+    struct buf *body = &a.call->body;
+    body->max = 1 << 20;
+    gateway_body(a.call, slice_str("{\"create_request\":{\"unknown\":\""));
+    while (body->size < body->max - 10) {
+        gateway_body(a.call, slice_str("}"));
+    }
+    gateway_body(a.call, slice_str("\"}}"));
+    while (a.body.size == 0) {
+        turn();
+    }
+    assert_int_equal(a.status, 200);
+    gateway_cancel(a.call);
     done(&a);
 }
 
@@ -175,6 +198,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(watch),
+        T(a_long_request_byte_by_byte),
         T(answer_ends_with_last_watch),
         T(answer_ends_with_body),
         T(cancel_stream),

@@ -2,6 +2,7 @@
 #include "harness.h"
 
 #include <sys/resource.h>
+#include <zlib.h>
 
 #include "grpc/internal.h"
 
@@ -304,6 +305,40 @@ static void only_small_responses_are_compressed(void **state)
     }
 }
 
+/* The requests are small enough to arrive in one pass of the loop. */
+static void highly_compressed_requests_are_rationed(void **state)
+{
+    enum { N = 24 };
+    static const uint8_t zeros[MESSAGE_MAX - 10];
+    const char *const headers[] = {
+        ":method",    "POST", ":scheme", "http",          ":path", "/t.T/Fail",
+        ":authority", "x",    TYPE,      "grpc-encoding", "gzip",  NULL};
+    struct fixture *f = *state;
+    struct exchange x[N];
+    uint8_t packed[4096];
+    z_stream z = {.next_in = (Bytef *)(uintptr_t)zeros,
+                  .avail_in = sizeof zeros,
+                  .next_out = packed,
+                  .avail_out = sizeof packed};
+    deflateInit2(&z, Z_BEST_COMPRESSION, Z_DEFLATED, 15 + 16, 8,
+                 Z_DEFAULT_STRATEGY);
+    assert_int_equal(deflate(&z, Z_FINISH), Z_STREAM_END);
+    deflateEnd(&z);
+    spin(f);
+    for (int i = 0; i < N; i++) {
+        begin_with(f, &x[i], headers);
+        message(&x[i], 1, packed, z.total_out);
+        done(&x[i]);
+    }
+    run(f);
+    assert_string_not_equal(x[0].message, x[N - 1].message);
+    assert_string_equal(x[N - 1].message,
+                        "grpc: too many highly compressed messages at once");
+    for (int i = 0; i < N; i++) {
+        buf_release(&x[i].body);
+    }
+}
+
 /* A few bytes on the wire: HPACK repeats an earlier value by its index. */
 static void long_heads_are_bounded(void **state)
 {
@@ -377,6 +412,7 @@ int main(void)
         TEST(partial_messages_are_bounded),
         TEST(idle_streams_are_bounded),
         TEST(small_messages_have_a_reserve),
+        TEST(highly_compressed_requests_are_rationed),
         TEST(complete_messages_no_longer_count),
         TEST(long_heads_are_bounded),
     };
