@@ -104,18 +104,6 @@ const char *node_history_text(void *ctx)
     return n->history->text;
 }
 
-/* Whether a member's inherited data is that of an earlier cluster with the same
- * ids: it ends before this history's restore, or its owner is one of the first
- * members and has never started here. */
-static bool history_is_left_over(const struct node *n, uint64_t from,
-                                 int64_t revision)
-{
-    return node_history_id(n) &&
-           (revision < n->state.restored_revision ||
-            (!history_has_started(n, from) &&
-             members_cluster_id(&n->members) == n->cluster_id));
-}
-
 static struct history_sender *history_find_sender(struct node *n, uint64_t id)
 {
     struct node_history *h = history_of(n);
@@ -187,12 +175,14 @@ enum peer_history node_history_compare(void *ctx, uint64_t from,
     struct history_sender *s = history_find_sender(n, from);
     is_accepted |= s && s->has_accepted && s->history.id == other.id;
     bool is_inherited = !other.id && !other.parting_revision && other.parent;
+    /* Data that ends before this history's restore is of an earlier cluster
+     * with the same ids. */
     bool is_left_over =
-        is_inherited && history_is_left_over(n, from, (int64_t)other.parent);
+        is_inherited && (int64_t)other.parent < n->state.restored_revision;
     other.parent = is_inherited ? 0 : other.parent;
     /* Only the others can tell whether this member's data is left over. */
-    if (other.id && !is_accepted && history_is_inherited(n) &&
-        !history_has_accepted(n, other.id)) {
+    if (other.id && other.parting_revision && !is_accepted &&
+        history_is_inherited(n) && !history_has_accepted(n, other.id)) {
         return PEER_HISTORY_OTHER;
     }
     if (!is_left_over &&

@@ -366,14 +366,15 @@ refuses() { # REASON FLAG...
 }
 
 # Replaces an etcd cluster by a restore of image.db on some of its hosts.
-restore_on() { # "MEMBER..." [FLAG...]
+restore_on() { # "MEMBER..."
     local i
     for i in $1; do
         mv "$DIR/$i.data" "$DIR/$i.old"
         "$COFRECTL" snapshot restore image.db --data-dir "$DIR/$i.data" \
             --name "m$i" --initial-cluster "$(<"$DIR/initial")" \
             --initial-cluster-token "$(<"$DIR/token")" \
-            --initial-advertise-peer-urls "$(peer_url "$i")" "${@:2}"
+            --initial-advertise-peer-urls "$(peer_url "$i")" \
+            --bump-revision 1000 --mark-compacted
         echo "$COFRE" >"$DIR/$i.as"
         run_member "$i"
     done
@@ -411,7 +412,7 @@ the_third_host_is_rejected() {
 
 @test "a restored cluster rejects a host that returns to the data directory of its etcd" {
     etcd_with_a_backup
-    restore_on "1 2 3" --bump-revision 1000 --mark-compacted
+    restore_on "1 2 3"
     node_stop 3
     rm -r "$DIR/3.data"
     mv "$DIR/3.old" "$DIR/3.data"
