@@ -159,6 +159,8 @@ static void forward_attempt(void *ctx)
     struct peer_exchange *x = node_fetch(
         n, &url, "POST", f->path, f->body ? "application/protobuf" : NULL,
         bytes_slice(f->body), left, forward_answered, f);
+    /* The keys of a lease are limited only by --max-write-work-bytes. */
+    peer_fetch_allow(x, INT32_MAX);
     if (f->token) {
         peer_fetch_field(x, "Authorization", f->token);
     }

@@ -79,6 +79,7 @@ int api_charge_begin(struct grpc_call *call, struct api_tenant *t)
 void api_released(struct api *a, const struct grpc_charge *charge)
 {
     struct api_tenant *t = charge->account;
+    api_room_release(a, charge);
     t->call_count--;
     t->call_bytes -= charge->bytes;
     a->tenants.call_bytes -= charge->bytes;

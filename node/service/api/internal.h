@@ -60,6 +60,7 @@ enum {
     API_KEEPALIVE_QUEUE_MAX = 4096,
     /* Requests of one stream that a follower forwards at a time. */
     API_KEEPALIVE_FORWARDS_MAX = 64,
+    API_FORWARDS_MAX = 256, /* those of all streams */
     API_SNAPSHOT_CHUNK = 32 << 10,
     API_SNAPSHOT_BATCH = 8, /* chunks prepared at a time */
     API_LEADERLESS_ELECTIONS = 3,

@@ -43,6 +43,8 @@ struct keepalive {
     bool is_held; /* grpc_call_hold() stops the client */
     bool half_closed;
     struct replica_read read;
+    struct api_wait turn; /* for forwarding a renewal */
+    bool has_turn;
 };
 
 static void api_keepalive_answer_renewal(struct renewal *r, int64_t ttl_s)
@@ -82,6 +84,22 @@ static void keepalive_end_renewal(struct renewal *r, int err, int64_t ttl_s)
 
 static void api_keepalive_forwarded(void *ctx, int err, int64_t ttl_s);
 
+static bool keepalive_take_turn(struct api_wait *w);
+
+/* False: the stream has to wait for its turn. */
+static bool keepalive_may_forward(struct keepalive *ka)
+{
+    const struct api_turns *turns = &ka->stream->api->turns;
+    bool may = ka->has_turn || (turns->forward_count < API_FORWARDS_MAX &&
+                                list_empty(&turns->queues[API_NEEDS_FORWARD]));
+    ka->has_turn = false;
+    if (!may && list_empty(&ka->turn.link)) {
+        api_turn_await(ka->stream->call, API_NEEDS_FORWARD, &ka->turn,
+                       keepalive_take_turn);
+    }
+    return may;
+}
+
 /* Forwards those of the first renewals in the queue that are not forwarded
  * yet. */
 static void keepalive_forward(struct keepalive *ka)
@@ -92,11 +110,13 @@ static void keepalive_forward(struct keepalive *ka)
     list_each(it, next, &ka->queue)
     {
         struct renewal *r = container_of(it, struct renewal, link);
-        if (count++ == API_KEEPALIVE_FORWARDS_MAX) {
+        if (count++ == API_KEEPALIVE_FORWARDS_MAX ||
+            (!r->is_forwarded && !keepalive_may_forward(ka))) {
             break;
         }
         if (!r->is_forwarded) {
             r->is_forwarded = true;
+            a->turns.forward_count++;
             r->revision = mvcc_revision(*a->mvcc);
             a->config.callbacks.forward_keepalive(
                 a->config.callbacks.ctx, r->id, api_keepalive_forwarded, r);
@@ -255,6 +275,10 @@ static void api_keepalive_forwarded(void *ctx, int err, int64_t ttl_s)
 {
     struct renewal *r = ctx;
     struct api_stream *s = r->stream;
+    r->api->turns.forward_count--;
+    if (!list_empty(&r->api->turns.queues[API_NEEDS_FORWARD])) {
+        api_later(r->api);
+    }
     if (!s) {
         free(r);
         return;
@@ -265,6 +289,20 @@ static void api_keepalive_forwarded(void *ctx, int err, int64_t ttl_s)
     if (r == keepalive_first(s->state)) {
         keepalive_run_queue(s);
     }
+}
+
+static bool keepalive_take_turn(struct api_wait *w)
+{
+    struct keepalive *ka = container_of(w, struct keepalive, turn);
+    /* If this member has become the leader, the queue may wait for something
+     * else. */
+    if (!list_empty(&ka->queue) && !ka->is_reading &&
+        list_empty(&keepalive_first(ka)->wait.link)) {
+        ka->has_turn = true;
+        keepalive_run_queue(ka->stream);
+        ka->has_turn = false;
+    }
+    return true;
 }
 
 static bool keepalive_poll(struct api_wait *w)
@@ -304,6 +342,7 @@ void api_keepalive(struct grpc_call *call, struct slice message)
         ka = s->state = arena_zalloc(grpc_call_arena(call), sizeof *ka);
         ka->stream = s;
         list_init(&ka->queue);
+        list_init(&ka->turn.link);
     }
     struct proto_field f;
     int64_t id = 0;
@@ -351,6 +390,9 @@ void api_keepalive_end(struct grpc_call *call)
 {
     struct api_stream *s = grpc_call_ctx(call);
     struct keepalive *ka = s->state;
+    if (ka) {
+        list_remove(&ka->turn.link);
+    }
     if (ka && ka->is_reading) {
         replica_read_cancel(s->api->config.replica, &ka->read);
     }

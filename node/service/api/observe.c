@@ -163,8 +163,7 @@ static void api_observe_look(struct observer *o)
     } else if (err) {
         grpc_finish(o->stream->call, GRPC_UNKNOWN,
                     "election: observe closed early");
-    } else if (!api_room_take(a, api_charged_tenant(o->stream->call),
-                              kv.encoded.size)) {
+    } else if (!api_room_take(o->stream->call, kv.encoded.size)) {
         api_turn_await(o->stream->call, API_NEEDS_MEMORY, &o->wake,
                        api_observe_go_on);
     } else {

@@ -14,7 +14,10 @@ struct read_call {
     struct api_call base;
     uint64_t auth_revision; /* its value when the call began */
     struct api_ranges ranges;
-    bool has_jobs;             /* the comparisons are over, the ranges begun */
+    bool has_jobs; /* the comparisons are over, the ranges begun */
+    /* It began while memory was short, and goes on only within its tenant's
+     * allowance. */
+    bool is_rationed;
     const Pb__TxnRequest *txn; /* NULL: the call is a Range */
     union {
         struct apply_compare_job compares;
@@ -131,7 +134,31 @@ static int api_read_on_loop(struct api *a, struct grpc_call *call,
     return err;
 }
 
-/* True: the call is answered, or an I/O thread has taken it over. */
+static void api_read_begin(struct api_call *c);
+static void api_read_keep_range(struct read_call *r);
+
+/* False: the read is given up, and begins again when there is memory. A sorted
+ * range cannot pause without a copy of the delta. */
+static bool api_read_fits_allowance(struct read_call *r)
+{
+    struct api_ranges *ranges = &r->ranges;
+    const struct apply_range_job *job =
+        ranges->at < ranges->count ? &ranges->jobs[ranges->at] : NULL;
+    uint64_t bytes = ranges->parts.size + ranges->body->size +
+                     (job ? apply_range_held_bytes(job) : 0);
+    if (!(job && job->lasts) && api_room_take(r->base.call, bytes)) {
+        return true;
+    }
+    api_room_take(r->base.call, 0);
+    api_read_keep_range(r);
+    api_read_release(&r->base);
+    buf_release(&r->base.out.body);
+    api_call_await(&r->base, API_NEEDS_MEMORY, api_read_begin);
+    return false;
+}
+
+/* True: the call is answered, waits for memory, or an I/O thread has taken it
+ * over. */
 static bool api_read_next_slice(struct read_call *r)
 {
     struct api *a = r->base.api;
@@ -140,12 +167,16 @@ static bool api_read_next_slice(struct read_call *r)
     int err = 0;
     if (!r->has_jobs) {
         err = api_read_begin_jobs(r);
-        if (r->has_jobs && api_hand_over(a, call, ranges)) {
+        if (r->has_jobs && !r->is_rationed && api_hand_over(a, call, ranges)) {
             return true;
         }
     }
     if (r->has_jobs) {
         err = api_read_on_loop(a, call, ranges);
+    }
+    if (err == 0 && r->is_rationed && r->has_jobs &&
+        !api_read_fits_allowance(r)) {
+        return true;
     }
     if (err == ERR_COMPACTED &&
         ranges->revision < mvcc_compact_revision(*a->mvcc)) {
@@ -184,6 +215,13 @@ static bool api_read_continue(struct api_wait *w)
     bool is_over = api_read_next_slice(r);
     api_work_end(a, is_work);
     return is_over;
+}
+
+static void api_read_continue_rationed(struct api_call *c)
+{
+    if (!api_read_next_slice(container_of(c, struct read_call, base))) {
+        api_call_await(c, API_NEEDS_TIME, api_read_continue_rationed);
+    }
 }
 
 /* ---- the first slice ---- */
@@ -235,6 +273,11 @@ static void api_read_serve(struct api_call *c)
         *body = a->scratch;
         a->scratch = empty;
     }
+    if (r->is_rationed) {
+        buf_trim(body);
+        api_call_await(c, API_NEEDS_TIME, api_read_continue_rationed);
+        return;
+    }
     /* A Range that has filled its short first slice gets a whole one at once,
      * unless other reads wait. */
     bool is_alone = list_empty(&a->reads);
@@ -248,40 +291,11 @@ static void api_read_serve(struct api_call *c)
     api_read_in_slices(a, &c->wait, api_read_continue);
 }
 
-/* While memory is short, a read is served only if it needs one slice and its
- * tenant has room for the response. */
-static bool api_read_serve_small(struct read_call *r)
-{
-    struct api *a = r->base.api;
-    struct grpc_call *call = r->base.call;
-    struct api_ranges *ranges = &r->ranges;
-    struct api_tenant *t = api_tenant_of(a, call);
-    if (t == NULL || api_read_authorize(r) != 0) {
-        return false;
-    }
-    ranges->body = &a->scratch;
-    api_read_take_revision(r);
-    bool is_served = api_read_begin_jobs(r) == 0 && r->has_jobs &&
-                     api_ranges_read_slice(ranges, *a->mvcc) == 0 &&
-                     ranges->at == ranges->count &&
-                     api_room_take(a, t, a->scratch.size);
-    if (is_served) {
-        api_respond_body(a, call, ranges->revision, ranges->body);
-    } else {
-        api_read_release(&r->base);
-    }
-    return is_served;
-}
-
 static void api_read_begin(struct api_call *c)
 {
     struct read_call *r = container_of(c, struct read_call, base);
-    if (unread_may_begin(c->api->config.unread)) {
-        api_read_serve(c);
-    } else if (!api_read_serve_small(r)) {
-        api_read_keep_range(r);
-        api_call_await(c, API_NEEDS_MEMORY, api_read_serve);
-    }
+    r->is_rationed = !unread_may_begin(c->api->config.unread);
+    api_read_serve(c);
 }
 
 /* ---- the methods ---- */

@@ -3,7 +3,8 @@
  *
  * While unread responses exceed their limit (base/unread.h), large ones wait.
  * The clients that cause this must not stop the others, so small responses are
- * still made, and each tenant has an allowance until the shortage ends.
+ * still made, and each tenant has an allowance for responses that it has not
+ * read yet.
  */
 #include "internal.h"
 
@@ -44,9 +45,14 @@ bool api_room_for_read(const struct api *a)
     return unread_may_begin(a->config.unread) && api_room_in_pass(a);
 }
 
-bool api_room_take(struct api *a, struct api_tenant *t, uint64_t bytes)
+bool api_room_take(struct grpc_call *call, uint64_t bytes)
 {
+    struct api *a = api_of(call);
+    struct grpc_charge *charge = grpc_call_charge(call);
+    struct api_tenant *t = charge->account;
     const struct unread *u = a->config.unread;
+    t->response_bytes -= charge->response_bytes;
+    charge->response_bytes = 0;
     if (bytes == 0 || unread_may_begin(u) ||
         (bytes <= SMALL_BYTES && unread_left(u) > 0)) {
         return true;
@@ -56,9 +62,24 @@ bool api_room_take(struct api *a, struct api_tenant *t, uint64_t bytes)
         t->shortage_bytes = 0;
     }
     a->passes.is_short = true;
-    bool fits = t->shortage_bytes + bytes <= API_RESPONSE_BYTES_MIN;
-    t->shortage_bytes += fits ? bytes : 0;
+    bool fits =
+        t->response_bytes + t->shortage_bytes + bytes <= API_RESPONSE_BYTES_MIN;
+    charge->response_bytes = fits ? bytes : 0;
+    t->response_bytes += charge->response_bytes;
     return fits;
+}
+
+/* Over HTTP, a response is still unread when its call is released. So above the
+ * ceiling the allowance returns only with the end of the shortage. */
+void api_room_release(struct api *a, const struct grpc_charge *charge)
+{
+    struct api_tenant *t = charge->account;
+    if (charge->response_bytes) {
+        t->response_bytes -= charge->response_bytes;
+        t->shortage_bytes +=
+            unread_left(a->config.unread) > 0 ? 0 : charge->response_bytes;
+        api_write_wake(a);
+    }
 }
 
 void api_room_end_pass(struct pass_hook *h)

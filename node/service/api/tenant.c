@@ -129,7 +129,7 @@ void api_tenants_tick(struct api *a, uint64_t now_ms)
         {
             struct api_tenant *t = container_of(it, struct api_tenant, in_all);
             if (atomic_load(&t->refs) > 1 || t->call_count || t->stream_count ||
-                t->writes.work || t->writes.queued_work ||
+                t->writes.work || !list_empty(&t->writes.queue) ||
                 t->writes.lease_count || !api_queues_are_idle(t->queues) ||
                 !fair_client_is_idle(&t->fair)) {
                 api_tenant_set_share(a, t);

@@ -34,7 +34,8 @@ enum { API_DELAYED_MS = 10000 };
 enum api_need {
     API_NEEDS_TIME,
     API_NEEDS_MEMORY,
-    API_NEEDS_HASHER, /* a thread that hashes passwords */
+    API_NEEDS_HASHER,  /* a thread that hashes passwords */
+    API_NEEDS_FORWARD, /* a connection to the leader, for a renewal */
     API_NEEDS,
 };
 
@@ -45,6 +46,7 @@ struct api_queue {
 
 struct api_turns {
     struct list queues[API_NEEDS];
+    uint32_t forward_count; /* renewals that the leader has not answered */
     uint32_t hashing_count; /* passwords that the threads have */
 };
 
@@ -65,11 +67,11 @@ struct api_tenant {
          * since no write was pending. */
         uint64_t work, added, largest;
         struct list queue, in_queued; /* the link in api_writes.tenants */
-        uint64_t queued_work;
-        int64_t lease_count; /* proposed grants */
+        int64_t lease_count;          /* proposed grants */
     } writes;
-    /* The tenant has used `shortage_bytes` of its allowance during the shortage
-     * with this number. */
+    /* Of its allowance, its open calls have `response_bytes`, and
+     * `shortage_bytes` are used up during the shortage with this number. */
+    uint64_t response_bytes;
     uint64_t shortage, shortage_bytes;
     struct table_link link;
     struct list in_all;
@@ -102,9 +104,9 @@ struct api_reserved {
 };
 
 struct api_writes {
-    uint64_t work, added, queued_work; /* sums over all tenants */
-    struct list tenants;               /* those whose queue is not empty */
-    bool is_running;                   /* `job` is scheduled */
+    uint64_t work, added; /* sums over all tenants */
+    struct list tenants;  /* those whose queue is not empty */
+    bool is_running;      /* `job` is scheduled */
     struct api_wait job;
 };
 
@@ -234,8 +236,10 @@ void api_room_spend(struct api *a, uint64_t work);
 bool api_room_in_pass(const struct api *a);
 /* The same, and there is memory for a response of any size. */
 bool api_room_for_read(const struct api *a);
-/* Whether the tenant may get a response of this size now, which then counts. */
-bool api_room_take(struct api *a, struct api_tenant *t, uint64_t bytes);
+/* Whether the call may get a response of this size now. It then counts for the
+ * tenant, in place of the call's earlier size. */
+bool api_room_take(struct grpc_call *call, uint64_t bytes);
+void api_room_release(struct api *a, const struct grpc_charge *charge);
 /* Call after entries were applied, whose work must not starve the reads. */
 void api_room_renew(struct api *a);
 void api_room_end_pass(struct pass_hook *h);

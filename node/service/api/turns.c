@@ -1,8 +1,8 @@
 /*
- * Reads that cannot begin now, because the pass of the loop has done enough
- * work or memory is short, and logins that wait for a thread. Each tenant has
- * its own queues, and the tenants take turns, so a read waits for one read of
- * each other tenant at most.
+ * Calls that cannot go on now, because the pass of the loop has done enough
+ * work, memory is short, or another limit of enum api_need is reached. Each
+ * tenant has its own queues, and the tenants take turns, so a call waits for
+ * one call of each other tenant at most.
  */
 #include "internal.h"
 
@@ -98,6 +98,9 @@ bool api_turns_give(struct api *a)
     while (a->turns.hashing_count < HASHING_MAX &&
            api_turn_give(a, API_NEEDS_HASHER)) {
     }
+    while (a->turns.forward_count < API_FORWARDS_MAX &&
+           api_turn_give(a, API_NEEDS_FORWARD)) {
+    }
     return !list_empty(&a->turns.queues[API_NEEDS_TIME]);
 }
 
@@ -132,7 +135,7 @@ void api_call_take_turn(struct api_call *c, void (*proceed)(struct api_call *c))
 bool api_call_take_room(struct api_call *c, uint64_t bytes,
                         void (*retry)(struct api_call *c))
 {
-    if (!api_room_take(c->api, api_charged_tenant(c->call), bytes)) {
+    if (!api_room_take(c->call, bytes)) {
         api_call_await(c, API_NEEDS_MEMORY, retry);
         return false;
     }

@@ -139,8 +139,6 @@ void api_write_dequeue(struct api_call *c)
     c->queued = NULL;
     apply_weigh_end(&q->weighing);
     list_remove(&q->link);
-    t->writes.queued_work -= q->shape.work;
-    c->api->writes.queued_work -= q->shape.work;
     if (list_empty(&t->writes.queue)) {
         list_remove(&t->writes.in_queued);
     }
@@ -197,7 +195,7 @@ static enum write_progress api_write_step(struct api_queued_write *q)
     bool fits = t->writes.work + work <= limit / LIGHT_DIVISOR ||
                 (work <= limit &&
                  a->writes.work + work <= limit + limit / UNWEIGHED_DIVISOR);
-    if (!fits || !api_room_take(a, t, g->bytes + unseen)) {
+    if (!fits || !api_room_take(c->call, g->bytes + unseen)) {
         return api_now_ms(a) < q->refuse_ms
                    ? WRITE_WAITS
                    : api_write_reject(q, API_TOO_MANY_REQUESTS);
@@ -265,12 +263,6 @@ static void api_write_enqueue(struct api_queued_write first)
     struct api_call *c = first.call;
     struct api *a = c->api;
     struct api_tenant *t = first.tenant;
-    uint64_t limit = a->config.write_work_max;
-    if (t->writes.queued_work >
-        (a->writes.queued_work > limit ? limit / LIGHT_DIVISOR : limit)) {
-        api_call_fail(c, API_TOO_MANY_REQUESTS);
-        return;
-    }
     struct arena *arena = grpc_call_arena(c->call);
     struct api_queued_write *q = c->queued = arena_alloc(arena, sizeof *q);
     *q = first;
@@ -290,8 +282,6 @@ static void api_write_enqueue(struct api_queued_write first)
         list_append(&a->writes.tenants, &t->writes.in_queued);
     }
     list_append(&t->writes.queue, &q->link);
-    t->writes.queued_work += q->shape.work;
-    a->writes.queued_work += q->shape.work;
     api_write_wake(a);
 }
 

@@ -234,7 +234,7 @@ void grpc_client_close(struct h2_stream *st, uint32_t code)
     /* The server resets the stream at the deadline, possibly before our timer
      * has fired. */
     if (code == NGHTTP2_CANCEL && c->deadline_ms &&
-        loop_clock_ms(c->channel->loop) >= c->deadline_ms) {
+        loop_now_ns(c->channel->loop) / 1000000 >= c->deadline_ms) {
         grpc_client_report(c, GRPC_ANSWERED, GRPC_DEADLINE_EXCEEDED,
                            "context deadline exceeded");
         return;

@@ -97,6 +97,8 @@ struct grpc_pages {
 struct grpc_charge {
     void *account; /* NULL: nobody */
     uint64_t bytes;
+    uint64_t
+        response_bytes; /* besides `bytes`; set only while memory is short */
 };
 
 struct grpc_server_config {

@@ -376,3 +376,15 @@ put ${1}1 $(text 500)
     wait_for 60 grep -q '^event: too_large' "$DIR/events.log"
     sed -n 's/^data: //p' "$DIR/events.log" | jq -e .revision
 }
+
+@test "a follower lists the keys of a large lease" {
+    local lease i name
+    cluster_init 3
+    cluster_start
+    lease=$(ctl lease grant 1000 | awk '{ print $2 }')
+    name=$(head -c 100000 /dev/zero | tr '\0' k)
+    for i in $(seq 180); do ctl put "$i$name" 1 --lease "$lease" >/dev/null; done
+    for i in 1 2 3; do
+        is 180 "$(ctl_on "$i" lease timetolive "$lease" --keys -w json | jq '.keys | length')"
+    done
+}

@@ -164,6 +164,32 @@ static void short_of_memory_streams_with_unread_responses_are_held(void **state)
     }
 }
 
+static void forwarded_renewals_take_turns(void **state)
+{
+    Pb__LeaseKeepAliveRequest k = PB__LEASE_KEEP_ALIVE_REQUEST__INIT;
+    lease_demote(fake.lessor);
+    fake.status.role = RAFT_FOLLOWER;
+    for (int i = 0; i < CALLS; i++) {
+        call_init(&calls[i], "/etcdserverpb.Lease/LeaseKeepAlive");
+        calls[i].address = i < CALLS - 1 ? "a" : "b";
+        assert_true(api_intercept(fake.api, &calls[i]));
+        for (k.id = i; k.id < i + 10; k.id++) {
+            call_pb(&calls[i], &k);
+        }
+    }
+    assert_int_equal(fake.forwarded_count, API_FORWARDS_MAX);
+    for (int i = 0; i < fake.forwarded_count; i++) {
+        fake_renewed(i, 0, 1);
+        api_later_fire(fake.api);
+        assert_true(i != 1 || fake.forwarded == CALLS - 1);
+        assert_in_range(fake.forwarded_count - i - 1, 0, API_FORWARDS_MAX);
+    }
+    for (int i = 0; i < CALLS; i++) {
+        assert_int_equal(calls[i].count, 10);
+    }
+    end_calls();
+}
+
 static void change_auth(const char *path, const void *request)
 {
     struct grpc_call c;
@@ -214,6 +240,7 @@ int main(void)
         TEST(the_keys_of_a_lease_wait_for_memory_in_turns),
         TEST(lists_of_leases_wait_for_memory_in_turns),
         TEST(open_calls_are_limited_for_each_tenant),
+        TEST(forwarded_renewals_take_turns),
         TEST(short_of_memory_streams_with_unread_responses_are_held),
         TEST(logins_take_turns_by_user_and_end_with_their_calls),
     };

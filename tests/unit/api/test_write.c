@@ -27,7 +27,7 @@ static int writes_set_up(void **state)
 static int writes_tear_down(void **state)
 {
     assert_int_equal(fake.api->writes.work, 0);
-    assert_int_equal(fake.api->writes.queued_work, 0);
+    assert_true(list_empty(&fake.api->writes.tenants));
     arena_release(&tx_arena);
     return world_free(state);
 }
@@ -248,16 +248,28 @@ static void short_of_memory_only_large_responses_wait(void **state)
 {
     struct grpc_call c, list, write;
     unread.used = unread.max + 1;
-    read_range(&list, "a", "n");
-    SEND(&write, "a", put("x", "1"), get("m", "n", 0), get("m", "n", 0));
+    SEND(&list, "a", get("m", "n", 0), get("m", "n", 0), get("m", "n", 0));
+    confirm_reads(0);
+    api_later_fire(fake.api);
+    SEND(&write, "a", put("x", "1"), get("m", "n", 0), get("m", "n", 0),
+         get("m", "n", 0));
+    apply_all_writes();
+    /* Responses count until they are read. */
+    static struct grpc_call open[100];
     int count = 0;
-    for (read_range(&c, "a", "m0200"); c.finished;
-         read_range(&c, "a", "m0200")) {
-        assert_in_range(++count, 0, 100);
+    for (bool is_served = true; is_served; count++) {
+        assert_in_range(count, 0, 99);
+        read_range(&open[count], "a", "m0200");
+        is_served = open[count].finished;
+    }
+    assert_true(count > 20);
+    while (count--) {
+        call_end(&open[count]);
+    }
+    for (int i = 0; i < 200; i++) {
+        read_range(&c, "a", "m0200");
         expect_and_end(&c, GRPC_OK);
     }
-    assert_true(count > 50);
-    call_end(&c);
     read_range(&c, "a", "");
     expect_and_end(&c, GRPC_OK);
 
@@ -278,6 +290,41 @@ static void short_of_memory_only_large_responses_wait(void **state)
     }
     expect_and_end(&list, GRPC_OK);
     expect_and_end(&write, GRPC_OK);
+}
+
+static void short_of_memory_long_reads_with_small_responses_end(void **state)
+{
+    struct grpc_call c;
+    unread.used = unread.max + 1;
+    for (int64_t revision = 0; revision <= 2 * KEYS; revision += 2 * KEYS) {
+        Pb__RequestOp *count = get("m", "n", revision);
+        count->request_range->count_only = true;
+        SEND(&c, "a", count, count, count);
+        confirm_reads(0);
+        api_later_fire(fake.api);
+        expect_and_end(&c, revision ? GRPC_OUT_OF_RANGE : GRPC_OK);
+    }
+}
+
+static void heavy_revocations_wait_and_are_not_rejected(void **state)
+{
+    enum { LEASES = 10 };
+    struct grpc_call calls[LEASES];
+    fake.api->config.write_work_max = 4 * (KEYS / LEASES) * ROW;
+    for (int i = 0; i < KEYS; i++) {
+        lease_grant(fake.lessor, 1 + i % LEASES, 60, 0, &(int64_t){0});
+        lease_attach(fake.lessor, 1 + i % LEASES,
+                     slice_str(arena_printf(&tx_arena, "m%04d", i)));
+    }
+    Pb__LeaseRevokeRequest q = PB__LEASE_REVOKE_REQUEST__INIT;
+    for (q.id = 1; q.id <= LEASES; q.id++) {
+        call_init(&calls[q.id - 1], "/etcdserverpb.Lease/LeaseRevoke");
+        call_pb(&calls[q.id - 1], &q);
+    }
+    apply_all_writes();
+    for (int i = 0; i < LEASES; i++) {
+        expect_and_end(&calls[i], GRPC_OK);
+    }
 }
 
 static void a_read_ends_when_its_client_cannot_receive_it(void **state)
@@ -360,6 +407,8 @@ int main(void)
         TEST(heavy_writes_take_turns_and_light_ones_pass),
         TEST(leases_stay_small_enough_to_be_revoked),
         TEST(the_reservation_covers_the_work),
+        TEST(short_of_memory_long_reads_with_small_responses_end),
+        TEST(heavy_revocations_wait_and_are_not_rejected),
         TEST(a_limit_may_select_the_largest_values),
         TEST(sorting_long_keys_counts_as_work),
         TEST(a_read_ends_when_its_client_cannot_receive_it),
