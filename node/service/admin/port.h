@@ -66,7 +66,6 @@ void admin_exchange_find_hangups(struct admin *a);
 /* Closes connections whose clients do not read, if there is no room for the
  * responses of others. */
 void admin_exchange_check_unread(struct admin *a);
-void admin_websocket_check_unread(struct admin *a);
 
 /* websocket.c */
 struct admin_websocket;
@@ -77,6 +76,8 @@ struct MHD_Response *admin_websocket_accept(struct admin_request *rq,
                                             struct admin_daemon *daemon,
                                             struct admin_websocket **owner);
 void admin_websocket_free(struct admin_websocket *ws); /* NULL is fine */
+/* Like admin_exchange_check_unread(). */
+void admin_websocket_check_unread(struct admin *a);
 void admin_websocket_stop_all(struct admin *a);
 
 #endif

@@ -215,8 +215,6 @@ void grpc_call_settle_at(struct grpc_call *c, enum grpc_code code,
 void grpc_call_end(struct grpc_call *c); /* calls on_end, once */
 void grpc_call_trim(struct grpc_server *s, uint32_t keep);
 void grpc_call_trim_slowly(void *server);
-/* Sets the counts of gzip to 0 in a new pass of the loop. */
-void grpc_gzip_renew(struct grpc_server *s);
 /* grpc_server_count_partial() for the call's buffers. */
 bool grpc_call_count_partial(struct grpc_call *c);
 /* Reports the start and calls the interceptor. False: the call is finished. */
@@ -229,6 +227,10 @@ static inline struct grpc_call *grpc_call_of(struct h2_stream *st)
 {
     return container_of(st, struct grpc_call, stream);
 }
+
+/* gzip.c */
+/* Sets the counts of gzip to 0 in a new pass of the loop. */
+void grpc_gzip_renew(struct grpc_server *s);
 
 /* head.c */
 void grpc_head_header(struct h2_stream *st, struct slice name,
