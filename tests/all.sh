@@ -62,8 +62,9 @@ suite_life() {
         # 3991873: a reverted leader gets a read from a member that it has forgotten.
         # 4363611: a host moves before the other first member has started.
         # 4372440: a member without a store is removed.
+        # 4522431: entries that do not fit interrupt an election with a slow witness.
         local seed
-        for seed in 3708115 3922713 3991873 4363611 4372440; do
+        for seed in 3708115 3922713 3991873 4363611 4372440 4522431; do
             "$BUILD/life.rel" --seed "$seed" || return 1
         done
         "$BUILD/life.rel" --runs 100

@@ -20,15 +20,16 @@ int raft_take_committed(struct raft *r, struct raft_message *m)
     if (err == 0 && last > r->log.commit && m->index >= r->log.commit &&
         r->role != RAFT_LEADER && r->incoming.index == 0) {
         uint64_t term = m->term > r->term ? m->term : r->term;
-        if (term > r->term || r->role != RAFT_FOLLOWER) {
+        bool follows = (m->index <= c.common &&
+                        raft_log_matches(&r->log, m->index, m->log_term)) ||
+                       (HAS_BUG(COMMITTED_UNMATCHED) &&
+                        m->index <= raft_log_last(&r->log));
+        /* Entries that do not fit are offered again and again, and must not end
+         * an election. */
+        if (term > r->term || (follows && r->role != RAFT_FOLLOWER)) {
             raft_election_become_follower(r, term, 0);
         }
-        err = (m->index <= c.common &&
-               raft_log_matches(&r->log, m->index, m->log_term)) ||
-                      (HAS_BUG(COMMITTED_UNMATCHED) &&
-                       m->index <= raft_log_last(&r->log))
-                  ? raft_replication_merge(r, m, c.common)
-                  : ERR_NOT_FOUND;
+        err = follows ? raft_replication_merge(r, m, c.common) : ERR_NOT_FOUND;
         RAFT_DEBUG(r,
                    "%" PRIx64 " received committed entries %" PRIu64
                    " to %" PRIu64 " from %" PRIx64 ", which does not lead%s",
