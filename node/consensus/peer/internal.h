@@ -33,8 +33,8 @@ enum {
     PEER_SERVERS_MAX = 1024,           /* accepted connections */
     PEER_BODY_BYTES_MAX = 4 << 20,     /* body of a request without entries */
     PEER_BODIES_BYTES_MAX = 256 << 20, /* bodies of all pending requests */
-    PEER_FETCH_BYTES_MAX = 16
-                           << 20, /* default for a response to peer_fetch() */
+    /* A response to peer_fetch() has this size limit by default. */
+    PEER_FETCH_BYTES_MAX = 16 << 20,
     PEER_SNAPSHOT_HEAD_BYTES_MAX = 1 << 20, /* the MSG_SNAP before a snapshot */
     PEER_SNAPSHOT_SLICE_BYTES = 256 << 10,
     /* Unwritten bytes at which reading pauses. */

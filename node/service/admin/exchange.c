@@ -144,7 +144,8 @@ static void exchange_respond(void *ctx, int status, const char *const *headers,
             body ? BLOCK_BYTES : STREAM_BLOCK_BYTES, exchange_read_response, x,
             NULL);
         if (body) {
-            x->out.max = body->size; /* so that no more is allocated */
+            /* The limit keeps the buffer from growing beyond the body. */
+            x->out.max = body->size;
             buf_append_slice(&x->out, *body);
             exchange_count_unread(x);
         }

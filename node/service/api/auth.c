@@ -339,7 +339,7 @@ static void api_auth_compare(struct api_call *c)
     l->job.hash = arena_printf(grpc_call_arena(c->call), "%.*s", (int)hash.size,
                                (const char *)hash.data);
     l->job.done = propose_token;
-    /* By user, since many may share an address. */
+    /* Logins take turns by user, since many users may share an address. */
     api_auth_start(&l->job, api_tenant_get(c->api, l->job.name, true));
 }
 

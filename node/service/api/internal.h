@@ -60,7 +60,8 @@ enum {
     API_KEEPALIVE_QUEUE_MAX = 4096,
     /* Requests of one stream that a follower forwards at a time. */
     API_KEEPALIVE_FORWARDS_MAX = 64,
-    API_FORWARDS_MAX = 256, /* those of all streams */
+    /* A follower forwards at most this many requests over all streams. */
+    API_FORWARDS_MAX = 256,
     API_SNAPSHOT_CHUNK = 32 << 10,
     API_SNAPSHOT_BATCH = 8, /* chunks prepared at a time */
     API_LEADERLESS_ELECTIONS = 3,
@@ -128,7 +129,8 @@ struct api {
     struct buf scratch;   /* body of the current answer */
     struct timer *later;  /* fires api_later_fire() */
     bool later_armed;
-    uint64_t next_slice_ms; /* of `reads`, while they are paced */
+    /* While `reads` are paced, their next slice runs at this time. */
+    uint64_t next_slice_ms;
     struct api_revoke revokes[API_REVOKES_MAX];
     uint32_t revoke_budget;
     uint64_t revoke_refill_ms;

@@ -43,7 +43,8 @@ struct keepalive {
     bool is_held; /* grpc_call_hold() stops the client */
     bool half_closed;
     struct replica_read read;
-    struct api_wait turn; /* for forwarding a renewal */
+    /* The stream waits here for its turn to forward a renewal. */
+    struct api_wait turn;
     bool has_turn;
 };
 

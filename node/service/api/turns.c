@@ -11,7 +11,8 @@ enum {
     TURN_WORK = 4 << 10,
     /* Reads that begin in one pass after they have waited for memory. */
     MEMORY_TURNS_MAX = 16,
-    /* Enough to keep the threads busy. What they have cannot be canceled. */
+    /* This many jobs keep the hashing threads busy. The limit is low because
+     * a job that has been handed to a thread cannot be canceled. */
     HASHING_MAX = 4,
 };
 

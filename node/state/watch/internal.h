@@ -164,7 +164,8 @@ struct watch_hub {
     uint64_t ready;           /* number of these whose stream is not full */
     uint32_t offloaded_count; /* streams with a struct watch_offload */
     struct watch_batch batch;
-    struct watch_spent live; /* by watch_notify(), since watch_renew() */
+    /* watch_notify() has spent this much since the last watch_renew(). */
+    struct watch_spent live;
     /* The hub of offload.c leaves large revisions to the main hub. */
     bool is_offload;
     int64_t too_large; /* the revision at which it has stopped; 0: none */

@@ -132,7 +132,8 @@ static void gateway_on_message(void *ctx, struct slice message)
         c->json_err =
             pbjson_from_proto(c->route->response, message, &c->answer);
         if (c->answer.size > GATEWAY_KEPT_BYTES) {
-            buf_trim(&c->answer); /* it is copied once more */
+            /* Free the spare capacity before the answer is copied again. */
+            buf_trim(&c->answer);
         }
     }
 }

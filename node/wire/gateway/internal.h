@@ -65,7 +65,7 @@ struct gateway_call {
     void *ctx;
     struct gateway_metadata metadata;
     struct buf body;                /* not yet parsed */
-    struct pbjson_scanner *scanner; /* of a stream's `body` */
+    struct pbjson_scanner *scanner; /* A stream scans `body` with this. */
     size_t body_counted;            /* see grpc_server_count_partial() */
     struct buf answer;              /* JSON that is being written */
     bool is_too_large;              /* the body was too large and is dropped */

@@ -105,7 +105,7 @@ static void grpc_reply_write_chunk(struct grpc_call *c, struct h2_chunk *chunk,
 }
 
 /* Whether to compress a message of this size, which then counts. Compression
- * occupies the thread, and gRPC allows to omit it for any message. */
+ * occupies the thread, and gRPC makes it optional for each message. */
 static bool grpc_reply_takes_gzip(struct grpc_call *c, size_t size)
 {
     enum { PASS_BYTES_MAX = 4 << 20 };

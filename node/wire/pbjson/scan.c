@@ -42,7 +42,8 @@ struct pbjson_scanner {
     const char *literal; /* rest of the literal that is being read */
     const char *literal_name;
     struct buf *why;
-    size_t start, at; /* of the value, and of the next byte */
+    /* The value begins at offset `start`, and the next byte is at `at`. */
+    size_t start, at;
     uint8_t is_object[PBJSON_NESTING_MAX / 8 + 1]; /* one bit for each level */
 };
 
