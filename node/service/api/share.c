@@ -113,22 +113,12 @@ static bool api_share_hold_call(struct api *a, struct grpc_call *call,
 
 /* ---- admission ---- */
 
-/* Like api_tenant_of(), but the connection is not counted. */
-static struct api_tenant *api_share_caller(struct api *a,
-                                           const struct grpc_call *call)
-{
-    struct auth_caller who;
-    bool is_user = api_get_caller(a, call, &who) == 0 && who.user.size;
-    return api_tenant_get(a, is_user ? who.user : grpc_call_address(call),
-                          is_user);
-}
-
 bool api_share_admit(struct api *a, struct grpc_call *call, bool is_known)
 {
     uint8_t lane = a->tenants.lanes[grpc_call_method(call) - a->methods];
     bool is_free = lane == LANE_FREE || !is_known;
     struct api_tenant *t =
-        is_free ? api_share_caller(a, call) : api_tenant_of(a, call);
+        is_free ? api_tenant_of_caller(a, call) : api_tenant_of(a, call);
     if (t == NULL) {
         grpc_call_close_conn(call);
     }

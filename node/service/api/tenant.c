@@ -89,6 +89,15 @@ struct api_tenant *api_tenant_get(struct api *a, struct slice name,
     return t;
 }
 
+struct api_tenant *api_tenant_of_caller(struct api *a,
+                                        const struct grpc_call *call)
+{
+    struct auth_caller who;
+    bool is_user = api_get_caller(a, call, &who) == 0 && who.user.size;
+    return api_tenant_get(a, is_user ? who.user : grpc_call_address(call),
+                          is_user);
+}
+
 void api_tenants_init(struct api *a)
 {
     struct api_tenants *all = &a->tenants;
@@ -205,10 +214,8 @@ static struct api_tenant *api_tenant_identify(struct api *a,
                                               struct grpc_conn_state **place,
                                               struct api_connection now)
 {
-    struct auth_caller who;
-    bool is_user = api_get_caller(a, call, &who) == 0 && who.user.size;
-    struct api_tenant *t = api_tenant_get(
-        a, is_user ? who.user : grpc_call_address(call), is_user);
+    struct api_tenant *t = api_tenant_of_caller(a, call);
+    bool is_user = t->is_user;
     /* A call without a user tells nothing about the next one with the same
      * token: see auth_find_certificate_user(). */
     if (place == NULL || (!is_user && auth_is_on(a->tenants.auth))) {

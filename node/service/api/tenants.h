@@ -147,6 +147,9 @@ void api_tenants_tick(struct api *a, uint64_t now_ms);
 /* Valid until the next tick. NULL: the call's connection would exceed the
  * tenant's limit, which a->tenants.refusal explains. */
 struct api_tenant *api_tenant_of(struct api *a, const struct grpc_call *call);
+/* Finds or adds the caller's tenant without counting the call's connection. */
+struct api_tenant *api_tenant_of_caller(struct api *a,
+                                        const struct grpc_call *call);
 /* Finds or adds a tenant. Valid until the next tick. */
 struct api_tenant *api_tenant_get(struct api *a, struct slice name,
                                   bool is_user);
