@@ -54,7 +54,7 @@ LAYERS := base wire storage consensus state restore service proxy server
 
 IN_base := base logfile pki pflag
 
-IN_wire := proto pbjson net http1 httpclient h2 grpc gateway srv
+IN_wire := proto pbjson net http1 httpclient h2 grpc gateway srv s3
 USES_pbjson := proto
 USES_httpclient := net http1
 USES_grpc := net h2
@@ -72,7 +72,7 @@ USES_replica := proto raft health
 USES_formation := lineage replica
 USES_lifecycle := formation
 USES_peer := proto net http1 raft snapshot
-USES_witness := net httpclient raft
+USES_witness := net httpclient s3 raft
 
 IN_state := auth lease watch quota limit apply
 USES_auth := proto kvdb
@@ -105,7 +105,7 @@ PARTS_server := audit_log history leadership listeners membership metrics neighb
 # The client: its library, backups, and the command line.
 CLIENT_MODULES := client backup cli
 USES_client := net h2 grpc proto snapshot
-USES_backup := client grpc proto lineage restore times
+USES_backup := client grpc proto s3 lineage restore times
 USES_cli := $(USES_client) client backup pflag pki replica lifecycle restore srv times httpclient hooks
 
 $(foreach l,$(LAYERS),$(foreach m,$(IN_$(l)),$(eval FOLDER_$(m) := node/$(l)$(if $(filter $(l),$(m)),,/$(m)))))
@@ -160,11 +160,11 @@ LDFLAGS_fuzz := -fsanitize=fuzzer,address,undefined -Wl,--wrap=__sanitizer_cov_t
 
 # The static libcrypto of Debian 13 needs zlib and zstd.
 CRYPTO := -lcrypto -lz -lzstd
-NODE_LIBS := -L$(BUILD)/deps/lib -lnghttp2 -lprotobuf-c -llmdb -lmicrohttpd -ljansson -lyaml -lssl $(CRYPTO) \
+NODE_LIBS := -L$(BUILD)/deps/lib -lnghttp2 -lprotobuf-c -llmdb -lmicrohttpd -ljansson -lyaml -lexpat -lssl $(CRYPTO) \
              -lcrypt -l:libuv_a.a -lpthread -lm -ldl -lrt
 CLIENT_LIBS := -L$(BUILD)/deps/lib -lnghttp2 -lprotobuf-c -llmdb -ljansson -lssl $(CRYPTO) -l:libuv_a.a -lpthread -lm -ldl -lrt
-# cofrectl needs libcurl for HTTPS requests, for example to a store for backups, libmicrohttpd for its own metrics, and zstd for backups. No node links libcurl.
-LIBS_backup := -lcurl -lmicrohttpd -lzstd
+# cofrectl needs libcurl for HTTPS requests, for example to a store for backups, expat for its responses, libmicrohttpd for its own metrics, and zstd for backups. No node links libcurl.
+LIBS_backup := -lexpat -lcurl -lmicrohttpd -lzstd
 # libyaml is for files of keys and values.
 LIBS_cli := $(LIBS_backup) -lyaml
 CLI_LIBS := $(LIBS_cli) $(CLIENT_LIBS)
@@ -222,7 +222,7 @@ $(UI): node/service/ui/pack.sh $(wildcard node/service/ui/*.html node/service/ui
 	$(Q)node/service/ui/pack.sh $(filter-out %.sh,$^) >$@
 $(foreach f,rel san tsan bug fuzz,$(BUILD)/$(f)/node/service/admin/page.o): $(UI)
 
-# One archive a module and flavour: $(BUILD)/rel/libraft.a, $(BUILD)/san/libraft.a ...
+# One archive a module and flavour: $(BUILD)/rel/libraft.a, $(BUILD)/san/libraft.a ... It depends on its folders, so that it loses the objects of deleted files.
 sources = $(filter-out node/server/main.c,$(wildcard $(FOLDER_$(1))/*.c $(PARTS_$(1):%=$(FOLDER_$(1))/%/*.c)))
 define flavour
 $(BUILD)/$(1)/%.o: %.c $(GEN_H) $(FIELDS) | $(DEPS_STAMP) $(PACKAGES_$(1))
@@ -234,8 +234,8 @@ $(BUILD)/$(1)/gen/%.o: $(BUILD)/gen/%.c $(GEN_H) | $(DEPS_STAMP) $(PACKAGES_$(1)
 	$$(SAY) CC $$<
 	$$(Q)$(or $(CC_$(1)),$$(CC)) $$(CPPFLAGS) -I$(BUILD)/gen/proto $$(CFLAGS_$(1)) -c $$< -o $$@
 $(foreach m,$(filter-out proto,$(MODULES)) $(CLIENT_MODULES),
-$(BUILD)/$(1)/lib$(m).a: $(patsubst %.c,$(BUILD)/$(1)/%.o,$(call sources,$(m)))
-	@mkdir -p $$(@D) && rm -f $$@ && $$(AR) rcs $$@ $$^
+$(BUILD)/$(1)/lib$(m).a: $(patsubst %.c,$(BUILD)/$(1)/%.o,$(call sources,$(m))) $(FOLDER_$(m))/. $(PARTS_$(m):%=$(FOLDER_$(m))/%/.)
+	@mkdir -p $$(@D) && rm -f $$@ && $$(AR) rcs $$@ $$(filter %.o,$$^)
 )
 $(BUILD)/$(1)/libproto.a: $(patsubst $(BUILD)/gen/%.c,$(BUILD)/$(1)/gen/%.o,$(GEN_C)) $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard $(FOLDER_proto)/*.c))
 	@mkdir -p $$(@D) && rm -f $$@ && $$(AR) rcs $$@ $$^
@@ -322,6 +322,10 @@ install: all $(LIBRARIES)
 	    >$(DESTDIR)$(LIBDIR)/pkgconfig/cofre.pc
 	$(Q)install -d "$(DESTDIR)$(PYTHON_DIR)/cofre"
 	$(Q)install -m 644 client/python/cofre/*.py client/python/cofre/py.typed "$(DESTDIR)$(PYTHON_DIR)/cofre"
+ifeq ($(DESTDIR)$(filter /usr /usr/local,$(PREFIX)),)
+	@printf '%s\n' "Installed under $(PREFIX). So that programs find it, run:" '    export PATH="$(abspath $(PREFIX))/bin:$$PATH"' \
+	    '    export PKG_CONFIG_PATH="$(abspath $(LIBDIR))/pkgconfig"' '    export PYTHONPATH="$(abspath $(PYTHON_DIR))"'
+endif
 # For hosts without this checkout: Debian packages, an archive, and a wheel for Python.
 package: all libraries
 	@BUILD=$(BUILD) deploy/release/package.sh

@@ -13,6 +13,7 @@ x-node: &node
   command: [cofre-start]
   restart: unless-stopped
   networks: [cofre]
+  secrets: [restore-identity]
   # Time to transfer the leadership before the node stops.
   stop_grace_period: 20s
   user: "10001:10001"
@@ -37,11 +38,17 @@ x-access: &access
   AWS_SESSION_TOKEN: ${AWS_SESSION_TOKEN:-}
   AWS_REGION: ${AWS_REGION:-}
   AWS_ENDPOINT_URL: ${AWS_ENDPOINT_URL:-}
+  COFRE_S3_STYLE: ${COFRE_S3_STYLE:-}
+  COFRE_S3_PART_MIB: ${COFRE_S3_PART_MIB:-}
+  COFRE_S3_SSE: ${COFRE_S3_SSE:-}
+  COFRE_S3_KMS_KEY: ${COFRE_S3_KMS_KEY:-}
 
 x-environment: &environment
   <<: *access
   COFRE_RESTORE: ${COFRE_RESTORE:-}
   COFRE_RESTORE_IDENTITY: ${COFRE_RESTORE_IDENTITY:-}
+  # Compose replaces a container when its variables change, but not when a secret's file does.
+  COFRE_RESTORE_IDENTITY_FILE: ${COFRE_RESTORE_IDENTITY_FILE:-}
   ETCD_DATA_DIR: /var/lib/cofre/data
   # For temporary files of cofrectl, because the root file system is read-only.
   TMPDIR: /var/lib/cofre
@@ -65,6 +72,7 @@ services:
       ETCD_NAME: cofre1
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://cofre1:2380
       ETCD_ADVERTISE_CLIENT_URLS: http://cofre1:2379
+      ETCD_PUBLISHED_CLIENT_PORT: ${COFRE_PORT1:-2379}
     ports: ["127.0.0.1:${COFRE_PORT1:-2379}:2379"]
     volumes: ["${COFRE_DATA:-data}1:/var/lib/cofre", "${BACKUP_VOLUME:-backups}:/backups:ro"]
   cofre2:
@@ -75,6 +83,7 @@ services:
       ETCD_NAME: cofre2
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://cofre2:2380
       ETCD_ADVERTISE_CLIENT_URLS: http://cofre2:2379
+      ETCD_PUBLISHED_CLIENT_PORT: ${COFRE_PORT2:-22379}
     ports: ["127.0.0.1:${COFRE_PORT2:-22379}:2379"]
     volumes: ["${COFRE_DATA:-data}2:/var/lib/cofre", "${BACKUP_VOLUME:-backups}:/backups:ro"]
   cofre3:
@@ -85,6 +94,7 @@ services:
       ETCD_NAME: cofre3
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://cofre3:2380
       ETCD_ADVERTISE_CLIENT_URLS: http://cofre3:2379
+      ETCD_PUBLISHED_CLIENT_PORT: ${COFRE_PORT3:-32379}
     ports: ["127.0.0.1:${COFRE_PORT3:-32379}:2379"]
     volumes: ["${COFRE_DATA:-data}3:/var/lib/cofre", "${BACKUP_VOLUME:-backups}:/backups:ro"]
 
@@ -94,8 +104,23 @@ services:
     image: ${COFRE_IMAGE:-cofre:latest}
     build: .
     profiles: [backup]
+    secrets: [backup-recipients]
     command:
-      - /usr/local/bin/cofrectl
+      - /bin/sh
+      - -c
+      - |
+        case $$3 in
+        s3://*) ;;
+        /var/lib/cofre | /var/lib/cofre/* | [!/]*)
+          # An anonymous volume has a name of 64 digits.
+          if grep -qE '/[0-9a-f]{64}/_data /var/lib/cofre ' /proc/self/mountinfo &&
+            ! grep -q ' /var/lib/cofre/' /proc/mounts; then
+            echo "BACKUP_TO=$$3 would be deleted with the container: use /backups or s3://BUCKET/PREFIX" >&2
+            exit 1
+          fi
+        esac
+        exec cofrectl "$$@" $${BACKUP_ENCRYPT_TO_FILE:+--encrypt-to=/run/secrets/backup-recipients}
+      - sh
       - backup
       - save
       - ${BACKUP_TO:-/backups}
@@ -109,6 +134,7 @@ services:
     environment:
       <<: *access
       ETCDCTL_ENDPOINTS: cofre1:2379,cofre2:2379,cofre3:2379
+      BACKUP_ENCRYPT_TO_FILE: ${BACKUP_ENCRYPT_TO_FILE:-}
       # For backups until they are encrypted or uploaded, and for the node that verifies each one.
       # It is the image's volume, so that no plain text is written beside encrypted backups.
       TMPDIR: /var/lib/cofre
@@ -117,7 +143,8 @@ services:
       test: [CMD, wget, -q, -O, /dev/null, -Y, "off", "http://127.0.0.1:2382/health"]
       interval: 5s
       timeout: 6s
-      retries: 3
+      # Backups pause while `up` replaces all nodes, and `--wait` fails on an unhealthy container.
+      retries: 18
       start_period: 60s
     restart: unless-stopped
     networks: [cofre]
@@ -168,3 +195,8 @@ volumes:
   backups: {}
   prometheus: {}
   grafana: {}
+
+# /dev/null stands for no file.
+secrets:
+  backup-recipients: { file: "${BACKUP_ENCRYPT_TO_FILE:-/dev/null}" }
+  restore-identity: { file: "${COFRE_RESTORE_IDENTITY_FILE:-/dev/null}" }

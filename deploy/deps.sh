@@ -32,13 +32,13 @@ fi
 
 # Their libraries are linked into the programs.
 LINKED_PACKAGES="libc6-dev libnghttp2-dev libprotobuf-c-dev libssl-dev liblmdb-dev
-    libuv1-dev libjansson-dev libyaml-dev zlib1g-dev libzstd-dev libcrypt-dev"
+    libuv1-dev libjansson-dev libyaml-dev libexpat1-dev zlib1g-dev libzstd-dev libcrypt-dev"
 BUILD_PACKAGES="$LINKED_PACKAGES gcc make binutils dpkg-dev patch xz-utils
     protobuf-c-compiler $LLHTTP_PACKAGE busybox-static ca-certificates libcmocka-dev pkg-config"
 # Packages of the target architecture. They are unpacked into the build folder and not
 # installed.
 CROSS_PACKAGES="libnghttp2-dev libprotobuf-c-dev libssl-dev liblmdb-dev
-    libuv1-dev libjansson-dev libyaml-dev zlib1g-dev libzstd-dev libcrypt-dev libc6-dev
+    libuv1-dev libjansson-dev libyaml-dev libexpat1-dev zlib1g-dev libzstd-dev libcrypt-dev libc6-dev
     busybox-static $MORE_CROSS_PACKAGES"
 RELEASE_PACKAGES="rpm jq git python3"
 TEST_PACKAGES="bats etcd-client jq curl cppcheck clang-format shellcheck procps

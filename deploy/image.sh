@@ -6,6 +6,13 @@
 set -eu
 
 here=$(cd "$(dirname "$0")/.." && pwd)
+# An image that .env names is not replaced, because it may be a release to roll back to.
+if [ $# = 0 ] && [ -z "${COFRE_IMAGE:-}" ] &&
+    grep -sE '^(export +)?COFRE_IMAGE *= *[^[:space:]]' "$here/.env" | grep -qvE '= *.?cofre(:latest)?[^:[:alnum:]-]*$'
+then
+    echo "Warning: .env sets COFRE_IMAGE, so compose does not use this build." \
+        "To replace that image, run: deploy/image.sh NAME" >&2
+fi
 [ $# -gt 0 ] ||
     set -- "${COFRE_IMAGE:-cofre:latest}" "cofre:$(cat "$here/VERSION")"
 

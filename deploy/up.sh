@@ -3,7 +3,7 @@
 # processes.
 #   deploy/up.sh up             start, wait until healthy, print the next commands
 #   deploy/up.sh down           stop and keep the data
-#   deploy/up.sh clean-data     stop and delete the data
+#   deploy/up.sh clean-data     stop and delete the data; backups, the CA and certificates stay
 #   deploy/up.sh goal           print what make has to build before `up`
 # COFRE_UP=compose or local selects the method, COFRE_LOCAL the folder of the processes (default:
 # build/local), COFRE_PORT1 to COFRE_PORT3 the client ports.
@@ -16,8 +16,9 @@ case $BUILD in /*) ;; *) BUILD=$here/$BUILD ;; esac
 COFRE=${COFRE:-$BUILD/cofre}
 COFRECTL=${COFRECTL:-$BUILD/cofrectl}
 COFRE_LOCAL=${COFRE_LOCAL:-$BUILD/local}
-: "${COFRE_PORT1:=2379}" "${COFRE_PORT2:=22379}" "${COFRE_PORT3:=32379}"
-export COFRE COFRECTL COFRE_PORT1 COFRE_PORT2 COFRE_PORT3
+# The defaults are not exported, because they would override .env.
+ports="${COFRE_PORT1:-2379} ${COFRE_PORT2:-22379} ${COFRE_PORT3:-32379}"
+export COFRE COFRECTL
 wait_s_max=${COFRE_UP_WAIT:-60}
 
 say() { echo "$*"; }
@@ -33,7 +34,8 @@ find_compose() {
     if docker compose version >/dev/null 2>&1; then
         compose="docker compose"
     elif command -v docker-compose >/dev/null; then
-        compose=docker-compose
+        # Version 1 would warn of each secret whose file is /dev/null.
+        compose="docker-compose --log-level ERROR"
     fi
 }
 
@@ -49,7 +51,7 @@ find_way() {
 }
 
 endpoints() {
-    echo "127.0.0.1:$COFRE_PORT1,127.0.0.1:$COFRE_PORT2,127.0.0.1:$COFRE_PORT3"
+    echo "127.0.0.1:$ports" | sed 's/ /,127.0.0.1:/g'
 }
 
 # Queries all nodes. In containers etcdctl has the certificates and the user of the cluster.
@@ -57,7 +59,7 @@ query() { # ARGUMENT of cofrectl...
     if [ "$way" = local ]; then
         "$COFRECTL" --endpoints="$(endpoints)" "$@"
     else
-        # shellcheck disable=SC2086 # one or two words
+        # shellcheck disable=SC2086 # several words
         $compose exec -T cofre1 etcdctl \
             --endpoints=cofre1:2379,cofre2:2379,cofre3:2379 "$@" </dev/null
     fi
@@ -76,8 +78,16 @@ wait_healthy() { # COMMAND that prints the logs...
     done
 }
 
-show() { # COMMAND LINE of etcdctl
-    table=$(query member list -w table)
+show() { # ADDRESS of the first node, COMMAND LINE of etcdctl
+    address=$1
+    shift
+    table=$(query member list -w table 2>&1) || case $table in
+    *'user name is empty'*)
+        table="Authentication is enabled, so the commands below need --user. Backups and nodes"
+        table="$table that rejoin need ETCDCTL_USER=root:PASSWORD in .env."
+        ;;
+    *) die "$table" ;;
+    esac
     scheme=http
     case $table in *https://*) scheme=https ;; esac
     say "$table"
@@ -86,13 +96,13 @@ show() { # COMMAND LINE of etcdctl
     say "    $* put greeting hello"
     say "    $* get greeting"
     say "    make down        # stops them and keeps the data"
-    say "To look at them: $scheme://$(endpoints | cut -d, -f1)/ui/"
+    say "To look at them: $scheme://$address/ui/"
 }
 
 # Runs compose and prints its output only if it fails.
 run_compose() {
     log=$(mktemp)
-    # shellcheck disable=SC2086 # one or two words
+    # shellcheck disable=SC2086 # several words
     if $compose "$@" >"$log" 2>&1; then
         rm -f "$log"
         return
@@ -118,19 +128,60 @@ make_image() {
         --build-arg COMMIT="${COMMIT:-$(git rev-parse --short=12 HEAD 2>/dev/null || true)}" .
 }
 
+# shellcheck disable=SC2086 # $compose has several words
+wait_for_backups() {
+    waited=0
+    until [ "$(docker inspect -f '{{.State.Health.Status}}' "$($compose ps -q backup)" 2>&1)" = healthy ] &&
+        $compose exec -T backup wget -q -O /dev/null -Y off http://127.0.0.1:2382/health </dev/null 2>/dev/null
+    do
+        waited=$((waited + 1))
+        if [ "$waited" -gt "$wait_s_max" ]; then
+            $compose logs --tail=3 backup >&2 || true
+            die "the nodes are up, but no backups are made"
+        fi
+        sleep 1
+    done
+}
+
+# Sets $services. Another compose file is another project, whose data is not this script's.
+require_own_cluster() { # WORDS of the compose command that does the same
+    # shellcheck disable=SC2086 # several words
+    services=$($compose config --services)
+    echo "$services" | grep -qx cofre3 ||
+        die "make controls the nodes of compose.yml, but COMPOSE_FILE names another cluster." \
+            "For that one, run: $compose $1"
+}
+
 up_compose() {
+    # shellcheck disable=SC2086 # several words
+    deploy/check_env.sh $compose
+    require_own_cluster "up -d --wait"
     make_image
     run_compose up -d --no-build
     # shellcheck disable=SC2086
     wait_healthy $compose logs --tail=20
-    show "$compose exec cofre1 etcdctl"
+    # docker-compose 1 lists the services of all profiles.
+    # shellcheck disable=SC2086
+    if echo "$services" | grep -qx backup && [ -n "$($compose ps -a -q backup)" ]; then
+        wait_for_backups
+    fi
+    # shellcheck disable=SC2086
+    show "$($compose port cofre1 2379)" "$compose exec cofre1 etcdctl"
 }
 
 pid_of() { # NUMBER: prints the node's process id if this script started it and it runs
     [ -f "$COFRE_LOCAL/$1.pid" ] || return 1
     pid=$(cat "$COFRE_LOCAL/$1.pid")
-    [ -r "/proc/$pid/cmdline" ] && tr '\0' ' ' <"/proc/$pid/cmdline" |
-        grep -qF -- "--data-dir=$COFRE_LOCAL/$1.data "
+    [ -r "/proc/$pid/cmdline" ] || return 1
+    # The log file identifies the node even if the directory has been renamed, or is spelled differently.
+    [ "$(stat -Lc %d:%i "/proc/$pid/fd/1" 2>&1)" = "$(stat -c %d:%i "$COFRE_LOCAL/$1.log" 2>&1)" ] ||
+        tr '\0' ' ' <"/proc/$pid/cmdline" | grep -qF -- "--data-dir=$COFRE_LOCAL/$1.data "
+}
+
+# Another cluster on the ports would pass the health check.
+check_port() { # PORT
+    ! grep -qsE "^ *[0-9]+: (0100007F|0+):$(printf %04X "$1") 0+:0000 0A " /proc/net/tcp /proc/net/tcp6 ||
+        die "port $1 is in use: stop that program, or choose other ports with COFRE_PORT1 to COFRE_PORT3"
 }
 
 start_local() { # number client-port cluster
@@ -151,23 +202,26 @@ logs_local() {
 }
 
 up_local() {
-    [ "${COFRE_UP:-}" = local ] ||
+    if [ "${COFRE_UP:-}" != local ]; then
+        deploy/check_env.sh
         say "No Docker engine with compose here: starting three processes."
+    fi
     mkdir -p "$COFRE_LOCAL"
     cluster=''
     number=0
-    for port in "$COFRE_PORT1" "$COFRE_PORT2" "$COFRE_PORT3"; do
+    for port in $ports; do
         number=$((number + 1))
+        pid_of "$number" || { check_port "$port" && check_port $((port + 1)); }
         cluster="$cluster,node$number=http://127.0.0.1:$((port + 1))"
     done
     number=0
-    for port in "$COFRE_PORT1" "$COFRE_PORT2" "$COFRE_PORT3"; do
+    for port in $ports; do
         number=$((number + 1))
         pid_of "$number" || start_local "$number" "$port" "${cluster#,}"
     done
     wait_healthy logs_local
     say "Data, logs and pid files: $COFRE_LOCAL"
-    show "${COFRECTL#"$here/"} --endpoints=$(endpoints)"
+    show "127.0.0.1:${ports%% *}" "${COFRECTL#"$here/"} --endpoints=$(endpoints)"
 }
 
 # Whether any thread of the process runs. When the first thread has ended, the process has no
@@ -197,11 +251,62 @@ down_local() {
     rm -f "$COFRE_LOCAL"/[123].pid
 }
 
-down() { # additional ARGUMENT of compose...
+down() {
     # Compose removes containers and volumes of a profile only if it is named.
     export COMPOSE_PROFILES=backup,monitoring
     [ ! -d "$COFRE_LOCAL" ] || down_local
-    [ "$way" = local ] || run_compose down --remove-orphans "$@"
+    if [ -z "${COFRE_UP:-}$compose" ] && command -v docker >/dev/null && ! docker info >/dev/null 2>&1; then
+        unseen="Docker does not respond, so any containers and volumes stay. Start Docker, or use sudo."
+        [ -d "$COFRE_LOCAL" ] || die "No nodes run here as processes. $unseen"
+        say "The processes are stopped. $unseen" >&2
+    fi
+    [ "$way" != local ] || return 0
+    require_own_cluster down
+    run_compose down --remove-orphans
+}
+
+# docker-compose 1 does not print the name of the project.
+project_name() {
+    # shellcheck disable=SC2086 # several words
+    name=$($compose config | sed -n 's/^name: //p')
+    echo "${name:-${COMPOSE_PROJECT_NAME:-${here##*/}}}" | tr '[:upper:]' '[:lower:]' |
+        tr -cd 'a-z0-9_-'
+}
+
+# Prints the volumes and directories that are mounted at a path, from either form of the syntax.
+mounted_at() { # PATH
+    # shellcheck disable=SC2086 # several words
+    $compose config | awk -v path="$1" '
+        sub(/^ *(- )?source: /, "") { source = $0 }
+        $NF == path && $(NF - 1) == "target:" { print source }
+        $1 == "-" && split(substr($0, index($0, "-") + 2), part, ":") > 1 && part[2] == path { print part[1] }' |
+        sort -u
+}
+
+# Deletes only the volumes that are known to hold nothing but the cluster's state.
+clean_compose() {
+    export COMPOSE_PROFILES=backup,monitoring
+    require_own_cluster down
+    run_compose rm --force --stop -v # with the containers' anonymous volumes
+    down
+    project=$(project_name)
+    data=$(mounted_at /var/lib/cofre)
+    deleted=$(printf '%s\n' "$data" witness prometheus grafana)
+    kept=$(mounted_at /backups)
+    for volume in $(docker volume ls -q --filter "label=com.docker.compose.project=$project"); do
+        key=$(docker volume inspect -f '{{index .Labels "com.docker.compose.volume"}}' "$volume")
+        if echo "$deleted" | grep -qxF "$key" && ! echo "$kept" | grep -qxF "$key"; then
+            docker volume rm "$volume" >/dev/null
+        else
+            say "Kept the volume $volume. To delete it: docker volume rm $volume"
+        fi
+    done
+    directories=$(echo "$data" | grep ^/ | while read -r path; do
+        [ ! -e "$path" ] || [ -z "$(ls -A "$path" 2>&1)" ] || echo "    $path"
+    done)
+    [ -z "$directories" ] ||
+        die "The nodes are stopped, but their data is in directories of this machine. Empty them yourself:
+$directories"
 }
 
 find_way
@@ -210,8 +315,9 @@ up) "up_$way" ;;
 goal) ! builds_here || echo all ;;
 down) down ;;
 clean-data)
-    down -v
-    rm -rf "$COFRE_LOCAL"
+    if [ "$way" = local ]; then down; else clean_compose; fi
+    rm -rf "$COFRE_LOCAL"/[123].data "$COFRE_LOCAL"/[123].log
+    [ ! -d "$COFRE_LOCAL" ] || rmdir "$COFRE_LOCAL" 2>/dev/null || say "Kept the other files in $COFRE_LOCAL."
     ;;
 *) die "usage: deploy/up.sh up | down | clean-data | goal" ;;
 esac

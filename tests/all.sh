@@ -64,8 +64,18 @@ suite_life() {
         # 4372440: a member without a store is removed.
         # 4522431: entries that do not fit interrupt an election with a slow witness.
         # 8020501: a volume returns after an older copy of it has run.
+        # 11014368: a removed member knows no current address of its cluster.
+        # 11091421: all volumes are reverted just before the faults end.
+        # 11093159: a log from before a recovery returns, and the store is lost.
+        # 12003160: a lease is renewed on one branch, and takes a lock on the other.
+        # 12052137: two copies of a member lead in one term.
+        # 13021398: a member is removed while its host waits to be replaced.
+        # 13047912: the leader reaches one copy of a member, and the others another.
+        # 13056738: a member loses its store before the cluster has its new address.
+        # 15019672: a client learns that it had the lock after its lease has expired.
         local seed
-        for seed in 3708115 3922713 3991873 4363611 4372440 4522431 8020501; do
+        for seed in 3708115 3922713 3991873 4363611 4372440 4522431 8020501 11014368 11091421 \
+            11093159 12003160 12052137 13021398 13047912 13056738 15019672; do
             "$BUILD/life.rel" --seed "$seed" || return 1
         done
         "$BUILD/life.rel" --runs 100

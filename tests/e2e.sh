@@ -79,9 +79,9 @@ export DPKG_DEB_COMPRESSOR_LEVEL=0
 
 # The longest files start first, so that the groups end at about the same time.
 LONGEST=(checkout/{systems,release} compatibility/{mixed,upgrade,upgrade_history}
-    containers/{heal,service} cluster/{branches,restores,left_behind,members,catchup,history,findings}
+    containers/{heal,service,walkthrough} cluster/{branches,restores,left_behind,members,catchup,history,findings}
     cofrectl/compare
-    node/console hosts/operations witness/faults chart/{values,pods} compatibility/take_over
+    node/console{,_status} hosts/operations witness/faults chart/{values,pods} compatibility/take_over
     containers/{compose_tls,compose,image} backup/restore api/gateway)
 
 # Removes the first file from the queue and prints it; fails if the queue is empty.

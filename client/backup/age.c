@@ -4,6 +4,7 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
+#include <openssl/kdf.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
 
@@ -32,16 +33,22 @@ static void age_hmac(struct slice key, struct slice text, uint8_t ret[MAC_SIZE])
     }
 }
 
-/* HKDF-SHA-256 (RFC 5869) with one block of output. */
 static void age_hkdf(struct slice secret, struct slice salt, const char *info,
                      uint8_t ret[AGE_KEY_SIZE])
 {
-    uint8_t extracted[MAC_SIZE];
-    char *block = mem_printf("%s\x01", info);
-    age_hmac(salt, secret, extracted);
-    age_hmac(slice_of(extracted, MAC_SIZE), slice_str(block), ret);
-    OPENSSL_cleanse(extracted, MAC_SIZE);
-    free(block);
+    size_t size = AGE_KEY_SIZE;
+    EVP_PKEY_CTX *c = EVP_PKEY_CTX_new_id(EVP_PKEY_HKDF, NULL);
+    if (!c || EVP_PKEY_derive_init(c) != 1 ||
+        EVP_PKEY_CTX_set_hkdf_md(c, EVP_sha256()) != 1 ||
+        EVP_PKEY_CTX_set1_hkdf_key(c, secret.data, (int)secret.size) != 1 ||
+        (salt.size &&
+         EVP_PKEY_CTX_set1_hkdf_salt(c, salt.data, (int)salt.size) != 1) ||
+        EVP_PKEY_CTX_add1_hkdf_info(c, (const uint8_t *)info,
+                                    (int)strlen(info)) != 1 ||
+        EVP_PKEY_derive(c, ret, &size) != 1) {
+        abort();
+    }
+    EVP_PKEY_CTX_free(c);
 }
 
 struct age_cipher {
@@ -323,7 +330,7 @@ static int age_reader_header(struct age_reader *r)
     struct slice rest = slice_of(r->header.data, r->line_start);
     struct slice last = slice_from(buf_slice(&r->header), r->line_start + 3);
     uint8_t mac[BODY_COLUMNS], expected[MAC_SIZE];
-    bool has_passphrase = false;
+    bool has_passphrase = false, is_post_quantum = false;
     if (!slice_starts(rest, slice_str(AGE_MAGIC)) || last.data[0] != ' ' ||
         age_parse_base64(slice_of(last.data + 1, last.size - 2), mac) !=
             MAC_SIZE) {
@@ -337,15 +344,18 @@ static int age_reader_header(struct age_reader *r)
             !age_reader_stanza(r, slice_from(line, 3), &rest)) {
             return age_reader_refuse(r, malformed);
         }
+        is_post_quantum |= slice_starts(line, slice_str("-> mlkem768"));
         has_passphrase |= slice_starts(line, slice_str("-> scrypt "));
     }
     if (!r->has_file_key || has_passphrase) {
-        buf_append_str(r->why,
-                       has_passphrase
-                           ? "it is encrypted with a passphrase: decrypt it "
-                             "with age -d first"
-                           : "it is encrypted to another key than that of "
-                             "--identity");
+        buf_append_str(
+            r->why,
+            has_passphrase    ? "it is encrypted with a passphrase: decrypt it "
+                                "with age -d first"
+            : is_post_quantum ? "it is encrypted to a post-quantum key: "
+                                "decrypt it with age -d first"
+                              : "it is encrypted to another key than that of "
+                                "--identity");
         return ERR_DENIED;
     }
     age_header_mac(r->file_key, slice_of(r->header.data, r->line_start + 3),

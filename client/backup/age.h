@@ -43,8 +43,9 @@ struct age_keys {
 };
 
 /* Adds the keys of a file's content, which are separated by white space; "#"
- * begins a comment. ERR_INVALID, also if there is no key. `why` never quotes
- * the text, which may be a secret. */
+ * begins a comment. ERR_INVALID, also if there is no key; ERR_UNSUPPORTED:
+ * there are only private keys that cofre cannot use. `why` never quotes the
+ * text, which may be a secret. */
 int age_keys_parse(struct age_keys *keys, enum age_key_kind kind,
                    struct slice text, struct buf *why);
 void age_key_encode(const uint8_t key[AGE_KEY_SIZE], enum age_key_kind kind,

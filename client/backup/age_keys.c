@@ -145,6 +145,13 @@ static bool age_key_decode(struct slice word, enum age_key_kind kind,
 
 /* ---- lists of keys ---- */
 
+/* Whether age has a use for the word, but cofre has none. */
+static bool age_key_is_foreign(struct slice word)
+{
+    return slice_starts(word, slice_str("AGE-SECRET-KEY-PQ-1")) ||
+           slice_starts(word, slice_str("AGE-PLUGIN-"));
+}
+
 /* Returns NULL, or why the word is not a key of this kind. */
 static const char *age_keys_add(struct age_keys *keys, enum age_key_kind kind,
                                 struct slice word)
@@ -158,6 +165,11 @@ static const char *age_keys_add(struct age_keys *keys, enum age_key_kind kind,
         (kind == AGE_IDENTITY || age_key_agree(any_private, key, secret))) {
         memcpy(keys->all[keys->count++], key, AGE_KEY_SIZE);
         return NULL;
+    }
+    if (slice_starts(word, slice_str("AGE-SECRET-KEY-PQ-1")) ||
+        (slice_starts(word, slice_str("age1pq1")) && word.size > 100)) {
+        return "post-quantum keys are not supported; backup keygen makes a key "
+               "pair";
     }
     if (slice_starts(word, slice_str("ssh-")) ||
         slice_starts(word, slice_str("-----BEGIN")) ||
@@ -183,7 +195,7 @@ int age_keys_parse(struct age_keys *keys, enum age_key_kind kind,
                    struct slice text, struct buf *why)
 {
     struct buf plain = BUF_INIT(TEXT_MAX);
-    const char *reason = NULL;
+    const char *reason = NULL, *skipped = NULL;
     size_t count_before = keys->count, line = 1;
     buf_append_slice(&plain, text);
     text_drop_byte_order_mark(&plain);
@@ -198,9 +210,13 @@ int age_keys_parse(struct age_keys *keys, enum age_key_kind kind,
                                                : !isspace(plain.data[end]))) {
             end++;
         }
-        if (!is_comment) {
-            reason =
-                age_keys_add(keys, kind, slice_of(plain.data + at, end - at));
+        struct slice word = slice_of(plain.data + at, end - at);
+        reason = is_comment ? NULL : age_keys_add(keys, kind, word);
+        /* People keep all their private keys in one file. A recipient is never
+         * skipped, because its owner expects to read the backup. */
+        if (kind == AGE_IDENTITY && age_key_is_foreign(word)) {
+            skipped = reason;
+            reason = NULL;
         }
     }
     buf_release(&plain);
@@ -208,8 +224,10 @@ int age_keys_parse(struct age_keys *keys, enum age_key_kind kind,
         buf_printf(why, "line %zu: ", line);
     }
     if (reason || keys->count == count_before) {
-        buf_append_str(why, reason ? reason : "there is no key");
-        return ERR_INVALID;
+        buf_append_str(why, reason    ? reason
+                            : skipped ? skipped
+                                      : "there is no key");
+        return !reason && skipped ? ERR_UNSUPPORTED : ERR_INVALID;
     }
     return 0;
 }

@@ -26,6 +26,7 @@ enum {
 void change_writer_init(struct change_writer *p, struct repository *d)
 {
     *p = (struct change_writer){.repository = d};
+    housekeeping_init(&p->housekeeping);
     buf_init(&p->changes, CHANGES_PLAIN_MAX);
     buf_init(&p->joined, PACKED_MAX);
     buf_init(&p->newest_change, CHANGES_PLAIN_MAX);
@@ -78,7 +79,7 @@ void change_writer_release(struct change_writer *p)
     idmap_release(&p->known_leases);
     free(p->leases);
     free(p->small.all);
-    free(p->replaced.all);
+    housekeeping_release(&p->housekeeping);
 }
 
 /* ---- collecting ---- */
@@ -159,52 +160,23 @@ static void change_writer_pack(const struct change_writer *p,
     buf_release(&head);
 }
 
-static void change_file_list_add(struct change_file_list *list,
-                                 const struct change_file *file)
-{
-    ARRAY_RESERVE(list->all, list->room, list->count + 1, 64);
-    list->all[list->count++] = *file;
-}
-
-/* Removes the change files that others have replaced. After a failure the next
- * call continues, unless the repository refuses removals. */
-static void change_writer_remove_replaced(struct change_writer *p)
-{
-    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
-    struct change_file_list *list = &p->replaced;
-    int err = 0;
-    while (list->count && !err) {
-        err = repository_remove_changes(p->repository,
-                                        list->all[list->count - 1].name, &why);
-        list->count -= !err;
-    }
-    if (err == ERR_DENIED) {
-        p->removes_from = p->until + REFUSAL_S;
-        list->count = 0;
-        change_writer_reset_joined(p, p->until);
-    }
-    buf_release(&why);
-}
-
-/* Replaces the small change files by a joined one. If that fails they remain:
- * another attempt would send the same changes again. */
+/* Queues a join that replaces the small change files. */
 static void change_writer_join(struct change_writer *p)
 {
-    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
-    struct change_file whole = {.chain = p->chain,
-                                .until = p->until,
-                                .first = p->joined_first,
-                                .last = p->last,
-                                .label = p->joined_label};
-    if (p->small.count >= JOIN_COUNT &&
-        repository_store_changes(p->repository, buf_slice(&p->joined), &whole,
-                                 &why) == 0) {
-        for (size_t i = 0; i < p->small.count; i++) {
-            change_file_list_add(&p->replaced, &p->small.all[i]);
-        }
+    if (p->small.count >= JOIN_COUNT) {
+        housekeeping_join(
+            &p->housekeeping,
+            &(struct housekeeping_join){.whole = {.chain = p->chain,
+                                                  .until = p->until,
+                                                  .first = p->joined_first,
+                                                  .last = p->last,
+                                                  .label = p->joined_label},
+                                        .bytes = p->joined,
+                                        .parts = p->small});
+        buf_init(&p->joined, PACKED_MAX);
+        p->small = (struct change_file_list){0};
     }
     change_writer_reset_joined(p, p->until);
-    buf_release(&why);
 }
 
 void change_writer_observe(struct change_writer *p, const struct observation *o)
@@ -246,6 +218,10 @@ int change_writer_store(struct change_writer *p, time_t until,
                         struct buf *why)
 {
     bool is_empty = p->changes.size == 0;
+    if (housekeeping_take_refusal(&p->housekeeping)) {
+        p->removes_from = p->until + REFUSAL_S;
+        change_writer_reset_joined(p, p->until);
+    }
     if (is_empty && !p->is_new && until - p->until < EMPTY_INTERVAL_S) {
         return 0;
     }
@@ -271,7 +247,7 @@ int change_writer_store(struct change_writer *p, time_t until,
          * overwritten it. */
         if (p->empty_file.name[0] && change_writer_may_remove(p) &&
             strcmp(p->empty_file.name, file.name) != 0) {
-            change_file_list_add(&p->replaced, &p->empty_file);
+            housekeeping_remove(&p->housekeeping, &p->empty_file);
         }
         p->empty_file = is_empty ? file : (struct change_file){0};
     }
@@ -281,6 +257,5 @@ int change_writer_store(struct change_writer *p, time_t until,
     if (!err && is_due) {
         change_writer_join(p);
     }
-    change_writer_remove_replaced(p);
     return err;
 }

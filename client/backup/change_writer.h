@@ -10,13 +10,9 @@
 
 #include "base/idmap.h"
 #include "cofre.h"
+#include "housekeeping.h"
 #include "proto/kv.pb-c.h"
 #include "repository.h"
-
-struct change_file_list {
-    struct change_file *all;
-    size_t count, room;
-};
 
 struct change_writer {
     struct repository *repository;
@@ -47,10 +43,9 @@ struct change_writer {
     size_t joined_plain; /* its uncompressed size in bytes */
     int64_t joined_first;
     struct label joined_label;
-    time_t joined_at;              /* time of the last join */
-    struct change_file_list small; /* the next join replaces them */
-    struct change_file_list
-        replaced; /* change files that remain to be removed */
+    time_t joined_at;                 /* time of the last join */
+    struct change_file_list small;    /* the next join replaces them */
+    struct housekeeping housekeeping; /* the caller runs it */
     /* the empty change file that the next file replaces; the name "": none */
     struct change_file empty_file;
     time_t removes_from; /* the repository has refused to remove a change file;
@@ -80,8 +75,7 @@ bool change_writer_are_many(const struct change_writer *p);
 /* Stores the collected changes, which must include all changes before second
  * `until`. `times` has the times of the revisions from p->last on, `ttl_s` the
  * TTLs of p->leases. Without changes it writes an empty change file every 30
- * seconds. May be called again after an error. Change files that cannot be
- * removed are no error; the next call tries again. */
+ * seconds. May be called again after an error. */
 int change_writer_store(struct change_writer *p, time_t until,
                         const struct times *times, const int64_t *ttl_s,
                         struct buf *why);

@@ -4,14 +4,16 @@
 
 #include <stdlib.h>
 #include <unistd.h>
+#define ZLIB_CONST
+#include <zlib.h>
 #include <zstd.h>
 
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/pace.h"
 #include "base/thread.h"
+#include "formats.h"
 
-#define ZSTD_MAGIC "\x28\xb5\x2f\xfd"
 enum {
     BLOCK_SIZE = 256 << 10,
     GROWTH_POLL_US = 5000, /* pause at the end of a file that still grows */
@@ -156,30 +158,46 @@ int codec_encrypt(const struct age_keys *recipients, struct slice plain,
 
 /* ---- decoding ---- */
 
-/* Decompresses if the first bytes are those of zstd, and else passes them on.
- * They arrive in one piece: a block of the file, or a chunk of age. */
+/* Decompresses if the first bytes are those of zstd or gzip, and else passes
+ * them on. They arrive in one piece: a block of the file, or a chunk of age. */
 struct codec_unpacker {
     struct byte_sink sink;
     struct buf *reason;
-    bool has_begun;
-    ZSTD_DCtx *z;  /* NULL: not compressed */
+    enum { UNPACK_NEW, UNPACK_PLAIN, UNPACK_ZSTD, UNPACK_GZIP } kind;
+    ZSTD_DCtx *z;
+    z_stream gzip;
     bool in_frame; /* the last frame is incomplete */
     uint8_t *block;
 };
 
-static int codec_unpack(void *ctx, struct slice bytes)
+/* A file may have several members, as those of bgzip or `cat` have. */
+static int codec_unpack_gzip(struct codec_unpacker *u, struct slice bytes)
 {
-    struct codec_unpacker *u = ctx;
-    if (!u->has_begun && slice_starts(bytes, slice_str(ZSTD_MAGIC))) {
-        if (!(u->z = ZSTD_createDCtx())) {
-            abort(); /* no memory */
+    z_stream *z = &u->gzip;
+    int err = 0;
+    z->next_in = bytes.data;
+    z->avail_in = (uInt)bytes.size;
+    for (bool has_more = false; !err && (z->avail_in || has_more);) {
+        z->next_out = u->block;
+        z->avail_out = BLOCK_SIZE;
+        int result = inflate(z, Z_NO_FLUSH);
+        if (result != Z_OK && result != Z_STREAM_END && result != Z_BUF_ERROR) {
+            buf_printf(u->reason, "gzip: %s", z->msg ? z->msg : zError(result));
+            return ERR_CORRUPT;
         }
-        u->block = mem_alloc(BLOCK_SIZE);
+        u->in_frame = result != Z_STREAM_END;
+        has_more = u->in_frame && z->avail_out == 0;
+        err = u->sink.write(u->sink.ctx,
+                            slice_of(u->block, BLOCK_SIZE - z->avail_out));
+        if (!u->in_frame) {
+            inflateReset(z);
+        }
     }
-    u->has_begun = true;
-    if (!u->z) {
-        return u->sink.write(u->sink.ctx, bytes);
-    }
+    return err;
+}
+
+static int codec_unpack_zstd(struct codec_unpacker *u, struct slice bytes)
+{
     ZSTD_inBuffer in = {bytes.data, bytes.size, 0};
     int err = 0;
     for (bool has_more = false; !err && (in.pos < in.size || has_more);) {
@@ -196,19 +214,51 @@ static int codec_unpack(void *ctx, struct slice bytes)
     return err;
 }
 
+static int codec_unpack(void *ctx, struct slice bytes)
+{
+    enum { GZIP_WINDOW_BITS = MAX_WBITS + 16 };
+    struct codec_unpacker *u = ctx;
+    if (u->kind == UNPACK_NEW) {
+        u->kind = formats_is_zstd(bytes)   ? UNPACK_ZSTD
+                  : formats_is_gzip(bytes) ? UNPACK_GZIP
+                                           : UNPACK_PLAIN;
+        u->block = mem_alloc(BLOCK_SIZE);
+        if ((u->kind == UNPACK_ZSTD && !(u->z = ZSTD_createDCtx())) ||
+            (u->kind == UNPACK_GZIP &&
+             inflateInit2(&u->gzip, GZIP_WINDOW_BITS) != Z_OK)) {
+            abort(); /* no memory */
+        }
+    }
+    return u->kind == UNPACK_ZSTD   ? codec_unpack_zstd(u, bytes)
+           : u->kind == UNPACK_GZIP ? codec_unpack_gzip(u, bytes)
+                                    : u->sink.write(u->sink.ctx, bytes);
+}
+
+static struct slice codec_read_head(int fd, uint8_t to[FORMATS_HEAD_BYTES])
+{
+    ssize_t size = pread(fd, to, FORMATS_HEAD_BYTES, 0);
+    return slice_of(to, size > 0 ? (size_t)size : 0);
+}
+
 static bool codec_begins_with(int fd, const char *magic)
 {
-    char start[sizeof AGE_ARMOR_MAGIC];
-    size_t size = strlen(magic);
-    return pread(fd, start, size, 0) == (ssize_t)size &&
-           memcmp(start, magic, size) == 0;
+    uint8_t head[FORMATS_HEAD_BYTES];
+    return slice_starts(codec_read_head(fd, head), slice_str(magic));
 }
 
 bool codec_is_encoded(int fd)
 {
+    uint8_t bytes[FORMATS_HEAD_BYTES];
+    struct slice head = codec_read_head(fd, bytes);
     return codec_begins_with(fd, AGE_MAGIC) ||
-           codec_begins_with(fd, AGE_ARMOR_MAGIC) ||
-           codec_begins_with(fd, ZSTD_MAGIC);
+           codec_begins_with(fd, AGE_ARMOR_MAGIC) || formats_is_zstd(head) ||
+           formats_is_gzip(head);
+}
+
+const char *codec_describe_foreign(int fd)
+{
+    uint8_t head[FORMATS_HEAD_BYTES];
+    return formats_describe(codec_read_head(fd, head));
 }
 
 int codec_require_key(const struct age_keys *identities, const char *name,
@@ -279,6 +329,9 @@ int codec_decode_file(const struct age_keys *identities, const char *name,
     }
     age_reader_free(age);
     ZSTD_freeDCtx(u.z);
+    if (u.kind == UNPACK_GZIP) {
+        inflateEnd(&u.gzip);
+    }
     free(u.block);
     free(block);
     return codec_explain(err, name, &reason, why);

@@ -1,7 +1,8 @@
 /*
  * Compression and encryption of stored files: first zstd, as one frame, then
  * age. `age -d | zstd -d` therefore gives the original. Decoding recognizes
- * both by their first bytes. Memory does not depend on the size of a file.
+ * both by their first bytes, and gzip too. Memory does not depend on the size
+ * of a file.
  */
 #ifndef CLIENT_BACKUP_CODEC_H
 #define CLIENT_BACKUP_CODEC_H
@@ -39,6 +40,8 @@ int codec_encrypt(const struct age_keys *recipients, struct slice plain,
 
 /* Whether an open file is compressed or encrypted. */
 bool codec_is_encoded(int fd);
+/* formats_describe() for an open file that is plain, or has been decoded. */
+const char *codec_describe_foreign(int fd);
 /* The functions below name the file as `name` in `why`. ERR_DENIED: it is
  * encrypted, and `identities` is NULL or has not its key. ERR_CORRUPT, ERR_IO,
  * ERR_NO_SPACE. After an error the caller discards the output. */

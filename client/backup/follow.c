@@ -76,6 +76,7 @@ void follow_on_backup(struct follow *f, const struct save_result *r)
 {
     const struct repository_backup *b = &r->backup;
     f->users = b->users;
+    f->backup_count++;
     f->backup_reason = NULL;
     if (!f->has_chain || b->label.history != f->writer.label.history) {
         follow_begin_chain(f, &(struct recovery_point){.revision = b->revision,
@@ -386,37 +387,26 @@ static int follow_catch_up(struct follow *f, struct buf *why)
 
 /* Ends the chain if its last change cannot be restored, for example because
  * files were deleted, or were written while their disk was not mounted. */
-static int follow_audit(struct follow *f, struct buf *why)
+static void follow_take_audit(struct follow *f)
 {
-    const struct change_writer *w = &f->writer;
-    struct repository_list list;
-    size_t count;
-    bool is_restorable = false;
-    int err = repository_list(w->repository, &list, why);
-    if (err) {
-        return err;
+    struct housekeeping_audit a;
+    if (!housekeeping_take_audit(&f->writer.housekeeping, &a)) {
+        return;
     }
-    struct recovery_point *last = recovery_last_states(&list, &count);
-    for (size_t i = 0; i < count; i++) {
-        if (last[i].label.history == w->label.history) {
-            is_restorable =
-                last[i].revision >= w->last &&
-                !repository_lacks_sum(w->repository, last[i].base.name);
-            f->users = last[i].base.users;
-        }
+    f->steps_until_audit = AUDIT_STEPS + a.change_count / AUDIT_FILES_PER_STEP;
+    if (!f->has_chain || a.tag != f->backup_count) {
+        return;
     }
-    if (!is_restorable) {
+    if (a.is_restorable) {
+        f->users = a.users;
+    } else {
         follow_end_chain(f, "files that the last changes need are missing");
     }
-    f->steps_until_audit =
-        AUDIT_STEPS + list.change_count / AUDIT_FILES_PER_STEP;
-    free(last);
-    repository_list_release(&list);
-    return 0;
 }
 
 int follow_step(struct follow *f, struct buf *why)
 {
+    follow_take_audit(f);
     int err = f->has_chain || f->backup_reason ? 0 : follow_resume(f, why);
     if (err || !f->has_chain) {
         return err;
@@ -431,6 +421,12 @@ int follow_step(struct follow *f, struct buf *why)
               : follow_watch(f, why);
     err = err || !f->has_chain ? err : follow_catch_up(f, why);
     f->steps_until_audit -= f->steps_until_audit > 0;
-    return err || !f->has_chain || f->steps_until_audit ? err
-                                                        : follow_audit(f, why);
+    if (!err && f->has_chain && f->steps_until_audit == 0) {
+        housekeeping_ask_audit(
+            &f->writer.housekeeping,
+            &(struct housekeeping_audit){.history = f->writer.label.history,
+                                         .last = f->writer.last,
+                                         .tag = f->backup_count});
+    }
+    return err;
 }

@@ -21,13 +21,14 @@ struct follow {
     const char *backup_reason;
     bool has_chain;         /* false with a `backup_reason`: steps do nothing */
     int64_t start_revision; /* this process follows the chain after it */
-    struct change_writer writer;
-    struct observer observer; /* the caller runs its steps */
+    struct change_writer writer; /* the caller runs its housekeeping */
+    struct observer observer;    /* the caller runs its steps */
 
     /* Private. */
     struct source *source;
     bool is_watching;
     size_t steps_until_audit;
+    uint64_t backup_count; /* an audit that began before the last one is void */
     /* For revision writer.newest, until writer.newest_change is known. */
     struct label start_label;
     /* The last revision whose mark is known, and that mark. */

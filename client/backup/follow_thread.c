@@ -16,12 +16,23 @@ struct follow_thread {
     bool has_backup; /* `backup` is new */
     struct save_result backup;
 
-    /* Used by the follower's thread alone, except for the observer in it. */
+    struct repository *kept; /* the handle of the housekeeping's thread */
+
+    /* Used by the follower's thread alone, except for the observer and the
+     * housekeeping in it. */
     struct follow follow;
     bool is_failure_reported;
     bool is_chain_reported;
     bool is_refusal_reported;
 };
+
+bool follow_thread_needs_backup(struct follow_thread *t)
+{
+    pthread_mutex_lock(&t->lock);
+    bool needs_backup = t->needs_backup;
+    pthread_mutex_unlock(&t->lock);
+    return needs_backup;
+}
 
 void follow_thread_pause(struct follow_thread *t, int64_t seconds)
 {
@@ -106,6 +117,7 @@ static void *follow_thread_run(void *ctx)
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     for (;;) {
         buf_reset(&why, why.max);
+        backup_health_begin_step();
         int err = follow_step(&t->follow, &why);
         backup_health_set(BACKUP_PART_CHANGES, err == 0);
         if (err) {
@@ -144,12 +156,34 @@ static void *follow_thread_observe(void *ctx)
     return NULL;
 }
 
+static void *follow_thread_keep_house(void *ctx)
+{
+    struct follow_thread *t = ctx;
+    struct housekeeping *h = &t->follow.writer.housekeeping;
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    for (bool is_reported = false;;) {
+        housekeeping_wait(h);
+        buf_reset(&why, why.max);
+        int err = housekeeping_run(h, t->kept, &why);
+        if (err && !is_reported) {
+            fprintf(stderr,
+                    "Warning: cannot check that the stored changes are "
+                    "complete: %s\n",
+                    buf_text(&why));
+        }
+        is_reported = err != 0;
+    }
+    return NULL;
+}
+
 struct follow_thread *follow_thread_start(struct repository *d,
+                                          struct repository *kept,
                                           struct source *s,
                                           struct source *observed)
 {
     struct follow_thread *t = mem_zalloc(sizeof *t);
     pthread_t thread;
+    t->kept = kept;
     buf_init(&t->backup.change, CHANGES_PLAIN_MAX);
     follow_init(&t->follow, d, s, observed);
     pthread_mutex_init(&t->lock, NULL);
@@ -159,5 +193,8 @@ struct follow_thread *follow_thread_start(struct repository *d,
     errno = errno ? errno
                   : thread_start(&thread, "observe", follow_thread_observe,
                                  &t->follow.observer);
+    errno = errno ? errno
+                  : thread_start(&thread, "housekeeping",
+                                 follow_thread_keep_house, t);
     return errno ? NULL : t;
 }

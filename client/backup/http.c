@@ -216,6 +216,16 @@ static bool http_header_value(struct slice line, const char *name,
     return true;
 }
 
+static void http_note(struct slice line, const char *name,
+                      char ret[HTTP_NOTE_SIZE])
+{
+    struct slice value;
+    if (http_header_value(line, name, &value)) {
+        snprintf(ret, HTTP_NOTE_SIZE, "%.*s", (int)value.size,
+                 (const char *)value.data);
+    }
+}
+
 /* Receives each header line of the response, which is not terminated by a zero
  * byte. */
 static size_t http_on_header(char *line, size_t one, size_t size, void *ctx)
@@ -227,9 +237,10 @@ static size_t http_on_header(char *line, size_t one, size_t size, void *ctx)
         buf_reset(r->header, r->header->max);
         buf_append_slice(r->header, value);
     }
-    if (r->date && http_header_value(slice_of(line, size), "Date", &value)) {
-        snprintf(r->date, HTTP_DATE_SIZE, "%.*s", (int)value.size,
-                 (const char *)value.data);
+    if (r->notes) {
+        http_note(slice_of(line, size), "Date", r->notes->date);
+        http_note(slice_of(line, size), "x-amz-bucket-region",
+                  r->notes->bucket_region);
     }
     return size;
 }
@@ -259,6 +270,9 @@ int http_send(const struct http_request *r, struct buf *answer)
     curl_easy_setopt(x.curl, CURLOPT_WRITEDATA, &x);
     curl_easy_setopt(x.curl, CURLOPT_HEADERFUNCTION, http_on_header);
     curl_easy_setopt(x.curl, CURLOPT_HEADERDATA, r);
+    if (r->is_direct) {
+        curl_easy_setopt(x.curl, CURLOPT_NOPROXY, "*");
+    }
     if (r->socket) {
         curl_easy_setopt(x.curl, CURLOPT_UNIX_SOCKET_PATH, r->socket);
     }

@@ -16,7 +16,13 @@
 
 #include "base/buf.h"
 
-enum { HTTP_TIMEOUT_MS_DEFAULT = 30000, HTTP_DATE_SIZE = 64 };
+enum { HTTP_TIMEOUT_MS_DEFAULT = 30000, HTTP_NOTE_SIZE = 64 };
+
+/* The values of two headers, truncated; unchanged if they are absent. */
+struct http_notes {
+    char date[HTTP_NOTE_SIZE];
+    char bucket_region[HTTP_NOTE_SIZE];
+};
 
 struct http_request {
     const char *method;
@@ -35,7 +41,8 @@ struct http_request {
     const char *ca_file; /* NULL or "": the system's CAs */
     unsigned timeout_ms; /* for connecting, and for each time without
                             transferred bytes; 0: HTTP_TIMEOUT_MS_DEFAULT */
-    char *date; /* HTTP_DATE_SIZE bytes for the header Date; NULL: none */
+    bool is_direct;      /* no proxy is used */
+    struct http_notes *notes; /* NULL: none are taken */
 };
 
 /* Sends the request and returns the response's status, 100 to 599; the body is

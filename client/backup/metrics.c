@@ -5,18 +5,31 @@
 #include <pthread.h>
 
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/err.h"
+
+/* A store that hangs causes an error only after minutes of retries. */
+enum { STEP_MS_MAX = 30 * 1000 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct backup_metrics current;
 static time_t followed_until; /* 0: without --follow */
 
 static bool fails[BACKUP_PARTS];
+static uint64_t step_began_ms; /* 0: no changes are being stored */
 
 void backup_health_set(enum backup_part part, bool works)
 {
     pthread_mutex_lock(&lock);
     fails[part] = !works;
+    step_began_ms = part == BACKUP_PART_CHANGES ? 0 : step_began_ms;
+    pthread_mutex_unlock(&lock);
+}
+
+void backup_health_begin_step(void)
+{
+    pthread_mutex_lock(&lock);
+    step_began_ms = clock_rough_ms();
     pthread_mutex_unlock(&lock);
 }
 
@@ -82,11 +95,15 @@ static enum MHD_Result metrics_answer(void *ctx, struct MHD_Connection *c,
         metrics_write_all(&out);
     } else if (strcmp(path, "/health") == 0) {
         pthread_mutex_lock(&lock);
-        bool works = !fails[BACKUP_PART_FULL] && !fails[BACKUP_PART_CHANGES];
+        bool hangs =
+            step_began_ms && clock_rough_ms() - step_began_ms > STEP_MS_MAX;
+        bool works =
+            !fails[BACKUP_PART_FULL] && !fails[BACKUP_PART_CHANGES] && !hangs;
         pthread_mutex_unlock(&lock);
         buf_append_str(&out,
-                       works ? "ok\n"
-                             : "backups fail; the job's log has the cause\n");
+                       works   ? "ok\n"
+                       : hangs ? "the store or the cluster does not respond\n"
+                               : "backups fail; the job's log has the cause\n");
         status = works ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
     } else {
         buf_append_str(&out, "metrics are at /metrics\n");

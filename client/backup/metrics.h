@@ -23,5 +23,8 @@ void backup_metrics_follow(time_t until);
 enum backup_part { BACKUP_PART_FULL, BACKUP_PART_CHANGES, BACKUP_PARTS };
 /* Thread-safe. */
 void backup_health_set(enum backup_part part, bool works);
+/* Marks the start of an attempt to store changes. The job is unhealthy if the
+ * attempt has not set BACKUP_PART_CHANGES after 30 seconds. Thread-safe. */
+void backup_health_begin_step(void);
 
 #endif

@@ -2,6 +2,8 @@
 #include <stdlib.h>
 
 #include "base/err.h"
+#include "base/mem.h"
+#include "base/text.h"
 #include "repository.h"
 #include "s3.h"
 
@@ -9,55 +11,139 @@ enum {
     PAGES_MAX = 10000, /* pages of a listing, of 1,000 objects each */
 };
 
-static char *repository_s3_list_path(const struct s3 *s, struct slice more)
+/* Where the next page of a listing begins. */
+struct repository_s3_cursor {
+    const char *parameter; /* NULL: there is no further page */
+    char *value;
+};
+
+/* Signatures need the parameters in alphabetical order. Names are encoded,
+ * because those of other objects may have characters that XML cannot carry. */
+static char *repository_s3_list_path(const struct s3 *s,
+                                     const struct repository_s3_cursor *at)
 {
     struct buf url = BUF_INIT(1 << 16);
-    char *token = s3_plain_text(more);
-    buf_append_str(&url, "/?");
-    if (*token) {
-        buf_append_str(&url, "continuation-token=");
-        s3_append_encoded(&url, token, false);
+    bool is_marker = at->parameter && strcmp(at->parameter, "marker") == 0;
+    buf_append_str(&url,
+                   is_marker ? "/?delimiter=%2F&encoding-type=url&" : "/?");
+    if (at->parameter) {
+        buf_printf(&url, "%s=", at->parameter);
+        s3_append_encoded(&url, at->value, false);
         buf_append_str(&url, "&");
     }
-    buf_append_str(&url, "delimiter=%2F&list-type=2&prefix=");
+    buf_append_str(&url,
+                   is_marker
+                       ? "prefix="
+                       : "delimiter=%2F&encoding-type=url&list-type=2&prefix=");
     s3_append_encoded(&url, s->place.prefix, false);
-    free(token);
     return buf_detach_text(&url);
 }
 
-/* Calls `add` for each object of a ListObjectsV2 response. Names in a
- * repository have no character that XML escapes, so keys need no decoding. */
-static void repository_s3_add_objects(
-    struct slice answer,
-    void (*add)(void *repository_s3_list, const struct repository_file *f),
-    void *to)
+/* Some stores ignore encoding-type. The caller frees the name. */
+static char *repository_s3_decode(bool is_encoded, const char *text)
 {
-    struct slice object, key, size, date;
-    while (s3_next_element(&answer, "Contents", &object)) {
-        struct slice rest = object, all = object;
-        if (s3_next_element(&rest, "Key", &key) &&
-            s3_next_element(&object, "Size", &size)) {
-            const char *slash = memrchr(key.data, '/', key.size);
-            const char *end = (const char *)key.data + key.size;
-            const char *name = slash ? slash + 1 : (const char *)key.data;
-            char *copy = strndup(name, (size_t)(end - name));
-            bool has_date = s3_next_element(&all, "LastModified", &date);
-            add(to, &(struct repository_file){
-                        copy, strtoull((const char *)size.data, NULL, 10),
-                        has_date ? s3_time(date) : 0});
-            free(copy);
+    char *copy = mem_strdup(text);
+    if (!is_encoded) {
+        return copy;
+    }
+    struct buf name = BUF_INIT(SIZE_MAX);
+    for (char *plus = copy; (plus = strchr(plus, '+'));) {
+        *plus = ' ';
+    }
+    text_percent_decode(&name, slice_str(copy));
+    free(copy);
+    return buf_detach_text(&name);
+}
+
+static bool repository_s3_is_encoded(const struct s3_element *page)
+{
+    return strcmp(s3_xml_text(page, "EncodingType"), "url") == 0;
+}
+
+/* A store that knows only version 1 of the listing ignores list-type=2. It
+ * sends NextMarker, or expects the last key of the page as the marker. False:
+ * the page is not the last one, but does not lead further. */
+static bool repository_s3_advance(const struct s3_element *page,
+                                  struct repository_s3_cursor *at)
+{
+    const char *next = s3_xml_text(page, "NextContinuationToken");
+    bool has_token = *next;
+    if (!has_token && strcmp(s3_xml_text(page, "IsTruncated"), "true") != 0) {
+        at->parameter = NULL;
+        return true;
+    }
+    if (!has_token && !*(next = s3_xml_text(page, "NextMarker"))) {
+        for (const struct s3_element *key = NULL;
+             (key = s3_xml_next(page, key, "Key"));) {
+            next = key->text;
         }
+    }
+    char *value = repository_s3_decode(
+        !has_token && repository_s3_is_encoded(page), next);
+    bool has_moved =
+        *value && (at->value == NULL || strcmp(value, at->value) != 0);
+    free(at->value);
+    *at = (struct repository_s3_cursor){
+        has_token ? "continuation-token" : "marker", value};
+    return has_moved;
+}
+
+static void repository_s3_add_objects(
+    const struct s3_element *page,
+    void (*add)(void *list, const struct repository_file *f), void *to)
+{
+    bool is_encoded = repository_s3_is_encoded(page);
+    for (const struct s3_element *object = NULL;
+         (object = s3_xml_next(page, object, "Contents"));) {
+        char *key =
+            repository_s3_decode(is_encoded, s3_xml_text(object, "Key"));
+        const char *size = s3_xml_text(object, "Size");
+        const char *slash = strrchr(key, '/');
+        if (*key && *size) {
+            add(to, &(struct repository_file){
+                        slash ? slash + 1 : key, strtoull(size, NULL, 10),
+                        s3_time(s3_xml_text(object, "LastModified"))});
+        }
+        free(key);
     }
 }
 
+/* A page that is incomplete would hide the newest backups. */
+static int repository_s3_read_page(const struct s3 *s, struct slice answer,
+                                   struct repository_s3_cursor *at,
+                                   void (*add)(void *list,
+                                               const struct repository_file *f),
+                                   void *to, struct buf *why)
+{
+    struct s3_xml xml;
+    const char *fault = NULL;
+    s3_xml_parse(answer, &xml);
+    if (!xml.is_well_formed ||
+        strncmp(xml.document[1].name, "List", strlen("List")) != 0 ||
+        strcmp(xml.document[1].name, "ListAllMyBucketsResult") == 0) {
+        fault = "the response is not a complete list of objects in XML: check "
+                "AWS_ENDPOINT_URL";
+    } else if (!repository_s3_advance(xml.document, at)) {
+        fault = "the store has cut the list of backups short, and does not "
+                "send the rest";
+    } else {
+        repository_s3_add_objects(xml.document, add, to);
+    }
+    if (fault) {
+        buf_printf(why, "%s: %s", s->text, fault);
+    }
+    s3_xml_release(&xml);
+    return fault ? ERR_PROTOCOL : 0;
+}
+
 static int repository_s3_list(void *ctx,
-                              void (*add)(void *repository_s3_list,
+                              void (*add)(void *list,
                                           const struct repository_file *f),
                               void *to, struct buf *why)
 {
     struct s3 *s = ctx;
-    struct buf answer = BUF_INIT(S3_ANSWER_MAX), last = BUF_INIT(S3_ANSWER_MAX);
-    struct slice more = {0};
+    struct buf answer = BUF_INIT(S3_ANSWER_MAX);
+    struct repository_s3_cursor at = {0};
     int err = 0, page_count = 0;
     do {
         if (page_count++ == PAGES_MAX) {
@@ -69,23 +155,14 @@ static int repository_s3_list(void *ctx,
             break;
         }
         struct http_request r = {.method = "GET"};
-        err = s3_send(s, &r, repository_s3_list_path(s, more), S3_EMPTY_SHA256,
+        err = s3_send(s, &r, repository_s3_list_path(s, &at), S3_EMPTY_SHA256,
                       NULL, &answer, why);
-        if (err) {
-            break;
-        }
-        repository_s3_add_objects(buf_slice(&answer), add, to);
-        /* `more` points into the page it was read from: keep that page until
-         * the next request is sent. */
-        struct buf page = answer;
-        answer = last;
-        last = page;
-        struct slice rest = buf_slice(&last);
-        more = slice_of(NULL, 0);
-        s3_next_element(&rest, "NextContinuationToken", &more);
-    } while (more.size);
+        err = err ? err
+                  : repository_s3_read_page(s, buf_slice(&answer), &at, add, to,
+                                            why);
+    } while (!err && at.parameter);
     buf_release(&answer);
-    buf_release(&last);
+    free(at.value);
     return err;
 }
 

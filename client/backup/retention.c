@@ -1,4 +1,5 @@
 #include "retention.h"
+#include "base/err.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -113,22 +114,32 @@ void retention_choose(struct repository_list *list,
 }
 
 /* The oldest files go first, so that an interruption leaves later states whole.
- */
+ * A bucket may refuse to delete a file that is locked, which must not keep the
+ * others. Files of changes are many, and the young ones come last, so the
+ * first refusal ends their removal. */
 int retention_remove(struct repository *d, const struct repository_list *list,
-                     struct buf *why)
+                     const struct retention_rule *rule, struct buf *why)
 {
-    int err = 0;
-    for (size_t i = 0; !err && i < list->count; i++) {
+    struct buf later = BUF_INIT(why->max);
+    int first = 0, err = 0;
+    bool yields = false;
+    for (size_t i = 0; !err && !yields && i < list->count; i++) {
         if (list->all[i].is_expired) {
-            err = repository_remove(d, list->all[i].name, why);
+            err = repository_remove(d, list->all[i].name, first ? &later : why);
+            first = first ? first : err;
+            err = err == ERR_DENIED || err == ERR_REFUSED ? 0 : err;
+            yields = rule->yields && rule->yields(rule->ctx);
         }
     }
-    for (size_t i = 0; !err && i < list->change_count; i++) {
+    for (size_t i = 0; !err && !yields && i < list->change_count; i++) {
         if (list->changes[i].is_expired) {
-            err = repository_remove_changes(d, list->changes[i].name, why);
+            err = repository_remove_changes(d, list->changes[i].name,
+                                            first ? &later : why);
+            yields = rule->yields && rule->yields(rule->ctx);
         }
     }
-    return err;
+    buf_release(&later);
+    return first ? first : err;
 }
 
 int retention_apply(struct repository *d, const struct retention_rule *rule,
@@ -141,7 +152,7 @@ int retention_apply(struct repository *d, const struct retention_rule *rule,
     int err = repository_list(d, &list, why);
     if (!err) {
         retention_choose(&list, rule);
-        err = retention_remove(d, &list, why);
+        err = retention_remove(d, &list, rule, why);
         repository_list_release(&list);
     }
     return err;

@@ -14,6 +14,10 @@ struct retention_rule {
      * --follow does after a change of users. They do not shorten the period of
      * `keep` intervals, until there are twice as many backups. 0: none. */
     int64_t every_s;
+    /* Called after each removal. True: the others are left for the next call,
+     * because the caller has more urgent work. NULL: never. */
+    bool (*yields)(void *ctx);
+    void *ctx;
 };
 
 /* Sets is_expired of backups and change files. If `keep` is 0, all states of
@@ -24,7 +28,7 @@ void retention_choose(struct repository_list *list,
                       const struct retention_rule *rule);
 /* Removes the files that have is_expired set. */
 int retention_remove(struct repository *d, const struct repository_list *list,
-                     struct buf *why);
+                     const struct retention_rule *rule, struct buf *why);
 /* Lists, chooses and removes; does nothing without `keep` and `keep_s`. */
 int retention_apply(struct repository *d, const struct retention_rule *rule,
                     struct buf *why);

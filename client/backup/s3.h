@@ -1,8 +1,8 @@
 /*
- * An S3 client with the operations that backups need. base/s3_place.h reads its
+ * An S3 client with the operations that backups need. s3/place.h reads its
  * configuration.
  *
- * Paths and queries must be in the canonical form of base/s3_sign.h.
+ * Paths and queries must be in the canonical form of s3/sign.h.
  *
  * Functions return 0 or ERR_*; after an error `why` has one line of text.
  */
@@ -14,9 +14,8 @@
 #include <time.h>
 
 #include "base/buf.h"
-#include "base/s3_place.h"
-#include "base/s3_xml.h"
 #include "http.h"
+#include "s3/s3.h"
 
 enum {
     S3_ANSWER_MAX = 4 << 20, /* a page of ListObjectsV2 is below 1 MiB */

@@ -4,7 +4,6 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/s3_sign.h"
 #include "base/text.h"
 #include "s3.h"
 
@@ -16,66 +15,37 @@ enum {
     PAUSE_SHIFT_MAX = 7,
     HURRIED_TRIES_MAX = 2,
     STS_TRIES_MAX = 4,
+    /* One attempt while the old key still works, so that changes wait little.
+     */
+    EARLY_RENEWAL_TIMEOUT_MS = 2000,
     HURRIED_TIMEOUT_MS = 10000,
 };
 
 /* ---- errors ---- */
 
-static const char *s3_advice(struct slice code)
-{
-    static const struct {
-        const char *code, *text;
-    } all[] = {
-        {"InvalidAccessKeyId", "check AWS_ACCESS_KEY_ID"},
-        {"SignatureDoesNotMatch", "check AWS_SECRET_ACCESS_KEY"},
-        {"NoSuchBucket", "make the bucket first, or check its name"},
-        {"AccessDenied", "the key needs the right to list, read, write and "
-                         "delete there"},
-        {"ExpiredToken", "get a new AWS_SESSION_TOKEN"},
-        {"RequestTimeTooSkewed", "set this machine's clock"},
-        {"AuthorizationHeaderMalformed", "check AWS_REGION"},
-        {"PermanentRedirect", "the bucket is in another region: set "
-                              "AWS_REGION"},
-        {"SecondLevelDomainForbidden", "set COFRE_S3_STYLE=host"},
-        {"PathStyleDomainForbidden", "set COFRE_S3_STYLE=host"},
-    };
-    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
-        if (slice_eq_str(code, all[i].code)) {
-            return all[i].text;
-        }
-    }
-    return "";
-}
-
 /* A response with status 200 may contain an error, because a server that works
  * for long sends the status first. */
 static bool s3_is_success(int status, const struct buf *answer)
 {
-    struct slice rest = buf_slice(answer), error;
-    return status / 100 == 2 && !s3_next_element(&rest, "Error", &error);
+    return status / 100 == 2 && !s3_error_parse(buf_slice(answer)).is_present;
 }
 
 static int s3_explain_failure(const struct s3 *s, int status,
                               struct buf *answer, struct buf *why)
 {
-
     if (status < 0) {
         buf_printf(why, "%s: %.*s", s->text, (int)answer->size,
                    (const char *)answer->data);
         return status;
     }
-    struct slice code = s3_element(buf_slice(answer), "Code");
+    const struct s3_error e = s3_error_parse(buf_slice(answer));
     buf_printf(why, "%s: ", s->text);
-    s3_append_error(why, status, buf_slice(answer));
-    if (*s3_advice(code)) {
-        buf_printf(why, " (%s)", s3_advice(code));
-    }
-    bool is_denied = status == 403 &&
-                     (slice_eq_str(code, "AccessDenied") || !*s3_advice(code));
-    return status == 404   ? ERR_NOT_FOUND
-           : is_denied     ? ERR_DENIED
-           : status == 501 ? ERR_UNSUPPORTED
-                           : ERR_REFUSED;
+    s3_error_append(why, status, &e);
+    s3_error_append_remedy(why, status, &e);
+    return s3_error_is_missing(status, &e)  ? ERR_NOT_FOUND
+           : s3_error_is_denial(status, &e) ? ERR_DENIED
+           : status == 501                  ? ERR_UNSUPPORTED
+                                            : ERR_REFUSED;
 }
 
 /* True if the same request may succeed later (docs.aws.amazon.com, "Error best
@@ -86,9 +56,11 @@ static bool s3_is_transient(const struct s3 *s, int status,
     static const char *const codes[] = {
         /* the connection was too slow, or damaged or lost a part of the body */
         "RequestTimeout", "IncompleteBody", "BadDigest",
-        "XAmzContentSHA256Mismatch",
+        "XAmzContentSHA256Mismatch", "ClientDisconnect", "ClientDisconnected",
         /* another request changes the same object */
-        "OperationAborted",
+        "OperationAborted", "ConcurrentModification",
+        /* STS is busy, or cannot reach the provider of the token */
+        "Throttling", "IDPCommunicationError",
         /* with status 200 */
         "InternalError", "ServiceUnavailable", "SlowDown"};
     if (status < 0) {
@@ -98,9 +70,9 @@ static bool s3_is_transient(const struct s3 *s, int status,
                 (status == ERR_UNAVAILABLE || status == ERR_TIMEOUT ||
                  status == ERR_TLS));
     }
-    struct slice code = s3_element(buf_slice(answer), "Code");
+    const struct s3_error e = s3_error_parse(buf_slice(answer));
     for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
-        if (slice_eq_str(code, codes[i])) {
+        if (strcmp(e.code, codes[i]) == 0) {
             return true;
         }
     }
@@ -115,32 +87,34 @@ static int s3_renew_key(struct s3 *s, const struct http_request *next,
                         struct buf *why)
 {
     struct s3_credentials *c = &s->place.credentials;
-    struct buf form = BUF_INIT(S3_STS_BYTES_MAX),
-               answer = BUF_INIT(S3_STS_BYTES_MAX);
-    int err = s3_credentials_renew(c, &form, why);
-    if (!err && form.size) {
+    struct buf answer = BUF_INIT(S3_KEY_BYTES_MAX);
+    int err = s3_credentials_renew(c, s3_place_now(&s->place), why);
+    if (err == ERR_AGAIN) {
         const struct http_request r = {
-            .method = "POST",
-            .url = c->sts_url,
-            .headers = (const char *const[]){S3_STS_CONTENT_TYPE, NULL},
-            .body = buf_slice(&form),
+            .method = c->request.method,
+            .url = c->request.url,
+            .headers = (const char *const[]){c->request.header, NULL},
+            .body = buf_slice(&c->request.body),
+            .is_direct = c->request.is_direct,
             .ca_file = s->place.ca_file,
-            .timeout_ms = next->timeout_ms};
+            .timeout_ms =
+                c->key.id ? EARLY_RENEWAL_TIMEOUT_MS : next->timeout_ms};
         int status = 0;
-        for (unsigned tries = 0; tries < STS_TRIES_MAX; tries++) {
+        for (unsigned tries = 0; tries < (c->key.id ? 1 : STS_TRIES_MAX);
+             tries++) {
             usleep(tries ? s->pause_us << tries : 0);
             status = http_send(&r, &answer);
-            /* STS may fail to reach the provider of the token. */
+            /* STS also rejects a valid token if it fails to fetch the keys of
+             * the token's issuer. */
             if (!s3_is_transient(s, status, &answer) &&
-                !slice_eq_str(s3_element(buf_slice(&answer), "Code"),
-                              "IDPCommunicationError")) {
+                !s3_error_is(buf_slice(&answer), "InvalidIdentityToken")) {
                 break;
             }
         }
-        err = s3_credentials_take(c, status < 0 ? 0 : status,
-                                  buf_slice(&answer), why);
+        err = s3_credentials_take(c, s3_place_now(&s->place),
+                                  status < 0 ? 0 : status, buf_slice(&answer),
+                                  why);
     }
-    buf_release(&form);
     buf_release(&answer);
     return err;
 }
@@ -152,7 +126,8 @@ static int s3_attempt(struct s3 *s, struct http_request *r, const char *path,
                       struct s3_signed *signing, struct buf *answer,
                       bool *ret_has_adapted)
 {
-    char *signature[S3_SIGNED_HEADERS_MAX], date[HTTP_DATE_SIZE] = "";
+    char *signature[S3_SIGNED_HEADERS_MAX];
+    struct http_notes notes = {"", ""};
     const char *headers[S3_SIGNED_HEADERS_MAX + 2] = {NULL};
     *ret_has_adapted = false;
     buf_reset(answer, answer->max);
@@ -173,19 +148,19 @@ static int s3_attempt(struct s3 *s, struct http_request *r, const char *path,
         *strrchr(host, ':') = 0;
     }
     signing->host = host + strlen("Host: ");
-    signing->unix_s = s3_place_now(&s->place);
-    size_t count = s3_sign(signing, signature);
+    size_t count = s3_place_sign(&s->place, *signing, signature);
     pthread_mutex_unlock(&s->lock);
     memcpy(headers, signature, count * sizeof *headers);
     headers[count] = host;
     struct http_request sent = *r;
     sent.url = url;
     sent.headers = headers;
-    sent.date = date;
+    sent.notes = &notes;
     int status = http_send(&sent, answer);
     pthread_mutex_lock(&s->lock);
-    *ret_has_adapted =
-        s3_place_adapt(&s->place, status, buf_slice(answer), date);
+    *ret_has_adapted = s3_place_adapt(
+        &s->place, &(struct s3_response){status, buf_slice(answer), notes.date,
+                                         notes.bucket_region});
     pthread_mutex_unlock(&s->lock);
     for (size_t i = 0; i < count; i++) {
         free(signature[i]);
@@ -257,11 +232,7 @@ static int s3_send_with_retries(struct s3 *s, struct http_request *r,
 int s3_send(struct s3 *s, struct http_request *r, char *path, const char *sum,
             const char *md5, struct buf *answer, struct buf *why)
 {
-    struct s3_signed signing = {.key = &s->place.credentials.key,
-                                .region = s->place.region,
-                                .method = r->method,
-                                .sha256 = sum,
-                                .md5 = md5};
+    struct s3_signed signing = {.method = r->method, .sha256 = sum, .md5 = md5};
     r->ca_file = s->place.ca_file;
     r->timeout_ms = s->is_hurried ? HURRIED_TIMEOUT_MS : r->timeout_ms;
     int status = s3_send_with_retries(s, r, path, &signing, answer);

@@ -122,26 +122,26 @@ static int s3_upload_send_bytes(struct upload *u, uint64_t size, char *path,
 static int s3_upload_begin_parts(struct upload *u)
 {
     struct http_request r = {.method = "POST"};
-    struct slice id = {0};
+    struct s3_xml xml;
     int err = s3_send(u->s, &r, mem_printf("%s?uploads=", u->object),
                       S3_EMPTY_SHA256, NULL, &u->answer, u->why);
     u->may_have_duplicates = u->s->was_repeated;
-    struct slice rest = buf_slice(&u->answer);
-    if (err == 0 && !s3_next_element(&rest, "UploadId", &id)) {
+    s3_xml_parse(buf_slice(&u->answer), &xml);
+    const char *id = s3_xml_text(xml.document, "UploadId");
+    if (err == 0 && !*id) {
         buf_printf(u->why, "%s: the server takes no uploads in parts",
                    u->s->text);
         err = ERR_UNSUPPORTED;
     }
     if (err == 0) {
         struct buf encoded = BUF_INIT(S3_URL_MAX);
-        char *text = s3_plain_text(id);
-        s3_append_encoded(&encoded, text, false);
-        free(text);
+        s3_append_encoded(&encoded, id, false);
         u->id = buf_detach_text(&encoded);
         free(atomic_exchange(&u->s->open_upload,
                              mem_printf("%s?uploadId=%s", u->object, u->id)));
         buf_append_str(&u->parts, "<CompleteMultipartUpload>");
     }
+    s3_xml_release(&xml);
     return err;
 }
 

@@ -25,26 +25,25 @@ static int s3_uploads_abort(struct s3 *s, char *path, struct buf *why)
 static int s3_uploads_abort_listed(struct s3 *s, struct slice answer,
                                    time_t before, struct buf *why)
 {
-    struct slice upload, key, id, begun;
+    struct s3_xml xml;
+    const struct s3_element *upload = NULL;
     int err = 0;
-    while (!err && s3_next_element(&answer, "Upload", &upload)) {
-        struct slice a = upload, b = upload, c = upload;
-        if (!s3_next_element(&a, "Key", &key) ||
-            !s3_next_element(&b, "UploadId", &id) ||
-            (before && (!s3_next_element(&c, "Initiated", &begun) ||
-                        s3_time(begun) >= before))) {
+    s3_xml_parse(answer, &xml);
+    while (!err && (upload = s3_xml_next(xml.document, upload, "Upload"))) {
+        const char *key = s3_xml_text(upload, "Key");
+        const char *id = s3_xml_text(upload, "UploadId");
+        time_t begun = s3_time(s3_xml_text(upload, "Initiated"));
+        if (!*key || !*id || (before && (begun == 0 || begun >= before))) {
             continue;
         }
         struct buf path = BUF_INIT(S3_URL_MAX);
-        char *key_text = s3_plain_text(key), *id_text = s3_plain_text(id);
         buf_append_byte(&path, '/');
-        s3_append_encoded(&path, key_text, true);
+        s3_append_encoded(&path, key, true);
         buf_append_str(&path, "?uploadId=");
-        s3_append_encoded(&path, id_text, false);
-        free(key_text);
-        free(id_text);
+        s3_append_encoded(&path, id, false);
         err = s3_uploads_abort(s, buf_detach_text(&path), why);
     }
+    s3_xml_release(&xml);
     return err;
 }
 

@@ -128,7 +128,8 @@ static void backup_run_remove(struct cli *x, int argc, char **argv)
     for (size_t i = 0; i < list.change_count; i++) {
         list.changes[i].is_expired = true;
     }
-    if (retention_remove(place.repository, &list, &why) != 0) {
+    if (retention_remove(place.repository, &list, &(struct retention_rule){0},
+                         &why) != 0) {
         backup_refuse(&why);
     }
     printf("Removed %s: %zu backups, %zu files of changes\n", argv[0],

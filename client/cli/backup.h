@@ -5,12 +5,13 @@
 #include "at.h"
 #include "backup/recovery.h"
 #include "backup/scratch.h"
+#include "restore/restore.h"
 
 #define BACKUP_IDENTITY_FLAG                                               \
     {                                                                      \
-        "identity", PFLAG_STRING, "",                                      \
+        "identity", PFLAG_LINES, "",                                       \
             "file with the private key of encrypted backups (-: standard " \
-            "input)"                                                       \
+            "input); repeat it for several"                                \
     }
 
 /* ---- backup_keys.c ---- */
@@ -19,6 +20,11 @@ extern const struct cli_command cli_backup_keygen;
  * end the process if it is invalid. */
 const struct age_keys *backup_recipients(struct cli *x);
 const struct age_keys *backup_identities(struct cli *x);
+/* Whether a file has the private key of backups, or one in PEM format. */
+bool backup_has_private_key(const char *path, bool includes_pem);
+/* Ends the process if a file that is about to be replaced has a private key, or
+ * belongs to a directory of backups. */
+void backup_protect_file(struct cli *x, const char *path);
 
 /* ---- backup_open.c: these end the process on failure ---- */
 _Noreturn void backup_refuse(const struct buf *why);
@@ -55,11 +61,23 @@ void backup_copy(struct cli *x, const char *where, const char *at,
                  struct recovery_options options, FILE *into,
                  struct backup_state *ret);
 /* Returns a path at which this process can read the plain content of `file`:
- * the file itself, or a temporary one in `folder`. */
+ * the file itself, or a temporary one in `folder`. `file` may be a pipe, or "-"
+ * for standard input. Exits if it is an archive. */
 const char *backup_decode(struct cli *x, const char *file, const char *folder);
 /* Creates a temporary file without a name, which lasts until it is closed or
  * the process ends. */
 void backup_open_unnamed(struct scratch_unnamed *u, const char *folder);
+
+/* ---- backup_range.c ---- */
+struct backup_range {
+    const char *where, *at;  /* as in backup_copy(); `where` may be a file */
+    struct slice first, end; /* as in a RangeRequest */
+    bool (*visit)(void *ctx, const struct restore_key *key);
+    void *ctx;
+};
+/* Visits the keys in order, and returns the revision of the state. If there are
+ * several histories, `where` then names the one that was read. */
+int64_t backup_read_range(struct cli *x, struct backup_range *r);
 
 /* ---- backup_fetch.c ---- */
 extern const struct cli_command cli_backup_fetch, cli_backup_prove,

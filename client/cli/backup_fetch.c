@@ -57,6 +57,32 @@ static const char *backup_fetch_target(struct cli *x, const char *path,
     return arena_printf(&x->flags.arena, "%s/%s", path, name);
 }
 
+static bool backup_fetch_note_key(void *ctx, const struct restore_key *key)
+{
+    *(bool *)ctx = true;
+    return false;
+}
+
+/* An empty part is valid, but usually means that the prefix is mistyped. */
+static void backup_fetch_warn_of_empty(struct cli *x, const char *path,
+                                       const char *prefix)
+{
+    bool has_key = false;
+    void *end = arena_alloc(&x->flags.arena, strlen(prefix));
+    struct backup_range range = {
+        .where = path,
+        .at = "",
+        .first = slice_str(prefix),
+        .end = slice_of(end, cofre_prefix_end(COFRE_STR(prefix), end)),
+        .visit = backup_fetch_note_key,
+        .ctx = &has_key};
+    backup_read_range(x, &range);
+    if (!has_key) {
+        fprintf(stderr, "Warning: the backup has no key under %s.\n",
+                cli_quoted(&x->flags.arena, range.first));
+    }
+}
+
 static void backup_fetch_state(struct cli *x, const char *where, FILE *into,
                                struct backup_state *ret)
 {
@@ -115,6 +141,11 @@ static void run_fetch(struct cli *x, int argc, char **argv)
                             "backup is, and a file for it");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
+    if (strcmp(argv[1], "-") == 0) {
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "backup fetch cannot write to standard output; name a file");
+    }
+    backup_protect_file(x, argv[1]);
     scratch_guard(false);
     backup_fetch_check_target(argv[1]);
     const char *path = backup_fetch_target(x, argv[1], "");
@@ -146,6 +177,9 @@ static void run_fetch(struct cli *x, int argc, char **argv)
     }
     fclose(into);
     scratch_remove(part);
+    if (pflag_given(&x->flags, "prefix")) {
+        backup_fetch_warn_of_empty(x, path, pflag_text(&x->flags, "prefix"));
+    }
     printf("Fetched %s as %s\nState: %s\n", state.text, path, state.when);
 }
 

@@ -1,4 +1,5 @@
 /* Turns an argument that names backups into a plain snapshot. */
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <sys/stat.h>
@@ -6,6 +7,7 @@
 
 #include "backup.h"
 #include "base/err.h"
+#include "base/file.h"
 #include "progress.h"
 
 _Noreturn void backup_refuse(const struct buf *why)
@@ -139,13 +141,15 @@ void backup_copy(struct cli *x, const char *where, const char *at,
     struct repository_list list = {0};
     struct backup_place place;
     struct at time = *at ? backup_read_at(at) : (struct at){0};
-    backup_place_open(x, where, &place);
-    struct repository *d = place.repository;
-    const struct repository_backup *named = &place.backup;
-    if (named->name[0] && *at) {
+    struct repository_backup unused;
+    if (*at && (backup_is_file(where) ||
+                repository_parse_name(basename(where), &unused))) {
         cli_exit(CLI_EXIT_BAD_ARGS, "--at takes a folder of backups or "
                                     "s3://bucket/prefix, not one backup");
     }
+    backup_place_open(x, where, &place);
+    struct repository *d = place.repository;
+    const struct repository_backup *named = &place.backup;
     *ret = (struct backup_state){.point = {.revision = named->revision,
                                            .base = *named,
                                            .time = named->time},
@@ -188,24 +192,70 @@ void backup_copy(struct cli *x, const char *where, const char *at,
 
 /* ---- a single file ---- */
 
+/* Copies standard input or a pipe, because a snapshot is read more than once.
+ * Returns the descriptor of the copy. */
+static int backup_copy_stream(const char *file, const char *folder,
+                              struct scratch_unnamed *ret)
+{
+    uint8_t block[64 << 10];
+    int fd = strcmp(file, "-") == 0 ? STDIN_FILENO
+                                    : open(file, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0 && isatty(fd)) {
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "standard input is a terminal, not a snapshot");
+    }
+    scratch_guard(false);
+    backup_open_unnamed(ret, folder);
+    ssize_t size = -1;
+    while (fd >= 0 && (size = read(fd, block, sizeof block)) > 0) {
+        if (file_write(fileno(ret->file), slice_of(block, (size_t)size)) != 0) {
+            cli_exit(CLI_EXIT_IO, "a temporary file in %s (TMPDIR): %s", folder,
+                     strerror(errno));
+        }
+    }
+    if (size < 0) {
+        cli_exit(CLI_EXIT_IO, "%s: %s", file, strerror(errno));
+    }
+    return fileno(ret->file);
+}
+
+static bool backup_is_stream(const char *file)
+{
+    struct stat st;
+    return stat(file, &st) == 0 ? S_ISFIFO(st.st_mode) : strcmp(file, "-") == 0;
+}
+
 const char *backup_decode(struct cli *x, const char *file, const char *folder)
 {
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
-    struct scratch_unnamed plain;
+    struct scratch_unnamed copy = {0}, plain = {0};
     /* Those who read the path report why it cannot be opened. */
-    int fd = backup_is_file(file) ? open(file, O_RDONLY | O_CLOEXEC) : -1;
-    const char *path = file;
-    if (fd >= 0 && codec_is_encoded(fd)) {
+    int fd = backup_is_stream(file) ? backup_copy_stream(file, folder, &copy)
+             : backup_is_file(file) ? open(file, O_RDONLY | O_CLOEXEC)
+                                    : -1;
+    if (fd < 0) {
+        return file;
+    }
+    if (codec_is_encoded(fd)) {
         scratch_guard(false);
         backup_open_unnamed(&plain, folder);
         if (codec_decode_file(backup_identities(x), file, fd,
                               fileno(plain.file), &why) != 0) {
             backup_refuse(&why);
         }
-        path = arena_strdup(&x->flags.arena, plain.path);
     }
-    if (fd >= 0) {
+    const char *foreign =
+        codec_describe_foreign(plain.file ? fileno(plain.file) : fd);
+    if (foreign) {
+        cli_exit(CLI_EXIT_ERROR, "%s is not a snapshot: it is %s", file,
+                 foreign);
+    }
+    if (copy.file == NULL) {
         close(fd);
+    } else if (plain.file) {
+        scratch_unnamed_close(&copy);
     }
-    return path;
+    return arena_strdup(&x->flags.arena, plain.file  ? plain.path
+                                         : copy.file ? copy.path
+                                                     : file);
 }

@@ -153,11 +153,19 @@ static int backup_save_one(struct save_job *s, struct save_result *ret,
     return err;
 }
 
+static bool backup_save_is_needed(void *ctx)
+{
+    const struct save_job *s = ctx;
+    return s->follow && follow_thread_needs_backup(s->follow);
+}
+
 static int backup_save_remove_old(struct save_job *s, const char *newest,
                                   struct buf *why)
 {
     s->retention.now = time(NULL);
     s->retention.newest = newest;
+    s->retention.yields = backup_save_is_needed;
+    s->retention.ctx = s;
     return retention_apply(s->repository, &s->retention, why);
 }
 
@@ -222,6 +230,30 @@ static void pause_s(int64_t seconds)
     }
 }
 
+/* Returns when the cluster serves this job, or at `deadline`. Without this, a
+ * wrong password would go unnoticed until the next backup is due. */
+static void backup_save_await_cluster(struct save_job *s, time_t deadline)
+{
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    for (size_t i = 0; time(NULL) < deadline; i++) {
+        struct source *source =
+            backup_save_connect(s->x, s->endpoints[i % s->endpoint_count]);
+        struct source_state state;
+        buf_reset(&why, why.max);
+        int err = source_query(source, &state, &why);
+        source_free(source);
+        if (!err) {
+            backup_health_set(BACKUP_PART_FULL, true);
+            break;
+        }
+        if (i + 1 == s->endpoint_count) {
+            backup_save_print_error("no backup is possible yet: ", &why);
+        }
+        pause_s(RETRY_S_MIN);
+    }
+    buf_release(&why);
+}
+
 _Noreturn static void save_at_intervals(struct save_job *s)
 {
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
@@ -230,7 +262,14 @@ _Noreturn static void save_at_intervals(struct save_job *s)
     if (wait > 0) {
         backup_save_print_next("The newest backup is young enough; next one",
                                wait);
-        backup_health_set(BACKUP_PART_FULL, true);
+        time_t due = time(NULL) + wait;
+        /* The thread that follows the changes reports its own failures. */
+        if (s->follow) {
+            backup_health_set(BACKUP_PART_FULL, true);
+        } else {
+            backup_save_await_cluster(s, due);
+        }
+        wait = seconds_until_due(s, due - s->every_s);
     }
     for (;;) {
         struct save_result r;
@@ -366,9 +405,9 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
     if (pflag_bool(&x->flags, "follow")) {
         s.retention.every_s = s.every_s;
         const char *all = pflag_text(&x->flags, "endpoints");
-        s.follow = follow_thread_start(backup_save_open(&s, argv[0]),
-                                       backup_save_connect(x, all),
-                                       backup_save_connect(x, all));
+        s.follow = follow_thread_start(
+            backup_save_open(&s, argv[0]), backup_save_open(&s, argv[0]),
+            backup_save_connect(x, all), backup_save_connect(x, all));
         if (!s.follow) {
             cli_exit(CLI_EXIT_ERROR, "no thread: %s", strerror(errno));
         }
@@ -408,4 +447,6 @@ const struct cli_command cli_backup_save = {
     .flags = save_flags,
     .parent = &cli_backup,
     .run = backup_save_run_save,
+    /* The kit's jobs pass their settings even if they are empty. */
+    .allows_empty_switches = true,
 };

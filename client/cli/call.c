@@ -9,6 +9,7 @@
 #include "proto/limits.pb-c.h"
 #include "proto/load.pb-c.h"
 #include "proto/lock.pb-c.h"
+#include "proto/node.pb-c.h"
 #include "proto/times.pb-c.h"
 
 /* The columns of proto/rpcs.h. An RPC without a path has no message types

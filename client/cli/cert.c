@@ -1,6 +1,7 @@
 /* cert ca, node, client: create a CA, and certificates signed by it. */
 #include <unistd.h>
 
+#include "backup.h"
 #include "base/err.h"
 #include "cert.h"
 #include "net/net.h"
@@ -120,6 +121,12 @@ static void refuse_existing(struct cli *x, const struct files *f)
     const char *old = access(f->cert, F_OK) == 0  ? f->cert
                       : access(f->key, F_OK) == 0 ? f->key
                                                   : NULL;
+    if (backup_has_private_key(f->key, false)) {
+        cli_exit(
+            CLI_EXIT_BAD_ARGS,
+            "%s is the private key of backups; choose another name or --dir",
+            f->key);
+    }
     if (old && !pflag_bool(&x->flags, "force")) {
         cli_exit(CLI_EXIT_BAD_ARGS,
                  "%s exists; \"cert renew\" gives it more time, --force "

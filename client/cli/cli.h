@@ -59,6 +59,7 @@ struct cli_command {
     const struct cli_command *const *children; /* ended by NULL */
     const struct cli_command *parent;          /* NULL: the root */
     void (*run)(struct cli *x, int argc, char **argv);
+    bool allows_empty_switches; /* --flag= means false, and is no error */
 };
 
 /* A row of `children`, for a command that needs no other fields. */
@@ -147,12 +148,22 @@ void cli_run_help(struct cli *x, int argc, char **argv);
 void cli_run_options(struct cli *x, int argc, char **argv);
 void cli_run_version(struct cli *x, int argc, char **argv);
 
+/* ---- offline.c ---- */
+/* Defragments the directory of --data-dir. */
+void cli_defrag_offline(struct cli *x, uint64_t lock_wait_ms);
+
+/* ---- v2.c ---- */
+/* What to use for a command or --flag of the v2 API; NULL: it is none. */
+const char *cli_v2_hint(struct cli *x, const char *word);
+
 /* ---- flags.c ---- */
 enum { CLI_NS_PER_S = 1000000000 };
 #define CLI_DURATION_HELP "a time such as 30 (seconds), 500ms, 1h30m or 2d"
 /* The flags that a command has under this name of the program. */
 const struct pflag *cli_flags_of(const char *program,
                                  const struct cli_command *c);
+/* Whether a flag that etcdctl does not have is given, and not as false. */
+bool cli_has_own_flag(struct cli *x, const char *name);
 /* Parses the forms of CLI_DURATION_HELP. ERR_INVALID. */
 int cli_parse_duration(const char *text, int64_t *ret_ns);
 /* Rounds up. */
@@ -200,10 +211,6 @@ struct cofre *cli_open_one(struct cli *x, const char *endpoint);
 bool cli_tls_config(struct cli *x, struct tls_config *ret_config);
 /* --endpoints as a list ended by NULL, in the flags' arena. */
 char **cli_endpoints(struct cli *x, size_t *ret_count);
-/* The client URLs of all members, from MemberList; in the flags' arena. */
-char **cli_cluster_endpoints(struct cli *x, size_t *ret_count);
-/* cli_cluster_endpoints() with --cluster, otherwise cli_endpoints(). */
-char **cli_chosen_endpoints(struct cli *x, size_t *ret_count);
 /* Text of the client's last error, formatted by cli_format_error(). Valid until
  * the client's next call or the arena's release. */
 const char *cli_error_text(const struct cofre *c, struct arena *a);
@@ -216,6 +223,10 @@ char *cli_read_secret(struct cli *x, const char *prompt);
 /* Reads a line of up to CLI_LINE_SIZE_MAX bytes, which the caller frees. NULL:
  * end of file. */
 char *cli_read_line(FILE *from);
+
+/* ---- members.c ---- */
+/* With --cluster the endpoints of all members, otherwise cli_endpoints(). */
+char **cli_chosen_endpoints(struct cli *x, size_t *ret_count);
 
 /* ---- call.c ---- */
 /* Makes the call that takes this type of request. Returns a COFRE_* code;
@@ -363,7 +374,21 @@ void cli_set_range(struct pflag_set *f, const char *key, const char *end,
 void cli_run_get(struct cli *x, int argc, char **argv);
 void cli_run_put(struct cli *x, int argc, char **argv);
 void cli_run_del(struct cli *x, int argc, char **argv);
-void cli_run_compaction(struct cli *x, int argc, char **argv);
+
+/* ---- compaction.c ---- */
+extern const struct cli_command cli_compaction;
+/* Compacts to the current revision, unless that is done, and returns it. */
+int64_t cli_compact_current(struct cli *x, bool is_physical);
+
+/* ---- get_backup.c, get_wait.c ---- */
+/* get --from: reads the range from backups. The response is in the flags'
+ * arena.
+ */
+Pb__RangeResponse *cli_get_from_backup(struct cli *x,
+                                       const Pb__RangeRequest *request);
+/* get --wait: makes the call as soon as it finds a key. */
+struct cofre_reply *cli_get_when_present(struct cli *x,
+                                         const Pb__RangeRequest *request);
 
 /* ---- txn_parse.c ---- */
 /* Parses a comparison of a transaction. Returns NULL, or the error text, in the
@@ -407,8 +432,11 @@ void cli_run_watch(struct cli *x, int argc, char **argv);
 extern const struct cli_command cli_lease;
 extern const struct cli_command cli_member;
 extern const struct cli_command cli_endpoint;
-extern const struct cli_command cli_endpoint_log; /* not in etcdctl */
+/* These three are not in etcdctl. */
+extern const struct cli_command cli_endpoint_log, cli_endpoint_connections,
+    cli_endpoint_log_level;
 extern const struct cli_command cli_alarm;
+extern const struct cli_command cli_reclaim; /* not in etcdctl */
 extern const struct cli_command cli_backup;
 extern const struct cli_command cli_store;
 extern const struct cli_command cli_snapshot;

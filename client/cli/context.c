@@ -108,6 +108,10 @@ static struct contexts context_load(struct cli *x)
     if (pairs_read(&text, c.path, PAIRS_YAML, &c.file) != 0) {
         cli_exit(CLI_EXIT_INVALID_INPUT, "%s, %s", c.path, c.file.why);
     }
+    if (c.file.notes
+            .size) { /* such as a password that YAML reads as a comment */
+        fprintf(stderr, "%s, %s", c.path, buf_text(&c.file.notes));
+    }
     buf_release(&text);
     for (size_t i = 0; i < c.file.count; i++) {
         struct pair p = c.file.list[i];

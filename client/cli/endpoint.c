@@ -1,8 +1,9 @@
 /* endpoint status and hashkv: each endpoint is called by its own client. */
+#include "endpoint.h"
+
 #include <inttypes.h>
 
 #include "base/text.h"
-#include "findings.h"
 
 const struct pflag cli_cluster_flag[] = {
     {"cluster", PFLAG_BOOL, "false",
@@ -14,18 +15,8 @@ static const struct pflag hashkv_flags[] = {
     {"rev", PFLAG_INT, "0", "highest revision to hash (0: all)"},
     {NULL}};
 
-/* The responses of the endpoints that were reached. */
-struct answers {
-    size_t count;
-    const char **endpoints;
-    struct cofre_reply **replies;
-    struct cli_version *versions; /* NULL: they were not requested */
-    char *error;                  /* text of the last failure; NULL: none */
-};
-
-static void endpoint_call_all(struct cli *x, const char *what,
-                              const ProtobufCMessage *request,
-                              struct answers *ret)
+void endpoint_call_all(struct cli *x, const char *what,
+                       const ProtobufCMessage *request, struct answers *ret)
 {
     size_t count = 0;
     char **endpoints = cli_chosen_endpoints(x, &count);
@@ -56,14 +47,14 @@ static void endpoint_call_all(struct cli *x, const char *what,
     }
 }
 
-static void answers_free(struct answers *answers)
+void answers_free(struct answers *answers)
 {
     for (size_t i = 0; i < answers->count; i++) {
         cofre_reply_free(answers->replies[i]);
     }
 }
 
-static void answers_json(const struct answers *all, const char *name)
+void answers_json(const struct answers *all, const char *name)
 {
     struct buf out = BUF_INIT(SIZE_MAX);
     buf_append_str(&out, all->count ? "[" : "null");
@@ -138,8 +129,8 @@ static void status_row(struct arena *a, const char *endpoint,
     row[15] = endpoint_word(m->downgradeinfo && m->downgradeinfo->enabled);
 }
 
-static void print_rows(struct cli *x, const char *const *cells, size_t columns,
-                       size_t rows)
+void endpoint_print_rows(struct cli *x, const char *const *cells,
+                         size_t columns, size_t rows)
 {
     if (x->format == CLI_TABLE) {
         struct buf out = BUF_INIT(SIZE_MAX);
@@ -192,7 +183,7 @@ static void status_rows(struct cli *x, const struct answers *all)
                              : "";
         }
     }
-    print_rows(x, cells, columns, all->count + 1);
+    endpoint_print_rows(x, cells, columns, all->count + 1);
 }
 
 static void status_fields(struct cli *x, const char *endpoint,
@@ -256,7 +247,7 @@ static void hash_rows(struct cli *x, const struct answers *all)
         row[1] = arena_printf(a, "%u", m->hash);
         row[2] = arena_printf(a, "%" PRId64, m->hash_revision);
     }
-    print_rows(x, cells, COLUMNS, all->count + 1);
+    endpoint_print_rows(x, cells, COLUMNS, all->count + 1);
 }
 
 static void endpoint_run_hashkv(struct cli *x, int argc, char **argv)
@@ -302,4 +293,5 @@ const struct cli_command cli_endpoint = {
         CLI_COMMAND(&cli_endpoint, "hashkv", NULL,
                     "Prints the hash of the endpoints' key-value history",
                     hashkv_flags, endpoint_run_hashkv),
-        &cli_endpoint_log, NULL}};
+        &cli_endpoint_log, &cli_endpoint_connections, &cli_endpoint_log_level,
+        NULL}};

@@ -3,16 +3,12 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "proto/findings.pb-c.h"
 #include "top.h"
 
 enum { PAUSE_US = 100000, TEXT_COLUMNS = 1024 };
 
-/* NULL: the call has failed. The result belongs to *ret_reply, which the caller
- * frees in any case. */
-static const Pbf__ListResponse *
-cli_findings_call(struct cofre *c, bool is_cached,
-                  struct cofre_reply **ret_reply)
+const Pbf__ListResponse *cli_findings_call(struct cofre *c, bool is_cached,
+                                           struct cofre_reply **ret_reply)
 {
     Pbf__ListRequest request = PBF__LIST_REQUEST__INIT;
     request.is_cached = is_cached;

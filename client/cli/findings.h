@@ -4,11 +4,16 @@
 #define CLIENT_CLI_FINDINGS_H
 
 #include "cli.h"
+#include "proto/findings.pb-c.h"
 
 /* endpoint_health.c */
 void cli_endpoint_health(struct cli *x, int argc, char **argv);
 
 /* ---- findings.c ---- */
+/* NULL: the call has failed. The result belongs to *ret_reply, which the caller
+ * frees in any case. */
+const Pbf__ListResponse *cli_findings_call(struct cofre *c, bool is_cached,
+                                           struct cofre_reply **ret_reply);
 /* Prints the summary and the findings on standard error, so that scripts find
  * only endpoints on standard output. False: the server has no such service, or
  * has not answered. */

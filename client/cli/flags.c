@@ -2,6 +2,7 @@
  * Reads flags. Under the name cofrectl every duration has one syntax: Go's
  * ("1m30s"), a number of seconds, or an age as --at takes it ("2d", "10 min").
  */
+#include "backup.h"
 #include "base/at_parse.h"
 #include "base/err.h"
 #include "base/text.h"
@@ -12,6 +13,12 @@ const struct pflag *cli_flags_of(const char *program,
 {
     return c->own_flags && strcmp(program, "cofrectl") == 0 ? c->own_flags
                                                             : c->flags;
+}
+
+bool cli_has_own_flag(struct cli *x, const char *name)
+{
+    const struct pflag_value *v = pflag_find(&x->flags, name);
+    return v && v->given && (v->flag->kind != PFLAG_BOOL || v->number);
 }
 
 int cli_parse_duration(const char *text, int64_t *ret_ns)
@@ -75,6 +82,14 @@ const char *cli_flags_parse(struct cli *x, int *argc, char **argv)
     for (size_t i = 0; i < f->count; i++) {
         struct pflag_value *v = &f->values[i];
         v->flag = durations[i] ? durations[i] : v->flag;
+        /* --dry-run=$UNSET must not mean false. */
+        if (v->given && v->flag->kind == PFLAG_BOOL && v->text[0] == '\0' &&
+            !error && !x->command->allows_empty_switches) {
+            error = arena_printf(&f->arena,
+                                 "invalid argument \"\" for \"--%s\" flag: it "
+                                 "takes true or false",
+                                 v->flag->name);
+        }
         if (durations[i] && v->given && !error) {
             error = cli_flag_set(x, v, v->text);
         }

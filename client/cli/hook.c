@@ -113,12 +113,59 @@ static const char *hook_read_header_flag(struct cli *x)
     return lines;
 }
 
-static void hook_check_url(const char *url)
+/* Returns the URL without its user and password, and a header with those in
+ * *ret_login; "": it has none. */
+static const char *hook_read_url(struct cli *x, const char *url,
+                                 const char **ret_login)
 {
+    const char *scheme_end = strstr(url, "://");
+    const char *user = scheme_end ? scheme_end + 3 : url;
+    const char *at = memrchr(user, '@', strcspn(user, "/?#"));
+    *ret_login = "";
+    if (at) {
+        struct buf header = BUF_INIT(SIZE_MAX);
+        buf_append_str(&header, "Authorization: ");
+        httpclient_append_login(&header, slice_of(user, (size_t)(at - user)));
+        *ret_login = arena_strdup(&x->flags.arena, buf_text(&header));
+        buf_release(&header);
+        url = arena_printf(&x->flags.arena, "%.*s%s", (int)(user - url), url,
+                           at + 1);
+    }
     const char *why = httpclient_check_url(url);
+    if (why) {
+        cli_exit(CLI_EXIT_BAD_ARGS, "%s%s", why,
+                 !at && strchr(user, '@')
+                     ? "; in a password, write / as %2F, ? as %3F and # as %23"
+                     : "");
+    }
+    if (!at && memchr(user, ':', strcspn(user, "/?#")) && strchr(user, '@')) {
+        fputs("Warning: if this URL has a password, write its / as %2F, ? as "
+              "%3F and # as %23; "
+              "otherwise it is taken for a port and a path, and is not kept "
+              "secret\n",
+              stderr);
+    }
+    return url;
+}
+
+static const char *hook_add_login(struct cli *x, const char *login,
+                                  const char *headers)
+{
+    if (!*login) {
+        return headers;
+    }
+    if (strcasestr(arena_printf(&x->flags.arena, "\n%s", headers),
+                   "\nAuthorization:")) {
+        cli_exit(CLI_EXIT_BAD_ARGS, "a hook cannot have both a password in its "
+                                    "URL and a header Authorization");
+    }
+    const char *all = arena_printf(&x->flags.arena, "%s%s%s", login,
+                                   *headers ? "\n" : "", headers);
+    const char *why = hooks_check_headers(all);
     if (why) {
         cli_exit(CLI_EXIT_BAD_ARGS, "%s", why);
     }
+    return all;
 }
 
 _Noreturn static void hook_exit_failed(struct cli *x)
@@ -199,8 +246,8 @@ static const char *hook_load_headers(struct cli *x, const char *key)
     if (end) {
         return end + 1;
     }
-    cli_exit(CLI_EXIT_ERROR,
-             "the headers of the hook are missing; add --header");
+    cli_exit(CLI_EXIT_ERROR, "the headers of the hook are missing; add "
+                             "--header, and --url if it had a password");
 }
 
 /* ---- the commands ---- */
@@ -274,7 +321,7 @@ static void run_hook_add(struct cli *x, int argc, char **argv)
     if (argc != 2) {
         cli_refuse_usage(x, "hook add takes a prefix and a URL");
     }
-    hook_check_url(argv[1]);
+    const char *login, *url = hook_read_url(x, argv[1], &login);
     const char *name = pflag_text(&x->flags, "name");
     name = *name ? name : hook_name_of_prefix(x, argv[0]);
     if (!hooks_is_name(slice_str(name))) {
@@ -284,17 +331,18 @@ static void run_hook_add(struct cli *x, int argc, char **argv)
     }
     const char *key = hook_key(x, name);
     const char *secret = hook_read_secret_flag(x);
-    const char *headers = hook_read_header_flag(x);
+    const char *headers = hook_add_login(x, login, hook_read_header_flag(x));
     cli_begin(x, CLI_SIMPLE);
     cli_connect(x, true);
     hook_check_server(x);
     hook_check_free(x, name, key);
     hook_store_secret(x, key, secret);
-    hook_store_headers(x, key, argv[1], headers);
+    hook_store_headers(x, key, url, headers);
     buf_append_byte(&value, '{');
     text_json_field(&value, "prefix", slice_str(argv[0]));
     buf_append_str(&value, ",\"url\":");
-    text_json_string(&value, slice_str(argv[1]));
+    text_json_string(&value, slice_str(url));
+    buf_append_str(&value, *login ? ",\"login\":true" : "");
     buf_append_str(&value, *secret ? ",\"signed\":true" : "");
     buf_append_str(&value, *headers ? ",\"headers\":true}" : "}");
     hook_write(x, name, 0, buf_text(&value));
@@ -314,6 +362,28 @@ static void hook_set_flag(json_t *row, const char *name, bool is_on)
     }
 }
 
+/* The login belongs to the URL, so --header keeps it and --url replaces it.
+ * NULL stands for the stored value. */
+static const char *hook_merge_headers(struct cli *x, const char *key,
+                                      json_t *row, const char *login,
+                                      const char *headers)
+{
+    static const char basic[] = "Authorization: Basic ";
+    bool had_login = json_is_true(json_object_get(row, "login"));
+    const char *stored = json_is_true(json_object_get(row, "headers")) &&
+                                 (!headers || (had_login && !login))
+                             ? hook_load_headers(x, key)
+                             : "";
+    size_t size = had_login && strncmp(stored, basic, sizeof basic - 1) == 0
+                      ? strcspn(stored, "\n")
+                      : 0;
+    login = login ? login
+                  : arena_printf(&x->flags.arena, "%.*s", (int)size, stored);
+    hook_set_flag(row, "login", *login);
+    return hook_add_login(
+        x, login, headers ? headers : stored + size + (stored[size] == '\n'));
+}
+
 /* The key is written in any case, which ends the pause after a failure. */
 static void run_hook_set(struct cli *x, int argc, char **argv)
 {
@@ -326,9 +396,9 @@ static void run_hook_set(struct cli *x, int argc, char **argv)
         cli_refuse_usage(x, "hook set takes the name of a hook, and --url, "
                             "--secret, --sign or --header");
     }
-    if (has_url) {
-        hook_check_url(pflag_text(f, "url"));
-    }
+    const char *login = NULL; /* the stored one is kept */
+    const char *new_url =
+        has_url ? hook_read_url(x, pflag_text(f, "url"), &login) : NULL;
     const char *key = hook_key(x, argv[0]);
     const char *secret = hook_read_secret_flag(x);
     const char *headers = hook_read_header_flag(x);
@@ -346,16 +416,15 @@ static void run_hook_set(struct cli *x, int argc, char **argv)
     json_t *row =
         json_loadb(kv.value.data, kv.value.size, JSON_ALLOW_NUL, NULL);
     if (has_url) {
-        json_object_set_new(row, "url", json_string(pflag_text(f, "url")));
+        json_object_set_new(row, "url", json_string(new_url));
     }
     const char *url = json_string_value(json_object_get(row, "url"));
-    if (url == NULL || (has_url && strcmp(url, pflag_text(f, "url")) != 0)) {
+    if (url == NULL || (has_url && strcmp(url, new_url) != 0)) {
         cli_exit(CLI_EXIT_ERROR,
                  "the hook's value or the URL is not valid JSON");
     }
-    if (!has_headers && json_is_true(json_object_get(row, "headers"))) {
-        headers = hook_load_headers(x, key);
-    }
+    headers =
+        hook_merge_headers(x, key, row, login, has_headers ? headers : NULL);
     if (has_secret) {
         hook_store_secret(x, key, secret);
         hook_set_flag(row, "signed", *secret);

@@ -186,6 +186,23 @@ static void host_move_leader(struct cli *x, const struct host_node *h,
     }
 }
 
+static const char only_node[] = "this is the only node of its cluster";
+
+/* The other nodes may have left at the same time. */
+static bool host_is_last(struct cli *x, const struct host_node *h)
+{
+    struct cofre_reply *reply = NULL;
+    Pb__MemberListRequest request = PB__MEMBER_LIST_REQUEST__INIT;
+    if (cli_try_call(x->client, &request.base, &reply) != COFRE_OK) {
+        return false;
+    }
+    const Pb__MemberListResponse *all =
+        CLI_MESSAGE(Pb__MemberListResponse, reply);
+    bool is_last = all->n_members == 1 && all->members[0]->id == h->id;
+    cofre_reply_free(reply);
+    return is_last;
+}
+
 static void host_remove(struct cli *x, const struct host_node *h,
                         const char *others)
 {
@@ -203,6 +220,10 @@ static void host_remove(struct cli *x, const struct host_node *h,
         bool is_temporary = code == COFRE_DEADLINE_EXCEEDED ||
                             (code == COFRE_UNAVAILABLE &&
                              proto_is_api_error(cofre_error_text(client)));
+        if (host_is_last(x, h)) {
+            unlink(host_path(x, h, CONTAINER_LEAVING));
+            cli_exit(CLI_EXIT_ERROR, "%s", only_node);
+        }
         if (i == TRIES_MAX || !is_temporary) {
             unlink(host_path(x, h, CONTAINER_LEAVING));
             cli_exit(CLI_EXIT_ERROR, "the cluster refuses it: %s",
@@ -234,7 +255,7 @@ static void host_run_leave(struct cli *x, int argc, char **argv)
         }
     }
     if (others.size == 0) {
-        cli_exit(CLI_EXIT_ERROR, "this is the only node of its cluster");
+        cli_exit(CLI_EXIT_ERROR, "%s", only_node);
     }
     host_move_leader(x, &h, all, &order);
     host_wait_for_turn(x, &h, all, &order);

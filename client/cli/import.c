@@ -213,7 +213,15 @@ static void import_print(const struct import_run *m)
 static void import_print_undo(const struct import_run *m, int64_t revision)
 {
     struct buf out = BUF_INIT(SIZE_MAX);
-    buf_append_str(&out, "To take it back: ");
+    bool covers_all = true;
+    for (size_t i = 0; i < m->changes.count; i++) {
+        const struct undo_key *k = &m->changes.keys[i];
+        covers_all &= k->state != UNDO_WRITTEN ||
+                      slice_starts(k->key, slice_str(m->others));
+    }
+    buf_append_str(
+        &out, covers_all ? "To take it back: "
+                         : "To take back only the changes under the prefix: ");
     cli_append_invocation(m->changes.x, &out);
     buf_printf(&out, " undo --at %" PRId64 " --prefix %s", revision,
                *m->others == '-' ? "-- " : "");

@@ -1,4 +1,4 @@
-/* get, put, del, compaction. */
+/* get, put, del. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -163,18 +163,15 @@ static bool kv_take_stream_message(void *ctx, const ProtobufCMessage *message)
     return true;
 }
 
-/* Whether a flag that etcdctl does not have is given, and not as false. */
-static bool kv_has_own(struct cli *x, const char *name)
-{
-    const struct pflag_value *v = pflag_find(&x->flags, name);
-    return v && v->given && (v->flag->kind != PFLAG_BOOL || v->number);
-}
-
 static void print_get(struct cli *x, const Pb__RangeResponse *m)
 {
-    if (kv_has_own(x, "fail") && m->n_kvs == 0 &&
+    if (cli_has_own_flag(x, "fail") && m->n_kvs == 0 &&
         (m->count == 0 || !pflag_bool(&x->flags, "count-only"))) {
         cli_exit(CLI_EXIT_UNMET, "there is no such key");
+    }
+    if (pflag_bool(&x->flags, "count-only") && x->format == CLI_SIMPLE) {
+        printf("%lld\n", (long long)m->count);
+        return;
     }
     if (pflag_bool(&x->flags, "raw")) {
         for (size_t i = 0; i < m->n_kvs; i++) {
@@ -203,6 +200,40 @@ static void get_streamed(struct cli *x, const Pb__RangeRequest *request)
     arena_release(&s.arena);
 }
 
+/* `others` is a list of flags that ends with NULL. */
+static void kv_exclude_flags(struct cli *x, const char *flag,
+                             const char *const *others)
+{
+    for (; cli_has_own_flag(x, flag) && *others; others++) {
+        if (cli_has_own_flag(x, *others)) {
+            cli_exit(CLI_EXIT_BAD_ARGS, "--%s and --%s exclude each other",
+                     flag, *others);
+        }
+    }
+}
+
+static void kv_check_get_source(struct cli *x)
+{
+    static const char *const needs[][2] = {{"identity", "from"},
+                                           {"timeout", "wait"}};
+    for (size_t i = 0; i < sizeof needs / sizeof *needs; i++) {
+        if (cli_has_own_flag(x, needs[i][0]) &&
+            !cli_has_own_flag(x, needs[i][1])) {
+            cli_exit(CLI_EXIT_BAD_ARGS, "--%s needs --%s", needs[i][0],
+                     needs[i][1]);
+        }
+    }
+    if (cli_has_own_flag(x, "timeout") && pflag_int(&x->flags, "timeout") < 0) {
+        cli_exit(CLI_EXIT_BAD_ARGS, "--timeout is negative");
+    }
+    kv_exclude_flags(x, "from",
+                     (const char *[]){"wait", "rev", "order", "sort-by",
+                                      "min-create-rev", "max-create-rev",
+                                      "min-mod-rev", "max-mod-rev", "stream",
+                                      "consistency", NULL});
+    kv_exclude_flags(x, "wait", (const char *[]){"at", "rev", "stream", NULL});
+}
+
 void cli_run_get(struct cli *x, int argc, char **argv)
 {
     Pb__RangeRequest request;
@@ -211,9 +242,10 @@ void cli_run_get(struct cli *x, int argc, char **argv)
     if (*at && pflag_given(&x->flags, "rev")) {
         cli_exit(CLI_EXIT_BAD_ARGS, "--at and --rev exclude each other");
     }
+    kv_check_get_source(x);
     cli_get_request(&x->flags, argc, argv, &request);
     cli_begin(x, CLI_SIMPLE | CLI_FIELDS | CLI_JSON | CLI_PROTOBUF);
-    if (request.count_only && x->format != CLI_FIELDS) {
+    if (request.count_only && x->format != CLI_FIELDS && cli_emulates_etcd(x)) {
         cli_exit(CLI_EXIT_BAD_ARGS,
                  "--count-only is only for `--write-out=fields`");
     }
@@ -224,6 +256,10 @@ void cli_run_get(struct cli *x, int argc, char **argv)
         cli_exit(CLI_EXIT_BAD_ARGS,
                  "print-value-only is only for `--write-out=simple`");
     }
+    if (cli_has_own_flag(x, "from")) {
+        print_get(x, cli_get_from_backup(x, &request));
+        return;
+    }
     cli_connect(x, true);
     if (*at) {
         request.revision = at_revision_of_flag(x, at);
@@ -232,7 +268,9 @@ void cli_run_get(struct cli *x, int argc, char **argv)
         get_streamed(x, &request);
         return;
     }
-    struct cofre_reply *reply = cli_call(x, &request.base, NULL);
+    struct cofre_reply *reply = cli_has_own_flag(x, "wait")
+                                    ? cli_get_when_present(x, &request)
+                                    : cli_call(x, &request.base, NULL);
     print_get(x, CLI_MESSAGE(Pb__RangeResponse, reply));
     cofre_reply_free(reply);
 }
@@ -312,9 +350,9 @@ static int64_t kv_grant_lease(struct cli *x, int64_t ttl_ns)
 static bool kv_read_condition(struct cli *x, ProtobufCBinaryData key,
                               Pb__Compare *ret)
 {
-    bool has_value = kv_has_own(x, "if-value");
-    int count =
-        has_value + kv_has_own(x, "if-absent") + kv_has_own(x, "if-revision");
+    bool has_value = cli_has_own_flag(x, "if-value");
+    int count = has_value + cli_has_own_flag(x, "if-absent") +
+                cli_has_own_flag(x, "if-revision");
     if (count > 1) {
         cli_exit(
             CLI_EXIT_BAD_ARGS,
@@ -351,9 +389,10 @@ static void kv_put_if(struct cli *x, Pb__Compare *condition,
             cofre_lease_revoke(x->client, put->lease); /* else it expires */
         }
         cli_exit(CLI_EXIT_UNMET, "the key %s, so nothing is written",
-                 kv_has_own(x, "if-absent")  ? "exists"
-                 : kv_has_own(x, "if-value") ? "does not have this value"
-                                             : "does not have this revision");
+                 cli_has_own_flag(x, "if-absent") ? "exists"
+                 : cli_has_own_flag(x, "if-value")
+                     ? "does not have this value"
+                     : "does not have this revision");
     }
     if (m->n_responses != 1 || m->responses[0]->response_case !=
                                    PB__RESPONSE_OP__RESPONSE_RESPONSE_PUT) {
@@ -451,7 +490,7 @@ void cli_run_del(struct cli *x, int argc, char **argv)
 {
     Pb__DeleteRangeRequest request;
     cli_del_request(&x->flags, argc, argv, &request);
-    if (kv_has_own(x, "dry-run")) {
+    if (cli_has_own_flag(x, "dry-run")) {
         struct del_preview preview = {.x = x};
         struct cli_names keys = {.first = proto_slice(request.key),
                                  .end = proto_slice(request.range_end),
@@ -476,22 +515,4 @@ void cli_run_del(struct cli *x, int argc, char **argv)
         cli_print_delete(x, (const Pb__DeleteRangeResponse *)(const void *)m);
     }
     cofre_reply_free(reply);
-}
-
-void cli_run_compaction(struct cli *x, int argc, char **argv)
-{
-    Pb__CompactionRequest request = PB__COMPACTION_REQUEST__INIT;
-    if (argc != 1) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "compaction command needs 1 argument");
-    }
-    const char *error = pflag_parse_number(&x->flags.arena, argv[0], 10, true,
-                                           &request.revision);
-    if (error) {
-        cli_exit(CLI_EXIT_ERROR, "%s", error);
-    }
-    request.physical = pflag_bool(&x->flags, "physical");
-    cli_begin(x, CLI_TEXT_ONLY);
-    cli_connect(x, !request.physical);
-    cofre_reply_free(cli_call(x, &request.base, NULL));
-    printf("compacted revision %lld\n", (long long)request.revision);
 }

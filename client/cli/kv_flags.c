@@ -1,5 +1,6 @@
 /* The flags of get, put and del. */
 #include "at.h"
+#include "backup.h"
 #include "cli.h"
 
 /* clang-format off */
@@ -29,6 +30,13 @@ const struct pflag cli_get_flags[] = {GET_FLAGS, {NULL}};
 const struct pflag cli_get_own_flags[] = {
     GET_FLAGS,
     {"fail", PFLAG_BOOL, "false", "exit with status 7 if there is no such key"},
+    {"from", PFLAG_STRING, "",
+     "read from a backup instead of the cluster: a file, a directory or "
+     "s3://bucket/prefix"},
+    BACKUP_IDENTITY_FLAG,
+    {"timeout", PFLAG_DURATION, "0s",
+     "with --wait: exit with status 7 after this time; 0: never"},
+    {"wait", PFLAG_BOOL, "false", "wait until there is such a key"},
     {NULL}};
 
 /* clang-format off */
@@ -38,7 +46,7 @@ const struct pflag cli_get_own_flags[] = {
     {"lease", PFLAG_STRING, "0", "lease (in hexadecimal) of the key"}, \
     {"prev-kv", PFLAG_BOOL, "false", "print the previous pair"}, \
     {"ttl", PFLAG_DURATION, "0s", \
-     "delete the key after this time, by a lease of its own"}
+     "delete the key after this time, by a lease of its own; 0: never"}
 /* clang-format on */
 const struct pflag cli_put_flags[] = {PUT_FLAGS, {NULL}};
 const struct pflag cli_put_own_flags[] = {

@@ -95,7 +95,8 @@ static bool is_expired(const Pb__LeaseTimeToLiveResponse *m)
     return m->grantedttl == 0 && m->ttl == -1;
 }
 
-static void print_ttl_simple(const Pb__LeaseTimeToLiveResponse *m,
+static void print_ttl_simple(struct cli *x,
+                             const Pb__LeaseTimeToLiveResponse *m,
                              bool with_keys)
 {
     if (is_expired(m)) {
@@ -108,8 +109,14 @@ static void print_ttl_simple(const Pb__LeaseTimeToLiveResponse *m,
     if (with_keys) {
         fputs(", attached keys([", stdout);
         for (size_t i = 0; i < m->n_keys; i++) {
-            fputs(i > 0 ? " " : "", stdout);
-            fwrite(m->keys[i].data, 1, m->keys[i].len, stdout);
+            struct buf key = BUF_INIT(SIZE_MAX);
+            buf_append_str(&key, i > 0 ? " " : "");
+            if (x->is_escaped) {
+                cli_put_escaped(&key, proto_slice(m->keys[i]));
+            } else {
+                buf_append_slice(&key, proto_slice(m->keys[i]));
+            }
+            cli_print_buf(&key);
         }
         fputs("])", stdout);
     }
@@ -134,20 +141,9 @@ static void print_ttl_json(const Pb__LeaseTimeToLiveResponse *m)
     buf_release(&rest);
 }
 
-static void run_time_to_live(struct cli *x, int argc, char **argv)
+static void lease_print_ttl(struct cli *x, const Pb__LeaseTimeToLiveResponse *m,
+                            bool with_keys)
 {
-    Pb__LeaseTimeToLiveRequest request = PB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-    if (argc != 1) {
-        cli_exit(CLI_EXIT_BAD_ARGS,
-                 "lease timetolive command needs lease ID as argument");
-    }
-    request.id = read_lease_id(x, argv[0]);
-    request.keys = pflag_bool(&x->flags, "keys");
-    cli_begin(x, ALL_BUT_TABLE);
-    cli_connect(x, true);
-    struct cofre_reply *reply = cli_call(x, &request.base, NULL);
-    const Pb__LeaseTimeToLiveResponse *m =
-        CLI_MESSAGE(Pb__LeaseTimeToLiveResponse, reply);
     switch (x->format) {
     case CLI_FIELDS:
         cli_fields_header(x, m->header);
@@ -165,8 +161,25 @@ static void run_time_to_live(struct cli *x, int argc, char **argv)
         cli_print_header_protobuf(m->header);
         break;
     default:
-        print_ttl_simple(m, request.keys);
+        print_ttl_simple(x, m, with_keys);
     }
+}
+
+static void run_time_to_live(struct cli *x, int argc, char **argv)
+{
+    Pb__LeaseTimeToLiveRequest request = PB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    if (argc != 1) {
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "lease timetolive command needs lease ID as argument");
+    }
+    request.id = read_lease_id(x, argv[0]);
+    request.keys = pflag_bool(&x->flags, "keys");
+    cli_begin(x, ALL_BUT_TABLE);
+    cli_connect(x, true);
+    struct cofre_reply *reply = cli_call(x, &request.base, NULL);
+    const Pb__LeaseTimeToLiveResponse *m =
+        CLI_MESSAGE(Pb__LeaseTimeToLiveResponse, reply);
+    lease_print_ttl(x, m, request.keys);
     bool is_gone = is_expired(m);
     cofre_reply_free(reply);
     if (is_gone && !cli_emulates_etcd(x)) {
@@ -188,14 +201,76 @@ static void print_list_json(const Pb__LeaseLeasesResponse *m)
     buf_release(&rest);
 }
 
+enum { LIST_COLUMNS = 4 };
+
+static void lease_fill_row(struct arena *a,
+                           const Pb__LeaseTimeToLiveResponse *m,
+                           const char *row[LIST_COLUMNS])
+{
+    struct buf keys = BUF_INIT(SIZE_MAX);
+    for (size_t i = 0; i < m->n_keys; i++) {
+        buf_append_str(&keys, i ? " " : "");
+        text_quote(&keys, proto_slice(m->keys[i]));
+    }
+    row[0] = arena_printf(a, "%016" PRIx64, (uint64_t)m->id);
+    row[1] = arena_printf(a, "%" PRId64 "s", m->grantedttl);
+    row[2] = arena_printf(a, "%" PRId64 "s", m->ttl);
+    row[3] = arena_strdup(a, buf_text(&keys));
+    buf_release(&keys);
+}
+
+/* Leaves out the leases that have expired since they were listed. */
+static void lease_print_details(struct cli *x,
+                                const Pb__LeaseLeasesResponse *all,
+                                bool with_keys)
+{
+    static const char *const heading[] = {"ID", "TTL", "REMAINING", "KEYS"};
+    struct arena *a = &x->flags.arena;
+    size_t columns = LIST_COLUMNS - !with_keys, rows = 1;
+    const char **cells = arena_alloc(a, (all->n_leases + 1) * sizeof heading);
+    memcpy(cells, heading, sizeof heading);
+    bool is_json = x->format == CLI_JSON;
+    fputs(is_json ? "[" : "", stdout);
+    for (size_t i = 0; i < all->n_leases; i++) {
+        Pb__LeaseTimeToLiveRequest request =
+            PB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+        request.id = all->leases[i]->id;
+        request.keys = with_keys;
+        struct cofre_reply *reply = cli_call(x, &request.base, NULL);
+        const Pb__LeaseTimeToLiveResponse *m =
+            CLI_MESSAGE(Pb__LeaseTimeToLiveResponse, reply);
+        if (!is_expired(m) && x->format == CLI_TABLE) {
+            lease_fill_row(a, m, &cells[rows++ * columns]);
+        } else if (!is_expired(m)) {
+            fputs(is_json && rows++ > 1 ? "," : "", stdout);
+            lease_print_ttl(x, m, with_keys);
+        }
+        cofre_reply_free(reply);
+    }
+    fputs(is_json ? "]\n" : "", stdout);
+    if (x->format == CLI_TABLE) {
+        struct buf out = BUF_INIT(SIZE_MAX);
+        cli_table(&out, cells, columns, rows);
+        cli_print_buf(&out);
+    }
+}
+
 static void lease_run_list(struct cli *x, int argc, char **argv)
 {
     Pb__LeaseLeasesRequest request = PB__LEASE_LEASES_REQUEST__INIT;
-    cli_begin(x, ALL_BUT_TABLE);
+    bool with_keys = cli_has_own_flag(x, "keys");
+    cli_begin(x, cli_emulates_etcd(x) ? ALL_BUT_TABLE
+                 : with_keys ? CLI_SIMPLE | CLI_FIELDS | CLI_JSON | CLI_TABLE
+                             : ALL_BUT_TABLE | CLI_TABLE);
     cli_connect(x, true);
     struct cofre_reply *reply = cli_call(x, &request.base, NULL);
     const Pb__LeaseLeasesResponse *m =
         CLI_MESSAGE(Pb__LeaseLeasesResponse, reply);
+    if (with_keys || x->format == CLI_TABLE) {
+        lease_print_details(x, m, with_keys);
+        cofre_reply_free(reply);
+        return;
+    }
     switch (x->format) {
     case CLI_JSON:
         print_list_json(m);
@@ -323,6 +398,19 @@ static const struct pflag time_to_live_flags[] = {
 static const struct pflag keep_alive_flags[] = {
     {"once", PFLAG_BOOL, "false", "renew it once and return"}, {NULL}};
 
+static const struct pflag list_own_flags[] = {
+    {"keys", PFLAG_BOOL, "false",
+     "also print the TTL and the keys of each lease"},
+    {NULL}};
+
+static const struct cli_command lease_list = {
+    .name = "list",
+    .summary = "Lists all leases",
+    .own_flags = list_own_flags,
+    .parent = &cli_lease,
+    .run = lease_run_list,
+};
+
 const struct cli_command cli_lease = {
     .name = "lease",
     .summary = "Commands for leases",
@@ -337,8 +425,7 @@ const struct cli_command cli_lease = {
         CLI_COMMAND(&cli_lease, "timetolive", "<leaseID> [options]",
                     "Shows what is left of a lease", time_to_live_flags,
                     run_time_to_live),
-        CLI_COMMAND(&cli_lease, "list", NULL, "Lists all leases", NULL,
-                    lease_run_list),
+        &lease_list,
         CLI_COMMAND(&cli_lease, "keep-alive", "[options] <leaseID>",
                     "Renews a lease again and again", keep_alive_flags,
                     run_keep_alive),

@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 
+#include "base/amount.h"
 #include "base/err.h"
 
 #define GROUP "Cluster maintenance commands"
@@ -53,8 +54,8 @@ static int64_t limit_read_amount(struct cli *x, const char *flag)
     if (!pflag_given(&x->flags, flag)) {
         return 0;
     }
-    int err = is_size ? cli_parse_size(text, &amount)
-                      : cli_parse_count(text, &amount);
+    int err = is_size ? amount_parse_size(text, &amount)
+                      : amount_parse_count(text, &amount);
     if (err) {
         cli_exit(CLI_EXIT_BAD_ARGS, "--%s %s is %s; it takes %s, or none", flag,
                  cli_quoted(&x->flags.arena, slice_str(text)),
@@ -165,7 +166,7 @@ static void run_limit_set(struct cli *x, int argc, char **argv)
     const char *share = pflag_text(&x->flags, "share");
     bool has_share = pflag_given(&x->flags, "share");
     if (has_share &&
-        cli_parse_share(share, &r.share_percent, &r.share_weight) != 0) {
+        amount_parse_share(share, &r.share_percent, &r.share_weight) != 0) {
         cli_exit(CLI_EXIT_BAD_ARGS,
                  "--share %s is not valid; it takes a cap from 1%% to 100%%, a "
                  "weight from 1x to 1000x, or none",

@@ -203,9 +203,6 @@ static void limit_print_text(struct cli *x, const Pblim__ListResponse *r)
 void cli_run_limit_list(struct cli *x, int argc, char **argv)
 {
     Pblim__ListRequest request = PBLIM__LIST_REQUEST__INIT;
-    if (argc > 0) {
-        cli_refuse_usage(x, "limit list takes no arguments");
-    }
     cli_begin(x, CLI_SIMPLE | CLI_JSON | CLI_TABLE);
     struct cofre_reply *reply = cli_limits_call(x, &request.base);
     const Pblim__ListResponse *r = CLI_MESSAGE(Pblim__ListResponse, reply);

@@ -6,6 +6,7 @@
  * The exit status distinguishes a name that does not exist from a missing
  * response: some name servers do not respond to queries for unknown names.
  */
+#include <arpa/inet.h>
 #include <netdb.h>
 #include <nss.h>
 #include <signal.h>
@@ -22,6 +23,8 @@ enum {
 };
 
 static const struct pflag lookup_flags[] = {
+    {"canonical", PFLAG_BOOL, "false",
+     "resolve nothing; print each argument, addresses in their shortest form"},
     {"srv", PFLAG_BOOL, "false",
      "print host:port of each SRV record of the name"},
     {NULL}};
@@ -110,11 +113,34 @@ static void print_services(const char *name)
     buf_release(&why);
 }
 
+static void lookup_print_canonical(const char *host)
+{
+    struct in6_addr ip;
+    struct in_addr ip4;
+    char text[INET6_ADDRSTRLEN];
+    /* inet_aton() ignores all that follows white space. */
+    if (!strpbrk(host, " \t\r\n") && inet_aton(host, &ip4)) {
+        puts(inet_ntop(AF_INET, &ip4, text, sizeof text));
+    } else if (inet_pton(AF_INET6, host, &ip) != 1) {
+        puts(host);
+    } else if (IN6_IS_ADDR_V4MAPPED(&ip)) {
+        puts(inet_ntop(AF_INET, ip.s6_addr + 12, text, sizeof text));
+    } else {
+        puts(inet_ntop(AF_INET6, &ip, text, sizeof text));
+    }
+}
+
 static void run_lookup(struct cli *x, int argc, char **argv)
 {
     const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST,
                                    .ai_socktype = SOCK_STREAM};
     struct addrinfo *address = NULL;
+    if (pflag_bool(&x->flags, "canonical")) {
+        for (int i = 0; i < argc; i++) {
+            lookup_print_canonical(argv[i]);
+        }
+        return;
+    }
     if (argc != 1) {
         cli_refuse_usage(x, "lookup needs one name or address");
     }

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "cli.h"
+#include "members.h"
 #include "progress.h"
 
 enum { ALL_BUT_TABLE = CLI_SIMPLE | CLI_FIELDS | CLI_JSON | CLI_PROTOBUF };
@@ -150,6 +151,15 @@ void cli_run_defrag(struct cli *x, int argc, char **argv)
 {
     size_t count = 0;
     bool ok = true;
+    if (pflag_text(&x->flags, "data-dir")[0] == '\0' &&
+        pflag_given(&x->flags, "data-dir") && !cli_emulates_etcd(x)) {
+        cli_exit(CLI_EXIT_BAD_ARGS, "--data-dir is empty");
+    }
+    if (pflag_text(&x->flags, "data-dir")[0]) {
+        cli_defrag_offline(
+            x, (uint64_t)pflag_int(&x->flags, "command-timeout") / 1000000);
+        return;
+    }
     cli_begin(x, CLI_TEXT_ONLY);
     char **endpoints = cli_chosen_endpoints(x, &count);
     if (pflag_bool(&x->flags, "cluster")) {
@@ -163,48 +173,97 @@ void cli_run_defrag(struct cli *x, int argc, char **argv)
     }
 }
 
-/* Returns the leader's endpoint; ends the process if it is not among the
- * endpoints. */
+/* Returns the leader's endpoint, or NULL if it is not among the endpoints. Sets
+ * *ret_id to the leader that they have named. Only etcdctl needs all of them to
+ * respond. */
 static const char *find_leader(struct cli *x, uint64_t *ret_id)
+{
+    size_t count = 0;
+    char **endpoints = cli_endpoints(x, &count);
+    for (size_t i = 0; i < count; i++) {
+        struct cofre_status s = {0};
+        struct cofre *c = cli_open_one(x, endpoints[i]);
+        if (!cli_emulates_etcd(x)) {
+            cofre_fail_when_refused(c);
+        }
+        if (cofre_status(c, &s) != COFRE_OK && cli_emulates_etcd(x)) {
+            cli_exit(CLI_EXIT_ERROR, "%s", cli_error_text(c, &x->flags.arena));
+        }
+        cofre_close(c);
+        *ret_id = s.leader ? s.leader : *ret_id;
+        if (s.leader == s.member_id && s.leader != 0) {
+            return endpoints[i];
+        }
+    }
+    return NULL;
+}
+
+_Noreturn static void maintenance_refuse_followers(struct cli *x)
 {
     size_t count = 0;
     char **endpoints = cli_endpoints(x, &count);
     struct buf list = BUF_INIT(SIZE_MAX);
     for (size_t i = 0; i < count; i++) {
-        struct cofre_status s;
-        struct cofre *c = cli_open_one(x, endpoints[i]);
-        int code = cofre_status(c, &s);
-        if (code != COFRE_OK) {
-            cli_exit(CLI_EXIT_ERROR, "%s", cli_error_text(c, &x->flags.arena));
-        }
-        cofre_close(c);
-        if (s.leader == s.member_id && s.leader != 0) {
-            *ret_id = s.leader;
-            buf_release(&list);
-            return endpoints[i];
-        }
         buf_printf(&list, "%s%s", i > 0 ? " " : "", endpoints[i]);
     }
-    cli_exit(CLI_EXIT_BAD_ARGS, "no leader endpoint given at [%.*s]",
-             (int)list.size, (char *)list.data);
+    cli_exit(CLI_EXIT_BAD_ARGS, "no leader endpoint given at [%s]",
+             buf_text(&list));
+}
+
+/* A name such as "a" is a hexadecimal number too, so names come first. `all`
+ * NULL: only an ID is accepted. */
+static uint64_t maintenance_member_id(struct cli *x,
+                                      const struct cli_member *all,
+                                      size_t count, const char *word)
+{
+    int64_t id = 0;
+    for (size_t i = 0; word[0] && i < count; i++) {
+        if (strcmp(all[i].name, word) == 0) {
+            return all[i].id;
+        }
+    }
+    const char *error =
+        pflag_parse_number(&x->flags.arena, word, 16, false, &id);
+    if (error && all) {
+        cli_exit(CLI_EXIT_BAD_ARGS, "no member has the name or ID \"%s\"",
+                 word);
+    }
+    if (error) {
+        cli_exit(CLI_EXIT_BAD_ARGS, "%s", error);
+    }
+    return (uint64_t)id;
 }
 
 void cli_run_move_leader(struct cli *x, int argc, char **argv)
 {
     Pb__MoveLeaderRequest request = PB__MOVE_LEADER_REQUEST__INIT;
-    int64_t target = 0;
     uint64_t leader = 0;
     if (argc != 1) {
         cli_exit(CLI_EXIT_BAD_ARGS, "move-leader command needs 1 argument");
     }
-    const char *error =
-        pflag_parse_number(&x->flags.arena, argv[0], 16, false, &target);
-    if (error) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "%s", error);
-    }
-    request.targetid = (uint64_t)target;
     cli_begin(x, ALL_BUT_TABLE);
-    x->client = cli_open_one(x, find_leader(x, &leader));
+    const struct cli_member *all = NULL;
+    size_t count = 0;
+    if (!cli_emulates_etcd(x)) {
+        cli_connect(x, true);
+        all = cli_members(x, true, &count);
+    }
+    request.targetid = maintenance_member_id(x, all, count, argv[0]);
+    const char *endpoint = find_leader(x, &leader);
+    for (size_t i = 0; !endpoint && i < count; i++) {
+        if (all[i].id == leader && all[i].endpoint_count) {
+            endpoint = all[i].endpoints[0];
+        }
+    }
+    if (leader == 0 && all) {
+        cli_exit(CLI_EXIT_ERROR, "the cluster has no leader; `cofrectl "
+                                 "endpoint health --cluster` says why");
+    }
+    if (endpoint == NULL) {
+        maintenance_refuse_followers(x);
+    }
+    cofre_close(x->client);
+    x->client = cli_open_one(x, endpoint);
     struct cofre_reply *reply = cli_call(x, &request.base, NULL);
     if (!cli_print_raw(x, cofre_reply_message(reply))) {
         printf("Leadership transferred from %" PRIx64 " to %" PRIx64 "\n",

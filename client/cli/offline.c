@@ -41,19 +41,24 @@ static uint64_t wait_ms(struct cli *x)
     return (uint64_t)(pflag_int(&x->flags, "timeout") + 999999) / 1000000;
 }
 
-static void run_defrag(struct cli *x, int argc, char **argv)
+void cli_defrag_offline(struct cli *x, uint64_t lock_wait_ms)
 {
     struct restore_sizes sizes;
-    require_flags(x, defrag_flags);
     cli_begin_local(x, CLI_TEXT_ONLY);
     const char *dir = pflag_text(&x->flags, "data-dir");
-    if (restore_use_folder(dir, wait_ms(x), &sizes) != 0) {
+    if (restore_use_folder(dir, lock_wait_ms, &sizes) != 0) {
         cli_exit(CLI_EXIT_ERROR, "Failed to defragment etcd data[%s] (%s)", dir,
                  restore_error_text());
     }
     log_info("finished defragmenting directory", LOG_STR("path", dir),
              LOG_UINT("previous-db-size-bytes", sizes.before),
              LOG_UINT("current-db-size-bytes", sizes.after));
+}
+
+static void run_defrag(struct cli *x, int argc, char **argv)
+{
+    require_flags(x, defrag_flags);
+    cli_defrag_offline(x, wait_ms(x));
 }
 
 /* Parses the target version "X.Y". */

@@ -17,7 +17,7 @@ struct json_reading {
     bool is_guessed; /* the user has not named the format */
     /* For etcdctl: */
     size_t record_count, value_count;
-    bool has_header, is_incomplete;
+    bool has_header, has_records, is_incomplete;
 };
 
 /* Reads the value of a member, or an element with the name 0, 1, ... */
@@ -270,25 +270,38 @@ static int pairs_json_etcdctl(struct json_reading *j)
 
 /* ---- recognizing the format ---- */
 
-/* Stops at the first member that shows the format, and sets j->format. An
- * export of keys named header/... has only strings, and no arrays. */
+static int pairs_json_skip(struct json_reading *j, struct slice name)
+{
+    json_t *value = pairs_json_load(j);
+    json_decref(value);
+    return value ? 0 : ERR_INVALID;
+}
+
+/* Stops at the first member that shows the format, and sets j->format. The
+ * members may be in any order. An export of keys named header/... has only
+ * strings, and no arrays. */
 static int pairs_json_recognize(struct json_reading *j, struct slice name)
 {
-    if (slice_eq_str(name, "kvs") && j->has_header &&
-        pairs_json_peek(j) == '[') {
+    int err = ERR_INVALID;
+    bool has_numeric_id = false;
+    if (slice_eq_str(name, "kvs") && pairs_json_peek(j) == '[') {
+        j->has_records = true;
+        err = j->has_header ? 0 : pairs_json_each(j, '[', pairs_json_skip);
+    } else if (slice_eq_str(name, "header")) {
+        json_t *header = pairs_json_load(j);
+        json_t *id = json_object_get(header, "cluster_id");
+        j->has_header |= id != NULL;
+        has_numeric_id = json_is_number(id);
+        err = header ? 0 : ERR_INVALID;
+        json_decref(header);
+    } else if (slice_eq_str(name, "count") || slice_eq_str(name, "more")) {
+        err = pairs_json_skip(j, name);
+    }
+    if (has_numeric_id || (j->has_header && j->has_records)) {
         j->format = PAIRS_ETCDCTL;
         return ERR_INVALID;
     }
-    bool is_header = slice_eq_str(name, "header");
-    json_t *value =
-        is_header || slice_eq_str(name, "count") ? pairs_json_load(j) : NULL;
-    json_t *id = is_header ? json_object_get(value, "cluster_id") : NULL;
-    j->has_header |= id != NULL;
-    if (json_is_number(id)) {
-        j->format = PAIRS_ETCDCTL;
-    }
-    json_decref(value);
-    return value && j->format == PAIRS_JSON ? 0 : ERR_INVALID;
+    return err;
 }
 
 int pairs_parse_json(struct pairs_reader *r, enum pairs_format format)

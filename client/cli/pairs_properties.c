@@ -32,6 +32,9 @@ static void pairs_properties_join(struct slice *rest, struct buf *out)
         }
         if (c == '\\' && (size == 1 || bytes[1] == '\n') && !is_comment) {
             *rest = pairs_properties_skip_blanks(*rest);
+            if (out->size == 0) { /* the next line may still be a comment */
+                return;
+            }
         } else if (!is_comment) {
             buf_append(out, bytes, size);
         }
@@ -100,6 +103,7 @@ int pairs_parse_properties(struct pairs_reader *r)
                value = BUF_INIT(SIZE_MAX);
     struct slice rest = r->text;
     int err = 0;
+    r->is_last_used = true;
     while (err == 0 && (rest = pairs_properties_skip_blanks(rest)).size) {
         size_t line = pairs_line_at(r, r->text.size - rest.size);
         const char *note = NULL;
@@ -107,6 +111,10 @@ int pairs_parse_properties(struct pairs_reader *r)
         struct slice s = buf_slice(&joined);
         if (s.size == 0) {
             continue;
+        }
+        if (pairs_is_fence(s)) { /* Java would make a key of it */
+            err = pairs_refuse(r, line, PAIRS_FENCE);
+            break;
         }
         bool is_valid = pairs_properties_decode(&s, BLANKS "=:", &key, &note);
         s = pairs_properties_skip_blanks(s);
@@ -122,6 +130,9 @@ int pairs_parse_properties(struct pairs_reader *r)
         if (value.size > 1 && memchr("\"'", value.data[0], 2) &&
             value.data[value.size - 1] == value.data[0]) {
             note = "keeps its quotes, as in Java";
+        }
+        if (slice_starts(buf_slice(&value), slice_str(PAIRS_NO_BREAK_SPACE))) {
+            note = "has a no-break space at the start of its value";
         }
         if (note) {
             pairs_note(r, line, buf_slice(&key), note);

@@ -48,6 +48,14 @@ size_t pairs_line_at(struct pairs_reader *r, size_t offset)
     return r->counted_line + 1;
 }
 
+bool pairs_is_fence(struct slice line)
+{
+    return (slice_starts(line, slice_str("```")) ||
+            slice_starts(line, slice_str("~~~"))) &&
+           !memchr(line.data, '=', line.size) &&
+           !memchr(line.data, ':', line.size);
+}
+
 int pairs_refuse(struct pairs_reader *r, size_t line, const char *format, ...)
 {
     char reason[1024];
@@ -55,6 +63,7 @@ int pairs_refuse(struct pairs_reader *r, size_t line, const char *format, ...)
     va_start(args, format);
     vsnprintf(reason, sizeof reason, format, args);
     va_end(args);
+    r->refused_line = line;
     r->pairs->why =
         arena_printf(&r->pairs->arena, "line %zu: %s", line, reason);
     return ERR_INVALID;
@@ -66,8 +75,9 @@ int pairs_refuse_at(struct pairs_reader *r, size_t offset, const char *reason)
     for (size_t i = offset; i > 0 && r->text.data[i - 1] != '\n'; i--) {
         column += (r->text.data[i - 1] & 0xc0) != 0x80;
     }
+    r->refused_line = pairs_line_at(r, offset);
     r->pairs->why = arena_printf(&r->pairs->arena, "line %zu, column %zu: %s",
-                                 pairs_line_at(r, offset), column, reason);
+                                 r->refused_line, column, reason);
     return ERR_INVALID;
 }
 
@@ -104,7 +114,7 @@ int pairs_add(struct pairs_reader *r, size_t line, struct slice key,
         return ERR_INVALID;
     }
     /* These come with text that is pasted from web pages, or concatenated. */
-    if (memmem(key.data, key.size, "\xc2\xa0", 2) ||
+    if (memmem(key.data, key.size, PAIRS_NO_BREAK_SPACE, 2) ||
         memmem(key.data, key.size, "\xe2\x80\x8b", 3) ||
         memmem(key.data, key.size, "\xef\xbb\xbf", 3)) {
         pairs_note(r, line, key,
@@ -188,19 +198,26 @@ static int pairs_decode(struct pairs_reader *r, struct buf *text)
 
 /* ---- formats ---- */
 
+/* Removes a line from `text`, and returns it without indentation. */
+static struct slice pairs_next_line(struct slice *text)
+{
+    const uint8_t *end = memchr(text->data, '\n', text->size);
+    struct slice line =
+        slice_of(text->data, end ? (size_t)(end - text->data) : text->size);
+    *text = slice_from(*text, line.size + (end != NULL));
+    while (line.size && strchr(" \t\f", line.data[0])) {
+        line = slice_from(line, 1);
+    }
+    return line;
+}
+
 /* The first line that is neither empty nor a comment, without indentation;
  * empty: there is none. "!" begins a comment of .properties, and "!!" a tag of
  * YAML. */
 static struct slice pairs_first_line(struct slice text)
 {
     while (text.size) {
-        const uint8_t *end = memchr(text.data, '\n', text.size);
-        struct slice line =
-            slice_of(text.data, end ? (size_t)(end - text.data) : text.size);
-        text = slice_from(text, line.size + (end != NULL));
-        while (line.size && strchr(" \t\f", line.data[0])) {
-            line = slice_from(line, 1);
-        }
+        struct slice line = pairs_next_line(&text);
         bool is_comment = slice_starts(line, slice_str("#")) ||
                           slice_starts(line, slice_str("! ")) ||
                           slice_eq_str(line, "!");
@@ -264,7 +281,9 @@ static int pairs_parse_env_or_properties(struct pairs_reader *r)
         same++;
     }
     const struct pairs *longer = same < own->count ? own : &other;
-    if (same < longer->count || !err != !other_err) {
+    bool is_same_error =
+        err && other_err && r->refused_line == second.refused_line;
+    if (!is_same_error && (same < longer->count || !err != !other_err)) {
         err =
             pairs_refuse(r, same < longer->count ? longer->list[same].line : 1,
                          "the file has another meaning as .env than as "
@@ -273,6 +292,44 @@ static int pairs_parse_env_or_properties(struct pairs_reader *r)
     }
     pairs_release(&other);
     return err;
+}
+
+/* Adds a likely cause to a parser's error: what comes with text that is copied
+ * from a web page. A parser may fail in another line than that of the cause. */
+static void pairs_explain_pasted(struct pairs_reader *r)
+{
+    struct slice rest = r->text;
+    const char *cause = NULL;
+    size_t cause_line = 0;
+    for (size_t n = 1; rest.size && (n <= r->refused_line || !cause); n++) {
+        const uint8_t *start = rest.data;
+        struct slice line = pairs_next_line(&rest);
+        bool is_refused = n == r->refused_line;
+        if (pairs_is_fence(line) && is_refused) {
+            pairs_refuse(r, n, PAIRS_FENCE);
+            return;
+        }
+        /* An indented fence is probably part of a value. */
+        if (pairs_is_fence(line) && line.data == start) {
+            cause = "is a Markdown code fence; remove it";
+            cause_line = n;
+        }
+        if (n > r->refused_line) {
+            continue;
+        }
+        const char *space =
+            is_refused ? PAIRS_NO_BREAK_SPACE : ":" PAIRS_NO_BREAK_SPACE;
+        if (memmem(line.data, line.size, space, strlen(space)) ||
+            slice_starts(line, slice_str(PAIRS_NO_BREAK_SPACE))) {
+            cause = "has a no-break space (U+00A0); replace it with a space";
+            cause_line = n;
+        }
+    }
+    if (cause) {
+        r->pairs->why =
+            arena_printf(&r->pairs->arena, "line %zu %s. The error is in %s",
+                         cause_line, cause, r->pairs->why);
+    }
 }
 
 static int pairs_parse(struct pairs_reader *r, const char *path,
@@ -287,7 +344,8 @@ static int pairs_parse(struct pairs_reader *r, const char *path,
     int err;
     switch (format = is_guessed ? pairs_format_of_line(line) : format) {
     case PAIRS_ANY:
-        return pairs_parse_env_or_properties(r);
+        err = pairs_parse_env_or_properties(r);
+        break;
     case PAIRS_YAML:
         err = pairs_parse_yaml(r);
         break;
@@ -300,11 +358,14 @@ static int pairs_parse(struct pairs_reader *r, const char *path,
     default:
         err = pairs_parse_json(r, given);
     }
-    if (err && is_guessed && r->pairs->count == 0) {
+    if (err && is_guessed && format != PAIRS_ANY && r->pairs->count == 0) {
         r->pairs->why = arena_printf(
             &r->pairs->arena,
             "%s (read as %s; --format takes " PAIRS_FORMAT_NAMES ")",
             r->pairs->why, format_names[format]);
+    }
+    if (err) {
+        pairs_explain_pasted(r);
     }
     return err;
 }
@@ -316,22 +377,36 @@ static int pairs_order(const void *a, const void *b)
     return order ? order : (x->line > y->line) - (x->line < y->line);
 }
 
+/* Sorts the pairs, and leaves one for each key. */
 static int pairs_sort(struct pairs_reader *r)
 {
     struct pairs *p = r->pairs;
     if (p->count) {
         qsort(p->list, p->count, sizeof *p->list, pairs_order);
     }
-    for (size_t i = 1; i < p->count; i++) {
-        if (slice_eq(p->list[i - 1].key, p->list[i].key)) {
-            r->path.size = 0;
-            text_quote(&r->path, p->list[i].key);
-            return pairs_refuse(
-                r, p->list[i].line,
-                "the key %.500s is there twice, also in line %zu",
-                buf_text(&r->path), p->list[i - 1].line);
+    size_t kept = 0;
+    for (size_t i = 0; i < p->count; i++) {
+        struct pair next = p->list[i];
+        if (kept == 0 || !slice_eq(p->list[kept - 1].key, next.key)) {
+            p->list[kept++] = next;
+            continue;
         }
+        size_t earlier = p->list[kept - 1].line;
+        r->path.size = 0;
+        /* Within one line the order is not known. */
+        if (!r->is_last_used || earlier == next.line) {
+            text_quote(&r->path, next.key);
+            return pairs_refuse(
+                r, next.line, "the key %.500s is there twice, also in line %zu",
+                buf_text(&r->path), earlier);
+        }
+        buf_printf(&r->path,
+                   "is set again, which replaces the value of line %zu",
+                   earlier);
+        pairs_note(r, next.line, next.key, buf_text(&r->path));
+        p->list[kept - 1] = next;
     }
+    p->count = kept;
     return 0;
 }
 

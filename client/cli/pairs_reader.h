@@ -7,13 +7,17 @@
 #include "pairs.h"
 
 #define PAIRS_NO_ENTRIES "has no entries, and becomes no key"
+#define PAIRS_NO_BREAK_SPACE "\xc2\xa0"
+#define PAIRS_FENCE "this is a Markdown code fence; remove it"
 
 struct pairs_reader {
     struct slice text;
     struct pairs *pairs;
     size_t capacity; /* pairs->list has room for this many elements */
     size_t note_count;
-    bool has_content; /* a mapping or a list, which may be empty */
+    bool has_content;    /* a mapping or a list, which may be empty */
+    bool is_last_used;   /* a key may be set again, which replaces its value */
+    size_t refused_line; /* the line that pairs->why names */
     /* Aliases and nesting can make the pairs much larger than the file. */
     size_t bytes_left;
     struct buf path; /* the key of the current level */
@@ -24,6 +28,8 @@ struct pairs_reader {
 /* ---- pairs_read.c ---- */
 /* The line of an offset in the text, from 1. */
 size_t pairs_line_at(struct pairs_reader *r, size_t offset);
+/* Whether a line without indentation begins or ends a Markdown code block. */
+bool pairs_is_fence(struct slice line);
 /* These set pairs->why and return ERR_INVALID. */
 int pairs_refuse(struct pairs_reader *r, size_t line, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

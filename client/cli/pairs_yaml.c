@@ -3,7 +3,7 @@
  * "yes" are not converted. The elements of a list are named 0, 1, ...
  *
  * YAML gives a meaning to characters with which passwords and colours begin.
- * Where that would silently change a value, the file is refused.
+ * Where that may have changed a value, the key gets a note.
  */
 #include <jansson.h>
 #include <stdlib.h>
@@ -15,8 +15,9 @@
 #include "pairs_reader.h"
 
 #define QUOTE_IT "; put the value in quotes"
+#define QUOTE_IF_MEANT "; if it is part of the value, use quotes"
 
-enum { MERGES_MAX = 64 }; /* aliases after the "<<" of one mapping */
+enum { MERGES_MAX = 64 }; /* mappings after the "<<" of one mapping */
 
 /* An entry of a mapping, and its pairs in the list. */
 struct member {
@@ -24,12 +25,16 @@ struct member {
     size_t first, end;
 };
 
-/* A node with "&name", which "*name" repeats. */
+/* A node that can be repeated: one with "&name", or the value of "<<". */
 struct anchor {
     yaml_event_type_t type;
     size_t line;
     size_t first, end; /* its pairs in the list */
-    size_t path_size;  /* bytes of their keys that name the node itself */
+    /* The pairs of a key or of the value of "<<" are not in the list, but
+     * here, beginning with index `aside_first`. NULL: they are in the list. */
+    const struct pair *aside;
+    size_t aside_first;
+    size_t path_size; /* bytes of their keys that name the node itself */
     struct member *members;
     size_t member_count;
     bool is_used;
@@ -83,9 +88,9 @@ static int pairs_yaml_next(struct yaml_reading *y)
 static int pairs_yaml_check_tag(struct yaml_reading *y, const yaml_char_t *tag)
 {
     static const char prefix[] = "tag:yaml.org,2002:";
-    static const char *const known[] = {"binary", "bool", "float",
-                                        "int",    "map",  "null",
-                                        "seq",    "str",  "timestamp"};
+    static const char *const known[] = {"binary", "bool", "float", "int",
+                                        "map",    "null", "omap",  "pairs",
+                                        "seq",    "set",  "str",   "timestamp"};
     const char *text = (const char *)tag;
     if (text == NULL) {
         return 0;
@@ -150,27 +155,70 @@ static bool pairs_yaml_hides_value(struct yaml_reading *y)
            !strchr(" \t\n", text.data[at + 1]);
 }
 
+/* Returns why the current scalar may not be what its author meant, or NULL. */
+static const char *pairs_yaml_doubt(struct yaml_reading *y, bool is_in_braces)
+{
+    const yaml_event_t *e = &y->event;
+    if (!pairs_yaml_is_missing(e)) {
+        return e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
+                       strstr((const char *)e->data.scalar.value,
+                              ":" PAIRS_NO_BREAK_SPACE)
+                   ? "has a no-break space after a colon in its value; only a "
+                     "normal space makes a key of the text before it"
+                   : NULL;
+    }
+    if (is_in_braces) {
+        return "is empty, because { begins a mapping in YAML" QUOTE_IF_MEANT;
+    }
+    return pairs_yaml_hides_value(y)
+               ? "is empty, because # begins a comment in YAML" QUOTE_IF_MEANT
+               : NULL;
+}
+
 static int pairs_yaml_value(struct yaml_reading *y, bool is_in_braces)
 {
     struct buf value = BUF_INIT(SIZE_MAX);
-    int err = pairs_yaml_scalar(y, &value);
-    if (err == 0 && pairs_yaml_is_missing(&y->event)) {
-        err = is_in_braces
-                  ? pairs_yaml_refuse(y, "in YAML, { begins a mapping, and "
-                                         "this one lacks a value" QUOTE_IT)
-              : pairs_yaml_hides_value(y)
-                  ? pairs_yaml_refuse(y, "in YAML, # begins a comment" QUOTE_IT)
-                  : 0;
+    struct slice key = buf_slice(&y->r->path);
+    const char *doubt = pairs_yaml_doubt(y, is_in_braces);
+    if (doubt) {
+        pairs_note(y->r, pairs_yaml_line(y), key, doubt);
     }
+    int err = pairs_yaml_scalar(y, &value);
     if (err == 0) {
-        err = pairs_add(y->r, pairs_yaml_line(y), buf_slice(&y->r->path),
-                        buf_slice(&value));
+        err = pairs_add(y->r, pairs_yaml_line(y), key, buf_slice(&value));
     }
     buf_release(&value);
     return err;
 }
 
 /* ---- aliases ---- */
+
+static const char *pairs_yaml_anchor_name(struct yaml_reading *y)
+{
+    const yaml_event_t *e = &y->event;
+    const yaml_char_t *name =
+        e->type == YAML_SCALAR_EVENT           ? e->data.scalar.anchor
+        : e->type == YAML_MAPPING_START_EVENT  ? e->data.mapping_start.anchor
+        : e->type == YAML_SEQUENCE_START_EVENT ? e->data.sequence_start.anchor
+                                               : NULL;
+    return name ? arena_strdup(&y->arena, (const char *)name) : NULL;
+}
+
+static struct pair pairs_yaml_pair(const struct yaml_reading *y,
+                                   const struct anchor *a, size_t index)
+{
+    return a->aside ? a->aside[index - a->aside_first]
+                    : y->r->pairs->list[index];
+}
+
+static void pairs_yaml_add_anchor(struct yaml_reading *y, const char *name,
+                                  const struct anchor *a)
+{
+    json_object_set_new_nocheck(
+        y->anchor_indexes, name,
+        json_integer((json_int_t)(y->anchors.size / sizeof *a)));
+    buf_append(&y->anchors, a, sizeof *a);
+}
 
 static int pairs_yaml_find_anchor(struct yaml_reading *y, struct anchor *ret)
 {
@@ -196,7 +244,7 @@ static int pairs_yaml_copy(struct yaml_reading *y, const struct anchor *a,
     size_t path_size = r->path.size, line = pairs_yaml_line(y);
     int err = 0;
     for (size_t i = first; i < end && err == 0; i++) {
-        struct pair p = r->pairs->list[i];
+        struct pair p = pairs_yaml_pair(y, a, i);
         buf_append_slice(&r->path, slice_from(p.key, a->path_size));
         err = pairs_charge(r, line, sizeof p);
         err = err ? err : pairs_add(r, line, buf_slice(&r->path), p.value);
@@ -205,24 +253,68 @@ static int pairs_yaml_copy(struct yaml_reading *y, const struct anchor *a,
     return err;
 }
 
-/* Reads the value of "<<": an alias of a mapping, or a list of them. */
-static int pairs_yaml_read_merges(struct yaml_reading *y, struct buf *merges)
+static int pairs_yaml_mapping(struct yaml_reading *y, unsigned depth,
+                              struct anchor *ret_anchor);
+
+/* Reads a mapping after "<<". Its pairs are set aside, because the mapping
+ * that merges it may replace them, while aliases may still repeat them. */
+static int pairs_yaml_read_aside(struct yaml_reading *y, unsigned depth,
+                                 struct anchor *ret)
+{
+    struct pairs *p = y->r->pairs;
+    const char *anchor = pairs_yaml_anchor_name(y);
+    size_t inner = y->anchors.size / sizeof *ret;
+    struct anchor a = {.type = YAML_MAPPING_START_EVENT,
+                       .line = pairs_yaml_line(y),
+                       .first = p->count,
+                       .aside_first = p->count,
+                       .path_size = y->r->path.size};
+    /* The name "/" leaves the path as it is. */
+    if (pairs_descend(y->r, a.line, slice_str("/"), depth + 1) != 0 ||
+        pairs_yaml_mapping(y, depth + 1, &a) != 0) {
+        return ERR_INVALID;
+    }
+    a.end = p->count;
+    if (a.end > a.first) {
+        a.aside = arena_dup(&y->arena, p->list + a.first,
+                            (a.end - a.first) * sizeof *p->list);
+    }
+    p->count = a.first;
+    for (; inner < y->anchors.size / sizeof a; inner++) {
+        struct anchor *other = (struct anchor *)(void *)y->anchors.data + inner;
+        if (other->aside == NULL) {
+            other->aside = a.aside;
+            other->aside_first = a.aside_first;
+        }
+    }
+    if (anchor) {
+        pairs_yaml_add_anchor(y, anchor, &a);
+    }
+    *ret = a;
+    return 0;
+}
+
+/* Reads the value of "<<": a mapping or its alias, or a list of these. */
+static int pairs_yaml_read_merges(struct yaml_reading *y, unsigned depth,
+                                  struct buf *merges)
 {
     bool is_list = y->event.type == YAML_SEQUENCE_START_EVENT;
     int err = is_list ? pairs_yaml_next(y) : 0;
     while (err == 0 && y->event.type != YAML_SEQUENCE_END_EVENT) {
         struct anchor a = {0};
-        if (y->event.type == YAML_ALIAS_EVENT &&
-            pairs_yaml_find_anchor(y, &a) != 0) {
-            return ERR_INVALID;
+        if (y->event.type == YAML_ALIAS_EVENT) {
+            err = pairs_yaml_find_anchor(y, &a);
+        } else if (y->event.type == YAML_MAPPING_START_EVENT) {
+            err = pairs_yaml_read_aside(y, depth, &a);
         }
-        if (a.type != YAML_MAPPING_START_EVENT ||
-            buf_append(merges, &a, sizeof a) != 0) {
-            return pairs_refuse(y->r, pairs_yaml_line(y),
-                                "<< takes up to %d aliases of mappings",
-                                MERGES_MAX);
+        if (err == 0 && (a.type != YAML_MAPPING_START_EVENT ||
+                         buf_append(merges, &a, sizeof a) != 0)) {
+            err = pairs_refuse(y->r, pairs_yaml_line(y),
+                               "<< takes up to %d mappings or aliases of "
+                               "mappings",
+                               MERGES_MAX);
         }
-        if (!is_list) {
+        if (err || !is_list) {
             break;
         }
         err = pairs_yaml_next(y);
@@ -245,16 +337,21 @@ static int pairs_yaml_merge(struct yaml_reading *y, size_t offset,
                                  json_true());
     }
     for (size_t at = 0; at < merges->size; at += sizeof a) {
+        json_int_t number = (json_int_t)(at / sizeof a) + 1;
         memcpy(&a, merges->data + at, sizeof a);
         for (size_t i = 0; i < a.member_count && err == 0; i++) {
             m = a.members[i];
             const char *name = (const char *)m.name.data;
             err =
                 pairs_charge(y->r, pairs_yaml_line(y), sizeof m + m.name.size);
-            if (err || json_object_getn(names, name, m.name.size)) {
+            /* A name that one mapping has twice is copied twice, so that it is
+             * reported like other duplicates. */
+            json_t *source = json_object_getn(names, name, m.name.size);
+            if (err || (source && json_integer_value(source) != number)) {
                 continue;
             }
-            json_object_setn_nocheck(names, name, m.name.size, json_true());
+            json_object_setn_new_nocheck(names, name, m.name.size,
+                                         json_integer(number));
             m.first = y->r->pairs->count;
             err = pairs_yaml_copy(y, &a, a.members[i].first, a.members[i].end);
             m.end = y->r->pairs->count;
@@ -270,6 +367,42 @@ static int pairs_yaml_merge(struct yaml_reading *y, size_t offset,
 static int pairs_yaml_node(struct yaml_reading *y, struct slice name,
                            unsigned depth, bool is_in_braces);
 
+/* Appends the current key, which may have an anchor or be an alias, to the
+ * path. */
+static int pairs_yaml_key(struct yaml_reading *y)
+{
+    struct buf *path = &y->r->path;
+    const char *anchor = pairs_yaml_anchor_name(y);
+    struct anchor a = {.type = y->event.type, .line = pairs_yaml_line(y)};
+    size_t start = path->size;
+    if (a.type == YAML_ALIAS_EVENT && pairs_yaml_find_anchor(y, &a) != 0) {
+        return ERR_INVALID;
+    }
+    if (a.type != YAML_SCALAR_EVENT) {
+        return pairs_yaml_refuse(y, "a key must be text; put keys and values "
+                                    "that begin with {, [ or * in quotes");
+    }
+    if (y->event.type == YAML_ALIAS_EVENT) {
+        struct slice name = pairs_yaml_pair(y, &a, a.first).value;
+        buf_append_slice(path, name);
+        return pairs_charge(y->r, pairs_yaml_line(y), name.size);
+    }
+    if (pairs_yaml_scalar(y, path) != 0) {
+        return ERR_INVALID;
+    }
+    if (anchor == NULL) {
+        return 0;
+    }
+    struct pair p = {.key = path->size ? arena_slice(&y->arena, buf_slice(path))
+                                       : slice_str("")};
+    p.value = slice_from(p.key, start);
+    a.aside = arena_dup(&y->arena, &p, sizeof p);
+    a.end = 1;
+    a.path_size = path->size;
+    pairs_yaml_add_anchor(y, anchor, &a);
+    return pairs_charge(y->r, a.line, path->size);
+}
+
 /* Reads the current key and its value. */
 static int pairs_yaml_entry(struct yaml_reading *y, unsigned depth,
                             bool is_in_braces, struct buf *merges)
@@ -277,17 +410,18 @@ static int pairs_yaml_entry(struct yaml_reading *y, unsigned depth,
     struct pairs_reader *r = y->r;
     const yaml_event_t *e = &y->event;
     size_t path_size = r->path.size;
-    if (e->type != YAML_SCALAR_EVENT || e->data.scalar.anchor) {
-        return pairs_yaml_refuse(
-            y, "a key must be text; put keys and values that begin with {, [, "
-               "* or & in quotes");
-    }
-    if (e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
+    if (e->type == YAML_SCALAR_EVENT &&
+        e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
         strcmp((const char *)e->data.scalar.value, "<<") == 0) {
+        if (merges->size) {
+            pairs_note(r, pairs_yaml_line(y), slice_str("<<"),
+                       "is repeated; the first one takes precedence, unlike in "
+                       "some parsers");
+        }
         return pairs_yaml_next(y) ? ERR_INVALID
-                                  : pairs_yaml_read_merges(y, merges);
+                                  : pairs_yaml_read_merges(y, depth, merges);
     }
-    if (pairs_yaml_scalar(y, &r->path) != 0 || pairs_yaml_next(y) != 0) {
+    if (pairs_yaml_key(y) != 0 || pairs_yaml_next(y) != 0) {
         return ERR_INVALID;
     }
     struct member m = {.name = slice_str(""), .first = r->pairs->count};
@@ -302,7 +436,7 @@ static int pairs_yaml_entry(struct yaml_reading *y, unsigned depth,
     return err;
 }
 
-/* `ret_anchor` gets the members; NULL: the mapping has no anchor. */
+/* `ret_anchor` gets the members; NULL: nothing repeats the mapping. */
 static int pairs_yaml_mapping(struct yaml_reading *y, unsigned depth,
                               struct anchor *ret_anchor)
 {
@@ -343,17 +477,6 @@ static int pairs_yaml_list(struct yaml_reading *y, unsigned depth)
     return err;
 }
 
-static const char *pairs_yaml_anchor_name(struct yaml_reading *y)
-{
-    const yaml_event_t *e = &y->event;
-    const yaml_char_t *name =
-        e->type == YAML_SCALAR_EVENT           ? e->data.scalar.anchor
-        : e->type == YAML_MAPPING_START_EVENT  ? e->data.mapping_start.anchor
-        : e->type == YAML_SEQUENCE_START_EVENT ? e->data.sequence_start.anchor
-                                               : NULL;
-    return name ? arena_strdup(&y->arena, (const char *)name) : NULL;
-}
-
 /* Reads the node that begins with the current event, whose key is r->path. */
 static int pairs_yaml_node(struct yaml_reading *y, struct slice name,
                            unsigned depth, bool is_in_braces)
@@ -383,10 +506,7 @@ static int pairs_yaml_node(struct yaml_reading *y, struct slice name,
                    PAIRS_NO_ENTRIES);
     }
     if (anchor) {
-        json_object_set_new_nocheck(
-            y->anchor_indexes, anchor,
-            json_integer((json_int_t)(y->anchors.size / sizeof a)));
-        buf_append(&y->anchors, &a, sizeof a);
+        pairs_yaml_add_anchor(y, anchor, &a);
     }
     return err;
 }
@@ -411,9 +531,9 @@ static int pairs_yaml_documents(struct yaml_reading *y)
     for (size_t at = 0; err == 0 && at < y->anchors.size; at += sizeof a) {
         memcpy(&a, y->anchors.data + at, sizeof a);
         if (a.type == YAML_SCALAR_EVENT && !a.is_used) {
-            err = pairs_refuse(y->r, a.line,
-                               "in YAML, & begins an anchor, and no alias uses "
-                               "this one" QUOTE_IT);
+            pairs_note(
+                y->r, a.line, pairs_yaml_pair(y, &a, a.first).key,
+                "has an unused anchor, which & begins in YAML" QUOTE_IF_MEANT);
         }
     }
     return err;

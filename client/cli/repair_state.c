@@ -8,15 +8,10 @@
 #include <jansson.h>
 
 #include "backup/http.h"
+#include "base/address.h"
 #include "base/err.h"
 
 enum { ANSWER_BYTES_MAX = 64 << 10, TIMEOUT_MS = 3000 };
-
-static const char *repair_state_place_of(const char *endpoint)
-{
-    const char *scheme = strstr(endpoint, "://");
-    return scheme ? scheme + 3 : endpoint;
-}
 
 static uint64_t repair_state_member_at(struct cofre *healthy,
                                        const char *endpoint)
@@ -30,8 +25,7 @@ static uint64_t repair_state_member_at(struct cofre *healthy,
         for (size_t i = 0; i < m->n_members; i++) {
             const Pb__Member *one = m->members[i];
             for (size_t k = 0; k < one->n_clienturls; k++) {
-                if (strcmp(repair_state_place_of(one->clienturls[k]),
-                           repair_state_place_of(endpoint)) == 0) {
+                if (address_place_equal(one->clienturls[k], endpoint)) {
                     id = one->id;
                 }
             }
@@ -73,7 +67,7 @@ const char *repair_state_query(struct cli *x, struct cofre *healthy,
         .method = "GET",
         .url = arena_printf(
             &x->flags.arena, "%s://%s/ui/status?member=%" PRIu64,
-            is_secure ? "https" : "http", repair_state_place_of(via), id),
+            is_secure ? "https" : "http", address_after_scheme(via), id),
         .ca_file = pflag_text(&x->flags, "cacert"),
         .timeout_ms = TIMEOUT_MS,
     };

@@ -10,9 +10,11 @@
 #define AUTHENTICATION "Authentication commands"
 #define UTILITY "Utility commands"
 
-static const struct pflag compaction_flags[] = {
-    {"physical", PFLAG_BOOL, "false",
-     "wait until old revisions are gone from the store"},
+static const struct pflag defrag_flags[] = {
+    {"cluster", PFLAG_BOOL, "false",
+     "use all endpoints of the cluster's member list"},
+    {"data-dir", PFLAG_STRING, "",
+     "defragment this data directory of a stopped member instead"},
     {NULL}};
 static const struct pflag txn_flags[] = {
     {"interactive", PFLAG_BOOL, "false", "prompt for the input", 'i'}, {NULL}};
@@ -69,15 +71,6 @@ static const struct cli_command txn = {
     .parent = &cli_root,
     .run = cli_run_txn,
 };
-static const struct cli_command compaction = {
-    .name = "compaction",
-    .arguments = "[options] <revision>",
-    .summary = "Compacts the history below a revision",
-    .group = KEY_VALUE,
-    .flags = compaction_flags,
-    .parent = &cli_root,
-    .run = cli_run_compaction,
-};
 static const struct cli_command watch = {
     .name = "watch",
     .arguments =
@@ -92,7 +85,7 @@ static const struct cli_command defrag = {
     .name = "defrag",
     .summary = "Defragments the endpoints' stores",
     .group = CLUSTER,
-    .flags = cli_cluster_flag,
+    .flags = defrag_flags,
     .parent = &cli_root,
     .run = cli_run_defrag,
 };
@@ -100,6 +93,9 @@ static const struct cli_command move_leader = {
     .name = "move-leader",
     .arguments = "<transferee-member-id>",
     .summary = "Makes another member the leader",
+    .details =
+        "Makes another member the leader. cofrectl also accepts the member's "
+        "name, and\nfinds the current leader through any endpoint.",
     .group = CLUSTER,
     .parent = &cli_root,
     .run = cli_run_move_leader,
@@ -128,8 +124,9 @@ static const struct cli_command help = {
 };
 
 /* The first OWN_COMMANDS exist only under the name cofrectl. */
-enum { OWN_COMMANDS = 9 };
+enum { OWN_COMMANDS = 10 };
 static const struct cli_command *const commands[] = {&cli_quota,
+                                                     &cli_reclaim,
                                                      &cli_limit,
                                                      &cli_context,
                                                      &cli_incr,
@@ -142,7 +139,7 @@ static const struct cli_command *const commands[] = {&cli_quota,
                                                      &put,
                                                      &del,
                                                      &txn,
-                                                     &compaction,
+                                                     &cli_compaction,
                                                      &cli_alarm,
                                                      &defrag,
                                                      &cli_endpoint,
@@ -223,10 +220,11 @@ void cli_run_help(struct cli *x, int argc, char **argv)
     char *topic = argc > 0 ? argv[0] : NULL;
     const struct cli_command *c =
         cli_tree_find(x->root, x->global, &argc, argv);
-    if (argc > 0 && !c->parent) {
-        fprintf(stderr, "Unknown help topic [`%s`]\n", topic);
+    if (argc > 0 && (!c->parent || (c->children && !cli_emulates_etcd(x)))) {
+        fprintf(stderr, "Unknown help topic [`%s`]\n",
+                c->parent ? argv[0] : topic);
         print_usage(x, x->root);
-        return;
+        cli_quit(cli_emulates_etcd(x) ? 0 : CLI_EXIT_ERROR);
     }
     print_help(x, c);
 }
@@ -245,6 +243,12 @@ _Noreturn static void refuse_word(const char *error, const char *prefix,
 _Noreturn static void unknown_command(struct cli *x, const char *word)
 {
     struct buf out = BUF_INIT(1 << 20);
+    const char *hint = cli_v2_hint(x, word);
+    if (hint &&
+        (cli_emulates_etcd(x) || !cli_tree_similar_command(x->root, word))) {
+        cli_exit(CLI_EXIT_ERROR, "unknown command \"%s\" for \"%s\": %s", word,
+                 x->program, hint);
+    }
     if (!cli_emulates_etcd(x)) {
         refuse_word(
             arena_printf(&x->flags.arena, "unknown command \"%s\"", word), "",
@@ -272,10 +276,36 @@ void cli_refuse_usage(struct cli *x, const char *format, ...)
     cli_quit(CLI_EXIT_ERROR);
 }
 
+/* For an unknown subcommand of its own groups, etcdctl prints the help and
+ * exits with 0. */
+static bool root_is_lenient(const struct cli *x, const struct cli_command *c)
+{
+    static const struct cli_command *const groups[] = {
+        &cli_alarm, &cli_auth,   &cli_check, &cli_downgrade, &cli_endpoint,
+        &cli_lease, &cli_member, &cli_role,  &cli_snapshot,  &cli_user};
+    bool is_etcds = c->parent == &cli_utl_root;
+    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) {
+        is_etcds |= c == groups[i];
+    }
+    return is_etcds && cli_emulates_etcd(x);
+}
+
+/* "cofrectl member add", in the flags' arena. */
+static const char *root_path(struct cli *x, const struct cli_command *c)
+{
+    struct buf path = BUF_INIT(SIZE_MAX);
+    cli_help_path(x->program, c, &path);
+    const char *copy = arena_strdup(&x->flags.arena, buf_text(&path));
+    buf_release(&path);
+    return copy;
+}
+
 void cli_root_run(struct cli *x, int argc, char **argv)
 {
     static const struct pflag help_flag[] = {
         {"help", PFLAG_BOOL, "false", "", 'h'}, {NULL}};
+    static const struct pflag version_flag[] = {
+        {"version", PFLAG_BOOL, "false", ""}, {NULL}};
     const struct cli_command *c =
         cli_tree_find(x->root, x->global, &argc, argv);
     if (!c->parent) {
@@ -288,21 +318,50 @@ void cli_root_run(struct cli *x, int argc, char **argv)
     pflag_add(&x->flags, cli_flags_of(x->program, c));
     pflag_add(&x->flags, x->global);
     pflag_add(&x->flags, help_flag);
+    if (!c->parent && !cli_emulates_etcd(x)) {
+        pflag_add(&x->flags, version_flag);
+    }
     const char *error = cli_flags_parse(x, &argc, argv);
     static const char unknown[] = "unknown flag: --";
-    if (error && !cli_emulates_etcd(x) &&
-        strncmp(error, unknown, sizeof unknown - 1) == 0) {
+    bool is_unknown = error && strncmp(error, unknown, sizeof unknown - 1) == 0;
+    const char *hint =
+        !is_unknown
+            ? NULL
+            : cli_v2_hint(x, c == &cli_backup ? "backup" : strchr(error, '-'));
+    if (hint && cli_emulates_etcd(x)) {
+        cli_exit(CLI_EXIT_ERROR, "%s: %s", error, hint);
+    }
+    if (is_unknown && !cli_emulates_etcd(x)) {
         refuse_word(
             error, "--",
             cli_tree_similar_flag(&x->flags, error + sizeof unknown - 1),
-            arena_printf(&x->flags.arena, "%s %s", x->program, c->name));
+            root_path(x, c));
     }
     if (error) {
         cli_refuse_usage(x, "%s", error);
     }
+    if (!c->parent && cli_has_own_flag(x, "version")) {
+        cli_run_version(x, 0, NULL);
+        return;
+    }
+    if (!c->run && argc > 0 && !pflag_bool(&x->flags, "help") &&
+        !root_is_lenient(x, c)) {
+        refuse_word(arena_printf(&x->flags.arena, "unknown command \"%s %s\"",
+                                 c->name, argv[0]),
+                    arena_printf(&x->flags.arena, "%s ", c->name),
+                    cli_tree_similar_command(c, argv[0]), root_path(x, c));
+    }
     if (!c->run || pflag_bool(&x->flags, "help")) {
         print_help(x, c);
+        if (c->parent && !pflag_bool(&x->flags, "help") &&
+            !cli_emulates_etcd(x)) {
+            cli_exit(CLI_EXIT_ERROR, "%s needs a subcommand", root_path(x, c));
+        }
         return;
+    }
+    /* The word may have been meant as an endpoint. */
+    if (argc > 0 && !c->arguments && !cli_emulates_etcd(x)) {
+        cli_refuse_usage(x, "%s takes no arguments", root_path(x, c));
     }
     c->run(x, argc, argv);
 }

@@ -1,11 +1,12 @@
 /* snapshot save: writes FILE.part, and renames it to FILE after its checksum
- * was verified and fsync() has succeeded. */
+ * was verified and fsync() has succeeded; or writes to a pipe. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -20,9 +21,12 @@ static void log_opened(void *ctx)
     log_info("fetching snapshot", LOG_STR("endpoint", (const char *)ctx));
 }
 
+/* `part` NULL: the output is a stream. */
 _Noreturn static void snapshot_fail(const char *part, const char *why)
 {
-    unlink(part);
+    if (part) {
+        unlink(part);
+    }
     cli_exit(CLI_EXIT_INTERRUPTED, "%s", why);
 }
 
@@ -58,7 +62,8 @@ static void snapshot_fetch(struct cli *x, int fd, const char *part,
                                 : cli_error_text(x->client, &x->flags.arena));
     }
     LOG_AT(LOG_LEVEL_INFO, "client", "completed snapshot read; closing");
-    if (fsync(fd) != 0 || close(fd) != 0) {
+    /* EINVAL: a pipe or a socket. */
+    if ((fsync(fd) != 0 && (part || errno != EINVAL)) || close(fd) != 0) {
         snapshot_fail(part, strerror(errno));
     }
     text_bytes(&size, ret->size);
@@ -67,6 +72,38 @@ static void snapshot_fetch(struct cli *x, int fd, const char *part,
              LOG_DURATION("took", (int64_t)(clock_now_ns() - start)),
              LOG_STR("etcd-version", ret->version));
     buf_release(&size);
+}
+
+static bool snapshot_links_to_stdout(const char *path)
+{
+    struct stat link, target, out;
+    return lstat(path, &link) == 0 && S_ISLNK(link.st_mode) &&
+           stat(path, &target) == 0 && fstat(STDOUT_FILENO, &out) == 0 &&
+           target.st_dev == out.st_dev && target.st_ino == out.st_ino;
+}
+
+/* Returns the descriptor if the path names standard output, a pipe or a device,
+ * which a rename would replace; else -1. */
+static int snapshot_open_stream(const char *path)
+{
+    struct stat st;
+    int fd = -1;
+    if (strcmp(path, "-") == 0 || snapshot_links_to_stdout(path)) {
+        fd = STDOUT_FILENO;
+    } else if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode) &&
+               (!S_ISREG(st.st_mode) || strncmp(path, "/dev/fd/", 8) == 0 ||
+                strncmp(path, "/proc/", 6) == 0)) {
+        fd = open(path, O_WRONLY | O_TRUNC | O_NOCTTY | O_CLOEXEC);
+        if (fd < 0) {
+            refuse_file(path, errno);
+        }
+    }
+    if (fd >= 0 && isatty(fd)) {
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "the snapshot would go to a terminal; redirect it, and use "
+                 "docker exec or kubectl exec without -t");
+    }
+    return fd;
 }
 
 static void snapshot_run_save(struct cli *x, int argc, char **argv)
@@ -79,6 +116,7 @@ static void snapshot_run_save(struct cli *x, int argc, char **argv)
     }
     cli_begin(x, CLI_TEXT_ONLY);
     const char *path = argv[0];
+    backup_protect_file(x, path);
     char *part = arena_printf(&x->flags.arena, "%s.part", path);
     char **endpoints = cli_endpoints(x, &count);
     if (count != 1) {
@@ -89,7 +127,12 @@ static void snapshot_run_save(struct cli *x, int argc, char **argv)
     }
     cofre_stream_without_leader(
         cli_connect(x, pflag_given(&x->flags, "command-timeout")));
-    int fd = open(part, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    int fd = snapshot_open_stream(path);
+    if (fd >= 0) {
+        snapshot_fetch(x, fd, NULL, endpoints[0], &snapshot);
+        return;
+    }
+    fd = open(part, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0 || fchmod(fd, 0600) != 0) {
         refuse_file(part, errno);
     }
@@ -122,8 +165,9 @@ const struct cli_command cli_snapshot = {
     .group = "Cluster maintenance commands",
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
-        CLI_COMMAND(&cli_snapshot, "save", "<filename>",
-                    "Saves the store of one node as a file", NULL,
-                    snapshot_run_save),
+        CLI_COMMAND(
+            &cli_snapshot, "save", "<filename>",
+            "Saves the store of one node as a file; - is standard output", NULL,
+            snapshot_run_save),
         &cli_snapshot_status, &cli_snapshot_restore, &cli_snapshot_hashkv,
         NULL}};

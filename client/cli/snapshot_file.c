@@ -42,7 +42,11 @@ static const struct pflag restore_flags[] = {
     {NULL}};
 
 static const struct pflag hashkv_flags[] = {
-    {"rev", PFLAG_INT, "0", "revision to hash up to (0: the newest)"}, {NULL}};
+    BACKUP_IDENTITY_FLAG,
+    {"rev", PFLAG_INT, "0", "revision to hash up to (0: the newest)"},
+    {NULL}};
+
+static const struct pflag status_flags[] = {BACKUP_IDENTITY_FLAG, {NULL}};
 
 /* The directory for the temporary store that is made to read the file. */
 static const char *scratch_folder(struct cli *x, const char *file)
@@ -109,7 +113,8 @@ static void snapshot_file_run_status(struct cli *x, int argc, char **argv)
                  "snapshot status requires exactly one argument");
     }
     cli_begin_local(x, LOCAL_FORMATS);
-    if (restore_status_read(argv[0], scratch_folder(x, argv[0]), &st) != 0) {
+    if (restore_status_read(backup_decode(x, argv[0], scratch_place()),
+                            scratch_folder(x, argv[0]), &st) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s", restore_error_text());
     }
     print_status(x, &st);
@@ -125,8 +130,8 @@ static void snapshot_file_run_hashkv(struct cli *x, int argc, char **argv)
     }
     cli_begin_local(x, LOCAL_FORMATS);
     int64_t revision = pflag_int(&x->flags, "rev");
-    if (restore_hash_kv(argv[0], scratch_folder(x, argv[0]), revision, &h) !=
-        0) {
+    if (restore_hash_kv(backup_decode(x, argv[0], scratch_place()),
+                        scratch_folder(x, argv[0]), revision, &h) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s", restore_error_text());
     }
     if (x->format == CLI_JSON) {
@@ -276,7 +281,7 @@ static void run_restore(struct cli *x, int argc, char **argv)
     {                                                                     \
         .name = "status", .arguments = "<filename>",                      \
         .summary = "Shows what a snapshot file holds", .parent = (above), \
-        .run = snapshot_file_run_status,                                  \
+        .flags = status_flags, .run = snapshot_file_run_status,           \
     }
 #define RESTORE_COMMAND(above)                                             \
     {                                                                      \

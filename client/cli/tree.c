@@ -9,7 +9,7 @@ enum { TABLES_MAX = 128 };
 static size_t add_tables(const struct cli_command *c,
                          const struct pflag **tables, size_t count)
 {
-    if (c->flags && count < TABLES_MAX) {
+    if ((c->flags || c->own_flags) && count < TABLES_MAX) {
         tables[count++] = c->own_flags ? c->own_flags : c->flags;
     }
     for (size_t i = 0; c->children && c->children[i]; i++) {
@@ -133,12 +133,14 @@ static const char *const words_of_others[][2] = {
     {"delete", "del"},
     {"health", "endpoint health"},
     {"keys", "ls"},
+    {"leader", "endpoint status --cluster -w table"},
     {"list", "ls"},
     {"remove", "del"},
     {"rename", "mv"},
     {"rm", "del"},
     {"set", "put"},
     {"status", "endpoint status"},
+    {"wait", "get --wait"},
 };
 
 struct closest {
@@ -162,11 +164,15 @@ const char *cli_tree_similar_command(const struct cli_command *root,
                                      const char *word)
 {
     struct closest c = {.word = word, .distance = DISTANCE_MAX + 1};
-    for (size_t i = 0; i < sizeof words_of_others / sizeof *words_of_others;
+    for (size_t i = 0; root->parent == NULL &&
+                       i < sizeof words_of_others / sizeof *words_of_others;
          i++) {
         if (strcasecmp(words_of_others[i][0], word) == 0) {
             return words_of_others[i][1];
         }
+    }
+    if (root == &cli_backup && strcasecmp(word, "verify") == 0) {
+        return "prove";
     }
     for (size_t i = 0; root->children[i]; i++) {
         tree_compare_name(&c, root->children[i]->name);

@@ -50,9 +50,11 @@ static char *undo_make_command(const struct undo *u, int64_t revision,
     if (seen && u->repository) {
         buf_append_str(&out, " --from ");
         cli_append_word(&out, u->repository);
-        if (*pflag_text(f, "identity")) {
+        char *list =
+            arena_strdup(&u->x->flags.arena, pflag_text(f, "identity"));
+        for (char *path; (path = strsep(&list, "\n")) != NULL && *path;) {
             buf_append_str(&out, " --identity ");
-            cli_append_word(&out, pflag_text(f, "identity"));
+            cli_append_word(&out, path);
         }
     }
     buf_append_str(&out, is_written ? " --yes" : "");
@@ -184,11 +186,14 @@ static char *undo_revert_command(const struct undo *u)
 static void print_written(const struct undo *u)
 {
     struct tally t = undo_count(u, true);
-    printf("%" PRIu64 " %s back, %" PRIu64 " changed, %" PRIu64
-           " gone: the state of revision %" PRId64 ".\n",
+    printf("%" PRIu64 " %s back, %" PRIu64 " changed, %" PRIu64 " gone",
            t.kinds[UNDO_CREATE],
            t.kinds[UNDO_CREATE] == 1 ? "key is" : "keys are",
-           t.kinds[UNDO_UPDATE], t.kinds[UNDO_DELETE], u->revision);
+           t.kinds[UNDO_UPDATE], t.kinds[UNDO_DELETE]);
+    if (t.states[UNDO_SKIPPED] == 0) {
+        printf(": the state of revision %" PRId64, u->revision);
+    }
+    puts(".");
     if (t.lost_leases) {
         printf("%" PRIu64 " %s had a lease that has ended, and %s none now.\n",
                t.lost_leases, keys_word(t.lost_leases),
@@ -202,6 +207,11 @@ static void print_written(const struct undo *u)
     free(back);
 }
 
+static bool undo_has_skipped(const struct undo *u)
+{
+    return undo_count(u, true).states[UNDO_SKIPPED] > 0;
+}
+
 static void undo_print_json(const struct undo *u, bool is_written)
 {
     static const char *const kinds[] = {"back", "changes", "goes"};
@@ -213,7 +223,8 @@ static void undo_print_json(const struct undo *u, bool is_written)
         buf_printf(&out, ",\"before\":%" PRId64, u->revision_first - 1);
     }
     buf_printf(&out, ",\"written\":%s,\"keys\":[",
-               is_written && !u->error ? "true" : "false");
+               is_written && !u->error && !undo_has_skipped(u) ? "true"
+                                                               : "false");
     for (size_t i = 0; i < u->count; i++) {
         const struct undo_key *k = &u->keys[i];
         buf_append_str(&out, i ? ",{\"key\":\"" : "{\"key\":\"");
@@ -329,8 +340,9 @@ static void run_undo(struct cli *x, int argc, char **argv)
     undo_find_differences(&u, &h);
     if (u.total == 0) {
         cli_exit(CLI_EXIT_ERROR,
-                 "there is no such key, neither now nor at revision %" PRId64,
-                 u.revision);
+                 "there is no such key, neither now nor at revision %" PRId64
+                 "%s",
+                 u.revision, undo_describe_deleted(&u, &h));
     }
     mark_forced(&u);
     if (is_written && u.count) {
@@ -349,6 +361,11 @@ static void run_undo(struct cli *x, int argc, char **argv)
     }
     if (u.error) {
         undo_fail(&u);
+    }
+    if (is_written && undo_has_skipped(&u)) {
+        fflush(stdout);
+        cli_exit(CLI_EXIT_ERROR,
+                 "not all keys are restored, because others have changed some");
     }
     spool_release(&u.key_list);
     spool_release(&u.past_list);

@@ -74,6 +74,10 @@ struct undo {
 void undo_read_past(struct undo *u);
 /* undo_look.c: fills u->keys, sorted by key. */
 void undo_find_differences(struct undo *u, const struct revision_times *h);
+/* For an error message: names a deleted key of the range, and the --at that
+ * restores it; "": the cluster knows none. */
+const char *undo_describe_deleted(struct undo *u,
+                                  const struct revision_times *h);
 /* undo_look.c: appends a copy to u->keys. */
 void undo_append_key(struct undo *u, const struct undo_key *k);
 /* Ends the process because the server has compacted the state to restore. */

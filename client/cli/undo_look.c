@@ -3,9 +3,13 @@
 #include "scan.h"
 #include "undo.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/text.h"
+#include "proto/keys.pb-c.h"
+#include "proto/times.pb-c.h"
 
 struct reader {
     struct undo *u;
@@ -198,4 +202,81 @@ void undo_find_differences(struct undo *u, const struct revision_times *h)
     }
     reader_release(&old);
     reader_release(&now);
+}
+
+/* ---- keys that exist at neither revision ---- */
+
+struct undo_deletion {
+    struct slice key;
+    int64_t revision; /* 0: none is known */
+    bool has_more;    /* not all deleted keys were examined */
+};
+
+static void undo_look_keep_latest(struct undo *u, struct slice key,
+                                  struct undo_deletion *latest)
+{
+    struct cofre_reply *reply = NULL;
+    Pbt__HistoryRequest request = PBT__HISTORY_REQUEST__INIT;
+    request.key = proto_binary(key);
+    request.limit = 1;
+    if (cli_try_call(u->x->client, &request.base, &reply) != COFRE_OK) {
+        return;
+    }
+    const Pbt__HistoryResponse *m = CLI_MESSAGE(Pbt__HistoryResponse, reply);
+    if (m->n_changes && m->changes[0]->is_delete &&
+        m->changes[0]->revision > latest->revision) {
+        *latest = (struct undo_deletion){arena_slice(&u->arena, key),
+                                         m->changes[0]->revision};
+    }
+    cofre_reply_free(reply);
+}
+
+/* Examines the first deleted keys only. etcd cannot list deleted keys. */
+static struct undo_deletion undo_look_find_deletion(struct undo *u)
+{
+    enum { EXAMINED_MAX = 32 }; /* each takes a request */
+    Pbk__ListRequest request = PBK__LIST_REQUEST__INIT;
+    struct slice from = slice_in(u->first);
+    struct undo_deletion latest = {0};
+    request.range_end = proto_binary(slice_in(u->end));
+    request.deleted = true;
+    request.limit = EXAMINED_MAX;
+    while (from.size && request.limit > 0) {
+        struct cofre_reply *reply = NULL;
+        request.key = proto_binary(from);
+        if (cli_try_call(u->x->client, &request.base, &reply) != COFRE_OK) {
+            break;
+        }
+        const Pbk__ListResponse *m = CLI_MESSAGE(Pbk__ListResponse, reply);
+        from = arena_slice(&u->arena, proto_slice(m->next_key));
+        for (size_t i = 0; i < m->n_entries && request.limit > 0;
+             i++, request.limit--) {
+            undo_look_keep_latest(u, proto_slice(m->entries[i]->name), &latest);
+        }
+        cofre_reply_free(reply);
+    }
+    latest.has_more = request.limit == 0;
+    return latest;
+}
+
+const char *undo_describe_deleted(struct undo *u,
+                                  const struct revision_times *h)
+{
+    const struct undo_deletion d = undo_look_find_deletion(u);
+    if (d.revision == 0) {
+        return "";
+    }
+    struct buf time = BUF_INIT(SIZE_MAX);
+    at_time_text(h, d.revision, &time);
+    const char *text =
+        arena_printf(&u->arena,
+                     ". %s was deleted at revision %" PRId64
+                     "%s%s; --at %" PRId64 " restores it%s",
+                     cli_quoted(&u->arena, d.key), d.revision,
+                     time.size ? ", " : "", buf_text(&time), d.revision - 1,
+                     d.has_more ? ". More keys were deleted, possibly later; "
+                                  "history --prefix lists them"
+                                : "");
+    buf_release(&time);
+    return text;
 }

@@ -201,7 +201,9 @@ static void watch_on_news(void *ctx, const struct cofre_watch_news *n)
         printf("progress notify: %lld\n", (long long)n->header.revision);
     }
     print_news(w->x, n);
-    fflush(stdout);
+    if (fflush(stdout) != 0 || ferror(stdout)) {
+        cli_quit(CLI_EXIT_IO);
+    }
     if (n->canceled) {
         w->error = "watch is canceled by the server";
         cofre_stop(w->x->client);

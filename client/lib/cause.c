@@ -145,7 +145,7 @@ static void cause_note_unreachable(struct cofre *c, struct client_endpoint *e,
     e->is_hopeless = e->has_other_scheme ||
                      (cause_has(text, handshake) && !cause_is_closed(text)) ||
                      (c->fails_when_refused && cause_is_absent(text));
-    if (!c->was_reached && !c->imitates_etcd && cause_is_closed(text)) {
+    if (!c->was_reached && cause_is_closed(text)) {
         cause_probe(c, e);
     }
 }
@@ -173,6 +173,14 @@ void client_note_end(struct cofre *c, size_t index, enum grpc_end end, int code,
     if (code == COFRE_UNAVAILABLE) {
         cause_set(c, mem_printf("%s: %s", e->text, text));
     }
+}
+
+char *client_balancer_error(const char *text, const char *reason)
+{
+    /* grpc's text has the reason only if it comes from TLS or the kernel. */
+    bool adds = reason && !cause_has(text, handshake) && !cause_is_absent(text);
+    return mem_printf("latest balancer error: %s%s%s", text, adds ? "; " : "",
+                      adds ? reason : "");
 }
 
 bool client_is_hopeless(const struct cofre *c)

@@ -109,6 +109,9 @@ void client_note_silence(struct cofre *c, size_t index);
 void client_note_answer(struct cofre *c);
 /* True if no server can be reached until the configuration changes. */
 bool client_is_hopeless(const struct cofre *c);
+/* The text that etcdctl logs for a call without a connection. `reason` may be
+ * NULL. The caller frees it. */
+char *client_balancer_error(const char *text, const char *reason);
 
 /* ---- call.c ---- */
 

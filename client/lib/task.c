@@ -195,7 +195,7 @@ static void task_time_out(struct cofre_task *t, bool connected)
     static const char late[] = "context deadline exceeded";
     char *report = connected || !t->text
                        ? mem_strdup(late)
-                       : mem_printf("latest balancer error: %s", t->text);
+                       : client_balancer_error(t->text, t->reason);
     task_report_failure(t, connected, COFRE_DEADLINE_EXCEEDED, report);
     free(report);
     if (connected) { /* The member may be frozen or cut off from the others. */

@@ -1,10 +1,12 @@
 # Any number of nodes, as replicas of one service on one Docker engine:
-#   docker compose -f deploy/cofre-scale/compose.yml up -d --wait
-#   docker compose -f deploy/cofre-scale/compose.yml up -d --wait --scale cofre=5
-#   docker compose -f deploy/cofre-scale/compose.yml exec cofre etcdctl member list -w table
-# New nodes join automatically. Before you scale down, remove the last nodes from
+#   echo COMPOSE_FILE=deploy/cofre-scale/compose.yml >>.env
+#   echo COFRE_REPLICAS=5 >>.env
+#   docker compose up -d --wait
+#   docker compose exec cofre etcdctl member list -w table
+# Unlike COFRE_REPLICAS, --scale applies to one command, so the next `up` stops the additional nodes.
+# New nodes join automatically. Before you lower the number, remove the last nodes from
 # the cluster:
-#   docker compose -f deploy/cofre-scale/compose.yml exec --index 5 cofre cofre-leave
+#   docker compose exec --index 5 cofre cofre-leave
 # The nodes share one volume, in which each has its own folder. COMPOSE_PROFILES=backup
 # also makes backups: see docs/backups.md.
 # The name of the project is that of this file's folder, cofre-scale. For a cluster
@@ -15,9 +17,10 @@ services:
     image: ${COFRE_IMAGE:-cofre:latest}
     build: ../..
     command: [cofre-start]
-    deploy: { replicas: 3 }
+    deploy: { replicas: "${COFRE_REPLICAS:-3}" }
     restart: unless-stopped
     networks: [default, cofre]
+    secrets: [restore-identity]
     stop_grace_period: 20s
     user: "10001:10001"
     read_only: true
@@ -35,6 +38,8 @@ services:
       ETCD_LOG_LEVEL: ${ETCD_LOG_LEVEL:-info}
       COFRE_RESTORE: ${COFRE_RESTORE:-}
       COFRE_RESTORE_IDENTITY: ${COFRE_RESTORE_IDENTITY:-}
+      # Compose replaces a container when its variables change, but not when a secret's file does.
+      COFRE_RESTORE_IDENTITY_FILE: ${COFRE_RESTORE_IDENTITY_FILE:-}
       # For temporary files of cofrectl, because the root file system is read-only.
       TMPDIR: /var/lib/cofre
       ETCDCTL_USER: ${ETCDCTL_USER:-}
@@ -43,6 +48,10 @@ services:
       AWS_SESSION_TOKEN: ${AWS_SESSION_TOKEN:-}
       AWS_REGION: ${AWS_REGION:-}
       AWS_ENDPOINT_URL: ${AWS_ENDPOINT_URL:-}
+      COFRE_S3_STYLE: ${COFRE_S3_STYLE:-}
+      COFRE_S3_PART_MIB: ${COFRE_S3_PART_MIB:-}
+      COFRE_S3_SSE: ${COFRE_S3_SSE:-}
+      COFRE_S3_KMS_KEY: ${COFRE_S3_KMS_KEY:-}
     healthcheck:
       test: [CMD, /usr/local/bin/cofrectl, endpoint, health]
       interval: 5s
@@ -62,3 +71,8 @@ networks:
 volumes:
   backups: {}
   data: {}
+
+# /dev/null stands for no file.
+secrets:
+  backup-recipients: { file: "${BACKUP_ENCRYPT_TO_FILE:-/dev/null}" }
+  restore-identity: { file: "${COFRE_RESTORE_IDENTITY_FILE:-/dev/null}" }

@@ -78,3 +78,8 @@ volumes:
   data1: {}
   data2: {}
   data3: {}
+
+# /dev/null stands for no file.
+secrets:
+  backup-recipients: { file: "${BACKUP_ENCRYPT_TO_FILE:-/dev/null}" }
+  restore-identity: { file: "${COFRE_RESTORE_IDENTITY_FILE:-/dev/null}" }

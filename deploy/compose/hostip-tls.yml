@@ -1,19 +1,21 @@
 # As hostip.yml, with all traffic encrypted. The certificates are made at the first
-# start and renewed automatically:
-#   export HostIP=192.0.2.10
-#   docker compose -f deploy/compose/hostip-tls.yml up -d --wait
-#   docker compose -f deploy/compose/hostip-tls.yml exec etcd etcdctl member list -w table
+# start and renewed automatically. Put these lines into the checkout's .env:
+#   COMPOSE_FILE=deploy/compose/hostip-tls.yml
+#   HostIP=192.0.2.10
+# Then run:
+#   docker compose up -d --wait
+#   docker compose exec etcd etcdctl member list -w table
 # Several machines need one CA. Beside COFRE_HOSTS, or NodeName and OtherNodes
 # with https://, give each machine a folder for the CA; start one machine, and
 # copy its folder to the others before they start:
-#   export CaFolder=/etc/cofre-ca
+#   CaFolder=/etc/cofre-ca
 # Clients need the CA, and with ClientCA=/certificates/ca.pem also a certificate: see
 # tls.yml.
 
 services:
   certificates:
     extends: { file: certificates.yml, service: certificates }
-    command: [cofre-certificates, make, "${HostIP:?set HostIP to the address of this machine}", etcd]
+    command: [cofre-certificates, make, "${HostIP:?set HostIP to the address of this machine in .env, as the first lines of this file show}", etcd]
   renewal:
     extends: { file: certificates.yml, service: certificates }
     command: [cofre-certificates, keep, "${HostIP}", etcd]
@@ -60,3 +62,8 @@ volumes:
   certificates: {}
   data: {}
   witness: {}
+
+# /dev/null stands for no file.
+secrets:
+  backup-recipients: { file: "${BACKUP_ENCRYPT_TO_FILE:-/dev/null}" }
+  restore-identity: { file: "${COFRE_RESTORE_IDENTITY_FILE:-/dev/null}" }

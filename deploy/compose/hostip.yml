@@ -1,27 +1,32 @@
-# One node, whose URLs all have the address of this machine:
-#   export HostIP=192.0.2.10
-#   docker compose -f deploy/compose/hostip.yml up -d --wait
-#   docker compose -f deploy/compose/hostip.yml exec etcd etcdctl member list -w table
-# A cluster of several machines: on each of them also set this list, which is the same
-# everywhere, and run the same two commands. The first one ends when a majority runs.
-#   export COFRE_HOSTS=192.0.2.10,192.0.2.11,192.0.2.12
-# A machine that starts later joins the cluster, also after it has lost its volume. The
+# One node, whose URLs all have the address of this machine. With these lines in the checkout's
+# .env, `docker compose` needs no -f and works in every shell:
+#   COMPOSE_FILE=deploy/compose/hostip.yml
+#   HostIP=192.0.2.10
+# Then run:
+#   docker compose up -d --wait
+#   docker compose exec etcd etcdctl member list -w table
+# For a cluster of several machines, add this list, which is the same on all of them. The first
+# `up` waits for all machines.
+#   COFRE_HOSTS=192.0.2.10,192.0.2.11,192.0.2.12
+# A machine that starts later joins the cluster, even after it has lost its volume. The
 # client port has to be the same on all machines. See docs/clusters.md.
-# Two machines: also set storage that both reach, so that either may fail. For a NAS at
-# /mnt/nas, in whose folder cofre user 10001 may write:
-#   export WITNESS_VOLUME=/mnt/nas WITNESS_MOUNT=rslave COFRE_WITNESS=/witness/cofre
+# Two machines also need storage that both reach, so that either may fail. For a NAS at
+# /mnt/nas, where user 10001 may write to the directory cofre:
+#   WITNESS_VOLUME=/mnt/nas
+#   WITNESS_MOUNT=rslave
+#   COFRE_WITNESS=/witness/cofre
 # An IPv6 address may be in brackets: HostIP=[2001:db8::10]
 # In place of COFRE_HOSTS, each machine may have a name and the others' URLs:
-#   export NodeName=b
-#   export OtherNodes=a=http://192.0.2.10:2380,c=http://192.0.2.12:2380
-# `export COMPOSE_PROFILES=backup` also makes backups, on one machine of the cluster: see
-# docs/backups.md.
+#   NodeName=b
+#   OtherNodes=a=http://192.0.2.10:2380,c=http://192.0.2.12:2380
+# COMPOSE_PROFILES=backup also makes backups; set it on one machine. See docs/backups.md.
 services:
   etcd:
     image: ${COFRE_IMAGE:-cofre:latest}
     build: ../..
     restart: unless-stopped
     networks: [default, cofre]
+    secrets: [restore-identity]
     user: "10001:10001"
     read_only: true
     cap_drop: [ALL]
@@ -37,7 +42,7 @@ services:
       - ${WITNESS_VOLUME:-witness}:/witness:${WITNESS_MOUNT:-rw}
     command: [/usr/local/bin/cofre-start]
     environment:
-      HostIP: ${HostIP:?set HostIP to the address of this machine}
+      HostIP: ${HostIP:?set HostIP to the address of this machine in .env, as the first lines of this file show}
       COFRE_HOSTS: ${COFRE_HOSTS:-}
       COFRE_WITNESS: ${COFRE_WITNESS:-}
       COFRE_CLIENT_PORT: ${ClientPort:-2379}
@@ -56,6 +61,8 @@ services:
       ETCD_LOG_LEVEL: ${ETCD_LOG_LEVEL:-info}
       COFRE_RESTORE: ${COFRE_RESTORE:-}
       COFRE_RESTORE_IDENTITY: ${COFRE_RESTORE_IDENTITY:-}
+      # Compose replaces a container when its variables change, but not when a secret's file does.
+      COFRE_RESTORE_IDENTITY_FILE: ${COFRE_RESTORE_IDENTITY_FILE:-}
       # For temporary files of cofrectl, because the root file system is read-only.
       TMPDIR: /var/lib/cofre
       ETCDCTL_USER: ${ETCDCTL_USER:-}
@@ -64,6 +71,10 @@ services:
       AWS_SESSION_TOKEN: ${AWS_SESSION_TOKEN:-}
       AWS_REGION: ${AWS_REGION:-}
       AWS_ENDPOINT_URL: ${AWS_ENDPOINT_URL:-}
+      COFRE_S3_STYLE: ${COFRE_S3_STYLE:-}
+      COFRE_S3_PART_MIB: ${COFRE_S3_PART_MIB:-}
+      COFRE_S3_SSE: ${COFRE_S3_SSE:-}
+      COFRE_S3_KMS_KEY: ${COFRE_S3_KMS_KEY:-}
     healthcheck:
       test: [CMD, /usr/local/bin/cofrectl, endpoint, health]
       interval: 5s
@@ -85,3 +96,8 @@ volumes:
   backups: {}
   data: {}
   witness: {}
+
+# /dev/null stands for no file.
+secrets:
+  backup-recipients: { file: "${BACKUP_ENCRYPT_TO_FILE:-/dev/null}" }
+  restore-identity: { file: "${COFRE_RESTORE_IDENTITY_FILE:-/dev/null}" }

@@ -52,6 +52,15 @@ download_older_source() { # folder package
     return 1
 }
 
+# For a mirror without the releases in SUITES: fetches the version of this machine's release.
+# Debian 12 has none that cofre can use.
+download_own_source() { # folder package
+    [ "$debian" != 12 ] || return 1
+    rm -rf "$1/apt" "$1/$2"_*
+    (SUITES='' && private_apt "$1" deb-src)
+    download_source "$1" "$2"
+}
+
 # Fetches Debian's source package and unpacks it with Debian's patches into
 # folder/src. The original sources are pinned. Debian's patches are pinned only
 # where their SHA-256 is given; else apt fetches the current ones, with their
@@ -65,7 +74,7 @@ unpack_source() { # folder package version|'' original sha256 patches [sha256]
         if [ -n "${SUITES:-}" ] && ! download_source "$1" "$2=$3"; then
             # These releases only keep the newest version. apt verifies it by the signed
             # checksums of the archive.
-            download_source "$1" "$2" &&
+            { download_source "$1" "$2" || download_own_source "$1" "$2"; } &&
                 set -- "$1" "$2" '' "$(cd "$1" && ls "$2"_*.orig.tar.?z)" '' \
                     "$2_*.debian.tar.xz" ''
         fi
@@ -149,7 +158,7 @@ build_mhd() { # folder for the results
     if [ "$version" = "$MHD_VERSION" ]; then
         release_unused_pages "$work/src"
     else
-        echo "libmicrohttpd $version is not the tested version: Debian no longer has" \
+        echo "libmicrohttpd $version is not the tested version: the mirror does not have" \
             "$MHD_VERSION. It is built unpatched, which limits HTTP/1.1 heads to 64 KiB." \
             "COFRE_SOURCES may name a folder with $MHD_ORIG and $MHD_DEBIAN" >"$1/untested-mhd"
     fi

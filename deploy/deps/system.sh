@@ -6,7 +6,7 @@
 PKG_CONFIG=${PKG_CONFIG:-pkg-config}
 # Older versions of libmicrohttpd accept ambiguous requests.
 CLIENT_LIBRARIES="libnghttp2 libprotobuf-c libuv zlib"
-OTHER_LIBRARIES="openssl>=3.0 lmdb libmicrohttpd>=1.0.0 jansson yaml-0.1 libxcrypt libcurl libzstd"
+OTHER_LIBRARIES="openssl>=3.0 lmdb libmicrohttpd>=1.0.0 jansson yaml-0.1 expat libxcrypt libcurl libzstd"
 
 missing=
 for program in "${CC%% *}" "$PKG_CONFIG" protoc-c; do

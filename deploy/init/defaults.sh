@@ -50,5 +50,19 @@ defaults_commands() {
     }' "$defaults"
 }
 
+# systemd has no comments after a value. The environment is checked instead of the file, which the
+# service cannot read. Values are not printed, because they may be passwords.
+defaults_warn_of_comments() {
+    awk 'BEGIN {
+        for (name in ENVIRON)
+            if (name ~ /^((COFRE|ETCD|ETCDCTL|BACKUP|AWS)_|HostIP$)/ &&
+                ENVIRON[name] ~ /^#|[ \t]#|#[ \t]/) print name
+    }' | while read -r name; do
+        cofrectl log warn "the value of $name includes a # and the text after it; in $defaults,\
+ put each comment on a line of its own"
+    done
+}
+
 # The service's user may not read the file; systemd has read it.
 [ ! -r "$defaults" ] || eval "$(defaults_commands)"
+[ ! -e "$defaults" ] || defaults_warn_of_comments

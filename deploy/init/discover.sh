@@ -54,6 +54,22 @@ plain_host() { # HOST: prints it in lower case, without brackets, spaces and a f
     echo "$1" | tr '[:upper:]' '[:lower:]' | tr -d '[] \t\r' | sed 's/\.$//'
 }
 
+# Prints each host on a line, so that equal addresses are equal text. It is only for
+# comparisons: URLs keep the list's spelling, because the IDs of members derive from them.
+canonical() { # HOST...
+    case "$*" in
+    *:* | 0[0-9]* | *.0[0-9]*) cofrectl lookup --canonical -- "$@" ;;
+    *) printf '%s\n' "$@" ;;
+    esac
+}
+
+# Prints the lines of the list, with the canonical host as a fourth word.
+canonical_lines() {
+    echo "$hosts" | while read -r name each its; do
+        echo "$name $each ${its#"${its%%[!0]*}"} $(canonical "$each")"
+    done
+}
+
 # Converts entries of the list, one per line, into lines with name, host and peer port.
 host_lines() {
     awk -v port="$peer_port" '$0 != "" {
@@ -90,15 +106,16 @@ check_list() {
             refuse "$list: $its is no port"
         fi
     done
-    for column in 1 2,3; do
-        twice=$(echo "$hosts" | cut -d' ' -f"$column" | sort | uniq -d |
+    for column in 1 3,4; do
+        twice=$(canonical_lines | cut -d' ' -f"$column" | sort | uniq -d |
             head -n 1)
-        [ -z "$twice" ] || refuse "$list has ${twice% *} twice"
+        [ -z "$twice" ] || refuse "$list has ${twice#* } twice"
     done
 }
 
 # Rejects text that is not a host, and addresses that other hosts cannot reach.
 check_host() { # SETTING HOST
+    set -- "$1" "$(canonical "$2")"
     case $2 in
     localhost | 127.* | ::1) why="only this machine reaches it" ;;
     0.0.0.0 | ::) why="it stands for all addresses" ;;
@@ -150,7 +167,7 @@ find_mine_by_dns() {
                 waits_for="$waits_for $each$(why_nowhere $?)"
             for address in $at; do
                 case " $addresses " in
-                *" $address "*) mine=$(on_list "$each") ;;
+                *" $(canonical "$address") "*) mine=$(on_list "$each") ;;
                 esac
             done
         done
@@ -162,10 +179,12 @@ find_mine_by_dns() {
     done
 }
 
-on_list() { # HOST...
-    echo "$hosts" | awk -v wanted=" $* " -v port="$peer_port" '
-        index(wanted, " " $2 " ") { all = all "\n" $0 }
-        index(wanted, " " $2 " ") && $3 == port { its = its "\n" $0 }
+on_list() { # HOSTS...: each argument may have several, separated by white space
+    # shellcheck disable=SC2048,SC2086 # split into words
+    canonical_lines | awk -v wanted=" $(canonical $* | xargs) " -v port="$peer_port" '
+        !index(wanted, " " $4 " ") { next }
+        { line = "\n" $1 " " $2 " " $3; all = all line }
+        $3 == port { its = its line }
         END { print substr(its == "" ? all : its, 2) }'
 }
 
@@ -203,7 +222,7 @@ in_url() { # HOST
 # in a container, all addresses.
 listen_at() { # HOST
     case " $addresses localhost " in
-    *" $1 "*) in_url "$1" ;;
+    *" $(canonical "$1") "*) in_url "$(canonical "$1")" ;;
     *) echo 0.0.0.0 ;;
     esac
 }

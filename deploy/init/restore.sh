@@ -3,7 +3,7 @@
 # its own arguments when a new cluster is to begin with a backup. COFRE_RESTORE is a file, or a
 # folder or s3://BUCKET/PREFIX with backups. Their last state is used, or, with @TIME at the end,
 # the state at that time. COFRE_RESTORE_IDENTITY is the private key of encrypted backups, or a file
-# that has it.
+# that has it. Without it, the compose secret restore-identity is used.
 #
 # All nodes need the setting, so that none of them forms an empty cluster. Each node executes this
 # program once to learn the state that it can restore, which it gets in COFRE_RESTORE_STATE. The
@@ -22,19 +22,33 @@ member=$data/member
 wal=${ETCD_WAL_DIR:-$member/wal}
 restoring=$data/restoring
 is_only=${COFRE_RESTORE_ONLY:-}
+# Under compose it is always mounted; /dev/null stands for no file.
+secret=/run/secrets/restore-identity
 
 # Runs cofrectl on the backups, and sets $output. Its temporary files are next to the data, because
 # containers and the systemd service cannot write to /tmp.
 restore_run() { # WORD...
     identity=${COFRE_RESTORE_IDENTITY:-}
+    [ -n "$identity" ] || [ ! -f "$secret" ] || identity=$secret
     case $identity in *AGE-SECRET-KEY-*) identity=- ;; esac
     output=$(printf '%s\n' "${COFRE_RESTORE_IDENTITY:-}" |
         TMPDIR=$restoring cofrectl "$@" --at="$at" --identity="$identity" -- "$backup" 2>&1)
 }
 
 restore_error() {
-    echo "COFRE_RESTORE=$COFRE_RESTORE: $(echo "$output" | sed 's/^Error: //' | tail -n 1)" |
-        sed 's/--identity/COFRE_RESTORE_IDENTITY/'
+    setting=COFRE_RESTORE_IDENTITY
+    reason=$(echo "$output" | sed 's/^Error: //' | tail -n 1)
+    [ ! -e "$secret" ] || case $reason in
+    "--identity $secret: Permission denied")
+        reason="user $(id -u) cannot read COFRE_RESTORE_IDENTITY_FILE. Move the file into a"
+        reason="$reason directory with mode 700, and give the file mode 644"
+        ;;
+    "--identity "*": No such file or directory")
+        reason="$reason. To use a file of the host, set COFRE_RESTORE_IDENTITY_FILE instead"
+        ;;
+    *) [ -n "${COFRE_RESTORE_IDENTITY:-}" ] || setting=COFRE_RESTORE_IDENTITY_FILE ;;
+    esac
+    echo "COFRE_RESTORE=$COFRE_RESTORE: $reason" | sed "s/--identity/$setting/"
 }
 
 restore_warn() {
@@ -117,7 +131,10 @@ restore_run snapshot restore --data-dir="$restoring/data" \
     --bump-revision="$bump" --mark-compacted || restore_fail
 restore_warn
 fetched=$(echo "$output" | sed -n 's/^State: //p')
-say "has restored ${fetched:-revision $revision} of $backup"
+restored="has restored ${fetched:-revision $revision} of $backup"
+say "$restored"
+# Helm deletes the job with its log, so start.sh repeats this line in the node's log.
+[ -z "$is_only" ] || echo "$restored" >"$data/restored"
 if [ -n "${ETCD_WAL_DIR:-}" ]; then
     mkdir -p "$wal"
     mv "$restoring"/data/member/wal/* "$wal/"

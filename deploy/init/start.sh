@@ -56,6 +56,8 @@ stay_out() {
     done
 }
 
+# Compose also accepts a range of ports, from which Docker chooses one.
+case ${ETCD_PUBLISHED_CLIENT_PORT:-} in *-*) unset ETCD_PUBLISHED_CLIENT_PORT ;; esac
 [ -z "${COFRE_WITNESS:-}" ] || export ETCD_WITNESS="${ETCD_WITNESS:-$COFRE_WITNESS}"
 # With a configuration file the node ignores all other settings.
 [ -z "${ETCD_CONFIG_FILE:-}" ] || exec cofre "$@"
@@ -79,6 +81,12 @@ esac
 rm -f "$data/left" "$data/leaving"
 check_settings
 [ -e "$data/member" ] || check_count
+if [ -e "$data/restored" ]; then
+    [ ! -e "$data/member" ] || say "the restore job $(cat "$data/restored")"
+    rm "$data/restored"
+elif [ -n "${COFRE_RESTORE:-}" ] && [ -e "$data/member" ]; then
+    say "ignores COFRE_RESTORE, because this node has data; to restore, delete the data of all nodes"
+fi
 [ -z "$hosts" ] || say "this host is $own_host, of $(list_hosts)"
 [ -z "${host:-}" ] || (umask 077 && mkdir -p "$data" && echo "$host" >"$data/host")
 # For cofre-leave and cofre-recover on a host with systemd.

@@ -1,5 +1,7 @@
 # docs/chart.md has these values as a table, made by
 # tests/lib/chart_values.sh: a comment is the text of the value below it.
+# A switch without a value is off. Settings that depend on it are then an
+# error, unless it is set to false.
 
 ## The cluster
 # The number of pods: 1, 3, 5 or 7; empty: 3. Additional pods join
@@ -132,7 +134,7 @@ persistence:
   selector: {}
 persistentVolumeClaimRetentionPolicy:
   # Enables the next two settings; false: Kubernetes keeps all volumes.
-  enabled: false
+  enabled:
   # `Retain` or `Delete`, for pods that are scaled away: with `Delete`,
   # `kubectl scale --replicas=0` deletes all data.
   whenScaled: Retain
@@ -142,7 +144,7 @@ persistentVolumeClaimRetentionPolicy:
 ## Backups
 backup:
   # A CronJob saves snapshots; the first one on a new volume is saved at once.
-  enabled: false
+  enabled:
   # The times, as a cron schedule.
   schedule: "*/30 * * * *"
   # Instead of the CronJob, a Deployment also stores the changes between two
@@ -176,7 +178,7 @@ backup:
 startFromSnapshot:
   # A new cluster begins with a backup, or a snapshot of an etcd. Nodes that have
   # data ignore it.
-  enabled: false
+  enabled:
   # The claim that has the backup.
   existingClaim: ""
   # The backup's path on the claim, or `s3://BUCKET/PREFIX`. If it is a folder,
@@ -191,7 +193,7 @@ startFromSnapshot:
   existingSecret: ""
 defrag:
   # A CronJob defragments the nodes one after the other, which frees disk space.
-  enabled: false
+  enabled:
   cronjob:
     # The times, as a cron schedule.
     schedule: "0 0 * * *"
@@ -206,7 +208,7 @@ metrics:
   useSeparateEndpoint: false
   serviceMonitor:
     # A ServiceMonitor for the Prometheus operator.
-    enabled: false
+    enabled:
     # The namespace of this object; empty: that of the release.
     namespace: ""
     # Time between two reads of the metrics.
@@ -219,7 +221,7 @@ metrics:
     relabelings: []
   prometheusRule:
     # A PrometheusRule with the alerts, for the Prometheus operator.
-    enabled: false
+    enabled:
     # The namespace of this object; empty: that of the release.
     namespace: ""
     # Labels by which the operator selects this object.
@@ -228,7 +230,7 @@ metrics:
     rules: []
   dashboard:
     # A ConfigMap with a dashboard, for Grafana's sidecar.
-    enabled: false
+    enabled:
     # The namespace of this object; empty: that of the release.
     namespace: ""
     # Labels by which the sidecar selects the ConfigMap.
@@ -276,7 +278,7 @@ service:
 networkPolicy:
   # A NetworkPolicy that permits connections to the peer port only from other
   # nodes.
-  enabled: false
+  enabled:
   # false: clients can connect only from pods with the label `NAME-client:
   # "true"`, where NAME is that of the StatefulSet, and from pods that the next
   # two settings select.
@@ -294,7 +296,7 @@ networkPolicy:
   extraEgress: []
 ingress:
   # An Ingress to the client port, for the console at `/ui/`. It needs users.
-  enabled: false
+  enabled:
   # The host name of the Ingress.
   hostname: ""
   # The class of the Ingress; empty: the default class.

@@ -10,16 +10,18 @@
 #include "buf.h"
 #include "err.h"
 #include "log_writer.h"
+#include "mem.h"
 #include "text.h"
 
 enum { LINE_MAX_BYTES = 64 << 10 };
 
-enum log_level log_level_least = LOG_LEVEL_INFO;
-enum log_level log_level_general = LOG_LEVEL_INFO;
-const char log_components[] = COFRE_COMPONENTS;
-/* Folders with a slash on both sides, as in the path of a source file. */
-static char log_component_folders[LOG_COMPONENTS_MAX][32];
-static int log_component_count;
+_Atomic enum log_level log_level_least = LOG_LEVEL_INFO;
+_Atomic enum log_level log_level_general = LOG_LEVEL_INFO;
+/* The names of all components, separated by blanks. */
+static const char log_components[] = COFRE_COMPONENTS;
+/* The components that are named point into log_components; NULL ends the list.
+ */
+static const char *_Atomic log_named[LOG_COMPONENTS_MAX + 1];
 static enum log_style chosen_style;
 static struct log_output log_outputs[LOG_OUTPUTS_MAX] = {{.fd = STDERR_FILENO}};
 static int log_output_count = 1;
@@ -30,7 +32,7 @@ static const char *const level_words[] = {"debug", "info",  "warn",
 void log_setup(enum log_level least, enum log_style style, int fd)
 {
     log_level_least = log_level_general = least;
-    log_component_count = 0;
+    log_named[0] = NULL;
     chosen_style = style;
     log_set_outputs(&(struct log_output){.fd = fd}, 1);
 }
@@ -60,41 +62,102 @@ int log_level_parse(const char *word, enum log_level *ret_level)
     return ERR_INVALID;
 }
 
-static bool log_component_exists(const char *name)
+enum log_level log_level_of_line(struct slice line)
+{
+    /* The level is the first value in JSON, and follows the time on a console.
+     */
+    const uint8_t *before =
+        memchr(line.data, chosen_style == LOG_JSON ? ':' : '\t', line.size);
+    struct slice rest =
+        before ? slice_from(line, (size_t)(before - line.data) + 1 +
+                                      (chosen_style == LOG_JSON))
+               : line;
+    for (int i = 0; i <= LOG_LEVEL_FATAL; i++) {
+        if (slice_starts(rest, slice_str(level_words[i]))) {
+            return (enum log_level)i;
+        }
+    }
+    return LOG_LEVEL_INFO;
+}
+
+/* Returns the name in log_components; NULL: there is no such component. */
+static const char *log_find_component(const char *name)
 {
     size_t size = strlen(name);
-    for (const char *p = log_components; size && (p = strstr(p, name)) != NULL;
+    for (const char *p = log_components; (p = strstr(p, name)) != NULL;
          p += size) {
         if ((p == log_components || p[-1] == ' ') &&
             (p[size] == ' ' || p[size] == '\0')) {
-            return true;
+            return p;
         }
     }
-    return false;
+    return NULL;
 }
 
-int log_set_components(const char *const *names, int count,
-                       enum log_level level)
+/* `list` is changed. `ret_named` must be all NULL. */
+static int log_parse_components(char *list, const char **ret_named,
+                                struct buf *why)
 {
-    if (count > LOG_COMPONENTS_MAX) {
-        return ERR_TOO_LARGE;
-    }
-    for (int i = 0; i < count; i++) {
-        if (!log_component_exists(names[i])) {
-            return ERR_NOT_FOUND;
+    int count = 0;
+    for (char *name; (name = strsep(&list, ", ")) != NULL;) {
+        if (name[0] == '\0') {
+            continue;
         }
-        snprintf(log_component_folders[i], sizeof log_component_folders[i],
-                 "/%s/", names[i]);
+        if (count == LOG_COMPONENTS_MAX) {
+            buf_printf(why, "the log level names more than %d components",
+                       LOG_COMPONENTS_MAX);
+            return ERR_INVALID;
+        }
+        if ((ret_named[count++] = log_find_component(name)) == NULL) {
+            buf_printf(why,
+                       "\"%.32s\" is no component of the log; there are: %s",
+                       name, log_components);
+            return ERR_INVALID;
+        }
     }
-    log_component_count = count;
+    return 0;
+}
+
+int log_set_level(const char *text, struct buf *why)
+{
+    const char *named[LOG_COMPONENTS_MAX] = {NULL};
+    enum log_level level = LOG_LEVEL_INFO;
+    char *components = mem_strdup(text), *word = strsep(&components, ":");
+    int err = word[0] ? log_level_parse(word, &level) : 0;
+    if (err) {
+        buf_printf(why, "unrecognized level: \"%.32s\"", word);
+    } else {
+        err = log_parse_components(components, named, why);
+    }
+    free(word);
+    if (err) {
+        return err;
+    }
+    for (int i = 0; i < LOG_COMPONENTS_MAX; i++) {
+        log_named[i] = named[i];
+    }
+    log_level_general = named[0] ? LOG_LEVEL_INFO : level;
     log_level_least = level < log_level_general ? level : log_level_general;
     return 0;
 }
 
+void log_get_level(struct buf *out)
+{
+    const char *name;
+    buf_append_str(out, level_words[log_level_least]);
+    for (int i = 0; (name = log_named[i]) != NULL; i++) {
+        buf_printf(out, "%c%.*s", i ? ',' : ':', (int)strcspn(name, " "), name);
+    }
+}
+
 bool log_component_enabled(const char *file)
 {
-    for (int i = 0; i < log_component_count; i++) {
-        if (strstr(file, log_component_folders[i])) {
+    const char *name;
+    for (int i = 0; (name = log_named[i]) != NULL; i++) {
+        char directory[32];
+        snprintf(directory, sizeof directory, "/%.*s/", (int)strcspn(name, " "),
+                 name);
+        if (strstr(file, directory)) {
             return true;
         }
     }

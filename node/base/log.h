@@ -21,6 +21,8 @@
 
 #include "slice.h"
 
+struct buf;
+
 enum log_level {
     LOG_LEVEL_DEBUG,
     LOG_LEVEL_INFO,
@@ -108,27 +110,28 @@ uint64_t log_dropped(void);
 /* In upper or lower case: debug info warn (or warning) error dpanic panic
  * fatal. ERR_INVALID for another word. */
 int log_level_parse(const char *word, enum log_level *ret_level);
+/* The level of a line that an output has received. */
+enum log_level log_level_of_line(struct slice line);
 
-/* Lines of these components are logged from `level` on, whatever the level of
- * the others. ERR_NOT_FOUND: there is no component of this name; ERR_TOO_LARGE:
- * there are more than LOG_COMPONENTS_MAX. */
+/* Sets the level as --log-level spells it: "debug", or "debug:raft,mvcc" for
+ * these components alone, with info for the others. Other threads may log in
+ * the meantime. ERR_INVALID, with the reason in `why`, changes nothing. */
 enum { LOG_COMPONENTS_MAX = 16 };
-int log_set_components(const char *const *names, int count,
-                       enum log_level level);
-/* The names of all components, separated by blanks. */
-extern const char log_components[];
+int log_set_level(const char *text, struct buf *why);
+/* Appends the level in the same form. */
+void log_get_level(struct buf *out);
 
-/* Whether log_set_components() has named the component of the source file
- * `file` (__FILE__). */
+/* Whether log_set_level() has named the component of the source file `file`
+ * (__FILE__). */
 bool log_component_enabled(const char *file);
 
-extern enum log_level log_level_least;   /* lowest level of all components */
-extern enum log_level log_level_general; /* level of components that are not in
-                                            log_set_components() */
+/* The lowest level of any component, and that of components that are not named.
+ */
+extern _Atomic enum log_level log_level_least, log_level_general;
 static inline bool log_enabled(enum log_level level, const char *file)
 {
-    return level >= log_level_general ||
-           (level >= log_level_least && log_component_enabled(file));
+    return level >= log_level_least &&
+           (level >= log_level_general || log_component_enabled(file));
 }
 
 void log_write(enum log_level level, const char *logger, const char *file,

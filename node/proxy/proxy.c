@@ -326,15 +326,24 @@ static int proxy_run(struct proxy_config *c)
     return err ? 1 : loop_exit_by_signal(p.signals.number);
 }
 
+static bool proxy_may_need_root(const struct proxy_config *c)
+{
+    return c->members_tls.cert_file[0] || c->members_tls.ca_file[0] ||
+           c->listener_tls.cert_file[0] || c->listener_tls.ca_file[0] ||
+           c->listener_tls.revoked_file[0] || strstr(c->endpoints, "unix") ||
+           net_address_may_need_root(&c->listen) ||
+           (c->has_metrics && net_address_may_need_root(&c->metrics.address));
+}
+
 int proxy_main(int argc, char **argv,
                void (*step_down)(const char *data_dir, const char *wal_dir,
-                                 bool reads_on))
+                                 bool may_need_root))
 {
     struct proxy_config c = {0};
     int status = 0;
     if (proxy_config_load(&c, argc, argv, &status)) {
         step_down(c.makes_certificate ? c.data_dir : NULL, NULL,
-                  c.members_tls.cert_file[0] || c.listener_tls.cert_file[0]);
+                  proxy_may_need_root(&c));
         status = proxy_run(&c);
     }
     proxy_config_release(&c);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/address.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "proto/proto.h"
@@ -117,7 +118,7 @@ static bool proxy_upstream_is_same(const struct upstream *u,
                                    const struct endpoint *b)
 {
     return a->address.port == b->address.port &&
-           strcmp(a->address.host, b->address.host) == 0 &&
+           address_host_equal(a->address.host, b->address.host) &&
            strcmp(a->address.path, b->address.path) == 0 &&
            proxy_upstream_needs_tls(u, a) == proxy_upstream_needs_tls(u, b);
 }

@@ -121,9 +121,11 @@ static int64_t restore_question_lease_ttl(struct kvdb *db, int64_t lease)
 static bool visit_key(void *ctx, const struct mvcc_kv *kv)
 {
     const struct reading *r = ctx;
-    return r->visit(r->ctx, &(struct restore_key){
-                                kv->key, kv->value, kv->lease,
-                                restore_question_lease_ttl(r->db, kv->lease)});
+    return r->visit(r->ctx,
+                    &(struct restore_key){
+                        kv->key, kv->value, kv->lease,
+                        restore_question_lease_ttl(r->db, kv->lease),
+                        kv->create_revision, kv->mod_revision, kv->version});
 }
 
 int restore_read_range(const char *snapshot, const char *scratch,

@@ -98,6 +98,7 @@ struct restore_key {
     struct slice key, value;
     int64_t lease;       /* 0: none */
     int64_t lease_ttl_s; /* the granted TTL; 0: the snapshot lacks the lease */
+    int64_t create_revision, mod_revision, version;
 };
 /* Calls `visit` for the keys from `key` to `end` at the snapshot's newest
  * revision, in order, until it returns false. `end` is that of a Range request.

@@ -23,10 +23,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "internal.h"
 #include "mvcc/mvcc.h"
 #include "replica/replica.h"
@@ -71,8 +71,8 @@ static bool restore_run_same_urls(const struct member *m, const char *list)
         }
         urls[count++] = u;
     }
-    qsort(urls, count, sizeof *urls, text_order);
-    same = same && member_has_urls(m, urls, count);
+    same = same && address_urls_match(m->peer_urls, m->peer_url_count, urls,
+                                      count, address_url_resolves_alike);
     free(text);
     return same;
 }
@@ -139,12 +139,14 @@ static int restore_run_check_hash(const struct restore_options *o)
 
 static int check_snapshot(const struct restore_options *o)
 {
-    if (access(o->snapshot, R_OK) != 0) {
+    int fd = open(o->snapshot, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) {
         bool missing = errno == ENOENT;
         return restore_fail(
             missing ? ERR_NOT_FOUND : ERR_IO, "open %s: %s", o->snapshot,
             missing ? "no such file or directory" : strerror(errno));
     }
+    close(fd);
     return o->skip_hash_check ? 0 : restore_run_check_hash(o);
 }
 

@@ -20,6 +20,7 @@
 #include "server/notes/times.h"
 #include "server/repair/corruption.h"
 #include "server/start/boot.h"
+#include "server/start/root_password.h"
 #include "server/store/space.h"
 #include "server/survey/survey.h"
 #include "server/webhooks/hooks.h"
@@ -103,6 +104,10 @@ static const struct feature {
     {.needs_store = true,
      .tick = {10, node_recent_tick},
      .stop = {13, node_recent_free}},
+    {.needs_store = true,
+     .start = {13, node_root_password_start},
+     .tick = {15, node_root_password_tick},
+     .stop = {13, node_root_password_stop}},
     {.needs_store = true, .start = {10, node_scrub_start}},
     {.needs_store = true,
      .open = {2, node_times_open},

@@ -132,6 +132,7 @@ struct node {
     struct node_publish *publish;
     struct node_removal *removal; /* NULL: this member was not removed */
     struct node_repair repair;
+    struct node_root_password *root_password; /* NULL: no reset is requested */
     struct node_snapshots snapshots;
     struct node_space *space; /* NULL: --free-space-check-time is 0 */
     struct node_survey *survey;

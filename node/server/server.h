@@ -15,10 +15,10 @@ int server_run(struct config *c);
 
 /* user.c: started as root, changes the process to the user that COFRE_USER
  * names, and gives that user the two folders (either may be NULL).
- * `keeps_reading`: the process may still read root's files (base/rights.h).
+ * With `may_need_root` it keeps root's access to files and to ports below 1024.
  * Call it before any thread starts. */
 void server_step_down(const char *data_dir, const char *wal_dir,
-                      bool keeps_reading);
+                      bool may_need_root);
 
 /* random.c: never returns 0. */
 uint64_t node_random(void);

@@ -92,6 +92,12 @@ const struct method methods[] = {
      &pblim__set_response__descriptor, UNARY},
     {"Limits.List", "/cofre.Limits/List", &pblim__list_request__descriptor,
      &pblim__list_response__descriptor, UNARY},
+    {"Node.Connections", "/cofre.Node/Connections",
+     &pbn__connections_request__descriptor,
+     &pbn__connections_response__descriptor, UNARY},
+    {"Node.LogLevel", "/cofre.Node/LogLevel",
+     &pbn__log_level_request__descriptor, &pbn__log_level_response__descriptor,
+     UNARY},
 };
 const int method_count = sizeof methods / sizeof *methods;
 

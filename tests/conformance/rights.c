@@ -162,6 +162,8 @@ static const struct rule {
     {"Findings.List", KNOWN},
     {"Limits.Set prefix k remove 1", ADMIN},
     {"Limits.List", KEYS},
+    {"Node.Connections", ADMIN},
+    {"Node.LogLevel", ADMIN},
     {"Health.Check", FREE},
     {"Health.List", FREE},
 };

@@ -32,6 +32,7 @@
 #include "proto/limits.pb-c.h"
 #include "proto/load.pb-c.h"
 #include "proto/lock.pb-c.h"
+#include "proto/node.pb-c.h"
 #include "proto/rpc.pb-c.h"
 #include "proto/times.pb-c.h"
 

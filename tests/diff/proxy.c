@@ -32,6 +32,7 @@ static const struct {
     {"/cofre.Load/", "a proxy is no member that could be loaded"},
     {"/cofre.Findings/", "a proxy gets no reports of the members"},
     {"/cofre.Limits/", "limits are set and counted on the members"},
+    {"/cofre.Node/", "a proxy would hide which member answers"},
 };
 
 const char *proxy_exempt_path(const char *path)

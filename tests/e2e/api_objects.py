@@ -7,7 +7,8 @@ import json
 import os
 import sys
 
-KINDS = {"/api/v1": ["PersistentVolumeClaim", "ServiceAccount"], "/apis/apps/v1": ["StatefulSet"]}
+KINDS = {"/api/v1": ["PersistentVolumeClaim", "Pod", "ServiceAccount"],
+         "/apis/apps/v1": ["StatefulSet"]}
 
 
 class Server(http.server.BaseHTTPRequestHandler):

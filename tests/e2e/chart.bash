@@ -55,3 +55,14 @@ are_valid() { # SCHEMAS FILE...
         -schema-location "$1/{{.ResourceKind}}{{.KindSuffix}}.json" "${@:2}"
     has "$output" "Invalid: 0, Errors: 0, Skipped: 0"
 }
+
+# Prints the rendered objects as one JSON array. Helm itself is the YAML parser.
+objects() { # FLAG...
+    local chart=$BATS_TEST_TMPDIR/parser
+    mkdir -p "$chart/templates"
+    printf '%s\n' 'apiVersion: v2' 'name: parser' 'version: 1.0.0' >"$chart/Chart.yaml"
+    printf '%s\n' '{{ range splitList "\n---\n" (.Files.Get "objects") }}' --- \
+        '{{ fromYaml . | toJson }}' '{{ end }}' >"$chart/templates/json.yaml"
+    render "$@" >"$chart/objects" || return
+    "$HELM" template "$chart" | grep '^{' | jq -s 'map(select(.kind))'
+}

@@ -6,7 +6,7 @@ FOLDER/posts has a line for each accepted POST: its path and the body. FOLDER/re
 each other POST. The file FOLDER/status has the status of the responses, by default 200; while the
 file FOLDER/silent exists, there are none. With the file FOLDER/secret only POSTs are accepted whose
 signature belongs to this secret, with FOLDER/authorization only those with this header. A body above
-100 KB gets 413, and the path /moved a redirect.
+100 KB gets 413, the path /moved a redirect, and a 429 has a date in two hours as Retry-After.
 
 It is also a proxy that serves each CONNECT itself, with the certificate FOLDER/target.pem, and
 writes the requested hosts to FOLDER/tunnels.
@@ -53,6 +53,8 @@ class Target(http.server.BaseHTTPRequestHandler):
         self.send_response(status)
         self.send_header("Content-Length", "0")
         self.send_header("Location", "/here")
+        if status == 429:
+            self.send_header("Retry-After", self.date_time_string(time.time() + 7200))
         self.end_headers()
 
     def do_CONNECT(self):

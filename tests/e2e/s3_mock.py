@@ -19,6 +19,10 @@ from the next request on. These have the share of requests that fail, from 0 to 
 These change the store's behaviour:
 
     delete=no     requests with the method DELETE get 403 AccessDenied
+    put=409:CODE  requests with the method PUT get this status and code
+    locked=TEXT   DELETE gets 403 RetentionPolicyNotMet for objects with this text in their names
+    listing=v1    list-type=2 is ignored; v1-bare: also encoding-type, and there is no NextMarker;
+                  stuck: the marker is ignored
     ignore=NAME   the header If-Match or If-None-Match is ignored
     etags=bare    If-Match fails if its ETag has quotes, as in Ceph
     list=no       a missing object is 403 AccessDenied, as without the permission s3:ListBucket
@@ -26,20 +30,27 @@ These change the store's behaviour:
     clock_s=3600  its clock is ahead by this, and it refuses signatures that are 15 minutes off
     token=FILE    it is an STS, too, for the web identity in FOLDER/FILE, and accepts only the last
                   key that it has issued for it, whose session token has 4 KB
+    agent=FILE    like token=FILE, but as the agent of EKS Pod Identity, at /agent
+    region=NAME   signatures for another region get 400 AuthorizationHeaderMalformed
+    sse=VALUE     new objects need this x-amz-server-side-encryption, and other requests must lack it
     style=host    requests with the bucket in the path get 403 SecondLevelDomainForbidden
     put_s=2       seconds that an object or a part takes
+    delete_s=1    seconds that a deletion takes
     parts=1000    the greatest number of a part
     begin=lost    a multipart upload is created without a response, if there is no other one
     end=lost      a multipart upload is completed without a response
 
 All requests get 503 while FOLDER/away exists, and no rule applies while FOLDER/calm exists.
-A list that has been read is sent when FOLDER/hold.list does not exist, and a backup when
-FOLDER/hold.db does not; meanwhile there is a file FOLDER/held.list or held.db.
+A list that has been read is sent when FOLDER/hold.list does not exist, a backup when
+FOLDER/hold.db does not, and an object is deleted when FOLDER/hold.delete does not; meanwhile there
+is a file FOLDER/held.list, held.db or held.delete.
 FOLDER/requests has a line for each request: method, path with query, bytes of the body, status.
 """
 import calendar
+import contextlib
 import hashlib
 import http.server
+import json
 import os
 import random
 import re
@@ -82,7 +93,7 @@ def hold(what):
     while os.path.exists(os.path.join(FOLDER, f"hold.{what}")):
         with open(mark, "w", encoding="ascii"):
             time.sleep(0.05)
-    if os.path.exists(mark):
+    with contextlib.suppress(FileNotFoundError):
         os.remove(mark)
 
 
@@ -194,11 +205,22 @@ class Store(http.server.BaseHTTPRequestHandler):
         md5 = self.read_body(self.body)
         if "token" in self.rules and self.path == "/" and self.command == "POST":
             self.assume_role()
-        elif "token" in self.rules and self.headers["x-amz-security-token"] != self.session():
+        elif "agent" in self.rules and self.path == "/agent":
+            self.act_as_agent()
+        elif self.rules.keys() & {"token", "agent"} and \
+                self.headers["x-amz-security-token"] != self.session():
             self.refuse(400, "ExpiredToken")
+        elif "region" in self.rules and f"/{self.rules['region']}/" not in self.headers["Authorization"]:
+            self.answer(400, "<Error><Code>AuthorizationHeaderMalformed</Code>"
+                        f"<Region>{self.rules['region']}</Region></Error>".encode())
+        elif not self.has_right_encryption():
+            self.refuse(403, "AccessDenied")
         elif "clock_s" in self.rules and abs(self.now() - calendar.timegm(
                 time.strptime(self.headers["x-amz-date"], "%Y%m%dT%H%M%SZ"))) > 900:
             self.refuse(403, "RequestTimeTooSkewed")
+        elif self.command == "PUT" and "put" in self.rules:
+            status, code = self.rules["put"].split(":")
+            self.refuse(int(status), code)
         elif self.is_conflict():
             self.refuse(*((409, "ConditionalRequestConflict"), (503, "SlowDown"))[len(conflicts) % 2])
         elif self.fault == "busy" or os.path.exists(os.path.join(FOLDER, "away")):
@@ -207,8 +229,15 @@ class Store(http.server.BaseHTTPRequestHandler):
             self.refuse(500, "InternalError")
         elif self.command == "DELETE" and self.rules.get("delete") == "no":
             self.refuse(403, "AccessDenied")
+        elif self.command == "DELETE" and self.rules.get("locked", "\0") in self.path:
+            self.refuse(403, "RetentionPolicyNotMet")
         else:
             getattr(self, f"on_{self.command.lower()}")(md5)
+
+    def has_right_encryption(self):
+        creates = (self.command == "PUT" and not self.query) or \
+            (self.command == "POST" and "uploads" in self.query)
+        return self.headers["x-amz-server-side-encryption"] == (self.rules.get("sse") if creates else None)
 
     def is_conflict(self):
         """A write that follows a refused one without a pause does not count."""
@@ -226,11 +255,19 @@ class Store(http.server.BaseHTTPRequestHandler):
     # ---- web identities
 
     def identity(self):
-        with open(os.path.join(FOLDER, self.rules["token"]), encoding="ascii") as file:
+        with open(os.path.join(FOLDER, self.rules.get("token") or self.rules["agent"]),
+                  encoding="ascii") as file:
             return file.read().strip()
 
     def session(self):
         return hashlib.sha256(self.identity().encode()).hexdigest() * 64
+
+    def act_as_agent(self):
+        if self.headers["Authorization"] != self.identity():
+            self.answer(400, b"Service account token cannot be parsed")
+        else:
+            self.answer(200, json.dumps({"AccessKeyId": "id", "SecretAccessKey": "secret",
+                                         "Token": self.session()}).encode())
 
     def assume_role(self):
         with open(self.body, encoding="ascii") as file:
@@ -252,17 +289,25 @@ class Store(http.server.BaseHTTPRequestHandler):
         at = os.path.join(self.path_of, folder)
         names = sorted(n for n in (os.listdir(at) if os.path.isdir(at) else ())
                        if n.startswith(start) and not n.endswith(".part"))
+        listing = self.rules.get("listing")
+        if listing in ("v1", "v1-bare"):
+            names = [n for n in names if f"{folder}/{n}" > self.query.get("marker", "")]
         first = int(self.query.get("continuation-token", 0))
-        rows = []
+        is_encoded = self.query.get("encoding-type") == "url" and listing != "v1-bare"
+        encode = urllib.parse.quote_plus if is_encoded else escape
+        rows = ["<EncodingType>url</EncodingType>"] if is_encoded else []
         for name in names[first:first + PAGE]:
             try:
                 path = os.path.join(at, name)
-                rows.append(f"<Contents><Key>{escape(f'{folder}/{name}')}</Key><LastModified>"
+                rows.append(f"<Contents><Key>{encode(f'{folder}/{name}')}</Key><LastModified>"
                             f"{stamp(path)}</LastModified><Size>{os.path.getsize(path)}</Size>"
                             "</Contents>")
             except FileNotFoundError:  # deleted by another request
                 continue
-        if first + PAGE < len(names):
+        rows.append(f"<IsTruncated>{str(first + PAGE < len(names)).lower()}</IsTruncated>")
+        if listing == "v1" and len(names) > PAGE:
+            rows.append(f"<NextMarker>{encode(f'{folder}/{names[PAGE - 1]}')}</NextMarker>")
+        elif not listing and first + PAGE < len(names):
             rows.append(f"<NextContinuationToken>{first + PAGE}</NextContinuationToken>")
         hold("list")
         self.answer(200, f"<ListBucketResult>{''.join(rows)}</ListBucketResult>".encode())
@@ -302,7 +347,7 @@ class Store(http.server.BaseHTTPRequestHandler):
             raise Reset
 
     def on_get(self, _):
-        if "list-type" in self.query:
+        if "list-type" in self.query or "marker" in self.query:
             self.list()
         elif "uploads" in self.query:
             self.list_uploads()
@@ -357,6 +402,8 @@ class Store(http.server.BaseHTTPRequestHandler):
         return match is None or (exists and match == self.etag())
 
     def on_delete(self, _):
+        hold("delete")
+        time.sleep(float(self.rules.get("delete_s", 0)))
         if "uploadId" in self.query:
             shutil.rmtree(os.path.join(UPLOADS, self.query["uploadId"]), ignore_errors=True)
         elif os.path.exists(self.path_of):

@@ -9,6 +9,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 
+#include "base/amount.h"
 #include "base/text.h"
 #include "cli/limit.h"
 #include "fuzz.h"
@@ -143,9 +144,9 @@ static void check_command(struct arena *a, const char *line)
         CHECK(cli_parse_duration(words[i], &ns) != 0 || ns >= 0 ||
               *words[i] == '-');
         int64_t amount, weight;
-        CHECK(cli_parse_size(words[i], &amount) != 0 || amount > 0);
-        CHECK(cli_parse_count(words[i], &amount) != 0 || amount > 0);
-        CHECK(cli_parse_share(words[i], &amount, &weight) != 0 ||
+        CHECK(amount_parse_size(words[i], &amount) != 0 || amount > 0);
+        CHECK(amount_parse_count(words[i], &amount) != 0 || amount > 0);
+        CHECK(amount_parse_share(words[i], &amount, &weight) != 0 ||
               (amount > 0) != (weight > 0));
     }
     const struct cli_command *c =

@@ -11,11 +11,8 @@ enum { TEXT_MAX = 1 << 20 };
 
 static void set_defaults(struct config *c)
 {
-    struct buf why = BUF_INIT(CONFIG_WHY_MAX);
     *c = (struct config){0};
-    for (size_t i = 0; i < flag_count; i++) {
-        CHECK(flag_set(c, &flag_table[i], flag_table[i].fallback, &why) == 0);
-    }
+    config_set_defaults(c);
 }
 
 static int read_bytes(struct config *c, struct slice bytes, struct buf *why)
@@ -44,6 +41,7 @@ static void print_value(const struct config *c, const struct flag *f,
         buf_printf(out, "%llu", *(const unsigned long long *)field);
         break;
     case FLAG_INT:
+    case FLAG_SIZE:
     case FLAG_DURATION:
         buf_printf(out, "%lld", *(const long long *)field);
         break;

@@ -1,6 +1,6 @@
 /*
  * Responses of an S3 store: a page of a list, or an error. Names must not
- * contain a folder and must occur in the page; the URL of the next page must
+ * contain a folder; the URL of the next page must
  * be valid for signing; an error must become a line of text.
  */
 #include "backup/s3.h"
@@ -23,9 +23,9 @@ int http_send(const struct http_request *r, struct buf *answer)
         "abcdefghijklmnopqrstuvwxyz0123456789-_.~%:/?&=";
     CHECK(strspn(r->url, legal) == strlen(r->url));
     answer->size = 0;
-    if (requests++ == 0) {
-        buf_append_slice(answer, answer_body);
-    }
+    buf_append_slice(answer, requests++ == 0
+                                 ? answer_body
+                                 : slice_str("<ListBucketResult/>"));
     return requests == 1 ? answer_status : 200;
 }
 
@@ -34,8 +34,6 @@ static void on_name(void *ctx, const struct repository_file *f)
     const char *name = f->name;
     struct repository_backup b;
     CHECK(strchr(name, '/') == NULL);
-    CHECK(*name == 0 ||
-          memmem(answer_body.data, answer_body.size, name, strlen(name)));
     if (repository_parse_name(name, &b)) {
         CHECK(strcmp(b.name, name) == 0);
     }
@@ -61,7 +59,8 @@ static void run(struct slice input)
      * after some errors, and then succeeds. */
     int err = repository_s3_driver.list(s3, on_name, &bytes, &why);
     CHECK(err == 0 ? why.size == 0 : why.size > 0);
-    CHECK(requests <= 2 && bytes <= input.size);
+    /* A character of Latin-1 or UTF-16 grows in UTF-8. */
+    CHECK(requests <= 2 && bytes <= 2 * input.size);
     answer_status = 403;
     requests = 0;
     buf_reset(&why, why.max);

@@ -48,6 +48,24 @@ job_is_done() { # JOB
     has_writes cofre-two-1 "$BATS_FILE_TMPDIR/before"
 }
 
+restore_as() { # RELEASE FILE
+    chart upgrade "$1" --install --set replicas=1,startFromSnapshot.enabled=true \
+        --set "startFromSnapshot.existingClaim=cofre-backup,startFromSnapshot.snapshotFilename=$2"
+}
+
+@test "a failed restore is retried with the same command, or after helm uninstall" {
+    run -1 restore_as cofre-three wrong.db
+    has "$(kube logs job/cofre-three-restore)" wrong.db
+    "$HELM" -n "$NS" uninstall cofre-three --wait
+    kube delete pvc data-cofre-three-0 --timeout=120s
+    is "" "$(kube get jobs,pods -o name | grep three)"
+    run -1 restore_as cofre-three wrong.db
+    restore_as cofre-three ""
+    ready cofre-three
+    has_writes cofre-three-0 "$BATS_FILE_TMPDIR/before"
+    has "$(kube logs cofre-three-0 -c cofre)" "the restore job has restored revision"
+}
+
 @test "the nodes are defragmented under writes" {
     run_job cofre-defrag
     nothing_lost cofre-0

@@ -216,6 +216,11 @@ static void branches_compare_leader(struct process *p)
             net_find(n->peers, leader->id)->writer != world.hosts[i].process) {
             continue;
         }
+        /* Two copies of a member may lead in the same term. */
+        if (checks_history(n)->has_twins &&
+            p->read_confirmer != world.hosts[i].process) {
+            continue;
+        }
         const struct content *a = branches_content(p),
                              *b = branches_content(world.hosts[i].process);
         if (a->revision == b->revision && a->digest == b->digest) {

@@ -114,9 +114,13 @@ void faults_delete_store(struct host *h)
  * that finds no other one continues with all of its keys. */
 bool fault_STORE_DAMAGED(struct host *h)
 {
-    if (host_node(h) == NULL) {
+    const struct node *n = host_node(h);
+    if (n == NULL) {
         return false;
     }
+    /* A member with an outdated address is not repaired (docs/failures.md). */
+    const struct member *self = members_find(&n->members, n->id);
+    world.needs_operator |= self && !member_has_url(self, h->url);
     if (life_chance(50)) {
         life_trace("the store of %s is damaged", h->name);
         aside_forget(h);

@@ -104,7 +104,8 @@ struct host {
     char *hidden; /* a volume that is not mounted; NULL: none */
     uint64_t hidden_ms;
     uint64_t reverted_ms; /* when it last got an older copy of its volume */
-    /* The history and the time of an older log that it has got; NULL: none. */
+    /* The history that it was in when it got an older log, and the time of that
+     * log; NULL: it has got none. */
     struct known_history *old_log_history;
     uint64_t old_log_ms;
     bool has_refused;           /* its last start has ended with an error */
@@ -157,8 +158,9 @@ struct process {
     struct renaming *renamings; /* not synced yet, newest first */
     char *created; /* the last file that this process has put on the share */
     uint32_t share;
-    struct content content;        /* see branches_content() */
-    uint64_t refresh;              /* the survey that the verdict waits for */
+    struct process *read_confirmer; /* the sender of the last read index */
+    struct content content;         /* see branches_content() */
+    uint64_t refresh;               /* the survey that the verdict waits for */
     uint64_t wrong_verdict_ms;     /* since when it is too good; 0: it is not */
     uint64_t wrong_verdict_causes; /* see progress_digest_causes() */
 };

@@ -58,10 +58,10 @@ static void locks_on_attempt(struct replica_proposal *p, int err)
     }
     c->holds = c->history != NULL;
     const struct contender *other = &contenders[c == contenders];
-    c->locked = c->renewed =
-        (struct acknowledgement){branches_epoch(n), world.now_ms};
+    c->locked = (struct acknowledgement){branches_epoch(n), world.now_ms};
+    /* The response may arrive after the client's own lease has run out. */
     if (c->holds && other->holds && other->history == c->history &&
-        locks_has_lease(other) &&
+        locks_has_lease(c) && locks_has_lease(other) &&
         branches_must_have(n, c->history, other->locked.epoch,
                            other->locked.at_ms) &&
         branches_must_have(n, c->history, other->renewed.epoch,
@@ -77,6 +77,8 @@ static void locks_on_granted(struct replica_proposal *p, int err)
         c->lease = (int64_t)p->id;
         c->history = checks_history(world.running->node);
         c->renewed_ms = c->request->sent_ms;
+        c->renewed = (struct acknowledgement){
+            branches_epoch(world.running->node), world.now_ms};
     }
 }
 

@@ -253,6 +253,7 @@ uint32_t __wrap_peer_get_stats(const struct peers *peers,
 
 struct mail {
     struct identity from; /* process NULL: it is sent on a stream */
+    struct process *sender;
     struct raft_message message;
 };
 
@@ -262,6 +263,9 @@ static void net_on_message(void *ctx)
     struct peers *peers = world.running->peers;
     if (m->from.process ? net_check_sender(&m->from, m->message.to) == 200
                         : peers && peers->config.callbacks.message) {
+        if (m->message.type == RAFT_MSG_READ_INDEX_RESP) {
+            world.running->read_confirmer = m->sender;
+        }
         peers->config.callbacks.message(peers->config.callbacks.ctx,
                                         &m->message);
     }
@@ -289,6 +293,7 @@ void __wrap_peer_send(struct peers *peers, struct raft_message *messages,
             continue;
         }
         struct mail *m = mem_zalloc(sizeof *m);
+        m->sender = peers->process;
         m->message = messages[i];
         for (uint32_t k = 0; k < m->message.entry_count; k++) {
             m->message.entries[k].cookie = 0;

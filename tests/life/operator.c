@@ -227,7 +227,9 @@ static bool operator_is_content(void)
     const struct host *h = operator_find_leader();
     const struct node *leader = h ? host_node(h) : NULL;
     const struct known_history *l = leader ? checks_history(leader) : NULL;
+    /* After a restart, the stores may agree before they are up to date. */
     bool is_content = l && l->acknowledged_ms + 2 * LOOK_MS > world.now_ms &&
+                      l->acknowledged_ms > world.fault_ms &&
                       leader->members.count == world.host_count &&
                       world.has_witness == (leader->members.witness != 0);
     for (uint32_t i = 0; is_content && i < world.host_count; i++) {
@@ -297,6 +299,26 @@ static void operator_act(void)
     }
 }
 
+/* After a move each host needs the new list (docs/failures.md). Members find
+ * the others without it, but nobody connects to a removed one. Returns whether
+ * such a host was restarted, which gives it the list. */
+static bool operator_update_lists(void)
+{
+    const struct host *leader = operator_find_leader();
+    bool has_restarted = false;
+    for (uint32_t i = 0; leader && i < world.host_count; i++) {
+        struct host *h = &world.hosts[i];
+        const struct node *n = host_node(h);
+        if (n && members_is_removed(&host_node(leader)->members, n->id) &&
+            h != leader && !strstr(n->config->initial_cluster, leader->url)) {
+            life_trace("the operator gives %s the new list", h->name);
+            host_kill(h, 0);
+            has_restarted = true;
+        }
+    }
+    return has_restarted;
+}
+
 void operator_repair(void)
 {
     for (uint32_t actions = 0;; actions++) {
@@ -312,8 +334,11 @@ void operator_repair(void)
                 return;
             }
         }
-        if (!(world.needs_operator || world.has_lost_share) ||
-            actions == ACTIONS_MAX) {
+        bool needs_command = world.needs_operator || world.has_lost_share;
+        if (!needs_command && actions == 0 && operator_update_lists()) {
+            continue;
+        }
+        if (!needs_command || actions == ACTIONS_MAX) {
             life_fail("the hosts have not become one cluster %s",
                       actions ? "by commands" : "without a command");
         }

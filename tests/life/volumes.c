@@ -166,7 +166,7 @@ static void volumes_revert_log(void *ctx)
     life_trace("the log of %s is reverted to %" PRIu64, c->host->name,
                c->made_ms);
     life_note(FAULT_LOG_REVERTED);
-    c->host->old_log_history = c->history;
+    c->host->old_log_history = checks_history(n);
     c->host->old_log_ms = c->made_ms;
     host_kill(c->host, 0);
     disk_copy(c->path, c->from);

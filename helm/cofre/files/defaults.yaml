@@ -56,11 +56,11 @@ persistence:
   labels: {}
   selector: {}
 persistentVolumeClaimRetentionPolicy:
-  enabled: false
+  enabled:
   whenScaled: Retain
   whenDeleted: Retain
 backup:
-  enabled: false
+  enabled:
   schedule: "*/30 * * * *"
   follow: false
   every: 1h
@@ -75,33 +75,33 @@ backup:
   storageClass: ""
   resources: {}
 startFromSnapshot:
-  enabled: false
+  enabled:
   existingClaim: ""
   snapshotFilename: ""
   at: ""
   identitySecret: ""
   existingSecret: ""
 defrag:
-  enabled: false
+  enabled:
   cronjob:
     schedule: "0 0 * * *"
 metrics:
   enabled: false
   useSeparateEndpoint: false
   serviceMonitor:
-    enabled: false
+    enabled:
     namespace: ""
     interval: 30s
     scrapeTimeout: ""
     additionalLabels: {}
     relabelings: []
   prometheusRule:
-    enabled: false
+    enabled:
     namespace: ""
     additionalLabels: {}
     rules: []
   dashboard:
-    enabled: false
+    enabled:
     namespace: ""
     labels: { grafana_dashboard: "1" }
 service:
@@ -123,7 +123,7 @@ service:
     name: ""
     annotations: {}
 networkPolicy:
-  enabled: false
+  enabled:
   allowExternal: true
   ingressNSMatchLabels: {}
   ingressNSPodMatchLabels: {}
@@ -131,7 +131,7 @@ networkPolicy:
   allowExternalEgress: true
   extraEgress: []
 ingress:
-  enabled: false
+  enabled:
   hostname: ""
   ingressClassName: ""
   annotations: {}

@@ -13,3 +13,16 @@ last backup comes from kube-state-metrics. */}}
     summary: "{{ `The newest backup of {{ $labels.cronjob }} is {{ $value | humanizeDuration }} old` }}"
     description: The log of the CronJob's last pod says what fails.
 {{- end -}}
+
+{{/* The rule of rules.yml reads the metrics of the Deployment's pod, and is silent while there is
+none. Only the chart's ServiceMonitor gives them labels that are known here. */}}
+{{- define "cofre.followRule" -}}
+{{- $name := printf "%s-backup" (include "cofre.name" .) -}}
+- alert: CofreBackupTooOld
+  expr: absent(cofre_backup_interval_seconds{namespace="{{ .Release.Namespace }}",service="{{ $name }}"})
+  for: 15m
+  labels: { severity: critical, deployment: {{ toYaml $name }} }
+  annotations:
+    summary: "{{ $name }} has served no metrics for 15 minutes, so it probably makes no backups"
+    description: "`kubectl describe deployment {{ $name }}` and the log of its pod say why."
+{{- end -}}

@@ -55,13 +55,13 @@ initialClusterToken clusterToken
 image.pullSecrets imagePullSecrets
 service.ports.client service.port 2379
 auth.rbac.enabled auth.rbac.create false
-disasterRecovery.enabled backup.enabled false
+disasterRecovery.enabled backup.enabled
 disasterRecovery.cronjob.schedule backup.schedule */30 * * * *
 disasterRecovery.cronjob.snapshotHistoryLimit backup.keep 48
 disasterRecovery.pvc.existingClaim backup.existingClaim
 disasterRecovery.pvc.size backup.size 8Gi
 disasterRecovery.pvc.storageClassName backup.storageClass
-metrics.podMonitor.enabled metrics.serviceMonitor.enabled false
+metrics.podMonitor.enabled metrics.serviceMonitor.enabled
 metrics.podMonitor.namespace metrics.serviceMonitor.namespace
 metrics.podMonitor.interval metrics.serviceMonitor.interval 30s
 metrics.podMonitor.scrapeTimeout metrics.serviceMonitor.scrapeTimeout

@@ -8,6 +8,9 @@
 {{- if regexMatch "bitnami|^(.*/)?(milvusdb|coreos)/etcd$" .Values.image.repository -}}
 {{- fail (printf "image.repository=%s is an image of etcd: leave image out, or name one of cofre" .Values.image.repository) -}}
 {{- end -}}
+{{- if regexMatch "^[0-9]+[dw]" (toString .Values.autoCompactionRetention) -}}
+{{- fail (printf "autoCompactionRetention=%v: give the time in hours, such as 168h" .Values.autoCompactionRetention) -}}
+{{- end -}}
 {{- include "cofre.checkTLS" . -}}
 {{- include "cofre.checkUsers" . -}}
 {{- include "cofre.checkSnapshots" . -}}

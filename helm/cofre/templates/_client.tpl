@@ -33,8 +33,9 @@
 {{- end }}
 {{- end -}}
 
-{{/* The labels and annotations of a job's pod. Given a list: the context, the job's name, and
-further labels. Bitnami's chart has these values for each of its CronJobs. */}}
+{{/* The labels and annotations of a job's pod. Given a list: the context, the job's name,
+further labels, and further annotations.
+Bitnami's chart has these values for each of its CronJobs. */}}
 {{- define "cofre.jobMetadata" -}}
 {{- $ := index . 0 -}}
 {{- $name := index . 1 -}}
@@ -42,19 +43,20 @@ further labels. Bitnami's chart has these values for each of its CronJobs. */}}
 {{- $set := merge dict (deepCopy ($theirs.cronjob | default dict)) ($.Values.jobs | default dict) -}}
 {{- $own := dict "app.kubernetes.io/name" (printf "cofre-%s" $name) "app.kubernetes.io/instance" $.Release.Name -}}
 labels: {{- merge $own (index . 2) ($set.podLabels | default dict) (include "cofre.commonLabels" $ | fromYaml) | toYaml | nindent 2 }}
-{{- with $set.podAnnotations }}
+{{- with merge dict ($set.podAnnotations | default dict) (index . 3) }}
 annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end -}}
 
 {{/* The pod of a job that is a client of the cluster. Given a dict: context, name,
 command (a list), and, where needed, envFrom (a secret), claim and mountPath,
-serviceAccountName, and healthPort. */}}
+serviceAccountName, and metricsPort, which also serves its health. */}}
 {{- define "cofre.clientPod" -}}
 {{- $ := .context -}}
 {{- $hasSecret := include "cofre.hasSecret" $.Values.auth.client -}}
 {{- $own := dict (printf "%s-client" (include "cofre.name" $)) "true" -}}
-metadata: {{- include "cofre.jobMetadata" (list $ .name $own) | nindent 2 }}
+{{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/port" (toString .metricsPort) -}}
+metadata: {{- include "cofre.jobMetadata" (list $ .name $own (ternary $scrape dict (all .metricsPort $.Values.metrics.enabled))) | nindent 2 }}
 spec:
   {{- with include "cofre.imagePullSecrets" $ }}{{ . | trim | nindent 2 }}{{ end }}
   {{- with .serviceAccountName }}
@@ -84,7 +86,9 @@ spec:
       envFrom:
         - secretRef: { name: {{ toYaml . }} }
       {{- end }}
-      {{- with .healthPort }}
+      {{- with .metricsPort }}
+      ports:
+        - { name: metrics, containerPort: {{ . }}, protocol: TCP }
       readinessProbe:
         httpGet: { path: /health, port: {{ . }} }
       {{- end }}

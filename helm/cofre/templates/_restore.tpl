@@ -22,7 +22,7 @@ whose other pods have no volumes, since those may have newer data. It needs `loo
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- if $set -}}
 {{- dig "metadata" "annotations" "cofre/restored-by-job" "" $set -}}
-{{- else if and $start.enabled $start.existingClaim .Values.persistence.enabled .Release.IsInstall -}}
+{{- else if and $start.enabled $start.existingClaim .Values.persistence.enabled -}}
 {{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace $start.existingClaim -}}
 {{- $modes := dig "spec" "accessModes" (list "ReadWriteMany") $claim -}}
 {{- $isChosen := not (or (has "ReadWriteMany" $modes) (has "ReadOnlyMany" $modes)) -}}
@@ -35,6 +35,15 @@ whose other pods have no volumes, since those may have newer data. It needs `loo
 {{- if and $isChosen (not (regexMatch "wal-dir|WAL_DIR" (toJson (list .Values.extraArgs .Values.extraEnvVars)))) -}}
 true
 {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* "true" if the release has a StatefulSet, or the first pod of one that was deleted with
+--cascade=orphan. */}}
+{{- define "cofre.hasStarted" -}}
+{{- $name := include "cofre.name" . -}}
+{{- if or (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) (lookup "v1" "Pod" .Release.Namespace (printf "%s-0" $name)) -}}
+true
 {{- end -}}
 {{- end -}}
 

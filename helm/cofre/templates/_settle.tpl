@@ -13,6 +13,7 @@ Otherwise a missing value is one that the user has set to null. */ -}}
 {{- include "cofre.read" (list . .Values) -}}
 {{- include "cofre.fillIn" . -}}
 {{- include "cofre.check" . -}}
+{{- include "cofre.checkEffect" (list . $defaults) -}}
 {{- $_ := set .Values "isSettled" true -}}
 {{- end -}}
 {{- end -}}

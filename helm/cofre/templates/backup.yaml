@@ -45,6 +45,25 @@ spec:
 {{- end }}
 {{- end }}
 {{- if .follow }}
+{{- if $.Values.metrics.serviceMonitor.enabled }}
+# For the ServiceMonitor. The pod is not ready while backups fail, which is when its metrics matter.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $own }}
+  labels: {{- include "cofre.labelsAnd" (list $ (merge (dict "app.kubernetes.io/component" "backup") (include "cofre.clusterLabel" $ | fromYaml))) | nindent 4 }}
+  {{- include "cofre.annotations" (list $ dict) }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: cofre-backup
+    app.kubernetes.io/instance: {{ toYaml $.Release.Name }}
+    {{ $name }}-client: "true"
+  ports:
+    - { name: metrics, port: 2382, targetPort: metrics, protocol: TCP }
+---
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -59,7 +78,7 @@ spec:
       app.kubernetes.io/name: cofre-backup
       app.kubernetes.io/instance: {{ toYaml $.Release.Name }}
   template:
-    {{- include "cofre.clientPod" (merge (dict "restartPolicy" "Always" "healthPort" 2382 "command" (concat $pod.command (list "--every" .every "--follow" "--metrics-port=2382"))) $pod) | nindent 4 }}
+    {{- include "cofre.clientPod" (merge (dict "restartPolicy" "Always" "metricsPort" 2382 "command" (concat $pod.command (list "--every" .every "--follow" "--metrics-port=2382"))) $pod) | nindent 4 }}
 {{- else }}
 apiVersion: batch/v1
 kind: CronJob

@@ -1,11 +1,15 @@
 {{- include "cofre.settle" . -}}
 {{- $name := include "cofre.name" . }}
+{{- $follows := all .Values.backup.enabled .Values.backup.follow }}
 {{- with .Values.metrics.serviceMonitor }}
 {{- if .enabled }}
+{{- range $component := ternary (list "peers" "backup") (list "peers") $follows }}
+{{- $isBackup := eq $component "backup" }}
+{{- with $.Values.metrics.serviceMonitor }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ toYaml $name }}
+  name: {{ ternary (printf "%s-backup" $name) $name $isBackup | toYaml }}
   namespace: {{ .namespace | default $.Release.Namespace | toYaml }}
   labels: {{- include "cofre.labelsAnd" (list $ .additionalLabels) | nindent 4 }}
   {{- include "cofre.annotations" (list $ dict) }}
@@ -16,9 +20,9 @@ spec:
     matchLabels:
       {{- include "cofre.selector" $ | nindent 6 }}
       {{- include "cofre.clusterLabel" $ | nindent 6 }}
-      app.kubernetes.io/component: peers
+      app.kubernetes.io/component: {{ $component }}
   endpoints:
-    - port: {{ ternary "metrics" "client" (ne "" (include "cofre.hasMetricsPort" $)) }}
+    - port: {{ ternary "metrics" "client" (or $isBackup (ne "" (include "cofre.hasMetricsPort" $))) }}
       interval: {{ .interval }}
       {{- with .scrapeTimeout }}
       scrapeTimeout: {{ . }}
@@ -32,6 +36,8 @@ spec:
 ---
 {{- end }}
 {{- end }}
+{{- end }}
+{{- end }}
 {{- with .Values.metrics.prometheusRule }}
 {{- if .enabled }}
 apiVersion: monitoring.coreos.com/v1
@@ -43,9 +49,9 @@ metadata:
   {{- include "cofre.annotations" (list $ dict) }}
 spec:
   {{- $.Files.Get "files/rules.yml" | nindent 2 }}
-  {{- if $.Values.backup.enabled }}
+  {{- if and $.Values.backup.enabled (or (not $follows) $.Values.metrics.serviceMonitor.enabled) }}
     - name: {{ $name }}-backup
-      rules: {{- include "cofre.backupRule" $ | nindent 8 }}
+      rules: {{- include (ternary "cofre.followRule" "cofre.backupRule" $follows) $ | nindent 8 }}
   {{- end }}
   {{- with .rules }}
     - name: {{ $name }}-own

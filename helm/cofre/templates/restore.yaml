@@ -1,6 +1,8 @@
 {{- include "cofre.settle" . -}}
-{{- if and .Release.IsInstall (include "cofre.isRestoredByJob" .) }}
 {{- $name := include "cofre.name" . }}
+{{- /* After a failed install, "helm upgrade --install" is an upgrade of a release without pods. */}}
+{{- if and (include "cofre.isRestoredByJob" .) (not (include "cofre.hasStarted" .)) }}
+{{- $job := include "cofre.cronJobName" (list $name "restore") }}
 {{- $claim := printf "data-%s-0" $name }}
 {{- if not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim) }}
 # The claim that the StatefulSet would make for its first pod. Without a delete policy Helm
@@ -10,7 +12,7 @@ kind: PersistentVolumeClaim
 metadata:
   name: {{ $claim }}
   labels: {{- merge dict (.Values.persistence.labels | default dict) (include "cofre.selector" . | fromYaml) | toYaml | nindent 4 }}
-  {{- include "cofre.annotations" (list . (merge (dict "helm.sh/hook" "pre-install" "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "hook-failed") (.Values.persistence.annotations | default dict))) }}
+  {{- include "cofre.annotations" (list . (merge (dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "hook-failed") (.Values.persistence.annotations | default dict))) }}
 spec:
   {{- include "cofre.dataClaim" (list . "") | nindent 2 }}
 ---
@@ -18,13 +20,13 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ include "cofre.cronJobName" (list $name "restore") }}
+  name: {{ $job }}
   labels: {{- include "cofre.labels" . | nindent 4 }}
-  {{- include "cofre.annotations" (list . (dict "helm.sh/hook" "pre-install" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded")) }}
+  {{- include "cofre.annotations" (list . (dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" "helm.sh/hook-output-log-policy" "hook-failed")) }}
 spec:
   backoffLimit: 1
   template:
-    metadata: {{- include "cofre.jobMetadata" (list . "restore" dict) | nindent 6 }}
+    metadata: {{- include "cofre.jobMetadata" (list . "restore" dict dict) | nindent 6 }}
     spec:
       {{- with include "cofre.imagePullSecrets" . }}{{ . | trim | nindent 6 }}{{ end }}
       automountServiceAccountToken: false
@@ -66,4 +68,28 @@ spec:
           persistentVolumeClaim: { claimName: {{ $claim }} }
         - name: snapshot
           persistentVolumeClaim: { claimName: {{ toYaml .Values.startFromSnapshot.existingClaim }}, readOnly: true }
+---
+# Helm does not uninstall hooks, and the pod of a failed job would block the deletion of its claims.
+# This job has the same name, so Helm deletes the failed one first. It completes without a pod.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $job }}
+  labels: {{- include "cofre.labels" . | nindent 4 }}
+  {{- include "cofre.annotations" (list . (dict "helm.sh/hook" "post-delete" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded,hook-failed")) }}
+spec:
+  completions: 0
+  template:
+    spec:
+      restartPolicy: Never
+      {{- with include "cofre.podSecurityContext" . }}
+      securityContext: {{- . | nindent 8 }}
+      {{- end }}
+      containers:
+        - name: unused
+          image: {{ include "cofre.image" . }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          {{- with include "cofre.containerSecurityContext" . }}
+          securityContext: {{- . | nindent 12 }}
+          {{- end }}
 {{- end }}

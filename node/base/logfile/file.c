@@ -315,6 +315,31 @@ int logfile_open(struct logfile *f)
     return err;
 }
 
+static bool logfile_is_denied(const struct logfile *f)
+{
+    char *probe = mem_printf("%s.XXXXXX", f->path);
+    int fd =
+        f->rules.bytes_max ? mkostemp(probe, O_CLOEXEC) : logfile_open_path(f);
+    bool is_denied = fd < 0 && errno == EACCES;
+    if (fd >= 0) {
+        close(fd);
+    }
+    if (fd >= 0 && f->rules.bytes_max) {
+        unlink(probe);
+    }
+    free(probe);
+    return is_denied;
+}
+
+const char *logfile_find_inaccessible(void)
+{
+    const struct logfile *f = files.first;
+    while (f && !logfile_is_denied(f)) {
+        f = f->next;
+    }
+    return f ? f->path : NULL;
+}
+
 /* The keeper thread: opens the file after SIGHUP, so that it exists
  * immediately, and cleans up old files. */
 static void *logfile_file_keep(void *ctx)

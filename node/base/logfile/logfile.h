@@ -52,4 +52,8 @@ void logfile_catch_hangup(void);
  * reopen files and clean up old ones, if needed. */
 void logfile_tick(void);
 
+/* The path of a file that the process may not rotate or open again; NULL: none.
+ * Only before other threads start. */
+const char *logfile_find_inaccessible(void);
+
 #endif

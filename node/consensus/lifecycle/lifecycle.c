@@ -15,10 +15,11 @@ void lifecycle_enter(struct lifecycle *s, enum lifecycle_phase phase)
      * LIFECYCLE_RESUME or by an operator's decision. */
     static const uint32_t allowed[LIFECYCLE_PHASES] = {
         [LIFECYCLE_NORMAL] = FINDINGS | TO(REQUESTED),
-        [LIFECYCLE_OUTDATED] = TO(REQUESTED) | TO(REMOVED),
+        /* A host without data is added if its old member is removed. */
+        [LIFECYCLE_OUTDATED] = TO(REQUESTED) | TO(REMOVED) | TO(ADDED),
         [LIFECYCLE_REQUESTED] = TO(OUTDATED) | TO(ADDED) | TO(REMOVED),
         [LIFECYCLE_LEARNER] = FINDINGS | TO(REQUESTED),
-        [LIFECYCLE_FORCING] = TO(OUTDATED) | TO(REQUESTED),
+        [LIFECYCLE_FORCING] = TO(OUTDATED) | TO(REQUESTED) | TO(ADDED),
         [LIFECYCLE_YIELDING] = FINDINGS | TO(REQUESTED),
     };
     const uint32_t always = TO(NORMAL) | TO(LEARNER) | TO(FORCING);

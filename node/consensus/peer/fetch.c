@@ -150,6 +150,21 @@ peer_fetch(struct loop *l, const struct url *url, struct tls *tls,
     return x;
 }
 
+const char *peer_explain_response(int status, struct slice body)
+{
+    if (status == 400 && slice_starts(body, slice_str(NET_NEEDS_TLS_TEXT))) {
+        return "its port expects TLS; use https://";
+    }
+    if (status == 400 && slice_starts(body, slice_str(NET_WRONG_SOURCE_TEXT))) {
+        return "it rejects this member's certificate, which lacks the address "
+               "from which this member connects";
+    }
+    return status == 404 && slice_starts(body, slice_str("404 page not found"))
+               ? "it is not a peer port; use the member's peer URL, not its "
+                 "client URL"
+               : NULL;
+}
+
 void peer_fetch_cancel(struct peer_exchange *x)
 {
     if (x) {

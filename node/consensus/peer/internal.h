@@ -142,8 +142,9 @@ void peer_pipeline_close(struct peer *p);
 struct peer_probe {
     struct peer *peer;
     struct peer_client *client;
-    bool is_pending;   /* a request has no response yet */
-    bool is_unhealthy; /* the last probe failed */
+    bool is_pending;        /* a request has no response yet */
+    const char *mix_up;     /* see peer_explain_response() */
+    uint32_t logged_reason; /* CRC of the last failure's text; 0: healthy */
     uint32_t url_at;
     int status;
     uint64_t due_ms;

@@ -162,6 +162,9 @@ peer_fetch(struct loop *l, const struct url *url, struct tls *tls,
                         struct slice body),
            void *ctx);
 void peer_fetch_cancel(struct peer_exchange *x);
+/* What the response to a request that every member serves, such as GET
+ * /members, shows to be wrong with the URL; NULL: nothing. */
+const char *peer_explain_response(int status, struct slice body);
 /* Adds a header field, such as the Authorization of a forwarded request. Must
  * be called before the loop runs again. ERR_INVALID: name or value contain
  * forbidden characters, or the head would be too large. */

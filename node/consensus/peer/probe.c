@@ -2,6 +2,7 @@
  * Sends GET /raft/probing every 4 s over one connection, to measure the
  * round-trip time and to detect a peer that does not respond.
  */
+#include "base/crc32c.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "peer/internal.h"
@@ -20,6 +21,7 @@ static void peer_probe_send(struct peer_probe *b)
 {
     const struct peers *peers = b->peer->peers;
     b->status = 0;
+    b->mix_up = NULL;
     b->sent_ns = loop_now_ns(peers->loop);
     peer_client_start_request(b->client, "GET", "/raft/probing");
     buf_append_str(peer_client_out(b->client), "\r\n");
@@ -29,17 +31,19 @@ static void peer_probe_send(struct peer_probe *b)
 
 static void peer_probe_finish(struct peer_probe *b, const char *why)
 {
+    /* A peer that was down may come up with the wrong scheme or certificate. */
+    uint32_t reason = why ? crc32c(0, why, strlen(why)) : 0;
     b->is_pending = false;
     if (!why) {
         b->rtt_ns = loop_now_ns(b->peer->peers->loop) - b->sent_ns;
         histogram_observe(&b->rtt, b->rtt_ns);
-    } else if (!b->is_unhealthy) {
+    } else if (reason != b->logged_reason) {
         log_warn("prober detected unhealthy status",
                  LOG_STR("round-tripper-name", "ROUND_TRIPPER_RAFT_MESSAGE"),
                  LOG_ID("remote-peer-id", b->peer->id),
                  LOG_DURATION("rtt", b->rtt_ns), LOG_STR("error", why));
     }
-    b->is_unhealthy = why != NULL;
+    b->logged_reason = reason;
 }
 
 static void peer_probe_on_connected(void *ctx)
@@ -56,6 +60,8 @@ static int peer_probe_on_head(void *ctx, const struct http1 *http)
 
 static int peer_probe_on_body(void *ctx, struct slice bytes)
 {
+    struct peer_probe *b = ctx;
+    b->mix_up = b->mix_up ? b->mix_up : peer_explain_response(b->status, bytes);
     return 0;
 }
 
@@ -67,7 +73,9 @@ static int peer_probe_on_complete(void *ctx, bool keeps_alive)
         peer_client_close(b->client);
         b->client = NULL;
     }
-    peer_probe_finish(b, b->status == 200 ? NULL : http1_reason(b->status));
+    peer_probe_finish(b, b->status == 200 ? NULL
+                         : b->mix_up      ? b->mix_up
+                                          : http1_reason(b->status));
     return 0;
 }
 
@@ -77,7 +85,11 @@ static void peer_probe_on_closed(void *ctx, int err)
     b->client = NULL;
     if (b->is_pending) {
         peer_rotate(b->peer, b->url_at);
-        peer_probe_finish(b, err ? net_err_text(err) : "unexpected EOF");
+        peer_probe_finish(b, err == ERR_PROTOCOL
+                                 ? "the response is not HTTP/1.1; is this the "
+                                   "member's peer port?"
+                             : err ? net_err_text(err)
+                                   : "unexpected EOF");
     }
 }
 

@@ -299,8 +299,30 @@ static void refuse_without_data(struct peer_server *s)
     peer_server_text(s, 404, "this host has no data yet", false);
 }
 
+static bool routes_is_for_clients(const char *path)
+{
+    static const char *const prefixes[] = {"/v2/",    "/v3",     "/kv/",
+                                           "/ui",     "/health", "/livez",
+                                           "/readyz", "/metrics"};
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
+        if (slice_starts(slice_str(path), slice_str(prefixes[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void peer_route_head(struct peer_server *s)
 {
+    if (routes_is_for_clients(path_of(s))) {
+        static const char why[] = "404 page not found: this is a peer port; "
+                                  "use a client URL of the member";
+        s->route = ROUTE_NONE;
+        net_log_rejected(conn_loop(s->conn), NET_FOR_PEERS,
+                         conn_remote(s->conn), why);
+        peer_server_text(s, 404, why, false);
+        return;
+    }
     char *path = path_of(s);
     char *query = strchr(path, '?');
     if (query) {

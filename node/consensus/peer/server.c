@@ -265,6 +265,13 @@ static void peer_server_on_data(void *ctx, struct slice data)
     if (!s->peers || s->stream || s->is_closing) {
         return;
     }
+    const char *why = s->has_input ? NULL : net_explain_not_http1(data);
+    s->has_input = true;
+    if (why) {
+        s->is_closing = true;
+        conn_reject(s->conn, NET_FOR_PEERS, why);
+        return;
+    }
     if (s->is_complete && !s->is_answered) {
         conn_pause(s->conn, true);
         buf_append_slice(&s->rest, data);

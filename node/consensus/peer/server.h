@@ -31,7 +31,8 @@ struct peer_server {
     bool keeps_alive;
     bool is_answered;
     bool is_complete; /* the request has been read completely */
-    bool is_reading;  /* read_requests() is running */
+    bool has_input;
+    bool is_reading; /* read_requests() is running */
     bool is_closing;
     uint64_t progress_ms; /* last time that bytes were sent or received */
     size_t discarded;     /* request body bytes read after the response */

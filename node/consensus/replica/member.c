@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/address.h"
 #include "base/crypto.h"
 #include "base/endian.h"
 #include "base/err.h"
@@ -138,17 +139,14 @@ void members_set_attributes(struct members *ms, uint64_t id, const char *name,
 
 bool member_has_urls(const struct member *m, char *const *urls, uint32_t count)
 {
-    bool same = m->peer_url_count == count;
-    for (uint32_t i = 0; same && i < count; i++) {
-        same = strcmp(m->peer_urls[i], urls[i]) == 0;
-    }
-    return same;
+    return address_urls_match(m->peer_urls, m->peer_url_count, urls, count,
+                              address_url_equal);
 }
 
 bool member_has_url(const struct member *m, const char *url)
 {
     for (uint32_t i = 0; i < m->peer_url_count; i++) {
-        if (strcmp(m->peer_urls[i], url) == 0) {
+        if (address_url_equal(m->peer_urls[i], url)) {
             return true;
         }
     }
@@ -235,10 +233,8 @@ static int parse_named(char *text, struct member *list, uint32_t *count,
 static bool share_url(const struct member *a, const struct member *b)
 {
     for (uint32_t i = 0; i < a->peer_url_count; i++) {
-        for (uint32_t j = 0; j < b->peer_url_count; j++) {
-            if (strcmp(a->peer_urls[i], b->peer_urls[j]) == 0) {
-                return true;
-            }
+        if (member_has_url(b, a->peer_urls[i])) {
+            return true;
         }
     }
     return false;

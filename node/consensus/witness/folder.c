@@ -177,7 +177,10 @@ static int folder_fill_claim(const struct folder_work *k, int fd,
     char *next = folder_file(k, version + 1);
     int number = folder_fill(k, fd);
     if (number == 0) {
-        number = access(next, F_OK) == 0 ? EBUSY : errno == ENOENT ? 0 : errno;
+        /* access(2) would ignore the capabilities of the process. */
+        number = stat(next, &(struct stat){0}) == 0 ? EBUSY
+                 : errno == ENOENT                  ? 0
+                                                    : errno;
     }
     free(next);
     return number;

@@ -8,12 +8,10 @@
 #include <stdlib.h>
 
 #include "base/err.h"
-#include "base/s3_place.h"
-#include "base/s3_sign.h"
-#include "base/s3_xml.h"
 #include "httpclient/httpclient.h"
 #include "internal.h"
 #include "net/net.h"
+#include "s3/s3.h"
 
 enum {
     S3_RESPONSE_BYTES_MAX = 64 << 10,
@@ -42,7 +40,6 @@ struct witness_s3 {
     struct s3_place place;
     char host[HTTPCLIENT_HOST_BYTES_MAX];
     enum witness_s3_etags etags;
-    struct buf form; /* of a request to STS */
     struct buf why;
 
     /* The request under way. */
@@ -80,8 +77,11 @@ static void witness_s3_on_response(void *ctx,
     bool is_busy = r->err == 0 &&
                    (r->status == 409 || r->status == 429 || r->status == 503);
     bool has_adapted =
-        r->err == 0 && s3_place_adapt(&s->place, r->status, r->body,
-                                      httpclient_header(r, "Date"));
+        r->err == 0 &&
+        s3_place_adapt(&s->place,
+                       &(struct s3_response){
+                           r->status, r->body, httpclient_header(r, "Date"),
+                           httpclient_header(r, "x-amz-bucket-region")});
     if ((!is_busy && !has_adapted) || s->repeats == S3_REPEATS_MAX) {
         s->handler(s, r);
         return;
@@ -101,15 +101,12 @@ static void witness_s3_send_signed(struct witness_s3 *s)
     httpclient_host(url, s->host);
     s3_sha256(s->body, sum);
     const struct s3_signed rq = {
-        .key = &s->place.credentials.key,
-        .region = s->place.region,
         .method = s->method,
         .host = s->host,
         .target = strchr(strstr(url, "://") + 3, '/'),
         .sha256 = sum,
-        .unix_s = s3_place_now(&s->place),
     };
-    size_t count = s3_sign(&rq, signature);
+    size_t count = s3_place_sign(&s->place, rq, signature);
     memcpy(headers, signature, count * sizeof *headers);
     headers[count] = s->condition;
     const struct httpclient_request request = {
@@ -132,7 +129,8 @@ static void witness_s3_send_signed(struct witness_s3 *s)
 static void witness_s3_on_key(void *ctx, const struct httpclient_response *r)
 {
     struct witness_s3 *s = ctx;
-    if (s3_credentials_take(&s->place.credentials, r->err ? 0 : r->status,
+    if (s3_credentials_take(&s->place.credentials, s3_place_now(&s->place),
+                            r->err ? 0 : r->status,
                             r->err ? slice_str(r->cause) : r->body,
                             &s->why) == 0) {
         witness_s3_send_signed(s);
@@ -144,20 +142,22 @@ static void witness_s3_on_key(void *ctx, const struct httpclient_response *r)
 static void witness_s3_attempt(void *ctx)
 {
     struct witness_s3 *s = ctx;
-    buf_reset(&s->form, 0);
+    const struct s3_key_request *asked = &s->place.credentials.request;
     buf_reset(&s->why, S3_WHY_MAX);
-    if (s3_credentials_renew(&s->place.credentials, &s->form, &s->why) != 0) {
-        s->handler(s, NULL);
-    } else if (s->form.size == 0) {
+    int err = s3_credentials_renew(&s->place.credentials,
+                                   s3_place_now(&s->place), &s->why);
+    if (err == 0) {
         witness_s3_send_signed(s);
+    } else if (err != ERR_AGAIN) {
+        s->handler(s, NULL);
     } else {
         const struct httpclient_request request = {
-            .method = "POST",
-            .url = s->place.credentials.sts_url,
-            .headers = (const char *const[]){S3_STS_CONTENT_TYPE, NULL},
-            .body = buf_slice(&s->form),
+            .method = asked->method,
+            .url = asked->url,
+            .headers = (const char *const[]){asked->header, NULL},
+            .body = buf_slice(&asked->body),
             .timeout_ms = WITNESS_TIMEOUT_MS / 2,
-            .response_bytes_max = S3_STS_BYTES_MAX,
+            .response_bytes_max = S3_KEY_BYTES_MAX,
             .done = witness_s3_on_key,
             .ctx = s,
         };
@@ -198,17 +198,21 @@ static const char *witness_s3_why(struct witness_s3 *s,
     if (r && r->err) {
         buf_append_str(&s->why, r->cause);
     } else if (r) {
+        const struct s3_error e = s3_error_parse(r->body);
         buf_printf(&s->why, "%s: ", s->host);
-        s3_append_error(&s->why, r->status, r->body);
+        s3_error_append(&s->why, r->status, &e);
+        s3_error_append_remedy(&s->why, r->status, &e);
     }
     return buf_text(&s->why);
 }
 
-/* A 404 is also the response to a bucket that does not exist. */
 static bool witness_s3_lacks_object(const struct httpclient_response *r)
 {
-    return witness_s3_status(r) == 404 &&
-           !slice_eq_str(s3_element(r->body, "Code"), "NoSuchBucket");
+    if (witness_s3_status(r) != 404) {
+        return false;
+    }
+    const struct s3_error e = s3_error_parse(r->body);
+    return s3_error_is_missing(r->status, &e);
 }
 
 /* ---- reading ---- */
@@ -242,8 +246,7 @@ static void witness_s3_on_created(struct witness_s3 *s,
 static void witness_s3_on_first_read(struct witness_s3 *s,
                                      const struct httpclient_response *r)
 {
-    if (witness_s3_status(r) == 403 &&
-        slice_eq_str(s3_element(r->body, "Code"), "AccessDenied")) {
+    if (witness_s3_status(r) == 403 && s3_error_is(r->body, "AccessDenied")) {
         witness_s3_send(s, "PUT", mem_strdup("If-None-Match: *"),
                         slice_of(NULL, 0), witness_s3_on_created);
     } else {
@@ -325,10 +328,14 @@ static void witness_s3_on_written(struct witness_s3 *s,
                                   const struct httpclient_response *r)
 {
     bool is_untried = s->etags == ETAGS_UNTRIED && s->seen.text[0] == '"';
+    /* A 409 that outlasts the retries, or a 404 for a new object, is reported
+     * as an error of the store, not as a concurrent write. */
+    bool has_lost_race = witness_s3_status(r) == 412 ||
+                         (witness_s3_lacks_object(r) && s->seen.text[0]);
     if (witness_s3_status(r) / 100 == 2) {
         s->etags = is_untried ? ETAGS_QUOTED : s->etags;
         witness_s3_probe(s);
-    } else if (!witness_s3_was_refused(r) || s->may_have_written) {
+    } else if (!has_lost_race || s->may_have_written) {
         s->done.replaced(s->done.ctx, ERR_IO, witness_s3_why(s, r));
     } else if (is_untried && r->status == 412) {
         witness_s3_get(s, witness_s3_on_compared);
@@ -359,7 +366,6 @@ static void witness_s3_close(struct witness_storage *base)
     timer_free(s->timer);
     s3_place_release(&s->place);
     buf_release(&s->bytes);
-    buf_release(&s->form);
     buf_release(&s->why);
     free(s->condition);
     free(s);
@@ -389,7 +395,6 @@ int witness_s3_open(struct loop *loop, const char *url,
         .client = httpclient_new(loop),
         .timer = timer_new(loop, witness_s3_attempt, s),
         .place = place,
-        .form = BUF_INIT(S3_STS_BYTES_MAX),
         .why = why,
         .bytes = BUF_INIT(WITNESS_STATE_BYTES_MAX),
     };

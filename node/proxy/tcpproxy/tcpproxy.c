@@ -288,7 +288,18 @@ static int tcpproxy_prepare(struct tcpproxy *p, struct pflag_set *set,
     return err;
 }
 
-int tcpproxy_main(int argc, char **argv)
+static bool tcpproxy_may_need_root(struct pflag_set *set, const char *listen)
+{
+    struct endpoint e;
+    return pflag_text(set, "trusted-ca-file")[0] ||
+           strstr(pflag_text(set, "endpoints"), "unix") ||
+           (endpoint_parse(slice_str(listen), &e) == 0 &&
+            net_address_may_need_root(&e.address));
+}
+
+int tcpproxy_main(int argc, char **argv,
+                  void (*step_down)(const char *data_dir, const char *wal_dir,
+                                    bool may_need_root))
 {
     struct pflag_set set;
     struct tcpproxy p = {0};
@@ -296,6 +307,7 @@ int tcpproxy_main(int argc, char **argv)
     pflag_init(&set);
     if (pflag_command_parse(&command, argc, argv, &set, &status)) {
         const char *listen = pflag_text(&set, "listen-addr");
+        step_down(NULL, NULL, tcpproxy_may_need_root(&set, listen));
         status = tcpproxy_prepare(&p, &set, listen) == 0
                      ? tcpproxy_run(&p, listen)
                      : 1;

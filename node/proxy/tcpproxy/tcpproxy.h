@@ -7,8 +7,13 @@
 #ifndef TCPPROXY_TCPPROXY_H
 #define TCPPROXY_TCPPROXY_H
 
+#include <stdbool.h>
+
 /* argv[0] is "gateway". Runs until it is told to stop, and returns the exit
- * status. */
-int tcpproxy_main(int argc, char **argv);
+ * status. It calls `step_down`, which drops privileges, once the flags are
+ * read. */
+int tcpproxy_main(int argc, char **argv,
+                  void (*step_down)(const char *data_dir, const char *wal_dir,
+                                    bool may_need_root));
 
 #endif

@@ -5,6 +5,7 @@
 #include <ctype.h>
 
 #include "base/err.h"
+#include "base/log.h"
 #include "base/text.h"
 #include "internal.h"
 
@@ -60,18 +61,25 @@ static int config_compaction_parse(const char *text, bool periodic,
 int config_compaction(struct config *c, struct buf *why)
 {
     const char *mode = c->auto_compaction_mode;
+    const char *retention = c->auto_compaction_retention;
     bool periodic = strcmp(mode, "periodic") == 0;
-    if (mode[0] == '\0') {
-        buf_append_str(why, "undefined auto-compaction-mode");
-        return ERR_INVALID;
+    /* Templates pass empty values, with which etcd 3.4 and 3.5 do not compact.
+     */
+    if (mode[0] == '\0' && retention[0] && strcmp(retention, "0") != 0) {
+        log_warn("--auto-compaction-retention has no effect, because "
+                 "--auto-compaction-mode is empty");
+    }
+    if (mode[0] == '\0' || retention[0] == '\0') {
+        c->compact_period_ms = 0;
+        c->compact_revisions = 0;
+        return 0;
     }
     if (!periodic && strcmp(mode, "revision") != 0) {
         buf_printf(why, "unknown auto-compaction-mode \"%s\"", mode);
         return ERR_INVALID;
     }
     int64_t value;
-    int err = config_compaction_parse(c->auto_compaction_retention, periodic,
-                                      &value, why);
+    int err = config_compaction_parse(retention, periodic, &value, why);
     if (err) {
         return err;
     }

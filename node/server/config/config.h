@@ -13,7 +13,7 @@
 
 enum {
     CONFIG_URLS_MAX = 16,
-    CONFIG_FLAGS_MAX = 160,
+    CONFIG_FLAGS_MAX = 200,
     CONFIG_WHY_MAX = 4 << 20, /* an error text may quote a value of 1 MiB */
     CONFIG_SNAPSHOT_COUNT = 10000,
     CONFIG_PRIORITY_MAX = 1000,
@@ -28,6 +28,7 @@ enum {
 };
 
 struct flag;
+struct url;
 
 struct url_list {
     char *text; /* as given */
@@ -71,9 +72,11 @@ struct config {
     bool initial_election_tick_advance;
     struct url_list listen_peer_urls;
     struct url_list listen_client_urls;
+    uint64_t published_client_port; /* 0: none */
     /* empty: listen_client_urls serve HTTP, too */
     struct url_list listen_client_http_urls;
     int64_t quota_backend_bytes;
+    bool quota_given;
     uint64_t max_txn_ops;
     uint64_t max_request_bytes;
     uint64_t max_write_work_bytes; /* 0: derived from the memory */
@@ -111,6 +114,8 @@ struct config {
     char *discovery_password;
     bool discovery_insecure_transport;
     bool discovery_skips_verify;
+    char *discovery_v2; /* only a bootstrap rejects it, as etcd reads it only
+                           then */
     char *discovery_srv;
     char *discovery_srv_name;
     bool pre_vote;
@@ -139,6 +144,10 @@ struct config {
     uint64_t compact_period_ms;
     int64_t compact_revisions;
     uint32_t gates;
+    /* config_verify() adds the gates of old flags to `gates`, except for those
+     * that
+     * --feature-gates names. */
+    uint32_t old_gates, named_gates;
     int64_t corrupt_check_time_ns; /* 0: never */
     int64_t compact_hash_check_time_ns;
     int64_t max_learners;
@@ -152,6 +161,7 @@ struct config {
     bool unsafe_no_fsync;
     bool version;
     char *config_file;
+    char *v2_proxy; /* "on" and "readonly" are rejected */
     /* Target of flags that are parsed, but have no effect (FLAG_WARNS). */
     char *ignored_text;
     uint64_t ignored_uint;
@@ -162,6 +172,8 @@ struct config {
     uint8_t origins[CONFIG_FLAGS_MAX];
     bool listen_client_given; /* by a flag or variable */
     bool advertise_client_given;
+    bool has_file;         /* the settings are those of a configuration file */
+    bool has_log_file;     /* --log-outputs names a file */
     char *shown_arguments; /* the command line as JSON, without secrets */
 };
 
@@ -206,6 +218,13 @@ const char *config_default(const char *flag);
 /* Checks --initial-cluster and replaces it by its normal form, which must be
  * the same on all members: name=url, without white space. ERR_INVALID. */
 int config_check_cluster(struct config *c, struct buf *why);
+
+/* As url_parse(), but "http://:2379" stands for all addresses. */
+int config_parse_listen_url(const char *text, struct url *ret);
+
+/* Whether a setting names a file outside the data directory, or a privileged
+ * port. */
+bool config_may_need_root(const struct config *c);
 
 /* Appends the enabled feature gates as "A=true,B=true". */
 void config_gates_text(uint32_t gates, struct buf *out);

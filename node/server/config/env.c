@@ -94,6 +94,7 @@ static int config_env_read_variable(struct config *c, const char *entry,
     } else {
         char *value = config_env_unquote(name, eq + 1);
         err = config_env_use(c, f, name, value, why);
+        err = err && flag_forgive(f, name, why) ? 0 : err;
         free(value);
     }
     free(name);

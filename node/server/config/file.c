@@ -108,7 +108,7 @@ static bool config_file_takes_list(const struct flag *f)
         "host-whitelist",       "client-cert-allowed-hostname",
         "peer-cert-allowed-cn", "peer-cert-allowed-hostname",
         "discovery-endpoints",  "audit-log-methods",
-        "audit-log-prefix",
+        "audit-log-prefix",     "log-output",
     };
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         if (strcmp(names[i], f->name) == 0) {
@@ -214,8 +214,11 @@ static int config_file_read_value(struct config *c, yaml_document_t *doc,
             err = ERR_INVALID;
         } else if (!config_file_keeps_default(f, value)) {
             err = config_file_set_one(c, f, key, value, why);
-            c->origins[f - flag_table] = CONFIG_FROM_FILE;
+            if (err == 0) {
+                c->origins[f - flag_table] = CONFIG_FROM_FILE;
+            }
         }
+        err = err && flag_forgive(f, name, why) ? 0 : err;
         free(value);
     }
     free(name);

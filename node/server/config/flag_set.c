@@ -1,7 +1,9 @@
 /* Parses the text of a flag's value into its field. */
 #include <stdlib.h>
 
+#include "base/amount.h"
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "internal.h"
@@ -69,6 +71,25 @@ static int set_int(int64_t *to, const char *value, uint64_t zero,
     return 0;
 }
 
+static int flag_set_size(int64_t *to, const char *value, uint64_t zero,
+                         struct buf *why)
+{
+    int64_t bytes;
+    if (text_parse_i64(value, 0, &bytes) != ERR_INVALID) {
+        return set_int(to, value, zero, why);
+    }
+    int err = amount_parse_size(value, &bytes);
+    if (err || bytes == AMOUNT_NO_LIMIT) {
+        buf_append_str(
+            why, err == ERR_TOO_LARGE
+                     ? "value out of range"
+                     : "parse error: write bytes, or a size such as 8GiB");
+        return ERR_INVALID;
+    }
+    *to = bytes;
+    return 0;
+}
+
 static int set_duration(int64_t *to, const char *value, uint64_t zero,
                         struct buf *why)
 {
@@ -103,9 +124,52 @@ static int config_flag_set_urls(struct url_list *to, const char *value,
     return err;
 }
 
+const struct flag *flag_successor(const struct flag *f)
+{
+    return flag_find(f->successor, strlen(f->successor));
+}
+
+/* The new name takes precedence, whichever is read first. Gates add up. */
+static int flag_set_renamed(struct config *c, const struct flag *old,
+                            const char *value, struct buf *why)
+{
+    const struct flag *f = flag_successor(old);
+    if (old->implies) {
+        bool is_on = false;
+        int err = set_bool(&is_on, value, why);
+        if (err || !is_on) {
+            return err;
+        }
+        value = old->implies;
+    }
+    if (f->type == FLAG_GATES) {
+        uint32_t gate = 0, named;
+        int err = config_gates_parse(value, &gate, &named, why);
+        c->old_gates |= gate;
+        return err;
+    }
+    return c->origins[f - flag_table] == CONFIG_FROM_DEFAULT
+               ? flag_set(c, f, value, why)
+               : 0;
+}
+
+bool flag_forgive(const struct flag *f, const char *name, struct buf *why)
+{
+    bool is_old = f->use != FLAG_WORKS;
+    if (is_old) {
+        log_warn("ignored an obsolete setting with an invalid value",
+                 LOG_STR("name", name), LOG_STR("error", buf_text(why)));
+        buf_reset(why, why->max);
+    }
+    return is_old;
+}
+
 int flag_set(struct config *c, const struct flag *f, const char *value,
              struct buf *why)
 {
+    if (f->use == FLAG_RENAMED) {
+        return flag_set_renamed(c, f, value, why);
+    }
     void *field = (char *)c + f->offset;
     switch (f->type) {
     case FLAG_BOOL:
@@ -116,6 +180,8 @@ int flag_set(struct config *c, const struct flag *f, const char *value,
         return set_uint(field, value, UINT32_MAX, f->zero_means, why);
     case FLAG_INT:
         return set_int(field, value, f->zero_means, why);
+    case FLAG_SIZE:
+        return flag_set_size(field, value, f->zero_means, why);
     case FLAG_DURATION:
         return set_duration(field, value, f->zero_means, why);
     case FLAG_URLS:
@@ -129,7 +195,7 @@ int flag_set(struct config *c, const struct flag *f, const char *value,
         set_string(field, value);
         return 0;
     case FLAG_GATES:
-        return config_gates_parse(value, field, why);
+        return config_gates_parse(value, field, &c->named_gates, why);
     case FLAG_STRING:
         set_string(field, value);
         return 0;

@@ -4,6 +4,18 @@
 #include "internal.h"
 
 #define AT(field) offsetof(struct config, field)
+#define RENAMED(old, kind, new)                                        \
+    {                                                                  \
+        old, "", "use --" new, 0, kind, FLAG_RENAMED, .successor = new \
+    }
+#define EXPERIMENTAL(name, kind) RENAMED("experimental-" name, kind, name)
+#define SWITCH(old, new, value)                                      \
+    {                                                                \
+        old, "", "use --" new "=" value, 0, FLAG_BOOL, FLAG_RENAMED, \
+            .successor = new, .implies = value                       \
+    }
+#define GATE(old, gate) \
+    SWITCH("experimental-" old, "feature-gates", gate "=true")
 
 const struct flag flag_table[] = {
     {"name", "default", "name of this member, unique in its cluster", AT(name),
@@ -48,7 +60,7 @@ const struct flag flag_table[] = {
     {"initial-election-tick-advance", "true",
      "shorten the wait for the first election after a start",
      AT(initial_election_tick_advance), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_RAFT},
-    {"listen-peer-urls", "http://localhost:2380",
+    {"listen-peer-urls", CONFIG_PEER_URL,
      "URLs on which the member listens for other members", AT(listen_peer_urls),
      FLAG_URLS, FLAG_WORKS, 0, FLAGS_LISTEN},
     {"listen-client-urls", "http://localhost:2379",
@@ -65,8 +77,9 @@ const struct flag flag_table[] = {
     {"memory-mlock", "false", "mlock the db mmap", AT(ignored_bool), FLAG_BOOL,
      FLAG_WARNS, 0},
     {"quota-backend-bytes", "0",
-     "size of the store above which writes are refused; 0: 2 GiB",
-     AT(quota_backend_bytes), FLAG_INT, FLAG_WORKS, 2147483648u, FLAGS_LIMITS},
+     "size of the store above which writes are rejected, in bytes or as in "
+     "8GiB; 0: 2 GiB",
+     AT(quota_backend_bytes), FLAG_SIZE, FLAG_WORKS, 2147483648u, FLAGS_LIMITS},
     {"backend-bbolt-freelist-type", "", "bbolt freelist data structure",
      AT(ignored_text), FLAG_STRING, FLAG_WARNS, 0},
     {"backend-batch-interval", "0", "max time before backend commit",
@@ -115,8 +128,9 @@ const struct flag flag_table[] = {
      "features to switch, as NAME=true,...: InitialCorruptCheck, "
      "CompactHashCheck, LeaseCheckpoint, LeaseCheckpointPersist",
      AT(gates), FLAG_GATES, FLAG_WORKS, 0, FLAGS_STORE},
-    {"initial-advertise-peer-urls", "http://localhost:2380",
-     "URLs at which the other members reach this one",
+    {"initial-advertise-peer-urls", CONFIG_PEER_URL,
+     "URLs at which the other members reach this one; with a listener on "
+     "0.0.0.0 the default is the address of the default route",
      AT(initial_advertise_peer_urls), FLAG_URLS, FLAG_WORKS, 0, FLAGS_CLUSTER},
     {"initial-cluster", "", "the first members, as NAME=PEER-URL,NAME=PEER-URL",
      AT(initial_cluster), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
@@ -130,6 +144,10 @@ const struct flag flag_table[] = {
     {"advertise-client-urls", "http://localhost:2379",
      "URLs at which clients reach this member", AT(advertise_client_urls),
      FLAG_URLS, FLAG_WORKS, 0, FLAGS_CLUSTER},
+    {"published-client-port", "0",
+     "port of a container's host that leads to this member; cofrectl uses it "
+     "where the advertised name does not resolve",
+     AT(published_client_port), FLAG_UINT, FLAG_WORKS, 0, FLAGS_CLUSTER},
     {"discovery-token", "",
      "name of the cluster in the store of --discovery-endpoints",
      AT(discovery_token), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
@@ -272,11 +290,11 @@ const struct flag flag_table[] = {
     {"listen-metrics-urls", "",
      "additional URLs that serve only metrics and health",
      AT(listen_metrics_urls), FLAG_URLS, FLAG_WORKS, 0, FLAGS_LISTEN},
-    {"logger", "zap", "only zap is accepted", AT(logger), FLAG_STRING,
-     FLAG_WORKS, 0, FLAGS_LOG},
+    {"logger", "zap", "zap; capnslog is accepted, and logs like zap",
+     AT(logger), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LOG},
     {"log-outputs", "default",
-     "where the log is written: stderr, which is the default, stdout or files; "
-     "a list",
+     "where the log is written: stderr, which is the default, stdout, "
+     "systemd/journal or files; a list",
      AT(log_outputs), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LOG},
     {"log-level", "info",
      "debug, info, warn, error, panic or fatal; debug:raft,peer gives the "
@@ -372,6 +390,73 @@ const struct flag flag_table[] = {
      AT(config_file), FLAG_STRING, FLAG_WORKS, 0, FLAGS_MEMBER},
     {"version", "false", "print the version", AT(version), FLAG_BOOL,
      FLAG_WORKS, 0, FLAGS_MEMBER},
+
+    /* Names of etcd 3.4 to 3.6. */
+    EXPERIMENTAL("backend-bbolt-freelist-type", FLAG_STRING),
+    EXPERIMENTAL("bootstrap-defrag-threshold-megabytes", FLAG_UINT),
+    EXPERIMENTAL("compact-hash-check-time", FLAG_DURATION),
+    EXPERIMENTAL("compaction-batch-limit", FLAG_INT),
+    EXPERIMENTAL("compaction-sleep-interval", FLAG_DURATION),
+    EXPERIMENTAL("corrupt-check-time", FLAG_DURATION),
+    EXPERIMENTAL("distributed-tracing-address", FLAG_STRING),
+    EXPERIMENTAL("distributed-tracing-instance-id", FLAG_STRING),
+    EXPERIMENTAL("distributed-tracing-sampling-rate", FLAG_INT),
+    EXPERIMENTAL("distributed-tracing-service-name", FLAG_STRING),
+    EXPERIMENTAL("downgrade-check-time", FLAG_DURATION),
+    EXPERIMENTAL("enable-distributed-tracing", FLAG_BOOL),
+    EXPERIMENTAL("max-learners", FLAG_INT),
+    EXPERIMENTAL("memory-mlock", FLAG_BOOL),
+    EXPERIMENTAL("peer-skip-client-san-verification", FLAG_BOOL),
+    EXPERIMENTAL("snapshot-catchup-entries", FLAG_UINT),
+    EXPERIMENTAL("warning-apply-duration", FLAG_DURATION),
+    EXPERIMENTAL("warning-unary-request-duration", FLAG_DURATION),
+    EXPERIMENTAL("watch-progress-notify-interval", FLAG_DURATION),
+    RENAMED("experimental-snapshot-catch-up-entries", FLAG_UINT,
+            "snapshot-catchup-entries"),
+    RENAMED("log-output", FLAG_STRING, "log-outputs"),
+    SWITCH("debug", "log-level", "debug"),
+    GATE("compact-hash-check-enabled", "CompactHashCheck"),
+    GATE("enable-lease-checkpoint", "LeaseCheckpoint"),
+    GATE("enable-lease-checkpoint-persist", "LeaseCheckpointPersist"),
+    GATE("initial-corrupt-check", "InitialCorruptCheck"),
+
+    /* Flags of etcd 3.4 to 3.6 without a successor that has an effect. */
+    {"experimental-stop-grpc-service-on-defrag", "false",
+     "report NOT_SERVING during a defragmentation", AT(ignored_bool), FLAG_BOOL,
+     FLAG_WARNS},
+    {"experimental-txn-mode-write-with-shared-buffer", "true",
+     "share a read buffer with write transactions", AT(ignored_bool), FLAG_BOOL,
+     FLAG_WARNS},
+    {"log-package-levels", "", "log levels of etcd's packages; see --log-level",
+     AT(ignored_text), FLAG_STRING, FLAG_WARNS},
+    {"next-cluster-version-compatible", "false",
+     "let etcd 3.4 join a cluster of 3.5", AT(ignored_bool), FLAG_BOOL,
+     FLAG_WARNS},
+    {"enable-v2", "false", "serve the v2 API", AT(ignored_bool), FLAG_BOOL,
+     FLAG_WARNS},
+    {"experimental-enable-v2v3", "",
+     "serve the v2 API from keys with this prefix", AT(ignored_text),
+     FLAG_STRING, FLAG_WARNS},
+    {"discovery", "",
+     "URL of the v2 discovery service; a member without data rejects it",
+     AT(discovery_v2), FLAG_STRING, FLAG_WARNS},
+    {"discovery-proxy", "", "HTTP proxy for --discovery", AT(ignored_text),
+     FLAG_STRING, FLAG_WARNS},
+    {"proxy", "off",
+     "run as a proxy for the v2 API; on and readonly are rejected",
+     AT(v2_proxy), FLAG_STRING, FLAG_WARNS},
+    {"proxy-failure-wait", "5000", "milliseconds, for --proxy",
+     AT(ignored_uint), FLAG_UINT, FLAG_WARNS},
+    {"proxy-refresh-interval", "30000", "milliseconds, for --proxy",
+     AT(ignored_uint), FLAG_UINT, FLAG_WARNS},
+    {"proxy-dial-timeout", "1000", "milliseconds, for --proxy",
+     AT(ignored_uint), FLAG_UINT, FLAG_WARNS},
+    {"proxy-write-timeout", "5000", "milliseconds, for --proxy",
+     AT(ignored_uint), FLAG_UINT, FLAG_WARNS},
+    {"proxy-read-timeout", "0", "milliseconds, for --proxy", AT(ignored_uint),
+     FLAG_UINT, FLAG_WARNS},
 };
 
 const size_t flag_count = sizeof flag_table / sizeof *flag_table;
+_Static_assert(sizeof flag_table / sizeof *flag_table <= CONFIG_FLAGS_MAX,
+               "config.origins has an element for each flag");

@@ -68,6 +68,7 @@ void flag_print_help(int fd)
     for (int group = 0; group < FLAGS_GROUPS; group++) {
         print_flags(fd, titles[group], FLAG_WORKS, (enum flag_group)group);
     }
+    print_flags(fd, "Old names, which work and log a warning", FLAG_RENAMED, 0);
     print_flags(fd, "Flags of etcd that have no effect, and log a warning",
                 FLAG_WARNS, 0);
 }

@@ -10,11 +10,7 @@
 #include "internal.h"
 
 enum stage { ALPHA, BETA };
-enum use {
-    WORKS,
-    NO_EFFECT,
-    NOT_BUILT,
-};
+enum use { WORKS, NO_EFFECT };
 
 static const struct {
     const char *name;
@@ -30,7 +26,7 @@ static const struct {
     {"LeaseCheckpoint", GATE_LEASE_CHECKPOINT, ALPHA, WORKS},
     /* Applied checkpoints are always persistent. */
     {"LeaseCheckpointPersist", GATE_LEASE_CHECKPOINT_PERSIST, ALPHA, WORKS},
-    {"SetMemberLocalAddr", 1 << 6, ALPHA, NOT_BUILT},
+    {"SetMemberLocalAddr", 1 << 6, ALPHA, NO_EFFECT},
     {"FastLeaseKeepAlive", 1 << 7, BETA, NO_EFFECT},
     {"PriorityRequest", 1 << 8, ALPHA, NO_EFFECT},
 };
@@ -119,7 +115,8 @@ static int config_gates_set_one(struct settings *s, const char *from,
     return 0;
 }
 
-int config_gates_parse(const char *text, uint32_t *ret_gates, struct buf *why)
+int config_gates_parse(const char *text, uint32_t *ret_gates,
+                       uint32_t *ret_named, struct buf *why)
 {
     struct settings s = {0};
     while (*text) {
@@ -133,6 +130,7 @@ int config_gates_parse(const char *text, uint32_t *ret_gates, struct buf *why)
         }
         text = *end ? end + 1 : end;
     }
+    *ret_named = s.named;
     *ret_gates = s.on | (s.stage_on & ~s.named);
     return 0;
 }
@@ -198,12 +196,9 @@ int config_gates_verify(const struct config *c, struct buf *why)
                  "restarts here, LeaseCheckpointPersist or not");
     }
     for (size_t i = 0; i < GATE_COUNT; i++) {
-        if ((c->gates & gates[i].bit) && gates[i].use == NOT_BUILT) {
-            buf_printf(why,
-                       "the feature gate %s is not built into this version "
-                       "of cofre yet; remove it",
-                       gates[i].name);
-            return ERR_UNSUPPORTED;
+        if ((c->gates & gates[i].bit) && gates[i].use == NO_EFFECT) {
+            log_warn("this feature gate has no effect in cofre",
+                     LOG_STR("feature-gate", gates[i].name));
         }
     }
     return 0;

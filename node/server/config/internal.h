@@ -4,6 +4,8 @@
 
 #include "config.h"
 
+#define CONFIG_PEER_URL "http://localhost:2380"
+
 /* Where a flag's value came from. */
 enum config_origin {
     CONFIG_FROM_DEFAULT,
@@ -17,6 +19,7 @@ enum flag_type {
     FLAG_UINT,
     FLAG_UINT32,
     FLAG_INT,
+    FLAG_SIZE, /* a FLAG_INT that may have a unit, as in 8GiB */
     FLAG_DURATION,
     FLAG_STRING,
     FLAG_STATE, /* new, existing, auto */
@@ -26,7 +29,8 @@ enum flag_type {
 
 enum flag_use {
     FLAG_WORKS,
-    FLAG_WARNS, /* parsed, but has no effect; one warning */
+    FLAG_WARNS,   /* parsed, but has no effect; one warning */
+    FLAG_RENAMED, /* an older name, which sets its successor; one warning */
 };
 
 /* Groups of flags, in the order of --help. */
@@ -54,12 +58,18 @@ struct flag {
     uint64_t zero_means; /* value stored for 0; 0: no replacement */
     enum flag_group group;
     bool is_secret; /* see flag_shown_value() */
+    /* Only for FLAG_RENAMED. With `implies`, the old flag is a switch that
+     * gives its successor this value. */
+    const char *successor;
+    const char *implies;
 };
 
 extern const struct flag flag_table[];
 extern const size_t flag_count;
 
 const struct flag *flag_find(const char *name, size_t size);
+/* `f` is FLAG_RENAMED. */
+const struct flag *flag_successor(const struct flag *f);
 /* Parses `value` into the flag's field. ERR_INVALID, with the text of Go's
  * parser in `why`. */
 int flag_set(struct config *c, const struct flag *f, const char *value,
@@ -95,6 +105,10 @@ int config_read_file(struct config *c, const char *path, struct buf *why);
 bool config_yaml_is_null(const char *text);
 char *config_yaml_value(const char *text, enum flag_type type);
 
+/* Handles the error of a variable or a key in the file. True: it has become a
+ * warning, because etcd 3.7 ignores most of the names that are obsolete. */
+bool flag_forgive(const struct flag *f, const char *name, struct buf *why);
+
 /* Reads the ETCD_* variables. A variable whose flag is set, too, ends the
  * process. ERR_INVALID, with the reason in `why`. */
 int config_read_environment(struct config *c, struct buf *why);
@@ -104,10 +118,14 @@ char *config_file_variable(void);
 
 /* Sets level, format and outputs of the log. ERR_*, with the reason in `why`.
  */
-int config_open_log(const struct config *c, struct buf *why);
+int config_open_log(struct config *c, struct buf *why);
 
 /* Changes default URLs to https:// if TLS is configured. */
 void config_secure_defaults(struct config *c);
+
+/* A member that listens for peers on 0.0.0.0 and advertises nothing gets the
+ * address of the default route, as in etcd. */
+void config_default_host(struct config *c);
 
 /* Checks the TLS versions, and that a certificate is configured for https URLs.
  */
@@ -122,9 +140,9 @@ int config_verify(struct config *c, struct buf *why);
 int config_compaction(struct config *c, struct buf *why);
 
 /* Parses "A=true,B=false". ERR_INVALID, with the reason in `why`. */
-int config_gates_parse(const char *text, uint32_t *ret_gates, struct buf *why);
-/* ERR_INVALID: a gate requires another one; ERR_UNSUPPORTED: a gate is not
- * implemented. */
+int config_gates_parse(const char *text, uint32_t *ret_gates,
+                       uint32_t *ret_named, struct buf *why);
+/* ERR_INVALID: a gate requires another one. */
 int config_gates_verify(const struct config *c, struct buf *why);
 
 /* Parses and checks a comma-separated list of URLs; sorts it and removes

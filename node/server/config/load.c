@@ -34,7 +34,9 @@ void config_set_defaults(struct config *c)
 {
     struct buf why = BUF_INIT(CONFIG_WHY_MAX);
     for (size_t i = 0; i < flag_count; i++) {
-        flag_set(c, &flag_table[i], flag_table[i].fallback, &why);
+        if (flag_table[i].use != FLAG_RENAMED) {
+            flag_set(c, &flag_table[i], flag_table[i].fallback, &why);
+        }
         if (flag_table[i].type == FLAG_URLS) {
             struct url_list *l = (void *)((char *)c + flag_table[i].offset);
             l->is_default = true;
@@ -47,6 +49,9 @@ void config_release(struct config *c)
 {
     for (size_t i = 0; i < flag_count; i++) {
         void *field = (char *)c + flag_table[i].offset;
+        if (flag_table[i].use == FLAG_RENAMED) {
+            continue;
+        }
         if (flag_table[i].type == FLAG_URLS) {
             url_list_release(field);
         } else if (flag_table[i].type == FLAG_STRING ||
@@ -152,33 +157,41 @@ static int config_load_parse_arguments(struct config *c, int argc, char **argv,
     return 0;
 }
 
-/* etcd's texts, because users' scripts look for them. */
+/* The first two are etcd's texts, because users' scripts look for them. */
 static const char *const deprecations[][2] = {
     {"max-snapshots",
      "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8."},
     {"v2-deprecation",
      "--v2-deprecation is deprecated and scheduled for removal in v3.8. The "
      "default value is enforced, ignoring user input."},
+    {"enable-v2", "--enable-v2 has no effect: cofre serves only the v3 API"},
+    {"experimental-enable-v2v3",
+     "--experimental-enable-v2v3 has no effect: cofre serves only the v3 API"},
 };
 
-static void config_load_warn_ignored(const struct config *c)
+/* The caller frees the text. */
+static char *config_load_warning(const struct flag *f)
+{
+    if (f->use == FLAG_RENAMED && flag_successor(f)->use == FLAG_WORKS) {
+        return mem_printf("--%s is an old name; %s", f->name, f->help);
+    }
+    for (size_t i = 0; i < sizeof deprecations / sizeof *deprecations; i++) {
+        if (strcmp(f->name, deprecations[i][0]) == 0) {
+            return mem_strdup(deprecations[i][1]);
+        }
+    }
+    return mem_printf("--%s has no effect in cofre", f->name);
+}
+
+static void config_load_warn(const struct config *c)
 {
     for (size_t i = 0; i < flag_count; i++) {
-        const struct flag *f = &flag_table[i];
-        if (f->use != FLAG_WARNS || c->origins[i] == CONFIG_FROM_DEFAULT) {
-            continue;
+        if (flag_table[i].use != FLAG_WORKS &&
+            c->origins[i] != CONFIG_FROM_DEFAULT) {
+            char *text = config_load_warning(&flag_table[i]);
+            log_warn(text);
+            free(text);
         }
-        char *text = NULL;
-        for (size_t k = 0; k < 2; k++) {
-            if (strcmp(f->name, deprecations[k][0]) == 0) {
-                text = mem_strdup(deprecations[k][1]);
-            }
-        }
-        if (text == NULL) {
-            text = mem_printf("--%s has no effect in cofre", f->name);
-        }
-        log_warn(text);
-        free(text);
     }
 }
 
@@ -196,6 +209,8 @@ static void config_load_note_origins(struct config *c)
         listen != CONFIG_FROM_DEFAULT && listen != CONFIG_FROM_FILE;
     c->advertise_client_given =
         config_load_origin(c, "advertise-client-urls") != CONFIG_FROM_DEFAULT;
+    c->quota_given =
+        config_load_origin(c, "quota-backend-bytes") != CONFIG_FROM_DEFAULT;
     c->timing_given =
         config_load_origin(c, "heartbeat-interval") != CONFIG_FROM_DEFAULT ||
         config_load_origin(c, "election-timeout") != CONFIG_FROM_DEFAULT;
@@ -243,7 +258,7 @@ static int config_load_read_sources(struct config *c, struct buf *why)
         return config_read_environment(c, why);
     }
     config_release(c);
-    *c = (struct config){0};
+    *c = (struct config){.has_file = true};
     config_set_defaults(c);
     int err = config_read_file(c, path, why);
     free(path);
@@ -286,7 +301,7 @@ enum config_action config_load(int argc, char **argv, struct config *c,
         err = config_verify(c, &why);
     }
     if (err == 0) {
-        config_load_warn_ignored(c);
+        config_load_warn(c);
         config_load_derive(c);
     } else {
         char *shown = config_without_logins(buf_text(&why));

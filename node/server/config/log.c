@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/journal.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "internal.h"
@@ -16,6 +17,14 @@ struct output_names {
     const char *items[LOG_OUTPUTS_MAX];
     int count;
 };
+
+static const char journal[] = "systemd/journal";
+
+static bool config_log_is_file(const char *name)
+{
+    return strcmp(name, "default") != 0 && strcmp(name, "stderr") != 0 &&
+           strcmp(name, "stdout") != 0 && strcmp(name, journal) != 0;
+}
 
 static void config_log_append(void *file, struct slice line)
 {
@@ -63,11 +72,15 @@ static int config_log_open_output(const char *name, bool is_only,
         ret->fd = STDOUT_FILENO;
         return 0;
     }
-    if (strcmp(name, "systemd/journal") == 0) {
-        buf_append_str(why, "--log-outputs=systemd/journal is not built into "
-                            "this version of cofre yet; under systemd, stderr "
-                            "goes to the journal");
-        return ERR_UNSUPPORTED;
+    if (strcmp(name, journal) == 0) {
+        int number = journal_open(ret);
+        if (number) {
+            log_warn("the journal is not available; logging to standard error "
+                     "until it is",
+                     LOG_STR("path", JOURNAL_SOCKET),
+                     LOG_STR("error", strerror(number)));
+        }
+        return 0;
     }
     int number = config_log_open_file(name, rules, ret);
     if (number) {
@@ -120,9 +133,7 @@ static int config_log_read_rotation(const struct config *c,
         return 0;
     }
     for (int i = 0; i < n->count; i++) {
-        const char *name = n->items[i];
-        files += strcmp(name, "default") != 0 && strcmp(name, "stderr") != 0 &&
-                 strcmp(name, "stdout") != 0;
+        files += config_log_is_file(n->items[i]);
     }
     if (files > 1 || (files == 0 && n->count <= 1)) {
         buf_append_str(why, "--log-outputs requires a single file path when "
@@ -151,50 +162,15 @@ static int config_log_open_outputs(const struct config *c,
     return err;
 }
 
-/* "debug", or "debug:raft,mvcc" for the level of these components alone. `text`
- * is changed; the names point into it. */
-static int config_log_read_level(char *text, enum log_level *ret_level,
-                                 struct output_names *ret_components,
-                                 struct buf *why)
-{
-    char *components = strchr(text, ':');
-    *ret_level = LOG_LEVEL_INFO;
-    *ret_components = (struct output_names){0};
-    if (components) {
-        *components++ = '\0';
-    }
-    if (text[0] && log_level_parse(text, ret_level) != 0) {
-        buf_printf(why, "unrecognized level: \"%s\"", text);
-        return ERR_INVALID;
-    }
-    return components ? config_log_split(components, ret_components, why) : 0;
-}
-
 static int config_log_set_level(const struct config *c, struct buf *why)
 {
-    enum log_level level;
-    struct output_names components;
-    char *text = mem_strdup(c->log_level);
-    int err = config_log_read_level(text, &level, &components, why);
-    if (err == 0) {
-        log_setup(components.count ? LOG_LEVEL_INFO : level,
-                  strcmp(c->log_format, "console") == 0 ? LOG_CONSOLE
-                                                        : LOG_JSON,
-                  STDERR_FILENO);
-    }
-    if (err == 0 && components.count &&
-        log_set_components(components.items, components.count, level) != 0) {
-        buf_printf(why,
-                   "--log-level=%s names something that is no component; there "
-                   "are: %s",
-                   c->log_level, log_components);
-        err = ERR_INVALID;
-    }
-    free(text);
-    return err;
+    log_setup(LOG_LEVEL_INFO,
+              strcmp(c->log_format, "console") == 0 ? LOG_CONSOLE : LOG_JSON,
+              STDERR_FILENO);
+    return log_set_level(c->log_level, why);
 }
 
-int config_open_log(const struct config *c, struct buf *why)
+int config_open_log(struct config *c, struct buf *why)
 {
     char *list = mem_strdup(c->log_outputs);
     struct log_output outputs[LOG_OUTPUTS_MAX] = {{0}};
@@ -204,6 +180,9 @@ int config_open_log(const struct config *c, struct buf *why)
     err = err ? err : config_log_set_level(c, why);
     if (err == 0 && output_names.count) {
         log_set_outputs(outputs, output_names.count);
+    }
+    for (int i = 0; i < output_names.count; i++) {
+        c->has_log_file |= config_log_is_file(output_names.items[i]);
     }
     free(list);
     return err;

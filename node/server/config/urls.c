@@ -108,6 +108,18 @@ static void config_urls_unique(struct url_list *l)
     l->count = kept;
 }
 
+int config_parse_listen_url(const char *text, struct url *ret)
+{
+    const char *place = url_place(text);
+    if (*place != ':') {
+        return url_parse(text, ret);
+    }
+    char *full = mem_printf("%.*s[::]%s", (int)(place - text), text, place);
+    int err = url_parse(full, ret);
+    free(full);
+    return err;
+}
+
 char *config_trim(char *text)
 {
     text += strspn(text, " \t\r\n");

@@ -1,7 +1,9 @@
 /* Checks the configuration as a whole before the start. */
 #include <arpa/inet.h>
 #include <inttypes.h>
+#include <sys/resource.h>
 
+#include "base/address.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -36,7 +38,7 @@ static int config_verify_check_listen(const struct url_list *l, struct buf *why)
             return err;
         }
         if (!u.is_unix && u.address.host[0] &&
-            strcmp(u.address.host, "localhost") != 0 &&
+            !address_host_equal(u.address.host, "localhost") &&
             !config_verify_is_ip(u.address.host)) {
             buf_printf(why, "expected IP in URL for binding (%s)", l->urls[i]);
             return ERR_INVALID;
@@ -67,12 +69,10 @@ static int config_verify_check_advertise(const struct url_list *l,
 
 static int config_verify_check_log(const struct config *c, struct buf *why)
 {
-    if (strcmp(c->logger, "zap") != 0) {
-        buf_printf(why,
-                   strcmp(c->logger, "capnslog") == 0
-                       ? "--logger=%s is removed in v3.5"
-                       : "unknown logger option \"%s\"",
-                   c->logger);
+    if (strcmp(c->logger, "capnslog") == 0) {
+        log_warn("--logger=capnslog has no effect in cofre; see --log-format");
+    } else if (strcmp(c->logger, "zap") != 0) {
+        buf_printf(why, "unknown logger option \"%s\"", c->logger);
         return ERR_INVALID;
     }
     if (c->log_format[0] && strcmp(c->log_format, "json") != 0 &&
@@ -141,9 +141,35 @@ static int config_verify_discovery(const struct config *c, struct buf *why)
     return 0;
 }
 
+/* kvdb reserves addresses for the store, and as many for a defragmentation. */
+static void config_verify_address_space(const struct config *c)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_AS, &limit) == 0 &&
+        limit.rlim_cur / 3 < config_quota_bytes(c)) {
+        log_warn(
+            "the address space is too small for the quota; the node may exit "
+            "before the store reaches it",
+            LOG_UINT("limit-bytes", limit.rlim_cur),
+            LOG_STR("what-to-do", "raise ulimit -v to four times "
+                                  "--quota-backend-bytes, or lower the quota"));
+    }
+}
+
 int config_verify(struct config *c, struct buf *why)
 {
     config_secure_defaults(c);
+    config_default_host(c);
+    config_verify_address_space(c);
+    c->gates |= c->old_gates & ~c->named_gates;
+    if (strcmp(c->v2_proxy, "on") == 0 ||
+        strcmp(c->v2_proxy, "readonly") == 0) {
+        buf_printf(why,
+                   "--proxy=%s needs the v2 API, which cofre lacks; use `cofre "
+                   "grpc-proxy start` or `cofre gateway start`",
+                   c->v2_proxy);
+        return ERR_UNSUPPORTED;
+    }
     int err = config_verify_check_log(c, why);
     err = err ? err
               : config_verify_check_word("take-over", c->take_over,
@@ -215,6 +241,11 @@ int config_verify(struct config *c, struct buf *why)
                    "--name \"%s\" must have no comma and no \"=\": "
                    "--initial-cluster is a list of name=url",
                    c->name);
+        err = ERR_INVALID;
+    }
+    if (err == 0 && c->published_client_port > UINT16_MAX) {
+        buf_printf(why, "--published-client-port must be at most %d",
+                   UINT16_MAX);
         err = ERR_INVALID;
     }
     if (err == 0 && (c->bcrypt_cost < BCRYPT_MIN || c->bcrypt_cost > 31)) {

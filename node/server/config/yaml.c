@@ -77,6 +77,7 @@ char *config_yaml_value(const char *text, enum flag_type type)
     case FLAG_UINT:
     case FLAG_UINT32:
     case FLAG_INT:
+    case FLAG_SIZE:
     case FLAG_DURATION:
         return config_yaml_number(text);
     case FLAG_STRING:

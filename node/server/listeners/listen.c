@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/address.h"
+#include "base/container.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "server/internal.h"
@@ -29,10 +31,24 @@ static void listen_client_accepted(void *ctx, struct conn *c)
 }
 
 /* With --listen-client-http-urls, the client port serves gRPC only. */
+static void listen_grpc_sniffed(void *ctx, struct conn *c, bool is_http2)
+{
+    if (is_http2) {
+        listen_sniffed(ctx, c, true);
+    } else {
+        conn_reject(c, NET_FOR_CLIENTS,
+                    "this port serves only gRPC without TLS; HTTP is served at "
+                    "--listen-client-http-urls");
+    }
+}
+
 static void listen_grpc_accepted(void *ctx, struct conn *c)
 {
-    struct node *n = ctx;
-    grpc_server_accept(n->grpc, c);
+    if (conn_is_tls(c)) {
+        listen_sniffed(ctx, c, true);
+    } else {
+        conn_sniff(c, listen_grpc_sniffed, ctx);
+    }
 }
 
 static void listen_http_accepted(void *ctx, struct conn *c)
@@ -60,30 +76,12 @@ static const char *listen_error(int err)
                                 : err_text(err);
 }
 
-/* http://:2379 stands for all addresses. */
-static int listen_parse_url(const char *text, struct url *ret)
-{
-    const char *place = url_place(text);
-    if (*place != ':') {
-        return url_parse(text, ret);
-    }
-    char *full = mem_printf("%.*s[::]%s", (int)(place - text), text, place);
-    int err = url_parse(full, ret);
-    free(full);
-    return err;
-}
-
-static bool listen_is_wildcard(const char *host)
-{
-    return strcmp(host, "::") == 0 || strcmp(host, "0.0.0.0") == 0;
-}
-
 static bool listen_is_same_address(const struct net_address *a,
                                    const struct net_address *b)
 {
     return a->port == b->port && strcmp(a->path, b->path) == 0 &&
-           (strcmp(a->host, b->host) == 0 ||
-            (listen_is_wildcard(a->host) && listen_is_wildcard(b->host)));
+           (address_host_equal(a->host, b->host) ||
+            (address_host_is_any(a->host) && address_host_is_any(b->host)));
 }
 
 /* The listeners for one purpose: their URLs, and what accepts connections. */
@@ -126,7 +124,7 @@ static int listen_open_group(struct node *n, const struct listen_group *d)
 {
     struct url urls[CONFIG_URLS_MAX];
     for (uint32_t i = 0; i < d->urls->count; i++) {
-        int err = listen_parse_url(d->urls->urls[i], &urls[i]);
+        int err = config_parse_listen_url(d->urls->urls[i], &urls[i]);
         if (err == 0) {
             err = listen_open_url(n, d, urls, i);
         }
@@ -138,6 +136,27 @@ static int listen_open_group(struct node *n, const struct listen_group *d)
         }
     }
     return 0;
+}
+
+/* A published port of the container would accept connections and close them. */
+static void listen_warn_of_loopback(const struct url_list *urls)
+{
+    struct buf container = BUF_INIT(SIZE_MAX);
+    container_id(&container);
+    bool is_closed_in = container.size > 0;
+    buf_release(&container);
+    for (uint32_t i = 0; is_closed_in && i < urls->count; i++) {
+        struct url url;
+        is_closed_in = config_parse_listen_url(urls->urls[i], &url) == 0 &&
+                       address_host_is_loopback(url.address.host);
+    }
+    if (is_closed_in) {
+        log_warn("listening only on localhost in a container, so other "
+                 "containers and published ports cannot connect",
+                 LOG_STR("what-to-do",
+                         "set --listen-client-urls=http://0.0.0.0:2379 and "
+                         "--advertise-client-urls"));
+    }
 }
 
 static int listen_open_client_groups(struct node *n)
@@ -164,6 +183,7 @@ static int listen_open_client_groups(struct node *n)
     };
     log_info("configuring client listeners",
              LOG_STR("listen-client-urls", c->listen_client_urls.text));
+    listen_warn_of_loopback(&c->listen_client_urls);
     int err = 0;
     for (size_t i = 0; err == 0 && i < sizeof groups / sizeof *groups; i++) {
         err = listen_open_group(n, &groups[i]);

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/address.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -189,7 +190,7 @@ static void move_check_urls(struct node *n)
     n->host.move.is_under_way = true;
     n->host.move.is_refused = false;
     n->host.move.requests_left = 1; /* released below */
-    if (strcmp(url_place(self->peer_urls[0]), url_place(own->urls[0])) != 0) {
+    if (!address_place_equal(self->peer_urls[0], own->urls[0])) {
         move_send(n, self->peer_urls[0], false, NODE_HOST_PATH,
                   move_on_old_url);
     }

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/address.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "limit/limit.h"
@@ -61,7 +62,8 @@ struct node_neighbours {
 
 bool node_was_written(const struct node *n)
 {
-    return n->store.mvcc == NULL || n->host.log_was_written ||
+    return n->store.mvcc == NULL || n->repair.lacks_store ||
+           mvcc_applied_index(n->store.mvcc) < n->host.last_write_index ||
            mvcc_revision(n->store.mvcc) > 1 ||
            auth_revision(apply_auth(n->store.apply)) > 1 ||
            limits_revision(apply_limits(n->store.apply)) > 0;
@@ -160,6 +162,17 @@ const char *node_neighbours_trouble(struct node *n)
     return NULL;
 }
 
+bool node_neighbours_have_copy(const struct node *n)
+{
+    const struct node_neighbours *all = n->host.neighbours;
+    for (uint32_t i = 0; all && i < all->expected.count; i++) {
+        if (all->list[i].relation == FORMATION_COPY) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool node_neighbours_lack(const struct node *n, const struct member *m)
 {
     const struct node_neighbours *all = n->host.neighbours;
@@ -214,8 +227,7 @@ static bool neighbours_is_listed_at(const struct member *m,
                                     const struct member *host)
 {
     for (uint32_t i = 0; i < m->peer_url_count; i++) {
-        if (strcmp(url_place(m->peer_urls[i]), url_place(host->peer_urls[0])) ==
-            0) {
+        if (address_place_equal(m->peer_urls[i], host->peer_urls[0])) {
             return true;
         }
     }

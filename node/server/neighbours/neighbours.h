@@ -10,9 +10,10 @@ struct node;
 
 /* Identity and neighbours of this host; see formation/formation.h. */
 struct node_host {
-    uint64_t process;     /* random, new at each start */
-    bool log_was_written; /* at start, the log had writes that were not applied
-                             yet */
+    uint64_t process; /* random, new at each start */
+    /* The last entry of the log at the start that may have written data. It
+     * counts as data until it is applied. */
+    uint64_t last_write_index;
     /* NULL without --initial-cluster-state=auto. */
     struct node_neighbours *neighbours;
     /* For each expected host, the member that runs there although the member
@@ -42,6 +43,8 @@ void node_neighbours_stop(struct node *n);
 /* A host that belongs to a separate cluster, or has a copy of the data; NULL:
  * none is known. */
 const char *node_neighbours_trouble(struct node *n);
+/* Whether another host runs with a copy of this member's data. */
+bool node_neighbours_have_copy(const struct node *n);
 /* Whether there is a list of hosts, and it lacks the member. */
 bool node_neighbours_lack(const struct node *n, const struct member *m);
 /* Whether the store or the log has keys, users or roles. */

@@ -115,6 +115,9 @@ bool node_repair_rejects(struct node *n, struct raft_message *m);
 /* Whether a snapshot is being received or installed, for whatever reason.
  * *ret_bytes, unless NULL, becomes the size of the part that has arrived. */
 bool node_repair_receives_snapshot(const struct node *n, uint64_t *ret_bytes);
+/* The share of the new store that has arrived; 0: none, or its size is not
+ * known. */
+uint32_t node_repair_percent(const struct node *n);
 /* State of the repair as a line of text; NULL: the store is not damaged. */
 const char *node_repair_state(struct node *n);
 

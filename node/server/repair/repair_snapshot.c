@@ -273,27 +273,39 @@ void node_repair_request_start(struct node *n)
     timer_start(n->repair.timer, POLL_MS, POLL_MS);
 }
 
+uint32_t node_repair_percent(const struct node *n)
+{
+    uint64_t bytes = 0;
+    if (n->snapshots.install) {
+        return 100;
+    }
+    if (!node_repair_receives_snapshot(n, &bytes) ||
+        n->repair.expected_bytes == 0) {
+        return 0;
+    }
+    /* The size of a snapshot differs a little from that of its store. */
+    uint64_t percent = bytes * 100 / n->repair.expected_bytes;
+    return percent < 99 ? (uint32_t)percent : 99;
+}
+
 const char *node_repair_state(struct node *n)
 {
     struct node_repair *m = &n->repair;
-    uint64_t bytes = 0;
     if (!m->lacks_store) {
         return kvdb_damage() ? "the store is damaged" : NULL;
     }
     if (n->snapshots.install) {
         return PROTO_REPAIR_PREFIX ": the store of another member has come";
     }
-    if (!node_repair_receives_snapshot(n, &bytes)) {
+    if (!node_repair_receives_snapshot(n, NULL)) {
         return PROTO_REPAIR_PREFIX ": waiting for the store of another member";
     }
     if (m->expected_bytes == 0) {
         return PROTO_REPAIR_PREFIX ": the store of another member is coming";
     }
-    /* The size of a snapshot differs a little from that of its store. */
-    uint64_t percent = bytes * 100 / m->expected_bytes;
     snprintf(m->state, sizeof m->state,
              PROTO_REPAIR_PREFIX
              ", %u %%: the store of another member is coming",
-             (unsigned)(percent < 99 ? percent : 99));
+             node_repair_percent(n));
     return m->state;
 }

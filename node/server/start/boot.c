@@ -9,6 +9,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/container.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -70,6 +71,8 @@ struct kvdb_config boot_kvdb_config(struct node *n)
 {
     return (struct kvdb_config){
         .path = n->repair.lacks_store ? n->paths.blank : n->paths.store,
+        .wanted_bytes =
+            n->config->quota_given ? config_quota_bytes(n->config) : 0,
         .no_fsync = n->config->unsafe_no_fsync,
         .notify = boot_db_notified,
         .fatal = boot_on_storage_failure,
@@ -116,11 +119,8 @@ static int boot_check_self(const struct node *n, const struct members *ms,
         free(text);
         return ERR_INVALID;
     }
-    bool same = own->count == self->peer_url_count;
-    for (uint32_t i = 0; same && i < own->count; i++) {
-        same = strcmp(own->urls[i], self->peer_urls[i]) == 0;
-    }
-    if (!same) {
+    if (!address_urls_match(own->urls, own->count, self->peer_urls,
+                            self->peer_url_count, address_url_resolves_alike)) {
         log_error("bootstrap failed",
                   LOG_STR("error", "--initial-cluster has other URLs for this "
                                    "member than --initial-advertise-peer-urls"),

@@ -62,10 +62,8 @@ bool boot_log_is_empty(const struct boot_log *log);
 bool boot_log_is_complete(const struct boot_log *log);
 /* The store is missing: start Raft from the log alone. */
 void boot_log_without_store(struct boot_log *log);
-/* Whether entries after `index` change keys, users or roles. */
-bool boot_log_has_writes(const struct boot_log *log, uint64_t index);
-/* The same for one entry. */
-bool boot_log_is_write(const struct raft_entry *e);
+/* Index of the last entry that may change keys, users or limits; 0: none. */
+uint64_t boot_log_last_write(const struct boot_log *log);
 /* Whether entries between the store and the log's first one are missing. */
 bool boot_log_has_gap(const struct boot_log *log, const struct node *n);
 /* Whether the store has entries after the log's last one. A flush waits for the

@@ -12,6 +12,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "base/address.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -63,8 +64,11 @@ static int boot_join_fetch_members(struct node *n, const struct members *own,
             err = members_from_json(buf_slice(&q.body), ret);
         }
         if (err) {
+            const char *why =
+                peer_explain_response(q.status, buf_slice(&q.body));
             log_warn("failed to get cluster response",
-                     LOG_STR("address", urls[i]), LOG_ERR(err));
+                     LOG_STR("address", urls[i]),
+                     LOG_STR("error", why ? why : net_err_text(err)));
         } else {
             ret->cluster_id = q.cluster_id;
         }
@@ -86,7 +90,17 @@ static int boot_join_fetch_members(struct node *n, const struct members *own,
 static const struct member *boot_join_find_by_urls(const struct members *ms,
                                                    const struct member *m)
 {
-    return members_find_urls(ms, m->peer_urls, m->peer_url_count);
+    const struct member *found =
+        members_find_urls(ms, m->peer_urls, m->peer_url_count);
+    for (uint32_t i = 0; found == NULL && i < ms->count; i++) {
+        const struct member *other = &ms->list[i];
+        if (address_urls_match(m->peer_urls, m->peer_url_count,
+                               other->peer_urls, other->peer_url_count,
+                               address_url_resolves_alike)) {
+            found = other;
+        }
+    }
+    return found;
 }
 
 static void boot_join_print_urls(struct buf *b, const struct member *m)

@@ -194,9 +194,25 @@ void boot_log_without_store(struct boot_log *log)
     }
 }
 
-/* The requests of a cluster without data are the names of its members and its
- * version. */
-bool boot_log_is_write(const struct raft_entry *e)
+/* Health checks and the members themselves add such requests to the log of a
+ * cluster without data. */
+static bool boot_log_leaves_data(uint32_t entry_field)
+{
+    switch (entry_field) {
+    case ENTRY_ID:
+    case ENTRY_HEADER:
+    case ENTRY_CLUSTER_VERSION_SET:
+    case ENTRY_CLUSTER_MEMBER_ATTR_SET:
+    case ENTRY_ALARM:
+    case ENTRY_AUTH_STATUS:
+    case ENTRY_AUTHENTICATE:
+        return true;
+    default:
+        return false;
+    }
+}
+
+static bool boot_log_may_write(const struct raft_entry *e)
 {
     struct slice rest = bytes_slice(e->data);
     struct proto_field f;
@@ -205,24 +221,21 @@ bool boot_log_is_write(const struct raft_entry *e)
         return false;
     }
     while (e->type == RAFT_ENTRY_NORMAL && (more = proto_next(&rest, &f)) > 0) {
-        if (f.number != ENTRY_ID && f.number != ENTRY_HEADER &&
-            f.number != ENTRY_CLUSTER_VERSION_SET &&
-            f.number != ENTRY_CLUSTER_MEMBER_ATTR_SET) {
+        if (!boot_log_leaves_data(f.number)) {
             return true;
         }
     }
     return more < 0;
 }
 
-bool boot_log_has_writes(const struct boot_log *log, uint64_t index)
+uint64_t boot_log_last_write(const struct boot_log *log)
 {
-    for (uint64_t i = log->first; i < log->count; i++) {
-        if (log->entries[i].index > index &&
-            boot_log_is_write(&log->entries[i])) {
-            return true;
+    for (uint64_t i = log->count; i > log->first; i--) {
+        if (boot_log_may_write(&log->entries[i - 1])) {
+            return log->entries[i - 1].index;
         }
     }
-    return false;
+    return 0;
 }
 
 bool boot_log_has_gap(const struct boot_log *log, const struct node *n)

@@ -178,8 +178,9 @@ void node_storage_close(struct node *n)
         uint64_t applied = mvcc_applied_index(n->store.mvcc);
         /* A start that failed may have applied nothing yet. */
         commit = applied > commit ? applied : commit;
-        /* A restart is for a repair, which replaces the store. */
-        if (!n->restarts) {
+        /* Other restarts are for a repair, which replaces the store. A member
+         * that yields must find at its start that its entries left no data. */
+        if (!n->restarts || n->state.phase == LIFECYCLE_YIELDING) {
             node_store_flush_all(n);
         }
     }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/address.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -19,7 +20,7 @@ static bool boot_srv_is_own(const struct config *c, const char *url)
 {
     const struct url_list *own = &c->initial_advertise_peer_urls;
     for (uint32_t i = 0; i < own->count; i++) {
-        if (strcasecmp(own->urls[i], url) == 0) {
+        if (address_url_resolves_alike(own->urls[i], url)) {
             return true;
         }
     }
@@ -55,6 +56,14 @@ int boot_discover(struct node *n)
     struct config *c = n->config;
     if (c->discovery_endpoints[0]) {
         return boot_register(n);
+    }
+    if (c->discovery_v2[0]) {
+        log_error(
+            "bootstrap failed",
+            LOG_STR("error", "--discovery needs the v2 API, which cofre lacks"),
+            LOG_STR("what-to-do", "use --initial-cluster, --discovery-srv or "
+                                  "--discovery-endpoints instead"));
+        return ERR_UNSUPPORTED;
     }
     if (c->discovery_srv[0] == '\0') {
         return 0;

@@ -250,7 +250,8 @@ static void form_read_members(struct formation_report *r, int status,
         r->members.cluster_id = strtoull(cluster_id, NULL, 16);
         r->has_leader = r->was_written = true;
     } else {
-        r->why = form_explain(ERR_PROTOCOL);
+        const char *why = peer_explain_response(status, body);
+        r->why = why ? why : form_explain(ERR_PROTOCOL);
     }
 }
 

@@ -108,6 +108,15 @@ static int start_form(struct start *s)
 
 static int start_create_log(struct start *s)
 {
+    const char *backup = getenv(NODE_RESTORE);
+    if (backup && backup[0] && !s->facts.is_automatic &&
+        !s->facts.has_store_file) {
+        log_warn("starting without the backup in " NODE_RESTORE,
+                 LOG_STR("backup", backup),
+                 LOG_STR("what-to-do",
+                         "to restore it, start the nodes with "
+                         "cofre-start on empty data directories"));
+    }
     struct node *n = s->node;
     if (!s->facts.is_founder && !s->facts.has_store_file) {
         /* The state may be that of data which an operator has deleted. */
@@ -154,6 +163,11 @@ static int start_begin_log(struct start *s)
         node_log_settings(s->node, true);
     }
     boot_log_clear(&s->log);
+    if (s->facts.is_automatic) {
+        /* Hosts that were cloned while they waited have the same number.
+         * boot_leave_founders() draws a new one. */
+        s->node->state.volume = 0;
+    }
     s->had_log = true;
     s->facts.log = LIFECYCLE_LOG_OPEN;
     return boot_replace_log(s->node);
@@ -166,9 +180,7 @@ static int start_open_store(struct start *s)
     if (err) {
         return err;
     }
-    n->host.log_was_written =
-        n->repair.lacks_store ||
-        boot_log_has_writes(&s->log, mvcc_durable_index(n->store.mvcc));
+    n->host.last_write_index = boot_log_last_write(&s->log);
     s->facts.is_store_open = true;
     s->facts.was_written = node_was_written(n);
     /* Without syncs a power failure may cut the log anywhere. */

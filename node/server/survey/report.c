@@ -1,10 +1,10 @@
 /* The report of this member, and the measurements that it needs. */
-#include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
 #include <time.h>
 
+#include "base/address.h"
 #include "base/bug.h"
 #include "base/err.h"
 #include "server/history/aside.h"
@@ -281,13 +281,7 @@ static void report_put_settings(const struct config *c, Pbf__Report *r,
 
 static bool report_is_local(const struct url *url)
 {
-    struct in_addr v4;
-    struct in6_addr v6;
-    const char *host = url->address.host;
-    return url->is_unix || strcmp(host, "localhost") == 0 ||
-           (inet_pton(AF_INET, host, &v4) == 1 &&
-            ntohl(v4.s_addr) >> 24 == IN_LOOPBACKNET) ||
-           (inet_pton(AF_INET6, host, &v6) == 1 && IN6_IS_ADDR_LOOPBACK(&v6));
+    return url->is_unix || address_host_is_loopback(url->address.host);
 }
 
 static void report_put_open_url(const struct config *c, Pbf__Report *r)
@@ -323,13 +317,20 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     r->id = n->id;
     r->version = arena_strdup(arena, COFRE_VERSION);
     r->commit = arena_strdup(arena, config_commit);
+    r->published_client_port = (uint32_t)n->config->published_client_port;
     r->leader = now->leader;
     r->term = now->term;
     r->last_term = now->last_term;
     r->last_index = now->last_index;
     r->voter_count = raft_conf(replica_raft(n->replica))->voter_count;
     r->unready = arena_strdup(arena, unready ? unready : "");
+    if (n->repair.lacks_store) {
+        r->repair = arena_alloc(arena, sizeof *r->repair);
+        pbf__repair__init(r->repair);
+        r->repair->percent = node_repair_percent(n);
+    }
     r->separate_host = arena_strdup(arena, separate ? separate : "");
+    r->has_copy = node_neighbours_have_copy(n);
     const char *aside_path, *aside_writes = node_aside_missing(n, &aside_path);
     r->set_aside_path = arena_strdup(arena, aside_path ? aside_path : "");
     r->set_aside_writes = arena_strdup(arena, aside_writes ? aside_writes : "");

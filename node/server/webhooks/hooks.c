@@ -10,6 +10,7 @@
 
 #include "auth/auth.h"
 #include "base/err.h"
+#include "base/http_date.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "hooks.h"
@@ -58,11 +59,18 @@ static bool hooks_allows_public(void *ctx, const struct sockaddr *address)
     return httpclient_is_public(address);
 }
 
-/* Only the form in seconds; a date is ignored. */
+/* A date refers to the target's clock, which its header Date shows. */
 static uint64_t hooks_retry_after_ms(const struct httpclient_response *r)
 {
     uint64_t seconds = 0;
-    text_parse_u64(httpclient_header(r, "Retry-After"), 10, &seconds);
+    const char *text = httpclient_header(r, "Retry-After");
+    int64_t until_s, now_s = time(NULL);
+    if (http_date_parse(text, &until_s)) {
+        http_date_parse(httpclient_header(r, "Date"), &now_s);
+        seconds = until_s > now_s ? (uint64_t)(until_s - now_s) : 0;
+    } else {
+        text_parse_u64(text, 10, &seconds);
+    }
     return seconds < HOOKS_RETRY_AFTER_MS_MAX / 1000
                ? seconds * 1000
                : (uint64_t)HOOKS_RETRY_AFTER_MS_MAX;

@@ -139,34 +139,42 @@ void witness_log(struct node_witness *w)
     w->reported = trouble ? mem_strdup(trouble) : NULL;
 }
 
-/* The names of the members that have newer data, since when, and how much. The
- * caller frees the text. */
-static char *witness_describe_newer(const struct node_witness *w,
-                                    const struct raft_status *now)
+static Pbf__NewerData *witness_newer_data(const struct node_witness *w,
+                                          struct arena *arena)
 {
     const struct raft_witness_state *s = &w->newer;
-    struct buf names = BUF_INIT(SIZE_MAX);
-    char since[32] = "an unknown time";
-    time_t at = (time_t)s->set_time_s;
-    struct tm utc;
+    uint64_t own = replica_status(w->node->replica)->last_index;
+    uint64_t index =
+        s->set_index > s->commit_index ? s->set_index : s->commit_index;
+    const char *names = "";
     for (uint32_t i = 0; i < s->set_count; i++) {
         const struct member *m = members_find(&w->node->members, s->set[i]);
-        buf_printf(&names, "%s%s", i ? ", " : "",
-                   m && m->name[0] ? m->name : "a removed member");
+        names = arena_printf(arena, "%s%s%s", names, i ? ", " : "",
+                             m && m->name[0] ? m->name : "a removed member");
     }
-    if (s->set_time_s > 0) {
+    Pbf__NewerData *newer = arena_alloc(arena, sizeof *newer);
+    pbf__newer_data__init(newer);
+    newer->members = arena_strdup(arena, *names ? names : "another member");
+    newer->since_s = s->set_time_s > 0 ? (int64_t)s->set_time_s : 0;
+    newer->entries = index > own ? index - own : 1;
+    return newer;
+}
+
+static char *witness_describe_newer(const Pbf__NewerData *newer,
+                                    struct arena *arena)
+{
+    char since[32] = "an unknown time";
+    time_t at = (time_t)newer->since_s;
+    struct tm utc;
+    if (at) {
         strftime(since, sizeof since, "%Y-%m-%dT%H:%M:%SZ",
                  gmtime_r(&at, &utc));
     }
-    uint64_t index =
-        s->set_index > s->commit_index ? s->set_index : s->commit_index;
-    uint64_t entries = index > now->last_index ? index - now->last_index : 1;
-    char *text = mem_printf(
+    return arena_printf(
+        arena,
         "%s, which has newer data since %s or earlier, at least %" PRIu64
         " entries",
-        names.size ? buf_text(&names) : "another member", since, entries);
-    buf_release(&names);
-    return text;
+        newer->members, since, newer->entries);
 }
 
 /* A cluster that runs changes its nonce at each check. A state of another
@@ -225,14 +233,16 @@ static void witness_on_answered(void *ctx,
               LOG_ID("stored-id", state ? state->id : 0));
     if (answer == RAFT_WITNESS_OLD_LOG && !is_record) {
         w->newer = *state;
-        char *newer =
-            witness_describe_newer(w, replica_status(w->node->replica));
+        struct arena arena;
+        arena_init(&arena);
+        const char *newer =
+            witness_describe_newer(witness_newer_data(w, &arena), &arena);
         log_warn("this member cannot lead", LOG_STR("waits-for", newer),
                  LOG_STR("what-to-do",
                          "start that member; if it is lost for good, "
                          "cofre-recover continues here, and these writes are "
                          "lost"));
-        free(newer);
+        arena_release(&arena);
     } else if (answer == RAFT_WITNESS_GRANTED && is_record) {
         w->record = *rq;
     }
@@ -269,9 +279,8 @@ void node_witness_report(struct node *n, Pbf__Report *r, struct arena *arena)
     r->uses_witness = now->uses_witness;
     r->lacks_witness_vote = r->witness_id && !witness_would_vote(n->witness);
     if (now->waits_for_newer) {
-        char *newer = witness_describe_newer(n->witness, now);
-        r->newer_members = arena_strdup(arena, newer);
-        free(newer);
+        r->newer = witness_newer_data(n->witness, arena);
+        r->newer_members = witness_describe_newer(r->newer, arena);
     }
 }
 

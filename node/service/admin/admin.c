@@ -52,12 +52,12 @@ void admin_free(struct admin *a)
 
 void admin_accept(struct admin *a, struct conn *c)
 {
-    admin_port_take(a->client, c);
+    admin_greet(a->client, c);
 }
 
 void admin_accept_metrics(struct admin *a, struct conn *c)
 {
-    admin_port_take(a->metrics, c);
+    admin_greet(a->metrics, c);
 }
 
 bool admin_is_busy(const struct admin *a)

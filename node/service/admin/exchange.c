@@ -137,6 +137,11 @@ static void exchange_respond(void *ctx, int status, const char *const *headers,
     if (body && body->size <= BLOCK_BYTES) { /* leaves together with its head */
         x->response =
             MHD_create_response_from_buffer_copy(body->size, body->data);
+        if (status == 304 && body->size == 0 && x->response) {
+            /* Content-Length would have to be that of the value. */
+            MHD_set_response_options(x->response, MHD_RF_HEAD_ONLY_RESPONSE,
+                                     MHD_RO_END);
+        }
     } else {
         x->response = MHD_create_response_from_callback(
             body ? body->size : MHD_SIZE_UNKNOWN,
@@ -152,7 +157,7 @@ static void exchange_respond(void *ctx, int status, const char *const *headers,
     for (; x->response && *headers; headers += 2) {
         MHD_add_response_header(x->response, headers[0], headers[1]);
     }
-    if (x->response && x->socket->is_spare) {
+    if (x->response && (x->socket->is_spare || x->socket->is_lenient)) {
         MHD_add_response_header(x->response, "Connection", "close");
     }
     admin_exchange_resume(x);

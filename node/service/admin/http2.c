@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/http_date.h"
 #include "base/mem.h"
 #include "h2/h2.h"
 #include "internal.h"
@@ -163,7 +164,7 @@ static void http2_respond(void *ctx, int status, const char *const *headers,
     time_t now = time(NULL);
     struct tm t;
     snprintf(code, sizeof code, "%d", status);
-    strftime(date, sizeof date, GATEWAY_DATE_FORMAT, gmtime_r(&now, &t));
+    strftime(date, sizeof date, HTTP_DATE_FORMAT, gmtime_r(&now, &t));
     if (body && status != 204 && status != 304) {
         snprintf(length, sizeof length, "%zu", body->size);
         all[count++] = "content-length";
@@ -330,6 +331,17 @@ static const char **http2_read_head(const struct grpc_page_request *rq)
     return texts;
 }
 
+static bool http2_expects_continue(const char *const *headers)
+{
+    for (; *headers; headers += 2) {
+        if (strcmp(headers[0], "expect") == 0 &&
+            strcasecmp(headers[1], "100-continue") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void *http2_on_begin(void *ctx, struct loop *l, struct h2_stream *st,
                             const struct grpc_page_request *rq)
 {
@@ -341,6 +353,9 @@ static void *http2_on_begin(void *ctx, struct loop *l, struct h2_stream *st,
     p->is_head = slice_eq_str(rq->method, "HEAD");
     p->texts = http2_read_head(rq);
     if (p->texts) {
+        if (http2_expects_continue(p->texts + TEXT_HEADERS)) {
+            h2_stream_continue(st);
+        }
         http2_post(p->server->loop, (struct http2_note){p, http2_take_head});
     } else {
         nghttp2_nv nv = http2_field(":status", "400");

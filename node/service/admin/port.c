@@ -100,9 +100,11 @@ static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,
 }
 
 /* NULL: the process has no more files. */
-static struct admin_daemon *admin_daemon_new(struct admin_port *port)
+static struct admin_daemon *admin_daemon_new(struct admin_port *port,
+                                             bool is_lenient)
 {
-    uint32_t large = port->large_left < ADMIN_DAEMON_CONNECTIONS
+    uint32_t large = is_lenient ? 0
+                     : port->large_left < ADMIN_DAEMON_CONNECTIONS
                          ? (uint32_t)port->large_left
                          : ADMIN_DAEMON_CONNECTIONS;
     struct MHD_Daemon *mhd = MHD_start_daemon(
@@ -116,7 +118,7 @@ static struct admin_daemon *admin_daemon_new(struct admin_port *port)
         MHD_OPTION_CONNECTION_MEMORY_LIMIT,
         (size_t)(large ? LARGE_BYTES : SMALL_BYTES),
         /* Ambiguous requests are refused. */
-        MHD_OPTION_CLIENT_DISCIPLINE_LVL, 1, MHD_OPTION_END);
+        MHD_OPTION_CLIENT_DISCIPLINE_LVL, is_lenient ? 0 : 1, MHD_OPTION_END);
     if (mhd == NULL) {
         return NULL;
     }
@@ -129,6 +131,7 @@ static struct admin_daemon *admin_daemon_new(struct admin_port *port)
         return NULL;
     }
     d->mhd = mhd;
+    d->is_lenient = is_lenient;
     d->connections_max = large ? large : ADMIN_DAEMON_CONNECTIONS;
     port->large_left -= large;
     d->poll.data = d;
@@ -137,15 +140,20 @@ static struct admin_daemon *admin_daemon_new(struct admin_port *port)
     return d;
 }
 
-/* The first daemon with room, or the last one if none can be added. */
-static struct admin_daemon *admin_port_pick_daemon(struct admin_port *port)
+/* The first daemon of this kind with room. If none can be added, it is the very
+ * first one, which is strict. */
+static struct admin_daemon *admin_port_pick_daemon(struct admin_port *port,
+                                                   bool is_lenient)
 {
     struct admin_daemon *d = port->daemons;
-    while (d->connections >= d->connections_max &&
-           (d->next || (d->next = admin_daemon_new(port)))) {
+    while (d && (d->connections >= d->connections_max ||
+                 d->is_lenient != is_lenient)) {
+        if (d->next == NULL) {
+            d->next = admin_daemon_new(port, is_lenient);
+        }
         d = d->next;
     }
-    return d;
+    return d ? d : port->daemons;
 }
 
 /* False: too many displaced connections are not closed yet. */
@@ -168,23 +176,22 @@ static bool admin_port_displace_spare(struct admin_port *port)
 
 /* libmicrohttpd closes the descriptor also when it refuses it, so it must not
  * be closed again here: the number may have been reused. */
-void admin_port_take(struct admin_port *port, struct conn *c)
+void admin_port_add(struct admin_port *port, struct admin_link *link,
+                    struct conn *c)
 {
     bool is_spare = !admin_port_has_room(port);
     if (is_spare && port->spares >= ADMIN_SPARE_MAX &&
         !admin_port_displace_spare(port)) {
         conn_close(c, false);
+        free(link);
         return;
     }
     port->is_full &= is_spare;
-    struct admin_link *link =
-        mem_alloc(sizeof *link + strlen(conn_remote(c)) + 1);
-    struct admin_daemon *d = link->daemon = admin_port_pick_daemon(port);
-    link->is_tls = conn_is_tls(c);
+    struct admin_daemon *d = link->daemon =
+        admin_port_pick_daemon(port, link->is_lenient);
     link->is_spare = is_spare;
     list_init(&link->in_spares);
-    strcpy(link->remote, conn_remote(c));
-    link->fd = conn_plain_fd(c);
+    link->fd = conn_detach_fd(c);
     port->arriving = link;
     if (link->fd >= 0) {
         MHD_add_connection(d->mhd, link->fd, NULL, 0);
@@ -202,12 +209,13 @@ int admin_port_open(struct admin *a, bool is_metrics_only,
     struct admin_port *port = mem_zalloc(sizeof *port);
     port->admin = a;
     list_init(&port->spare_links);
+    list_init(&port->greetings);
     port->is_metrics_only = is_metrics_only;
     port->files_max = net_files_max() / 4 * 3;
     port->large_left =
         is_metrics_only ? 0
                         : a->config.memory_bytes / LARGE_DIVISOR / LARGE_BYTES;
-    port->daemons = admin_daemon_new(port);
+    port->daemons = admin_daemon_new(port, false);
     if (port->daemons == NULL) {
         free(port);
         return ERR_IO;
@@ -223,7 +231,11 @@ static void admin_daemon_free(uv_handle_t *poll)
 
 void admin_port_close(struct admin_port *port)
 {
-    for (struct admin_daemon *d = port ? port->daemons : NULL; d; d = d->next) {
+    if (port == NULL) {
+        return;
+    }
+    admin_greetings_close(port);
+    for (struct admin_daemon *d = port->daemons; d; d = d->next) {
         uv_close((uv_handle_t *)&d->poll, admin_daemon_free);
         MHD_run(d->mhd); /* sends the last responses */
         MHD_stop_daemon(d->mhd);

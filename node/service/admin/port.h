@@ -16,6 +16,7 @@ struct admin_daemon {
     uv_poll_t poll; /* polls the daemon's epoll descriptor */
     struct timer *timer;
     uint32_t connections, connections_max;
+    bool is_lenient; /* see struct admin_link */
 };
 
 struct admin_port {
@@ -31,6 +32,7 @@ struct admin_port {
     uint32_t spares;
     struct list spare_links; /* those that are not displaced, oldest first */
     bool is_full; /* it has been logged that connections are displaced */
+    struct list greetings; /* connections that greeting.c has not passed on */
     struct admin_link *arriving; /* during MHD_add_connection() */
 };
 
@@ -40,6 +42,7 @@ struct admin_link {
     int fd;
     bool is_tls;
     bool is_spare;
+    bool is_lenient; /* lines may end with LF alone; it carries one request */
     struct list in_spares;
     char remote[];
 };
@@ -50,10 +53,16 @@ int admin_port_open(struct admin *a, bool is_metrics_only,
                     struct admin_port **ret_port);
 /* No connection may be suspended. NULL is fine. */
 void admin_port_close(struct admin_port *port);
-/* Takes ownership of the connection. */
-void admin_port_take(struct admin_port *port, struct conn *c);
+/* Takes ownership of the link and of the connection, which has no TLS. */
+void admin_port_add(struct admin_port *port, struct admin_link *link,
+                    struct conn *c);
 /* Lets libmicrohttpd run soon, after a connection was resumed or closed. */
 void admin_daemon_wake(struct admin_daemon *d);
+
+/* greeting.c */
+/* Takes ownership of a new connection. */
+void admin_greet(struct admin_port *port, struct conn *c);
+void admin_greetings_close(struct admin_port *port);
 
 /* exchange.c */
 /* The callbacks of libmicrohttpd; `cls` is the port. */

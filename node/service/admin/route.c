@@ -132,6 +132,36 @@ static void route_member_status(struct admin_request *rq)
     }
 }
 
+static bool route_is_under(const char *path, const char *top)
+{
+    size_t size = strlen(top);
+    return strncmp(path, top, size) == 0 && (!path[size] || path[size] == '/');
+}
+
+static void route_not_found(struct admin_request *rq)
+{
+    const char *why = NULL;
+    if (route_is_under(rq->path, "/v2")) {
+        why = "cofre does not serve etcd's v2 API; configure the client for "
+              "the v3 API, as with etcd3: in Patroni or ETCDCTL_API=3";
+    } else if (route_is_under(rq->path, "/raft") ||
+               route_is_under(rq->path, "/members")) {
+        why =
+            "this is not a peer port; members must use each other's peer URLs";
+    } else if (rq->head.is_metrics_only && route_is_under(rq->path, "/v3")) {
+        why = "this port serves only metrics and health; use a client URL of "
+              "the member";
+    }
+    if (why) {
+        net_log_rejected(rq->admin->config.loop, NET_FOR_CLIENTS,
+                         rq->head.remote, why);
+    }
+    const char *body = arena_printf(&rq->arena, "404 page not found%s%s\n",
+                                    why ? ": " : "", why ? why : "");
+    rq->no_sniff = true;
+    admin_answer(rq, 404, ADMIN_TEXT, slice_str(body));
+}
+
 void admin_route(struct admin_request *rq)
 {
     const struct admin_callbacks *callbacks = &rq->admin->callbacks;
@@ -144,7 +174,6 @@ void admin_route(struct admin_request *rq)
                strcmp(rq->path, ADMIN_MEMBER_PATH) == 0) {
         route_member_status(rq);
     } else if (!route_get_only(rq) && !admin_checks_route(rq)) {
-        rq->no_sniff = true;
-        admin_answer(rq, 404, ADMIN_TEXT, slice_str("404 page not found\n"));
+        route_not_found(rq);
     }
 }

@@ -159,7 +159,7 @@ void api_tick(struct api *a, uint64_t now_ms)
     if (a->config.load) {
         load_tick(a->config.load, now_ms);
     }
-    api_measure_store(a);
+    api_quota_tick(a);
     end_leaderless(a);
     api_poll_waits(a);
     api_expire_leases(a);

@@ -12,6 +12,7 @@
 #include "proto/keys.pb-c.h"
 #include "proto/load.pb-c.h"
 #include "proto/lock.pb-c.h"
+#include "proto/node.pb-c.h"
 #include "proto/times.pb-c.h"
 
 /* protoc-gen-c names this descriptor without an underscore after KV. */

@@ -237,6 +237,9 @@ static void api_call_proposal_done(struct replica_proposal *p, int err)
     if (err == 0) {
         api_note_caller(c->api, &c->out, grpc_call_address(c->call));
         api_audit_entry(c->api, c->call, &c->entry, &c->out);
+        a->has_exceeded_quota |=
+            c->out.err == ERR_NO_SPACE &&
+            !apply_alarm_active(a->config.apply, PB__ALARM_TYPE__NOSPACE);
     }
     if (err == ERR_NO_LEADER) {
         /* The request timeout has passed while the proposal waited for a

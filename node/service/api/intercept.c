@@ -18,6 +18,7 @@ static bool learner_serves(const struct grpc_method *m)
     /* Linearizable ranges are refused in api_kv_range(). */
     return strcmp(m->path, RPC_PATH(Maintenance, Status)) == 0 ||
            strcmp(m->path, RPC_PATH(Findings, List)) == 0 ||
+           strncmp(m->path, RPC_OF_Node, strlen(RPC_OF_Node)) == 0 ||
            strcmp(m->path, RPC_PATH(KV, Range)) == 0;
 }
 

@@ -142,6 +142,8 @@ struct api {
     uint64_t revoke_refill_ms;
     struct replica_proposal nospace; /* proposal of the NOSPACE alarm */
     bool nospace_busy;
+    /* A write was admitted, but no longer fitted when it was applied. */
+    bool has_exceeded_quota;
     struct replica_proposal checkpoint;
     bool checkpoint_busy;
     uint64_t checkpoint_next_ms;
@@ -439,6 +441,8 @@ void api_watch_drained(struct grpc_call *call);
 uint64_t api_measure_store(struct api *a);
 /* 0, or API_NO_SPACE after proposing the NOSPACE alarm. */
 int api_check_quota(struct api *a, uint64_t cost);
+/* Measures the store, and raises the alarm for has_exceeded_quota. */
+void api_quota_tick(struct api *a);
 
 /* ---- cluster.c ---- */
 /* The members as protobuf messages, in the arena. */
@@ -541,6 +545,8 @@ void api_load_summary(struct grpc_call *call, struct slice message);
 void api_findings_list(struct grpc_call *call, struct slice message);
 void api_limits_set(struct grpc_call *call, struct slice message);
 void api_limits_list(struct grpc_call *call, struct slice message);
+void api_node_connections(struct grpc_call *call, struct slice message);
+void api_node_log_level(struct grpc_call *call, struct slice message);
 
 /* ---- intercept.c ---- */
 /* For on_end of streams without state of their own. */

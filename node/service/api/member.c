@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/address.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "internal.h"
@@ -152,12 +153,34 @@ static void change_applied(struct replica_proposal *p, int err)
     }
 }
 
+/* When the entry is applied, URLs are compared as text, as in etcd. That finds
+ * equal ones even if this member's list is out of date. */
+static bool member_respells_url(const struct members *ms,
+                                const struct member *m)
+{
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct member *other = &ms->list[i];
+        for (uint32_t a = 0; other->id != m->id && a < other->peer_url_count;
+             a++) {
+            for (uint32_t b = 0; b < m->peer_url_count; b++) {
+                if (strcmp(other->peer_urls[a], m->peer_urls[b]) != 0 &&
+                    address_url_equal(other->peer_urls[a], m->peer_urls[b])) {
+                    return true;
+                }
+            }
+        }
+    }
+    return false;
+}
+
 static void member_begin_change(struct grpc_call *call,
                                 const struct member_change *change,
                                 const ProtobufCMessageDescriptor *kind)
 {
     struct api *a = api_of(call);
-    int err = api_check_strict(a, change);
+    int err = member_respells_url(a->config.members, &change->member)
+                  ? ERR_REFUSED
+                  : api_check_strict(a, change);
     if (err) {
         api_fail(call, member_api_error(err));
         return;

@@ -38,6 +38,15 @@ uint64_t api_measure_store(struct api *a)
     return bytes;
 }
 
+void api_quota_tick(struct api *a)
+{
+    api_measure_store(a);
+    if (a->has_exceeded_quota) {
+        a->has_exceeded_quota = false;
+        raise_alarm(a);
+    }
+}
+
 int api_check_quota(struct api *a, uint64_t cost)
 {
     if (a->config.quota_bytes == 0 || cost == 0 ||

@@ -238,6 +238,12 @@ static void api_connection_release(struct grpc_conn_state *state)
     free(c);
 }
 
+struct slice api_connection_user(const struct grpc_conn_state *state)
+{
+    const struct api_connection *c = (const struct api_connection *)state;
+    return c && c->tenant->is_user ? c->tenant->name : slice_of(NULL, 0);
+}
+
 /* A connection that changes its user, as a proxy's does, is counted for the new
  * one without a check, because the calls of others would end with it. */
 static struct api_tenant *api_tenant_identify(struct api *a,

@@ -159,6 +159,8 @@ void api_tenants_tick(struct api *a, uint64_t now_ms);
 /* Valid until the next tick. NULL: the call's connection would exceed the
  * tenant's limit, which a->tenants.refusal explains. */
 struct api_tenant *api_tenant_of(struct api *a, const struct grpc_call *call);
+/* The user of a connection's last call; empty: none. `state` may be NULL. */
+struct slice api_connection_user(const struct grpc_conn_state *state);
 /* Finds or adds the caller's tenant without counting the call's connection. */
 struct api_tenant *api_tenant_of_caller(struct api *a,
                                         const struct grpc_call *call);

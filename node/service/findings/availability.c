@@ -111,14 +111,16 @@ static bool findings_knows_voters(const struct findings_view *v, uint32_t count)
 }
 
 /* Adds the broken links, and returns the number of healthy voters that are all
- * connected to each other. Of each broken link one end is left out. */
+ * connected to each other. Of each broken link one end is left out. So is a
+ * member that runs twice, because the others may reach different copies. */
 static uint32_t findings_check_links(struct findings *f)
 {
     const struct findings_view *v = f->view;
     bool is_counted[FINDINGS_MEMBERS_MAX];
     uint32_t count = 0;
     EACH_MEMBER(a, v) {
-        bool counts = !a->is_learner && findings_is_healthy(v, a);
+        bool counts = !a->is_learner && findings_is_healthy(v, a) &&
+                      !(a->report && a->report->has_copy);
         for (const struct findings_member *b = v->members; b < a; b++) {
             if ((findings_lacks_link(a, b) || findings_lacks_link(b, a)) &&
                 f->result->members[a - v->members]->silent_s == 0 &&
@@ -153,10 +155,23 @@ static void findings_list_members(struct findings *f)
             row->commit = findings_clean(f, m->report->commit);
             row->last_term = m->report->last_term;
             row->last_index = m->report->last_index;
+            row->published_client_port = m->report->published_client_port;
         } else if (m->program) {
             row->version = findings_clean(f, m->program);
         }
         r->members[r->n_members++] = row;
+    }
+}
+
+static void findings_add_unready(struct findings *f,
+                                 const struct findings_member *m)
+{
+    Pbf__Finding *it =
+        findings_add(f, FINDING_MEMBER_UNREADY, m, m->report->unready, NULL);
+    if (m->report->repair) {
+        it->repair = arena_alloc(f->arena, sizeof *it->repair);
+        pbf__repair__init(it->repair);
+        it->repair->percent = m->report->repair->percent;
     }
 }
 
@@ -178,8 +193,7 @@ static void findings_check_members(struct findings *f, bool has_majority)
                          m->report->set_aside_path);
         }
         if (m->report && m->report->unready[0]) {
-            findings_add(f, FINDING_MEMBER_UNREADY, m, m->report->unready,
-                         NULL);
+            findings_add_unready(f, m);
         } else if (silent_s == 0 && findings_is_stalled(v, m)) {
             findings_add(f, FINDING_MEMBER_STALLED, m, NULL, NULL);
         }
@@ -299,6 +313,30 @@ static const char *findings_replaced_names(struct findings *f)
     return *names ? names : "a member that lacks entries";
 }
 
+static void findings_add_newer(struct findings *f,
+                               const struct findings_member *m)
+{
+    const Pbf__Report *r = m->report;
+    Pbf__Finding *it =
+        findings_add(f, FINDING_WAITS_FOR_NEWER, m, r->newer_members, NULL);
+    if (r->newer) {
+        it->newer = arena_alloc(f->arena, sizeof *it->newer);
+        pbf__newer_data__init(it->newer);
+        it->newer->members = findings_clean(f, r->newer->members);
+        it->newer->since_s = r->newer->since_s;
+        it->newer->entries = r->newer->entries;
+    }
+}
+
+static void findings_add_witness_error(struct findings *f,
+                                       const struct findings_member *m,
+                                       const char *error)
+{
+    Pbf__Finding *it =
+        findings_add(f, FINDING_WITNESS_UNAVAILABLE, m, error, NULL);
+    it->witness_error = findings_clean(f, error);
+}
+
 static void findings_check_witness(struct findings *f,
                                    const struct findings_witness *w)
 {
@@ -318,7 +356,7 @@ static void findings_check_witness(struct findings *f,
             continue;
         }
         if (r->newer_members[0]) {
-            findings_add(f, FINDING_WAITS_FOR_NEWER, m, r->newer_members, NULL);
+            findings_add_newer(f, m);
         }
         if (r->uses_witness) {
             findings_add(f, FINDING_WITNESS_IN_USE, m,
@@ -326,11 +364,10 @@ static void findings_check_witness(struct findings *f,
         }
         /* The leader reports an error for a voter that lacks the flag. */
         if (r->witness_error[0] && !lacks_flag) {
-            findings_add(f, FINDING_WITNESS_UNAVAILABLE, m, r->witness_error,
-                         NULL);
+            findings_add_witness_error(f, m, r->witness_error);
         } else if (is_late && r->leader == m->id) {
-            findings_add(f, FINDING_WITNESS_UNAVAILABLE, m,
-                         "it is still not set up for all voters", NULL);
+            findings_add_witness_error(f, m,
+                                       "it is still not set up for all voters");
         }
     }
     if (is_awaited && !is_late) {
@@ -398,5 +435,6 @@ void findings_check_availability(struct findings *f)
     f->result->tolerated_failures = !commits    ? -1
                                     : has_spare ? (int32_t)(votes - quorum)
                                                 : 0;
+    f->result->has_witness = has_witness;
     findings_summarize(f, w.voter_count, healthy);
 }

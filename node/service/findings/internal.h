@@ -20,10 +20,11 @@ struct findings {
 
 /* table.c */
 /* Inserts a finding at its place in the list. `about` NULL: it is about the
- * cluster. Details that the row does not use may be NULL. */
-void findings_add(struct findings *f, enum finding_kind kind,
-                  const struct findings_member *about, const char *first,
-                  const char *second);
+ * cluster. Details that the row does not use may be NULL. Returns the finding,
+ * so that the caller can add the fields of its kind. */
+Pbf__Finding *findings_add(struct findings *f, enum finding_kind kind,
+                           const struct findings_member *about,
+                           const char *first, const char *second);
 /* A copy with '?' for each control character and each byte that is not UTF-8.
  */
 char *findings_clean(struct findings *f, const char *text);

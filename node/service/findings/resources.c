@@ -79,12 +79,17 @@ static void findings_check_quota(struct findings *f)
     }
     const Pbf__Space *s = fullest->report->store;
     if (percent >= QUOTA_PERCENT || findings_full_in_s(s) < DAY_S) {
-        findings_add(
+        Pbf__Finding *it = findings_add(
             f, FINDING_QUOTA, fullest,
             arena_printf(f->arena, "%.0f %% of its quota of %s%s", percent,
                          findings_bytes(f, s->limit_bytes),
                          findings_forecast(f, s)),
             arena_printf(f->arena, "%" PRId64, fullest->report->revision));
+        it->store = arena_alloc(f->arena, sizeof *it->store);
+        pbf__space__init(it->store);
+        it->store->used_bytes = s->used_bytes;
+        it->store->limit_bytes = s->limit_bytes;
+        it->store->growth_bytes_per_hour = s->growth_bytes_per_hour;
     }
 }
 

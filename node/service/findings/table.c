@@ -63,8 +63,11 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
         {"no_space", FINDING_CRITICAL,
          "the alarm NOSPACE is active: a store has reached its quota",
          "the cluster accepts only reads and deletions",
-         "raise --quota-backend-bytes, or delete keys, compact and defragment; "
-         "then run: cofrectl alarm disarm"},
+         "delete keys that you do not need, or raise --quota-backend-bytes; "
+         "then run `cofrectl reclaim`, or its steps: cofrectl endpoint status "
+         "-w fields | grep Revision; "
+         "cofrectl compaction --physical REVISION; cofrectl defrag --cluster; "
+         "cofrectl alarm disarm"},
     [FINDING_MEMBER_UNLISTED] =
         {"member_unlisted", FINDING_WARNING,
          "{name} has not answered for {1}, and is in no list of hosts",
@@ -117,7 +120,8 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
     [FINDING_QUOTA] = {"quota", FINDING_WARNING, "the store of {name} has {1}",
                        "at the quota the cluster refuses writes",
                        "raise --quota-backend-bytes; or delete keys, and to "
-                       "free all history run: cofrectl compaction --physical "
+                       "free all history run `cofrectl reclaim`, or its steps: "
+                       "cofrectl compaction --physical "
                        "{2}; cofrectl defrag --cluster"},
     [FINDING_PREFIX_QUOTA] =
         {"prefix_quota", FINDING_WARNING, "{1} 80 % of the quota or more",
@@ -227,9 +231,9 @@ static char *findings_fill_in(struct findings *f, const char *text,
     return filled;
 }
 
-void findings_add(struct findings *f, enum finding_kind kind,
-                  const struct findings_member *about, const char *first,
-                  const char *second)
+Pbf__Finding *findings_add(struct findings *f, enum finding_kind kind,
+                           const struct findings_member *about,
+                           const char *first, const char *second)
 {
     const struct finding_row *row = &finding_rows[kind];
     Pbf__ListResponse *r = f->result;
@@ -258,6 +262,7 @@ void findings_add(struct findings *f, enum finding_kind kind,
         r->findings[at] = r->findings[at - 1];
     }
     r->findings[at] = it;
+    return it;
 }
 
 Pbf__ListResponse *findings_compute(const struct findings_view *view,

@@ -247,6 +247,20 @@ static void hook_begin_gap(struct hook *h)
     h->gap_until = mvcc_revision(h->all->store);
 }
 
+/* Nothing is missing if only writes of progress were compacted. */
+static void hook_handle_compaction(struct hook *h)
+{
+    int64_t last_lost = mvcc_compact_revision(h->all->store) - 1;
+    if (h->delivered < last_lost &&
+        hook_skip_progress(h->all, h->delivered) >= last_lost) {
+        hook_unwatch(h);
+        h->delivered = last_lost;
+        hook_watch(h);
+    } else {
+        hook_begin_gap(h);
+    }
+}
+
 static void hook_run_phase(struct hook *h)
 {
     if (h->phase == HOOK_CHANGES && h->part_count) {
@@ -257,7 +271,7 @@ static void hook_run_phase(struct hook *h)
         hook_advance(h);
     }
     if (h->phase == HOOK_CHANGES && h->part_count == 0 && h->is_compacted) {
-        hook_begin_gap(h);
+        hook_handle_compaction(h);
     }
     int err = 0;
     if (h->phase == HOOK_STATE) {
@@ -291,17 +305,27 @@ int64_t hook_position(const struct hook *h)
     return stats.unsynced_count ? h->delivered : mvcc_revision(h->all->store);
 }
 
+int64_t hook_skip_progress(const struct hooks *all, int64_t revision)
+{
+    for (int64_t before = -1; before != revision;) {
+        before = revision;
+        list_each(it, next, &all->list)
+        {
+            const struct hook *h = container_of(it, struct hook, link);
+            revision += h->saved.mod_revision == revision + 1;
+        }
+    }
+    return revision;
+}
+
+/* Progress is written whenever a new leader would not reach the hook's position
+ * without the history. */
 static void hook_save_progress(struct hook *h)
 {
     const struct hooks *all = h->all;
     int64_t revision = hook_position(h);
-    /* Revisions that only store progress are no reason to store it again. */
-    int64_t newest = mvcc_revision(all->store) == all->own_last
-                         ? all->own_first - 1
-                         : mvcc_revision(all->store);
-    int64_t needed = revision < newest ? revision : newest;
     bool is_changed = !h->error != !h->saved.error;
-    bool is_new = is_changed || h->saved.revision < needed ||
+    bool is_new = is_changed || h->resumable < revision ||
                   (h->error && strcmp(h->error, h->saved.error) != 0);
     uint64_t pause = is_changed ? HOOKS_SAVE_STATE_MS : HOOKS_SAVE_MS;
     if (is_new && all->now_ms - h->saved_ms >= pause) {

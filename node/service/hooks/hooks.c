@@ -10,15 +10,11 @@ enum { ROWS_MAX = 16 * HOOKS_MAX }; /* keys read below HOOKS_PREFIX */
 
 /* ---- the keys below HOOKS_PREFIX ---- */
 
-/* Never full, so each response has the changes of one revision. */
 static bool hooks_emit_own(void *ctx, const struct watch_response *r)
 {
     struct hooks *all = ctx;
     if (r->events) {
         all->is_stale = true;
-        all->own_first =
-            r->revision == all->own_last + 1 ? all->own_first : r->revision;
-        all->own_last = r->revision;
         all->callbacks.wake(all->callbacks.ctx);
     }
     return true;
@@ -147,6 +143,7 @@ static void hooks_reload(struct hooks *all)
     list_each(it, next, &all->list)
     {
         struct hook *h = container_of(it, struct hook, link);
+        h->resumable = hook_skip_progress(all, h->saved.revision);
         h->is_surplus = hooks_count_older(all, h) >= HOOKS_MAX;
         if (!h->stream && h->phase == HOOK_CHANGES && !h->row.fault &&
             !h->is_surplus) {
@@ -176,7 +173,6 @@ static void hooks_watch_keys(struct hooks *all)
     all->own = watch_stream_new(all->watch, all->now_ms, hooks_emit_own, all);
     watch_create(all->own, &create);
     buf_release(&end);
-    all->own_first = all->own_last = 0;
 }
 
 static void hooks_follow_keys(struct hooks *all)

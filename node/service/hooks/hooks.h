@@ -22,7 +22,8 @@
  * read, but in roles, which only root can read. The role with the name of the
  * hook's key has the secret for signatures. With "headers":true the role with
  * HOOKS_HEADERS at the end has the hook's URL and then its headers, a line
- * each. The URL keeps them from being sent to another one.
+ * each. The URL keeps them from being sent to another one. "login":true is for
+ * cofrectl: the first header has the user and password of the given URL.
  *
  * Pure, except that it reads mvcc. Loop thread only. Memory: a hook holds the
  * changes of one response of the watch hub and one body; while a target is slow

@@ -56,6 +56,7 @@ struct hook {
     bool is_surplus;      /* HOOKS_MAX hooks are older */
     struct hook_row row;
     struct hook_progress saved; /* as the store has it */
+    int64_t resumable;          /* hook_skip_progress() of saved.revision */
 
     enum hook_phase phase;
     int64_t delivered;           /* everything up to here was delivered */
@@ -98,8 +99,6 @@ struct hooks {
     struct watch_stream *own; /* watches HOOKS_PREFIX; NULL without hooks */
     int64_t read_revision;    /* when the keys there were read */
     bool is_stale;            /* a key below HOOKS_PREFIX has changed */
-    /* The last revisions without a gap that changed only such keys. */
-    int64_t own_first, own_last;
 };
 
 /* ---- row.c ---- */
@@ -134,6 +133,9 @@ void hook_run(struct hook *h);
 /* The revision up to which everything was delivered. A hook that waits for
  * changes has those of the whole store. */
 int64_t hook_position(const struct hook *h);
+/* Moves past the revisions after this one that have only written progress. The
+ * keys of the progress show them even after a compaction. */
+int64_t hook_skip_progress(const struct hooks *all, int64_t revision);
 /* Takes ownership of `error`. */
 void hook_fail(struct hook *h, uint64_t retry_after_ms, char *error);
 

@@ -4,16 +4,17 @@ import * as findings from "./findings.js";
 import * as load from "./load.js";
 import * as quotas from "./quotas.js";
 import { bytes, chart, facts, make, quota } from "./page.js";
-import { count, duration, say } from "./words.js";
+import { count, duration, milliseconds, say } from "./words.js";
 
 const STEP = 5000;
 
 const seen = {
-    members: [],       /* {id, name, address, version, isLearner, status, silentSeconds} */
-    list: {},          /* the answer of findings/list */
+    members: [],       /* {id, name, address, version, isLearner, isHealthy, status, syncSeconds, silentSeconds} */
+    list: {},          /* the response of findings/list */
     own: null,         /* status of the node that serves this page */
-    alarms: [],
-    answeredAt: Date.now(),
+    hasLeader: true,   /* according to that node's metrics, which need neither a login nor a quorum */
+    silentSince: null, /* the time of the first failed request for the metrics; null: the last one succeeded */
+    error: null,       /* why the last request for the members failed */
     needsLogin: false,
     changes: undefined,
     slow: [],          /* {id, cause, seconds} */
@@ -55,6 +56,7 @@ async function lookAtMembers(numbers) {
             address: member.peerURLs?.[0],
             version: [row.version, row.commit].filter(Boolean).join(" "),
             isLearner: Boolean(member.isLearner),
+            isHealthy: Boolean(row.is_healthy),
             status: statuses[at],
             syncSeconds: syncs.find(({ id }) => id === member.ID)?.seconds,
             silentSeconds: Number(row.silent_s ?? 0),
@@ -62,21 +64,25 @@ async function lookAtMembers(numbers) {
     });
     seen.own = own;
     seen.list = found;
-    seen.alarms = (await call("maintenance/alarm", { action: "GET" })).alarms ?? [];
 }
 
+/* None of these requests needs a quorum, so the page is as fast during an outage. */
 export async function look() {
-    try {
-        const numbers = await metrics();
-        seen.answeredAt = Date.now();
-        seen.changes = sum(numbers, "etcd_server_leader_changes_seen_total");
-        seen.recent = await recent();
-        await Promise.all([load.look(), quotas.look()]);
-        await lookAtMembers(numbers);
-        seen.needsLogin = false;
-    } catch (error) {
-        seen.needsLogin = Boolean(error.needsLogin?.());
+    const began = Date.now();
+    const numbers = await metrics().catch(() => null);
+    seen.silentSince = numbers ? null : seen.silentSince ?? began;
+    if (!numbers) {
+        return;
     }
+    seen.hasLeader = sum(numbers, "etcd_server_has_leader") > 0;
+    seen.changes = sum(numbers, "etcd_server_leader_changes_seen_total");
+    try {
+        [seen.recent] = await Promise.all([recent(), lookAtMembers(numbers), load.look(), quotas.look()]);
+        seen.error = null;
+    } catch (error) {
+        seen.error = error;
+    }
+    seen.needsLogin = Boolean(seen.error?.needsLogin?.());
 }
 
 export function begin(show) {
@@ -88,91 +94,82 @@ export function begin(show) {
     turn();
 }
 
-/* ---- the sentence at the top: the most urgent problem and its remedy ---- */
+/* ---- the status at the top of each page ---- */
 
-function seconds(since) {
-    return Math.round((Date.now() - since) / 1000);
+/* A single failed request does not count. */
+function isSilent() {
+    return seen.silentSince !== null && Date.now() - seen.silentSince >= STEP;
 }
 
-function milliseconds(value) {
-    return `${count(value, value < 1 ? 2 : 1)} ms`;
+/* False: the members and the findings are unknown, or outdated. */
+function isCurrent() {
+    return Boolean(seen.own) && !seen.error && !isSilent();
 }
 
-function nameOf(member) {
-    return seen.members.find(({ id }) => id === member)?.name;
+/* The most severe one is first. */
+function currentFindings() {
+    return isCurrent() ? seen.list.findings ?? [] : [];
 }
 
-function sentenceOfLost() {
-    const lost = seen.members.filter(({ silentSeconds }) => silentSeconds);
-    return say(seen.list.tolerated_failures > 0 ? "lostSome" : "lostLast", {
-        names: lost.map(({ name }) => name).join(", "),
-        time: duration(Math.max(...lost.map(({ silentSeconds }) => silentSeconds))),
-    });
+/* A leader that has lost its quorum needs an election timeout to step down. */
+function lacksLeader() {
+    return !seen.hasLeader || currentFindings().some(({ name }) => name === "no_majority" || name === "no_leader");
 }
 
-function sentenceOfNoLeader() {
-    const voters = seen.members.filter(({ isLearner }) => !isLearner).length;
-    return say("noLeader", { needed: Math.floor(voters / 2) + 1, count: voters });
+function summary() {
+    const { members, list } = seen;
+    const tolerated = lacksLeader() ? -1 : list.tolerated_failures ?? 0;
+    return [
+        say(list.has_witness ? "healthyAndWitness" : "healthyMembers", { healthy: members.filter(({ isHealthy }) => isHealthy).length, count: members.length }),
+        say(tolerated < 0 ? "noWrites" : tolerated === 0 ? "survivesNone" : "survives", { count: tolerated }),
+    ].join(" ");
 }
 
-/* A sentence with the values that the pattern finds in the cause; undefined: it does not match. */
-function fromCause(id, pattern) {
-    return (finding) => {
-        const groups = pattern.exec(finding.cause)?.groups;
-        return groups && say(id, { name: nameOf(finding.member_id), ...groups, percent: groups.percent ?? 0 });
-    };
-}
-
-/* The findings that the page has in each of its languages. */
-const translated = {
-    waits_for_newer: fromCause("waitsForNewer", /wait for (?<names>.*), which .* since (?<since>.*) or earlier, at least (?<count>\d+)/u),
-    no_majority: sentenceOfNoLeader,
-    no_leader: sentenceOfNoLeader,
-    corrupt: () => say("corrupt"),
-    no_space: () => say("noSpace"),
-    member_down: sentenceOfLost,
-    member_unready: fromCause("mending", /: mending(, (?<percent>\d+) %)?/u),
-    witness_unavailable: fromCause("noWitness", /: (?<cause>.*)/u),
-    quota: fromCause("nearlyFull", /has (?<percent>\d+) %/u),
-};
-
-/* [CSS class, text]. The class is "bad", "warn" or "". */
-export function sentence() {
-    const { members, own, list } = seen;
-    if (seen.needsLogin) {
-        return ["warn", say("loginFirst")];
+/* [severity, title, text]. The severity is that of a finding, "good", or "" if nothing is known. */
+export function verdict() {
+    if (isSilent()) {
+        return ["critical", say("noResponse"), say("noAnswer", { seconds: Math.round((Date.now() - seen.silentSince) / 1000) })];
     }
-    if (!own || Date.now() - seen.answeredAt > 3 * STEP) {
-        return ["bad", say("noAnswer", { seconds: seconds(seen.answeredAt) })];
+    if (lacksLeader()) {
+        return ["critical", say("noLeader"), isCurrent() ? summary() : say("noLeaderHere")];
     }
-    const first = list.findings?.find(({ name, severity }) => severity !== "info" && name !== "member_slow");
-    if (first) {
-        const isLast = first.name === "member_down" && !list.tolerated_failures;
-        return [isLast ? "bad" : findings.classOf(first), translated[first.name]?.(first) ?? findings.inEnglish(first)];
+    if (seen.error) {
+        return seen.needsLogin ? ["", "", say("loginFirst")] : ["warning", say("unknown"), seen.error.message];
     }
-    const leader = nameOf(own.leader);
-    const slow = seen.slow.map(({ id, cause, seconds: time }) =>
-        say(`slow_${cause}`, { name: nameOf(id), time: milliseconds(1000 * time) }));
-    const answering = say(members.length > 1 ? "allWell" : "alone", { count: members.length, leader });
-    return [slow.length ? "warn" : "", [answering, ...slow].join(" ")];
+    if (!seen.own) {
+        return ["", "", say("connecting")];
+    }
+    const worst = seen.list.tolerated_failures < 0 ? "critical" : currentFindings()[0]?.severity;
+    return worst && worst !== "info" ? [worst, say(`verdict_${worst}`), summary()] : ["good", say("verdict_good"), summary()];
+}
+
+/* All findings, or only the title of the first one that needs action. */
+export function findingCards(isAll) {
+    const all = currentFindings();
+    return (isAll ? all : all.filter(({ severity }) => severity !== "info").slice(0, 1)).map((one) => findings.card(one, seen, isAll));
 }
 
 /* ---- the view ---- */
 
-function roleOf(member) {
-    if (member.silentSeconds) {
-        return say("noContact", { time: duration(member.silentSeconds) });
+function badgeOf(member) {
+    if (!member.isHealthy) {
+        return make("span", { class: "badge" }, say(member.silentSeconds ? "down" : "unhealthy"));
     }
-    return say(member.id === seen.own.leader ? "leader" : member.isLearner ? "learner" : "follower");
+    if (member.id === seen.own.leader && !lacksLeader()) {
+        return make("span", { class: "badge leader" }, say("leader"));
+    }
+    return make("span", { class: "quiet" }, say(member.isLearner ? "learner" : lacksLeader() ? "running" : "follower"));
 }
 
 function card(member, actions) {
     const status = member.status;
     const newest = Math.max(...seen.members.map((one) => Number(one.status?.raftIndex ?? 0)));
-    return make("section", { class: "card", "data-member": member.name },
-        make("strong", {}, member.name), " ",
-        make("span", { class: member.silentSeconds ? "bad" : "quiet" }, roleOf(member)),
+    /* The findings about single members are warnings. */
+    const severity = currentFindings().some(({ name }) => name === "no_majority") ? "critical" : "warning";
+    return make("section", { class: `card member ${member.isHealthy ? "" : `failed ${severity}`}`, "data-member": member.name },
+        make("div", { class: "title" }, make("strong", {}, member.name), badgeOf(member)),
         facts([
+            [say("lastContact"), member.silentSeconds ? say("ago", { time: duration(member.silentSeconds) }) : undefined],
             ["ID", BigInt(member.id).toString(16)],
             [say("peerUrl"), member.address],
             [say("version"), member.version || "–"],
@@ -187,14 +184,13 @@ function card(member, actions) {
         ]),
         status || member.silentSeconds ? null : make("p", { class: "quiet" }, say("unknown")),
         status ? quota(status.dbSize, status.dbSizeQuota) : null,
-        actions ? actions(member) : null);
+        actions && member.isHealthy ? actions(member) : null);
 }
 
 export function view(actions) {
     return make("div", {},
-        make("h1", {}, say("cluster")),
-        make("div", { class: "cards" }, ...(seen.own ? seen.members : []).map((member) => card(member, actions))),
-        seen.own ? findings.view(seen.list) : null,
+        make("h1", {}, say("members")),
+        make("div", { class: "cards" }, ...(isCurrent() ? seen.members : []).map((member) => card(member, actions))),
         make("h2", {}, say("lately")),
         make("div", { class: "cards" },
             chart(say("requests"), seen.recent.requests, (value) => count(value, value < 10 ? 1 : 0)),
@@ -202,8 +198,5 @@ export function view(actions) {
             chart(say("sync"), seen.recent.sync_ms, milliseconds)),
         quotas.view(),
         load.view(),
-        make("div", { class: "card" }, facts([
-            [say("changes"), seen.changes],
-            [say("alarms"), seen.alarms.map(({ alarm }) => alarm).join(", ") || "–"],
-        ])));
+        make("div", { class: "card" }, facts([[say("changes"), seen.changes]])));
 }

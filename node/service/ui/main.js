@@ -12,7 +12,8 @@ import * as watch from "./watch.js";
 import { current, languages, say, use } from "./words.js";
 
 const settings = await readSettings();
-const sentence = make("p", { class: "card say", role: "status" });
+const verdict = make("p", { role: "status" });
+const findings = make("section", { "data-findings": "" });
 const main = make("main");
 const views = {
     cluster: clusterView,
@@ -83,18 +84,28 @@ function header() {
         }) : null);
 }
 
-function showSentence() {
-    const [kind, text] = cluster.sentence();
-    if (sentence.textContent !== text) {
-        sentence.textContent = text;
+/* Equal content is not replaced, so that a selection stays and a screen reader does not repeat it. */
+function update(element, children) {
+    if (make("div", {}, ...children).innerHTML !== element.innerHTML) {
+        element.replaceChildren(...children);
     }
-    sentence.className = `card say ${kind}`;
+}
+
+function showStatus() {
+    const [severity, title, text] = cluster.verdict();
+    verdict.className = `card verdict ${severity}`;
+    update(verdict, title ? [make("strong", {}, title), " ", make("span", {}, text)] : [text]);
+    update(findings, cluster.findingCards(viewName() === "cluster"));
+}
+
+function showFrame() {
+    showStatus();
+    document.body.replaceChildren(header(), verdict, findings, main);
 }
 
 function render() {
-    showSentence();
     main.replaceChildren(cluster.state().needsLogin ? loginForm() : views[viewName()]());
-    document.body.replaceChildren(header(), sentence, main);
+    showFrame();
 }
 
 async function refresh() {
@@ -105,7 +116,7 @@ async function refresh() {
 /* Shows the new status. A view in which the user may be typing or reading is not replaced. */
 function tick() {
     const asks = Boolean(main.querySelector("input[type=password]"));
-    showSentence();
+    showStatus();
     if (asks !== cluster.state().needsLogin) {
         render();
     } else if (viewName() === "cluster" && !asks && !main.querySelector(":focus:not(h1)")) {
@@ -113,7 +124,12 @@ function tick() {
     }
 }
 
+/* The permissions need a quorum, so the status does not wait for them. */
+let onStatus = showStatus;
+showFrame();
+cluster.begin(() => onStatus());
 await rights.look();
+onStatus = tick;
 addEventListener("hashchange", () => {
     rights.look(); /* for what is shown later */
     render();
@@ -124,4 +140,3 @@ addEventListener("hashchange", () => {
     }
 });
 render();
-cluster.begin(tick);

@@ -85,7 +85,7 @@ export function bytes(size) {
 
 export function quota(size, limit) {
     return make("label", {}, make("meter", { max: String(limit), value: String(size) }),
-        say("quota", { size: bytes(size), quota: bytes(limit) }));
+        say("ofQuota", { size: bytes(size), quota: bytes(limit) }));
 }
 
 /* A line chart of 15 minutes. The last point is the newest; null: there was no measurement. */

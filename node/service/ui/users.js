@@ -44,7 +44,7 @@ async function tables() {
     const card = async (titles, rows) => rows.length
         ? [make("section", { class: "card" }, table(titles, await Promise.all(rows), "text"))] : [];
     return [
-        ...(enabled ? [] : [make("p", { class: "card say warn" }, say("noAuth"))]),
+        ...(enabled ? [] : [make("p", { class: "card finding info" }, make("span", { class: "badge" }, say("info")), " ", say("noAuth"))]),
         ...await card([say("user"), say("roles")], userRows),
         ...await card([say("role"), say("rights")], roleRows),
     ];

@@ -54,6 +54,8 @@ uint64_t auth_revision(const struct auth *a);
 
 /* ---- authorization ---- */
 
+#define AUTH_ROOT "root" /* name of both the user and the role */
+
 /* The authenticated user of a request, as in an entry's header. All zero: the
  * request had no token. */
 struct auth_caller {

@@ -8,8 +8,6 @@
 #include "base/table.h"
 #include "proto/proto.h"
 
-#define AUTH_ROOT "root" /* name of both the user and the role */
-
 enum { AUTH_ROW_BYTES_MAX = 64 << 20 };
 
 /* A range of keys on which a user has a permission. */

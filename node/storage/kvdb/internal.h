@@ -33,6 +33,8 @@ struct kvdb {
     char *path;
     MDB_env *env; /* for the store thread; the loop uses mdb_txn_env(reader) */
     bool no_fsync;
+    uint64_t wanted_bytes;
+    size_t map_bytes; /* 0 before kvdb_open_files(): it chooses the size */
     bool no_thread;
     MDB_dbi dbi[KVDB_TABLE_COUNT];
     int lock_fd;       /* the file, with a flock() against other processes */
@@ -102,6 +104,8 @@ void kvdb_stage_free(struct kvdb_stage *stage);
 /* open.c: opens the file of a zeroed struct with `path` set and `lock_fd` -1.
  * The caller has to call kvdb_close_files() also after a failure. */
 int kvdb_open_files(struct kvdb *db, bool no_fsync);
+/* The address range to reserve for a store, within the limit of the process. */
+size_t kvdb_map_bytes(const char *path, uint64_t wanted_bytes);
 void kvdb_close_files(struct kvdb *db);
 /* Tells damage.c the address of the store's map. */
 void kvdb_find_map(struct kvdb *db, MDB_txn *reader);

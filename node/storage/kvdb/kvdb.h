@@ -54,6 +54,9 @@ struct kvdb_stage;
 struct kvdb_config {
     /* Path of the data file; LMDB's lock file is `path`-lock. */
     const char *path;
+    /* The size to which the store should be able to grow even if the address
+     * space is limited; 0: a third of that limit. */
+    uint64_t wanted_bytes;
     bool no_fsync;
     bool no_thread; /* no store thread: the caller runs kvdb_run() */
     /* Called on the store thread after each step of a job, so that the loop

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/param.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,10 +16,9 @@
 #include "base/mem.h"
 #include "internal.h"
 
-/* Size of the reserved address range, far larger than any store. It is halved
- * until the process's limit on address space allows it. */
+/* Size of the reserved address range, far larger than any store. */
 #define MAP_BYTES_MAX ((size_t)1 << 40)
-#define MAP_BYTES_MIN ((size_t)1 << 30)
+#define MAP_BYTES_MIN ((size_t)1 << 26)
 
 /* Offsets in the first page of an LMDB file: its magic number (MDB_MAGIC) and
  * its page size, which is that of the machine that created the file. */
@@ -199,6 +200,21 @@ static void on_assert(MDB_env *env, const char *text)
     }
 }
 
+size_t kvdb_map_bytes(const char *path, uint64_t wanted_bytes)
+{
+    struct rlimit limit = {RLIM_INFINITY};
+    struct stat st = {0};
+    getrlimit(RLIMIT_AS, &limit);
+    stat(path, &st);
+    /* A defragmentation needs a second map, and the heap gets the last third.
+     */
+    uint64_t share = limit.rlim_cur / 3;
+    uint64_t needed =
+        MAX(MIN(wanted_bytes, MAP_BYTES_MAX), (uint64_t)st.st_size);
+    uint64_t bytes = MIN(MAX(share, needed + needed / 4), MAP_BYTES_MAX);
+    return roundup(bytes, PAGE_BYTES_MAX * 2);
+}
+
 static int open_env_once(struct kvdb *db, unsigned flags, size_t map_bytes)
 {
     int rc = mdb_env_create(&db->env);
@@ -230,16 +246,21 @@ static int open_env(struct kvdb *db, bool no_fsync)
     if (err != 0) {
         return err;
     }
-    size_t map_bytes = MAP_BYTES_MAX;
-    int rc = open_env_once(db, flags, map_bytes);
+    if (db->map_bytes == 0) {
+        db->map_bytes = kvdb_map_bytes(db->path, db->wanted_bytes);
+    }
+    int rc = open_env_once(db, flags, db->map_bytes);
     /* valgrind refuses a large map with EINVAL. */
-    while ((rc == ENOMEM || rc == EINVAL) && map_bytes > MAP_BYTES_MIN) {
-        map_bytes /= 2;
-        rc = open_env_once(db, flags, map_bytes);
+    while ((rc == ENOMEM || rc == EINVAL) && db->map_bytes > MAP_BYTES_MIN) {
+        db->map_bytes /= 2;
+        rc = open_env_once(db, flags, db->map_bytes);
     }
     kvdb_folder_unlock(folder);
     if (rc != 0) {
-        return kvdb_fail(kvdb_err(rc), "%s: %s", db->path, mdb_strerror(rc));
+        return kvdb_fail(
+            kvdb_err(rc), "%s: %s%s", db->path, mdb_strerror(rc),
+            rc == ENOMEM ? "; raise the limit of the address space (ulimit -v)"
+                         : "");
     }
     return 0;
 }
@@ -426,6 +447,7 @@ int kvdb_open(const struct kvdb_config *config, struct kvdb **ret_db)
     db->path = mem_strdup(config->path);
     db->lock_fd = -1;
     db->no_fsync = config->no_fsync;
+    db->wanted_bytes = config->wanted_bytes;
     db->no_thread = config->no_thread;
     db->notify = config->notify;
     db->before_flush = config->before_flush;

@@ -112,8 +112,10 @@ static int open_for_reading(const char *path, MDB_env *env, MDB_txn **ret_txn)
     }
     char *lock = mem_printf("%s-lock", path);
     bool is_new = access(lock, F_OK) != 0;
-    int rc =
-        mdb_env_open(env, path, MDB_NOSUBDIR | MDB_RDONLY | MDB_NOTLS, 0600);
+    int rc = mdb_env_set_mapsize(env, kvdb_map_bytes(path, 0));
+    rc = rc ? rc
+            : mdb_env_open(env, path, MDB_NOSUBDIR | MDB_RDONLY | MDB_NOTLS,
+                           0600);
     if (rc == 0 && is_new) {
         chown_lock_file(path, lock);
     }

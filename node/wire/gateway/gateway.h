@@ -18,8 +18,6 @@
 #define GATEWAY_KEY_PREFIX "/kv/"
 bool gateway_is_key_path(const char *path);
 
-/* For strftime(): a date in a header (RFC 9110, section 5.6.7). */
-#define GATEWAY_DATE_FORMAT "%a, %d %b %Y %H:%M:%S GMT"
 enum { GATEWAY_ANSWER_HEADERS_MAX = 12 };
 
 struct gateway;

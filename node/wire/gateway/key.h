@@ -63,6 +63,7 @@ struct key_request {
     bool is_recursive;
     bool has_values;
     bool is_json;
+    bool is_head;
     int64_t revision;  /* reads the state at this revision; 0: the newest */
     const char *at;    /* reads the state at this moment; NULL: none */
     bool is_impatient; /* wait=false: a lock is only tried */

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <time.h>
 
+#include "base/http_date.h"
 #include "base/text.h"
 #include "key.h"
 #include "proto/proto.h"
@@ -31,7 +32,7 @@ static void key_add_time(struct gateway_call *c, int64_t time_s)
     char text[40];
     struct tm t;
     if (at &&
-        strftime(text, sizeof text, GATEWAY_DATE_FORMAT, gmtime_r(&at, &t))) {
+        strftime(text, sizeof text, HTTP_DATE_FORMAT, gmtime_r(&at, &t))) {
         key_add_header(c, "Last-Modified",
                        arena_strdup(&c->metadata.arena, text));
     }

@@ -1,6 +1,5 @@
 /* Preconditions of requests (RFC 9110, section 13), and ETags. Pure. */
-#include <time.h>
-
+#include "base/http_date.h"
 #include "base/text.h"
 #include "key.h"
 
@@ -40,7 +39,8 @@ static bool key_take_tag(const char **text, int64_t *ret_revision)
     bool is_quoted = *at == '"';
     at += is_quoted;
     size_t size = strcspn(at, is_quoted ? "\"" : ", \t");
-    *ret_revision = key_revision_in(at, size);
+    bool is_padded = is_quoted && at[0] == '0' && at[1] >= '0' && at[1] <= '9';
+    *ret_revision = is_padded ? -1 : key_revision_in(at, size);
     if (is_quoted ? at[size] != '"' : *ret_revision < 0) {
         return false;
     }
@@ -104,23 +104,6 @@ static bool key_tags_match(const struct key_tags *tags, int64_t revision)
     return tags != NULL;
 }
 
-/* The three formats of section 5.6.7. False: `text` is NULL or no date. */
-static bool key_parse_date(const char *text, int64_t *ret_s)
-{
-    static const char *const formats[] = {GATEWAY_DATE_FORMAT,
-                                          "%A, %d-%b-%y %H:%M:%S GMT",
-                                          "%a %b %d %H:%M:%S %Y"};
-    for (size_t i = 0; text && i < sizeof formats / sizeof *formats; i++) {
-        struct tm t = {0};
-        const char *end = strptime(text, formats[i], &t);
-        if (end && *end == '\0') {
-            *ret_s = timegm(&t);
-            return true;
-        }
-    }
-    return false;
-}
-
 /* If-Range needs a strong validator (section 13.1.5). A date is none, since a
  * key can change twice within a second, and neither is the ETag of a
  * compressed response. */
@@ -139,7 +122,7 @@ enum key_verdict key_evaluate(const struct key_conditions *c, bool is_read,
         if (!key_tags_match(c->match, revision)) {
             return KEY_FAILED;
         }
-    } else if (revision && key_parse_date(c->unmodified_since, &date_s) &&
+    } else if (revision && http_date_parse(c->unmodified_since, &date_s) &&
                (time_s == 0 || time_s > date_s)) {
         return KEY_FAILED; /* without the time the key may have changed */
     }
@@ -148,7 +131,8 @@ enum key_verdict key_evaluate(const struct key_conditions *c, bool is_read,
             return is_read ? KEY_NOT_MODIFIED : KEY_FAILED;
         }
     } else if (is_read && time_s &&
-               key_parse_date(c->modified_since, &date_s) && time_s <= date_s) {
+               http_date_parse(c->modified_since, &date_s) &&
+               time_s <= date_s) {
         return KEY_NOT_MODIFIED;
     }
     return c->range && !key_is_range_current(c->range, revision)

@@ -205,6 +205,19 @@ static bool key_read_condition(struct arena *arena, const char *name,
     return true;
 }
 
+/* Whether a header Accept names the type, and does not exclude it by q=0. */
+static bool key_accepts(const char *header, const char *type)
+{
+    const char *at = strcasestr(header, type);
+    const char *weight = at ? strcasestr(at, "q=0") : NULL;
+    if (!weight || weight > at + strcspn(at, ",")) {
+        return at != NULL;
+    }
+    weight += strlen("q=0");
+    weight += strspn(weight, ".0");
+    return *weight >= '1' && *weight <= '9';
+}
+
 /* Returns 0 or the HTTP status of an error. */
 static int key_read_header_line(struct arena *arena, const char *name,
                                 const char *value, bool is_write,
@@ -224,12 +237,12 @@ static int key_read_header_line(struct arena *arena, const char *name,
         }
     }
     if (strcasecmp(name, "accept") == 0) {
-        r->is_json |= strcasestr(value, "application/json") != NULL;
-        if (strcasestr(value, "text/event-stream") && !is_write) {
+        r->is_json |= key_accepts(value, "application/json");
+        if (key_accepts(value, "text/event-stream") && !is_write) {
             r->action = KEY_FOLLOW;
         }
     }
-    if (strcasecmp(name, "range") == 0) {
+    if (strcasecmp(name, "range") == 0 && !r->is_head) {
         r->range = arena_strdup(arena, value);
     }
     if (strcasecmp(name, "authorization") == 0) {
@@ -272,6 +285,7 @@ static int key_read_method(const char *method, struct key_request *r)
     for (size_t i = 0; i < sizeof methods / sizeof *methods; i++) {
         if (strcmp(method, methods[i].name) == 0) {
             r->action = methods[i].action;
+            r->is_head = strcmp(method, "HEAD") == 0;
             return methods[i].verb;
         }
     }

@@ -67,7 +67,7 @@ int key_find_range(const char *header, size_t size, size_t *ret_from,
 {
     static const char unit[] = "bytes=";
     size_t from = 0, last = SIZE_MAX - 1;
-    if (strncmp(header, unit, sizeof unit - 1) != 0) {
+    if (strncasecmp(header, unit, sizeof unit - 1) != 0) {
         return 0;
     }
     header += sizeof unit - 1;

@@ -6,6 +6,7 @@
 #include "proto/limits.pb-c.h"
 #include "proto/load.pb-c.h"
 #include "proto/lock.pb-c.h"
+#include "proto/node.pb-c.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
 #include "proto/times.pb-c.h"

@@ -194,21 +194,15 @@ struct slice grpc_call_find(const struct grpc_call *c, struct slice key)
     return value;
 }
 
-/* NULL: the call has no connection. */
-static const struct grpc_peer *grpc_call_peer_of(const struct grpc_call *c)
-{
-    return c->front ? c->peer : c->conn ? grpc_peer_of(c->conn) : NULL;
-}
-
 const char *grpc_call_remote(const struct grpc_call *c)
 {
-    const struct grpc_peer *p = grpc_call_peer_of(c);
+    const struct grpc_peer *p = grpc_call_peer(c);
     return p ? p->remote : "";
 }
 
 struct slice grpc_call_address(const struct grpc_call *c)
 {
-    const struct grpc_peer *p = grpc_call_peer_of(c);
+    const struct grpc_peer *p = grpc_call_peer(c);
     if (c->local) {
         return grpc_address_in(grpc_call_metadata(c, GRPC_CLIENT_KEY));
     }
@@ -217,7 +211,7 @@ struct slice grpc_call_address(const struct grpc_call *c)
 
 struct slice grpc_call_common_name(const struct grpc_call *c)
 {
-    const struct grpc_peer *p = grpc_call_peer_of(c);
+    const struct grpc_peer *p = grpc_call_peer(c);
     if (p == NULL || !p->has_name) {
         return (struct slice){NULL, 0};
     }

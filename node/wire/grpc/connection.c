@@ -1,19 +1,80 @@
-/* What the services need to treat clients fairly: state for each connection,
- * and how busy the server's threads are. */
+/* What the services know about clients: the address and state of each
+ * connection, and how busy the server's threads are. */
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "grpc/relay.h"
 
-/* NULL: the call has no connection. */
-static struct grpc_peer *grpc_connection_peer(const struct grpc_call *c)
+/* ---- peers ---- */
+
+static struct grpc_server *grpc_connection_owner(struct grpc_server *s)
 {
-    if (c->front || c->conn == NULL) {
-        return c->front ? c->peer : NULL;
+    return s->front ? s->front->owner : s;
+}
+
+void grpc_peer_open(struct grpc_conn *gc)
+{
+    struct grpc_server *owner = grpc_connection_owner(gc->server);
+    struct grpc_peer *p = mem_zalloc(sizeof *p);
+    p->refs = 1; /* reference of the connection */
+    p->accepted_ms = loop_now_ms(gc->server->loop);
+    snprintf(p->remote, sizeof p->remote, "%s", conn_remote(gc->conn));
+    p->address = grpc_address_in(slice_str(p->remote));
+    buf_init(&p->name, GRPC_COMMON_NAME_MAX);
+    p->has_name = conn_common_name(gc->conn, &p->name);
+    gc->peer = p;
+    pthread_mutex_lock(&owner->peers_mutex);
+    list_append(&owner->peers, &p->link);
+    pthread_mutex_unlock(&owner->peers_mutex);
+}
+
+void grpc_peer_close(struct grpc_conn *gc)
+{
+    struct grpc_server *owner = grpc_connection_owner(gc->server);
+    pthread_mutex_lock(&owner->peers_mutex);
+    list_remove(&gc->peer->link);
+    pthread_mutex_unlock(&owner->peers_mutex);
+    grpc_peer_unref(gc->peer);
+}
+
+void grpc_peer_unref(struct grpc_peer *p)
+{
+    if (p && --p->refs == 0) {
+        if (p->state) {
+            p->state->release(p->state);
+        }
+        buf_release(&p->name);
+        free(p);
     }
-    return c->conn->peer ? c->conn->peer : grpc_peer_of(c->conn);
+}
+
+struct grpc_peer *grpc_call_peer(const struct grpc_call *c)
+{
+    return c->front ? c->peer : c->conn ? c->conn->peer : NULL;
+}
+
+void grpc_call_each_conn(const struct grpc_call *c,
+                         void (*visit)(void *ctx,
+                                       const struct grpc_conn_info *info),
+                         void *ctx)
+{
+    struct grpc_server *s = c->server;
+    uint64_t now_ms = loop_now_ms(s->loop);
+    pthread_mutex_lock(&s->peers_mutex);
+    list_each(it, next, &s->peers)
+    {
+        const struct grpc_peer *p = container_of(it, struct grpc_peer, link);
+        /* The clock of an I/O thread may be ahead of this one's. */
+        uint64_t age_ms = now_ms > p->accepted_ms ? now_ms - p->accepted_ms : 0;
+        visit(ctx, &(struct grpc_conn_info){p->remote, buf_slice(&p->name),
+                                            age_ms, p->state});
+    }
+    pthread_mutex_unlock(&s->peers_mutex);
 }
 
 struct grpc_conn_state **grpc_call_conn_state(const struct grpc_call *c)
 {
-    struct grpc_peer *p = grpc_connection_peer(c);
+    struct grpc_peer *p = grpc_call_peer(c);
     return p ? &p->state : NULL;
 }
 

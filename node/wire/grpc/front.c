@@ -69,7 +69,7 @@ static const struct slice nothing = {NULL, 0};
 static void grpc_front_share_call(struct grpc_call *c)
 {
     grpc_call_ref(c);
-    c->peer = grpc_peer_of(c->conn);
+    c->peer = c->conn->peer;
     c->peer->refs++;
 }
 
@@ -351,31 +351,6 @@ struct slice grpc_address_in(struct slice remote)
     bool is_ipv6 = remote.data[0] == '[' && end > 2;
     return is_ipv6 ? slice_of(remote.data + 1, end - 3)
                    : slice_of(remote.data, end - 1);
-}
-
-struct grpc_peer *grpc_peer_of(struct grpc_conn *gc)
-{
-    if (gc->peer == NULL) {
-        struct grpc_peer *p = mem_zalloc(sizeof *p);
-        p->refs = 1; /* reference of the connection */
-        snprintf(p->remote, sizeof p->remote, "%s", conn_remote(gc->conn));
-        p->address = grpc_address_in(slice_str(p->remote));
-        buf_init(&p->name, GRPC_COMMON_NAME_MAX);
-        p->has_name = conn_common_name(gc->conn, &p->name);
-        gc->peer = p;
-    }
-    return gc->peer;
-}
-
-void grpc_peer_unref(struct grpc_peer *p)
-{
-    if (p && --p->refs == 0) {
-        if (p->state) {
-            p->state->release(p->state);
-        }
-        buf_release(&p->name);
-        free(p);
-    }
 }
 
 /* ---- the thread ---- */

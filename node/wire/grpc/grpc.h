@@ -216,6 +216,18 @@ struct grpc_conn_state {
 /* The place for the state of the call's connection, where NULL is at first.
  * NULL: the call has no connection. */
 struct grpc_conn_state **grpc_call_conn_state(const struct grpc_call *c);
+struct grpc_conn_info {
+    const char *remote;
+    struct slice common_name;
+    uint64_t age_ms;
+    const struct grpc_conn_state *state; /* may be NULL */
+};
+/* Visits all connections of the call's server, oldest first. The I/O threads
+ * cannot accept or close one in the meantime. */
+void grpc_call_each_conn(const struct grpc_call *c,
+                         void (*visit)(void *ctx,
+                                       const struct grpc_conn_info *info),
+                         void *ctx);
 /* Sends GOAWAY on the call's connection, which closes when its calls have
  * ended. Call it before grpc_finish(). */
 void grpc_call_close_conn(struct grpc_call *c);

@@ -2,6 +2,8 @@
 #ifndef GRPC_INTERNAL_H
 #define GRPC_INTERNAL_H
 
+#include <pthread.h>
+
 #include "grpc/grpc.h"
 #include "grpc/reader.h"
 #include "grpc/wheel.h"
@@ -138,10 +140,10 @@ struct grpc_conn {
     struct h2_conn *h2;
     struct list link;
     struct timer *keepalive;
-    uint64_t read_ms;       /* when bytes were last received */
-    uint64_t ping_seen_ms;  /* when the peer's last PING was received */
-    uint32_t sent_at_ping;  /* number of frames sent by then */
-    struct grpc_peer *peer; /* NULL until it is needed */
+    uint64_t read_ms;      /* when bytes were last received */
+    uint64_t ping_seen_ms; /* when the peer's last PING was received */
+    uint32_t sent_at_ping; /* number of frames sent by then */
+    struct grpc_peer *peer;
     uint8_t strikes;
     bool is_pinging; /* our PING is not answered yet */
     bool is_leaving;
@@ -159,6 +161,9 @@ struct grpc_server {
     const struct grpc_method **slots;       /* hash table of paths */
     uint32_t slot_mask;
     struct list conns;
+    /* The peers of `conns`, and of the connections of the server's fronts. */
+    struct list peers;
+    pthread_mutex_t peers_mutex;
     struct h2_memory h2_memory; /* shared by all of `conns` */
     struct list locals;         /* calls of this process, see local.c */
     struct list ready_locals;   /* those with something to hand over */

@@ -81,6 +81,8 @@ struct relay_batch {
 /* Data about a client that does not change, so that the server's thread may
  * read it at any time. Only the front's thread counts references. */
 struct grpc_peer {
+    struct list link; /* in grpc_server.peers, while it is connected */
+    uint64_t accepted_ms;
     uint32_t refs;
     bool has_name;
     struct buf name; /* common name in the certificate */
@@ -151,11 +153,17 @@ int grpc_front_start(struct grpc_front *f, struct grpc_server *owner,
 void grpc_front_take(struct grpc_front *f); /* takes the answers */
 /* Completes all jobs of the front, whose calls are not alive any more. */
 void grpc_front_end_works(struct grpc_front *f);
-struct grpc_peer *grpc_peer_of(struct grpc_conn *gc);
 /* Returns the IP address in "10.0.0.1:4711" or "[fe80::1]:4711"; empty for a
  * Unix socket's path. */
 struct slice grpc_address_in(struct slice remote);
+
+/* ---- connection.c ---- */
+/* Set and release gc->peer, on the connection's thread. */
+void grpc_peer_open(struct grpc_conn *gc);
+void grpc_peer_close(struct grpc_conn *gc);
 void grpc_peer_unref(struct grpc_peer *p);
+/* NULL: the call has no connection. */
+struct grpc_peer *grpc_call_peer(const struct grpc_call *c);
 
 /* ---- back.c: on the server's thread ---- */
 void grpc_back_take(struct relay_batch *requests);

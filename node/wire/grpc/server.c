@@ -166,7 +166,7 @@ static void grpc_server_free_conn(struct grpc_conn *gc)
     }
     timer_free(gc->keepalive);
     h2_conn_free(gc->h2); /* ends the calls, which may need the peer */
-    grpc_peer_unref(gc->peer);
+    grpc_peer_close(gc);
     list_remove(&gc->link);
     gc->server->stats.connection_count--;
     gc->server->stats.closed_count++;
@@ -228,6 +228,8 @@ struct grpc_server *grpc_server_new(struct loop *l,
         s->partial_bytes_max = (size_t)config->unread->max;
     }
     list_init(&s->conns);
+    list_init(&s->peers);
+    pthread_mutex_init(&s->peers_mutex, NULL);
     list_init(&s->locals);
     list_init(&s->ready_locals);
     list_init(&s->waiting_locals);
@@ -267,6 +269,7 @@ void grpc_server_accept_here(struct grpc_server *s, struct conn *c)
     gc->conn = c;
     gc->read_ms = loop_now_ms(s->loop);
     gc->has_pages = s->config.pages && conn_is_tls(c);
+    grpc_peer_open(gc);
     struct h2_config config = {
         .concurrent_streams_max = s->config.concurrent_streams_max,
         .unread = s->config.unread,
@@ -340,6 +343,7 @@ void grpc_server_stop(struct grpc_server *s, enum grpc_code code,
 void grpc_server_release(struct grpc_server *s)
 {
     struct grpc_front *f = s->front;
+    pthread_mutex_destroy(&s->peers_mutex);
     free(s->slots);
     free(s->method_stats);
     free(s);

@@ -175,6 +175,8 @@ void h2_conn_each(struct h2_conn *c,
  * GOAWAY. */
 int h2_stream_request(struct h2_stream *st, struct h2_conn *c,
                       const nghttp2_nv *nv, size_t count);
+/* Server: sends the interim response 100 (Continue). */
+void h2_stream_continue(struct h2_stream *st);
 /* Server: sends the first header block. `is_end`: nothing follows it. */
 void h2_stream_respond(struct h2_stream *st, const nghttp2_nv *nv, size_t count,
                        bool is_end);

@@ -193,6 +193,17 @@ static void h2_stream_note_early(struct h2_stream *st)
     }
 }
 
+void h2_stream_continue(struct h2_stream *st)
+{
+    uint8_t name[] = ":status", value[] = "100";
+    const nghttp2_nv nv = {name, value, sizeof name - 1, sizeof value - 1};
+    if (st->conn && !st->is_reset) {
+        nghttp2_submit_headers(st->conn->ng, NGHTTP2_FLAG_NONE, st->id, NULL,
+                               &nv, 1, NULL);
+        h2_conn_notify(st->conn);
+    }
+}
+
 void h2_stream_respond(struct h2_stream *st, const nghttp2_nv *nv, size_t count,
                        bool is_end)
 {

@@ -115,6 +115,10 @@ const char *httpclient_header(const struct httpclient_response *response,
  * in its path, are percent-encoded when the request is sent. */
 const char *httpclient_check_url(const char *url);
 
+/* Appends the value of a header Authorization for the "USER:PASSWORD" of a URL.
+ */
+void httpclient_append_login(struct buf *out, struct slice user_info);
+
 /* Writes the value of the header Host, which signatures cover, for a URL that
  * httpclient_check_url() accepts. */
 enum { HTTPCLIENT_HOST_BYTES_MAX = 300 };

@@ -96,6 +96,17 @@ bool httpclient_is_direct(const char *no_proxy, const struct net_address *a)
     return is_direct;
 }
 
+void httpclient_append_login(struct buf *out, struct slice user_info)
+{
+    struct buf login = BUF_INIT(SIZE_MAX);
+    text_percent_decode(&login, user_info);
+    buf_append_str(&login,
+                   memchr(user_info.data, ':', user_info.size) ? "" : ":");
+    buf_append_str(out, "Basic ");
+    text_base64(out, buf_slice(&login));
+    buf_release(&login);
+}
+
 const char *httpclient_parse_proxy(const char *url,
                                    struct net_address *ret_address,
                                    struct buf *ret_header)
@@ -114,14 +125,9 @@ const char *httpclient_parse_proxy(const char *url,
         *ret_address = t->address;
     }
     if (why == NULL && at) {
-        struct buf login = BUF_INIT(SIZE_MAX);
-        struct slice text = slice_of(url, (size_t)(at - url));
-        text_percent_decode(&login, text);
-        buf_append_str(&login, memchr(url, ':', text.size) ? "" : ":");
-        buf_append_str(ret_header, "Proxy-Authorization: Basic ");
-        text_base64(ret_header, buf_slice(&login));
+        buf_append_str(ret_header, "Proxy-Authorization: ");
+        httpclient_append_login(ret_header, slice_of(url, (size_t)(at - url)));
         buf_append_str(ret_header, "\r\n");
-        buf_release(&login);
     }
     free(t);
     free(plain);

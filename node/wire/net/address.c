@@ -23,6 +23,11 @@ int net_error(int number)
     }
 }
 
+bool net_address_may_need_root(const struct net_address *a)
+{
+    return a->path[0] || (a->port && a->port < IPPORT_RESERVED);
+}
+
 static void unix_text(const struct sockaddr_un *un, socklen_t size,
                       char *ret_text, size_t room)
 {

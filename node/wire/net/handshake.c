@@ -32,6 +32,7 @@ struct handshake {
     SSL *ssl;   /* owned by the pool while `is_working` */
     int result; /* SSL_ERROR_*; NONE: successful */
     struct buf why;
+    bool is_plain_http; /* the client has sent an HTTP request instead */
     bool is_working;
     bool is_ended;               /* reported or cancelled */
     struct address_check *check; /* NULL: not started, or done */
@@ -86,6 +87,8 @@ static void net_handshake_work(void *ctx)
         if (h->why.size == 0 && h->result != SSL_ERROR_NONE &&
             h->result != SSL_ERROR_WANT_READ &&
             h->result != SSL_ERROR_WANT_WRITE) {
+            h->is_plain_http =
+                ERR_GET_REASON(ERR_peek_error()) == SSL_R_HTTP_REQUEST;
             tls_reason(h->result, &h->why);
         }
     }
@@ -152,6 +155,9 @@ static struct conn *net_handshake_make_conn(struct handshake *h)
 static void net_handshake_refuse(struct handshake *h)
 {
     struct conn *c = net_handshake_make_conn(h);
+    if (c && h->is_plain_http) {
+        net_conn_send_bad_request(c, NET_NEEDS_TLS_TEXT);
+    }
     if (c) {
         conn_close(c, true);
     }
@@ -171,6 +177,19 @@ static void net_handshake_finish(struct handshake *h)
     net_handshake_report(h, c, c ? NULL : "too many open files");
 }
 
+/* The handshake is complete, so no alert can tell the reason. */
+static void net_handshake_refuse_address(struct handshake *h)
+{
+    struct conn *c = net_handshake_make_conn(h);
+    if (c) {
+        tls_conn_use(c, h->ssl);
+        h->ssl = NULL;
+        net_conn_send_bad_request(c, NET_WRONG_SOURCE_TEXT);
+        conn_close(c, true);
+    }
+    net_handshake_report(h, NULL, buf_text(&h->why));
+}
+
 static void net_handshake_on_checked(void *ctx, bool fits)
 {
     struct handshake *h = ctx;
@@ -180,7 +199,7 @@ static void net_handshake_on_checked(void *ctx, bool fits)
     } else {
         address_check_explain(h->fd, SSL_get0_peer_certificate(h->ssl),
                               &h->why);
-        net_handshake_refuse(h);
+        net_handshake_refuse_address(h);
     }
 }
 

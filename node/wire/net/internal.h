@@ -21,6 +21,8 @@ enum {
     NET_REST_MS = 10,
 };
 
+enum { NET_REASONS = 16 };
+
 struct loop {
     uv_loop_t uv;
     uv_check_t check;     /* after each poll: runs the pass */
@@ -45,10 +47,12 @@ struct loop {
                            wait first */
     uint32_t handshake_count;   /* in `handshakes` and `silent` */
     uint64_t handshake_done_ms; /* when a client last completed its handshake */
-    struct list queries;        /* DNS look-ups of net_dial() in progress */
-    struct net_bulk *bulk;      /* NULL until the first job */
-    struct net_bulk *heavy;     /* likewise */
-    struct net_lookups *lookups;     /* likewise */
+    uint64_t rejected_ms;       /* start of the interval of `rejected` */
+    uint32_t rejected[NET_REASONS]; /* connections, by a hash of the reason */
+    struct list queries;            /* DNS look-ups of net_dial() in progress */
+    struct net_bulk *bulk;          /* NULL until the first job */
+    struct net_bulk *heavy;         /* likewise */
+    struct net_lookups *lookups;    /* likewise */
     struct net_confirmed *confirmed; /* likewise */
     struct net_calls *calls;         /* from loop_call() */
     struct list wakers;
@@ -58,6 +62,8 @@ struct loop {
                               uv_backend_fd() */
     atomic_bool is_asleep; /* the next waker_wake() must write to `wake_fd` */
 };
+
+void net_conn_send_bad_request(struct conn *c, const char *why);
 
 /* Returns 0, or -1 without a file descriptor for wake-ups. */
 int net_wakers_init(struct loop *l);

@@ -8,7 +8,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/err.h"
 #include "net/internal.h"
 
 enum { JOIN_BYTES_HIGH = 256 << 10 };
@@ -87,24 +86,28 @@ void conn_join(struct conn *a, struct conn *b)
     conn_set_handler(b, &handler, &p->sides[1]);
 }
 
-int conn_plain_fd(struct conn *c)
+struct conn *conn_decrypt(struct conn *c)
 {
-    if (!conn_is_tls(c)) {
-        return conn_detach_fd(c);
-    }
     int fds[2];
+    if (!conn_is_tls(c)) {
+        return c;
+    }
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0,
                    fds) != 0) {
         conn_close(c, false);
-        return ERR_IO;
+        return NULL;
     }
     struct conn *inner = net_conn_new(c->loop, fds[0]);
     if (inner == NULL) {
         close(fds[0]);
         close(fds[1]);
         conn_close(c, false);
-        return ERR_IO;
+        return NULL;
     }
     conn_join(c, inner);
-    return fds[1];
+    struct conn *plain = net_conn_new(c->loop, fds[1]);
+    if (plain == NULL) {
+        close(fds[1]); /* The end of file closes the joined connections. */
+    }
+    return plain;
 }

@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "net/tls.h"
@@ -20,8 +21,7 @@ enum {
      * tries again only after seconds. */
     LISTEN_BACKLOG = 65535,
     ACCEPT_RETRY_MS = 100,
-    WARN_INTERVAL_MS = 10000,   /* minimum time between equal warnings */
-    REJECTIONS_LOGGED_MAX = 20, /* per WARN_INTERVAL_MS */
+    WARN_INTERVAL_MS = 10000, /* minimum time between equal warnings */
 };
 
 struct listener {
@@ -42,8 +42,6 @@ struct listener {
     int fd_end;             /* file descriptors from this one on are refused */
     uint64_t warned_ms;     /* when the last warning was logged; 0: never */
     uint64_t refused;       /* connections since `warned_ms` */
-    uint64_t rejected_ms;   /* start of the interval of `rejected` */
-    uint32_t rejected;      /* handshakes since `rejected_ms` */
 };
 
 static void listener_on_acceptable(uv_poll_t *h, int status, int events);
@@ -115,8 +113,7 @@ struct pending_handshake {
     char remote[72];
 };
 
-/* Logs each failed handshake with its reason, up to a limit for each interval.
- * A client that closes without sending anything is probably a port check, and
+/* A client that closes without sending anything is probably a port check, and
  * is logged only for debugging. */
 static void listener_log_rejected(struct listener *li, const char *remote,
                                   const char *why)
@@ -126,17 +123,9 @@ static void listener_log_rejected(struct listener *li, const char *remote,
                   LOG_STR("remote-addr", remote));
         return;
     }
-    uint64_t now = loop_now_ms(li->loop);
-    if (now - li->rejected_ms >= WARN_INTERVAL_MS || li->rejected == 0) {
-        li->rejected_ms = now;
-        li->rejected = 0;
-    }
-    if (li->rejected++ < REJECTIONS_LOGGED_MAX) {
-        log_warn(tls_is_for_members(li->tls)
-                     ? "rejected connection on peer endpoint"
-                     : "rejected connection on client endpoint",
-                 LOG_STR("remote-addr", remote), LOG_STR("error", why));
-    }
+    net_log_rejected(
+        li->loop, tls_is_for_members(li->tls) ? NET_FOR_PEERS : NET_FOR_CLIENTS,
+        remote, why);
 }
 
 static void net_listener_on_handshake(void *ctx, struct conn *c,
@@ -347,9 +336,7 @@ static int listener_bind(const struct net_address *a, int *ret_fd)
 {
     struct sockaddr_storage ss = {0};
     socklen_t size = 0;
-    bool is_any = !a->path[0] && (!a->host[0] || !strcmp(a->host, "::") ||
-                                  !strcmp(a->host, "0.0.0.0"));
-    if (is_any) {
+    if (!a->path[0] && address_host_is_any(a->host)) {
         return listener_bind_any(a, ret_fd);
     }
     if (!net_address_numeric(a, &ss, &size)) {

@@ -116,6 +116,10 @@ struct net_address {
     char path[108]; /* Unix socket; "": TCP. With a path, `host` is empty */
 };
 
+/* Whether it is a socket file or a privileged port, to listen on which may need
+ * the rights of root. */
+bool net_address_may_need_root(const struct net_address *a);
+
 struct conn;
 
 struct conn_handler {
@@ -171,9 +175,10 @@ struct conn *conn_adopt(struct loop *l, int fd);
 /* Returns the descriptor and gives up its ownership, for libmicrohttpd;
  * on_closed is not called. Only before any on_data. */
 int conn_detach_fd(struct conn *c);
-/* The same, also for connections with TLS: their decrypted bytes then pass
- * through a socket pair. ERR_IO: the connection is closed. */
-int conn_plain_fd(struct conn *c);
+/* Returns a connection without TLS that carries the plain bytes of `c`: `c`
+ * itself, or one end of a socket pair. NULL: out of file descriptors; `c` is
+ * closed. */
+struct conn *conn_decrypt(struct conn *c);
 /* Moves a connection to another loop, whose thread then calls `arrived`. If
  * that is the connection's own loop, `arrived` runs immediately. Only on the
  * thread of the connection's loop and before any on_data. `arrived` is not
@@ -186,6 +191,25 @@ void conn_join(struct conn *a, struct conn *b);
 /* Copies received bytes without removing them from the socket (MSG_PEEK).
  * Returns their number, 0 if there are none yet, or ERR_CLOSED. */
 int conn_peek(struct conn *c, void *data, size_t size);
+
+/* ---- reject.c: the wrong scheme, port or certificate ---- */
+
+#define NET_NEEDS_TLS_TEXT "this port expects TLS; use https://"
+#define NET_WRONG_SOURCE_TEXT \
+    "your certificate lacks the address from which you connect"
+#define NET_NO_GRPC_TEXT \
+    "this port does not serve gRPC; use a client URL of the member"
+enum net_side { NET_FOR_CLIENTS, NET_FOR_PEERS };
+/* Logs a warning, unless there have been many in the last seconds. */
+void net_log_rejected(struct loop *l, enum net_side side, const char *remote,
+                      const char *why);
+/* Logs the reason, sends it as an HTTP response, and closes the connection, on
+ * which nothing may have been sent. */
+void conn_reject(struct conn *c, enum net_side side, const char *why);
+/* Why a port for HTTP/1.1 rejects a connection; NULL: it may be HTTP/1.1. */
+const char *net_explain_not_http1(struct slice first_bytes);
+
+/* ---- sniff.c ---- */
 
 /* Detects whether a connection begins with HTTP/2's preface (RFC 9113, section
  * 3.4), and leaves the bytes in the socket. `done` is called once; it sets

@@ -13,7 +13,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/pem.h"
-#include "base/rights.h"
 #include "net/tls.h"
 
 enum { WHY_MAX = 1024 };
@@ -108,9 +107,7 @@ static void tls_reload_changed(struct tls *t)
 SSL *tls_session(struct tls *t, struct buf *why)
 {
     pthread_mutex_lock(&t->mutex);
-    rights_begin();
     tls_reload_changed(t);
-    rights_end();
     SSL *ssl = SSL_new(t->ctx);
     pthread_mutex_unlock(&t->mutex);
     if (ssl == NULL) {
@@ -134,9 +131,7 @@ const char *tls_server_name(const struct tls *t, const char *host)
 int64_t tls_expires_s(struct tls *t)
 {
     pthread_mutex_lock(&t->mutex);
-    rights_begin();
     tls_reload_changed(t);
-    rights_end();
     int64_t end = tls_context_expires_s(t->ctx);
     pthread_mutex_unlock(&t->mutex);
     return end;
@@ -160,10 +155,8 @@ int tls_new(const struct tls_config *config, struct tls **ret_tls,
                    "cert: %s]",
                    c->key_file, c->cert_file);
     } else {
-        rights_begin();
         stamp(t, t->stamps);
         t->ctx = tls_context(c, why);
-        rights_end();
     }
     if (t->ctx == NULL) {
         tls_unref(t);

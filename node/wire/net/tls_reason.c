@@ -153,6 +153,11 @@ static void tls_reason_append_alert(int alert, struct buf *why)
         buf_printf(why, "the other side refuses this one's certificate: %s",
                    text);
         break;
+    case SSL_AD_NO_APPLICATION_PROTOCOL:
+        buf_append_str(
+            why, "no application protocol in common: is this the right port? "
+                 "Peer, client and metrics URLs are not interchangeable");
+        break;
     default:
         buf_printf(why, "the other side ended the handshake: %s", text);
     }
@@ -176,6 +181,8 @@ void tls_reason(int result, struct buf *why)
                reason == SSL_R_WRONG_VERSION_NUMBER) {
         buf_append_str(why, "the other side does not speak TLS (http:// "
                             "instead of https://?)");
+    } else if (reason == SSL_R_NO_APPLICATION_PROTOCOL) {
+        tls_reason_append_alert(SSL_AD_NO_APPLICATION_PROTOCOL, why);
     } else {
         pem_first_error(why);
     }

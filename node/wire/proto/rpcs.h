@@ -31,6 +31,7 @@
 #define RPC_OF_Findings "/cofre.Findings/"
 #define RPC_OF_Limits "/cofre.Limits/"
 #define RPC_OF_Keys "/cofre.Keys/"
+#define RPC_OF_Node "/cofre.Node/"
 
 /* The column `gateway` has the messages' names in snake case. protoc-gen-c does
  * not split KVRequest and KVResponse into two words. */
@@ -102,7 +103,9 @@
     X(Load,   Summary, UNARY,         ADMIN,   READS,  PATH("load/summary", pbload, summary), AT_ONCE(load_summary)) \
     X(Findings, List,  UNARY,         USER,    READS,  PATH("findings/list", pbf, list), AT_ONCE(findings_list)) \
     X(Limits, Set,     UNARY,         ADMIN,   WRITES, PATH("limits/set", pblim, set), CALL(limits_set)) \
-    X(Limits, List,    UNARY,         USER,    READS,  PATH("limits/list", pblim, list), CALL(limits_list))
+    X(Limits, List,    UNARY,         USER,    READS,  PATH("limits/list", pblim, list), CALL(limits_list)) \
+    X(Node,   Connections, UNARY,     ADMIN,   READS,  PATH("node/connections", pbn, connections), AT_ONCE(node_connections)) \
+    X(Node,   LogLevel, UNARY,        ADMIN,   ACTS,   PATH("node/log-level", pbn, log_level), AT_ONCE(node_log_level))
 /* clang-format on */
 
 #endif

@@ -261,11 +261,13 @@ compacted() {
     }
     refused 'unknown auto-compaction-mode \"weekly\"' \
         --auto-compaction-mode=weekly
-    refused 'undefined auto-compaction-mode' --auto-compaction-mode=
     refused 'error parsing CompactionRetention: time: missing unit in duration \"-1\"' \
         --auto-compaction-retention=-1
     refused 'error parsing CompactionRetention: time: invalid duration \"soon\"' \
         --auto-compaction-retention=soon
     refused 'error parsing CompactionRetention: time: invalid duration' \
         --auto-compaction-retention=-5m
+    # etcd 3.4 and 3.5 accept an empty mode.
+    cluster_start --auto-compaction-mode= --auto-compaction-retention=1h
+    has "$(<"$DIR/1.log")" "--auto-compaction-mode is empty"
 }

@@ -4,7 +4,7 @@ load ../helper
 load ../users
 
 setup_file() {
-    cluster_init 3 --webhook-targets=any
+    cluster_init 3 --webhook-targets=any --log-level debug:server
     cluster_start
     free_port >"$DIR/port"
     background mock python3 "$ROOT/tests/e2e/hook_mock.py" "$(<"$DIR/port")" "$DIR"
@@ -98,6 +98,36 @@ state_has() { # TEXT
     wait_for 30 has_event here ' moved/plain '
     ctl hook remove moved
     is "" "$(ctl role list)"
+}
+
+@test "a password in the URL is a secret, and belongs to that URL" {
+    local url
+    url=$(target login)
+    echo "Basic $(printf 'ci:can/ary@' | base64)" >"$DIR/authorization"
+    refused 'both a password' ctl hook add login/ "${url/\/\////ci:x@}" --header 'authorization: x'
+    ctl hook add login/ "${url/\/\////ci:can%2Fary@@}"
+    ctl hook set login --header 'X-Other: 1'
+    ctl put login/a 1
+    wait_for 30 has_event login ' login/a '
+    is "" "$({ ctl get cofre/ --prefix && ctl hook list -w json; } | grep ci:)"
+    rm "$DIR/authorization"
+    ctl hook set login --url "$url"
+    ctl put login/b 1
+    wait_for 30 has_event login ' login/b '
+    ctl hook remove login
+}
+
+has_logged() { # TEXT
+    grep -qF "$1" "$DIR"/[123].log
+}
+
+@test "Retry-After may be a date, and is limited to an hour" {
+    echo 429 >"$DIR/status"
+    ctl hook add busy/ "$(target busy)"
+    ctl put busy/a 1
+    wait_for 15 has_logged '"retry-after-ms":3600000'
+    rm "$DIR/status"
+    ctl hook remove busy
 }
 
 @test "the 65th hook is refused" {

@@ -193,7 +193,7 @@ value() { # of a series of member 1
 }
 
 @test "unknown paths return 404" {
-    for path in / /v2/keys /healthz /members; do
+    for path in / /v1/keys /healthz /member; do
         get "$path"
         is 404 "$code"
         is "404 page not found" "$body"

@@ -56,11 +56,11 @@ rtt_measured() {
             return 1
         }
     done
-    # 53 methods with 17 codes each, without the services that only members
+    # 55 methods with 17 codes each, without the services that only members
     # have.
-    is 901 "$(grep '^grpc_server_handled_total{' <<<"$text" |
+    is 935 "$(grep '^grpc_server_handled_total{' <<<"$text" |
         grep -cv 'service="v3')"
-    is 53 "$(grep '^grpc_server_started_total{' <<<"$text" |
+    is 55 "$(grep '^grpc_server_started_total{' <<<"$text" |
         grep -cv 'service="v3')"
     # Makes a put on each member, and checks the counters.
     put='grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"'
@@ -108,9 +108,10 @@ rtt_measured() {
     done
     for path in /version /debug/vars /v3/kv/range /; do
         is 404 "$(status "$url$path")"
-        is "404 page not found" "$(cat "$BATS_TEST_TMPDIR/body")"
+        has "$(cat "$BATS_TEST_TMPDIR/body")" "404 page not found"
     done
     is 404 "$(status "$url/v3/kv/put" -d '{"key":"YQ=="}')"
+    has "$(cat "$BATS_TEST_TMPDIR/body")" "serves only metrics and health"
     is 200 "$(status "$(node_url 1)/metrics")"
 }
 
@@ -123,7 +124,7 @@ rtt_measured() {
     is 200 "$(status "$url/v3/kv/put" -d '{"key":"YQ=="}')"
     is 200 "$(status "$url/version")"
     ctl put b 1
-    is 000 "$(status "$(node_url 1)/health" || true)"
+    is 400 "$(status "$(node_url 1)/health")"
     is 000 "$(status "$url/version" --http2-prior-knowledge || true)"
     # The node still runs.
     is 200 "$(status "$url/health")"

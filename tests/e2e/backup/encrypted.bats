@@ -107,6 +107,17 @@ has_state() { # VALUE
     has_secret "$DIR/state.db"
 }
 
+@test "several key files, and keys that only age can use" {
+    ctl backup save "$TO" --encrypt-to "$PUBLIC"
+    "$COFRECTL" backup keygen "$DIR/other.key"
+    ctl backup fetch "$TO" "$DIR/first" --identity "$KEY" --identity "$DIR/other.key"
+    echo AGE-SECRET-KEY-PQ-1QQQQ >"$DIR/pq.key"
+    cat "$DIR/pq.key" "$KEY" >"$DIR/all.key"
+    ctl backup fetch "$TO" "$DIR/second" --identity "$DIR/pq.key" --identity "$DIR/all.key"
+    refuses "post-quantum keys are not supported" backup fetch "$TO" "$DIR/out" --identity "$DIR/pq.key"
+    refuses "post-quantum keys are not supported" backup save "$TO" --encrypt-to "$PUBLIC,age1pq1$(printf 'q%.0s' {1..1950})"
+}
+
 @test "a wrong key, a truncated or a changed file: one line, and no result" {
     local file
     head -c 200000 /dev/urandom | ctl put large

@@ -93,9 +93,9 @@ is_same_backup() { # FILE
 }
 
 # follow: runs backup save --follow in the background.
-follow() {
+follow() { # FLAG...
     background service "$COFRECTL" --endpoints="$(endpoints)" \
-        --command-timeout=2s backup save "$TO" --every 1h --follow
+        --command-timeout=2s backup save "$TO" --every 1h --follow "$@"
     wait_for 30 grep "The changes after revision" "$DIR/service.log"
 }
 
@@ -281,4 +281,114 @@ save_slowly() {
     has "$output" "no key for the role arn:other: the server answers 403 AccessDenied"
     AWS_WEB_IDENTITY_TOKEN_FILE=$DIR/none run -1 ctl backup list "$TO"
     has "$output" "$DIR/none: No such file"
+}
+
+@test "a store with only version 1 of the listing is read to its end, or the command fails" {
+    local i rule
+    mock_start
+    mkdir -p "$DIR/objects/bucket/v1"
+    for ((i = 100; i < 220; i++)); do : >"$DIR/objects/bucket/v1/cofre-20260101T000000Z-$i.db"; done
+    for rule in v1 v1-bare; do
+        mock_rules "listing=$rule"
+        is "120 219" "$("$COFRECTL" backup list s3://bucket/v1 -w json | jq -r '"\(length) \(.[-1].revision)"')"
+    done
+    mock_rules listing=stuck
+    run -1 "$COFRECTL" backup list s3://bucket/v1
+    has "$output" "cut the list of backups short"
+}
+
+@test "a locked backup does not keep the other expired ones" {
+    local i
+    mock_start locked=Z-2-
+    for i in 2 3 4 5; do
+        ctl put a "$i"
+        ctl backup save s3://bucket/locked
+    done
+    ctl put a 6
+    run ctl backup save s3://bucket/locked --keep 1
+    has "$output" RetentionPolicyNotMet
+    is "2 6" "$(ctl backup list s3://bucket/locked -w json | jq -r 'map(.revision) | join(" ")')"
+}
+
+# Fails unless a new change is uploaded.
+saves_changes() {
+    local before
+    before=$(requests '^PUT .*changes-.* 200')
+    ctl put a "$before"
+    wait_for 20 requests_are $((before + 1)) '^PUT .*changes-.* 200'
+}
+
+@test "changes are saved while deletions and listings hang" {
+    local i
+    mock_start
+    follow --keep 1
+    touch "$DIR/hold.delete"
+    for i in 1 2 3; do
+        put_mb 1
+        wait_for 20 requests_are "$i" '^PUT .*changes-.* 100[0-9]{4} 200'
+    done
+    wait_for 20 test -e "$DIR/held.delete"
+    saves_changes
+    # A new user causes a full backup, and its pruning hangs too.
+    ctl user add --no-password u
+    wait_for 20 requests_are 2 '^PUT .*\.db [0-9]+ 200'
+    saves_changes
+    touch "$DIR/hold.list"
+    rm "$DIR/hold.delete"
+    wait_for 30 test -e "$DIR/held.list"
+    saves_changes
+    rm "$DIR/hold.list"
+    wait_for 20 is_joined 3
+    wait_for 30 reaches "$(newest_revision)"
+}
+
+has_status() { # URL STATUS
+    is "$2" "$(curl -s -o /dev/null -w '%{http_code}' "$1")"
+}
+
+@test "a job whose store hangs is unhealthy before its retries end" {
+    local port
+    port=$(free_port)
+    mock_start
+    follow --metrics-port "$port"
+    wait_for 30 has_status "http://127.0.0.1:$port/health" 200
+    mock_rules put_s=3600
+    ctl put a 1
+    wait_for 90 has_status "http://127.0.0.1:$port/health" 503
+    has "$(curl -s "http://127.0.0.1:$port/health")" "does not respond"
+}
+
+@test "EKS Pod Identity with a rotated token, the store's region, and server-side encryption" {
+    put_mb 6
+    mock_start
+    unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
+    export HOME=$DIR COFRE_S3_PART_MIB=5 AWS_CONTAINER_CREDENTIALS_FULL_URI=$AWS_ENDPOINT_URL/agent \
+        AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=$DIR/identity
+    echo first >"$DIR/identity"
+    mock_rules agent=identity region=eu-central-1 sse=aws:kms
+    run -1 ctl backup save "$TO"
+    has "$output" "set COFRE_S3_SSE"
+    export COFRE_S3_SSE=aws:kms COFRE_S3_KMS_KEY=alias/backups
+    follow
+    requests_are 1 'partNumber=2.* 200'
+    echo second >"$DIR/identity.new"
+    mv "$DIR/identity.new" "$DIR/identity"
+    saves_changes
+    AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE='' AWS_CONTAINER_AUTHORIZATION_TOKEN=first run -1 ctl backup list "$TO"
+    has "$output" "Service account token cannot be parsed"
+}
+
+@test "a backup that is needed interrupts pruning; other objects may have any name" {
+    local i
+    mock_start delete_s=0.2
+    mkdir -p "$DIR/objects/bucket/cofre"
+    touch "$DIR/objects/bucket/cofre/notes"$'\e'.txt
+    for i in {100..499}; do
+        echo old >"$DIR/objects/bucket/cofre/cofre-20200101T000000Z-$i.db"
+    done
+    follow --keep 1
+    wait_for 20 requests_are 1 '^DELETE .*\.db '
+    ctl user add --no-password u
+    wait_for 60 requests_are 2 '^PUT .*\.db [0-9]+ 200'
+    [ "$(requests '^DELETE .*\.db ')" -lt 400 ]
 }

@@ -169,6 +169,22 @@ make_clock_ahead() { # HOURS
     is "$before" "$(backups)"
 }
 
+@test "a restarted service that cannot log in is unhealthy before its next backup is due" {
+    local port
+    port=$(free_port)
+    cluster_start
+    ctl backup save "$TO"
+    ctl user add root:secret
+    ctl auth enable
+    service --every 1h --metrics-port "$port"
+    wait_for 20 grep -q 'no backup is possible yet: .*user name is empty' "$DIR/service.log"
+    run ! curl -fs "http://127.0.0.1:$port/health"
+    ctl --user root:secret auth disable
+    wait_for 20 curl -fs "http://127.0.0.1:$port/health"
+    end_service
+    is 1 "$(backups | wc -l)"
+}
+
 @test "damaged backups are reported by name" {
     local file sum
     cluster_start

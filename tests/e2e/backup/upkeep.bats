@@ -33,12 +33,14 @@ commands() { # HEADING
 
 @test "backups" {
     one_node
+    ctl put app/color blue
     commands 'One backup' >run
-    is 4 "$(wc -l <run)"
+    is 5 "$(wc -l <run)"
     run -0 bash -e run
     has "$output" "Saved backups/cofre-"
     has "$output" "Proved backups/cofre-"
     has "$output" "as newest.db"
+    has "$output" $'app/color\nblue'
 }
 
 @test "in an S3 store" {

@@ -322,6 +322,7 @@ is_backed_up() { # TEXT
         HAS_CLAIM=1 run_pods 0 1 2
         wait_for 90 has_voters 3
         is "$round" "$(in_pod 2 etcdctl get --prefix /round/ | grep -c written)"
+        has "$(docker logs "$TAG-0" 2>&1)" "the restore job has restored revision"
     done
     users_are_on
 }
@@ -338,10 +339,15 @@ is_backed_up() { # TEXT
     api_has PersistentVolumeClaim c '"spec": {"accessModes": ["ReadWriteMany"]}'
     kinds_are 0 1
     api_has PersistentVolumeClaim c "$once"
-    kinds_are 2 1
+    kinds_are 3 1
     # An earlier job has failed.
     api_has PersistentVolumeClaim data-t-cofre-0 "$once"
-    kinds_are 1 1
+    kinds_are 2 1
+    kinds_are 2 1 --is-upgrade
+    has "$(<all.yaml)" "helm.sh/hook: pre-install,pre-upgrade"
+    api_has Pod t-cofre-0 '"spec": {}'
+    kinds_are 0 0 --is-upgrade
+    rm objects/t-cofre-0.json
     api_has PersistentVolumeClaim data-t-cofre-2 "$once"
     kinds_are 0 1
     api_has StatefulSet t-cofre '"spec": {"replicas": 3}, "status": {}'

@@ -23,6 +23,26 @@ load ../chart
     are_valid "$schemas" "$BATS_TEST_TMPDIR"/*.yaml
 }
 
+@test "a value without effect is an error, unless its switch is set to false" {
+    refuses "backup.to has no effect: set backup.enabled=true" backup.to=s3://b/p
+    refuses "backup.follow has no effect" backup.follow=true
+    refuses "backup.every has no effect: set backup.follow=true" backup.enabled=true,backup.every=2h
+    refuses "backup.schedule has no effect" backup.enabled=true,backup.follow=true,backup.schedule=@daily
+    refuses "backup.size has no effect" backup.enabled=true,backup.existingClaim=c,backup.size=1Gi
+    refuses "startFromSnapshot.existingClaim has no effect" startFromSnapshot.existingClaim=c
+    refuses "defrag.cronjob.schedule has no effect" defrag.cronjob.schedule=@weekly
+    refuses "networkPolicy.allowExternal has no effect" networkPolicy.allowExternal=false
+    refuses every backup.enabled=true,backup.follow=true,backup.every=0s
+    refuses "in hours, such as 168h" autoCompactionRetention=7d
+    refuses "metrics.dashboard.labels" metrics.dashboard.labels.a=b
+    refuses "service.nodePorts.client has no effect" service.nodePorts.client=30009
+    render --set defrag.enabled=true,backup.resources.limits.memory=1Gi
+    render --set 'autoCompactionMode=revision,extraArgs={--auto-compaction-retention=9}'
+    run ! render --is-upgrade --set backup.to=s3://b/p
+    is "$(render)" "$(render --set backup.enabled=false,backup.to=s3://b/p,backup.every=2h)"
+    render --is-upgrade --set backup.enabled=true,backup.follow=true,backup.schedule=@daily
+}
+
 @test "the list of tested values is complete" {
     local names
     names=$("$ROOT/tests/lib/chart_values.sh" | sed -n 's/^| `\([^`]*\)` .*/\1/p')
@@ -113,7 +133,10 @@ synonyms() {
         taken=("${taken[@]:10}")
         # Some of these values exclude each other, so they are then tested one by one.
         render "${some[@]/#/--set=}" >/dev/null 2>&1 ||
-            for setting in "${some[@]}"; do render --set "$setting" >/dev/null; done
+            for setting in "${some[@]}"; do
+                run render --set "$setting"
+                [ "$status" = 0 ] || has "$output" "has no effect: "
+            done
     done
     refuses "is an image of etcd" image.repository=bitnamilegacy/etcd
 }

@@ -73,3 +73,27 @@ APT
     run -1 "$ROOT/deploy/deps.sh" outdated
     has "$output" "is not the tested version"
 }
+
+@test "Debian 13 falls back to its own libmicrohttpd if the mirror lacks the later releases" {
+    mkdir -p libmicrohttpd-1.0.1 debian work
+    tar -czf libmicrohttpd_1.0.1.orig.tar.gz libmicrohttpd-1.0.1
+    tar -cJf libmicrohttpd_1.0.1-4.debian.tar.xz debian
+    unpack() ( # DEBIAN
+        # shellcheck disable=SC2034,SC2317 # libraries.sh uses them
+        {
+            debian=$1 SUITES="forky sid"
+            die() { echo "$*" && exit 1; }
+            private_apt() { mkdir -p "$1/apt" && echo "$SUITES" >"$1/apt/suites"; }
+        }
+        . "$ROOT/deploy/deps/libraries.sh"
+        # shellcheck disable=SC2317
+        download_source() { [ -z "$(<"$1/apt/suites")" ] && cp libmicrohttpd_* "$1"; }
+        mkdir -p work/apt && touch work/apt/log
+        unpack_source "$PWD/work" libmicrohttpd "$MHD_VERSION" "$MHD_ORIG" "$MHD_ORIG_SHA256" \
+            "$MHD_DEBIAN" "$MHD_DEBIAN_SHA256"
+    )
+    run -1 unpack 12
+    has "$output" "was not found"
+    run -0 unpack 13
+    [ -d work/src/debian ]
+}

@@ -135,7 +135,7 @@ python3-cofre_${VERSION}_all.deb" "$(LC_ALL=C; echo * | sed 's/linux_[0-9_]*_/li
         "\(.versionInfo) \(.licenseDeclared)"' "$list")" \
         "$(dpkg-query -W -f '${source:Version}' libssl-dev) Apache-2.0"
     local name
-    for name in curl glibc jansson libmicrohttpd libuv1 libyaml lmdb nghttp2 \
+    for name in curl expat glibc jansson libmicrohttpd libuv1 libyaml lmdb nghttp2 \
         protobuf-c zlib libzstd busybox; do
         jq -e --arg name $name 'any(.packages[]; .name == $name)' "$list"
     done

@@ -32,7 +32,9 @@ endpoints() {
     pid=$(<"$DIR/1.pid")
     "$ROOT/deploy/up.sh" up
     is "$pid" "$(<"$DIR/1.pid")"
-    "$ROOT/deploy/up.sh" down
+    COFRE_LOCAL=$DIR/second run -1 "$ROOT/deploy/up.sh" up
+    has "$output" "port $COFRE_PORT1 is in use"
+    COFRE_LOCAL=$DIR/. "$ROOT/deploy/up.sh" down
     # The process has ended, but its new parent may not have waited for it yet.
     [ ! -e "/proc/$pid/status" ] || has "$(grep State "/proc/$pid/status" ||
         printf 'State:\tZ')" "State:$(printf '\t')Z"
@@ -40,8 +42,9 @@ endpoints() {
     [ "$status" != 0 ]
     "$ROOT/deploy/up.sh" up
     is 1 "$(ctl get /kept --print-value-only)"
+    touch "$DIR/backup.key"
     "$ROOT/deploy/up.sh" clean-data
-    [ ! -e "$DIR" ]
+    is "backup.key second" "$(cd "$DIR" && echo *)"
 }
 
 @test "make up without a Docker engine says so" {
@@ -53,4 +56,7 @@ endpoints() {
     is 0 "$status"
     has "$output" "No Docker engine"
     PATH=$BATS_TEST_TMPDIR/bin:$PATH "$ROOT/deploy/up.sh" clean-data
+    [ ! -e "$DIR" ]
+    PATH=$BATS_TEST_TMPDIR/bin:$PATH run -1 "$ROOT/deploy/up.sh" clean-data
+    has "$output" "Docker does not respond"
 }

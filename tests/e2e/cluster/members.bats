@@ -230,7 +230,9 @@ said_by() { # client member
     words "$1" "$2" member remove xyz
     words "$1" "$2" member update "$id"
     words "$1" "$2" member add
-    words "$1" "$2" move-leader 4711
+    # Under its own name, cofrectl finds the leader through a follower.
+    ln -sf "$1" "$DIR/etcdctl"
+    words "$DIR/etcdctl" "$2" move-leader 4711
     words "$1" "$2" -w json member remove 4711
 }
 

@@ -63,6 +63,37 @@ lists_only() { # NAME...
     wait_for 30 lists_only m1 m2
 }
 
+@test "cofre-leave removes its own node although the hosts were cloned while they waited" {
+    cluster_init 3 --initial-cluster-state auto
+    start_as_kit 2
+    wait_for 30 test -e "$DIR/2.data/state"
+    node_stop 2
+    cp -a "$DIR/2.data" "$DIR/3.data"
+    start_as_kit 1 --initial-cluster "m1=$(peer_url 1)"
+    wait_for 30 ctl_on 1 put a 1
+    start_as_kit 2
+    start_as_kit 3
+    wait_for 90 reports 1 '3 healthy'
+    ETCD_DATA_DIR=$DIR/3.data wait_for 60 ctl host leave
+    wait_for 30 lists_only m1 m2
+}
+
+@test "cofre-leave on the last node fails when the other one leaves first" {
+    cluster_init 2 --initial-cluster-state auto
+    start_as_kit 1
+    start_as_kit 2
+    wait_for 60 ctl put a 1
+    # A node with a wrong client URL keeps the command waiting.
+    node_stop 2
+    start_as_kit 2 --advertise-client-urls "http://127.0.0.1:$(free_port)"
+    wait_for 30 node_healthy 2
+    ETCD_DATA_DIR=$DIR/1.data background leave "$COFRECTL" --endpoints "$(node_url 1)" host leave
+    wait_for 30 test -e "$DIR/1.data/leaving"
+    wait_for 60 ctl_on 1 member remove "$(id_of 2)"
+    wait_for 60 grep -q 'only node of its cluster' "$DIR/leave.log"
+    [ ! -e "$DIR/1.data/leaving" ]
+}
+
 @test "a request of cofre-recover ends when the node starts without cofre-start" {
     cluster_init 1
     cluster_start

@@ -160,8 +160,11 @@ time.sleep(600)'
     run -0 "$COFRECTL" import - --delete-others keep/ --dry-run <<<'keep/a: 1'
     has "$output" '- keep/b: "2"'
     run -0 "$COFRECTL" import - --delete-others keep/ <<<'keep/a: 5'
+    has "$output" "To take it back: "
     eval "\"\$COFRECTL\" ${lines[-1]#*cofrectl } --yes"
     is "keep/a 1 keep/b 2" "$("$COFRECTL" get --prefix keep/ | xargs)"
+    run -0 "$COFRECTL" import - --delete-others keep/ <<<'{"keep/a": 6, "beside": 1}'
+    has "$output" "only the changes under the prefix"
 }
 
 @test "an export that fails after its first keys is no valid file" {
@@ -274,6 +277,8 @@ time.sleep(600)'
     is OK "$(COFRECTL_CONTEXT=near ETCDCTL_USER=nobody:1 "$COFRECTL" put a 1 2>&1)"
     "$COFRECTL" context use near
     is OK "$("$COFRECTL" put a 1)"
+    sed -i 's/^\( *password:\).*#b"$/\1 #b/' "$file"
+    has "$("$COFRECTL" put a 1 2>&1)" '"contexts/far/password" is empty, because # begins a comment'
     chmod 640 "$file"
     run -3 "$COFRECTL" get a
     has "$output" "other users have access"
@@ -286,4 +291,35 @@ time.sleep(600)'
     run on_terminal "stty cols 80; $COFRECTL member list -w table; $COFRECTL endpoint status -w table"
     is 2 "$(grep -cE "^ID +$id" <<<"$output")"
     is "" "$(awk 'length > 80' <<<"$output")"
+}
+
+@test "an unknown subcommand fails, also of cofre's own groups under the name etcdctl" {
+    run -1 "$COFRECTL" backup verify "$DIR"
+    has "$output" 'did you mean "backup prove"'
+    run -1 "$COFRECTL" member lisst
+    has "$output" 'did you mean "member list"'
+    ln -s "$COFRECTL" "$BATS_TEST_TMPDIR/etcdctl"
+    run -1 "$BATS_TEST_TMPDIR/etcdctl" backup create "$DIR"
+    "$COFRECTL" backup --help
+}
+
+@test "first guesses: --version, and a count" {
+    is "$("$COFRECTL" version)" "$("$COFRECTL" --version)"
+    "$COFRECTL" put counted/a 1
+    "$COFRECTL" put counted/b 2
+    is 2 "$("$COFRECTL" get counted/ --prefix --count-only)"
+    is 0 "$("$COFRECTL" get uncounted --count-only)"
+}
+
+@test "undo names the revision that restores keys which existed only in between" {
+    local deleted
+    "$COFRECTL" put brief/0 older
+    "$COFRECTL" del brief/0
+    "$COFRECTL" put brief/a 1
+    deleted=$("$COFRECTL" del brief/a -w json | jq .header.revision)
+    run -1 "$COFRECTL" undo --prefix brief/ --at "$deleted"
+    has "$output" "\"brief/a\" was deleted at revision $deleted"
+    has "$output" "--at $((deleted - 1)) restores it"
+    "$COFRECTL" undo --prefix brief/ --at $((deleted - 1)) --yes
+    is 1 "$("$COFRECTL" get brief/a --print-value-only)"
 }

@@ -273,11 +273,11 @@ write_beside() { # FIRST STEP
         writers+=($!)
     done
     wait_for 10 test -s mine.1
-    ctl undo --prefix big/ --at "$mark" --seen "$seen" --yes >said
+    run ctl undo --prefix big/ --at "$mark" --seen "$seen" --yes
     touch stop
     wait "${writers[@]}"
-    cat said
-    has "$(cat said)" "left alone, because others have changed"
+    is 1 "$status"
+    has "$output" "left alone, because others have changed"
     ctl get --prefix big/ | paste -d' ' - - >all
     sort -n mine.* | xargs printf 'big/%05d mine\n' >expected
     grep ' mine$' all >found
@@ -286,7 +286,10 @@ write_beside() { # FIRST STEP
     is 20000 "$(wc -l <all)"
     # Selects a single key.
     key=$(head -n 1 expected | cut -d' ' -f1)
-    has "$(ctl undo "$key" --at "$mark" --seen "$seen" --yes)" "1 left alone"
+    run -1 ctl undo "$key" --at "$mark" --seen "$seen" --yes
+    has "$output" $'0 gone.\n1 left alone'
+    run -1 ctl undo "$key" --at "$mark" --seen "$seen" --yes -w json
+    has "$output" '"written":false'
     has "$(ctl undo "$key" --at "$mark" --seen "$seen" --yes --force "$key")" \
         "1 changed"
     is good "$(ctl get "$key" --print-value-only)"

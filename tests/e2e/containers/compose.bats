@@ -242,9 +242,18 @@ has_lost() { # number of-number
     compose down --timeout 5
 }
 
+@test "make up works after authentication is enabled, and names the setting" {
+    COFRE_UP=compose "$ROOT/deploy/up.sh" up
+    ctl user add root:r00t
+    ctl auth enable
+    COFRE_UP=compose run -0 "$ROOT/deploy/up.sh" up
+    has "$output" "ETCDCTL_USER=root:PASSWORD in .env"
+}
+
 # bats test_tags=first
-@test "make clean-data removes the volumes" {
+@test "make clean-data removes the volumes, except that of the backups" {
     COFRE_UP=compose "$ROOT/deploy/up.sh" clean-data
+    docker volume rm "${TAG}_backups"
     is "" "$(docker volume ls -q \
         --filter "label=com.docker.compose.project=$TAG")"
 }

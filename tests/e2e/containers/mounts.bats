@@ -114,6 +114,128 @@ secure_answers() {
     has "$(docker logs "$NAME" 2>&1)" "read changed certificate files again"
 }
 
+@test "logs, a socket and a configuration file in directories of root, even after a restart in place" {
+    mkdir -m 700 "$DATA"/{logs,run,conf}
+    cat >"$DATA/conf/etcd.yml" <<'YAML'
+data-dir: /data
+listen-client-urls: http://127.0.0.1:2379,unix:///run/etcd/socket
+listen-metrics-urls: http://127.0.0.1:81
+log-outputs: [stderr, /logs/etcd.log]
+enable-log-rotation: true
+audit-log: /logs/audit.log
+YAML
+    local mounts=(-v "$DATA/logs:/logs" -v "$DATA/run:/run/etcd" -v "$DATA/conf:/conf:ro" -v "$DATA/data:/data")
+    start --sysctl net.ipv4.ip_unprivileged_port_start=1024 "${mounts[@]}" "$COFRE_IMAGE" \
+        etcd --config-file /conf/etcd.yml
+    has "$(node_user)" "Uid: 10001 10001 10001 10001"
+    docker exec "$NAME" etcdctl --endpoints unix:///run/etcd/socket put a 1
+    docker run -d --name "$NAME-gateway" "${mounts[@]}" "$COFRE_IMAGE" \
+        etcd gateway start --endpoints unix:///run/etcd/socket --listen-addr 127.0.0.1:2379
+    wait_for 15 docker exec "$NAME-gateway" etcdctl --command-timeout=2s get a
+    rm "$DATA/logs/etcd.log"
+    docker kill -s HUP "$NAME"
+    wait_for 30 test -e "$DATA/logs/etcd.log"
+    wait_for 30 grep -q KV/Put "$DATA/logs/audit.log"
+    # The capabilities outlast exec only if they are ambient.
+    is "$(docker exec "$NAME" sed -n 's/^CapPrm:\s*//p' /proc/1/status)" \
+        "$(docker exec "$NAME" sed -n 's/^CapAmb:\s*//p' /proc/1/status)"
+    again
+    chmod 755 "$DATA/logs"
+    chown 0 "$DATA/logs/etcd.log"
+    run -1 docker run --rm --name "$NAME" --cap-drop DAC_OVERRIDE "${mounts[@]}" "$COFRE_IMAGE" \
+        etcd --log-outputs stderr,/logs/etcd.log --enable-log-rotation
+    has "$output" '"msg":"the user of this image cannot rotate or reopen the log","path":"/logs/etcd.log"'
+}
+
+@test "the data of an etcd that ran as a user of its own stays that user's" {
+    has_peer ETCD || skip "no etcd"
+    chown 1001:0 "$DATA"
+    start --user 1001:0 -v "$ETCD:/old:ro" -v "$DATA:/etcd" "$COFRE_IMAGE" /old --data-dir /etcd
+    docker stop "$NAME"
+    again
+    start -v "$DATA:/etcd" "$COFRE_IMAGE" etcd --data-dir /etcd
+    has "$(node_user)" "Uid: 1001 1001 1001 1001"
+    is "" "$(find "$DATA" ! -uid 1001)"
+}
+
+@test "an empty volume of another user stays that user's" {
+    chown 1001:0 "$DATA"
+    chmod 700 "$DATA"
+    for dir in /etcd /etcd/a/data; do
+        start -v "$DATA:/etcd" "$COFRE_IMAGE" etcd --data-dir "$dir"
+        is "" "$(find "$DATA" ! -uid 1001)"
+        again
+        rm -rf "${DATA:?}"/*
+    done
+}
+
+@test "without DAC_OVERRIDE, files in the settings keep the node at the image's user" {
+    mkdir "$DATA"/{data,conf}
+    chown 1000 "$DATA/data"
+    echo "data-dir: /data" >"$DATA/conf/etcd.yml"
+    start --cap-drop DAC_OVERRIDE -v "$DATA/data:/data" -v "$DATA/conf:/conf" -e COFRE_RESTORE=/none \
+        "$COFRE_IMAGE" etcd --config-file /conf/etcd.yml
+    has "$(node_user)" "Uid: 10001 "
+    has "$(docker logs "$NAME" 2>&1)" "starting without the backup in COFRE_RESTORE"
+    again
+    chown -R 1001 "$DATA/data"
+    chmod 700 "$DATA/data"
+    start --cap-drop DAC_OVERRIDE -v "$DATA/data:/data" -v "$DATA/conf:/conf" \
+        "$COFRE_IMAGE" etcd --config-file /conf/etcd.yml
+    has "$(node_user)" "Uid: 1001 "
+}
+
+@test "COFRE_RESTORE reads a snapshot that only root may read" {
+    start -v "$DATA:/backup" "$COFRE_IMAGE"
+    docker exec "$NAME" etcdctl put /saved yes
+    docker exec "$NAME" etcdctl snapshot save /backup/s.db
+    again
+    chmod 700 "$DATA"
+    for drop in NET_RAW SETPCAP; do
+        start --cap-drop "$drop" -v "$DATA:/backup:ro" -e COFRE_HOSTS=localhost -e COFRE_RESTORE=/backup/s.db \
+            "$COFRE_IMAGE" cofre-start
+        is yes "$(docker exec "$NAME" etcdctl get /saved --print-value-only)"
+        again
+    done
+}
+
+has_only_the_node() {
+    is 1 "$(docker exec "$NAME" sh -c 'grep -l "^PPid:.[01]$" /proc/[0-9]*/status | grep -vc "/$$/"')"
+}
+
+@test "a data directory that only root can reach, or with a link to its log" {
+    mkdir -m 750 "$DATA/closed"
+    start -v "$DATA/closed:/closed" "$COFRE_IMAGE" etcd --data-dir /closed/etcd
+    has "$(node_user)" "Uid: 0 0 0 0"
+    again
+    start -v "$DATA:/etcd" "$COFRE_IMAGE" etcd --data-dir /etcd/data
+    docker stop "$NAME"
+    mv "$DATA/data/member/wal" "$DATA/disk"
+    ln -s ../../disk "$DATA/data/member/wal"
+    chown -R 0:0 "$DATA/disk"
+    docker start "$NAME"
+    wait_for 15 answers
+    is 10001:10001 "$(owner "$DATA/disk")"
+    # The node's user must not obtain other files by a link of its own.
+    docker exec --user 10001 "$NAME" busybox ln -s ../closed /etcd/data/fixtures
+    docker restart "$NAME"
+    wait_for 15 answers
+    is 0:0 "$(owner "$DATA/closed")"
+}
+
+@test "health checks by curl work, and a node on localhost alone warns" {
+    start "$COFRE_IMAGE" etcd
+    has "$(docker logs "$NAME" 2>&1)" "listening only on localhost in a container"
+    has "$(docker exec "$NAME" curl -fsS -m 5 http://localhost:2379/health)" '"health":"true"'
+    run ! docker exec "$NAME" curl -f localhost:2379/no-such-path
+    run -2 docker exec "$NAME" curl --cacert ca.pem https://localhost:2379/health
+    has "$output" "etcdctl endpoint health"
+    wait_for 15 has_only_the_node
+    again
+    start "$COFRE_IMAGE"
+    run ! grep "only on localhost" <(docker logs "$NAME" 2>&1)
+}
+
 @test "--user, no capabilities, no new privileges" {
     local rights=(--cap-drop ALL --security-opt no-new-privileges --read-only)
     chown 4711:4711 "$DATA"

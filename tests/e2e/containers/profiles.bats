@@ -61,6 +61,17 @@ said() { # TEXT
         "$(compose --profile backup ps -aq backup)")"
 }
 
+has_failed_checks() { # SERVICE COUNT
+    [ "$(docker inspect -f '{{.State.Health.FailingStreak}}' "$(container_of "$1")")" -ge "$2" ]
+}
+
+@test "up --wait succeeds although backups have paused while the nodes were replaced" {
+    compose --profile backup up -d --no-build --wait
+    compose stop cofre1 cofre2 cofre3
+    wait_for 90 has_failed_checks backup 3
+    compose --profile backup up -d --no-build --wait
+}
+
 # Runs the commands of a section of the manual, with this test's image and volumes.
 by_manual() { # HEADING
     local commands
@@ -163,7 +174,7 @@ files() {
 
 # Prints each value of a variable, once for each node.
 values() { # VARIABLE
-    jq -r --arg name "$1" '.services[] | select(.healthcheck and .command[1] != "backup") | .environment[$name]' config |
+    jq -r --arg name "$1" '.services[] | select(.healthcheck and .command[4] != "backup") | .environment[$name]' config |
         sort -u
 }
 
@@ -180,9 +191,9 @@ values() { # VARIABLE
         is revision "$(values ETCD_AUTO_COMPACTION_MODE)"
         is 5000 "$(values ETCD_AUTO_COMPACTION_RETENTION)"
         is warn "$(values ETCD_LOG_LEVEL)"
-        is "$(jq '[.services[] | select(.healthcheck and .command[1] != "backup")] | length' config)" \
+        is "$(jq '[.services[] | select(.healthcheck and .command[4] != "backup")] | length' config)" \
             "$(jq -r '.services[].volumes[]? | .source? // .' config | grep -c ^/srv/own)"
-        is /backups "$(jq -r '.services.backup.command[3]' config)"
+        is /backups "$(jq -r '.services.backup.command[6]' config)"
     done
 }
 
@@ -193,6 +204,6 @@ values() { # VARIABLE
     for file in $(files | grep -v certificates); do
         echo "$file"
         compose -f "$file" --profile backup config --format json |
-            jq -e '[.services[] | select(.healthcheck and .command[1] != "backup")] | all(.networks | has("cofre"))'
+            jq -e '[.services[] | select(.healthcheck and .command[4] != "backup")] | all(.networks | has("cofre"))'
     done
 }

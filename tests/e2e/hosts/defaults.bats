@@ -33,6 +33,18 @@ value_of() { # TEXT [VARIABLE=VALUE]
     is own "$(value_of 'V=file\n' V=own)"
 }
 
+@test "a comment after a value gets a warning, which does not show the value" {
+    local warning='the value of ETCD_NAME includes a #'
+    PATH=$(dirname "$COFRECTL"):$PATH
+    has "$(value_of 'ETCD_NAME=a # the first\n' 2>&1)" "$warning"
+    has "$(value_of 'ETCD_NAME="a" # the first\n' 2>&1)" "$warning"
+    has "$(value_of 'ETCD_NAME= #none\n' 2>&1)" "$warning"
+    # The service gets the variables from systemd, and cannot read the file.
+    has "$(value_of '' 'ETCD_NAME=a # the first' 2>&1)" "$warning"
+    [[ $(value_of 'ETCDCTL_USER=root:secret # mine\n' 2>&1) != *secret* ]]
+    is unset "$(value_of '# ETCD_NAME=a # b\nETCDCTL_USER=root:a#b\n' 2>&1)"
+}
+
 kit() { # NUMBER COMMAND
     in_ns "$1" env PATH="$DIR/bin:$PATH" COFRE_LIBRARY="$ROOT/deploy/init" \
         COFRE_DEFAULTS="$DIR/$1.default" busybox sh "$ROOT/deploy/init/$2.sh"

@@ -129,8 +129,8 @@ refuses_with_data() { # TEXT SETTING=VALUE...
 
 @test "a host with two addresses on the list needs HostIP" {
     run -1 in_ns 1 env PATH="$DIR/bin:$PATH" COFRE_LIBRARY="$ROOT/deploy/init" \
-        COFRE_HOSTS="$NET.1,$NET.11,$NET.2" timeout 60 busybox sh \
-        "$ROOT/deploy/init/start.sh"
+        ETCD_DATA_DIR="$DIR/untouched" COFRE_HOSTS="$NET.1,$NET.11,$NET.2" \
+        timeout 60 busybox sh "$ROOT/deploy/init/start.sh"
     has "$output" "more than once ($NET.1 $NET.11): set HostIP or"
 }
 

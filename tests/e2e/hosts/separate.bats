@@ -60,6 +60,19 @@ restart_together() {
     done
 }
 
+@test "requests that changed nothing are no data, even after a crash" {
+    local i
+    start_apart
+    for i in 1 2 3; do
+        on "$i" alarm list
+        on "$i" user list
+        on "$i" del /absent
+        ip netns pids "$TAG-$i" | xargs kill -KILL
+    done
+    restart_together
+    wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
+}
+
 @test "two clusters with data: both stay, the log names them, and a command joins them" {
     local i
     start_apart

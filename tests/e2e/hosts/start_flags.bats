@@ -176,3 +176,17 @@ ETCD_DATA_DIR=$BATS_TEST_TMPDIR/data
     has_schemes https http
     wait_for 10 test -e "$BATS_TEST_TMPDIR/data/users-on"
 }
+
+@test "hosts are compared as addresses, and URLs keep the spelling of the list" {
+    starts HostIP=fd97::2 COFRE_HOSTS=fd97::1,fd97:0:0:0:0:0:0:2,fd97::3
+    has "$output" 'ETCD_INITIAL_ADVERTISE_PEER_URLS=http://[fd97:0:0:0:0:0:0:2]:2380'
+    starts COFRE_HOSTS=192.0.2.1,::ffff:192.0.2.2,192.0.2.3
+    has "$output" 'ETCD_NAME=::ffff:192.0.2.2'
+    run -1 env -i PATH="$BIN:$PATH" COFRE_LIBRARY="$ROOT/deploy/init" HostIP=fd97::2 \
+        COFRE_HOSTS=fd97::1,fd97::2,fd97:0::2 cofre-start
+    has "$output" "COFRE_HOSTS has fd97::2 twice"
+    for hosts in 192.0.2.2,192.0.2.002 a=192.0.2.2:2380,b=192.0.2.2:02380; do
+        run -1 env -i PATH="$BIN:$PATH" COFRE_LIBRARY="$ROOT/deploy/init" COFRE_HOSTS="$hosts" cofre-start
+        has "$output" "COFRE_HOSTS has 192.0.2.2 twice"
+    done
+}

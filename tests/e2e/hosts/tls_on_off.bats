@@ -31,7 +31,7 @@ secure() { # each knows the others by https:// alone, and accepts nothing else
     for i in 1 2 3; do
         has_lines 3 "started, .*, https://$NET.[123]:2380, http://$NET.[123]:2379, false" \
             on "$i" member list --consistency=s || return 1
-        ! in_ns hub curl -s --max-time 2 "http://$NET.$i:2380/version" || return 1
+        ! in_ns hub curl -sf --max-time 2 "http://$NET.$i:2380/version" || return 1
     done
     on 2 endpoint health --cluster
 }

@@ -21,6 +21,12 @@ works_with_threads() { # COUNT
     is 2 "$(curl -s -o /dev/null -w '%{http_version}' "$url/version")"
     run_tasks "$url"
     has "$(kv -I "$url/kv/visits")" "content-length: 2"
+    has "$(curl -sv -H 'Expect: 100-continue' -d 0123 "$url/kv/digits" 2>&1)" "< HTTP/2 100"
+    is "01 206" "$(kv -H 'Range: Bytes=0-1' "$url/kv/digits")"
+    has "$(kv -I -r 0-1 "$url/kv/digits")" "content-length: 4"
+    has "$(kv -H 'Accept: application/json;q=0, text/plain' -i "$url/kv/")" "text/plain"
+    has "$(kv -H "If-Match: \"0$(etag_of "$url/kv/digits")\"" "$url/kv/digits")" " 412"
+    is "304 " "$(curl -s --http1.1 -H 'If-None-Match: *' -w '%{http_code} %header{content-length}' "$url/kv/digits")"
     # Bodies and responses above the windows of flow control.
     head -c 1500000 /dev/urandom >"$DIR/value"
     curl -sf -T "$DIR/value" "$url/kv/large/[01-15]"

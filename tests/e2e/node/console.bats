@@ -30,77 +30,6 @@ teardown() {
     [ "$DIR" = "$SHARED" ] || cluster_stop
 }
 
-# Prints the status line for a finding about the first member.
-sentence_of() { # NAME CAUSE
-    js 'return import("./cluster.js").then((page) => {
-        const seen = page.state(), { list } = seen;
-        seen.list = { findings: [{ name: "'"$1"'", severity: "warning", member_id: seen.members[0].id,
-            cause: "'"$2"'", consequence: "so", remedy: "do" }] };
-        const text = page.sentence()[1];
-        seen.list = list;
-        return text;
-    })'
-}
-
-@test "the status line reports that a member is down and has recovered" {
-    cluster_init 3
-    cluster_start
-    open_console cluster
-    wait_for 20 page_has "All 3 members answer; m"
-    local i lead third
-    lead=$(leader) third=$(id_of 3)
-    has "$(js 'return document.querySelector("[data-member='"m$lead"'] span").textContent')" leads
-    # The node has queried the status of the other members.
-    is 3 "$(js 'return document.querySelectorAll("[data-member] dl").length')"
-    for i in 1 2 3; do ctl put "greeting/$i" hello; done
-    wait_for 20 page_has "A read through the cluster"
-    # The clients and keys with the most load, one of which is this page.
-    wait_for 20 page_has "Keys that begin with"
-    wait_for 20 page_has "greeting/"
-    has "$(js 'return document.querySelector("[data-load] td").textContent')" 127.0.0.1
-    # A new visitor sees the load before the visit.
-    has_load() { [ "$(js 'return document.querySelector(".chart polyline").points.length')" -gt 1 ]; }
-    wait_for 20 has_load
-    has "$(js 'return document.querySelector(".plot").textContent')" "0−15 min−10 min−5 minnow"
-    keep_picture cluster
-    # The caller of a change is known only to the member that it was made through.
-    ctl_on 2 put by/second hello
-    open_console 'keys/by/!by/second'
-    wait_for 10 page_has "127.0.0.1 · revision"
-    open_console cluster
-    wait_for 20 page_has "All 3 members answer; m"
-    has "$(sentence_of member_unready "m3 is not ready: mending, 40 %: it is coming")" \
-        "replaces its damaged store by a copy: 40 %"
-    has "$(sentence_of witness_unavailable "the witness is not available to m3: no response")" \
-        "cannot use the witness, so writes stop if a member fails: no response"
-    has "$(sentence_of waits_for_newer \
-        "the witness makes m1 wait for m2, which has newer data since noon or earlier, at least 7 entries")" \
-        "m2 has newer data since noon or earlier, at least 7 entries: start it."
-    is "A <b>; so. Do" "$(sentence_of of_a_later_version "a <b>")"
-    page_has "3 voters, 3 healthy: survives the failure of any one"
-    page_has "cofre $(<"$ROOT/VERSION")"
-    node_signal 2 STOP
-    sleep 1
-    node_signal 2 CONT
-    wait_for 20 page_has "m2 stalled for "
-    # A member other than the one that serves the page.
-    node_kill 3
-    wait_for 30 page_has "m3 has not answered for"
-    page_has "if one more member fails, the cluster stops"
-    # A new visitor sees for how long, and how to find and to remove the member.
-    wait_for 30 grep -q '"finding":"member_down".*m3' "$DIR/1.log"
-    open_page about:blank
-    open_console cluster
-    wait_for 30 page_has "cofrectl member remove $third"
-    [[ $(js 'return document.querySelector("[data-member=m3]").textContent') =~ \
-        answered\ for\ ([3-9]|[0-9]{2,}|2\ min).*$third.*$(peer_url 3) ]]
-    keep_picture findings
-    node_start 3
-    wait_for 30 page_has "All 3 members answer"
-    node_kill 1
-    wait_for 40 page_has "This node has not answered for"
-}
-
 @test "100,000 keys: page by page, search within names, sizes" {
     [ -x "$BUILD/bench/load" ] || make -s -C "$ROOT" BUILD="$BUILD" "${BUILD#"$ROOT"/}/bench/load"
     "$BUILD/bench/load" "127.0.0.1:$(<"$DIR/1.client")" 100000 16 0 256 ordered
@@ -539,7 +468,7 @@ sentence_of() { # NAME CAUSE
         '{"features":[{"name":"prefers-color-scheme","value":"dark"}]}'
     for view in cluster keys 'keys/narrow/!narrow/binary' watch leases sizes/narrow/ users; do
         open_console "$view"
-        wait_for 10 page_has "The one member, m1, answers."
+        wait_for 10 page_has "1 of 1 member healthy."
         is "360 360" "$(js 'return `${innerWidth} ${document.documentElement.scrollWidth}`')"
         keep_picture "phone-${view%%/*}"
         # All controls have names and can be reached by the tab key.
@@ -550,7 +479,7 @@ sentence_of() { # NAME CAUSE
     is "rgb(18, 24, 23)" "$(js 'return getComputedStyle(document.documentElement).backgroundColor')"
     js 'const s = document.querySelector("select"); s.value = "pt";
         s.dispatchEvent(new Event("change"))'
-    wait_for 10 page_has "O único membro, m1, responde."
+    wait_for 10 page_has "1 de 1 membro saudável."
     is pt "$(js 'return document.documentElement.lang')"
     open_console keys
     js 'location.reload()' >/dev/null

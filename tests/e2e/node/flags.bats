@@ -118,7 +118,6 @@ in_group() {
     refused 2 "flag provided but not defined: -no-such-flag" --no-such-flag
     refused 2 "flag provided but not defined: -no-such-flag" \
         "${GOOD[@]}" --no-such-flag=1
-    refused 2 "flag provided but not defined: -discovery" --discovery x
     [ ! -e "$D" ]
 }
 

@@ -10,9 +10,8 @@ setup_file() {
 }
 
 setup() {
-    PROMTOOL=$("$ROOT/tests/lib/peers.sh" promtool)
-    PROMETHEUS=$("$ROOT/tests/lib/peers.sh" prometheus)
-    [ -n "$PROMTOOL" ] && [ -n "$PROMETHEUS" ] || skip "no Prometheus"
+    PROMTOOL=$(command -v promtool || "$ROOT/tests/lib/peers.sh" promtool)
+    [ -n "$PROMTOOL" ] || skip "no promtool here"
 }
 
 teardown() {
@@ -25,15 +24,48 @@ teardown() {
     "$PROMTOOL" test rules "$ROOT/tests/monitoring/rules.yml"
 }
 
-@test "the backups of the chart's CronJob" {
-    local rules=$BATS_TEST_TMPDIR/rules.yml
+@test "each alert has a test in which it fires" {
+    is "$(sed -n 's/.*- alert: //p' "$FILES/rules.yml" | sort)" \
+        "$(grep -oE 'alertname(="|: )\w+' "$ROOT/tests/monitoring/rules.yml" | grep -o 'Cofre.*' | sort -u)"
+}
+
+# Writes the chart's objects to objects.json, and runs a test on the rules among them.
+test_chart_rules() { # TEST SETTING,...
     find_helm
     need_helm
-    render --set backup.enabled=true,metrics.prometheusRule.enabled=true \
-        -s templates/monitoring.yaml | sed '1,/^spec:/d; /^---/d' >"$rules"
-    "$PROMTOOL" check rules --lint=all --lint-fatal "$rules"
-    cp "$ROOT/tests/monitoring/cronjob.yml" "$BATS_TEST_TMPDIR/"
-    "$PROMTOOL" test rules "$BATS_TEST_TMPDIR/cronjob.yml"
+    cd "$BATS_TEST_TMPDIR" || return
+    objects --set "backup.enabled=true,metrics.prometheusRule.enabled=true,$2" >objects.json
+    jq '.[] | select(.kind == "PrometheusRule").spec' objects.json >rules.yml
+    "$PROMTOOL" check rules --lint=all --lint-fatal rules.yml
+    cp "$ROOT/tests/monitoring/$1" .
+    "$PROMTOOL" test rules "$1"
+}
+
+# Prints the service, the kind of workload and the port of each target of the ServiceMonitors.
+targets() {
+    jq -r 'def selects($labels): to_entries | all($labels[.key] == .value);
+        .[] as $monitor | select($monitor.kind == "ServiceMonitor")
+        | .[] as $service | select($service.kind == "Service" and $service.spec.publishNotReadyAddresses)
+        | select($monitor.spec.selector.matchLabels | selects($service.metadata.labels))
+        | .[] | .spec.template as $pod | select($pod and ($service.spec.selector | selects($pod.metadata.labels)))
+        | ($service.spec.ports[] | select(.name == $monitor.spec.endpoints[].port).targetPort) as $port
+        | "\($service.metadata.name) \(.kind) \($pod.spec.containers[].ports[] | select(.name == $port).containerPort)"' \
+        objects.json | sort
+}
+
+@test "the backups of the chart's CronJob" {
+    test_chart_rules cronjob.yml metrics.serviceMonitor.enabled=true
+    is t-cofre-backup "$(jq -r '.[] | select(.kind == "CronJob").metadata.name' objects.json)"
+    is "t-cofre-peers StatefulSet 2379" "$(targets)"
+}
+
+@test "the backups of the chart's Deployment are scraped, and no rule reads a CronJob" {
+    test_chart_rules follow.yml backup.follow=true,metrics.serviceMonitor.enabled=true,metrics.enabled=true
+    is $'t-cofre-backup Deployment 2382\nt-cofre-peers StatefulSet 2379' "$(targets)"
+    is "true 2382 --metrics-port=2382" "$(jq -r '.[] | select(.kind == "Deployment").spec.template
+        | .metadata.annotations["prometheus.io/scrape", "prometheus.io/port"], .spec.containers[0].command[-1]' \
+        objects.json | xargs)"
+    run ! grep kube_cronjob rules.yml
 }
 
 @test "the manual has all rules" {
@@ -72,6 +104,8 @@ metrics() {
 
 @test "each metric of the rules and dashboards exists, and each expression is valid" {
     local port backups name expression
+    PROMETHEUS=$("$ROOT/tests/lib/peers.sh" prometheus)
+    [ -n "$PROMETHEUS" ] || skip "no Prometheus here"
     port=$(free_port)
     backups=$(free_port)
     URL=http://127.0.0.1:$port

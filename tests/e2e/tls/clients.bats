@@ -72,7 +72,7 @@ tells() {
     has "$(web "$URL/health")" '"health":"true"'
     has "$(web "$URL/v3/kv/range" -d '{"key":"YQ=="}')" '"value":"MQ=="'
     has "$(web "$URL/metrics")" etcd_server_has_leader
-    run curl -sS --max-time 60 "http://${URL#https://}/health"
+    run curl -fsS --max-time 60 "http://${URL#https://}/health"
     [ "$status" != 0 ]
     has "$(cat "$DIR/1.log")" "the other side does not speak TLS"
     # Several megabytes, and a stream that stays open for a while.

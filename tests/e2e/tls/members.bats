@@ -54,6 +54,7 @@ third_is_refused() { # CERTIFICATE REASON FLAG...
     wait_for 15 log_has 1 "$reason"
     has "$(grep -F "$reason" "$DIR/1.log")" \
         "rejected connection on peer endpoint"
+    [ "$cert" != elsewhere ] || wait_for 30 log_has 3 "lacks the address from which this member connects"
     is "" "$(curl -sf --max-time 1 "$(node_url 3)/health" | grep true)"
     cluster_stop
 }

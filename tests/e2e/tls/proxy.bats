@@ -116,7 +116,7 @@ web() { # PATH CURL-OPTION...: at the proxy
     done
     run web /health --cacert ca.pem
     [ "$status" != 0 ]
-    run curl -sS --max-time 60 "http://$(address proxy)/health"
+    run curl -fsS --max-time 60 "http://$(address proxy)/health"
     [ "$status" != 0 ]
     has "$(<"$DIR/proxy.log")" revoked
     has "$(<"$DIR/proxy.log")" "did not return a certificate"

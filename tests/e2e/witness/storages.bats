@@ -58,6 +58,8 @@ is_complete() { # leader follower
     wait_for 30 waits_for_other "$down"
     ctl_on "$down" endpoint status -w json |
         grep -E "wait for m$up, which has newer data since 20[0-9T:-]+Z or earlier, at least [1-9]"
+    curl -s "$(node_url "$down")/v3/findings/list" -d '{}' | jq -e --arg up "m$up" \
+        '.findings[0].newer | .members == $up and .since_s != null and .entries != null'
     run ! writes "$down" d
     node_start "$up"
     wait_for 30 writes "$down" d
@@ -166,6 +168,14 @@ is_complete() { # leader follower
     mock_rules ignore=If-Match
     wait_for 90 health_has 'ignores the header If-Match'
     run ! has_witness 1
+}
+
+@test "an S3 server that rejects each write is reported with its error and a remedy" {
+    cluster_init 2 --witness s3://bucket/cofre/witness
+    mock_start put=409:XMinioObjectExistsAsDirectory
+    cluster_start
+    wait_for 60 health_has '409 XMinioObjectExistsAsDirectory'
+    health_has 'check the s3:// URL'
 }
 
 @test "a member verifies the storage again when it starts" {

@@ -204,6 +204,9 @@ static void test_connections_are_divided_among_daemons(void **state)
     for (int i = 0; i < ALL; i++) {
         fds[i] = connect_to(&f);
     }
+    while (f.admin->client->connections < ALL) {
+        turn(&f);
+    }
     const struct admin_daemon *first = f.admin->client->daemons;
     assert_int_equal(first->connections, ADMIN_DAEMON_CONNECTIONS);
     assert_int_equal(first->next->connections, 2);

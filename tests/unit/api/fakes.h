@@ -158,6 +158,16 @@ void grpc_call_close_conn(struct grpc_call *c)
 {
     c->closes_conn = true;
 }
+void grpc_call_each_conn(const struct grpc_call *c,
+                         void (*visit)(void *ctx,
+                                       const struct grpc_conn_info *info),
+                         void *ctx)
+{
+}
+const char *grpc_call_remote(const struct grpc_call *c)
+{
+    return "";
+}
 struct slice grpc_call_address(const struct grpc_call *c)
 {
     return slice_str(c->address ? c->address : "");

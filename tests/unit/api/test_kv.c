@@ -298,6 +298,23 @@ static void quota_first(void **state)
     call_end(&c);
 }
 
+/* The store may grow between the admission of a put and its entry. */
+static void quota_at_apply(void **state)
+{
+    struct grpc_call c;
+    Pb__PutRequest p = PB__PUT_REQUEST__INIT;
+    p.key = data_of("a");
+    call_init(&c, "/etcdserverpb.KV/Put");
+    call_pb(&c, &p);
+    apply_set_store_bytes(fake.apply, fake.api->config.quota_bytes);
+    commit_all();
+    expect(&c, 8, "etcdserver: mvcc: database space exceeded");
+    call_end(&c);
+    tick(100);
+    commit();
+    assert_true(apply_alarm_active(fake.apply, PB__ALARM_TYPE__NOSPACE));
+}
+
 /* A physical compaction is answered after the records were deleted from LMDB.
  */
 static void compact_physical(void **state)
@@ -332,6 +349,7 @@ int main(void)
         TEST(range_in_slices),
         TEST(range_newest_and_compaction),
         TEST(quota_first),
+        TEST(quota_at_apply),
         TEST(compact_physical),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -118,6 +118,8 @@ static void store(struct change_writer *p, const struct model *m,
         ttl_s[i] = 10 + p->leases[i];
     }
     assert_int_equal(change_writer_store(p, m->now_s, times, ttl_s, &why), 0);
+    assert_int_equal(housekeeping_run(&p->housekeeping, p->repository, &why),
+                     0);
     times_release(times);
     times_init(times);
 }

@@ -61,6 +61,7 @@ static void step(struct change_writer *p, int64_t now_s, int64_t count,
     }
     times_add(&times, p->newest, now_s - STEP_S, now_s);
     assert_int_equal(change_writer_store(p, now_s, &times, NULL, why), 0);
+    assert_int_equal(housekeeping_run(&p->housekeeping, p->repository, why), 0);
     times_release(&times);
 }
 

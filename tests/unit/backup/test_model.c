@@ -184,6 +184,9 @@ static void job_tick(void)
         TELL("    follows: %s %s\n", buf_text(&why),
              run.follow.backup_reason ? run.follow.backup_reason : "");
     }
+    if (run.repository && run.follows && draw(3)) {
+        housekeeping_run(&run.follow.writer.housekeeping, run.repository, &why);
+    }
     if (run.repository &&
         (run.backup_in_s <= 0 || (run.follows && run.follow.backup_reason))) {
         job_save();

@@ -56,6 +56,8 @@ static void store(int until_s, int changed_s)
     assert_int_equal(
         change_writer_store(&writer, START_S + until_s, &times, ttl_s, &why),
         0);
+    assert_int_equal(housekeeping_run(&writer.housekeeping, repository, &why),
+                     0);
     times_release(&times);
 }
 

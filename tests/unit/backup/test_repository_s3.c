@@ -90,35 +90,60 @@ static void on_name(void *list, const struct repository_file *f)
     buf_printf(list, "%s %d\n", f->name, (int)f->size);
 }
 
+#define LIST(entries) "<ListBucketResult>" entries "</ListBucketResult>"
+
 /* An incomplete entry must not get the name or size of the next one. */
 static void incomplete_entries(void **state)
 {
     struct buf names = BUF_INIT(4096), why = BUF_INIT(REPOSITORY_WHY_MAX);
-    body = "<Contents><Key>a/1</Key></Contents>"
-           "<Contents><Size>2</Size></Contents>"
-           "<Contents><Size>3</Size><Key>a/3</Key></Contents>"
-           "<Contents><Key>a/4</Key><Size>4</Size>";
+    body = LIST("<Contents><Key>a/1</Key></Contents>"
+                "<Contents><Size>2</Size></Contents>"
+                "<Contents><Size>3</Size><Key>a/3</Key></Contents>");
     assert_int_equal(repository_s3_driver.list(s3, on_name, &names, &why), 0);
     assert_string_equal(buf_text(&names), "3 3\n");
+    static const char *const not_lists[] = {
+        "", "<html></html>",
+        "<ListBucketResult><Contents><Key>a/4</Key><Size>4</Size></Contents>"};
+    for (size_t i = 0; i < 3; i++) {
+        body = not_lists[i];
+        assert_int_equal(repository_s3_driver.list(s3, on_name, &names, &why),
+                         ERR_PROTOCOL);
+    }
     buf_release(&names);
     buf_release(&why);
+}
+
+static void a_silent_issuer_costs_one_attempt_while_the_key_works(void **state)
+{
+    struct buf names = BUF_INIT(4096), why = BUF_INIT(REPOSITORY_WHY_MAX);
+    struct s3_credentials *c = &((struct s3 *)s3)->place.credentials;
+    c->source = S3_SOURCE_CONTAINER;
+    c->token_file = strdup("");
+    c->request.method = "GET";
+    c->request.url = strdup("http://localhost:9000/key");
+    c->renew_s = 0;
+    body = LIST("");
+    asked = 0;
+    replies = (const struct reply[]){{ERR_CLOSED, "closed"}, {0}};
+    assert_int_equal(repository_s3_driver.list(s3, on_name, &names, &why), 0);
+    assert_int_equal(asked, 2);
 }
 
 /* The first backup was made while the clock was ahead. */
 static void order_of_backups(void **state)
 {
     static const char *const lists[] = {
-        "<Contents><Key>a/cofre-20261224T130000Z-7.db</Key>"
-        "<LastModified>2026-12-24T12:00:00.000Z</LastModified>"
-        "<Size>1</Size></Contents>"
-        "<Contents><Key>a/cofre-20261224T123000Z-9.db</Key>"
-        "<LastModified>2026-12-24T12:30:01.000Z</LastModified>"
-        "<Size>1</Size></Contents>",
+        LIST("<Contents><Key>a/cofre-20261224T130000Z-7.db</Key>"
+             "<LastModified>2026-12-24T12:00:00.000Z</LastModified>"
+             "<Size>1</Size></Contents>"
+             "<Contents><Key>a/cofre-20261224T123000Z-9.db</Key>"
+             "<LastModified>2026-12-24T12:30:01.000Z</LastModified>"
+             "<Size>1</Size></Contents>"),
         /* a store without times */
-        "<Contents><Key>a/cofre-29991224T130000Z-7.db</Key>"
-        "<Size>1</Size></Contents>"
-        "<Contents><Key>a/cofre-20201224T123000Z-9.db</Key>"
-        "<Size>1</Size></Contents>"};
+        LIST("<Contents><Key>a/cofre-29991224T130000Z-7.db</Key>"
+             "<Size>1</Size></Contents>"
+             "<Contents><Key>a/cofre-20201224T123000Z-9.db</Key>"
+             "<Size>1</Size></Contents>")};
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     struct repository_list list;
     struct repository *repository;
@@ -160,7 +185,7 @@ static void retries(void **state)
         {200, "<Error><Code>InternalError</Code></Error>"},
         {0}};
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
-    body = "";
+    body = LIST("");
     replies = passing;
     assert_int_equal(put_hello(&why), 0);
     assert_int_equal(asked, 8);
@@ -196,6 +221,123 @@ static void final_errors(void **state)
     buf_release(&why);
 }
 
+#define FAILURE(code, message) \
+    "<Error><Code>" code "</Code><Message>" message "</Message></Error>"
+
+/* Each error is retried, or reported with its remedy. ERR_DENIED tells the
+ * callers that they need not try to delete again. */
+static void errors_of_providers(void **state)
+{
+    static const struct {
+        struct reply reply;
+        int err; /* 0: the request is retried */
+        const char *text;
+    } rows[] = {
+        /* Amazon S3 */
+        {{404, FAILURE("NoSuchBucket", "")}, ERR_REFUSED, "make the bucket"},
+        {{403, FAILURE("AccessDenied", "")}, ERR_DENIED, "the key needs"},
+        {{403, FAILURE("InvalidPayer", "")}, ERR_REFUSED, "provider"},
+        {{400, FAILURE("InvalidPart", "")}, ERR_REFUSED, "repeat the backup"},
+        {{400, FAILURE("KeyTooLongError", "")}, ERR_REFUSED, "s3:// URL"},
+        {{400, FAILURE("KMS.DisabledException", "")}, ERR_REFUSED, "KMS_KEY"},
+        {{307, FAILURE("Redirect", "")}, ERR_REFUSED, "AWS_REGION"},
+        {{501, FAILURE("NotImplemented", "")}, ERR_UNSUPPORTED, "COFRE_S3_"},
+        /* MinIO */
+        {{400, FAILURE("InvalidRequest", "It is WORM protected")},
+         ERR_DENIED,
+         "--keep-for"},
+        {{400, FAILURE("InvalidRequest", "")}, ERR_REFUSED, "s3:// URL"},
+        {{499, FAILURE("ClientDisconnected", "")}, 0, ""},
+        /* Ceph */
+        {{409, FAILURE("ConcurrentModification", "")}, 0, ""},
+        {{403, FAILURE("QuotaExceeded", "")}, ERR_REFUSED, "quota"},
+        /* Google Cloud Storage */
+        {{403, FAILURE("ObjectUnderActiveHold", "")},
+         ERR_DENIED,
+         "release the hold"},
+        {{400, FAILURE("CloudKmsDisabledKey", "")}, ERR_REFUSED, "KMS key"},
+        {{400, FAILURE("UserProjectMissing", "")},
+         ERR_REFUSED,
+         "Requester Pays"},
+        {{400, "<Error><Message>No.</Message><Details>a\nb</Details></Error>"},
+         ERR_REFUSED,
+         "No. a b"},
+        /* Cloudflare R2 */
+        {{400, FAILURE("ClientDisconnect", "")}, 0, ""},
+        /* Backblaze B2 */
+        {{403, FAILURE("AccessDenied", "storage cap exceeded")},
+         ERR_REFUSED,
+         "raise the account's cap"},
+        /* a proxy, another service, or an unknown code */
+        {{400, ""}, ERR_REFUSED, "no S3 error code"},
+        {{403, "<html></html>"}, ERR_DENIED, "no S3 error code"},
+        {{413, "<html></html>"}, ERR_REFUSED, "smaller COFRE_S3_PART_MIB"},
+        {{404, FAILURE("XAdminUserNotFound", "")}, ERR_REFUSED, "the key"},
+        {{507, ""}, ERR_REFUSED, "the store is full"},
+        {{403, FAILURE("Unknown", "")}, ERR_DENIED, "permissions"},
+    };
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    int wrong_count = 0;
+    body = "";
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct reply once[] = {rows[i].reply, {0}};
+        replies = once;
+        asked = 0;
+        requests[0] = 0;
+        buf_reset(&why, why.max);
+        int err = repository_s3_driver.remove(s3, "x.db", &why);
+        if (err != rows[i].err || asked != (err ? 1 : 2) ||
+            !strstr(buf_text(&why), rows[i].text)) {
+            print_error("row %zu: %d, %s\n", i, err, buf_text(&why));
+            wrong_count++;
+        }
+    }
+    buf_release(&why);
+    assert_int_equal(wrong_count, 0);
+}
+
+static void errors_of_sts(void **state)
+{
+    static const struct {
+        struct reply reply;
+        int attempts;
+        const char *text;
+    } rows[] = {
+        {{400, FAILURE("IDPCommunicationError", "")}, 4, "can reach"},
+        {{400, FAILURE("Throttling", "")}, 4, "try again later"},
+        {{400, FAILURE("ExpiredTokenException", "")}, 1, "TOKEN_FILE"},
+        {{400, FAILURE("InvalidIdentityToken", "")}, 4, "audience"},
+        {{403, FAILURE("IDPRejectedClaim", "")}, 1, "TOKEN_FILE"},
+        {{403, FAILURE("RegionDisabledException", "")}, 1, "activate STS"},
+        {{403, FAILURE("AccessDenied", "")}, 1, "trust policy"},
+    };
+    struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
+    int wrong_count = 0;
+    struct s3_credentials *c = &((struct s3 *)s3)->place.credentials;
+    c->source = S3_SOURCE_WEB_IDENTITY;
+    c->token_file = strdup("");
+    c->role = strdup("role");
+    c->session = strdup("");
+    c->request.method = "POST";
+    c->request.url = strdup("http://localhost:9000/sts");
+    s3_credentials_expire(c);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct reply r = rows[i].reply, always[] = {r, r, r, r, {0}};
+        replies = always;
+        asked = 0;
+        requests[0] = 0;
+        buf_reset(&why, why.max);
+        if (repository_s3_driver.remove(s3, "x.db", &why) != ERR_DENIED ||
+            asked != rows[i].attempts ||
+            !strstr(buf_text(&why), rows[i].text)) {
+            print_error("row %zu: %d attempts, %s\n", i, asked, buf_text(&why));
+            wrong_count++;
+        }
+    }
+    buf_release(&why);
+    assert_int_equal(wrong_count, 0);
+}
+
 static int put_in_parts(struct buf *why)
 {
     FILE *f = fopen("backup", "we");
@@ -221,7 +363,7 @@ static void parts(void **state)
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     char with_end[sizeof all + 100];
     snprintf(with_end, sizeof with_end, "%sDELETE ?uploadId=a%%2Fb 0\n", all);
-    body = "";
+    body = LIST("");
     etag = "\"x\"";
     replies = (const struct reply[]){begun, {0}};
     assert_int_equal(put_in_parts(&why), 0);
@@ -261,7 +403,7 @@ static void completed_without_response(void **state)
                                  {404, "<Code>NoSuchUpload</Code>"},
                                  {0}};
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
-    body = "";
+    body = LIST("");
     etag = "\"x\"";
     length = "11534336";
     replies = lost;
@@ -285,7 +427,7 @@ static void long_outage(void **state)
     for (int i = 0; i < ATTEMPTS; i++) {
         outage[i + 2] = (struct reply){ERR_UNAVAILABLE, "refused"};
     }
-    body = "";
+    body = LIST("");
     etag = "\"x\"";
     replies = outage;
     assert_int_equal(put_in_parts(&why), 0);
@@ -297,7 +439,7 @@ static void many_parts(void **state)
 {
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     ((struct s3 *)s3)->part_size = 1 << 10;
-    body = "";
+    body = LIST("");
     etag = "\"x\"";
     asked = 0;
     replies = (const struct reply[]){{200, "<UploadId>a</UploadId>"}, {0}};
@@ -353,7 +495,7 @@ static void url_of(const char *endpoint, const char *region, const char *style,
 
 static void where_buckets_are(void **state)
 {
-    body = "";
+    body = LIST("");
     url_of("", "eu-central-1", "",
            "https://b.s3.eu-central-1.amazonaws.com/p/x");
     url_of("", "cn-north-1", "",
@@ -373,7 +515,7 @@ static void forbidden_path_style(void **state)
     void *store;
     setenv("AWS_ENDPOINT_URL", "https://s3.example.com", 1);
     assert_int_equal(repository_s3_open("s3://b/p", &store, &why), 0);
-    body = "";
+    body = LIST("");
     for (int i = 0; i < 2; i++) {
         asked = 0;
         replies = i == 0 ? forbidden : NULL;
@@ -420,9 +562,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(incomplete_entries, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_silent_issuer_costs_one_attempt_while_the_key_works, setup,
+            teardown),
         cmocka_unit_test_setup_teardown(order_of_backups, setup, teardown),
         cmocka_unit_test_setup_teardown(retries, setup, teardown),
         cmocka_unit_test_setup_teardown(final_errors, setup, teardown),
+        cmocka_unit_test_setup_teardown(errors_of_providers, setup, teardown),
+        cmocka_unit_test_setup_teardown(errors_of_sts, setup, teardown),
         cmocka_unit_test_setup_teardown(parts, setup_parts, teardown),
         cmocka_unit_test_setup_teardown(completed_without_response, setup_parts,
                                         teardown),

@@ -11,22 +11,23 @@
 
 static void components_have_a_level_of_their_own(void **state)
 {
-    const char *const names[] = {"raft", "storage"};
-    const char *const wrong[] = {"raft", "rafts"};
-    const char *const part[] = {"ra"};
-    log_setup(LOG_LEVEL_WARN, LOG_JSON, 2);
-    assert_int_equal(log_set_components(wrong, 2, LOG_LEVEL_DEBUG),
-                     ERR_NOT_FOUND);
-    assert_int_equal(log_set_components(part, 1, LOG_LEVEL_DEBUG),
-                     ERR_NOT_FOUND);
-    assert_int_equal(log_set_components(names, 2, LOG_LEVEL_DEBUG), 0);
+    struct buf why = BUF_INIT(4096), level = BUF_INIT(256);
+    assert_int_equal(log_set_level("debug:raft, storage", &why), 0);
+    assert_int_equal(log_set_level("warn:raft,rafts", &why), ERR_INVALID);
+    assert_non_null(strstr(buf_text(&why), "\"rafts\" is no component"));
+    assert_int_equal(log_set_level("debug:ra", &why), ERR_INVALID);
+    assert_int_equal(log_set_level("loud", &why), ERR_INVALID);
+    log_get_level(&level);
+    assert_string_equal(buf_text(&level), "debug:raft,storage");
     assert_true(log_enabled(LOG_LEVEL_DEBUG, "node/consensus/raft/log.c"));
     assert_true(log_enabled(LOG_LEVEL_DEBUG, "./node/storage/wal/wal.c"));
     assert_false(log_enabled(LOG_LEVEL_DEBUG, "node/proxy/proxy.c"));
-    assert_false(log_enabled(LOG_LEVEL_INFO, "node/proxy/proxy.c"));
-    assert_true(log_enabled(LOG_LEVEL_WARN, "node/proxy/proxy.c"));
+    assert_true(log_enabled(LOG_LEVEL_INFO, "node/proxy/proxy.c"));
+    assert_int_equal(log_set_level("warn", &why), 0);
+    assert_false(log_enabled(LOG_LEVEL_INFO, "node/consensus/raft/log.c"));
     log_setup(LOG_LEVEL_INFO, LOG_JSON, 2);
-    assert_false(log_enabled(LOG_LEVEL_DEBUG, "node/consensus/raft/log.c"));
+    buf_release(&why);
+    buf_release(&level);
 }
 
 static pthread_mutex_t is_blocked = PTHREAD_MUTEX_INITIALIZER;

@@ -200,13 +200,23 @@ static const char *const files[][3] = {
     {"-", "pw: !secret db\n", "!in quotes"},
     {"-", "pw: ! db\n", "!in quotes"},
     {"-", "a: 1\npw: &Passw0rd\nb: 2\n",
-     "!line 2: in YAML, & begins an anchor"},
-    {"-", "pw: &Pass w0rd\n", "!in quotes"},
+     "a=1;b=2;pw=;line 2: \"pw\" has an unused anchor"},
+    {"-", "pw: &Pass w0rd\n", "pw=w0rd;use quotes"},
+    {"-", "&k a: &v b\n*v : *k\n", "a=b;b=a;"},
+    {"-", "a: &a [1]\n*a : 2\n", "!line 2: a key must be text"},
+    {"-", "db:\n  <<: {port: 80, o: {x: 1}}\n  o: 2\n", "db/o=2;db/port=80;"},
+    {"-", "<<: [{a: 1}, {}, {<<: {a: 2, b: 2}}]\n", "a=1;b=2;"},
+    {"-", "a: &a\n  <<: &m {x: &x 1, y: 2}\n  x: 3\nb: *a\nc: *m\nd: *x\n",
+     "a/x=3;a/y=2;b/x=3;b/y=2;c/x=1;c/y=2;d=1;"},
+    {"-", "<<: {a: 1, a: 2}\n", "!twice"},
+    {"-", "a: {<<: 1}\n", "!<< takes"},
+    {"-", "a: !!set {x}\nb: !!omap [y: 1]\n", "a/x=;b/0/y=1;is empty"},
     {"-", "pw: *Passw0rd\n", "!in quotes"},
-    {"-", "pw: {Passw0rd}\n", "!in quotes"},
+    {"-", "pw: {Passw0rd}\n", "pw/Passw0rd=;{ begins a mapping"},
     {"-", "pw: @Passw0rd\n", "!in quotes"},
     {"-", "pw: {{ secret }}\n", "!in quotes"},
-    {"-", "é: 1\ncôr:  #ff0000\n", "!line 2: in YAML, # begins a comment"},
+    {"-", "é: 1\ncôr:  #ff0000\n",
+     "côr=;é=1;line 2: \"côr\" is empty, because # begins a comment"},
     {"-", "a: &a {b: *a}\n", "!has no anchor"},
     {"-", "a:\n\tb: 1\n",
      "!line 2: found character that cannot start any token in column 1; indent "
@@ -267,6 +277,11 @@ static const char *const files[][3] = {
      "{\"header\":{\"cluster_id\":\"1\"},\"kvs\":[{\"key\":\"YQ==\",\"value\":"
      "\"aGk=\"}],\"count\":\"1\"}",
      "a=hi;"},
+    {"-",
+     "{\"more\":false,\"kvs\":[{\"key\":\"YQ==\",\"value\":\"aGk=\"}],"
+     "\"header\":{\"cluster_id\":1}}",
+     "a=hi;"},
+    {"-", "{\"kvs\":[{\"key\":\"YQ==\"}]}", "kvs/0/key=YQ==;"},
     {"-", HEADER "}", ""},
     {"-", HEADER ",\"kvs\":[{\"key\":\"YQ==\"}],\"count\":1}", "!--keys-only"},
     {"-",
@@ -274,18 +289,42 @@ static const char *const files[][3] = {
      "!--limit"},
     {"-", HEADER ",\"members\":[]}", "!no such field"},
     /* .env */
-    {".env", "# c\n\n  export A = b c  # note\nB=#x#y\nC=\nD= # none\nE=a=b",
-     "A=b c;B=#x#y;C=;D=;E=a=b;"},
+    {".env", "# c\n\n  export A = b c  # note\nB=#x#y\nC=\nE=a=b",
+     "A=b c;B=#x#y;C=;E=a=b;"},
     {"x/.env.local", "A='$x \\n\"'\nB=\"a\\n\\\"\\$b\\d #\" # c\nC=\"1\n2\"\n",
-     "A=$x \\n\";B=a\n\"$b\\d #;C=1\n2;"},
-    {"a.env", "J={\"a\": \"b#c\"}\nexport=1\n", "J={\"a\": \"b#c\"};export=1;"},
+     "A=$x \\n\";B=a\n\"$b\\d #;C=1\n2;line 2: \"B\" is read as in Docker "
+     "Compose"},
+    {"a.env", "J={\"a\": \"b#c\"}\nexport=1\n",
+     "J={\"a\": \"b#c\"};export=1;a shell would"},
     {".env", "A=1\nURL=http://${HOST}/\n",
      "A=1;URL=http://${HOST}/;line 2: \"URL\" is stored as it is written"},
     {".env", "A=1\nB='x\nC=2\n", "!line 2, column 3: this quote is not closed"},
     {".env", "A=\"x\"y\n", "!text follows"},
-    {".env", "COLOR = #f00\n", "!in quotes"},
-    {".env", "A=\"1\n\"\nB\n", "!line 3: expected NAME=VALUE"},
-    {".env", "A=1\nA=2\n", "!twice"},
+    {".env", "COLOR = #f00\n", "COLOR=#f00;"},
+    {".env", "A=\"1\n\"\nB C\n", "!line 3: expected NAME=VALUE"},
+    {".env", "A=3\nB=1\nA=2\nA=1\n",
+     "A=1;B=1;line 4: \"A\" is set again, which replaces the value of line 3"},
+    {".env", "A='1' A=2\n", "!twice"},
+    {".env", "A='1' B=\"\\\\\\$\"\nC: x=y\nD:2\n", "A=1;B=\\$;C=x=y;D=2;"},
+    {".env", "A=1\nexport B\n", "A=1;line 2: \"B\" has no ="},
+    {".env", "A=pa$$\n", "A=pa$$;$ is not expanded"},
+    /* .env that a shell reads differently */
+    {".env", "A=p\\&ss\n", "A=p\\&ss;a shell would"},
+    {".env", "A=--name=\"x\"\n", "A=--name=\"x\";a shell would"},
+    {".env", "A=b c\n", "A=b c;a shell would"},
+    {".env", "A=~/x\n", "A=~/x;a shell would"},
+    {".env", "A= 'b'\n", "A=b;a shell would"},
+    {".env", "A='b'#c\n", "A=b;a shell would"},
+    {".env", "A='it\\'s \\\\'\n", "A=it's \\\\;a shell would"},
+    {".env", "A=\"1\\\n2\"\n", "A=1\\\n2;a shell would"},
+    {".env", "A=\"a\\`b\"\n", "A=a\\`b;a shell would"},
+    {".env", "A=\"\\a\\b\\f\\v\\0101\\0351\"\n", "A=\a\b\f\vAé;a shell would"},
+    /* .env that Compose reads differently */
+    {".env", "A= # none\n", "A=;differently by Docker Compose"},
+    {".env", "A=1\t# one\n", "A=1;differently by Docker Compose"},
+    {".env", "A='C:\\'\nB='x'\n", "A=C:\\;B=x;differently by Docker Compose"},
+    {".env", "A=\"\\012\"\n", "A=\\012;differently by Docker Compose"},
+    {".env", "Log:Level=1\n", "Log:Level=1;differently by Docker Compose"},
     {".env", "=1\n", "!a key is empty"},
     /* .properties */
     {"a.properties", "! c \\\n# c\ndb.url = jdbc:x # y\n b:2\nc 3\nd\n",
@@ -300,7 +339,25 @@ static const char *const files[][3] = {
     {"a.properties", "a=\\ud83d\n", "!\\u needs"},
     {"a.properties", "a=1\nb=S\xe3o\n",
      "!line 2, column 4: this byte is not UTF-8"},
+    {"a.properties", "a=2\na:1\n", "a=1;line 2: \"a\" is set again"},
+    {"a.properties", "a=1\n\\\n# c\n", "a=1;"},
+    /* text from web pages */
+    {"a.yaml", "```yaml\na: 1\n```\n",
+     "!line 1: this is a Markdown code fence"},
+    {"a.yaml", "Try this\n~~~\na: 1\n", "!line 2 is a Markdown code fence"},
+    {"a.json", "{\"a\": 1}\n```\n", "!line 2: this is a Markdown"},
+    {".env", "```sh\nA=1\n```\n", "!line 1: this is a Markdown"},
+    {"a.properties", "a=1\n  ```\n", "!line 2: this is a Markdown"},
+    {"-", "A=1\n```\n", "!line 2: this is a Markdown"},
+    {"-", "a: |\n  ```\n", "a=```\n;"},
+    {"-", "a:\u00a01\nb: 2\n", "!line 1 has a no-break space"},
+    {"-", "a: 1\nb:\u00a02\nc: 3\n", "!line 2 has a no-break space"},
+    {"-", "a:\n  b:\u00a02\n", "a=b:\u00a02;no-break space after a colon"},
+    {"-", "{\"a\":\u00a01}", "!line 1 has a no-break space"},
+    {".env", "A\u00a0=\u00a01\u00a0\n", "A=1;no-break"},
+    {"a.properties", "a=\u00a01\n", "a=\u00a01;no-break"},
     /* NAME=VALUE without an extension */
+    {"-", "A=1\nA=2\n", "A=2;is set again"},
     {"-", "A=1\nURL=http://h:1/\n", "A=1;URL=http://h:1/;"},
     {"-", "export A='1'\n", "A=1;"},
     {"-", "A=1\nB=\"2\"\n",
@@ -333,6 +390,15 @@ static void limits(void **state)
     }
     check_file("a.json", buf_slice(&text), "!more than 64 levels");
     buf_append_str(&text, " 1");
+    for (int i = 0; i <= PAIRS_DEPTH_MAX + 1; i++) {
+        buf_append_byte(&text, '}');
+    }
+    check_file("a.yaml", buf_slice(&text), "!more than 64 levels");
+    text.size = 0;
+    for (int i = 0; i <= PAIRS_DEPTH_MAX + 1; i++) {
+        buf_append_str(&text, "{<<: ");
+    }
+    buf_append_str(&text, "{}");
     for (int i = 0; i <= PAIRS_DEPTH_MAX + 1; i++) {
         buf_append_byte(&text, '}');
     }

@@ -16,10 +16,7 @@ static int setup(void **state)
 {
     c = (struct config){0};
     buf_init(&why, CONFIG_WHY_MAX);
-    for (size_t i = 0; i < flag_count; i++) {
-        assert_int_equal(
-            flag_set(&c, &flag_table[i], flag_table[i].fallback, &why), 0);
-    }
+    config_set_defaults(&c);
     log_setup(LOG_LEVEL_FATAL, LOG_JSON, STDERR_FILENO);
     return 0;
 }
@@ -111,6 +108,11 @@ static void lists_and_maps_are_no_values(void **state)
     char text[300], reason[100];
     for (size_t i = 0; i < flag_count; i++) {
         const struct flag *f = &flag_table[i];
+        if (f->use != FLAG_WORKS) {
+            snprintf(text, sizeof text, "%s: {a: b}\n", f->name);
+            take(text);
+            continue;
+        }
         bool is_list = f->type == FLAG_URLS || f->type == FLAG_GATES;
         for (size_t k = 0; k < sizeof list_flags / sizeof *list_flags; k++) {
             is_list = is_list || strcmp(f->name, list_flags[k]) == 0;

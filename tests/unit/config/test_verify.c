@@ -13,10 +13,7 @@ static int setup(void **state)
 {
     c = (struct config){0};
     buf_init(&why, 64 << 10);
-    for (size_t i = 0; i < flag_count; i++) {
-        assert_int_equal(
-            flag_set(&c, &flag_table[i], flag_table[i].fallback, &why), 0);
-    }
+    config_set_defaults(&c);
     log_setup(LOG_LEVEL_FATAL, LOG_JSON, STDERR_FILENO);
     return 0;
 }
@@ -272,9 +269,6 @@ static void gates_by_name_and_by_stage(void **state)
     set("feature-gates", "InitialCorruptCheck=false,AllAlpha=true");
     assert_true(c.gates & GATE_COMPACT_HASH_CHECK);
     assert_false(c.gates & GATE_INITIAL_CORRUPT_CHECK);
-    check_verify("the feature gate SetMemberLocalAddr is not built into this "
-                 "version of cofre yet; remove it");
-    set("feature-gates", "AllAlpha=true,SetMemberLocalAddr=false");
     check_verify("");
     set("feature-gates", "LeaseCheckpointPersist=true");
     check_verify("enabling feature gate LeaseCheckpointPersist requires "

@@ -174,6 +174,15 @@ static void there_is_no_leader(void **state)
     c.reports[0].leader = 0;
     c.reports[0].newer_members = text("m2");
     expect(NULL, "waits_for_newer no_majority ");
+    assert_null(FIRST->newer);
+    Pbf__NewerData newer = PBF__NEWER_DATA__INIT;
+    newer.members = text("m\n2");
+    newer.entries = 7;
+    c.reports[0].newer = &newer;
+    expect(NULL, "waits_for_newer no_majority ");
+    assert_string_equal(FIRST->newer->members, "m?2");
+    assert_int_equal(FIRST->newer->entries, 7);
+    assert_true(c.result->has_witness);
 }
 
 static void a_link_is_cut_or_a_member_is_not_ready(void **state)
@@ -190,6 +199,22 @@ static void a_link_is_cut_or_a_member_is_not_ready(void **state)
     c.members[0].slow_cause = "m1: fsync takes 430 ms";
     expect("3 voters, 2 healthy: survives no failure",
            "separate_cluster member_unready member_slow ");
+    assert_null(c.result->findings[1]->repair);
+    Pbf__Repair repair = PBF__REPAIR__INIT;
+    repair.percent = 40;
+    c.reports[1].repair = &repair;
+    expect(NULL, "separate_cluster member_unready member_slow ");
+    assert_int_equal(c.result->findings[1]->repair->percent, 40);
+}
+
+static void a_member_that_runs_twice_is_no_spare_vote(void **state)
+{
+    begin(3, false);
+    c.reports[2].separate_host = text("m9 forms a separate cluster");
+    expect("3 voters, 3 healthy: survives the failure of any one",
+           "separate_cluster ");
+    c.reports[2].has_copy = true;
+    expect("3 voters, 3 healthy: survives no failure", "separate_cluster ");
 }
 
 static void a_voter_counts_only_while_it_writes(void **state)
@@ -257,6 +282,7 @@ static void a_witness_counts_only_when_it_would_vote(void **state)
     expect(idle, "witness_unavailable ");
     assert_string_equal(FIRST->cause,
                         "the witness is not available to m2: no response");
+    assert_string_equal(FIRST->witness_error, "no response");
     begin(2, true);
     c.reports[1].last_term--;
     expect(idle, "witness_pending ");
@@ -299,6 +325,7 @@ static void a_store_or_a_disk_fills(void **state)
     assert_string_equal(FIRST->cause,
                         "the store of m2 has 79 % of its quota of 1.0 GB; at "
                         "30 MB an hour it is full in 7 h");
+    assert_int_equal(FIRST->store->used_bytes, 790 * MB);
     c.stores[2].used_bytes = 1001 * MB;
     c.reports[0].has_no_space_alarm = c.reports[0].has_corrupt_alarm = true;
     expect(NULL, "corrupt no_space quota ");
@@ -533,6 +560,7 @@ int main(void)
         cmocka_unit_test(a_member_is_down),
         cmocka_unit_test(there_is_no_leader),
         cmocka_unit_test(a_link_is_cut_or_a_member_is_not_ready),
+        cmocka_unit_test(a_member_that_runs_twice_is_no_spare_vote),
         cmocka_unit_test(a_voter_counts_only_while_it_writes),
         cmocka_unit_test(a_member_that_has_missed_a_new_voter_promises_nothing),
         cmocka_unit_test(single_voter_lacks_only_its_witness),

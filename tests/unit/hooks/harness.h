@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "hooks/hooks.h"
 #include "proto/proto.h"
+#include "proto/rpc.pb-c.h"
 #include "watch/watch.h"
 
 enum { POSTS_MAX = 8, LARGE = 200 << 10 };
@@ -27,6 +28,9 @@ static struct {
     int count;
     struct buf saved; /* the last encoded Txn */
     int saves;
+    bool keeps_saves; /* in `pending` */
+    Pb__TxnRequest *pending[POSTS_MAX];
+    int pending_count;
     const char *secret, *headers;
     uint32_t mark;
     int64_t omitted;
@@ -86,6 +90,10 @@ static void on_save(void *ctx, struct slice txn)
     f.saved.size = 0;
     buf_append_slice(&f.saved, txn);
     f.saves++;
+    if (f.keeps_saves) {
+        f.pending[f.pending_count++] =
+            pb__txn_request__unpack(NULL, txn.size, txn.data);
+    }
 }
 
 static bool on_secret(void *ctx, struct slice key, struct slice *ret)

@@ -115,6 +115,58 @@ test_progress_is_written_rarely_and_a_new_leader_continues_there(void **state)
                "\"since\":1700000000}");
 }
 
+static void apply_each_save(void)
+{
+    for (int i = 0; i < f.pending_count; i++) {
+        Pb__TxnRequest *txn = f.pending[i];
+        const Pb__PutRequest *p = txn->success[0]->request_put;
+        char *key = strndup((const char *)p->key.data, p->key.len);
+        begin();
+        change(key, proto_slice(p->value));
+        end();
+        free(key);
+        pb__txn_request__free_unpacked(txn, NULL);
+    }
+    f.pending_count = 0;
+    run_after(0);
+}
+
+static void test_compacted_writes_of_progress_are_no_gap(void **state)
+{
+    f.keeps_saves = true;
+    put(HOOKS_PREFIX "a", HOOK("app/"));
+    put(HOOKS_PREFIX "b", HOOK("app/"));
+    put(HOOKS_PREFIX "c", HOOK("app/"));
+    for (int round = 0; round < 3; round++) {
+        if (round == 1) { /* its progress disappears with it */
+            del(HOOKS_PREFIX "a" HOOKS_PROGRESS);
+            del(HOOKS_PREFIX "a");
+        } else {
+            put("other", "1");
+        }
+        run_after(0);
+        int saves = -1;
+        for (int i = 0; i < 4; i++) {
+            saves = f.saves;
+            run_after(HOOKS_SAVE_MS);
+            apply_each_save();
+        }
+        assert_int_equal(f.saves, saves);
+        f.leads = false;
+        run_after(0);
+        if (round == 2) {
+            put("app/missed", "1");
+            put("other", "2");
+        }
+        compact(mvcc_revision(f.store.mvcc));
+        f.leads = true;
+        run_after(0);
+        run_after(0);
+        assert_int_equal(f.count, round == 2 ? 2 : 0);
+    }
+    assert_non_null(strstr(f.posts[0].body, "\"gap\""));
+}
+
 static void test_without_hooks_nothing_is_watched(void **state)
 {
     struct watch_stats stats;
@@ -421,6 +473,7 @@ int main(void)
         TEST(test_bytes_that_are_not_text_are_base64),
         TEST(test_a_failing_target_gets_the_same_again_and_delays_no_other),
         TEST(test_progress_is_written_rarely_and_a_new_leader_continues_there),
+        TEST(test_compacted_writes_of_progress_are_no_gap),
         TEST(test_without_hooks_nothing_is_watched),
         TEST(test_a_removed_hook_posts_nothing_more),
         TEST(test_a_transaction_is_one_post_unless_it_is_large),

@@ -1,11 +1,11 @@
 /* Amazon's Signature Version 4 for S3 (docs.aws.amazon.com, "Create a signed
  * AWS API request"). */
-#ifndef BASE_S3_SIGN_H
-#define BASE_S3_SIGN_H
+#ifndef S3_SIGN_H
+#define S3_SIGN_H
 
-#include "base/s3_credentials.h"
+#include "s3/key.h"
 
-enum { S3_SHA256_HEX_SIZE = 65, S3_SIGNED_HEADERS_MAX = 5 };
+enum { S3_SHA256_HEX_SIZE = 65, S3_SIGNED_HEADERS_MAX = 7 };
 
 struct s3_signed {
     const struct s3_key *key;
@@ -15,8 +15,9 @@ struct s3_signed {
     /* Path and query in canonical form: all but unreserved characters are
      * percent-encoded, and the parameters are sorted and have a "=". */
     const char *target;
-    const char *sha256; /* of the body, in hexadecimal */
-    const char *md5;    /* of the body, in base64; NULL: none is sent */
+    const char *sha256;        /* the body's hash in hexadecimal */
+    const char *md5;           /* the body's hash in base64; NULL: none */
+    const char *sse, *kms_key; /* server-side encryption; NULL: none is sent */
     int64_t unix_s;
 };
 

@@ -1,24 +1,28 @@
 /*
  * Where a bucket of S3 is, and the credentials for it: from
- * "s3://bucket/prefix" and the environment variables of the AWS CLI. Backups
- * and the witness share it, with s3_credentials.h, s3_sign.h and s3_xml.h; each
- * sends its requests with its own HTTP client.
+ * "s3://bucket/prefix", and the environment variables and the profile of the
+ * AWS CLI.
  */
-#ifndef BASE_S3_PLACE_H
-#define BASE_S3_PLACE_H
+#ifndef S3_PLACE_H
+#define S3_PLACE_H
 
 #include <stdbool.h>
 
 #include "base/buf.h"
-#include "base/s3_credentials.h"
+#include "s3/credentials.h"
+#include "s3/error.h"
+#include "s3/sign.h"
 
 struct s3_place {
     char *base;      /* URL of the bucket, without a slash at the end */
     char *host_base; /* the same with the bucket in the host name, for a server
                         that requires that; "": there is none */
     char *prefix;    /* "" or "a/b/" */
+    char *bucket;
     char *region;
-    char *ca_file; /* "": not set */
+    bool is_amazon; /* no endpoint is set, so `base` depends on the region */
+    char *ca_file, *sse, *kms_key; /* "": not set */
+    bool has_fresh_key; /* the last response has made it replace the key */
     struct s3_credentials credentials;
     int64_t clock_offset_s; /* the store's clock minus this machine's */
 };
@@ -28,11 +32,20 @@ int s3_place_read(const char *url, struct s3_place *ret, struct buf *why);
 void s3_place_release(struct s3_place *p);
 /* The Unix time for a signature. */
 int64_t s3_place_now(const struct s3_place *p);
-/* Learns from a response that the server wants the bucket in the host name, has
- * another time (`date` is its header Date), or finds the key expired. True: the
- * request should be signed and sent again. */
-bool s3_place_adapt(struct s3_place *p, int status, struct slice body,
-                    const char *date);
+/* s3_sign() with the key, region, time and encryption of the place. */
+size_t s3_place_sign(const struct s3_place *p, struct s3_signed rq,
+                     char *ret_headers[S3_SIGNED_HEADERS_MAX]);
+
+struct s3_response {
+    int status;
+    struct slice body;
+    /* The headers Date and x-amz-bucket-region; "": there is none. */
+    const char *date, *region;
+};
+/* Learns from a response that the server has another time or region, wants the
+ * bucket in the host name, or no longer accepts the key. True: the request
+ * should be signed and sent again. */
+bool s3_place_adapt(struct s3_place *p, const struct s3_response *r);
 
 /* Returns the value of the first of two environment variables that is set,
  * without surrounding white space. `other` may be NULL. The caller frees it. */

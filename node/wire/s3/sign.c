@@ -1,4 +1,4 @@
-#include "base/s3_sign.h"
+#include "s3/sign.h"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -50,6 +50,8 @@ size_t s3_sign(const struct s3_signed *rq,
         {"x-amz-content-sha256", rq->sha256},
         {"x-amz-date", stamp},
         {"x-amz-security-token", *rq->key->token ? rq->key->token : NULL},
+        {"x-amz-server-side-encryption", rq->sse},
+        {"x-amz-server-side-encryption-aws-kms-key-id", rq->kms_key},
     };
     struct buf request = BUF_INIT(REQUEST_MAX), names = BUF_INIT(256);
     size_t path_size = strcspn(rq->target, "?"), count = 1;

@@ -1,9 +1,11 @@
-/* Reads sizes, counts and shares as people write them. */
+#include "base/amount.h"
+
 #include <ctype.h>
+#include <stdbool.h>
+#include <string.h>
 #include <strings.h>
 
 #include "base/err.h"
-#include "limit.h"
 
 enum { FRACTION_DIGITS_MAX = 6 };
 #define AMOUNT_MAX (INT64_C(1) << 56)
@@ -70,7 +72,7 @@ static int amount_parse_scaled(const char *text, bool is_size, int64_t *ret)
     static const char prefixes[] = "kmgt";
     struct amount a;
     if (amount_is_none(text)) {
-        *ret = CLI_NO_LIMIT;
+        *ret = AMOUNT_NO_LIMIT;
         return 0;
     }
     int err = amount_parse(text, &a);
@@ -102,17 +104,18 @@ static int amount_parse_scaled(const char *text, bool is_size, int64_t *ret)
     return 0;
 }
 
-int cli_parse_size(const char *text, int64_t *ret_bytes)
+int amount_parse_size(const char *text, int64_t *ret_bytes)
 {
     return amount_parse_scaled(text, true, ret_bytes);
 }
 
-int cli_parse_count(const char *text, int64_t *ret_count)
+int amount_parse_count(const char *text, int64_t *ret_count)
 {
     return amount_parse_scaled(text, false, ret_count);
 }
 
-int cli_parse_share(const char *text, int64_t *ret_percent, int64_t *ret_weight)
+int amount_parse_share(const char *text, int64_t *ret_percent,
+                       int64_t *ret_weight)
 {
     struct amount a = {.whole = 1, .unit = "x"};
     if (!amount_is_none(text) && amount_parse(text, &a) != 0) {
