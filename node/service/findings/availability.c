@@ -97,13 +97,17 @@ static bool findings_has_leader(const struct findings_view *v)
     return false;
 }
 
-/* A member that lags may have missed a change of the voters. */
-static bool findings_knows_voters(const struct findings_view *v, uint32_t count)
+/* Returns whether the leader has `count` voters, too. This member may have
+ * missed a change of the voters, or the leader's report may precede it. */
+static bool findings_check_voters(struct findings *f, uint32_t count)
 {
-    EACH_MEMBER(m, v) {
+    EACH_MEMBER(m, f->view) {
         const Pbf__Report *r = m->report;
         if (r && r->leader == m->id && r->voter_count &&
             r->voter_count != count) {
+            findings_add(f, FINDING_VOTERS_DIFFER, m,
+                         arena_printf(f->arena, "%u", r->voter_count),
+                         arena_printf(f->arena, "%u", count));
             return false;
         }
     }
@@ -431,7 +435,7 @@ void findings_check_availability(struct findings *f)
         (has_witness && w.is_settled && !w.has_obstacle && !w.is_in_use);
     bool commits =
         has_leader && writing + (has_witness && !w.fails_leader) >= quorum;
-    bool has_spare = votes > quorum && findings_knows_voters(v, w.voter_count);
+    bool has_spare = votes > quorum && findings_check_voters(f, w.voter_count);
     f->result->tolerated_failures = !commits    ? -1
                                     : has_spare ? (int32_t)(votes - quorum)
                                                 : 0;

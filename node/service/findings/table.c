@@ -163,6 +163,12 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
                                  "the witness is being set up",
                                  "the witness replaces no member yet",
                                  "wait a few seconds"},
+    [FINDING_VOTERS_DIFFER] =
+        {"voters_differ", FINDING_INFO,
+         "the number of voters is {1} on the leader {name}, and {2} on this "
+         "member",
+         "the summary promises no fault tolerance until they agree",
+         "wait a few seconds, or ask the leader"},
     [FINDING_CLIENT_DELAYED] =
         {"client_delayed", FINDING_INFO, "{name} is saturated, and delays {1}",
          "requests above a client's share wait, or are refused",

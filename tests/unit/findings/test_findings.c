@@ -247,7 +247,10 @@ static void a_member_that_has_missed_a_new_voter_promises_nothing(void **state)
     c.reports[2].voter_count = 2;
     expect("3 voters, 3 healthy: survives the failure of any one", "");
     c.reports[1].voter_count = 4;
-    expect("3 voters, 3 healthy: survives no failure", "");
+    expect("3 voters, 3 healthy: survives no failure", "voters_differ ");
+    c.reports[1].voter_count = 2; /* a report from before a promotion */
+    expect("3 voters, 3 healthy: survives no failure", "voters_differ ");
+    assert_int_equal(FIRST->member_id, 2);
 }
 
 static void single_voter_lacks_only_its_witness(void **state)
