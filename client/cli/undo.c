@@ -346,7 +346,7 @@ static void run_undo(struct cli *x, int argc, char **argv)
     }
     mark_forced(&u);
     if (is_written && u.count) {
-        u.deletes_first = true;
+        u.frees_first = true;
         undo_write(&u);
     }
     if (x->format == CLI_JSON) {

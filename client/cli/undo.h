@@ -29,6 +29,7 @@ struct undo_key {
     int64_t mod_revision; /* at the comparison; 0: the key did not exist */
     enum undo_kind kind;
     enum undo_state state;
+    bool shrinks; /* an update to a smaller value */
     bool has_lost_lease;
     bool is_forced; /* --force: write it even if others have changed it */
 };
@@ -60,9 +61,9 @@ struct undo {
     int64_t *leases;
     size_t lease_count;
     bool has_leases;
-    /* Keys are deleted first and created last, so that a prefix whose quota is
-     * full has room for them. This reorders `keys`. */
-    bool deletes_first;
+    /* Changes that free space come first, so that a prefix whose quota is full
+     * has room for the others. This reorders `keys`. */
+    bool frees_first;
 
     /* Results of undo_write(). */
     int64_t revision_first, revision_last; /* 0: nothing was written */

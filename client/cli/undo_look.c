@@ -133,16 +133,18 @@ void undo_append_key(struct undo *u, const struct undo_key *k)
     u->keys = kept - u->count++;
 }
 
-/* Adds a difference. `was`: the state to restore; NULL: the key did not exist.
- * `ttl_s`: as in struct undo_key. */
-static void undo_look_note(struct undo *u, enum undo_kind kind,
-                           struct cofre_bytes key, const struct cofre_kv *was,
-                           int64_t ttl_s, int64_t mod_revision)
+/* Adds a difference between the state to restore and the present one; NULL:
+ * the key does not exist in that state. `ttl_s`: as in struct undo_key. */
+static void undo_look_note(struct undo *u, const struct cofre_kv *was,
+                           int64_t ttl_s, const struct cofre_kv *is)
 {
     struct undo_key k = {
-        .key = undo_look_keep(u, key),
-        .kind = kind,
-        .mod_revision = mod_revision,
+        .key = undo_look_keep(u, is ? is->key : was->key),
+        .kind = !is   ? UNDO_CREATE
+                : was ? UNDO_UPDATE
+                      : UNDO_DELETE,
+        .mod_revision = is ? is->mod_revision : 0,
+        .shrinks = was && is && was->value.size < is->value.size,
     };
     if (was) {
         /* The values of a backup are kept already. */
@@ -188,12 +190,11 @@ void undo_find_differences(struct undo *u, const struct revision_times *h)
             has_old && old.is_past ? u->past[old.at].lease_ttl_s : 0;
         u->total++;
         if (order < 0) {
-            undo_look_note(u, UNDO_CREATE, was.key, &was, ttl_s, 0);
+            undo_look_note(u, &was, ttl_s, NULL);
         } else if (order > 0) {
-            undo_look_note(u, UNDO_DELETE, is.key, NULL, 0, is.mod_revision);
+            undo_look_note(u, NULL, 0, &is);
         } else if (undo_look_has_changed(u, &was, ttl_s, &is)) {
-            undo_look_note(u, UNDO_UPDATE, is.key, &was, ttl_s,
-                           is.mod_revision);
+            undo_look_note(u, &was, ttl_s, &is);
         }
         old.at += order <= 0;
         now.at += order >= 0;

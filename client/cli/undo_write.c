@@ -340,11 +340,16 @@ static void undo_write_phase(struct writer *writers, size_t count)
     }
 }
 
+static int undo_write_phase_of(const struct undo_key *k)
+{
+    return k->kind == UNDO_DELETE || k->shrinks ? 0 : 1;
+}
+
 static int undo_write_compare(const void *a, const void *b)
 {
     const struct undo_key *x = a, *y = b;
-    return x->kind != y->kind ? (int)y->kind - (int)x->kind
-                              : slice_cmp(x->key, y->key);
+    int order = undo_write_phase_of(x) - undo_write_phase_of(y);
+    return order ? order : slice_cmp(x->key, y->key);
 }
 
 /* A single writer keeps the order without phases, and may need only one
@@ -353,16 +358,16 @@ static void undo_write_phases(struct work *w, struct writer *writers,
                               size_t count)
 {
     struct undo *u = w->u;
-    bool has_phases = u->deletes_first && u->count > TXN_KEYS;
-    if (u->deletes_first) {
+    bool has_phases = u->frees_first && u->count > TXN_KEYS;
+    if (u->frees_first) {
         qsort(u->keys, u->count, sizeof *u->keys, undo_write_compare);
     }
     while (w->next == w->end && w->end < u->count) {
         do {
             w->end++;
-        } while (
-            w->end < u->count &&
-            (!has_phases || u->keys[w->end].kind == u->keys[w->next].kind));
+        } while (w->end < u->count &&
+                 (!has_phases || undo_write_phase_of(&u->keys[w->end]) ==
+                                     undo_write_phase_of(&u->keys[w->next])));
         undo_write_phase(writers, count);
     }
 }

@@ -330,6 +330,21 @@ put ${1}1 $(text 500)
     is "" "$(ctl get /a/events/ --prefix)"
 }
 
+@test "undo shrinks the values of a full prefix before it enlarges others" {
+    import_values() { seq -f "k%04g=$(text "$2")" 1000 >keys.env && ctl import keys.env --to "$1" >/dev/null; }
+    cluster_init 1
+    cluster_start
+    import_values /a/config/ 100
+    import_values /a/status/ 1
+    ctl snapshot save a.db
+    import_values /a/config/ 1
+    import_values /a/status/ 200
+    ctl quota set /a/ --bytes 231000
+    wait_for 30 uses 1 /a/ "231000 2000"
+    ctl undo --prefix /a/ --from a.db --yes
+    uses 1 /a/ "131000 2000"
+}
+
 @test "undo's own transactions do not keep each other out of a nearly full quota" {
     import_values() { seq -f "k%04g=$(text "$1")" 1000 >keys.env && ctl import keys.env --to /a/ >/dev/null; }
     cluster_init 1
