@@ -5,8 +5,24 @@
 
 /* ---- history ---- */
 
-/* A span is closed when it has an eighth of the limit, so that a compaction in
- * the middle of the last spans leaves at most that much counted in error. */
+/* Frees the first span by joining the two smallest neighbors. A joined span has
+ * the later revision, so always joining the oldest would keep it ahead of every
+ * compaction. */
+static void quota_join_spans(struct quota_span spans[QUOTA_SPANS])
+{
+    uint32_t at = 0;
+    for (uint32_t i = 1; i + 1 < QUOTA_SPANS; i++) {
+        if (spans[i].bytes + spans[i + 1].bytes <
+            spans[at].bytes + spans[at + 1].bytes) {
+            at = i;
+        }
+    }
+    spans[at + 1].bytes += spans[at].bytes;
+    memmove(spans + 1, spans, at * sizeof *spans);
+}
+
+/* A compaction in the middle of a span leaves all of it counted, so a span is
+ * closed when it has an eighth of the limit. */
 static void quota_add_history(struct quota_account *a,
                               const struct quota_change *c, int64_t bytes)
 {
@@ -23,7 +39,8 @@ static void quota_add_history(struct quota_account *a,
         gone++;
     }
     if (gone == 0 && count == QUOTA_SPANS) {
-        spans[1].bytes += spans[gone++].bytes;
+        quota_join_spans(spans);
+        gone = 1;
     }
     memmove(spans, spans + gone, (count - gone) * sizeof *spans);
     spans[count - gone] = (struct quota_span){c->revision, bytes};

@@ -287,6 +287,25 @@ static void long_keys_have_an_overhead_that_old_rows_lack(void **state)
     quota_book_release(&b);
 }
 
+static void compactions_that_lag_free_the_history(void **state)
+{
+    enum { VALUE_BYTES = 1000, LAG = 500 };
+    struct quota_book b;
+    quota_book_init(&b);
+    struct quota_account *a = quota_add(&b, slice_str("k"));
+    a->limit.bytes = 10 * VALUE_BYTES;
+    for (int64_t revision = 1; revision < 100 * LAG; revision++) {
+        int64_t compacted = revision < LAG ? 0 : (revision / LAG - 1) * LAG;
+        int64_t kept =
+            (revision - compacted) * (1 + VALUE_BYTES + QUOTA_REVISION_BYTES);
+        quota_change(&b, a,
+                     &(struct quota_change){slice_str("k"), VALUE_BYTES,
+                                            VALUE_BYTES, revision, compacted});
+        assert_in_range(quota_history_bytes(a, compacted), kept, 2 * kept);
+    }
+    quota_book_release(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -296,6 +315,7 @@ int main(void)
         cmocka_unit_test(growth_is_that_of_the_last_hour),
         cmocka_unit_test(a_malformed_row_is_counted_again),
         cmocka_unit_test(long_keys_have_an_overhead_that_old_rows_lack),
+        cmocka_unit_test(compactions_that_lag_free_the_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
