@@ -32,7 +32,16 @@ bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
     bool is_reading = c->reported == 0 || read != c->read_before;
     c->read_before = read;
     c->stalled = is_reading ? 0 : c->stalled + 1;
-    return c->stalled >= UNREAD_CHECKS_MAX &&
+    uint32_t waits = atomic_load(&u->waits);
+    bool is_slow =
+        waits != c->waits_before &&
+        read - c->read_before_slow < c->reported / UNREAD_SLOW_DIVISOR;
+    c->waits_before = waits;
+    c->read_before_slow = is_slow ? c->read_before_slow : read;
+    c->slow = is_slow ? c->slow + 1 : 0;
+    return (c->stalled >= UNREAD_CHECKS_MAX ||
+            c->slow >= UNREAD_SLOW_CHECKS_MAX || unread_is_critical(u)) &&
+           c->reported &&
            (int64_t)c->reported * holders >= atomic_load(&u->used);
 }
 

@@ -3,8 +3,12 @@
  * all connections of a process, on any thread. While it is exceeded, no large
  * read of keys begins or continues, so clients that read get their answers
  * later, and the connections with the largest unread output are closed if their
- * clients do not read at all. A single response may exceed the limit, but all
+ * clients read too slowly. A single response may exceed the limit, but all
  * together have a ceiling, at which the one that grows fails.
+ *
+ * Requests, open calls, watches and unflushed writes have limits of their own,
+ * which add up to more than the memory. So they are counted here too: they
+ * lower the ceiling, and nothing large is accepted while the total is full.
  */
 #ifndef BASE_UNREAD_H
 #define BASE_UNREAD_H
@@ -23,6 +27,10 @@ enum {
      * their clients have read nothing in so many intervals. */
     UNREAD_CHECK_MS = 250,
     UNREAD_CHECKS_MAX = 4,
+    /* While others wait for memory, a client must also read this fraction of
+     * its responses in so many intervals, which is all of them in a minute. */
+    UNREAD_SLOW_DIVISOR = 12,
+    UNREAD_SLOW_CHECKS_MAX = 20,
     UNREAD_CEILING_FACTOR = 4, /* the ceiling as a multiple of the limit */
 };
 
@@ -30,7 +38,9 @@ struct unread {
     int64_t max;                   /* bytes; 0: no limit */
     atomic_int_least64_t used;     /* bytes in output queues */
     atomic_int_least64_t begun;    /* bytes of reads that are not complete */
+    atomic_int_least64_t others;   /* bytes that are not responses */
     atomic_uint_least32_t holders; /* connections with unread output */
+    atomic_uint_least32_t waits;   /* counts unread_note_wait() */
 };
 
 /* Sets the limit to an eighth of the memory of this process. */
@@ -49,19 +59,47 @@ static inline bool unread_may_begin(const struct unread *u)
            atomic_load(&u->used) + atomic_load(&u->begun) <= u->max;
 }
 
-/* Bytes that are left below the ceiling; negative above it. */
-static inline int64_t unread_left(const struct unread *u)
+/* Bytes that are left until the total is half a limit above the ceiling, which
+ * is 9/16 of the memory; negative above that. */
+static inline int64_t unread_spare(const struct unread *u)
 {
     return u == NULL || u->max == 0
                ? INT64_MAX
-               : UNREAD_CEILING_FACTOR * u->max - atomic_load(&u->used) -
+               : UNREAD_CEILING_FACTOR * u->max + u->max / 2 -
+                     atomic_load(&u->others) - atomic_load(&u->used) -
                      atomic_load(&u->begun);
 }
 
-/* Whether the responses take more than so many halves of the limit. */
-static inline bool unread_exceeds_halves(const struct unread *u, int64_t halves)
+/* Whether the total is above 5/8 of the memory. */
+static inline bool unread_is_full(const struct unread *u)
 {
-    return u && u->max && atomic_load(&u->used) > u->max / 2 * halves;
+    return u && unread_spare(u) < -u->max / 2;
+}
+
+/* Whether no event may be sent. This state is brief, because it closes the
+ * connections with the most unread output. */
+static inline bool unread_is_critical(const struct unread *u)
+{
+    return !unread_has_room(u) && unread_is_full(u);
+}
+
+/* Bytes that responses have left below their ceiling; negative above it. Other
+ * memory does not push the ceiling below the limit. */
+static inline int64_t unread_left(const struct unread *u)
+{
+    if (u == NULL || u->max == 0) {
+        return INT64_MAX;
+    }
+    int64_t most = UNREAD_CEILING_FACTOR * u->max;
+    int64_t ceiling = most + u->max / 2 - atomic_load(&u->others);
+    ceiling = ceiling > most ? most : ceiling < u->max ? u->max : ceiling;
+    return ceiling - atomic_load(&u->used) - atomic_load(&u->begun);
+}
+
+/* Whether the responses take more than twice their limit. */
+static inline bool unread_is_tight(const struct unread *u)
+{
+    return u && u->max && atomic_load(&u->used) > 2 * u->max;
 }
 
 /* Adds what a read holds that is not complete; at its end with a minus sign. */
@@ -80,20 +118,36 @@ static inline void unread_count_used(struct unread *u, int64_t bytes)
     }
 }
 
+/* Adds memory that is not a response; with a minus sign when it is freed. */
+static inline void unread_count_others(struct unread *u, int64_t bytes)
+{
+    if (u && bytes) {
+        atomic_fetch_add(&u->others, bytes);
+    }
+}
+
+/* Call at least every UNREAD_CHECK_MS while a request waits for memory. */
+static inline void unread_note_wait(struct unread *u)
+{
+    if (u) {
+        atomic_fetch_add(&u->waits, 1);
+    }
+}
+
 /* The unread output of one connection. */
 struct unread_conn {
     size_t bytes;
     size_t reported;
     /* For unread_is_stalled(): */
-    uint64_t read_before;
-    uint32_t stalled;
+    uint64_t read_before, read_before_slow;
+    uint32_t stalled, slow, waits_before;
 };
 
 /* Reports the connection's bytes if they have changed much. */
 void unread_report(struct unread *u, struct unread_conn *c);
-/* Call every UNREAD_CHECK_MS while there is no room. `read`: a counter that
- * grows when the client reads. True: the client does not read, and the
- * connection has at least the average of all. */
+/* Call every UNREAD_CHECK_MS while there is no room. `read`: a counter of
+ * the bytes that the client has read. True: the connection has at least the
+ * average of all, and its client reads too slowly or memory is critical. */
 bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
                        uint64_t read);
 /* Logs that a connection is closed because of unread_is_stalled(). */

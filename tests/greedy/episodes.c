@@ -4,7 +4,10 @@
 
 #include "greedy.h"
 
-enum { SENT_BYTES_MAX = 200 << 20 }; /* bounds the generator's own memory */
+enum {
+    SENT_BYTES_MAX = 200 << 20, /* bounds the generator's own memory */
+    UPLOADS_MAX = 250,
+};
 
 static uint64_t at_most(uint64_t n, uint64_t max)
 {
@@ -251,26 +254,74 @@ static uint64_t run_http_watches(struct rng *r)
     return succeeded;
 }
 
-/* Each body is white space, and its last two bytes come when all have begun. */
-static uint64_t run_uploads(struct rng *r)
+/* Each body is white space, and its last two bytes come after `meanwhile`.
+ * Returns the successes of both. */
+static uint64_t upload_around(struct rng *r, int count,
+                              uint64_t (*meanwhile)(struct rng *r))
 {
-    enum { COUNT = 250 };
     struct buf text = BUF_INIT(REQUEST_BYTES_MAX);
-    int sockets[COUNT];
-    uint64_t succeeded = 0;
+    int sockets[UPLOADS_MAX];
     while (buf_append_byte(&text, ' ') == 0) {
     }
-    for (int i = 0; i < COUNT; i++) {
+    for (int i = 0; i < count; i++) {
         sockets[i] =
             http_begin(&greedy, "/v3/maintenance/status", text.size + 2);
         dprintf(sockets[i], "%.*s", (int)text.size, (const char *)text.data);
     }
+    uint64_t succeeded = meanwhile ? meanwhile(r) : 0;
     quiet_await_round();
-    for (int i = 0; i < COUNT; i++) {
+    for (int i = 0; i < count; i++) {
         dprintf(sockets[i], "{}");
         succeeded += http_finish(sockets[i], &text);
     }
     buf_release(&text);
+    return succeeded;
+}
+
+static uint64_t run_uploads(struct rng *r)
+{
+    return upload_around(r, UPLOADS_MAX, NULL);
+}
+
+static uint64_t run_key_watches(struct rng *r)
+{
+    struct volley v = {WATCH, encode_key_watch, .watch_count = 1,
+                       .reader = READS_SLOWLY};
+    v.count = at_most(PICK(r, 4000, 30000), SENT_BYTES_MAX / span_bytes());
+    v.connection_count = PICK(r, 8, 200);
+    volley_start(&v, r);
+    fire_method(r, PUT, READS_PROMPTLY, v.count);
+    return volley_finish(&v);
+}
+
+static uint64_t run_tall_txns(struct rng *r)
+{
+    struct volley v = {KV "Txn", encode_tall_txn, .count = PICK(r, 4, 16)};
+    return fire(r, crowd(r, v, REQUEST_BYTES_MAX));
+}
+
+static uint64_t run_any_load(struct rng *r)
+{
+    static uint64_t (*const runs[])(struct rng * r) = {
+        run_rewrites,  run_deletes,     run_watches,
+        run_elections, run_key_watches, run_slow_readers};
+    return runs[rng_below(r, sizeof runs / sizeof *runs)](r);
+}
+
+/* Uses several budgets at once: slowly read responses, waiting calls, uploads,
+ * and one more load. */
+static uint64_t run_combined(struct rng *r)
+{
+    struct volley readers = {KV "Txn", encode_reading_txn, .count = 8,
+                             .connection_count = 8, .reader = READS_SLOWLY};
+    struct volley campaigns = {ELECTION "Campaign", encode_campaign,
+                               .count = 16};
+    volley_start(&readers, r);
+    volley_start(&campaigns, r);
+    fire_method(r, RANGE, READS_PROMPTLY, 1);
+    uint64_t succeeded = upload_around(r, (int)PICK(r, 30, 80), run_any_load);
+    volley_abandon(&readers);
+    volley_abandon(&campaigns);
     return succeeded;
 }
 
@@ -332,6 +383,9 @@ const struct kind kinds[] = {
     {"unknown-fields", run_unknown_fields, ANY_SHAPE, 1},
     {"http-watches", run_http_watches, ANY_SHAPE, 1},
     {"heads", run_heads, ANY_SHAPE, 1},
+    {"key-watches", run_key_watches, ORDINARY_KEYS, 1},
+    {"tall-txns", run_tall_txns, TINY_KEYS, 1},
+    {"combined", run_combined, ANY_SHAPE, 1},
 };
 const size_t kind_count = sizeof kinds / sizeof *kinds;
 

@@ -128,6 +128,8 @@ void encode_delete(struct buf *b, struct rng *r, uint64_t index);
 void encode_reading_txn(struct buf *b, struct rng *r, uint64_t index);
 void encode_writing_txn(struct buf *b, struct rng *r, uint64_t index);
 void encode_watch(struct buf *b, struct rng *r, uint64_t index);
+void encode_key_watch(struct buf *b, struct rng *r, uint64_t index);
+void encode_tall_txn(struct buf *b, struct rng *r, uint64_t index);
 void encode_crowded_watch(struct buf *b, struct rng *r, uint64_t index);
 void encode_leader(struct buf *b, struct rng *r, uint64_t index);
 void encode_campaign(struct buf *b, struct rng *r, uint64_t index);

@@ -119,6 +119,8 @@ static void *quiet_run(void *ctx)
         user_ask(&quiet, KV "Range", &b);
         quiet_add_prefix(&b);
         user_ask(&quiet, KV "Range", &b);
+        quiet_add_prefix(&b);
+        user_ask(&quiet, KV "RangeStream", &b);
         quiet_lock(lease);
         proto_add_u64(&b, LEASE_TIME_TO_LIVE_REQUEST_ID, lease);
         proto_add_u64(&b, LEASE_TIME_TO_LIVE_REQUEST_KEYS, 1);

@@ -232,6 +232,41 @@ void encode_writing_txn(struct buf *b, struct rng *r, uint64_t index)
     encode_reading_txn(b, r, index);
 }
 
+/* Both branches of each level have `width` operations. */
+static void add_tree_of_puts(struct buf *b, uint64_t width, uint64_t depth,
+                             uint64_t *index)
+{
+    for (uint64_t i = 0; i < 2 * width; i++) {
+        if (b->size + 4096 + key_bytes() > REQUEST_BYTES_MAX) {
+            return;
+        }
+        struct marks m = op_begin(
+            b, i < width ? TXN_REQUEST_SUCCESS : TXN_REQUEST_FAILURE,
+            depth > 1 ? REQUEST_OP_REQUEST_TXN : REQUEST_OP_REQUEST_PUT);
+        if (depth > 1) {
+            add_tree_of_puts(b, width, depth - 1, index);
+        } else {
+            add_key(b, PUT_REQUEST_KEY, (*index)++ % data.count);
+        }
+        op_end(b, m);
+    }
+}
+
+/* As many puts as fit into a request, inside as many levels as are left. */
+void encode_tall_txn(struct buf *b, struct rng *r, uint64_t index)
+{
+    enum { WIDTH = 9, DEPTH = 4 };
+    struct marks levels[OPS_MAX - WIDTH * DEPTH];
+    uint64_t count = PICK(r, 0, 1, 1) * (sizeof levels / sizeof *levels);
+    for (uint64_t i = 0; i < count; i++) {
+        levels[i] = op_begin(b, TXN_REQUEST_SUCCESS, REQUEST_OP_REQUEST_TXN);
+    }
+    add_tree_of_puts(b, WIDTH, DEPTH, &index);
+    while (count-- > 0) {
+        op_end(b, levels[count]);
+    }
+}
+
 /* ---- other requests ---- */
 
 void encode_put(struct buf *b, struct rng *r, uint64_t index)
@@ -290,6 +325,16 @@ void encode_lock(struct buf *b, struct rng *r, uint64_t index)
     }
     proto_end(b, mark);
     proto_add_u64(b, LOCK_REQUEST_LEASE, data.lease);
+}
+
+/* Each stream watches a key of its own, so no event is shared. */
+void encode_key_watch(struct buf *b, struct rng *r, uint64_t index)
+{
+    size_t mark;
+    proto_begin(b, WATCH_REQUEST_CREATE_REQUEST, &mark);
+    add_key(b, KEY, index % data.count);
+    proto_add_u64(b, WATCH_CREATE_REQUEST_PREV_KV, 1);
+    proto_end(b, mark);
 }
 
 /* Many watchers of the whole data set, each with a range of its own. */

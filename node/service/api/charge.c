@@ -14,6 +14,8 @@ enum {
     /* While all tenants together have twice the limit, each has this fraction
      * of it. */
     CROWDED_DIVISOR = 16,
+    /* The same holds while the memory is full, but small calls have more. */
+    FULL_DIVISOR = 3,
 };
 
 struct api_tenant *api_charged_tenant(struct grpc_call *call)
@@ -34,10 +36,14 @@ int api_charge(struct grpc_call *call, uint64_t bytes)
     struct grpc_charge *charge = grpc_call_charge(call);
     struct api_tenant *t = charge->account;
     uint64_t max = a->config.unread ? (uint64_t)a->config.unread->max : 0;
-    max /= a->tenants.call_bytes > 2 * max ? CROWDED_DIVISOR : 1;
-    if (charge->bytes + bytes <= SMALL_CALL_BYTES) {
-        max += max / 2;
+    bool is_small = charge->bytes + bytes <= SMALL_CALL_BYTES;
+    if (a->tenants.call_bytes > 2 * max) {
+        max /= CROWDED_DIVISOR;
+    } else if (t->call_bytes > max / CROWDED_DIVISOR &&
+               unread_is_full(a->config.unread)) {
+        max /= is_small ? FULL_DIVISOR : CROWDED_DIVISOR;
     }
+    max += is_small ? max / 2 : 0;
     if (max && t->call_bytes - charge->bytes > max) {
         struct buf *text = api_tenant_refusal(a, API_LIMIT_MEMORY);
         buf_append_str(text, "the open calls of ");

@@ -12,6 +12,8 @@
 #include "base/log.h"
 #include "internal.h"
 
+enum { SMALL_DELTA_BYTES = 16 << 20 };
+
 static int64_t api_footprint_history(const struct api *a,
                                      const struct quota_account *account)
 {
@@ -63,11 +65,17 @@ static void api_footprint_sum(struct api *a)
 {
     const struct quota_book *b = a->tenants.book;
     const struct quota_claim none = {0};
+    const int64_t most = INT64_C(1) << 40; /* keeps the sum from overflowing */
     a->tenants.footprints = (struct api_footprints){0};
     for (size_t i = 0; i < b->count; i++) {
         if (b->accounts[i]->parent == NULL) {
-            a->tenants.footprints.bytes +=
-                api_footprint_of(a, b->accounts[i], &none);
+            int64_t bytes = api_footprint_of(a, b->accounts[i], &none);
+            int64_t limit = b->accounts[i]->limit.bytes;
+            a->tenants.footprints.bytes += bytes;
+            if (limit != QUOTA_NONE && limit > bytes) {
+                a->tenants.footprints.unused +=
+                    limit - bytes < most ? limit - bytes : most;
+            }
             a->tenants.footprints.overhead +=
                 api_footprint_overhead(b->accounts[i], &none);
         }
@@ -75,13 +83,21 @@ static void api_footprint_sum(struct api *a)
 }
 
 /* Deletions are never rejected, so the store must keep room for deleting all
- * keys. Its size does not show yet what a flush adds to the last writes. */
-static bool api_footprint_can_delete(const struct api *a, int64_t store,
+ * keys. Its size does not show yet what a flush adds to the last writes, and
+ * the overhead of short keys can be a quarter above the estimate, before and
+ * after their deletion. */
+static bool api_footprint_can_delete(struct api *a, int64_t store,
                                      int64_t margin)
 {
     const struct api_footprints *all = &a->tenants.footprints;
-    return (store > all->bytes ? store : all->bytes) + all->overhead + margin <=
-           (int64_t)(a->config.quota_bytes / 8 * 7);
+    bool can = (store > all->bytes ? store : all->bytes) +
+                   all->overhead / 2 * 3 + margin <=
+               (int64_t)(a->config.quota_bytes / 16 * 15);
+    if (can || !all->is_estimate) {
+        return can;
+    }
+    api_footprint_sum(a);
+    return api_footprint_can_delete(a, store, margin);
 }
 
 static bool api_footprint_borrows_too_much(struct api *a,
@@ -95,26 +111,45 @@ static bool api_footprint_borrows_too_much(struct api *a,
     }
     int64_t store = api_footprint_of_store(a) + account->reserved.bytes +
                     account->reserved_key_space;
-    int64_t margin = borrowed / 4 + write->key_space;
-    if (!api_footprint_is_lent(a, borrowed, store)) {
-        return true;
-    }
-    if (a->tenants.footprints.is_estimate &&
-        !api_footprint_can_delete(a, store, margin)) {
-        api_footprint_sum(a);
-    }
-    return !api_footprint_can_delete(a, store, margin);
+    /* A prefix that borrows stops well before the others do. It leaves as much
+     * as it has borrowed for quotas that are not used up. */
+    int64_t unused = a->tenants.footprints.unused;
+    int64_t margin = (int64_t)(a->config.quota_bytes / 16) + borrowed / 8 +
+                     (unused < borrowed ? unused : borrowed) + write->key_space;
+    return !api_footprint_is_lent(a, borrowed, store) ||
+           !api_footprint_can_delete(a, store, margin);
 }
 
-/* Whether the write could lead to NOSPACE, which would stop all prefixes. The
- * margin is for partly filled pages; larger prefixes stop earlier. */
-static bool api_footprint_nears_alarm(const struct api *a, int64_t footprint,
-                                      int64_t pending_bytes)
+/* The space that stays free below the store's quota. It is for partly filled
+ * pages, which can double the size of a small delta, and for the largest
+ * request, which raises the alarm before its prefix is checked. */
+static uint64_t api_footprint_reserve(const struct api *a)
 {
-    uint64_t quota = a->config.quota_bytes;
-    return api_store_bytes(a) + a->writes.added + (uint64_t)pending_bytes +
-               (uint64_t)footprint / 16 >
-           quota - quota / 32;
+    uint64_t delta = mvcc_delta_bytes(*a->mvcc);
+    uint64_t least = a->config.quota_bytes / 32;
+    uint64_t most = a->config.quota_bytes / 8 * 3;
+    uint64_t bytes = (delta < SMALL_DELTA_BYTES ? delta : SMALL_DELTA_BYTES) +
+                     a->config.request_bytes_max;
+    return bytes < least ? least : bytes > most ? most : bytes;
+}
+
+/* Whether the write could lead to NOSPACE, which would stop all prefixes. Those
+ * that are larger, or need more room for their deletion, stop earlier. */
+static bool api_footprint_nears_alarm(struct api *a,
+                                      const struct quota_account *account,
+                                      const struct quota_claim *write)
+{
+    int64_t margin = account->reserved.bytes + account->reserved_key_space +
+                     write->worst.bytes +
+                     api_footprint_of(a, account, write) / 16;
+    int64_t overhead = api_footprint_overhead(account, write);
+    overhead =
+        overhead < account->limit.bytes ? overhead : account->limit.bytes;
+    return api_store_bytes(a) + a->writes.added + (uint64_t)margin +
+                   api_footprint_reserve(a) >
+               a->config.quota_bytes ||
+           !api_footprint_can_delete(a, api_footprint_of_store(a),
+                                     margin + overhead / 2);
 }
 
 int api_footprint_check(struct api *a, const struct quota_account *account,
@@ -123,12 +158,8 @@ int api_footprint_check(struct api *a, const struct quota_account *account,
     if (a->config.quota_bytes == 0 || account->limit.bytes == QUOTA_NONE) {
         return 0;
     }
-    int64_t footprint = api_footprint_of(a, account, write);
     bool borrows = api_footprint_borrows_too_much(a, account, write);
-    if (!borrows && !api_footprint_nears_alarm(a, footprint,
-                                               account->reserved.bytes +
-                                                   account->reserved_key_space +
-                                                   write->worst.bytes)) {
+    if (!borrows && !api_footprint_nears_alarm(a, account, write)) {
         struct api_footprints *all = &a->tenants.footprints;
         int64_t overhead =
             write->worst.keys * QUOTA_REVISION_BYTES + write->key_space;
@@ -149,8 +180,9 @@ int api_footprint_check(struct api *a, const struct quota_account *account,
     } else {
         buf_append_str(text, "the store is nearly full, so ");
         api_tenant_quote(text, account->prefix);
-        buf_append_str(text, " accepts no puts; compact and defragment the "
-                             "store, or raise --quota-backend-bytes");
+        buf_append_str(text, " accepts no puts; delete keys, compact and "
+                             "defragment the store, or raise "
+                             "--quota-backend-bytes");
     }
     return API_OVER_LIMIT;
 }

@@ -434,6 +434,9 @@ enum { API_WATCH_HEAD_BYTES_MAX = 256 }; /* fits the longest cancel_reason */
 /* Encodes the fields between header and events. */
 uint8_t *api_watch_head(uint8_t *to, const struct watch_response *r);
 void api_watch_drained(struct grpc_call *call);
+/* False: the client has to read first, and `drained` is called when it has. */
+bool api_stream_takes_events(struct api_stream *s,
+                             void (*drained)(struct grpc_call *call));
 
 /* ---- quota.c ---- */
 /* Size of the store as the quota counts it: the file and the unflushed delta.

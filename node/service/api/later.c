@@ -77,13 +77,16 @@ void api_later_fire(void *ctx)
     /* After an error of the store, watchers stay where they are until the next
      * tick; the store reports the error itself. */
     more |= watch_catch_up(a->config.watch, &err);
-    bool needs_memory = !list_empty(&a->turns.queues[API_NEEDS_MEMORY]);
+    bool needs_memory = api_turns_need_memory(a);
+    bool waits = !list_empty(&a->reads) || needs_memory ||
+                 (!has_room && watch_wants_catch_up(a->config.watch));
+    if (waits && !has_room) {
+        unread_note_wait(a->config.unread);
+    }
     more |= needs_memory && !is_paced && unread_may_begin(a->config.unread);
     if (more) {
         api_later(a);
-    } else if (a->room &&
-               (!list_empty(&a->reads) || needs_memory ||
-                (!has_room && watch_wants_catch_up(a->config.watch)))) {
+    } else if (a->room && waits) {
         timer_start(a->room, is_paced ? 1 : UNREAD_RETRY_MS, 0);
     }
 }

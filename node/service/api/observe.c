@@ -115,12 +115,7 @@ static bool api_observe_emit(void *ctx, const struct watch_response *r)
         api_turn_await(o->stream->call, API_NEEDS_TIME, &o->wake,
                        api_observe_go_on);
     }
-    struct grpc_call *call = o->stream->call;
-    if (grpc_call_queued(call) <= API_WATCH_QUEUE_BYTES) {
-        return true;
-    }
-    grpc_call_on_drain(call, API_WATCH_DRAINED_BYTES, api_observe_drained);
-    return false;
+    return api_stream_takes_events(o->stream, api_observe_drained);
 }
 
 /* ---- steps ---- */
@@ -164,8 +159,8 @@ static void api_observe_look(struct observer *o)
         grpc_finish(o->stream->call, GRPC_UNKNOWN,
                     "election: observe closed early");
     } else if (!api_room_take(o->stream->call, kv.encoded.size)) {
-        api_turn_await(o->stream->call, API_NEEDS_MEMORY, &o->wake,
-                       api_observe_go_on);
+        api_turn_await(o->stream->call, api_room_need(o->stream->call),
+                       &o->wake, api_observe_go_on);
     } else {
         send_kv(o, mvcc_revision(*a->mvcc), kv.encoded);
         struct watch_create one = {.key = kv.key};

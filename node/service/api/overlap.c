@@ -7,13 +7,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "base/table.h"
 #include "internal.h"
-
-struct put_key {
-    struct table_link link;
-    struct slice key;
-};
 
 struct deletion {
     struct slice key;
@@ -21,7 +15,8 @@ struct deletion {
 };
 
 struct writes {
-    struct table puts;
+    struct slice *puts; /* the keys, sorted */
+    size_t put_count;
     /* Sorted by key, and each reaches further than the one before. */
     struct deletion *deletions;
     size_t deletion_count;
@@ -29,27 +24,8 @@ struct writes {
 
 static void api_overlap_release(struct writes *w)
 {
-    for (size_t i = 0; i < w->puts.slot_count; i++) {
-        struct table_link *link = w->puts.slots[i];
-        while (link) {
-            struct table_link *next = link->next;
-            free(container_of(link, struct put_key, link));
-            link = next;
-        }
-    }
-    table_release(&w->puts);
+    free(w->puts);
     free(w->deletions);
-}
-
-static bool has_put(const struct writes *w, struct slice key)
-{
-    struct table_link *t = table_find(&w->puts, table_hash(key));
-    for (; t; t = table_next(t)) {
-        if (slice_eq(container_of(t, struct put_key, link)->key, key)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static bool is_deleted(const struct writes *w, struct slice key)
@@ -68,15 +44,45 @@ static bool is_deleted(const struct writes *w, struct slice key)
            (d->end.size ? slice_cmp(key, d->end) < 0 : slice_eq(d->key, key));
 }
 
-static int add_put(struct writes *w, struct slice key)
+/* Moves the puts of `from` to `to`. True: both have put the same key. A key is
+ * merged once for each operation on its way to the top, so --max-txn-ops bounds
+ * the cost. */
+static bool merge_puts(struct writes *to, struct writes *from)
 {
-    if (has_put(w, key) || is_deleted(w, key)) {
-        return API_DUPLICATE_KEY;
+    size_t total = to->put_count + from->put_count, count = 0;
+    struct slice *all;
+    if (to->put_count == 0 || from->put_count == 0) {
+        all = to->put_count ? to->puts : from->puts;
+        count = total;
+    } else {
+        all = mem_alloc(total * sizeof *all);
+        for (size_t i = 0, k = 0; i + k < total;) {
+            int order = i == to->put_count ? 1
+                        : k == from->put_count
+                            ? -1
+                            : slice_cmp(to->puts[i], from->puts[k]);
+            all[count++] = order <= 0 ? to->puts[i] : from->puts[k];
+            i += order <= 0;
+            k += order >= 0;
+        }
+        free(to->puts);
+        free(from->puts);
     }
-    struct put_key *k = mem_alloc(sizeof *k);
-    k->key = key;
-    table_add(&w->puts, &k->link, table_hash(key));
-    return 0;
+    to->puts = all;
+    to->put_count = count;
+    from->puts = NULL;
+    from->put_count = 0;
+    return count < total;
+}
+
+static int add_puts(struct writes *w, struct writes *more)
+{
+    for (size_t i = 0; w->deletion_count && i < more->put_count; i++) {
+        if (is_deleted(w, more->puts[i])) {
+            return API_DUPLICATE_KEY;
+        }
+    }
+    return merge_puts(w, more) ? API_DUPLICATE_KEY : 0;
 }
 
 static bool reaches_further(const struct deletion *a, const struct deletion *b)
@@ -137,24 +143,31 @@ static void add_deletions_of(struct writes *w, Pb__RequestOp **ops,
     free(list);
 }
 
-/* `other`: the alternative branch; keys that it also puts are no duplicates. */
-static int add_puts_of(struct writes *w, const struct writes *nested,
-                       const struct writes *other)
+static int compare_puts(const void *a, const void *b)
 {
-    for (size_t i = 0; i < nested->puts.slot_count; i++) {
-        struct table_link *link = nested->puts.slots[i];
-        for (; link; link = link->next) {
-            struct slice key = container_of(link, struct put_key, link)->key;
-            if (other && has_put(other, key)) {
-                continue;
-            }
-            int err = add_put(w, key);
-            if (err) {
-                return err;
-            }
+    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+static int add_puts_of(struct writes *w, Pb__RequestOp **ops, size_t op_count)
+{
+    struct writes own = {0};
+    size_t capacity = 0;
+    int err = 0;
+    for (size_t i = 0; i < op_count; i++) {
+        if (ops[i]->request_case == PB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            ARRAY_RESERVE(own.puts, capacity, own.put_count + 1, 8);
+            own.puts[own.put_count++] = proto_slice(ops[i]->request_put->key);
         }
     }
-    return 0;
+    if (own.put_count > 1) {
+        qsort(own.puts, own.put_count, sizeof *own.puts, compare_puts);
+    }
+    for (size_t i = 1; i < own.put_count && err == 0; i++) {
+        err = slice_eq(own.puts[i - 1], own.puts[i]) ? API_DUPLICATE_KEY : 0;
+    }
+    err = err ? err : add_puts(w, &own);
+    api_overlap_release(&own);
+    return err;
 }
 
 static int api_overlap_collect(Pb__RequestOp **ops, size_t count,
@@ -166,8 +179,8 @@ static int add_nested(struct writes *w, const Pb__TxnRequest *txn)
     int err = api_overlap_collect(txn->success, txn->n_success, &success);
     err =
         err ? err : api_overlap_collect(txn->failure, txn->n_failure, &failure);
-    err = err ? err : add_puts_of(w, &success, NULL);
-    err = err ? err : add_puts_of(w, &failure, &success);
+    merge_puts(&success, &failure);
+    err = err ? err : add_puts(w, &success);
     add_deletions(w, success.deletions, success.deletion_count);
     add_deletions(w, failure.deletions, failure.deletion_count);
     api_overlap_release(&success);
@@ -185,12 +198,7 @@ static int api_overlap_collect(Pb__RequestOp **ops, size_t count,
             err = add_nested(w, ops[i]->request_txn);
         }
     }
-    for (size_t i = 0; i < count && err == 0; i++) {
-        if (ops[i]->request_case == PB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-            err = add_put(w, proto_slice(ops[i]->request_put->key));
-        }
-    }
-    return err;
+    return err ? err : add_puts_of(w, ops, count);
 }
 
 int api_check_overlap(Pb__RequestOp **ops, size_t count)

@@ -33,6 +33,7 @@ struct range_stream {
     struct api_meter *meter;
     uint64_t auth_revision; /* at the start */
     int64_t revision;       /* in the response header */
+    bool is_rationed;       /* it runs within its tenant's allowance */
     bool is_offloaded;      /* an I/O thread owns the fields below */
     bool is_gone;           /* the call ended while is_offloaded */
 
@@ -229,14 +230,14 @@ static void api_range_stream_finish(struct range_stream *s)
     }
 }
 
-static bool api_range_stream_run(struct api_wait *w);
+static void api_range_stream_schedule(struct range_stream *s);
 
 static void api_range_stream_drained(struct grpc_call *call)
 {
     struct api_stream *stream = grpc_call_ctx(call);
     struct range_stream *s = stream->state;
     if (s && grpc_call_alive(call)) {
-        api_read_in_slices(stream->api, &s->wait, api_range_stream_run);
+        api_range_stream_schedule(s);
     }
 }
 
@@ -296,14 +297,14 @@ static void api_range_stream_returned(struct grpc_call *call, void *ctx)
     } else if (s->step == STEP_LAST) {
         api_range_stream_finish(s);
     } else if (!range_stream_wait_for_client(s)) {
-        api_read_in_slices(s->api, &s->wait, api_range_stream_run);
+        api_range_stream_schedule(s);
     }
 }
 
 static bool api_range_stream_offload(struct range_stream *s)
 {
     int thread = grpc_call_thread(s->call);
-    if (thread < 0 || s->view) {
+    if (thread < 0 || s->view || s->is_rationed) {
         return false;
     }
     if (!s->is_read) {
@@ -368,15 +369,43 @@ static bool api_range_stream_run(struct api_wait *w)
     return is_over;
 }
 
-static void api_range_stream_start(struct range_stream *s)
+static bool api_range_stream_run_rationed(struct api_wait *w)
 {
+    if (!api_range_stream_run(w)) {
+        api_range_stream_schedule(container_of(w, struct range_stream, wait));
+    }
+    return true;
+}
+
+/* While memory is short, only a stream within its tenant's allowance goes on.
+ */
+static void api_range_stream_schedule(struct range_stream *s)
+{
+    uint64_t bytes = s->parts.unread_bytes + grpc_call_queued(s->call);
+    s->is_rationed = api_room_take_alone(s->call, bytes) &&
+                     !unread_may_begin(s->api->config.unread);
+    if (s->is_rationed) {
+        api_turn_await(s->call, API_NEEDS_TIME, &s->wait,
+                       api_range_stream_run_rationed);
+    } else {
+        api_read_in_slices(s->api, &s->wait, api_range_stream_run);
+    }
+}
+
+static bool api_range_stream_start(struct api_wait *w)
+{
+    struct range_stream *s = container_of(w, struct range_stream, wait);
     struct api *a = s->api;
+    if (!api_room_take_alone(s->call, 0)) {
+        api_turn_await(s->call, API_NEEDS_ALLOWANCE, w, api_range_stream_start);
+        return true;
+    }
     int err = api_authorize_read(a, s->call, s->range.key, s->range.end);
     s->auth_revision = api_auth_revision(a);
     err = err ? err : apply_range_begin(*a->mvcc, &s->range, &s->job);
     if (err) {
         api_fail(s->call, err);
-        return;
+        return true;
     }
     s->has_job = true;
     s->revision = mvcc_revision(*a->mvcc);
@@ -384,8 +413,9 @@ static void api_range_stream_start(struct range_stream *s)
     range_stream_begin_message(s);
     if (!unread_may_begin(a->config.unread) || !api_room_in_pass(a) ||
         !api_range_stream_next_slice(s)) {
-        api_read_in_slices(a, &s->wait, api_range_stream_run);
+        api_range_stream_schedule(s);
     }
+    return true;
 }
 
 static void api_range_stream_read_done(struct replica_read *rd, int err)
@@ -397,7 +427,7 @@ static void api_range_stream_read_done(struct replica_read *rd, int err)
     if (err) {
         api_fail(s->call, err);
     } else {
-        api_range_stream_start(s);
+        api_range_stream_start(&s->wait);
     }
     api_work_end(a, is_work);
 }
@@ -461,7 +491,7 @@ void api_kv_range_stream(struct grpc_call *call, struct slice message)
     struct range_stream *s = range_stream_new(stream, &range);
     stream->state = s;
     if (api_can_read_locally(stream->api, range.serializable)) {
-        api_range_stream_start(s);
+        api_range_stream_start(&s->wait);
         return;
     }
     s->reading = true;

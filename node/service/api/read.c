@@ -138,7 +138,7 @@ static void api_read_begin(struct api_call *c);
 static void api_read_keep_range(struct read_call *r);
 
 /* False: the read is given up, and begins again when there is memory. A sorted
- * range cannot pause without a copy of the delta. */
+ * range also holds a copy of the delta. */
 static bool api_read_fits_allowance(struct read_call *r)
 {
     struct api_ranges *ranges = &r->ranges;
@@ -146,14 +146,14 @@ static bool api_read_fits_allowance(struct read_call *r)
         ranges->at < ranges->count ? &ranges->jobs[ranges->at] : NULL;
     uint64_t bytes = ranges->parts.size + ranges->body->size +
                      (job ? apply_range_held_bytes(job) : 0);
-    if (!(job && job->lasts) && api_room_take(r->base.call, bytes)) {
+    if (job && job->lasts ? api_room_take_alone(r->base.call, bytes)
+                          : api_room_take(r->base.call, bytes)) {
         return true;
     }
-    api_room_take(r->base.call, 0);
     api_read_keep_range(r);
     api_read_release(&r->base);
     buf_release(&r->base.out.body);
-    api_call_await(&r->base, API_NEEDS_MEMORY, api_read_begin);
+    api_call_await(&r->base, api_room_need(r->base.call), api_read_begin);
     return false;
 }
 

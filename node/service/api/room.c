@@ -8,14 +8,28 @@
  */
 #include "internal.h"
 
-enum { SMALL_BYTES = 16 << 10 };
+enum {
+    SMALL_BYTES = 16 << 10,
+    /* An allowance is this fraction of what is left below the ceiling. */
+    ALLOWANCE_DIVISOR = 8,
+    HTTP_BYTES_PER_MS = 1000,
+    WATCHER_BYTES = 300, /* with its group and its entries in tables */
+};
+
+/* ---- work ---- */
+
+static uint64_t api_room_work_with(const struct api *a,
+                                   const struct watch_stats *watches)
+{
+    return (*a->mvcc ? mvcc_work(*a->mvcc) : 0) + watches->work_total +
+           a->passes.spent;
+}
 
 static uint64_t api_room_work(const struct api *a)
 {
     struct watch_stats watches;
     watch_get_stats(a->config.watch, &watches);
-    return (*a->mvcc ? mvcc_work(*a->mvcc) : 0) + watches.work_total +
-           a->passes.spent;
+    return api_room_work_with(a, &watches);
 }
 
 static uint64_t api_room_work_since(const struct api *a, uint64_t before)
@@ -40,40 +54,100 @@ bool api_room_in_pass(const struct api *a)
            api_room_work_since(a, a->passes.reads_began) < API_PASS_WORK_MAX;
 }
 
+/* ---- allowances ---- */
+
+static uint64_t api_room_allowance(const struct api *a)
+{
+    int64_t share = unread_left(a->config.unread) / ALLOWANCE_DIVISOR;
+    return share > API_RESPONSE_BYTES_MIN ? (uint64_t)share
+                                          : API_RESPONSE_BYTES_MIN;
+}
+
+static uint64_t api_room_held(const struct api *a, const struct api_tenant *t)
+{
+    uint64_t now_ms = api_now_ms(a);
+    uint64_t left_ms =
+        t->http_until_ms > now_ms ? t->http_until_ms - now_ms : 0;
+    return t->response_bytes + left_ms * HTTP_BYTES_PER_MS;
+}
+
+bool api_room_has_half(const struct api *a, const struct api_tenant *t)
+{
+    return api_room_held(a, t) < api_room_allowance(a) / 2;
+}
+
+enum api_need api_room_need(struct grpc_call *call)
+{
+    api_room_take(call, 0);
+    return api_room_has_half(api_of(call), api_charged_tenant(call))
+               ? API_NEEDS_MEMORY
+               : API_NEEDS_ALLOWANCE;
+}
+
 bool api_room_take(struct grpc_call *call, uint64_t bytes)
 {
     struct api *a = api_of(call);
     struct grpc_charge *charge = grpc_call_charge(call);
     struct api_tenant *t = charge->account;
     const struct unread *u = a->config.unread;
-    t->response_bytes -= charge->response_bytes;
-    charge->response_bytes = 0;
     if (bytes == 0 || unread_may_begin(u) ||
         (bytes <= SMALL_BYTES && unread_left(u) > 0)) {
-        return true;
+        bytes = 0;
+    } else if (api_room_held(a, t) - charge->response_bytes + bytes >
+               api_room_allowance(a)) {
+        a->passes.is_short = true;
+        return false;
     }
-    if (t->shortage != a->passes.shortage) {
-        t->shortage = a->passes.shortage;
-        t->shortage_bytes = 0;
-    }
-    a->passes.is_short = true;
-    bool fits =
-        t->response_bytes + t->shortage_bytes + bytes <= API_RESPONSE_BYTES_MIN;
-    charge->response_bytes = fits ? bytes : 0;
-    t->response_bytes += charge->response_bytes;
-    return fits;
+    t->response_bytes += bytes - charge->response_bytes;
+    charge->response_bytes = bytes;
+    return true;
 }
 
-/* Over HTTP, a response is still unread when its call is released. So above the
- * ceiling the allowance returns only with the end of the shortage. */
+bool api_room_take_alone(struct grpc_call *call, uint64_t bytes)
+{
+    struct api *a = api_of(call);
+    const struct grpc_charge *charge = grpc_call_charge(call);
+    uint64_t half = api_room_allowance(a) / 2;
+    /* The allowance varies, so a read that has begun keeps what it has. */
+    if (charge->response_bytes > half && charge->response_bytes >= bytes) {
+        return true;
+    }
+    return api_room_take(call, bytes > half ? bytes : half + 1);
+}
+
+/* Over HTTP, a response may still be unread when its call is released. So above
+ * the ceiling its part of the allowance returns gradually. */
 void api_room_release(struct api *a, const struct grpc_charge *charge)
 {
     struct api_tenant *t = charge->account;
-    if (charge->response_bytes) {
-        t->response_bytes -= charge->response_bytes;
-        if (charge->is_local && unread_left(a->config.unread) <= 0) {
-            t->shortage_bytes += charge->response_bytes;
-        }
+    if (charge->response_bytes == 0) {
+        return;
+    }
+    t->response_bytes -= charge->response_bytes;
+    if (charge->is_local && unread_left(a->config.unread) <= 0) {
+        uint64_t now_ms = api_now_ms(a);
+        t->http_until_ms =
+            t->http_until_ms > now_ms ? t->http_until_ms : now_ms;
+        t->http_until_ms += charge->response_bytes / HTTP_BYTES_PER_MS;
+    }
+    api_write_wake(a);
+}
+
+/* ---- passes ---- */
+
+/* Reports the memory that is not responses, if it has changed much. */
+static void api_room_report(struct api *a, const struct watch_stats *watches)
+{
+    int64_t delta = *a->mvcc ? (int64_t)mvcc_delta_bytes(*a->mvcc) : 0;
+    /* A slow flush alone must not make requests fail. */
+    int64_t most = (UNREAD_CEILING_FACTOR - 1) * a->config.unread->max;
+    int64_t bytes = (delta < most ? delta : most) +
+                    (int64_t)(a->tenants.call_bytes + watches->key_bytes +
+                              watches->watcher_count * WATCHER_BYTES);
+    int64_t more = bytes - a->passes.reported_bytes;
+    if (more > UNREAD_REPORT_BYTES || more < -UNREAD_REPORT_BYTES) {
+        a->passes.reported_bytes = bytes;
+        unread_count_others(a->config.unread, more);
         api_write_wake(a);
     }
 }
@@ -82,13 +156,19 @@ void api_room_end_pass(struct pass_hook *h)
 {
     struct api *a = container_of(h, struct api, passes.hook);
     struct api_passes *p = &a->passes;
-    uint64_t work = api_room_work_since(a, p->began);
-    p->work_max = work > p->work_max ? work : p->work_max;
-    p->began = p->reads_began = api_room_work(a);
+    struct watch_stats watches;
+    watch_get_stats(a->config.watch, &watches);
+    uint64_t work = api_room_work_with(a, &watches);
+    if (work > p->began + p->work_max) {
+        p->work_max = work - p->began;
+    }
+    p->began = p->reads_began = work;
     watch_renew(a->config.watch);
+    if (a->config.unread) {
+        api_room_report(a, &watches);
+    }
     if (p->is_short && unread_may_begin(a->config.unread)) {
         p->is_short = false;
-        p->shortage++;
         api_write_wake(a);
     }
 }

@@ -8,7 +8,6 @@
 
 enum {
     SWEEP_MS = 10000,
-    RECOUNT_MS = 1000,
     QUOTED_BYTES_MAX = 100,
     /* With its gRPC code, the text must fit into a cancel_reason. */
     WATCH_NAME_BYTES_MAX = 16,
@@ -334,17 +333,10 @@ void api_tenant_count_watches(struct api_stream *s)
     }
 }
 
-/* The hub also cancels watches by itself, after a compaction or a change of
- * permissions. That is noticed only here, before a watch would be refused. */
-static void api_tenant_recount_watches(struct api *a)
+void api_tenant_cancel_watch(struct api_stream *s)
 {
-    if (api_now_ms(a) < a->tenants.recount_ms) {
-        return;
-    }
-    a->tenants.recount_ms = api_now_ms(a) + RECOUNT_MS;
-    list_each(it, next, &a->streams)
-    {
-        api_tenant_count_watches(container_of(it, struct api_stream, link));
+    if (s->share.tenant) {
+        api_tenant_set_watches(s, s->share.watch_count - 1);
     }
 }
 
@@ -361,9 +353,6 @@ int api_tenant_check_watch(struct api_stream *s)
     }
     const struct api_tenant *t = s->share.tenant;
     int64_t limit = api_tenant_limits(a, t->name, t->is_user).watches;
-    if (limit && t->watch_count >= limit) {
-        api_tenant_recount_watches(a);
-    }
     return limit && t->watch_count >= limit
                ? api_tenant_refuse(a, API_LIMIT_WATCHES, t->name, limit)
                : 0;

@@ -34,6 +34,7 @@ enum { API_DELAYED_MS = 10000 };
 enum api_need {
     API_NEEDS_TIME,
     API_NEEDS_MEMORY,
+    API_NEEDS_ALLOWANCE,  /* or memory; see api_room_need() */
     API_NEEDS_REVOCATION, /* an expired lease waits, and expire.c gives the
                              turns */
     /* The rest are slots, of which a member has a fixed number. */
@@ -73,10 +74,9 @@ struct api_tenant {
         struct list queue, in_queued; /* the link in api_writes.tenants */
         int64_t lease_count;          /* proposed grants */
     } writes;
-    /* Of its allowance, its open calls have `response_bytes`, and
-     * `shortage_bytes` are used up during the shortage with this number. */
-    uint64_t response_bytes;
-    uint64_t shortage, shortage_bytes;
+    /* Of its allowance, its open calls have `response_bytes`, and responses
+     * over HTTP have a part that is returned by `http_until_ms`. */
+    uint64_t response_bytes, http_until_ms;
     struct table_link link;
     struct list in_all;
 };
@@ -119,14 +119,15 @@ struct api_passes {
     uint64_t spent; /* the sum of api_room_spend() */
     /* All work up to the start of the pass, and up to its last entry. */
     uint64_t began, reads_began;
-    uint64_t work_max; /* the most in one pass */
-    uint64_t shortage; /* counts the shortages of memory that have ended */
-    bool is_short;
+    uint64_t work_max;      /* the most in one pass */
+    int64_t reported_bytes; /* the API's part of unread.others */
+    bool is_short;          /* an allowance has not sufficed */
 };
 
 /* The sums over all prefixes at the last tick; see footprint.c. */
 struct api_footprints {
     int64_t bytes, overhead;
+    int64_t unused;   /* of the quotas in bytes */
     bool is_estimate; /* the worst cases of later writes have been added */
 };
 
@@ -139,8 +140,7 @@ struct api_tenants {
     struct list all;
     /* The tenants' shares are those of these revisions. */
     uint64_t limits_revision, auth_revision;
-    uint64_t sweep_ms;   /* idle tenants are freed at this time */
-    uint64_t recount_ms; /* watches are not counted again before this time */
+    uint64_t sweep_ms; /* idle tenants are freed at this time */
     struct fair fair;
     struct timer *dispatch;
     uint8_t
@@ -188,6 +188,8 @@ int api_tenant_check_watch(struct api_stream *s);
 /* Call after each request of a stream of watches, and at its end. */
 void api_tenant_count_watches(struct api_stream *s);
 void api_tenant_end_watches(struct api_stream *s);
+/* Call when the hub cancels a watch, which it also does without a request. */
+void api_tenant_cancel_watch(struct api_stream *s);
 
 /* ---- share.c ---- */
 void api_share_init(struct api *a);
@@ -247,6 +249,7 @@ void api_slot_take(struct api *a, enum api_need need);
 void api_slot_release(struct api *a, enum api_need need);
 /* Begins the reads that this pass has room for. True: more wait for time. */
 bool api_turns_give(struct api *a);
+bool api_turns_need_memory(const struct api *a);
 /* api_turn_await() for a unary call. */
 void api_call_await(struct api_call *c, enum api_need need,
                     void (*proceed)(struct api_call *c));
@@ -269,6 +272,15 @@ bool api_room_in_pass(const struct api *a);
 /* Whether the call may get a response of this size now. It then counts for the
  * tenant, in place of the call's earlier size. */
 bool api_room_take(struct grpc_call *call, uint64_t bytes);
+/* The same for a read that holds more than its size shows, or whose size
+ * varies. It takes more than half of the allowance, so a tenant has one at a
+ * time. */
+bool api_room_take_alone(struct grpc_call *call, uint64_t bytes);
+/* Gives back the room of a call that got no more, and tells what it has to wait
+ * for: the tenant's own responses, or the end of the shortage. */
+enum api_need api_room_need(struct grpc_call *call);
+/* Whether half of the tenant's allowance is free. */
+bool api_room_has_half(const struct api *a, const struct api_tenant *t);
 void api_room_release(struct api *a, const struct grpc_charge *charge);
 /* Call after entries were applied, whose work must not starve the reads. */
 void api_room_renew(struct api *a);

@@ -90,6 +90,34 @@ bool api_turn_give(struct api *a, enum api_need need)
     return false;
 }
 
+/* Gives a turn to tenants that have read enough of their responses. */
+static void api_turns_give_allowances(struct api *a)
+{
+    struct list *queues = &a->turns.queues[API_NEEDS_ALLOWANCE];
+    for (int i = 0; i < MEMORY_TURNS_MAX && !list_empty(queues) &&
+                    (i == 0 || api_room_in_pass(a));
+         i++) {
+        struct list *first = queues->next;
+        const struct api_tenant *t = container_of(
+            first, struct api_tenant, queues[API_NEEDS_ALLOWANCE].link);
+        if (list_empty(&t->queues[API_NEEDS_ALLOWANCE].waits)) {
+            list_remove(first);
+        } else if (unread_may_begin(a->config.unread) ||
+                   api_room_has_half(a, t)) {
+            api_turn_give(a, API_NEEDS_ALLOWANCE);
+        } else {
+            list_remove(first);
+            list_append(queues, first);
+        }
+    }
+}
+
+bool api_turns_need_memory(const struct api *a)
+{
+    return !list_empty(&a->turns.queues[API_NEEDS_MEMORY]) ||
+           !list_empty(&a->turns.queues[API_NEEDS_ALLOWANCE]);
+}
+
 bool api_turns_give(struct api *a)
 {
     /* One read of each kind begins in any case, so none of them starves. */
@@ -100,6 +128,7 @@ bool api_turns_give(struct api *a)
                     api_turn_give(a, API_NEEDS_MEMORY);
          i++) {
     }
+    api_turns_give_allowances(a);
     for (enum api_need need = API_NEEDS_HASHER; need < API_NEEDS; need++) {
         while (a->turns.slot_counts[need] < slots_max[need] &&
                api_turn_give(a, need)) {
@@ -171,7 +200,7 @@ bool api_call_take_room(struct api_call *c, uint64_t bytes,
                         void (*retry)(struct api_call *c))
 {
     if (!api_room_take(c->call, bytes)) {
-        api_call_await(c, API_NEEDS_MEMORY, retry);
+        api_call_await(c, api_room_need(c->call), retry);
         return false;
     }
     api_room_spend(c->api, bytes);

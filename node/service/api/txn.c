@@ -1,6 +1,14 @@
 /* Txn: read.c serves those that only read, all others are proposed. */
 #include "internal.h"
 
+enum {
+    /* A larger request may have so many operations that it waits for its turn
+       to be decoded. */
+    SMALL_TXN_BYTES = 16 << 10,
+    /* The work of decoding and checking, for each byte of decoded memory. */
+    DECODED_BYTE_WORK = 4,
+};
+
 static bool only_ranges(Pb__RequestOp **ops, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -33,7 +41,7 @@ static bool api_txn_is_serializable(const Pb__TxnRequest *txn)
            all_serializable(txn->failure, txn->n_failure);
 }
 
-void api_kv_txn(struct grpc_call *call, struct slice message)
+static void api_txn_serve(struct grpc_call *call, struct slice message)
 {
     struct api *a = api_of(call);
     if (apply_txn_depth(message) > APPLY_TXN_DEPTH_MAX) {
@@ -45,6 +53,7 @@ void api_kv_txn(struct grpc_call *call, struct slice message)
     if (!txn) {
         return;
     }
+    api_room_spend(a, DECODED_BYTE_WORK * grpc_call_arena(call)->used);
     int err = api_check_quota(a, apply_cost_txn(txn));
     err = err ? err : api_check_txn(txn, a->config.txn_ops_max);
     err = err ? err : api_check_overlap(txn->success, txn->n_success);
@@ -60,4 +69,28 @@ void api_kv_txn(struct grpc_call *call, struct slice message)
     }
     api_audit_read(a, call);
     api_txn_read(call, txn, api_txn_is_serializable(txn));
+}
+
+struct waiting_txn {
+    struct api_call base;
+    struct slice message;
+};
+
+/* The call's context has served only for waiting, and is replaced. */
+static void api_txn_take_turn(struct api_call *c)
+{
+    api_call_end(c->call);
+    grpc_call_set_ctx(c->call, NULL);
+    api_txn_serve(c->call, container_of(c, struct waiting_txn, base)->message);
+}
+
+void api_kv_txn(struct grpc_call *call, struct slice message)
+{
+    if (message.size <= SMALL_TXN_BYTES || api_turn_is_free(api_of(call))) {
+        api_txn_serve(call, message);
+    } else {
+        struct waiting_txn *w = api_call_new_sized(call, sizeof *w);
+        w->message = grpc_call_keep_message(call);
+        api_call_await(&w->base, API_NEEDS_TIME, api_txn_take_turn);
+    }
 }

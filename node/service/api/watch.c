@@ -31,6 +31,20 @@ uint8_t *api_watch_head(uint8_t *to, const struct watch_response *r)
     return proto_u64(to, WATCH_RESPONSE_FRAGMENT, r->fragment);
 }
 
+bool api_stream_takes_events(struct api_stream *s,
+                             void (*drained)(struct grpc_call *call))
+{
+    bool has_room = unread_has_room(s->api->config.unread);
+    if (grpc_call_queued(s->call) <=
+        (has_room ? API_WATCH_QUEUE_BYTES : API_SHORT_QUEUE_BYTES)) {
+        return true;
+    }
+    grpc_call_on_drain(
+        s->call, has_room ? API_WATCH_DRAINED_BYTES : API_SHORT_QUEUE_BYTES,
+        drained);
+    return false;
+}
+
 static bool api_watch_emit(void *ctx, const struct watch_response *r)
 {
     struct api_stream *s = ctx;
@@ -41,16 +55,12 @@ static bool api_watch_emit(void *ctx, const struct watch_response *r)
     api_load_answer(s->api, s->call,
                     (size_t)(to - head) + (r->events ? r->events->size : 0),
                     bytes_slice(r->events), r->event_count);
-    bool has_room = unread_has_room(s->api->config.unread);
-    if (grpc_call_queued(s->call) <=
-        (has_room ? API_WATCH_QUEUE_BYTES : API_SHORT_QUEUE_BYTES)) {
-        return true;
+    if (r->canceled && !r->created) {
+        api_tenant_cancel_watch(s);
     }
-    s->unread++;
-    grpc_call_on_drain(
-        s->call, has_room ? API_WATCH_DRAINED_BYTES : API_SHORT_QUEUE_BYTES,
-        api_watch_drained);
-    return false;
+    bool has_room = api_stream_takes_events(s, api_watch_drained);
+    s->unread += !has_room;
+    return has_room;
 }
 
 /* ---- requests ---- */
@@ -126,7 +136,8 @@ static int api_watch_check_size(const struct api *a,
         return 0;
     }
     watch_get_stats(a->config.watch, &stats);
-    return stats.long_key_bytes + size > (uint64_t)u->max / 2
+    return stats.long_key_bytes + size > (uint64_t)u->max / 2 ||
+                   unread_is_full(u)
                ? API_WATCH_KEYS_TOO_LARGE
                : 0;
 }

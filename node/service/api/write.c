@@ -192,6 +192,16 @@ static int api_write_explain_limit(struct api *a)
     return API_OVER_LIMIT;
 }
 
+/* A write needs memory for its changes and its response. The heaviest ones need
+ * no more than a node has while it is otherwise idle. */
+static bool api_write_has_memory(const struct api *a, uint64_t bytes)
+{
+    const struct unread *u = a->config.unread;
+    int64_t spare = unread_spare(u);
+    return spare >= (int64_t)(a->writes.work + bytes) ||
+           spare >= (UNREAD_CEILING_FACTOR - 1) * u->max;
+}
+
 static enum write_progress api_write_step(struct api_queued_write *q)
 {
     struct api_call *c = q->call;
@@ -224,8 +234,10 @@ static enum write_progress api_write_step(struct api_queued_write *q)
     }
     bool fits = t->writes.work + work <= limit / LIGHT_DIVISOR ||
                 (work <= limit &&
-                 a->writes.work + work <= limit + limit / UNWEIGHED_DIVISOR);
+                 a->writes.work + work <= limit + limit / UNWEIGHED_DIVISOR &&
+                 api_write_has_memory(a, work + g->bytes));
     if (!fits || !api_room_take(c->call, g->bytes + unseen)) {
+        unread_note_wait(a->config.unread);
         return api_now_ms(a) < q->refuse_ms
                    ? WRITE_WAITS
                    : api_write_reject(q, API_TOO_MANY_REQUESTS);

@@ -132,13 +132,14 @@ void watch_batch_add(struct watch_hub *h, const struct mvcc_event *event)
 {
     struct watch_batch *b = &h->batch;
     uint64_t max = h->config.work_max, spent = b->spent->matching;
-    struct batch_addition f = {
-        .hub = h,
-        .event = event,
-        .visits_max = WATCH_FREE_WATCHERS +
-                      (spent < max ? (max - spent) / WATCH_VISIT_WORK : 0)};
+    uint64_t work = WATCH_VISIT_WORK + event->key.size / WATCH_COMPARED_BYTES;
+    struct batch_addition f = {.hub = h,
+                               .event = event,
+                               .visits_max =
+                                   WATCH_FREE_WATCHERS +
+                                   (spent < max ? (max - spent) / work : 0)};
     b->surplus_count = 0;
     watch_groups_of(h, b->audience, event->key, watch_batch_add_group, &f);
-    b->spent->matching += (uint64_t)f.visits * WATCH_VISIT_WORK;
-    h->stats.work_total += (uint64_t)f.visits * WATCH_VISIT_WORK;
+    b->spent->matching += f.visits * work;
+    h->stats.work_total += f.visits * work;
 }

@@ -25,6 +25,7 @@ static struct watch_group *group_new(struct watch_hub *h, struct slice key,
     g->end = slice_of(bytes + key.size, end.size);
     list_init(&g->watchers[WATCH_LIVE]);
     list_init(&g->watchers[WATCH_IN_PASS]);
+    h->stats.key_bytes += g->key.size + g->end.size;
     h->stats.long_key_bytes += group_long_bytes(g);
     return g;
 }
@@ -74,6 +75,7 @@ void watch_group_put(struct watch_hub *h, struct watch_group *g)
     } else {
         h->ranges = watch_tree_remove(h->ranges, g);
     }
+    h->stats.key_bytes -= g->key.size + g->end.size;
     h->stats.long_key_bytes -= group_long_bytes(g);
     free(g);
 }

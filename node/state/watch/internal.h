@@ -19,14 +19,6 @@ enum watch_audience {
  * one client seldom delay those of another. */
 enum { WATCH_FREE_WATCHERS = 8, WATCH_FREE_BYTES = 16 << 10 };
 
-/* Unread responses, in halves of their limit. Above the first number, only a
- * single revision may exceed WATCH_FREE_BYTES. Above the second one, no watcher
- * catches up. */
-enum {
-    WATCH_TIGHT_HALVES = 4,
-    WATCH_FULL_HALVES = 2 * UNREAD_CEILING_FACTOR + 1
-};
-
 /* The largest response while memory is short: the largest event fits. */
 enum { WATCH_SHORT_RESPONSE_BYTES = 4 << 20 };
 

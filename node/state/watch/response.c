@@ -207,8 +207,9 @@ static int64_t watch_response_fit(struct watch_hub *h, struct watch_slot *slot,
         &slot->first; /* the link to the first pair of `revision` */
     int64_t revision = 0;
     uint64_t bytes = 0;
-    /* Thousands of streams may each hold a response. */
-    bool is_tight = unread_exceeds_halves(h->config.unread, WATCH_TIGHT_HALVES);
+    /* Thousands of streams may each hold a response, so only a single revision
+     * may then exceed WATCH_FREE_BYTES. */
+    bool is_tight = unread_is_tight(h->config.unread);
     for (uint32_t *link = begin; *link; link = &b->pairs[*link - 1].next) {
         struct watch_event *e = &b->events[b->pairs[*link - 1].event];
         bool is_new = e->mod_revision != revision;
@@ -239,7 +240,8 @@ int64_t watch_respond(struct watch_hub *h, struct watch_slot *slot,
     /* A catch-up pass has few watchers, so each may get a small response. */
     bool is_rationed =
         (is_live && is_spent) || (!has_room && unread_left(c->unread) <= 0);
-    if (w->stream->blocked || (is_rationed && rank >= WATCH_FREE_WATCHERS)) {
+    if (w->stream->blocked || (is_rationed && rank >= WATCH_FREE_WATCHERS) ||
+        (!has_room && unread_is_critical(c->unread))) {
         int64_t first = b->events[b->pairs[slot->first - 1].event].mod_revision;
         slot->first = 0;
         return first;

@@ -256,7 +256,7 @@ bool watch_wants_catch_up(const struct watch_hub *h)
 bool watch_catch_up(struct watch_hub *h, int *ret_err)
 {
     *ret_err = 0;
-    if (unread_exceeds_halves(h->config.unread, WATCH_FULL_HALVES)) {
+    if (unread_is_critical(h->config.unread)) {
         return false;
     }
     int64_t from = watch_choose_pass(h);

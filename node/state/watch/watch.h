@@ -51,8 +51,10 @@ enum {
     WATCH_PASS_LOOKS_MAX = 4096,   /* watchers examined for taking part */
     WATCH_PROGRESS_JITTER = 10,    /* percent of the progress interval */
     WATCH_PROGRESS_DOUBLINGS = 6,  /* limit for progress_doublings */
-    /* The work of matching an event to a watcher, in bytes. */
+    /* The work of matching an event to a watcher, in bytes. Its key is compared
+       with the watcher's range, which adds one for so many bytes. */
     WATCH_VISIT_WORK = 32,
+    WATCH_COMPARED_BYTES = 32,
     /* A watch is short if its key and range_end together fit in this size. */
     WATCH_SHORT_BYTES_MAX = 1024,
 };
@@ -170,8 +172,9 @@ struct watch_stats {
     uint64_t unsynced_count; /* etcd calls them slow watchers */
     uint64_t events_total;
     uint64_t work_total; /* see WATCH_VISIT_WORK; and the bytes encoded */
-    /* The total size of the watched ranges above WATCH_SHORT_BYTES_MAX. */
-    uint64_t long_key_bytes;
+    /* The total size of all watched ranges, and of those above
+     * WATCH_SHORT_BYTES_MAX. */
+    uint64_t key_bytes, long_key_bytes;
 };
 void watch_get_stats(const struct watch_hub *h, struct watch_stats *ret_stats);
 

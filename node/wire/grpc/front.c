@@ -249,6 +249,8 @@ static void grpc_front_on_later(void *ctx)
     bool has_room = unread_has_room(f->server->config.unread);
     if (has_room) {
         grpc_front_run_first_job(f);
+    } else {
+        unread_note_wait(f->server->config.unread);
     }
     if (!list_empty(&f->jobs)) {
         timer_start(f->later, has_room ? 0 : UNREAD_RETRY_MS, 0);

@@ -34,11 +34,16 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
     } else if (!evict && p->evict) {
         list_remove(&p->link);
     }
-    s->partial_bytes += bytes - p->bytes;
+    int64_t more = (int64_t)bytes - (int64_t)p->bytes;
+    unread_count_others(s->is_freed ? NULL : s->config.unread, more);
+    s->partial_bytes += (size_t)more;
     p->bytes = bytes;
     p->evict = evict;
     if (evict && grpc_partial_is_crowded(s) && !s->is_freed) {
         timer_start(s->eviction_timer, 0, 0);
+    }
+    if (more > 0 && bytes > SMALL_BYTES && unread_is_full(s->config.unread)) {
+        return false;
     }
     size_t sixteenths = bytes <= TINY_BYTES ? 4 : bytes <= SMALL_BYTES ? 3 : 0;
     return s->partial_bytes <= grpc_partial_limit(s, sixteenths);

@@ -269,6 +269,32 @@ static void quotas_below_that_of_the_store_raise_no_alarm(void **state)
     assert_int_equal(put("other", 1), GRPC_OK);
 }
 
+static void a_watch_that_the_server_cancels_stops_counting(void **state)
+{
+    struct grpc_call c;
+    Pb__CompactionRequest compaction = PB__COMPACTION_REQUEST__INIT;
+    Pb__WatchCreateRequest create = PB__WATCH_CREATE_REQUEST__INIT;
+    Pb__WatchRequest watch = PB__WATCH_REQUEST__INIT;
+    assert_int_equal(put("a1", 1), GRPC_OK);
+    compaction.revision = mvcc_revision(fake.store.mvcc);
+    call_init(&c, "/etcdserverpb.KV/Compact");
+    call_pb(&c, &compaction);
+    commit_all();
+    call_end(&c);
+    watch.request_union_case = PB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    watch.create_request = &create;
+    create.key = data_of("a1");
+    call_init(&c, "/etcdserverpb.Watch/Watch");
+    assert_true(api_intercept(fake.api, &c));
+    call_pb(&c, &watch);
+    create.start_revision = 1;
+    call_pb(&c, &watch);
+    assert_int_equal(api_charged_tenant(&c)->watch_count, 2);
+    api_later_fire(fake.api);
+    assert_int_equal(api_charged_tenant(&c)->watch_count, 1);
+    call_end(&c);
+}
+
 static void a_start_reads_the_use_unless_it_is_outdated(void **state)
 {
     struct limits *l = fake.api->tenants.limits;
@@ -400,6 +426,7 @@ int main(void)
         TEST(pending_puts_that_keep_their_value_count_as_history),
         TEST(a_quiet_prefix_borrows_while_a_churning_one_is_stopped),
         TEST(quotas_below_that_of_the_store_raise_no_alarm),
+        TEST(a_watch_that_the_server_cancels_stops_counting),
         TEST(a_start_reads_the_use_unless_it_is_outdated),
         TEST(only_the_work_of_the_greedy_client_waits),
     };

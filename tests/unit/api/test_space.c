@@ -5,7 +5,7 @@
 #include "base/rng.h"
 #include "fakes.h"
 
-static char padding[1001];
+static char padding[4201];
 
 /* A text of this size. */
 static const char *sized(size_t size)
@@ -220,31 +220,60 @@ long_keys_that_are_put_at_once_and_deleted_raise_no_alarm(void **state)
     assert_int_equal(write_ops(put("other", ""), NULL), GRPC_OK);
 }
 
-static void several_prefixes_leave_room_for_deleting_all_keys(void **state)
+/* Puts new keys under eight prefixes until each is refused. */
+static void fill_prefixes(int64_t limit, size_t key_bytes, size_t value_bytes)
 {
-    enum { QUOTA = 64 << 20 };
-    static const char *const prefixes[] = {"a", "b", "c", "d"};
+    static const char *const prefixes[] = {"a", "b", "c", "d",
+                                           "e", "f", "g", "h"};
     struct rng r = {test_env_number("SEED", 1)};
-    fake.api->config.quota_bytes = QUOTA;
-    for (int i = 0; i < 4; i++) {
-        limit_prefix(prefixes[i], QUOTA / 13);
+    for (int i = 0; i < 8; i++) {
+        limit_prefix(prefixes[i], limit);
     }
-    for (int count = 0, full = 0; full < 4; count++) {
+    for (unsigned i = 0, full = 0; full != 0xff; i = (i + 1) % 8) {
         const char *key =
-            arena_printf(&tx_arena, "%s%08x%s", prefixes[full],
-                         (unsigned)rng_below(&r, INT32_MAX), sized(480));
-        full += write_ops(put(key, ""), NULL) != GRPC_OK;
-        if (count % 4000 == 0) {
+            arena_printf(&tx_arena, "%s%08x%s", prefixes[i],
+                         (unsigned)rng_below(&r, INT32_MAX), sized(key_bytes));
+        if (write_ops(put(key, sized(value_bytes)), NULL) != GRPC_OK) {
+            full |= 1U << i;
+        }
+        if (mvcc_wants_flush(*fake.api->mvcc, 0)) {
             store_flush(&fake.store);
         }
     }
     store_flush(&fake.store);
-    for (int i = 0; i < 4; i++) {
-        const char *end = arena_printf(&tx_arena, "%sg", prefixes[i]);
-        assert_int_equal(write_ops(del(prefixes[i], end), NULL), GRPC_OK);
+}
+
+static void fill_and_delete(int64_t divisor)
+{
+    enum { QUOTA = 64 << 20 };
+    fake.api->config.quota_bytes = QUOTA;
+    fill_prefixes(QUOTA / divisor, 480, 0);
+    for (char first[] = "a", end[] = "b"; *first <= 'h'; ++*first, ++*end) {
+        assert_int_equal(write_ops(del(first, end), NULL), GRPC_OK);
         store_flush(&fake.store);
     }
     assert_int_equal(write_ops(put("other", ""), NULL), GRPC_OK);
+}
+
+static void prefixes_that_borrow_leave_room_for_deleting_all_keys(void **state)
+{
+    fill_and_delete(26);
+}
+
+static void overcommitted_quotas_leave_room_for_deleting_all_keys(void **state)
+{
+    fill_and_delete(4);
+}
+
+/* A value of this size takes two pages, so the flush doubles the delta. */
+static void a_small_store_keeps_room_for_a_flush_and_a_request(void **state)
+{
+    enum { QUOTA = 16 << 20 };
+    fake.api->config.quota_bytes = QUOTA;
+    fake.api->config.request_bytes_max = 3 << 19;
+    fill_prefixes(QUOTA / 4, 0, 4200);
+    assert_in_range(api_store_bytes(fake.api), QUOTA / 2,
+                    QUOTA - fake.api->config.request_bytes_max);
 }
 
 /* ---- leases ---- */
@@ -344,7 +373,9 @@ int main(void)
         TEST(a_follower_catches_up_before_it_refuses),
         TEST(concurrent_nested_txns_stay_below_the_quota),
         TEST(long_keys_that_are_put_at_once_and_deleted_raise_no_alarm),
-        TEST(several_prefixes_leave_room_for_deleting_all_keys),
+        TEST(prefixes_that_borrow_leave_room_for_deleting_all_keys),
+        TEST(overcommitted_quotas_leave_room_for_deleting_all_keys),
+        TEST(a_small_store_keeps_room_for_a_flush_and_a_request),
         TEST(leases_cannot_fill_the_store),
         TEST(with_limits_the_default_counts_follow_the_memory),
         TEST(owners_of_expired_leases_take_turns),

@@ -34,6 +34,9 @@ static void send_from(struct grpc_call *c, const char *address,
     call_init(c, path);
     c->address = address;
     c->discards = true;
+    if (c->method->kind != GRPC_UNARY) {
+        assert_true(api_intercept(fake.api, c));
+    }
     call_pb(c, request);
 }
 
@@ -162,6 +165,142 @@ static void short_of_memory_streams_with_unread_responses_are_held(void **state)
         c.resume(&c);
         assert_false(c.is_held);
         call_end(&c);
+    }
+}
+
+static void put_small_keys(const char *prefix, int count)
+{
+    mvcc_begin(fake.store.mvcc);
+    for (int i = 0; i < count; i++) {
+        char key[32];
+        snprintf(key, sizeof key, "%s%d", prefix, i);
+        mvcc_put(fake.store.mvcc, slice_str(key), slice_str("v"), 0, NULL);
+    }
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+}
+
+/* The shortage never ends, and each call ends once it has its response. */
+static void check_served_in_a_shortage(const char *path, const void *request,
+                                       int64_t used, bool is_over_http)
+{
+    enum { COUNT = 20, STEP_MS = 100 };
+    int served = 0;
+    unread.used = used;
+    for (int i = 0; i < COUNT; i++) {
+        send_from(&calls[i], "b", path, request);
+        calls[i].charge.is_local = is_over_http;
+    }
+    confirm_reads(0);
+    bool has_ended[COUNT] = {0};
+    for (int pass = 0; pass < 1000 && served < COUNT; pass++) {
+        tick(STEP_MS);
+        api_later_fire(fake.api);
+        for (int i = 0; i < COUNT; i++) {
+            if (calls[i].finished && !has_ended[i]) {
+                assert_int_equal(calls[i].code, GRPC_OK);
+                call_end(&calls[i]);
+                has_ended[i] = true;
+                served++;
+            }
+        }
+    }
+    assert_int_equal(served, COUNT);
+}
+
+static void a_client_that_reads_is_served_during_a_shortage(void **state)
+{
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    const int64_t above_ceiling = UNREAD_CEILING_FACTOR * unread.max + 1;
+    q.key = data_of("e/1");
+    check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, unread.max + 1,
+                               false);
+    check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, above_ceiling,
+                               true);
+}
+
+static void sorted_ranges_and_streams_are_served_during_a_shortage(void **state)
+{
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    put_small_keys("s/", 3 * APPLY_STEP_KEYS);
+    q.key = data_of("s/");
+    q.range_end = data_of("s0");
+    check_served_in_a_shortage("/etcdserverpb.KV/RangeStream", &q,
+                               unread.max + 1, false);
+    q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__CREATE;
+    q.sort_order = PB__RANGE_REQUEST__SORT_ORDER__ASCEND;
+    q.limit = 1;
+    check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, unread.max + 1,
+                               false);
+}
+
+static void put_leader(void)
+{
+    struct grpc_call c;
+    Pb__PutRequest q = PB__PUT_REQUEST__INIT;
+    q.key = q.value = data_of("e/1");
+    send_from(&c, "b", "/etcdserverpb.KV/Put", &q);
+    commit_all();
+    call_end(&c);
+}
+
+static void short_of_memory_an_observer_has_to_read_first(void **state)
+{
+    struct grpc_call c;
+    Pbe__LeaderRequest q = PBE__LEADER_REQUEST__INIT;
+    q.name = data_of("e");
+    send_from(&c, "a", "/v3electionpb.Election/Observe", &q);
+    c.discards = false;
+    confirm_reads(0);
+    api_later_fire(fake.api);
+    assert_int_equal(c.count, 1);
+    c.queued = 2 * API_SHORT_QUEUE_BYTES;
+    unread.used = unread.max + 1;
+    put_leader();
+    put_leader();
+    assert_int_equal(c.count, 2);
+    c.queued = 0;
+    c.resume(&c);
+    api_later_fire(fake.api);
+    assert_int_equal(c.count, 3);
+    call_end(&c);
+}
+
+static void txns_with_many_operations_are_decoded_in_turns(void **state)
+{
+    enum { WIDTH = 64 };
+    Pb__RangeRequest range = PB__RANGE_REQUEST__INIT;
+    Pb__TxnRequest inner = PB__TXN_REQUEST__INIT, outer = inner;
+    Pb__RequestOp get = PB__REQUEST_OP__INIT, nest = get;
+    Pb__RequestOp *gets[WIDTH], *nests[WIDTH];
+    for (int i = 0; i < WIDTH; i++) {
+        gets[i] = &get;
+        nests[i] = &nest;
+    }
+    range.key = data_of("none");
+    get.request_case = PB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    get.request_range = &range;
+    nest.request_case = PB__REQUEST_OP__REQUEST_REQUEST_TXN;
+    nest.request_txn = &inner;
+    inner.failure = gets;
+    outer.failure = nests;
+    inner.n_failure = outer.n_failure = WIDTH;
+    fake.api->config.txn_ops_max = 2 * WIDTH;
+    fake.api->config.request_bytes_max = VALUE_BYTES;
+    fake.api->config.unread = NULL;
+    /* Only a server with a loop limits the work of a pass. */
+    assert_int_equal(loop_new(&fake.api->config.loop), 0);
+    for (int i = 0; i < CALLS / 5; i++) {
+        send_from(&calls[i], "a", "/etcdserverpb.KV/Txn", &outer);
+    }
+    assert_in_range(fake.api->passes.spent, API_PASS_WORK_MAX / 2,
+                    API_PASS_WORK_MAX / 2 * 3);
+    loop_free(fake.api->config.loop);
+    fake.api->config.loop = NULL;
+    api_later_fire(fake.api);
+    commit_all();
+    for (int i = 0; i < CALLS / 5; i++) {
+        assert_true(calls[i].finished && calls[i].code == GRPC_OK);
+        call_end(&calls[i]);
     }
 }
 
@@ -336,6 +475,10 @@ int main(void)
         TEST(forwarded_times_to_live_take_turns),
         TEST(queries_for_callers_take_turns),
         TEST(short_of_memory_streams_with_unread_responses_are_held),
+        TEST(a_client_that_reads_is_served_during_a_shortage),
+        TEST(sorted_ranges_and_streams_are_served_during_a_shortage),
+        TEST(short_of_memory_an_observer_has_to_read_first),
+        TEST(txns_with_many_operations_are_decoded_in_turns),
         TEST(logins_take_turns_by_user_and_end_with_their_calls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -59,6 +59,49 @@ static void stalled(void **state)
     }
 }
 
+/* Returns the number of checks until the connection is closed; 0: never. */
+static int checks_until_closed(uint64_t bytes_per_check, bool do_others_wait)
+{
+    struct unread u = {.max = MAX};
+    struct unread_conn c = {.bytes = 2 * MAX};
+    unread_report(&u, &c);
+    for (int i = 1; i < 1000; i++) {
+        if (do_others_wait) {
+            unread_note_wait(&u);
+        }
+        if (unread_is_stalled(&u, &c, i * bytes_per_check)) {
+            return i;
+        }
+    }
+    return 0;
+}
+
+static void a_slow_reader_is_closed_only_while_others_wait(void **state)
+{
+    enum { IN_A_MINUTE = 2 * MAX / (60000 / UNREAD_CHECK_MS) };
+    assert_int_equal(checks_until_closed(1, false), 0);
+    assert_int_equal(checks_until_closed(IN_A_MINUTE + 1, true), 0);
+    assert_int_equal(checks_until_closed(IN_A_MINUTE - 1, true),
+                     UNREAD_SLOW_CHECKS_MAX);
+}
+
+static void other_memory_counts_for_the_total(void **state)
+{
+    struct unread u = {.max = MAX};
+    struct unread_conn c = {.bytes = 2 * MAX};
+    unread_count_others(&u, MAX / 2);
+    assert_int_equal(unread_left(&u), 4 * MAX);
+    unread_count_others(&u, 2 * MAX);
+    assert_int_equal(unread_left(&u), 2 * MAX);
+    unread_count_others(&u, 3 * MAX);
+    assert_int_equal(unread_left(&u), MAX);
+    assert_true(unread_is_full(&u) && !unread_is_critical(&u));
+    unread_report(&u, &c);
+    assert_true(unread_is_stalled(&u, &c, 1));
+    unread_count_others(&u, -3 * MAX);
+    assert_false(unread_is_full(&u) || unread_is_stalled(&u, &c, 2));
+}
+
 static void follows_memory(void **state)
 {
     struct unread u;
@@ -73,6 +116,8 @@ int main(void)
         cmocka_unit_test(limits),
         cmocka_unit_test(reports),
         cmocka_unit_test(stalled),
+        cmocka_unit_test(a_slow_reader_is_closed_only_while_others_wait),
+        cmocka_unit_test(other_memory_counts_for_the_total),
         cmocka_unit_test(follows_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,185 @@
+/* The hub's budgets of work and memory. */
+#include "hub.h"
+
+enum { WORK_MAX = 64 << 10, CROWD = 300 };
+
+static struct unread unread;
+
+static void use_budget(uint64_t revision_bytes_max)
+{
+    watch_stream_free(f.stream);
+    watch_free(f.hub);
+    f.hub = watch_new(
+        &(struct watch_config){.mvcc = &f.store.mvcc,
+                               .work_max = WORK_MAX,
+                               .unread = &unread,
+                               .revision_bytes_max = revision_bytes_max});
+    f.stream = watch_stream_new(f.hub, 0, emit, NULL);
+}
+
+static void put_keys(int count, const char *value)
+{
+    char key[16];
+    for (int i = 0; i < count; i++) {
+        snprintf(key, sizeof key, "k%04d", i);
+        put(key, value);
+    }
+}
+
+static void delete_keys(void)
+{
+    mvcc_begin(f.store.mvcc);
+    mvcc_delete_range(f.store.mvcc, slice_str("k"), slice_str("l"), false, NULL,
+                      NULL, &(int64_t){0});
+    mvcc_end(f.store.mvcc, ++f.index, 1);
+    watch_notify(f.hub);
+}
+
+static struct watch_stats stats_now(void)
+{
+    struct watch_stats stats;
+    watch_get_stats(f.hub, &stats);
+    return stats;
+}
+
+/* Each watcher has its own range, so no two share a response. */
+static void a_crowd_gets_a_large_revision_in_many_passes(void **state)
+{
+    enum {
+        KEYS = 500,
+        PASS_MAX = 2 * WORK_MAX + 9 * KEYS * (WATCH_VISIT_WORK + 20)
+    };
+    char last[16];
+    use_budget(0);
+    put_keys(KEYS, "v");
+    for (int i = 0; i < CROWD; i++) {
+        snprintf(last, sizeof last, "l%d", i);
+        create((struct watch_create){.key = S("k"), .end = slice_str(last)});
+    }
+    create((struct watch_create){.key = S("a")});
+    delete_keys();
+    assert_in_range(stats_now().work_total, 1, PASS_MAX);
+
+    /* The budget is used up, but a watcher outside the crowd is not delayed. */
+    f.count = 0;
+    put("a", "1");
+    expect("300@503 0 1");
+    create((struct watch_create){.key = S("a"), .start_revision = 503});
+    catch_up();
+    catch_up();
+    bool is_served = false;
+    for (int i = 0; i < f.count; i++) {
+        is_served |= strcmp(f.said[i], "301@503 0 1") == 0;
+    }
+    assert_true(is_served);
+    for (bool more = true; more;) {
+        uint64_t before = stats_now().work_total;
+        more = catch_up();
+        assert_in_range(stats_now().work_total - before, 0, PASS_MAX);
+        watch_check(f.hub);
+    }
+    assert_int_equal(stats_now().events_total, KEYS * CROWD + 2);
+    assert_int_equal(stats_now().unsynced_count, 0);
+}
+
+static void too_many_previous_values_cancel_only_their_watcher(void **state)
+{
+    char value[1000] = "";
+    memset(value, 'v', sizeof value - 1);
+    use_budget(WORK_MAX);
+    put_keys(100, value);
+    create(
+        (struct watch_create){.key = S("k"), .end = S("l"), .prev_kv = true});
+    create((struct watch_create){.key = S("k"), .end = S("l")});
+    f.count = 0;
+    delete_keys();
+    while (catch_up()) {
+    }
+    assert_int_equal(f.count, 2);
+    expect("1@102 0 100");
+    assert_non_null(
+        strstr(f.said[0], "0@102 canceled 0 0 cofre: the events of one"));
+    watch_check(f.hub);
+}
+
+static void short_of_memory_ordinary_events_are_still_sent(void **state)
+{
+    static char value[2 * WORK_MAX / 3];
+    memset(value, 'v', sizeof value - 1);
+    use_budget(0);
+    unread = (struct unread){.max = 1 << 20, .used = 2 << 20};
+    create((struct watch_create){.key = S("a")});
+    put("a", value);
+    create((struct watch_create){.key = S("a"), .start_revision = 1});
+    catch_up();
+    assert_int_equal(stats_now().events_total, 2);
+
+    /* At the ceiling they wait, and the passes end. */
+    unread.used = UNREAD_CEILING_FACTOR * unread.max;
+    put("a", value);
+    catch_up();
+    assert_false(catch_up());
+    assert_int_equal(stats_now().events_total, 2);
+    unread = (struct unread){0};
+    while (catch_up()) {
+    }
+    assert_int_equal(stats_now().events_total, 4);
+}
+
+static void
+far_above_the_limit_watchers_catch_up_slowly_then_not_at_all(void **state)
+{
+    static char value[10000];
+    memset(value, 'v', sizeof value - 1);
+    use_budget(0);
+    for (int i = 0; i < 4; i++) {
+        put("a", value);
+    }
+    unread = (struct unread){.max = 1 << 20, .used = 3 << 20};
+    create((struct watch_create){.key = S("a"), .start_revision = 1});
+    catch_up();
+    assert_int_equal(stats_now().events_total, 1);
+    unread.used = 6 << 20;
+    assert_false(catch_up());
+    assert_int_equal(stats_now().events_total, 1);
+    unread = (struct unread){0};
+    while (catch_up()) {
+    }
+    assert_int_equal(stats_now().events_total, 4);
+}
+
+static void while_memory_is_critical_new_events_wait(void **state)
+{
+    use_budget(0);
+    create((struct watch_create){.key = S("a")});
+    unread =
+        (struct unread){.max = 1 << 20, .used = 2 << 20, .others = 4 << 20};
+    put("a", "1");
+    assert_int_equal(stats_now().events_total, 0);
+    unread = (struct unread){0};
+    catch_up();
+    assert_int_equal(stats_now().events_total, 1);
+}
+
+static void matching_a_long_key_counts_as_more_work(void **state)
+{
+    static char key[32001];
+    memset(key, 'k', sizeof key - 1);
+    use_budget(0);
+    create((struct watch_create){.key = S("k"), .end = S("l"), .no_put = true});
+    put(key, "");
+    assert_true(stats_now().work_total > 1000);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_crowd_gets_a_large_revision_in_many_passes),
+        TEST(too_many_previous_values_cancel_only_their_watcher),
+        TEST(short_of_memory_ordinary_events_are_still_sent),
+        TEST(far_above_the_limit_watchers_catch_up_slowly_then_not_at_all),
+        TEST(while_memory_is_critical_new_events_wait),
+        TEST(matching_a_long_key_counts_as_more_work),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
