@@ -435,8 +435,20 @@ enum { API_WATCH_HEAD_BYTES_MAX = 256 }; /* fits the longest cancel_reason */
 uint8_t *api_watch_head(uint8_t *to, const struct watch_response *r);
 void api_watch_drained(struct grpc_call *call);
 /* False: the client has to read first, and `drained` is called when it has. */
-bool api_stream_takes_events(struct api_stream *s,
-                             void (*drained)(struct grpc_call *call));
+static inline bool
+api_stream_takes_events(struct api_stream *s,
+                        void (*drained)(struct grpc_call *call))
+{
+    bool has_room = unread_has_room(s->api->config.unread);
+    if (grpc_call_queued(s->call) <=
+        (has_room ? API_WATCH_QUEUE_BYTES : API_SHORT_QUEUE_BYTES)) {
+        return true;
+    }
+    grpc_call_on_drain(
+        s->call, has_room ? API_WATCH_DRAINED_BYTES : API_SHORT_QUEUE_BYTES,
+        drained);
+    return false;
+}
 
 /* ---- quota.c ---- */
 /* Size of the store as the quota counts it: the file and the unflushed delta.

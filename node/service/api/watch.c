@@ -31,20 +31,6 @@ uint8_t *api_watch_head(uint8_t *to, const struct watch_response *r)
     return proto_u64(to, WATCH_RESPONSE_FRAGMENT, r->fragment);
 }
 
-bool api_stream_takes_events(struct api_stream *s,
-                             void (*drained)(struct grpc_call *call))
-{
-    bool has_room = unread_has_room(s->api->config.unread);
-    if (grpc_call_queued(s->call) <=
-        (has_room ? API_WATCH_QUEUE_BYTES : API_SHORT_QUEUE_BYTES)) {
-        return true;
-    }
-    grpc_call_on_drain(
-        s->call, has_room ? API_WATCH_DRAINED_BYTES : API_SHORT_QUEUE_BYTES,
-        drained);
-    return false;
-}
-
 static bool api_watch_emit(void *ctx, const struct watch_response *r)
 {
     struct api_stream *s = ctx;

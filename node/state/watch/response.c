@@ -249,15 +249,17 @@ int64_t watch_respond(struct watch_hub *h, struct watch_slot *slot,
     /* Only a catch-up pass of the main hub makes the largest responses, when no
      * write's response is in memory beside them. Without prev_kv, the limit of
      * a write also limits its events. */
-    bool is_short = is_spent || !has_room;
-    bool is_least = is_spent || unread_left(c->unread) <= 0;
+    bool is_single = slot->first == slot->last;
+    bool is_least =
+        is_spent || (!(has_room && is_single) && unread_left(c->unread) <= 0);
+    bool is_short = is_least || !has_room;
     uint64_t bytes_max = is_least        ? WATCH_FREE_BYTES
                          : is_short      ? WATCH_SHORT_RESPONSE_BYTES
                          : is_live       ? c->work_max
                          : h->is_offload ? RESPONSE_FULL_BYTES
                          : w->prev_kv    ? c->revision_bytes_max
                                          : UINT64_MAX;
-    int64_t next = is_short || slot->first != slot->last
+    int64_t next = is_short || !is_single
                        ? watch_response_fit(h, slot, bytes_max)
                        : INT64_MAX;
     if (slot->first) {

@@ -161,6 +161,22 @@ static void while_memory_is_critical_new_events_wait(void **state)
     assert_int_equal(stats_now().events_total, 1);
 }
 
+static void a_read_at_the_ceiling_cancels_no_watcher(void **state)
+{
+    static char value[20000];
+    memset(value, 'v', sizeof value - 1);
+    use_budget(0);
+    put("a", value);
+    put("a", value);
+    unread = (struct unread){.max = 1 << 20, .begun = 4 << 20};
+    create((struct watch_create){.key = S("a"), .start_revision = 1});
+    catch_up();
+    unread = (struct unread){0};
+    while (catch_up()) {
+    }
+    assert_int_equal(stats_now().events_total, 2);
+}
+
 static void matching_a_long_key_counts_as_more_work(void **state)
 {
     static char key[32001];
@@ -179,6 +195,7 @@ int main(void)
         TEST(short_of_memory_ordinary_events_are_still_sent),
         TEST(far_above_the_limit_watchers_catch_up_slowly_then_not_at_all),
         TEST(while_memory_is_critical_new_events_wait),
+        TEST(a_read_at_the_ceiling_cancels_no_watcher),
         TEST(matching_a_long_key_counts_as_more_work),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
