@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "internal.h"
 
-enum { SMALL_DELTA_BYTES = 16 << 20 };
+enum { SMALL_DELTA_BYTES = 16 << 20, CHURNERS = 5 };
 
 static int64_t api_footprint_history(const struct api *a,
                                      const struct quota_account *account)
@@ -39,14 +39,14 @@ static int64_t api_footprint_of(const struct api *a,
            api_footprint_history(a, account);
 }
 
-/* A flush may copy every used page, so free pages count up to that number. */
+/* Partly filled pages can double the size of a small delta when it is flushed.
+ * A large one has large values, or is counted by its overhead. */
 static int64_t api_footprint_of_store(const struct api *a)
 {
-    struct kvdb_stats stats;
-    kvdb_get_stats(*a->db, &stats);
-    uint64_t most = 2 * stats.used_bytes;
-    return (int64_t)((stats.filled_bytes < most ? stats.filled_bytes : most) +
-                     mvcc_delta_bytes(*a->mvcc));
+    uint64_t delta = mvcc_delta_bytes(*a->mvcc),
+             most = a->config.quota_bytes / 4;
+    most = most < SMALL_DELTA_BYTES ? most : SMALL_DELTA_BYTES;
+    return (int64_t)(api_store_bytes(a) + (delta < most ? delta : most));
 }
 
 /* A tenant may borrow twice what is free of three quarters of the store: half
@@ -111,26 +111,17 @@ static bool api_footprint_borrows_too_much(struct api *a,
     }
     int64_t store = api_footprint_of_store(a) + account->reserved.bytes +
                     account->reserved_key_space;
-    /* A prefix that borrows stops well before the others do. It leaves as much
-     * as it has borrowed for quotas that are not used up. */
-    int64_t unused = a->tenants.footprints.unused;
+    /* A prefix that borrows stops well before the others do, and leaves room
+     * for quotas that are not used up, whose pages may be half empty. Several
+     * prefixes may churn, so history leaves more room than keys do. */
+    int64_t history = api_footprint_history(a, account);
+    int64_t left =
+        borrowed + CHURNERS * (history < borrowed ? history : borrowed);
+    int64_t promised = 2 * a->tenants.footprints.unused;
     int64_t margin = (int64_t)(a->config.quota_bytes / 16) + borrowed / 8 +
-                     (unused < borrowed ? unused : borrowed) + write->key_space;
+                     (promised < left ? promised : left) + write->key_space;
     return !api_footprint_is_lent(a, borrowed, store) ||
            !api_footprint_can_delete(a, store, margin);
-}
-
-/* The space that stays free below the store's quota. It is for partly filled
- * pages, which can double the size of a small delta, and for the largest
- * request, which raises the alarm before its prefix is checked. */
-static uint64_t api_footprint_reserve(const struct api *a)
-{
-    uint64_t delta = mvcc_delta_bytes(*a->mvcc);
-    uint64_t least = a->config.quota_bytes / 32;
-    uint64_t most = a->config.quota_bytes / 8 * 3;
-    uint64_t bytes = (delta < SMALL_DELTA_BYTES ? delta : SMALL_DELTA_BYTES) +
-                     a->config.request_bytes_max;
-    return bytes < least ? least : bytes > most ? most : bytes;
 }
 
 /* Whether the write could lead to NOSPACE, which would stop all prefixes. Those
@@ -145,10 +136,11 @@ static bool api_footprint_nears_alarm(struct api *a,
     int64_t overhead = api_footprint_overhead(account, write);
     overhead =
         overhead < account->limit.bytes ? overhead : account->limit.bytes;
-    return api_store_bytes(a) + a->writes.added + (uint64_t)margin +
-                   api_footprint_reserve(a) >
-               a->config.quota_bytes ||
-           !api_footprint_can_delete(a, api_footprint_of_store(a),
+    /* A request raises the alarm before its prefix is checked. */
+    uint64_t request = a->config.request_bytes_max,
+             most = a->config.quota_bytes / 8;
+    margin += (int64_t)(a->writes.added + (request < most ? request : most));
+    return !api_footprint_can_delete(a, api_footprint_of_store(a),
                                      margin + overhead / 2);
 }
 

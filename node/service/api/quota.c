@@ -24,11 +24,18 @@ static void raise_alarm(struct api *a)
     }
 }
 
+/* etcd counts the whole file. With quotas of prefixes, free pages do not count
+ * up to half of the file: tenants can neither foresee nor remove them. */
 uint64_t api_store_bytes(const struct api *a)
 {
     struct kvdb_stats stats;
     kvdb_get_stats(*a->db, &stats);
-    return stats.filled_bytes + mvcc_delta_bytes(*a->mvcc);
+    uint64_t free_bytes = stats.file_bytes - stats.used_bytes;
+    bool may_double = stats.map_bytes / 3 >= a->config.quota_bytes;
+    uint64_t most =
+        a->tenants.book->count && may_double ? stats.filled_bytes / 2 : 0;
+    return stats.filled_bytes - (free_bytes < most ? free_bytes : most) +
+           mvcc_delta_bytes(*a->mvcc);
 }
 
 uint64_t api_measure_store(struct api *a)

@@ -233,6 +233,7 @@ struct kvdb_stats {
     uint64_t used_bytes; /* file_bytes without free pages */
     /* file_bytes without the size of an empty store; the quota limits it. */
     uint64_t filled_bytes;
+    uint64_t map_bytes; /* the file cannot grow beyond this */
     uint64_t commit_count;
     uint64_t commit_ns_total;
     uint64_t staged_bytes;

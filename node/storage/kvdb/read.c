@@ -175,5 +175,6 @@ void kvdb_get_stats(struct kvdb *db, struct kvdb_stats *ret_stats)
     *ret_stats = db->stats;
     ret_stats->commit_count = atomic_load(&db->commit_count);
     ret_stats->commit_ns_total = atomic_load(&db->commit_ns_total);
+    ret_stats->map_bytes = db->map_bytes;
     ret_stats->staged_bytes = db->staged_bytes;
 }

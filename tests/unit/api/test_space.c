@@ -276,6 +276,50 @@ static void a_small_store_keeps_room_for_a_flush_and_a_request(void **state)
                     QUOTA - fake.api->config.request_bytes_max);
 }
 
+static void with_a_quota_free_pages_do_not_count(void **state)
+{
+    enum { QUOTA = 16 << 20 };
+    Pb__CompactionRequest compaction = PB__COMPACTION_REQUEST__INIT;
+    fake.api->config.quota_bytes = QUOTA;
+    fake.api->config.request_bytes_max = 10000;
+    while (api_store_bytes(fake.api) < QUOTA / 16 * 15) {
+        assert_int_equal(write_ops(put("other", sized(4000)), NULL), GRPC_OK);
+        if (mvcc_delta_bytes(*fake.api->mvcc) > QUOTA / 32) {
+            store_flush(&fake.store);
+        }
+    }
+    limit_prefix("a", 1000);
+    assert_int_equal(write_ops(put("a1", ""), NULL), GRPC_RESOURCE_EXHAUSTED);
+    compaction.revision = mvcc_revision(*fake.api->mvcc);
+    assert_int_equal(ask("/etcdserverpb.KV/Compact", &compaction), GRPC_OK);
+    store_flush(&fake.store);
+    assert_int_equal(write_ops(put("a1", ""), NULL), GRPC_OK);
+}
+
+static void several_churning_prefixes_leave_room_for_a_quota(void **state)
+{
+    enum { QUOTA = 64 << 20, VALUE_BYTES = 3000 };
+    static const char *const churners[] = {"a", "b", "c", "d"};
+    fake.api->config.quota_bytes = QUOTA;
+    fake.api->config.request_bytes_max = 10000;
+    const struct quota_account *quiet = limit_prefix("q", QUOTA / 4);
+    for (int i = 0; i < 4; i++) {
+        limit_prefix(churners[i], 100000);
+    }
+    for (unsigned i = 0, full = 0; quiet->used.bytes < QUOTA / 40 * 9; i++) {
+        const char *key =
+            full == 0xf ? arena_printf(&tx_arena, "q%08u", i) : churners[i % 4];
+        if (write_ops(put(key, sized(VALUE_BYTES)), NULL) != GRPC_OK) {
+            assert_int_not_equal(full, 0xf);
+            full |= 1U << i % 4;
+        }
+        if (i % 200 == 0) {
+            store_flush(&fake.store);
+            tick(1);
+        }
+    }
+}
+
 /* ---- leases ---- */
 
 static void grant_to(const char *user, int64_t id, int64_t ttl_s)
@@ -376,6 +420,8 @@ int main(void)
         TEST(prefixes_that_borrow_leave_room_for_deleting_all_keys),
         TEST(overcommitted_quotas_leave_room_for_deleting_all_keys),
         TEST(a_small_store_keeps_room_for_a_flush_and_a_request),
+        TEST(with_a_quota_free_pages_do_not_count),
+        TEST(several_churning_prefixes_leave_room_for_a_quota),
         TEST(leases_cannot_fill_the_store),
         TEST(with_limits_the_default_counts_follow_the_memory),
         TEST(owners_of_expired_leases_take_turns),
