@@ -51,12 +51,26 @@ void api_handover_worked(struct api_meter *m, uint64_t since_ns)
     }
 }
 
+/* A read that may fit into an allowance is given up; the loop repeats it. */
+static bool api_handover_yield(struct api_handover *w)
+{
+    if (w->ranges.parts.unread_bytes > API_RESPONSE_BYTES_MIN) {
+        return false;
+    }
+    api_ranges_release(&w->ranges);
+    buf_release(&w->body);
+    return true;
+}
+
 /* The loop ends the call only after this function has returned, so the meter
  * stays valid. */
 static bool api_handover_work(struct grpc_call *call, void *ctx)
 {
     struct api_handover *w = ctx;
     struct api_ranges *r = &w->ranges;
+    if (grpc_call_must_yield(call) && grpc_call_alive(call)) {
+        return api_handover_yield(w);
+    }
     struct api_meter *m = grpc_call_alive(call) ? w->meter : NULL;
     uint64_t since_ns = m ? clock_now_ns() : 0;
     if (!r->has_begun) {
@@ -110,7 +124,8 @@ static struct mvcc_view *api_handover_new_view(struct api *a,
     return is_worthwhile ? mvcc_view_new(*a->mvcc, arena, &of) : NULL;
 }
 
-bool api_hand_over(struct api *a, struct grpc_call *call, struct api_ranges *r)
+bool api_hand_over(struct api *a, struct grpc_call *call, struct api_ranges *r,
+                   void (*again)(struct grpc_call *call))
 {
     struct mvcc_view *view = grpc_call_thread(call) >= 0 && r->count
                                  ? api_handover_new_view(a, call, r)
@@ -128,7 +143,8 @@ bool api_hand_over(struct api *a, struct grpc_call *call, struct api_ranges *r)
     for (size_t i = 0; i < r->count; i++) {
         r->jobs[i].lasts = true;
     }
-    *r = (struct api_ranges){.parts.unread = r->parts.unread};
-    grpc_call_hand_over(call, api_handover_work, w);
+    *r = (struct api_ranges){.parts.unread = r->parts.unread,
+                             .is_txn = r->is_txn};
+    grpc_call_hand_over(call, api_handover_work, again, w);
     return true;
 }

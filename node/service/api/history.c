@@ -41,7 +41,8 @@ static bool api_history_work(struct grpc_call *call, void *ctx)
     struct api_history *h = ctx;
     h->call = call;
     mvcc_view_store(h->view);
-    if (grpc_call_alive(call) && watch_offload_step(h->offload) &&
+    if (grpc_call_alive(call) && !grpc_call_must_yield(call) &&
+        watch_offload_step(h->offload) &&
         h->bytes < API_STREAM_OFFLOADED_BYTES) {
         return false;
     }
@@ -75,7 +76,7 @@ static bool api_history_offload(struct api_wait *w)
     struct api_stream *s = h->stream;
     struct api *a = s->api;
     uint32_t thread = (uint32_t)grpc_call_thread(s->call);
-    if (h->offload) {
+    if (h->offload || !unread_has_room(a->config.unread)) {
         return true;
     }
     arena_reset(&h->arena);

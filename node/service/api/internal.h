@@ -451,8 +451,7 @@ api_stream_takes_events(struct api_stream *s,
 }
 
 /* ---- quota.c ---- */
-/* Size of the store as the quota counts it: the file and the unflushed delta.
- * Also passed to apply. */
+/* api_store_bytes(), which is also passed to apply. */
 uint64_t api_measure_store(struct api *a);
 /* 0, or API_NO_SPACE after proposing the NOSPACE alarm. */
 int api_check_quota(struct api *a, uint64_t cost);

@@ -28,9 +28,11 @@ void api_run_in_slices(struct api *a, struct api_wait *w,
 }
 
 void api_read_in_slices(struct api *a, struct api_wait *w,
-                        bool (*slice)(struct api_wait *w))
+                        bool (*slice)(struct api_wait *w),
+                        bool (*ration)(struct api_wait *w))
 {
     w->poll = slice;
+    w->ration = ration;
     list_append(&a->reads, &w->link);
     api_later(a);
 }
@@ -55,6 +57,21 @@ static bool run_first_slice(struct list *jobs, size_t others)
     return !list_empty(jobs);
 }
 
+static void api_later_ration_reads(struct api *a)
+{
+    struct list all;
+    list_init(&all);
+    list_move_all(&all, &a->reads);
+    list_each(it, next, &all)
+    {
+        struct api_wait *w = container_of(it, struct api_wait, link);
+        list_remove(it);
+        if (!w->ration(w)) {
+            list_append(&a->reads, it);
+        }
+    }
+}
+
 void api_later_fire(void *ctx)
 {
     struct api *a = ctx;
@@ -72,6 +89,9 @@ void api_later_fire(void *ctx)
             unread_may_begin(a->config.unread) ? API_READS_OPEN_MAX - 1 : 0;
         more |= run_first_slice(&a->reads, others) && !is_paced;
         a->next_slice_ms = is_paced ? api_clock_ms(a) + 1 : 0;
+    }
+    if (!has_room) {
+        api_later_ration_reads(a);
     }
     int err;
     /* After an error of the store, watchers stay where they are until the next

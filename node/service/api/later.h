@@ -13,7 +13,8 @@ struct api;
  * of api_run_in_slices(). */
 struct api_wait {
     struct list link;
-    bool (*poll)(struct api_wait *w); /* true: finished, remove it */
+    bool (*poll)(struct api_wait *w);   /* true: finished, remove it */
+    bool (*ration)(struct api_wait *w); /* see api_read_in_slices() */
     uint32_t slice_count; /* slices run since the job came first in the queue */
 };
 
@@ -24,8 +25,10 @@ void api_run_in_slices(struct api *a, struct api_wait *w,
                        bool (*slice)(struct api_wait *w));
 
 /* The same for a job that reads keys for a response. It pauses while unread
- * responses exceed their limit. */
+ * responses exceed their limit, unless `ration` returns true: it has then moved
+ * the job to the turns of its tenant. */
 void api_read_in_slices(struct api *a, struct api_wait *w,
-                        bool (*slice)(struct api_wait *w));
+                        bool (*slice)(struct api_wait *w),
+                        bool (*ration)(struct api_wait *w));
 
 #endif

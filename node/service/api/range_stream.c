@@ -194,9 +194,13 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
 {
     struct range_stream *s = ctx;
     uint64_t since_ns = s->meter ? clock_now_ns() : 0;
-    s->step = STEP_LAST;
-    s->err = ERR_CLOSED;
-    if (grpc_call_alive(call)) {
+    bool yields = grpc_call_must_yield(call) && grpc_call_alive(call);
+    if (yields && s->is_sorted && !s->is_read) {
+        return false; /* its keys are valid only in this view */
+    }
+    s->step = yields ? STEP_WAIT : STEP_LAST;
+    s->err = yields ? 0 : ERR_CLOSED;
+    if (grpc_call_alive(call) && !yields) {
         s->step = api_range_stream_step(
             s, call, s->view ? mvcc_view_store(s->view) : NULL);
     }
@@ -292,6 +296,7 @@ static void api_range_stream_returned(struct grpc_call *call, void *ctx)
 {
     struct range_stream *s = ctx;
     s->is_offloaded = false;
+    s->job.until = (struct slice){NULL, 0}; /* the end of the freed view */
     if (s->is_gone) {
         range_stream_free(s);
     } else if (s->step == STEP_LAST) {
@@ -379,16 +384,24 @@ static bool api_range_stream_run_rationed(struct api_wait *w)
 
 /* While memory is short, only a stream within its tenant's allowance goes on.
  */
-static void api_range_stream_schedule(struct range_stream *s)
+static bool api_range_stream_ration(struct api_wait *w)
 {
+    struct range_stream *s = container_of(w, struct range_stream, wait);
     uint64_t bytes = s->parts.unread_bytes + grpc_call_queued(s->call);
     s->is_rationed = api_room_take_alone(s->call, bytes) &&
                      !unread_may_begin(s->api->config.unread);
     if (s->is_rationed) {
-        api_turn_await(s->call, API_NEEDS_TIME, &s->wait,
+        api_turn_await(s->call, API_NEEDS_TIME, w,
                        api_range_stream_run_rationed);
-    } else {
-        api_read_in_slices(s->api, &s->wait, api_range_stream_run);
+    }
+    return s->is_rationed;
+}
+
+static void api_range_stream_schedule(struct range_stream *s)
+{
+    if (!api_range_stream_ration(&s->wait)) {
+        api_read_in_slices(s->api, &s->wait, api_range_stream_run,
+                           api_range_stream_ration);
     }
 }
 

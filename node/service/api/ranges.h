@@ -42,8 +42,10 @@ void api_ranges_release(struct api_ranges *r);
 /* Lets the I/O thread of the call's connection make and send the response,
  * before its first slice. False: the loop has to read it. The caller has
  * checked permissions; the jobs and their keys must live as long as the
- * call. */
-bool api_hand_over(struct api *a, struct grpc_call *call, struct api_ranges *r);
+ * call. If memory gets short, the thread may give up and have `again` called.
+ */
+bool api_hand_over(struct api *a, struct grpc_call *call, struct api_ranges *r,
+                   void (*again)(struct grpc_call *call));
 /* On the I/O thread: adds the time since since_ns to the call's meter, which
  * may be NULL. */
 void api_handover_worked(struct api_meter *m, uint64_t since_ns);

@@ -15,8 +15,8 @@ struct read_call {
     uint64_t auth_revision; /* its value when the call began */
     struct api_ranges ranges;
     bool has_jobs; /* the comparisons are over, the ranges begun */
-    /* It began while memory was short, and goes on only within its tenant's
-     * allowance. */
+    /* Memory has been short, so it goes on only within its tenant's allowance.
+     */
     bool is_rationed;
     const Pb__TxnRequest *txn; /* NULL: the call is a Range */
     union {
@@ -137,6 +137,13 @@ static int api_read_on_loop(struct api *a, struct grpc_call *call,
 static void api_read_begin(struct api_call *c);
 static void api_read_keep_range(struct read_call *r);
 
+static void api_read_again(struct grpc_call *call)
+{
+    struct api_call *c = grpc_call_ctx(call);
+    api_read_release(c);
+    api_call_await(c, API_NEEDS_TIME, api_read_begin);
+}
+
 /* False: the read is given up, and begins again when there is memory. A sorted
  * range also holds a copy of the delta. */
 static bool api_read_fits_allowance(struct read_call *r)
@@ -167,7 +174,8 @@ static bool api_read_next_slice(struct read_call *r)
     int err = 0;
     if (!r->has_jobs) {
         err = api_read_begin_jobs(r);
-        if (r->has_jobs && !r->is_rationed && api_hand_over(a, call, ranges)) {
+        if (r->has_jobs && !r->is_rationed &&
+            api_hand_over(a, call, ranges, api_read_again)) {
             return true;
         }
     }
@@ -222,6 +230,17 @@ static void api_read_continue_rationed(struct api_call *c)
     if (!api_read_next_slice(container_of(c, struct read_call, base))) {
         api_call_await(c, API_NEEDS_TIME, api_read_continue_rationed);
     }
+}
+
+static bool api_read_ration(struct api_wait *w)
+{
+    struct read_call *r = container_of(w, struct read_call, base.wait);
+    if (r->ranges.parts.unread_bytes > API_RESPONSE_BYTES_MIN) {
+        return false;
+    }
+    r->is_rationed = true;
+    api_call_await(&r->base, API_NEEDS_TIME, api_read_continue_rationed);
+    return true;
 }
 
 /* ---- the first slice ---- */
@@ -288,7 +307,7 @@ static void api_read_serve(struct api_call *c)
     if (!is_alone) {
         buf_trim(body);
     }
-    api_read_in_slices(a, &c->wait, api_read_continue);
+    api_read_in_slices(a, &c->wait, api_read_continue, api_read_ration);
 }
 
 static void api_read_begin(struct api_call *c)

@@ -41,7 +41,9 @@ static bool api_txn_is_serializable(const Pb__TxnRequest *txn)
            all_serializable(txn->failure, txn->n_failure);
 }
 
-static void api_txn_serve(struct grpc_call *call, struct slice message)
+/* The server reports the growth of a call only during its on_message. */
+static void api_txn_serve(struct grpc_call *call, struct slice message,
+                          bool has_waited)
 {
     struct api *a = api_of(call);
     if (apply_txn_depth(message) > APPLY_TXN_DEPTH_MAX) {
@@ -52,6 +54,9 @@ static void api_txn_serve(struct grpc_call *call, struct slice message)
         grpc_unpack(call, &pb__txn_request__descriptor, message);
     if (!txn) {
         return;
+    }
+    if (has_waited) {
+        api_grown(call);
     }
     api_room_spend(a, DECODED_BYTE_WORK * grpc_call_arena(call)->used);
     int err = api_check_quota(a, apply_cost_txn(txn));
@@ -81,13 +86,19 @@ static void api_txn_take_turn(struct api_call *c)
 {
     api_call_end(c->call);
     grpc_call_set_ctx(c->call, NULL);
-    api_txn_serve(c->call, container_of(c, struct waiting_txn, base)->message);
+    /* The Txns before this one have grown since it was admitted. */
+    if (api_charge(c->call, 0)) {
+        api_fail(c->call, API_OVER_LIMIT);
+    } else {
+        api_txn_serve(c->call,
+                      container_of(c, struct waiting_txn, base)->message, true);
+    }
 }
 
 void api_kv_txn(struct grpc_call *call, struct slice message)
 {
     if (message.size <= SMALL_TXN_BYTES || api_turn_is_free(api_of(call))) {
-        api_txn_serve(call, message);
+        api_txn_serve(call, message, false);
     } else {
         struct waiting_txn *w = api_call_new_sized(call, sizeof *w);
         w->message = grpc_call_keep_message(call);

@@ -81,11 +81,12 @@ int grpc_call_thread(const struct grpc_call *c)
 
 void grpc_call_hand_over(struct grpc_call *c,
                          bool (*work)(struct grpc_call *c, void *ctx),
-                         void *ctx)
+                         void (*given_back)(struct grpc_call *c), void *ctx)
 {
     struct relay_answer *a = grpc_back_answer_of(c);
     a->work = work;
     a->work_ctx = ctx;
+    c->resume = given_back;
 }
 
 void grpc_call_offload(struct grpc_call *c,
@@ -93,7 +94,7 @@ void grpc_call_offload(struct grpc_call *c,
                        void (*returned)(struct grpc_call *c, void *ctx),
                        void *ctx)
 {
-    grpc_call_hand_over(grpc_call_ref(c), work, ctx);
+    grpc_call_hand_over(grpc_call_ref(c), work, c->resume, ctx);
     grpc_back_answer_of(c)->is_offloaded = true;
     c->returned = returned;
     c->returned_ctx = ctx;

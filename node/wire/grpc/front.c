@@ -226,20 +226,51 @@ static void grpc_front_start_job(const struct relay_answer *a)
     timer_start(f->later, 0, 0);
 }
 
+static void grpc_front_free_job(struct job *w)
+{
+    list_remove(&w->link);
+    grpc_call_unref(w->call);
+    free(w);
+}
+
 /* Runs a slice of the first job. Short of memory, it stays first, so that only
  * one response grows. */
 static void grpc_front_run_first_job(struct grpc_front *f)
 {
     struct job *w = container_of(f->jobs.next, struct job, link);
     if (grpc_front_run_job(w)) {
-        list_remove(&w->link);
-        grpc_call_unref(w->call);
-        free(w);
+        grpc_front_free_job(w);
     } else if (++w->slice_count >= WORK_SLICES_IN_ROW &&
                unread_may_begin(f->server->config.unread)) {
         w->slice_count = 0;
         list_remove(&w->link);
         list_insert(&f->jobs, WORK_OPEN_MAX - 1, &w->link);
+    }
+}
+
+bool grpc_call_must_yield(const struct grpc_call *c)
+{
+    return c->must_yield;
+}
+
+/* Only the server's thread knows the tenants, which keep some room while memory
+ * is short. So it gets back the jobs that can start again or resume there. */
+static void grpc_front_give_jobs_back(struct grpc_front *f)
+{
+    list_each(it, next, &f->jobs)
+    {
+        struct job *w = container_of(it, struct job, link);
+        struct grpc_call *c = w->call;
+        c->must_yield = true;
+        bool has_ended = grpc_front_run_job(w);
+        c->must_yield = false;
+        if (has_ended && !w->is_offloaded && grpc_call_alive(c)) {
+            c->was_handed_over = false;
+            grpc_front_on_drained(c);
+        }
+        if (has_ended) {
+            grpc_front_free_job(w);
+        }
     }
 }
 
@@ -251,6 +282,7 @@ static void grpc_front_on_later(void *ctx)
         grpc_front_run_first_job(f);
     } else {
         unread_note_wait(f->server->config.unread);
+        grpc_front_give_jobs_back(f);
     }
     if (!list_empty(&f->jobs)) {
         timer_start(f->later, has_room ? 0 : UNREAD_RETRY_MS, 0);

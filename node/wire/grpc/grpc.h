@@ -296,10 +296,15 @@ int grpc_call_thread(const struct grpc_call *c);
  * on that thread, must send and finish, and is called again, between other
  * work, until it returns true. If the client has closed the call meanwhile, it
  * is not alive, and `work` only releases its resources. `ctx` may be in the
- * call's arena. */
+ * call's arena. If `work` yields, `given_back` runs on the server's thread
+ * while the call is alive. */
 void grpc_call_hand_over(struct grpc_call *c,
                          bool (*work)(struct grpc_call *c, void *ctx),
-                         void *ctx);
+                         void (*given_back)(struct grpc_call *c), void *ctx);
+/* For `work`: memory is short, so it must neither read nor send. It may release
+ * its resources and return true, to let the server's thread go on with the
+ * call. */
+bool grpc_call_must_yield(const struct grpc_call *c);
 /* Has the I/O thread send messages of a stream. `work` is called there as
  * above, but does not finish the call. When it has returned true, `returned`
  * runs on the server's thread, even after on_end; until then nothing else may

@@ -28,9 +28,9 @@ enum relay_kind {
     RELAY_BEGIN,      /* a bidi stream's headers are complete */
     RELAY_MESSAGE,    /* a message; for other calls the first request */
     RELAY_HALF_CLOSE, /* the client has half-closed the stream */
-    RELAY_DRAINED,    /* the queue has drained, see `low` */
-    RELAY_RETURNED,   /* the work of grpc_call_offload() has ended */
-    RELAY_CLOSE,      /* the stream is closed; the last request */
+    RELAY_DRAINED, /* the queue has drained (see `low`), or a job has yielded */
+    RELAY_RETURNED, /* the work of grpc_call_offload() has ended */
+    RELAY_CLOSE,    /* the stream is closed; the last request */
 };
 
 struct relay_request {

@@ -41,6 +41,7 @@ struct grpc_call {
     /* from grpc_call_hand_over() or grpc_call_offload() */
     bool (*work)(struct grpc_call *c, void *ctx);
     void *work_ctx;
+    bool must_yield;
     /* NULL: from grpc_call_hand_over() */
     void (*returned)(struct grpc_call *c, void *ctx);
 };
@@ -249,10 +250,15 @@ int grpc_call_thread(const struct grpc_call *c)
 }
 void grpc_call_hand_over(struct grpc_call *c,
                          bool (*work)(struct grpc_call *c, void *ctx),
-                         void *ctx)
+                         void (*given_back)(struct grpc_call *c), void *ctx)
 {
     c->work = work;
     c->work_ctx = ctx;
+    c->resume = given_back;
+}
+bool grpc_call_must_yield(const struct grpc_call *c)
+{
+    return c->must_yield;
 }
 
 void grpc_call_offload(struct grpc_call *c,
@@ -260,7 +266,7 @@ void grpc_call_offload(struct grpc_call *c,
                        void (*returned)(struct grpc_call *c, void *ctx),
                        void *ctx)
 {
-    grpc_call_hand_over(c, work, ctx);
+    grpc_call_hand_over(c, work, c->resume, ctx);
     c->returned = returned;
 }
 

@@ -13,6 +13,7 @@ static uint8_t zeros[VALUE_BYTES];
 static int turns_set_up(void **state)
 {
     world_new(state);
+    memset(calls, 0, sizeof calls);
     unread = (struct unread){.max = 8 << 20};
     fake.api->config.unread = &unread;
     mvcc_begin(fake.store.mvcc);
@@ -233,6 +234,46 @@ static void sorted_ranges_and_streams_are_served_during_a_shortage(void **state)
                                false);
 }
 
+/* The read has begun, on the loop or on an I/O thread, when memory gets short
+ * and stays so. */
+static void check_begun_read(const char *path, int thread)
+{
+    struct grpc_call c;
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    q.key = data_of("s/");
+    q.range_end = data_of("s0");
+    q.serializable = true;
+    unread.used = 0;
+    call_init(&c, path);
+    c.thread = thread;
+    c.discards = true;
+    assert_true(c.method->kind == GRPC_UNARY || api_intercept(fake.api, &c));
+    call_pb(&c, &q);
+    assert_true(thread == 0 || !c.work(&c, c.work_ctx));
+    assert_false(c.finished);
+    unread.used = unread.max + 1;
+    if (thread) {
+        c.must_yield = true;
+        assert_true(c.work(&c, c.work_ctx));
+        c.work = NULL;
+        c.returned ? c.returned(&c, c.work_ctx) : c.resume(&c);
+    }
+    for (int pass = 0; pass < 1000 && !c.finished; pass++) {
+        api_later_fire(fake.api);
+    }
+    assert_true(c.finished && c.code == GRPC_OK && c.work == NULL);
+    call_end(&c);
+}
+
+static void small_reads_that_have_begun_go_on_during_a_shortage(void **state)
+{
+    put_small_keys("s/", 10 * APPLY_STEP_KEYS);
+    for (int thread = 0; thread < 2; thread++) {
+        check_begun_read("/etcdserverpb.KV/Range", thread);
+        check_begun_read("/etcdserverpb.KV/RangeStream", thread);
+    }
+}
+
 static void put_leader(void)
 {
     struct grpc_call c;
@@ -286,7 +327,6 @@ static void txns_with_many_operations_are_decoded_in_turns(void **state)
     inner.n_failure = outer.n_failure = WIDTH;
     fake.api->config.txn_ops_max = 2 * WIDTH;
     fake.api->config.request_bytes_max = VALUE_BYTES;
-    fake.api->config.unread = NULL;
     /* Only a server with a loop limits the work of a pass. */
     assert_int_equal(loop_new(&fake.api->config.loop), 0);
     for (int i = 0; i < CALLS / 5; i++) {
@@ -298,8 +338,12 @@ static void txns_with_many_operations_are_decoded_in_turns(void **state)
     fake.api->config.loop = NULL;
     api_later_fire(fake.api);
     commit_all();
+    /* Decoded, they do not all fit into the tenant's limit. */
+    assert_in_range(count_finished(GRPC_OK), 6, CALLS / 5 - 1);
+    assert_int_equal(count_finished(GRPC_OK) +
+                         count_finished(GRPC_RESOURCE_EXHAUSTED),
+                     CALLS / 5);
     for (int i = 0; i < CALLS / 5; i++) {
-        assert_true(calls[i].finished && calls[i].code == GRPC_OK);
         call_end(&calls[i]);
     }
 }
@@ -477,6 +521,7 @@ int main(void)
         TEST(short_of_memory_streams_with_unread_responses_are_held),
         TEST(a_client_that_reads_is_served_during_a_shortage),
         TEST(sorted_ranges_and_streams_are_served_during_a_shortage),
+        TEST(small_reads_that_have_begun_go_on_during_a_shortage),
         TEST(short_of_memory_an_observer_has_to_read_first),
         TEST(txns_with_many_operations_are_decoded_in_turns),
         TEST(logins_take_turns_by_user_and_end_with_their_calls),
