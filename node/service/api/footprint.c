@@ -60,24 +60,32 @@ static bool api_footprint_is_lent(const struct api *a, int64_t borrowed,
            borrowed <= (15 * sixteenth - store) / 8;
 }
 
-/* Adds up the prefixes that are not nested in others. */
+static bool api_footprint_is_outermost(const struct quota_account *account)
+{
+    const struct quota_account *outer = account->parent;
+    while (outer && outer->limit.bytes == QUOTA_NONE) {
+        outer = outer->parent;
+    }
+    return outer == NULL && account->limit.bytes != QUOTA_NONE;
+}
+
+/* Adds up the prefixes with a quota in bytes, without those nested in others.
+ */
 static void api_footprint_sum(struct api *a)
 {
+    const int64_t most = INT64_C(1) << 40; /* keeps the sum from overflowing */
     const struct quota_book *b = a->tenants.book;
     const struct quota_claim none = {0};
-    const int64_t most = INT64_C(1) << 40; /* keeps the sum from overflowing */
-    a->tenants.footprints = (struct api_footprints){0};
+    struct api_footprints *all = &a->tenants.footprints;
+    *all = (struct api_footprints){0};
     for (size_t i = 0; i < b->count; i++) {
-        if (b->accounts[i]->parent == NULL) {
-            int64_t bytes = api_footprint_of(a, b->accounts[i], &none);
-            int64_t limit = b->accounts[i]->limit.bytes;
-            a->tenants.footprints.bytes += bytes;
-            if (limit != QUOTA_NONE && limit > bytes) {
-                a->tenants.footprints.unused +=
-                    limit - bytes < most ? limit - bytes : most;
-            }
-            a->tenants.footprints.overhead +=
-                api_footprint_overhead(b->accounts[i], &none);
+        const struct quota_account *account = b->accounts[i];
+        if (api_footprint_is_outermost(account)) {
+            int64_t bytes = api_footprint_of(a, account, &none);
+            int64_t unused = account->limit.bytes - bytes;
+            all->bytes += bytes;
+            all->overhead += api_footprint_overhead(account, &none);
+            all->unused += unused < 0 ? 0 : unused < most ? unused : most;
         }
     }
 }
@@ -124,9 +132,9 @@ static bool api_footprint_borrows_too_much(struct api *a,
            !api_footprint_can_delete(a, store, margin);
 }
 
-/* Whether the write could lead to NOSPACE, which would stop all prefixes. Those
+/* Whether the write could fill the store, which would stop all prefixes. Those
  * that are larger, or need more room for their deletion, stop earlier. */
-static bool api_footprint_nears_alarm(struct api *a,
+static bool api_footprint_fills_store(struct api *a,
                                       const struct quota_account *account,
                                       const struct quota_claim *write)
 {
@@ -136,10 +144,7 @@ static bool api_footprint_nears_alarm(struct api *a,
     int64_t overhead = api_footprint_overhead(account, write);
     overhead =
         overhead < account->limit.bytes ? overhead : account->limit.bytes;
-    /* A request raises the alarm before its prefix is checked. */
-    uint64_t request = a->config.request_bytes_max,
-             most = a->config.quota_bytes / 8;
-    margin += (int64_t)(a->writes.added + (request < most ? request : most));
+    margin += (int64_t)a->writes.added;
     return !api_footprint_can_delete(a, api_footprint_of_store(a),
                                      margin + overhead / 2);
 }
@@ -151,7 +156,7 @@ int api_footprint_check(struct api *a, const struct quota_account *account,
         return 0;
     }
     bool borrows = api_footprint_borrows_too_much(a, account, write);
-    if (!borrows && !api_footprint_nears_alarm(a, account, write)) {
+    if (!borrows && !api_footprint_fills_store(a, account, write)) {
         struct api_footprints *all = &a->tenants.footprints;
         int64_t overhead =
             write->worst.keys * QUOTA_REVISION_BYTES + write->key_space;
@@ -192,8 +197,10 @@ int api_footprint_check_leases(struct api *a, struct slice user, int64_t count)
     /* Leases also borrow, because no quota counts them. */
     int64_t borrowed = count * (int64_t)(LEASE_BYTES + user.size);
     int64_t store = api_footprint_of_store(a);
-    if (api_footprint_is_lent(a, borrowed,
-                              store > borrowed ? store : borrowed)) {
+    store = store > borrowed ? store : borrowed;
+    if (api_footprint_is_lent(a, borrowed, store) &&
+        api_footprint_can_delete(a, store,
+                                 (int64_t)(a->config.quota_bytes / 16))) {
         return 0;
     }
     struct buf *text = api_tenant_refusal(a, API_LIMIT_LEASES);

@@ -144,6 +144,8 @@ struct api {
     bool nospace_busy;
     /* A write was admitted, but no longer fitted when it was applied. */
     bool has_exceeded_quota;
+    uint64_t file_bytes; /* of the store, at the last tick */
+    uint64_t growing_until_ms;
     struct replica_proposal checkpoint;
     bool checkpoint_busy;
     uint64_t checkpoint_next_ms;
@@ -453,7 +455,7 @@ api_stream_takes_events(struct api_stream *s,
 /* ---- quota.c ---- */
 /* api_store_bytes(), which is also passed to apply. */
 uint64_t api_measure_store(struct api *a);
-/* 0, or API_NO_SPACE after proposing the NOSPACE alarm. */
+/* 0, or API_NO_SPACE, which may also raise the NOSPACE alarm. */
 int api_check_quota(struct api *a, uint64_t cost);
 /* Measures the store, and raises the alarm for has_exceeded_quota. */
 void api_quota_tick(struct api *a);

@@ -1,6 +1,20 @@
-/* Checks the quota before a request is proposed. A request that does not fit
- * raises the NOSPACE alarm through the log, for all members. */
+/*
+ * Checks the store's quota before a request is proposed. As in etcd, it counts
+ * the whole file, and a request that does not fit raises the NOSPACE alarm
+ * through the log, for all members.
+ *
+ * Both would let one tenant stop all others until an operator steps in. So
+ * while any prefix has a quota, free pages do not count, and the request only
+ * fails.
+ */
 #include "internal.h"
+
+enum { GROWING_MS = 60000 }; /* the file counts as growing for so long */
+
+static bool api_quota_has_tenants(const struct api *a)
+{
+    return a->tenants.book->count > 0;
+}
 
 static void alarm_done(struct replica_proposal *p, int err)
 {
@@ -11,7 +25,7 @@ static void raise_alarm(struct api *a)
 {
     uint8_t message[API_ALARM_SIZE_MAX];
     uint64_t self = a->config.member_id;
-    if (a->nospace_busy ||
+    if (a->nospace_busy || api_quota_has_tenants(a) ||
         api_alarm_is_raised(a, self, PB__ALARM_TYPE__NOSPACE)) {
         return;
     }
@@ -24,16 +38,19 @@ static void raise_alarm(struct api *a)
     }
 }
 
-/* etcd counts the whole file. With quotas of prefixes, free pages do not count
- * up to half of the file: tenants can neither foresee nor remove them. */
+/* A file that grows although half of it is free cannot reuse its pages, because
+ * a snapshot still reads them. */
 uint64_t api_store_bytes(const struct api *a)
 {
     struct kvdb_stats stats;
     kvdb_get_stats(*a->db, &stats);
     uint64_t free_bytes = stats.file_bytes - stats.used_bytes;
-    bool may_double = stats.map_bytes / 3 >= a->config.quota_bytes;
-    uint64_t most =
-        a->tenants.book->count && may_double ? stats.filled_bytes / 2 : 0;
+    uint64_t most = api_now_ms(a) < a->growing_until_ms ? stats.filled_bytes / 2
+                                                        : stats.filled_bytes;
+    if (!api_quota_has_tenants(a) ||
+        stats.file_bytes > stats.map_bytes / 4 * 3) {
+        most = 0;
+    }
     return stats.filled_bytes - (free_bytes < most ? free_bytes : most) +
            mvcc_delta_bytes(*a->mvcc);
 }
@@ -41,12 +58,19 @@ uint64_t api_store_bytes(const struct api *a)
 uint64_t api_measure_store(struct api *a)
 {
     uint64_t bytes = api_store_bytes(a);
-    apply_set_store_bytes(a->config.apply, bytes);
+    apply_set_store_bytes(a->config.apply,
+                          api_quota_has_tenants(a) ? 0 : bytes);
     return bytes;
 }
 
 void api_quota_tick(struct api *a)
 {
+    struct kvdb_stats stats;
+    kvdb_get_stats(*a->db, &stats);
+    if (a->file_bytes && stats.file_bytes > a->file_bytes) {
+        a->growing_until_ms = api_now_ms(a) + GROWING_MS;
+    }
+    a->file_bytes = stats.file_bytes;
     api_measure_store(a);
     if (a->has_exceeded_quota) {
         a->has_exceeded_quota = false;

@@ -266,14 +266,37 @@ static void overcommitted_quotas_leave_room_for_deleting_all_keys(void **state)
 }
 
 /* A value of this size takes two pages, so the flush doubles the delta. */
-static void a_small_store_keeps_room_for_a_flush_and_a_request(void **state)
+static void a_small_store_keeps_room_for_a_flush(void **state)
 {
     enum { QUOTA = 16 << 20 };
     fake.api->config.quota_bytes = QUOTA;
-    fake.api->config.request_bytes_max = 3 << 19;
+    fake.api->config.request_bytes_max = 10000;
     fill_prefixes(QUOTA / 4, 0, 4200);
-    assert_in_range(api_store_bytes(fake.api), QUOTA / 2,
-                    QUOTA - fake.api->config.request_bytes_max);
+    assert_in_range(api_store_bytes(fake.api), QUOTA / 2, QUOTA);
+}
+
+static void with_a_quota_a_full_store_raises_no_alarm(void **state)
+{
+    limit_prefix("a", 1000);
+    fake.api->config.quota_bytes = 500;
+    assert_int_equal(write_ops(put("a1", sized(900)), NULL),
+                     GRPC_RESOURCE_EXHAUSTED);
+    assert_int_equal(write_ops(put("other", sized(900)), NULL),
+                     GRPC_RESOURCE_EXHAUSTED);
+    fake.api->config.quota_bytes = 1 << 20;
+    assert_int_equal(write_ops(put("a1", sized(900)), NULL), GRPC_OK);
+}
+
+static void an_outer_quota_of_keys_hides_no_inner_quota(void **state)
+{
+    Pblim__SetRequest r = PBLIM__SET_REQUEST__INIT;
+    r.prefix = data_of("t");
+    r.max_keys = 10;
+    assert_int_equal(ask("/cofre.Limits/Set", &r), GRPC_OK);
+    limit_prefix("ta", 1000);
+    limit_prefix("tab", 100);
+    tick(1);
+    assert_int_equal(fake.api->tenants.footprints.unused, 1000);
 }
 
 static void with_a_quota_free_pages_do_not_count(void **state)
@@ -374,6 +397,7 @@ static void with_limits_the_default_counts_follow_the_memory(void **state)
         api_tenant_limits(fake.api, slice_str("ann"), true);
     assert_int_equal(n.watches, 32768);
     assert_int_equal(n.leases, 262144);
+    assert_int_equal(n.connections, 2048);
     fake.api->config.memory_bytes *= 4;
     n = api_tenant_limits(fake.api, slice_str("ann"), true);
     assert_int_equal(n.watches, LIMIT_WATCHES_DEFAULT);
@@ -419,7 +443,9 @@ int main(void)
         TEST(long_keys_that_are_put_at_once_and_deleted_raise_no_alarm),
         TEST(prefixes_that_borrow_leave_room_for_deleting_all_keys),
         TEST(overcommitted_quotas_leave_room_for_deleting_all_keys),
-        TEST(a_small_store_keeps_room_for_a_flush_and_a_request),
+        TEST(a_small_store_keeps_room_for_a_flush),
+        TEST(with_a_quota_a_full_store_raises_no_alarm),
+        TEST(an_outer_quota_of_keys_hides_no_inner_quota),
         TEST(with_a_quota_free_pages_do_not_count),
         TEST(several_churning_prefixes_leave_room_for_a_quota),
         TEST(leases_cannot_fill_the_store),
