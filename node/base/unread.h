@@ -6,7 +6,7 @@
  * clients read too slowly. A single response may exceed the limit, but all
  * together have a ceiling, at which the one that grows fails.
  *
- * Requests, open calls, watches and unflushed writes have limits of their own,
+ * Connections, requests, calls, watches and writes have limits of their own,
  * which add up to more than the memory. So they are counted here too: they
  * lower the ceiling, and nothing large is accepted while the total is full.
  */
@@ -70,29 +70,32 @@ static inline int64_t unread_spare(const struct unread *u)
                      atomic_load(&u->begun);
 }
 
-/* Whether the total is above 5/8 of the memory. */
+/* Whether the total is above 5/8 of the memory, or would be with the least room
+ * that responses have. */
 static inline bool unread_is_full(const struct unread *u)
 {
-    return u && unread_spare(u) < -u->max / 2;
+    return u && u->max &&
+           (unread_spare(u) < -u->max / 2 ||
+            atomic_load(&u->others) > u->max / 2 * 7);
 }
 
 /* Whether no event may be sent. This state is brief, because it closes the
  * connections with the most unread output. */
 static inline bool unread_is_critical(const struct unread *u)
 {
-    return !unread_has_room(u) && unread_is_full(u);
+    return !unread_has_room(u) && unread_spare(u) < -u->max / 2;
 }
 
-/* Bytes that responses have left below their ceiling; negative above it. Other
- * memory does not push the ceiling below the limit. */
+/* Bytes that responses have left below their ceiling; negative above it. The
+ * ceiling stays well above the limit, up to which no connection is closed. */
 static inline int64_t unread_left(const struct unread *u)
 {
     if (u == NULL || u->max == 0) {
         return INT64_MAX;
     }
-    int64_t most = UNREAD_CEILING_FACTOR * u->max;
+    int64_t least = u->max / 2 * 3, most = UNREAD_CEILING_FACTOR * u->max;
     int64_t ceiling = most + u->max / 2 - atomic_load(&u->others);
-    ceiling = ceiling > most ? most : ceiling < u->max ? u->max : ceiling;
+    ceiling = ceiling > most ? most : ceiling < least ? least : ceiling;
     return ceiling - atomic_load(&u->used) - atomic_load(&u->begun);
 }
 

@@ -20,6 +20,7 @@ enum {
     ADMIN_OUT_LOW = 64 << 10,
     /* A connection holds less than half of this; see admin_config. */
     ADMIN_MEMORY_PER_CONNECTION = 128 << 10,
+    ADMIN_HEAD_BYTES = 32 << 10, /* every connection may fill this much */
     ADMIN_CONNECTIONS_MAX = 65536,
     ADMIN_SPARE_MAX = 128, /* connections beyond the limit, see port.c */
 };

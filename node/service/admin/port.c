@@ -67,7 +67,8 @@ void admin_daemon_wake(struct admin_daemon *d)
 static bool admin_port_has_room(const struct admin_port *port)
 {
     return port->connections < port->admin->connections_max &&
-           port->files < port->files_max;
+           port->files < port->files_max &&
+           !unread_is_full(port->admin->config.unread);
 }
 
 static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,
@@ -83,6 +84,7 @@ static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,
     struct admin_link *link = *context;
     int step = is_new ? 1 : -1;
     link->daemon->connections += step;
+    unread_count_others(port->admin->config.unread, step * ADMIN_HEAD_BYTES);
     if (link->is_spare) {
         port->spares += step;
         list_remove(&link->in_spares);

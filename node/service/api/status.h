@@ -36,8 +36,8 @@
       "cofre: at most 50000 prefixes and users can have limits of their own") \
     X(RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED,                                 \
       "grpc: trying to send message larger than max: a response may have "    \
-      "2 GiB, and all responses half of the node's memory; read in pages. "   \
-      "If the request was a write, it has been applied")                      \
+      "2 GiB, and all responses up to half of the node's memory; read in "    \
+      "pages. If the request was a write, it has been applied")               \
     X(HTTP_RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED, GRPC_LOCAL_TOO_LARGE_TEXT) \
     X(WATCH_KEYS_TOO_LARGE, RESOURCE_EXHAUSTED,                               \
       "cofre: watches on keys above 1 KiB already use 1/16 of the node's "    \

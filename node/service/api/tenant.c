@@ -11,10 +11,12 @@ enum {
     QUOTED_BYTES_MAX = 100,
     /* With its gRPC code, the text must fit into a cancel_reason. */
     WATCH_NAME_BYTES_MAX = 16,
-    /* With these, the watches or leases of a user take at most a tenth of the
-       memory. */
+    /* With these, the watches, leases or connections of a user take at most an
+       eighth of the memory. */
     MEMORY_PER_WATCH = 16 << 10,
     MEMORY_PER_LEASE = 2 << 10,
+    MEMORY_PER_CONNECTION = 256 << 10,
+    FULL_DIVISOR = 8, /* for these defaults, while the memory is full */
 };
 
 /* ---- the table ---- */
@@ -30,6 +32,7 @@ static void api_tenant_unref(struct api_tenant *t)
 static int64_t api_tenant_default(const struct api *a, int64_t count,
                                   uint64_t memory_each)
 {
+    memory_each *= unread_is_full(a->config.unread) ? FULL_DIVISOR : 1;
     int64_t affordable = (int64_t)(a->config.memory_bytes / memory_each);
     return affordable && affordable < count && limits_exist(a->tenants.limits)
                ? affordable
@@ -52,8 +55,10 @@ struct limit_numbers api_tenant_limits(const struct api *a, struct slice name,
         n.leases = n.leases ? n.leases
                             : api_tenant_default(a, LIMIT_LEASES_DEFAULT,
                                                  MEMORY_PER_LEASE);
-        n.connections =
-            n.connections ? n.connections : LIMIT_CONNECTIONS_DEFAULT;
+        n.connections = n.connections
+                            ? n.connections
+                            : api_tenant_default(a, LIMIT_CONNECTIONS_DEFAULT,
+                                                 MEMORY_PER_CONNECTION);
     }
     n.watches = n.watches == QUOTA_NONE ? 0 : n.watches;
     n.leases = n.leases == QUOTA_NONE ? 0 : n.leases;

@@ -41,7 +41,7 @@ static bool api_txn_is_serializable(const Pb__TxnRequest *txn)
            all_serializable(txn->failure, txn->n_failure);
 }
 
-/* The server reports the growth of a call only during its on_message. */
+/* The server charges a call for its growth only during on_message. */
 static void api_txn_serve(struct grpc_call *call, struct slice message,
                           bool has_waited)
 {
@@ -50,16 +50,16 @@ static void api_txn_serve(struct grpc_call *call, struct slice message,
         api_fail(call, API_TOO_MANY_OPS);
         return;
     }
+    size_t used_before = grpc_call_arena(call)->used;
     const Pb__TxnRequest *txn =
         grpc_unpack(call, &pb__txn_request__descriptor, message);
     if (!txn) {
         return;
     }
-    if (has_waited) {
-        api_grown(call);
-    }
-    api_room_spend(a, DECODED_BYTE_WORK * grpc_call_arena(call)->used);
-    int err = api_check_quota(a, apply_cost_txn(txn));
+    size_t decoded = grpc_call_arena(call)->used - used_before;
+    api_room_spend(a, DECODED_BYTE_WORK * decoded);
+    int err = has_waited ? api_charge(call, decoded) : 0;
+    err = err ? err : api_check_quota(a, apply_cost_txn(txn));
     err = err ? err : api_check_txn(txn, a->config.txn_ops_max);
     err = err ? err : api_check_overlap(txn->success, txn->n_success);
     err = err ? err : api_check_overlap(txn->failure, txn->n_failure);
@@ -86,13 +86,8 @@ static void api_txn_take_turn(struct api_call *c)
 {
     api_call_end(c->call);
     grpc_call_set_ctx(c->call, NULL);
-    /* The Txns before this one have grown since it was admitted. */
-    if (api_charge(c->call, 0)) {
-        api_fail(c->call, API_OVER_LIMIT);
-    } else {
-        api_txn_serve(c->call,
-                      container_of(c, struct waiting_txn, base)->message, true);
-    }
+    api_txn_serve(c->call, container_of(c, struct waiting_txn, base)->message,
+                  true);
 }
 
 void api_kv_txn(struct grpc_call *call, struct slice message)

@@ -192,13 +192,20 @@ static int api_write_explain_limit(struct api *a)
     return API_OVER_LIMIT;
 }
 
-/* A write needs memory for its changes and its response. The heaviest ones need
- * no more than a node has while it is otherwise idle. */
+/* A write needs memory for its changes and its response. Those that could pass
+ * without being weighed always get it, and the heaviest ones need no more than
+ * a node has while it is otherwise idle. */
 static bool api_write_has_memory(const struct api *a, uint64_t bytes)
 {
     const struct unread *u = a->config.unread;
-    int64_t spare = unread_spare(u);
-    return spare >= (int64_t)(a->writes.work + bytes) ||
+    uint64_t all = a->writes.work + bytes;
+    if (u == NULL || all <= a->config.write_work_max / UNWEIGHED_DIVISOR) {
+        return true;
+    }
+    /* The total has the delta only up to the limit; see room.c. */
+    int64_t uncounted = (int64_t)mvcc_delta_bytes(*a->mvcc) - u->max;
+    int64_t spare = unread_spare(u) - (uncounted > 0 ? uncounted : 0);
+    return spare >= (int64_t)all ||
            spare >= (UNREAD_CEILING_FACTOR - 1) * u->max;
 }
 

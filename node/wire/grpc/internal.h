@@ -23,6 +23,7 @@ enum {
      */
     GRPC_PARTIAL_BYTES_MIN = 128 << 20,
     GRPC_LONG_HEAD_BYTES = 4 << 10,
+    GRPC_CONNECTION_BYTES = 16 << 10, /* the memory of an idle connection */
     /* With a larger charge, a call stays charged until its I/O thread has
      * closed the stream, which costs one more message between the threads. */
     GRPC_LARGE_CHARGE_BYTES = 16 << 10,

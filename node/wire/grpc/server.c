@@ -169,6 +169,7 @@ static void grpc_server_free_conn(struct grpc_conn *gc)
     grpc_peer_close(gc);
     list_remove(&gc->link);
     gc->server->stats.connection_count--;
+    unread_count_others(gc->server->config.unread, -GRPC_CONNECTION_BYTES);
     gc->server->stats.closed_count++;
     free(gc);
 }
@@ -280,6 +281,7 @@ void grpc_server_accept_here(struct grpc_server *s, struct conn *c)
     gc->h2 = h2_conn_new(&config);
     list_append(&s->conns, &gc->link);
     s->stats.connection_count++;
+    unread_count_others(s->config.unread, GRPC_CONNECTION_BYTES);
     conn_set_handler(c, &handler, gc);
     if (s->config.keepalive_interval_ms) {
         gc->keepalive = timer_new(s->loop, grpc_server_on_keepalive, gc);

@@ -306,6 +306,23 @@ static void short_of_memory_long_reads_with_small_responses_end(void **state)
     }
 }
 
+static void short_of_memory_only_the_heaviest_writes_wait(void **state)
+{
+    struct grpc_call c;
+    fake.api->config.write_work_max = 4 * KEYS * ROW;
+    unread.others = 5 * unread.max;
+    SEND(&c, "a", del("m0000", "m0500"));
+    apply_all_writes();
+    expect_and_end(&c, GRPC_OK);
+    SEND(&c, "a", del("m", "n"));
+    apply_all_writes();
+    assert_false(c.finished);
+    unread.others = 0;
+    tick(100);
+    apply_all_writes();
+    expect_and_end(&c, GRPC_OK);
+}
+
 static void heavy_revocations_wait_and_are_not_rejected(void **state)
 {
     enum { LEASES = 10 };
@@ -448,6 +465,7 @@ int main(void)
         TEST(leases_stay_small_enough_to_be_revoked),
         TEST(the_reservation_covers_the_work),
         TEST(short_of_memory_long_reads_with_small_responses_end),
+        TEST(short_of_memory_only_the_heaviest_writes_wait),
         TEST(heavy_revocations_wait_and_are_not_rejected),
         TEST(a_limit_may_select_the_largest_values),
         TEST(sorting_long_keys_counts_as_work),

@@ -93,12 +93,13 @@ static void other_memory_counts_for_the_total(void **state)
     assert_int_equal(unread_left(&u), 4 * MAX);
     unread_count_others(&u, 2 * MAX);
     assert_int_equal(unread_left(&u), 2 * MAX);
-    unread_count_others(&u, 3 * MAX);
-    assert_int_equal(unread_left(&u), MAX);
+    assert_false(unread_is_full(&u));
+    unread_count_others(&u, 3 * MAX / 2);
+    assert_int_equal(unread_left(&u), 3 * MAX / 2);
     assert_true(unread_is_full(&u) && !unread_is_critical(&u));
     unread_report(&u, &c);
     assert_true(unread_is_stalled(&u, &c, 1));
-    unread_count_others(&u, -3 * MAX);
+    unread_count_others(&u, -3 * MAX / 2);
     assert_false(unread_is_full(&u) || unread_is_stalled(&u, &c, 2));
 }
 
