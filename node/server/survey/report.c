@@ -170,7 +170,7 @@ static void report_put_store(struct node *n, Pbf__Report *r,
     const struct config *c = n->config;
     struct mvcc_stats stats;
     mvcc_get_stats(n->store.mvcc, &stats);
-    r->store = report_space(n, &records->store, api_store_bytes(n->api),
+    r->store = report_space(n, &records->store, api_store_bytes_needed(n->api),
                             config_quota_bytes(c), arena);
     r->has_no_space_alarm =
         apply_alarm_active(n->store.apply, PB__ALARM_TYPE__NOSPACE);
@@ -387,7 +387,8 @@ void report_tick(struct node *n, uint64_t now_ms)
     indexes[FINDINGS_STALL_S] = now->last_index;
     records->term = now->term;
     if (report_has_store(n)) {
-        findings_trend_add(&records->store, now_ms, api_store_bytes(n->api));
+        findings_trend_add(&records->store, now_ms,
+                           api_store_bytes_needed(n->api));
         if (records->compact_revision != mvcc_compact_revision(n->store.mvcc)) {
             records->compact_revision = mvcc_compact_revision(n->store.mvcc);
             records->compacted_ms = now_ms;

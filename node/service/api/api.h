@@ -261,6 +261,8 @@ bool api_is_admin_token(struct api *a, const char *token);
 bool api_is_user_token(struct api *a, const char *token);
 /* The size of the store as the quota counts it. */
 uint64_t api_store_bytes(const struct api *a);
+/* The same with the room that is kept for deleting the keys under quotas. */
+uint64_t api_store_bytes_needed(const struct api *a);
 /* Appends an encoded StatusResponse. */
 void api_status_encode(const struct api *a, struct buf *ret_message);
 

@@ -94,18 +94,27 @@ static void api_footprint_sum(struct api *a)
  * keys. Its size does not show yet what a flush adds to the last writes, and
  * the overhead of short keys can be a quarter above the estimate, before and
  * after their deletion. */
+static int64_t api_footprint_after_deletion(const struct api *a, int64_t store)
+{
+    const struct api_footprints *all = &a->tenants.footprints;
+    return (store > all->bytes ? store : all->bytes) + all->overhead / 2 * 3;
+}
+
+uint64_t api_store_bytes_needed(const struct api *a)
+{
+    return (uint64_t)api_footprint_after_deletion(a,
+                                                  (int64_t)api_store_bytes(a));
+}
+
 static bool api_footprint_can_delete(struct api *a, int64_t store,
                                      int64_t margin)
 {
-    const struct api_footprints *all = &a->tenants.footprints;
-    bool can = (store > all->bytes ? store : all->bytes) +
-                   all->overhead / 2 * 3 + margin <=
-               (int64_t)(a->config.quota_bytes / 16 * 15);
-    if (can || !all->is_estimate) {
-        return can;
+    int64_t most = (int64_t)(a->config.quota_bytes / 16 * 15) - margin;
+    if (a->tenants.footprints.is_estimate &&
+        api_footprint_after_deletion(a, store) > most) {
+        api_footprint_sum(a);
     }
-    api_footprint_sum(a);
-    return api_footprint_can_delete(a, store, margin);
+    return api_footprint_after_deletion(a, store) <= most;
 }
 
 static bool api_footprint_borrows_too_much(struct api *a,
@@ -197,10 +206,11 @@ int api_footprint_check_leases(struct api *a, struct slice user, int64_t count)
     /* Leases also borrow, because no quota counts them. */
     int64_t borrowed = count * (int64_t)(LEASE_BYTES + user.size);
     int64_t store = api_footprint_of_store(a);
+    int64_t margin = (int64_t)(a->config.quota_bytes / 16) +
+                     a->tenants.footprints.overhead / 2;
     store = store > borrowed ? store : borrowed;
     if (api_footprint_is_lent(a, borrowed, store) &&
-        api_footprint_can_delete(a, store,
-                                 (int64_t)(a->config.quota_bytes / 16))) {
+        api_footprint_can_delete(a, store, margin)) {
         return 0;
     }
     struct buf *text = api_tenant_refusal(a, API_LIMIT_LEASES);

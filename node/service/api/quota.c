@@ -58,8 +58,7 @@ uint64_t api_store_bytes(const struct api *a)
 uint64_t api_measure_store(struct api *a)
 {
     uint64_t bytes = api_store_bytes(a);
-    apply_set_store_bytes(a->config.apply,
-                          api_quota_has_tenants(a) ? 0 : bytes);
+    apply_set_store_bytes(a->config.apply, bytes);
     return bytes;
 }
 

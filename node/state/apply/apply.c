@@ -106,10 +106,12 @@ int apply_check_overflow(struct apply *a, int err)
     return err;
 }
 
+/* The error serves to raise the alarm, which quotas of prefixes replace. */
 bool apply_over_quota(const struct apply *a, uint64_t cost)
 {
     return a->config.quota_bytes && cost &&
-           a->store_bytes + cost >= a->config.quota_bytes;
+           a->store_bytes + cost >= a->config.quota_bytes &&
+           limits_book(a->limits)->count == 0;
 }
 
 enum {

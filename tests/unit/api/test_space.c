@@ -248,6 +248,8 @@ static void fill_and_delete(int64_t divisor)
     enum { QUOTA = 64 << 20 };
     fake.api->config.quota_bytes = QUOTA;
     fill_prefixes(QUOTA / divisor, 480, 0);
+    tick(1);
+    assert_in_range(api_store_bytes_needed(fake.api), QUOTA / 5 * 4, QUOTA);
     for (char first[] = "a", end[] = "b"; *first <= 'h'; ++*first, ++*end) {
         assert_int_equal(write_ops(del(first, end), NULL), GRPC_OK);
         store_flush(&fake.store);
@@ -285,6 +287,19 @@ static void with_a_quota_a_full_store_raises_no_alarm(void **state)
                      GRPC_RESOURCE_EXHAUSTED);
     fake.api->config.quota_bytes = 1 << 20;
     assert_int_equal(write_ops(put("a1", sized(900)), NULL), GRPC_OK);
+}
+
+/* After each flush, the server tells apply the size of the whole file. */
+static void with_a_quota_a_large_file_fails_no_applied_write(void **state)
+{
+    struct grpc_call c;
+    limit_prefix("a", 1000);
+    call_init(&c, "/etcdserverpb.KV/Put");
+    call_pb(&c, put("a1", "")->request_put);
+    apply_set_store_bytes(fake.api->config.apply, UINT64_MAX / 2);
+    commit_all();
+    assert_true(c.finished && c.code == GRPC_OK);
+    call_end(&c);
 }
 
 static void an_outer_quota_of_keys_hides_no_inner_quota(void **state)
@@ -445,6 +460,7 @@ int main(void)
         TEST(overcommitted_quotas_leave_room_for_deleting_all_keys),
         TEST(a_small_store_keeps_room_for_a_flush),
         TEST(with_a_quota_a_full_store_raises_no_alarm),
+        TEST(with_a_quota_a_large_file_fails_no_applied_write),
         TEST(an_outer_quota_of_keys_hides_no_inner_quota),
         TEST(with_a_quota_free_pages_do_not_count),
         TEST(several_churning_prefixes_leave_room_for_a_quota),
