@@ -39,16 +39,20 @@ bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
     c->waits_before = waits;
     c->read_before_slow = is_slow ? c->read_before_slow : read;
     c->slow = is_slow ? c->slow + 1 : 0;
-    return (c->stalled >= UNREAD_CHECKS_MAX ||
-            c->slow >= UNREAD_SLOW_CHECKS_MAX || unread_is_critical(u)) &&
-           c->reported &&
-           (int64_t)c->reported * holders >= atomic_load(&u->used);
+    c->critical = c->reported && unread_is_critical(u) ? c->critical + 1 : 0;
+    int64_t sum = (int64_t)c->reported * holders, used = atomic_load(&u->used);
+    if (c->critical && c->stalled) {
+        return 2 * sum >= used;
+    }
+    return sum >= used && (c->stalled >= UNREAD_CHECKS_MAX ||
+                           c->critical > UNREAD_CHECKS_MAX ||
+                           c->slow >= UNREAD_SLOW_CHECKS_MAX);
 }
 
 void unread_log_closed(const struct unread *u, const char *client, size_t bytes)
 {
-    log_warn("closing a connection whose client does not read its responses, "
-             "because all unread responses exceed their limit",
+    log_warn("closing a connection whose client does not read its responses "
+             "fast enough, because all unread responses exceed their limit",
              LOG_STR("client", client), LOG_UINT("unread-bytes", bytes),
              LOG_INT("limit", u->max));
 }

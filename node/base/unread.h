@@ -143,14 +143,15 @@ struct unread_conn {
     size_t reported;
     /* For unread_is_stalled(): */
     uint64_t read_before, read_before_slow;
-    uint32_t stalled, slow, waits_before;
+    uint32_t stalled, slow, critical, waits_before;
 };
 
 /* Reports the connection's bytes if they have changed much. */
 void unread_report(struct unread *u, struct unread_conn *c);
-/* Call every UNREAD_CHECK_MS while there is no room. `read`: a counter of
- * the bytes that the client has read. True: the connection has at least the
- * average of all, and its client reads too slowly or memory is critical. */
+/* Call every UNREAD_CHECK_MS while there is no room. `read`: a counter of the
+ * bytes that the client has read. True: the connection has at least the average
+ * of all, and its client reads too slowly or memory stays critical. In that
+ * state, clients that do not read go first, even with half of the average. */
 bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
                        uint64_t read);
 /* Logs that a connection is closed because of unread_is_stalled(). */

@@ -67,8 +67,7 @@ void admin_daemon_wake(struct admin_daemon *d)
 static bool admin_port_has_room(const struct admin_port *port)
 {
     return port->connections < port->admin->connections_max &&
-           port->files < port->files_max &&
-           !unread_is_full(port->admin->config.unread);
+           port->files < port->files_max;
 }
 
 static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,

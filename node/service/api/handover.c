@@ -54,7 +54,7 @@ void api_handover_worked(struct api_meter *m, uint64_t since_ns)
 /* A read that may fit into an allowance is given up; the loop repeats it. */
 static bool api_handover_yield(struct api_handover *w)
 {
-    if (w->ranges.parts.unread_bytes > API_RESPONSE_BYTES_MIN) {
+    if (!api_ranges_are_small(&w->ranges)) {
         return false;
     }
     api_ranges_release(&w->ranges);
@@ -138,6 +138,9 @@ bool api_hand_over(struct api *a, struct grpc_call *call, struct api_ranges *r,
     w->ranges.view = view;
     w->ranges.body = &w->body;
     buf_init(&w->body, APPLY_BODY_BYTES_MAX);
+    if (mvcc_view_bytes(view)) { /* it may wait long for its first slice */
+        api_parts_count(&w->ranges.parts, mvcc_view_bytes(view));
+    }
     w->meter = a->config.load ? grpc_call_meter(call) : NULL;
     w->head_size = api_header(a, r->revision, w->head);
     for (size_t i = 0; i < r->count; i++) {

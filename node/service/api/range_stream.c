@@ -150,7 +150,8 @@ static int range_stream_read(struct range_stream *s, struct mvcc *m,
 static int range_stream_count(struct range_stream *s)
 {
     return api_parts_count(&s->parts, s->body.size + s->sorted.size +
-                                          apply_range_held_bytes(&s->job));
+                                          apply_range_held_bytes(&s->job) +
+                                          mvcc_view_bytes(s->view));
 }
 
 /* A sorted range does not wait for its client: its memory is taken already, and
@@ -297,6 +298,7 @@ static void api_range_stream_returned(struct grpc_call *call, void *ctx)
     struct range_stream *s = ctx;
     s->is_offloaded = false;
     s->job.until = (struct slice){NULL, 0}; /* the end of the freed view */
+    range_stream_count(s);
     if (s->is_gone) {
         range_stream_free(s);
     } else if (s->step == STEP_LAST) {
@@ -320,6 +322,7 @@ static bool api_range_stream_offload(struct range_stream *s)
             return false;
         }
     }
+    range_stream_count(s); /* its first slice reports an error */
     s->offloaded_bytes = 0;
     s->is_offloaded = true;
     grpc_call_offload(s->call, api_range_stream_work, api_range_stream_returned,

@@ -120,7 +120,14 @@ int api_ranges_read_slice(struct api_ranges *r, struct mvcc *m)
 int api_ranges_count(struct api_ranges *r)
 {
     return api_parts_count(
-        &r->parts, r->body->size + apply_range_held_bytes(&r->jobs[r->at]));
+        &r->parts, r->body->size + apply_range_held_bytes(&r->jobs[r->at]) +
+                       mvcc_view_bytes(r->view));
+}
+
+bool api_ranges_are_small(const struct api_ranges *r)
+{
+    return r->parts.unread_bytes <=
+           API_RESPONSE_BYTES_MIN + mvcc_view_bytes(r->view);
 }
 
 void api_ranges_release(struct api_ranges *r)

@@ -35,6 +35,8 @@ struct api_ranges {
 int api_ranges_read_slice(struct api_ranges *r, struct mvcc *m);
 /* api_parts_count() for a response that is not complete. */
 int api_ranges_count(struct api_ranges *r);
+/* Whether the response so far fits into any tenant's allowance. */
+bool api_ranges_are_small(const struct api_ranges *r);
 /* Releases all but `body`, and leaves a response without ranges. */
 void api_ranges_release(struct api_ranges *r);
 

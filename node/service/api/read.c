@@ -235,7 +235,7 @@ static void api_read_continue_rationed(struct api_call *c)
 static bool api_read_ration(struct api_wait *w)
 {
     struct read_call *r = container_of(w, struct read_call, base.wait);
-    if (r->ranges.parts.unread_bytes > API_RESPONSE_BYTES_MIN) {
+    if (!api_ranges_are_small(&r->ranges)) {
         return false;
     }
     r->is_rationed = true;

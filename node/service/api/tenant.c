@@ -16,7 +16,6 @@ enum {
     MEMORY_PER_WATCH = 16 << 10,
     MEMORY_PER_LEASE = 2 << 10,
     MEMORY_PER_CONNECTION = 256 << 10,
-    FULL_DIVISOR = 8, /* for these defaults, while the memory is full */
 };
 
 /* ---- the table ---- */
@@ -32,7 +31,6 @@ static void api_tenant_unref(struct api_tenant *t)
 static int64_t api_tenant_default(const struct api *a, int64_t count,
                                   uint64_t memory_each)
 {
-    memory_each *= unread_is_full(a->config.unread) ? FULL_DIVISOR : 1;
     int64_t affordable = (int64_t)(a->config.memory_bytes / memory_each);
     return affordable && affordable < count && limits_exist(a->tenants.limits)
                ? affordable

@@ -13,6 +13,8 @@ enum {
     /* Limits for a view that may end early: records copied and examined. */
     PART_COPIES_MAX = 2000,
     PART_EXAMINED_MAX = 10000,
+    /* The memory of a copy with its place in the tree, and also its work. */
+    COPY_BYTES = sizeof(struct mvcc_rec) + 24,
 };
 
 struct mvcc_view {
@@ -50,6 +52,7 @@ static bool copy_span(struct mvcc *m, const struct mvcc_view_config *config,
                                    examined++ == PART_EXAMINED_MAX)) {
             return buf_append_slice(config->resume_key, key) == 0;
         }
+        m->work += COPY_BYTES;
         const struct mvcc_rec *seen =
             mvcc_rec_at(r, config->revision, &m->skipped);
         if (seen && copy->rec_count == copies_max(config)) {
@@ -130,6 +133,11 @@ struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
     }
     return mvcc_view_begin(m, arena, config->thread, copy,
                            is_one ? NULL : mvcc_delta_ref(m->frozen));
+}
+
+uint64_t mvcc_view_bytes(const struct mvcc_view *v)
+{
+    return v && v->m.active ? v->m.active->rec_count * COPY_BYTES : 0;
 }
 
 struct mvcc *mvcc_view_peek(struct mvcc_view *v)

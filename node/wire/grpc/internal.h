@@ -23,7 +23,7 @@ enum {
      */
     GRPC_PARTIAL_BYTES_MIN = 128 << 20,
     GRPC_LONG_HEAD_BYTES = 4 << 10,
-    GRPC_CONNECTION_BYTES = 16 << 10, /* the memory of an idle connection */
+    GRPC_CONNECTION_BYTES = 10 << 10, /* the memory of an idle connection */
     /* With a larger charge, a call stays charged until its I/O thread has
      * closed the stream, which costs one more message between the threads. */
     GRPC_LARGE_CHARGE_BYTES = 16 << 10,
@@ -178,6 +178,7 @@ struct grpc_server {
     uint32_t call_count; /* calls in use */
     size_t partial_bytes;
     size_t partial_bytes_max;
+    bool checks_stale;    /* `eviction_timer` runs, to find stale requests */
     struct list partials; /* those that can be evicted, oldest first */
     struct timer *eviction_timer;
     /* The work of gzip in the pass that began at this time. */

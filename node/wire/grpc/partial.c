@@ -1,7 +1,8 @@
 /*
  * Limits the memory of requests that are still arriving. Small ones have a
  * reserve, so that a flood of large ones does not stop them. Their senders are
- * not known yet, so when the reserve runs low too, the oldest are rejected.
+ * not known yet, so when the reserve runs low too, the oldest are rejected. So
+ * are large ones that take long while the node is short of memory.
  */
 #include "grpc/internal.h"
 
@@ -9,6 +10,10 @@ enum {
     SMALL_BYTES = 64 << 10,
     /* For example a call whose message follows in the same packet. */
     TINY_BYTES = 16 << 10,
+    STALE_MS = 2000,
+    STALE_CHECK_MS = 500,
+    /* This fraction of the limit does not depend on the node's other memory. */
+    GRANTED_DIVISOR = 8,
 };
 
 /* The reserve is 4/16 of the limit. Half of it starts the eviction, which runs
@@ -24,6 +29,11 @@ static bool grpc_partial_is_crowded(const struct grpc_server *s)
     return s->partial_bytes > grpc_partial_limit(s, 2);
 }
 
+static bool grpc_partial_exceeds_grant(const struct grpc_server *s)
+{
+    return s->partial_bytes > s->partial_bytes_max / GRANTED_DIVISOR;
+}
+
 bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
                                size_t bytes,
                                void (*evict)(struct grpc_partial *p))
@@ -31,6 +41,7 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
     evict = bytes ? evict : NULL;
     if (evict && !p->evict) {
         list_append(&s->partials, &p->link);
+        p->since_ms = loop_now_ms(s->loop);
     } else if (!evict && p->evict) {
         list_remove(&p->link);
     }
@@ -41,23 +52,52 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
     p->evict = evict;
     if (evict && grpc_partial_is_crowded(s) && !s->is_freed) {
         timer_start(s->eviction_timer, 0, 0);
+    } else if (evict && grpc_partial_exceeds_grant(s) && !s->checks_stale &&
+               !s->is_freed) {
+        s->checks_stale = true;
+        timer_start(s->eviction_timer, STALE_CHECK_MS, 0);
     }
-    if (more > 0 && bytes > SMALL_BYTES && unread_is_full(s->config.unread)) {
+    if (more > 0 && bytes > SMALL_BYTES && grpc_partial_exceeds_grant(s) &&
+        unread_is_full(s->config.unread)) {
         return false;
     }
     size_t sixteenths = bytes <= TINY_BYTES ? 4 : bytes <= SMALL_BYTES ? 3 : 0;
     return s->partial_bytes <= grpc_partial_limit(s, sixteenths);
 }
 
+/* The next request to reject; NULL: none. */
+static struct grpc_partial *grpc_partial_find_victim(struct grpc_server *s)
+{
+    const struct unread *u = s->config.unread;
+    bool is_crowded = grpc_partial_is_crowded(s);
+    bool is_short =
+        u && grpc_partial_exceeds_grant(s) && unread_spare(u) < 3 * u->max;
+    list_each(it, next, &s->partials)
+    {
+        struct grpc_partial *p = container_of(it, struct grpc_partial, link);
+        bool is_stale =
+            is_short && loop_now_ms(s->loop) - p->since_ms >= STALE_MS;
+        if (!is_crowded && !is_stale) {
+            break;
+        }
+        if (is_crowded || p->bytes > SMALL_BYTES) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
 void grpc_partial_evict(void *server)
 {
     struct grpc_server *s = server;
-    while (grpc_partial_is_crowded(s) && !list_empty(&s->partials)) {
-        struct grpc_partial *p =
-            container_of(s->partials.next, struct grpc_partial, link);
+    for (struct grpc_partial *p; (p = grpc_partial_find_victim(s));) {
         void (*evict)(struct grpc_partial *) = p->evict;
         grpc_server_count_partial(s, p, 0, NULL);
         evict(p);
+    }
+    s->checks_stale = grpc_partial_exceeds_grant(s);
+    if (s->checks_stale) {
+        timer_start(s->eviction_timer, STALE_CHECK_MS, 0);
     }
 }
 

@@ -274,6 +274,32 @@ static void small_reads_that_have_begun_go_on_during_a_shortage(void **state)
     }
 }
 
+static void views_of_unflushed_keys_count_as_memory_and_work(void **state)
+{
+    enum { KEYS = 20000 };
+    int handed_over = 0;
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    put_small_keys("s/", KEYS);
+    q.key = data_of("s/");
+    q.range_end = data_of("s0");
+    q.serializable = q.count_only = true;
+    uint64_t work = mvcc_work(fake.store.mvcc);
+    for (int i = 0; i < CALLS; i++) {
+        call_init(&calls[i], "/etcdserverpb.KV/Range");
+        calls[i].thread = 1;
+        call_pb(&calls[i], &q);
+        assert_true(mvcc_work(fake.store.mvcc) - work > KEYS * 50);
+        handed_over += calls[i].work != NULL;
+    }
+    assert_in_range(handed_over, 1, unread.max / (KEYS * 50));
+    for (int i = 0; i < CALLS; i++) {
+        while (calls[i].work && !calls[i].work(&calls[i], calls[i].work_ctx)) {
+        }
+    }
+    end_calls();
+    assert_int_equal(unread.begun, 0);
+}
+
 static void put_leader(void)
 {
     struct grpc_call c;
@@ -522,6 +548,7 @@ int main(void)
         TEST(a_client_that_reads_is_served_during_a_shortage),
         TEST(sorted_ranges_and_streams_are_served_during_a_shortage),
         TEST(small_reads_that_have_begun_go_on_during_a_shortage),
+        TEST(views_of_unflushed_keys_count_as_memory_and_work),
         TEST(short_of_memory_an_observer_has_to_read_first),
         TEST(txns_with_many_operations_are_decoded_in_turns),
         TEST(logins_take_turns_by_user_and_end_with_their_calls),

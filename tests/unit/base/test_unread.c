@@ -98,9 +98,16 @@ static void other_memory_counts_for_the_total(void **state)
     assert_int_equal(unread_left(&u), 3 * MAX / 2);
     assert_true(unread_is_full(&u) && !unread_is_critical(&u));
     unread_report(&u, &c);
-    assert_true(unread_is_stalled(&u, &c, 1));
+    for (uint64_t i = 1; i <= UNREAD_CHECKS_MAX + 1; i++) {
+        assert_int_equal(unread_is_stalled(&u, &c, i), i > UNREAD_CHECKS_MAX);
+    }
+    struct unread_conn idle = {.bytes = MAX};
+    unread_report(&u, &idle);
+    assert_true(unread_is_stalled(&u, &idle, 0));
+    idle.bytes = 0;
+    unread_report(&u, &idle);
     unread_count_others(&u, -3 * MAX / 2);
-    assert_false(unread_is_full(&u) || unread_is_stalled(&u, &c, 2));
+    assert_false(unread_is_full(&u) || unread_is_stalled(&u, &c, 9));
 }
 
 static void follows_memory(void **state)

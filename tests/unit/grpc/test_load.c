@@ -287,6 +287,42 @@ static void evict_nothing(struct grpc_partial *p)
 {
 }
 
+static void short_of_memory_stale_large_requests_are_evicted(void **state)
+{
+    enum { SIZE = 1 << 20, COUNT = 4 };
+    struct fixture *f = *state;
+    struct grpc_server *s = f->server;
+    struct unread *before = s->config.unread, u = {.max = 8 * SIZE};
+    struct grpc_partial small = {0}, large[COUNT] = {0};
+    s->config.unread = &u;
+    s->partial_bytes_max = 8 * SIZE;
+    grpc_server_count_partial(s, &small, 1000, evict_nothing);
+    for (int i = 0; i < COUNT; i++) {
+        assert_true(
+            grpc_server_count_partial(s, &large[i], SIZE, evict_nothing));
+    }
+    small.since_ms = large[0].since_ms = large[1].since_ms =
+        loop_now_ms(s->loop) - 10000;
+    grpc_partial_evict(s);
+    assert_int_equal(u.others, COUNT * SIZE + 1000);
+    unread_count_others(&u, 3 * u.max);
+    grpc_partial_evict(s);
+    assert_true(small.bytes && !large[0].bytes && !large[1].bytes &&
+                large[2].bytes);
+    grpc_server_count_partial(s, &small, 0, NULL);
+    for (int i = 0; i < COUNT; i++) {
+        grpc_server_count_partial(s, &large[i], 0, NULL);
+    }
+
+    /* However full the memory is, one large request may arrive. */
+    unread_count_others(&u, 3 * u.max);
+    assert_true(grpc_server_count_partial(s, &large[0], SIZE, evict_nothing));
+    assert_false(grpc_server_count_partial(s, &large[1], SIZE, evict_nothing));
+    grpc_server_count_partial(s, &large[0], 0, NULL);
+    grpc_server_count_partial(s, &large[1], 0, NULL);
+    s->config.unread = before;
+}
+
 static void tiny_requests_have_room_until_the_eviction_runs(void **state)
 {
     enum { SIZE = 20000, MOST = 200 };
@@ -482,6 +518,7 @@ int main(void)
     /* Takes long, and does not depend on I/O threads. */
     const struct CMUnitTest memory[] = {
         TEST(partial_messages_are_bounded),
+        TEST(short_of_memory_stale_large_requests_are_evicted),
         TEST(tiny_requests_have_room_until_the_eviction_runs),
         TEST(idle_streams_are_bounded),
         TEST(small_messages_have_a_reserve),
