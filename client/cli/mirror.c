@@ -21,7 +21,8 @@
 #include "scan.h"
 
 enum {
-    BATCH_BYTES_MAX = 512 << 10,
+    BATCH_FULL_BYTES = 512 << 10,
+    BATCH_BYTES_MAX = 1500000, /* below the default of --max-request-bytes */
     REPORT_S = 30,
     RETRY_US = 250000,
     COMMIT_TIMEOUT_MS = 5000, /* for a batch's first attempt */
@@ -115,7 +116,10 @@ static void mirror_add_to_batch(struct mirror *m, const struct cofre_kv *kv,
         !cli_emulates_etcd(m->x)) {
         return; /* both clusters would post each change */
     }
-    if (m->batch_ops >= m->ops_max || m->batch_bytes >= BATCH_BYTES_MAX) {
+    size_t cut = strlen(m->prefix), put = strlen(m->to_prefix);
+    size_t bytes = put + kv->key.size - cut + kv->value.size;
+    if (m->batch_ops >= m->ops_max || m->batch_bytes >= BATCH_FULL_BYTES ||
+        m->batch_bytes + bytes > BATCH_BYTES_MAX) {
         send_batch(m);
     }
     int64_t lease = 0;
@@ -124,7 +128,6 @@ static void mirror_add_to_batch(struct mirror *m, const struct cofre_kv *kv,
         return;
     }
     /* the key's name in the destination */
-    size_t cut = strlen(m->prefix), put = strlen(m->to_prefix);
     uint8_t *name = mem_alloc(put + kv->key.size - cut + 1);
     memcpy(name, m->to_prefix, put);
     memcpy(name + put, (const uint8_t *)kv->key.data + cut, kv->key.size - cut);
@@ -138,7 +141,7 @@ static void mirror_add_to_batch(struct mirror *m, const struct cofre_kv *kv,
         cofre_txn_put(m->batch, true, key, kv->value, lease);
     }
     m->batch_ops++;
-    m->batch_bytes += key.size + kv->value.size;
+    m->batch_bytes += bytes;
     m->batch_revision = kv->mod_revision;
     free(name);
 }

@@ -274,6 +274,18 @@ quota_is_refused() { # TEXT
     has "$(ctl lease timetolive "$lease" --keys)" "/a/leased"
 }
 
+@test "copy takes a large value that follows smaller ones" {
+    cluster_init 1
+    cluster_start
+    text 400000 | ctl put /a/1
+    text 1400000 | ctl put /a/2
+    SOURCE=$DIR
+    cluster_init 1
+    cluster_start
+    "$COFRECTL" --endpoints "127.0.0.1:$(<"$SOURCE/1.client")" copy /a/ "$(endpoints)"
+    is 2 "$(ctl get /a/ --prefix --keys-only | grep -c /a/)"
+}
+
 @test "a first call without a user does not lift the quota of its connection" {
     local url call
     kamaji_start
