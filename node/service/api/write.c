@@ -239,12 +239,15 @@ static enum write_progress api_write_step(struct api_queued_write *q)
             g); /* All earlier writes are applied, so weigh again. */
         return WRITE_WEIGHS;
     }
+    bool has_memory = api_write_has_memory(a, work + g->bytes);
     bool fits = t->writes.work + work <= limit / LIGHT_DIVISOR ||
                 (work <= limit &&
                  a->writes.work + work <= limit + limit / UNWEIGHED_DIVISOR &&
-                 api_write_has_memory(a, work + g->bytes));
+                 has_memory);
     if (!fits || !api_room_take(c->call, g->bytes + unseen)) {
-        unread_note_wait(a->config.unread);
+        if (fits || !has_memory) {
+            unread_note_wait(a->config.unread);
+        }
         return api_now_ms(a) < q->refuse_ms
                    ? WRITE_WAITS
                    : api_write_reject(q, API_TOO_MANY_REQUESTS);

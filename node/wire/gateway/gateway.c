@@ -88,6 +88,7 @@ bool gateway_count_partial(struct gateway *g, struct grpc_partial *p,
 
 static void gateway_free_call(struct gateway_call *c)
 {
+    gateway_turns_leave(c);
     gateway_key_free(c->key);
     if (c->rpc) {
         grpc_client_cancel(c->rpc);
@@ -223,18 +224,8 @@ static void gateway_refuse_body(struct grpc_partial *p)
     }
 }
 
-void gateway_body(struct gateway_call *c, struct slice data)
+static void gateway_count_body(struct gateway_call *c)
 {
-    if (c->early || c->is_body_bad || c->is_too_large) {
-        return;
-    }
-    if (buf_append_slice(&c->body, data) != 0) {
-        gateway_drop_body(c);
-        c->is_too_large = true;
-    }
-    if (gateway_takes_many(c)) {
-        gateway_stream_body(c, false);
-    }
     if (c->body.size == 0) {
         gateway_drop_body(c);
     } else if (!gateway_count_partial(c->gateway, &c->partial, c->body.capacity,
@@ -243,19 +234,51 @@ void gateway_body(struct gateway_call *c, struct slice data)
     }
 }
 
+void gateway_convert(struct gateway_call *c)
+{
+    if (!c->has_body_ended) {
+        if (!c->early) {
+            gateway_stream_body(c, false);
+        }
+        gateway_count_body(c);
+    } else if (c->early) {
+        gateway_call_fail(c, c->early, c->early_text);
+    } else if (gateway_takes_many(c)) {
+        gateway_stream_body(c, true);
+    } else {
+        gateway_send_unary(c);
+    }
+}
+
+void gateway_body(struct gateway_call *c, struct slice data)
+{
+    if (c->early || c->is_body_bad || c->is_too_large) {
+        return;
+    }
+    /* The limit is for one message, and not for those that wait. */
+    if (!list_empty(&c->in_turns) && data.size > c->body.max - c->body.size) {
+        gateway_stream_body(c, false);
+    }
+    if (!c->is_body_bad && buf_append_slice(&c->body, data) != 0) {
+        gateway_drop_body(c);
+        c->is_too_large = true;
+    }
+    if (gateway_takes_many(c) && gateway_turns_take(c)) {
+        gateway_stream_body(c, false);
+    }
+    gateway_count_body(c);
+}
+
 void gateway_body_end(struct gateway_call *c)
 {
     if (c->partial.bytes) { /* a complete body is not evicted */
         gateway_count_partial(c->gateway, &c->partial, c->partial.bytes, NULL);
     }
+    c->has_body_ended = true;
     if (c->key) {
         gateway_key_body_end(c);
-    } else if (c->early) {
-        gateway_call_fail(c, c->early, c->early_text);
-    } else if (c->route->kind == GRPC_BIDI_STREAM) {
-        gateway_stream_body(c, true);
-    } else {
-        gateway_send_unary(c);
+    } else if (gateway_turns_take(c)) {
+        gateway_convert(c);
     }
 }
 
@@ -339,6 +362,7 @@ struct gateway_call *gateway_start(struct gateway *g, const char *method,
     c->gateway = g;
     c->handler = h;
     c->ctx = ctx;
+    list_init(&c->in_turns);
     c->channel = grpc_channel_new_local(g->config.loop, g->config.server);
     buf_init(&c->body, gateway_body_bytes_max(g, path));
     size_t most = 2 * (size_t)grpc_local_bytes_max(g->config.server);
@@ -375,12 +399,14 @@ struct gateway *gateway_new(const struct gateway_config *config)
      * large with its own error text. */
     buf_init(&g->wire, (size_t)config->message_bytes_max * 6);
     g->logins = gateway_logins_new();
+    gateway_turns_init(&g->turns, config->loop);
     return g;
 }
 
 void gateway_free(struct gateway *g)
 {
     if (g) {
+        timer_free(g->turns.timer);
         gateway_queues_free(g->queues);
         buf_release(&g->wire);
         gateway_logins_free(g->logins);

@@ -11,6 +11,7 @@ enum {
     /* Limit for the JSON of one response: base64 of the largest message, and
      * field names. */
     GATEWAY_JSON_BYTES_MAX = INT32_MAX,
+    GATEWAY_TURN_QUEUES = 64,
 };
 
 /* A header without which nginx collects the parts of a stream. */
@@ -50,11 +51,21 @@ struct key_logins;
 struct key_queues;
 struct gateway_key;
 
+/* Calls whose bodies wait to be converted. */
+struct gateway_turns {
+    struct list queues[GATEWAY_TURN_QUEUES];
+    uint32_t next; /* the queue whose turn it is, modulo their number */
+    uint32_t waiting_count;
+    size_t spent_bytes;  /* converted in this pass */
+    struct timer *timer; /* fires in the next pass */
+};
+
 struct gateway {
     struct gateway_config config;
     struct buf wire; /* the request that is being encoded */
     struct key_logins *logins;
     struct key_queues *queues;
+    struct gateway_turns turns;
 };
 
 struct gateway_call {
@@ -69,8 +80,10 @@ struct gateway_call {
     struct grpc_partial partial;    /* counts `body` */
     struct buf answer;              /* JSON that is being written */
     bool is_too_large;              /* the body was too large and is dropped */
-    bool is_body_bad; /* a stream's body is not JSON; the rest is ignored */
+    bool is_body_bad;    /* a stream's body is not JSON; the rest is ignored */
+    bool has_body_ended; /* but it may not be converted yet */
     bool is_body_complete;
+    struct list in_turns;
     int open_watches;  /* /v3/watch: created and not canceled */
     bool was_canceled; /* one of the watches was canceled */
     bool was_sent;     /* the gRPC call was started */
@@ -105,7 +118,17 @@ void gateway_queues_free(struct key_queues *all);
 struct key_logins *gateway_logins_new(void);
 void gateway_logins_free(struct key_logins *all);
 
+/* turns.c */
+void gateway_turns_init(struct gateway_turns *t, struct loop *l);
+/* Whether the body may be converted now. If not, gateway_convert() is called in
+ * a later pass, unless the call leaves. */
+bool gateway_turns_take(struct gateway_call *c);
+void gateway_turns_leave(struct gateway_call *c);
+
 /* gateway.c */
+/* Sends what has arrived of a body under /v3/. If the body has ended, this may
+ * free the call. */
+void gateway_convert(struct gateway_call *c);
 void gateway_drop_body(struct gateway_call *c);
 /* Starts the gRPC call, without a message. */
 void gateway_call_open(struct gateway_call *c);

@@ -178,8 +178,9 @@ struct grpc_server {
     uint32_t call_count; /* calls in use */
     size_t partial_bytes;
     size_t partial_bytes_max;
-    bool checks_stale;    /* `eviction_timer` runs, to find stale requests */
-    struct list partials; /* those that can be evicted, oldest first */
+    uint32_t waits_before; /* unread.waits at the last check */
+    bool checks_stale;     /* `eviction_timer` runs, to find stale requests */
+    struct list partials;  /* those that can be evicted, oldest first */
     struct timer *eviction_timer;
     /* The work of gzip in the pass that began at this time. */
     size_t gzip_bytes;

@@ -55,6 +55,8 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
     } else if (evict && grpc_partial_exceeds_grant(s) && !s->checks_stale &&
                !s->is_freed) {
         s->checks_stale = true;
+        s->waits_before =
+            s->config.unread ? atomic_load(&s->config.unread->waits) : 0;
         timer_start(s->eviction_timer, STALE_CHECK_MS, 0);
     }
     if (more > 0 && bytes > SMALL_BYTES && grpc_partial_exceeds_grant(s) &&
@@ -65,13 +67,16 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
     return s->partial_bytes <= grpc_partial_limit(s, sixteenths);
 }
 
-/* The next request to reject; NULL: none. */
-static struct grpc_partial *grpc_partial_find_victim(struct grpc_server *s)
+/* The next request to reject; NULL: none. `has_waited`: another request has
+ * waited for memory since the last check. */
+static struct grpc_partial *grpc_partial_find_victim(struct grpc_server *s,
+                                                     bool has_waited)
 {
     const struct unread *u = s->config.unread;
     bool is_crowded = grpc_partial_is_crowded(s);
     bool is_short =
-        u && grpc_partial_exceeds_grant(s) && unread_spare(u) < 3 * u->max;
+        u && grpc_partial_exceeds_grant(s) &&
+        (unread_is_full(u) || (has_waited && unread_spare(u) < 3 * u->max));
     list_each(it, next, &s->partials)
     {
         struct grpc_partial *p = container_of(it, struct grpc_partial, link);
@@ -90,7 +95,12 @@ static struct grpc_partial *grpc_partial_find_victim(struct grpc_server *s)
 void grpc_partial_evict(void *server)
 {
     struct grpc_server *s = server;
-    for (struct grpc_partial *p; (p = grpc_partial_find_victim(s));) {
+    uint32_t waits =
+        s->config.unread ? atomic_load(&s->config.unread->waits) : 0;
+    bool has_waited = waits != s->waits_before;
+    s->waits_before = waits;
+    for (struct grpc_partial *p;
+         (p = grpc_partial_find_victim(s, has_waited));) {
         void (*evict)(struct grpc_partial *) = p->evict;
         grpc_server_count_partial(s, p, 0, NULL);
         evict(p);

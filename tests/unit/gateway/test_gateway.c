@@ -204,12 +204,42 @@ static void cancel_unary(void **state)
     assert_int_equal(a.heads + a.ends, 0);
 }
 
+static void large_bodies_are_converted_in_turns(void **state)
+{
+    enum { COUNT = 100, BODY_BYTES = 20000 };
+    static const char *const greedy[] = {"Authorization", "a", NULL};
+    static const char *const quiet[] = {"Authorization", "b", NULL};
+    static struct answer answers[COUNT];
+    char *body = mem_printf("%*s", BODY_BYTES, "{}");
+    for (int i = 0; i < COUNT; i++) {
+        begin(&answers[i], "POST", "/v3/kv/range", greedy);
+        gateway_body(answers[i].call, slice_str(body));
+        gateway_body_end(answers[i].call);
+    }
+    gateway_cancel(answers[COUNT - 1].call);
+    struct answer a;
+    ask(&a, "/v3/kv/range", body, quiet);
+    assert_int_equal(a.status, 200);
+    assert_int_equal(answers[COUNT - 2].ends, 0);
+    done(&a);
+    for (int i = 0; i < COUNT - 1; i++) {
+        while (answers[i].ends == 0) {
+            turn();
+        }
+        assert_int_equal(answers[i].status, 200);
+        done(&answers[i]);
+    }
+    free(body);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(unary),     T(metadata),        T(many_headers),
-        T(statuses),  T(refused_at_once), T(unimplemented),
-        T(too_large), T(deadline),        T(cancel_unary),
+        T(unary),           T(metadata),
+        T(many_headers),    T(statuses),
+        T(refused_at_once), T(unimplemented),
+        T(too_large),       T(deadline),
+        T(cancel_unary),    T(large_bodies_are_converted_in_turns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

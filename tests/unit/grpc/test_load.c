@@ -305,7 +305,10 @@ static void short_of_memory_stale_large_requests_are_evicted(void **state)
         loop_now_ms(s->loop) - 10000;
     grpc_partial_evict(s);
     assert_int_equal(u.others, COUNT * SIZE + 1000);
-    unread_count_others(&u, 3 * u.max);
+    unread_count_others(&u, 2 * u.max);
+    grpc_partial_evict(s);
+    assert_true(large[0].bytes);
+    unread_note_wait(&u);
     grpc_partial_evict(s);
     assert_true(small.bytes && !large[0].bytes && !large[1].bytes &&
                 large[2].bytes);
