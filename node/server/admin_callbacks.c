@@ -97,6 +97,12 @@ static bool admin_callbacks_requests_json(void *ctx, const char *token,
     return api_requests_json(n->api, token, out);
 }
 
+static struct slice admin_callbacks_user_of(void *ctx, const char *token)
+{
+    struct node *n = ctx;
+    return api_user_of_token(n->api, token);
+}
+
 int node_admin_start(struct node *n)
 {
     const struct config *c = n->config;
@@ -107,6 +113,7 @@ int node_admin_start(struct node *n)
         .times = &node_gateway_times,
         .mark = node_revision_mark,
         .has_revision = node_has_revision,
+        .user_of = admin_callbacks_user_of,
         .ctx = n,
     };
     if (c->enable_grpc_gateway && !n->repair.lacks_store) {

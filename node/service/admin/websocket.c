@@ -133,9 +133,18 @@ static void admin_websocket_on_body(void *ctx, struct slice data)
     }
 }
 
+static void admin_websocket_on_hold(void *ctx, bool is_held)
+{
+    struct admin_websocket *ws = ctx;
+    if (ws->conn) {
+        conn_pause(ws->conn, is_held);
+    }
+}
+
 static void admin_websocket_on_end(void *ctx, bool is_complete)
 {
     struct admin_websocket *ws = ctx;
+    admin_websocket_on_hold(ws, false);
     ws->call = NULL;
     if (ws->line.size) {
         send_frame(ws, FRAME_OPCODE_TEXT, buf_slice(&ws->line));
@@ -271,7 +280,8 @@ static void on_upgrade(void *cls, struct MHD_Connection *conn, void *state,
     static const struct conn_handler handler = {
         .on_data = admin_websocket_on_data,
         .on_flush = admin_websocket_on_flush,
-        .on_closed = on_websocket_closed};
+        .on_closed = on_websocket_closed,
+        .has_requests = true};
     struct admin_websocket *ws = cls;
     struct admin *a = ws->admin;
     int copy = a->is_stopping ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, 0);
@@ -343,9 +353,9 @@ static void websocket_start_call(struct admin_websocket *ws,
                                  const struct admin_request *rq,
                                  const char *protocol)
 {
-    static const struct gateway_handler handler = {admin_websocket_on_head,
-                                                   admin_websocket_on_body,
-                                                   admin_websocket_on_end};
+    static const struct gateway_handler handler = {
+        admin_websocket_on_head, admin_websocket_on_body,
+        admin_websocket_on_end, admin_websocket_on_hold};
     static const char bearer[] = "Bearer, ";
     bool has_token = strncmp(protocol, bearer, sizeof bearer - 1) == 0;
     size_t count = 1;

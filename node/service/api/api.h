@@ -259,6 +259,8 @@ void api_set_urls(struct api *a, uint64_t member, char *const *urls,
 bool api_is_admin_token(struct api *a, const char *token);
 /* Whether the token belongs to any user; true while auth is off. */
 bool api_is_user_token(struct api *a, const char *token);
+/* Borrowed until the next entry is applied; empty: none. */
+struct slice api_user_of_token(struct api *a, const char *token);
 /* The size of the store as the quota counts it. */
 uint64_t api_store_bytes(const struct api *a);
 /* The same with the room that is kept for deleting the keys under quotas. */

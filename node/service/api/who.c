@@ -28,15 +28,19 @@ static const uint8_t needs[] = {RPCS(NEED) RPCS_OF_MEMBERS(NEED)};
 
 /* ---- authentication ---- */
 
+static struct slice api_without_bearer(struct slice token)
+{
+    const struct slice bearer = slice_str("Bearer ");
+    return slice_starts(token, bearer) ? slice_from(token, bearer.size) : token;
+}
+
 struct slice api_token(const struct grpc_call *call)
 {
-    static const char bearer[] = "Bearer ";
     struct slice t = grpc_call_metadata(call, "token");
     if (t.data == NULL) {
         t = grpc_call_metadata(call, "authorization");
     }
-    return slice_starts(t, slice_str(bearer)) ? slice_from(t, sizeof bearer - 1)
-                                              : t;
+    return api_without_bearer(t);
 }
 
 /* A simple token ends with the index of the entry that created it. True: this
@@ -114,6 +118,15 @@ bool api_is_user_token(struct api *a, const char *token)
     struct auth_caller who;
     return !auth_is_on(apply_auth(a->config.apply)) ||
            auth_find_token_user(a, slice_str(token), &who) == 0;
+}
+
+struct slice api_user_of_token(struct api *a, const char *token)
+{
+    struct auth_caller who;
+    bool is_user = auth_is_on(apply_auth(a->config.apply)) &&
+                   auth_find_token_user(a, api_without_bearer(slice_str(token)),
+                                        &who) == 0;
+    return is_user ? who.user : slice_of(NULL, 0);
 }
 
 int api_authorize_keys(struct api *a, const struct grpc_call *call,

@@ -2,6 +2,7 @@
  * Starts, sends and ends the gateway's calls, and handles unary ones.
  */
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/err.h"
 #include "base/mem.h"
@@ -255,11 +256,7 @@ void gateway_body(struct gateway_call *c, struct slice data)
     if (c->early || c->is_body_bad || c->is_too_large) {
         return;
     }
-    /* The limit is for one message, and not for those that wait. */
-    if (!list_empty(&c->in_turns) && data.size > c->body.max - c->body.size) {
-        gateway_stream_body(c, false);
-    }
-    if (!c->is_body_bad && buf_append_slice(&c->body, data) != 0) {
+    if (buf_append_slice(&c->body, data) != 0) {
         gateway_drop_body(c);
         c->is_too_large = true;
     }
@@ -272,13 +269,15 @@ void gateway_body(struct gateway_call *c, struct slice data)
 void gateway_body_end(struct gateway_call *c)
 {
     if (c->partial.bytes) { /* a complete body is not evicted */
-        gateway_count_partial(c->gateway, &c->partial, c->partial.bytes, NULL);
+        gateway_count_partial(c->gateway, &c->partial, c->body.size, NULL);
     }
     c->has_body_ended = true;
     if (c->key) {
         gateway_key_body_end(c);
     } else if (gateway_turns_take(c)) {
         gateway_convert(c);
+    } else {
+        buf_trim(&c->body);
     }
 }
 
@@ -353,6 +352,18 @@ bool gateway_may_last(const char *method, const char *path,
                      strcmp(route->rpc, RPC_PATH(Election, Campaign)) == 0);
 }
 
+/* Keeps the buffer from growing beyond a body whose length is known. */
+static void gateway_expect_body(struct gateway_call *c,
+                                const char *const *headers)
+{
+    for (; *headers && !gateway_takes_many(c); headers += 2) {
+        uint64_t size = strcasecmp(headers[0], "content-length") == 0
+                            ? strtoull(headers[1], NULL, 10)
+                            : 0;
+        c->body.max = size && size < c->body.max ? size : c->body.max;
+    }
+}
+
 struct gateway_call *gateway_start(struct gateway *g, const char *method,
                                    const char *path, const char *remote,
                                    const char *const *headers,
@@ -374,6 +385,7 @@ struct gateway_call *gateway_start(struct gateway *g, const char *method,
     } else {
         c->route = gateway_route_find(path);
         gateway_check_route(c, method);
+        gateway_expect_body(c, headers);
     }
     gateway_check_timeout(c);
     return c;

@@ -42,6 +42,9 @@ struct gateway_config {
      * Both are NULL if this process has no store. */
     uint32_t (*mark)(void *ctx, int64_t revision);
     bool (*has_revision)(void *ctx, uint64_t mark, int64_t revision);
+    /* The user of a token, borrowed; empty: none. NULL: this process knows no
+     * users. */
+    struct slice (*user_of)(void *ctx, const char *token);
     void *ctx; /* passed to these and to the functions of `times` */
 };
 
@@ -57,6 +60,10 @@ struct gateway_handler {
     /* The last callback; the call has been freed. False: the body is cut
      * short, which the HTTP client must notice. */
     void (*end)(void *ctx, bool is_complete);
+    /* True: what has arrived of the body waits to be converted, so the
+     * transport should stop reading. NULL: it cannot. May be called at any
+     * time. */
+    void (*hold)(void *ctx, bool is_held);
 };
 
 struct gateway *gateway_new(const struct gateway_config *config);

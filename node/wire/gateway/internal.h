@@ -84,6 +84,9 @@ struct gateway_call {
     bool has_body_ended; /* but it may not be converted yet */
     bool is_body_complete;
     struct list in_turns;
+    struct list *queue; /* its client's; NULL: it has never waited */
+    /* A stream has offered `pass_bytes` in the pass that began at `pass_ns`. */
+    uint64_t pass_ns, pass_bytes;
     int open_watches;  /* /v3/watch: created and not canceled */
     bool was_canceled; /* one of the watches was canceled */
     bool was_sent;     /* the gRPC call was started */
@@ -123,6 +126,8 @@ void gateway_turns_init(struct gateway_turns *t, struct loop *l);
 /* Whether the body may be converted now. If not, gateway_convert() is called in
  * a later pass, unless the call leaves. */
 bool gateway_turns_take(struct gateway_call *c);
+/* Lets a call that does not wait yet go on in a later pass. */
+void gateway_turns_wait(struct gateway_call *c);
 void gateway_turns_leave(struct gateway_call *c);
 
 /* gateway.c */

@@ -65,11 +65,15 @@ static bool gateway_stream_end_if_unwatched(struct gateway_call *c)
 
 void gateway_stream_body(struct gateway_call *c, bool is_end)
 {
+    enum { TURN_BYTES = 1 << 20 }; /* the most that a transport reads at once */
     struct buf why = BUF_INIT(64 << 10);
     struct slice rest = buf_slice(&c->body);
     int rc = 1;
-    while (rc == 1 && !c->is_body_bad && !c->is_too_large) {
+    bool has_more = false;
+    while (rc == 1 && !c->is_body_bad && !c->is_too_large && !has_more) {
         rc = gateway_stream_send_next(c, &rest, is_end, &why);
+        has_more =
+            rc == 1 && rest.size && c->body.size - rest.size >= TURN_BYTES;
     }
     if (rest.size < c->body.size) {
         buf_consume(&c->body, c->body.size - rest.size);
@@ -89,7 +93,10 @@ void gateway_stream_body(struct gateway_call *c, bool is_end)
         }
     }
     buf_release(&why);
-    if (!is_end) {
+    if (has_more) {
+        gateway_turns_wait(c);
+    }
+    if (!is_end || has_more) {
         return;
     }
     if (c->early) {

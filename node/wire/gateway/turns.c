@@ -2,29 +2,41 @@
  * Limits the JSON that one pass of the loop converts. That happens before the
  * server knows the call, so its limits for tenants cannot bound this work.
  * Bodies above the limit wait, and their clients take turns. A client is known
- * by the hash of its token, or of its address if it has none.
+ * by the hash of its user, or of its address if it has none.
  */
 #include "base/table.h"
 #include "internal.h"
 
 enum {
-    SMALL_BODY_BYTES = 2 << 10, /* such a body never waits */
     PASS_BYTES = 256 << 10,
+    /* A unary call with this much never waits, nor does a stream with this much
+       in a pass. */
+    FREE_BODY_BYTES = 2 << 10,
+    FREE_STREAM_BYTES = 256,
 };
 
 static struct list *gateway_turns_queue_of(const struct gateway_call *c)
 {
-    struct slice token = {NULL, 0}, address = {NULL, 0};
+    const struct gateway_config *config = &c->gateway->config;
+    struct slice user = {NULL, 0}, address = {NULL, 0};
     for (const char **it = c->metadata.list; it && *it; it += 2) {
         if (strcmp(it[0], "authorization") == 0) {
-            token = slice_str(it[1]);
+            user = config->user_of ? config->user_of(config->ctx, it[1])
+                                   : slice_str(it[1]);
         } else if (strcmp(it[0], GRPC_CLIENT_KEY) == 0) {
             const char *port = strrchr(it[1], ':');
             address = slice_of(it[1], port ? (size_t)(port - it[1]) : 0);
         }
     }
-    uint64_t hash = table_hash(token.size ? token : address);
+    uint64_t hash = table_hash(user.size ? user : address);
     return &c->gateway->turns.queues[hash % GATEWAY_TURN_QUEUES];
+}
+
+static void gateway_turns_hold(const struct gateway_call *c, bool is_held)
+{
+    if (c->handler->hold) {
+        c->handler->hold(c->ctx, is_held);
+    }
 }
 
 static void gateway_turns_on_pass(void *ctx)
@@ -38,6 +50,7 @@ static void gateway_turns_on_pass(void *ctx)
                 container_of(queue->next, struct gateway_call, in_turns);
             t->spent_bytes += c->body.size;
             gateway_turns_leave(c);
+            gateway_turns_hold(c, false);
             gateway_convert(c);
         }
     }
@@ -46,25 +59,45 @@ static void gateway_turns_on_pass(void *ctx)
     }
 }
 
+static bool gateway_turns_is_free(struct gateway_call *c)
+{
+    if (!gateway_takes_many(c)) {
+        return c->body.size <= FREE_BODY_BYTES;
+    }
+    uint64_t pass_ns = loop_pass_ns(c->gateway->config.loop);
+    c->pass_bytes = (c->pass_ns == pass_ns ? c->pass_bytes : 0) + c->body.size;
+    c->pass_ns = pass_ns;
+    return c->pass_bytes <= FREE_STREAM_BYTES;
+}
+
+void gateway_turns_wait(struct gateway_call *c)
+{
+    struct gateway_turns *t = &c->gateway->turns;
+    c->queue = c->queue ? c->queue : gateway_turns_queue_of(c);
+    list_append(c->queue, &c->in_turns);
+    t->waiting_count++;
+    timer_start(t->timer, 0, 0);
+    gateway_turns_hold(c, true);
+}
+
 bool gateway_turns_take(struct gateway_call *c)
 {
     struct gateway_turns *t = &c->gateway->turns;
     if (!list_empty(&c->in_turns)) {
         return false;
     }
-    if (c->body.size <= SMALL_BODY_BYTES) {
+    if (c->body.size == 0 || gateway_turns_is_free(c)) {
         return true;
+    }
+    if (t->waiting_count || t->spent_bytes >= PASS_BYTES) {
+        gateway_turns_wait(c);
+        return false;
     }
     if (t->spent_bytes == 0) {
         timer_start(t->timer, 0, 0);
     }
-    if (t->waiting_count == 0 && t->spent_bytes < PASS_BYTES) {
-        t->spent_bytes += c->body.size;
-        return true;
-    }
-    list_append(gateway_turns_queue_of(c), &c->in_turns);
-    t->waiting_count++;
-    return false;
+    t->spent_bytes += c->body.size;
+    return true;
 }
 
 void gateway_turns_leave(struct gateway_call *c)

@@ -1,6 +1,8 @@
 /* The gateway against a gRPC server of a few methods, in one process. */
 #include "harness.h"
 
+#include "gateway/internal.h"
+
 static void unary(void **state)
 {
     struct answer a;
@@ -204,16 +206,25 @@ static void cancel_unary(void **state)
     assert_int_equal(a.heads + a.ends, 0);
 }
 
+static struct slice user_of(void *ctx, const char *token)
+{
+    return slice_of(token, 1);
+}
+
 static void large_bodies_are_converted_in_turns(void **state)
 {
     enum { COUNT = 100, BODY_BYTES = 20000 };
-    static const char *const greedy[] = {"Authorization", "a", NULL};
     static const char *const quiet[] = {"Authorization", "b", NULL};
     static struct answer answers[COUNT];
     char *body = mem_printf("%*s", BODY_BYTES, "{}");
+    fixture->gateway->config.user_of = user_of;
     for (int i = 0; i < COUNT; i++) {
+        const char token[] = {'a', (char)('0' + i % 70), 0};
+        const char *const greedy[] = {"Authorization", token, "Content-Length",
+                                      "20000", NULL};
         begin(&answers[i], "POST", "/v3/kv/range", greedy);
         gateway_body(answers[i].call, slice_str(body));
+        assert_int_equal(answers[i].call->body.capacity, BODY_BYTES);
         gateway_body_end(answers[i].call);
     }
     gateway_cancel(answers[COUNT - 1].call);

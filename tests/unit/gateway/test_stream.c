@@ -194,6 +194,29 @@ static void slow_reader(void **state)
     done(&a);
 }
 
+static void many_small_messages_are_converted_in_turns(void **state)
+{
+    enum { COUNT = 100000 };
+    static const char message[] = "{\"ID\":1}";
+    struct answer a;
+    begin(&a, "POST", "/v3/lease/keepalive", no_headers);
+    a.call->body.max = SIZE_MAX;
+    for (int i = 0; i < COUNT; i++) {
+        gateway_body(a.call, slice_str(message));
+    }
+    assert_true(a.call->body.size > COUNT / 2 * strlen(message));
+    gateway_body_end(a.call);
+    while (a.ends == 0) {
+        turn();
+    }
+    int answer_count = 0;
+    for (size_t i = 0; i < a.body.size; i++) {
+        answer_count += a.body.data[i] == '\n';
+    }
+    assert_int_equal(answer_count, COUNT);
+    done(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +228,7 @@ int main(void)
         T(keep_alive),
         T(error_before_the_first_message),
         T(slow_reader),
+        T(many_small_messages_are_converted_in_turns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
