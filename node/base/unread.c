@@ -41,7 +41,8 @@ bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
     c->slow = is_slow ? c->slow + 1 : 0;
     c->critical = c->reported && unread_is_critical(u) ? c->critical + 1 : 0;
     int64_t sum = (int64_t)c->reported * holders, used = atomic_load(&u->used);
-    if (c->critical && c->stalled) {
+    /* At the first check without progress, the response may just have come. */
+    if (c->critical && c->stalled > 1) {
         return 2 * sum >= used;
     }
     return sum >= used && (c->stalled >= UNREAD_CHECKS_MAX ||

@@ -52,6 +52,9 @@ static void served_status(void *ctx, enum grpc_code code, const char *text)
 {
     t.answered += code == GRPC_OK;
     t.refused += code != GRPC_OK;
+    if (code != GRPC_OK) {
+        printf("       %s\n", text ? text : grpc_code_name(code));
+    }
 }
 
 static void call(struct grpc_channel *ch, const char *path,

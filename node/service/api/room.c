@@ -115,8 +115,8 @@ bool api_room_take_alone(struct grpc_call *call, uint64_t bytes)
     return api_room_take(call, bytes > half ? bytes : half + 1);
 }
 
-/* Over HTTP, a response may still be unread when its call is released. So above
- * the ceiling its part of the allowance returns gradually. */
+/* Over HTTP, a response may still be unread when its call is released. So while
+ * memory is tight, its part of the allowance returns gradually. */
 void api_room_release(struct api *a, const struct grpc_charge *charge)
 {
     struct api_tenant *t = charge->account;
@@ -124,7 +124,8 @@ void api_room_release(struct api *a, const struct grpc_charge *charge)
         return;
     }
     t->response_bytes -= charge->response_bytes;
-    if (charge->is_local && unread_left(a->config.unread) <= 0) {
+    const struct unread *u = a->config.unread;
+    if (charge->is_local && (unread_is_tight(u) || unread_left(u) <= 0)) {
         uint64_t now_ms = api_now_ms(a);
         t->http_until_ms =
             t->http_until_ms > now_ms ? t->http_until_ms : now_ms;

@@ -103,6 +103,7 @@ static void other_memory_counts_for_the_total(void **state)
     }
     struct unread_conn idle = {.bytes = MAX};
     unread_report(&u, &idle);
+    assert_false(unread_is_stalled(&u, &idle, 0));
     assert_true(unread_is_stalled(&u, &idle, 0));
     idle.bytes = 0;
     unread_report(&u, &idle);
