@@ -237,7 +237,8 @@ static void add_tree_of_puts(struct buf *b, uint64_t width, uint64_t depth,
                              uint64_t *index)
 {
     for (uint64_t i = 0; i < 2 * width; i++) {
-        if (b->size + 4096 + key_bytes() > REQUEST_BYTES_MAX) {
+        if (b->size + 4096 + key_bytes() > REQUEST_BYTES_MAX ||
+            *index == data.count) {
             return;
         }
         struct marks m = op_begin(
@@ -246,7 +247,7 @@ static void add_tree_of_puts(struct buf *b, uint64_t width, uint64_t depth,
         if (depth > 1) {
             add_tree_of_puts(b, width, depth - 1, index);
         } else {
-            add_key(b, PUT_REQUEST_KEY, (*index)++ % data.count);
+            add_key(b, PUT_REQUEST_KEY, (*index)++);
         }
         op_end(b, m);
     }
@@ -261,7 +262,7 @@ void encode_tall_txn(struct buf *b, struct rng *r, uint64_t index)
     for (uint64_t i = 0; i < count; i++) {
         levels[i] = op_begin(b, TXN_REQUEST_SUCCESS, REQUEST_OP_REQUEST_TXN);
     }
-    add_tree_of_puts(b, WIDTH, DEPTH, &index);
+    add_tree_of_puts(b, WIDTH, DEPTH, &(uint64_t){0});
     while (count-- > 0) {
         op_end(b, levels[count]);
     }
