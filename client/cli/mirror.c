@@ -22,7 +22,8 @@
 
 enum {
     BATCH_FULL_BYTES = 512 << 10,
-    BATCH_BYTES_MAX = 1500000, /* below the default of --max-request-bytes */
+    /* This is below the default of --max-request-bytes. */
+    BATCH_BYTES_MAX = 1500000,
     REPORT_S = 30,
     RETRY_US = 250000,
     COMMIT_TIMEOUT_MS = 5000, /* for a batch's first attempt */

@@ -138,7 +138,8 @@ bool api_hand_over(struct api *a, struct grpc_call *call, struct api_ranges *r,
     w->ranges.view = view;
     w->ranges.body = &w->body;
     buf_init(&w->body, APPLY_BODY_BYTES_MAX);
-    if (mvcc_view_bytes(view)) { /* it may wait long for its first slice */
+    /* The view is counted now, because its first slice may run much later. */
+    if (mvcc_view_bytes(view)) {
         api_parts_count(&w->ranges.parts, mvcc_view_bytes(view));
     }
     w->meter = a->config.load ? grpc_call_meter(call) : NULL;

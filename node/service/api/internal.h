@@ -144,7 +144,7 @@ struct api {
     bool nospace_busy;
     /* A write was admitted, but no longer fitted when it was applied. */
     bool has_exceeded_quota;
-    uint64_t file_bytes; /* of the store, at the last tick */
+    uint64_t file_bytes; /* the store's size at the last tick */
     uint64_t growing_until_ms;
     struct replica_proposal checkpoint;
     bool checkpoint_busy;

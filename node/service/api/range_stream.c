@@ -33,7 +33,7 @@ struct range_stream {
     struct api_meter *meter;
     uint64_t auth_revision; /* at the start */
     int64_t revision;       /* in the response header */
-    bool is_rationed;       /* it runs within its tenant's allowance */
+    bool is_rationed;       /* limited by the tenant's allowance */
     bool is_offloaded;      /* an I/O thread owns the fields below */
     bool is_gone;           /* the call ended while is_offloaded */
 
@@ -197,7 +197,7 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
     uint64_t since_ns = s->meter ? clock_now_ns() : 0;
     bool yields = grpc_call_must_yield(call) && grpc_call_alive(call);
     if (yields && s->is_sorted && !s->is_read) {
-        return false; /* its keys are valid only in this view */
+        return false; /* the sorted keys are valid only in this view */
     }
     s->step = yields ? STEP_WAIT : STEP_LAST;
     s->err = yields ? 0 : ERR_CLOSED;
@@ -322,7 +322,7 @@ static bool api_range_stream_offload(struct range_stream *s)
             return false;
         }
     }
-    range_stream_count(s); /* its first slice reports an error */
+    range_stream_count(s); /* the next slice reports any error */
     s->offloaded_bytes = 0;
     s->is_offloaded = true;
     grpc_call_offload(s->call, api_range_stream_work, api_range_stream_returned,

@@ -15,7 +15,8 @@ struct read_call {
     uint64_t auth_revision; /* its value when the call began */
     struct api_ranges ranges;
     bool has_jobs; /* the comparisons are over, the ranges begun */
-    /* Memory has been short, so it goes on only within its tenant's allowance.
+    /* Memory has been short, so the read continues only within its tenant's
+     * allowance.
      */
     bool is_rationed;
     const Pb__TxnRequest *txn; /* NULL: the call is a Range */

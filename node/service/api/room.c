@@ -13,7 +13,8 @@ enum {
     /* An allowance is this fraction of what is left below the ceiling. */
     ALLOWANCE_DIVISOR = 8,
     HTTP_BYTES_PER_MS = 1000,
-    WATCHER_BYTES = 300, /* with its group and its entries in tables */
+    /* This includes the watcher's group and its entries in the hub's tables. */
+    WATCHER_BYTES = 300,
 };
 
 /* ---- work ---- */

@@ -34,7 +34,8 @@ enum { API_DELAYED_MS = 10000 };
 enum api_need {
     API_NEEDS_TIME,
     API_NEEDS_MEMORY,
-    API_NEEDS_ALLOWANCE,  /* or memory; see api_room_need() */
+    /* The tenant must read its responses, or the shortage must end. */
+    API_NEEDS_ALLOWANCE,
     API_NEEDS_REVOCATION, /* an expired lease waits, and expire.c gives the
                              turns */
     /* The rest are slots, of which a member has a fixed number. */
@@ -127,7 +128,7 @@ struct api_passes {
 /* The sums over all prefixes at the last tick; see footprint.c. */
 struct api_footprints {
     int64_t bytes, overhead;
-    int64_t unused;   /* of the quotas in bytes */
+    int64_t unused;   /* the bytes that the quotas have left */
     bool is_estimate; /* the worst cases of later writes have been added */
 };
 

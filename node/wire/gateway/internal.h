@@ -81,10 +81,10 @@ struct gateway_call {
     struct buf answer;              /* JSON that is being written */
     bool is_too_large;              /* the body was too large and is dropped */
     bool is_body_bad;    /* a stream's body is not JSON; the rest is ignored */
-    bool has_body_ended; /* but it may not be converted yet */
+    bool has_body_ended; /* the body may still await conversion */
     bool is_body_complete;
     struct list in_turns;
-    struct list *queue; /* its client's; NULL: it has never waited */
+    struct list *queue; /* the client's queue; NULL: not chosen yet */
     /* A stream has offered `pass_bytes` in the pass that began at `pass_ns`. */
     uint64_t pass_ns, pass_bytes;
     int open_watches;  /* /v3/watch: created and not canceled */
