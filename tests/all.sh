@@ -206,7 +206,8 @@ count() { # SUITE
     if [[ $f != 0 ]]; then
         echo "== failed in $name"
         causes "$log" | cut -c1-300 | head -n 200
-        sed -n "s/^not ok [0-9]* /  $name: /p; /^FAILED: \|: FAILED$/s/^/  $name: /p" "$log" |
+        sed -nE "s/^not ok [0-9]* /  $name: /p
+            /^FAILED: |: FAILED$|^seed [0-9]+( FAILED|: ended)/s/^/  $name: /p" "$log" |
             awk '!seen[$0]++' | cut -c1-200 >>"$work/failures"
     fi
     passed=$((passed + p)) failed=$((failed + f))

@@ -15,10 +15,10 @@ static void grpc_deadline_arm(struct grpc_server *s)
 void grpc_deadline_set(struct grpc_call *c, uint64_t timeout_ns)
 {
     struct grpc_server *s = c->server;
-    uint64_t now_ns = loop_now_ns(s->loop);
-    uint64_t timeout_ms = (timeout_ns + 999999) / 1000000;
-    c->deadline_ns = now_ns + timeout_ns;
-    wheel_add(&s->wheel, &c->deadline, loop_now_ms(s->loop) + timeout_ms);
+    c->deadline_ns = loop_now_ns(s->loop) + timeout_ns;
+    /* Rounded up, because a client whose own deadline has not passed yet would
+     * report the reset as a cancellation. */
+    wheel_add(&s->wheel, &c->deadline, (c->deadline_ns + 999999) / 1000000);
     if (!s->wheel_armed_ms || c->deadline.at_ms < s->wheel_armed_ms) {
         grpc_deadline_arm(s);
     }

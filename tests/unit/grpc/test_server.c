@@ -103,10 +103,10 @@ static void deadlines(void **state)
     static const char *const headers[] = {
         ":method",   "POST", ":authority",   "t",   ":path",
         "/t.T/Hold", TYPE,   "grpc-timeout", "50m", NULL};
+    uint64_t start = loop_now_ns(f->loop);
     begin_with(f, &x, headers);
     message(&x, 0, "keep me", 7);
     done(&x);
-    uint64_t start = loop_now_ns(f->loop);
     run(f);
     uint64_t took = loop_now_ns(f->loop) - start;
     assert_true(took >= 50000000);
