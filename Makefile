@@ -1,4 +1,5 @@
 # make         build/cofre and build/cofrectl: static, stripped, with unstripped copies beside them
+# make FEATURES="gateway console"  a node with only these of node/features; FEATURES= is the minimal node
 # make SYSTEM_LIBS=1  the same, linked dynamically with the libraries that pkg-config finds: docs/building.md
 # make deps    install or build what is missing (run by itself when something is)
 # make package Debian packages, an archive and a Python wheel;  make install: the programs and the client library, below PREFIX
@@ -48,31 +49,42 @@ include $(SYSTEM_MK)
 endif
 endif
 
+.DEFAULT_GOAL := all
+FLAVOURS := rel pic san tsan bug fuzz
+
+# The features of the node, in the order in which they open. Each is a directory of node/features, whose README.md explains them.
+ALL_FEATURES := audit console discovery findings gateway load proxy search sharing takeover timeline webhooks witness
+FEATURES ?= $(ALL_FEATURES)
+include $(wildcard node/features/*/feature.mk)
+ifneq ($(filter-out $(ALL_FEATURES),$(FEATURES)),)
+$(error there is no feature $(filter-out $(ALL_FEATURES),$(FEATURES)); FEATURES may have: $(ALL_FEATURES))
+endif
+$(foreach f,$(FEATURES),$(if $(filter-out $(FEATURES),$(NEEDS_$(f))),$(error the feature $(f) needs $(NEEDS_$(f)); add it to FEATURES)))
+
 # The layers of the node, bottom first, and the modules of each. A module is the folder node/LAYER/MODULE, or the layer's own folder if it has its name.
 # It may include the public headers of base and of the modules in its USES_ line, which must precede it here.
-LAYERS := base wire storage consensus state restore service proxy server
+LAYERS := base wire storage consensus state api server features
 
-IN_base := base logfile pki pflag
+IN_base := base logfile pki pflag times
 
-IN_wire := proto pbjson net http1 httpclient h2 grpc gateway srv s3
+IN_wire := proto pbjson net http1 httpclient h2 grpc srv s3
 USES_pbjson := proto
 USES_httpclient := net http1
 USES_grpc := net h2
-USES_gateway := proto pbjson net grpc
 USES_srv := net
 
-IN_storage := wal kvdb snapshot mvcc v2entry
+IN_storage := wal kvdb snapshot mvcc v2entry notes
 USES_mvcc := kvdb snapshot
 USES_v2entry := proto
+USES_notes := net
 
-IN_consensus := lineage raft health replica formation lifecycle peer witness
+IN_consensus := lineage raft health replica formation lifecycle peer
 USES_raft := lineage
 USES_health := proto raft
 USES_replica := proto raft health
 USES_formation := lineage replica
 USES_lifecycle := formation
 USES_peer := proto net http1 raft snapshot
-USES_witness := net httpclient s3 raft
 
 IN_state := auth lease watch quota limit apply
 USES_auth := proto kvdb
@@ -81,37 +93,32 @@ USES_watch := proto mvcc
 USES_limit := proto kvdb mvcc auth lease quota
 USES_apply := proto v2entry mvcc lease auth limit kvdb
 
-IN_restore := restore
-USES_restore := proto v2entry snapshot kvdb mvcc wal raft replica lifecycle
-
-IN_service := times callers load fair findings hooks audit api admin
-USES_findings := proto
-USES_hooks := proto mvcc watch
-USES_audit := proto net logfile hooks
-USES_api := proto net grpc kvdb snapshot mvcc lease auth watch quota limit apply replica times callers load fair findings hooks audit
-USES_admin := net h2 grpc gateway
-
-IN_proxy := proxy tcpproxy
-USES_proxy := pki pflag proto net grpc gateway peer admin srv
-USES_tcpproxy := pflag net srv
+IN_api := api admin
+USES_api := proto net grpc kvdb snapshot mvcc lease auth watch quota limit apply replica
+USES_admin := net h2 grpc
 
 IN_server := config server
 USES_config := net logfile
-MODULES := $(foreach l,$(LAYERS),$(IN_$(l)))
-USES_server := $(filter-out server,$(MODULES))
+LIBRARY_MODULES := $(IN_base) $(IN_wire) $(IN_storage) $(IN_consensus) $(IN_state)
+USES_server := $(LIBRARY_MODULES) $(IN_api) config
 # Subfolders of the module server that are not modules themselves.
-PARTS_server := audit_log history leadership listeners membership metrics neighbours notes peers process repair snapshots start store survey webhooks witness
+PARTS_server := history leadership listeners membership metrics neighbours peers process repair snapshots start store survey
 
-# The client: its library, backups, and the command line.
-CLIENT_MODULES := client backup cli
+# A feature reaches api and server only through features/feature.h.
+IN_features := $(ALL_FEATURES)
+$(foreach f,$(ALL_FEATURES),$(eval USES_$(f) := $(LIBRARY_MODULES) config $(NEEDS_$(f))))
+MODULES := $(foreach l,$(LAYERS),$(IN_$(l)))
+
+# The client: its library, the tools for data directories, backups, and the command line.
+CLIENT_MODULES := client restore backup cli
 USES_client := net h2 grpc proto snapshot
-USES_backup := client grpc proto s3 lineage restore times
-USES_cli := $(USES_client) client backup pflag pki replica lifecycle restore srv times httpclient hooks
+USES_restore := proto v2entry snapshot kvdb mvcc wal raft replica lifecycle takeover
+USES_backup := client grpc proto s3 lineage restore times timeline
+USES_cli := $(USES_client) client backup pflag pki replica lifecycle restore srv times httpclient findings load search timeline webhooks
 
 $(foreach l,$(LAYERS),$(foreach m,$(IN_$(l)),$(eval FOLDER_$(m) := node/$(l)$(if $(filter $(l),$(m)),,/$(m)))))
 FOLDER_client := client/lib
-FOLDER_backup := client/backup
-FOLDER_cli := client/cli
+$(foreach m,restore backup cli,$(eval FOLDER_$(m) := client/$(m)))
 
 # Warnings are errors only in builds for tests, because each new compiler has new ones.
 export WERROR ?= $(if $(filter-out all libraries install package release up,$(MAKECMDGOALS)),$(if $(SYSTEM),,-Werror))
@@ -172,8 +179,9 @@ ifneq ($(SYSTEM),)
 $(foreach v,NODE_LIBS CLIENT_LIBS CLI_LIBS,$(eval $(v) := $$(SYSTEM_LDLIBS)))
 endif
 
-PROTOS := $(wildcard $(FOLDER_proto)/*.proto)
-GEN_H := $(patsubst $(FOLDER_proto)/%.proto,$(BUILD)/gen/proto/%.pb-c.h,$(PROTOS))
+PROTOS := $(wildcard $(FOLDER_proto)/*.proto node/features/*/*.proto)
+vpath %.proto $(sort $(dir $(PROTOS)))
+GEN_H := $(patsubst %.proto,$(BUILD)/gen/proto/%.pb-c.h,$(notdir $(PROTOS)))
 GEN_C := $(GEN_H:.h=.c)
 FIELDS := $(BUILD)/gen/proto/fields.h
 
@@ -186,7 +194,7 @@ closure = $(sort $(1) $(foreach m,$(1),$(call closure,$(USES_$(m)))))
 all: $(BUILD)/cofre $(BUILD)/cofrectl
 
 help:
-	@sed -n '1,7s/^# //p' Makefile
+	@sed -n '1,8s/^# //p' Makefile
 
 DEPS_STAMP := $(if $(SYSTEM),$(SYSTEM_MK),$(BUILD)/deps/.stamp)
 DEPS := BUILD=$(BUILD) $(if $(SYSTEM),CC="$(CC)" deploy/deps.sh system,deploy/deps.sh)
@@ -195,32 +203,30 @@ $(DEPS_STAMP): deploy/deps.sh $(wildcard deploy/deps/*.sh)
 deps:
 	@$(DEPS)
 
-$(BUILD)/gen/proto/%.pb-c.h $(BUILD)/gen/proto/%.pb-c.c: $(FOLDER_proto)/%.proto | $(DEPS_STAMP)
+$(BUILD)/gen/proto/%.pb-c.h $(BUILD)/gen/proto/%.pb-c.c: %.proto | $(DEPS_STAMP)
 	@mkdir -p $(BUILD)/gen/proto
 	$(SAY) PROTO $<
-	$(Q)protoc-c -I $(FOLDER_proto) --c_out=$(BUILD)/gen/proto $< 2>&1 | sed '/protoc-c. is deprecated/d'
+	$(Q)protoc-c -I $(<D) -I $(FOLDER_proto) --c_out=$(BUILD)/gen/proto $< 2>&1 | sed '/protoc-c. is deprecated/d'
 
 $(FIELDS): $(FOLDER_proto)/fields.awk $(PROTOS)
 	@mkdir -p $(@D)
 	$(SAY) AWK $@
 	$(Q)awk -f $< $(patsubst %,$(FOLDER_proto)/%.proto,kv auth rpc internal lease lock election raft) >$@
 
-# The names of components that --log-level accepts.
-$(foreach f,rel pic san tsan bug fuzz,$(BUILD)/$(f)/node/base/log.o): CPPFLAGS += -DCOFRE_COMPONENTS='"$(sort $(LAYERS) $(MODULES))"'
+# The names of components that --log-level accepts. OLD=NEW is a former name, which still works.
+FORMER_NAMES := service=api restore=takeover $(foreach f,$(ALL_FEATURES),$(FORMER_NAMES_$(f):%=%=$(f)))
+$(FLAVOURS:%=$(BUILD)/%/node/base/log.o): CPPFLAGS += -DCOFRE_COMPONENTS='"$(sort $(LAYERS) $(MODULES))"' -DCOFRE_FORMER_COMPONENTS='"$(strip $(FORMER_NAMES))"'
 
 # The commit that a node reports. The header changes only with it. A tree without git's files gets it by COMMIT=...
 COMMIT ?= $(if $(wildcard .git),$(shell git rev-parse --short=12 HEAD 2>/dev/null))
 $(BUILD)/gen/commit.h: FORCE
 	@mkdir -p $(@D); echo '#define COFRE_COMMIT "$(or $(COMMIT),unknown)"' >$@.$$$$; cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@
-$(foreach f,rel san tsan bug fuzz,$(BUILD)/$(f)/node/server/config/version.o): $(BUILD)/gen/commit.h
+$(FLAVOURS:%=$(BUILD)/%/node/server/config/version.o): $(BUILD)/gen/commit.h
 
-# The files of the web console are compiled into the binary.
-UI := $(BUILD)/gen/ui/files.h
-$(UI): node/service/ui/pack.sh $(wildcard node/service/ui/*.html node/service/ui/*.css node/service/ui/*.js node/service/ui/*.svg)
-	@mkdir -p $(@D)
-	$(SAY) PACK $@
-	$(Q)node/service/ui/pack.sh $(filter-out %.sh,$^) >$@
-$(foreach f,rel san tsan bug fuzz,$(BUILD)/$(f)/node/service/admin/page.o): $(UI)
+# The list of features, which changes only with its content. Tests also link nodes with others: gen/features/none.c, all.c, without-NAME.c.
+features_of = $(if $(filter chosen,$(1)),$(FEATURES),$(if $(filter none,$(1)),,$(foreach f,$(ALL_FEATURES),$(if $(filter $(1:without-%=%),$(f) $(NEEDS_$(f))),,$(f)))))
+$(patsubst %,$(BUILD)/gen/features/%.c,chosen none all $(ALL_FEATURES:%=without-%)): $(BUILD)/gen/features/%.c: FORCE
+	@mkdir -p $(@D); node/features/list.sh '$(ALL_FEATURES)' '$(call features_of,$*)' >$@.$$$$ && { cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@; }
 
 # One archive a module and flavour: $(BUILD)/rel/libraft.a, $(BUILD)/san/libraft.a ... It depends on its folders, so that it loses the objects of deleted files.
 sources = $(filter-out node/server/main.c,$(wildcard $(FOLDER_$(1))/*.c $(PARTS_$(1):%=$(FOLDER_$(1))/%/*.c)))
@@ -232,7 +238,7 @@ $(BUILD)/$(1)/%.o: %.c $(GEN_H) $(FIELDS) | $(DEPS_STAMP) $(PACKAGES_$(1))
 $(BUILD)/$(1)/gen/%.o: $(BUILD)/gen/%.c $(GEN_H) | $(DEPS_STAMP) $(PACKAGES_$(1))
 	@mkdir -p $$(@D)
 	$$(SAY) CC $$<
-	$$(Q)$(or $(CC_$(1)),$$(CC)) $$(CPPFLAGS) -I$(BUILD)/gen/proto $$(CFLAGS_$(1)) -c $$< -o $$@
+	$$(Q)$(or $(CC_$(1)),$$(CC)) $$(CPPFLAGS) -I$(BUILD)/gen/proto $$(CFLAGS_$(1)) -MMD -MP -c $$< -o $$@
 $(foreach m,$(filter-out proto,$(MODULES)) $(CLIENT_MODULES),
 $(BUILD)/$(1)/lib$(m).a: $(patsubst %.c,$(BUILD)/$(1)/%.o,$(call sources,$(m))) $(FOLDER_$(m))/. $(PARTS_$(m):%=$(FOLDER_$(m))/%/.)
 	@mkdir -p $$(@D) && rm -f $$@ && $$(AR) rcs $$@ $$(filter %.o,$$^)
@@ -240,7 +246,7 @@ $(BUILD)/$(1)/lib$(m).a: $(patsubst %.c,$(BUILD)/$(1)/%.o,$(call sources,$(m))) 
 $(BUILD)/$(1)/libproto.a: $(patsubst $(BUILD)/gen/%.c,$(BUILD)/$(1)/gen/%.o,$(GEN_C)) $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard $(FOLDER_proto)/*.c))
 	@mkdir -p $$(@D) && rm -f $$@ && $$(AR) rcs $$@ $$^
 endef
-$(foreach f,rel pic san tsan bug fuzz,$(eval $(call flavour,$(f))))
+$(foreach f,$(FLAVOURS),$(eval $(call flavour,$(f))))
 # For http1/. Empty where the system has a shared library.
 LLHTTP := $(if $(findstring -lllhttp,$(SYSTEM_LDLIBS)),,$(BUILD)/deps/lib/libllhttp.a)
 
@@ -251,6 +257,8 @@ $(SAY) LINK $@
 $(Q)$(or $(CC_$(1)),$(CC)) $(CFLAGS_$(1)) $(LDFLAGS_$(1)) $(MAP) $(WRAPPED:%=-Wl,--wrap=%) $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(2) -o $@ $(SIFT)
 endef
 archives = $(foreach m,$(sort $(call closure,$(2)) base),$(BUILD)/$(1)/lib$(m).a)
+# $(call node_parts,FLAVOUR,LIST): all of a node but main(). The linker takes only the flags from the archives of features that the list leaves out.
+node_parts = $(BUILD)/$(1)/gen/features/$(2).o $(call archives,$(1),server $(ALL_FEATURES)) $(LLHTTP)
 
 SONAME := libcofre.so.0
 MAP :=
@@ -260,7 +268,7 @@ $(BUILD)/cofre.debug $(BUILD)/cofrectl.debug: private MAP = -Wl,-Map=$(@:.debug=
 $(BUILD)/linked: FORCE | $(DEPS_STAMP)
 	@deploy/deps.sh linked >$@.$$$$; cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@
 FORCE:
-$(BUILD)/cofre.debug: $(BUILD)/rel/node/server/main.o $(call archives,rel,server) $(LLHTTP) $(BUILD)/linked
+$(BUILD)/cofre.debug: $(BUILD)/rel/node/server/main.o $(call node_parts,rel,chosen) $(BUILD)/linked
 	$(call link,rel,$(NODE_LIBS))
 	@$(if $(SYSTEM),,BUILD=$(BUILD) deploy/deps.sh outdated || true)
 $(BUILD)/cofrectl.debug: $(call archives,rel,cli) $(LLHTTP) $(BUILD)/linked

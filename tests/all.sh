@@ -54,7 +54,11 @@ suite_unit() {
     fi
 }
 suite_parsers() { make -s parsers; }
-suite_sim() { make -s sim RUNS="$SIM_RUNS" SEED="$SIM_SEED"; }
+suite_sim() {
+    # In both, a store arrives for a repair in the same pass as its last entry.
+    "$BUILD/sim.rel" --seed 1798591732705 && "$BUILD/sim.rel" --seed 1798591752865 &&
+        make -s sim RUNS="$SIM_RUNS" SEED="$SIM_SEED"
+}
 suite_life() {
     if [[ $kind == test ]]; then
         # 3708115: a member's connections keep changing while a link is down.

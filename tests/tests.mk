@@ -13,9 +13,9 @@ conformance diff tls tsan: | packages-test
 weather: | packages-weather
 bench soak instructions: | packages-bench
 
-$(BUILD)/cofre.san: $(BUILD)/san/node/server/main.o $(call archives,san,server) $(LLHTTP)
+$(BUILD)/cofre.san: $(BUILD)/san/node/server/main.o $(call node_parts,san,all)
 	$(call link,san,$(NODE_LIBS))
-$(BUILD)/cofre.tsan: $(BUILD)/tsan/node/server/main.o $(call archives,tsan,server) $(LLHTTP)
+$(BUILD)/cofre.tsan: $(BUILD)/tsan/node/server/main.o $(call node_parts,tsan,all)
 	$(call link,tsan,$(NODE_LIBS))
 $(BUILD)/threads.tsan: $(BUILD)/tsan/tests/library/threads.o $(call archives,tsan,client)
 	$(call link,tsan,$(CLIENT_LIBS))
@@ -23,8 +23,12 @@ $(BUILD)/threads.tsan: $(BUILD)/tsan/tests/library/threads.o $(call archives,tsa
 # Unit tests: tests/unit/<module>/test_<file>.c, cmocka, under ASan and UBSan. make unit-raft runs one module's.
 UNIT_MODULES := $(notdir $(patsubst %/,%,$(dir $(wildcard tests/unit/*/test_*.c))))
 UNIT_MODULES := $(sort $(UNIT_MODULES))
+# The modules that tests link in addition to those that their module uses.
+$(foreach m,$(ALL_FEATURES),$(eval UNIT_USES_$(m) := server))
+UNIT_USES_takeover += restore
+UNIT_USES_config := server $(ALL_FEATURES)
 define unit_rules
-$(BUILD)/san/tests/unit/$(1)/%: $(BUILD)/san/tests/unit/$(1)/%.o $(call archives,san,$(1)) | $(LLHTTP)
+$(BUILD)/san/tests/unit/$(1)/%: $(BUILD)/san/tests/unit/$(1)/%.o $(call archives,san,$(1) $(UNIT_USES_$(1))) | $(LLHTTP)
 	$$(call link,san,-lcmocka $(LLHTTP) $(LIBS_$(1)) $$(NODE_LIBS))
 UNIT_BIN_$(1) := $(patsubst %.c,$(BUILD)/san/%,$(wildcard tests/unit/$(1)/test_*.c))
 .PHONY: unit-$(1)
@@ -32,6 +36,8 @@ unit-$(1): $$(UNIT_BIN_$(1))
 	@BUILD=$(abspath $(BUILD)) tests/unit.sh $$^
 endef
 $(foreach m,$(UNIT_MODULES),$(eval $(call unit_rules,$(m))))
+$(foreach n,$(FORMER_NAMES),$(eval unit-$(subst =,: unit-,$(n))))
+$(UNIT_BIN_config): $(BUILD)/san/gen/features/all.o
 # Libraries of test code that all tests of a module use.
 $(BUILD)/san/tests/unit/raft/libcluster.a: $(BUILD)/san/tests/unit/raft/cluster.o
 	@rm -f $@ && $(AR) rcs $@ $^
@@ -39,10 +45,11 @@ $(UNIT_BIN_raft): $(BUILD)/san/tests/unit/raft/libcluster.a
 $(BUILD)/san/tests/unit/raft/test_scenario.o: CPPFLAGS += -DSCENARIO_DIR='"$(CURDIR)/tests/unit/raft/scenarios"'
 $(BUILD)/san/tests/unit/backup/test_model: private WRAPPED := time
 $(BUILD)/san/tests/unit/kvdb/test_ahead: private WRAPPED := machine_page_bytes madvise
-$(BUILD)/san/tests/unit/server/test_hooks: private WRAPPED := hooks_new replica_read replica_status httpclient_send
+$(BUILD)/san/tests/unit/webhooks/test_read_index: private WRAPPED := config_text hooks_new replica_read replica_status httpclient_send
 $(BUILD)/san/tests/unit/server/test_move: private WRAPPED := replica_propose replica_has_leader node_get
 $(BUILD)/san/tests/unit/server/test_look_ahead: private WRAPPED := getrusage
 $(BUILD)/san/tests/unit/server/test_store_room: private WRAPPED := replica_status loop_now_ms
+$(BUILD)/san/tests/unit/sharing/test_calls: private WRAPPED := loop_now_ms
 $(BUILD)/san/tests/unit/kvdb/test_defrag: private WRAPPED := kvdb_find_map
 $(BUILD)/san/tests/unit/mvcc/test_longkey: private WRAPPED := qsort
 $(BUILD)/san/tests/unit/peer/test_snapshot: private WRAPPED := statvfs
@@ -57,7 +64,7 @@ RUNS ?= 2000
 SEED ?= 1
 JOBS ?= $(shell nproc)
 FLIPS ?= 1000
-SIM_SERVER := history/epochs replica_callbacks membership/conf store/store store/flush_rule membership/committed leadership/health witness/witness witness/witness_row witness/witness_upkeep start/boot_log start/boot_replica snapshots/snapshot_in snapshots/snapshot_out repair/repair_source
+SIM_SERVER := history/epochs replica_callbacks membership/conf store/store store/flush_rule membership/committed leadership/health membership/witness accessors start/boot_log start/boot_replica snapshots/snapshot_in snapshots/snapshot_out repair/repair_source
 SIM_MODULES := formation proto net http1 raft health replica wal snapshot kvdb mvcc lease auth watch apply peer witness
 define simulator
 $(BUILD)/sim.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/sim/*.c)) $(SIM_SERVER:%=$(BUILD)/$(1)/node/server/%.o) $(call archives,$(1),$(SIM_MODULES)) | $(LLHTTP)
@@ -65,7 +72,7 @@ $(BUILD)/sim.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/sim/*.c)) $
 endef
 $(foreach f,rel san bug,$(eval $(call simulator,$(f))))
 # A file without an injectable bug has the same object in the flavours bug and rel, so it is compiled once.
-WITHOUT_BUGS := $(shell grep -rLE --include='*.c' 'HAS_BUG|COFRE_BUGS' node tests/sim tests/life) $(GEN_C:$(BUILD)/%=%)
+WITHOUT_BUGS := $(shell grep -rLE --include='*.c' 'HAS_BUG|COFRE_BUGS' node client/restore tests/sim tests/life) $(GEN_C:$(BUILD)/%=%)
 $(WITHOUT_BUGS:%.c=$(BUILD)/bug/%.o): $(BUILD)/bug/%.o: $(BUILD)/rel/%.o
 	@mkdir -p $(@D) && cp $< $@
 sim: $(BUILD)/sim.rel $(BUILD)/sim.san
@@ -75,7 +82,7 @@ sim-bugs: $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/witness_runs
 # The simulator of a cluster's whole life, which runs all of server/: make life RUNS=n SEED=first. REPLACES(name) in its files replaces a function.
 define life_simulator
 $(BUILD)/life.$(1): private WRAPPED := $(shell sed -n 's/^REPLACES(\(.*\));$$/\1/p' /dev/null $(wildcard tests/life/*.c))
-$(BUILD)/life.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/life/*.c)) $(call archives,$(1),server) | $(LLHTTP)
+$(BUILD)/life.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/life/*.c)) $(call node_parts,$(1),all) $(BUILD)/$(1)/librestore.a
 	$$(call link,$(1),$(LLHTTP) $$(NODE_LIBS))
 endef
 $(foreach f,rel san bug,$(eval $(call life_simulator,$(f))))
@@ -90,13 +97,13 @@ sim-witness: $(BUILD)/witness_runs
 
 # Fuzzing: tests/fuzz/NAME.c is a target. FUZZ_NAME lists the modules that it links, WITH_NAME files of tests/fuzz/lib, WRAP_NAME functions that it replaces. make fuzz TIME=seconds for each; TARGETS='wal json' runs two.
 FUZZ_age := backup
-FUZZ_audit := audit
+FUZZ_audit := audit api
 FUZZ_changes := backup
 FUZZ_cofrectl := cli
 WRAP_cofrectl := cli_exit pflag_init pflag_release
 FUZZ_config := config
 FUZZ_dns := srv
-FUZZ_etcd_log := restore
+FUZZ_etcd_log := takeover
 FUZZ_grpc_client := grpc
 WITH_grpc_client := wire frames
 FUZZ_grpc_frame := grpc
@@ -105,18 +112,18 @@ WITH_grpc_server := wire frames
 FUZZ_snapshot := snapshot
 WITH_snapshot := small_snapshot
 FUZZ_json := pbjson
-FUZZ_key := gateway
+FUZZ_key := gateway api admin
 FUZZ_host_report := formation
 FUZZ_lifecycle := lifecycle
 FUZZ_lineage := lineage
 FUZZ_members := replica
-FUZZ_name_space := proxy
+FUZZ_name_space := proxy api admin
 FUZZ_peer_frame := peer
 FUZZ_http1 := http1
 FUZZ_httpclient := httpclient
 FUZZ_pairs := cli
 FUZZ_pem := pki
-FUZZ_registry := proxy
+FUZZ_registry := proxy api admin
 FUZZ_request := api pbjson
 FUZZ_s3 := backup
 FUZZ_s3_credentials := s3
@@ -124,7 +131,7 @@ FUZZ_store := mvcc auth lease
 WITH_store := small_snapshot
 FUZZ_token := auth
 FUZZ_wal := wal
-FUZZ_websocket := admin
+FUZZ_websocket := gateway
 TARGETS ?= $(patsubst tests/fuzz/%.c,%,$(wildcard tests/fuzz/*.c))
 TIME ?=
 # $(call fuzz_rules,TARGET,FLAVOUR,PROGRAM,ITS OTHER FILE)
@@ -197,11 +204,11 @@ tsan: all $(BUILD)/cofre.tsan $(BUILD)/races $(patsubst %,$(BUILD)/conformance/%
 # SEED.
 $(BUILD)/crash/cofre: private WRAPPED := open openat __openat_2 write pwrite pwritev fsync fdatasync ftruncate fallocate \
   rename renameat unlink unlinkat mkdir wal_open wal_create
-$(BUILD)/crash/cofre: $(BUILD)/rel/node/server/main.o $(patsubst %,$(BUILD)/rel/tests/crash/%.o,faults kinds) $(call archives,rel,server) $(LLHTTP)
+$(BUILD)/crash/cofre: $(BUILD)/rel/node/server/main.o $(patsubst %,$(BUILD)/rel/tests/crash/%.o,faults kinds) $(call node_parts,rel,all)
 	$(call link,rel,$(NODE_LIBS))
 $(BUILD)/crash/steps $(BUILD)/crash/cuts: $(BUILD)/crash/%: $(patsubst %,$(BUILD)/rel/tests/crash/%.o,run history kinds) $(BUILD)/rel/tests/crash/%.o $(call archives,rel,client)
 	$(call link,rel,$(CLIENT_LIBS))
-$(BUILD)/crash/flips: $(BUILD)/rel/tests/crash/flips.o $(call archives,rel,server) $(LLHTTP)
+$(BUILD)/crash/flips: $(BUILD)/rel/tests/crash/flips.o $(call node_parts,rel,all)
 	$(call link,rel,$(NODE_LIBS))
 $(BUILD)/rel/tests/crash/disk.o: | packages-crash
 $(BUILD)/crash/disk: $(BUILD)/rel/tests/crash/disk.o
@@ -218,7 +225,7 @@ flips: $(BUILD)/crash/flips
 # Runs clusters of cofre and etcd members with random failures and checks the history that their clients recorded. make weather MINUTES=n SEED=first
 MINUTES ?= 3
 $(BUILD)/weather/cofre: private WRAPPED := clock_gettime
-$(BUILD)/weather/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/weather/clock.o $(call archives,rel,server) $(LLHTTP)
+$(BUILD)/weather/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/weather/clock.o $(call node_parts,rel,all)
 	$(call link,rel,$(NODE_LIBS))
 $(BUILD)/weather/clients: $(patsubst %,$(BUILD)/rel/tests/weather/%.o,clients sessions urls target check spoil) $(call archives,rel,client httpclient) $(LLHTTP)
 	$(call link,rel,$(CLIENT_LIBS))
@@ -251,7 +258,7 @@ bench: all $(FAULT_PROGRAMS) $(addprefix $(BUILD)/bench/,client floor body load 
 	@BUILD=$(abspath $(BUILD)) tests/bench/bench.sh $(BENCH)
 # Counts the instructions of a put, a get and a watch event, and compares them with the recorded ones.
 $(BUILD)/instructions/cofre: private WRAPPED := clock_gettime getrusage
-$(BUILD)/instructions/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/instructions/steady.o $(call archives,rel,server) $(LLHTTP)
+$(BUILD)/instructions/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/instructions/steady.o $(call node_parts,rel,all)
 	$(call link,rel,$(NODE_LIBS))
 instructions: all $(BUILD)/instructions/cofre $(addprefix $(BUILD)/bench/,load calls fanout)
 	@BUILD=$(abspath $(BUILD)) tests/instructions/count.sh

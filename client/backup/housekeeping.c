@@ -85,7 +85,7 @@ void housekeeping_ask_audit(struct housekeeping *h,
                             const struct housekeeping_audit *audit)
 {
     pthread_mutex_lock(&h->lock);
-    if (h->audit_state == AUDIT_NONE) {
+    if (h->audit_state == API_PROOF_NONE) {
         h->audit = *audit;
         h->audit_state = AUDIT_ASKED;
     }
@@ -99,7 +99,7 @@ bool housekeeping_take_audit(struct housekeeping *h,
     bool is_done = h->audit_state == AUDIT_DONE;
     if (is_done) {
         *ret = h->audit;
-        h->audit_state = AUDIT_NONE;
+        h->audit_state = API_PROOF_NONE;
     }
     pthread_mutex_unlock(&h->lock);
     return is_done;

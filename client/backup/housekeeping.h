@@ -47,7 +47,7 @@ struct housekeeping {
     size_t join_count;
     struct change_file_list replaced;
     bool is_refused;
-    enum { AUDIT_NONE, AUDIT_ASKED, AUDIT_DONE } audit_state;
+    enum { API_PROOF_NONE, AUDIT_ASKED, AUDIT_DONE } audit_state;
     struct housekeeping_audit audit;
 };
 

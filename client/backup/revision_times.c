@@ -5,6 +5,7 @@
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
 #include "proto/times.pb-c.h"
+#include "timeline/rpcs.h"
 
 static void take_times(const Pbt__TimesResponse *m, struct revision_times *ret)
 {

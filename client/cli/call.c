@@ -3,6 +3,8 @@
 #include <stdarg.h>
 
 #include "cli.h"
+#include "findings/rpcs.h"
+#include "load/rpcs.h"
 #include "proto/election.pb-c.h"
 #include "proto/findings.pb-c.h"
 #include "proto/keys.pb-c.h"
@@ -11,6 +13,8 @@
 #include "proto/lock.pb-c.h"
 #include "proto/node.pb-c.h"
 #include "proto/times.pb-c.h"
+#include "search/rpcs.h"
+#include "timeline/rpcs.h"
 
 /* The columns of proto/rpcs.h. An RPC without a path has no message types
  * there. */
@@ -24,7 +28,8 @@
 static const struct {
     const ProtobufCMessageDescriptor *request, *response;
     const char *path;
-} rpcs[] = {RPCS(RPC) RPCS_OF_MEMBERS(RPC)};
+} rpcs[] = {RPCS(RPC) RPCS_OF_MEMBERS(RPC) FINDINGS_RPCS(RPC) LOAD_RPCS(RPC)
+                SEARCH_RPCS(RPC) TIMELINE_RPCS(RPC)};
 
 int cli_try_call(struct cofre *c, const ProtobufCMessage *request,
                  struct cofre_reply **ret_reply)

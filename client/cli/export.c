@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "at.h"
-#include "hooks/hooks.h"
 #include "pairs.h"
 #include "scan.h"
+#include "webhooks/webhooks.h"
 
 enum { OUTPUT_BYTES = 64 << 10 }; /* written at once */
 

@@ -7,9 +7,10 @@
 #include "base/err.h"
 #include "base/text.h"
 #include "cli.h"
-#include "hooks/hooks.h"
 #include "httpclient/httpclient.h"
 #include "proto/times.pb-c.h"
+#include "timeline/rpcs.h"
+#include "webhooks/webhooks.h"
 
 enum { VALUE_BYTES_MAX = 64 << 10, SECRET_BYTES = 32 };
 

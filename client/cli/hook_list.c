@@ -12,7 +12,7 @@
 
 #include "base/text.h"
 #include "cli.h"
-#include "hooks/hooks.h"
+#include "webhooks/webhooks.h"
 
 enum { PROGRESS_MS = 50, COUNT_MAX = 10000 };
 

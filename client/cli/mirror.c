@@ -15,10 +15,10 @@
 #include "cli.h"
 #include "copy_leases.h"
 #include "destination.h"
-#include "hooks/hooks.h"
 #include "progress.h"
 #include "proto/proto.h"
 #include "scan.h"
+#include "webhooks/webhooks.h"
 
 enum {
     BATCH_FULL_BYTES = 512 << 10,

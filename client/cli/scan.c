@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "hooks/hooks.h"
+#include "webhooks/webhooks.h"
 
 enum {
     PAGE_BYTES = 4 << 20,

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "proto/times.pb-c.h"
+#include "timeline/rpcs.h"
 
 enum {
     ANSWER_MS = 1000,

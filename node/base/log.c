@@ -19,8 +19,8 @@ _Atomic enum log_level log_level_least = LOG_LEVEL_INFO;
 _Atomic enum log_level log_level_general = LOG_LEVEL_INFO;
 /* The names of all components, separated by blanks. */
 static const char log_components[] = COFRE_COMPONENTS;
-/* The components that are named point into log_components; NULL ends the list.
- */
+/* The components that are named come from log_find_component(); NULL ends the
+ * list. */
 static const char *_Atomic log_named[LOG_COMPONENTS_MAX + 1];
 static enum log_style chosen_style;
 static struct log_output log_outputs[LOG_OUTPUTS_MAX] = {{.fd = STDERR_FILENO}};
@@ -80,7 +80,18 @@ enum log_level log_level_of_line(struct slice line)
     return LOG_LEVEL_INFO;
 }
 
-/* Returns the name in log_components; NULL: there is no such component. */
+/* The new name of a component, up to a blank; NULL: it was not renamed. */
+static const char *log_present_name(const char *name)
+{
+    static const char renamed[] = " " COFRE_FORMER_COMPONENTS;
+    char *old = mem_printf(" %s=", name);
+    const char *found = strstr(renamed, old);
+    free(old);
+    return found ? strchr(found, '=') + 1 : NULL;
+}
+
+/* Returns the name in static memory, up to a blank; NULL: there is no such
+ * component. */
 static const char *log_find_component(const char *name)
 {
     size_t size = strlen(name);
@@ -91,7 +102,7 @@ static const char *log_find_component(const char *name)
             return p;
         }
     }
-    return NULL;
+    return log_present_name(name);
 }
 
 /* `list` is changed. `ret_named` must be all NULL. */

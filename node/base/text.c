@@ -416,3 +416,11 @@ void text_bytes(struct buf *out, uint64_t size)
     value = (double)(uint64_t)(value * 10 + 0.5) / 10;
     buf_printf(out, value < 10 ? "%.1f %s" : "%.0f %s", value, units[unit]);
 }
+
+bool text_replace(char **kept, char *text)
+{
+    bool is_new = *kept == NULL || strcmp(*kept, text) != 0;
+    free(*kept);
+    *kept = text;
+    return is_new;
+}

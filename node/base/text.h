@@ -86,4 +86,7 @@ char *text_url_without_user(const char *url);
 void text_base64(struct buf *b, struct slice s);
 int text_parse_base64(struct slice text, struct buf *out);
 
+/* Frees *kept, and stores `text`, which it takes over. True: they differ. */
+bool text_replace(char **kept, char *text);
+
 #endif

@@ -6,10 +6,7 @@
 #include "base/machine.h"
 #include "internal.h"
 #include "proto/proto.h"
-#include "server/history/history.h"
-#include "server/notes/times.h"
-#include "server/peers/forward.h"
-#include "server/survey/survey.h"
+#include "server/repair/repair.h"
 
 static bool admin_callbacks_has_leader(void *ctx)
 {
@@ -90,35 +87,40 @@ static void admin_callbacks_probe(void *ctx, bool linearizable,
     replica_read(n->replica, &p->base);
 }
 
-static bool admin_callbacks_requests_json(void *ctx, const char *token,
-                                          struct buf *out)
+static void admin_callbacks_metrics(void *ctx, struct buf *out)
 {
     struct node *n = ctx;
-    return api_requests_json(n->api, token, out);
+    node_metrics(n, out);
+    node_metrics_repair(n, out);
+    node_metrics_certificates(n, out);
+    NODE_EACH_FEATURE(f, n, metrics) {
+        f->is->metrics(f->state, out);
+    }
 }
 
-static struct slice admin_callbacks_user_of(void *ctx, const char *token)
+static void admin_callbacks_explain(void *ctx, struct buf *out)
 {
-    struct node *n = ctx;
-    return api_user_of_token(n->api, token);
+    const struct node *n = ctx;
+    NODE_EACH_FEATURE(f, n, explain_readiness) {
+        f->is->explain_readiness(f->state, out);
+    }
+}
+
+static bool admin_callbacks_serve(void *ctx, struct admin_request *rq,
+                                  const char *method, const char *path)
+{
+    const struct node *n = ctx;
+    NODE_EACH_FEATURE(f, n, serve_http) {
+        if (f->is->serve_http(f->state, rq, method, path)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 int node_admin_start(struct node *n)
 {
     const struct config *c = n->config;
-    struct gateway_config gc = {
-        .loop = n->loop,
-        .server = n->grpc,
-        .message_bytes_max = (uint32_t)config_message_bytes_max(c),
-        .times = &node_gateway_times,
-        .mark = node_revision_mark,
-        .has_revision = node_has_revision,
-        .user_of = admin_callbacks_user_of,
-        .ctx = n,
-    };
-    if (c->enable_grpc_gateway && !n->repair.lacks_store) {
-        n->gateway = gateway_new(&gc);
-    }
     struct admin_config ac = {
         .loop = n->loop,
         .callbacks =
@@ -126,32 +128,24 @@ int node_admin_start(struct node *n)
                 .has_leader = admin_callbacks_has_leader,
                 .is_repairing = admin_callbacks_lacks_store,
                 .is_learner = admin_callbacks_is_learner,
-                .findings = node_findings_lines,
+                .explain_readiness = admin_callbacks_explain,
                 .alarm_no_space = admin_callbacks_has_nospace_alarm,
                 .alarm_corrupt = admin_callbacks_has_corrupt_alarm,
                 .read = admin_callbacks_probe,
                 .version_json = node_version_json,
-                .metrics = node_metrics,
+                .metrics = admin_callbacks_metrics,
                 .vars_json = node_vars_json,
-                .requests_json = n->api ? admin_callbacks_requests_json : NULL,
-                .member_status = node_member_status,
-                .recent_json = node_recent_json,
+                .serve = admin_callbacks_serve,
                 .ctx = n,
             },
-        .gateway = n->gateway,
         .unread = &n->unread,
         .memory_bytes = machine_memory_bytes(),
         .cors = c->cors,
         .host_whitelist = c->host_whitelist,
         .has_metrics_port = c->listen_metrics_urls.count > 0,
-        .page = strcmp(c->ui, "off") == 0     ? ADMIN_PAGE_OFF
-                : strcmp(c->ui, "write") == 0 ? ADMIN_PAGE_WRITES
-                                              : ADMIN_PAGE_READS,
     };
+    NODE_EACH_FEATURE(f, n, http_api) {
+        ac.api = f->is->http_api(f->state);
+    }
     return admin_new(&ac, &n->admin);
-}
-
-void node_admin_tick(struct node *n)
-{
-    admin_tick(n->admin, loop_now_ms(n->loop));
 }

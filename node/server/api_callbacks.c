@@ -7,10 +7,7 @@
 #include "base/machine.h"
 #include "base/mem.h"
 #include "internal.h"
-#include "server/history/history.h"
 #include "server/membership/membership.h"
-#include "server/notes/callers.h"
-#include "server/notes/times.h"
 #include "server/peers/forward.h"
 #include "server/survey/survey.h"
 
@@ -36,18 +33,18 @@ static double api_callbacks_busy_part(void *ctx)
     return n->grpc ? grpc_server_busy_part(n->grpc) : 0;
 }
 
-static void api_callbacks_identify_history(void *ctx, Pbt__TimesResponse *r,
-                                           struct arena *arena)
+static uint64_t api_callbacks_connected_ms(void *ctx, uint64_t id)
 {
-    const struct history *h = &node_lineage(ctx)->history;
-    struct bytes *lineage = lineage_encode(node_lineage(ctx));
-    r->lineage.len = lineage->size;
-    r->lineage.data =
-        memcpy(arena_alloc(arena, lineage->size), lineage->data, lineage->size);
-    bytes_unref(lineage);
-    r->history_id = h->id;
-    r->parent_history_id = h->parent;
-    r->parting_revision = h->parting_revision;
+    return node_connected_ms(ctx, id);
+}
+
+static char *api_callbacks_status_error(void *ctx, struct arena *arena)
+{
+    const struct node *n = ctx;
+    NODE_EACH_FEATURE(f, n, status_error) {
+        return f->is->status_error(f->state, arena);
+    }
+    return NULL;
 }
 
 /* An id consists of the member id, the start's time in ms and a counter, so ids
@@ -71,7 +68,7 @@ static void api_callbacks_warn_slow(struct node *n,
                                     const struct grpc_call *call,
                                     uint64_t took_ns)
 {
-    struct load_slow s;
+    struct api_slow s;
     api_explain_slow(n->api, call, took_ns, &s);
     log_warn("request stats", LOG_DURATION("time spent", took_ns),
              LOG_STR("response type", grpc_call_method(call)->path),
@@ -84,7 +81,7 @@ static void api_callbacks_warn_slow(struct node *n,
              LOG_DURATION("client-reading", s.client_ms * 1000000));
 }
 
-static void on_rpc_handled(void *ctx, const struct grpc_call *call,
+static void on_rpc_handled(void *ctx, struct grpc_call *call,
                            enum grpc_code code, uint64_t took_ns)
 {
     struct node *n = ctx;
@@ -166,9 +163,6 @@ int node_services_start(struct node *n)
         .seed = loop_now_ns(n->loop),
     };
     n->store.watch = watch_new(&wc);
-    if (n->config->note_load) {
-        n->load = load_new(loop_now_ms(n->loop), n->id);
-    }
     struct api_config ac = {
         .loop = n->loop,
         .replica = n->replica,
@@ -193,31 +187,26 @@ int node_services_start(struct node *n)
         .lease_checkpoints = n->config->gates & GATE_LEASE_CHECKPOINT,
         .compact_period_ms = n->config->compact_period_ms,
         .compact_revisions = n->config->compact_revisions,
-        .callers = node_callers_list(n),
-        .audit = n->audit,
-        .load = n->load,
         .unread = &n->unread,
         .callbacks = {.forward_keepalive = node_forward_keepalive,
                       .forward_timetolive = node_forward_timetolive,
                       .forward_promote = node_forward_promote,
-                      .connected_ms = node_connected_ms,
-                      .refresh_reports = node_survey_refresh,
-                      .findings = node_survey_list,
+                      .connected_ms = api_callbacks_connected_ms,
+                      .status_error = api_callbacks_status_error,
                       .check_users = node_survey_check_users,
                       .check_limits = node_survey_check_limits,
                       .busy_part = api_callbacks_busy_part,
                       .backed_up = node_report_backup,
-                      .describe_slowness = node_health_describe,
                       .next_request_id = api_callbacks_next_request_id,
                       .cluster_version = api_callbacks_cluster_version,
                       .downgrade = node_downgrade,
-                      .times = node_times,
-                      .identify_history = api_callbacks_identify_history,
                       .log_times = node_log_times,
-                      .query_history = node_query_history,
                       .ctx = n},
     };
     n->api = api_new(&ac);
+    NODE_EACH_FEATURE(f, n, rpcs) {
+        api_add_rpcs(n->api, f->is->rpcs, f->state);
+    }
     node_check_joined(n);
     n->metrics.methods = api_methods(n->api, &n->metrics.method_count);
     n->metrics.method_counts =
@@ -248,11 +237,4 @@ int node_services_start(struct node *n)
     admin_http2_init(&n->pages, n->loop, &n->admin);
     n->grpc = grpc_server_new(n->loop, &gc);
     return api_callbacks_start_io_threads(n);
-}
-
-void node_services_tick(struct node *n)
-{
-    if (!n->repair.lacks_store) {
-        api_tick(n->api, loop_now_ms(n->loop));
-    }
 }

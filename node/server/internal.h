@@ -7,9 +7,9 @@
 #include "api/api.h"
 #include "base/unread.h"
 #include "config/config.h"
+#include "features/feature.h"
 #include "grpc/grpc.h"
 #include "lifecycle/lifecycle.h"
-#include "load/load.h"
 #include "net/net.h"
 #include "peer/peer.h"
 #include "replica/replica.h"
@@ -32,7 +32,7 @@ enum {
     NODE_LOG_BYTES_WAITED_MAX = 256 << 20,
     NODE_UNSTABLE_BYTES_MAX = 32 << 20,     /* for applied, unsynced entries */
     NODE_UNCOMMITTED_BYTES_MAX = 128 << 20, /* for uncommitted proposals */
-    NODE_TRIM_INTERVAL_MS = 2000, /* between checks for memory to free */
+    NODE_UPKEEP_INTERVAL_MS = 2000,
 };
 
 /* Paths of the member's files and folders. */
@@ -46,14 +46,22 @@ struct node_paths {
                     missing */
     char *incoming;    /* <member>/store.new.mdb: a snapshot being installed */
     char *snap;        /* <member>/snap: snapshots being received */
-    char *times;       /* <member>/times: the time of each revision */
-    char *callers;     /* <member>/callers: the client of each change */
-    char *witness;     /* <member>/witness: see witness_seen.c */
     char *epochs;      /* <member>/epochs: a copy of the store's lineage */
     char *member_list; /* <member>/members: peers that can send a store */
     char *state;       /* <member>/state: see state.h */
     char *early_state; /* <data-dir>/state: the same before <member> exists */
 };
+
+struct node_feature {
+    const struct feature *is;
+    void *state;
+};
+
+/* Visits the features that have this member of struct feature. */
+#define NODE_EACH_FEATURE(f, n, member)                              \
+    for (uint32_t f##_at = 0; f##_at < (n)->feature_count; f##_at++) \
+        for (const struct node_feature *f = &(n)->features[f##_at];  \
+             f && f->is->member; f = NULL)
 
 /* A running member. The loop thread owns it. */
 struct node {
@@ -93,11 +101,9 @@ struct node {
 
     /* The services for clients, see api_callbacks.c and admin_callbacks.c. */
     struct api *api;
-    struct load *load; /* NULL: --note-load=false */
     struct grpc_server *grpc;
     struct unread unread; /* limits the responses that clients have not read */
     struct admin_http2 pages;
-    struct gateway *gateway; /* NULL: --enable-grpc-gateway=false */
     struct admin *admin;
     uint64_t request_ids; /* counter in the lower 48 bits of an id */
     uint64_t request_prefix;
@@ -116,15 +122,12 @@ struct node {
     int exit_status;
     int signal;
 
-    /* The features. Each defines its state in its own folder, and keeps it
-     * private unless other folders read it. */
-    struct node_aside *aside;     /* NULL: before the start */
-    struct audit *audit;          /* NULL: --audit-log is not set */
-    struct node_callers *callers; /* NULL: --note-callers=false */
+    /* The parts of the core. Each defines its state in its own folder, and
+     * keeps it private unless other folders read it. */
+    struct node_aside *aside; /* NULL: before the start */
     struct node_certificates certificates;
     struct node_health health;
     struct node_history *history; /* NULL: before its first use */
-    struct node_hooks *hooks;     /* NULL: --webhook-targets=none */
     struct node_host host;
     struct node_listeners listeners;
     struct node_look_ahead look_ahead;
@@ -136,23 +139,19 @@ struct node {
     struct node_snapshots snapshots;
     struct node_space *space; /* NULL: --free-space-check-time is 0 */
     struct node_survey *survey;
-    struct node_times *times;
     struct node_trim *trim; /* NULL: before its first use */
     struct node_cluster_version *version;
-    struct node_witness *witness;
+    struct replica_proposal witness_removal;
+    bool is_removing_witness;
+
+    struct node_feature *features; /* those of this build, in their order */
+    uint32_t feature_count;
 };
 
-/* features.c: call one column of the table of features. */
-int node_features_open(struct node *n); /* ends at the first error */
-void node_features_start(struct node *n);
-void node_features_tick(struct node *n);
-void node_features_metrics(struct node *n, struct buf *out);
-void node_features_stop(struct node *n);
-
-/* run.c: the cells of the loop and of the replica in that table. */
-void node_timers_start(struct node *n);
-void node_replica_tick(struct node *n);
-void node_replica_stop(struct node *n);
+/* features.c: these call the features in their order, up to the first error. */
+int node_features_open(struct node *n);
+int node_features_start(struct node *n);
+void node_features_close(struct node *n); /* in the reverse order */
 
 /* ---- <module>_callbacks.c: the functions through which a module reaches the
  * rest of the member ---- */
@@ -163,28 +162,18 @@ void node_replica_callbacks(struct node *n,
  * Raft's log up to the first entry that a follower still needs. */
 void node_offer_snapshot(struct node *n);
 /* peer_callbacks.c */
-int node_peers_start(struct node *n);
+void node_peers_start(struct node *n);
 /* api_callbacks.c */
 int node_services_start(struct node *n);
-void node_services_tick(struct node *n);
 uint64_t node_next_request_id(struct node *n);
 /* admin_callbacks.c */
 int node_admin_start(struct node *n);
-void node_admin_tick(struct node *n);
 
 /* peer_paths.c: HTTP requests between members, other than Raft's messages */
 void node_peer_request(void *ctx, const char *method, const char *path,
                        struct slice body, struct peer_request *rq);
-/* Answers another member with a line of text. */
-static inline void node_answer(struct peer_request *rq, int status,
-                               const char *text)
-{
-    peer_answer(rq, status, "text/plain; charset=utf-8", slice_str(text));
-}
 void node_members_json(void *ctx, struct buf *out);
 void node_version_json(void *ctx, struct buf *out);
-/* Age of the connection to a peer; 0: not connected. */
-uint64_t node_connected_ms(void *ctx, uint64_t id);
 /* stop.c: from now on SIGTERM and SIGINT end a start that waits, and call
  * node_stop() once n->is_started. */
 void node_signals_start(struct node *n);

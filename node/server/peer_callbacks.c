@@ -79,7 +79,7 @@ static bool peer_is_removed(void *ctx, uint64_t id)
     return node_is_removal_durable(ctx, id);
 }
 
-int node_peers_start(struct node *n)
+void node_peers_start(struct node *n)
 {
     struct peer_config pc = {
         .loop = n->loop,
@@ -109,5 +109,4 @@ int node_peers_start(struct node *n)
     };
     n->peers = peers_new(&pc);
     node_put_peers(n, node_known_members(n));
-    return 0;
 }

@@ -11,7 +11,6 @@
 #include "server/repair/repair.h"
 #include "server/repair/replace.h"
 #include "server/survey/survey.h"
-#include "server/witness/witness.h"
 
 enum { BODY_MAX = 64 << 10 };
 
@@ -62,11 +61,11 @@ static void peer_paths_answer_renewal(struct peer_request *rq, int64_t id,
                                       int64_t ttl, int err)
 {
     if (err == ERR_LEASE_NOT_FOUND || err == ERR_AGAIN) {
-        node_answer(rq, 404, "lease not found\n");
+        peer_answer_text(rq, 404, "lease not found\n");
     } else if (err == ERR_BUSY) { /* the follower repeats the request */
-        node_answer(rq, 503, "the renewal is not committed yet\n");
+        peer_answer_text(rq, 503, "the renewal is not committed yet\n");
     } else if (err) {
-        node_answer(rq, 400, "not a primary lessor\n");
+        peer_answer_text(rq, 400, "not a primary lessor\n");
     } else {
         Pb__LeaseKeepAliveResponse answer = PB__LEASE_KEEP_ALIVE_RESPONSE__INIT;
         answer.id = id;
@@ -106,7 +105,7 @@ static void peer_paths_keepalive(struct node *n, struct slice body,
     Pb__LeaseKeepAliveRequest *request =
         pb__lease_keep_alive_request__unpack(NULL, body.size, body.data);
     if (request == NULL) {
-        node_answer(rq, 400, "error unmarshalling request\n");
+        peer_answer_text(rq, 400, "error unmarshalling request\n");
         return;
     }
     int64_t id = request->id;
@@ -154,7 +153,7 @@ static void peer_paths_timetolive_ready(struct replica_read *rd, int err)
 {
     struct lease_request *q = container_of(rd, struct lease_request, read);
     if (err || !lease_is_primary(q->node->store.lessor)) {
-        node_answer(q->rq, 500, "not a primary lessor\n");
+        peer_answer_text(q->rq, 500, "not a primary lessor\n");
     } else {
         peer_paths_answer_timetolive(q->node, q->id, q->keys, q->rq);
     }
@@ -167,9 +166,9 @@ static void peer_paths_timetolive(struct node *n, struct slice body,
     Pb__LeaseInternalRequest *request =
         pb__lease_internal_request__unpack(NULL, body.size, body.data);
     if (request == NULL || request->leasetimetoliverequest == NULL) {
-        node_answer(rq, 400, "error unmarshalling request\n");
+        peer_answer_text(rq, 400, "error unmarshalling request\n");
     } else if (!lease_is_primary(n->store.lessor)) {
-        node_answer(rq, 500, "not a primary lessor\n");
+        peer_answer_text(rq, 500, "not a primary lessor\n");
     } else {
         peer_paths_read_index(n, rq, request->leasetimetoliverequest->id,
                               request->leasetimetoliverequest->keys,
@@ -192,13 +191,13 @@ static void peer_paths_on_promoted(void *ctx, int err)
         peer_answer(p->rq, 200, "application/json", buf_slice(&body));
         break;
     case ERR_NOT_FOUND:
-        node_answer(p->rq, 404, FORWARD_NO_MEMBER_TEXT "\n");
+        peer_answer_text(p->rq, 404, FORWARD_NO_MEMBER_TEXT "\n");
         break;
     case ERR_INVALID:
-        node_answer(p->rq, 412, FORWARD_NOT_A_LEARNER_TEXT "\n");
+        peer_answer_text(p->rq, 412, FORWARD_NOT_A_LEARNER_TEXT "\n");
         break;
     case ERR_AGAIN:
-        node_answer(p->rq, 412, PROTO_LEARNER_NOT_READY_TEXT "\n");
+        peer_answer_text(p->rq, 412, PROTO_LEARNER_NOT_READY_TEXT "\n");
         break;
     case ERR_BUSY:
         peer_answer(
@@ -219,7 +218,7 @@ static void peer_paths_promote(struct node *n, const char *text,
     uint64_t id;
     if (text_parse_u64(text, 10, &id) != 0) {
         char *why = mem_printf("member %s not found in cluster\n", text);
-        node_answer(rq, 404, why);
+        peer_answer_text(rq, 404, why);
         free(why);
         return;
     }
@@ -232,19 +231,21 @@ static void peer_paths_promote(struct node *n, const char *text,
     api_promote(n->api, id, peer_paths_on_promoted, p);
 }
 
-uint64_t node_connected_ms(void *ctx, uint64_t id)
+/* False: no feature has this path. */
+static bool peer_paths_of_features(struct node *n, bool is_post,
+                                   const char *path, struct slice body,
+                                   struct peer_request *rq)
 {
-    struct node *n = ctx;
-    struct peer_stats all[MEMBERS_MAX];
-    uint32_t count = peer_get_stats(n->peers, all, MEMBERS_MAX);
-    uint64_t now = loop_now_ms(n->loop);
-    for (uint32_t i = 0; i < count && i < MEMBERS_MAX; i++) {
-        if (all[i].id == id && all[i].active) {
-            uint64_t since = now - all[i].active_since_ms;
-            return since ? since : 1;
+    NODE_EACH_FEATURE(f, n, peer_routes) {
+        for (const struct feature_peer_route *r = f->is->peer_routes; r->path;
+             r++) {
+            if (r->is_post == is_post && strcmp(r->path, path) == 0) {
+                r->answer(f->state, body, rq);
+                return true;
+            }
         }
     }
-    return 0;
+    return false;
 }
 
 void node_peer_request(void *ctx, const char *method, const char *path,
@@ -256,9 +257,9 @@ void node_peer_request(void *ctx, const char *method, const char *path,
     bool internal = strcmp(path, "/leases/internal") == 0;
     if (leases || internal) {
         if (!post) {
-            node_answer(rq, 405, "Method Not Allowed\n");
+            peer_answer_text(rq, 405, "Method Not Allowed\n");
         } else if (body.size > BODY_MAX) {
-            node_answer(rq, 413, "request body too large\n");
+            peer_answer_text(rq, 413, "request body too large\n");
         } else if (leases) {
             peer_paths_keepalive(n, body, rq);
         } else {
@@ -273,7 +274,7 @@ void node_peer_request(void *ctx, const char *method, const char *path,
         node_committed_answer(n, body, rq);
     } else if (strcmp(path, NODE_DIFFERS_PATH) == 0 && post) {
         node_repair_diverged(n);
-        node_answer(rq, 202, "it gets a new store\n");
+        peer_answer_text(rq, 202, "it gets a new store\n");
     } else if (strcmp(path, NODE_REPLACE_PATH) == 0 && post) {
         node_replace_answer(n, false, body, rq);
     } else if (strcmp(path, NODE_REPLACE_PATH "/again") == 0 && post) {
@@ -284,15 +285,11 @@ void node_peer_request(void *ctx, const char *method, const char *path,
         node_status_answer(n, rq);
     } else if (strcmp(path, NODE_REPORT_PATH) == 0 && !post) {
         node_report_answer(n, rq);
-    } else if (strcmp(path, NODE_HISTORY_PATH) == 0 && post) {
-        node_history_answer(n, body, rq);
     } else if (strcmp(path, NODE_HOST_PATH) == 0 && !post) {
         node_host_answer(n, rq);
-    } else if (strcmp(path, NODE_WITNESS_PATH) == 0 && !post) {
-        node_witness_verify_answer(n, body, rq);
     } else if (strcmp(path, "/downgrade/enabled") == 0 && !post) {
-        node_answer(rq, 200, "false");
-    } else {
-        node_answer(rq, 404, "404 page not found\n");
+        peer_answer_text(rq, 200, "false");
+    } else if (!peer_paths_of_features(n, post, path, body, rq)) {
+        peer_answer_text(rq, 404, "404 page not found\n");
     }
 }

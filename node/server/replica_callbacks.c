@@ -11,9 +11,7 @@
 #include "server/history/history.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
-#include "server/notes/times.h"
 #include "server/start/boot.h"
-#include "server/witness/witness.h"
 
 enum {
     /* multiple of snapshot_catchup_entries that is kept for a slow follower */
@@ -207,8 +205,9 @@ static void replica_callbacks_changed(void *ctx,
     }
     if (now->leader != before->leader && now->leader != 0) {
         n->leader_changes++;
-        /* before clients write: the earliest time of the next revisions */
-        node_times_tick(n);
+        NODE_EACH_FEATURE(f, n, leader_changed) {
+            f->is->leader_changed(f->state);
+        }
     }
     if (now->role == RAFT_CANDIDATE && now->term != before->term) {
         raft_add_entropy(replica_raft(n->replica), node_random());

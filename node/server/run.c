@@ -1,19 +1,21 @@
-/*
- * Start, event loop and end of a member. Order of the start: log and store,
- * services, peers, listeners. After the loop has ended (stop.c): peers, store,
- * log.
- */
-
+/* The start of a member, the callbacks of its event loop, and its end. */
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "logfile/logfile.h"
 #include "server/history/aside.h"
+#include "server/history/history.h"
+#include "server/membership/membership.h"
+#include "server/membership/publish.h"
 #include "server/process/process.h"
 #include "server/repair/corruption.h"
 #include "server/repair/repair.h"
 #include "server/repair/replace.h"
 #include "server/start/boot.h"
 #include "server/start/restart.h"
+#include "server/start/root_password.h"
+#include "server/store/space.h"
+#include "server/survey/survey.h"
 
 /* ---- the loop's callbacks ---- */
 
@@ -27,7 +29,7 @@ static void on_pass(struct pass_hook *h)
     }
 }
 
-void node_replica_tick(struct node *n)
+static void run_tick_replica(struct node *n)
 {
     const struct health_status *timing =
         health_status(replica_health(n->replica));
@@ -40,7 +42,28 @@ void node_replica_tick(struct node *n)
 
 static void run_on_tick(void *ctx)
 {
-    node_features_tick(ctx);
+    struct node *n = ctx;
+    uint64_t now_ms = loop_now_ms(n->loop);
+    bool has_store = !n->repair.lacks_store;
+    /* Before Raft's tick, which may change the heartbeat interval. */
+    node_measure_tick(n);
+    node_look_ahead_tick(n);
+    run_tick_replica(n);
+    node_health_tick(n);
+    node_witness_tick(n);
+    NODE_EACH_FEATURE(f, n, tick) {
+        f->is->tick(f->state);
+    }
+    if (has_store) {
+        api_tick(n->api, now_ms);
+        node_publish_check(n);
+    }
+    node_history_tick(n);
+    admin_tick(n->admin, now_ms);
+    node_stranded_tick(n);
+    if (has_store) {
+        node_root_password_tick(n);
+    }
     logfile_tick();
 }
 
@@ -49,16 +72,17 @@ static void run_on_flush_timer(void *ctx)
     node_flush_tick(ctx);
 }
 
-static void run_on_trim_timer(void *ctx)
+/* The work that is too slow or too rare for each heartbeat. */
+static void run_on_upkeep_timer(void *ctx)
 {
     struct node *n = ctx;
-    if (n->store.db &&
-        n->store.mvcc) { /* NULL while a snapshot is being installed */
-        node_trim_memory(n);
-        node_aside_tick(n);
-        node_repair_tick(n);
-        node_replace_request_promotion(n);
+    if (n->store.db == NULL || n->store.mvcc == NULL) {
+        return; /* a snapshot is being installed */
     }
+    node_trim_memory(n);
+    node_aside_tick(n);
+    node_repair_tick(n);
+    node_replace_request_promotion(n);
 }
 
 static void on_wal(void *ctx)
@@ -95,7 +119,7 @@ static void on_db(void *ctx)
 
 /* ---- start and end ---- */
 
-void node_timers_start(struct node *n)
+static void run_start_timers(struct node *n)
 {
     uint64_t tick = n->config->heartbeat_interval_ms;
     n->pass.run = on_pass;
@@ -104,20 +128,41 @@ void node_timers_start(struct node *n)
     timer_start(n->tick, tick, tick);
     timer_start(timer_new(n->loop, run_on_flush_timer, n), NODE_FLUSH_TICK_MS,
                 NODE_FLUSH_TICK_MS);
-    timer_start(timer_new(n->loop, run_on_trim_timer, n), NODE_TRIM_INTERVAL_MS,
-                NODE_TRIM_INTERVAL_MS);
+    timer_start(timer_new(n->loop, run_on_upkeep_timer, n),
+                NODE_UPKEEP_INTERVAL_MS, NODE_UPKEEP_INTERVAL_MS);
 }
 
+/* The second half of run_start(), which may have waited for a comparison with
+ * the other members. */
 static int run_serve(struct node *n)
 {
+    bool has_store = !n->repair.lacks_store;
     int err = node_listen(n);
     if (err) {
         return err;
     }
-    node_features_start(n);
-    if (n->repair.lacks_store) {
-        /* Do not wait for the end of the repair, which may take longer than
-         * systemd's start timeout. */
+    node_aside_start(n);
+    node_look_ahead_new(n);
+    if (has_store) {
+        node_log_listeners(n);
+        node_version_start(n); /* a new leader uses it */
+    }
+    run_start_timers(n);
+    node_space_start(n);
+    /* A single voter becomes the leader here, so that its first proposals need
+     * no election timeout. */
+    node_start_role(n);
+    if (has_store) {
+        node_publish_start(n);
+        node_corruption_start(n);
+    }
+    node_repair_start(n);
+    if (has_store) {
+        node_scrub_start(n);
+        node_neighbours_start(n);
+        node_root_password_start(n);
+    } else {
+        /* The repair may take longer than systemd's start timeout. */
         net_notify_ready();
     }
     return 0;
@@ -153,7 +198,7 @@ static int run_read_auth_token(struct node *n)
     return err;
 }
 
-static int server_start(struct node *n)
+static int run_start(struct node *n)
 {
     n->wal_waker = waker_new(n->loop, on_wal, n);
     n->store.waker = waker_new(n->loop, on_db, n);
@@ -161,8 +206,24 @@ static int server_start(struct node *n)
     int err = node_read_certificates(n);
     err = err ? err : run_read_auth_token(n);
     node_signals_start(n);
-    err = err ? err : node_boot(n);
+    /* A feature may convert the data directory, so it comes first. */
     err = err ? err : node_features_open(n);
+    err = err ? err : node_boot(n);
+    if (err == 0 && !n->repair.lacks_store) {
+        err = node_defragment_first(n);
+    }
+    err = err ? err : node_services_start(n);
+    if (err) {
+        return err;
+    }
+    node_peers_start(n);
+    node_survey_start(n);
+    /* Features use all of the above, and may add an API to the HTTP server. */
+    err = node_features_start(n);
+    err = err ? err : node_admin_start(n);
+    if (err == 0 && !n->repair.lacks_store) {
+        err = node_corruption_new(n);
+    }
     if (err) {
         return err;
     }
@@ -184,24 +245,35 @@ static int server_start(struct node *n)
     return run_serve(n);
 }
 
-void node_replica_stop(struct node *n)
+/* After the loop has ended, or after any failed step of run_start(). */
+static void run_close(struct node *n)
 {
+    /* These cancel their requests to other members and their reads. */
+    node_corruption_stop(n);
+    node_neighbours_stop(n);
+    node_aside_stop(n);
+    node_version_stop(n);
+    /* This fails all proposals and reads, whose owners must still exist. */
     if (n->replica) {
         replica_stop(n->replica);
     }
-}
-
-static void run_close(struct node *n)
-{
-    node_features_stop(n);
-    jwt_unref(n->store.tokens.jwt);
+    node_history_stop(n);
+    node_root_password_stop(n);
+    node_publish_stop(n);
+    node_unlisten(n);
+    /* HTTP requests refer to the features, and these to the gRPC server. */
     admin_free(n->admin);
     n->admin = NULL;
-    gateway_free(n->gateway);
-    n->gateway = NULL;
-    /* Joins the I/O threads: none may run while the process exits. */
+    if (n->api) {
+        api_remove_hooks(n->api);
+    }
+    node_features_close(n);
+    /* Joins the I/O threads, none of which may run while the process exits. */
     grpc_server_free(n->grpc);
     n->grpc = NULL;
+    node_survey_stop(n);
+    node_release_certificates(n);
+    jwt_unref(n->store.tokens.jwt);
     if (n->peers) {
         peers_free(n->peers);
         n->peers = NULL;
@@ -235,7 +307,7 @@ int server_run(struct config *c)
         log_error("cannot create the event loop");
         return 1;
     }
-    int err = server_start(&n);
+    int err = run_start(&n);
     if (err == 0) {
         loop_run(n.loop);
     } else {

@@ -13,14 +13,10 @@
  * it. Returns the exit status. */
 int server_run(struct config *c);
 
-/* user.c: started as root, changes the process to the user that COFRE_USER
- * names, and gives that user the two folders (either may be NULL).
- * With `may_need_root` it keeps root's access to files and to ports below 1024.
- * Call it before any thread starts. */
-void server_step_down(const char *data_dir, const char *wal_dir,
-                      bool may_need_root);
-
-/* random.c: never returns 0. */
-uint64_t node_random(void);
+/* features.c: adds the flags of all features to the configuration. Call it
+ * once, before config_load(). */
+void server_add_features(void);
+/* If argv[1] is the command of a feature, runs it and returns true. */
+bool server_run_command(int argc, char **argv, int *ret_status);
 
 #endif

@@ -3,8 +3,8 @@
  * into pieces, must be the same when each is sent again in one frame, and must
  * not exceed their limit.
  */
-#include "admin/frame.h"
 #include "fuzz.h"
+#include "gateway/frame.h"
 
 enum { MESSAGE_MAX = 2000, SIZE_LIMIT = 1 << 20 };
 

@@ -14,7 +14,7 @@
 #include "server/history/history.h"
 #include "server/start/boot.h"
 
-enum { REPORT_MS = 3 * NODE_TRIM_INTERVAL_MS, FILE_BYTES_MAX = 64 << 20 };
+enum { REPORT_MS = 3 * NODE_UPKEEP_INTERVAL_MS, FILE_BYTES_MAX = 64 << 20 };
 
 REPLACES(boot_set_aside);
 int __wrap_boot_set_aside(struct node *n, const char *why)

@@ -117,7 +117,7 @@ static bool checks_all_use_share(void)
         const struct node *n = host_node(h);
         struct node *voters[HOSTS_MAX];
         if (!progress_is_healthy(h) || h->process->share != h->share ||
-            !n->config->witness[0] ||
+            !config_text(n->config, "witness")[0] ||
             progress_find_voters(h, 0, voters) != world.host_count) {
             return false;
         }
@@ -147,7 +147,7 @@ static void checks_recovery(struct process *p)
 {
     const struct node *n = p->node;
     if (!n->config->force_new_cluster || p->share != 0 ||
-        !n->config->witness[0] ||
+        !config_text(n->config, "witness")[0] ||
         world.now_ms < p->began_ms + checks_verify_ms() ||
         world.share_down_until_ms > p->began_ms) {
         return;

@@ -161,6 +161,7 @@ static bool main_parse(int argc, char **argv, struct options *o)
 
 int main(int argc, char **argv)
 {
+    server_add_features();
     struct options o = {.first = 1, .jobs = 1};
     if (!main_parse(argc, argv, &o)) {
         fprintf(stderr,

@@ -5,6 +5,7 @@
  *   - If a member reports that the cluster survives the failure of any k hosts,
  *     each choice of k hosts leaves such a majority.
  */
+#include "findings/findings.h"
 #include "life.h"
 #include "server/history/history.h"
 #include "server/peers/fetch.h"
@@ -118,7 +119,7 @@ static bool progress_witness_helps(const struct host *h, struct node **voters,
         rq.members[i] = voters[i]->id;
     }
     if (world.share_down_until_ms > world.now_ms ||
-        !voters[0]->config->witness[0]) {
+        !config_text(voters[0]->config, "witness")[0]) {
         return false;
     }
     /* A candidate does not request the vote of the witness after a voter has
@@ -160,7 +161,7 @@ static bool progress_has_majority(const struct host *h, uint32_t failed)
     uint32_t count = progress_find_voters(h, failed, voters);
     uint32_t needed = (conf->voter_count + (conf->witness != 0)) / 2 + 1;
     for (uint32_t i = 1; i < count && count < needed; i++) {
-        if (!voters[i]->config->witness[0]) {
+        if (!config_text(voters[i]->config, "witness")[0]) {
             return false;
         }
     }
@@ -330,7 +331,9 @@ static void progress_ask_verdict(void *ctx)
     uint64_t limit_ms = (is_of_share ? VERDICT_SHARE_MS : VERDICT_MS) +
                         PROGRESS_REQUESTS * world.share_latency_ms;
     arena_init(&arena);
-    const Pbf__ListResponse *r = node_survey_list(n, p->refresh, &arena);
+    const struct survey_view *view = node_survey_view(n, p->refresh, &arena);
+    const Pbf__ListResponse *r =
+        view ? findings_compute(view, 0, &arena) : NULL;
     if (r &&
         (r->tolerated_failures <= tolerated || r->tolerated_failures < 1)) {
         p->wrong_verdict_ms = 0;

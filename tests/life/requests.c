@@ -18,7 +18,7 @@ struct peer_exchange {
     bool is_over;
     int err, status;
     char cluster_id[24];
-    node_fetch_done *done;
+    peer_fetch_done *done;
     void *ctx;
 };
 
@@ -45,7 +45,7 @@ static void net_on_timeout(void *ctx)
 }
 
 static struct peer_exchange *net_new_exchange(uint64_t timeout_ms,
-                                              node_fetch_done *done, void *ctx)
+                                              peer_fetch_done *done, void *ctx)
 {
     struct peer_exchange *x = mem_alloc(sizeof *x);
     *x = (struct peer_exchange){.from.process = world.running,
@@ -126,7 +126,7 @@ static void net_on_request(void *ctx)
     if (status == 200) {
         c->request(c->ctx, x->method, x->path, buf_slice(&x->body), rq);
     } else {
-        node_answer(rq, status, "history ID mismatch\n");
+        peer_answer_text(rq, status, "history ID mismatch\n");
     }
 }
 
@@ -136,7 +136,7 @@ struct peer_exchange *__wrap_peer_fetch(struct loop *l, const struct url *url,
                                         const char *path,
                                         const char *content_type,
                                         struct slice body, uint64_t timeout_ms,
-                                        node_fetch_done *done, void *ctx)
+                                        peer_fetch_done *done, void *ctx)
 {
     struct peer_exchange *x = net_new_exchange(timeout_ms, done, ctx);
     x->method = mem_strdup(method);
@@ -189,7 +189,7 @@ static void net_on_snapshot(void *ctx)
     struct peer_request *rq = net_new_request(t->exchange);
     int status = net_check_sender(&t->exchange->from, t->to);
     if (status != 200) {
-        node_answer(rq, status, "");
+        peer_answer_text(rq, status, "");
         return;
     }
     char *path =
@@ -263,7 +263,7 @@ static void net_on_add(void *ctx)
     a->change.member.id = api_new_member_id(&a->change.member);
     if (n == NULL || replica_is_learner(n->replica) ||
         api_check_strict(n->api, &a->change) != 0) {
-        node_answer(net_new_request(a->exchange), 503, "");
+        peer_answer_text(net_new_request(a->exchange), 503, "");
         return;
     }
     a->proposal =

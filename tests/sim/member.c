@@ -9,8 +9,9 @@
 #include "base/err.h"
 #include "kvdb/internal.h"
 #include "server/membership/membership.h"
-#include "server/witness/witness.h"
 #include "sim.h"
+
+extern const struct feature witness_feature;
 
 struct sim_member *sim_member_of_id(struct sim *s, uint64_t id)
 {
@@ -57,7 +58,6 @@ static void configure(struct sim *s, struct sim_member *m)
         .pre_vote = s->seed % 3 != 0,
         .max_learners = 2,
         .strict_reconfig_check = s->seed % 4 != 0,
-        .witness = s->has_witness ? "/witness" : "",
     };
 }
 
@@ -294,7 +294,12 @@ static void begin(struct sim *s, struct sim_member *m)
     sim_model_compare(s, m);
     replica_pass(n->replica, sim_member_now(s, m));
     node_offer_snapshot(n);
-    node_witness_start(n);
+    struct node **witness = mem_zalloc(witness_feature.state_bytes);
+    *witness = n;
+    m->feature = (struct node_feature){&witness_feature, witness};
+    n->features = &m->feature;
+    n->feature_count = 1;
+    witness_feature.start(witness);
     node_start_role(n);
 }
 
@@ -350,7 +355,10 @@ void sim_member_join(struct sim *s, struct sim_member *m,
 static void release(struct sim *s, struct sim_member *m)
 {
     struct node *n = &m->node;
-    node_witness_stop(n);
+    if (n->feature_count) {
+        witness_feature.close(m->feature.state);
+        free(m->feature.state);
+    }
     watch_free(n->store.watch);
     lease_free(n->store.lessor);
     apply_free(n->store.apply);
@@ -485,7 +493,7 @@ static void tick(struct sim *s, struct sim_member *m)
     m->next_tick = s->now - 1 + drift +
                    health_status(replica_health(n->replica))->heartbeat_ms;
     node_health_tick(n);
-    node_witness_tick(n);
+    witness_feature.tick(m->feature.state);
     watch_tick(n->store.watch, sim_member_now(s, m));
     if (n->repair.lacks_store) {
         sim_damage_request_store(s, m);

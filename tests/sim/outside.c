@@ -7,11 +7,10 @@
 #include "server/history/history.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
-#include "server/notes/times.h"
 #include "server/peers/fetch.h"
 #include "server/start/state.h"
-#include "server/witness/witness.h"
 #include "sim.h"
+#include "witness/member.h"
 
 /* ---- loop ---- */
 
@@ -258,31 +257,37 @@ int node_state_save(const struct node *n)
     return 0;
 }
 
-void node_witness_verify_begin(struct node *n,
-                               const struct witness_stamp *stamp,
-                               bool is_search)
+void witness_verify_begin(struct witness_member *w,
+                          const struct witness_stamp *stamp, bool is_search)
 {
 }
 
-enum witness_verify_result node_witness_verify_poll(struct node *n,
-                                                    uint64_t *ret_member)
+enum witness_verify_result witness_verify_poll(struct witness_member *w,
+                                               uint64_t *ret_member)
 {
     *ret_member = 0;
     return WITNESS_VERIFY_SAME;
 }
 
-bool node_witness_verify_is_due(struct node *n)
+bool witness_verify_is_due(struct witness_member *w)
 {
     return false;
 }
 
-void node_witness_verify_checked(struct node *n,
-                                 const struct raft_witness_state *state)
+void witness_verify_checked(struct witness_member *w,
+                            const struct raft_witness_state *state)
 {
 }
 
-void node_times_tick(struct node *n)
+void witness_verify_answer(void *state, struct slice body,
+                           struct peer_request *rq)
 {
+}
+
+/* Only the witness has flags. */
+const char *config_text(const struct config *c, const char *flag)
+{
+    return sim_world()->has_witness ? "/witness" : "";
 }
 
 void node_repair_restart(struct node *n, const char *what)

@@ -107,8 +107,9 @@ struct sim_member {
     char *url;
     const struct members *founders; /* NULL: the member was added later */
     struct members joined;          /* member list received when it was added */
+    struct node_feature feature;    /* the witness */
     struct witness *witness;        /* NULL: the member does not run */
-    char witness_seen[512];         /* content of the file of witness_seen.c */
+    char witness_seen[512];         /* content of the witness's file */
     bool exists;
     bool alive;
     bool is_leaving;             /* the member has applied its own removal */

@@ -9,9 +9,9 @@
 #include <stdlib.h>
 
 #include "base/err.h"
-#include "server/witness/witness.h"
 #include "sim.h"
 #include "witness/internal.h"
+#include "witness/member.h"
 
 enum {
     WITNESS_DELAY_MS = 40,
@@ -164,18 +164,18 @@ int witness_storage_open(struct loop *loop, const char *place,
     return 0;
 }
 
-/* ---- the members' files of witness_seen.c ---- */
+/* ---- the members' files of features/witness/seen.c ---- */
 
-void node_witness_seen_open(struct node *n, struct witness *storage)
+void witness_open_seen(struct witness_member *w)
 {
-    struct sim_member *m = container_of(n, struct sim_member, node);
-    m->witness = storage;
-    witness_seen_decode(storage, slice_str(m->witness_seen));
+    struct sim_member *m = container_of(w->node, struct sim_member, node);
+    m->witness = w->storage;
+    witness_seen_decode(w->storage, slice_str(m->witness_seen));
 }
 
-void node_witness_seen_save(struct node *n)
+void witness_save_seen(struct witness_member *w)
 {
-    struct sim_member *m = container_of(n, struct sim_member, node);
+    struct sim_member *m = container_of(w->node, struct sim_member, node);
     struct buf bytes = BUF_INIT(sizeof m->witness_seen);
     witness_seen_encode(m->witness, &bytes);
     if (bytes.size) {
@@ -185,9 +185,9 @@ void node_witness_seen_save(struct node *n)
     buf_release(&bytes);
 }
 
-void node_witness_seen_close(struct node *n)
+void witness_close_seen(struct witness_member *w)
 {
-    container_of(n, struct sim_member, node)->witness = NULL;
+    container_of(w->node, struct sim_member, node)->witness = NULL;
 }
 
 /* ---- faults ---- */

@@ -146,6 +146,12 @@ void peer_send_snapshot(struct peers *peers, struct raft_message *m,
 void peer_answer(struct peer_request *rq, int status, const char *content_type,
                  struct slice body);
 
+static inline void peer_answer_text(struct peer_request *rq, int status,
+                                    const char *text)
+{
+    peer_answer(rq, status, "text/plain; charset=utf-8", slice_str(text));
+}
+
 /* The request's Authorization field, "" when absent; borrowed. */
 const char *peer_request_authorization(const struct peer_request *rq);
 
@@ -154,13 +160,13 @@ const char *peer_request_authorization(const struct peer_request *rq);
  * is 0 when there was no response, and `err` is the reason; `cluster_id` is the
  * response's X-Etcd-Cluster-ID, "" when absent. */
 struct peer_exchange;
-struct peer_exchange *
-peer_fetch(struct loop *l, const struct url *url, struct tls *tls,
-           const char *method, const char *path, const char *content_type,
-           struct slice body, uint64_t timeout_ms,
-           void (*done)(void *ctx, int err, int status, const char *cluster_id,
-                        struct slice body),
-           void *ctx);
+typedef void peer_fetch_done(void *ctx, int err, int status,
+                             const char *cluster_id, struct slice body);
+struct peer_exchange *peer_fetch(struct loop *l, const struct url *url,
+                                 struct tls *tls, const char *method,
+                                 const char *path, const char *content_type,
+                                 struct slice body, uint64_t timeout_ms,
+                                 peer_fetch_done *done, void *ctx);
 void peer_fetch_cancel(struct peer_exchange *x);
 /* What the response to a request that every member serves, such as GET
  * /members, shows to be wrong with the URL; NULL: nothing. */

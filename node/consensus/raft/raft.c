@@ -208,6 +208,7 @@ void raft_get_status(const struct raft *r, struct raft_status *ret_status)
     ret_status->vote = r->vote;
     ret_status->commit = r->log.commit;
     ret_status->durable_commit = r->durable_commit;
+    ret_status->durable_index = r->log.stable;
     ret_status->applied = r->log.applied;
     ret_status->last_index = raft_log_last(&r->log);
     ret_status->last_term = raft_log_last_term(&r->log);

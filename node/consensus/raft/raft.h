@@ -299,6 +299,7 @@ struct raft_status {
     uint64_t commit;
     uint64_t durable_commit; /* commit index after a restart */
     uint64_t applied;
+    uint64_t durable_index; /* the entries up to it survive a restart */
     uint64_t last_index;
     uint64_t last_term;   /* term of the entry at last_index */
     uint64_t first_index; /* first entry of the log in memory */

@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "flag.h"
 
 enum {
     CONFIG_URLS_MAX = 16,
@@ -27,7 +28,6 @@ enum {
     GATE_LEASE_CHECKPOINT_PERSIST = 1 << 5,
 };
 
-struct flag;
 struct url;
 
 struct url_list {
@@ -58,11 +58,6 @@ struct config {
     char *name;
     char *data_dir;
     char *wal_dir;
-    char *take_over;       /* allow, refuse */
-    char *ui;              /* read, write, off */
-    char *webhook_targets; /* public, any, none */
-    bool note_callers;
-    bool note_load;
     uint64_t snapshot_count;
     uint64_t snapshot_catchup_entries;
     uint64_t heartbeat_interval_ms;
@@ -104,25 +99,16 @@ struct config {
     char *initial_cluster; /* "": boot_discover() sets it */
     char *initial_cluster_state;
     char *initial_cluster_token;
-    /* Discovery by the store of another cluster; "": not used. */
-    char *discovery_token;
-    char *discovery_endpoints;
-    char *discovery_cert;
-    char *discovery_key;
-    char *discovery_cacert;
-    char *discovery_user;
-    char *discovery_password;
-    bool discovery_insecure_transport;
-    bool discovery_skips_verify;
+    /* A feature sets these two if it finds the first members. Those that it
+     * finds in DNS must have certificates for `peer_domain`; NULL: none. */
+    bool finds_members;
+    const char *peer_domain;
     char *discovery_v2; /* only a bootstrap rejects it, as etcd reads it only
                            then */
-    char *discovery_srv;
-    char *discovery_srv_name;
     bool pre_vote;
     /* Monitoring, logging */
     char *metrics;
     struct url_list listen_metrics_urls;
-    bool enable_grpc_gateway;
     char *cors;
     char *host_whitelist;
     char *logger;
@@ -131,10 +117,6 @@ struct config {
     char *log_format;
     bool enable_log_rotation;
     char *log_rotation_config_json;
-    char *audit_log; /* a path, "stdout" or "syslog"; "": none */
-    char *audit_log_methods;
-    char *audit_log_prefix;
-    char *audit_log_rotation_config_json;
     int64_t warning_unary_request_duration_ns;
     int64_t warning_apply_duration_ns;
     int64_t watch_progress_notify_interval_ns;
@@ -155,8 +137,6 @@ struct config {
     int64_t free_space_check_time_ns; /* 0: never */
     uint64_t free_space_disk_share;   /* percent of the time */
     bool strict_reconfig_check;
-    /* Storage of the witness, see docs/clusters.md; "": none. */
-    char *witness;
     bool force_new_cluster;
     bool unsafe_no_fsync;
     bool version;
@@ -168,6 +148,12 @@ struct config {
     int64_t ignored_int;
     int64_t ignored_duration_ns;
     bool ignored_bool;
+    /* The flags of features; see config_text(). */
+    union config_value {
+        char *text;
+        bool is_on;
+    } values[CONFIG_FLAGS_MAX];
+    bool feature_needs_root; /* see config_may_need_root() */
     /* enum config_origin, by index in flag_table */
     uint8_t origins[CONFIG_FLAGS_MAX];
     bool listen_client_given; /* by a flag or variable */
@@ -176,6 +162,25 @@ struct config {
     bool has_log_file;     /* --log-outputs names a file */
     char *shown_arguments; /* the command line as JSON, without secrets */
 };
+
+struct config_feature {
+    const char *name;
+    bool is_built;
+    const struct flag *flags; /* FLAG_STRING or FLAG_BOOL; may be NULL */
+    const char *usage;        /* lines for --help; may be NULL */
+    int (*check)(struct config *c, struct buf *why); /* may be NULL */
+};
+/* Call it once for each feature, before config_load(). */
+void config_add_feature(const struct config_feature *feature);
+/* The value of a feature's flag, which must exist. */
+const char *config_text(const struct config *c, const char *flag);
+bool config_is_on(const struct config *c, const char *flag);
+/* Checks that the value of a feature's flag is one of `words`, as in "a, b".
+ * ERR_INVALID, with the reason in `why`. */
+int config_check_word(const struct config *c, const char *flag,
+                      const char *words, struct buf *why);
+/* The name of the i-th flag that is_shared; NULL: there are fewer. */
+const char *config_shared_flag(size_t i);
 
 enum config_action {
     CONFIG_RUN,
@@ -218,6 +223,10 @@ const char *config_default(const char *flag);
 /* Checks --initial-cluster and replaces it by its normal form, which must be
  * the same on all members: name=url, without white space. ERR_INVALID. */
 int config_check_cluster(struct config *c, struct buf *why);
+
+/* NAME=URL,NAME=URL of this member, as in --initial-cluster; the caller frees
+ * it. */
+char *config_own_entry(const struct config *c);
 
 /* As url_parse(), but "http://:2379" stands for all addresses. */
 int config_parse_listen_url(const char *text, struct url *ret);

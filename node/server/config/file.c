@@ -102,20 +102,8 @@ static bool config_file_is_null(const yaml_node_t *n)
  * as a YAML list. */
 static bool config_file_takes_list(const struct flag *f)
 {
-    static const char *const names[] = {
-        "initial-cluster",      "log-outputs",
-        "cipher-suites",        "cors",
-        "host-whitelist",       "client-cert-allowed-hostname",
-        "peer-cert-allowed-cn", "peer-cert-allowed-hostname",
-        "discovery-endpoints",  "audit-log-methods",
-        "audit-log-prefix",     "log-output",
-    };
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (strcmp(names[i], f->name) == 0) {
-            return true;
-        }
-    }
-    return f->type == FLAG_URLS || f->type == FLAG_GATES;
+    f = f->use == FLAG_RENAMED && !f->implies ? flag_successor(f) : f;
+    return f->is_list || f->type == FLAG_URLS || f->type == FLAG_GATES;
 }
 
 /* Joins the items with commas. NULL, with the reason in `why`: an item is not a

@@ -155,7 +155,7 @@ static int flag_set_renamed(struct config *c, const struct flag *old,
 
 bool flag_forgive(const struct flag *f, const char *name, struct buf *why)
 {
-    bool is_old = f->use != FLAG_WORKS;
+    bool is_old = flag_is_obsolete(f);
     if (is_old) {
         log_warn("ignored an obsolete setting with an invalid value",
                  LOG_STR("name", name), LOG_STR("error", buf_text(why)));

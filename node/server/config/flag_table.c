@@ -1,4 +1,4 @@
-/* All flags with their defaults and fields. */
+/* The flags of the core, with their defaults and fields. */
 #include <stddef.h>
 
 #include "internal.h"
@@ -17,22 +17,13 @@
 #define GATE(old, gate) \
     SWITCH("experimental-" old, "feature-gates", gate "=true")
 
-const struct flag flag_table[] = {
+static const struct flag core_flags[] = {
     {"name", "default", "name of this member, unique in its cluster", AT(name),
      FLAG_STRING, FLAG_WORKS, 0, FLAGS_MEMBER},
     {"data-dir", "", "folder of the member's data; empty: NAME.etcd",
      AT(data_dir), FLAG_STRING, FLAG_WORKS, 0, FLAGS_MEMBER},
     {"wal-dir", "", "folder of the write-ahead log, if it is on another disk",
      AT(wal_dir), FLAG_STRING, FLAG_WORKS, 0, FLAGS_MEMBER},
-    {"take-over", "allow",
-     "start on the data directory of an etcd: allow, or refuse", AT(take_over),
-     FLAG_STRING, FLAG_WORKS, 0, FLAGS_MEMBER},
-    {"note-callers", "true",
-     "record user and address of the clients that make changes",
-     AT(note_callers), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_MEMBER},
-    {"note-load", "true",
-     "count which clients, prefixes and keys load the member: cofrectl top",
-     AT(note_load), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_MEMBER},
     {"store-scrub-period", "168h",
      "time in which the whole store is read again, so that damage is found; 0: "
      "never",
@@ -122,8 +113,6 @@ const struct flag flag_table[] = {
      AT(raft_read_timeout_ns), FLAG_DURATION, FLAG_WORKS, 0, FLAGS_RAFT},
     {"raft-write-timeout", "5s", "timeout of a write to another member",
      AT(raft_write_timeout_ns), FLAG_DURATION, FLAG_WORKS, 0, FLAGS_RAFT},
-    {"enable-grpc-gateway", "true", "serve the API as JSON below /v3/",
-     AT(enable_grpc_gateway), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_LISTEN},
     {"feature-gates", "",
      "features to switch, as NAME=true,...: InitialCorruptCheck, "
      "CompactHashCheck, LeaseCheckpoint, LeaseCheckpointPersist",
@@ -133,7 +122,8 @@ const struct flag flag_table[] = {
      "0.0.0.0 the default is the address of the default route",
      AT(initial_advertise_peer_urls), FLAG_URLS, FLAG_WORKS, 0, FLAGS_CLUSTER},
     {"initial-cluster", "", "the first members, as NAME=PEER-URL,NAME=PEER-URL",
-     AT(initial_cluster), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
+     AT(initial_cluster), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER,
+     .is_list = true},
     {"initial-cluster-state", "new",
      "new, existing, or auto: the node finds out whether to form, join or "
      "rejoin",
@@ -148,12 +138,6 @@ const struct flag flag_table[] = {
      "port of a container's host that leads to this member; cofrectl uses it "
      "where the advertised name does not resolve",
      AT(published_client_port), FLAG_UINT, FLAG_WORKS, 0, FLAGS_CLUSTER},
-    {"discovery-token", "",
-     "name of the cluster in the store of --discovery-endpoints",
-     AT(discovery_token), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
-    {"discovery-endpoints", "",
-     "another cluster, in whose store the first members find each other",
-     AT(discovery_endpoints), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
     {"discovery-dial-timeout", "2s", "discovery client dial timeout",
      AT(ignored_duration_ns), FLAG_DURATION, FLAG_WARNS, 0},
     {"discovery-request-timeout", "5s", "discovery client request timeout",
@@ -162,31 +146,9 @@ const struct flag flag_table[] = {
      AT(ignored_duration_ns), FLAG_DURATION, FLAG_WARNS, 0},
     {"discovery-keepalive-timeout", "6s", "discovery client keepalive timeout",
      AT(ignored_duration_ns), FLAG_DURATION, FLAG_WARNS, 0},
-    {"discovery-insecure-transport", "true",
-     "connect to --discovery-endpoints without TLS",
-     AT(discovery_insecure_transport), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_CLUSTER},
-    {"discovery-insecure-skip-tls-verify", "false",
-     "do not verify the certificates of --discovery-endpoints",
-     AT(discovery_skips_verify), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_CLUSTER},
-    {"discovery-cert", "", "certificate to show to --discovery-endpoints",
-     AT(discovery_cert), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
-    {"discovery-key", "", "key of --discovery-cert", AT(discovery_key),
-     FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
-    {"discovery-cacert", "", "CA of the certificates of --discovery-endpoints",
-     AT(discovery_cacert), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
-    {"discovery-user", "", "user at --discovery-endpoints", AT(discovery_user),
-     FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
-    {"discovery-password", "", "password of --discovery-user",
-     AT(discovery_password), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER,
-     .is_secret = true},
     {"discovery-fallback", "exit",
      "deprecated: the mode after a failed discovery", AT(ignored_text),
      FLAG_STRING, FLAG_WARNS, 0},
-    {"discovery-srv", "", "domain whose SRV records name the first members",
-     AT(discovery_srv), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
-    {"discovery-srv-name", "",
-     "suffix of the service's name in these SRV records",
-     AT(discovery_srv_name), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
     {"strict-reconfig-check", "true",
      "refuse changes of the member list after which no majority would run",
      AT(strict_reconfig_check), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_CLUSTER},
@@ -216,7 +178,8 @@ const struct flag flag_table[] = {
      AT(client_tls.crl_file), FLAG_STRING, FLAG_WORKS, 0, FLAGS_TLS},
     {"client-cert-allowed-hostname", "",
      "names, one of which a client's certificate must have",
-     AT(client_tls.allowed_hostname), FLAG_STRING, FLAG_WORKS, 0, FLAGS_TLS},
+     AT(client_tls.allowed_hostname), FLAG_STRING, FLAG_WORKS, 0, FLAGS_TLS,
+     .is_list = true},
     {"trusted-ca-file", "", "CA of clients, who then need a certificate",
      AT(client_tls.trusted_ca_file), FLAG_STRING, FLAG_WORKS, 0, FLAGS_TLS},
     {"auto-tls", "false", "make a certificate for clients",
@@ -236,10 +199,12 @@ const struct flag flag_table[] = {
      AT(peer_tls.trusted_ca_file), FLAG_STRING, FLAG_WORKS, 0, FLAGS_PEER_TLS},
     {"peer-cert-allowed-cn", "",
      "CNs, one of which a member's certificate must have",
-     AT(peer_tls.allowed_cn), FLAG_STRING, FLAG_WORKS, 0, FLAGS_PEER_TLS},
+     AT(peer_tls.allowed_cn), FLAG_STRING, FLAG_WORKS, 0, FLAGS_PEER_TLS,
+     .is_list = true},
     {"peer-cert-allowed-hostname", "",
      "names, one of which a member's certificate must have",
-     AT(peer_tls.allowed_hostname), FLAG_STRING, FLAG_WORKS, 0, FLAGS_PEER_TLS},
+     AT(peer_tls.allowed_hostname), FLAG_STRING, FLAG_WORKS, 0, FLAGS_PEER_TLS,
+     .is_list = true},
     {"peer-auto-tls", "false", "make a certificate for the other members",
      AT(peer_tls.auto_tls), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_PEER_TLS},
     {"peer-allow-plaintext", "false",
@@ -255,26 +220,18 @@ const struct flag flag_table[] = {
      AT(peer_tls.skip_client_san_verification), FLAG_BOOL, FLAG_WORKS, 0,
      FLAGS_PEER_TLS},
     {"cipher-suites", "", "TLS 1.2 cipher suites, on both sides",
-     AT(cipher_suites), FLAG_STRING, FLAG_WORKS, 0, FLAGS_TLS},
+     AT(cipher_suites), FLAG_STRING, FLAG_WORKS, 0, FLAGS_TLS, .is_list = true},
     {"tls-min-version", "TLS1.2", "lowest TLS version, on both sides",
      AT(tls_min_version), FLAG_STRING, FLAG_WORKS, 0, FLAGS_TLS},
     {"tls-max-version", "", "highest TLS version; empty: any",
      AT(tls_max_version), FLAG_STRING, FLAG_WORKS, 0, FLAGS_TLS},
-    {"ui", "read",
-     "console in the browser, below /ui/ of the client port: read, write (it "
-     "may change things), or off",
-     AT(ui), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LISTEN},
-    {"webhook-targets", "public",
-     "addresses to which the node may post changes of keys: public, any (also "
-     "loopback, link-local and private ones), or none",
-     AT(webhook_targets), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LIMITS},
     {"cors", "*",
      "origins whose pages may send requests; writes need an origin that is "
      "named",
-     AT(cors), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LISTEN},
+     AT(cors), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LISTEN, .is_list = true},
     {"host-whitelist", "*",
      "host names that HTTP requests without TLS may have", AT(host_whitelist),
-     FLAG_STRING, FLAG_WORKS, 0, FLAGS_LISTEN},
+     FLAG_STRING, FLAG_WORKS, 0, FLAGS_LISTEN, .is_list = true},
     {"auth-token", "simple",
      "how users stay logged in: simple, or jwt,sign-method=...,priv-key=...",
      AT(auth_token), FLAG_STRING, FLAG_WORKS, 0, FLAGS_AUTH},
@@ -295,7 +252,7 @@ const struct flag flag_table[] = {
     {"log-outputs", "default",
      "where the log is written: stderr, which is the default, stdout, "
      "systemd/journal or files; a list",
-     AT(log_outputs), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LOG},
+     AT(log_outputs), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LOG, .is_list = true},
     {"log-level", "info",
      "debug, info, warn, error, panic or fatal; debug:raft,peer gives the "
      "details of these components",
@@ -310,19 +267,6 @@ const struct flag flag_table[] = {
      "size in MB at which the log is rotated; days and number of old files to "
      "keep, 0: all",
      AT(log_rotation_config_json), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LOG},
-    {"audit-log", "",
-     "a line for each change and each refusal: a file, stdout or syslog",
-     AT(audit_log), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LOG},
-    {"audit-log-methods", "",
-     "audit only these methods, such as KV/Put,Auth; empty: all",
-     AT(audit_log_methods), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LOG},
-    {"audit-log-prefix", "",
-     "audit only the requests about keys and leases that concern these "
-     "prefixes; a list",
-     AT(audit_log_prefix), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LOG},
-    {"audit-log-rotation-config-json", "{\"maxsize\": 100, \"maxbackups\": 10}",
-     "rotation of the audit log, as for --log-rotation-config-json",
-     AT(audit_log_rotation_config_json), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LOG},
     {"warning-unary-request-duration", "300ms",
      "log requests that take longer than this",
      AT(warning_unary_request_duration_ns), FLAG_DURATION, FLAG_WORKS,
@@ -373,10 +317,6 @@ const struct flag flag_table[] = {
      AT(max_learners), FLAG_INT, FLAG_WORKS, 0, FLAGS_CLUSTER},
     {"downgrade-check-time", "5s", "leader period of downgrade-finished check",
      AT(ignored_duration_ns), FLAG_DURATION, FLAG_WARNS, 0},
-    {"witness", "",
-     "storage that replaces the third member of a pair: a shared folder, "
-     "s3://BUCKET/NAME, or https://HOST:2379/KEY",
-     AT(witness), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
     {"force-new-cluster", "false",
      "remove all other members and continue alone; writes that only they have "
      "are lost",
@@ -457,6 +397,14 @@ const struct flag flag_table[] = {
      FLAG_UINT, FLAG_WARNS},
 };
 
-const size_t flag_count = sizeof flag_table / sizeof *flag_table;
-_Static_assert(sizeof flag_table / sizeof *flag_table <= CONFIG_FLAGS_MAX,
-               "config.origins has an element for each flag");
+struct flag flag_table[CONFIG_FLAGS_MAX];
+size_t flag_count;
+
+/* A constructor, so that the table is also filled in programs without features.
+ */
+__attribute__((constructor)) static void flag_table_init(void)
+{
+    _Static_assert(sizeof core_flags <= sizeof flag_table, "the flags fit");
+    memcpy(flag_table, core_flags, sizeof core_flags);
+    flag_count = sizeof core_flags / sizeof *core_flags;
+}

@@ -16,14 +16,11 @@ void flag_print_usage(int fd)
                 "\n"
                 "  cofre -h | --help\n"
                 "    Show every flag.\n"
-                "\n"
-                "  cofre gateway start\n"
-                "    Forward TCP connections to a cluster.\n"
-                "\n"
-                "  cofre grpc-proxy start\n"
-                "    Run the gRPC proxy in front of a cluster.\n"
-                "\n"
-                "  cofre --config-file\n"
+                "\n");
+    for (const struct config_feature *f = config_features; f->name; f++) {
+        dprintf(fd, "%s", f->usage ? f->usage : "");
+    }
+    dprintf(fd, "  cofre --config-file\n"
                 "    Path to a YAML configuration file; other flags and ETCD_* "
                 "variables are ignored then.\n");
 }

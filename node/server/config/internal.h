@@ -14,58 +14,16 @@ enum config_origin {
     CONFIG_FROM_FILE,
 };
 
-enum flag_type {
-    FLAG_BOOL,
-    FLAG_UINT,
-    FLAG_UINT32,
-    FLAG_INT,
-    FLAG_SIZE, /* a FLAG_INT that may have a unit, as in 8GiB */
-    FLAG_DURATION,
-    FLAG_STRING,
-    FLAG_STATE, /* new, existing, auto */
-    FLAG_GATES, /* a uint32_t of bits */
-    FLAG_URLS,
-};
+/* The flags of the core, and then those of config_add_feature(). */
+extern struct flag flag_table[CONFIG_FLAGS_MAX];
+extern size_t flag_count;
+/* Those of config_add_feature(); a NULL name ends the list. */
+extern struct config_feature config_features[];
 
-enum flag_use {
-    FLAG_WORKS,
-    FLAG_WARNS,   /* parsed, but has no effect; one warning */
-    FLAG_RENAMED, /* an older name, which sets its successor; one warning */
-};
-
-/* Groups of flags, in the order of --help. */
-enum flag_group {
-    FLAGS_MEMBER,
-    FLAGS_CLUSTER,
-    FLAGS_LISTEN,
-    FLAGS_TLS,
-    FLAGS_PEER_TLS,
-    FLAGS_AUTH,
-    FLAGS_LIMITS,
-    FLAGS_RAFT,
-    FLAGS_STORE,
-    FLAGS_LOG,
-    FLAGS_GROUPS,
-};
-
-struct flag {
-    const char *name;
-    const char *fallback; /* default value as text */
-    const char *help;
-    size_t offset; /* in struct config */
-    enum flag_type type;
-    enum flag_use use;
-    uint64_t zero_means; /* value stored for 0; 0: no replacement */
-    enum flag_group group;
-    bool is_secret; /* see flag_shown_value() */
-    /* Only for FLAG_RENAMED. With `implies`, the old flag is a switch that
-     * gives its successor this value. */
-    const char *successor;
-    const char *implies;
-};
-
-extern const struct flag flag_table[];
-extern const size_t flag_count;
+static inline bool flag_is_obsolete(const struct flag *f)
+{
+    return f->use == FLAG_WARNS || f->use == FLAG_RENAMED;
+}
 
 const struct flag *flag_find(const char *name, size_t size);
 /* `f` is FLAG_RENAMED. */
@@ -134,6 +92,9 @@ int config_check_tls(const struct config *c, struct buf *why);
 /* Checks the configuration as a whole. ERR_INVALID or ERR_UNSUPPORTED, with one
  * line of text in `why`. */
 int config_verify(struct config *c, struct buf *why);
+
+/* The same for the flags of features. */
+int config_check_features(struct config *c, struct buf *why);
 
 /* Sets compact_period_ms or compact_revisions from --auto-compaction-mode and
  * -retention. */

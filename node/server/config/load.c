@@ -186,7 +186,7 @@ static char *config_load_warning(const struct flag *f)
 static void config_load_warn(const struct config *c)
 {
     for (size_t i = 0; i < flag_count; i++) {
-        if (flag_table[i].use != FLAG_WORKS &&
+        if (flag_is_obsolete(&flag_table[i]) &&
             c->origins[i] != CONFIG_FROM_DEFAULT) {
             char *text = config_load_warning(&flag_table[i]);
             log_warn(text);
@@ -225,6 +225,16 @@ static void config_load_trim_slashes(char *path)
     }
 }
 
+char *config_own_entry(const struct config *c)
+{
+    struct buf entry = BUF_INIT(SIZE_MAX);
+    const struct url_list *own = &c->initial_advertise_peer_urls;
+    for (uint32_t i = 0; i < own->count; i++) {
+        buf_printf(&entry, "%s%s=%s", i ? "," : "", c->name, own->urls[i]);
+    }
+    return buf_detach_text(&entry);
+}
+
 /* Derives the data directory and --initial-cluster from the name if they are
  * not set. */
 static void config_load_derive(struct config *c)
@@ -237,15 +247,9 @@ static void config_load_derive(struct config *c)
         log_warn("'data-dir' was empty; using default",
                  LOG_STR("data-dir", c->data_dir));
     }
-    if (c->initial_cluster[0] == '\0' && c->discovery_srv[0] == '\0' &&
-        c->discovery_endpoints[0] == '\0') {
-        struct buf b = BUF_INIT(SIZE_MAX);
-        const struct url_list *l = &c->initial_advertise_peer_urls;
-        for (uint32_t i = 0; i < l->count; i++) {
-            buf_printf(&b, "%s%s=%s", i ? "," : "", c->name, l->urls[i]);
-        }
+    if (c->initial_cluster[0] == '\0' && !c->finds_members) {
         free(c->initial_cluster);
-        c->initial_cluster = buf_detach_text(&b);
+        c->initial_cluster = config_own_entry(c);
     }
 }
 

@@ -37,11 +37,8 @@ static bool paths_variables_name_files(void)
 
 bool config_may_need_root(const struct config *c)
 {
-    return c->has_file || c->has_log_file || c->audit_log[0] || c->witness[0] ||
-           c->discovery_cert[0] || c->discovery_cacert[0] ||
-           paths_variables_name_files() ||
-           strstr(c->discovery_endpoints, "unix") ||
-           strstr(c->auth_token, "key=") ||
+    return c->has_file || c->has_log_file || c->feature_needs_root ||
+           paths_variables_name_files() || strstr(c->auth_token, "key=") ||
            paths_tls_has_files(&c->client_tls) ||
            paths_tls_has_files(&c->peer_tls) ||
            paths_urls_need_root(&c->listen_client_urls) ||

@@ -108,39 +108,6 @@ static int config_verify_check_times(const struct config *c, struct buf *why)
     return ERR_INVALID;
 }
 
-/* Checks that the value is one of the comma-separated `words`. */
-static int config_verify_check_word(const char *flag, const char *value,
-                                    const char *words, struct buf *why)
-{
-    size_t size = strlen(value);
-    for (const char *w = words; size && (w = strstr(w, value)) != NULL; w++) {
-        if ((w == words || w[-1] == ' ') && (w[size] == ',' || !w[size])) {
-            return 0;
-        }
-    }
-    buf_printf(why, "--%s=%s is none of: %s", flag, value, words);
-    return ERR_INVALID;
-}
-
-static int config_verify_discovery(const struct config *c, struct buf *why)
-{
-    bool has_endpoints = c->discovery_endpoints[0];
-    if ((c->initial_cluster[0] != 0) + (c->discovery_srv[0] != 0) +
-            has_endpoints >
-        1) {
-        buf_append_str(why, "multiple discovery or bootstrap flags are set. "
-                            "Choose one of \"initial-cluster\", "
-                            "\"discovery-endpoints\" or \"discovery-srv\"");
-        return ERR_INVALID;
-    }
-    if (has_endpoints != (c->discovery_token[0] != 0)) {
-        buf_append_str(why, "both --discovery-token and --discovery-endpoints "
-                            "must be set");
-        return ERR_INVALID;
-    }
-    return 0;
-}
-
 /* kvdb reserves addresses for the store, and as many for a defragmentation. */
 static void config_verify_address_space(const struct config *c)
 {
@@ -171,14 +138,6 @@ int config_verify(struct config *c, struct buf *why)
         return ERR_UNSUPPORTED;
     }
     int err = config_verify_check_log(c, why);
-    err = err ? err
-              : config_verify_check_word("take-over", c->take_over,
-                                         "allow, refuse", why);
-    err = err ? err
-              : config_verify_check_word("ui", c->ui, "read, write, off", why);
-    err = err ? err
-              : config_verify_check_word("webhook-targets", c->webhook_targets,
-                                         "public, any, none", why);
     if (err == 0) {
         err = config_verify_check_listen(&c->listen_peer_urls, why);
     }
@@ -235,7 +194,7 @@ int config_verify(struct config *c, struct buf *why)
                    c->free_space_disk_share);
         err = ERR_INVALID;
     }
-    err = err ? err : config_verify_discovery(c, why);
+    err = err ? err : config_check_features(c, why);
     if (err == 0 && !c->initial_cluster[0] && strpbrk(c->name, ",=")) {
         buf_printf(why,
                    "--name \"%s\" must have no comma and no \"=\": "

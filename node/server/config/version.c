@@ -35,5 +35,13 @@ void config_print_version(void)
            nghttp2_version(0)->version_str, MHD_get_version(),
            uv_version_string(), protobuf_c_version(), jansson_version_str(),
            yaml_get_version_string(), zlibVersion());
+    printf("Features:");
+    int count = 0;
+    for (const struct config_feature *f = config_features; f->name; f++) {
+        if (f->is_built) {
+            printf("%s %s", count++ ? "," : "", f->name);
+        }
+    }
+    printf(count ? "\n" : " none\n");
     printf("cofre Version: " COFRE_VERSION ", commit " COFRE_COMMIT "\n");
 }

@@ -237,9 +237,11 @@ int node_aside_move(struct node *n, bool keeps)
         aside_unlink(member, "store.damaged.mdb");
     }
     unlink(n->paths.epochs);
-    if (keeps) { /* both describe the revisions of the other branch */
-        unlink(n->paths.times);
-        unlink(n->paths.callers);
+    /* Both describe the revisions of the other branch, even if another build
+     * has written them. */
+    if (keeps) {
+        aside_unlink(member, "times");
+        aside_unlink(member, "callers");
     }
     return err     ? err
            : keeps ? aside_keep(n, FORMER)

@@ -38,8 +38,8 @@ int node_aside_move(struct node *n, bool keeps);
  * is no such data, or if this host has caught up with a cluster since. */
 void node_aside_read_members(const struct node *n, struct members *ret);
 
-/* Every NODE_TRIM_INTERVAL_MS: compares the records when the member has caught
- * up. */
+/* Every NODE_UPKEEP_INTERVAL_MS: compares the records when the member has
+ * caught up. */
 void node_aside_tick(struct node *n);
 /* Whether the files of a replacement are compared, and may be deleted. */
 bool node_aside_is_compared(const struct node *n);

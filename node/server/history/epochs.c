@@ -103,16 +103,3 @@ bool node_lineage_apply(struct node *n, const struct raft_entry *e)
     bytes_unref(row);
     return has_id;
 }
-
-uint32_t node_revision_mark(void *ctx, int64_t revision)
-{
-    return lineage_mark(node_lineage(ctx), revision);
-}
-
-/* Versions before 0.4 have written the whole id of the history as the mark. */
-bool node_has_revision(void *ctx, uint64_t mark, int64_t revision)
-{
-    const struct lineage *l = node_lineage(ctx);
-    return l->history.id == 0 || mark == l->history.id ||
-           lineage_locate(l, revision, history_mark(mark)) == LINEAGE_ANCESTOR;
-}

@@ -14,8 +14,7 @@
 #ifndef SERVER_HISTORY_H
 #define SERVER_HISTORY_H
 
-#include "lineage/lineage.h"
-#include "peer/peer.h"
+#include "features/feature.h"
 
 struct formation_report;
 struct kvdb;
@@ -23,25 +22,16 @@ struct node;
 
 /* ---- epochs.c: the lineage of the store ---- */
 
-/* Up to the last applied entry; valid until the next one is applied. */
-const struct lineage *node_lineage(struct node *n);
 /* Reads the lineage of a store that was just opened. */
 void node_lineage_load(struct node *n);
 /* On the thread that owns `db`. */
 void node_lineage_stage(struct kvdb *db, struct slice encoded);
 /* Call it before an entry is applied. True: the entry only begins an epoch. */
 bool node_lineage_apply(struct node *n, const struct raft_entry *e);
-/* See lineage_mark(). */
-uint32_t node_revision_mark(void *node, int64_t revision);
-/* Whether the revision with this mark is one that the store has had. */
-bool node_has_revision(void *node, uint64_t mark, int64_t revision);
 /* Whether the store was restored, and no leader has added to it since. */
 bool node_is_as_restored(struct node *n);
 
 /* ---- history.c: the id of the history ---- */
-
-/* 0: the cluster has none yet. */
-uint64_t node_history_id(const struct node *n);
 
 /* Before the first connection: a restored member makes its id. */
 void node_history_start(struct node *n);

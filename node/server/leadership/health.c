@@ -15,9 +15,8 @@ static const char *node_health_name(void *ctx, uint64_t id)
     return m->name[0] ? m->name : m->peer_urls[0];
 }
 
-void node_health_describe(void *node, uint64_t id, struct buf *out)
+void node_health_describe(struct node *n, uint64_t id, struct buf *out)
 {
-    struct node *n = node;
     health_describe(replica_health(n->replica), id, node_health_name, n, out);
 }
 

@@ -21,8 +21,6 @@ struct node_health {
 
 /* Call it after each replica_tick(). */
 void node_health_tick(struct node *n);
-/* The callback of `api`, see health_describe(). */
-void node_health_describe(void *node, uint64_t id, struct buf *out);
 /* metrics_health.c */
 void node_metrics_health(struct node *n, struct buf *out);
 

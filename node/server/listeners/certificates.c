@@ -146,8 +146,8 @@ static int certificates_read_peer_side(struct node *n, struct buf *why)
     }
     tc.is_server = tc.checks_address = false;
     tc.skips_verify = own;
-    if (c->discovery_srv[0] && !t->trusted_ca_file[0]) {
-        tc.domain = c->discovery_srv;
+    if (c->peer_domain && !t->trusted_ca_file[0]) {
+        tc.domain = c->peer_domain;
         tc.requires_domain = n->certificates.is_discovered;
     }
     if (t->client_cert_file[0] || t->client_key_file[0]) {
@@ -259,7 +259,7 @@ static void certificates_put_expiry(struct buf *out, struct tls *t,
 void node_metrics_certificates(struct node *n, struct buf *out)
 {
     if (n->certificates.client || n->certificates.peer) {
-        node_metric(out, "gauge", "cofre_certificate_expiry_timestamp_seconds",
+        metric_head(out, "gauge", "cofre_certificate_expiry_timestamp_seconds",
                     "When the member's certificate ends.");
         certificates_put_expiry(out, n->certificates.client, "client");
         certificates_put_expiry(out, n->certificates.peer, "peer");

@@ -62,25 +62,25 @@ void node_committed_answer(struct node *n, struct slice body,
 {
     struct raft_message m;
     if (body.size < CLUSTER_ID_BYTES || get_be64(body.data) != n->cluster_id) {
-        node_answer(rq, 412, "cluster ID mismatch\n");
+        peer_answer_text(rq, 412, "cluster ID mismatch\n");
         return;
     }
     body = slice_of(body.data + CLUSTER_ID_BYTES, body.size - CLUSTER_ID_BYTES);
     if (peer_decode_message(body, &m) != 0) {
-        node_answer(rq, 400, "not a Raft message\n");
+        peer_answer_text(rq, 400, "not a Raft message\n");
         return;
     }
     switch (node_committed_receive(n, &m)) {
     case 0:
-        node_answer(rq, 204, "");
+        peer_answer_text(rq, 204, "");
         break;
     case ERR_AGAIN:
-        node_answer(rq, 409, "the entries do not follow the log here\n");
+        peer_answer_text(rq, 409, "the entries do not follow the log here\n");
         break;
     case ERR_REMOVED:
-        node_answer(rq, 410, "the sender was removed from the cluster\n");
+        peer_answer_text(rq, 410, "the sender was removed from the cluster\n");
         break;
     default:
-        node_answer(rq, 400, "not for this member\n");
+        peer_answer_text(rq, 400, "not for this member\n");
     }
 }

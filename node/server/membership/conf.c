@@ -13,7 +13,6 @@
 #include "server/history/history.h"
 #include "server/internal.h"
 #include "server/peers/fetch.h"
-#include "server/witness/witness.h"
 
 void node_conf_of_members(const struct node *n, struct raft_conf_state *ret)
 {

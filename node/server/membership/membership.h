@@ -6,6 +6,7 @@
 #include "peer/peer.h"
 #include "replica/replica.h"
 
+struct kvdb;
 struct node;
 
 /* conf.c: applies a committed membership change. `p`, the proposal that waits
@@ -34,6 +35,15 @@ void node_conf_of_members(const struct node *n, struct raft_conf_state *ret);
  * flush. */
 void node_stage_member_row(struct node *n, const struct member *m);
 void node_stage_conf_state(struct node *n);
+
+/* witness.c: the ID of the witness in a store; 0: none. On the thread that owns
+ * `db`. */
+uint64_t node_witness_row_read(struct kvdb *db);
+void node_witness_row_stage(struct kvdb *db, uint64_t id);
+/* The callback of the replica. */
+void node_witness_ask(void *node, const struct raft_witness_request *rq);
+/* A leader that has no feature to reach the witness removes it. */
+void node_witness_tick(struct node *n);
 
 /* committed.c: committed entries from a member that cannot lead */
 enum { NODE_COMMITTED_BYTES_MAX = 64 << 20 };

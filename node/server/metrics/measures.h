@@ -37,8 +37,8 @@ struct node_measures {
     } last; /* result of measures_place_of() */
     /* Indexed by [has failed][kind of entry or call]; NULL: none so far. */
     struct histogram *applies[2][MEASURES_OPS_MAX];
-    struct histogram *requests[2][NODE_METHODS_MAX];
-    struct histogram *jobs[NODE_METHODS_MAX]; /* NULL: not a job of the store */
+    struct histogram *requests[2][API_RPCS_MAX];
+    struct histogram *jobs[API_RPCS_MAX]; /* NULL: not a job of the store */
     uint32_t range_method;
     struct histogram ranges[2];
     uint64_t slow_applies;

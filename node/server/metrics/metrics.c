@@ -3,100 +3,53 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "base/text.h"
 #include "metrics.h"
 #include "server/internal.h"
-#include "server/repair/repair.h"
-#include "server/witness/witness.h"
-
-static void metrics_put(struct buf *out, const char *kind, const char *name,
-                        const char *help, double value)
-{
-    buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n%s %.17g\n", name, help, name,
-               kind, name, value);
-}
-
-/* Escapes control characters and invalid UTF-8 as \x1b. */
-void node_metric_label(struct buf *out, struct slice name)
-{
-    while (name.size) {
-        size_t size = 1;
-        int32_t c = text_utf8_decode(name, &size);
-        if (c < 0x20 || c == 0x7f) {
-            size = 1;
-            buf_printf(out, "\\\\x%02x", name.data[0]);
-        } else {
-            if (c == '"' || c == '\\') {
-                buf_append_byte(out, '\\');
-            }
-            buf_append(out, name.data, size);
-        }
-        name = slice_from(name, size);
-    }
-}
-
-void node_gauge(struct buf *out, const char *name, const char *help,
-                double value)
-{
-    metrics_put(out, "gauge", name, help, value);
-}
-
-void node_counter(struct buf *out, const char *name, const char *help,
-                  double value)
-{
-    metrics_put(out, "counter", name, help, value);
-}
-
-void node_metric(struct buf *out, const char *kind, const char *name,
-                 const char *help)
-{
-    buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind);
-}
 
 static void metrics_put_raft(struct node *n, struct buf *out)
 {
     const struct raft_status *now = replica_status(n->replica);
     struct replica_stats failed;
     replica_get_stats(n->replica, &failed);
-    node_gauge(out, "etcd_server_has_leader",
-               "Whether this member knows a leader.", now->leader != 0);
-    node_gauge(out, "etcd_server_is_leader", "Whether this member leads.",
-               now->role == RAFT_LEADER);
-    node_gauge(out, "etcd_server_is_learner",
-               "Whether this member is a learner.", now->is_learner);
-    node_counter(out, "etcd_server_leader_changes_seen_total",
-                 "Changes of leader seen since the start.",
-                 (double)n->leader_changes);
-    node_gauge(out, "etcd_server_proposals_committed_total",
-               "Highest committed index.", (double)now->commit);
-    node_gauge(out, "etcd_server_proposals_applied_total",
-               "Highest applied index.", (double)now->applied);
-    node_gauge(out, "etcd_server_proposals_pending",
-               "Proposals that wait for their commit.",
-               replica_pending(n->replica));
-    node_counter(out, "etcd_server_proposals_failed_total",
-                 "Proposals that failed.", (double)failed.proposals_failed);
-    node_counter(out, "etcd_server_read_indexes_failed_total",
-                 "Read indexes that failed.", (double)failed.reads_failed);
-    node_metric(out, "gauge", "etcd_server_id", "The member's id, as a label.");
+    metric_gauge(out, "etcd_server_has_leader",
+                 "Whether this member knows a leader.", now->leader != 0);
+    metric_gauge(out, "etcd_server_is_leader", "Whether this member leads.",
+                 now->role == RAFT_LEADER);
+    metric_gauge(out, "etcd_server_is_learner",
+                 "Whether this member is a learner.", now->is_learner);
+    metric_counter(out, "etcd_server_leader_changes_seen_total",
+                   "Changes of leader seen since the start.",
+                   (double)n->leader_changes);
+    metric_gauge(out, "etcd_server_proposals_committed_total",
+                 "Highest committed index.", (double)now->commit);
+    metric_gauge(out, "etcd_server_proposals_applied_total",
+                 "Highest applied index.", (double)now->applied);
+    metric_gauge(out, "etcd_server_proposals_pending",
+                 "Proposals that wait for their commit.",
+                 replica_pending(n->replica));
+    metric_counter(out, "etcd_server_proposals_failed_total",
+                   "Proposals that failed.", (double)failed.proposals_failed);
+    metric_counter(out, "etcd_server_read_indexes_failed_total",
+                   "Read indexes that failed.", (double)failed.reads_failed);
+    metric_head(out, "gauge", "etcd_server_id", "The member's id, as a label.");
     buf_printf(out, "etcd_server_id{server_id=\"%" PRIx64 "\"} 1\n", n->id);
-    node_metric(
+    metric_head(
         out, "gauge", "cofre_data_directory_info",
         "The random ID of the data directory, as a label; 0 if it has none.");
     buf_printf(out, "cofre_data_directory_info{id=\"%" PRIx64 "\"} 1\n",
                n->state.volume);
-    node_metric(out, "gauge", "etcd_server_version",
+    metric_head(out, "gauge", "etcd_server_version",
                 "The API version served, as a label.");
     buf_printf(out,
                "etcd_server_version{server_version=\"" ETCD_VERSION "\"} 1\n");
-    node_metric(out, "gauge", "cofre_build_info",
+    metric_head(out, "gauge", "cofre_build_info",
                 "Version and commit of cofre, as labels.");
     buf_printf(out,
                "cofre_build_info{commit=\"%s\",version=\"" COFRE_VERSION
                "\"} 1\n",
                config_commit);
     if (n->cluster_version) {
-        node_metric(out, "gauge", "etcd_cluster_version",
+        metric_head(out, "gauge", "etcd_cluster_version",
                     "The cluster version, as a label.");
         buf_printf(out, "etcd_cluster_version{cluster_version=\"%.3s\"} 1\n",
                    n->cluster_version);
@@ -111,83 +64,75 @@ static void metrics_put_store(struct node *n, struct buf *out)
     kvdb_get_stats(n->store.db, &db);
     mvcc_get_stats(n->store.mvcc, &kv);
     lease_get_stats(n->store.lessor, &leases);
-    node_gauge(out, "etcd_server_quota_backend_bytes",
-               "Size that the store may reach.",
-               (double)n->config->quota_backend_bytes);
-    node_gauge(out, "etcd_mvcc_db_total_size_in_bytes",
-               "Size of the store's file.", (double)db.file_bytes);
-    node_gauge(out, "etcd_mvcc_db_total_size_in_use_in_bytes",
-               "Size of the store without free pages.", (double)db.used_bytes);
-    node_counter(out, "etcd_mvcc_put_total", "Puts.", (double)kv.put_total);
-    node_counter(out, "etcd_mvcc_delete_total",
-                 "Deletions, each of one key or a range.",
-                 (double)kv.delete_total);
-    node_counter(out, "etcd_mvcc_range_total", "Ranges read.",
-                 (double)kv.range_total);
-    node_counter(out, "etcd_mvcc_txn_total",
-                 "Transactions of more than one operation.",
-                 (double)kv.txn_total);
+    metric_gauge(out, "etcd_server_quota_backend_bytes",
+                 "Size that the store may reach.",
+                 (double)n->config->quota_backend_bytes);
+    metric_gauge(out, "etcd_mvcc_db_total_size_in_bytes",
+                 "Size of the store's file.", (double)db.file_bytes);
+    metric_gauge(out, "etcd_mvcc_db_total_size_in_use_in_bytes",
+                 "Size of the store without free pages.",
+                 (double)db.used_bytes);
+    metric_counter(out, "etcd_mvcc_put_total", "Puts.", (double)kv.put_total);
+    metric_counter(out, "etcd_mvcc_delete_total",
+                   "Deletions, each of one key or a range.",
+                   (double)kv.delete_total);
+    metric_counter(out, "etcd_mvcc_range_total", "Ranges read.",
+                   (double)kv.range_total);
+    metric_counter(out, "etcd_mvcc_txn_total",
+                   "Transactions of more than one operation.",
+                   (double)kv.txn_total);
     if (kv.keys >= 0) {
-        node_gauge(out, "etcd_debugging_mvcc_keys_total", "Keys that exist.",
-                   (double)kv.keys);
+        metric_gauge(out, "etcd_debugging_mvcc_keys_total", "Keys that exist.",
+                     (double)kv.keys);
     }
-    node_gauge(out, "etcd_debugging_mvcc_current_revision",
-               "Current revision of the store.",
-               (double)mvcc_revision(n->store.mvcc));
-    node_gauge(out, "etcd_debugging_mvcc_compact_revision",
-               "Revision that history begins at.",
-               (double)mvcc_compact_revision(n->store.mvcc));
-    node_gauge(out, "etcd_debugging_auth_revision",
-               "Revision of users and roles.",
-               (double)auth_revision(apply_auth(n->store.apply)));
-    node_counter(out, "etcd_debugging_lease_granted_total", "Leases granted.",
-                 (double)leases.granted_total);
-    node_counter(out, "etcd_debugging_lease_revoked_total", "Leases revoked.",
-                 (double)leases.revoked_total);
-    node_counter(out, "etcd_debugging_lease_renewed_total", "Leases renewed.",
-                 (double)leases.renewed_total);
+    metric_gauge(out, "etcd_debugging_mvcc_current_revision",
+                 "Current revision of the store.",
+                 (double)mvcc_revision(n->store.mvcc));
+    metric_gauge(out, "etcd_debugging_mvcc_compact_revision",
+                 "Revision that history begins at.",
+                 (double)mvcc_compact_revision(n->store.mvcc));
+    metric_gauge(out, "etcd_debugging_auth_revision",
+                 "Revision of users and roles.",
+                 (double)auth_revision(apply_auth(n->store.apply)));
+    metric_counter(out, "etcd_debugging_lease_granted_total", "Leases granted.",
+                   (double)leases.granted_total);
+    metric_counter(out, "etcd_debugging_lease_revoked_total", "Leases revoked.",
+                   (double)leases.revoked_total);
+    metric_counter(out, "etcd_debugging_lease_renewed_total", "Leases renewed.",
+                   (double)leases.renewed_total);
     struct watch_stats watch;
     watch_get_stats(n->store.watch, &watch);
-    node_gauge(out, "etcd_debugging_mvcc_watch_stream_total", "Watch streams.",
-               (double)watch.stream_count);
-    node_gauge(out, "etcd_debugging_mvcc_watcher_total", "Watchers.",
-               (double)watch.watcher_count);
-    node_gauge(out, "etcd_debugging_mvcc_slow_watcher_total",
-               "Watchers that are behind.", (double)watch.unsynced_count);
-    node_counter(out, "etcd_debugging_mvcc_events_total",
-                 "Events sent to watchers.", (double)watch.events_total);
-    node_counter(out, "etcd_debugging_mvcc_db_compaction_keys_total",
-                 "Revisions removed by compaction.",
-                 (double)kv.compacted_total);
-    node_gauge(out, "cofre_delta_bytes",
-               "Applied changes that are not in LMDB yet.",
-               (double)mvcc_delta_bytes(n->store.mvcc));
-    node_counter(out, "cofre_requests_refused_total",
-                 "Calls that ended with: too many requests.",
-                 (double)api_refused_count(n->api));
-    node_gauge(out, "cofre_unread_response_bytes",
-               "Memory of responses that clients have not read.",
-               (double)atomic_load(&n->unread.used));
-    node_counter(out, "cofre_log_lines_dropped_total",
-                 "Log lines lost because an output did not accept them.",
-                 (double)log_dropped());
-    node_gauge(out, "cofre_raft_last_log_term",
-               "Term of the last entry of the Raft log.",
-               (double)replica_status(n->replica)->last_term);
-    node_gauge(out, "cofre_raft_last_log_index",
-               "Index of the last entry of the Raft log.",
-               (double)replica_status(n->replica)->last_index);
-    node_gauge(out, "cofre_raft_log_bytes", "Log entries held in memory.",
-               (double)raft_log_bytes(replica_raft(n->replica)));
-    if (node_witness_is_needed(n) || n->members.witness) {
-        node_gauge(out, "cofre_witness_available",
-                   "Whether the witness could replace a member that fails.",
-                   node_witness_is_available(n));
-        node_gauge(out, "cofre_witness_in_use",
-                   "Whether this leader commits with the witness, because a "
-                   "member does not respond.",
-                   replica_status(n->replica)->uses_witness);
-    }
+    metric_gauge(out, "etcd_debugging_mvcc_watch_stream_total",
+                 "Watch streams.", (double)watch.stream_count);
+    metric_gauge(out, "etcd_debugging_mvcc_watcher_total", "Watchers.",
+                 (double)watch.watcher_count);
+    metric_gauge(out, "etcd_debugging_mvcc_slow_watcher_total",
+                 "Watchers that are behind.", (double)watch.unsynced_count);
+    metric_counter(out, "etcd_debugging_mvcc_events_total",
+                   "Events sent to watchers.", (double)watch.events_total);
+    metric_counter(out, "etcd_debugging_mvcc_db_compaction_keys_total",
+                   "Revisions removed by compaction.",
+                   (double)kv.compacted_total);
+    metric_gauge(out, "cofre_delta_bytes",
+                 "Applied changes that are not in LMDB yet.",
+                 (double)mvcc_delta_bytes(n->store.mvcc));
+    metric_counter(out, "cofre_requests_refused_total",
+                   "Calls that ended with: too many requests.",
+                   (double)api_refused_count(n->api));
+    metric_gauge(out, "cofre_unread_response_bytes",
+                 "Memory of responses that clients have not read.",
+                 (double)atomic_load(&n->unread.used));
+    metric_counter(out, "cofre_log_lines_dropped_total",
+                   "Log lines lost because an output did not accept them.",
+                   (double)log_dropped());
+    metric_gauge(out, "cofre_raft_last_log_term",
+                 "Term of the last entry of the Raft log.",
+                 (double)replica_status(n->replica)->last_term);
+    metric_gauge(out, "cofre_raft_last_log_index",
+                 "Index of the last entry of the Raft log.",
+                 (double)replica_status(n->replica)->last_index);
+    metric_gauge(out, "cofre_raft_log_bytes", "Log entries held in memory.",
+                 (double)raft_log_bytes(replica_raft(n->replica)));
 }
 
 static void put_disk(struct node *n, struct buf *out)
@@ -203,17 +148,17 @@ static void put_disk(struct node *n, struct buf *out)
     histogram_print(&n->metrics.backend_commit,
                     "etcd_disk_backend_commit_duration_seconds",
                     "Time of a commit to LMDB.", out);
-    node_counter(out, "cofre_wal_fsync_total", "Calls of fdatasync on the log.",
-                 (double)wal.fsync_count);
-    node_gauge(out, "etcd_disk_wal_write_bytes_total",
-               "Bytes written to the log.", (double)wal.bytes_written);
+    metric_counter(out, "cofre_wal_fsync_total",
+                   "Calls of fdatasync on the log.", (double)wal.fsync_count);
+    metric_gauge(out, "etcd_disk_wal_write_bytes_total",
+                 "Bytes written to the log.", (double)wal.bytes_written);
 }
 
 static void put_peers(struct node *n, struct buf *out)
 {
     struct peer_stats stats[MEMBERS_MAX];
     uint32_t count = peer_get_stats(n->peers, stats, MEMBERS_MAX);
-    node_metric(out, "counter", "etcd_network_peer_sent_bytes_total",
+    metric_head(out, "counter", "etcd_network_peer_sent_bytes_total",
                 "Bytes sent to a peer.");
     for (uint32_t i = 0; i < count; i++) {
         buf_printf(out,
@@ -221,7 +166,7 @@ static void put_peers(struct node *n, struct buf *out)
                    "\"} %" PRIu64 "\n",
                    stats[i].id, stats[i].sent_bytes);
     }
-    node_metric(out, "counter", "etcd_network_peer_received_bytes_total",
+    metric_head(out, "counter", "etcd_network_peer_received_bytes_total",
                 "Bytes received from a peer.");
     for (uint32_t i = 0; i < count; i++) {
         buf_printf(out,
@@ -229,7 +174,7 @@ static void put_peers(struct node *n, struct buf *out)
                    "\"} %" PRIu64 "\n",
                    stats[i].id, stats[i].received_bytes);
     }
-    node_metric(out, "counter", "etcd_network_peer_sent_failures_total",
+    metric_head(out, "counter", "etcd_network_peer_sent_failures_total",
                 "Messages that could not be sent to a peer.");
     for (uint32_t i = 0; i < count; i++) {
         buf_printf(out,
@@ -237,7 +182,7 @@ static void put_peers(struct node *n, struct buf *out)
                    "\"} %" PRIu64 "\n",
                    stats[i].id, stats[i].sent_failures);
     }
-    node_metric(out, "histogram", "etcd_network_peer_round_trip_time_seconds",
+    metric_head(out, "histogram", "etcd_network_peer_round_trip_time_seconds",
                 "Round-trip time of a probe to a peer.");
     for (uint32_t i = 0; i < count; i++) {
         char to[32];
@@ -245,7 +190,7 @@ static void put_peers(struct node *n, struct buf *out)
         histogram_print_series(
             stats[i].rtt, "etcd_network_peer_round_trip_time_seconds", to, out);
     }
-    node_metric(out, "gauge", "etcd_network_known_peers",
+    metric_head(out, "gauge", "etcd_network_known_peers",
                 "Peers that this member knows, itself among them.");
     buf_printf(out,
                "etcd_network_known_peers{Local=\"%" PRIx64
@@ -257,7 +202,7 @@ static void put_peers(struct node *n, struct buf *out)
                    "\",Remote=\"%" PRIx64 "\"} 1\n",
                    n->id, stats[i].id);
     }
-    node_metric(out, "gauge", "etcd_network_active_peers",
+    metric_head(out, "gauge", "etcd_network_active_peers",
                 "Peers that this member hears.");
     for (uint32_t i = 0; i < count; i++) {
         buf_printf(out,
@@ -272,7 +217,7 @@ static void put_lost(struct node *n, struct buf *out)
     static const char name[] = "etcd_network_disconnected_peers_total";
     struct peer_stats stats[MEMBERS_MAX];
     uint32_t count = peer_get_stats(n->peers, stats, MEMBERS_MAX);
-    node_metric(out, "counter", name, "Times that a peer was lost.");
+    metric_head(out, "counter", name, "Times that a peer was lost.");
     for (uint32_t i = 0; i < count; i++) {
         if (stats[i].lost_count) {
             buf_printf(out,
@@ -297,7 +242,7 @@ static void put_snapshots_from(struct node *n, struct buf *out)
     struct peer_stats stats[MEMBERS_MAX];
     uint32_t count = peer_get_stats(n->peers, stats, MEMBERS_MAX);
     for (int k = 0; k < 3; k++) {
-        node_metric(out, names[k][0], names[k][1], names[k][2]);
+        metric_head(out, names[k][0], names[k][1], names[k][2]);
         for (uint32_t i = 0; i < count; i++) {
             const struct peer_stats *p = &stats[i];
             uint64_t values[] = {histogram_count(p->snapshots),
@@ -306,7 +251,7 @@ static void put_snapshots_from(struct node *n, struct buf *out)
                        names[k][1], p->id, values[k]);
         }
     }
-    node_metric(out, "histogram", times, "Time of receiving a snapshot.");
+    metric_head(out, "histogram", times, "Time of receiving a snapshot.");
     for (uint32_t i = 0; i < count; i++) {
         char from[32];
         snprintf(from, sizeof from, "From=\"%" PRIx64 "\"", stats[i].id);
@@ -320,11 +265,11 @@ static void put_admin(struct node *n, struct buf *out)
 {
     struct admin_stats stats;
     admin_get_stats(n->admin, &stats);
-    node_counter(out, "etcd_server_health_success", "Times /health was well.",
-                 (double)stats.health_success);
-    node_counter(out, "etcd_server_health_failures", "Times /health was not.",
-                 (double)stats.health_failures);
-    node_metric(out, "gauge", "etcd_server_healthcheck",
+    metric_counter(out, "etcd_server_health_success", "Times /health was well.",
+                   (double)stats.health_success);
+    metric_counter(out, "etcd_server_health_failures", "Times /health was not.",
+                   (double)stats.health_failures);
+    metric_head(out, "gauge", "etcd_server_healthcheck",
                 "Result of a check, the last time.");
     for (uint32_t i = 0; i < 2 * ADMIN_CHECKS; i++) {
         const struct admin_check_stats *c = &stats.checks[i];
@@ -335,7 +280,7 @@ static void put_admin(struct node *n, struct buf *out)
                        c->name, c->type, c->is_ok);
         }
     }
-    node_metric(out, "counter", "etcd_server_healthchecks_total",
+    metric_head(out, "counter", "etcd_server_healthchecks_total",
                 "Checks made, by result.");
     for (uint32_t i = 0; i < 4 * ADMIN_CHECKS; i++) {
         const struct admin_check_stats *c = &stats.checks[i / 2];
@@ -363,16 +308,26 @@ static void put_unused(struct buf *out)
         "etcd_debugging_store_watch_requests_total",
         "etcd_grpc_proxy_events_coalescing_total"};
     for (size_t i = 0; i < sizeof gauges / sizeof *gauges; i++) {
-        node_gauge(out, gauges[i], "Not in use.", 0);
+        metric_gauge(out, gauges[i], "Not in use.", 0);
     }
     for (size_t i = 0; i < sizeof counters / sizeof *counters; i++) {
-        node_counter(out, counters[i], "Not in use.", 0);
+        metric_counter(out, counters[i], "Not in use.", 0);
     }
 }
 
-void node_metrics(void *ctx, struct buf *out)
+struct node_activity node_activity(const struct node *n)
 {
-    struct node *n = ctx;
+    struct node_activity sums = {.syncs =
+                                     histogram_count(&n->metrics.wal_fsync),
+                                 .sync_ns = n->metrics.wal_fsync.sum_ns};
+    for (uint32_t i = 0; i < n->metrics.method_count; i++) {
+        sums.requests += n->metrics.method_counts[i].started;
+    }
+    return sums;
+}
+
+void node_metrics(struct node *n, struct buf *out)
+{
     metrics_put_raft(n, out);
     metrics_put_store(n, out);
     put_disk(n, out);
@@ -382,5 +337,8 @@ void node_metrics(void *ctx, struct buf *out)
     put_peers(n, out);
     put_lost(n, out);
     put_snapshots_from(n, out);
-    node_features_metrics(n, out);
+    node_metrics_health(n, out);
+    node_metrics_work(n, out);
+    node_metrics_limits(n, out);
+    node_metrics_process(n, out);
 }

@@ -3,17 +3,14 @@
 #ifndef SERVER_METRICS_H
 #define SERVER_METRICS_H
 
+#include "api/call.h"
 #include "base/histogram.h"
-#include "grpc/grpc.h"
+#include "base/metric.h"
 #include "replica/replica.h"
 
 struct node;
 
-enum {
-    NODE_METHODS_MAX = 64,
-    NODE_LATENCY_BUCKETS = 11,
-    NODE_API_VERSIONS_MAX = 16
-};
+enum { NODE_LATENCY_BUCKETS = 11, NODE_API_VERSIONS_MAX = 16 };
 
 struct method_counts {
     uint64_t started;
@@ -39,7 +36,6 @@ struct node_metrics {
     bool is_extensive;                   /* --metrics=extensive */
     struct client_version_counts client_versions[NODE_API_VERSIONS_MAX];
     struct node_measures *measures;
-    struct node_recent *recent; /* NULL: before the first tick */
 };
 
 /* measures.c: measurements for /metrics. node_measure_callbacks() wraps the
@@ -63,19 +59,8 @@ void node_log_synced(struct node *n, uint64_t sequence);
 /* The callback of `api`. */
 void node_log_times(void *ctx, uint64_t index, uint64_t *ret_written_ms,
                     uint64_t *ret_synced_ms);
-/* metrics.c: node_metric() writes the HELP and TYPE lines; the others write a
- * whole metric with one series. */
-void node_metric(struct buf *out, const char *kind, const char *name,
-                 const char *help);
-void node_metric_label(struct buf *out, struct slice value);
-void node_gauge(struct buf *out, const char *name, const char *help,
-                double value);
-void node_counter(struct buf *out, const char *name, const char *help,
-                  double value);
 /* metrics_work.c */
 void node_metrics_work(struct node *n, struct buf *out);
-/* metrics_load.c */
-void node_metrics_load(struct node *n, struct buf *out);
 /* metrics_limits.c */
 void node_metrics_limits(struct node *n, struct buf *out);
 /* metrics_process.c */
@@ -83,7 +68,7 @@ void node_metrics_process(struct node *n, struct buf *out);
 uint64_t node_resident_bytes(void);
 
 /* metrics.c */
-void node_metrics(void *ctx, struct buf *out);
+void node_metrics(struct node *n, struct buf *out);
 /* metrics_grpc.c */
 void node_count_handled(struct node *n, const struct grpc_method *m,
                         enum grpc_code code, uint64_t took_ns);
@@ -91,11 +76,5 @@ void node_count_client(struct node *n, const struct grpc_call *call);
 void node_metrics_grpc(struct node *n, struct buf *out);
 /* vars.c */
 void node_vars_json(void *ctx, struct buf *out);
-
-/* recent.c: every heartbeat interval */
-void node_recent_tick(struct node *n);
-void node_recent_free(struct node *n); /* after replica_stop() */
-/* The callback of `admin`. */
-void node_recent_json(void *ctx, struct buf *out);
 
 #endif

@@ -43,7 +43,7 @@ static void metrics_health_put_series(struct buf *out, const char *name,
         buf_printf(out, "cause=\"%s\",", cause);
     }
     buf_printf(out, "member=\"%" PRIx64 "\",name=\"", m->id);
-    node_metric_label(out, slice_str(m->name));
+    metric_label(out, slice_str(m->name));
     buf_printf(out, "\"} %g\n", value);
 }
 
@@ -56,7 +56,7 @@ static void metrics_health_put_slow(const struct health *h,
         [HEALTH_CAUSE_STALL] = "stall",
         [HEALTH_CAUSE_NETWORK] = "network",
     };
-    node_metric(out, "gauge", name,
+    metric_head(out, "gauge", name,
                 "Duration of the sync, stall or round trip that makes a member "
                 "slow; 0: it is not slow for this cause.");
     for (uint32_t i = 0; i < ms->count; i++) {
@@ -74,16 +74,17 @@ void node_metrics_health(struct node *n, struct buf *out)
     const struct health *h = replica_health(n->replica);
     const struct health_status *now = health_status(h);
     const struct members *ms = node_known_members(n);
-    node_gauge(out, "cofre_heartbeat_interval_seconds",
-               "Heartbeat interval in force.", now->heartbeat_ms / 1e3);
-    node_gauge(out, "cofre_election_timeout_seconds",
-               "Election timeout in force.", now->election_ms / 1e3);
-    node_counter(out, "cofre_leadership_transfers_total",
-                 "Transfers that this member has begun because of its disk or "
-                 "a priority.",
-                 (double)now->transfer_count);
+    metric_gauge(out, "cofre_heartbeat_interval_seconds",
+                 "Heartbeat interval in force.", now->heartbeat_ms / 1e3);
+    metric_gauge(out, "cofre_election_timeout_seconds",
+                 "Election timeout in force.", now->election_ms / 1e3);
+    metric_counter(
+        out, "cofre_leadership_transfers_total",
+        "Transfers that this member has begun because of its disk or "
+        "a priority.",
+        (double)now->transfer_count);
     for (size_t f = 0; f < sizeof figures / sizeof *figures; f++) {
-        node_metric(out, "gauge", figures[f].name, figures[f].help);
+        metric_head(out, "gauge", figures[f].name, figures[f].help);
         for (uint32_t i = 0; i < ms->count; i++) {
             const struct health_member *m = health_member(h, ms->list[i].id);
             uint32_t value;

@@ -1,6 +1,6 @@
 /*
- * The limits of tenants. As in metrics_load.c, prefixes are named only while
- * auth is disabled, and only the fullest ones.
+ * The limits of tenants. Anyone who can reach /metrics can read them, so
+ * prefixes are named only while auth is disabled, and only the fullest ones.
  */
 #include <stdlib.h>
 
@@ -13,12 +13,12 @@ static void metrics_limits_prefixes(const struct quota_book *b, struct buf *out)
     struct quota_account **list =
         mem_dup(b->accounts, b->count * sizeof(struct quota_account *));
     size_t count = quota_select_fullest(list, b->count, PREFIXES);
-    node_metric(
+    metric_head(
         out, "gauge", "cofre_prefix_quota_used_ratio",
         "The part of its quota that a prefix uses, for the ten fullest.");
     for (size_t i = 0; i < count; i++) {
         buf_append_str(out, "cofre_prefix_quota_used_ratio{prefix=\"");
-        node_metric_label(out, list[i]->prefix);
+        metric_label(out, list[i]->prefix);
         buf_printf(out, "\"} %g\n", quota_fullness(list[i]));
     }
     free(list);
@@ -29,31 +29,25 @@ void node_metrics_limits(struct node *n, struct buf *out)
     const struct quota_book *b = limits_book(apply_limits(n->store.apply));
     struct api_limit_stats s;
     api_get_limit_stats(n->api, &s);
-    node_gauge(out, "cofre_prefix_quotas", "Prefixes that have a quota.",
-               (double)b->count);
-    node_gauge(out, "cofre_prefix_quotas_nearly_full",
-               "Prefixes that use 80 % of their quota or more.",
-               s.nearly_full_count);
-    node_gauge(out, "cofre_prefix_quota_highest_ratio",
-               "The part of its quota that the fullest prefix uses.",
-               s.fullest);
+    metric_gauge(out, "cofre_prefix_quotas", "Prefixes that have a quota.",
+                 (double)b->count);
+    metric_gauge(out, "cofre_prefix_quotas_nearly_full",
+                 "Prefixes that use 80 % of their quota or more.",
+                 s.nearly_full_count);
+    metric_gauge(out, "cofre_prefix_quota_highest_ratio",
+                 "The part of its quota that the fullest prefix uses.",
+                 s.fullest);
     if (b->count && !auth_is_on(apply_auth(n->store.apply))) {
         metrics_limits_prefixes(b, out);
     }
-    node_metric(out, "counter", "cofre_limit_refusals_total",
+    metric_head(out, "counter", "cofre_limit_refusals_total",
                 "Requests that were refused because of a tenant's limit.");
     for (int i = 0; i < API_LIMIT_KINDS; i++) {
         buf_printf(out, "cofre_limit_refusals_total{limit=\"%s\"} %llu\n",
                    api_limit_names[i], (unsigned long long)s.refused_counts[i]);
     }
-    node_gauge(out, "cofre_loop_pass_work_max_bytes",
-               "The most work on the store in one pass of the event loop: "
-               "bytes read or written, and 256 for each key.",
-               (double)s.pass_work_max);
-    node_gauge(out, "cofre_share_waiting_requests",
-               "Requests that wait because their client exceeds its share.",
-               (double)s.waiting_count);
-    node_counter(out, "cofre_share_delayed_requests_total",
-                 "Requests that have waited for the share of their client.",
-                 (double)s.delayed_count);
+    metric_gauge(out, "cofre_loop_pass_work_max_bytes",
+                 "The most work on the store in one pass of the event loop: "
+                 "bytes read or written, and 256 for each key.",
+                 (double)s.pass_work_max);
 }

@@ -78,43 +78,44 @@ void node_metrics_process(struct node *n, struct buf *out)
 {
     long pages = 0, resident = 0;
     read_pages(&pages, &resident);
-    node_gauge(out, "process_resident_memory_bytes", "Resident memory.",
-               (double)resident * (double)machine_page_bytes());
-    node_gauge(out, "process_virtual_memory_bytes", "Virtual memory.",
-               (double)pages * (double)machine_page_bytes());
+    metric_gauge(out, "process_resident_memory_bytes", "Resident memory.",
+                 (double)resident * (double)machine_page_bytes());
+    metric_gauge(out, "process_virtual_memory_bytes", "Virtual memory.",
+                 (double)pages * (double)machine_page_bytes());
     double fds = open_descriptors();
-    node_gauge(out, "process_open_fds", "Descriptors that are open.", fds);
-    node_gauge(out, "os_fd_used", "Descriptors that are open.", fds);
-    node_gauge(out, "process_start_time_seconds", "When the process began.",
-               machine_start_time_s(getpid()));
+    metric_gauge(out, "process_open_fds", "Descriptors that are open.", fds);
+    metric_gauge(out, "os_fd_used", "Descriptors that are open.", fds);
+    metric_gauge(out, "process_start_time_seconds", "When the process began.",
+                 machine_start_time_s(getpid()));
     struct timespec cpu;
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
-    node_counter(out, "process_cpu_seconds_total", "CPU time used.",
-                 (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
+    metric_counter(out, "process_cpu_seconds_total", "CPU time used.",
+                   (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
     uint64_t in = 0, sent = 0;
     if (read_octets(&in, &sent)) {
-        node_counter(out, "process_network_receive_bytes_total",
-                     "Bytes received in this network namespace.", (double)in);
-        node_counter(out, "process_network_transmit_bytes_total",
-                     "Bytes sent in this network namespace.", (double)sent);
+        metric_counter(out, "process_network_receive_bytes_total",
+                       "Bytes received in this network namespace.", (double)in);
+        metric_counter(out, "process_network_transmit_bytes_total",
+                       "Bytes sent in this network namespace.", (double)sent);
     }
     struct rlimit files, memory;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        node_gauge(out, "process_max_fds", "Descriptors that may be open.",
-                   (double)files.rlim_cur);
-        node_gauge(out, "os_fd_limit", "Descriptors that may be open.",
-                   (double)files.rlim_cur);
+        metric_gauge(out, "process_max_fds", "Descriptors that may be open.",
+                     (double)files.rlim_cur);
+        metric_gauge(out, "os_fd_limit", "Descriptors that may be open.",
+                     (double)files.rlim_cur);
     }
     if (getrlimit(RLIMIT_AS, &memory) == 0) {
-        node_gauge(out, "process_virtual_memory_max_bytes",
-                   "Virtual memory that may be used.", (double)memory.rlim_cur);
+        metric_gauge(out, "process_virtual_memory_max_bytes",
+                     "Virtual memory that may be used.",
+                     (double)memory.rlim_cur);
     }
     /* Metrics of /metrics itself, with the names of Prometheus' client library.
      */
     static const char name[] = "promhttp_metric_handler_requests_total";
-    node_metric(out, "counter", name, "Times this page was asked for before.");
+    metric_head(out, "counter", name, "Times this page was asked for before.");
     buf_printf(out, "%s{code=\"200\"} %" PRIu64 "\n", name,
                n->metrics.measures->pages++);
-    node_gauge(out, "promhttp_metric_handler_requests_in_flight",
-               "Pages being made, this one among them.", 1);
+    metric_gauge(out, "promhttp_metric_handler_requests_in_flight",
+                 "Pages being made, this one among them.", 1);
 }

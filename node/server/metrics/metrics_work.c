@@ -45,7 +45,7 @@ static void put_applies(struct node *n, struct buf *out)
     static const char name[] = "etcd_server_apply_duration_seconds";
     const ProtobufCMessageDescriptor *d =
         &pb__internal_raft_request__descriptor;
-    node_metric(out, "histogram", name,
+    metric_head(out, "histogram", name,
                 "Time of applying an entry: the mean of those of a pass.");
     for (uint32_t i = 0; i < d->n_fields && i < MEASURES_OPS_MAX; i++) {
         for (int failed = 0; failed < 2; failed++) {
@@ -60,9 +60,9 @@ static void put_applies(struct node *n, struct buf *out)
             }
         }
     }
-    node_counter(out, "etcd_server_slow_apply_total",
-                 "Entries that took longer than --warning-apply-duration.",
-                 (double)n->metrics.measures->slow_applies);
+    metric_counter(out, "etcd_server_slow_apply_total",
+                   "Entries that took longer than --warning-apply-duration.",
+                   (double)n->metrics.measures->slow_applies);
 }
 
 /* ---- calls ---- */
@@ -71,7 +71,7 @@ static void put_requests(struct node *n, struct buf *out)
 {
     static const char name[] = "etcd_server_request_duration_seconds";
     static const char ranges[] = "etcd_server_range_duration_seconds";
-    node_metric(out, "histogram", name, "Time of a request, by its type.");
+    metric_head(out, "histogram", name, "Time of a request, by its type.");
     for (uint32_t i = 0; i < 2 * n->metrics.method_count; i++) {
         struct histogram *h = n->metrics.measures->requests[i % 2][i / 2];
         const char *type = strrchr(n->metrics.methods[i / 2].path, '/') + 1;
@@ -83,7 +83,7 @@ static void put_requests(struct node *n, struct buf *out)
             histogram_print_series(h, name, labels, out);
         }
     }
-    node_metric(out, "histogram", ranges, "Time of a Range.");
+    metric_head(out, "histogram", ranges, "Time of a Range.");
     for (int failed = 0; failed < 2; failed++) {
         struct histogram *h = &n->metrics.measures->ranges[failed];
         if (histogram_count(h)) {
@@ -120,14 +120,14 @@ static void put_jobs(struct node *n, struct buf *out)
     for (int code = 0; code < 17; code++) {
         handled += c->handled[code];
     }
-    node_gauge(out, "etcd_disk_defrag_inflight",
-               "Whether the store is being defragmented.",
-               c->started > handled);
+    metric_gauge(out, "etcd_disk_defrag_inflight",
+                 "Whether the store is being defragmented.",
+                 c->started > handled);
     c = &n->metrics.method_counts[metrics_work_method_of(n, RPC_OF_Cluster,
                                                          "MemberPromote")];
-    node_counter(out, "etcd_server_learner_promote_successes",
-                 "Learners promoted by this member.",
-                 (double)c->handled[GRPC_OK]);
+    metric_counter(out, "etcd_server_learner_promote_successes",
+                   "Learners promoted by this member.",
+                   (double)c->handled[GRPC_OK]);
 }
 
 /* ---- the store ---- */
@@ -141,11 +141,11 @@ static void metrics_work_put_store(struct node *n, struct buf *out)
     mvcc_get_stats(n->store.mvcc, &kv);
     lease_get_stats(n->store.lessor, &leases);
     replica_get_stats(n->replica, &replica);
-    node_gauge(out, "etcd_debugging_mvcc_total_put_size_in_bytes",
-               "Bytes of the keys and values put.", (double)kv.put_bytes);
-    node_gauge(out, "etcd_debugging_mvcc_db_compaction_last",
-               "When the last compaction ended; 0: none since the start.",
-               (double)m->compaction.last_s);
+    metric_gauge(out, "etcd_debugging_mvcc_total_put_size_in_bytes",
+                 "Bytes of the keys and values put.", (double)kv.put_bytes);
+    metric_gauge(out, "etcd_debugging_mvcc_db_compaction_last",
+                 "When the last compaction ended; 0: none since the start.",
+                 (double)m->compaction.last_s);
     histogram_print(
         &n->metrics.measures->compaction.times_ms,
         "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
@@ -153,15 +153,15 @@ static void metrics_work_put_store(struct node *n, struct buf *out)
     histogram_print(&n->metrics.measures->lease_ttls,
                     "etcd_debugging_lease_ttl_total",
                     "TTLs of the leases granted.", out);
-    node_counter(out, "etcd_debugging_server_lease_expired_total",
-                 "Leases that expired on this member as the leader.",
-                 (double)leases.expired_total);
-    node_counter(out, "etcd_server_slow_read_indexes_total",
-                 "Read indexes that had to be asked for again.",
-                 (double)replica.reads_slow);
-    node_counter(out, "etcd_server_heartbeat_send_failures_total",
-                 "Heartbeats that this member sent too late as the leader.",
-                 (double)m->late_heartbeats);
+    metric_counter(out, "etcd_debugging_server_lease_expired_total",
+                   "Leases that expired on this member as the leader.",
+                   (double)leases.expired_total);
+    metric_counter(out, "etcd_server_slow_read_indexes_total",
+                   "Read indexes that had to be asked for again.",
+                   (double)replica.reads_slow);
+    metric_counter(out, "etcd_server_heartbeat_send_failures_total",
+                   "Heartbeats that this member sent too late as the leader.",
+                   (double)m->late_heartbeats);
 }
 
 static void put_alarms(struct node *n, struct buf *out)
@@ -169,7 +169,7 @@ static void put_alarms(struct node *n, struct buf *out)
     static const char name[] = "etcd_debugging_server_alarms";
     size_t count;
     const struct apply_alarm *alarms = apply_alarms(n->store.apply, &count);
-    node_metric(out, "gauge", name, "Alarms that are active.");
+    metric_head(out, "gauge", name, "Alarms that are active.");
     for (size_t i = 0; i < count; i++) {
         const ProtobufCEnumValue *type = protobuf_c_enum_descriptor_get_value(
             &pb__alarm_type__descriptor, alarms[i].type);
@@ -184,7 +184,7 @@ static void put_traffic(struct node *n, struct buf *out, const char *kind,
                         const char *name, const char *help,
                         uint64_t (*value)(const struct snapshot_traffic *t))
 {
-    node_metric(out, kind, name, help);
+    metric_head(out, kind, name, help);
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
         const struct snapshot_traffic *t = &n->metrics.measures->snapshots[i];
         if (t->id) {
@@ -219,7 +219,7 @@ static void put_snapshots(struct node *n, struct buf *out)
                 "Snapshots that did not reach a member.", metrics_work_failed);
     put_traffic(n, out, "gauge", "etcd_network_snapshot_send_inflights_total",
                 "Snapshots under way to a member.", metrics_work_in_flight);
-    node_metric(out, "histogram", name,
+    metric_head(out, "histogram", name,
                 "Time of making and sending a member a snapshot.");
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
         struct snapshot_traffic *t = &n->metrics.measures->snapshots[i];
@@ -234,16 +234,16 @@ static void put_snapshots(struct node *n, struct buf *out)
                     "Time of making a store, on the disk, of a snapshot that "
                     "was received.",
                     out);
-    node_gauge(out, "etcd_server_snapshot_apply_in_progress_total",
-               "Whether a received snapshot is taking the store's place.",
-               n->snapshots.install != NULL);
+    metric_gauge(out, "etcd_server_snapshot_apply_in_progress_total",
+                 "Whether a received snapshot is taking the store's place.",
+                 n->snapshots.install != NULL);
 }
 
 static void put_gates(struct node *n, struct buf *out)
 {
     static const char name[] = "etcd_server_feature_enabled";
     const char *gate, *stage;
-    node_metric(out, "gauge", name, "Whether a feature gate is on.");
+    metric_head(out, "gauge", name, "Whether a feature gate is on.");
     for (uint32_t i = 0; config_gate_at(i, &gate, &stage); i++) {
         buf_printf(out, "%s{name=\"%s\",stage=\"%s\"} %d\n", name, gate, stage,
                    config_gate_is_on(n->config->gates, i));

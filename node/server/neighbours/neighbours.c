@@ -20,7 +20,6 @@
 #include "server/history/history.h"
 #include "server/internal.h"
 #include "server/membership/membership.h"
-#include "server/notes/times.h"
 #include "server/peers/fetch.h"
 #include "server/start/state.h"
 

@@ -37,7 +37,7 @@ bool node_member_url(const struct node *n, const struct member *m,
 struct peer_exchange *node_fetch(struct node *n, const struct url *url,
                                  const char *method, const char *path,
                                  const char *content_type, struct slice body,
-                                 uint64_t timeout_ms, node_fetch_done *done,
+                                 uint64_t timeout_ms, peer_fetch_done *done,
                                  void *ctx)
 {
     char from[24];
@@ -53,7 +53,7 @@ struct peer_exchange *node_fetch(struct node *n, const struct url *url,
 }
 
 bool node_get(struct node *n, const char *peer_url, const char *path,
-              uint64_t timeout_ms, node_fetch_done *done, void *ctx)
+              uint64_t timeout_ms, peer_fetch_done *done, void *ctx)
 {
     struct url url;
     if (url_parse(peer_url, &url) != 0) {
@@ -62,4 +62,31 @@ bool node_get(struct node *n, const char *peer_url, const char *path,
     node_fetch(n, &url, "GET", path, NULL, (struct slice){NULL, 0}, timeout_ms,
                done, ctx);
     return true;
+}
+
+struct peer_exchange *node_ask_member(struct node *n, const struct member *m,
+                                      const char *method, const char *path,
+                                      const char *content_type,
+                                      struct slice body, uint64_t timeout_ms,
+                                      peer_fetch_done *done, void *ctx)
+{
+    struct url url;
+    return node_member_url(n, m, &url)
+               ? node_fetch(n, &url, method, path, content_type, body,
+                            timeout_ms, done, ctx)
+               : NULL;
+}
+
+uint64_t node_connected_ms(const struct node *n, uint64_t id)
+{
+    struct peer_stats all[MEMBERS_MAX];
+    uint32_t count = peer_get_stats(n->peers, all, MEMBERS_MAX);
+    uint64_t now = loop_now_ms(n->loop);
+    for (uint32_t i = 0; i < count && i < MEMBERS_MAX; i++) {
+        if (all[i].id == id && all[i].active) {
+            uint64_t since = now - all[i].active_since_ms;
+            return since ? since : 1;
+        }
+    }
+    return 0;
 }

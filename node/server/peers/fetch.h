@@ -17,15 +17,13 @@ bool node_member_url(const struct node *n, const struct member *m,
                      struct url *ret);
 
 /* See peer_fetch(). */
-typedef void node_fetch_done(void *ctx, int err, int status,
-                             const char *cluster_id, struct slice body);
 struct peer_exchange *node_fetch(struct node *n, const struct url *url,
                                  const char *method, const char *path,
                                  const char *content_type, struct slice body,
-                                 uint64_t timeout_ms, node_fetch_done *done,
+                                 uint64_t timeout_ms, peer_fetch_done *done,
                                  void *ctx);
 /* Sends a GET. False: the URL is invalid, and `done` is not called. */
 bool node_get(struct node *n, const char *peer_url, const char *path,
-              uint64_t timeout_ms, node_fetch_done *done, void *ctx);
+              uint64_t timeout_ms, peer_fetch_done *done, void *ctx);
 
 #endif

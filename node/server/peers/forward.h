@@ -21,21 +21,7 @@ void node_forward_timetolive(void *ctx, int64_t lease, bool keys,
                              void *done_ctx);
 
 /* member_status.c */
-#define NODE_STATUS_PATH "/cofre/status"
 void node_status_answer(struct node *n, struct peer_request *rq);
-/* The callback of `admin`. */
-void node_member_status(void *ctx, const char *token, uint64_t id,
-                        void (*done)(void *done_ctx, int status,
-                                     struct slice json),
-                        void *done_ctx);
-/* query_history.c */
-#define NODE_HISTORY_PATH "/cofre/history"
-void node_history_answer(struct node *n, struct slice body,
-                         struct peer_request *rq);
-/* The callback of `api`. */
-void node_query_history(void *ctx, const ProtobufCMessage *request,
-                        void (*done)(void *done_ctx, struct slice answers),
-                        void *done_ctx);
 
 /* Errors with which the leader answers a forwarded promotion, as etcd does. */
 #define FORWARD_NO_MEMBER_TEXT "membership: ID not found"

@@ -60,9 +60,9 @@ void node_trim_memory(struct node *n)
     if (t->is_busy || now == t->work_trimmed) {
         return;
     }
-    if (!is_idle &&
-        (++t->busy_ticks < BUSY_TICKS_MAX ||
-         (api_is_sharing(n->api) && n->unread.max > AMPLE_UNREAD_BYTES))) {
+    if (!is_idle && (++t->busy_ticks < BUSY_TICKS_MAX ||
+                     (api_pressure(n->api) != API_RELAXED &&
+                      n->unread.max > AMPLE_UNREAD_BYTES))) {
         return;
     }
     t->busy_ticks = 0;

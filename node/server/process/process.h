@@ -10,7 +10,7 @@ struct node;
 /* Sets n->io_threads. False: the system allows fewer threads than a start
  * needs; that has been logged. */
 bool node_has_threads(struct node *n);
-/* memory.c: every NODE_TRIM_INTERVAL_MS. */
+/* memory.c: every NODE_UPKEEP_INTERVAL_MS. */
 void node_trim_memory(struct node *n);
 
 #endif

@@ -283,11 +283,11 @@ void node_repair_keep_damaged(struct node *n)
 
 void node_metrics_repair(struct node *n, struct buf *out)
 {
-    node_gauge(out, "cofre_store_damaged",
-               "Whether the store or the log is damaged, and not mended yet.",
-               n->repair.lacks_store || kvdb_damage() != NULL ||
-                   n->repair.log_is_damaged);
-    node_gauge(out, "cofre_store_mended_timestamp_seconds",
-               "When damage was last mended; 0: not since the start.",
-               (double)n->repair.repaired_s);
+    metric_gauge(out, "cofre_store_damaged",
+                 "Whether the store or the log is damaged, and not mended yet.",
+                 n->repair.lacks_store || kvdb_damage() != NULL ||
+                     n->repair.log_is_damaged);
+    metric_gauge(out, "cofre_store_mended_timestamp_seconds",
+                 "When damage was last mended; 0: not since the start.",
+                 (double)n->repair.repaired_s);
 }

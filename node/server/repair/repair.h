@@ -82,7 +82,7 @@ void node_repair_restart(struct node *n, const char *what);
 void node_repair_received(struct node *n);
 /* After each pass: begins a repair if a read has found damage. */
 void node_repair_check(struct node *n);
-/* Every NODE_TRIM_INTERVAL_MS: ends a repair whose store is complete. */
+/* Every NODE_UPKEEP_INTERVAL_MS: ends a repair whose store is complete. */
 void node_repair_tick(struct node *n);
 /* Appends the metrics of repairs. */
 void node_metrics_repair(struct node *n, struct buf *out);

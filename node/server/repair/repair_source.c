@@ -59,7 +59,7 @@ void node_snapshot_answer(struct node *n, struct slice body,
     bool is_sound = member && text_parse_u64(member, 16, &id) == 0;
     json_decref(root);
     if (!is_sound) {
-        node_answer(rq, 400, "the request names no member\n");
+        peer_answer_text(rq, 400, "the request names no member\n");
         return;
     }
     switch (node_snapshot_request(n, id, index)) {
@@ -67,20 +67,21 @@ void node_snapshot_answer(struct node *n, struct slice body,
         kvdb_get_stats(n->store.db, &stats);
         snprintf(text, sizeof text, NODE_SNAPSHOT_COMING " bytes\n",
                  stats.used_bytes);
-        node_answer(rq, 202, text);
+        peer_answer_text(rq, 202, text);
         break;
     case ERR_CORRUPT:
-        node_answer(rq, 410, "this member has no store either\n");
+        peer_answer_text(rq, 410, "this member has no store either\n");
         break;
     case ERR_NOT_FOUND:
-        node_answer(rq, 403, "the cluster has no other member with this id\n");
+        peer_answer_text(rq, 403,
+                         "the cluster has no other member with this id\n");
         break;
     case ERR_AGAIN:
         snprintf(text, sizeof text, NODE_SNAPSHOT_BEHIND "\n",
                  replica_status(n->replica)->commit);
-        node_answer(rq, 503, text);
+        peer_answer_text(rq, 503, text);
         break;
     default:
-        node_answer(rq, 503, "this member is stopping\n");
+        peer_answer_text(rq, 503, "this member is stopping\n");
     }
 }

@@ -45,10 +45,10 @@ static void replace_on_replaced(void *ctx, int err, uint64_t id)
                  LOG_ID("added-member-id", id));
         replace_answer_members(h->node, h->rq);
     } else if (err == ERR_BUSY || err == ERR_UNAVAILABLE) {
-        node_answer(h->rq, REPLACE_REJECTED, NO_MAJORITY);
+        peer_answer_text(h->rq, REPLACE_REJECTED, NO_MAJORITY);
     } else {
-        node_answer(h->rq, REPLACE_UNCERTAIN,
-                    "the leader has not made the change\n");
+        peer_answer_text(h->rq, REPLACE_UNCERTAIN,
+                         "the leader has not made the change\n");
     }
     free(h);
 }
@@ -97,30 +97,33 @@ static void replace_member(struct node *n, const struct member *old,
     const struct members *ms = &n->members;
     const struct member *known = members_find(ms, old->id);
     if (n->stopping || n->repair.lacks_store || old->id == n->id) {
-        node_answer(rq, REPLACE_UNAVAILABLE,
-                    "this member cannot replace another one now\n");
+        peer_answer_text(rq, REPLACE_UNAVAILABLE,
+                         "this member cannot replace another one now\n");
     } else if (!replica_has_leader(n->replica)) {
-        node_answer(rq, REPLACE_UNAVAILABLE,
-                    "there is no leader: the other members have no majority\n");
+        peer_answer_text(
+            rq, REPLACE_UNAVAILABLE,
+            "there is no leader: the other members have no majority\n");
     } else if (replace_is_done(ms, old)) {
         replace_answer_members(n, rq);
     } else if (known == NULL && !is_retry) {
-        node_answer(rq, 410, "the member has been removed from the cluster\n");
+        peer_answer_text(rq, 410,
+                         "the member has been removed from the cluster\n");
     } else if (known == NULL && !members_is_removed(ms, old->id)) {
-        node_answer(rq, 403, "no member has this id\n");
+        peer_answer_text(rq, 403, "no member has this id\n");
     } else if (known &&
                !member_has_urls(known, old->peer_urls, old->peer_url_count)) {
-        node_answer(rq, 403, "the member has other URLs\n");
+        peer_answer_text(rq, 403, "the member has other URLs\n");
     } else if (known && node_connected_ms(n, old->id)) {
-        node_answer(rq, REPLACE_REJECTED,
-                    "a node with the id of this member is running\n");
+        peer_answer_text(rq, REPLACE_REJECTED,
+                         "a node with the id of this member is running\n");
     } else if (known && !replace_has_majority(n, known)) {
-        node_answer(rq, REPLACE_REJECTED, NO_MAJORITY);
+        peer_answer_text(rq, REPLACE_REJECTED, NO_MAJORITY);
     } else if (replace_find_joining(ms, old) && !(known && ms->witness)) {
         /* With a witness, no learner is promoted while a voter is silent: that
          * voter is removed first, and added when it asks again. */
-        node_answer(rq, known ? REPLACE_REJECTED : REPLACE_UNAVAILABLE,
-                    "another member is joining; only one may join at a time\n");
+        peer_answer_text(
+            rq, known ? REPLACE_REJECTED : REPLACE_UNAVAILABLE,
+            "another member is joining; only one may join at a time\n");
     } else {
         struct replace_request *h = mem_alloc(sizeof *h);
         *h = (struct replace_request){n, rq, old->id};
@@ -139,7 +142,7 @@ void node_replace_answer(struct node *n, bool is_retry, struct slice body,
 {
     struct member old;
     if (member_from_json(body, &old, NULL) != 0) {
-        node_answer(rq, 400, "which member?\n");
+        peer_answer_text(rq, 400, "which member?\n");
         return;
     }
     replace_member(n, &old, is_retry, rq);

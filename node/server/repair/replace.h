@@ -79,7 +79,7 @@ _Noreturn void node_replace_superseded(struct node *n, uint64_t by,
 /* Before each pass: restarts the process if Raft has found that this member has
  * lost acknowledged entries, or that a leader has superseded its log. */
 void node_replace_check(struct node *n);
-/* Every NODE_TRIM_INTERVAL_MS: requests the promotion of a learner that was a
+/* Every NODE_UPKEEP_INTERVAL_MS: requests the promotion of a learner that was a
  * voter, and ends the replacement when it is promoted. */
 void node_replace_request_promotion(struct node *n);
 

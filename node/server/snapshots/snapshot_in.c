@@ -28,7 +28,6 @@
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
 #include "server/start/boot.h"
-#include "server/witness/witness.h"
 
 #define COMPLETE_PREFIX "store.new."
 
@@ -163,14 +162,18 @@ static void snapshot_in_write_record(struct node *n,
     boot_sync_log(n->wal);
 }
 
-/* Whether this member's log contains the snapshot's last entry. Then the
+/* Whether the snapshot's last entry is durable in this member's log. Then the
  * entries after it must be kept: they may have been committed with this
- * member's acknowledgement. */
+ * member's acknowledgement. Otherwise it has acknowledged none of them, and a
+ * crash could leave the store ahead of the log. */
 static bool snapshot_in_is_in_log(const struct node_install *in)
 {
-    struct replica *r = in->node->replica;
-    return in->index <= replica_status(r)->commit ||
-           raft_term_at(replica_raft(r), in->index) == in->term;
+    const struct raft *raft = replica_raft(in->node->replica);
+    struct raft_status now;
+    raft_get_status(raft, &now);
+    return in->index <= now.durable_index &&
+           (in->index <= now.commit ||
+            raft_term_at(raft, in->index) == in->term);
 }
 
 /* The last index up to which the log agrees with the snapshot, if they differ
@@ -220,11 +223,7 @@ static void snapshot_in_repair_store(struct node_install *in)
         snapshot_in_end(in);
         return;
     }
-    if (common == UINT64_MAX && snapshot_in_is_in_log(in)) {
-        /* The entries may not be durable yet, and the store must never be ahead
-         * of the log. */
-        boot_sync_log(n->wal);
-    } else {
+    if (common != UINT64_MAX || !snapshot_in_is_in_log(in)) {
         snapshot_in_write_record(n, in);
     }
     if (snapshot_in_replace_store(n, in->index) != 0) {

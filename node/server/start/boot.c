@@ -147,6 +147,29 @@ static int boot_refuse_cluster(const char *text, const char *why)
     return ERR_INVALID;
 }
 
+int boot_discover(struct node *n)
+{
+    const struct config *c = n->config;
+    if (c->discovery_v2[0]) {
+        log_error(
+            "bootstrap failed",
+            LOG_STR("error", "--discovery needs the v2 API, which cofre lacks"),
+            LOG_STR("what-to-do", "use --initial-cluster, --discovery-srv or "
+                                  "--discovery-endpoints instead"));
+        return ERR_UNSUPPORTED;
+    }
+    NODE_EACH_FEATURE(f, n, find_members) {
+        int err = f->is->find_members(f->state, n->config);
+        if (err) {
+            return err;
+        }
+    }
+    if (c->peer_domain) {
+        node_tls_for_discovered(n);
+    }
+    return 0;
+}
+
 /* Parses and checks --initial-cluster before anything is written, because the
  * log stores the members for good. */
 static int boot_read_initial_cluster(struct node *n,

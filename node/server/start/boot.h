@@ -95,6 +95,8 @@ bool boot_is_automatic(const struct node *n); /* --initial-cluster-state=auto */
 /* boot.c: the steps of a start that open files. They log their errors. */
 struct kvdb_config boot_kvdb_config(struct node *n);
 struct wal_config boot_wal_config(struct node *n);
+/* Lets the features replace --initial-cluster. */
+int boot_discover(struct node *n);
 /* Creates the log of a new member, as --initial-cluster and its state say. If
  * `first_members` is not empty, it replaces that list. */
 int boot_create_log(struct node *n, const struct members *first_members,
@@ -112,20 +114,10 @@ int boot_make_folders(struct node *n);
 /* Renames the member's folders, so that the host has no data any more. Logs
  * `why` with the new path, or the error. */
 int boot_set_aside(struct node *n, const char *why);
-/* Converts the data directory of an etcd, if there is one, to this member's
- * formats. */
-int boot_take_over(struct node *n);
-
-/* boot_srv.c */
-/* With --discovery-srv, sets the configuration's initial_cluster from SRV
- * records; see also boot_register(). Logs the error: those of srv_find(), and
- * ERR_NOT_FOUND when this member is not among the records. */
-int boot_discover(struct node *n);
+/* ERR_INVALID: the data directory has the files of an etcd. Logs the error. */
+int boot_check_not_etcd(const struct node *n);
 
 /* boot_replica.c */
-/* Logs why the start is refused, the path concerned and what to do. Returns
- * ERR_INVALID. */
-int boot_refuse(const char *what, const char *path, const char *why);
 /* Writes one conf change entry for each member of a new cluster; they are the
  * same on all members. */
 void boot_first_entries(struct wal *w, const struct members *ms,
@@ -154,10 +146,6 @@ bool boot_lists_client_urls(struct slice json, uint64_t id);
 /* boot_ask.c */
 /* Runs the loop until loop_stop(). SIGTERM and SIGINT end the process. */
 void boot_run_loop(struct node *n);
-void boot_pause(struct node *n, uint64_t ms);
-/* Replaces *kept, the reason for which a start waits, by `reason`, which it
- * takes over. True: the reason has changed, and is to be logged. */
-bool boot_keep_reason(char **kept, char *reason);
 struct boot_response {
     int status; /* HTTP status; 0: no answer */
     uint64_t cluster_id;
@@ -181,29 +169,6 @@ int boot_fetch(struct node *n, const char *at, const char *method,
 int boot_form(struct node *n, struct members *ret_first_members);
 /* For a host that has data: gives it a volume that is no founder. */
 int boot_leave_founders(struct node *n);
-
-/* boot_call.c */
-struct boot_client {
-    const char *user; /* NAME or NAME:PASSWORD; "": none */
-    const char *password;
-    struct tls_config tls;
-};
-/* Calls a method of another cluster, or of this one's members, as a client.
- * NULL: `why` has the reason. */
-ProtobufCMessage *boot_call(struct node *n, const struct boot_client *client,
-                            const struct net_address *to, bool uses_tls,
-                            const char *path, const ProtobufCMessage *request,
-                            const ProtobufCMessageDescriptor *type,
-                            struct buf *why);
-
-/* boot_registry.c */
-/* With --discovery-endpoints, registers this member in the store of another
- * cluster, waits until the others are there, too, and sets the configuration's
- * initial_cluster. Logs the error. */
-int boot_register(struct node *n);
-/* NAME=URL,NAME=URL of this member, as in --initial-cluster; the caller frees
- * it. */
-char *boot_own_entry(const struct config *c);
 
 /* boot_join.c */
 /* Gets from the other members the ids of the cluster and of this member, which

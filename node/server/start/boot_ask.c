@@ -32,14 +32,6 @@ void boot_pause(struct node *n, uint64_t ms)
     timer_free(timer);
 }
 
-bool boot_keep_reason(char **kept, char *reason)
-{
-    bool is_new = *kept == NULL || strcmp(*kept, reason) != 0;
-    free(*kept);
-    *kept = reason;
-    return is_new;
-}
-
 struct boot_request {
     struct loop *loop;
     struct boot_response *answer;

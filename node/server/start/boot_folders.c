@@ -1,5 +1,5 @@
 /* Creates the member's folders, or refuses to start and names the missing
- * permission; sets them aside; converts the data directory of an etcd. */
+ * permission; sets them aside. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +12,6 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "boot.h"
-#include "restore/restore.h"
 #include "server/history/aside.h"
 
 /* Logs which user lacks which permission, and the command that grants it. */
@@ -64,9 +63,6 @@ void boot_name_paths(struct node *n)
     p->epochs = mem_printf("%s/epochs", p->member);
     p->incoming = mem_printf("%s/store.new.mdb", p->member);
     p->snap = mem_printf("%s/snap", p->member);
-    p->times = mem_printf("%s/times", p->member);
-    p->callers = mem_printf("%s/callers", p->member);
-    p->witness = mem_printf("%s/witness", p->member);
     p->state = mem_printf("%s/" LIFECYCLE_FILE, p->member);
     p->early_state = mem_printf("%s/" LIFECYCLE_FILE, c->data_dir);
 }
@@ -131,55 +127,24 @@ int boot_set_aside(struct node *n, const char *why)
 
 /* ---- the data directory of an etcd ---- */
 
-static int boot_folders_take_over(struct node *n,
-                                  const struct restore_etcd *etcd)
+/* The last two files remain if a crash interrupts a conversion. */
+int boot_check_not_etcd(const struct node *n)
 {
-    struct restore_taken taken;
-    log_info("this data directory belongs to an etcd; taking it over",
-             LOG_STR("path", n->paths.member));
-    int err = restore_take_over(etcd, &taken);
-    if (err) {
-        return boot_refuse("cannot take over the data directory of an etcd",
-                           n->paths.member, restore_error_text());
+    static const char *const traces[] = {"/snap/db", ".new", "/cofre.new"};
+    bool is_etcd = false;
+    for (size_t i = 0; i < sizeof traces / sizeof *traces; i++) {
+        char *path = mem_printf("%s%s", n->paths.member, traces[i]);
+        is_etcd |= access(path, F_OK) == 0;
+        free(path);
     }
-    n->has_taken_over = true;
-    log_info("took over the data directory of an etcd",
-             LOG_ID("local-member-id", taken.member_id),
-             LOG_STR("cluster-version", taken.version),
-             LOG_UINT("applied-index", taken.index),
-             LOG_UINT("entries-behind", taken.entry_count),
-             LOG_STR("its-files-are-in", taken.aside));
-    if (taken.has_v2_keys) {
-        log_warn("etcd's data directory has keys of the v2 API, which is not "
-                 "supported; they remain in etcd's files",
-                 LOG_STR("its-files-are-in", taken.aside));
-    }
-    return 0;
+    return is_etcd ? boot_refuse("this data directory belongs to an etcd",
+                                 n->paths.member,
+                                 "start the default build of cofre once, which "
+                                 "converts it; this build cannot")
+                   : 0;
 }
 
-int boot_take_over(struct node *n)
+void boot_note_conversion(struct node *n)
 {
-    const struct restore_etcd etcd = {
-        .data_dir = n->config->data_dir,
-        .wal_dir = n->config->wal_dir,
-        .learners_max = n->config->max_learners,
-    };
-    struct restore_taken taken;
-    char *db = mem_printf("%s/snap/db", n->paths.member);
-    bool is_etcd = access(db, F_OK) == 0;
-    free(db);
-    if (!is_etcd) { /* a crash may have interrupted the last steps of a
-                       conversion */
-        return restore_take_over(&etcd, &taken) == 0
-                   ? 0
-                   : boot_refuse("cannot finish taking over an etcd's data",
-                                 n->paths.member, restore_error_text());
-    }
-    if (strcmp(n->config->take_over, "refuse") == 0) {
-        return boot_refuse("this data directory belongs to an etcd",
-                           n->paths.member,
-                           "start without --take-over=refuse, or with an empty "
-                           "data directory");
-    }
-    return boot_folders_take_over(n, &etcd);
+    n->has_taken_over = true;
 }

@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "restart.h"
 #include "server/history/aside.h"
 #include "server/peers/fetch.h"
@@ -43,7 +44,7 @@ static void form_list_hosts(struct config *c)
             buf_printf(&list, "%s%s", list.size ? "," : "", entry);
         }
     }
-    char *own = boot_own_entry(c);
+    char *own = config_own_entry(c);
     buf_printf(&list, "%s%s", list.size ? "," : "", own);
     free(own);
     free(copy);
@@ -147,7 +148,7 @@ static void form_on_request(void *ctx, const char *method, const char *path,
 {
     struct form *f = ctx;
     if (strcmp(path, NODE_HOST_PATH) != 0) {
-        node_answer(rq, 404, "this host has no data yet\n");
+        peer_answer_text(rq, 404, "this host has no data yet\n");
         return;
     }
     struct buf json = BUF_INIT(WHY_MAX);
@@ -339,7 +340,7 @@ static void form_collect(struct form *f)
 /* Logs why this host waits, once for each reason. Takes over `why`. */
 static void form_log(struct form *f, char *why)
 {
-    if (boot_keep_reason(&f->logged, why)) {
+    if (text_replace(&f->logged, why)) {
         log_warn(why);
     }
 }
@@ -378,7 +379,7 @@ static int form_replace(struct form *f, const struct formation_decision *d)
     struct buf list = BUF_INIT(WHY_MAX * MEMBERS_MAX);
     members_to_json(ms, &list);
     /* The requests go to the URLs in the list, which may change meanwhile. */
-    if (boot_keep_reason(&f->replacing_list, buf_detach_text(&list)) ||
+    if (text_replace(&f->replacing_list, buf_detach_text(&list)) ||
         f->replacing == NULL) {
         int err = boot_make_folders(n);
         err = err ? err : replacement_write_members(n, ms);

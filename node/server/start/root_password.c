@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "audit/audit.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -85,12 +84,15 @@ static void root_password_report(const struct node_root_password *r)
         return;
     }
     log_warn("reset the password of root", LOG_STR("path", r->path));
-    if (n->audit && audit_wants(n->audit, method)) {
-        audit_note(n->audit,
-                   &(struct audit_event){.method = method,
-                                         .user = slice_str(AUTH_ROOT),
-                                         .address = slice_str(r->path)});
-    }
+    const struct api_change change = {
+        .name = method,
+        .who = {.user = slice_str(AUTH_ROOT), .address = slice_str(r->path)},
+        .out = &(struct apply_out){0},
+        .is_own = true,
+        .is_detached = true,
+        .is_kept = true,
+    };
+    api_report_change(n->api, &change);
 }
 
 static void root_password_on_applied(struct replica_proposal *p, int err)

@@ -6,7 +6,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "restart.h"
-#include "server/audit_log/audit.h"
 #include "server/history/aside.h"
 #include "server/history/history.h"
 #include "server/repair/replace.h"
@@ -296,8 +295,7 @@ int node_boot(struct node *n)
 {
     struct start s = {.node = n};
     n->host.process = node_random();
-    int err = node_audit_open(n);
-    err = err ? err : boot_take_over(n);
+    int err = boot_check_not_etcd(n);
     err = err ? err : start_look(&s);
     while (err == 0 && n->replica == NULL) {
         enum lifecycle_step step = lifecycle_decide(&n->state, &s.facts);

@@ -24,8 +24,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "features/feature.h"
 #include "logfile/logfile.h"
-#include "server/server.h"
 
 enum {
     OPEN_FOLDERS_MAX = 16,
@@ -268,8 +268,8 @@ static void user_check_logs(void)
     }
 }
 
-void server_step_down(const char *data_dir, const char *wal_dir,
-                      bool may_need_root)
+void process_drop_privileges(const char *data_dir, const char *wal_dir,
+                             bool may_need_root)
 {
     static const char *const data_trees[] = {"/member", "/member/wal",
                                              "/fixtures", NULL};

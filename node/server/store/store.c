@@ -15,7 +15,6 @@
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
 #include "server/start/boot.h"
-#include "server/witness/witness.h"
 
 enum {
     PASS_WORK_MAX = 64 << 20, /* mvcc_work() for the entries of one pass */

@@ -12,7 +12,6 @@
 #include "server/membership/membership.h"
 #include "server/peers/plaintext.h"
 #include "server/repair/repair.h"
-#include "server/witness/witness.h"
 #include "state.h"
 
 enum {
@@ -22,8 +21,8 @@ enum {
 
 /* ---- backups: <member>/backups is a Report with this field alone ---- */
 
-static void report_put_backups(struct findings_backups *b, Pbf__Report *r,
-                               Pbf__Backup *list[FINDINGS_BACKUPS_MAX])
+static void report_put_backups(struct survey_backups *b, Pbf__Report *r,
+                               Pbf__Backup *list[SURVEY_BACKUPS_MAX])
 {
     for (uint32_t i = 0; i < b->count; i++) {
         list[i] = &b->list[i];
@@ -45,15 +44,15 @@ static bool report_add_backups(struct survey_records *records,
     bool has_new = false;
     for (size_t i = 0; i < from->n_backups; i++) {
         has_new |=
-            findings_backups_add(&records->backups, from->backups[i]->time_s,
-                                 from->backups[i]->revision, time(NULL));
+            survey_backups_add(&records->backups, from->backups[i]->time_s,
+                               from->backups[i]->revision, time(NULL));
     }
     return has_new;
 }
 
 static int report_decode_backups(void *records, struct slice bytes)
 {
-    Pbf__Report *r = findings_report_decode(bytes);
+    Pbf__Report *r = survey_report_decode(bytes);
     if (r == NULL) {
         return ERR_CORRUPT;
     }
@@ -66,7 +65,7 @@ static bool report_encode_backups(void *ctx, int64_t now_s, struct buf *out)
 {
     struct survey_records *records = ctx;
     Pbf__Report r = PBF__REPORT__INIT;
-    Pbf__Backup *list[FINDINGS_BACKUPS_MAX];
+    Pbf__Backup *list[SURVEY_BACKUPS_MAX];
     if (records->has_new_backups) {
         records->has_new_backups = false;
         report_put_backups(&records->backups, &r, list);
@@ -81,7 +80,8 @@ static void report_encode_backups_again(void *ctx)
     records->has_new_backups = true;
 }
 
-static const struct node_notes_kind backups_kind = {
+static const struct notes_kind backups_kind = {
+    .file = "backups",
     .name = "the times of backups",
     .bytes_max = BACKUPS_BYTES_MAX,
     .decode = report_decode_backups,
@@ -102,7 +102,7 @@ void node_report_backup(void *ctx, int64_t revision)
     if (n->survey) {
         struct survey_records *records = &n->survey->records;
         records->has_new_backups |=
-            findings_backups_add(&records->backups, now_s, revision, now_s);
+            survey_backups_add(&records->backups, now_s, revision, now_s);
     }
 }
 
@@ -150,7 +150,7 @@ static bool report_has_store(const struct node *n)
     return n->store.db && n->store.mvcc && !n->repair.lacks_store;
 }
 
-static Pbf__Space *report_space(struct node *n, const struct findings_trend *t,
+static Pbf__Space *report_space(struct node *n, const struct survey_trend *t,
                                 uint64_t used_bytes, uint64_t limit_bytes,
                                 struct arena *arena)
 {
@@ -159,7 +159,7 @@ static Pbf__Space *report_space(struct node *n, const struct findings_trend *t,
     s->used_bytes = used_bytes;
     s->limit_bytes = limit_bytes;
     s->growth_bytes_per_hour =
-        findings_trend_rate(t, loop_now_ms(n->loop), used_bytes);
+        survey_trend_rate(t, loop_now_ms(n->loop), used_bytes);
     return s;
 }
 
@@ -188,7 +188,6 @@ static void report_put_store(struct node *n, Pbf__Report *r,
     struct api_limit_stats limits;
     api_get_limit_stats(n->api, &limits);
     r->nearly_full_prefixes = limits.nearly_full_count;
-    r->delayed_clients = limits.delayed_tenant_count;
 }
 
 static void report_put_contacts(struct node *n, Pbf__Report *r,
@@ -226,7 +225,7 @@ static bool report_is_stalled(struct node *n, uint64_t id,
             return true;
         }
     }
-    return (m && m->fsync_now_us >= FINDINGS_STALL_S * 1000000) ||
+    return (m && m->fsync_now_us >= SURVEY_STALL_S * 1000000) ||
            (id == n->id && !n->repair.lacks_store &&
             node_repair_receives_snapshot(n, NULL));
 }
@@ -263,19 +262,27 @@ static void report_put_settings(const struct config *c, Pbf__Report *r,
              : arena_printf(arena, "%" PRId64, c->compact_revisions)},
         {"auth-token", strncmp(c->auth_token, "jwt", 3) ? "simple" : "jwt"},
         {"client-cert-auth", c->client_tls.client_cert_auth ? "true" : "false"},
-        {"webhook-targets", c->webhook_targets},
         {"heartbeat-interval",
          arena_printf(arena, "%" PRIu64, c->heartbeat_interval_ms)},
         {"election-timeout",
          arena_printf(arena, "%" PRIu64, c->election_timeout_ms)},
     };
-    r->n_settings = sizeof settings / sizeof *settings;
+    size_t shared_count = 0;
+    while (config_shared_flag(shared_count)) {
+        shared_count++;
+    }
+    const size_t own_count = sizeof settings / sizeof *settings;
+    r->n_settings = own_count + shared_count;
     r->settings = arena_alloc(arena, r->n_settings * sizeof *r->settings);
     for (size_t i = 0; i < r->n_settings; i++) {
+        const char *flag =
+            i < own_count ? settings[i][0] : config_shared_flag(i - own_count);
+        const char *value =
+            i < own_count ? settings[i][1] : config_text(c, flag);
         r->settings[i] = arena_alloc(arena, sizeof *r->settings[i]);
         pbf__setting__init(r->settings[i]);
-        r->settings[i]->flag = arena_strdup(arena, settings[i][0]);
-        r->settings[i]->value = arena_strdup(arena, settings[i][1]);
+        r->settings[i]->flag = arena_strdup(arena, flag);
+        r->settings[i]->value = arena_strdup(arena, value);
     }
 }
 
@@ -345,10 +352,15 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
                            records->disk_bytes, arena);
     report_put_contacts(n, r, arena);
     report_put_stalled(n, r, arena);
-    node_witness_report(n, r, arena);
+    /* A feature that reaches the witness replaces the last two. */
+    r->witness_id = n->members.witness;
+    r->uses_witness = now->uses_witness;
+    r->lacks_witness_vote = r->witness_id != 0;
+    r->witness_error = arena_strdup(
+        arena, r->witness_id ? "this build of cofre lacks --witness" : "");
     report_put_backups(
         &records->backups, r,
-        arena_alloc(arena, FINDINGS_BACKUPS_MAX * sizeof *r->backups));
+        arena_alloc(arena, SURVEY_BACKUPS_MAX * sizeof *r->backups));
     if (records->certificate.flag) {
         r->certificate_expiry_s = records->certificate.expiry_s;
         r->certificate_flag = arena_strdup(arena, records->certificate.flag);
@@ -359,6 +371,9 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
         if (n->has_joined && !auth_is_on(apply_auth(n->store.apply))) {
             report_put_open_url(n->config, r);
         }
+    }
+    NODE_EACH_FEATURE(f, n, report) {
+        f->is->report(f->state, r, arena);
     }
     return r;
 }
@@ -381,22 +396,22 @@ void report_tick(struct node *n, uint64_t now_ms)
     struct survey_records *records = &n->survey->records;
     const struct raft_status *now = replica_status(n->replica);
     uint64_t *indexes = records->last_indexes;
-    for (int i = 0; i < FINDINGS_STALL_S; i++) {
+    for (int i = 0; i < SURVEY_STALL_S; i++) {
         indexes[i] = records->term == now->term ? indexes[i + 1] : 0;
     }
-    indexes[FINDINGS_STALL_S] = now->last_index;
+    indexes[SURVEY_STALL_S] = now->last_index;
     records->term = now->term;
     if (report_has_store(n)) {
-        findings_trend_add(&records->store, now_ms,
-                           api_store_bytes_needed(n->api));
+        survey_trend_add(&records->store, now_ms,
+                         api_store_bytes_needed(n->api));
         if (records->compact_revision != mvcc_compact_revision(n->store.mvcc)) {
             records->compact_revision = mvcc_compact_revision(n->store.mvcc);
             records->compacted_ms = now_ms;
         }
     }
     if (records->disk_bytes) {
-        findings_trend_add(&records->disk, now_ms,
-                           records->disk_bytes - records->disk_free_bytes);
+        survey_trend_add(&records->disk, now_ms,
+                         records->disk_bytes - records->disk_free_bytes);
     }
     if (records->disk_job == NULL && now_ms >= records->next_files_ms) {
         records->next_files_ms = now_ms + FILES_INTERVAL_MS;
@@ -407,15 +422,14 @@ void report_tick(struct node *n, uint64_t now_ms)
         loop_offload(n->loop, report_measure_disk, report_on_disk,
                      records->disk_job);
     }
-    node_notes_save(&records->backups_file, time(NULL));
+    notes_save(&records->backups_file, time(NULL));
 }
 
 void report_start(struct node *n)
 {
     struct survey_records *records = &n->survey->records;
-    records->backups_path = mem_printf("%s/backups", n->paths.member);
-    node_notes_open(&records->backups_file, n, records->backups_path,
-                    &backups_kind, records);
+    notes_open(&records->backups_file, n->loop, n->paths.member, &backups_kind,
+               records);
 }
 
 void report_stop(struct node *n)
@@ -424,6 +438,5 @@ void report_stop(struct node *n)
     if (records->disk_job) {
         records->disk_job->records = NULL;
     }
-    node_notes_close(&records->backups_file);
-    free(records->backups_path);
+    notes_close(&records->backups_file);
 }

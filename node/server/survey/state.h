@@ -2,7 +2,9 @@
 #ifndef SERVER_SURVEY_STATE_H
 #define SERVER_SURVEY_STATE_H
 
-#include "server/notes/notes.h"
+#include "notes/notes.h"
+#include "records.h"
+#include "server/internal.h"
 #include "survey.h"
 
 /* The program of another member, by the first request that it has answered. */
@@ -37,40 +39,27 @@ struct survey_peer {
 struct survey_records {
     /* The last index of the log at each of the last ticks, the oldest first; 0:
      * that tick was before `term`. */
-    uint64_t last_indexes[FINDINGS_STALL_S + 1], term;
-    struct findings_trend store, disk;
+    uint64_t last_indexes[SURVEY_STALL_S + 1], term;
+    struct survey_trend store, disk;
     uint64_t disk_bytes, disk_free_bytes; /* 0 and 0: not measured */
     struct survey_disk_job *disk_job;     /* NULL: no measurement under way */
     struct node_certificate certificate;
     uint64_t next_files_ms;
     int64_t compact_revision;
     uint64_t compacted_ms; /* compact_revision was first seen at this time */
-    struct findings_backups backups;
+    struct survey_backups backups;
     bool has_new_backups; /* the file lacks some */
-    struct node_notes backups_file;
-    char *backups_path;
-};
-
-/* Private to show.c: a finding, or the summary, at the last tick. */
-struct survey_shown {
-    enum finding_kind kind; /* FINDING_KINDS: the summary */
-    uint64_t key;           /* tells findings of one kind apart */
-    uint64_t since_ms;
-    char *logged; /* the cause in the log; NULL: it is not logged yet */
+    struct notes backups_file;
 };
 
 struct node_survey {
     struct timer *timer;
     struct survey_peer *peers[MEMBERS_MAX];
     uint32_t peer_count;
-    uint64_t refresh;         /* number of calls of node_survey_refresh() */
-    uint64_t situation;       /* hash, see survey_notice_changes() */
-    uint64_t hurry_until_ms;  /* each tick before this time requests reports */
-    uint64_t witness_wait_ms; /* the witness is pending since this time; 0: not
-                                 pending */
+    uint64_t refresh;        /* number of calls of node_survey_refresh() */
+    uint64_t situation;      /* hash, see survey_notice_changes() */
+    uint64_t hurry_until_ms; /* each tick before this time requests reports */
     struct survey_records records;
-    struct survey_shown *shown;
-    size_t shown_count;
 };
 
 /* survey.c */
@@ -84,11 +73,5 @@ void report_stop(struct node *n);
 void report_merge(struct node *n, const Pbf__Report *other);
 /* The report is allocated in `arena`. */
 Pbf__Report *report_own(struct node *n, struct arena *arena);
-
-/* show.c: logs what has changed. True: the findings are other ones than at the
- * last tick. */
-bool show_log_changes(struct node *n, const Pbf__ListResponse *list,
-                      uint64_t now_ms);
-void show_stop(struct node_survey *s);
 
 #endif

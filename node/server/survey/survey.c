@@ -21,8 +21,6 @@ enum {
     TIMEOUT_MS = 2000,
 };
 
-_Static_assert((int)MEMBERS_MAX <= FINDINGS_MEMBERS_MAX, "a view has them all");
-
 /* The requests that identify a program, in the order in which they are tried.
  * The first release of cofre has the paths of an etcd, but only the HTTP server
  * of Go redirects a path with two slashes. */
@@ -60,7 +58,7 @@ static void survey_on_answer(void *ctx, int err, int status,
         return;
     }
     if (status == 200 && p->probe == SURVEY_REPORTS) {
-        report = findings_report_decode(body);
+        report = survey_report_decode(body);
         p->has_failed = report == NULL || report->id != p->id;
     } else {
         p->has_failed = status == 0 || (status >= 400 && status != 404);
@@ -170,12 +168,12 @@ static void survey_update_peers(struct node *n, uint64_t now_ms)
     }
 }
 
-/* ---- the list ---- */
+/* ---- the view ---- */
 
-static struct findings_member survey_member(struct node *n,
-                                            const struct member *m,
-                                            const Pbf__Report *own,
-                                            struct arena *arena)
+static struct survey_member survey_member_of(struct node *n,
+                                             const struct member *m,
+                                             const Pbf__Report *own,
+                                             struct arena *arena)
 {
     static const char *const programs[] = {
         [SURVEY_COFRE_0_1] = "cofre 0.1",
@@ -187,7 +185,7 @@ static struct findings_member survey_member(struct node *n,
     bool is_reachable = p == NULL || survey_is_reachable(p);
     struct buf slow = BUF_INIT(SIZE_MAX);
     node_health_describe(n, m->id, &slow);
-    struct findings_member view = {
+    struct survey_member view = {
         .id = m->id,
         .name = m->name[0] ? m->name : url,
         .peer_url = url,
@@ -203,38 +201,31 @@ static struct findings_member survey_member(struct node *n,
     return view;
 }
 
-static Pbf__ListResponse *survey_compute(struct node *n, uint64_t now_ms,
-                                         struct arena *arena)
+static const struct survey_view *survey_make_view(struct node *n,
+                                                  struct arena *arena)
 {
-    struct node_survey *s = n->survey;
     const struct members *ms = node_known_members(n);
-    struct findings_member members[MEMBERS_MAX];
-    struct findings_view view = {.members = members,
+    struct survey_member *members =
+        arena_alloc(arena, (ms->count + 1) * sizeof *members);
+    struct survey_view *view = arena_alloc(arena, sizeof *view);
+    *view = (struct survey_view){.members = members,
                                  .member_count = ms->count,
                                  .own = report_own(n, arena),
                                  .now_s = time(NULL)};
     for (uint32_t i = 0; i < ms->count; i++) {
-        members[i] = survey_member(n, &ms->list[i], view.own, arena);
+        members[i] = survey_member_of(n, &ms->list[i], view->own, arena);
     }
-    if (findings_await_witness(&view)) {
-        s->witness_wait_ms = s->witness_wait_ms ? s->witness_wait_ms : now_ms;
-        view.witness_wait_s = (now_ms - s->witness_wait_ms) / 1000;
-    } else {
-        s->witness_wait_ms = 0;
-    }
-    return findings_compute(&view, arena);
+    return view;
 }
 
-uint64_t node_survey_refresh(void *ctx)
+uint64_t node_survey_refresh(struct node *n)
 {
-    struct node *n = ctx;
     return ++n->survey->refresh;
 }
 
-Pbf__ListResponse *node_survey_list(void *ctx, uint64_t refresh,
-                                    struct arena *arena)
+const struct survey_view *node_survey_view(struct node *n, uint64_t refresh,
+                                           struct arena *arena)
 {
-    struct node *n = ctx;
     uint64_t now_ms = loop_now_ms(n->loop);
     survey_update_peers(n, now_ms);
     survey_ask_those_due(n, now_ms);
@@ -244,7 +235,7 @@ Pbf__ListResponse *node_survey_list(void *ctx, uint64_t refresh,
             return NULL;
         }
     }
-    return survey_compute(n, now_ms, arena);
+    return survey_make_view(n, arena);
 }
 
 /* A cluster gets the ID of its history when all members are cofre 0.2 or later.
@@ -350,22 +341,23 @@ static void survey_on_tick(void *ctx)
     arena_init(&arena);
     report_tick(n, now_ms);
     survey_update_peers(n, now_ms);
-    bool has_changed =
-        show_log_changes(n, survey_compute(n, now_ms, &arena), now_ms);
-    if (survey_notice_changes(n) || has_changed || n->survey->witness_wait_ms) {
+    bool is_urgent = survey_notice_changes(n);
+    NODE_EACH_FEATURE(f, n, surveyed) {
+        is_urgent |= f->is->surveyed(f->state, survey_make_view(n, &arena));
+    }
+    if (is_urgent) {
         n->survey->hurry_until_ms = now_ms + HURRY_MS;
     }
     survey_ask_those_due(n, now_ms);
     arena_release(&arena);
 }
 
-int node_survey_start(struct node *n)
+void node_survey_start(struct node *n)
 {
     n->survey = mem_zalloc(sizeof *n->survey);
     n->survey->timer = timer_new(n->loop, survey_on_tick, n);
     timer_start(n->survey->timer, TICK_MS, TICK_MS);
     report_start(n);
-    return 0;
 }
 
 void node_survey_stop(struct node *n)
@@ -379,7 +371,6 @@ void node_survey_stop(struct node *n)
         free(s->peers[i]);
     }
     report_stop(n);
-    show_stop(s);
     timer_free(s->timer);
     free(s);
     n->survey = NULL;

@@ -272,6 +272,11 @@ void grpc_call_set_meter(struct grpc_call *c, void *meter)
     c->meter = meter;
 }
 
+void **grpc_call_attachments(struct grpc_call *c)
+{
+    return &c->attachments;
+}
+
 void *grpc_call_meter(const struct grpc_call *c)
 {
     return c->meter;

@@ -113,8 +113,8 @@ struct grpc_server_config {
     uint32_t method_count;
     /* For metrics and the request log; may be NULL. */
     void (*on_started)(void *ctx, const struct grpc_method *m);
-    void (*on_handled)(void *ctx, const struct grpc_call *call,
-                       enum grpc_code code, uint64_t took_ns);
+    void (*on_handled)(void *ctx, struct grpc_call *call, enum grpc_code code,
+                       uint64_t took_ns);
     /* After on_message, the arena of a charged call exceeds its charge. */
     void (*on_grown)(void *ctx, struct grpc_call *call);
     /* The memory of a charged call is freed, which may be long after its end if
@@ -280,6 +280,8 @@ uint64_t grpc_call_sent(const struct grpc_call *c);
 /* A pointer for the module that measures load; NULL until it is set. */
 void grpc_call_set_meter(struct grpc_call *c, void *meter);
 void *grpc_call_meter(const struct grpc_call *c);
+/* Another pointer for the service, which is NULL at first. */
+void **grpc_call_attachments(struct grpc_call *c);
 /* All zeros until the server's owner changes it. */
 struct grpc_charge *grpc_call_charge(struct grpc_call *c);
 /* Bytes that were sent but not yet passed to the socket, because of flow

@@ -121,7 +121,7 @@ struct grpc_call {
     bool is_delivered;
     uint32_t refs;
     void *ctx;
-    void *meter;
+    void *meter, *attachments;
     struct grpc_charge charge;
     uint64_t message_bytes; /* in sent messages */
     void (*resume)(struct grpc_call *c);

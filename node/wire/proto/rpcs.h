@@ -1,16 +1,15 @@
 /*
- * The table of all RPCs. Modules that serve, check or translate RPCs generate
- * their own tables from these rows, so an RPC that is missing somewhere does
- * not compile.
+ * The table of the core's RPCs. Modules that serve, check or translate RPCs
+ * generate their own tables from these rows, so an RPC that is missing
+ * somewhere does not compile.
  *
  *   service, method   as in gRPC and in the metrics
  *   kind              GRPC_* of enum grpc_kind
- *   needs             which permission a caller needs: api/who.c
- *   does              whether it reads, writes entries, or acts without one:
- *                     api/audit.c
- *   gateway           the path below /v3/, and the messages: gateway/routes.c
+ *   needs             which permission a caller needs; see struct api_rpc
+ *   does              whether it reads, writes entries, or acts without one
+ *   json              the path under /v3/, and the messages
  *   node              the functions that serve it: api/api.c
- *   proxy             how the gRPC proxy handles it: proxy/routes.c
+ *   proxy             whether a proxy may hold or repeat it, and how
  */
 #ifndef PROTO_RPCS_H
 #define PROTO_RPCS_H
@@ -26,14 +25,10 @@
 #define RPC_OF_Lock "/v3lockpb.Lock/"
 #define RPC_OF_Election "/v3electionpb.Election/"
 #define RPC_OF_Health "/grpc.health.v1.Health/"
-#define RPC_OF_Times "/cofre.Times/"
-#define RPC_OF_Load "/cofre.Load/"
-#define RPC_OF_Findings "/cofre.Findings/"
 #define RPC_OF_Limits "/cofre.Limits/"
-#define RPC_OF_Keys "/cofre.Keys/"
 #define RPC_OF_Node "/cofre.Node/"
 
-/* The column `gateway` has the messages' names in snake case. protoc-gen-c does
+/* The column `json` has the messages' names in snake case. protoc-gen-c does
  * not split KVRequest and KVResponse into two words. */
 #define pb__hash_kv_request__descriptor pb__hash_kvrequest__descriptor
 #define pb__hash_kv_response__descriptor pb__hash_kvresponse__descriptor
@@ -91,17 +86,11 @@
     X(Election,    Observe,              SERVER_STREAM, KEYS,    READS,  PATH("election/observe", pbe, leader),                     STREAM(observe),              ONCE(forward))
 
 /* Served only by members, since they return data about the member that
- * answers. proxy/routes.c forwards two of them. */
+ * answers. */
 #define RPCS_OF_MEMBERS(X) \
     X(Health, Check,   UNARY,         NOTHING, READS,  NO_PATH, AT_ONCE(health_check)) \
     X(Health, Watch,   SERVER_STREAM, NOTHING, READS,  NO_PATH, OPEN(health_watch))    \
     X(Health, List,    UNARY,         NOTHING, READS,  NO_PATH, AT_ONCE(health_list))  \
-    X(Times,  List,    UNARY,         USER,    READS,  NO_PATH, CALL(times_list))      \
-    X(Times,  Callers, UNARY,         KEYS,    READS,  NO_PATH, CALL(times_callers)) \
-    X(Times,  History, UNARY,         KEYS,    READS,  PATH("times/history", pbt, history), CALL(times_history)) \
-    X(Keys,   List,    UNARY,         KEYS,    READS,  PATH("keys/list", pbk, list), CALL(keys_list)) \
-    X(Load,   Summary, UNARY,         ADMIN,   READS,  PATH("load/summary", pbload, summary), AT_ONCE(load_summary)) \
-    X(Findings, List,  UNARY,         USER,    READS,  PATH("findings/list", pbf, list), AT_ONCE(findings_list)) \
     X(Limits, Set,     UNARY,         ADMIN,   WRITES, PATH("limits/set", pblim, set), CALL(limits_set)) \
     X(Limits, List,    UNARY,         USER,    READS,  PATH("limits/list", pblim, list), CALL(limits_list)) \
     X(Node,   Connections, UNARY,     ADMIN,   READS,  PATH("node/connections", pbn, connections), AT_ONCE(node_connections)) \

@@ -46,16 +46,28 @@ static void route(void *ctx, struct admin_request *rq, const char *method,
     }
 }
 
+static bool may_last(void *ctx, const struct admin_head *head, const char *path)
+{
+    return true;
+}
+
+static void ignore(void *ctx)
+{
+}
+
 static void start_with(struct fixture *f, uint64_t memory_bytes)
 {
     *f = (struct fixture){0};
-    static char never_called;
+    static const struct admin_api api = {.prefix = "/v3/",
+                                         .raw_prefix = "/kv/",
+                                         .may_last = may_last,
+                                         .tick = ignore,
+                                         .stop = ignore};
     assert_int_equal(loop_new(&f->loop), 0);
     f->started_ms = loop_clock_ms(f->loop);
     struct admin_config config = {.callbacks = {.route = route, .ctx = f},
                                   .loop = f->loop,
-                                  .gateway =
-                                      (struct gateway *)(void *)&never_called,
+                                  .api = &api,
                                   .host_whitelist = "*",
                                   .memory_bytes = memory_bytes};
     assert_int_equal(admin_new(&config, &f->admin), 0);

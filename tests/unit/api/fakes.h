@@ -25,7 +25,7 @@ struct grpc_call {
     char text[256];
     size_t queued; /* result of grpc_call_queued() */
     uint64_t waited_ms, deadline_ns;
-    void *meter;
+    void *meter, *attachments;
     struct grpc_charge charge;
     void (*resume)(struct grpc_call *c);
     uint32_t refs;
@@ -231,6 +231,10 @@ void grpc_call_set_meter(struct grpc_call *c, void *meter)
 void *grpc_call_meter(const struct grpc_call *c)
 {
     return c->meter;
+}
+void **grpc_call_attachments(struct grpc_call *c)
+{
+    return &c->attachments;
 }
 size_t grpc_call_queued(const struct grpc_call *c)
 {
@@ -471,9 +475,9 @@ static inline int world_new(void **state)
         .election_timeout_ms = 1000,
         .request_timeout_ms = 7000,
         .strict_reconfig = true,
-        .callbacks = {fake_keepalive, NULL, fake_promote, fake_connected, NULL,
+        .callbacks = {fake_keepalive, NULL, fake_promote, fake_connected,
                       .next_request_id = fake_id,
-                      .cluster_version = fake_version, fake_downgrade, NULL},
+                      .cluster_version = fake_version, fake_downgrade},
     };
     fake.api = api_new(&config);
     api_set_joined(fake.api);
@@ -538,6 +542,7 @@ static inline void call_pb(struct grpc_call *c, const void *message)
 static inline void call_end(struct grpc_call *c)
 {
     c->over = true;
+    api_ended(fake.api, c, c->finished ? c->code : GRPC_CANCELED);
     if (c->method->on_end) {
         c->method->on_end(c);
     }

@@ -1,4 +1,4 @@
-/* Quotas and shares, where the order of calls and the time matter. */
+/* Quotas, where the order of calls and the time matter. */
 #include "../test.h"
 #include "base/rng.h"
 #include "fakes.h"
@@ -317,76 +317,6 @@ static void a_start_reads_the_use_unless_it_is_outdated(void **state)
     assert_int_equal(account_of("a")->used.bytes, 160);
 }
 
-/* ---- shares ---- */
-
-static double always_busy(void *ctx)
-{
-    return 1;
-}
-
-/* Returns whether the call is held. */
-static bool intercept(struct grpc_call *c, const char *path,
-                      const char *address)
-{
-    call_init(c, path);
-    c->address = address;
-    c->message = slice_of(zeros, sizeof zeros);
-    assert_true(api_intercept(fake.api, c));
-    return c->is_held;
-}
-
-static bool is_held(const char *path, const char *address)
-{
-    struct grpc_call c;
-    bool result = intercept(&c, path, address);
-    assert_int_equal(c.refs, result);
-    if (result) {
-        c.over = true;
-        tick(0);
-    }
-    buf_release(&c.sent);
-    arena_release(&c.arena);
-    return result;
-}
-
-static void only_the_work_of_the_greedy_client_waits(void **state)
-{
-    static const char put_path[] = "/etcdserverpb.KV/Put";
-    struct grpc_call waits, expires;
-    fake.api->config.callbacks.busy_part = always_busy;
-    /* Without any limit nothing waits. */
-    for (int i = 0; i < 100000; i++) {
-        assert_false(is_held(put_path, i < 10 ? "10.0.0.2" : "10.0.0.1"));
-        if (i < 20) {
-            tick(100);
-        }
-    }
-    set_quota("z", 1);
-    for (int i = 0; i < 10; i++) {
-        assert_false(is_held(put_path, "10.0.0.1"));
-        assert_false(is_held(put_path, "10.0.0.2"));
-        tick(100);
-    }
-    for (int i = 0; !is_held(put_path, "10.0.0.1"); i++) {
-        assert_true(i < 100000);
-    }
-    assert_false(is_held(put_path, "10.0.0.2"));
-    assert_false(is_held("/etcdserverpb.KV/Range", "10.0.0.1"));
-    assert_false(is_held("/etcdserverpb.Maintenance/Status", "10.0.0.1"));
-    assert_false(is_held("/grpc.health.v1.Health/Check", "10.0.0.1"));
-    assert_true(intercept(&waits, put_path, "10.0.0.1"));
-    tick(10);
-    assert_false(waits.is_held || waits.finished);
-    call_end(&waits);
-
-    while (!is_held(put_path, "10.0.0.1")) {
-    }
-    assert_true(intercept(&expires, put_path, "10.0.0.1"));
-    tick(fake.api->config.request_timeout_ms + 1);
-    expect(&expires, 2, "etcdserver: too many requests");
-    call_end(&expires);
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_new, world_free)
 
 static void pending_puts_that_keep_their_value_count_as_history(void **state)
@@ -428,7 +358,6 @@ int main(void)
         TEST(quotas_below_that_of_the_store_raise_no_alarm),
         TEST(a_watch_that_the_server_cancels_stops_counting),
         TEST(a_start_reads_the_use_unless_it_is_outdated),
-        TEST(only_the_work_of_the_greedy_client_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,7 +2,6 @@
 #include "../test.h"
 #include "fakes.h"
 #include "proto/election.pb-c.h"
-#include "proto/times.pb-c.h"
 
 enum { CALLS = 100, VALUE_BYTES = 1 << 20, LEASED_KEYS = 20000 };
 
@@ -429,7 +428,6 @@ static struct {
     void *contexts[CALLS];
     int count;
     void (*on_ttl)(void *ctx, int err, Pb__LeaseTimeToLiveResponse *r);
-    void (*on_history)(void *ctx, struct slice answers);
 } passed;
 
 static void pass_ttl(void *ctx, int64_t lease, bool keys,
@@ -437,13 +435,6 @@ static void pass_ttl(void *ctx, int64_t lease, bool keys,
                      void *done_ctx)
 {
     passed.on_ttl = done;
-    passed.contexts[passed.count++] = done_ctx;
-}
-
-static void pass_history(void *ctx, const ProtobufCMessage *request,
-                         void (*done)(void *, struct slice), void *done_ctx)
-{
-    passed.on_history = done;
     passed.contexts[passed.count++] = done_ctx;
 }
 
@@ -457,11 +448,7 @@ static void check_passed_requests(const char *path, const void *request)
     confirm_reads(0);
     for (int i = 0; i < CALLS; i++) {
         assert_in_range(passed.count - i, 1, API_QUERIES_MAX);
-        if (passed.on_ttl) {
-            passed.on_ttl(passed.contexts[i], ERR_LEASE_NOT_FOUND, NULL);
-        } else {
-            passed.on_history(passed.contexts[i], (struct slice){NULL, 0});
-        }
+        passed.on_ttl(passed.contexts[i], ERR_LEASE_NOT_FOUND, NULL);
         api_later_fire(fake.api);
     }
     assert_ptr_equal(passed.contexts[API_QUERIES_MAX + 1],
@@ -480,14 +467,6 @@ static void forwarded_times_to_live_take_turns(void **state)
         api_slot_take(fake.api, API_NEEDS_FORWARD);
     }
     check_passed_requests("/etcdserverpb.Lease/LeaseTimeToLive", &q);
-}
-
-static void queries_for_callers_take_turns(void **state)
-{
-    Pbt__HistoryRequest q = PBT__HISTORY_REQUEST__INIT;
-    q.key = data_of("e/1");
-    fake.api->config.callbacks.query_history = pass_history;
-    check_passed_requests("/cofre.Times/History", &q);
 }
 
 static void change_auth(const char *path, const void *request)
@@ -543,7 +522,6 @@ int main(void)
         TEST(forwarded_renewals_take_turns),
         TEST(unanswered_renewals_are_limited_for_each_tenant),
         TEST(forwarded_times_to_live_take_turns),
-        TEST(queries_for_callers_take_turns),
         TEST(short_of_memory_streams_with_unread_responses_are_held),
         TEST(a_client_that_reads_is_served_during_a_shortage),
         TEST(sorted_ranges_and_streams_are_served_during_a_shortage),

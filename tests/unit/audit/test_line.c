@@ -41,7 +41,7 @@ static void a_put(void **state)
         .method = "KV/Put",
         .user = slice_str("ann"),
         .address = slice_str("10.0.0.1"),
-        .proof = AUDIT_TOKEN,
+        .proof = API_PROOF_TOKEN,
         .type = &pb__put_request__descriptor,
         .message = pack(&put),
         .revision = 1234567890123,

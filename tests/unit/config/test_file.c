@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "config/internal.h"
+#include "server/server.h"
 
 static struct config c;
 static struct buf why;
@@ -247,7 +248,7 @@ static void keys_in_any_case_and_maps_that_are_merged(void **state)
 static void sections_down_to_the_last_key(void **state)
 {
     take("discovery-config:\n  secure:\n    cacert: /ca.pem\n");
-    assert_string_equal(c.discovery_cacert, "/ca.pem");
+    assert_string_equal(config_text(&c, "discovery-cacert"), "/ca.pem");
     refuse("client-transport-security: 5\n", "is not a map");
     refuse("name: {a: b}\n", "name is a map, not a value");
     refuse("a: &a\n  <<: *a\n<<: *a\n", "");
@@ -365,5 +366,6 @@ int main(void)
         TEST(broken_files),
         TEST(brackets),
     };
+    server_add_features();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

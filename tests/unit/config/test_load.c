@@ -8,6 +8,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "config/config.h"
+#include "server/server.h"
 
 /* A very long name is accepted, logged and stored without truncation. */
 static void long_arguments(void **state)
@@ -178,5 +179,6 @@ int main(void)
         cmocka_unit_test(default_urls_follow_the_file),
         cmocka_unit_test(given_urls_stay),
     };
+    server_add_features();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

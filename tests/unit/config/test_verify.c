@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "config/internal.h"
+#include "server/server.h"
 
 static struct config c;
 static struct buf why;
@@ -307,5 +308,6 @@ int main(void)
         TEST(a_bad_file_says_where),
         TEST(gates_by_name_and_by_stage),
     };
+    server_add_features();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,7 @@
 #include "../test.h"
 #include "base/text.h"
 #include "findings/findings.h"
+#include "server/survey/records.h"
 
 enum {
     MAX = 7,
@@ -13,14 +14,14 @@ enum {
 
 /* Member i has the id i + 1. Member 0 leads, and computes the list. */
 static struct {
-    struct findings_view view;
-    struct findings_member members[MAX];
+    struct survey_view view;
+    uint64_t witness_wait_s;
+    struct survey_member members[MAX];
     Pbf__Report reports[MAX];
     Pbf__Contact contacts[MAX][MAX], *lists[MAX][MAX];
     Pbf__Space stores[MAX], disks[MAX];
     Pbf__Setting settings[MAX], *setting_lists[MAX];
-    Pbf__Backup backups[FINDINGS_BACKUPS_MAX],
-        *backup_list[FINDINGS_BACKUPS_MAX];
+    Pbf__Backup backups[SURVEY_BACKUPS_MAX], *backup_list[SURVEY_BACKUPS_MAX];
     struct arena arena;
     Pbf__ListResponse *result;
 } c;
@@ -35,7 +36,8 @@ static void begin(uint32_t count, bool has_witness)
     arena_release(&c.arena);
     memset(&c, 0, sizeof c);
     arena_init(&c.arena);
-    c.view = (struct findings_view){c.members, count, &c.reports[0], NOW_S};
+    c.witness_wait_s = 0;
+    c.view = (struct survey_view){c.members, count, &c.reports[0], NOW_S};
     for (uint32_t i = 0; i < count; i++) {
         Pbf__Report *r = &c.reports[i];
         pbf__report__init(r);
@@ -64,12 +66,12 @@ static void begin(uint32_t count, bool has_witness)
         c.settings[i].value = text("128");
         r->settings = &c.setting_lists[i];
         r->n_settings = 1;
-        c.members[i] = (struct findings_member){
-            .id = i + 1,
-            .name = arena_printf(&c.arena, "m%u", i + 1),
-            .peer_url = "http://host:2380",
-            .is_reachable = true,
-            .report = r};
+        c.members[i] =
+            (struct survey_member){.id = i + 1,
+                                   .name = arena_printf(&c.arena, "m%u", i + 1),
+                                   .peer_url = "http://host:2380",
+                                   .is_reachable = true,
+                                   .report = r};
     }
 }
 
@@ -94,7 +96,7 @@ static void stop(uint32_t member, uint64_t silent_s)
 /* `names`: those of all findings, each followed by a space. */
 static void expect(const char *summary, const char *names)
 {
-    c.result = findings_compute(&c.view, &c.arena);
+    c.result = findings_compute(&c.view, c.witness_wait_s, &c.arena);
     const char *found = "";
     for (size_t i = 0; i < c.result->n_findings; i++) {
         found =
@@ -274,7 +276,7 @@ static void a_witness_counts_only_when_it_would_vote(void **state)
     assert_int_equal(FIRST->member_id, 1);
     c.reports[0].has_witness_flag = true;
     expect(none, "witness_pending ");
-    c.view.witness_wait_s = FINDINGS_WITNESS_WAIT_S;
+    c.witness_wait_s = FINDINGS_WITNESS_WAIT_S;
     expect(none, "witness_unavailable ");
     c.members[1].report = NULL;
     c.members[1].program = "etcd";
@@ -303,14 +305,16 @@ static void a_witness_counts_only_when_it_would_vote(void **state)
            "member_down witness_in_use ");
     /* A leader needs the witness only until it has begun to use it. */
     c.reports[0].witness_error = text("no response");
-    assert_int_equal(findings_compute(&c.view, &c.arena)->tolerated_failures,
+    assert_int_equal(findings_compute(&c.view, c.witness_wait_s, &c.arena)
+                         ->tolerated_failures,
                      0);
     c.reports[0].uses_witness = false;
     expect("2 voters and a witness, 1 healthy: accepts no writes",
            "member_down witness_unavailable ");
     /* A storage that hangs has not caused an error yet. */
     c.reports[0].witness_error = text("");
-    assert_int_equal(findings_compute(&c.view, &c.arena)->tolerated_failures,
+    assert_int_equal(findings_compute(&c.view, c.witness_wait_s, &c.arena)
+                         ->tolerated_failures,
                      0);
     stop(1, 5);
     expect("2 voters and a witness, 1 healthy: accepts no writes",
@@ -484,7 +488,7 @@ static void the_summary_promises_no_more_than_the_model(void **state)
                 least = __builtin_popcount(lost);
             }
         }
-        c.result = findings_compute(&c.view, &c.arena);
+        c.result = findings_compute(&c.view, c.witness_wait_s, &c.arena);
         int32_t tolerated = c.result->tolerated_failures;
         assert_true(tolerated <= 0 || tolerated < least);
         assert_true(cuts || tolerated == least - 1);
@@ -508,13 +512,13 @@ static void damaged_reports_give_clean_texts(void **state)
         c.stores[1].growth_bytes_per_hour = INT64_MAX >> round % 63;
         size_t size = pbf__report__pack(&c.reports[1], bytes);
         bytes[(size_t)rand_r(&seed) % size] = (uint8_t)rand_r(&seed);
-        Pbf__Report *r = findings_report_decode(slice_of(bytes, size));
+        Pbf__Report *r = survey_report_decode(slice_of(bytes, size));
         if (r == NULL) {
             continue;
         }
         decoded++;
         c.members[1].report = r;
-        c.result = findings_compute(&c.view, &c.arena);
+        c.result = findings_compute(&c.view, c.witness_wait_s, &c.arena);
         for (size_t i = 0; i < c.result->n_findings; i++) {
             const char *cause = c.result->findings[i]->cause;
             assert_true(text_is_utf8(slice_str(cause)));
@@ -523,37 +527,6 @@ static void damaged_reports_give_clean_texts(void **state)
         pbf__report__free_unpacked(r, NULL);
     }
     assert_true(decoded > 5000);
-}
-
-static void growth_is_that_of_the_last_hour(void **state)
-{
-    struct findings_trend t = {0};
-    uint64_t bytes = 0;
-    for (uint64_t s = 1; s <= 3 * HOUR; s++) {
-        bytes += s <= HOUR ? 1000 : 10;
-        findings_trend_add(&t, 1000 * s, bytes);
-        if (s == 200 || s == 600) {
-            assert_int_equal(findings_trend_rate(&t, 1000 * s, bytes),
-                             s == 200 ? 0 : 1000 * HOUR);
-        }
-    }
-    assert_int_equal(findings_trend_rate(&t, 3000 * HOUR, bytes), 10 * HOUR);
-}
-
-static void the_newest_backups_are_kept_once(void **state)
-{
-    static const int64_t times[] = {30, 10, 50, 20, 40};
-    struct findings_backups b = {0};
-    for (size_t i = 0; i < 5; i++) {
-        assert_true(findings_backups_add(&b, times[i], times[i], 100));
-    }
-    assert_false(findings_backups_add(&b, 30, 30, 100));
-    assert_false(findings_backups_add(&b, 10, 10, 100));
-    assert_false(findings_backups_add(&b, 101, 60, 100));
-    assert_int_equal(b.count, 4);
-    for (uint32_t i = 0; i < b.count; i++) {
-        assert_int_equal(b.list[i].time_s, 50 - 10 * i);
-    }
 }
 
 int main(void)
@@ -576,8 +549,6 @@ int main(void)
         cmocka_unit_test(names_stay_text),
         cmocka_unit_test(the_summary_promises_no_more_than_the_model),
         cmocka_unit_test(damaged_reports_give_clean_texts),
-        cmocka_unit_test(growth_is_that_of_the_last_hour),
-        cmocka_unit_test(the_newest_backups_are_kept_once),
     };
     arena_init(&c.arena);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

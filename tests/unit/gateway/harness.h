@@ -192,7 +192,7 @@ static void on_end(void *ctx, bool is_complete)
     uv_stop(loop_uv(fixture->loop));
 }
 
-static const struct gateway_handler handler = {on_head, on_body, on_end};
+static const struct admin_api_handler handler = {on_head, on_body, on_end};
 
 /* ---- the tests' tools ---- */
 

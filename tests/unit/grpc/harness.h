@@ -150,8 +150,8 @@ static bool intercept(void *ctx, struct grpc_call *c)
     return !fixture->refuse;
 }
 
-static void on_handled(void *ctx, const struct grpc_call *call,
-                       enum grpc_code code, uint64_t took_ns)
+static void on_handled(void *ctx, struct grpc_call *call, enum grpc_code code,
+                       uint64_t took_ns)
 {
     fixture->handled++;
     fixture->handled_code = code;

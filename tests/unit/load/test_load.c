@@ -196,14 +196,14 @@ static void owners_of_leases(void **state)
 static void slow_requests_are_kept(void **state)
 {
     struct load *l = load_new(0, 1);
-    struct load_slow slow[LOAD_SLOW];
+    struct api_slow slow[LOAD_SLOW];
     assert_int_equal(load_slow_ones(l, 5, slow), 0);
     for (uint64_t i = 0; i < 40; i++) {
         char key[300];
         memset(key, 'k', sizeof key);
-        load_note_slow(l, &(struct load_slow){.key = slice_of(key, sizeof key),
-                                              .ended_ms = i,
-                                              .took_ms = 1000 + i});
+        load_note_slow(l, &(struct api_slow){.key = slice_of(key, sizeof key),
+                                             .ended_ms = i,
+                                             .took_ms = 1000 + i});
     }
     assert_int_equal(load_slow_ones(l, 40, slow), LOAD_SLOW);
     assert_int_equal(slow[0].took_ms, 1000 + LOAD_SLOW);

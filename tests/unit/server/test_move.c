@@ -30,9 +30,9 @@ bool __wrap_replica_has_leader(const struct replica *r)
 
 /* The request to the listed peer URL stays unanswered. */
 bool __wrap_node_get(struct node *n, const char *peer_url, const char *path,
-                     uint64_t timeout_ms, node_fetch_done *done, void *ctx);
+                     uint64_t timeout_ms, peer_fetch_done *done, void *ctx);
 bool __wrap_node_get(struct node *n, const char *peer_url, const char *path,
-                     uint64_t timeout_ms, node_fetch_done *done, void *ctx)
+                     uint64_t timeout_ms, peer_fetch_done *done, void *ctx)
 {
     return true;
 }

@@ -1,0 +1,66 @@
+/* Functions that the files of restore share. */
+#ifndef RESTORE_INTERNAL_H
+#define RESTORE_INTERNAL_H
+
+#include <sys/stat.h>
+
+#include "base/slice.h"
+#include "mvcc/mvcc.h"
+#include "replica/replica.h"
+#include "restore/restore.h"
+
+/* ---- status.c ---- */
+/* stat(2) with errors for the user. ERR_NOT_FOUND, ERR_INVALID (a folder),
+ * ERR_IO. */
+int restore_find_file(const char *snapshot, struct stat *ret_file);
+struct restore_count {
+    int64_t compacted; /* revision of the last finished compaction; -1: none */
+    int64_t live;      /* number of existing keys */
+    bool empty_key;    /* there is a record without a key (mvcc_restore()) */
+    int64_t empty_key_revision;
+};
+/* To be called for each record of a snapshot in order. ERR_CORRUPT. */
+int restore_count_record(struct restore_count *c, struct slice rev,
+                         struct slice kv, int64_t *ret_revision);
+
+/* ---- extend.c ---- */
+struct snapshot_reader;
+struct snapshot_source;
+/* Writes the source with its SHA-256 to the empty file `fd`. Errors of the
+ * source are reported as those of `snapshot`. */
+int restore_write(const char *snapshot, const struct snapshot_source *source,
+                  int fd);
+/* The TTL with which the lease in this row was granted. */
+int64_t restore_lease_ttl(struct slice row);
+/* Opens the snapshot as *reader, from which `source` reads, and writes that
+ * source with its SHA-256 to the empty file `fd`. */
+int restore_rewrite(const char *snapshot, struct snapshot_reader **reader,
+                    const struct snapshot_source *source, int fd);
+
+/* ---- question.c ---- */
+int restore_count_keys(const char *snapshot, const char *scratch,
+                       int64_t *ret_count);
+
+/* ---- offline.c ---- */
+struct kvdb;
+struct mvcc;
+struct restore_store {
+    struct kvdb *db;
+    struct mvcc *mvcc;
+};
+/* Opens a store without fsync; `only_snapshots` is that of struct mvcc_config.
+ * ERR_BUSY, ERR_CORRUPT, ERR_IO. */
+int restore_store_open(const char *path, bool only_snapshots,
+                       struct restore_store *ret_store);
+void restore_store_close(struct restore_store *s); /* may be all zeros */
+/* Whether the file is the store of a member and not a snapshot. */
+bool restore_is_store(const char *path);
+/* Copies the last committed state of a store, whose member may be running. */
+int restore_copy_store(const char *from, const char *to);
+
+/* ---- check.c ---- */
+/* Opens a snapshot of the store, which must be closed before it. NULL: the
+ * store is damaged. */
+struct mvcc_snapshot *restore_open_snapshot(const struct restore_store *s);
+
+#endif

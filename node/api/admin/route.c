@@ -1,0 +1,142 @@
+/* Answers the paths of a member. */
+#include "base/err.h"
+#include "base/text.h"
+#include "internal.h"
+
+/* Decodes the parameter after `at`, a "?" or an "&". *ret_value NULL: it has no
+ * value. */
+static const char *route_decode_parameter(struct admin_request *rq,
+                                          const char *at, char **ret_value)
+{
+    struct buf item = BUF_INIT(SIZE_MAX);
+    text_percent_decode(&item, slice_of(at + 1, strcspn(at + 1, "&")));
+    *ret_value = arena_strdup(&rq->arena, buf_text(&item));
+    buf_release(&item);
+    return strsep(ret_value, "=");
+}
+
+const char *admin_parameter(struct admin_request *rq, const char *name)
+{
+    const char *at = strchr(rq->head.target, '?'), *found = NULL;
+    for (char *value; at; at = strchr(at + 1, '&')) {
+        if (strcmp(route_decode_parameter(rq, at, &value), name) == 0) {
+            found = value;
+        }
+    }
+    return found;
+}
+
+static void route_read_query(struct admin_request *rq)
+{
+    const char *at = strchr(rq->head.target, '?');
+    for (char *value; at; at = strchr(at + 1, '&')) {
+        const char *name = route_decode_parameter(rq, at, &value);
+        if (strcmp(name, "verbose") == 0) {
+            rq->verbose = true;
+        } else if (strcmp(name, "serializable") == 0) {
+            rq->serializable = value && strcmp(value, "true") == 0;
+        } else if (strcmp(name, "exclude") == 0 && value &&
+                   rq->exclude_count < ADMIN_EXCLUDES_MAX) {
+            rq->excludes[rq->exclude_count++] = value;
+        }
+    }
+}
+
+static void answer_version(struct admin_request *rq)
+{
+    struct buf b = BUF_INIT(ADMIN_BODY_MAX);
+    rq->admin->callbacks.version_json(rq->admin->callbacks.ctx, &b);
+    admin_answer(rq, 200, "application/json", buf_slice(&b));
+    buf_release(&b);
+}
+
+static void answer_metrics(struct admin_request *rq)
+{
+    struct buf b = BUF_INIT(ADMIN_BODY_MAX);
+    rq->admin->callbacks.metrics(rq->admin->callbacks.ctx, &b);
+    admin_answer(rq, 200,
+                 "text/plain; version=0.0.4; charset=utf-8; "
+                 "escaping=underscores",
+                 buf_slice(&b));
+    buf_release(&b);
+}
+
+static void answer_vars(struct admin_request *rq)
+{
+    struct buf b = BUF_INIT(ADMIN_BODY_MAX);
+    rq->admin->callbacks.vars_json(rq->admin->callbacks.ctx, &b);
+    admin_answer(rq, 200, "application/json; charset=utf-8", buf_slice(&b));
+    buf_release(&b);
+}
+
+bool admin_require_get(struct admin_request *rq)
+{
+    if (strcmp(rq->head.method, "GET") == 0) {
+        return true;
+    }
+    rq->no_sniff = true;
+    admin_answer(rq, 405, ADMIN_TEXT, slice_str("Method Not Allowed\n"));
+    return false;
+}
+
+/* Answers the paths that the port for metrics lacks. False: another path. */
+static bool route_client_port(struct admin_request *rq)
+{
+    const struct admin_callbacks *callbacks = &rq->admin->callbacks;
+    void (*answer)(struct admin_request * rq) =
+        strcmp(rq->path, "/version") == 0      ? answer_version
+        : strcmp(rq->path, "/debug/vars") == 0 ? answer_vars
+                                               : NULL;
+    if (answer == NULL) {
+        return callbacks->serve &&
+               callbacks->serve(callbacks->ctx, rq, rq->head.method, rq->path);
+    }
+    if (admin_require_get(rq)) {
+        answer(rq);
+    }
+    return true;
+}
+
+static bool route_is_under(const char *path, const char *top)
+{
+    size_t size = strlen(top);
+    return strncmp(path, top, size) == 0 && (!path[size] || path[size] == '/');
+}
+
+static void route_not_found(struct admin_request *rq)
+{
+    const char *why = NULL;
+    if (route_is_under(rq->path, "/v2")) {
+        why = "cofre does not serve etcd's v2 API; configure the client for "
+              "the v3 API, as with etcd3: in Patroni or ETCDCTL_API=3";
+    } else if (route_is_under(rq->path, "/raft") ||
+               route_is_under(rq->path, "/members")) {
+        why =
+            "this is not a peer port; members must use each other's peer URLs";
+    } else if (rq->head.is_metrics_only && route_is_under(rq->path, "/v3")) {
+        why = "this port serves only metrics and health; use a client URL of "
+              "the member";
+    }
+    if (why) {
+        net_log_rejected(rq->admin->config.loop, NET_FOR_CLIENTS,
+                         rq->head.remote, why);
+    }
+    const char *body = arena_printf(&rq->arena, "404 page not found%s%s\n",
+                                    why ? ": " : "", why ? why : "");
+    rq->no_sniff = true;
+    admin_answer(rq, 404, ADMIN_TEXT, slice_str(body));
+}
+
+void admin_route(struct admin_request *rq)
+{
+    const struct admin_callbacks *callbacks = &rq->admin->callbacks;
+    route_read_query(rq);
+    if (callbacks->route) {
+        callbacks->route(callbacks->ctx, rq, rq->head.method, rq->path);
+    } else if (strcmp(rq->path, "/metrics") == 0) {
+        answer_metrics(rq);
+    } else if ((rq->head.is_metrics_only || !route_client_port(rq)) &&
+               !admin_checks_route(rq)) {
+        route_not_found(rq);
+    }
+}

@@ -1,0 +1,112 @@
+/*
+ * Work between the passes of the loop, run by a timer with no delay: long jobs
+ * in slices (one slice of one range, one catch-up step of the watchers, then
+ * sockets are read again), and proposals that follow from an applied entry,
+ * which must not be made while entries are being applied.
+ */
+#include "internal.h"
+
+void api_later(struct api *a)
+{
+    if (!a->later_armed && a->later) {
+        a->later_armed = true;
+        timer_start(a->later, 0, 0);
+    }
+}
+
+void api_resume_watches(struct api *a)
+{
+    api_later(a);
+}
+
+void api_run_in_slices(struct api *a, struct api_wait *w,
+                       bool (*slice)(struct api_wait *w))
+{
+    w->poll = slice;
+    list_append(&a->slices, &w->link);
+    api_later(a);
+}
+
+void api_read_in_slices(struct api *a, struct api_wait *w,
+                        bool (*slice)(struct api_wait *w),
+                        bool (*ration)(struct api_wait *w))
+{
+    w->poll = slice;
+    w->ration = ration;
+    list_append(&a->reads, &w->link);
+    api_later(a);
+}
+
+/* Runs a slice of the first job, which stays first for API_SLICES_IN_ROW
+ * slices: alternating would hold every answer's memory at once and finish them
+ * all later. Then `others` jobs run before it does again. True: more slices
+ * remain. */
+static bool run_first_slice(struct list *jobs, size_t others)
+{
+    if (list_empty(jobs)) {
+        return false;
+    }
+    struct list *first = jobs->next;
+    struct api_wait *w = container_of(first, struct api_wait, link);
+    list_remove(first);
+    if (!w->poll(w)) {
+        bool stays = ++w->slice_count < API_SLICES_IN_ROW;
+        w->slice_count = stays ? w->slice_count : 0;
+        list_insert(jobs, stays ? 0 : others, first);
+    }
+    return !list_empty(jobs);
+}
+
+static void api_later_ration_reads(struct api *a)
+{
+    struct list all;
+    list_init(&all);
+    list_move_all(&all, &a->reads);
+    list_each(it, next, &all)
+    {
+        struct api_wait *w = container_of(it, struct api_wait, link);
+        list_remove(it);
+        if (!w->ration(w)) {
+            list_append(&a->reads, it);
+        }
+    }
+}
+
+void api_later_fire(void *ctx)
+{
+    struct api *a = ctx;
+    a->later_armed = false;
+    api_poll_waits(a);
+    api_expire_leases(a);
+    bool more = api_turns_give(a);
+    more |= run_first_slice(&a->slices, SIZE_MAX);
+    bool has_room = unread_has_room(a->config.unread);
+    /* A loop without pauses would delay the small requests of other tenants. */
+    bool is_paced = a->room && a->pressure == API_CROWDED;
+    if (has_room && (!is_paced || api_clock_ms(a) >= a->next_slice_ms)) {
+        /* Short of memory, only one response grows. */
+        size_t others =
+            unread_may_begin(a->config.unread) ? API_READS_OPEN_MAX - 1 : 0;
+        more |= run_first_slice(&a->reads, others) && !is_paced;
+        a->next_slice_ms = is_paced ? api_clock_ms(a) + 1 : 0;
+    }
+    if (!has_room) {
+        api_later_ration_reads(a);
+    }
+    int err;
+    /* After an error of the store, watchers stay where they are until the next
+     * tick; the store reports the error itself. */
+    more |= watch_catch_up(a->config.watch, &err);
+    bool needs_memory = api_turns_need_memory(a);
+    bool waits = !list_empty(&a->reads) || needs_memory ||
+                 (!has_room && watch_wants_catch_up(a->config.watch));
+    if (waits && !has_room) {
+        unread_note_wait(a->config.unread);
+    }
+    more |= needs_memory && !is_paced && unread_may_begin(a->config.unread);
+    if (more) {
+        api_later(a);
+    } else if (a->room && waits) {
+        timer_start(a->room, is_paced ? 1 : UNREAD_RETRY_MS, 0);
+    }
+}

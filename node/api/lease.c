@@ -1,0 +1,319 @@
+/* LeaseGrant, LeaseRevoke, LeaseTimeToLive, LeaseLeases. */
+#include <stdlib.h>
+
+#include "internal.h"
+#include "proto/proto.h"
+
+/* Decodes the varint fields 1 and 2 into ret_numbers[1] and [2]. */
+static int lease_decode_numbers(struct slice message, uint64_t ret_numbers[3])
+{
+    struct proto_field f;
+    int more;
+    while ((more = proto_next(&message, &f)) > 0) {
+        if (f.wire == PROTO_VARINT && f.number < 3) {
+            ret_numbers[f.number] = f.value;
+        }
+    }
+    return more;
+}
+
+struct grant_call {
+    struct api_call base;
+    uint64_t id, ttl_s;
+};
+
+/* Translates ERR_TOO_LARGE here, since it has another meaning for other
+ * methods. */
+static void lease_grant_applied(struct api_call *c)
+{
+    if (c->out.err == ERR_TOO_LARGE) {
+        api_fail(c->call, API_LEASE_TTL_TOO_LARGE);
+    } else if (c->out.err) {
+        api_fail(c->call, c->out.err);
+    } else {
+        API_CALL_HOOKS(c->api, lease_used, c->call,
+                       (int64_t)container_of(c, struct grant_call, base)->id);
+        api_respond_applied(c);
+    }
+}
+
+static void lease_grant_propose(struct api_call *c)
+{
+    const struct grant_call *g = container_of(c, struct grant_call, base);
+    uint8_t request[2 * (1 + VARINT_SIZE_MAX)];
+    uint8_t *end = proto_u64(request, LEASE_GRANT_REQUEST_TTL, g->ttl_s);
+    end = proto_u64(end, LEASE_GRANT_REQUEST_ID, g->id);
+    api_propose(c, ENTRY_LEASE_GRANT,
+                slice_of(request, (size_t)(end - request)),
+                lease_grant_applied);
+}
+
+static void lease_grant_failed(struct api_call *c, int err)
+{
+    if (!api_tenant_confirms_refusal(c, err, lease_grant_propose)) {
+        api_fail(c->call, err);
+    }
+}
+
+void api_lease_grant(struct grpc_call *call, struct slice message)
+{
+    struct api *a = api_of(call);
+    uint64_t numbers[3] = {0};
+    if (lease_decode_numbers(message, numbers)) {
+        api_fail_unmarshal(call);
+        return;
+    }
+    int err = api_check_quota(a, APPLY_COST_LEASE);
+    if (err) {
+        api_fail(call, err);
+        return;
+    }
+    while (numbers[LEASE_GRANT_REQUEST_ID] == 0) {
+        numbers[LEASE_GRANT_REQUEST_ID] =
+            a->config.callbacks.next_request_id(a->config.callbacks.ctx) &
+            INT64_MAX;
+    }
+    struct grant_call *g = api_call_new_sized(call, sizeof *g);
+    g->id = numbers[LEASE_GRANT_REQUEST_ID];
+    g->ttl_s = numbers[LEASE_GRANT_REQUEST_TTL];
+    g->base.handles_apply_errors = true;
+    g->base.failed = lease_grant_failed;
+    lease_grant_propose(&g->base);
+}
+
+void api_lease_revoke(struct grpc_call *call, struct slice message)
+{
+    uint64_t numbers[3] = {0};
+    if (lease_decode_numbers(message, numbers)) {
+        api_fail_unmarshal(call);
+        return;
+    }
+    const struct apply_write w = {.revoked_lease =
+                                      (int64_t)numbers[LEASE_REVOKE_REQUEST_ID],
+                                  .message = message};
+    api_write(api_call_new(call), &w, api_respond_applied);
+}
+
+/* ---- time to live ---- */
+struct ttl_call {
+    struct api_call base;
+    int64_t id;
+    bool keys;
+    uint64_t deadline_ms;
+    int64_t forwarded_bytes; /* counted as unread until the leader responds */
+};
+
+enum {
+    /* The memory and the work for listing a lease or a key, besides the key. */
+    ROW_BYTES = 64,
+    /* A forwarded response is received, decoded and encoded again. */
+    FORWARDED_COPIES = 3,
+};
+
+static uint64_t lease_response_bytes(const struct ttl_call *t)
+{
+    return t->keys
+               ? lease_key_bytes(t->base.api->config.lessor, t->id, ROW_BYTES)
+               : 0;
+}
+
+static int lease_encode_keys(struct api *a, int64_t id, struct buf *body)
+{
+    struct slice *keys;
+    size_t count;
+    int err = lease_keys(a->config.lessor, id, &keys, &count);
+    if (err) {
+        return err;
+    }
+    for (size_t i = 0; i < count && err == 0; i++) {
+        err =
+            proto_add_message(body, LEASE_TIME_TO_LIVE_RESPONSE_KEYS, keys[i]);
+    }
+    free(keys);
+    return err;
+}
+
+static void lease_answer_ttl(const struct ttl_call *t)
+{
+    const struct api_call *c = &t->base;
+    struct api *a = c->api;
+    struct buf *body = &a->scratch;
+    api_body_begin(body);
+    int64_t id = t->id;
+    struct lease_info info = {.ttl_s = 0, .remaining_s = -1};
+    int found = lease_get(a->config.lessor, id, api_now_ms(a), &info);
+    int err = proto_add_u64(body, LEASE_TIME_TO_LIVE_RESPONSE_ID, (uint64_t)id);
+    err = err ? err
+              : proto_add_u64(body, LEASE_TIME_TO_LIVE_RESPONSE_TTL,
+                              (uint64_t)info.remaining_s);
+    err = err ? err
+              : proto_add_u64(body, LEASE_TIME_TO_LIVE_RESPONSE_GRANTED_TTL,
+                              (uint64_t)info.ttl_s);
+    if (err == 0 && found == 0 && t->keys) {
+        err = api_authorize_lease(a, c->call, id, AUTH_READ);
+        err = err ? err : lease_encode_keys(a, id, body);
+    }
+    if (err) {
+        api_fail(c->call, err);
+    } else {
+        api_respond_body(a, c->call, mvcc_revision(*a->mvcc), body);
+    }
+}
+
+/* The leader has answered without checking the client's permissions. */
+static int lease_authorize_answer(const struct api_call *c,
+                                  const Pb__LeaseTimeToLiveResponse *r)
+{
+    int err = 0;
+    if (api_authorize_admin(c->api, c->call) == 0) {
+        return 0;
+    }
+    for (size_t i = 0; i < r->n_keys && err == 0; i++) {
+        err = api_authorize_keys(c->api, c->call, AUTH_READ,
+                                 slice_of(r->keys[i].data, r->keys[i].len),
+                                 (struct slice){NULL, 0});
+    }
+    return err;
+}
+
+static void api_lease_forwarded(void *ctx, int err,
+                                Pb__LeaseTimeToLiveResponse *r)
+{
+    struct api_call *c = ctx;
+    struct grpc_call *call = c->call;
+    Pb__LeaseTimeToLiveResponse expired = PB__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
+    const struct ttl_call *t = container_of(c, struct ttl_call, base);
+    unread_count_read(c->api->config.unread, -t->forwarded_bytes);
+    api_slot_release(c->api, API_NEEDS_FORWARD);
+    if (err == ERR_LEASE_NOT_FOUND) { /* the answer of an etcd */
+        expired.id = t->id;
+        expired.ttl = -1;
+        r = &expired;
+        err = 0;
+    }
+    if (!grpc_call_alive(call)) {
+        /* the client has gone */
+    } else if (err || (err = lease_authorize_answer(c, r)) != 0) {
+        api_fail(call, err);
+    } else {
+        Pb__ResponseHeader header;
+        api_header_pb(c->api, mvcc_revision(*c->api->mvcc), &header);
+        Pb__ResponseHeader *theirs = r->header;
+        r->header = &header;
+        grpc_reply(call, &r->base);
+        r->header = theirs;
+    }
+    grpc_call_unref(call);
+}
+
+/* The primary lessor knows a lease that it has, and that a lease is missing
+ * once it has applied all committed entries. A leader becomes primary with its
+ * first applied entry. A follower can always forward the request. */
+static bool lease_is_known(const struct ttl_call *t)
+{
+    const struct api *a = t->base.api;
+    const struct raft_status *s = replica_status(a->config.replica);
+    return lease_is_primary(a->config.lessor)
+               ? lease_exists(a->config.lessor, t->id) ||
+                     s->applied >= s->commit
+               : s->role != RAFT_LEADER;
+}
+
+static bool lease_poll_ttl(struct api_wait *w);
+static void lease_serve_ttl(struct api_call *c);
+
+static void lease_forward_ttl(struct api_call *c)
+{
+    struct ttl_call *t = container_of(c, struct ttl_call, base);
+    struct api *a = c->api;
+    uint64_t bytes = lease_response_bytes(t);
+    if (api_is_leader(a)) { /* elected while the call waited */
+        api_call_await(c, API_NEEDS_TIME, lease_serve_ttl);
+    } else if (api_call_take_room(c, bytes, lease_serve_ttl)) {
+        t->forwarded_bytes = FORWARDED_COPIES * (int64_t)bytes;
+        unread_count_read(a->config.unread, t->forwarded_bytes);
+        api_slot_take(a, API_NEEDS_FORWARD);
+        grpc_call_ref(c->call);
+        a->config.callbacks.forward_timetolive(a->config.callbacks.ctx, t->id,
+                                               t->keys, api_lease_forwarded, c);
+    }
+}
+
+static void lease_serve_ttl(struct api_call *c)
+{
+    struct ttl_call *t = container_of(c, struct ttl_call, base);
+    struct api *a = c->api;
+    if (!lease_is_known(t)) {
+        t->deadline_ms = api_now_ms(a) + API_APPLIED_WAIT_MS;
+        api_wait_for(a, &c->wait, lease_poll_ttl);
+    } else if (!lease_is_primary(a->config.lessor)) {
+        api_call_await_slot(c, API_NEEDS_FORWARD, lease_forward_ttl);
+    } else if (api_call_take_room(c, lease_response_bytes(t),
+                                  lease_serve_ttl)) {
+        lease_answer_ttl(t);
+    }
+}
+
+static bool lease_poll_ttl(struct api_wait *w)
+{
+    struct ttl_call *t = container_of(w, struct ttl_call, base.wait);
+    if (lease_is_known(t)) {
+        api_call_take_turn(&t->base, lease_serve_ttl);
+    } else if (api_now_ms(t->base.api) < t->deadline_ms) {
+        return false;
+    } else {
+        api_fail(t->base.call, API_TIMEOUT_APPLY);
+    }
+    return true;
+}
+
+void api_lease_time_to_live(struct grpc_call *call, struct slice message)
+{
+    uint64_t numbers[3] = {0};
+    if (lease_decode_numbers(message, numbers)) {
+        api_fail_unmarshal(call);
+        return;
+    }
+    struct ttl_call *t = api_call_new_sized(call, sizeof *t);
+    t->id = (int64_t)numbers[LEASE_TIME_TO_LIVE_REQUEST_ID];
+    t->keys = numbers[LEASE_TIME_TO_LIVE_REQUEST_KEYS] != 0;
+    api_call_take_turn(&t->base, lease_serve_ttl);
+}
+
+/* ---- list ---- */
+static void lease_serve_list(struct api_call *c)
+{
+    struct api *a = c->api;
+    struct grpc_call *call = c->call;
+    if (!api_call_take_room(c, lease_count(a->config.lessor) * ROW_BYTES,
+                            lease_serve_list)) {
+        return;
+    }
+    struct buf *body = &a->scratch;
+    api_body_begin(body);
+    int64_t *ids;
+    size_t count = lease_list(a->config.lessor, &ids);
+    int err = 0;
+    for (size_t i = 0; i < count && err == 0; i++) {
+        err = api_authorize_lease(a, call, ids[i], AUTH_READ);
+    }
+    for (size_t i = 0; i < count && err == 0; i++) {
+        uint8_t status[1 + VARINT_SIZE_MAX];
+        uint8_t *end = proto_u64(status, LEASE_STATUS_ID, (uint64_t)ids[i]);
+        err = proto_add_message(body, LEASE_LEASES_RESPONSE_LEASES,
+                                slice_of(status, (size_t)(end - status)));
+    }
+    free(ids);
+    if (err) {
+        api_fail(call, err);
+    } else {
+        api_respond_body(a, call, mvcc_revision(*a->mvcc), body);
+    }
+}
+
+void api_lease_leases(struct grpc_call *call, struct slice message)
+{
+    if (grpc_unpack(call, &pb__lease_leases_request__descriptor, message)) {
+        api_call_take_turn(api_call_new(call), lease_serve_list);
+    }
+}

@@ -1,0 +1,534 @@
+/*
+ * RangeStream: a range as a series of messages. The first one is small; the
+ * number of keys in each further one follows from the size of the last. Header,
+ * more and count are in the last message. The range is read in slices, and only
+ * as fast as the client takes them, so memory holds one message and what the
+ * connection has queued. Only a range sorted by another target than the key is
+ * read completely first, as by Range.
+ *
+ * If the client's connection has an I/O thread, that thread reads and sends all
+ * messages but the last, in rounds. For each round the loop gives it a view of
+ * the store from the next key on. There is no view while the client does not
+ * read.
+ */
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/err.h"
+#include "internal.h"
+#include "proto/proto.h"
+
+enum range_stream_step {
+    STEP_MORE,
+    STEP_WAIT, /* for the client to read, or for a new view of the store */
+    STEP_LAST, /* the last message is complete, or an error occurred */
+};
+
+struct range_stream {
+    struct api *api;
+    struct grpc_call *call;
+    struct replica_read read;
+    bool reading;
+    struct api_wait wait;
+    struct api_meter *meter;
+    uint64_t auth_revision; /* at the start */
+    int64_t revision;       /* in the response header */
+    bool is_rationed;       /* limited by the tenant's allowance */
+    bool is_offloaded;      /* an I/O thread owns the fields below */
+    bool is_gone;           /* the call ended while is_offloaded */
+
+    struct proto_range range;
+    enum range_stream_step step;
+    int err;
+    bool has_job;
+    struct apply_range_job job;
+    struct mvcc_view *view; /* NULL: read the store itself */
+    struct arena view_arena;
+    struct buf until;            /* end of the key range that `view` covers */
+    size_t offloaded_bytes;      /* bytes sent in this round */
+    struct api_parts parts;      /* the current message */
+    struct buf body;             /* the end of the current message */
+    size_t message_bytes_target; /* target size of a message in bytes */
+    int64_t message_keys;        /* keys in a message */
+    bool is_sorted;              /* by a target other than the key */
+    /* Only if is_sorted: the range has been read completely into `sorted`. */
+    bool is_read;
+    struct buf sorted;
+    struct slice unsent; /* the part of `sorted` not sent yet */
+};
+
+/* ---- messages: on any thread ---- */
+static bool range_stream_is_one_message(const struct range_stream *s)
+{
+    return s->range.limit < 0;
+}
+
+static size_t range_stream_message_size(const struct range_stream *s)
+{
+    return s->parts.size + s->body.size - API_BODY_ROOM;
+}
+
+/* A message ends at its number of keys, or at twice its target size. */
+static void range_stream_begin_message(struct range_stream *s)
+{
+    api_body_begin(&s->body);
+    if (!range_stream_is_one_message(s)) {
+        s->job.pause_sent = s->job.sent + s->message_keys;
+        s->job.pause_bytes = 2 * s->message_bytes_target;
+    }
+}
+
+/* Cuts the next message from a sorted answer, at field boundaries. The last
+ * message also gets the fields after the last key. */
+static int range_stream_cut_sorted(struct range_stream *s)
+{
+    struct slice all = s->unsent, next = all;
+    struct proto_field f;
+    int64_t keys = 0;
+    while (proto_next(&next, &f) > 0) {
+        bool is_key = f.number == RANGE_RESPONSE_KVS;
+        if (is_key && !range_stream_is_one_message(s) &&
+            (keys == s->message_keys ||
+             all.size - s->unsent.size >= 2 * s->message_bytes_target)) {
+            break;
+        }
+        keys += is_key;
+        s->unsent = next;
+    }
+    return buf_append(&s->body, all.data, all.size - s->unsent.size);
+}
+
+static void range_stream_adapt_keys(struct range_stream *s, size_t size)
+{
+    if (size < s->message_bytes_target / 2 && s->message_keys < INT32_MAX) {
+        s->message_keys *= 2;
+    } else if (size > 2 * s->message_bytes_target && s->message_keys > 1) {
+        s->message_keys /= 2;
+    }
+}
+
+/* RangeStreamResponse{RangeResponse{header, kvs ...}} */
+static int range_stream_send(struct range_stream *s, struct grpc_call *call,
+                             struct slice header)
+{
+    uint8_t head[API_HEADER_BYTES_MAX + 2 * VARINT_SIZE_MAX];
+    uint8_t *to = proto_head(head, RANGE_STREAM_RESPONSE_RANGE_RESPONSE,
+                             header.size + range_stream_message_size(s));
+    to = proto_copy(to, header);
+    int err = api_parts_add(&s->parts, &s->body);
+    if (err == 0) {
+        api_parts_send(&s->parts, call, slice_of(head, (size_t)(to - head)));
+    }
+    return err;
+}
+
+/* Reads one slice. *ret_whole: a message is complete; *ret_last: it is the last
+ * one. */
+static int range_stream_read(struct range_stream *s, struct mvcc *m,
+                             bool *ret_whole, bool *ret_last)
+{
+    int err = 0;
+    if (!s->is_sorted) {
+        err = api_parts_step(m, &s->parts, &s->job, &s->body);
+        *ret_last = s->job.done;
+        *ret_whole = s->job.done || s->job.paused;
+        return err;
+    }
+    if (!s->is_read) {
+        err = apply_range_step(m, &s->job, &s->sorted);
+        s->is_read = err == 0 && s->job.done;
+        s->unsent = buf_slice(&s->sorted);
+    }
+    if (err == 0 && s->is_read) {
+        err = range_stream_cut_sorted(s);
+        *ret_whole = true;
+        *ret_last = s->unsent.size == 0;
+    }
+    return err;
+}
+
+static int range_stream_count(struct range_stream *s)
+{
+    return api_parts_count(&s->parts, s->body.size + s->sorted.size +
+                                          apply_range_held_bytes(&s->job) +
+                                          mvcc_view_bytes(s->view));
+}
+
+/* A sorted range does not wait for its client: its memory is taken already, and
+ * only as output does it count against the connection. */
+static bool range_stream_is_ahead(const struct range_stream *s,
+                                  const struct grpc_call *call)
+{
+    return !s->is_sorted && grpc_call_queued(call) > API_STREAM_QUEUE_BYTES;
+}
+
+/* Reads one slice, and sends the message if it is complete and not the last. */
+static enum range_stream_step api_range_stream_step(struct range_stream *s,
+                                                    struct grpc_call *call,
+                                                    struct mvcc *m)
+{
+    bool is_whole = false, is_last = false;
+    s->err = range_stream_read(s, m, &is_whole, &is_last);
+    s->err = s->err ? s->err : range_stream_count(s);
+    if (s->err || is_last) {
+        return STEP_LAST;
+    }
+    if (!is_whole) {
+        return s->job.is_short ? STEP_WAIT : STEP_MORE;
+    }
+    size_t size = range_stream_message_size(s);
+    s->err = range_stream_send(s, call, (struct slice){NULL, 0});
+    if (s->err) {
+        return STEP_LAST;
+    }
+    range_stream_adapt_keys(s, size);
+    range_stream_begin_message(s);
+    s->offloaded_bytes += size;
+    s->err = range_stream_count(s);
+    return s->err                           ? STEP_LAST
+           : range_stream_is_ahead(s, call) ? STEP_WAIT
+                                            : STEP_MORE;
+}
+
+/* ---- the I/O thread ---- */
+static bool api_range_stream_work(struct grpc_call *call, void *ctx)
+{
+    struct range_stream *s = ctx;
+    uint64_t since_ns = s->meter ? clock_now_ns() : 0;
+    bool yields = grpc_call_must_yield(call) && grpc_call_alive(call);
+    if (yields && s->is_sorted && !s->is_read) {
+        return false; /* the sorted keys are valid only in this view */
+    }
+    s->step = yields ? STEP_WAIT : STEP_LAST;
+    s->err = yields ? 0 : ERR_CLOSED;
+    if (grpc_call_alive(call) && !yields) {
+        s->step = api_range_stream_step(
+            s, call, s->view ? mvcc_view_store(s->view) : NULL);
+    }
+    bool is_over =
+        s->step != STEP_MORE || s->offloaded_bytes > API_STREAM_OFFLOADED_BYTES;
+    if (is_over) {
+        mvcc_view_free(s->view);
+        s->view = NULL;
+    }
+    api_handover_worked(s->meter, since_ns);
+    return is_over;
+}
+
+/* ---- the loop ---- */
+static void api_range_stream_finish(struct range_stream *s)
+{
+    struct api *a = s->api;
+    uint8_t header[API_HEADER_BYTES_MAX];
+    int err = s->err;
+    if (err == 0 && s->auth_revision != api_auth_revision(a)) {
+        err = ERR_OLD_RIGHTS;
+    }
+    if (err == 0) {
+        err = range_stream_send(
+            s, s->call, slice_of(header, api_header(a, s->revision, header)));
+    }
+    if (err) {
+        api_fail(s->call, err);
+    } else {
+        grpc_finish(s->call, GRPC_OK, NULL);
+    }
+}
+
+static void api_range_stream_schedule(struct range_stream *s);
+
+static void api_range_stream_drained(struct grpc_call *call)
+{
+    struct api_stream *stream = grpc_call_ctx(call);
+    struct range_stream *s = stream->state;
+    if (s && grpc_call_alive(call)) {
+        api_range_stream_schedule(s);
+    }
+}
+
+/* True: the queue is full; the stream continues when the client has read. */
+static bool range_stream_wait_for_client(struct range_stream *s)
+{
+    if (!range_stream_is_ahead(s, s->call)) {
+        return false;
+    }
+    grpc_call_on_drain(s->call, API_STREAM_QUEUE_BYTES / 4,
+                       api_range_stream_drained);
+    return true;
+}
+
+/* A view of the store from the next key on. NULL: the loop has to read. */
+static struct mvcc_view *range_stream_new_view(struct range_stream *s,
+                                               uint32_t thread)
+{
+    struct mvcc *m = *s->api->mvcc;
+    const struct buf *from = &s->job.from;
+    const struct mvcc_span span = {from->size ? buf_slice(from) : s->range.key,
+                                   s->range.end};
+    const struct mvcc_view_config of = {
+        .spans = &span,
+        .span_count = 1,
+        .revision = s->job.range.revision,
+        .thread = thread,
+        .resume_key = s->is_sorted ? NULL : &s->until,
+    };
+    arena_reset(&s->view_arena);
+    s->until.size = 0;
+    return mvcc_check_revision(m, of.revision) == 0
+               ? mvcc_view_new(m, &s->view_arena, &of)
+               : NULL;
+}
+
+static void range_stream_free(struct range_stream *s)
+{
+    if (s->has_job) {
+        apply_range_end(&s->job);
+    }
+    mvcc_view_free(s->view);
+    arena_release(&s->view_arena);
+    buf_release(&s->until);
+    api_parts_release(&s->parts);
+    buf_release(&s->body);
+    buf_release(&s->sorted);
+    free(s);
+}
+
+static void api_range_stream_returned(struct grpc_call *call, void *ctx)
+{
+    struct range_stream *s = ctx;
+    s->is_offloaded = false;
+    s->job.until = (struct slice){NULL, 0}; /* the end of the freed view */
+    range_stream_count(s);
+    if (s->is_gone) {
+        range_stream_free(s);
+    } else if (s->step == STEP_LAST) {
+        api_range_stream_finish(s);
+    } else if (!range_stream_wait_for_client(s)) {
+        api_range_stream_schedule(s);
+    }
+}
+
+static bool api_range_stream_offload(struct range_stream *s)
+{
+    int thread = grpc_call_thread(s->call);
+    if (thread < 0 || s->view || s->is_rationed) {
+        return false;
+    }
+    if (!s->is_read) {
+        s->view = range_stream_new_view(s, (uint32_t)thread);
+        s->job.until = s->view ? buf_slice(&s->until) : (struct slice){NULL, 0};
+        s->job.lasts |= s->view != NULL;
+        if (s->view == NULL) {
+            return false;
+        }
+    }
+    range_stream_count(s); /* the next slice reports any error */
+    s->offloaded_bytes = 0;
+    s->is_offloaded = true;
+    grpc_call_offload(s->call, api_range_stream_work, api_range_stream_returned,
+                      s);
+    return true;
+}
+
+/* Reads on the loop. A sorted range needs a view, or must be read in one slice,
+ * because the store may not change until it is complete. */
+static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
+{
+    struct api *a = s->api;
+    bool is_held = s->is_sorted && !s->is_read && s->job.lasts;
+    if (is_held && s->view == NULL) {
+        s->err = api_view_on_loop(a, s->call, &s->job, &s->view);
+        if (s->err) {
+            return STEP_LAST;
+        }
+    }
+    struct mvcc *m = s->view ? mvcc_view_store(s->view) : *a->mvcc;
+    enum range_stream_step step;
+    do {
+        step = api_range_stream_step(s, s->call, m);
+    } while (is_held && s->view == NULL && step == STEP_MORE && !s->is_read);
+    if (s->is_read || step == STEP_LAST) {
+        mvcc_view_free(s->view);
+        s->view = NULL;
+    }
+    return step;
+}
+
+static bool api_range_stream_next_slice(struct range_stream *s)
+{
+    if (api_range_stream_offload(s)) {
+        return true;
+    }
+    enum range_stream_step step = range_stream_step_on_loop(s);
+    if (step == STEP_LAST) {
+        api_range_stream_finish(s);
+    }
+    return step == STEP_LAST ||
+           (step == STEP_WAIT && range_stream_wait_for_client(s));
+}
+
+static bool api_range_stream_run(struct api_wait *w)
+{
+    struct range_stream *s = container_of(w, struct range_stream, wait);
+    struct api *a = s->api;
+    bool is_work = api_work_begin(a, s->call);
+    bool is_over = api_range_stream_next_slice(s);
+    api_work_end(a, is_work);
+    return is_over;
+}
+
+static bool api_range_stream_run_rationed(struct api_wait *w)
+{
+    if (!api_range_stream_run(w)) {
+        api_range_stream_schedule(container_of(w, struct range_stream, wait));
+    }
+    return true;
+}
+
+/* While memory is short, only a stream within its tenant's allowance goes on.
+ */
+static bool api_range_stream_ration(struct api_wait *w)
+{
+    struct range_stream *s = container_of(w, struct range_stream, wait);
+    uint64_t bytes = s->parts.unread_bytes + grpc_call_queued(s->call);
+    s->is_rationed = api_room_take_alone(s->call, bytes) &&
+                     !unread_may_begin(s->api->config.unread);
+    if (s->is_rationed) {
+        api_turn_await(s->call, API_NEEDS_TIME, w,
+                       api_range_stream_run_rationed);
+    }
+    return s->is_rationed;
+}
+
+static void api_range_stream_schedule(struct range_stream *s)
+{
+    if (!api_range_stream_ration(&s->wait)) {
+        api_read_in_slices(s->api, &s->wait, api_range_stream_run,
+                           api_range_stream_ration);
+    }
+}
+
+static bool api_range_stream_start(struct api_wait *w)
+{
+    struct range_stream *s = container_of(w, struct range_stream, wait);
+    struct api *a = s->api;
+    if (!api_room_take_alone(s->call, 0)) {
+        api_turn_await(s->call, API_NEEDS_ALLOWANCE, w, api_range_stream_start);
+        return true;
+    }
+    int err = api_authorize_read(a, s->call, s->range.key, s->range.end);
+    s->auth_revision = api_auth_revision(a);
+    err = err ? err : apply_range_begin(*a->mvcc, &s->range, &s->job);
+    if (err) {
+        api_fail(s->call, err);
+        return true;
+    }
+    s->has_job = true;
+    s->revision = mvcc_revision(*a->mvcc);
+    s->message_keys = API_STREAM_FIRST_KEYS;
+    range_stream_begin_message(s);
+    if (!unread_may_begin(a->config.unread) || !api_room_in_pass(a) ||
+        !api_range_stream_next_slice(s)) {
+        api_range_stream_schedule(s);
+    }
+    return true;
+}
+
+static void api_range_stream_read_done(struct replica_read *rd, int err)
+{
+    struct range_stream *s = container_of(rd, struct range_stream, read);
+    struct api *a = s->api;
+    bool is_work = api_work_begin(a, s->call);
+    s->reading = false;
+    if (err) {
+        api_fail(s->call, err);
+    } else {
+        api_range_stream_start(&s->wait);
+    }
+    api_work_end(a, is_work);
+}
+
+/* ---- the method ---- */
+static int api_range_stream_check(const struct proto_range *r)
+{
+    int err = api_check_range(r);
+    if (err) {
+        return err;
+    }
+    bool by_key = r->sort_target == PB__RANGE_REQUEST__SORT_TARGET__KEY;
+    if (r->sort_order != PB__RANGE_REQUEST__SORT_ORDER__NONE &&
+        !(by_key && r->sort_order == PB__RANGE_REQUEST__SORT_ORDER__ASCEND)) {
+        return API_STREAM_SORT;
+    }
+    bool filters = r->min_mod_revision || r->max_mod_revision ||
+                   r->min_create_revision || r->max_create_revision;
+    return filters ? API_STREAM_FILTER : 0;
+}
+
+static struct range_stream *range_stream_new(struct api_stream *stream,
+                                             const struct proto_range *range)
+{
+    struct range_stream *s = mem_zalloc(sizeof *s);
+    struct api *a = stream->api;
+    s->api = a;
+    s->call = stream->call;
+    s->parts.unread = a->config.unread;
+    s->meter = grpc_call_meter(s->call);
+    s->range = *range;
+    s->is_sorted = !range->count_only &&
+                   range->sort_target != PB__RANGE_REQUEST__SORT_TARGET__KEY;
+    s->message_bytes_target = a->config.request_bytes_max;
+    buf_init(&s->sorted, api_body_bytes_max(a->config.unread));
+    buf_init(&s->body, APPLY_BODY_BYTES_MAX);
+    buf_init(&s->until, APPLY_BODY_BYTES_MAX);
+    arena_init(&s->view_arena);
+    list_init(&s->wait.link);
+    return s;
+}
+
+void api_kv_range_stream(struct grpc_call *call, struct slice message)
+{
+    struct api_stream *stream = grpc_call_ctx(call);
+    if (stream->state) {
+        return; /* a second request message is ignored */
+    }
+    struct proto_range range;
+    if (proto_decode_range(message, &range)) {
+        api_fail_unmarshal(call);
+        return;
+    }
+    int err = api_range_stream_check(&range);
+    if (err) {
+        api_fail(call, err);
+        return;
+    }
+    range.key = arena_slice(grpc_call_arena(call), range.key);
+    range.end = arena_slice(grpc_call_arena(call), range.end);
+    struct range_stream *s = range_stream_new(stream, &range);
+    stream->state = s;
+    if (api_can_read_locally(stream->api, range.serializable)) {
+        api_range_stream_start(&s->wait);
+        return;
+    }
+    s->reading = true;
+    s->read.done = api_range_stream_read_done;
+    replica_read(stream->api->config.replica, &s->read);
+}
+
+void api_kv_range_stream_end(struct grpc_call *call)
+{
+    struct api_stream *stream = grpc_call_ctx(call);
+    struct range_stream *s = stream->state;
+    if (s) {
+        if (s->reading) {
+            replica_read_cancel(stream->api->config.replica, &s->read);
+        }
+        list_remove(&s->wait.link);
+        stream->state = NULL;
+        s->is_gone = true;
+        if (!s->is_offloaded) {
+            range_stream_free(s);
+        }
+    }
+    api_stream_end(call);
+}

@@ -1,0 +1,378 @@
+/*
+ * Range, and a Txn that only reads: its comparisons, then the ranges of one
+ * branch, all at one revision. Long reads are made in slices: by the I/O thread
+ * of the client's connection if it has one, otherwise by the loop.
+ *
+ * The loop reads the store itself, and takes a view only for a sorted range. A
+ * view copies the delta, and keeps LMDB from reusing pages for as long as the
+ * read waits for slow clients.
+ */
+#include "internal.h"
+#include "proto/proto.h"
+
+struct read_call {
+    struct api_call base;
+    uint64_t auth_revision; /* its value when the call began */
+    struct api_ranges ranges;
+    bool has_jobs; /* the comparisons are over, the ranges begun */
+    /* Memory has been short, so the read continues only within its tenant's
+     * allowance.
+     */
+    bool is_rationed;
+    const Pb__TxnRequest *txn; /* NULL: the call is a Range */
+    union {
+        struct apply_compare_job compares;
+        struct {
+            struct proto_range range;
+            bool is_kept; /* `range` points into the call's memory */
+            struct apply_range_job job;
+        };
+    };
+};
+
+/* ---- slices ---- */
+static void api_read_release(struct api_call *c)
+{
+    struct read_call *r = container_of(c, struct read_call, base);
+    api_ranges_release(&r->ranges);
+    if (r->txn) {
+        apply_compare_end(&r->compares);
+    }
+}
+
+static void api_read_take_revision(struct read_call *r)
+{
+    r->has_jobs = false;
+    r->ranges.revision = mvcc_revision(*r->base.api->mvcc);
+    if (r->txn) {
+        apply_compare_begin(&r->compares, r->ranges.revision);
+    }
+}
+
+/* Evaluates comparisons, and after the last one begins the ranges of the
+ * branch. In a Txn only revision 0 means the current one. Any other is taken
+ * literally, so a negative one counts as compacted, except -1 if nothing was
+ * ever compacted. */
+static int api_read_choose_branch(struct read_call *r, struct mvcc *m)
+{
+    struct api_ranges *ranges = &r->ranges;
+    mvcc_ops_begin(m);
+    int err = apply_compare_step(m, r->txn, &r->compares);
+    if (err || !r->compares.done) {
+        return err;
+    }
+    bool holds = r->compares.holds;
+    Pb__RequestOp **ops = holds ? r->txn->success : r->txn->failure;
+    size_t count = holds ? r->txn->n_success : r->txn->n_failure;
+    ranges->has_succeeded = holds;
+    ranges->jobs = arena_alloc(grpc_call_arena(r->base.call),
+                               count * sizeof *ranges->jobs);
+    for (size_t i = 0; i < count && err == 0; i++) {
+        struct proto_range range;
+        apply_range_of(ops[i]->request_range, &range);
+        bool is_compacted =
+            range.revision < mvcc_compact_revision(m) && range.revision != 0;
+        range.revision = range.revision > 0 ? range.revision : ranges->revision;
+        err = is_compacted ? ERR_COMPACTED
+                           : apply_range_begin(m, &range, &ranges->jobs[i]);
+        ranges->count += err == 0;
+    }
+    mvcc_ops_end(m);
+    r->has_jobs = err == 0;
+    return err;
+}
+
+static int api_read_begin_jobs(struct read_call *r)
+{
+    struct mvcc *m = *r->base.api->mvcc;
+    if (r->txn) {
+        return api_read_choose_branch(r, m);
+    }
+    /* After a restart, writes may have come since the last slice. */
+    r->ranges.revision = mvcc_revision(m);
+    int err = apply_range_begin(m, &r->range, &r->job);
+    r->ranges.jobs = &r->job;
+    r->ranges.count = r->has_jobs = err == 0;
+    return err;
+}
+
+int api_view_on_loop(struct api *a, struct grpc_call *call,
+                     const struct apply_range_job *job,
+                     struct mvcc_view **ret_view)
+{
+    const struct mvcc_span span = {job->range.key, job->range.end};
+    const struct mvcc_view_config of = {
+        .spans = &span,
+        .span_count = 1,
+        .revision = job->range.revision,
+        .thread = KVDB_THREAD_LOOP,
+    };
+    int err = mvcc_check_revision(*a->mvcc, of.revision);
+    if (err == 0) {
+        *ret_view = mvcc_view_new(*a->mvcc, grpc_call_arena(call), &of);
+    }
+    return err;
+}
+
+/* The store may not change under a sorted range, so without a view the whole
+ * range is read at once. */
+static int api_read_on_loop(struct api *a, struct grpc_call *call,
+                            struct api_ranges *r)
+{
+    r->parts.is_paced = a->pressure == API_CROWDED;
+    bool is_sorted = r->is_long && r->jobs[r->at].lasts;
+    int err = is_sorted && r->view == NULL
+                  ? api_view_on_loop(a, call, &r->jobs[r->at], &r->view)
+                  : 0;
+    struct mvcc *m = r->view ? mvcc_view_store(r->view) : *a->mvcc;
+    do {
+        err = err ? err : api_ranges_read_slice(r, m);
+    } while (err == 0 && is_sorted && r->view == NULL && r->is_long);
+    if (r->view && !r->is_long) {
+        mvcc_view_free(r->view);
+        r->view = NULL;
+    }
+    return err;
+}
+
+static void api_read_begin(struct api_call *c);
+static void api_read_keep_range(struct read_call *r);
+
+static void api_read_again(struct grpc_call *call)
+{
+    struct api_call *c = grpc_call_ctx(call);
+    api_read_release(c);
+    api_call_await(c, API_NEEDS_TIME, api_read_begin);
+}
+
+/* False: the read is given up, and begins again when there is memory. A sorted
+ * range also holds a copy of the delta. */
+static bool api_read_fits_allowance(struct read_call *r)
+{
+    struct api_ranges *ranges = &r->ranges;
+    const struct apply_range_job *job =
+        ranges->at < ranges->count ? &ranges->jobs[ranges->at] : NULL;
+    uint64_t bytes = ranges->parts.size + ranges->body->size +
+                     (job ? apply_range_held_bytes(job) : 0);
+    if (job && job->lasts ? api_room_take_alone(r->base.call, bytes)
+                          : api_room_take(r->base.call, bytes)) {
+        return true;
+    }
+    api_read_keep_range(r);
+    api_read_release(&r->base);
+    buf_release(&r->base.out.body);
+    api_call_await(&r->base, api_room_need(r->base.call), api_read_begin);
+    return false;
+}
+
+/* True: the call is answered, waits for memory, or an I/O thread has taken it
+ * over. */
+static bool api_read_next_slice(struct read_call *r)
+{
+    struct api *a = r->base.api;
+    struct grpc_call *call = r->base.call;
+    struct api_ranges *ranges = &r->ranges;
+    int err = 0;
+    if (!r->has_jobs) {
+        err = api_read_begin_jobs(r);
+        if (r->has_jobs && !r->is_rationed &&
+            api_hand_over(a, call, ranges, api_read_again)) {
+            return true;
+        }
+    }
+    if (r->has_jobs) {
+        err = api_read_on_loop(a, call, ranges);
+    }
+    if (err == 0 && r->is_rationed && r->has_jobs &&
+        !api_read_fits_allowance(r)) {
+        return true;
+    }
+    if (err == ERR_COMPACTED &&
+        ranges->revision < mvcc_compact_revision(*a->mvcc)) {
+        /* The revision was compacted between two slices. Nothing has been sent
+         * yet, so the read starts again at the newest one. */
+        api_read_release(&r->base);
+        api_read_take_revision(r);
+        return false;
+    }
+    if (err == 0 && ranges->parts.size &&
+        ranges->parts.size > grpc_call_response_bytes_max(call)) {
+        err = API_HTTP_RESPONSE_TOO_LARGE;
+    }
+    if (err == 0 && (!r->has_jobs || ranges->at < ranges->count)) {
+        err = r->has_jobs ? api_ranges_count(ranges) : 0;
+        if (err == 0) {
+            return false;
+        }
+    } else if (err == 0) {
+        err = r->auth_revision == api_auth_revision(a)
+                  ? api_parts_respond(&ranges->parts, ranges->body, a, call,
+                                      ranges->revision)
+                  : ERR_OLD_RIGHTS;
+    }
+    if (err) {
+        api_fail(call, err);
+    }
+    return true;
+}
+
+static bool api_read_continue(struct api_wait *w)
+{
+    struct read_call *r = container_of(w, struct read_call, base.wait);
+    struct api *a = r->base.api;
+    bool is_work = api_work_begin(a, r->base.call);
+    bool is_over = api_read_next_slice(r);
+    api_work_end(a, is_work);
+    return is_over;
+}
+
+static void api_read_continue_rationed(struct api_call *c)
+{
+    if (!api_read_next_slice(container_of(c, struct read_call, base))) {
+        api_call_await(c, API_NEEDS_TIME, api_read_continue_rationed);
+    }
+}
+
+static bool api_read_ration(struct api_wait *w)
+{
+    struct read_call *r = container_of(w, struct read_call, base.wait);
+    if (!api_ranges_are_small(&r->ranges)) {
+        return false;
+    }
+    r->is_rationed = true;
+    api_call_await(&r->base, API_NEEDS_TIME, api_read_continue_rationed);
+    return true;
+}
+
+/* ---- the first slice ---- */
+/* Lets the key and range_end of a Range outlive the function that got the
+ * request, which has been decoded before. */
+static void api_read_keep_range(struct read_call *r)
+{
+    if (r->txn == NULL && !r->is_kept) {
+        proto_decode_range(grpc_call_keep_message(r->base.call), &r->range);
+        r->job.range.key = r->range.key;
+        r->job.range.end = r->range.end;
+        r->is_kept = true;
+    }
+}
+
+static int api_read_authorize(struct read_call *r)
+{
+    struct api *a = r->base.api;
+    if (r->txn == NULL) {
+        return api_authorize_read(a, r->base.call, r->range.key, r->range.end);
+    }
+    struct auth_caller who;
+    int err = api_get_caller(a, r->base.call, &who);
+    err = err ? err : apply_check_txn(a->config.apply, &who, r->txn);
+    return err ? err : api_check_auth_revision(a, &who);
+}
+
+/* Begins in the shared scratch buffer, since most responses are complete after
+ * the first slice. */
+static void api_read_serve(struct api_call *c)
+{
+    struct read_call *r = container_of(c, struct read_call, base);
+    struct api *a = c->api;
+    int err = api_read_authorize(r);
+    if (err) {
+        api_fail(c->call, err);
+        return;
+    }
+    r->auth_revision = api_auth_revision(a);
+    r->ranges.body = &a->scratch;
+    api_read_take_revision(r);
+    if (api_read_next_slice(r)) {
+        return;
+    }
+    api_read_keep_range(r);
+    struct buf *body = r->ranges.body = &c->out.body;
+    if (r->ranges.has_begun) {
+        struct buf empty = *body;
+        *body = a->scratch;
+        a->scratch = empty;
+    }
+    if (r->is_rationed) {
+        buf_trim(body);
+        api_call_await(c, API_NEEDS_TIME, api_read_continue_rationed);
+        return;
+    }
+    /* A Range that has filled its short first slice gets a whole one at once,
+     * unless other reads wait. */
+    bool is_alone = list_empty(&a->reads);
+    if (is_alone && r->txn == NULL && body->size >= APPLY_STEP_BYTES &&
+        api_read_continue(&c->wait)) {
+        return;
+    }
+    if (!is_alone) {
+        buf_trim(body);
+    }
+    api_read_in_slices(a, &c->wait, api_read_continue, api_read_ration);
+}
+
+static void api_read_begin(struct api_call *c)
+{
+    struct read_call *r = container_of(c, struct read_call, base);
+    r->is_rationed = !unread_may_begin(c->api->config.unread);
+    api_read_serve(c);
+}
+
+/* ---- the methods ---- */
+static struct read_call *api_read_call_new(struct grpc_call *call)
+{
+    struct read_call *r = api_call_new_sized(call, sizeof *r);
+    r->base.release = api_read_release;
+    r->ranges.parts.unread = r->base.api->config.unread;
+    return r;
+}
+
+void api_txn_read(struct grpc_call *call, const Pb__TxnRequest *txn,
+                  bool is_serializable)
+{
+    struct read_call *r = api_read_call_new(call);
+    r->txn = txn;
+    r->ranges.is_txn = true;
+    if (api_can_read_locally(r->base.api, is_serializable)) {
+        api_call_take_turn(&r->base, api_read_begin);
+    } else {
+        api_read(&r->base, api_read_begin);
+    }
+}
+
+void api_kv_range(struct grpc_call *call, struct slice message)
+{
+    struct proto_range range;
+    /* Messages from an I/O thread are in the call's memory already. */
+    bool is_message_kept = grpc_call_thread(call) >= 0;
+    message = is_message_kept ? grpc_call_keep_message(call) : message;
+    if (proto_decode_range(message, &range)) {
+        api_fail_unmarshal(call);
+        return;
+    }
+    struct api *a = api_of(call);
+    int err = api_check_range(&range);
+    if (!range.serializable && replica_is_learner(a->config.replica)) {
+        /* As api_intercept() does for other methods; this error precedes those
+         * of the request. */
+        err = API_LEARNER;
+    }
+    if (err) {
+        api_fail(call, err);
+        return;
+    }
+    struct read_call *r = api_read_call_new(call);
+    r->range = range;
+    r->is_kept = is_message_kept;
+    if (!api_can_read_locally(a, range.serializable)) {
+        api_read_keep_range(r);
+        api_read(&r->base, api_read_begin);
+        return;
+    }
+    r->base.requested_ms = api_now_ms(a);
+    r->base.is_read = true;
+    if (!api_turn_is_free(a)) {
+        api_read_keep_range(r);
+    }
+    api_call_take_turn(&r->base, api_read_begin);
+}

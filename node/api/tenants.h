@@ -1,0 +1,272 @@
+/*
+ * Enforces the limits of tenants before a request runs or is proposed. A tenant
+ * is a user or, for a call without one, an IP address.
+ *
+ *   tenant.c   which tenant calls; its connections, watches and leases
+ *   space.c    the quotas of prefixes (quota/)
+ *   footprint.c  their history and overhead
+ *   write.c    reserves the work of its writes
+ *   charge.c   the memory of its open calls
+ *   room.c     its responses while memory is short
+ *   turns.c    its reads while they wait for time or memory
+ *   limits.c   the service cofre.Limits
+ */
+#ifndef API_TENANTS_H
+#define API_TENANTS_H
+
+#include <stdatomic.h>
+
+#include "api.h"
+#include "base/table.h"
+#include "compactor.h"
+#include "later.h"
+#include "limit/limit.h"
+
+struct api_call;
+struct api_stream;
+
+/* What a call waits for. */
+enum api_need {
+    API_NEEDS_TIME,
+    API_NEEDS_MEMORY,
+    /* The tenant must read its responses, or the shortage must end. */
+    API_NEEDS_ALLOWANCE,
+    API_NEEDS_REVOCATION, /* an expired lease waits, and expire.c gives the
+                             turns */
+    /* The rest are slots, of which a member has a fixed number. */
+    API_NEEDS_HASHER,  /* a thread that hashes passwords */
+    API_NEEDS_FORWARD, /* a connection to the leader, for a lease */
+    API_NEEDS_QUERY,   /* a connection to each other member */
+    API_NEEDS,
+};
+
+struct api_queue {
+    struct list waits;
+    struct list link; /* in api_turns.queues, until `waits` is found empty */
+};
+
+struct api_turns {
+    struct list queues[API_NEEDS];
+    uint32_t slot_counts[API_NEEDS]; /* slots that are in use */
+};
+
+struct api_tenant {
+    struct slice name;
+    bool is_user;
+    /* One for the table, and one for each connection, which an I/O thread may
+     * release. */
+    atomic_uint refs;
+    uint32_t stream_count; /* streams of watches */
+    int64_t watch_count;
+    uint32_t renewal_count;          /* unanswered, on all streams */
+    uint64_t call_count, call_bytes; /* see charge.c */
+    struct api_queue queues[API_NEEDS];
+    struct {
+        /* These describe the writes that are proposed and not applied. `added`
+         * is the sum of apply_shape.added, and `largest` is its highest value
+         * since no write was pending. */
+        uint64_t work, added, largest;
+        struct list queue, in_queued; /* the link in api_writes.tenants */
+        int64_t lease_count;          /* proposed grants */
+    } writes;
+    /* Of its allowance, its open calls have `response_bytes`, and responses
+     * over HTTP have a part that is returned by `http_until_ms`. */
+    uint64_t response_bytes, http_until_ms;
+    struct table_link link;
+    struct list in_all;
+};
+
+/* The part of a stream of watches. All zeros until its first request. */
+struct api_tenant_stream {
+    struct api_tenant *tenant;
+    int64_t watch_count; /* this stream's part of the tenant's count */
+};
+
+/* What a proposal has reserved: its work, and its growth in each account. */
+struct api_reserved {
+    struct api_tenant *tenant; /* NULL: nothing is reserved */
+    uint64_t work, added;
+    bool is_lease;
+    uint32_t count;
+    struct api_growth {
+        struct quota_account *account;
+        struct quota_claim claim;
+    } first, *others; /* `others` is on the heap */
+};
+
+struct api_writes {
+    uint64_t work, added; /* sums over all tenants */
+    struct list tenants;  /* those whose queue is not empty */
+    bool is_running;      /* `job` is scheduled */
+    struct api_wait job;
+};
+
+struct api_passes {
+    struct pass_hook hook;
+    uint64_t spent; /* the sum of api_room_spend() */
+    /* All work up to the start of the pass, and up to its last entry. */
+    uint64_t began, reads_began;
+    uint64_t work_max;      /* the most in one pass */
+    int64_t reported_bytes; /* the API's part of unread.others */
+    bool is_short;          /* an allowance has not sufficed */
+};
+
+/* The sums over all prefixes at the last tick; see footprint.c. */
+struct api_footprints {
+    int64_t bytes, overhead;
+    int64_t unused;   /* the bytes that the quotas have left */
+    bool is_estimate; /* the worst cases of later writes have been added */
+};
+
+struct api_tenants {
+    const struct auth *auth;
+    struct limits *limits;
+    struct quota_book *book;
+    struct api_footprints footprints;
+    struct table by_name;
+    struct list all;
+    uint64_t limits_revision; /* at the last check for shares */
+    bool has_warned_of_shares;
+    uint64_t sweep_ms; /* idle tenants are freed at this time */
+    /* A bit for each RPC whose calls do not count for their connection. */
+    uint64_t free_rpcs;
+    struct api_compactor compactor; /* compacts history above a quota */
+    struct buf refusal;             /* the text of the last API_OVER_LIMIT */
+    uint64_t refused_counts[API_LIMIT_KINDS];
+    enum api_limit_kind last_refusal_kind;
+    uint64_t call_bytes; /* the sum over all tenants */
+};
+
+/* ---- tenant.c ---- */
+void api_tenants_init(struct api *a);
+void api_tenants_release(struct api *a);
+void api_tenants_tick(struct api *a, uint64_t now_ms);
+/* Valid until the next tick. NULL: the call's connection would exceed the
+ * tenant's limit, which a->tenants.refusal explains. */
+struct api_tenant *api_tenant_of(struct api *a, const struct grpc_call *call);
+/* The user of a connection's last call; empty: none. `state` may be NULL. */
+struct slice api_connection_user(const struct grpc_conn_state *state);
+/* Finds or adds the caller's tenant without counting the call's connection. */
+struct api_tenant *api_tenant_of_caller(struct api *a,
+                                        const struct grpc_call *call);
+/* Finds or adds a tenant. Valid until the next tick. */
+struct api_tenant *api_tenant_get(struct api *a, struct slice name,
+                                  bool is_user);
+/* NULL: the tenant is not known to this member. */
+struct api_tenant *api_tenant_find(const struct api *a, struct slice name,
+                                   bool is_user);
+/* Inside the interceptor: counts the call's connection, and charges the tenant.
+ * `is_known`: this member can tell the call's user. False: the call has ended.
+ */
+bool api_tenant_admit(struct api *a, struct grpc_call *call, bool is_known);
+/* Counts a refusal, and returns the buffer for its text. */
+struct buf *api_tenant_refusal(struct api *a, enum api_limit_kind kind);
+/* A follower may not have applied the deletion that has made room. True: the
+ * refusal `err` is withdrawn, and `again` is called after a linearizable read,
+ * once for each call. */
+bool api_tenant_confirms_refusal(struct api_call *c, int err,
+                                 void (*again)(struct api_call *c));
+/* Appends a quoted prefix or name, shortened if it is long. */
+void api_tenant_quote(struct buf *out, struct slice name);
+/* These return 0 or API_OVER_LIMIT. */
+int api_tenant_check_lease(struct api *a, struct slice user);
+int api_tenant_check_watch(struct api_stream *s);
+/* Call after each request of a stream of watches, and at its end. */
+void api_tenant_count_watches(struct api_stream *s);
+void api_tenant_end_watches(struct api_stream *s);
+/* Call when the hub cancels a watch, which it also does without a request. */
+void api_tenant_cancel_watch(struct api_stream *s);
+
+/* ---- write.c ---- */
+/* Proposes a write of keys, now or later, or rejects it. A Txn, and a message
+ * that is not the call's own, must be in the call's memory. */
+void api_write(struct api_call *c, const struct apply_write *w,
+               void (*proceed)(struct api_call *c));
+/* Only if c->queued is set. */
+void api_write_dequeue(struct api_call *c);
+/* Counts the call's lease for its tenant until the grant is applied. */
+void api_write_reserve_lease(struct api_call *c);
+void api_write_release(struct api *a, struct api_reserved *r);
+/* Lets the writes that wait try again. */
+void api_write_wake(struct api *a);
+
+/* ---- charge.c ---- */
+/* Charges a tenant for a new call until it is released. API_OVER_LIMIT. */
+int api_charge_begin(struct grpc_call *call, struct api_tenant *t);
+struct api_tenant *api_charged_tenant(struct grpc_call *call);
+
+/* ---- turns.c ---- */
+void api_queues_init(struct api_queue queues[API_NEEDS]);
+bool api_queues_are_idle(const struct api_queue queues[API_NEEDS]);
+void api_turns_init(struct api *a);
+/* Whether a read may begin now, without waiting for its turn. */
+bool api_turn_is_free(const struct api *a);
+/* Calls `begin` once in a later pass, unless `w` is removed from its list. It
+ * may propose. */
+void api_turn_await(struct grpc_call *call, enum api_need need,
+                    struct api_wait *w, bool (*begin)(struct api_wait *w));
+/* The same in the queue of a given tenant. */
+void api_turn_await_as(struct api *a, struct api_tenant *t, enum api_need need,
+                       struct api_wait *w, bool (*begin)(struct api_wait *w));
+/* Calls `begin` of the next tenant's first waiter. False: none waits. */
+bool api_turn_give(struct api *a, enum api_need need);
+/* Whether a slot may be taken now, without waiting for a turn. */
+bool api_slot_is_free(const struct api *a, enum api_need need);
+/* Takes a slot that is free, or for which the caller has got its turn. */
+void api_slot_take(struct api *a, enum api_need need);
+void api_slot_release(struct api *a, enum api_need need);
+/* Begins the reads that this pass has room for. True: more wait for time. */
+bool api_turns_give(struct api *a);
+bool api_turns_need_memory(const struct api *a);
+/* api_turn_await() for a unary call. */
+void api_call_await(struct api_call *c, enum api_need need,
+                    void (*proceed)(struct api_call *c));
+/* Calls `proceed` now, or when it is the call's turn to take a slot. */
+void api_call_await_slot(struct api_call *c, enum api_need need,
+                         void (*proceed)(struct api_call *c));
+
+/* ---- room.c ---- */
+/* Counts work that is not done by the store or the watch hub. */
+void api_room_spend(struct api *a, uint64_t work);
+/* Whether this pass of the loop has time for another read. */
+bool api_room_in_pass(const struct api *a);
+/* Whether the call may get a response of this size now. It then counts for the
+ * tenant, in place of the call's earlier size. */
+bool api_room_take(struct grpc_call *call, uint64_t bytes);
+/* The same for a read that holds more than its size shows, or whose size
+ * varies. It takes more than half of the allowance, so a tenant has one at a
+ * time. */
+bool api_room_take_alone(struct grpc_call *call, uint64_t bytes);
+/* Gives back the room of a call that got no more, and tells what it has to wait
+ * for: the tenant's own responses, or the end of the shortage. */
+enum api_need api_room_need(struct grpc_call *call);
+/* Whether half of the tenant's allowance is free. */
+bool api_room_has_half(const struct api *a, const struct api_tenant *t);
+void api_room_release(struct api *a, const struct grpc_charge *charge);
+/* Call after entries were applied, whose work must not starve the reads. */
+void api_room_renew(struct api *a);
+void api_room_end_pass(struct pass_hook *h);
+
+/* ---- footprint.c ---- */
+/* API_OVER_LIMIT: the store has no room for this write in the account. */
+int api_footprint_check(struct api *a, const struct quota_account *account,
+                        const struct quota_claim *write);
+/* The same for another lease of a user who has `count`. */
+int api_footprint_check_leases(struct api *a, struct slice user, int64_t count);
+/* The leader also compacts the history of prefixes that borrow too much. */
+void api_footprint_tick(struct api *a, uint64_t now_ms);
+
+/* ---- space.c ---- */
+/* Only while there are accounts. They check the quotas, and reserve the growth
+ * in c->reserved. API_OVER_LIMIT, and errors of the store. */
+int api_space_reserve_put(struct api_call *c, const struct proto_put *put);
+int api_space_reserve_txn(struct api_call *c, const Pb__TxnRequest *txn);
+void api_space_release(struct api_reserved *r);
+/* Whether the user may see the use of the account. */
+bool api_space_is_visible(const struct api *a, const struct auth_caller *who,
+                          const struct quota_account *account);
+/* Begins to count the keys of new accounts, in slices. */
+void api_space_count(struct api *a);
+void api_space_tick(struct api *a, uint64_t now_ms);
+
+#endif

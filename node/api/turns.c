@@ -1,0 +1,235 @@
+/*
+ * Calls that cannot go on now, because the pass of the loop has done enough
+ * work, memory is short, or another limit of enum api_need is reached. Each
+ * tenant has its own queues, and the tenants take turns, so a call waits for
+ * one call of each other tenant at most.
+ */
+#include "internal.h"
+
+enum {
+    /* The least work of a turn, which bounds their number in a pass. */
+    TURN_WORK = 4 << 10,
+    /* Reads that begin in one pass after they have waited for memory. */
+    MEMORY_TURNS_MAX = 16,
+};
+
+static const uint32_t slots_max[API_NEEDS] = {
+    /* This many jobs keep the hashing threads busy. The limit is low because
+     * a job that has been handed to a thread cannot be canceled. */
+    [API_NEEDS_HASHER] = 4,
+    [API_NEEDS_FORWARD] = API_FORWARDS_MAX,
+    [API_NEEDS_QUERY] = API_QUERIES_MAX,
+};
+
+void api_queues_init(struct api_queue queues[API_NEEDS])
+{
+    for (int need = 0; need < API_NEEDS; need++) {
+        list_init(&queues[need].waits);
+        list_init(&queues[need].link);
+    }
+}
+
+bool api_queues_are_idle(const struct api_queue queues[API_NEEDS])
+{
+    bool are_idle = true;
+    for (int need = 0; need < API_NEEDS; need++) {
+        are_idle &= list_empty(&queues[need].link);
+    }
+    return are_idle;
+}
+
+void api_turns_init(struct api *a)
+{
+    for (int need = 0; need < API_NEEDS; need++) {
+        list_init(&a->turns.queues[need]);
+    }
+}
+
+bool api_turn_is_free(const struct api *a)
+{
+    return list_empty(&a->turns.queues[API_NEEDS_TIME]) && api_room_in_pass(a);
+}
+
+void api_turn_await(struct grpc_call *call, enum api_need need,
+                    struct api_wait *w, bool (*begin)(struct api_wait *w))
+{
+    api_turn_await_as(api_of(call), api_charged_tenant(call), need, w, begin);
+}
+
+void api_turn_await_as(struct api *a, struct api_tenant *t, enum api_need need,
+                       struct api_wait *w, bool (*begin)(struct api_wait *w))
+{
+    struct api_queue *q = &t->queues[need];
+    w->poll = begin;
+    list_append(&q->waits, &w->link);
+    if (list_empty(&q->link)) {
+        list_append(&a->turns.queues[need], &q->link);
+    }
+    api_later(a);
+}
+
+bool api_turn_give(struct api *a, enum api_need need)
+{
+    struct list *queues = &a->turns.queues[need];
+    while (!list_empty(queues)) {
+        struct api_queue *q =
+            container_of(queues->next, struct api_queue, link);
+        list_remove(&q->link);
+        if (list_empty(&q->waits)) {
+            continue; /* its calls have ended */
+        }
+        struct api_wait *w = container_of(q->waits.next, struct api_wait, link);
+        list_remove(&w->link);
+        if (!list_empty(&q->waits)) {
+            list_append(queues, &q->link);
+        }
+        api_room_spend(a, TURN_WORK);
+        w->poll(w);
+        return true;
+    }
+    return false;
+}
+
+/* Gives a turn to tenants that have read enough of their responses. */
+static void api_turns_give_allowances(struct api *a)
+{
+    struct list *queues = &a->turns.queues[API_NEEDS_ALLOWANCE];
+    for (int i = 0; i < MEMORY_TURNS_MAX && !list_empty(queues) &&
+                    (i == 0 || api_room_in_pass(a));
+         i++) {
+        struct list *first = queues->next;
+        const struct api_tenant *t = container_of(
+            first, struct api_tenant, queues[API_NEEDS_ALLOWANCE].link);
+        if (list_empty(&t->queues[API_NEEDS_ALLOWANCE].waits)) {
+            list_remove(first);
+        } else if (unread_may_begin(a->config.unread) ||
+                   api_room_has_half(a, t)) {
+            api_turn_give(a, API_NEEDS_ALLOWANCE);
+        } else {
+            list_remove(first);
+            list_append(queues, first);
+        }
+    }
+}
+
+bool api_turns_need_memory(const struct api *a)
+{
+    return !list_empty(&a->turns.queues[API_NEEDS_MEMORY]) ||
+           !list_empty(&a->turns.queues[API_NEEDS_ALLOWANCE]);
+}
+
+bool api_turns_give(struct api *a)
+{
+    /* One read of each kind begins in any case, so none of them starves. */
+    while (api_turn_give(a, API_NEEDS_TIME) && api_room_in_pass(a)) {
+    }
+    for (int i = 0; i < MEMORY_TURNS_MAX && (i == 0 || api_room_in_pass(a)) &&
+                    unread_may_begin(a->config.unread) &&
+                    api_turn_give(a, API_NEEDS_MEMORY);
+         i++) {
+    }
+    api_turns_give_allowances(a);
+    for (enum api_need need = API_NEEDS_HASHER; need < API_NEEDS; need++) {
+        while (a->turns.slot_counts[need] < slots_max[need] &&
+               api_turn_give(a, need)) {
+        }
+    }
+    return !list_empty(&a->turns.queues[API_NEEDS_TIME]);
+}
+
+/* ---- slots ---- */
+
+bool api_slot_is_free(const struct api *a, enum api_need need)
+{
+    return a->turns.slot_counts[need] < slots_max[need] &&
+           list_empty(&a->turns.queues[need]);
+}
+
+void api_slot_take(struct api *a, enum api_need need)
+{
+    a->turns.slot_counts[need]++;
+}
+
+void api_slot_release(struct api *a, enum api_need need)
+{
+    a->turns.slot_counts[need]--;
+    if (!list_empty(&a->turns.queues[need])) {
+        api_later(a);
+    }
+}
+
+/* ---- unary calls ---- */
+
+static bool api_turn_has_come(struct api_wait *w)
+{
+    struct api_call *c = container_of(w, struct api_call, wait);
+    struct api *a = c->api;
+    bool is_work = api_work_begin(a, c->call);
+    c->proceed(c);
+    api_work_end(a, is_work);
+    return true;
+}
+
+void api_call_await(struct api_call *c, enum api_need need,
+                    void (*proceed)(struct api_call *c))
+{
+    c->proceed = proceed;
+    api_turn_await(c->call, need, &c->wait, api_turn_has_come);
+}
+
+void api_call_take_turn(struct api_call *c, void (*proceed)(struct api_call *c))
+{
+    if (api_turn_is_free(c->api)) {
+        proceed(c);
+    } else {
+        api_call_await(c, API_NEEDS_TIME, proceed);
+    }
+}
+
+void api_call_await_slot(struct api_call *c, enum api_need need,
+                         void (*proceed)(struct api_call *c))
+{
+    if (api_slot_is_free(c->api, need)) {
+        proceed(c);
+    } else {
+        api_call_await(c, need, proceed);
+    }
+}
+
+bool api_call_take_room(struct api_call *c, uint64_t bytes,
+                        void (*retry)(struct api_call *c))
+{
+    if (!api_room_take(c->call, bytes)) {
+        api_call_await(c, api_room_need(c->call), retry);
+        return false;
+    }
+    api_room_spend(c->api, bytes);
+    return true;
+}
+
+bool api_call_pause(struct api_call *c, void (*proceed)(struct api_call *c))
+{
+    if (api_room_in_pass(c->api)) {
+        return false;
+    }
+    api_call_await(c, API_NEEDS_TIME, proceed);
+    return true;
+}
+
+static void api_turns_on_peers(struct api_call *c)
+{
+    api_slot_take(c->api, API_NEEDS_QUERY);
+    c->with_peers(c);
+}
+
+void api_call_take_peers(struct api_call *c,
+                         void (*proceed)(struct api_call *c))
+{
+    c->with_peers = proceed;
+    api_call_await_slot(c, API_NEEDS_QUERY, api_turns_on_peers);
+}
+
+void api_release_peers(struct api *a)
+{
+    api_slot_release(a, API_NEEDS_QUERY);
+}

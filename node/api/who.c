@@ -1,0 +1,301 @@
+/*
+ * Authentication and authorization of calls. What each method needs is a column
+ * of proto/rpcs.h; in addition, changes of leases need permissions on their
+ * keys, and changes of alarms need root. Permissions on keys are checked where
+ * the keys are accessed: by apply for entries, by the methods for reads.
+ */
+#include <stdlib.h>
+#include <time.h>
+
+#include "auth/auth.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "internal.h"
+#include "proto/proto.h"
+
+/* ---- authentication ---- */
+
+static struct slice api_without_bearer(struct slice token)
+{
+    const struct slice bearer = slice_str("Bearer ");
+    return slice_starts(token, bearer) ? slice_from(token, bearer.size) : token;
+}
+
+struct slice api_token(const struct grpc_call *call)
+{
+    struct slice t = grpc_call_metadata(call, "token");
+    if (t.data == NULL) {
+        t = grpc_call_metadata(call, "authorization");
+    }
+    return api_without_bearer(t);
+}
+
+/* A simple token ends with the index of the entry that created it. True: this
+ * member has not applied that entry yet. */
+static bool auth_token_is_ahead(const struct api *a, struct slice token)
+{
+    uint64_t index = 0;
+    char text[24] = "";
+    size_t at = token.size;
+    while (at > 0 && token.data[at - 1] != '.') {
+        at--;
+    }
+    if (at == 0 || token.size - at >= sizeof text) {
+        return false;
+    }
+    memcpy(text, token.data + at, token.size - at);
+    return text_parse_u64(text, 10, &index) == 0 &&
+           index > replica_status(a->config.replica)->applied;
+}
+
+/* The user of a token. ERR_AGAIN: the entry that created the token may not be
+ * applied here yet. */
+static int auth_find_token_user(struct api *a, struct slice token,
+                                struct auth_caller *ret_who)
+{
+    struct auth *auth = apply_auth(a->config.apply);
+    int err = auth_check_token(auth, token, api_now_ms(a), (uint64_t)time(NULL),
+                               ret_who);
+    return err && !auth_signer(auth) && auth_token_is_ahead(a, token)
+               ? ERR_AGAIN
+               : err;
+}
+
+/* The user named by the client's certificate. etcd's gateway presents its own
+ * certificate, not that of its client, so its calls have none. */
+static int auth_find_certificate_user(const struct api *a,
+                                      const struct grpc_call *call,
+                                      struct auth_caller *ret_who)
+{
+    struct slice name =
+        a->config.knows_by_certificate &&
+                !grpc_call_metadata(call, "grpcgateway-accept").data
+            ? grpc_call_common_name(call)
+            : (struct slice){NULL, 0};
+    if (name.data) {
+        ret_who->user = name;
+        ret_who->revision = auth_revision(apply_auth(a->config.apply));
+    }
+    return 0;
+}
+
+int api_get_caller(struct api *a, const struct grpc_call *call,
+                   struct auth_caller *ret_who)
+{
+    *ret_who = (struct auth_caller){0};
+    if (!auth_is_on(apply_auth(a->config.apply))) {
+        return 0;
+    }
+    struct slice token = api_token(call);
+    return token.data ? auth_find_token_user(a, token, ret_who)
+                      : auth_find_certificate_user(a, call, ret_who);
+}
+
+bool api_is_admin_token(struct api *a, const char *token)
+{
+    const struct auth *auth = apply_auth(a->config.apply);
+    struct auth_caller who;
+    return !auth_is_on(auth) || *token == '\0' ||
+           (auth_find_token_user(a, slice_str(token), &who) == 0 &&
+            auth_check_admin(auth, &who) == 0);
+}
+
+struct slice api_user_of_token(struct api *a, const char *token)
+{
+    struct auth_caller who;
+    bool is_user = auth_is_on(apply_auth(a->config.apply)) &&
+                   auth_find_token_user(a, api_without_bearer(slice_str(token)),
+                                        &who) == 0;
+    return is_user ? who.user : slice_of(NULL, 0);
+}
+
+struct api_identity api_identity_as(const struct api *a,
+                                    const struct grpc_call *call,
+                                    struct slice user)
+{
+    struct api_identity who = {.address = grpc_call_address(call)};
+    struct slice name = grpc_call_common_name(call);
+    if (user.size) {
+        who.user = user;
+        who.proof =
+            api_token(call).data ? API_PROOF_TOKEN : API_PROOF_CERTIFICATE;
+    } else if (name.size && !auth_is_on(apply_auth(a->config.apply))) {
+        who.user = name;
+        who.proof = API_PROOF_CERTIFICATE;
+    }
+    return who;
+}
+
+struct api_identity api_identity_of(const struct grpc_call *call)
+{
+    struct auth_caller who;
+    bool is_known = api_get_caller(api_of(call), call, &who) == 0;
+    return api_identity_as(api_of(call), call,
+                           is_known ? who.user : slice_of(NULL, 0));
+}
+
+int api_authorize_keys(struct api *a, const struct grpc_call *call,
+                       enum auth_right right, struct slice key,
+                       struct slice end)
+{
+    struct auth_caller who;
+    int err = api_get_caller(a, call, &who);
+    return err ? err
+               : auth_check_keys(apply_auth(a->config.apply), &who, right, key,
+                                 end);
+}
+
+int api_check_auth_revision(const struct api *a, const struct auth_caller *who)
+{
+    return who->revision &&
+                   who->revision != auth_revision(apply_auth(a->config.apply))
+               ? ERR_OLD_RIGHTS
+               : 0;
+}
+
+int api_authorize_read(struct api *a, const struct grpc_call *call,
+                       struct slice key, struct slice end)
+{
+    const struct auth *auth = apply_auth(a->config.apply);
+    struct auth_caller who;
+    int err = api_get_caller(a, call, &who);
+    err = err ? err : auth_check_keys(auth, &who, AUTH_READ, key, end);
+    return err ? err : api_check_auth_revision(a, &who);
+}
+
+int api_authorize_admin(struct api *a, const struct grpc_call *call)
+{
+    struct auth_caller who;
+    int err = api_get_caller(a, call, &who);
+    return err ? err : auth_check_admin(apply_auth(a->config.apply), &who);
+}
+
+int api_authorize_lease(struct api *a, const struct grpc_call *call,
+                        int64_t lease, enum auth_right right)
+{
+    struct auth_caller who;
+    int err = api_get_caller(a, call, &who);
+    return err ? err : apply_check_lease(a->config.apply, &who, lease, right);
+}
+
+struct auth_caller api_root_caller(const struct api *a)
+{
+    uint64_t rights = api_auth_revision(a);
+    return rights ? (struct auth_caller){slice_str("root"), rights}
+                  : (struct auth_caller){0};
+}
+
+uint64_t api_auth_revision(const struct api *a)
+{
+    const struct auth *auth = apply_auth(a->config.apply);
+    return auth_is_on(auth) ? auth_revision(auth) : 0;
+}
+
+/* ---- before the method ---- */
+
+/* Methods that need permissions on keys check the token themselves, after the
+ * other faults of a request, and Watch, Lock and Election report a bad token in
+ * their own way. Here the call only waits until this member can know the
+ * token. */
+static int auth_wait_for_token(const struct api *a,
+                               const struct grpc_call *call)
+{
+    return !auth_signer(apply_auth(a->config.apply)) &&
+                   auth_token_is_ahead(a, api_token(call))
+               ? ERR_AGAIN
+               : 0;
+}
+
+/* Once a cluster has a user or a role, all its members have applied an entry of
+ * the Auth service. */
+static int api_check_users(struct api *a, const struct grpc_call *call,
+                           struct buf *ret_why)
+{
+    const struct api_callbacks *callbacks = &a->config.callbacks;
+    const char *path = grpc_call_method(call)->path;
+    if (callbacks->check_users == NULL ||
+        auth_revision(apply_auth(a->config.apply)) > 1) {
+        return 0;
+    }
+    bool adds = strcmp(path, RPC_PATH(Auth, UserAdd)) == 0 ||
+                strcmp(path, RPC_PATH(Auth, RoleAdd)) == 0;
+    return callbacks->check_users(callbacks->ctx, adds, ret_why);
+}
+
+int api_admit(struct api *a, const struct grpc_call *call)
+{
+    const struct auth *auth = apply_auth(a->config.apply);
+    const struct api_rpc *rpc = api_rpc_of(a, call);
+    struct auth_caller who;
+    if (!auth_is_on(auth) && rpc->needs == RPC_NEEDS_ENTRY) {
+        struct buf why = BUF_INIT(SIZE_MAX);
+        int err = api_check_users(a, call, &why);
+        buf_release(&why);
+        return err;
+    }
+    if (!auth_is_on(auth) || rpc->needs == RPC_NEEDS_NOTHING) {
+        return 0;
+    }
+    if (rpc->needs == RPC_NEEDS_KEYS || rpc->needs == RPC_NEEDS_ENTRY) {
+        return auth_wait_for_token(a, call);
+    }
+    int err = api_get_caller(a, call, &who);
+    return err                             ? err
+           : rpc->needs == RPC_NEEDS_ADMIN ? auth_check_admin(auth, &who)
+                                           : auth_check_known(auth, &who);
+}
+
+void api_refuse(struct api *a, struct grpc_call *call, int err)
+{
+    struct buf why = BUF_INIT(SIZE_MAX);
+    if (err == ERR_UNSUPPORTED && api_check_users(a, call, &why) == err) {
+        grpc_finish(call, GRPC_FAILED_PRECONDITION, buf_text(&why));
+    } else if (err == ERR_AGAIN) {
+        api_fail(call, auth_is_on(apply_auth(a->config.apply)) ? ERR_BAD_TOKEN
+                                                               : ERR_TIMEOUT);
+    } else {
+        api_fail(call, err);
+    }
+    buf_release(&why);
+}
+
+struct held_call {
+    struct api_wait wait;
+    struct api *api;
+    struct grpc_call *call;
+    uint64_t until_ms;
+};
+
+/* Resumes a call that was held for its token or for the versions of the
+ * members, or ends it. */
+static bool api_who_poll_held(struct api_wait *w)
+{
+    struct held_call *q = container_of(w, struct held_call, wait);
+    struct grpc_call *call = q->call;
+    bool is_there = grpc_call_alive(call);
+    int err = is_there ? api_admit(q->api, call) : 0;
+    if (err == ERR_AGAIN && api_now_ms(q->api) < q->until_ms) {
+        return false;
+    }
+    if (err) {
+        api_refuse(q->api, call, err);
+    } else if (is_there) {
+        grpc_call_resume(call);
+    }
+    grpc_call_unref(call);
+    return true;
+}
+
+void api_hold(struct api *a, struct grpc_call *call)
+{
+    struct held_call *q = arena_zalloc(grpc_call_arena(call), sizeof *q);
+    uint64_t wait_ms = auth_is_on(apply_auth(a->config.apply))
+                           ? API_APPLIED_WAIT_MS
+                           : a->config.request_timeout_ms;
+    *q = (struct held_call){.api = a,
+                            .call = grpc_call_ref(call),
+                            .until_ms = api_now_ms(a) + wait_ms};
+    grpc_call_hold(call);
+    api_wait_for(a, &q->wait, api_who_poll_held);
+}

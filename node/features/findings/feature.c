@@ -1,0 +1,247 @@
+/* Shows the findings: in the log, cofre.Findings/List, /readyz?verbose,
+ * /metrics and the member's status. */
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "base/metric.h"
+#include "base/table.h"
+#include "findings.h"
+#include "rpcs.h"
+
+/* A restart or an election takes less time, and is not logged. */
+enum { LASTING_MS = 3000 };
+
+/* A finding, or the summary, at the last survey. */
+struct findings_shown {
+    enum finding_kind kind; /* FINDING_KINDS: the summary */
+    uint64_t key;           /* tells findings of one kind apart */
+    uint64_t since_ms;
+    char *logged; /* the cause in the log; NULL: it is not logged yet */
+};
+
+struct findings_state {
+    struct node *node;
+    uint64_t
+        witness_wait_ms; /* the witness is pending since then; 0: it is not */
+    struct findings_shown *shown;
+    size_t shown_count;
+};
+
+static Pbf__ListResponse *findings_of_view(struct findings_state *s,
+                                           const struct survey_view *view,
+                                           struct arena *arena)
+{
+    uint64_t now_ms = loop_now_ms(node_loop(s->node));
+    if (!findings_await_witness(view)) {
+        s->witness_wait_ms = 0;
+        return findings_compute(view, 0, arena);
+    }
+    s->witness_wait_ms = s->witness_wait_ms ? s->witness_wait_ms : now_ms;
+    return findings_compute(view, (now_ms - s->witness_wait_ms) / 1000, arena);
+}
+
+static Pbf__ListResponse *findings_now(struct findings_state *s,
+                                       struct arena *arena)
+{
+    return findings_of_view(s, node_survey_view(s->node, 0, arena), arena);
+}
+
+static void findings_forget(void *state)
+{
+    struct findings_state *s = state;
+    for (size_t i = 0; i < s->shown_count; i++) {
+        free(s->shown[i].logged);
+    }
+    free(s->shown);
+}
+
+/* ---- the log ---- */
+
+/* The cause has times and sizes, which change while the finding lasts. Only
+ * findings about links and settings differ by nothing else. Those about the
+ * quota and open access name one member for all. */
+static uint64_t findings_show_finding_key(const Pbf__Finding *f,
+                                          enum finding_kind kind)
+{
+    bool is_by_cause =
+        kind == FINDING_LINK_DOWN || kind == FINDING_SETTINGS_DIFFER;
+    bool is_single = kind == FINDING_QUOTA || kind == FINDING_OPEN_ACCESS;
+    return is_by_cause ? table_hash(slice_str(f->cause))
+           : is_single ? 0
+                       : f->member_id;
+}
+
+/* Moves the entry of the last tick to the caller, or makes a new one. */
+static struct findings_shown findings_show_take(struct findings_state *s,
+                                                enum finding_kind kind,
+                                                uint64_t key, uint64_t now_ms)
+{
+    for (size_t i = 0; i < s->shown_count; i++) {
+        struct findings_shown it = s->shown[i];
+        if (it.kind == kind && it.key == key) {
+            s->shown[i] = s->shown[--s->shown_count];
+            return it;
+        }
+    }
+    return (struct findings_shown){kind, key, now_ms, NULL};
+}
+
+/* True: the findings are other ones than at the last survey. */
+static bool findings_show_log_changes(struct findings_state *s,
+                                      const Pbf__ListResponse *list,
+                                      uint64_t now_ms)
+{
+    size_t count = list->n_findings + 1;
+    struct findings_shown *now = mem_alloc(count * sizeof *now);
+    bool has_changed = false;
+    for (size_t i = 0; i < count; i++) {
+        const Pbf__Finding *f = i ? list->findings[i - 1] : NULL;
+        enum finding_kind kind = f ? finding_kind_of(f) : FINDING_KINDS;
+        uint64_t key = f ? findings_show_finding_key(f, kind)
+                         : table_hash(slice_str(list->summary));
+        now[i] = findings_show_take(s, kind, key, now_ms);
+        has_changed |= now[i].since_ms == now_ms;
+        if (now[i].logged || now_ms - now[i].since_ms < LASTING_MS) {
+            continue;
+        }
+        now[i].logged = mem_strdup(f ? f->cause : list->summary);
+        if (f) {
+            enum log_level level = finding_rows[kind].severity == FINDING_INFO
+                                       ? LOG_LEVEL_INFO
+                                       : LOG_LEVEL_WARN;
+            LOG_AT(level, NULL, "a finding has begun",
+                   LOG_STR("finding", f->name), LOG_STR("cause", f->cause),
+                   LOG_STR("consequence", f->consequence),
+                   LOG_STR("what-to-do", f->remedy));
+        } else if (list->n_members) {
+            log_info("the fault tolerance of the cluster",
+                     LOG_STR("summary", list->summary));
+        }
+    }
+    for (size_t i = 0; i < s->shown_count; i++) {
+        const struct findings_shown *gone = &s->shown[i];
+        if (gone->logged && gone->kind != FINDING_KINDS) {
+            log_info("a finding has ended",
+                     LOG_STR("finding", finding_rows[gone->kind].name),
+                     LOG_STR("cause", gone->logged));
+        }
+        has_changed = true;
+    }
+    findings_forget(s);
+    s->shown = now;
+    s->shown_count = count;
+    return has_changed;
+}
+
+static bool findings_on_surveyed(void *state, const struct survey_view *view)
+{
+    struct findings_state *s = state;
+    struct arena arena;
+    arena_init(&arena);
+    bool has_changed = findings_show_log_changes(
+        s, findings_of_view(s, view, &arena), loop_now_ms(node_loop(s->node)));
+    arena_release(&arena);
+    return has_changed || s->witness_wait_ms;
+}
+
+/* ---- gRPC ---- */
+
+struct findings_call {
+    struct grpc_call *call;
+    uint64_t refresh;
+};
+
+static bool findings_poll(struct api_call *c)
+{
+    const struct findings_call *q = api_call_data(c);
+    struct findings_state *s = api_rpc_state(q->call);
+    struct arena *arena = grpc_call_arena(q->call);
+    const struct survey_view *view =
+        node_survey_view(s->node, q->refresh, arena);
+    if (view) {
+        Pbf__ListResponse *r = findings_of_view(s, view, arena);
+        r->header = api_new_header(q->call);
+        grpc_reply(q->call, &r->base);
+    }
+    return view != NULL;
+}
+
+static void findings_list(struct grpc_call *call, struct slice message)
+{
+    const struct findings_state *s = api_rpc_state(call);
+    const Pbf__ListRequest *request =
+        grpc_unpack(call, &pbf__list_request__descriptor, message);
+    if (request) {
+        struct api_call *c =
+            api_call_new_with(call, sizeof(struct findings_call));
+        *(struct findings_call *)api_call_data(c) = (struct findings_call){
+            call, request->is_cached ? 0 : node_survey_refresh(s->node)};
+        api_call_poll(c, findings_poll);
+    }
+}
+
+static char *findings_status_error(void *state, struct arena *arena)
+{
+    struct findings_state *s = state;
+    const Pbf__ListResponse *list = findings_now(s, arena);
+    for (size_t i = 0; i < list->n_findings; i++) {
+        const Pbf__Finding *f = list->findings[i];
+        if (f->member_id == node_id(s->node) &&
+            finding_rows[finding_kind_of(f)].is_status_error) {
+            return arena_printf(arena, "%s; %s", f->cause, f->consequence);
+        }
+    }
+    return NULL;
+}
+
+/* ---- HTTP ---- */
+
+static void findings_explain_readiness(void *state, struct buf *out)
+{
+    struct arena arena;
+    arena_init(&arena);
+    const Pbf__ListResponse *list = findings_now(state, &arena);
+    buf_printf(out, "[i]%s\n", list->summary);
+    for (size_t i = 0; i < list->n_findings; i++) {
+        const Pbf__Finding *f = list->findings[i];
+        buf_printf(out, "[!]%s: %s. Consequence: %s. Remedy: %s\n", f->name,
+                   f->cause, f->consequence, f->remedy);
+    }
+    arena_release(&arena);
+}
+
+static void findings_metrics(void *state, struct buf *out)
+{
+    uint32_t counts[FINDING_KINDS] = {0};
+    struct arena arena;
+    arena_init(&arena);
+    const Pbf__ListResponse *list = findings_now(state, &arena);
+    for (size_t i = 0; i < list->n_findings; i++) {
+        counts[finding_kind_of(list->findings[i])]++;
+    }
+    metric_gauge(out, "cofre_tolerated_failures",
+                 "Voters that may fail now without stopping writes; -1: the "
+                 "cluster accepts no writes.",
+                 list->tolerated_failures);
+    metric_head(out, "gauge", "cofre_findings",
+                "Findings of each kind that `cofrectl endpoint health "
+                "--cluster` lists.");
+    for (int kind = 0; kind < FINDING_KINDS; kind++) {
+        const struct finding_row *row = &finding_rows[kind];
+        buf_printf(out, "cofre_findings{finding=\"%s\",severity=\"%s\"} %u\n",
+                   row->name, finding_severities[row->severity], counts[kind]);
+    }
+    arena_release(&arena);
+}
+
+static const struct api_rpc rpcs[] = {FINDINGS_RPCS(API_RPC){0}};
+
+const struct feature findings_feature = {
+    .state_bytes = sizeof(struct findings_state),
+    .rpcs = rpcs,
+    .close = findings_forget,
+    .metrics = findings_metrics,
+    .surveyed = findings_on_surveyed,
+    .explain_readiness = findings_explain_readiness,
+    .status_error = findings_status_error,
+};

@@ -1,0 +1,477 @@
+/*
+ * Starts, sends and ends the gateway's calls, and handles unary ones.
+ */
+#include <stdlib.h>
+#include <strings.h>
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "internal.h"
+#include "proto/proto.h"
+
+int gateway_http_status(enum grpc_code code)
+{
+    static const int statuses[] = {200, 499, 500, 400, 504, 404, 409, 403, 429,
+                                   400, 409, 400, 501, 500, 503, 500, 401};
+    return (unsigned)code <= GRPC_UNAUTHENTICATED ? statuses[code] : 500;
+}
+
+/* Clients compare `error`; the message may say more. A certificate logs no user
+ * in here, because browsers send it with requests of any page. */
+void gateway_error_json(struct buf *out, enum grpc_code code, const char *text)
+{
+    const char *help =
+        strcmp(text, PROTO_USER_EMPTY_TEXT) == 0
+            ? "; send the token of /v3/auth/authenticate in the header "
+              "Authorization, also if you have a client certificate"
+            : "";
+    char *message = mem_printf("%s%s", text, help);
+    buf_printf(out, "{\"code\":%d,\"message\":", code);
+    text_json_string(out, slice_str(message));
+    free(message);
+    buf_append_str(out, ",\"error\":");
+    text_json_string(out, slice_str(text));
+    buf_append_byte(out, '}');
+}
+
+void gateway_stream_error_json(struct buf *out, enum grpc_code code,
+                               const char *text)
+{
+    buf_printf(out, "{\"error\":{\"code\":%d,\"message\":", code);
+    text_json_string(out, slice_str(text));
+    buf_printf(out, ",\"grpc_code\":%d,\"http_code\":%d}}", code,
+               gateway_http_status(code));
+}
+
+/* ---- the response ---- */
+
+void gateway_call_head(struct gateway_call *c, enum grpc_code code,
+                       const char *text, bool is_stream, bool has_content)
+{
+    const char *headers[9] = {NULL};
+    size_t n = 0;
+    if (has_content) {
+        headers[n++] = "Content-Type";
+        headers[n++] = "application/json";
+    }
+    if (has_content && code == GRPC_OK) {
+        headers[n++] = "Grpc-Metadata-Content-Type";
+        headers[n++] = "application/grpc";
+    }
+    if (is_stream) {
+        headers[n++] = GATEWAY_UNBUFFERED_NAME;
+        headers[n++] = GATEWAY_UNBUFFERED_VALUE;
+    }
+    if (code == GRPC_UNAUTHENTICATED) {
+        headers[n++] = "WWW-Authenticate";
+        headers[n++] = text;
+    }
+    c->has_head = true;
+    c->handler->head(c->ctx, gateway_http_status(code), headers, is_stream);
+}
+
+void gateway_drop_body(struct gateway_call *c)
+{
+    buf_release(&c->body);
+    free(c->scanner);
+    c->scanner = NULL;
+    if (c->partial.bytes) {
+        grpc_server_count_partial(c->gateway->config.server, &c->partial, 0,
+                                  NULL);
+    }
+}
+
+static void gateway_free_call(struct gateway_call *c)
+{
+    gateway_turns_leave(c);
+    gateway_key_free(c->key);
+    if (c->rpc) {
+        grpc_client_cancel(c->rpc);
+    }
+    grpc_channel_free(c->channel);
+    gateway_metadata_release(&c->metadata);
+    gateway_drop_body(c);
+    buf_release(&c->answer);
+    free(c);
+}
+
+void gateway_call_end(struct gateway_call *c, bool is_complete)
+{
+    const struct admin_api_handler *h = c->handler;
+    void *ctx = c->ctx;
+    gateway_free_call(c);
+    h->end(ctx, is_complete);
+}
+
+void gateway_call_fail(struct gateway_call *c, enum grpc_code code,
+                       const char *text)
+{
+    bool is_wrapped =
+        c->route && c->route->method.kind != GRPC_UNARY && c->was_sent;
+    gateway_call_head(c, code, text, false, true);
+    c->answer.size = 0;
+    if (is_wrapped) {
+        gateway_stream_error_json(&c->answer, code, text);
+    } else {
+        gateway_error_json(&c->answer, code, text);
+    }
+    c->handler->body(c->ctx, buf_slice(&c->answer));
+    gateway_call_end(c, true);
+}
+
+/* ---- the gRPC call ---- */
+
+static void gateway_on_message(void *ctx, struct slice message)
+{
+    struct gateway_call *c = ctx;
+    if (c->route->method.kind != GRPC_UNARY) {
+        gateway_stream_message(c, message);
+    } else {
+        c->json_err =
+            pbjson_from_proto(c->route->response, message, &c->answer);
+        if (c->answer.size > GATEWAY_KEPT_BYTES) {
+            /* Free the spare capacity before the answer is copied again. */
+            buf_trim(&c->answer);
+        }
+    }
+}
+
+static void gateway_on_status(void *ctx, enum grpc_code code, const char *text)
+{
+    struct gateway_call *c = ctx;
+    c->rpc = NULL;
+    if (c->route->method.kind != GRPC_UNARY) {
+        gateway_stream_status(c, code, text);
+        return;
+    }
+    if (code == GRPC_OK && c->json_err == ERR_TOO_LARGE) {
+        code = GRPC_RESOURCE_EXHAUSTED;
+        text = GRPC_LOCAL_TOO_LARGE_TEXT;
+    } else if (code == GRPC_OK && c->json_err) {
+        code = GRPC_INTERNAL;
+        text = "the answer could not be converted to JSON";
+    }
+    if (code != GRPC_OK) {
+        gateway_call_fail(c, code, text);
+        return;
+    }
+    gateway_call_head(c, GRPC_OK, "", false, true);
+    c->handler->body(c->ctx, buf_slice(&c->answer));
+    gateway_call_end(c, true);
+}
+
+void gateway_call_open(struct gateway_call *c)
+{
+    static const struct grpc_client_handler handler = {gateway_on_message,
+                                                       gateway_on_status};
+    c->was_sent = true;
+    c->rpc = grpc_client_start(c->channel, c->route->method.path,
+                               c->metadata.list, c->deadline_ms, &handler, c);
+}
+
+/* ---- the request ---- */
+
+/* Converts the body to a message; an empty body is an empty message. */
+static int gateway_read_body(struct gateway_call *c, struct buf *wire,
+                             struct buf *why)
+{
+    struct slice value;
+    size_t next = 0;
+    int rc = c->is_too_large
+                 ? ERR_TOO_LARGE
+                 : pbjson_scan(buf_slice(&c->body), true, &value, &next, why);
+    return rc == 1 ? pbjson_to_proto(c->route->request, value, wire, why) : rc;
+}
+
+static void gateway_send_unary(struct gateway_call *c)
+{
+    struct gateway *g = c->gateway;
+    struct buf why = BUF_INIT(64 << 10);
+    g->wire.size = 0;
+    int err = gateway_read_body(c, &g->wire, &why);
+    if (err == ERR_TOO_LARGE) {
+        gateway_call_fail(c, GRPC_RESOURCE_EXHAUSTED,
+                          arena_printf(&c->metadata.arena,
+                                       "grpc: received message larger than "
+                                       "max (%u)",
+                                       g->config.message_bytes_max));
+    } else if (err) {
+        gateway_call_fail(c, GRPC_INVALID_ARGUMENT, buf_text(&why));
+    } else {
+        gateway_drop_body(c);
+        gateway_call_open(c);
+        grpc_client_send_bytes(c->rpc, buf_slice(&g->wire));
+        grpc_client_half_close(c->rpc);
+    }
+    buf_release(&why);
+    buf_reset(&g->wire, GATEWAY_KEPT_BYTES);
+}
+
+static void gateway_refuse_body(struct grpc_partial *p)
+{
+    struct gateway_call *c = container_of(p, struct gateway_call, partial);
+    gateway_drop_body(c);
+    c->early = GRPC_RESOURCE_EXHAUSTED;
+    c->early_text = GRPC_PARTIAL_TEXT;
+    if (c->rpc) { /* a stream that has begun */
+        grpc_client_cancel(c->rpc);
+        c->rpc = NULL;
+        gateway_stream_status(c, c->early, c->early_text);
+    }
+}
+
+static void gateway_count_body(struct gateway_call *c)
+{
+    if (c->body.size == 0) {
+        gateway_drop_body(c);
+    } else if (!grpc_server_count_partial(c->gateway->config.server,
+                                          &c->partial, c->body.capacity,
+                                          gateway_refuse_body)) {
+        gateway_refuse_body(&c->partial);
+    }
+}
+
+void gateway_convert(struct gateway_call *c)
+{
+    if (!c->has_body_ended) {
+        if (!c->early) {
+            gateway_stream_body(c, false);
+        }
+        gateway_count_body(c);
+    } else if (c->early) {
+        gateway_call_fail(c, c->early, c->early_text);
+    } else if (gateway_takes_many(c)) {
+        gateway_stream_body(c, true);
+    } else {
+        gateway_send_unary(c);
+    }
+}
+
+void gateway_body(struct gateway_call *c, struct slice data)
+{
+    if (c->early || c->is_body_bad || c->is_too_large) {
+        return;
+    }
+    if (buf_append_slice(&c->body, data) != 0) {
+        gateway_drop_body(c);
+        c->is_too_large = true;
+    }
+    if (gateway_takes_many(c) && gateway_turns_take(c)) {
+        gateway_stream_body(c, false);
+    }
+    gateway_count_body(c);
+}
+
+void gateway_body_end(struct gateway_call *c)
+{
+    if (c->partial.bytes) { /* a complete body is not evicted */
+        grpc_server_count_partial(c->gateway->config.server, &c->partial,
+                                  c->body.size, NULL);
+    }
+    c->has_body_ended = true;
+    if (c->key) {
+        gateway_key_body_end(c);
+    } else if (gateway_turns_take(c)) {
+        gateway_convert(c);
+    } else {
+        buf_trim(&c->body);
+    }
+}
+
+/* After a body that is not JSON, a watch stays open and its body is still read;
+ * other calls end. */
+bool gateway_wants_body(const struct gateway_call *c)
+{
+    return c->is_body_bad ? strcmp(c->route->json_path, "/v3/watch") == 0
+                          : !c->early;
+}
+
+bool gateway_takes_many(const struct gateway_call *c)
+{
+    return c->route && c->route->method.kind == GRPC_BIDI_STREAM;
+}
+
+/* The next two functions find errors in path, method and headers. The response
+ * is sent after the end of the body. */
+static void gateway_check_route(struct gateway_call *c, const char *method)
+{
+    if (c->route == NULL) {
+        c->early = GRPC_NOT_FOUND;
+        c->early_text = "Not Found";
+    } else if (strcmp(method, "POST") != 0) {
+        c->early = GRPC_UNIMPLEMENTED;
+        c->early_text = "Method Not Allowed";
+    }
+}
+
+static void gateway_check_timeout(struct gateway_call *c)
+{
+    const struct gateway_metadata *m = &c->metadata;
+    c->deadline_ms = m->timeout_ns / 1000000;
+    if (c->early) {
+        return;
+    }
+    if (m->bad_timeout) {
+        c->early = GRPC_INVALID_ARGUMENT;
+        c->early_text = arena_printf(
+            &c->metadata.arena, "invalid grpc-timeout: %s", m->bad_timeout);
+    } else if (m->has_timeout && m->timeout_ns < 1000000) {
+        c->early = GRPC_DEADLINE_EXCEEDED;
+        c->early_text = "context deadline exceeded";
+    }
+}
+
+/* As JSON a message grows by base64 and field names, but never to six times its
+ * size. */
+static size_t gateway_body_bytes_max(const struct gateway *g, const char *path)
+{
+    return (size_t)g->config.message_bytes_max *
+           (gateway_is_key_path(path) ? 1 : 6);
+}
+
+static bool gateway_is_too_large(void *ctx, const char *path, uint64_t size)
+{
+    const struct gateway *g = ctx;
+    const struct api_rpc *route = gateway_route_find(g, path);
+    return size > gateway_body_bytes_max(g, path) &&
+           !(route && route->method.kind == GRPC_BIDI_STREAM);
+}
+
+static bool gateway_may_last(void *g, const struct admin_head *head,
+                             const char *path)
+{
+    if (gateway_is_key_path(path)) {
+        return gateway_key_may_last(head->method, path, head->headers);
+    }
+    const struct api_rpc *route = gateway_route_find(g, path);
+    return route &&
+           (route->method.kind != GRPC_UNARY ||
+            strcmp(route->method.path, RPC_PATH(Lock, Lock)) == 0 ||
+            strcmp(route->method.path, RPC_PATH(Election, Campaign)) == 0);
+}
+
+/* Keeps the buffer from growing beyond a body whose length is known. */
+static void gateway_expect_body(struct gateway_call *c,
+                                const char *const *headers)
+{
+    for (; *headers && !gateway_takes_many(c); headers += 2) {
+        uint64_t size = strcasecmp(headers[0], "content-length") == 0
+                            ? strtoull(headers[1], NULL, 10)
+                            : 0;
+        c->body.max = size && size < c->body.max ? size : c->body.max;
+    }
+}
+
+struct gateway_call *gateway_start(struct gateway *g, const char *method,
+                                   const char *path, const char *remote,
+                                   const char *const *headers,
+                                   const struct admin_api_handler *h, void *ctx)
+{
+    struct gateway_call *c = mem_zalloc(sizeof *c);
+    c->gateway = g;
+    c->handler = h;
+    c->ctx = ctx;
+    list_init(&c->in_turns);
+    c->channel = grpc_channel_new_local(g->config.loop, g->config.server);
+    buf_init(&c->body, gateway_body_bytes_max(g, path));
+    size_t most = 2 * (size_t)grpc_local_bytes_max(g->config.server);
+    buf_init(&c->answer,
+             most < GATEWAY_JSON_BYTES_MAX ? most : GATEWAY_JSON_BYTES_MAX);
+    gateway_metadata_read(&c->metadata, remote, headers);
+    if (gateway_is_key_path(path)) {
+        gateway_key_start(c, method, path, headers);
+    } else {
+        c->route = gateway_route_find(g, path);
+        gateway_check_route(c, method);
+        gateway_expect_body(c, headers);
+    }
+    gateway_check_timeout(c);
+    return c;
+}
+
+void gateway_pause(struct gateway_call *c, bool paused)
+{
+    c->is_paused = paused;
+    grpc_channel_pause(c->channel, paused);
+}
+
+void gateway_cancel(struct gateway_call *c)
+{
+    gateway_free_call(c);
+}
+
+/* ---- struct admin_api ---- */
+
+static void *gateway_api_start(void *g, const struct admin_head *head,
+                               const char *path,
+                               const struct admin_api_handler *h, void *ctx)
+{
+    return gateway_start(g, head->method, path, head->remote, head->headers, h,
+                         ctx);
+}
+
+static void gateway_api_body(void *call, struct slice data)
+{
+    gateway_body(call, data);
+}
+
+static void gateway_api_body_end(void *call)
+{
+    gateway_body_end(call);
+}
+
+static void gateway_api_pause(void *call, bool is_paused)
+{
+    gateway_pause(call, is_paused);
+}
+
+static void gateway_api_cancel(void *call)
+{
+    gateway_cancel(call);
+}
+
+const struct admin_api *gateway_api(struct gateway *g)
+{
+    g->api = (struct admin_api){
+        .prefix = "/v3/",
+        .raw_prefix = GATEWAY_KEY_PREFIX,
+        .is_too_large = gateway_is_too_large,
+        .may_last = gateway_may_last,
+        .start = gateway_api_start,
+        .body = gateway_api_body,
+        .body_end = gateway_api_body_end,
+        .pause = gateway_api_pause,
+        .cancel = gateway_api_cancel,
+        .upgrade = websocket_accept,
+        .tick = websocket_check_unread,
+        .stop = websocket_stop_all,
+        .ctx = g,
+    };
+    return &g->api;
+}
+
+struct gateway *gateway_new(const struct gateway_config *config)
+{
+    struct gateway *g = mem_zalloc(sizeof *g);
+    g->config = *config;
+    list_init(&g->websockets);
+    g->queues = gateway_queues_new(config->loop);
+    /* Larger than the limit, so that the server refuses a message that is too
+     * large with its own error text. */
+    buf_init(&g->wire, (size_t)config->message_bytes_max * 6);
+    g->logins = gateway_logins_new();
+    gateway_turns_init(&g->turns, config->loop);
+    return g;
+}
+
+void gateway_free(struct gateway *g)
+{
+    if (g) {
+        timer_free(g->turns.timer);
+        gateway_queues_free(g->queues);
+        buf_release(&g->wire);
+        gateway_logins_free(g->logins);
+        free(g);
+    }
+}

@@ -1,0 +1,3 @@
+NEEDS_proxy := gateway
+PARTS_proxy := tcpproxy
+FORMER_NAMES_proxy := tcpproxy

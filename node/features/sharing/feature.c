@@ -1,0 +1,436 @@
+/*
+ * Passes requests about keys and leases to fair.c, and holds those that have to
+ * wait. A held call keeps its stream open, so a client with a bounded number of
+ * calls sends no more; a held stream of watches is stopped by flow control.
+ * Renewals of leases, health checks, Status, logins and all calls of root are
+ * never held. While no limit is set, no request is held, because a client's
+ * small lists would wait behind its large ones.
+ */
+#include <stdlib.h>
+
+#include "base/metric.h"
+#include "base/table.h"
+#include "fair.h"
+#include "features/feature.h"
+
+enum {
+    DISPATCH_MS = 1,
+    SWEEP_MS = 10000,
+    /* A tenant counts as delayed this long after one of its requests has
+     * waited. */
+    DELAYED_MS = 10000,
+    LANE_NONE = FAIR_LANES,             /* the call is never held */
+    LANE_BY_RANGE_END = FAIR_LANES + 1, /* FAIR_RANGE or FAIR_READ */
+};
+
+static const struct {
+    const char *start; /* a prefix of the RPC's name */
+    uint8_t lane;
+} lanes[] = {
+    {"KV/RangeStream", FAIR_RANGE},
+    {"KV/Range", LANE_BY_RANGE_END},
+    {"KV/", FAIR_WRITE},
+    {"Watch/", FAIR_WATCH},
+    {"Lease/LeaseGrant", FAIR_WRITE},
+    {"Lease/LeaseRevoke", FAIR_WRITE},
+    {"Lease/LeaseTimeToLive", FAIR_READ},
+    {"Lease/LeaseLeases", FAIR_RANGE},
+    {"Lock/", FAIR_WRITE},
+    {"Election/", FAIR_WRITE},
+    {"Keys/", FAIR_RANGE},
+    {"Times/", FAIR_RANGE},
+    {"Limits/List", FAIR_READ},
+    {"", LANE_NONE},
+};
+
+struct sharing_client {
+    struct fair_client fair;
+    struct api_tenant_name tenant;
+    struct table_link link;
+    struct list in_all;
+};
+
+struct sharing {
+    struct node *node;
+    const struct limits *limits; /* NULL: not started */
+    struct fair fair;
+    struct timer *dispatch;
+    struct table by_name;
+    struct list clients;
+    /* The clients' shares are those of these revisions. */
+    uint64_t limits_revision, auth_revision;
+    uint64_t tick_ms, sweep_ms;
+    uint8_t lanes[API_RPCS_MAX];
+};
+
+/* Attached to a call that waits, or that reads a range. */
+struct sharing_call {
+    struct fair_waiter waiter;
+    struct grpc_call *call;
+    uint64_t refuse_ms; /* when the call is refused; 0: a stream waits */
+    bool is_range, is_open;
+};
+
+static uint64_t sharing_now_ms(const struct sharing *s)
+{
+    return loop_now_ms(node_loop(s->node));
+}
+
+/* ---- clients ---- */
+
+static struct sharing_client *sharing_find(const struct sharing *s,
+                                           struct api_tenant_name tenant)
+{
+    for (struct table_link *l =
+             table_find(&s->by_name, table_hash(tenant.name));
+         l; l = table_next(l)) {
+        struct sharing_client *c = container_of(l, struct sharing_client, link);
+        if (c->tenant.is_user == tenant.is_user &&
+            slice_eq(c->tenant.name, tenant.name)) {
+            return c;
+        }
+    }
+    return NULL;
+}
+
+static void sharing_set_share(const struct sharing *s, struct sharing_client *c)
+{
+    const struct auth_caller who = {.user = c->tenant.name};
+    struct limit_numbers n =
+        api_tenant_limits(node_api(s->node), c->tenant.name, c->tenant.is_user);
+    c->fair.weight = n.share_weight ? (uint32_t)n.share_weight : 1;
+    c->fair.percent_max = (uint32_t)n.share_percent;
+    c->fair.is_exempt =
+        c->tenant.is_user && auth_check_admin(node_auth(s->node), &who) == 0;
+}
+
+static struct fair_client *sharing_client_of(struct sharing *s,
+                                             const struct grpc_call *call)
+{
+    struct api_tenant_name tenant = api_tenant_name_of(call);
+    struct sharing_client *c = sharing_find(s, tenant);
+    if (c == NULL) {
+        c = mem_zalloc(sizeof *c + tenant.name.size);
+        proto_copy((uint8_t *)(c + 1), tenant.name);
+        c->tenant = tenant;
+        c->tenant.name.data = (uint8_t *)(c + 1);
+        fair_client_init(&c->fair);
+        sharing_set_share(s, c);
+        table_add(&s->by_name, &c->link, table_hash(tenant.name));
+        list_append(&s->clients, &c->in_all);
+    }
+    return &c->fair;
+}
+
+static bool sharing_is_delayed(const struct sharing *s,
+                               const struct fair_client *c)
+{
+    return c->delayed_ms && sharing_now_ms(s) < c->delayed_ms + DELAYED_MS;
+}
+
+/* Frees idle clients, and updates the shares of the others. */
+static void sharing_sweep(struct sharing *s)
+{
+    list_each(it, next, &s->clients)
+    {
+        struct sharing_client *c =
+            container_of(it, struct sharing_client, in_all);
+        if (fair_client_is_idle(&c->fair) && !sharing_is_delayed(s, &c->fair)) {
+            table_remove(&s->by_name, &c->link);
+            list_remove(it);
+            free(c);
+        } else {
+            sharing_set_share(s, c);
+        }
+    }
+}
+
+/* ---- calls that wait ---- */
+
+static bool sharing_is_wanted(void *ctx, struct fair_waiter *w)
+{
+    struct sharing *s = ctx;
+    struct sharing_call *d = container_of(w, struct sharing_call, waiter);
+    if (d->refuse_ms == 0 ||
+        (grpc_call_alive(d->call) && sharing_now_ms(s) < d->refuse_ms)) {
+        return true;
+    }
+    fair_cancel(&s->fair, w);
+    if (grpc_call_alive(d->call)) {
+        api_fail(d->call, API_TOO_MANY_REQUESTS);
+    }
+    grpc_call_unref(d->call);
+    return false;
+}
+
+static void sharing_open(struct sharing_call *d)
+{
+    d->is_open = d->is_range;
+    if (d->is_open) {
+        fair_open_range(d->waiter.client);
+    }
+}
+
+static void sharing_run(void *ctx, struct fair_waiter *w)
+{
+    struct sharing_call *d = container_of(w, struct sharing_call, waiter);
+    struct grpc_call *call = d->refuse_ms ? d->call : grpc_call_ref(d->call);
+    sharing_open(d);
+    grpc_call_resume(call);
+    grpc_call_unref(call);
+}
+
+static void sharing_dispatch(void *ctx)
+{
+    struct sharing *s = ctx;
+    fair_dispatch(&s->fair, sharing_now_ms(s), sharing_is_wanted, sharing_run,
+                  s);
+    if (s->fair.waiting_count) {
+        timer_start(s->dispatch, DISPATCH_MS, 0);
+    }
+}
+
+static struct sharing_call *sharing_attach(struct sharing *s,
+                                           struct grpc_call *call)
+{
+    struct sharing_call *d = api_attach(call, s, sizeof *d);
+    d->call = call;
+    list_init(&d->waiter.link);
+    return d;
+}
+
+/* False: too many of the tenant's requests wait, and the call is ended. */
+static bool sharing_hold(struct sharing *s, struct sharing_call *d)
+{
+    if (!fair_wait(&s->fair, &d->waiter, sharing_now_ms(s))) {
+        api_fail(d->call, API_TOO_MANY_REQUESTS);
+        return false;
+    }
+    if (s->fair.waiting_count == 1) {
+        timer_start(s->dispatch, DISPATCH_MS, 0);
+    }
+    grpc_call_hold(d->call);
+    return true;
+}
+
+/* The call is refused early enough for its client to get the reason. */
+static uint64_t sharing_refuse_ms(const struct sharing *s,
+                                  const struct grpc_call *call)
+{
+    uint64_t now_ms = sharing_now_ms(s);
+    uint64_t wait_ms = config_request_timeout_ms(node_config(s->node));
+    uint64_t deadline_ms = grpc_call_deadline_ns(call) / 1000000;
+    if (deadline_ms) {
+        uint64_t left_ms = deadline_ms > now_ms ? deadline_ms - now_ms : 0;
+        wait_ms = left_ms * 3 / 4 < wait_ms ? left_ms * 3 / 4 : wait_ms;
+    }
+    return now_ms + wait_ms + 1;
+}
+
+/* ---- the hooks ---- */
+
+static bool sharing_admit(void *state, struct grpc_call *call)
+{
+    struct sharing *s = state;
+    if (!limits_exist(s->limits)) {
+        return true;
+    }
+    uint8_t lane = s->lanes[api_rpc_index(call)];
+    if (lane == LANE_NONE || lane == FAIR_WATCH) {
+        return true;
+    }
+    struct slice message = grpc_call_message(call);
+    bool is_range = lane == LANE_BY_RANGE_END &&
+                    api_request_keys(call, message).end.size > 0;
+    if (lane == LANE_BY_RANGE_END) {
+        lane = is_range ? FAIR_RANGE : FAIR_READ;
+    }
+    struct fair_client *client = sharing_client_of(s, call);
+    bool may_run =
+        fair_admit(&s->fair, client, lane, message.size,
+                   s->fair.is_sharing ? sharing_now_ms(s) : s->tick_ms);
+    if (may_run && !is_range) {
+        return true;
+    }
+    struct sharing_call *d = sharing_attach(s, call);
+    d->waiter.client = client;
+    d->waiter.lane = lane;
+    d->waiter.bytes = (uint32_t)message.size;
+    d->is_range = is_range;
+    if (may_run) {
+        sharing_open(d);
+        return true;
+    }
+    d->refuse_ms = sharing_refuse_ms(s, call);
+    bool is_held = sharing_hold(s, d);
+    if (is_held) {
+        grpc_call_ref(call);
+    }
+    return is_held;
+}
+
+/* The request has been served, and is charged when the stream continues. */
+static void sharing_on_watch_request(void *state, struct grpc_call *call,
+                                     struct slice message, int err)
+{
+    struct sharing *s = state;
+    if (err || !grpc_call_alive(call) || !limits_exist(s->limits)) {
+        return;
+    }
+    struct sharing_call *d = api_attached(call, s);
+    if (d && !list_empty(&d->waiter.link)) {
+        grpc_call_hold(call); /* the API has resumed it after a drain */
+        return;
+    }
+    struct fair_client *client = sharing_client_of(s, call);
+    if (!fair_admit(&s->fair, client, FAIR_WATCH, 0, sharing_now_ms(s))) {
+        d = d ? d : sharing_attach(s, call);
+        d->waiter.client = client;
+        d->waiter.lane = FAIR_WATCH;
+        sharing_hold(s, d);
+    }
+}
+
+static void sharing_on_ended(void *state, struct grpc_call *call,
+                             enum grpc_code code, int err)
+{
+    struct sharing *s = state;
+    struct sharing_call *d = api_attached(call, s);
+    if (d && d->is_open) {
+        const struct api_meter *m = grpc_call_meter(call);
+        fair_close_range(d->waiter.client, m ? api_meter_ns(m) : 0,
+                         grpc_call_sent(call));
+    } else if (d && d->waiter.lane == FAIR_WATCH) {
+        fair_cancel(&s->fair, &d->waiter);
+    }
+}
+
+static void sharing_on_cost(void *state, const struct grpc_call *call,
+                            const struct api_cost *cost)
+{
+    struct sharing *s = state;
+    uint8_t lane = s->lanes[api_rpc_index(call)];
+    if (lane == LANE_BY_RANGE_END) {
+        lane = cost->is_range ? FAIR_RANGE : FAIR_READ;
+    }
+    if (lane != LANE_NONE && limits_exist(s->limits)) {
+        fair_measure(&s->fair, sharing_client_of(s, call), lane, cost->requests,
+                     cost->busy_ns, cost->bytes_out);
+    }
+}
+
+static void sharing_get_delays(void *state, struct api_tenant_name tenant,
+                               struct api_delays *ret)
+{
+    const struct sharing_client *c = sharing_find(state, tenant);
+    if (c) {
+        *ret = (struct api_delays){c->fair.waiting_count, c->fair.delayed_count,
+                                   sharing_is_delayed(state, &c->fair)};
+    }
+}
+
+/* ---- the life cycle ---- */
+
+static int sharing_start(void *state)
+{
+    static const struct api_hooks hooks = {
+        .admit = sharing_admit,
+        .ended = sharing_on_ended,
+        .watch_request = sharing_on_watch_request,
+        .cost = sharing_on_cost,
+        .get_delays = sharing_get_delays,
+    };
+    struct sharing *s = state;
+    struct api *a = node_api(s->node);
+    for (uint32_t i = 0; api_rpc_at(a, i); i++) {
+        size_t k = 0;
+        while (!slice_starts(slice_str(api_rpc_at(a, i)->name),
+                             slice_str(lanes[k].start))) {
+            k++;
+        }
+        s->lanes[i] = lanes[k].lane;
+    }
+    s->limits = node_limits(s->node);
+    s->tick_ms = sharing_now_ms(s);
+    list_init(&s->clients);
+    fair_init(&s->fair, s->tick_ms);
+    s->dispatch = timer_new(node_loop(s->node), sharing_dispatch, s);
+    api_add_hooks(a, &hooks, s);
+    return 0;
+}
+
+static void sharing_tick(void *state)
+{
+    struct sharing *s = state;
+    struct api *a = node_api(s->node);
+    s->tick_ms = sharing_now_ms(s);
+    if (s->tick_ms >= s->sweep_ms ||
+        s->limits_revision != limits_revision(s->limits) ||
+        s->auth_revision != auth_revision(node_auth(s->node))) {
+        s->sweep_ms = s->tick_ms + SWEEP_MS;
+        s->limits_revision = limits_revision(s->limits);
+        s->auth_revision = auth_revision(node_auth(s->node));
+        sharing_sweep(s);
+    }
+    fair_tick(&s->fair, s->tick_ms,
+              s->fair.active_count > 1 ? api_busy_part(a) : 0);
+    api_set_pressure(a, s->fair.is_reserving ? API_CROWDED
+                        : s->fair.is_sharing ? API_SATURATED
+                                             : API_RELAXED);
+    sharing_dispatch(s);
+}
+
+static bool sharing_drop(void *ctx, struct fair_waiter *w)
+{
+    struct sharing_call *d = container_of(w, struct sharing_call, waiter);
+    fair_cancel(ctx, w);
+    if (d->refuse_ms) {
+        grpc_call_unref(d->call);
+    }
+    return false;
+}
+
+static void sharing_close(void *state)
+{
+    struct sharing *s = state;
+    if (s->limits == NULL) {
+        return;
+    }
+    fair_dispatch(&s->fair, 0, sharing_drop, NULL, &s->fair);
+    timer_free(s->dispatch);
+    list_each(it, next, &s->clients)
+    {
+        free(container_of(it, struct sharing_client, in_all));
+    }
+    table_release(&s->by_name);
+}
+
+static void sharing_metrics(void *state, struct buf *out)
+{
+    const struct sharing *s = state;
+    metric_gauge(out, "cofre_share_waiting_requests",
+                 "Requests that wait because their client exceeds its share.",
+                 (double)s->fair.waiting_count);
+    metric_counter(out, "cofre_share_delayed_requests_total",
+                   "Requests that have waited for the share of their client.",
+                   (double)s->fair.delayed_count);
+}
+
+static void sharing_report(void *state, Pbf__Report *r, struct arena *arena)
+{
+    struct sharing *s = state;
+    list_each(it, next, &s->clients)
+    {
+        r->delayed_clients += sharing_is_delayed(
+            s, &container_of(it, struct sharing_client, in_all)->fair);
+    }
+}
+
+const struct feature sharing_feature = {
+    .state_bytes = sizeof(struct sharing),
+    .start = sharing_start,
+    .tick = sharing_tick,
+    .close = sharing_close,
+    .metrics = sharing_metrics,
+    .report = sharing_report,
+};

@@ -1,0 +1,73 @@
+/* Converts the data directory of an etcd before the member reads it. */
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "features/feature.h"
+#include "takeover.h"
+
+static int takeover_convert(struct node *n, const struct restore_etcd *etcd)
+{
+    struct restore_taken taken;
+    log_info("this data directory belongs to an etcd; taking it over",
+             LOG_STR("path", node_directory(n)));
+    int err = restore_take_over(etcd, &taken);
+    if (err) {
+        return boot_refuse("cannot take over the data directory of an etcd",
+                           node_directory(n), restore_error_text());
+    }
+    boot_note_conversion(n);
+    log_info("took over the data directory of an etcd",
+             LOG_ID("local-member-id", taken.member_id),
+             LOG_STR("cluster-version", taken.version),
+             LOG_UINT("applied-index", taken.index),
+             LOG_UINT("entries-behind", taken.entry_count),
+             LOG_STR("its-files-are-in", taken.aside));
+    if (taken.has_v2_keys) {
+        log_warn("etcd's data directory has keys of the v2 API, which is not "
+                 "supported; they remain in etcd's files",
+                 LOG_STR("its-files-are-in", taken.aside));
+    }
+    return 0;
+}
+
+static int takeover_open(void *state)
+{
+    struct node *n = *(struct node **)state;
+    const struct config *c = node_config(n);
+    const struct restore_etcd etcd = {
+        .data_dir = c->data_dir,
+        .wal_dir = c->wal_dir,
+        .learners_max = c->max_learners,
+    };
+    struct restore_taken taken;
+    char *db = mem_printf("%s/snap/db", node_directory(n));
+    bool is_etcd = access(db, F_OK) == 0;
+    free(db);
+    if (!is_etcd) { /* a crash may have interrupted the last steps of a
+                       conversion */
+        return restore_take_over(&etcd, &taken) == 0
+                   ? 0
+                   : boot_refuse("cannot finish taking over an etcd's data",
+                                 node_directory(n), restore_error_text());
+    }
+    if (strcmp(config_text(c, "take-over"), "refuse") == 0) {
+        return boot_refuse("this data directory belongs to an etcd",
+                           node_directory(n),
+                           "start without --take-over=refuse, or with an empty "
+                           "data directory");
+    }
+    return takeover_convert(n, &etcd);
+}
+
+static int takeover_configure(struct config *c, struct buf *why)
+{
+    return config_check_word(c, "take-over", "allow, refuse", why);
+}
+
+const struct feature takeover_feature = {
+    .state_bytes = sizeof(struct node *),
+    .configure = takeover_configure,
+    .open = takeover_open,
+};

@@ -1,0 +1,1 @@
+FORMER_NAMES_timeline := callers

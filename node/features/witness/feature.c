@@ -1,0 +1,469 @@
+/* The witness of --witness: passes Raft's requests to its storage, checks the
+ * storage, and reports its trouble. upkeep.c has the leader's part. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "base/metric.h"
+#include "base/text.h"
+#include "member.h"
+
+enum {
+    /* Election timeouts between two checks of the storage: a minute. After a
+     * failure the pause begins at one, and doubles up to this number. */
+    WITNESS_CHECK_INTERVAL = 60,
+    /* Long enough for a check of another cluster, and one of this member. */
+    WITNESS_TAKEN_TIMEOUTS = 5 * WITNESS_CHECK_INTERVAL / 2,
+};
+
+bool witness_schedule_take(struct witness_schedule *s, const struct node *n,
+                           uint64_t now_ms)
+{
+    if (now_ms < s->last_ms + s->pause * node_config(n)->election_timeout_ms) {
+        return false;
+    }
+    s->last_ms = now_ms;
+    s->pause = WITNESS_CHECK_INTERVAL;
+    return true;
+}
+
+void witness_schedule_retry(struct witness_schedule *s)
+{
+    s->pause = 1U << s->failures_in_row;
+    if (s->pause < WITNESS_CHECK_INTERVAL) {
+        s->failures_in_row++;
+    } else {
+        s->pause = WITNESS_CHECK_INTERVAL;
+    }
+}
+
+bool witness_is_needed(const struct witness_member *w)
+{
+    const struct node *n = w->node;
+    uint32_t voters = raft_conf(replica_raft(node_replica(n)))->voter_count;
+    return w->storage && voters > 0 && voters % 2 == 0;
+}
+
+/* ---- Raft's requests ---- */
+
+static void witness_feature_ask(void *state,
+                                const struct raft_witness_request *rq)
+{
+    const struct witness_member *w = state;
+    if (w->storage) {
+        witness_ask(w->storage, rq);
+    } else {
+        replica_witness_answered(node_replica(w->node), rq, RAFT_WITNESS_FAILED,
+                                 0);
+    }
+}
+
+/* The store is searched because cluster IDs are not unique: all clusters that
+ * began with the default URLs have the same ID. */
+static bool witness_is_in_own_store(const struct witness_member *w)
+{
+    const struct node *n = w->node;
+    const char *key = witness_key_name(w->storage);
+    struct mvcc_kv kv;
+    return key && node_members(n)->witness && node_mvcc(n) &&
+           mvcc_get(node_mvcc(n), slice_str(key), &kv) == 0 &&
+           witness_id_in(kv.value) == node_members(n)->witness;
+}
+
+bool witness_is_taken(const struct witness_member *w)
+{
+    const struct node *n = w->node;
+    return w->is_missing && loop_now_ms(node_loop(n)) < w->taken_until_ms;
+}
+
+/* Why the witness could not complete a majority; NULL: no cause is known. */
+static const char *witness_trouble(const struct witness_member *w)
+{
+    const struct node *n = w->node;
+    if (w->storage == NULL) {
+        return node_members(n)->witness ? "--witness is not set here" : NULL;
+    }
+    if (node_members(n)->witness == 0 && !witness_is_needed(w)) {
+        return NULL;
+    }
+    if (witness_is_in_own_store(w)) {
+        return "it is a key of this cluster itself, and fails with it; set "
+               "--witness to another cluster";
+    }
+    if (!w->is_reachable) {
+        const char *error = witness_error(w->storage);
+        return error ? error : "no response";
+    }
+    if (node_members(n)->witness == 0 || !w->is_missing) {
+        return witness_is_obsolete(w)
+                   ? "its state is ahead of the members; it is being replaced"
+                   : w->creation_error;
+    }
+    if (w->is_recovered) {
+        return "another member has continued alone by a forced recovery; this "
+               "member joins it when they are connected";
+    }
+    if (w->is_elsewhere) {
+        return "its state is missing here, but another member has it; is the "
+               "share mounted on this host?";
+    }
+    if (witness_is_taken(w)) {
+        return "another cluster, or this one before a recovery, has stored its "
+               "witness there; give each cluster its own --witness";
+    }
+    return witness_is_revoked(w->storage)
+               ? "its storage was restored from an older copy; it is replaced "
+                 "when all members run"
+               : "its state is missing; do all members, and no other cluster, "
+                 "use the same storage?";
+}
+
+void witness_log(struct witness_member *w)
+{
+    const char *trouble = witness_trouble(w);
+    if (trouble && (w->reported == NULL || strcmp(trouble, w->reported) != 0)) {
+        log_warn("the witness is not available: if a member fails now, the "
+                 "cluster accepts no writes",
+                 LOG_STR("witness", w->place), LOG_STR("error", trouble));
+    } else if (trouble == NULL && w->reported) {
+        log_info("the witness is available again",
+                 LOG_STR("witness", w->place));
+    }
+    free(w->reported);
+    w->reported = trouble ? mem_strdup(trouble) : NULL;
+}
+
+static Pbf__NewerData *witness_newer_data(const struct witness_member *w,
+                                          struct arena *arena)
+{
+    const struct raft_witness_state *s = &w->newer;
+    uint64_t own = replica_status(node_replica(w->node))->last_index;
+    uint64_t index =
+        s->set_index > s->commit_index ? s->set_index : s->commit_index;
+    const char *names = "";
+    for (uint32_t i = 0; i < s->set_count; i++) {
+        const struct member *m = members_find(node_members(w->node), s->set[i]);
+        names = arena_printf(arena, "%s%s%s", names, i ? ", " : "",
+                             m && m->name[0] ? m->name : "a removed member");
+    }
+    Pbf__NewerData *newer = arena_alloc(arena, sizeof *newer);
+    pbf__newer_data__init(newer);
+    newer->members = arena_strdup(arena, *names ? names : "another member");
+    newer->since_s = s->set_time_s > 0 ? (int64_t)s->set_time_s : 0;
+    newer->entries = index > own ? index - own : 1;
+    return newer;
+}
+
+static char *witness_describe_newer(const Pbf__NewerData *newer,
+                                    struct arena *arena)
+{
+    char since[32] = "an unknown time";
+    time_t at = (time_t)newer->since_s;
+    struct tm utc;
+    if (at) {
+        strftime(since, sizeof since, "%Y-%m-%dT%H:%M:%SZ",
+                 gmtime_r(&at, &utc));
+    }
+    return arena_printf(
+        arena,
+        "%s, which has newer data since %s or earlier, at least %" PRIu64
+        " entries",
+        newer->members, since, newer->entries);
+}
+
+/* A cluster that runs changes its nonce at each check. A state of another
+ * history that does not change is left over, or an old copy of this one's. */
+static void witness_note_owner(struct witness_member *w,
+                               const struct raft_witness_state *state)
+{
+    const struct node *n = w->node;
+    uint64_t own = node_history_id(n), theirs = state ? state->history_id : 0;
+    if (own == 0 || theirs == 0 || theirs == own) {
+        w->taken_until_ms = 0;
+    } else if (state->nonce != w->stored.nonce) {
+        w->taken_until_ms =
+            loop_now_ms(node_loop(n)) +
+            WITNESS_TAKEN_TIMEOUTS * node_config(n)->election_timeout_ms;
+    }
+}
+
+void witness_note_storage(struct witness_member *w, bool is_reachable,
+                          uint64_t id, const struct raft_witness_state *state)
+{
+    if (is_reachable) {
+        witness_note_owner(w, state);
+    }
+    w->stored = state ? *state : w->stored;
+    is_reachable &= witness_error(w->storage) == NULL;
+    bool is_missing = is_reachable && id != 0 &&
+                      id == node_members(w->node)->witness &&
+                      (state == NULL || state->id != id);
+    w->is_recovered = is_missing && state && state->revoked == id;
+    w->is_reachable = is_reachable;
+    w->is_missing = is_missing;
+    w->is_elsewhere &= is_missing;
+    w->lost_id = is_missing ? w->lost_id : 0;
+    if (!is_reachable || is_missing) {
+        witness_schedule_retry(&w->check);
+    } else {
+        w->check.failures_in_row = 0;
+    }
+    witness_log(w);
+}
+
+static void witness_on_answered(void *ctx,
+                                const struct raft_witness_request *rq,
+                                enum raft_witness_answer answer,
+                                const struct raft_witness_state *state)
+{
+    struct witness_member *w = ctx;
+    bool is_record = rq->kind == RAFT_WITNESS_RECORD;
+    log_debug("a request to the witness has ended",
+              LOG_STR("request", is_record ? "record" : "vote"),
+              LOG_BOOL("granted", answer == RAFT_WITNESS_GRANTED),
+              LOG_UINT("request-term", rq->term),
+              LOG_UINT("current-term", replica_term(node_replica(w->node))),
+              LOG_ID("witness-id", rq->witness),
+              LOG_ID("stored-id", state ? state->id : 0));
+    if (answer == RAFT_WITNESS_OLD_LOG && !is_record) {
+        w->newer = *state;
+        struct arena arena;
+        arena_init(&arena);
+        const char *newer =
+            witness_describe_newer(witness_newer_data(w, &arena), &arena);
+        log_warn("this member cannot lead", LOG_STR("waits-for", newer),
+                 LOG_STR("what-to-do",
+                         "start that member; if it is lost for good, "
+                         "cofre-recover continues here, and these writes are "
+                         "lost"));
+        arena_release(&arena);
+    } else if (answer == RAFT_WITNESS_GRANTED && is_record) {
+        w->record = *rq;
+    }
+    witness_note_storage(w, answer != RAFT_WITNESS_FAILED, rq->witness, state);
+    replica_witness_answered(node_replica(w->node), rq, answer,
+                             state ? state->term : 0);
+}
+
+/* Whether the state that was read last would give this member its vote. */
+static bool witness_would_vote(const struct witness_member *w)
+{
+    const struct raft_status *now = replica_status(node_replica(w->node));
+    struct raft_witness_state state = w->stored;
+    const struct raft_witness_request rq = {
+        .kind = RAFT_WITNESS_PRE_VOTE,
+        .witness = node_members(w->node)->witness,
+        .from = now->id,
+        .term = state.term + 1,
+        .log_term = now->last_term,
+        .index = now->last_index,
+        .member_count = 1,
+        .members = {now->id},
+    };
+    return raft_witness_decide(&state, &rq) == RAFT_WITNESS_GRANTED;
+}
+
+static void witness_report(void *state, Pbf__Report *r, struct arena *arena)
+{
+    const struct witness_member *w = state;
+    const struct node *n = w->node;
+    const struct raft_status *now = replica_status(node_replica(n));
+    const char *trouble = witness_trouble(w);
+    r->has_witness_flag = w->storage != NULL;
+    r->witness_error = arena_strdup(arena, trouble ? trouble : "");
+    r->lacks_witness_vote = r->witness_id && !witness_would_vote(w);
+    if (now->waits_for_newer) {
+        r->newer = witness_newer_data(w, arena);
+        r->newer_members = witness_describe_newer(r->newer, arena);
+    }
+}
+
+static void witness_metrics(void *state, struct buf *out)
+{
+    const struct witness_member *w = state;
+    const struct node *n = w->node;
+    if (witness_is_needed(w) || node_members(n)->witness) {
+        metric_gauge(out, "cofre_witness_available",
+                     "Whether the witness could replace a member that fails.",
+                     node_members(n)->witness && witness_trouble(w) == NULL &&
+                         witness_would_vote(w));
+        metric_gauge(out, "cofre_witness_in_use",
+                     "Whether this leader commits with the witness, because a "
+                     "member does not respond.",
+                     replica_status(node_replica(n))->uses_witness);
+    }
+}
+
+/* ---- revocation by a forced recovery ---- */
+
+static void witness_on_revoked(void *ctx, int err, bool was_missing)
+{
+    struct witness_member *w = ctx;
+    struct node *n = w->node;
+    w->is_revoking = false;
+    if (err) {
+        const char *error = witness_error(w->storage);
+        witness_schedule_retry(&w->revocation);
+        log_warn("cannot revoke the witness yet; do not start the removed "
+                 "members, which could lead with it",
+                 LOG_STR("witness", w->place),
+                 LOG_STR("error", error ? error : "no response"));
+        return;
+    }
+    if (was_missing) {
+        log_warn("the storage had no state of the witness to revoke; do not "
+                 "start the removed members unless they use the same storage",
+                 LOG_STR("witness", w->place));
+    } else {
+        log_info("revoked the witness of the cluster before the recovery",
+                 LOG_ID("witness-id", node_former_witness(n)));
+    }
+    node_forget_former_witness(n);
+}
+
+/* ---- checks ---- */
+
+static void witness_on_checked(void *ctx, int err,
+                               const struct raft_witness_state *state)
+{
+    struct witness_member *w = ctx;
+    witness_note_storage(w, err == 0, w->checked_id, state);
+    witness_verify_checked(w, state);
+}
+
+static void witness_check_storage(struct witness_member *w, uint64_t now_ms)
+{
+    struct node *n = w->node;
+    /* A new witness is checked at once, which shows a member whose storage is
+     * not that of the leader. */
+    if (w->checked_id != node_members(n)->witness) {
+        w->checked_id = node_members(n)->witness;
+        w->check = (struct witness_schedule){0};
+        w->is_missing = false;
+    }
+    const struct raft_status *now = replica_status(node_replica(n));
+    bool stamps = now->role == RAFT_LEADER && node_members(n)->witness != 0 &&
+                  node_voters_respond(n) && !now->uses_witness;
+    if (stamps && w->activity != WITNESS_IDLE) {
+        return;
+    }
+    if (stamps && witness_is_unverified(w)) {
+        w->check.pause = 0;
+    }
+    if (!witness_schedule_take(&w->check, n, now_ms)) {
+        return;
+    }
+    now = replica_status(node_replica(n));
+    if (stamps) {
+        witness_stamp(w->storage,
+                      witness_new_stamp(w, node_members(n)->witness));
+    } else if (now->uses_witness && w->is_reachable) {
+        /* The other member reports by this index how much it lacks, should it
+         * return alone. */
+        w->record.index = now->last_index;
+        witness_ask(w->storage, &w->record);
+    } else {
+        witness_check(w->storage, w->checked_id);
+    }
+}
+
+static void witness_feature_tick(void *state)
+{
+    struct witness_member *w = state;
+    struct node *n = w->node;
+    uint64_t now_ms = loop_now_ms(node_loop(n));
+    if (w->storage) {
+        witness_tick(w->storage, now_ms);
+        if (node_former_witness(n) && !w->is_revoking &&
+            witness_schedule_take(&w->revocation, n, now_ms)) {
+            w->is_revoking = true;
+            witness_revoke(w->storage, node_former_witness(n));
+        }
+        witness_check_storage(w, now_ms);
+        if (w->activity == WITNESS_VERIFYING) {
+            witness_continue_verifying(w);
+        }
+        witness_save_seen(w);
+    }
+    if (now_ms < w->next_ms) {
+        return;
+    }
+    w->next_ms = now_ms + node_config(n)->election_timeout_ms;
+    bool leads = replica_status(node_replica(n))->role == RAFT_LEADER;
+    if (leads) {
+        witness_upkeep(w, now_ms);
+    }
+    if (w->creation_error &&
+        !(leads && witness_is_needed(w) && node_voters_respond(n))) {
+        witness_note_creation(w, NULL);
+    }
+}
+
+static int witness_feature_start(void *state)
+{
+    struct witness_member *w = state;
+    struct node *n = w->node;
+    const char *place = config_text(node_config(n), "witness");
+    const struct witness_callbacks callbacks = {
+        .answered = witness_on_answered,
+        .created = witness_on_created,
+        .checked = witness_on_checked,
+        .stamped = witness_on_stamped,
+        .revoked = witness_on_revoked,
+        .ctx = w,
+    };
+    char *why = NULL;
+    w->is_reachable = true;
+    if (place[0] == '\0') {
+        if (node_former_witness(n)) {
+            log_warn("cannot revoke the witness without --witness; do not "
+                     "start the removed members, which could lead with it");
+        }
+        return 0;
+    }
+    w->place = text_url_without_user(place);
+    int err = witness_open(node_loop(n), place, &callbacks, &w->storage, &why);
+    if (err) {
+        log_error("the witness cannot be used", LOG_STR("witness", w->place),
+                  LOG_STR("error", why));
+        free(why);
+        return err;
+    }
+    witness_open_seen(w);
+    return 0;
+}
+
+static void witness_feature_close(void *state)
+{
+    struct witness_member *w = state;
+    witness_close_seen(w);
+    witness_close(w->storage);
+    free(w->creation_error);
+    free(w->reported);
+    free(w->place);
+}
+
+static int witness_configure(struct config *c, struct buf *why)
+{
+    c->feature_needs_root |= config_text(c, "witness")[0] != '\0';
+    return 0;
+}
+
+static const struct feature_peer_route peer_routes[] = {
+    {WITNESS_VERIFY_PATH, false, witness_verify_answer},
+    {0},
+};
+
+const struct feature witness_feature = {
+    .state_bytes = sizeof(struct witness_member),
+    .peer_routes = peer_routes,
+    .configure = witness_configure,
+    .start = witness_feature_start,
+    .tick = witness_feature_tick,
+    .close = witness_feature_close,
+    .metrics = witness_metrics,
+    .report = witness_report,
+    .ask_witness = witness_feature_ask,
+};

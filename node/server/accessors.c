@@ -1,0 +1,90 @@
+/* The modules of a member, for features, to which struct node is opaque. */
+#include "internal.h"
+
+const struct config *node_config(const struct node *n)
+{
+    return n->config;
+}
+
+struct loop *node_loop(const struct node *n)
+{
+    return n->loop;
+}
+
+uint64_t node_id(const struct node *n)
+{
+    return n->id;
+}
+
+const char *node_directory(const struct node *n)
+{
+    return n->paths.member;
+}
+
+bool node_is_stopping(const struct node *n)
+{
+    return n->stopping;
+}
+
+bool node_has_store(const struct node *n)
+{
+    return !n->repair.lacks_store;
+}
+
+struct replica *node_replica(const struct node *n)
+{
+    return n->replica;
+}
+
+const struct members *node_members(const struct node *n)
+{
+    return &n->members;
+}
+
+struct mvcc *node_mvcc(const struct node *n)
+{
+    return n->store.mvcc;
+}
+
+struct watch_hub *node_watch(const struct node *n)
+{
+    return n->store.watch;
+}
+
+struct lessor *node_lessor(const struct node *n)
+{
+    return n->store.lessor;
+}
+
+struct auth *node_auth(const struct node *n)
+{
+    return apply_auth(n->store.apply);
+}
+
+const struct limits *node_limits(const struct node *n)
+{
+    return apply_limits(n->store.apply);
+}
+
+struct api *node_api(const struct node *n)
+{
+    return n->api;
+}
+
+struct grpc_server *node_grpc(const struct node *n)
+{
+    return n->grpc;
+}
+
+struct unread *node_unread(struct node *n)
+{
+    return &n->unread;
+}
+
+const struct times *node_times(struct node *n)
+{
+    NODE_EACH_FEATURE(f, n, times) {
+        return f->is->times(f->state);
+    }
+    return NULL;
+}

@@ -1,0 +1,107 @@
+/* Which calls wait for the share of their tenant. */
+#include "../test.h"
+#define TESTED_FEATURE sharing_feature
+#include "../api/fake_node.h"
+
+static uint8_t zeros[1500];
+
+uint64_t __wrap_loop_now_ms(const struct loop *l);
+uint64_t __wrap_loop_now_ms(const struct loop *l)
+{
+    return fake.now_ms;
+}
+
+static void pass(uint64_t ms)
+{
+    tick(ms);
+    sharing_feature.tick(node.state);
+}
+
+static void set_quota(const char *prefix, int64_t bytes)
+{
+    struct grpc_call c;
+    Pblim__SetRequest r = PBLIM__SET_REQUEST__INIT;
+    r.prefix = data_of(prefix);
+    r.max_bytes = bytes;
+    call_init(&c, "/cofre.Limits/Set");
+    call_pb(&c, &r);
+    commit_all();
+    expect(&c, GRPC_OK, "");
+    call_end(&c);
+}
+
+static double always_busy(void *ctx)
+{
+    return 1;
+}
+
+/* Returns whether the call is held. */
+static bool intercept(struct grpc_call *c, const char *path,
+                      const char *address)
+{
+    call_init(c, path);
+    c->address = address;
+    c->message = slice_of(zeros, sizeof zeros);
+    assert_true(api_intercept(fake.api, c));
+    return c->is_held;
+}
+
+static bool is_held(const char *path, const char *address)
+{
+    struct grpc_call c;
+    bool result = intercept(&c, path, address);
+    assert_int_equal(c.refs, result);
+    if (result) {
+        c.over = true;
+        pass(0);
+    }
+    buf_release(&c.sent);
+    arena_release(&c.arena);
+    return result;
+}
+
+static void only_the_work_of_the_greedy_client_waits(void **state)
+{
+    static const char put_path[] = "/etcdserverpb.KV/Put";
+    struct grpc_call waits, expires;
+    fake.api->config.callbacks.busy_part = always_busy;
+    /* Without any limit nothing waits. */
+    for (int i = 0; i < 100000; i++) {
+        assert_false(is_held(put_path, i < 10 ? "10.0.0.2" : "10.0.0.1"));
+        if (i < 20) {
+            pass(100);
+        }
+    }
+    set_quota("z", 1);
+    for (int i = 0; i < 10; i++) {
+        assert_false(is_held(put_path, "10.0.0.1"));
+        assert_false(is_held(put_path, "10.0.0.2"));
+        pass(100);
+    }
+    for (int i = 0; !is_held(put_path, "10.0.0.1"); i++) {
+        assert_true(i < 100000);
+    }
+    assert_false(is_held(put_path, "10.0.0.2"));
+    assert_false(is_held("/etcdserverpb.KV/Range", "10.0.0.1"));
+    assert_false(is_held("/etcdserverpb.Maintenance/Status", "10.0.0.1"));
+    assert_false(is_held("/grpc.health.v1.Health/Check", "10.0.0.1"));
+    assert_true(intercept(&waits, put_path, "10.0.0.1"));
+    pass(10);
+    assert_false(waits.is_held || waits.finished);
+    call_end(&waits);
+
+    while (!is_held(put_path, "10.0.0.1")) {
+    }
+    assert_true(intercept(&expires, put_path, "10.0.0.1"));
+    pass(fake.api->config.request_timeout_ms + 1);
+    expect(&expires, 2, "etcdserver: too many requests");
+    call_end(&expires);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        FEATURE_TEST(only_the_work_of_the_greedy_client_waits),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
