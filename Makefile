@@ -73,7 +73,7 @@ USES_httpclient := net http1
 USES_grpc := net h2
 USES_srv := net
 
-IN_storage := wal kvdb snapshot mvcc v2entry notes
+IN_storage := wal kvdb snapshot mvcc v2entry notes flush_rule
 USES_mvcc := kvdb snapshot
 USES_v2entry := proto
 USES_notes := net
@@ -101,8 +101,8 @@ IN_server := config server
 USES_config := net logfile
 LIBRARY_MODULES := $(IN_base) $(IN_wire) $(IN_storage) $(IN_consensus) $(IN_state)
 USES_server := $(LIBRARY_MODULES) $(IN_api) config
-# Subfolders of the module server that are not modules themselves.
-PARTS_server := history leadership listeners membership metrics neighbours peers process repair snapshots start store survey
+# Subfolders of the module server that are not modules themselves, bottom first. Each may use those before it.
+PARTS_server := process member history listeners peers metrics leadership membership store aside snapshots repair departure neighbours survey start
 
 # A feature reaches api and server only through features/feature.h.
 IN_features := $(ALL_FEATURES)

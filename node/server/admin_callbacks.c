@@ -6,6 +6,9 @@
 #include "base/machine.h"
 #include "internal.h"
 #include "proto/proto.h"
+#include "server/leadership/health.h"
+#include "server/listeners/certificates.h"
+#include "server/metrics/metrics.h"
 #include "server/repair/repair.h"
 
 static bool admin_callbacks_has_leader(void *ctx)
@@ -91,6 +94,7 @@ static void admin_callbacks_metrics(void *ctx, struct buf *out)
 {
     struct node *n = ctx;
     node_metrics(n, out);
+    node_metrics_health(n, out);
     node_metrics_repair(n, out);
     node_metrics_certificates(n, out);
     NODE_EACH_FEATURE(f, n, metrics) {

@@ -1,20 +1,15 @@
 /*
  * Creates the gRPC services and their server, and has the callbacks of both.
  */
-#include <time.h>
-
 #include "base/log.h"
 #include "base/machine.h"
 #include "base/mem.h"
 #include "internal.h"
 #include "server/membership/membership.h"
+#include "server/metrics/metrics.h"
 #include "server/peers/forward.h"
+#include "server/store/store.h"
 #include "server/survey/survey.h"
-
-uint64_t node_next_request_id(struct node *n)
-{
-    return n->request_prefix | (++n->request_ids & 0xffffffffffffu);
-}
 
 static uint64_t api_callbacks_next_request_id(void *ctx)
 {
@@ -45,17 +40,6 @@ static char *api_callbacks_status_error(void *ctx, struct arena *arena)
         return f->is->status_error(f->state, arena);
     }
     return NULL;
-}
-
-/* An id consists of the member id, the start's time in ms and a counter, so ids
- * are unique across restarts. */
-static void api_callbacks_seed_request_ids(struct node *n)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    uint64_t ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-    n->request_prefix = n->id << 48;
-    n->request_ids = (ms & ((UINT64_C(1) << 40) - 1)) << 8;
 }
 
 static void on_rpc_started(void *ctx, const struct grpc_method *m)
@@ -150,7 +134,7 @@ static uint64_t api_callbacks_revision_bytes_max(const struct node *n)
 
 int node_services_start(struct node *n)
 {
-    api_callbacks_seed_request_ids(n);
+    node_seed_request_ids(n);
     unread_init(&n->unread);
     struct watch_config wc = {
         .mvcc = &n->store.mvcc,

@@ -7,7 +7,7 @@
 #include "features/feature.h"
 #include "net/net.h"
 #include "server.h"
-#include "server/start/restart.h"
+#include "server/process/restart.h"
 
 int main(int argc, char **argv)
 {

@@ -1,6 +1,7 @@
 /* The callbacks of `peer`: messages, snapshots and connection events. */
 #include "base/log.h"
 #include "internal.h"
+#include "server/departure/departure.h"
 #include "server/history/history.h"
 #include "server/listeners/certificates.h"
 #include "server/membership/membership.h"

@@ -3,9 +3,11 @@
 
 #include "base/err.h"
 #include "base/text.h"
+#include "internal.h"
 #include "proto/lease.pb-c.h"
 #include "proto/proto.h"
 #include "server/membership/membership.h"
+#include "server/neighbours/neighbours.h"
 #include "server/peers/forward.h"
 #include "server/repair/corruption.h"
 #include "server/repair/repair.h"
@@ -30,12 +32,6 @@ struct promotion {
 };
 
 static const char protobuf[] = "application/protobuf";
-
-void node_members_json(void *ctx, struct buf *out)
-{
-    struct node *n = ctx;
-    members_to_json(node_known_members(n), out);
-}
 
 void node_version_json(void *ctx, struct buf *out)
 {
@@ -285,7 +281,7 @@ void node_peer_request(void *ctx, const char *method, const char *path,
         node_status_answer(n, rq);
     } else if (strcmp(path, NODE_REPORT_PATH) == 0 && !post) {
         node_report_answer(n, rq);
-    } else if (strcmp(path, NODE_HOST_PATH) == 0 && !post) {
+    } else if (strcmp(path, PEER_HOST_PATH) == 0 && !post) {
         node_host_answer(n, rq);
     } else if (strcmp(path, "/downgrade/enabled") == 0 && !post) {
         peer_answer_text(rq, 200, "false");

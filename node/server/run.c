@@ -2,19 +2,31 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "internal.h"
 #include "logfile/logfile.h"
-#include "server/history/aside.h"
+#include "server.h"
+#include "server/aside/aside.h"
+#include "server/departure/departure.h"
 #include "server/history/history.h"
+#include "server/leadership/health.h"
+#include "server/leadership/stop.h"
+#include "server/listeners/certificates.h"
+#include "server/listeners/listen.h"
+#include "server/member/resources.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
-#include "server/process/process.h"
+#include "server/metrics/metrics.h"
+#include "server/neighbours/neighbours.h"
+#include "server/process/restart.h"
 #include "server/repair/corruption.h"
 #include "server/repair/repair.h"
 #include "server/repair/replace.h"
+#include "server/snapshots/snapshots.h"
 #include "server/start/boot.h"
-#include "server/start/restart.h"
 #include "server/start/root_password.h"
+#include "server/store/look_ahead.h"
 #include "server/store/space.h"
+#include "server/store/store.h"
 #include "server/survey/survey.h"
 
 /* ---- the loop's callbacks ---- */
@@ -62,6 +74,7 @@ static void run_on_tick(void *ctx)
     admin_tick(n->admin, now_ms);
     node_stranded_tick(n);
     if (has_store) {
+        node_corruption_tick(n);
         node_root_password_tick(n);
     }
     logfile_tick();
@@ -208,7 +221,7 @@ static int run_start(struct node *n)
     node_signals_start(n);
     /* A feature may convert the data directory, so it comes first. */
     err = err ? err : node_features_open(n);
-    err = err ? err : node_boot(n);
+    err = err ? err : node_boot(n, node_replica_callbacks);
     if (err == 0 && !n->repair.lacks_store) {
         err = node_defragment_first(n);
     }

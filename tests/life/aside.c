@@ -10,7 +10,7 @@
 
 #include "base/file.h"
 #include "life.h"
-#include "server/history/aside.h"
+#include "server/aside/aside.h"
 #include "server/history/history.h"
 #include "server/start/boot.h"
 

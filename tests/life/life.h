@@ -18,7 +18,7 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "restore/restore.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 
 /* Declares the replacement of a function. tests/tests.mk passes each name to
  * the linker's --wrap, and the compiler verifies the type. */

@@ -1,6 +1,7 @@
 /* The event loop of net/net.h on the simulator's events, and the ports of
  * clients, which stay closed. */
 #include "life.h"
+#include "server/listeners/listen.h"
 #include "server/start/boot.h"
 
 enum { POOL_MS_MAX = 20 };

@@ -19,6 +19,7 @@
 
 #include "base/bug.h"
 #include "life.h"
+#include "server/server.h"
 
 enum {
     JOBS_MAX = 64,

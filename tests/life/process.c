@@ -15,9 +15,13 @@
 #include "base/log.h"
 #include "base/machine.h"
 #include "life.h"
-#include "server/process/process.h"
+#include "server/internal.h"
+#include "server/member/resources.h"
+#include "server/process/restart.h"
 #include "server/repair/repair.h"
-#include "server/start/restart.h"
+#include "server/server.h"
+#include "server/store/look_ahead.h"
+#include "server/store/store.h"
 
 enum {
     STACK_BYTES = 1 << 20,

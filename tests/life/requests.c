@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "net.h"
 #include "server/peers/fetch.h"
+#include "server/start/boot.h"
 #include "server/start/form.h"
 
 enum { CALL_TIMEOUT_MS = 10 * SECOND };

@@ -13,6 +13,7 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "server/repair/repair.h"
+#include "server/store/boot_log.h"
 #include "sim.h"
 
 enum { LOSS_PERMILLE = 200, COPY_PERMILLE = 300 };

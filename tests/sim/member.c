@@ -8,7 +8,12 @@
 
 #include "base/err.h"
 #include "kvdb/internal.h"
+#include "server/internal.h"
+#include "server/leadership/health.h"
 #include "server/membership/membership.h"
+#include "server/snapshots/snapshots.h"
+#include "server/start/boot.h"
+#include "server/store/store.h"
 #include "sim.h"
 
 extern const struct feature witness_feature;

@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "server/departure/departure.h"
 #include "server/membership/membership.h"
+#include "server/snapshots/snapshots.h"
 #include "sim.h"
 
 static void push(struct sim *s, const struct sim_mail *mail)

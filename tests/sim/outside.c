@@ -4,11 +4,17 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "server/departure/departure.h"
 #include "server/history/history.h"
+#include "server/leadership/stop.h"
+#include "server/member/state.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
+#include "server/metrics/metrics.h"
 #include "server/peers/fetch.h"
-#include "server/start/state.h"
+#include "server/snapshots/snapshots.h"
+#include "server/store/look_ahead.h"
+#include "server/store/store.h"
 #include "sim.h"
 #include "witness/member.h"
 
@@ -165,6 +171,12 @@ void peers_put(struct peers *h, uint64_t id, char *const *urls,
 {
 }
 
+uint32_t peer_get_stats(const struct peers *h, struct peer_stats *ret,
+                        uint32_t count_max)
+{
+    return 0;
+}
+
 void peers_remove(struct peers *h, uint64_t id)
 {
 }
@@ -301,12 +313,16 @@ uint32_t node_member_urls(const struct node *n, const struct member *m,
     return m->peer_url_count;
 }
 
+void node_look_ahead(struct node *n, const struct raft_ready *ready)
+{
+}
+
 void node_copies_save(struct node *n)
 {
 }
 
 /* A real node restarts its process here; the simulator lets it crash. */
-void node_repair_received(struct node *n)
+void node_restart_soon(struct node *n)
 {
     struct sim *s = sim_world();
     s->repaired++;

@@ -17,7 +17,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "formation/formation.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "server/membership/membership.h"
 #include "server/start/boot.h"
 

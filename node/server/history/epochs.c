@@ -4,7 +4,7 @@
 #include "base/rng.h"
 #include "history.h"
 #include "limit/limit.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 
 #define LINEAGE_ROW "lineage"
 

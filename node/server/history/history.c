@@ -4,10 +4,8 @@
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "server/internal.h"
-#include "server/membership/membership.h"
-#include "server/repair/corruption.h"
-#include "server/start/state.h"
+#include "server/member/node.h"
+#include "server/member/state.h"
 
 enum {
     /* A member whose data does not fit is reported for this long after its last
@@ -339,21 +337,6 @@ static void history_lead(struct node *n)
         node_propose_setting(n, MEMBER_CHANGE_HISTORY, text, &h->proposal);
 }
 
-/* Snapshots of one history and revision may still differ, and an etcd member
- * does not tell from which one it was restored. */
-static void history_compare_restored(struct node *n)
-{
-    for (uint32_t i = 0; i < n->members.count; i++) {
-        uint64_t id = n->members.list[i].id;
-        if (id != n->id && n->members.list[i].client_url_count == 0) {
-            return;
-        }
-    }
-    n->state.is_restore_compared = true;
-    node_state_save(n);
-    node_corruption_compare_once(n);
-}
-
 void node_history_tick(struct node *n)
 {
     const struct raft_status *now = replica_status(n->replica);
@@ -366,9 +349,5 @@ void node_history_tick(struct node *n)
         history_lead(n);
     } else if (node_history_id(n) == 0) {
         history_adopt(n, node_history_of_member(n, leader));
-    }
-    if (n->state.restored_revision && !n->state.is_restore_compared &&
-        !n->repair.lacks_store) {
-        history_compare_restored(n);
     }
 }

@@ -16,7 +16,6 @@
 
 #include "features/feature.h"
 
-struct formation_report;
 struct kvdb;
 struct node;
 
@@ -51,17 +50,5 @@ const char *node_history_trouble(struct node *n);
 const char *node_history_text(void *node);
 enum peer_history node_history_compare(void *node, uint64_t from,
                                        const char *text, bool is_accepted);
-
-/* ---- stranded.c: a branch that no leader reaches ---- */
-
-void node_stranded_tick(struct node *n);
-/* Whether this member's branch has a majority now, as far as it can know. Other
- * members give up their data on this report. */
-bool node_leader_is_current(struct node *n);
-/* Requests the reports of the other members, and compares each. */
-void node_stranded_ask(struct node *n);
-/* Stops or restarts this member if the report shows that the cluster has
- * continued without it. */
-void node_stranded_compare(struct node *n, const struct formation_report *r);
 
 #endif

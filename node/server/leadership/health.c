@@ -1,8 +1,8 @@
 /* Connects health/ to the member: passes on the loss of the leader's
  * connections, and logs the module's findings and decisions. */
+#include "health.h"
 #include "base/log.h"
-#include "server/internal.h"
-#include "server/membership/membership.h"
+#include "server/member/node.h"
 
 /* Until a member has started and published its name, it has none. */
 static const char *node_health_name(void *ctx, uint64_t id)

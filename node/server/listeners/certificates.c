@@ -9,8 +9,9 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "certificates.h"
 #include "pki/pki.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 
 enum {
     HOSTS_MAX = 2 * CONFIG_URLS_MAX,

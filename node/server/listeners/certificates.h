@@ -6,15 +6,6 @@
 
 struct node;
 
-struct node_certificates {
-    /* NULL: no certificate is configured */
-    struct tls *client;
-    struct tls *peer;   /* the peer listeners use this context */
-    struct tls *dial;   /* client side; created at the first use */
-    bool is_discovered; /* SRV records have named the members at this start */
-    struct timer *timer;
-};
-
 struct node_certificate {
     const char *flag; /* the one that sets it; NULL: there is no certificate */
     int64_t expiry_s;

@@ -9,7 +9,8 @@
 #include "base/container.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "server/internal.h"
+#include "listen.h"
+#include "server/member/node.h"
 
 static void listen_sniffed(void *ctx, struct conn *c, bool is_http2)
 {

@@ -7,14 +7,6 @@
 
 struct node;
 
-/* By the index of their URL in the configuration; NULL: closed. */
-struct node_listeners {
-    struct listener *client[CONFIG_URLS_MAX];
-    struct listener *http[CONFIG_URLS_MAX];
-    struct listener *metrics[CONFIG_URLS_MAX];
-    struct listener *peer[CONFIG_URLS_MAX];
-};
-
 int node_listen(struct node *n);
 int node_listen_for_peers(struct node *n); /* the peer URLs alone */
 void node_unlisten(struct node *n);

@@ -12,7 +12,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "publish.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "server/peers/fetch.h"
 
 enum { PERIOD_MS = 4000, QUERY_TIMEOUT_MS = 1000 };

@@ -21,7 +21,7 @@
 #include "base/endian.h"
 #include "base/err.h"
 #include "membership.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 
 enum { CLUSTER_ID_BYTES = 8 };
 

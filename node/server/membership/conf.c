@@ -11,26 +11,8 @@
 #include "membership.h"
 #include "proto/proto.h"
 #include "server/history/history.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "server/peers/fetch.h"
-
-void node_conf_of_members(const struct node *n, struct raft_conf_state *ret)
-{
-    *ret = (struct raft_conf_state){.witness = n->members.witness};
-    for (uint32_t i = 0; i < n->members.count; i++) {
-        const struct member *m = &n->members.list[i];
-        if (m->is_learner) {
-            ret->learners[ret->learner_count++] = m->id;
-        } else {
-            ret->voters[ret->voter_count++] = m->id;
-        }
-    }
-}
-
-const struct members *node_known_members(const struct node *n)
-{
-    return n->members.count ? &n->members : &n->joined;
-}
 
 void node_check_joined(struct node *n)
 {
@@ -146,9 +128,6 @@ static void conf_change(struct node *n, const struct member_change *c)
     if (c->type == RAFT_CONF_REMOVE_NODE) {
         conf_drop(n, id);
         member_change_apply(&n->members, c);
-        if (id == n->id) {
-            node_removed_soon(n);
-        }
         return;
     }
     member_change_apply(&n->members, c);
@@ -176,27 +155,6 @@ static void conf_change(struct node *n, const struct member_change *c)
                  LOG_BOOL("updated-remote-peer-is-learner", m->is_learner));
         free(urls);
     }
-}
-
-bool node_propose_setting(struct node *n, const char *key, const char *value,
-                          struct replica_proposal *p)
-{
-    const struct member *self = members_find(&n->members, n->id);
-    if (self == NULL) {
-        return false;
-    }
-    struct buf json = BUF_INIT(1 << 20);
-    uint64_t request = node_next_request_id(n);
-    member_change_setting_json(self, key, value, &json);
-    *p = (struct replica_proposal){
-        .id = request,
-        .type = RAFT_ENTRY_CONF_CHANGE,
-        .data = proto_conf_change(request, RAFT_CONF_UPDATE_NODE, n->id,
-                                  buf_slice(&json)),
-        .done = p->done,
-    };
-    buf_release(&json);
-    return replica_propose_leading(n->replica, p) == 0;
 }
 
 /* An invalid entry ends the process, because other members may have been able

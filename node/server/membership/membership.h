@@ -14,23 +14,15 @@ struct node;
  */
 void node_apply_conf(struct node *n, const struct raft_entry *e,
                      struct replica_proposal *p);
-/* Proposes member_change_setting_json(); the caller has set p->done. False:
- * this member does not lead, or the change has to wait. */
-bool node_propose_setting(struct node *n, const char *key, const char *value,
-                          struct replica_proposal *p);
 /* Ends the process when the entry is invalid. The caller releases ret->member.
  */
 int node_conf_decode(const struct raft_entry *e, struct member_change *ret);
 /* Adds all other members of the list as peers, or updates their URLs. */
 void node_put_peers(struct node *n, const struct members *ms);
-/* The members according to the log; until it has named any, those received from
- * peers. */
-const struct members *node_known_members(const struct node *n);
 /* A member publishes its name through the log when it has started. Once it has
  * applied that entry, it has caught up with the cluster: clients may read its
  * store. */
 void node_check_joined(struct node *n);
-void node_conf_of_members(const struct node *n, struct raft_conf_state *ret);
 /* Stage the row of a member, and that of Raft's configuration, for the next
  * flush. */
 void node_stage_member_row(struct node *n, const struct member *m);
@@ -57,16 +49,5 @@ void node_committed_encode(const struct node *n, const struct raft_message *m,
                            struct buf *out);
 void node_committed_answer(struct node *n, struct slice body,
                            struct peer_request *rq);
-
-/* removed.c: this member was removed from the cluster. It logs that and stops,
- * as soon as a majority of the remaining voters has the removal. */
-void node_removed_soon(struct node *n);
-/* Stops the removed member immediately. `is_left_behind`: the cluster may have
- * continued without some entries of this member's log. */
-void node_removed(struct node *n, bool is_left_behind);
-/* As node_removed_soon(), after a member with a leader has reported it. */
-void node_removal_confirmed(struct node *n);
-/* The callback `removed` of `peer`. */
-void node_removal_reported(void *node, const char *history_text);
 
 #endif

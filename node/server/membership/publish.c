@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "proto/internal.pb-c.h"
 #include "publish.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 
 struct publication {
     struct replica_proposal base;

@@ -6,8 +6,8 @@
 
 #include "base/log.h"
 #include "membership.h"
-#include "server/internal.h"
-#include "server/start/state.h"
+#include "server/member/node.h"
+#include "server/member/state.h"
 
 #define WITNESS_ROW "cofreWitness"
 

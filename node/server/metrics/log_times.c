@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "measures.h"
+#include "metrics.h"
 
 enum { RECORDS = 1024 };
 

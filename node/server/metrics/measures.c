@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "metrics.h"
 #include "proto/internal.pb-c.h"
 #include "proto/proto.h"
 
@@ -97,7 +98,6 @@ static uint64_t measures_persist(void *ctx, const struct raft_ready *ready)
     struct node *n = ctx;
     uint64_t sequence = n->metrics.measures->callbacks.persist(ctx, ready);
     node_log_written(n, ready, sequence);
-    node_look_ahead(n, ready);
     return sequence;
 }
 

@@ -7,7 +7,7 @@
 #define SERVER_MEASURES_H
 
 #include "base/histogram.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 
 enum { MEASURES_OPS_MAX = 64 };
 

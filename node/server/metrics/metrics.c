@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "metrics.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 
 static void metrics_put_raft(struct node *n, struct buf *out)
 {
@@ -337,7 +337,6 @@ void node_metrics(struct node *n, struct buf *out)
     put_peers(n, out);
     put_lost(n, out);
     put_snapshots_from(n, out);
-    node_metrics_health(n, out);
     node_metrics_work(n, out);
     node_metrics_limits(n, out);
     node_metrics_process(n, out);

@@ -10,34 +10,6 @@
 
 struct node;
 
-enum { NODE_LATENCY_BUCKETS = 11, NODE_API_VERSIONS_MAX = 16 };
-
-struct method_counts {
-    uint64_t started;
-    uint64_t handled[17]; /* the index is the gRPC status code */
-    /* The rest is counted only with --metrics=extensive. */
-    uint64_t latency[NODE_LATENCY_BUCKETS + 1];
-    uint64_t latency_ns_sum;
-};
-
-/* Calls by the version in the client's metadata. */
-struct client_version_counts {
-    char version[24];
-    uint64_t unary, stream;
-};
-
-struct node_metrics {
-    struct histogram wal_fsync;
-    struct histogram wal_write;
-    struct histogram backend_commit;
-    const struct grpc_method *methods;
-    uint32_t method_count;
-    struct method_counts *method_counts; /* indexed like `methods` */
-    bool is_extensive;                   /* --metrics=extensive */
-    struct client_version_counts client_versions[NODE_API_VERSIONS_MAX];
-    struct node_measures *measures;
-};
-
 /* measures.c: measurements for /metrics. node_measure_callbacks() wraps the
  * replica's callbacks; the other functions are called at each event. */
 void node_measures_new(struct node *n);

@@ -3,7 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "server/internal.h"
+#include "metrics.h"
+#include "server/member/node.h"
+#include "server/member/parts.h"
 
 static const uint64_t latency_ns[NODE_LATENCY_BUCKETS] = {
     5000000,   10000000,   25000000,   50000000,   100000000,  250000000,

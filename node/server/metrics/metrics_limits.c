@@ -4,7 +4,8 @@
  */
 #include <stdlib.h>
 
-#include "server/internal.h"
+#include "metrics.h"
+#include "server/member/node.h"
 
 enum { PREFIXES = 10 };
 

@@ -9,6 +9,7 @@
 
 #include "base/machine.h"
 #include "measures.h"
+#include "metrics.h"
 
 static uint32_t open_descriptors(void)
 {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "measures.h"
+#include "metrics.h"
 #include "proto/internal.pb-c.h"
 
 enum { LABELS_SIZE = 160 };

@@ -2,7 +2,8 @@
 #include <inttypes.h>
 #include <sys/resource.h>
 
-#include "server/internal.h"
+#include "metrics.h"
+#include "server/member/node.h"
 
 static void put_progress(struct node *n, struct buf *out)
 {

@@ -10,7 +10,8 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "server/internal.h"
+#include "neighbours.h"
+#include "server/member/node.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
 #include "server/peers/fetch.h"
@@ -191,7 +192,7 @@ static void move_check_urls(struct node *n)
     n->host.move.is_refused = false;
     n->host.move.requests_left = 1; /* released below */
     if (!address_place_equal(self->peer_urls[0], own->urls[0])) {
-        move_send(n, self->peer_urls[0], false, NODE_HOST_PATH,
+        move_send(n, self->peer_urls[0], false, PEER_HOST_PATH,
                   move_on_old_url);
     }
     bool needs_tls =

@@ -17,11 +17,14 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "limit/limit.h"
+#include "neighbours.h"
+#include "server/departure/departure.h"
 #include "server/history/history.h"
-#include "server/internal.h"
+#include "server/leadership/stop.h"
+#include "server/member/node.h"
+#include "server/member/state.h"
 #include "server/membership/membership.h"
 #include "server/peers/fetch.h"
-#include "server/start/state.h"
 
 enum {
     TICK_MS = 1000,
@@ -378,7 +381,7 @@ static void neighbours_poll(struct node *n)
     for (uint32_t i = 0; i < all->expected.count; i++) {
         struct neighbour *o = &all->list[i];
         if (!o->is_asked && !o->is_self && !neighbours_is_settled(o)) {
-            o->is_asked = node_get(n, o->host->peer_urls[0], NODE_HOST_PATH,
+            o->is_asked = node_get(n, o->host->peer_urls[0], PEER_HOST_PATH,
                                    REQUEST_TIMEOUT_MS, neighbours_answered, o);
         }
     }

@@ -5,7 +5,8 @@
 #include "fetch.h"
 #include "plaintext.h"
 #include "server/history/history.h"
-#include "server/internal.h"
+#include "server/listeners/certificates.h"
+#include "server/member/node.h"
 
 uint32_t node_member_urls(const struct node *n, const struct member *m,
                           char *const **ret_urls)
@@ -75,18 +76,4 @@ struct peer_exchange *node_ask_member(struct node *n, const struct member *m,
                ? node_fetch(n, &url, method, path, content_type, body,
                             timeout_ms, done, ctx)
                : NULL;
-}
-
-uint64_t node_connected_ms(const struct node *n, uint64_t id)
-{
-    struct peer_stats all[MEMBERS_MAX];
-    uint32_t count = peer_get_stats(n->peers, all, MEMBERS_MAX);
-    uint64_t now = loop_now_ms(n->loop);
-    for (uint32_t i = 0; i < count && i < MEMBERS_MAX; i++) {
-        if (all[i].id == id && all[i].active) {
-            uint64_t since = now - all[i].active_since_ms;
-            return since ? since : 1;
-        }
-    }
-    return 0;
 }

@@ -11,7 +11,7 @@
 #include "forward.h"
 #include "proto/lease.pb-c.h"
 #include "proto/proto.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 
 enum { ROUND_PAUSE_MS = 50 };
 

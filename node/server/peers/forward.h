@@ -20,9 +20,6 @@ void node_forward_timetolive(void *ctx, int64_t lease, bool keys,
                                           Pb__LeaseTimeToLiveResponse *r),
                              void *done_ctx);
 
-/* member_status.c */
-void node_status_answer(struct node *n, struct peer_request *rq);
-
 /* Errors with which the leader answers a forwarded promotion, as etcd does. */
 #define FORWARD_NO_MEMBER_TEXT "membership: ID not found"
 #define FORWARD_NOT_A_LEARNER_TEXT \

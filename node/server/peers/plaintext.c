@@ -1,7 +1,7 @@
 /* Members whose TLS settings for peers were removed; see plaintext.h. */
 #include "plaintext.h"
 
-#include "server/internal.h"
+#include "server/member/node.h"
 
 static bool plaintext_has_tls(char *const *urls, uint32_t count)
 {

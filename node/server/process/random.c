@@ -4,7 +4,7 @@
 #include <sys/random.h>
 
 #include "base/log.h"
-#include "server/internal.h"
+#include "features/feature.h"
 
 uint64_t node_random(void)
 {

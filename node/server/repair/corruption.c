@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "corruption.h"
 #include "repair.h"
+#include "server/member/state.h"
 #include "server/peers/fetch.h"
 
 enum {
@@ -266,7 +267,7 @@ static void corruption_on_periodic(void *ctx)
     }
 }
 
-void node_corruption_compare_once(struct node *n)
+static void corruption_compare_once(struct node *n)
 {
     if (n->repair.corruption->periodic == NULL) {
         /* Not started: the timer is only for a repetition while a member does
@@ -275,6 +276,25 @@ void node_corruption_compare_once(struct node *n)
             timer_new(n->loop, corruption_on_periodic, n->repair.corruption);
     }
     corruption_on_periodic(n->repair.corruption);
+}
+
+/* Snapshots of one history and revision may still differ, and an etcd member
+ * does not tell from which one it was restored. */
+void node_corruption_tick(struct node *n)
+{
+    if (n->state.restored_revision == 0 || n->state.is_restore_compared ||
+        n->stopping || replica_status(n->replica)->leader == 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < n->members.count; i++) {
+        uint64_t id = n->members.list[i].id;
+        if (id != n->id && n->members.list[i].client_url_count == 0) {
+            return;
+        }
+    }
+    n->state.is_restore_compared = true;
+    node_state_save(n);
+    corruption_compare_once(n);
 }
 
 /* ---- hashes of compactions ---- */

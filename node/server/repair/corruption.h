@@ -10,7 +10,7 @@
 #ifndef SERVER_CORRUPTION_H
 #define SERVER_CORRUPTION_H
 
-#include "server/internal.h"
+#include "server/member/node.h"
 
 /* ---- peer_hash.c ---- */
 struct peer_hash_answer {
@@ -65,8 +65,6 @@ uint32_t corruption_compare_compaction(uint64_t self,
 int node_corruption_new(struct node *n);
 /* Starts the leader's periodic checks. */
 void node_corruption_start(struct node *n);
-/* One check by the leader, whatever --corrupt-check-time says. */
-void node_corruption_compare_once(struct node *n);
 /* Stops the checks. A hash that is being computed ends when the store closes;
  * call node_corruption_free() after that. */
 void node_corruption_stop(struct node *n);
@@ -75,5 +73,8 @@ void node_corruption_free(struct node *n);
  * once; ERR_CORRUPT: another member has a different hash of the same data. */
 void node_corruption_first(struct node *n,
                            void (*done)(struct node *n, int err));
+
+/* Every heartbeat interval: after a restore, compares the members once. */
+void node_corruption_tick(struct node *n);
 
 #endif

@@ -13,17 +13,18 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "server/history/aside.h"
+#include "server/aside/aside.h"
+#include "server/leadership/stop.h"
+#include "server/member/state.h"
 #include "server/metrics/metrics.h"
-#include "server/start/boot.h"
-#include "server/start/restart.h"
-#include "server/start/state.h"
+#include "server/process/restart.h"
+#include "server/store/boot_log.h"
+#include "server/store/store.h"
 
 enum {
     /* A longer log would not fit in the memory that a start uses for it: see
        boot_log_init(). */
     SEGMENTS_MAX = NODE_LOG_BYTES_WAITED_MAX / 64000000,
-    RESTART_DELAY_MS = 200,
 };
 
 /* Environment variable of the restart by node_repair_keep_damaged(). */
@@ -111,27 +112,6 @@ void node_repair_choose(struct node *n, struct boot_log *log)
     } else {
         repair_put_back_damaged(n);
     }
-}
-
-void node_repair_restart(struct node *n, const char *what)
-{
-    if (!node_fault_has_source()) {
-        return;
-    }
-    int number = node_fault_set_aside();
-    if (number && number != ENOENT) {
-        log_error("cannot set the damaged store aside",
-                  LOG_STR("path", n->paths.store),
-                  LOG_STR("error", strerror(number)));
-        return;
-    }
-    file_sync_folder(n->paths.member);
-    log_error("the store is damaged; it was set aside, and this member "
-              "restarts without it",
-              LOG_STR("path", n->paths.store), LOG_STR("damage", what),
-              LOG_STR("set-aside-as", n->paths.damaged));
-    log_flush(LOG_FLUSH_MS);
-    restart_now();
 }
 
 /* ---- while it runs ---- */
@@ -252,30 +232,11 @@ void node_repair_diverged(struct node *n)
 
 /* ---- without a store ---- */
 
-static void repair_stop_loop(void *ctx)
-{
-    struct node *n = ctx;
-    loop_stop(n->loop);
-}
-
-static void repair_restart(struct node *n)
-{
-    n->restarts = true;
-    timer_start(timer_new(n->loop, repair_stop_loop, n), RESTART_DELAY_MS, 0);
-}
-
-void node_repair_received(struct node *n)
-{
-    log_info("received the store of another member; restarting with it",
-             LOG_STR("path", n->paths.store));
-    repair_restart(n);
-}
-
 void node_repair_keep_damaged(struct node *n)
 {
     if (repair_put_back_damaged(n)) {
         setenv(NO_SOURCE, "1", 1);
-        repair_restart(n);
+        node_restart_soon(n);
     }
 }
 

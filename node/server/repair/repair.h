@@ -27,59 +27,12 @@
 struct boot_log;
 struct node;
 
-struct node_repair {
-    bool lacks_store;      /* this member votes, but serves no clients */
-    bool log_is_complete;  /* at start: every entry since index 1, and usable to
-                              rebuild the store */
-    bool has_damaged_file; /* paths.damaged exists */
-    /* Last index flushed to the damaged store. The repair is complete when the
-     * new store has reached it. */
-    uint64_t damaged_index;
-    int64_t repaired_s;        /* Unix time; 0: not since the start */
-    const char *logged_action; /* the last message "the store is damaged" has
-                                  named this action */
-    bool has_no_source; /* no peer had a store, so the damaged one is served */
-    bool
-        log_is_damaged; /* old segments are damaged; scrub.c will delete them */
-    /* The promotion after this member was replaced, see replace.h. */
-    struct node_promotion {
-        bool is_requesting;
-        uint64_t next_request_ms;
-    } promotion;
-    struct node_corruption *corruption;
-    struct node_scrub *scrub;
-    struct node_copy *members_copy, *epochs_copy;
-    /* The lineage of a lost store, from the file `epochs`; otherwise empty. */
-    struct lineage lineage;
-    /* The rest is used only while lacks_store. */
-    uint64_t log_base;  /* index before the log's first entry: the minimum index
-                           of a snapshot */
-    uint64_t source_id; /* peer that got the last request */
-    struct timer *timer;
-    bool is_requesting;
-    uint32_t next_source; /* modulo their number */
-    /* Consecutive answers 404 and 410. */
-    uint32_t peers_without_support;
-    uint32_t peers_without_store;
-    uint64_t started_ms;
-    uint64_t next_request_ms, next_log_ms, rejects_until_ms;
-    uint64_t expected_bytes; /* size of the sender's store, about that of the
-                                snapshot; 0: unknown */
-    char state[96];          /* text returned by node_repair_state() */
-};
-
 /* ---- repair.c ---- */
 /* At start, before the store is opened: if there is none, decides whether it is
  * rebuilt from the log, received from a peer, or the damaged one again. */
 void node_repair_choose(struct node *n, struct boot_log *log);
 /* When the ports are open. A member without a store begins to request one. */
 void node_repair_start(struct node *n);
-/* The store is damaged. Renames it and restarts the process
- * immediately. Returns when there is no other source for a store. Any thread.
- */
-void node_repair_restart(struct node *n, const char *what);
-/* The store that was missing has been installed from a snapshot. */
-void node_repair_received(struct node *n);
 /* After each pass: begins a repair if a read has found damage. */
 void node_repair_check(struct node *n);
 /* Every NODE_UPKEEP_INTERVAL_MS: ends a repair whose store is complete. */
@@ -95,15 +48,6 @@ void node_repair_keep_damaged(struct node *n);
  * those of a majority. */
 #define NODE_DIFFERS_PATH "/cofre/differs"
 void node_repair_diverged(struct node *n);
-
-/* ---- repair_fault.c ---- */
-/* From now on, a page of the store that cannot be read restarts the process
- * without the store, if `has_source`. */
-void node_fault_handle(const struct node *n, bool has_source);
-bool node_fault_has_source(void); /* the last `has_source` */
-/* Renames the store, so that the next start finds none. 0 or errno.
- * Async-signal-safe. */
-int node_fault_set_aside(void);
 
 /* ---- repair_snapshot.c ---- */
 #define NODE_SNAPSHOT_PATH "/cofre/image"
@@ -135,15 +79,6 @@ int node_snapshot_request(struct node *n, uint64_t to, uint64_t index);
 /* The same for an HTTP request. */
 void node_snapshot_answer(struct node *n, struct slice body,
                           struct peer_request *rq);
-
-/* ---- copies.c ---- */
-/* Reads the member list from its file beside the store. */
-void node_copies_read_members(struct node *n, struct members *ret);
-/* Reads the epochs from their file. The list is empty if the file is missing.
- */
-void node_copies_read_epochs(const struct node *n, struct lineage *ret);
-/* Writes the files whose content has changed. */
-void node_copies_save(struct node *n);
 
 /* scrub.c: verifies the store in the background every --store-scrub-period. */
 void node_scrub_start(struct node *n);

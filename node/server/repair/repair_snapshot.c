@@ -20,7 +20,7 @@
 #include "base/text.h"
 #include "proto/proto.h"
 #include "repair.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "server/membership/membership.h"
 #include "server/peers/fetch.h"
 

@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "repair.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "server/snapshots/snapshots.h"
 
 enum { TEXT_MAX = 128 };

@@ -7,12 +7,13 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "server/history/aside.h"
+#include "server/aside/aside.h"
 #include "server/history/history.h"
+#include "server/member/node.h"
+#include "server/member/state.h"
 #include "server/membership/membership.h"
 #include "server/peers/forward.h"
-#include "server/start/restart.h"
-#include "server/start/state.h"
+#include "server/process/restart.h"
 
 #define NO_MAJORITY \
     "the other members would have no majority without this one\n"

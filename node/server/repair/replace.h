@@ -20,7 +20,7 @@
 #ifndef SERVER_REPLACE_H
 #define SERVER_REPLACE_H
 
-#include "server/start/boot.h"
+#include "server/member/node.h"
 
 #define NODE_REPLACE_PATH "/cofre/replace"
 

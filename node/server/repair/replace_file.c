@@ -1,7 +1,8 @@
 /* The member list and the state with which a replaced member starts. */
 #include "base/file.h"
 #include "replace.h"
-#include "server/start/state.h"
+#include "server/member/node.h"
+#include "server/member/state.h"
 
 int replacement_write_members(const struct node *n, const struct members *ms)
 {

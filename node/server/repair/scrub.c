@@ -15,7 +15,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "repair.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "server/store/store.h"
 
 enum {

@@ -24,10 +24,13 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "server/history/history.h"
-#include "server/internal.h"
+#include "server/leadership/stop.h"
+#include "server/member/node.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
-#include "server/start/boot.h"
+#include "server/store/boot_log.h"
+#include "server/store/store.h"
+#include "snapshots.h"
 
 #define COMPLETE_PREFIX "store.new."
 
@@ -232,7 +235,9 @@ static void snapshot_in_repair_store(struct node_install *in)
     }
     snapshot_in_answer(in->request, 204, NULL);
     snapshot_in_end(in);
-    node_repair_received(n);
+    log_info("received the store of another member; restarting with it",
+             LOG_STR("path", n->paths.store));
+    node_restart_soon(n);
 }
 
 static void snapshot_in_filled(void *ctx)

@@ -8,8 +8,9 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "server/history/history.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "server/membership/membership.h"
+#include "snapshots.h"
 
 struct snapshot_sending {
     struct node *node;

@@ -7,7 +7,9 @@
  */
 #include <stdlib.h>
 
-#include "server/internal.h"
+#include "server/member/node.h"
+#include "server/metrics/metrics.h"
+#include "snapshots.h"
 
 enum {
     PAUSE_FIRST_MS = 100,

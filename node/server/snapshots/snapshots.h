@@ -4,15 +4,9 @@
 
 #include "base/list.h"
 #include "peer/peer.h"
-#include "raft/raft.h"
+#include "server/member/node.h"
 
 struct node;
-
-struct node_snapshots {
-    struct node_install *install; /* NULL: no snapshot is being installed */
-    uint32_t sending;             /* this many snapshots are being sent */
-    struct list retries;          /* see snapshot_retry.c */
-};
 
 /* snapshot_in.c: store snapshots from peers */
 void node_snapshot_arrived(void *ctx, struct raft_message *m, const char *path,
@@ -28,5 +22,9 @@ void node_snapshot_send(struct node *n, struct raft_message *m);
 void node_snapshot_begins(struct node *n, uint64_t id);
 void node_snapshot_sent(struct node *n, uint64_t id, bool ok);
 void node_snapshot_retries_end(struct node *n);
+
+/* offer.c: registers the present state of the store as Raft's snapshot, and
+ * compacts Raft's log up to the first entry that a follower still needs. */
+void node_offer_snapshot(struct node *n);
 
 #endif

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/address.h"
@@ -14,82 +13,18 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "boot.h"
-#include "restart.h"
-#include "server/history/aside.h"
+#include "server/aside/aside.h"
+#include "server/listeners/certificates.h"
 #include "server/metrics/metrics.h"
+#include "server/process/restart.h"
 #include "server/repair/repair.h"
-#include "server/server.h"
 #include "server/snapshots/snapshots.h"
+#include "server/store/store.h"
 
 enum {
     LOCK_WAIT_MS = 5000,
     LOCK_POLL_MS = 50,
-    /* less free space than this counts as a full disk */
-    DISK_FULL_BYTES = 1 << 20,
 };
-
-/* ---- WAL callbacks ---- */
-
-static void boot_wal_notified(void *ctx)
-{
-    struct node *n = ctx;
-    waker_wake(n->wal_waker);
-}
-
-static void boot_on_storage_failure(void *ctx, int err, const char *text)
-{
-    /* No message that depends on the failed write has left this process, and
-     * none may: exit here, without a clean-up that would write. */
-    struct node *n = ctx;
-    struct statvfs disk;
-    uint64_t free_bytes = 0;
-    if (err == ERR_CORRUPT) {
-        node_repair_restart(n, text);
-    }
-    if (statvfs(n->paths.member, &disk) == 0) {
-        free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
-    }
-    log_error(
-        "storage failed; this member exits before it acknowledges anything "
-        "that is not durable",
-        LOG_ERR(free_bytes < DISK_FULL_BYTES ? ERR_NO_SPACE : err),
-        LOG_STR("cause", text), LOG_UINT("disk-free-bytes", free_bytes),
-        LOG_STR("what-to-do", free_bytes < DISK_FULL_BYTES
-                                  ? "make room on the disk, then start again"
-                                  : "check the disk, then start again"));
-    log_flush(LOG_FLUSH_MS);
-    _exit(1);
-}
-
-static void boot_db_notified(void *ctx)
-{
-    struct node *n = ctx;
-    waker_wake(n->store.waker);
-}
-
-struct kvdb_config boot_kvdb_config(struct node *n)
-{
-    return (struct kvdb_config){
-        .path = n->repair.lacks_store ? n->paths.blank : n->paths.store,
-        .wanted_bytes =
-            n->config->quota_given ? config_quota_bytes(n->config) : 0,
-        .no_fsync = n->config->unsafe_no_fsync,
-        .notify = boot_db_notified,
-        .fatal = boot_on_storage_failure,
-        .ctx = n,
-    };
-}
-
-struct wal_config boot_wal_config(struct node *n)
-{
-    return (struct wal_config){
-        .dir = n->paths.wal,
-        .no_fsync = n->config->unsafe_no_fsync,
-        .notify = boot_wal_notified,
-        .fatal = boot_on_storage_failure,
-        .ctx = n,
-    };
-}
 
 /* ---- a new member ---- */
 
@@ -416,12 +351,13 @@ int boot_open_store(struct node *n, bool had_log, struct boot_log *log)
     return err;
 }
 
-int boot_start_replica(struct node *n, struct boot_log *log)
+int boot_start_replica(struct node *n, struct boot_log *log,
+                       boot_get_callbacks *get_callbacks)
 {
     struct replica_config rc;
     struct replica_callbacks callbacks;
     boot_replica_config(n, node_random(), &rc);
-    node_replica_callbacks(n, &callbacks);
+    get_callbacks(n, &callbacks);
     if (!n->repair.lacks_store) {
         node_measure_callbacks(n, &callbacks);
     }

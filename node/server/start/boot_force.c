@@ -14,8 +14,9 @@
 #include "boot.h"
 #include "proto/proto.h"
 #include "server/history/history.h"
+#include "server/member/state.h"
 #include "server/membership/membership.h"
-#include "state.h"
+#include "server/store/store.h"
 
 static int boot_force_fail(const struct node *n, const char *what,
                            const char *why)

@@ -6,10 +6,12 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "server/history/aside.h"
+#include "boot.h"
+#include "server/aside/aside.h"
+#include "server/member/state.h"
 #include "server/repair/repair.h"
 #include "server/repair/replace.h"
-#include "state.h"
+#include "server/store/store.h"
 
 enum {
     ROUND_PAUSE_MS = 1000,

@@ -10,20 +10,9 @@
 #include "base/log.h"
 #include "boot.h"
 #include "proto/proto.h"
+#include "server/departure/departure.h"
 #include "server/membership/membership.h"
-
-int boot_refuse(const char *what, const char *path, const char *why)
-{
-    log_error("bootstrap failed", LOG_STR("error", what), LOG_STR("path", path),
-              LOG_STR("what-to-do", why));
-    return ERR_INVALID;
-}
-
-void boot_sync_log(struct wal *w)
-{
-    wal_submit(w, true);
-    wal_wait(w);
-}
+#include "server/store/store.h"
 
 void boot_first_entries(struct wal *w, const struct members *ms,
                         struct boot_log *log)
@@ -43,29 +32,6 @@ void boot_first_entries(struct wal *w, const struct members *ms,
     log->hard = (struct raft_hard_state){.term = 1, .commit = ms->count};
     wal_hard_state(w, 1, 0, ms->count);
     boot_sync_log(w);
-}
-
-/* The store has the ids of its member and cluster, which the log has, too:
- * folders that were mixed up are refused. */
-int boot_check_identity(struct node *n)
-{
-    static const char key[] = "identity";
-    uint8_t own[16];
-    struct slice stored;
-    put_be64(own, n->id);
-    put_be64(own + 8, n->cluster_id);
-    int err = kvdb_get(n->store.db, KVDB_STATE, slice_str(key), &stored);
-    if (err == 0 && !slice_eq(stored, slice_of(own, sizeof own))) {
-        return boot_refuse(
-            "the store belongs to another member or cluster than "
-            "the log beside it",
-            n->paths.store, "put back the folders that belong together");
-    }
-    if (err != 0) {
-        kvdb_stage_put(n->store.db, KVDB_STATE, slice_str(key),
-                       slice_of(own, sizeof own));
-    }
-    return 0;
 }
 
 void boot_replica_config(const struct node *n, uint64_t seed,

@@ -13,10 +13,15 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "restart.h"
-#include "server/history/aside.h"
+#include "boot.h"
+#include "server/aside/aside.h"
+#include "server/listeners/certificates.h"
+#include "server/listeners/listen.h"
+#include "server/member/state.h"
+#include "server/neighbours/neighbours.h"
 #include "server/peers/fetch.h"
-#include "state.h"
+#include "server/process/restart.h"
+#include "server/repair/replace.h"
 
 enum {
     REQUEST_MS = 2000,
@@ -147,7 +152,7 @@ static void form_on_request(void *ctx, const char *method, const char *path,
                             struct slice body, struct peer_request *rq)
 {
     struct form *f = ctx;
-    if (strcmp(path, NODE_HOST_PATH) != 0) {
+    if (strcmp(path, PEER_HOST_PATH) != 0) {
         peer_answer_text(rq, 404, "this host has no data yet\n");
         return;
     }
@@ -219,7 +224,7 @@ struct form_request {
     struct formation_report *report;
     const struct member *host;
     uint32_t *left; /* requests without an answer */
-    bool is_second; /* GET /members, since it does not know NODE_HOST_PATH */
+    bool is_second; /* GET /members, since it does not know PEER_HOST_PATH */
 };
 
 static void form_send(const struct form_request *q);
@@ -286,7 +291,7 @@ static void form_send(const struct form_request *q)
     *copy = *q;
     /* members_parse() has checked the URL. */
     node_get(q->form->node, q->host->peer_urls[0],
-             q->is_second ? "/members" : NODE_HOST_PATH, REQUEST_MS,
+             q->is_second ? "/members" : PEER_HOST_PATH, REQUEST_MS,
              form_answered, copy);
 }
 

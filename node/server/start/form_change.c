@@ -7,6 +7,7 @@
 #include "form.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
+#include "server/member/node.h"
 
 enum { ERROR_BYTES_MAX = 4 << 10 };
 

@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "proto/internal.pb-c.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 
 enum { FILE_BYTES_MAX = 4096 };
 

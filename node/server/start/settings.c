@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "base/version.h"
 #include "boot.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 
 enum { LIST_MAX = 64 << 10 };
 

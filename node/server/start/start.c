@@ -5,11 +5,13 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "restart.h"
-#include "server/history/aside.h"
+#include "boot.h"
+#include "server/aside/aside.h"
 #include "server/history/history.h"
+#include "server/member/state.h"
+#include "server/neighbours/neighbours.h"
+#include "server/process/restart.h"
 #include "server/repair/replace.h"
-#include "state.h"
 
 static const char *const step_names[] = {
     [LIFECYCLE_SET_ASIDE] = "set-aside",
@@ -29,6 +31,7 @@ static const char *const step_names[] = {
 
 struct start {
     struct node *node;
+    boot_get_callbacks *get_callbacks;
     struct lifecycle_facts facts;
     struct boot_log log;
     struct members first_members; /* see boot_form() */
@@ -276,7 +279,7 @@ static int start_execute(struct start *s, enum lifecycle_step step)
                  LOG_ID("local-member-id", n->id),
                  LOG_ID("cluster-id", n->cluster_id));
         int err = s->facts.is_automatic ? boot_leave_founders(n) : 0;
-        return err ? err : boot_start_replica(n, &s->log);
+        return err ? err : boot_start_replica(n, &s->log, s->get_callbacks);
     case LIFECYCLE_REFUSE_LEFT_BEHIND:
         return boot_refuse(
             "the member has been permanently removed from the cluster, which "
@@ -291,9 +294,9 @@ static int start_execute(struct start *s, enum lifecycle_step step)
     return start_refuse_log(s);
 }
 
-int node_boot(struct node *n)
+int node_boot(struct node *n, boot_get_callbacks *get_callbacks)
 {
-    struct start s = {.node = n};
+    struct start s = {.node = n, .get_callbacks = get_callbacks};
     n->host.process = node_random();
     int err = boot_check_not_etcd(n);
     err = err ? err : start_look(&s);

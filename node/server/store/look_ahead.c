@@ -12,7 +12,9 @@
 #include <sys/resource.h>
 
 #include "apply/apply.h"
-#include "server/internal.h"
+#include "look_ahead.h"
+#include "server/member/node.h"
+#include "server/member/parts.h"
 
 enum {
     TICK_FAULTS_MIN = 4,

@@ -7,7 +7,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "space.h"
 
 enum {

@@ -10,11 +10,13 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "boot_log.h"
 #include "server/history/history.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
-#include "server/start/boot.h"
+#include "server/metrics/metrics.h"
+#include "store.h"
 
 enum {
     PASS_WORK_MAX = 64 << 20, /* mvcc_work() for the entries of one pass */
@@ -174,6 +176,29 @@ static void store_wait_for_log(void *ctx)
     }
 }
 
+/* The store has the ids of its member and cluster, which the log has, too:
+ * folders that were mixed up are refused. */
+static int store_check_identity(struct node *n)
+{
+    static const char key[] = "identity";
+    uint8_t own[16];
+    struct slice stored;
+    put_be64(own, n->id);
+    put_be64(own + 8, n->cluster_id);
+    int err = kvdb_get(n->store.db, KVDB_STATE, slice_str(key), &stored);
+    if (err == 0 && !slice_eq(stored, slice_of(own, sizeof own))) {
+        return boot_refuse(
+            "the store belongs to another member or cluster than "
+            "the log beside it",
+            n->paths.store, "put back the folders that belong together");
+    }
+    if (err != 0) {
+        kvdb_stage_put(n->store.db, KVDB_STATE, slice_str(key),
+                       slice_of(own, sizeof own));
+    }
+    return 0;
+}
+
 int node_store_open(struct node *n)
 {
     struct kvdb_config kc = boot_kvdb_config(n);
@@ -185,7 +210,7 @@ int node_store_open(struct node *n)
                   LOG_STR("error", kvdb_error_text()));
         return err;
     }
-    err = boot_check_identity(n);
+    err = store_check_identity(n);
     if (err) {
         return err;
     }
@@ -427,4 +452,10 @@ void node_flush_tick(struct node *n)
     } else if (is_due) {
         node_store_flush(n);
     }
+}
+
+void boot_sync_log(struct wal *w)
+{
+    wal_submit(w, true);
+    wal_wait(w);
 }

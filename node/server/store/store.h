@@ -5,45 +5,9 @@
 #ifndef SERVER_STORE_H
 #define SERVER_STORE_H
 
-#include "apply/apply.h"
-#include "flush_rule.h"
-#include "kvdb/kvdb.h"
-#include "lease/lease.h"
-#include "lineage/lineage.h"
-#include "mvcc/mvcc.h"
-#include "raft/raft.h"
-#include "watch/watch.h"
-
-struct node;
+#include "server/member/node.h"
 
 enum { NODE_FLUSH_TICK_MS = 1000 }; /* between calls of node_flush_tick() */
-
-/* The waits for the running flush; see node_store_has_room(). */
-struct store_flush_wait {
-    uint64_t until_ms; /* 0: entries are being applied */
-    uint32_t count;    /* waits that have timed out */
-};
-
-struct store {
-    /* NULL while the store is closed. A replacement changes both, so modules
-     * keep the addresses of these members, and no copies. */
-    struct kvdb *db;
-    struct mvcc *mvcc;
-    struct lineage lineage; /* see node_lineage() */
-    /* These outlast a replacement. */
-    struct lessor *lessor;
-    struct watch_hub *watch;
-    struct apply *apply;
-
-    struct auth_tokens tokens; /* moved to `apply` when that is created */
-    struct waker *waker;       /* a job of the store thread has ended */
-    struct kvdb_stats seen;    /* at the last node_measure_store() */
-    struct flush_rule flush_rule;
-    bool flushing;
-    struct store_flush_wait flush_wait;
-    uint64_t pass_began_work; /* mvcc_work() before the entries of this pass */
-    uint64_t wal_released;    /* entries up to this index may be deleted */
-};
 
 /* Opens the store, and loads leases and members from it. Logs the error. */
 int node_store_open(struct node *n);
@@ -74,5 +38,35 @@ void node_store_check(const struct node *n);
 /* *ret_target: the version to which the cluster is being downgraded. False: no
  * downgrade is under way. */
 bool node_downgrade(void *ctx, const char **ret_target);
+
+/* Blocks until all submitted records are durable. Only for a member that does
+ * not serve: at start, and while a snapshot replaces the store. */
+void boot_sync_log(struct wal *w);
+
+/* ---- files.c ---- */
+struct kvdb_config boot_kvdb_config(struct node *n);
+struct wal_config boot_wal_config(struct node *n);
+/* The store is damaged. Renames it and restarts the process
+ * immediately. Returns when there is no other source for a store. Any thread.
+ */
+void node_repair_restart(struct node *n, const char *what);
+
+/* ---- fault.c ---- */
+/* From now on, a page of the store that cannot be read restarts the process
+ * without the store, if `has_source`. */
+void node_fault_handle(const struct node *n, bool has_source);
+bool node_fault_has_source(void); /* the last `has_source` */
+/* Renames the store, so that the next start finds none. 0 or errno.
+ * Async-signal-safe. */
+int node_fault_set_aside(void);
+
+/* ---- copies.c ---- */
+/* Reads the member list from its file beside the store. */
+void node_copies_read_members(struct node *n, struct members *ret);
+/* Reads the epochs from their file. The list is empty if the file is missing.
+ */
+void node_copies_read_epochs(const struct node *n, struct lineage *ret);
+/* Writes the files whose content has changed. */
+void node_copies_save(struct node *n);
 
 #endif

@@ -7,12 +7,16 @@
 #include "base/address.h"
 #include "base/bug.h"
 #include "base/err.h"
-#include "server/history/aside.h"
+#include "records.h"
+#include "server/aside/aside.h"
 #include "server/history/history.h"
+#include "server/listeners/certificates.h"
 #include "server/membership/membership.h"
+#include "server/neighbours/neighbours.h"
 #include "server/peers/plaintext.h"
 #include "server/repair/repair.h"
 #include "state.h"
+#include "survey.h"
 
 enum {
     FILES_INTERVAL_MS = 10000, /* between checks of disks and certificates */

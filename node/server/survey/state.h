@@ -4,7 +4,8 @@
 
 #include "notes/notes.h"
 #include "records.h"
-#include "server/internal.h"
+#include "server/listeners/certificates.h"
+#include "server/member/node.h"
 #include "survey.h"
 
 /* The program of another member, by the first request that it has answered. */

@@ -8,11 +8,13 @@
 
 #include "base/err.h"
 #include "base/table.h"
+#include "records.h"
 #include "server/history/history.h"
 #include "server/membership/membership.h"
 #include "server/peers/fetch.h"
 #include "server/peers/forward.h"
 #include "state.h"
+#include "survey.h"
 
 enum {
     TICK_MS = 1000,

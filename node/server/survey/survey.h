@@ -22,4 +22,7 @@ void node_report_answer(struct node *n, struct peer_request *rq);
 /* The callback of `api`. */
 void node_report_backup(void *node, int64_t revision);
 
+/* member_status.c */
+void node_status_answer(struct node *n, struct peer_request *rq);
+
 #endif

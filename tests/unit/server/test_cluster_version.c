@@ -1,6 +1,6 @@
 #include "../test.h"
 #include "base/err.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "server/membership/publish.h"
 
 static struct version_number v(uint32_t major, uint32_t minor)

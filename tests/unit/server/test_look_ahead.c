@@ -2,7 +2,9 @@
 #include <sys/resource.h>
 
 #include "../apply/fixture.h"
-#include "server/internal.h"
+#include "server/member/node.h"
+#include "server/member/parts.h"
+#include "server/store/look_ahead.h"
 
 enum { KEYS = 3000, ENTRIES = 100 };
 

@@ -2,7 +2,7 @@
 #include "../test.h"
 
 #include "proto/internal.pb-c.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "server/membership/publish.h"
 #include "server/neighbours/neighbours.h"
 #include "server/peers/fetch.h"

@@ -1,6 +1,7 @@
 /* When a member stops applying entries because of a flush that takes long. */
 #include "../apply/fixture.h"
-#include "server/internal.h"
+#include "server/member/node.h"
+#include "server/store/store.h"
 
 static struct raft_status status;
 static uint64_t now_ms = 1;

@@ -3,7 +3,7 @@
 
 #include "base/err.h"
 #include "httpclient/httpclient.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "webhooks/webhooks.h"
 
 static struct hooks_callbacks callbacks;

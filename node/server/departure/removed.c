@@ -7,12 +7,14 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "membership.h"
-#include "server/history/aside.h"
+#include "departure.h"
+#include "server/aside/aside.h"
 #include "server/history/history.h"
-#include "server/internal.h"
+#include "server/leadership/stop.h"
+#include "server/member/node.h"
+#include "server/member/state.h"
+#include "server/membership/membership.h"
 #include "server/peers/fetch.h"
-#include "server/start/state.h"
 
 enum {
     POLL_MS = 250,

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "state.h"
 
 enum { MARKER_BYTES_MAX = 64 << 10 };

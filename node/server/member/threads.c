@@ -5,8 +5,8 @@
 #include "base/log.h"
 #include "base/machine.h"
 #include "base/thread.h"
-#include "process.h"
-#include "server/internal.h"
+#include "resources.h"
+#include "server/member/node.h"
 
 enum {
     /* with more, the loop thread, which owns the state, is the bottleneck */

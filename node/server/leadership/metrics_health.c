@@ -2,8 +2,8 @@
  * that any one of them shows which member is slow. */
 #include <inttypes.h>
 
-#include "server/internal.h"
-#include "server/membership/membership.h"
+#include "health.h"
+#include "server/member/node.h"
 
 /* One series for each member, see struct health_member. */
 static const struct {

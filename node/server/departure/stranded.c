@@ -5,8 +5,8 @@
  * asks the others for their lineage when it stays without a leader, and when it
  * is told of a removal that its own log lacks.
  */
-#include "history.h"
-#include "server/internal.h"
+#include "departure.h"
+#include "server/member/node.h"
 #include "server/membership/membership.h"
 #include "server/peers/fetch.h"
 #include "server/repair/replace.h"
@@ -79,7 +79,7 @@ void node_stranded_ask(struct node *n)
         const struct member *m = &n->members.list[i];
         struct url url;
         if (m->id != n->id && node_member_url(n, m, &url)) {
-            node_fetch(n, &url, "GET", NODE_HOST_PATH, NULL, slice_of(NULL, 0),
+            node_fetch(n, &url, "GET", PEER_HOST_PATH, NULL, slice_of(NULL, 0),
                        REQUEST_TIMEOUT_MS, stranded_on_response, n);
         }
     }

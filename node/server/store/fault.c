@@ -11,9 +11,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "repair.h"
-#include "server/internal.h"
-#include "server/start/restart.h"
+#include "server/member/node.h"
+#include "server/process/restart.h"
+#include "store.h"
 
 static struct {
     atomic_bool has_source;

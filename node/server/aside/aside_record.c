@@ -3,9 +3,9 @@
 #include <inttypes.h>
 
 #include "base/endian.h"
-#include "history.h"
 #include "proto/proto.h"
-#include "server/internal.h"
+#include "server/history/history.h"
+#include "server/member/node.h"
 
 enum { HEAD_BYTES = 24, TEXT_BYTES_MAX = 256 };
 

@@ -1,5 +1,7 @@
-/* The modules of a member, for features, to which struct node is opaque. */
-#include "internal.h"
+/* The small functions of features/feature.h, to which struct node is opaque. */
+#include "base/err.h"
+#include "base/log.h"
+#include "node.h"
 
 const struct config *node_config(const struct node *n)
 {
@@ -87,4 +89,16 @@ const struct times *node_times(struct node *n)
         return f->is->times(f->state);
     }
     return NULL;
+}
+
+void boot_note_conversion(struct node *n)
+{
+    n->has_taken_over = true;
+}
+
+int boot_refuse(const char *what, const char *path, const char *why)
+{
+    log_error("bootstrap failed", LOG_STR("error", what), LOG_STR("path", path),
+              LOG_STR("what-to-do", why));
+    return ERR_INVALID;
 }

@@ -6,8 +6,8 @@
  * done every BUSY_TICKS_MAX intervals only, and not while a member with ample
  * memory divides its time among tenants.
  */
-#include "process.h"
-#include "server/internal.h"
+#include "resources.h"
+#include "server/member/node.h"
 
 enum {
     /* less work than this in an interval counts as idle */

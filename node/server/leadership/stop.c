@@ -7,14 +7,16 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "internal.h"
 #include "proto/proto.h"
-#include "server/leadership/successor.h"
+#include "server/listeners/listen.h"
+#include "stop.h"
+#include "successor.h"
 
 enum {
     TRANSFER_WAIT_MS = 2000,
     TRANSFER_POLL_MS = 10,
-    GATEWAY_DRAIN_MS = 300,
+    HTTP_DRAIN_MS = 300,
+    RESTART_DELAY_MS = 200,
 };
 
 struct stop {
@@ -26,7 +28,7 @@ struct stop {
     uint64_t attempt_ms;
 };
 
-static void stop_wait_for_gateway(void *ctx)
+static void stop_wait_for_http(void *ctx)
 {
     struct stop *s = ctx;
     struct node *n = s->node;
@@ -37,15 +39,15 @@ static void stop_wait_for_gateway(void *ctx)
     }
 }
 
-/* The gRPC connections have ended; wait until the gateway has answered its
- * clients, too. */
+/* The gRPC connections have ended; wait until the HTTP clients have their
+ * responses, too. */
 static void stop_drained(void *ctx)
 {
     struct node *n = ctx;
     struct stop *s = mem_zalloc(sizeof *s);
     s->node = n;
-    s->until_ms = loop_now_ms(n->loop) + GATEWAY_DRAIN_MS;
-    s->timer = timer_new(n->loop, stop_wait_for_gateway, s);
+    s->until_ms = loop_now_ms(n->loop) + HTTP_DRAIN_MS;
+    s->timer = timer_new(n->loop, stop_wait_for_http, s);
     timer_start(s->timer, 0, TRANSFER_POLL_MS);
 }
 
@@ -176,4 +178,16 @@ static void stop_on_signal(void *ctx)
 void node_signals_start(struct node *n)
 {
     loop_catch_signals(waker_new(n->loop, stop_on_signal, n));
+}
+
+static void stop_loop(void *ctx)
+{
+    struct node *n = ctx;
+    loop_stop(n->loop);
+}
+
+void node_restart_soon(struct node *n)
+{
+    n->restarts = true;
+    timer_start(timer_new(n->loop, stop_loop, n), RESTART_DELAY_MS, 0);
 }

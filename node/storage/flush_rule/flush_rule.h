@@ -1,6 +1,6 @@
 /*
- * Decides when the delta is flushed to LMDB. Pure; store.c calls it on the loop
- * thread, and zeroes the struct when a flush begins.
+ * Decides when the delta is flushed to LMDB. Pure; the server calls it on the
+ * loop thread, and zeroes the struct when a flush begins.
  *
  * The log has every change, so durability needs no flush. Each flush
  * rewrites LMDB's branch pages and syncs twice, so few large flushes write less
@@ -16,8 +16,8 @@
  *           lag of the reported size, and what a lone member loses with
  *           its log.
  */
-#ifndef SERVER_FLUSH_RULE_H
-#define SERVER_FLUSH_RULE_H
+#ifndef FLUSH_RULE_FLUSH_RULE_H
+#define FLUSH_RULE_FLUSH_RULE_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -8,7 +8,7 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "boot.h"
+#include "node.h"
 
 enum { STATE_BYTES_MAX = 64 << 10 };
 

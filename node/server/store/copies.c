@@ -10,10 +10,10 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "repair.h"
 #include "server/history/history.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "server/membership/membership.h"
+#include "store.h"
 
 /* The epochs need far less than the members. */
 enum { COPY_BYTES_MAX = MEMBERS_JSON_MAX };

@@ -1,6 +1,6 @@
 /* The threads and the memory of the process. */
-#ifndef SERVER_PROCESS_H
-#define SERVER_PROCESS_H
+#ifndef SERVER_RESOURCES_H
+#define SERVER_RESOURCES_H
 
 #include <stdbool.h>
 

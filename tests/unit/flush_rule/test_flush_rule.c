@@ -1,6 +1,6 @@
 /* When the delta is flushed. The clock is a variable. */
 #include "../test.h"
-#include "server/store/flush_rule.h"
+#include "flush_rule/flush_rule.h"
 
 static uint64_t now_ms;
 

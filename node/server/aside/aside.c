@@ -13,9 +13,9 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "history.h"
-#include "server/start/boot.h"
-#include "server/start/restart.h"
+#include "server/history/history.h"
+#include "server/process/restart.h"
+#include "server/store/store.h"
 
 #define FORMER "former"
 /* The name "replaced" is taken: state_markers.c deletes that file. */

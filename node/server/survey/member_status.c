@@ -1,8 +1,8 @@
 /* This member's StatusResponse as JSON, which other members can request. */
-#include "forward.h"
 #include "pbjson/pbjson.h"
-#include "server/internal.h"
+#include "server/member/node.h"
 #include "server/repair/repair.h"
+#include "survey.h"
 
 enum { STATUS_BYTES_MAX = 64 << 10 };
 

@@ -7,7 +7,7 @@
 #include "base/bug.h"
 #include "base/endian.h"
 #include "base/err.h"
-#include "boot.h"
+#include "boot_log.h"
 #include "server/membership/membership.h"
 
 void boot_log_init(struct boot_log *log, uint64_t keep_entries,
