@@ -153,7 +153,7 @@ static bool api_footprint_fills_store(struct api *a,
     int64_t overhead = api_footprint_overhead(account, write);
     overhead =
         overhead < account->limit.bytes ? overhead : account->limit.bytes;
-    margin += (int64_t)a->writes.added;
+    margin += a->writes.space;
     return !api_footprint_can_delete(a, api_footprint_of_store(a),
                                      margin + overhead / 2);
 }

@@ -48,9 +48,15 @@ static void lease_grant_propose(struct api_call *c)
                 lease_grant_applied);
 }
 
+/* A client that repeats a grant must learn that it has the lease, even if that
+ * lease was the last one within its limit. */
 static void lease_grant_failed(struct api_call *c, int err)
 {
-    if (!api_tenant_confirms_refusal(c, err, lease_grant_propose)) {
+    const struct grant_call *g = container_of(c, struct grant_call, base);
+    if (err == API_OVER_LIMIT && (c->is_read || api_is_leader(c->api)) &&
+        lease_exists(c->api->config.lessor, (int64_t)g->id)) {
+        api_fail(c->call, API_LEASE_EXISTS);
+    } else if (!api_tenant_confirms_refusal(c, err, lease_grant_propose)) {
         api_fail(c->call, err);
     }
 }

@@ -293,9 +293,16 @@ static int api_space_check(struct api *a, const struct auth_caller *who,
 
 /* ---- reservations ---- */
 
-static void api_space_reserve(struct api_reserved *r, struct api_growth g)
+static void api_space_reserve(struct api_call *c, struct api_growth g)
 {
+    struct api_reserved *r = &c->reserved;
     quota_reserve(g.account, &g.claim);
+    if (g.account->parent == NULL) {
+        int64_t space = g.claim.worst.bytes + g.claim.key_space +
+                        g.claim.worst.keys * QUOTA_REVISION_BYTES;
+        r->space += space;
+        c->api->writes.space += space;
+    }
     if (r->count == 0) {
         r->first = g;
     } else {
@@ -305,8 +312,10 @@ static void api_space_reserve(struct api_reserved *r, struct api_growth g)
     r->count++;
 }
 
-void api_space_release(struct api_reserved *r)
+void api_space_release(struct api *a, struct api_reserved *r)
 {
+    a->writes.space -= r->space;
+    r->space = 0;
     if (r->count) {
         quota_release(r->first.account, &r->first.claim);
     }
@@ -333,7 +342,7 @@ static int api_space_commit(struct api_call *c, const struct auth_caller *who,
     }
     for (size_t i = 0; i < plan->branch->count && err == 0; i++) {
         if (items[i].claim.key_space) {
-            api_space_reserve(&c->reserved, items[i]);
+            api_space_reserve(c, items[i]);
         }
     }
     free(items);
@@ -374,7 +383,7 @@ int api_space_reserve_put(struct api_call *c, const struct proto_put *put)
             account, {size, size, size, quota_key_space(put->key.size)}};
         int err = api_footprint_check(a, account, &g.claim);
         if (err == 0) {
-            api_space_reserve(&c->reserved, g);
+            api_space_reserve(c, g);
         }
         return err;
     }

@@ -86,6 +86,7 @@ struct api_tenant_stream {
 struct api_reserved {
     struct api_tenant *tenant; /* NULL: nothing is reserved */
     uint64_t work, added;
+    int64_t space; /* the most bytes that it adds to the store under quotas */
     bool is_lease;
     uint32_t count;
     struct api_growth {
@@ -95,9 +96,11 @@ struct api_reserved {
 };
 
 struct api_writes {
-    uint64_t work, added; /* sums over all tenants */
-    struct list tenants;  /* those whose queue is not empty */
-    bool is_running;      /* `job` is scheduled */
+    /* These two are sums of api_reserved over all tenants. */
+    uint64_t work;
+    int64_t space;
+    struct list tenants; /* those whose queue is not empty */
+    bool is_running;     /* `job` is scheduled */
     struct api_wait job;
 };
 
@@ -261,7 +264,7 @@ void api_footprint_tick(struct api *a, uint64_t now_ms);
  * in c->reserved. API_OVER_LIMIT, and errors of the store. */
 int api_space_reserve_put(struct api_call *c, const struct proto_put *put);
 int api_space_reserve_txn(struct api_call *c, const Pb__TxnRequest *txn);
-void api_space_release(struct api_reserved *r);
+void api_space_release(struct api *a, struct api_reserved *r);
 /* Whether the user may see the use of the account. */
 bool api_space_is_visible(const struct api *a, const struct auth_caller *who,
                           const struct quota_account *account);

@@ -56,7 +56,7 @@ void api_write_release(struct api *a, struct api_reserved *r)
 {
     struct api_tenant *t = r->tenant;
     if (r->count) {
-        api_space_release(r);
+        api_space_release(a, r);
     }
     if (t) {
         r->tenant = NULL;
@@ -65,7 +65,6 @@ void api_write_release(struct api *a, struct api_reserved *r)
         t->writes.lease_count -= r->is_lease;
         t->writes.largest = t->writes.work ? t->writes.largest : 0;
         a->writes.work -= r->work;
-        a->writes.added -= r->added;
         api_write_wake(a);
     }
 }
@@ -150,7 +149,6 @@ static void api_write_propose(struct api_call *c, struct api_tenant *t,
     t->writes.added += added;
     t->writes.largest = added > t->writes.largest ? added : t->writes.largest;
     a->writes.work += work;
-    a->writes.added += added;
     api_propose(c,
                 w->put   ? ENTRY_PUT
                 : w->txn ? ENTRY_TXN

@@ -65,7 +65,7 @@ bool text_json_string(struct buf *b, struct slice s)
             is_text = false;
             n = 1;
         } else if (c == '"' || c == '\\') {
-            buf_printf(b, "\\%c", c);
+            buf_append(b, (const uint8_t[]){'\\', c}, 2);
         } else if (c == '\n') {
             buf_append_str(b, "\\n");
         } else if (c == '\r') {
@@ -73,7 +73,10 @@ bool text_json_string(struct buf *b, struct slice s)
         } else if (c == '\t') {
             buf_append_str(b, "\\t");
         } else if (c < 0x20) {
-            buf_printf(b, "\\u%04x", c);
+            char escape[] = "\\u0000";
+            escape[4] = (char)('0' + (c >> 4));
+            escape[5] = "0123456789abcdef"[c & 15];
+            buf_append(b, escape, sizeof escape - 1);
         } else {
             buf_append(b, s.data + i, n);
         }

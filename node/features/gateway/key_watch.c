@@ -9,11 +9,13 @@
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
 
-/* Below the timeouts of proxies for a silent response: 50 s in Debian's
- * HAProxy, 60 s in nginx. */
-/* Room for the lines around an event, and for one `too_large`. */
-enum { EVENT_TEXT_BYTES = 512 };
-enum { HEARTBEAT_MS = 10000 };
+enum {
+    /* Room for the lines around an event, and for one `too_large`. */
+    EVENT_TEXT_BYTES = 512,
+    /* Below the timeouts of proxies for a silent response: 50 s in Debian's
+     * HAProxy, 60 s in nginx. */
+    HEARTBEAT_MS = 10000,
+};
 
 struct key_watch_event {
     struct key_pair pair;

@@ -13,7 +13,12 @@
 #include "frame.h"
 #include "internal.h"
 
-enum { MESSAGE_BYTES_MAX = 16 << 20 };
+enum {
+    MESSAGE_BYTES_MAX = 16 << 20,
+    /* With more unsent bytes than these, only the latest ping gets a response,
+     * as RFC 6455, 5.5.3 allows. */
+    PONG_BACKLOG_BYTES = 1 << 10,
+};
 
 struct websocket {
     struct gateway *gateway;
@@ -175,8 +180,7 @@ static void on_frame(struct websocket *ws, enum frame_kind kind,
         websocket_on_message(ws, payload);
         break;
     case FRAME_PING:
-        /* RFC 6455, 5.5.3: only the latest ping needs a response. */
-        if (ws->out.size <= ADMIN_OUT_HIGH) {
+        if (!ws->owes_pong && ws->out.size <= PONG_BACKLOG_BYTES) {
             send_frame(ws, FRAME_OPCODE_PONG, payload);
         } else {
             ws->owes_pong = true;
@@ -229,7 +233,7 @@ static bool websocket_on_flush(void *ctx, struct buf *out)
     buf_append(out, ws->out.data, size);
     buf_consume(&ws->out, size);
     ws->sent_bytes += size;
-    if (ws->owes_pong && ws->out.size <= ADMIN_OUT_HIGH && !ws->is_closing) {
+    if (ws->owes_pong && !ws->is_closing) {
         ws->owes_pong = false;
         frame_encode(&ws->out, FRAME_OPCODE_PONG,
                      slice_of(ws->pong, ws->pong_size));

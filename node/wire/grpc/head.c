@@ -196,14 +196,21 @@ static bool grpc_head_take_known(struct grpc_call *c, struct slice name,
     }
 }
 
+static bool grpc_head_may_be_page(const struct grpc_call *c)
+{
+    return c->conn->has_pages && !c->method;
+}
+
 /* Limits the memory for headers: with HPACK a few bytes on the wire can expand
- * to many. */
+ * to many. The handlers of a page keep copies of its path and headers. */
 static void grpc_head_count(struct grpc_call *c)
 {
+    enum { PAGE_COPIES = 4 };
     if (c->arena.used <= GRPC_LONG_HEAD_BYTES) {
         return;
     }
-    c->head_bytes = c->arena.used - GRPC_LONG_HEAD_BYTES;
+    c->head_bytes = (c->arena.used - GRPC_LONG_HEAD_BYTES) *
+                    (grpc_head_may_be_page(c) ? PAGE_COPIES : 1);
     grpc_call_count_partial(c);
     if (c->server->partial_bytes > c->server->partial_bytes_max) {
         h2_stream_reset(&c->stream, NGHTTP2_ENHANCE_YOUR_CALM);
@@ -219,12 +226,11 @@ void grpc_head_header(struct h2_stream *st, struct slice name,
     }
     if (name.size && name.data[0] == ':') {
         grpc_head_take_pseudo(c, name, value);
-        return;
-    }
-    c->head.has_plain = true;
-    bool is_for_page = c->conn->has_pages && !c->method;
-    if (!grpc_head_take_known(c, name, value) || is_for_page) {
-        grpc_head_add_metadata(c, name, value);
+    } else {
+        c->head.has_plain = true;
+        if (!grpc_head_take_known(c, name, value) || grpc_head_may_be_page(c)) {
+            grpc_head_add_metadata(c, name, value);
+        }
     }
     grpc_head_count(c);
 }

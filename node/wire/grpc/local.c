@@ -195,18 +195,18 @@ static bool grpc_local_is_reading(const struct grpc_local *l)
     return l->client->channel && !l->client->channel->is_paused;
 }
 
-/* An event that many streams share is counted once, but each client here makes
- * a copy of its own. False: this one has to wait for time or memory. It does
- * not wait for memory that only such copies can free. */
+/* A message of a stream is counted once, also if many streams share it, but
+ * each client here converts it to a copy of up to six times the size. False:
+ * this one has to wait for time or memory. It does not wait for memory that
+ * only such copies can free. */
 static bool grpc_local_may_copy(struct grpc_local *l,
                                 const struct h2_chunk *chunk)
 {
-    enum { SMALL_BYTES = 16 << 10, PASS_BYTES = 16 << 20 };
+    enum { SMALL_BYTES = 1 << 10, PASS_BYTES = 8 << 20 };
     struct grpc_server *s = l->server;
     const struct unread *u = s->config.unread;
     size_t bytes = grpc_local_chunk_bytes(chunk);
-    if (bytes <= SMALL_BYTES || chunk->tail == NULL ||
-        atomic_load(&chunk->tail->refs) == 1) {
+    if (bytes <= SMALL_BYTES || grpc_call_is_unary(l->call)) {
         return true;
     }
     if (s->copied_bytes < PASS_BYTES &&

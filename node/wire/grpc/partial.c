@@ -122,8 +122,8 @@ static size_t grpc_call_awaited_bytes(const struct grpc_call *c)
 {
     const struct unread *u = c->server->config.unread;
     bool is_tight = u && u->max && u->max < GRPC_PARTIAL_BYTES_MIN;
-    return (is_tight ? 4 : 1) * GRPC_IDLE_CALL_BYTES +
-           6 * (c->arena.used - c->head_bytes);
+    size_t metadata = c->head_bytes ? GRPC_LONG_HEAD_BYTES : c->arena.used;
+    return (is_tight ? 4 : 1) * GRPC_IDLE_CALL_BYTES + 6 * metadata;
 }
 
 /* The small buffer that a stream keeps between messages does not count. */

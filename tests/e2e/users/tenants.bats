@@ -158,6 +158,9 @@ ann_has() { # FIELD COUNT
         "$(node_url 1)/v3/lease/grant?[1-50]" >/dev/null
     wait_for 10 ann_has connections 0
     ann_has leases 1
+    lease=$(as_root lease list | tail -n 1)
+    has "$(curl -s -H "Authorization: $token" -d "{\"TTL\": 100, \"ID\": \"$((16#$lease))\"}" \
+        "$(node_url 1)/v3/lease/grant")" "lease already exists"
 
     background first "$COFRECTL" --endpoints="$(endpoints)" --user ann:ann-canary watch app/1
     wait_for 10 ann_has watches 1

@@ -358,6 +358,27 @@ static void several_churning_prefixes_leave_room_for_a_quota(void **state)
     }
 }
 
+static void a_pending_txn_reserves_only_its_largest_branch(void **state)
+{
+    struct grpc_call pending;
+    fake.api->config.quota_bytes = 1 << 20;
+    fake.api->config.request_bytes_max = 1 << 20;
+    fake.api->config.txn_ops_max = 128;
+    limit_prefix("a", 1000);
+    limit_prefix("b", 1000);
+    Pb__RequestOp *op = put("a1", "");
+    for (int depth = 0; depth < 12; depth++) {
+        op = nested(either(true, op, NULL, op));
+    }
+    call_init(&pending, "/etcdserverpb.KV/Txn");
+    call_pb(&pending, either(true, op, NULL, NULL));
+    assert_false(pending.finished);
+    assert_int_equal(write_ops(put("b1", "v"), NULL), GRPC_OK);
+    assert_int_equal(pending.code, GRPC_OK);
+    call_end(&pending);
+    assert_int_equal(fake.api->writes.space, 0);
+}
+
 /* ---- leases ---- */
 
 static void grant_to(const char *user, int64_t id, int64_t ttl_s)
@@ -464,6 +485,7 @@ int main(void)
         TEST(an_outer_quota_of_keys_hides_no_inner_quota),
         TEST(with_a_quota_free_pages_do_not_count),
         TEST(several_churning_prefixes_leave_room_for_a_quota),
+        TEST(a_pending_txn_reserves_only_its_largest_branch),
         TEST(leases_cannot_fill_the_store),
         TEST(with_limits_the_default_counts_follow_the_memory),
         TEST(owners_of_expired_leases_take_turns),

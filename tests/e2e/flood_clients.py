@@ -1,0 +1,95 @@
+"""Thousands of HTTP clients whose small requests could each take much memory in the node.
+
+    flood_clients.py pings PORT COUNT
+    flood_clients.py events PORT COUNT QUERY COMMAND...
+    flood_clients.py heads PORT COUNT
+
+pings sends 1 MB of pings on each websocket, and reads nothing.
+events opens event streams for /kv/a/QUERY, runs the command, and reads until each stream has had an
+event or is closed. It prints the number of streams with an event.
+heads begins HTTP/2 requests with long URLs over TLS, and never sends their bodies.
+"""
+import contextlib
+import resource
+import selectors
+import socket
+import ssl
+import subprocess
+import sys
+
+HANG_SECONDS = 120
+
+
+def connect(port, request):
+    connection = socket.socket()
+    # Small buffers leave the unread data in the node instead of the kernel.
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
+    connection.settimeout(HANG_SECONDS)
+    connection.connect(("127.0.0.1", int(port)))
+    connection.sendall(request.encode())
+    return connection
+
+
+def pings(port, count):
+    request = (
+        "GET /v3/watch HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+        "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+    )
+    connections = [connect(port, request) for _ in range(int(count))]
+    for connection in connections:
+        assert connection.recv(4096).startswith(b"HTTP/1.1 101")
+        connection.sendall((b"\x89\xfd\0\0\0\0" + b"p" * 125) * 8000)
+
+
+def events(port, count, query, *command):
+    request = f"GET /kv/a/{query} HTTP/1.1\r\nHost: h\r\nAccept: text/event-stream\r\n\r\n"
+    connections = [connect(port, request) for _ in range(int(count))]
+    selector = selectors.DefaultSelector()
+    for connection in connections:
+        connection.recv(1, socket.MSG_PEEK)
+        selector.register(connection, selectors.EVENT_READ)
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+    served = 0
+    while selector.get_map():
+        ready = selector.select(HANG_SECONDS)
+        assert ready, "the streams hang"
+        for key, _ in ready:
+            data = b""
+            with contextlib.suppress(ConnectionError):
+                data = key.fileobj.recv(1 << 16)
+            if not data or b"\\u0001" in data:
+                served += bool(data)
+                selector.unregister(key.fileobj)
+                key.fileobj.close()
+    print(served)
+
+
+def heads(port, count):
+    def frame(kind, flags, stream, data):
+        return len(data).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + data
+
+    # HPACK: PUT, https, an authority, and a path of 127 + 250 * 128 bytes.
+    path = b"/kv/".ljust(127 + 250 * 128, b"k")
+    head = b"\x02\x03PUT\x87\x01\x01h\x04\x7f\x80\xfa\x01" + path
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+    tls.set_alpn_protocols(["h2"])
+    connections = []
+    for _ in range(int(count) // 100):
+        connection = tls.wrap_socket(socket.create_connection(("127.0.0.1", int(port)), HANG_SECONDS))
+        connections.append(connection)
+        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, b""))
+        for stream in range(1, 200, 2):
+            connection.sendall(frame(1, 0, stream, head[:16384]) + frame(9, 4, stream, head[16384:]))
+        # The node has read all requests when it answers this PING.
+        connection.sendall(frame(6, 0, 0, b"finished"))
+        received = b""
+        while b"finished" not in received:
+            data = connection.recv(1 << 16)
+            assert data, "the node has closed the connection"
+            received += data
+
+
+resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+{"pings": pings, "events": events, "heads": heads}[sys.argv[1]](*sys.argv[2:])

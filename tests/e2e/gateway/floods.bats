@@ -1,0 +1,62 @@
+#!/usr/bin/env bats
+# Many HTTP clients together stay within the memory of a node with 512 MiB.
+load ../helper
+
+setup() {
+    cluster_init 1
+    TLS_PORT=$(free_port)
+    ulimit -S -d 524288
+    cluster_start --listen-client-urls "$(node_url 1),https://127.0.0.1:$TLS_PORT" --auto-tls
+    # The node has derived its limits. Without the ulimit, which also counts freed memory, its
+    # peak shows what it really uses.
+    prlimit --pid "$(<"$DIR/1.pid")" --data=$((4 << 30)):
+    ulimit -S -d "$(ulimit -H -d)"
+}
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+flood() { # KIND PORT ARGUMENT...
+    python3 "$ROOT/tests/e2e/flood_clients.py" "$@"
+}
+
+peak_is_below() { # MIB
+    local peak
+    peak=$(awk '/^VmHWM/ { print int($2 / 1024) }' "/proc/$(<"$DIR/1.pid")/status")
+    echo "peak: $peak MiB"
+    ((peak < $1)) && ctl put still works
+}
+
+# JSON needs six bytes for each of these.
+put_escapes() { # KEY BYTES
+    head -c "$2" /dev/zero | tr '\0' '\1' | ctl put "$1"
+}
+
+@test "websockets that send pings and do not read" {
+    flood pings "$(<"$DIR/1.client")" 300
+    peak_is_below 80
+}
+
+@test "event streams that share small events" {
+    local i served
+    for i in 1 2 3 4; do put_escapes "a/$i" 16000; done
+    served=$(flood events "$(<"$DIR/1.client")" 4000 '' curl -sf "$(node_url 1)/v3/kv/put" \
+        -d "{\"key\": \"$(printf a/1 | base64)\", \"ignore_value\": true}")
+    ((served > 0))
+    peak_is_below 400
+}
+
+@test "event streams that resume from large old revisions" {
+    local i served
+    for i in 1 2 3 4; do put_escapes "a/$i" 1000000; done
+    served=$(flood events "$(<"$DIR/1.client")" 60 '?after=1' true)
+    ((served > 0))
+    peak_is_below 400
+}
+
+@test "HTTP/2 requests with long URLs whose bodies never arrive" {
+    flood heads "$TLS_PORT" 4200
+    peak_is_below 300
+}
