@@ -15,9 +15,10 @@
 
 #include "bar.h"
 #include "base/clock.h"
+#include "base/err.h"
 #include "base/mem.h"
-#include "check.h"
 #include "cli.h"
+#include "net/net.h"
 
 enum {
     VALUE_SIZE = 1024,
@@ -68,6 +69,9 @@ struct run {
 };
 
 static atomic_bool is_interrupted;
+
+static double cli_check_memory(struct cli *x, const char *endpoint);
+static void cli_check_defrag(struct cli *x, const char *endpoint);
 
 static void check_on_interrupt(int number)
 {
@@ -315,7 +319,7 @@ static void check_begin(struct cli *x, struct run *r)
     cofre_reply_free(reply);
 }
 
-void cli_run_check_perf(struct cli *x, int argc, char **argv)
+static void cli_run_check_perf(struct cli *x, int argc, char **argv)
 {
     static struct run r;
     check_begin(x, &r);
@@ -343,7 +347,7 @@ void cli_run_check_perf(struct cli *x, int argc, char **argv)
     cli_quit(ok ? 0 : CLI_EXIT_ERROR);
 }
 
-void cli_run_check_datascale(struct cli *x, int argc, char **argv)
+static void cli_run_check_datascale(struct cli *x, int argc, char **argv)
 {
     static struct run r;
     size_t count;
@@ -366,3 +370,67 @@ void cli_run_check_datascale(struct cli *x, int argc, char **argv)
            (after - before) / (1024 * 1024));
     cli_quit(0);
 }
+
+/* ---- requests to a single server, and the table of commands ---- */
+
+/* Returns the resident memory of an endpoint's server in bytes, from its
+ * metrics; ends the process if they cannot be read. */
+static double cli_check_memory(struct cli *x, const char *endpoint)
+{
+    struct buf answer = BUF_INIT(CLI_METRICS_MAX);
+    int err = cli_read_metrics(x, endpoint, &answer);
+    double bytes =
+        cli_metric(buf_text(&answer), "process_resident_memory_bytes");
+    if (bytes < 0) {
+        cli_exit(CLI_EXIT_ERROR,
+                 "failed to read the memory of %s from its /metrics%s%s",
+                 endpoint, err ? ": " : "", err ? net_err_text(err) : "");
+    }
+    buf_release(&answer);
+    return bytes;
+}
+
+static void cli_check_defrag(struct cli *x, const char *endpoint)
+{
+    Pb__DefragmentRequest request = PB__DEFRAGMENT_REQUEST__INIT;
+    printf("Defragmenting \"%s\"\n", endpoint);
+    struct cofre *c = cli_open_one(x, endpoint);
+    cofre_set_call_timeout(c, 0);
+    if (cli_try_call(c, &request.base, NULL) != COFRE_OK) {
+        cli_exit(CLI_EXIT_ERROR, "%s", cli_error_text(c, &x->flags.arena));
+    }
+    printf("Defragmented \"%s\"\n", endpoint);
+    cofre_close(c);
+}
+
+static const struct pflag perf_flags[] = {
+    {"auto-compact", PFLAG_BOOL, "false",
+     "compact the history that the check has written"},
+    {"auto-defrag", PFLAG_BOOL, "false", "defragment afterwards"},
+    {"load", PFLAG_STRING, "s", "size of the load: s, m, l, xl"},
+    {"prefix", PFLAG_STRING, "/etcdctl-check-perf/",
+     "prefix of the keys that are written and deleted again"},
+    {NULL}};
+static const struct pflag datascale_flags[] = {
+    {"auto-compact", PFLAG_BOOL, "false",
+     "compact the history that the check has written"},
+    {"auto-defrag", PFLAG_BOOL, "false", "defragment afterwards"},
+    {"load", PFLAG_STRING, "s", "size of the load: s, m, l, xl"},
+    {"prefix", PFLAG_STRING, "/etcdctl-check-datascale/",
+     "prefix of the keys that are written and deleted again"},
+    {NULL}};
+
+const struct cli_command cli_check = {
+    .name = "check",
+    .summary = "Commands for checking a cluster",
+    .group = "Cluster maintenance commands",
+    .parent = &cli_root,
+    .children = (const struct cli_command *const[]){
+        CLI_COMMAND(&cli_check, "perf", "[options]",
+                    "Checks whether the cluster is fast enough for a load",
+                    perf_flags, cli_run_check_perf),
+        CLI_COMMAND(
+            &cli_check, "datascale", "[options]",
+            "Measures how much memory a server needs for a number of keys",
+            datascale_flags, cli_run_check_datascale),
+        NULL}};

@@ -22,7 +22,7 @@ static void log_opened(void *ctx)
 }
 
 /* `part` NULL: the output is a stream. */
-_Noreturn static void snapshot_fail(const char *part, const char *why)
+_Noreturn static void cli_snapshot_fail(const char *part, const char *why)
 {
     if (part) {
         unlink(part);
@@ -57,14 +57,14 @@ static void snapshot_fetch(struct cli *x, int fd, const char *part,
     cli_progress_end();
     if (code != COFRE_OK) {
         bool is_local = code == COFRE_DATA_LOSS || code == COFRE_UNKNOWN;
-        snapshot_fail(part, is_local
-                                ? cofre_error_text(x->client)
-                                : cli_error_text(x->client, &x->flags.arena));
+        cli_snapshot_fail(
+            part, is_local ? cofre_error_text(x->client)
+                           : cli_error_text(x->client, &x->flags.arena));
     }
     LOG_AT(LOG_LEVEL_INFO, "client", "completed snapshot read; closing");
     /* EINVAL: a pipe or a socket. */
     if ((fsync(fd) != 0 && (part || errno != EINVAL)) || close(fd) != 0) {
-        snapshot_fail(part, strerror(errno));
+        cli_snapshot_fail(part, strerror(errno));
     }
     text_bytes(&size, ret->size);
     log_info("fetched snapshot", LOG_STR("endpoint", endpoint),
@@ -143,7 +143,7 @@ static void snapshot_run_save(struct cli *x, int argc, char **argv)
         char *why =
             arena_printf(&x->flags.arena, "could not rename %s to %s (%s)",
                          part, path, strerror(error));
-        snapshot_fail(part, why);
+        cli_snapshot_fail(part, why);
     }
     /* The rename is durable only after fsync() of the directory. */
     if (file_sync_name(path) != 0) {

@@ -63,7 +63,7 @@ struct restore_status {
 };
 /* Reads the whole snapshot, and so verifies its structure. `scratch` is a
  * folder for a temporary store, which is only needed if the snapshot has an
- * unfinished compaction. ERR_NOT_FOUND, ERR_TOO_LARGE (the file is too small to
+ * unfinished compaction. ERR_NOT_FOUND, ERR_TOO_SMALL (the file cannot
  * be a snapshot), ERR_CORRUPT, ERR_IO, ERR_NO_SPACE. */
 int restore_status_read(const char *snapshot, const char *scratch,
                         struct restore_status *ret_status);

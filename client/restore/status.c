@@ -178,7 +178,7 @@ int restore_status_read(const char *snapshot, const char *scratch,
         return found;
     }
     if (file.st_size < (off_t)PAGES_MIN * SNAPSHOT_PAGE_SIZE) {
-        return restore_fail(ERR_TOO_LARGE, "file size too small %lld",
+        return restore_fail(ERR_TOO_SMALL, "file size too small %lld",
                             (long long)file.st_size);
     }
     if (restore_is_store(snapshot)) {

@@ -145,7 +145,7 @@ bool api_hand_over(struct api *a, struct grpc_call *call, struct api_ranges *r,
     w->meter = grpc_call_meter(call);
     w->head_size = api_header(a, r->revision, w->head);
     for (size_t i = 0; i < r->count; i++) {
-        r->jobs[i].lasts = true;
+        r->jobs[i].is_store_pinned = true;
     }
     *r = (struct api_ranges){.parts.unread = r->parts.unread,
                              .is_txn = r->is_txn};

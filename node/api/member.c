@@ -23,7 +23,7 @@ static int member_api_error(int err)
         return API_MEMBER_EXISTS;
     case ERR_REFUSED:
         return API_PEER_URL_EXISTS;
-    case ERR_TOO_LARGE:
+    case ERR_TOO_MANY_LEARNERS:
         return API_TOO_MANY_LEARNERS;
     case ERR_INVALID:
         return API_NOT_A_LEARNER;

@@ -317,7 +317,7 @@ static bool api_range_stream_offload(struct range_stream *s)
     if (!s->is_read) {
         s->view = range_stream_new_view(s, (uint32_t)thread);
         s->job.until = s->view ? buf_slice(&s->until) : (struct slice){NULL, 0};
-        s->job.lasts |= s->view != NULL;
+        s->job.is_store_pinned |= s->view != NULL;
         if (s->view == NULL) {
             return false;
         }
@@ -335,7 +335,7 @@ static bool api_range_stream_offload(struct range_stream *s)
 static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
 {
     struct api *a = s->api;
-    bool is_held = s->is_sorted && !s->is_read && s->job.lasts;
+    bool is_held = s->is_sorted && !s->is_read && s->job.is_store_pinned;
     if (is_held && s->view == NULL) {
         s->err = api_view_on_loop(a, s->call, &s->job, &s->view);
         if (s->err) {

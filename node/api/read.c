@@ -120,7 +120,7 @@ static int api_read_on_loop(struct api *a, struct grpc_call *call,
                             struct api_ranges *r)
 {
     r->parts.is_paced = a->pressure == API_CROWDED;
-    bool is_sorted = r->is_long && r->jobs[r->at].lasts;
+    bool is_sorted = r->is_long && r->jobs[r->at].is_store_pinned;
     int err = is_sorted && r->view == NULL
                   ? api_view_on_loop(a, call, &r->jobs[r->at], &r->view)
                   : 0;
@@ -154,8 +154,8 @@ static bool api_read_fits_allowance(struct read_call *r)
         ranges->at < ranges->count ? &ranges->jobs[ranges->at] : NULL;
     uint64_t bytes = ranges->parts.size + ranges->body->size +
                      (job ? apply_range_held_bytes(job) : 0);
-    if (job && job->lasts ? api_room_take_alone(r->base.call, bytes)
-                          : api_room_take(r->base.call, bytes)) {
+    if (job && job->is_store_pinned ? api_room_take_alone(r->base.call, bytes)
+                                    : api_room_take(r->base.call, bytes)) {
         return true;
     }
     api_read_keep_range(r);

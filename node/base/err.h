@@ -52,7 +52,9 @@
     X(DENIED, 43, "permission denied")                      \
     X(BAD_AUTH_CHANGE, 44, "invalid user or role change")   \
     X(NO_ROOT_USER, 45, "there is no user root")            \
-    X(NO_ROOT_ROLE, 46, "root does not have the role root")
+    X(NO_ROOT_ROLE, 46, "root does not have the role root") \
+    X(TOO_MANY_LEARNERS, 47, "too many learners")           \
+    X(TOO_SMALL, 48, "too small")
 
 enum {
 #define ERR_ENUM(name, number, text) ERR_##name = -(number),

@@ -563,6 +563,8 @@ static void check(const struct sim_member *m)
     node_store_check(&m->node);
     lease_check(m->node.store.lessor);
     watch_check(m->node.store.watch);
+    mvcc_check_records(m->node.store.mvcc);
+    raft_check_entries(replica_raft(m->node.replica));
 }
 
 void sim_member_step(struct sim *s, struct sim_member *m)

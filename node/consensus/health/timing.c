@@ -1,7 +1,7 @@
 /*
  * Heartbeat interval and election timeout. The leader chooses the timeout from
  * `timeouts_ms` and sends it with its heartbeats; the interval follows from it.
- * It is the least one that is at least
+ * It chooses the shortest timeout that covers all of these:
  *
  *   - 10 round trips, and 2 syncs, of each follower that an election needs;
  *   - 3 times the worst stall or round trip of the last 10 to 20 minutes, up to
@@ -120,12 +120,15 @@ static uint32_t timing_required(const struct health *h,
         if (m) {
             uint64_t fsync_us = timing_max(
                 m->fsync_median_us, m->is_disk_slow ? m->fsync_now_us : 0);
-            needs_ms[i] = timing_round_up(
-                timing_max(10 * (uint64_t)m->rtt_median_ms, fsync_us / 500));
+            needs_ms[i] = timing_round_up(timing_max(
+                10 * (uint64_t)m->rtt_median_ms, 2 * fsync_us / 1000));
             rtt_ms = (uint32_t)timing_max(rtt_ms, m->rtt_median_ms);
         }
     }
-    uint32_t majority = (voters->count + 1) / 2 + 1;
+    /* `voters` lacks this leader. Without it, an election needs a majority of
+     * the whole cluster from among them, and the fastest ones suffice. */
+    uint32_t cluster_size = voters->count + 1;
+    uint32_t majority = cluster_size / 2 + 1;
     uint32_t needed = majority < voters->count ? majority : voters->count;
     uint64_t ms = health_nth_least(needs_ms, voters->count, needed - 1);
 

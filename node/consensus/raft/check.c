@@ -92,3 +92,18 @@ void raft_check(const struct raft *r)
     }
     assert(r->reads_without_round <= r->read_count);
 }
+
+void raft_check_entries(const struct raft *r)
+{
+    const struct raft_log *l = &r->log;
+    uint64_t term = l->base_term, bytes = 0;
+    for (uint64_t i = l->base_index + 1; i <= raft_log_last(l); i++) {
+        const struct raft_entry *e = raft_log_at(l, i);
+        assert(e->index == i && e->term >= term);
+        assert(e->type == RAFT_ENTRY_NORMAL || i <= l->commit ||
+               i <= l->last_conf_index);
+        term = e->term;
+        bytes += raft_entries_bytes(e, 1);
+    }
+    assert(bytes == l->bytes);
+}

@@ -97,6 +97,7 @@ void raft_suspect_leader(struct raft *r)
 /* Resets all state that belongs to one term or one election. */
 static void raft_election_reset(struct raft *r, uint64_t term)
 {
+    assert(term >= r->term);
     if (r->term != term) {
         r->term = term;
         r->vote = 0;
@@ -153,6 +154,7 @@ static void raft_election_resume_predecessor(struct raft *r)
 
 static void become_leader(struct raft *r)
 {
+    assert(r->role == RAFT_CANDIDATE && r->vote == r->config.id);
     raft_witness_elected(r);
     raft_election_reset(r, r->term);
     raft_election_become(r, RAFT_LEADER);
@@ -170,7 +172,6 @@ static void become_leader(struct raft *r)
     struct raft_entry first = {.data = raft_epochs_first_entry(r)};
     int err = raft_replication_propose(r, &first, 1);
     assert(err == 0);
-    (void)err;
 }
 
 static void request_votes(struct raft *r, bool pre, bool transfer)
@@ -253,6 +254,7 @@ static void count_votes(struct raft *r, const char *name)
 
 static void count_own_vote(struct raft *r, const char *name)
 {
+    assert(r->role == RAFT_PRE_CANDIDATE || r->role == RAFT_CANDIDATE);
     raft_progress_find(r, r->config.id)->vote = RAFT_VOTE_GRANTED;
     count_votes(r, name);
 }
@@ -369,6 +371,7 @@ bool raft_election_in_lease(const struct raft *r)
 static void answer_vote(struct raft *r, const struct raft_message *m,
                         bool granted)
 {
+    assert(!granted || m->type == RAFT_MSG_PRE_VOTE || r->vote == m->from);
     bool pre = m->type == RAFT_MSG_PRE_VOTE;
     struct raft_message answer = {
         .type = pre ? RAFT_MSG_PRE_VOTE_RESP : RAFT_MSG_VOTE_RESP,

@@ -1,11 +1,13 @@
 /* InstallSnapshot (dissertation 5.3). Raft handles only the index, term and
  * configuration of a snapshot; the store's contents are sent separately. */
+#include <assert.h>
 #include <inttypes.h>
 
 #include "internal.h"
 
 bool raft_install_send(struct raft *r, struct raft_peer *p)
 {
+    assert(r->role == RAFT_LEADER && p->id != r->config.id);
     const struct raft_snapshot_meta *s = &r->snapshot;
     /* The log in memory must continue the snapshot, and its configuration must
      * contain the follower; otherwise the follower would need another snapshot

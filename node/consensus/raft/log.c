@@ -16,6 +16,7 @@ void raft_log_init(struct raft_log *l, uint64_t base_index, uint64_t base_term)
 
 static void drop_data(struct raft_log *l, uint64_t from, uint64_t count)
 {
+    assert(from + count <= l->count);
     for (uint64_t i = from; i < from + count; i++) {
         struct bytes *data = l->items[l->head + i].data;
         if (data) {
@@ -91,6 +92,7 @@ void raft_log_append(struct raft_log *l, const struct raft_entry *e)
     }
     l->lineage.index = e->index;
     raft_log_make_room(l);
+    assert(l->head + l->count < l->capacity);
     l->items[l->head + l->count++] = *e;
     l->bytes += e->data ? e->data->size : 0;
     if (e->type != RAFT_ENTRY_NORMAL) {
@@ -104,6 +106,7 @@ void raft_log_truncate(struct raft_log *l, uint64_t index)
     if (index > raft_log_last(l)) {
         return;
     }
+    assert(index > l->applying);
     uint64_t keep = index - l->base_index - 1;
     drop_data(l, keep, l->count - keep);
     l->count = keep;
@@ -146,6 +149,7 @@ void raft_log_compact(struct raft_log *l, uint64_t index)
         return;
     }
     uint64_t gone = index - l->base_index;
+    assert(gone <= l->count);
     l->base_term = raft_log_at(l, index)->term;
     drop_data(l, 0, gone);
     l->base_index = index;

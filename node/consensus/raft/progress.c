@@ -65,12 +65,14 @@ void raft_progress_to_probe(struct raft_peer *p)
 
 void raft_progress_to_replicate(struct raft_peer *p)
 {
+    assert(p->state != RAFT_REPLICATE);
     move_to(p, RAFT_REPLICATE);
     p->next = p->match + 1;
 }
 
 void raft_progress_to_snapshot(struct raft_peer *p, uint64_t index)
 {
+    assert(p->state != RAFT_SNAPSHOT && index > 0);
     move_to(p, RAFT_SNAPSHOT);
     p->pending_snapshot = index;
 }

@@ -1,5 +1,7 @@
 /* Majority decisions of the voters: commit index, read round, election,
  * activity. Learners never count. */
+#include <assert.h>
+
 #include "internal.h"
 
 uint32_t raft_quorum_size(const struct raft *r)
@@ -11,6 +13,7 @@ uint32_t raft_quorum_size(const struct raft *r)
  * `values` has one for each of r->peers. */
 static uint64_t majority_value(const struct raft *r, const uint64_t *values)
 {
+    assert(r->peer_count <= RAFT_MEMBERS_MAX);
     uint64_t sorted[RAFT_MEMBERS_MAX]; /* descending */
     uint32_t count = 0;
     for (uint32_t i = 0; i < r->peer_count; i++) {

@@ -5,6 +5,7 @@
  * share a round. The heartbeats' context is the number of the round, and a
  * response to a later round confirms the earlier ones as well.
  */
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -25,6 +26,7 @@ static void push_state(struct raft *r, uint64_t index, uint64_t request)
 int raft_read_add(struct raft *r, uint64_t from, uint64_t request,
                   struct bytes *data)
 {
+    assert(r->role == RAFT_LEADER);
     if (r->read_count == RAFT_READS_MAX || r->leaving) {
         return ERR_AGAIN;
     }
@@ -37,6 +39,8 @@ int raft_read_add(struct raft *r, uint64_t from, uint64_t request,
 
 static void raft_read_respond(struct raft *r, struct raft_read *rd)
 {
+    assert(r->role == RAFT_LEADER);
+    assert(rd->round != 0 && rd->index <= r->log.commit);
     if (rd->from == r->config.id) {
         push_state(r, rd->index, rd->request);
         return;
@@ -56,6 +60,7 @@ static void raft_read_respond(struct raft *r, struct raft_read *rd)
 
 static void remove_first(struct raft *r, uint32_t count)
 {
+    assert(count <= r->read_count);
     for (uint32_t i = 0; i < count; i++) {
         bytes_unref(r->reads[i].data);
     }

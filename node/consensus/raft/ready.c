@@ -16,6 +16,7 @@
 
 static struct raft_write *write_at(const struct raft *r, uint32_t i)
 {
+    assert(i < r->write_count);
     return &r->writes[(r->write_head + i) % r->write_capacity];
 }
 
@@ -113,6 +114,7 @@ static void hand_out_messages(struct raft *r, struct raft_ready *ready)
 static void hand_out_entries(struct raft *r, struct raft_ready *ready)
 {
     struct raft_log *l = &r->log;
+    assert(l->persisting <= raft_log_last(l));
     ready->entry_count = raft_log_last(l) - l->persisting;
     if (ready->entry_count) {
         ready->entries = raft_log_at(l, l->persisting + 1);
@@ -190,9 +192,9 @@ void raft_persisted(struct raft *r, uint64_t index, uint64_t term)
     struct raft_write w = *write_at(r, 0);
     assert(index >= w.index && (index != 0 || w.index == 0));
     (void)term;
-    (void)index;
     r->write_head = (r->write_head + 1) % r->write_capacity;
     r->write_count--;
+    assert(r->write_bytes >= w.bytes);
     r->write_bytes -= w.bytes;
     assert(w.index <= raft_log_last(l));
     if (w.index > l->stable) {

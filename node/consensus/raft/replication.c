@@ -62,6 +62,7 @@ static void admit_conf_change(struct raft *r, struct raft_entry *e)
 int raft_replication_propose(struct raft *r, struct raft_entry *entries,
                              uint32_t count)
 {
+    assert(r->role == RAFT_LEADER);
     if (r->transferee || r->leaving ||
         !raft_replication_fits(r, entries, count)) {
         return ERR_DROPPED;
@@ -87,6 +88,7 @@ int raft_replication_propose(struct raft *r, struct raft_entry *entries,
 uint32_t raft_replication_fitting(const struct raft *r, uint64_t from,
                                   uint64_t last)
 {
+    assert(from > r->log.base_index && last <= raft_log_last(&r->log));
     uint64_t size = 0;
     uint32_t count = 0;
     for (uint64_t i = from; i <= last; i++) {
@@ -105,6 +107,7 @@ struct raft_entry *raft_replication_copy(const struct raft *r, uint64_t from,
     if (count == 0) {
         return NULL;
     }
+    assert(from + count - 1 <= raft_log_last(&r->log));
     struct raft_entry *copy =
         mem_dup(raft_log_at(&r->log, from), count * sizeof *copy);
     for (uint32_t i = 0; i < count; i++) {
@@ -118,6 +121,8 @@ struct raft_entry *raft_replication_copy(const struct raft *r, uint64_t from,
  * is no suitable snapshot yet. */
 static bool send_append(struct raft *r, struct raft_peer *p, bool with_entries)
 {
+    assert(r->role == RAFT_LEADER && p->id != r->config.id);
+    assert(p->state != RAFT_SNAPSHOT && p->next > 0);
     uint64_t prev = p->next - 1;
     struct raft_message m = {
         .type = RAFT_MSG_APP,
@@ -178,6 +183,7 @@ void raft_replication_flush(struct raft *r)
 
 void raft_replication_send_heartbeats(struct raft *r)
 {
+    assert(r->role == RAFT_LEADER);
     for (uint32_t i = 0; i < r->peer_count; i++) {
         const struct raft_peer *p = &r->peers[i];
         if (p->id == r->config.id) {
@@ -253,6 +259,8 @@ bool raft_replication_is_sound(const struct raft_message *m)
 int raft_replication_merge(struct raft *r, struct raft_message *m,
                            uint64_t common)
 {
+    /* A leader never overwrites or deletes its entries (3.6). */
+    assert(r->role != RAFT_LEADER);
     struct raft_log *l = &r->log;
     uint32_t i = 0;
     while (i < m->entry_count && m->entries[i].index <= raft_log_last(l) &&
@@ -281,6 +289,7 @@ int raft_replication_merge(struct raft *r, struct raft_message *m,
 
 static void acknowledge(struct raft *r, uint64_t to, uint64_t index)
 {
+    assert(r->role == RAFT_FOLLOWER);
     struct raft_message m = {
         .type = RAFT_MSG_APP_RESP, .to = to, .term = r->term, .index = index};
     raft_message_send_persisted(r, &m);
@@ -437,6 +446,7 @@ void raft_replication_heartbeat_answered(struct raft *r,
 
 void raft_replication_tick(struct raft *r)
 {
+    assert(r->role == RAFT_LEADER);
     r->election_elapsed++;
     r->heartbeat_elapsed++;
     for (uint32_t i = 0; i < r->peer_count; i++) {

@@ -1,5 +1,6 @@
 /* Leadership transfer (dissertation 3.10): the leader brings the chosen
  * follower's log up to date, then tells it to campaign. */
+#include <assert.h>
 #include <inttypes.h>
 
 #include "internal.h"
@@ -13,6 +14,7 @@ static void send_timeout_now(struct raft *r, uint64_t to)
 
 static void raft_transfer_start(struct raft *r, uint64_t to)
 {
+    assert(r->role == RAFT_LEADER);
     struct raft_peer *p = raft_progress_find(r, to);
     if (to == r->config.id || to == r->transferee || p == NULL ||
         p->is_learner) {

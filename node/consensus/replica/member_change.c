@@ -20,14 +20,6 @@ static int64_t member_change_read_raise(struct slice json)
     return by > 0 ? by : 0;
 }
 
-void member_change_setting_json(const struct member *self, const char *key,
-                                const char *value, struct buf *out)
-{
-    member_to_json(self, false, out);
-    out->size--; /* the closing brace */
-    buf_printf(out, ",\"%s\":\"%s\"}", key, value);
-}
-
 /* 0: the key is missing or malformed. */
 static int64_t member_change_read_number(const json_t *root, const char *key)
 {
@@ -138,7 +130,7 @@ static int check_add(const struct members *ms, const struct member_change *c,
     }
     bool learns = c->type == RAFT_CONF_ADD_LEARNER;
     return learns && member_count_by_kind(ms, 0).learners >= learners_max
-               ? ERR_TOO_LARGE
+               ? ERR_TOO_MANY_LEARNERS
                : 0;
 }
 

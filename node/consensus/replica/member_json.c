@@ -23,8 +23,9 @@ static void member_json_put_urls(struct buf *out, char *const *urls,
     buf_append_byte(out, ']');
 }
 
-void member_to_json(const struct member *m, bool with_attributes,
-                    struct buf *out)
+/* The object without its closing brace. */
+static void member_json_begin(const struct member *m, bool with_attributes,
+                              struct buf *out)
 {
     buf_printf(out, "{\"id\":%" PRIu64 ",\"peerURLs\":", m->id);
     member_json_put_urls(out, m->peer_urls, m->peer_url_count);
@@ -39,7 +40,20 @@ void member_to_json(const struct member *m, bool with_attributes,
         buf_append_str(out, ",\"clientURLs\":");
         member_json_put_urls(out, m->client_urls, m->client_url_count);
     }
+}
+
+void member_to_json(const struct member *m, bool with_attributes,
+                    struct buf *out)
+{
+    member_json_begin(m, with_attributes, out);
     buf_append_byte(out, '}');
+}
+
+void member_change_setting_json(const struct member *self, const char *key,
+                                const char *value, struct buf *out)
+{
+    member_json_begin(self, false, out);
+    buf_printf(out, ",\"%s\":\"%s\"}", key, value);
 }
 
 /* Parses the id from the text, since jansson's integers are signed and ids have

@@ -133,7 +133,7 @@ enum {
  * Checks a change when it is applied. The result depends only on the arguments,
  * so every member decides the same. ERR_NOT_FOUND: no such member, or its id
  * was removed before; ERR_EXISTS: the id is in use; ERR_REFUSED: a peer URL is
- * in use; ERR_TOO_LARGE: too many learners; ERR_INVALID: the member to promote
+ * in use; ERR_TOO_MANY_LEARNERS; ERR_INVALID: the member to promote
  * is a voter; ERR_NO_SPACE: too many members; ERR_BUSY: it would remove the
  * last voter; ERR_UNSUPPORTED: unknown type. `learners_max` is for a change
  * that names no limit.

@@ -8,7 +8,6 @@
 #include "proto/lock.pb-c.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
-#include "webhooks/webhooks.h"
 
 enum {
     DEPTH_MAX = 500, /* nested Txns; api refuses deeper ones */
@@ -163,7 +162,7 @@ static bool see_secret(const struct walk *w, const char *what,
     while (proto_next(&message, &f) > 0) {
         op.key = f.number == role && f.wire == PROTO_BYTES ? f.bytes : op.key;
     }
-    if (!slice_starts(op.key, slice_str(HOOKS_PREFIX))) {
+    if (!slice_starts(op.key, slice_str(API_RESERVED_PREFIX))) {
         return false;
     }
     w->see(w->ctx, &op);

@@ -102,12 +102,6 @@ struct gateway_call {
     struct grpc_channel *channel; /* its own, so that it pauses alone */
 };
 
-/* stream.c */
-void gateway_stream_body(struct gateway_call *c, bool is_end);
-void gateway_stream_message(struct gateway_call *c, struct slice message);
-void gateway_stream_status(struct gateway_call *c, enum grpc_code code,
-                           const char *text);
-
 /* key.c: requests under /kv/, see key.h. */
 void gateway_key_start(struct gateway_call *c, const char *method,
                        const char *target, const char *const *headers);
@@ -135,24 +129,7 @@ void gateway_turns_leave(struct gateway_call *c);
 /* Sends what has arrived of a body under /v3/. If the body has ended, this may
  * free the call. */
 void gateway_convert(struct gateway_call *c);
-void gateway_drop_body(struct gateway_call *c);
-/* Starts the gRPC call, without a message. */
-void gateway_call_open(struct gateway_call *c);
-/* Responds with an error and ends the call. Only before gateway_call_head(). */
-void gateway_call_fail(struct gateway_call *c, enum grpc_code code,
-                       const char *text);
-/* Sends the HTTP status that belongs to `code`, and the headers. */
-void gateway_call_head(struct gateway_call *c, enum grpc_code code,
-                       const char *text, bool is_stream, bool has_content);
 /* Calls handler->end; the call is freed. */
 void gateway_call_end(struct gateway_call *c, bool is_complete);
-
-/* Writes an error's body. The text is in "message" and in "error", where
- * clients made for etcd before 3.6 look for it (Patroni, APISIX). */
-void gateway_error_json(struct buf *out, enum grpc_code code, const char *text);
-/* An error's body in a stream: an object "error", which has the code also as
- * "grpc_code" and "http_code", the names that older clients read. */
-void gateway_stream_error_json(struct buf *out, enum grpc_code code,
-                               const char *text);
 
 #endif

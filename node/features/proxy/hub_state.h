@@ -105,30 +105,12 @@ struct hub_stream {
 /* ---- hub_link.c ---- */
 struct hub_link *hub_link_get(struct hub *h, const struct credentials *c);
 void hub_link_release(struct hub_link *l); /* if no stream is left */
-/* Ends the clients' streams as a lost connection does, and frees the link: the
- * clients log in again and resume their watches. */
-void hub_link_lose(struct hub_link *l);
 /* Puts the watcher into a broadcast, a new one if need be. */
 void hub_subscribe(struct hub_watcher *w);
 /* Removes the watcher from its broadcast; a broadcast without watchers is
  * cancelled. */
 void hub_unsubscribe(struct hub_watcher *w);
 void hub_request_progress(struct hub_link *l);
-
-/* Requests a watch of the range from revision `start` on; 0: the current
- * one. */
-struct hub_broadcast *hub_broadcast_new(struct hub_link *l, struct hub_group *g,
-                                        int64_t start);
-/* Frees a broadcast without watchers that has no watch at the member, or whose
- * watch has ended there. */
-void hub_broadcast_drop(struct hub_broadcast *b);
-/* Cancels the watch of a broadcast without watchers, and frees the broadcast
- * now or when its create is answered. */
-void hub_broadcast_cancel(struct hub_broadcast *b);
-
-/* ---- hub_answer.c ---- */
-/* Handles a WatchResponse from a link. ERR_INVALID: malformed. */
-int hub_answer(struct hub_link *l, struct slice message);
 
 /* ---- hub.c ---- */
 /* Assigns the watch id: the client's choice, or an unused one. */

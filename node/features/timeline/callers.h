@@ -4,9 +4,9 @@
  * server stores the encoded list.
  *
  * Records are kept in their encoded form, since most take one or two bytes
- * (encode.c). They are in two halves, each readable without the other. When the
- * newer half is full it replaces the older one, which is dropped. So the oldest
- * records are dropped first, and nothing is moved.
+ * (callers.c). They are in two generations, each readable without the other.
+ * When the newer generation is full it replaces the older one, which is
+ * dropped. So the oldest records are dropped first, and nothing is moved.
  */
 #ifndef CALLERS_CALLERS_H
 #define CALLERS_CALLERS_H
@@ -17,10 +17,10 @@
 #include "base/buf.h"
 
 enum {
-    CALLERS_HALF_BYTES_MAX = 2 << 20,
-    CALLERS_PEOPLE_MAX = 8192, /* different callers in one half */
-    CALLERS_TEXT_MAX = 511,    /* bytes of a user's name or an address */
-    CALLERS_BYTES_MAX = 2 * CALLERS_HALF_BYTES_MAX + (64 << 10),
+    CALLERS_GENERATION_BYTES_MAX = 2 << 20,
+    CALLERS_DISTINCT_MAX = 8192, /* different callers in one generation */
+    CALLERS_TEXT_MAX = 511,      /* bytes of a user's name or an address */
+    CALLERS_BYTES_MAX = 2 * CALLERS_GENERATION_BYTES_MAX + (64 << 10),
 };
 
 struct callers;

@@ -77,43 +77,6 @@ struct witness_member {
     char *place;    /* --witness without a password */
 };
 
-/* feature.c */
-/* Whether --witness is set and the number of voters is even. */
-bool witness_is_needed(const struct witness_member *w);
-/* Whether the request is due; if so, the caller must make it. */
-bool witness_schedule_take(struct witness_schedule *s, const struct node *n,
-                           uint64_t now_ms);
-void witness_schedule_retry(struct witness_schedule *s);
-/* Whether another cluster has overwritten the witness. It is then not replaced,
- * or the two would take turns, and neither would know when it has none. */
-bool witness_is_taken(const struct witness_member *w);
-/* Logs each cause of trouble once, and its end. */
-void witness_log(struct witness_member *w);
-/* Notes the result of a request for the witness `id`; `state` NULL: the storage
- * has none. */
-void witness_note_storage(struct witness_member *w, bool is_reachable,
-                          uint64_t id, const struct raft_witness_state *state);
-
-/* upkeep.c */
-/* Each election timeout, on the leader. */
-void witness_upkeep(struct witness_member *w, uint64_t now_ms);
-/* Whether this member leads, all voters respond, and the stored state would
- * deny some of them their votes, however much they catch up. */
-bool witness_is_obsolete(const struct witness_member *w);
-/* `error` is NULL after a success, and when this member cannot try again. */
-void witness_note_creation(struct witness_member *w, const char *error);
-/* Whether this leader has not verified the storage with its present voters. */
-bool witness_is_unverified(struct witness_member *w);
-/* Prepares w->stamp for the storage. */
-const struct witness_stamp *witness_new_stamp(struct witness_member *w,
-                                              uint64_t id);
-/* Each heartbeat interval in WITNESS_VERIFYING. */
-void witness_continue_verifying(struct witness_member *w);
-/* Callbacks of the storage. */
-void witness_on_created(void *ctx, uint64_t id, int err);
-void witness_on_stamped(void *ctx, int err,
-                        const struct raft_witness_state *state);
-
 /* seen.c: keeps the newest state of the witness that this member has
  * seen in a file, so that it refuses an older copy also after a restart. */
 void witness_open_seen(struct witness_member *w);

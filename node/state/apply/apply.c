@@ -3,6 +3,7 @@
  */
 #include "apply.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/err.h"
@@ -348,12 +349,15 @@ int apply_entry(struct apply *a, uint64_t index, uint64_t term,
     mvcc_begin(m);
     int err = e.may_be_v2 ? apply_v2_entry(a, &e, data, index, to)
                           : apply_dispatch(a, &e, index, to);
+    assert(err <= 0);
     if (a->overflow) {
         to->err = ERR_TOO_LARGE;
         buf_release(&to->body);
     }
     mvcc_end(m, index, term);
     to->revision = mvcc_revision(m);
+    /* An entry is one transaction. */
+    assert(to->revision == before || to->revision == before + 1);
     to->has_changed = to->revision > before;
     to->user = e.who.user;
     apply_out_release(&unwanted);

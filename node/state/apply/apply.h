@@ -155,7 +155,7 @@ struct apply_range_job {
     /* For a sorted Range: keys and values in the store stay valid from one step
      * to the next. If the first step cannot finish the Range, it sets this, and
      * the caller must then guarantee it. */
-    bool lasts;
+    bool is_store_pinned;
     struct apply_order *order; /* keys that a sorted Range has read so far */
     int64_t seen;              /* keys that the last step has examined */
 };

@@ -1,4 +1,6 @@
 /* Applies Put, DeleteRange and Compaction. */
+#include <assert.h>
+
 #include "base/bug.h"
 #include "base/err.h"
 #include "internal.h"
@@ -177,6 +179,7 @@ int apply_delete(struct apply *a, struct slice message, struct apply_out *out)
 static void apply_on_compacted(void *ctx, int err)
 {
     struct apply_out *out = ctx;
+    assert(out->compacted);
     out->compacted(out, err);
 }
 

@@ -3,6 +3,7 @@
  * each step reads keys and sorts them into a run; after the last one, the runs
  * are merged up to the limit.
  */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -83,6 +84,7 @@ static int64_t fetch_limit(const struct proto_range *r, bool filtered)
 /* ---- reading ---- */
 static void apply_order_add(struct apply_order *o, const struct mvcc_kv *kv)
 {
+    assert(!o->is_read && o->run_count > 0);
     struct run *r = &o->runs[o->run_count - 1];
     ARRAY_RESERVE(r->kvs, r->capacity, r->end + 1, 64);
     r->kvs[r->end] = *kv;
@@ -94,43 +96,46 @@ static void apply_order_add(struct apply_order *o, const struct mvcc_kv *kv)
     o->bytes += sizeof *kv + (o->copies_keys ? kv->key.size : 0);
 }
 
+/* One step of the scan. mvcc_range() is also stopped within a step, when
+ * `keep_max` keys are stored, so that the scan continues without values. */
 struct reading {
     struct mvcc *m;
     struct apply_range_job *job;
     struct apply_order *order;
-    size_t most;  /* number of keys to store; the others are only counted */
-    bool cut;     /* mvcc_range() was stopped; job->from is the next key */
-    bool is_over; /* the step has reached its limit */
+    size_t keep_max; /* number of keys to store; the others are only counted */
+    bool has_rest;   /* mvcc_range() was stopped; job->from is the next key */
+    bool is_step_over; /* the step has used up its keys or its time */
     int err;
 };
 
 static bool apply_order_stop_after(struct reading *r, struct slice key)
 {
     r->err = apply_continue_after(&r->job->from, key);
-    r->cut = true;
+    r->has_rest = true;
     return false;
 }
 
 static bool apply_order_step_is_over(struct reading *r, size_t bytes)
 {
-    bool is_full = r->order->count == r->most;
-    int64_t most = is_full ? APPLY_STEP_COUNTS : APPLY_STEP_KEYS;
-    r->is_over = r->job->seen >= most || mvcc_time_slice_is_over(r->m, bytes);
-    return r->is_over;
+    bool is_full = r->order->count == r->keep_max;
+    int64_t seen_max = is_full ? APPLY_STEP_COUNTS : APPLY_STEP_KEYS;
+    r->is_step_over =
+        r->job->seen >= seen_max || mvcc_time_slice_is_over(r->m, bytes);
+    return r->is_step_over;
 }
 
 static bool apply_order_keep(void *ctx, const struct mvcc_kv *kv)
 {
     struct reading *r = ctx;
     struct apply_order *o = r->order;
-    bool was_full = o->count == r->most;
+    bool was_full = o->count == r->keep_max;
     r->job->count++;
     r->job->seen++;
     if (!was_full &&
         (!o->is_filtered || apply_range_passes(&r->job->range, kv))) {
         apply_order_add(o, kv);
     }
-    bool gets_full = !was_full && o->count == r->most;
+    bool gets_full = !was_full && o->count == r->keep_max;
     return gets_full || apply_order_step_is_over(r, kv->encoded.size)
                ? apply_order_stop_after(r, kv->key)
                : true;
@@ -201,6 +206,7 @@ static void end_reading(struct apply_order *o, struct proto_range *by)
 static const struct mvcc_kv *apply_order_next(struct apply_order *o,
                                               struct proto_range *by)
 {
+    assert(o->is_read && o->sent < o->count);
     struct run *last = &o->runs[o->run_count - 1];
     struct run *r = o->is_backward ? last : &o->runs[0];
     if (r->at == r->end) {
@@ -225,7 +231,7 @@ static int apply_order_read(struct mvcc *m, struct apply_range_job *job)
     struct reading r = {.m = m,
                         .job = job,
                         .order = o,
-                        .most = limit ? (size_t)limit : SIZE_MAX};
+                        .keep_max = limit ? (size_t)limit : SIZE_MAX};
     begin_run(o);
     do {
         bool begun = job->from.size > 0;
@@ -233,42 +239,42 @@ static int apply_order_read(struct mvcc *m, struct apply_range_job *job)
             .key = begun ? buf_slice(&job->from) : range->key,
             .end = range->end,
             .revision = range->revision,
-            .keys_only = o->copies_keys || o->count == r.most,
+            .keys_only = o->copies_keys || o->count == r.keep_max,
             .skip = apply_order_skip,
         };
-        r.cut = false;
+        r.has_rest = false;
         int err = mvcc_range(m, &look, apply_order_keep, &r, NULL);
         if (err || r.err) {
             return err ? err : r.err;
         }
-    } while (r.cut && !r.is_over);
+    } while (r.has_rest && !r.is_step_over);
     end_run(o, range);
-    if (!r.cut) {
+    if (!r.has_rest) {
         end_reading(o, range);
     }
     return 0;
 }
 
-static int send(struct mvcc *m, struct apply_range_job *job, struct buf *body,
-                bool *ret_done)
+static int apply_order_send(struct mvcc *m, struct apply_range_job *job,
+                            struct buf *body, bool *ret_done)
 {
     struct apply_order *o = job->order;
     struct proto_range *range = &job->range;
-    bool is_cut = range->limit > 0 && (uint64_t)range->limit < o->count;
-    size_t most = is_cut ? (size_t)range->limit : o->count;
+    bool is_limited = range->limit > 0 && (uint64_t)range->limit < o->count;
+    size_t total = is_limited ? (size_t)range->limit : o->count;
     size_t body_max = body->size + APPLY_STEP_BYTES;
     int err = 0;
-    bool is_late = false;
-    for (int i = 0; err == 0 && i < APPLY_STEP_KEYS && o->sent < most &&
-                    body->size <= body_max && !is_late;
+    bool is_time_over = false;
+    for (int i = 0; err == 0 && i < APPLY_STEP_KEYS && o->sent < total &&
+                    body->size <= body_max && !is_time_over;
          i++) {
         const struct mvcc_kv *kv = apply_order_next(o, range);
         err = apply_range_add(range, kv, body);
         o->sent++;
-        is_late = mvcc_time_slice_is_over(m, kv->encoded.size);
+        is_time_over = mvcc_time_slice_is_over(m, kv->encoded.size);
     }
-    job->more = is_cut;
-    *ret_done = o->sent == most;
+    job->more = is_limited;
+    *ret_done = o->sent == total;
     return err;
 }
 
@@ -306,8 +312,8 @@ static struct apply_order *order_new(const struct proto_range *r)
 }
 
 /* If the first step cannot finish the Range, its keys and values may become
- * invalid. Then it sets job->lasts, and the next step starts again from the
- * beginning with a store that stays valid. */
+ * invalid. Then it sets job->is_store_pinned, and the next step starts again
+ * from the beginning with a store that stays valid. */
 int apply_range_sorted(struct mvcc *m, struct apply_range_job *job,
                        struct buf *body, bool *ret_done)
 {
@@ -315,10 +321,10 @@ int apply_range_sorted(struct mvcc *m, struct apply_range_job *job,
     job->order = job->order ? job->order : order_new(&job->range);
     int err = job->order->is_read ? 0 : apply_order_read(m, job);
     if (err == 0 && job->order->is_read) {
-        err = send(m, job, body, ret_done);
+        err = apply_order_send(m, job, body, ret_done);
     }
-    if (err == 0 && !*ret_done && !job->lasts) {
-        job->lasts = true;
+    if (err == 0 && !*ret_done && !job->is_store_pinned) {
+        job->is_store_pinned = true;
         job->from.size = 0;
         job->count = 0;
         body->size = before;

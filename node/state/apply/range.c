@@ -287,7 +287,8 @@ int apply_range(struct apply *a, const struct proto_range *range,
     if (err) {
         return err;
     }
-    job.lasts = true; /* the store does not change between these steps */
+    job.is_store_pinned =
+        true; /* the store does not change between these steps */
     while (err == 0 && !job.done) {
         err = apply_range_step(*a->mvcc, &job, body);
     }

@@ -29,3 +29,26 @@ void mvcc_check(const struct mvcc *m)
     int64_t last = check_delta(m->active, frozen);
     assert(last <= m->revision + m->in_txn);
 }
+
+static void mvcc_check_delta_records(const struct mvcc_delta *d)
+{
+    for (size_t i = 0; d && i < d->rec_count; i++) {
+        const struct mvcc_rec *rec = mvcc_delta_rec(d, i);
+        const struct mvcc_rec *before = i ? mvcc_delta_rec(d, i - 1) : NULL;
+        bool is_first = before == NULL || before->main < rec->main;
+        assert(is_first
+                   ? rec->sub == 0
+                   : before->main == rec->main && rec->sub == before->sub + 1);
+        if (rec->prev) {
+            assert(slice_eq(mvcc_rec_key(rec->prev), mvcc_rec_key(rec)));
+            assert(rec->tombstone ? !rec->prev->tombstone
+                                  : rec->version == rec->prev->version + 1);
+        }
+    }
+}
+
+void mvcc_check_records(const struct mvcc *m)
+{
+    mvcc_check_delta_records(m->frozen);
+    mvcc_check_delta_records(m->active);
+}

@@ -7,6 +7,7 @@
  * The hash is computed before anything is deleted, so that HashKV returns the
  * same as etcd's for that revision.
  */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/err.h"
@@ -69,6 +70,8 @@ static void start_first(struct mvcc *m);
 static void start_walk(struct mvcc_compaction *c)
 {
     struct mvcc *m = c->m;
+    assert(c->ready && c->running);
+    assert(c->revision <= m->compact_revision);
     mvcc_compact_walk_init(&c->walk, &m->tables, m->compacted_revision,
                            c->revision);
     kvdb_submit(m->db, &c->job);
@@ -183,6 +186,7 @@ int mvcc_compact(struct mvcc *m, int64_t revision,
 
 void mvcc_raise_revision(struct mvcc *m, int64_t by)
 {
+    assert(by >= 0 && !mvcc_txn_changed(m));
     m->revision += by;
     mvcc_compact(m, m->revision, NULL, NULL);
 }

@@ -5,6 +5,7 @@
  * rows, and makes the flush valid (state.c). Then the loop frees the frozen
  * delta and replaces the pending index.
  */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/bug.h"
@@ -74,6 +75,7 @@ static void flush_done(struct kvdb_job *job, int err)
 {
     struct flush *f = container_of(job, struct flush, job);
     struct mvcc *m = f->m;
+    assert(m->frozen == f->step.delta);
     struct mvcc_state state = f->state;
     struct mvcc_pending *pending = f->step.next_pending;
     free(f);
@@ -86,6 +88,8 @@ static void flush_done(struct kvdb_job *job, int err)
         notify_waiters(&m->flush_queued, err);
         return;
     }
+    assert(state.revision >= m->durable.revision &&
+           state.revision <= m->revision);
     m->durable = state;
     mvcc_pending_unref(m->pending);
     m->pending = pending;
@@ -123,6 +127,8 @@ static struct mvcc_lag mvcc_flush_next_lag(const struct mvcc *m)
 
 static void freeze(struct mvcc *m)
 {
+    /* A flush has whole transactions, and begins where the last one ended. */
+    assert(!m->in_txn && m->frozen == NULL && m->flush_err == 0);
     if (m->observer.flush) {
         m->observer.flush(m->observer.ctx);
     }

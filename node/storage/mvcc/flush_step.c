@@ -4,6 +4,7 @@
  * order, and writes each key's versions either to LMDB's index or to the next
  * pending index. Several commits limit the memory for LMDB's dirty pages.
  */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -153,6 +154,7 @@ static int put_versions(struct step *s, MDB_val row)
     while (older.count) {
         mvcc_pending_take(&older, &s->versions[count++]);
     }
+    assert(count == g->count);
     while (count > 0) {
         uint8_t bytes[MVCC_VERSION_SIZE];
         mvcc_version_encode(kvdb_slice(row), &s->versions[--count], bytes);
@@ -194,6 +196,8 @@ static int mvcc_flush_index_key(struct step *s)
 static int index_keys(struct step *s)
 {
     struct mvcc_flush_step *f = s->f;
+    /* undo.c needs the records before the index rows that refer to them. */
+    assert(f->next_rec == f->delta->rec_count);
     if (!f->in_index) {
         f->in_index = true;
         mvcc_pending_merge_init(&f->keys, f->pending, f->delta);

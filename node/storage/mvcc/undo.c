@@ -3,6 +3,8 @@
  * record on. The records are the undo log: a flush commits them before the
  * index rows that refer to them.
  */
+#include <assert.h>
+
 #include "base/err.h"
 #include "internal.h"
 
@@ -131,6 +133,7 @@ static void undo_done(struct kvdb_job *job, int err)
 
 int mvcc_undo(struct mvcc *m)
 {
+    assert(m->frozen == NULL);
     MDB_cursor *rev;
     MDB_val k;
     MDB_val v;

@@ -55,11 +55,14 @@ bool mvcc_txn_changed(const struct mvcc *m)
 static void mvcc_write_append(struct mvcc *m, struct mvcc_rec *rec,
                               struct slice key, const struct mvcc_stat *prev)
 {
+    assert(m->in_txn && m->view_txn == NULL);
     rec->main = m->revision + 1;
     rec->sub = m->txn_changes++;
     rec->key_size = (uint32_t)key.size;
     rec->prev_leased = prev && prev->lease != 0;
     m->work += MVCC_ROW_WORK + rec->record->size;
+    /* mvcc_delta_lower() and the flush rely on the order of revisions. */
+    assert(m->active->rec_count == 0 || m->active->revision <= rec->main);
     mvcc_delta_append(m->active, rec);
 }
 
@@ -117,6 +120,7 @@ struct batch {
 static bool mvcc_write_add_to_batch(void *ctx, const struct mvcc_found *found)
 {
     struct batch *b = ctx;
+    assert(b->count < DELETE_BATCH);
     b->found[b->count++] = *found;
     return true;
 }
@@ -225,6 +229,7 @@ void mvcc_end(struct mvcc *m, uint64_t raft_index, uint64_t raft_term)
 
 const struct mvcc_event *mvcc_events(const struct mvcc *m, uint32_t *ret_count)
 {
+    assert(m->last_count <= m->event_capacity);
     struct mvcc_event *events = m->events;
     for (uint32_t i = 0; i < m->last_count; i++) {
         struct mvcc_rec *rec = mvcc_delta_rec(m->last_delta, m->last_first + i);

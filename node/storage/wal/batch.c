@@ -41,6 +41,7 @@ static struct wal_batch *batch_get(struct wal *w)
                  (size_t)WAL_RECORD_SIZE_MAX + WAL_BATCH_BYTES_MAX);
         buf_init(&b->conf, WAL_CONF_SIZE_MAX);
     }
+    assert(b->records.size == 0);
     b->has_conf = false;
     b->state_before = w->state;
     return b;
@@ -52,6 +53,8 @@ void wal_post(struct wal *w)
     if (b == NULL) {
         return;
     }
+    assert(b->records.size > 0);
+    assert(atomic_load(&w->posted) <= w->submitted);
     w->building = NULL;
     b->number = w->submitted;
     b->state_after = w->state;

@@ -1,6 +1,7 @@
 /* Reads a segment file through a window of 1 MiB, for the replay. */
 #include "wal/cursor.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/types.h>
@@ -60,6 +61,7 @@ int wal_cursor_need(struct wal_cursor *c, uint64_t offset, size_t size,
             return err;
         }
     }
+    assert(offset >= c->start && offset + size <= c->start + c->filled);
     *ret_bytes = c->window + (offset - c->start);
     return 0;
 }

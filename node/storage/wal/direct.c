@@ -1,6 +1,7 @@
 /* Chooses between direct and ordinary writes for each frame; see direct.h. */
 #include "wal/direct.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdalign.h>
 #include <stdlib.h>
@@ -38,6 +39,7 @@ static uint64_t wal_direct_round_up(uint64_t offset, uint64_t unit)
 /* False: nothing has changed, and the page cache has to be used. */
 static bool wal_direct_turn_on(struct wal_direct *d, int fd, uint64_t end)
 {
+    assert(!d->is_on && d->sector_bytes > 0);
     if (d->buffer == NULL) {
         d->buffer = aligned_alloc(BLOCK, BUFFER_BYTES);
     }
@@ -54,6 +56,7 @@ static bool wal_direct_turn_on(struct wal_direct *d, int fd, uint64_t end)
 static int wal_direct_write(struct wal_direct *d, int fd, uint64_t file_bytes,
                             const struct iovec *frame, int count, uint64_t end)
 {
+    assert(d->is_on && d->sector_bytes <= BLOCK);
     static alignas(BLOCK) uint8_t zeros[BLOCK];
     size_t size = end % d->sector_bytes;
     uint64_t start = end - size;
@@ -64,6 +67,7 @@ static int wal_direct_write(struct wal_direct *d, int fd, uint64_t file_bytes,
     bool extends = start + size > d->zeroed_end;
     uint64_t stop =
         wal_direct_round_up(start + size, extends ? BLOCK : d->sector_bytes);
+    assert(stop - start <= BUFFER_BYTES && stop <= file_bytes);
     memset(d->buffer + size, 0, stop - start - size);
     struct iovec iov[1 + ZERO_BLOCKS] = {{d->buffer, stop - start}};
     int used = 1;

@@ -70,6 +70,7 @@ static struct wal *wal_new(const struct wal_config *config, const char *dir)
 
 void wal_run(struct wal *w)
 {
+    assert(w->config.no_thread);
     wal_post(w);
     struct letter *first = mailbox_take(&w->inbox);
     if (first) {
@@ -119,6 +120,7 @@ void wal_close(struct wal *w)
 
 static int wal_start(struct wal *w)
 {
+    assert(!w->running && w->writer.fd >= 0 && w->writer.segments.count > 0);
     w->state = w->writer.state;
     wal_writer_use_segment(w);
     atomic_store(&w->frame_end, w->writer.frame_number);
@@ -176,6 +178,7 @@ static int make_directory(const struct wal *w)
 
 static int create_first_segment(struct wal *w)
 {
+    assert(w->lock_fd >= 0 && w->writer.segments.count == 0);
     struct wal_writer *wr = &w->writer;
     int err =
         wal_segment_prepare(w->dir_fd, w->config.segment_bytes, &wr->next_fd);

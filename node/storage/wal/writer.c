@@ -3,6 +3,7 @@
  * once, and reports the batches as durable. It also creates new segments and
  * deletes old ones. After a failed write or sync it writes nothing more.
  */
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -48,6 +49,7 @@ static void distrust(int fd)
  * config.fatal(). From then on the writer drops all batches. */
 static void wal_writer_fail(struct wal *w, int err, const char *what)
 {
+    assert(err < 0 && w->writer.segments.count > 0);
     char name[WAL_SEGMENT_NAME_SIZE];
     struct wal_segments *s = &w->writer.segments;
     wal_segment_name(name, &s->items[s->count - 1]);
@@ -72,6 +74,7 @@ static void wal_writer_fail(struct wal *w, int err, const char *what)
 
 static int prepare_segment(struct wal *w, uint64_t bytes)
 {
+    assert(w->writer.next_fd < 0);
     struct wal_writer *wr = &w->writer;
     int err = wal_segment_prepare(w->dir_fd, bytes, &wr->next_fd);
     if (err == 0) {
@@ -112,6 +115,7 @@ void wal_writer_use_segment(struct wal *w)
 
 static int switch_segment(struct wal *w, uint64_t need)
 {
+    assert(!w->writer.failed);
     struct wal_writer *wr = &w->writer;
     int err = prepare_for(w, need);
     if (err < 0) {
@@ -136,6 +140,7 @@ static int switch_segment(struct wal *w, uint64_t need)
     wr->fd = wr->next_fd;
     wr->next_fd = -1;
     wr->end = end;
+    assert(end + need <= wr->next_bytes);
     wr->file_bytes = wr->next_bytes;
     wal_writer_use_segment(w);
     wal_segments_add(
@@ -177,6 +182,7 @@ static bool delete_segment(struct wal *w, const struct wal_segment *segment)
  * one, so that a crash leaves no gap in the log. */
 static void delete_released(struct wal *w)
 {
+    assert(!w->writer.failed);
     struct wal_writer *wr = &w->writer;
     uint64_t limit = wr->release_index < wr->state.snapshot_index
                          ? wr->release_index
@@ -235,6 +241,11 @@ static int timed_sync(struct wal *w)
 static int write_frame(struct wal *w, const struct group *g)
 {
     struct wal_writer *wr = &w->writer;
+    /* A failed sync is never retried, and nothing may follow its frame. */
+    assert(!wr->failed);
+    assert(g->count > 0 && g->count <= WAL_GROUP_BATCHES_MAX);
+    assert(g->bytes <= UINT32_MAX);
+    assert(wr->end + frame_bytes(g->bytes) <= wr->file_bytes);
     struct iovec iov[WAL_GROUP_BATCHES_MAX + 2];
     uint8_t head[WAL_FRAME_SIZE];
     uint8_t trailer[WAL_TRAILER_SIZE];
@@ -246,6 +257,7 @@ static int write_frame(struct wal *w, const struct group *g)
         iov[i + 1] = (struct iovec){records->data, records->size};
         at += records->size;
     }
+    assert(at == wr->end + WAL_FRAME_SIZE + g->bytes);
     wal_frame_encode(head,
                      &(struct wal_frame){.size = (uint32_t)g->bytes,
                                          .number = wr->frame_number,
@@ -273,6 +285,8 @@ static int write_frame(struct wal *w, const struct group *g)
 static void wal_writer_advance(struct wal *w, const struct group *g)
 {
     struct wal_writer *wr = &w->writer;
+    /* Batches become durable in the order of their submission. */
+    assert(atomic_load(&w->durable) <= g->batches[g->count - 1]->number);
     wr->end += frame_bytes(g->bytes);
     atomic_store(&w->frame_end, ++wr->frame_number);
     wr->state = g->batches[g->count - 1]->state_after;
@@ -338,6 +352,7 @@ static bool wal_writer_fits(const struct wal *w, const struct group *g,
 static void wal_writer_add_batch(struct wal *w, struct group *g,
                                  struct wal_batch *b)
 {
+    assert(!b->releases && !b->rotates);
     g->bytes += b->records.size;
     if (g->count < WAL_GROUP_BATCHES_MAX) {
         g->batches[g->count++] = b;

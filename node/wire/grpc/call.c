@@ -79,8 +79,8 @@ static void grpc_call_recycle(struct grpc_call *c)
         grpc_peer_unref(c->peer);
         grpc_call_free(s, c);
     }
-    if (s->is_freed && s->call_count == 0) {
-        grpc_server_release(s);
+    if (s->is_freed) {
+        grpc_server_release_if_unused(s);
     }
 }
 

@@ -289,7 +289,7 @@ static void grpc_front_on_later(void *ctx)
     }
 }
 
-void grpc_front_end_works(struct grpc_front *f)
+void grpc_front_end_offloads(struct grpc_front *f)
 {
     while (!list_empty(&f->jobs)) {
         grpc_front_run_first_job(f);
@@ -392,10 +392,10 @@ struct slice grpc_address_in(struct slice remote)
 static void grpc_front_post(struct pass_hook *h)
 {
     struct grpc_front *f = container_of(h, struct grpc_front, hook);
-    if (f->out || f->has_news) {
+    if (f->out || f->has_state_changed) {
         struct relay_batch *b = grpc_front_batch(f);
         f->out = NULL;
-        f->has_news = false;
+        f->has_state_changed = false;
         b->closed_count = f->closed_count;
         b->is_drained = f->is_drained;
         b->wants_answer =

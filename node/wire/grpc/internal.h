@@ -201,6 +201,7 @@ struct grpc_server {
                         relay->undrained */
     /* grpc_server_free() was called; calls still exist. */
     bool is_freed;
+    bool is_pinned; /* its memory stays, even if it is freed and has no calls */
     /* The time and the loop's idle time at the last grpc_server_busy_part(). */
     uint64_t measured_ns, idle_ns;
     struct grpc_relay *relay; /* NULL: no I/O threads */
@@ -289,7 +290,7 @@ void grpc_server_leave(struct grpc_conn *gc, uint32_t code, const char *debug);
 /* Calls `drained` of grpc_server_stop() once all connections are closed. */
 void grpc_server_report_drained(struct grpc_server *s);
 /* Frees the server, after grpc_server_free(), when no call is left. */
-void grpc_server_release(struct grpc_server *s);
+void grpc_server_release_if_unused(struct grpc_server *s);
 
 /* unread.c */
 /* Call it after output was queued: starts the checks if there is no room. */

@@ -109,7 +109,7 @@ struct grpc_front {
     struct timer *later;
     uint32_t closed_count;
     bool is_drained;
-    bool has_news; /* `closed_count` or `is_drained` has changed */
+    bool has_state_changed; /* `closed_count` or `is_drained` has changed */
     /* More than RELAY_REQUESTS_MAX requests wait: reading has stopped. */
     bool is_ahead;
     uint64_t request_count; /* requests sent to the server's thread, ever */
@@ -152,7 +152,7 @@ int grpc_front_start(struct grpc_front *f, struct grpc_server *owner,
                      uint32_t count);
 void grpc_front_take(struct grpc_front *f); /* takes the answers */
 /* Completes all jobs of the front, whose calls are not alive any more. */
-void grpc_front_end_works(struct grpc_front *f);
+void grpc_front_end_offloads(struct grpc_front *f);
 /* Returns the IP address in "10.0.0.1:4711" or "[fe80::1]:4711"; empty for a
  * Unix socket's path. */
 struct slice grpc_address_in(struct slice remote);

@@ -162,7 +162,7 @@ static void grpc_server_free_conn(struct grpc_conn *gc)
     struct grpc_front *f = gc->server->front;
     if (f) {
         f->closed_count++;
-        f->has_news = true;
+        f->has_state_changed = true;
     }
     timer_free(gc->keepalive);
     h2_conn_free(gc->h2); /* ends the calls, which may need the peer */
@@ -342,8 +342,11 @@ void grpc_server_stop(struct grpc_server *s, enum grpc_code code,
     }
 }
 
-void grpc_server_release(struct grpc_server *s)
+void grpc_server_release_if_unused(struct grpc_server *s)
 {
+    if (s->call_count > 0 || s->is_pinned) {
+        return;
+    }
     struct grpc_front *f = s->front;
     pthread_mutex_destroy(&s->peers_mutex);
     free(s->slots);
@@ -377,9 +380,7 @@ void grpc_server_free(struct grpc_server *s)
     timer_free(s->trim_timer);
     timer_free(s->unread_timer);
     timer_free(s->stop_timer);
-    if (s->call_count == 0) {
-        grpc_server_release(s);
-    }
+    grpc_server_release_if_unused(s);
 }
 
 void grpc_server_get_method_stats(const struct grpc_server *s,

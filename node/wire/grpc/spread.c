@@ -1,5 +1,5 @@
 /* Distributes a server's connections to I/O threads, and stops these threads.
- * See relay.h. */
+ * A front is the part of the server on one of them; see relay.h. */
 #include <stdlib.h>
 
 #include "grpc/relay.h"
@@ -77,7 +77,7 @@ static void grpc_spread_on_front_drained(void *ctx)
 {
     struct grpc_front *f = ctx;
     f->is_drained = true;
-    f->has_news = true;
+    f->has_state_changed = true;
 }
 
 static void grpc_spread_stop_front(void *ctx)
@@ -118,7 +118,7 @@ static void grpc_spread_run_remaining(struct grpc_relay *r,
         }
         grpc_spread_post_answers(&r->hook);
         grpc_front_take(f);
-        grpc_front_end_works(f);
+        grpc_front_end_offloads(f);
     }
 }
 
@@ -126,8 +126,7 @@ static void grpc_spread_run_remaining(struct grpc_relay *r,
 static void grpc_spread_close_front(struct grpc_relay *r, struct grpc_front *f)
 {
     f->server->is_stopping = true;
-    f->server->call_count++; /* the server must last until the end of this
-                                function */
+    f->server->is_pinned = true;
     grpc_server_free(f->server);
     grpc_spread_run_remaining(r, f);
     waker_free(f->waker);
@@ -135,9 +134,8 @@ static void grpc_spread_close_front(struct grpc_relay *r, struct grpc_front *f)
     mailbox_release(&f->answers);
     loop_free(f->loop);
     f->loop = NULL;
-    if (--f->server->call_count == 0) {
-        grpc_server_release(f->server);
-    }
+    f->server->is_pinned = false;
+    grpc_server_release_if_unused(f->server);
 }
 
 /* A front is released when its last call is freed, which may be long after its

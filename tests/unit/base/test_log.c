@@ -21,8 +21,8 @@ static void components_have_a_level_of_their_own(void **state)
     assert_string_equal(buf_text(&level), "debug:raft,storage");
     assert_true(log_enabled(LOG_LEVEL_DEBUG, "node/consensus/raft/log.c"));
     assert_true(log_enabled(LOG_LEVEL_DEBUG, "./node/storage/wal/wal.c"));
-    assert_false(log_enabled(LOG_LEVEL_DEBUG, "node/proxy/proxy.c"));
-    assert_true(log_enabled(LOG_LEVEL_INFO, "node/proxy/proxy.c"));
+    assert_false(log_enabled(LOG_LEVEL_DEBUG, "node/features/proxy/proxy.c"));
+    assert_true(log_enabled(LOG_LEVEL_INFO, "node/features/proxy/proxy.c"));
     assert_int_equal(log_set_level("warn", &why), 0);
     assert_false(log_enabled(LOG_LEVEL_INFO, "node/consensus/raft/log.c"));
     log_setup(LOG_LEVEL_INFO, LOG_JSON, 2);

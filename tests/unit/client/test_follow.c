@@ -81,6 +81,8 @@ static int start(void **state)
     return server_start(methods, sizeof methods / sizeof *methods);
 }
 
+/* `text` has a word for each event: + for a put or - for a deletion, the key,
+ * and an apostrophe if the event has the previous value. */
 struct story {
     char text[256];
     int lists;
@@ -110,8 +112,10 @@ static void test_compacted(void **state)
         cofre_view_new(c, COFRE_STR("k/"), tell, NULL, &view);
     struct cofre_follower *f =
         cofre_follower_new(c, COFRE_STR("k/"), tell, NULL, &followed);
-    while (view.lists < 2 || followed.lists < 2 ||
-           atomic_load(&watched_from) != 21) {
+    for (int waited_ms = 0; view.lists < 2 || followed.lists < 2 ||
+                            atomic_load(&watched_from) != 21;
+         waited_ms += 5) {
+        assert_true(waited_ms < HANG_MS);
         assert_int_equal(cofre_run_for(c, 5), COFRE_OK);
     }
     assert_string_equal(view.text, "+k/a +k/b +k/d -k/a' +k/c +k/d' ");

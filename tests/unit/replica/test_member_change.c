@@ -49,7 +49,7 @@ static void rules_at_apply(void **state)
     c.member.peer_urls = ms.list[0].peer_urls;
     assert_int_equal(member_change_check(&ms, &c, 1), ERR_REFUSED);
     c = change_of(RAFT_CONF_ADD_LEARNER, 9);
-    assert_int_equal(member_change_check(&ms, &c, 1), ERR_TOO_LARGE);
+    assert_int_equal(member_change_check(&ms, &c, 1), ERR_TOO_MANY_LEARNERS);
     assert_int_equal(member_change_check(&ms, &c, 2), 0);
     c = change_of(RAFT_CONF_UPDATE_NODE, 9);
     assert_int_equal(member_change_check(&ms, &c, 1), ERR_NOT_FOUND);

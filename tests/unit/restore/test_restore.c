@@ -309,7 +309,7 @@ static void test_status(void **state)
     assert_string_equal(restore_error_text(),
                         "stat nowhere: no such file or directory");
     assert_int_equal(truncate(SNAPSHOT, 5000), 0);
-    assert_int_equal(restore_status_read(SNAPSHOT, ".", &st), ERR_TOO_LARGE);
+    assert_int_equal(restore_status_read(SNAPSHOT, ".", &st), ERR_TOO_SMALL);
     assert_string_equal(restore_error_text(), "file size too small 5000");
 }
 

@@ -141,14 +141,14 @@ static void size(void **state)
     callers_free(c);
 }
 
-static void check_all(const struct callers *c, int64_t last, int64_t people,
+static void check_all(const struct callers *c, int64_t last, int64_t callers,
                       int64_t known)
 {
     char name[32];
     struct caller who;
     assert_int_equal(callers_of(c, last - known, &who), 0);
     for (int64_t i = 2; i <= last; i += 2 * 499) {
-        snprintf(name, sizeof name, "user%lld", (long long)(i / 2 % people));
+        snprintf(name, sizeof name, "user%lld", (long long)(i / 2 % callers));
         if (callers_of(c, i, &who) == 0) {
             assert_true(slice_eq_str(who.user, name));
         } else {
@@ -161,16 +161,16 @@ static void check_all(const struct callers *c, int64_t last, int64_t people,
 /* At each limit the oldest records are dropped, in memory and in the file. */
 static void full(void **state)
 {
-    static const int64_t people[] = {7, 3 * CALLERS_PEOPLE_MAX};
-    static const int64_t known[] = {1500000, 2 * CALLERS_PEOPLE_MAX};
+    static const int64_t callers[] = {7, 3 * CALLERS_DISTINCT_MAX};
+    static const int64_t known[] = {1500000, 2 * CALLERS_DISTINCT_MAX};
     for (int k = 0; k < 2; k++) {
         struct callers *c = callers_new(), *read = callers_new();
         struct buf file = BUF_INIT(CALLERS_BYTES_MAX);
         char name[32];
-        int64_t last = k ? 10 * CALLERS_PEOPLE_MAX : 6000000;
+        int64_t last = k ? 10 * CALLERS_DISTINCT_MAX : 6000000;
         for (int64_t i = 2; i <= last; i += 2) {
             snprintf(name, sizeof name, "user%lld",
-                     (long long)(i / 2 % people[k]));
+                     (long long)(i / 2 % callers[k]));
             note(c, i, name, "10.0.0.1");
             if (i % 10000 == 0) {
                 buf_reset(&file, 0);
@@ -178,12 +178,12 @@ static void full(void **state)
             }
         }
         check(c, 2, NULL, NULL);
-        check_all(c, last, people[k], known[k]);
+        check_all(c, last, callers[k], known[k]);
         buf_reset(&file, 0);
         callers_encode_again(c);
         assert_true(callers_encode(c, &file));
         assert_int_equal(callers_decode(read, buf_slice(&file)), 0);
-        check_all(read, last, people[k], known[k]);
+        check_all(read, last, callers[k], known[k]);
         buf_release(&file);
         callers_free(c);
         callers_free(read);
@@ -255,11 +255,11 @@ static void damaged_files(void **state)
     struct buf file = BUF_INIT(CALLERS_BYTES_MAX);
     fill(c);
     callers_encode(c, &file);
-    size_t sealed = file.size;
+    size_t summed = file.size;
     note(c, 40, "bob", "10.0.0.3");
     callers_encode(c, &file);
     for (size_t at = 0; at < file.size; at++) {
-        bool is_end = at == 10 || at == sealed;
+        bool is_end = at == 10 || at == summed;
         check_damaged(slice_of(file.data, at), is_end ? 0 : ERR_CORRUPT);
         for (int bit = 1; bit < 256; bit *= 2) {
             file.data[at] ^= (uint8_t)bit;

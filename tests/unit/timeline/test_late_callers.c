@@ -3,6 +3,7 @@
 #define TESTED_FEATURE timeline_feature
 #include "../api/fake_node.h"
 #include "proto/times.pb-c.h"
+#include "timeline/internal.h"
 
 static void begin_put(struct grpc_call *c, const char *key, const char *address)
 {
@@ -46,7 +47,8 @@ static void own_changes(void **state)
     api_propose_detached(fake.api, NULL, ENTRY_PUT, slice_of(message, size));
     commit();
     assert_int_equal(mvcc_revision(fake.store.mvcc), 2);
-    assert_int_equal(callers_revision(callers), 0);
+    assert_int_equal(callers_revision(((struct timeline *)node.state)->callers),
+                     0);
 }
 
 static void a_client_that_has_gone(void **state)
