@@ -11,7 +11,9 @@ COPY . .
 # The commit that the programs report, because .git is not copied; further flags of the compiler.
 ARG COMMIT
 ARG CFLAGS
-RUN make -j"$(nproc)" BUILD=/build && BUILD=/build deploy/release/rootfs.sh /out
+# The features of the node. Not set: all; empty: the minimal node.
+ARG FEATURES
+RUN make -j"$(nproc)" BUILD=/build ${FEATURES+"FEATURES=$FEATURES"} && BUILD=/build deploy/release/rootfs.sh /out
 
 FROM scratch
 COPY --from=build /out/root/ /

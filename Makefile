@@ -33,10 +33,10 @@ OBJCOPY := $(if $(CROSS),$(CROSS)-)objcopy
 # A build folder keeps its kind, so that a later `make install` needs no SYSTEM_LIBS.
 SYSTEM_MK := $(BUILD)/deps/system.mk
 SYSTEM := $(or $(filter-out 0,$(SYSTEM_LIBS)),$(wildcard $(SYSTEM_MK)))
-UP := BUILD=$(BUILD) SYSTEM_LIBS=$(if $(SYSTEM),1) deploy/up.sh
+UP = BUILD=$(BUILD) SYSTEM_LIBS=$(if $(SYSTEM),1) COFRE_FEATURES='$(FEATURES)' deploy/up.sh
 # `all`, unless `make up` builds in Docker.
 UP_GOAL := $(if $(filter up,$(MAKECMDGOALS)),$(shell $(UP) goal))
-NO_BUILD_GOALS := help layers clean up down clean-data
+NO_BUILD_GOALS := help layers server-parts clean up down clean-data
 ifneq ($(SYSTEM),)
 ifneq ($(wildcard $(BUILD)/deps/.stamp),)
 $(error $(BUILD) has a static build: add BUILD=build/system, or delete that folder)
@@ -53,8 +53,9 @@ endif
 FLAVOURS := rel pic san tsan bug fuzz
 
 # The features of the node, in the order in which they open. Each is a directory of node/features, whose README.md explains them.
-ALL_FEATURES := audit console discovery findings gateway load proxy search sharing takeover timeline webhooks witness
-FEATURES ?= $(ALL_FEATURES)
+ALL_FEATURES := audit discovery findings gateway console load proxy search sharing takeover timeline webhooks witness
+# Only the command line sets it, because Gentoo's builds have this name in their environment.
+FEATURES := $(ALL_FEATURES)
 include $(wildcard node/features/*/feature.mk)
 ifneq ($(filter-out $(ALL_FEATURES),$(FEATURES)),)
 $(error there is no feature $(filter-out $(ALL_FEATURES),$(FEATURES)); FEATURES may have: $(ALL_FEATURES))

@@ -125,6 +125,7 @@ make_image() {
     say "This machine cannot build the image's programs: building them in Docker."
     say "There will be no build/cofrectl; use the commands at the end."
     docker build --force-rm -t "${COFRE_IMAGE:-cofre:latest}" \
+        ${COFRE_FEATURES+--build-arg "FEATURES=$COFRE_FEATURES"} \
         --build-arg COMMIT="${COMMIT:-$(git rev-parse --short=12 HEAD 2>/dev/null || true)}" .
 }
 

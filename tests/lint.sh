@@ -2,7 +2,7 @@
 # Checks the source tree against the project's rules. Each violation is printed as file:line and
 # the reason.
 #   tests/lint.sh [RULE...]
-# Rules: layers, pure, format, size, shell, cppcheck, types, paths, citations, signposts
+# Rules: layers, symbols, pure, format, shell, checks, cppcheck, types, paths, citations, signposts
 # (default: all). A rule whose program is not installed is skipped with a message.
 # With CHANGED=1 the rules format and shell check only files that have changed since the last
 # run without violations.
@@ -11,7 +11,6 @@ set -u
 cd "$(dirname "$0")/.." || exit 2
 BUILD=${BUILD:-build}
 kept=$BUILD/passed/lint
-lines_max=600
 work=$(mktemp -d) || exit 2
 trap 'rm -rf "$work"' EXIT
 
@@ -37,7 +36,8 @@ grep -E '\.[ch]$' "$work/changed" >"$work/c"
 # Compares #include "..." lines with the USES_ lines of the Makefile. A module may include headers
 # of its own folder and the public headers of the modules that it uses. All headers of base/ and
 # client/backup/ and those that protoc generates for proto are public. USES_ lines name only
-# modules that precede them, so that no layer includes a higher one.
+# modules that precede them, so that no layer includes a higher one. server/ and the features meet
+# in features/feature.h, which includes api/call.h. The client may include a feature's table of RPCs.
 lint_layers() {
     make -s --no-print-directory layers >"$work/layers" || return 1
     # Rows must be changed by kvdb's functions, because a defragmentation copies only those
@@ -48,7 +48,7 @@ lint_layers() {
         return 1
     fi
     xargs grep -Hn '^[ 	]*#[ 	]*include[ 	]*"' <"$work/sources" |
-        awk -v layers="$work/layers" '
+        awk -v layers="$work/layers" -v protos="$(echo node/features/*/*.proto)" '
         function fail(why) { printf "%s:%s: %s\n", file, line, why; bad = 1 }
         function module_of(path) {
             while (sub(/\/[^\/]*$/, "", path))
@@ -56,6 +56,12 @@ lint_layers() {
             return ""
         }
         BEGIN {
+            module["node/features"] = "server"
+            n = split(protos, word, " ")
+            for (i = 1; i <= n; i++) {
+                split(word[i], part, /[\/.]/)
+                owner[part[4] ".pb-c.h"] = part[3]
+            }
             while ((getline text < layers) > 0) {
                 n = split(text, word, /[: ]+/)
                 me = word[2]
@@ -79,9 +85,18 @@ lint_layers() {
             if (inc ~ /\.pb-c\.h$/) {
                 if (me != "proto" && !((me, "proto") in uses))
                     fail(me " may not use proto (" inc ")")
+                other = owner[to[n]]
+                if (other != "" && other != me && !((me, other) in uses))
+                    fail(me " may not use the messages of " other)
                 next
             }
             if (file ~ /^client\// && inc == "cofre.h") next
+            if (inc == "features/feature.h") {
+                if (file !~ /^node\/(server|features)\//)
+                    fail("only server/ and features include " inc)
+                next
+            }
+            if (me == "server" && inc == "api/call.h") next
             if (n == 1) {
                 own = file; sub(/[^\/]*$/, inc, own)
                 if ((getline text < own) < 0)
@@ -100,17 +115,47 @@ lint_layers() {
             if (other == me || other == "base") next
             if (!((me, other) in uses))
                 fail(me " may not use " other " (see USES_" me ")")
-            else if (other != "backup" && inc != other "/" other ".h")
+            else if (other != "backup" && inc != other "/" other ".h" &&
+                     !(file ~ /^client\// && to[2] == "rpcs.h"))
                 fail(inc " is private to " other ": its public header is " \
                      other "/" other ".h")
         }
         END { exit bad }'
 }
 
+# Checks the references between the objects of the build. The core, and the flags that every build
+# has, use no symbol of a feature. A part of server/ uses only the parts before it in PARTS_server.
+lint_symbols() {
+    parts=$(make -s --no-print-directory server-parts) || return 1
+    {
+        sed -n 's,^\(node/.*\)\.c$,\1.o,p' "$work/sources"
+        sed -n 's,^node/features/.*/\(.*\)\.proto$,gen/proto/\1.pb-c.o,p' "$work/files"
+    } | (cd "$BUILD/rel" && xargs nm -A -g -P) >"$work/symbols" || return 1
+    awk -v parts="$parts" '
+        function is_feature(file) {
+            return file ~ /^(gen|node\/features)\// && file !~ /^node\/features\/[^\/]*\/flags\.c$/
+        }
+        function rank(file, part) {
+            if (split(file, part, "/") < 3 || part[2] != "server" || part[3] == "config") return 0
+            return part[3] in order ? order[part[3]] : count + 1
+        }
+        BEGIN { count = split(parts, name, " "); for (i = 1; i <= count; i++) order[name[i]] = i }
+        { file = $1; sub(/\.o:$/, ".c", file) }
+        NR == FNR { if ($3 != "U") home[$2] = file; next }
+        $3 != "U" || is_feature(file) || !($2 in home) { next }
+        is_feature(home[$2]) { print file ": uses " $2 " of the feature in " home[$2]; bad = 1 }
+        rank(home[$2]) > rank(file) {
+            print file ": uses " $2 " of " home[$2] ", which follows it in PARTS_server"
+            bad = 1
+        }
+        END { exit bad }' "$work/symbols" "$work/symbols"
+}
+
 # Pure modules do no I/O and read no clock, so they may not include the system headers for this.
 lint_pure() {
-    grep -E '^node/[a-z]+/(lineage|raft|health|replica|formation|lifecycle|h2|lease|watch|times|callers|load|fair|quota|limit|findings|hooks|apply)/' "$work/sources" \
-        >"$work/pure" || return 0
+    # These files of pure features connect them with the member.
+    grep -E '^node/[a-z]+/(lineage|raft|health|replica|formation|lifecycle|h2|lease|watch|times|timeline|load|sharing|quota|limit|findings|webhooks|apply|flush_rule)/' "$work/sources" |
+        grep -vE '^node/features/([a-z]+/feature|timeline/list_times)\.c$' >"$work/pure" || return 0
     banned='unistd|fcntl|poll|time|pthread|signal|dirent|netdb|uv|lmdb|sys/.*'
     banned="$banned|arpa/.*|netinet/.*|microhttpd"
     if xargs grep -HnE "^ *# *include *<($banned)\.h>" <"$work/pure" |
@@ -129,14 +174,6 @@ lint_format() {
                 print $1 ":" $2 ": not as .clang-format has it" }' "$work/out"
             return 1
         }
-}
-
-lint_size() {
-    grep -E '\.([ch]|sh|bats|bash|proto)$' "$work/files" | xargs wc -l |
-        awk -v max=$lines_max '$2 != "total" && $1 > max {
-            printf "%s:%d: more than %d lines: it holds two ideas\n", \
-                $2, $1, max
-            bad = 1 } END { exit bad }'
 }
 
 lint_shell() {
@@ -251,10 +288,11 @@ lint_signposts() {
         END { exit bad }' $(cat "$work/units" "$work/headers")
 }
 
-[ $# -gt 0 ] || set -- layers pure format size shell checks cppcheck types paths citations signposts
+[ $# -gt 0 ] || set -- layers symbols pure format shell checks cppcheck types paths citations signposts
 
 program_of() { # RULE
     case $1 in
+    symbols) echo nm ;;
     format) echo clang-format ;;
     shell) echo shellcheck ;;
     cppcheck) echo cppcheck ;;

@@ -1,6 +1,6 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
-.PHONY: test proof test-programs proof-programs lint layers unit sim life sim-bugs sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
+.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) proof test-programs proof-programs e2e-programs lint layers server-parts unit sim life sim-bugs sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
   weather greedy soak bench instructions test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
@@ -12,6 +12,12 @@ packages-test packages-weather packages-bench: packages-%: | $(DEPS_STAMP)
 conformance diff tls tsan: | packages-test
 weather: | packages-weather
 bench soak instructions: | packages-bench
+
+# The minimal node, and the default one without each feature in turn: features/without-audit ...
+$(BUILD)/features/%: $(BUILD)/rel/node/server/main.o $(call node_parts,rel,%)
+	$(call link,rel,-s $(NODE_LIBS))
+MINIMAL := $(BUILD)/features/none
+FEATURE_PROGRAMS := $(MINIMAL) $(ALL_FEATURES:%=$(BUILD)/features/without-%)
 
 $(BUILD)/cofre.san: $(BUILD)/san/node/server/main.o $(call node_parts,san,all)
 	$(call link,san,$(NODE_LIBS))
@@ -152,13 +158,24 @@ parsers: $(TARGETS:%=$(BUILD)/san/parse/%)
 fuzz-seeds: $(TARGETS:%=$(BUILD)/fuzz/%)
 	@tests/fuzz.sh seeds $(BUILD) $(TARGETS)
 
+# The entry points. Their suites run one after the other, because they use the same ports.
 test proof:
 	@BUILD=$(BUILD) tests/all.sh $@
+test-all: proof
+test-unit: SUITES := lint unit parsers
+test-sim: SUITES := sim life sim-bugs model
+test-e2e: SUITES := conformance e2e
+test-unit test-sim test-e2e:
+	@$(foreach s,$(SUITES),$(MAKE) --no-print-directory $(s) &&) true
+# The tests of one feature, such as make test-audit.
+$(ALL_FEATURES:%=test-%): test-%: e2e-programs
+	@$(if $(wildcard tests/unit/$*),$(MAKE) --no-print-directory unit-$*)
+	@$(if $(wildcard tests/e2e/$*),BUILD=$(BUILD) tests/e2e.sh tests/e2e/$*/*.bats)
 FAULT_PROGRAMS := $(BUILD)/faults/slow_disk $(BUILD)/faults/far_link
 # All programs that the suites of `make test` and `make proof` run. They are built first, so that parallel suites do not build anything.
-test-programs: all libraries $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san $(BUILD)/life.rel \
+test-programs: all libraries $(MINIMAL) $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san $(BUILD)/life.rel \
   $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights) $(BUILD)/crash/flips
-proof-programs: test-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/life.san $(BUILD)/faults/witness_contract $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
+proof-programs: test-programs $(FEATURE_PROGRAMS) $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/life.san $(BUILD)/faults/witness_contract $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
   $(addprefix $(BUILD)/tls/,probe hold silent) $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
   $(addprefix $(BUILD)/bench/,load steady calls fanout) $(BUILD)/instructions/cofre $(BUILD)/greedy $(FAULT_PROGRAMS)
 # Programs that make a disk slow and a network distant.
@@ -167,10 +184,11 @@ $(FAULT_PROGRAMS): $(BUILD)/faults/%: $(BUILD)/rel/tests/faults/%.o $(BUILD)/rel
 $(BUILD)/faults/witness_contract: private WRAPPED := link
 $(BUILD)/faults/witness_contract: $(BUILD)/rel/tests/faults/witness_contract.o $(call archives,rel,witness) | $(LLHTTP)
 	$(call link,rel,$(LLHTTP) $(NODE_LIBS))
-lint:
+lint: all
 	@deploy/deps.sh test || true
 	@BUILD=$(BUILD) tests/lint.sh
-e2e: all $(BUILD)/tls/hold $(BUILD)/tls/silent $(BUILD)/bench/steady $(FAULT_PROGRAMS)
+e2e-programs: all $(FEATURE_PROGRAMS) $(BUILD)/tls/hold $(BUILD)/tls/silent $(BUILD)/bench/steady $(FAULT_PROGRAMS)
+e2e: e2e-programs
 	@BUILD=$(BUILD) tests/e2e.sh
 systems: all
 	@BUILD=$(BUILD) tests/e2e.sh tests/e2e/checkout/systems.bats
@@ -185,9 +203,11 @@ test-k8s: all
 # Restarts servers under programs with the client library. make storm RESTARTS=n
 storm: all libraries
 	@BUILD=$(BUILD) RESTARTS=$(or $(RESTARTS),1000) tests/e2e.sh tests/e2e/library/storm.bats
-# For tests/lint.sh: the folder of each module, its name, and the modules whose public headers it may include.
+# For tests/lint.sh: the folder of each module, its name, and the modules whose public headers it may include. Then the parts of server/.
 layers:
 	@$(foreach m,$(MODULES) $(CLIENT_MODULES),echo '$(FOLDER_$(m)) $(m): $(sort base $(USES_$(m)))';)
+server-parts:
+	@echo $(PARTS_server)
 
 # Searches all states of the models in tests/model. make model TERMS=5 ENTRIES=4 takes a minute and 2 GB.
 model:
@@ -282,7 +302,7 @@ $(BUILD)/conformance/%: $(BUILD)/rel/tests/conformance/%.o $(call archives,rel,g
 TABLE_C := $(filter-out $(patsubst %,tests/conformance/%.c,reads watch bursts unread table rights),$(wildcard tests/conformance/*.c))
 $(BUILD)/conformance/table $(BUILD)/conformance/rights: $(patsubst %.c,$(BUILD)/rel/%.o,$(TABLE_C) $(patsubst %,tests/diff/%.c,side message rules proxy users))
 $(BUILD)/rel/tests/conformance/%.o: CPPFLAGS += -I.
-conformance: all $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights)
+conformance: all $(MINIMAL) $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights)
 	@BUILD=$(abspath $(BUILD)) tests/conformance/conformance.sh
 
 # Checks which clients each TLS listener accepts, for cofre and for etcd. ROWS=text selects the rows with this text.

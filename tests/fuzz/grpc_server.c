@@ -40,8 +40,8 @@ static void chat_end(struct grpc_call *c)
     grpc_finish(c, GRPC_NOT_FOUND, "not \xc3\xa9 found");
 }
 
-static void on_handled(void *ctx, const struct grpc_call *call,
-                       enum grpc_code code, uint64_t took_ns)
+static void on_handled(void *ctx, struct grpc_call *call, enum grpc_code code,
+                       uint64_t took_ns)
 {
     buf_printf(&notes, "%s %s\n", grpc_call_method(call)->path,
                grpc_code_name(code));

@@ -177,7 +177,7 @@ python3-cofre_${VERSION}_all.deb" "$(LC_ALL=C; echo * | sed 's/linux_[0-9_]*_/li
     run ! grep -rE '__(DATE|TIME|TIMESTAMP)__' node client
     mkdir "$copy/build"
     cp -a "$OWN"/{deps,gen,rel,pic} "$copy/build/"
-    rm -r "$copy"/build/{gen/ui,{rel,pic}/{*.a,gen,node/base/*.o},rel/node/service/admin}
+    rm -r "$copy"/build/{gen/ui,{rel,pic}/{*.a,gen,node/base/*.o},rel/node/api/admin}
     # Builds one architecture, because the steps for the other one are the same.
     make -C "$copy" -s BUILD=build COMMIT="$(git rev-parse --short=12 HEAD)" ARCHS=amd64 OLD_LIBRARIES=1 release
     diff <(grep 'x86_64\|amd64' "$RELEASE/SHA256SUMS") \

@@ -66,7 +66,7 @@ FIRST_PUT='make up && build/cofrectl put greeting hello && build/cofrectl get gr
     printf '%s\n' 'Types: deb deb-src' 'URIs: mirror+file:///etc/apt/mirrors/debian.list' \
         'Suites: bookworm' 'Components: main' >"$root/etc/apt/sources.list.d/debian.sources"
     cp -a "$BUILD"/{gen,rel} "$root/src/build/"
-    rm "$root"/src/build/rel/{libadmin.a,node/service/admin/*.o}
+    rm "$root"/src/build/rel/{libadmin.a,node/api/admin/*.o}
     # libmicrohttpd is fetched and built, because it comes from another release.
     cp -R "$cache/$(<"$BUILD/deps/.key")"-{curl,llhttp} "$root/root/.cache/cofre/deps/" || true
     has "$(in_root bookworm 'make -j2')" "building libmicrohttpd"
@@ -129,7 +129,7 @@ SH
     mkdir "$src/build"
     if [ -d "$DIR/built" ]; then
         cp -a "$DIR/built"/{gen,rel} "$src/build/"
-        rm "$src"/build/rel/{libadmin.a,node/service/admin/*.o}
+        rm "$src"/build/rel/{libadmin.a,node/api/admin/*.o}
     fi
     chown -R 1000:1000 "$src"
     AS=1000:1000 OFFLINE=1 run ! in_root trixie 'make SYSTEM_LIBS=1'
@@ -138,7 +138,7 @@ SH
     export AS=1000:1000 OFFLINE=1
     in_root trixie 'CFLAGS="-O0 -DOWN_FLAG" make -j2 V=1 SYSTEM_LIBS=1 CC=cc CPPFLAGS=-DOWN_MACRO \
         LDFLAGS=-Wl,-rpath,/own all install DESTDIR=/src/to PREFIX=/usr LIBDIR=/usr/lib64' >/dev/null
-    grep -qE '^cc -DOWN_MACRO .*-DOWN_FLAG.* -c node/service/admin/port.c' "$DIR/log"
+    grep -qE '^cc -DOWN_MACRO .*-DOWN_FLAG.* -c node/api/admin/port.c' "$DIR/log"
     run ! grep -F -e -Werror "$DIR/log"
     run -0 readelf -d "$src/to/usr/bin/cofre"
     has "$output" libmicrohttpd.so

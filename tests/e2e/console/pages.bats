@@ -520,7 +520,7 @@ teardown() {
 
 @test "the size of the page's files" {
     local file sum=0
-    for file in "$ROOT"/node/service/ui/*.{html,css,js,svg}; do
+    for file in "$ROOT"/node/features/console/ui/*.{html,css,js,svg}; do
         sum=$((sum + $(curl -s "$(node_url 1)/ui/${file##*/}" --compressed | wc -c)))
     done
     echo "$sum bytes"

@@ -2,7 +2,7 @@
 # Random past states are compared with a model of the store (past.py). They are read from the
 # store's history, and from backups after a compaction. The follower, the leader and the S3 store
 # fail during the test.
-#   PAST_S=300 PAST_SEED=7 PAST_DRAWS=1000 tests/e2e.sh tests/e2e/api/past.bats
+#   PAST_S=300 PAST_SEED=7 PAST_DRAWS=1000 tests/e2e.sh tests/e2e/timeline/past.bats
 load ../helper
 load ../users
 load ../s3

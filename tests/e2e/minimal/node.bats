@@ -1,0 +1,105 @@
+#!/usr/bin/env bats
+# The node of `make FEATURES=`, alone and next to default nodes; and nodes that lack one feature.
+load ../helper
+load ../users
+
+MINIMAL=$BUILD/features/none
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+all_features() {
+    "$COFRE" --version | sed -n 's/^Features: //p' | tr -d ,
+}
+
+hash_of() { # MEMBER
+    ctl_on "$1" endpoint hashkv -w json | jq -c '.[0].HashKV | [.header.revision, .hash]'
+}
+
+hashes_agree() {
+    is "$(hash_of 1)" "$(hash_of 2)" && is "$(hash_of 1)" "$(hash_of 3)"
+}
+
+# Member 1 is minimal.
+start_mixed() {
+    local i
+    cluster_init 3
+    COFRE=$MINIMAL node_start 1 "$@"
+    node_start 2 "$@"
+    node_start 3 "$@"
+    for i in 1 2 3; do wait_for 30 node_healthy "$i"; done
+}
+
+make_leader() { # MEMBER
+    ctl move-leader "$(id_of "$1")" >/dev/null 2>&1 || true
+    is_leader "$1"
+}
+
+# bats test_tags=first
+@test "the minimal node serves etcd's API, and rejects the settings of features by name" {
+    local flag
+    cluster_init 1
+    COFRE=$MINIMAL cluster_start
+    ctl put a 1
+    is 1 "$(ctl get a --print-value-only)"
+    is 404 "$(curl -s -o /dev/null -w '%{http_code}' "$(node_url 1)/kv/a")"
+    for flag in audit-log="$DIR/audit" witness="$DIR" discovery-srv=example.invalid \
+        enable-grpc-gateway=true; do
+        refused "--${flag%%=*} needs the feature" timeout 60 "$MINIMAL" --data-dir "$DIR/x" "--$flag"
+    done
+    refused '--audit-log needs the feature' \
+        env ETCD_AUDIT_LOG="$DIR/audit" timeout 60 "$MINIMAL" --data-dir "$DIR/x"
+    echo "audit-log: $DIR/audit" >"$DIR/config.yml"
+    refused '--audit-log needs the feature' timeout 60 "$MINIMAL" --config-file "$DIR/config.yml"
+    [ ! -e "$DIR/x" ]
+}
+
+@test "minimal and default nodes reach one hash, whichever leads, and all enforce a quota" {
+    local i lease
+    start_mixed --snapshot-count 20 --snapshot-catchup-entries 5
+    ctl_on 1 quota set limited/ --keys 1
+    ctl_on 2 put limited/first 1
+    for i in 1 2; do
+        wait_for 30 make_leader "$i"
+        lease=$(ctl_on 1 lease grant 600 | awk '{ print $2 }')
+        ctl_on 1 put --lease "$lease" "leased/$i" v
+        curl -sf -d v "$(node_url 3)/kv/plain/$i"
+        refused "is exceeded" ctl_on 1 put "limited/$i" v
+        refused "is exceeded" ctl_on 3 put "limited/$i" v
+        wait_for 15 hashes_agree
+    done
+    # The minimal node gets a snapshot, and then its data opens in a default node.
+    node_stop 1
+    for i in $(seq 60); do curl -sf -d v "$(node_url 2)/kv/later/$i"; done
+    COFRE=$MINIMAL node_start 1
+    wait_for 30 hashes_agree
+    refused "is exceeded" ctl_on 1 put limited/third v
+    node_stop 1
+    node_start 1
+    wait_for 30 hashes_agree
+}
+
+@test "a minimal member warns of shares, which it does not enforce" {
+    start_mixed
+    ctl_on 2 limit set --user ann --share 10%
+    wait_for 15 grep -q 'shares of users, which this build of cofre does not enforce' "$DIR/1.log"
+    is 0 "$(grep -c 'does not enforce' "$DIR/2.log")"
+}
+
+@test "a node without any one feature starts, serves and stops" {
+    local feature program count=0
+    cluster_init 1
+    for feature in $(all_features); do
+        program=$BUILD/features/without-$feature
+        is 0 "$("$program" --version | grep '^Features: ' | grep -cw "$feature")"
+        COFRE=$program cluster_start
+        ctl put "$feature" 1
+        curl -sf "$(node_url 1)/metrics" | grep -c '^etcd_server_has_leader 1'
+        node_stop 1
+        is $((count + 1)) "$(grep -c 'closed etcd server' "$DIR/1.log")"
+        count=$((count + 1))
+    done
+    ((count >= 13))
+}
