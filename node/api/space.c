@@ -152,9 +152,14 @@ static bool api_space_credit_key(void *ctx, const struct mvcc_kv *kv)
         at++;
     }
     if (at == p->deletion_count) {
+        int64_t size;
+        int err = mvcc_value_size(*p->api->mvcc, kv->key, &size);
+        if (err) {
+            p->err = err;
+            return false;
+        }
         const struct quota_claim claim = {
-            .net = quota_growth_of(kv->key, (int64_t)kv->value.size,
-                                   QUOTA_NO_VALUE)};
+            .net = quota_growth_of(kv->key, size, QUOTA_NO_VALUE)};
         api_space_add(p, quota_find(p->api->tenants.book, kv->key), claim);
     }
     return ++p->credited_keys < CREDITED_KEYS_MAX;
@@ -167,7 +172,8 @@ static void api_space_add_deletion(struct space_plan *p,
                                    bool is_nested)
 {
     const struct mvcc_range range = {.key = proto_slice(d->key),
-                                     .end = proto_slice(d->range_end)};
+                                     .end = proto_slice(d->range_end),
+                                     .keys_only = true};
     struct slice *cleared = &p->branch->cleared;
     if (api_space_has_open_end(d) && is_nested) {
         return;

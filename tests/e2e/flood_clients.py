@@ -1,13 +1,15 @@
 """Thousands of HTTP clients whose small requests could each take much memory in the node.
 
     flood_clients.py pings PORT COUNT
-    flood_clients.py events PORT COUNT QUERY COMMAND...
+    flood_clients.py events PORT COUNT COMMAND...
     flood_clients.py heads PORT COUNT
+    flood_clients.py waits PORT COUNT COMMAND...
 
 pings sends 1 MB of pings on each websocket, and reads nothing.
-events opens event streams for /kv/a/QUERY, runs the command, and reads until each stream has had an
+events opens event streams for /kv/a/, runs the command, and reads until each stream has had an
 event or is closed. It prints the number of streams with an event.
 heads begins HTTP/2 requests with long URLs over TLS, and never sends their bodies.
+waits waits for a key with requests that have large bodies, and then runs the command.
 """
 import contextlib
 import resource
@@ -42,8 +44,8 @@ def pings(port, count):
         connection.sendall((b"\x89\xfd\0\0\0\0" + b"p" * 125) * 8000)
 
 
-def events(port, count, query, *command):
-    request = f"GET /kv/a/{query} HTTP/1.1\r\nHost: h\r\nAccept: text/event-stream\r\n\r\n"
+def events(port, count, *command):
+    request = "GET /kv/a/ HTTP/1.1\r\nHost: h\r\nAccept: text/event-stream\r\n\r\n"
     connections = [connect(port, request) for _ in range(int(count))]
     selector = selectors.DefaultSelector()
     for connection in connections:
@@ -91,5 +93,13 @@ def heads(port, count):
             received += data
 
 
+def waits(port, count, *command):
+    request = "GET /kv/a?wait HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\n" + "x" * 1000000
+    connections = [connect(port, request) for _ in range(int(count))]
+    subprocess.run(command, check=True)
+    for connection in connections:
+        connection.close()
+
+
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-{"pings": pings, "events": events, "heads": heads}[sys.argv[1]](*sys.argv[2:])
+{"pings": pings, "events": events, "heads": heads, "waits": waits}[sys.argv[1]](*sys.argv[2:])

@@ -108,15 +108,34 @@ static int frame_take_head(struct frame_decoder *d, struct slice *bytes)
     return 0;
 }
 
+/* `at` is the position of `data` in the payload. */
+static void frame_unmask(uint8_t *data, size_t size, const uint8_t *mask,
+                         uint64_t at)
+{
+    uint8_t wide[sizeof(uint64_t)];
+    size_t done = 0;
+    for (size_t i = 0; i < sizeof wide; i++) {
+        wide[i] = mask[(at + i) % MASK_SIZE];
+    }
+    for (uint64_t word = get_le64(wide); size - done >= sizeof word;
+         done += sizeof word) {
+        put_le64(data + done, get_le64(data + done) ^ word);
+    }
+    for (; done < size; done++) {
+        data[done] ^= wide[done % sizeof wide];
+    }
+}
+
 static void frame_take_payload(struct frame_decoder *d, struct slice *bytes)
 {
     struct buf *to = frame_is_control(d) ? &d->control : &d->message;
     const uint8_t *mask = d->head + d->head_size - MASK_SIZE;
     size_t n = bytes->size < d->left ? bytes->size : (size_t)d->left;
     buf_append(to, bytes->data, n);
-    for (size_t i = to->size - n; i < to->size; i++) {
-        to->data[i] ^= mask[d->at++ % MASK_SIZE];
+    if (n) {
+        frame_unmask(to->data + to->size - n, n, mask, d->at);
     }
+    d->at += n;
     d->left -= n;
     *bytes = slice_from(*bytes, n);
 }

@@ -84,7 +84,7 @@ static void gateway_call_head(struct gateway_call *c, enum grpc_code code,
     c->handler->head(c->ctx, gateway_http_status(code), headers, is_stream);
 }
 
-static void gateway_drop_body(struct gateway_call *c)
+void gateway_drop_body(struct gateway_call *c)
 {
     buf_release(&c->body);
     free(c->scanner);
@@ -229,7 +229,7 @@ static void gateway_refuse_body(struct grpc_partial *p)
     gateway_drop_body(c);
     c->early = GRPC_RESOURCE_EXHAUSTED;
     c->early_text = GRPC_PARTIAL_TEXT;
-    if (c->rpc) { /* a stream that has begun */
+    if (c->rpc && !c->key) { /* a stream that has begun */
         grpc_client_cancel(c->rpc);
         c->rpc = NULL;
         gateway_stream_status(c, c->early, c->early_text);
@@ -280,7 +280,8 @@ void gateway_body(struct gateway_call *c, struct slice data)
 
 void gateway_body_end(struct gateway_call *c)
 {
-    if (c->partial.bytes) { /* a complete body is not evicted */
+    /* A complete JSON body only waits for its turn, and is not evicted. */
+    if (c->partial.bytes && !c->key) {
         grpc_server_count_partial(c->gateway->config.server, &c->partial,
                                   c->body.size, NULL);
     }

@@ -124,11 +124,14 @@ bool gateway_turns_take(struct gateway_call *c);
 /* Lets a call that does not wait yet go on in a later pass. */
 void gateway_turns_wait(struct gateway_call *c);
 void gateway_turns_leave(struct gateway_call *c);
+/* A hash of the user, or of the token if that belongs to none. */
+uint64_t gateway_hash_caller(const struct gateway_call *c);
 
 /* gateway.c */
 /* Sends what has arrived of a body under /v3/. If the body has ended, this may
  * free the call. */
 void gateway_convert(struct gateway_call *c);
+void gateway_drop_body(struct gateway_call *c);
 /* Calls handler->end; the call is freed. */
 void gateway_call_end(struct gateway_call *c, bool is_complete);
 

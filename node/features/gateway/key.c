@@ -218,6 +218,9 @@ void gateway_key_body_end(struct gateway_call *c)
 {
     struct gateway_key *k = c->key;
     key_find_moment(c);
+    if (k->request.action != KEY_WRITE) { /* the others may wait for long */
+        gateway_drop_body(c);
+    }
     if (k->status) {
         key_refuse(c, k->status, k->why);
     } else if (c->early) {

@@ -128,7 +128,9 @@ static void key_write_if(struct gateway_call *c)
     static const struct key_step step = {RPC_PATH(KV, Txn), key_take_txn,
                                          key_written_if};
     size_t marks[2];
-    if (!key_refuse_change(c)) {
+    if (c->early) { /* the body was evicted */
+        key_fail(c, c->early, c->early_text);
+    } else if (!key_refuse_change(c)) {
         key_add_put(key_begin_txn(c, REQUEST_OP_REQUEST_PUT, marks), c,
                     buf_slice(&c->body));
         key_send_txn(c, marks, &step);
@@ -139,10 +141,13 @@ void key_write(struct gateway_call *c)
 {
     static const struct key_step step = {RPC_PATH(KV, Put), key_take_put,
                                          key_changed};
-    if (key_has_conditions(&c->key->request.conditions)) {
+    if (c->early) { /* the body was evicted during a login or a grant */
+        key_fail(c, c->early, c->early_text);
+    } else if (key_has_conditions(&c->key->request.conditions)) {
         key_look_up(c, false, key_write_if);
     } else {
         key_add_put(key_message(c), c, buf_slice(&c->body));
+        gateway_drop_body(c);
         key_call(c, &step);
     }
 }
@@ -264,9 +269,15 @@ static void key_read_number(struct gateway_call *c)
 }
 
 /* The increments of a key through this member take turns, since all but one of
- * simultaneous transactions would fail. */
+ * simultaneous transactions would fail. Each user has a queue, because no
+ * permission has been checked yet. */
 void key_increment(struct gateway_call *c)
 {
-    key_queue_enter(c, KEY_QUEUE_INCREMENT, c->key->request.name,
-                    key_read_number);
+    struct slice key = c->key->request.name;
+    uint64_t user = gateway_hash_caller(c);
+    uint8_t *name = arena_alloc(&c->metadata.arena, sizeof user + key.size);
+    memcpy(name, &user, sizeof user);
+    proto_copy(name + sizeof user, key);
+    key_queue_enter(c, KEY_QUEUE_INCREMENT,
+                    slice_of(name, sizeof user + key.size), key_read_number);
 }

@@ -15,19 +15,38 @@ enum {
     FREE_STREAM_BYTES = 256,
 };
 
-static struct list *gateway_turns_queue_of(const struct gateway_call *c)
+static const char *gateway_turns_find(const struct gateway_call *c,
+                                      const char *name)
+{
+    const char *found = "";
+    for (const char **it = c->metadata.list; it && *it; it += 2) {
+        found = strcmp(it[0], name) == 0 ? it[1] : found;
+    }
+    return found;
+}
+
+/* In a proxy it is the token. Empty: there is none. */
+static struct slice gateway_turns_user(const struct gateway_call *c)
 {
     const struct gateway_config *config = &c->gateway->config;
-    struct slice user = {NULL, 0}, address = {NULL, 0};
-    for (const char **it = c->metadata.list; it && *it; it += 2) {
-        if (strcmp(it[0], "authorization") == 0) {
-            user = config->user_of ? config->user_of(config->ctx, it[1])
-                                   : slice_str(it[1]);
-        } else if (strcmp(it[0], GRPC_CLIENT_KEY) == 0) {
-            const char *port = strrchr(it[1], ':');
-            address = slice_of(it[1], port ? (size_t)(port - it[1]) : 0);
-        }
-    }
+    const char *token = gateway_turns_find(c, "authorization");
+    return config->user_of && token[0] ? config->user_of(config->ctx, token)
+                                       : slice_str(token);
+}
+
+uint64_t gateway_hash_caller(const struct gateway_call *c)
+{
+    struct slice user = gateway_turns_user(c);
+    return table_hash(
+        user.size ? user : slice_str(gateway_turns_find(c, "authorization")));
+}
+
+static struct list *gateway_turns_queue_of(const struct gateway_call *c)
+{
+    const char *client = gateway_turns_find(c, GRPC_CLIENT_KEY);
+    const char *port = strrchr(client, ':');
+    struct slice address = slice_of(client, port ? (size_t)(port - client) : 0);
+    struct slice user = gateway_turns_user(c);
     uint64_t hash = table_hash(user.size ? user : address);
     return &c->gateway->turns.queues[hash % GATEWAY_TURN_QUEUES];
 }

@@ -290,15 +290,15 @@ int apply_weigh_step(struct mvcc *m, struct apply_weighing *g)
             .revision =
                 mvcc_check_revision(m, span->revision) ? 0 : span->revision,
             .keys_only = span->value_copies == 0,
+            .continues = g->from.size > 0,
             .skip = weigh_skip,
         };
-        bool is_new_span = g->from.size == 0;
         uint64_t sorted = mvcc_sorting_work(m);
         uint64_t skipped = mvcc_skipping_work(m);
         int err = mvcc_range(m, &range, weigh_visit, &s, NULL);
         g->work += mvcc_skipping_work(m) - skipped;
         /* The first span is exempt, so that such keys can always be deleted. */
-        g->work += is_new_span && g->at ? mvcc_sorting_work(m) - sorted : 0;
+        g->work += g->at ? mvcc_sorting_work(m) - sorted : 0;
         if (err || s.err) {
             return err ? err : s.err;
         }

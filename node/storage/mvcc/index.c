@@ -94,13 +94,71 @@ static int collect_bucket(struct mvcc_index *x, MDB_val row)
     return 0;
 }
 
+struct mvcc_kept_bucket {
+    struct table_link link;
+    struct mvcc_kept_bucket *next;
+    struct mvcc_bucket bucket; /* all zeros while a cursor has it */
+};
+
+void mvcc_buckets_release(struct mvcc_buckets *all)
+{
+    for (struct mvcc_kept_bucket *k; (k = all->first) != NULL; free(k)) {
+        all->first = k->next;
+        free(k->bucket.entries);
+    }
+    table_release(&all->table);
+    *all = (struct mvcc_buckets){0};
+}
+
+static bool mvcc_bucket_has_row(const struct mvcc_bucket *b, const void *row)
+{
+    return b->is_sorted &&
+           memcmp(b->entries[0].row.data, row, MVCC_SHORT_KEY_SIZE_MAX) == 0;
+}
+
+/* Exchanges the cursor's bucket for the kept one of `row`, if there is one. */
+static void mvcc_index_swap_bucket(struct mvcc_index *x, MDB_val row)
+{
+    struct mvcc_buckets *all = x->kept;
+    struct mvcc_bucket left = x->bucket;
+    struct mvcc_kept_bucket *k = NULL;
+    struct table_link *it =
+        table_find(&all->table,
+                   table_hash(slice_of(row.mv_data, MVCC_SHORT_KEY_SIZE_MAX)));
+    for (; it && k == NULL; it = table_next(it)) {
+        k = container_of(it, struct mvcc_kept_bucket, link);
+        k = mvcc_bucket_has_row(&k->bucket, row.mv_data) ? k : NULL;
+    }
+    x->bucket = (struct mvcc_bucket){0};
+    if (k) {
+        x->bucket = k->bucket;
+        k->bucket = (struct mvcc_bucket){0};
+        table_remove(&all->table, &k->link);
+    }
+    if (!left.is_sorted || left.count == 1) {
+        free(left.entries);
+        return;
+    }
+    if (k == NULL) {
+        k = mem_alloc(sizeof *k);
+        k->next = all->first;
+        all->first = k;
+    }
+    k->bucket = left;
+    table_add(&all->table, &k->link,
+              table_hash(
+                  slice_of(left.entries[0].row.data, MVCC_SHORT_KEY_SIZE_MAX)));
+}
+
 static int enter_bucket(struct mvcc_index *x, MDB_val row)
 {
-    bool is_known = x->bucket.is_sorted &&
-                    memcmp(x->bucket.entries[0].row.data, row.mv_data,
-                           MVCC_SHORT_KEY_SIZE_MAX) == 0;
+    if (x->kept && !mvcc_bucket_has_row(&x->bucket, row.mv_data)) {
+        mvcc_index_swap_bucket(x, row);
+    }
+    bool is_known = mvcc_bucket_has_row(&x->bucket, row.mv_data);
     int err = is_known ? 0 : collect_bucket(x, row);
     if (err == 0) {
+        x->entered_count += x->bucket.count;
         x->bucket_pos = 0;
         x->in_bucket = true;
         x->key = x->bucket.entries[0].key;

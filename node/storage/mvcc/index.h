@@ -7,6 +7,7 @@
 #ifndef MVCC_INDEX_H
 #define MVCC_INDEX_H
 
+#include "base/table.h"
 #include "longkey.h"
 #include "record.h"
 
@@ -22,6 +23,13 @@ struct mvcc_bucket {
     bool is_sorted; /* it has all its keys, in their order */
 };
 
+/* Sorted buckets by their first 500 bytes. All zeros: none. */
+struct mvcc_buckets {
+    struct table table;
+    struct mvcc_kept_bucket *first;
+};
+void mvcc_buckets_release(struct mvcc_buckets *all);
+
 struct mvcc_index {
     MDB_txn *txn;
     MDB_dbi long_key;
@@ -36,7 +44,10 @@ struct mvcc_index {
     /* Empty, or the caller needs no key from this one on. The cursor then stops
      * at the first row of a bucket beyond it, without sorting the bucket. */
     struct slice end;
-    uint64_t sorted_count; /* keys of all buckets that were sorted */
+    /* Keeps the buckets that the cursor leaves. NULL: they are dropped. */
+    struct mvcc_buckets *kept;
+    uint64_t sorted_count;  /* keys of all buckets that were sorted */
+    uint64_t entered_count; /* the same, and of those that were sorted before */
 };
 
 int mvcc_index_open(MDB_txn *txn, MDB_dbi index, MDB_dbi long_key,

@@ -111,6 +111,7 @@ struct mvcc {
     uint64_t point_reader; /* kvdb_reader_number() of its transaction */
     /* the long keys that the last scan has sorted, and their transaction */
     struct mvcc_bucket bucket;
+    struct mvcc_buckets txn_buckets; /* the earlier ones of the open write */
     uint64_t bucket_reader;
 
     struct list flush_running; /* struct mvcc_waiter of the running flush */

@@ -93,8 +93,9 @@ bool mvcc_time_slice_is_over(struct mvcc *m, size_t bytes);
  * each row, which is about its cost in time, and in memory if it changes. */
 enum { MVCC_ROW_WORK = 256 };
 uint64_t mvcc_work(const struct mvcc *m);
-/* The part of it for sorting long keys with the same beginning, which a range
- * does however few of them it needs. */
+/* The work of sorting long keys with the same beginning, which a range does
+ * however few of them it needs. Unlike mvcc_work(), it counts them even if they
+ * happened to be sorted already. */
 uint64_t mvcc_sorting_work(const struct mvcc *m);
 /* The part of it for reads at old revisions, which pass each newer version of a
  * key that is still in memory. */
@@ -109,6 +110,9 @@ struct mvcc_range {
     int64_t limit;   /* keys passed to `visit`; <= 0: all */
     bool keys_only;  /* reads only the index; value and encoded are empty */
     bool count_only; /* `visit` is not called */
+    /* An earlier scan has stopped before `key`, and has counted the long keys
+     * there in mvcc_sorting_work(). */
+    bool continues;
     /* Called with the ctx of `visit` for each key in the range that does not
      * exist at the revision (deleted, or created later); false ends the scan.
      * NULL: these keys are ignored. */

@@ -41,8 +41,12 @@ static int mvcc_observe_value_size(struct mvcc *m, struct slice key,
 int mvcc_value_size(struct mvcc *m, struct slice key, int64_t *ret_size)
 {
     struct mvcc_stat stat;
+    uint64_t work =
+        m->work + MVCC_ROW_WORK; /* the value's bytes are not read */
     int err = mvcc_stat(m, key, &stat);
-    return err ? err : mvcc_observe_value_size(m, key, &stat, ret_size);
+    err = err ? err : mvcc_observe_value_size(m, key, &stat, ret_size);
+    m->work = work;
+    return err;
 }
 
 int mvcc_observe_change(struct mvcc *m, struct slice key,

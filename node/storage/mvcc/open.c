@@ -52,6 +52,7 @@ static void mvcc_open_release(struct mvcc *m)
 {
     mvcc_index_close(&m->point);
     free(m->bucket.entries);
+    mvcc_buckets_release(&m->txn_buckets);
     mvcc_delta_unref(m->active);
     mvcc_delta_unref(m->frozen);
     mvcc_pending_unref(m->pending);

@@ -18,6 +18,7 @@ struct merge {
     int64_t revision;
     struct slice end; /* empty: no end */
     bool values;
+    bool continues; /* see struct mvcc_range */
     bool has_delta; /* the deltas have more keys */
     struct mvcc_tree_cursor delta[SOURCE_DELTA_COUNT];
     struct mvcc_pending_row pending; /* `count` is 0 at the end */
@@ -37,12 +38,18 @@ static void pending_step(struct merge *g)
 }
 
 /* A long range is read in many scans, which would each sort the same long keys.
- * So the store keeps the last bucket while its transaction lasts. */
+ * So the store keeps the last bucket while its read transaction lasts. A write
+ * is not done in slices, so it keeps them all, and sorts none twice. */
 static void merge_borrow_bucket(struct merge *g)
 {
     struct mvcc *m = g->m;
+    if (m->bucket_reader != mvcc_reader_number(m)) {
+        m->bucket_reader = mvcc_reader_number(m);
+        m->bucket.is_sorted = false;
+        mvcc_buckets_release(&m->txn_buckets);
+    }
     g->index.bucket = m->bucket;
-    g->index.bucket.is_sorted &= m->bucket_reader == mvcc_reader_number(m);
+    g->index.kept = m->in_txn ? &m->txn_buckets : NULL;
     m->bucket = (struct mvcc_bucket){0};
 }
 
@@ -50,7 +57,6 @@ static void merge_return_bucket(struct merge *g)
 {
     if (g->index.bucket.is_sorted && g->m->bucket.entries == NULL) {
         g->m->bucket = g->index.bucket;
-        g->m->bucket_reader = mvcc_reader_number(g->m);
         g->index.bucket = (struct mvcc_bucket){0};
     }
 }
@@ -69,6 +75,7 @@ static int merge_open(struct merge *g, struct mvcc *m, struct slice key)
         g->index.end = g->end;
         merge_borrow_bucket(g);
         err = mvcc_index_seek(&g->index, key);
+        g->index.entered_count = g->continues ? 0 : g->index.entered_count;
         if (err == ERR_NOT_FOUND) {
             g->index_at_end = true;
             err = 0;
@@ -305,6 +312,7 @@ static int scan_many(struct mvcc *m, const struct mvcc_range *range,
                   .revision = revision,
                   .end = open_end ? (struct slice){0} : range->end,
                   .values = values,
+                  .continues = range->continues,
                   .has_delta = true},
         .first = range->key,
         .scan = s,
@@ -313,10 +321,9 @@ static int scan_many(struct mvcc *m, const struct mvcc_range *range,
     if (all.merge.revs) {
         mdb_cursor_close(all.merge.revs);
     }
-    uint64_t sorting = all.merge.index.sorted_count *
-                       (MVCC_ROW_WORK + MVCC_SHORT_KEY_SIZE_MAX);
-    m->work += sorting;
-    m->sorting_work += sorting;
+    uint64_t each = MVCC_ROW_WORK + MVCC_SHORT_KEY_SIZE_MAX;
+    m->work += all.merge.index.sorted_count * each;
+    m->sorting_work += all.merge.index.entered_count * each;
     merge_return_bucket(&all.merge);
     mvcc_index_close(&all.merge.index);
     return err;

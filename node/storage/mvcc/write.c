@@ -212,6 +212,9 @@ void mvcc_end(struct mvcc *m, uint64_t raft_index, uint64_t raft_term)
 {
     assert(m->in_txn);
     m->in_txn = false;
+    if (m->txn_buckets.first) {
+        mvcc_buckets_release(&m->txn_buckets);
+    }
     mvcc_ops_end(m);
     if (m->txn_changes) {
         m->revision++;

@@ -212,6 +212,8 @@ static void conn_read(struct conn *c)
     ssize_t n = c->ops->recv(c, c->loop->read_buf, most, false);
     if (has_requests && n > 0) {
         net_queue_note(c, (size_t)n, most);
+        c->loop->read_bytes += (size_t)n;
+        c->loop->is_crowded |= c->loop->read_bytes > NET_READ_PASS_BYTES;
     }
     if (n == ERR_AGAIN) {
         return;

@@ -14,6 +14,9 @@ enum {
      * done in passes of bounded length. If each pass began with many new
      * requests, the events would be delayed more and more. */
     NET_READ_CROWDED = 32 << 10,
+    /* The same applies after a pass has read so much, since thousands of
+     * connections with full sockets would make it take seconds. */
+    NET_READ_PASS_BYTES = 4 << 20,
     NET_QUEUE_SAMPLES_MAX = 64,
     NET_OUT_BYTES_MAX = 256 << 20, /* limit for one on_flush */
     NET_ACCEPT_BATCH = 64,
@@ -30,7 +33,8 @@ struct loop {
                              timers have queued */
     uv_idle_t idle;       /* while active, the poll does not block */
     struct list soon;     /* timers with a delay of 0 */
-    bool is_crowded;      /* the last pass has left work to do */
+    bool is_crowded;      /* see NET_READ_CROWDED */
+    size_t read_bytes;    /* of requests, in this pass */
     uint64_t pass_ns;     /* see loop_pass_ns(); 0: not read yet */
     struct timer *reaper; /* closes the connections in `leaving` */
     struct list hooks;

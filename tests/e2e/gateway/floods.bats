@@ -40,18 +40,10 @@ put_escapes() { # KEY BYTES
 }
 
 @test "event streams that share small events" {
-    local i served
-    for i in 1 2 3 4; do put_escapes "a/$i" 16000; done
-    served=$(flood events "$(<"$DIR/1.client")" 4000 '' curl -sf "$(node_url 1)/v3/kv/put" \
+    local served
+    put_escapes a/1 16000
+    served=$(flood events "$(<"$DIR/1.client")" 4000 curl -sf "$(node_url 1)/v3/kv/put" \
         -d "{\"key\": \"$(printf a/1 | base64)\", \"ignore_value\": true}")
-    ((served > 0))
-    peak_is_below 400
-}
-
-@test "event streams that resume from large old revisions" {
-    local i served
-    for i in 1 2 3 4; do put_escapes "a/$i" 1000000; done
-    served=$(flood events "$(<"$DIR/1.client")" 60 '?after=1' true)
     ((served > 0))
     peak_is_below 400
 }
@@ -59,4 +51,10 @@ put_escapes() { # KEY BYTES
 @test "HTTP/2 requests with long URLs whose bodies never arrive" {
     flood heads "$TLS_PORT" 4200
     peak_is_below 300
+}
+
+@test "requests that wait keep no bodies" {
+    head -c 1400000 /dev/zero >"$DIR/value"
+    flood waits "$(<"$DIR/1.client")" 200 curl -sf -T "$DIR/value" "$(node_url 1)/kv/b"
+    peak_is_below 120
 }

@@ -140,3 +140,18 @@ logins() {
     as_root role add three
     is "n 200" "$(kv -u ann:ann-canary "${url%n}")"
 }
+
+@test "increments with an invalid token do not delay those of a user" {
+    local url
+    cluster_init 1 --bcrypt-cost 4
+    cluster_start
+    add_people
+    url="$(node_url 1)/kv/app/n?increment"
+    # The index of this token is ahead of the member's, so each request is held for a second.
+    # shellcheck disable=SC2046 # one word for each request
+    background others curl -sN --parallel --parallel-immediate --parallel-max 100 -X POST \
+        -H 'Authorization: abcdefghijklmnop.999999' -w '\n%{http_code}\n' $(yes "$url" | head -n 100)
+    wait_for 60 logged others '^401'
+    is 1 "$(curl -sf -u ann:ann-canary -X POST "$url")"
+    (($(grep -c '^401' "$DIR/others.log") < 100))
+}

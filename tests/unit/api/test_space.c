@@ -379,6 +379,18 @@ static void a_pending_txn_reserves_only_its_largest_branch(void **state)
     assert_int_equal(fake.api->writes.space, 0);
 }
 
+static void the_check_of_a_full_quota_reads_no_values(void **state)
+{
+    fake.api->config.request_bytes_max = 10000;
+    limit_prefix("a", 4002);
+    assert_int_equal(write_ops(put("a1", sized(4000)), NULL), GRPC_OK);
+    store_flush(&fake.store);
+    uint64_t before = mvcc_work(fake.store.mvcc);
+    assert_int_equal(write_ops(del("a1", ""), put("a2", sized(4001))),
+                     GRPC_RESOURCE_EXHAUSTED);
+    assert_in_range(mvcc_work(fake.store.mvcc) - before, 1, 3999);
+}
+
 /* ---- leases ---- */
 
 static void grant_to(const char *user, int64_t id, int64_t ttl_s)
@@ -486,6 +498,7 @@ int main(void)
         TEST(with_a_quota_free_pages_do_not_count),
         TEST(several_churning_prefixes_leave_room_for_a_quota),
         TEST(a_pending_txn_reserves_only_its_largest_branch),
+        TEST(the_check_of_a_full_quota_reads_no_values),
         TEST(leases_cannot_fill_the_store),
         TEST(with_limits_the_default_counts_follow_the_memory),
         TEST(owners_of_expired_leases_take_turns),

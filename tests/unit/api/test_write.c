@@ -391,19 +391,24 @@ static const char *long_key(char first, const char *rest)
 }
 
 /* A range sorts all long keys with the same beginning, even if it is empty. */
-static void sorting_long_keys_counts_as_work(void **state)
+static void put_two_long_buckets(int count)
 {
-    enum { LONG_KEYS = 500 };
-    struct grpc_call c;
     mvcc_begin(fake.store.mvcc);
-    for (int i = 0; i < 2 * LONG_KEYS; i++) {
+    for (int i = 0; i < 2 * count; i++) {
         const char *key =
             long_key("xy"[i % 2], arena_printf(&tx_arena, "%d", i));
         mvcc_put(fake.store.mvcc, slice_str(key), slice_str(""), 0, NULL);
     }
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
-    store_flush(&fake.store);
     fake.api->config.request_bytes_max = 10000;
+}
+
+static void sorting_long_keys_counts_as_work(void **state)
+{
+    enum { LONG_KEYS = 500 };
+    struct grpc_call c;
+    put_two_long_buckets(LONG_KEYS);
+    store_flush(&fake.store);
     fake.api->config.write_work_max = LONG_KEYS * ROW * 2;
     SEND(&c, "a", put("a", ""), del("w", "x"), del("x1", "y"));
     apply_all_writes();
@@ -413,6 +418,38 @@ static void sorting_long_keys_counts_as_work(void **state)
          get(long_key('y', "a"), "z", 0));
     apply_all_writes();
     expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
+}
+
+/* The short keys take more than one step of the weighing. */
+static void long_keys_at_the_end_of_a_range_count(void **state)
+{
+    enum { LONG_KEYS = 2000 };
+    struct grpc_call c;
+    put_two_long_buckets(LONG_KEYS);
+    store_flush(&fake.store);
+    fake.api->config.write_work_max = KEYS * 2 * (ROW + 5) + LONG_KEYS * ROW;
+    SEND(&c, "a", del("a", "b"), del("m", long_key('x', "0")));
+    apply_all_writes();
+    expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
+}
+
+/* It may have been weighed while they were still in memory. */
+static void a_txn_sorts_long_keys_once(void **state)
+{
+    enum { LONG_KEYS = 500 };
+    struct grpc_call c;
+    put_two_long_buckets(LONG_KEYS);
+    Pb__RequestOp *x = get(long_key('x', "a"), long_key('x', "b"), 0);
+    Pb__RequestOp *y = get(long_key('y', "a"), long_key('y', "b"), 0);
+    fake.api->config.txn_ops_max = 10;
+    SEND(&c, "a", put("a", ""), x, y, x, y, x, y);
+    weigh();
+    store_flush(&fake.store);
+    uint64_t before = mvcc_work(fake.store.mvcc);
+    apply_all_writes();
+    expect_and_end(&c, GRPC_OK);
+    assert_in_range(mvcc_work(fake.store.mvcc) - before, 1,
+                    3 * LONG_KEYS * (ROW + 500));
 }
 
 static void passing_newer_versions_counts_as_work(void **state)
@@ -469,6 +506,8 @@ int main(void)
         TEST(heavy_revocations_wait_and_are_not_rejected),
         TEST(a_limit_may_select_the_largest_values),
         TEST(sorting_long_keys_counts_as_work),
+        TEST(long_keys_at_the_end_of_a_range_count),
+        TEST(a_txn_sorts_long_keys_once),
         TEST(passing_newer_versions_counts_as_work),
         TEST(nesting_a_response_counts_as_work),
         TEST(a_read_ends_when_its_client_cannot_receive_it),
