@@ -107,9 +107,9 @@ static int64_t at_revision_at(const struct revision_times *h, int64_t at_s)
     struct times_state s;
     if (h->times.count == 0) {
         cli_exit(CLI_EXIT_ERROR,
-                 "no endpoint has recorded the times of revisions, which etcd "
-                 "and older versions of cofre do not; name a revision instead "
-                 "of a time");
+                 "no endpoint has recorded the times of revisions, which etcd, "
+                 "older versions of cofre and builds without the feature "
+                 "\"timeline\" do not; name a revision instead of a time");
     }
     if (at_s > h->now_s) {
         struct buf now = BUF_INIT(128);

@@ -262,8 +262,8 @@ void top_query(struct top *t)
         int code = cli_try_call(m->client, &request.base, &m->reply);
         if (code != COFRE_OK) {
             m->error = code == COFRE_UNIMPLEMENTED
-                           ? "it is an etcd, or a cofre that does not count "
-                             "its load yet"
+                           ? "it is an etcd, an older cofre, or a build "
+                             "without the feature \"load\""
                            : arena_strdup(&t->arena,
                                           cli_error_text(m->client, &t->arena));
             continue;

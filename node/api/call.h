@@ -20,6 +20,8 @@ struct api_call;
 
 /* With users, only root may change the keys with this prefix. */
 #define API_RESERVED_PREFIX "cofre/hooks/"
+/* The feature that acts on them says so. Otherwise the member warns of them. */
+void api_use_reserved_keys(struct api *a);
 
 /* ---- RPCs ---- */
 

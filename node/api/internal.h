@@ -121,8 +121,9 @@ struct api {
     struct api_config config;
     struct mvcc *const *mvcc;
     struct kvdb *const *db;
-    bool has_joined;  /* see api_set_joined() */
-    uint64_t tick_ms; /* time of the last tick */
+    bool has_joined;       /* see api_set_joined() */
+    bool ignores_reserved; /* api_reserved_tick() has nothing to report */
+    uint64_t tick_ms;      /* time of the last tick */
     /* Encoded cluster_id and member_id, the start of each response header. */
     uint8_t ids[2 * (1 + VARINT_SIZE_MAX)];
     size_t ids_size;
@@ -312,6 +313,7 @@ void api_propose_detached_stop(struct api *a);
 bool api_is_leader(const struct api *a);
 
 /* ---- reserved.c ---- */
+void api_reserved_tick(struct api *a);
 /* ERR_DENIED: a request that is to become this entry changes keys that only
  * root may change. */
 int api_check_reserved(struct api *a, const struct auth_caller *who,

@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "base/log.h"
 #include "internal.h"
 #include "proto/proto.h"
 
@@ -116,4 +117,21 @@ int api_check_reserved(struct api *a, const struct auth_caller *who,
                  : field == ENTRY_LEASE_REVOKE ? reserved_is_leased(a, message)
                                                : false;
     return found ? ERR_DENIED : 0;
+}
+
+void api_use_reserved_keys(struct api *a)
+{
+    a->ignores_reserved = true;
+}
+
+void api_reserved_tick(struct api *a)
+{
+    const struct slice zero = slice_of("", 1);
+    if (!a->ignores_reserved && reserved_is_deleted(a, zero, zero)) {
+        a->ignores_reserved = true;
+        log_warn("the keys under " API_RESERVED_PREFIX " configure a feature "
+                 "that this build of cofre lacks; they have no effect while "
+                 "this member leads",
+                 LOG_STR("what-to-do", "run the default build on this member"));
+    }
 }

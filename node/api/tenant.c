@@ -175,6 +175,7 @@ void api_tenants_tick(struct api *a, uint64_t now_ms)
     struct api_tenants *all = &a->tenants;
     if (now_ms >= all->sweep_ms) {
         all->sweep_ms = now_ms + SWEEP_MS;
+        api_reserved_tick(a);
         list_each(it, next, &all->all)
         {
             struct api_tenant *t = container_of(it, struct api_tenant, in_all);

@@ -168,7 +168,9 @@ bool log_component_enabled(const char *file)
         char directory[32];
         snprintf(directory, sizeof directory, "/%.*s/", (int)strcspn(name, " "),
                  name);
-        if (strstr(file, directory)) {
+        /* The features run as parts of the server. */
+        if (strstr(file, directory) || (strcmp(directory, "/server/") == 0 &&
+                                        strstr(file, "/features/"))) {
             return true;
         }
     }

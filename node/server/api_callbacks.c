@@ -5,8 +5,10 @@
 #include "base/machine.h"
 #include "base/mem.h"
 #include "internal.h"
+#include "server/history/history.h"
 #include "server/membership/membership.h"
 #include "server/metrics/metrics.h"
+#include "server/neighbours/neighbours.h"
 #include "server/peers/forward.h"
 #include "server/store/store.h"
 #include "server/survey/survey.h"
@@ -35,11 +37,14 @@ static uint64_t api_callbacks_connected_ms(void *ctx, uint64_t id)
 
 static char *api_callbacks_status_error(void *ctx, struct arena *arena)
 {
-    const struct node *n = ctx;
+    struct node *n = ctx;
     NODE_EACH_FEATURE(f, n, status_error) {
         return f->is->status_error(f->state, arena);
     }
-    return NULL;
+    /* No build may hide that clients see two sets of data. */
+    const char *separate = node_neighbours_trouble(n);
+    separate = separate ? separate : node_history_trouble(n);
+    return separate ? arena_strdup(arena, separate) : NULL;
 }
 
 static void on_rpc_started(void *ctx, const struct grpc_method *m)

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "internal.h"
+#include "notes/notes.h"
 
 #define EACH_BUILT(e)                                                \
     for (const struct feature_entry *e = feature_list; e->name; e++) \
@@ -54,8 +55,23 @@ int node_features_open(struct node *n)
     return err;
 }
 
+static void node_features_delete_leftovers(const struct node *n)
+{
+    for (const struct feature_entry *e = feature_list; e->name; e++) {
+        const struct flag *f = e->feature ? NULL : e->flags;
+        for (; f && f->name; f++) {
+            if (f->deletes) {
+                notes_delete(n->paths.member,
+                             &(struct notes_kind){.file = f->deletes,
+                                                  .name = f->deletes});
+            }
+        }
+    }
+}
+
 int node_features_start(struct node *n)
 {
+    node_features_delete_leftovers(n);
     int err = 0;
     NODE_EACH_FEATURE(f, n, start) {
         err = err ? err : f->is->start(f->state);

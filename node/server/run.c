@@ -231,6 +231,7 @@ static int run_start(struct node *n)
     }
     node_peers_start(n);
     node_survey_start(n);
+    node_witness_start(n);
     /* Features use all of the above, and may add an API to the HTTP server. */
     err = node_features_start(n);
     err = err ? err : node_admin_start(n);

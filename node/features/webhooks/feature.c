@@ -246,6 +246,7 @@ static int webhooks_start(void *state)
 {
     struct webhooks_state *all = state;
     struct node *n = all->node;
+    api_use_reserved_keys(node_api(n));
     if (!node_has_store(n) ||
         strcmp(config_text(node_config(n), "webhook-targets"), "none") == 0) {
         return 0;

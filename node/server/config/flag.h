@@ -60,6 +60,9 @@ struct flag {
     /* The value that turns a feature off, if the default does not. A build
      * without the feature accepts no other. */
     const char *off;
+    /* A file of the member's directory that must not remain while the flag is
+     * off, so a build without the feature deletes it. */
+    const char *deletes;
     const char *feature; /* set by config_add_feature() */
 };
 

@@ -291,6 +291,13 @@ enum config_action config_load(int argc, char **argv, struct config *c,
     struct buf why = BUF_INIT(CONFIG_WHY_MAX);
     if (word) {
         buf_printf(&why, "\"%s\" is not a valid flag", word);
+        for (const struct config_feature *f = config_features; f->name; f++) {
+            if (!f->is_built) {
+                buf_append_str(&why, ", nor a command of this build, which "
+                                     "lacks features; see --version");
+                break;
+            }
+        }
         err = ERR_INVALID;
     } else {
         err = config_load_read_sources(c, &why);

@@ -78,6 +78,18 @@ static void node_witness_on_removed(struct replica_proposal *p, int err)
     container_of(p, struct node, witness_removal)->is_removing_witness = false;
 }
 
+void node_witness_start(struct node *n)
+{
+    NODE_EACH_FEATURE(f, n, ask_witness) {
+        return;
+    }
+    if (n->state.revoked_witness) {
+        log_warn("cannot revoke the witness, because this build of cofre lacks "
+                 "--witness; do not start the removed members, which could "
+                 "lead with it");
+    }
+}
+
 /* A change of the members waits for the removal, too. */
 void node_witness_tick(struct node *n)
 {

@@ -43,16 +43,20 @@ int boot_set_aside(struct node *n, const char *why)
     return err;
 }
 
-/* The last two files remain if a crash interrupts a conversion. */
+static bool boot_folders_has(const struct node *n, const char *suffix)
+{
+    char *path = mem_printf("%s%s", n->paths.member, suffix);
+    bool exists = access(path, F_OK) == 0;
+    free(path);
+    return exists;
+}
+
+/* The last two cases remain if a crash interrupts a conversion. */
 int boot_check_not_etcd(const struct node *n)
 {
-    static const char *const traces[] = {"/snap/db", ".new", "/cofre.new"};
-    bool is_etcd = false;
-    for (size_t i = 0; i < sizeof traces / sizeof *traces; i++) {
-        char *path = mem_printf("%s%s", n->paths.member, traces[i]);
-        is_etcd |= access(path, F_OK) == 0;
-        free(path);
-    }
+    bool is_etcd = boot_folders_has(n, "/snap/db") ||
+                   boot_folders_has(n, "/cofre.new") ||
+                   (boot_folders_has(n, ".new") && !boot_folders_has(n, ""));
     return is_etcd ? boot_refuse("this data directory belongs to an etcd",
                                  n->paths.member,
                                  "start the default build of cofre once, which "

@@ -103,3 +103,59 @@ make_leader() { # MEMBER
     done
     ((count >= 13))
 }
+
+@test "a node without webhooks warns of one, and one without the timeline accepts it" {
+    cluster_init 1
+    COFRE=$BUILD/features/without-timeline cluster_start --webhook-targets none
+    ctl hook add a/ http://127.0.0.1:1/
+    node_stop 1
+    is 0 "$(grep -c 'configure a feature' "$DIR/1.log")"
+    COFRE=$MINIMAL cluster_start
+    wait_for 60 grep -q 'cofre/hooks/ configure a feature that this build of cofre lacks' "$DIR/1.log"
+}
+
+@test "a minimal node deletes the recorded clients; a copy named member.new stops no build" {
+    cluster_init 1
+    cluster_start
+    ctl put a 1
+    node_stop 1
+    [ -s "$DIR/1.data/member/callers" ]
+    cp -a "$DIR/1.data/member" "$DIR/1.data/member.new"
+    COFRE=$MINIMAL cluster_start
+    [ ! -e "$DIR/1.data/member/callers" ]
+    node_stop 1
+    cluster_start
+    is 1 "$(ctl get a --print-value-only)"
+}
+
+has_witness() {
+    curl -s "$(node_url 1)/metrics" | grep -x 'cofre_witness_available 1'
+}
+
+@test "a forced recovery by a minimal node warns that the witness remains valid" {
+    cluster_init 2
+    mkdir "$DIR/witness"
+    cluster_start --witness "$DIR/witness"
+    wait_for 60 has_witness
+    node_kill 1
+    node_kill 2
+    COFRE=$MINIMAL node_start 1 --force-new-cluster
+    wait_for 30 grep -q 'cannot revoke the witness' "$DIR/1.log"
+}
+
+status_names_other_cluster() {
+    has "$(ctl_on 1 endpoint status -w json)" "separate cluster"
+}
+
+@test "a minimal node names a separate cluster in its status" {
+    local i
+    cluster_init 2
+    for i in 1 2; do
+        COFRE=$MINIMAL node_start "$i" --initial-cluster "m$i=$(peer_url "$i")" --initial-cluster-state auto
+        wait_for 30 node_healthy "$i"
+        ctl_on "$i" put a "$i"
+        node_stop "$i"
+    done
+    COFRE=$MINIMAL cluster_start --initial-cluster-state auto
+    wait_for 90 status_names_other_cluster
+}

@@ -38,8 +38,9 @@ start_good() { # more arguments: the node runs and answers
 @test "--version prints etcd's four lines, the linked libraries and cofre's version, and ends with 0" {
     run --separate-stderr "$COFRE" --version
     is 0 "$status"
-    is 6 "${#lines[@]}"
-    has "${lines[5]}" "cofre Version: $(<"$ROOT/VERSION"), commit "
+    is 7 "${#lines[@]}"
+    has "${lines[5]}" "Features: audit, "
+    has "${lines[6]}" "cofre Version: $(<"$ROOT/VERSION"), commit "
     has "${lines[4]}" "Linked: OpenSSL 3."
     has "${lines[0]}" "etcd Version: 3."
     has "${lines[3]}" "linux/"

@@ -4,7 +4,7 @@ load ../helper
 load ../users
 
 setup_file() {
-    cluster_init 3 --webhook-targets=any --log-level debug:webhooks
+    cluster_init 3 --webhook-targets=any --log-level debug:server
     cluster_start
     free_port >"$DIR/port"
     background mock python3 "$ROOT/tests/e2e/hook_mock.py" "$(<"$DIR/port")" "$DIR"
