@@ -73,6 +73,7 @@ struct api *api_new(const struct api_config *config)
     list_init(&a->streams);
     list_init(&a->waits);
     list_init(&a->slices);
+    list_init(&a->offloads);
     list_init(&a->reads);
     api_turns_init(a);
     list_init(&a->detached);

@@ -107,7 +107,8 @@ void api_catch_up(struct api_stream *s)
             s->history = h;
         }
         list_remove(&s->history->wait.link);
-        api_run_in_slices(s->api, &s->history->wait, api_history_offload);
+        s->history->wait.poll = api_history_offload;
+        list_append(&s->api->offloads, &s->history->wait.link);
     }
     api_later(s->api);
 }

@@ -132,10 +132,13 @@ struct api {
     struct list calls;    /* unary calls in progress, oldest first */
     struct list detached; /* proposals without a waiting call */
     struct list slices;   /* jobs of api_run_in_slices() */
-    struct list reads;    /* jobs of api_read_in_slices() */
-    struct timer *room;   /* calls api_later() when reads wait for room */
-    struct buf scratch;   /* body of the current answer */
-    struct timer *later;  /* fires api_later_fire() */
+    /* Streams that wait to pass watchers to an I/O thread. There may be
+     * thousands, so writes must not wait in the same list. */
+    struct list offloads;
+    struct list reads;   /* jobs of api_read_in_slices() */
+    struct timer *room;  /* calls api_later() when reads wait for room */
+    struct buf scratch;  /* body of the current answer */
+    struct timer *later; /* fires api_later_fire() */
     bool later_armed;
     /* While `reads` are paced, their next slice runs at this time. */
     uint64_t next_slice_ms;
@@ -385,6 +388,8 @@ void api_catch_up(struct api_stream *s);
 void api_history_end(struct api_stream *s);
 
 /* ---- watch.c ---- */
+/* Whether a watcher may keep a key of this size. API_WATCH_KEYS_TOO_LARGE. */
+int api_watch_check_size(const struct api *a, size_t size);
 enum { API_WATCH_HEAD_BYTES_MAX = 256 }; /* fits the longest cancel_reason */
 /* Encodes the fields between header and events. */
 uint8_t *api_watch_head(uint8_t *to, const struct watch_response *r);

@@ -80,6 +80,7 @@ void api_later_fire(void *ctx)
     api_expire_leases(a);
     bool more = api_turns_give(a);
     more |= run_first_slice(&a->slices, SIZE_MAX);
+    more |= run_first_slice(&a->offloads, SIZE_MAX);
     bool has_room = unread_has_room(a->config.unread);
     /* A loop without pauses would delay the small requests of other tenants. */
     bool is_paced = a->room && a->pressure == API_CROWDED;

@@ -133,6 +133,13 @@ static void api_observe_watch(struct observer *o,
 {
     struct api *a = o->stream->api;
     api_observe_stop_watching(o);
+    /* The call is charged for its name, but a key under it may be far longer.
+     */
+    int err = any ? 0 : api_watch_check_size(a, create->key.size);
+    if (err) {
+        api_fail(o->stream->call, err);
+        return;
+    }
     o->any = any;
     o->over = false;
     o->watch =

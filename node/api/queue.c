@@ -163,6 +163,7 @@ static void queue_watch_predecessor(struct api_session *s)
         }
         return;
     }
+    err = err ? err : api_watch_check_size(a, before.key.size);
     if (err) {
         api_session_fail(&s->base, err);
         return;

@@ -111,12 +111,10 @@ static int api_watch_authorize(struct api_stream *s,
                : api_authorize_keys(s->api, s->call, AUTH_READ, key, w->end);
 }
 
-/* The number of watches bounds the memory of short keys. */
-static int api_watch_check_size(const struct api *a,
-                                const struct proto_watch_create *w)
+/* The number of watches or calls bounds the memory of short keys. */
+int api_watch_check_size(const struct api *a, size_t size)
 {
     const struct unread *u = a->config.unread;
-    size_t size = w->key.size + w->end.size;
     struct watch_stats stats;
     if (size <= WATCH_SHORT_BYTES_MAX || u == NULL) {
         return 0;
@@ -134,7 +132,10 @@ static int api_watch_create(struct api_stream *s, struct slice message)
     int err = proto_decode_watch_create(message, &asked);
     int refusal = err ? 0 : api_watch_authorize(s, &asked);
     refusal = err || refusal ? refusal : api_tenant_check_watch(s);
-    refusal = err || refusal ? refusal : api_watch_check_size(s->api, &asked);
+    refusal =
+        err || refusal
+            ? refusal
+            : api_watch_check_size(s->api, asked.key.size + asked.end.size);
     if (refusal) {
         API_CALL_HOOKS(s->api, watch_request, s->call, message, refusal);
         api_watch_refuse(s, refusal);

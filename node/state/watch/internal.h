@@ -161,6 +161,7 @@ struct watch_hub {
      */
     struct list unsynced, crowded;
     bool is_turn_of_crowded;
+    bool has_left_out;        /* see watch_choose_pass() */
     uint64_t ready;           /* number of these whose stream is not full */
     uint32_t offloaded_count; /* streams with a struct watch_offload */
     struct watch_batch batch;

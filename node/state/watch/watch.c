@@ -169,11 +169,32 @@ static void cancel_compacted(struct watcher *w, int64_t compact_revision)
     s->emit(s->ctx, &r);
 }
 
+/* The lowest next revision among the first watchers of the queue; 0: none. */
+static int64_t watch_find_lowest(struct watch_hub *h, int64_t compacted)
+{
+    int64_t lowest = 0;
+    uint32_t looks = WATCH_PASS_WATCHERS_MAX;
+    list_each(it, next, &h->unsynced)
+    {
+        const struct watcher *w = container_of(it, struct watcher, in_unsynced);
+        if (looks-- == 0) {
+            break;
+        }
+        if (w->next_revision >= compacted && !w->stream->blocked &&
+            (lowest == 0 || w->next_revision < lowest)) {
+            lowest = w->next_revision;
+        }
+    }
+    return lowest;
+}
+
 /* Chooses the watchers of a pass, and cancels those whose next revision was
  * compacted. A pass begins at the next revision of the first watcher in the
  * queue whose stream is not full; watchers with a higher next revision take
  * part too. Afterwards all of them move to the end of the queue, so that a
- * watcher that is far behind delays nearly synced ones by one pass at most.
+ * watcher that is far behind does not keep the others waiting. If that leaves
+ * watchers out, the next pass begins at the lowest revision instead. Otherwise
+ * a queue in descending order would read the same events once for each.
  * Returns the revision at which the pass begins. */
 static int64_t watch_choose_pass(struct watch_hub *h)
 {
@@ -185,6 +206,11 @@ static int64_t watch_choose_pass(struct watch_hub *h)
         !list_empty(&h->crowded) && unread_has_room(h->config.unread) &&
         (!h->is_turn_of_crowded || list_empty(&h->unsynced));
     struct list *queue = h->is_turn_of_crowded ? &h->crowded : &h->unsynced;
+    if (h->has_left_out && !h->is_turn_of_crowded) {
+        from = watch_find_lowest(h, compacted);
+        h->has_left_out = false;
+    }
+    bool is_of_first = from == 0 && !h->is_turn_of_crowded;
     list_each(it, next, queue)
     {
         struct watcher *w = container_of(it, struct watcher, in_unsynced);
@@ -195,8 +221,10 @@ static int64_t watch_choose_pass(struct watch_hub *h)
             cancel_compacted(w, compacted);
         } else if (w->stream->blocked) {
             move_to_end(queue, w);
-        } else if (h->pass_count == 0 || w->next_revision >= from) {
-            from = h->pass_count ? from : w->next_revision;
+        } else if (w->next_revision < from) {
+            h->has_left_out |= is_of_first;
+        } else {
+            from = from ? from : w->next_revision;
             w->in_pass = true;
             watch_group_join(w, WATCH_IN_PASS);
             h->pass[h->pass_count++] = w;

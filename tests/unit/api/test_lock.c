@@ -227,6 +227,25 @@ static void observing_a_burst(void **state)
     call_end(&o);
 }
 
+static void observing_a_long_key_needs_room_for_it(void **state)
+{
+    static struct unread unread = {.max = 2 << 20};
+    static char key[(1 << 20) + 2] = "e/";
+    struct grpc_call o;
+    memset(key + 2, 'k', sizeof key - 2);
+    fake.api->config.unread = &unread;
+    mvcc_begin(fake.store.mvcc);
+    mvcc_put(fake.store.mvcc, slice_of(key, sizeof key), slice_str(""), 0,
+             NULL);
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    watch_notify(fake.hub);
+    observe(&o);
+    settle();
+    assert_true(o.finished);
+    assert_int_equal(o.code, GRPC_RESOURCE_EXHAUSTED);
+    call_end(&o);
+}
+
 static void observing_fails(void **state)
 {
     struct grpc_call o;
@@ -247,6 +266,7 @@ int main(void)
         TEST(a_name_with_too_many_keys_is_rejected),
         TEST(the_queue_changes_before_the_first_search),
         TEST(observing_a_burst),
+        TEST(observing_a_long_key_needs_room_for_it),
         TEST(observing_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

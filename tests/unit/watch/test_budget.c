@@ -187,6 +187,20 @@ static void matching_a_long_key_counts_as_more_work(void **state)
     assert_true(stats_now().work_total > 1000);
 }
 
+static void watchers_in_descending_order_catch_up_together(void **state)
+{
+    int passes = 0;
+    put_keys(CROWD, "");
+    for (int i = CROWD; i > 0; i--) {
+        create((struct watch_create){.key = S("other"), .start_revision = i});
+    }
+    while (catch_up()) {
+        passes++;
+    }
+    assert_int_equal(stats_now().unsynced_count, 0);
+    assert_in_range(passes, 0, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -197,6 +211,7 @@ int main(void)
         TEST(while_memory_is_critical_new_events_wait),
         TEST(a_read_at_the_ceiling_cancels_no_watcher),
         TEST(matching_a_long_key_counts_as_more_work),
+        TEST(watchers_in_descending_order_catch_up_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
