@@ -114,7 +114,7 @@ MODULES := $(foreach l,$(LAYERS),$(IN_$(l)))
 CLIENT_MODULES := client restore backup cli
 USES_client := net h2 grpc proto snapshot
 USES_restore := proto v2entry snapshot kvdb mvcc wal raft replica lifecycle takeover
-USES_backup := client grpc proto s3 lineage restore times timeline
+USES_backup := client grpc proto s3 lineage restore times
 USES_cli := $(USES_client) client backup pflag pki replica lifecycle restore srv times httpclient findings load search timeline webhooks
 
 $(foreach l,$(LAYERS),$(foreach m,$(IN_$(l)),$(eval FOLDER_$(m) := node/$(l)$(if $(filter $(l),$(m)),,/$(m)))))

@@ -2,10 +2,9 @@
 
 #include <time.h>
 
+#include "proto/lineage.pb-c.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
-#include "proto/times.pb-c.h"
-#include "timeline/rpcs.h"
 
 static void take_times(const Pbt__TimesResponse *m, struct revision_times *ret)
 {

@@ -9,6 +9,7 @@
 #include "proto/findings.pb-c.h"
 #include "proto/keys.pb-c.h"
 #include "proto/limits.pb-c.h"
+#include "proto/lineage.pb-c.h"
 #include "proto/load.pb-c.h"
 #include "proto/lock.pb-c.h"
 #include "proto/node.pb-c.h"
@@ -28,8 +29,8 @@
 static const struct {
     const ProtobufCMessageDescriptor *request, *response;
     const char *path;
-} rpcs[] = {RPCS(RPC) RPCS_OF_MEMBERS(RPC) FINDINGS_RPCS(RPC) LOAD_RPCS(RPC)
-                SEARCH_RPCS(RPC) TIMELINE_RPCS(RPC)};
+} rpcs[] = {RPCS(RPC) RPCS_OF_MEMBERS(RPC) RPCS_OF_SERVER(RPC) FINDINGS_RPCS(
+    RPC) LOAD_RPCS(RPC) SEARCH_RPCS(RPC) TIMELINE_RPCS(RPC)};
 
 int cli_try_call(struct cofre *c, const ProtobufCMessage *request,
                  struct cofre_reply **ret_reply)

@@ -8,9 +8,7 @@
 #include "base/text.h"
 #include "cli.h"
 #include "httpclient/httpclient.h"
-#include "proto/limits.pb-c.h"
-#include "proto/times.pb-c.h"
-#include "timeline/rpcs.h"
+#include "proto/lineage.pb-c.h"
 #include "webhooks/webhooks.h"
 
 enum { VALUE_BYTES_MAX = 64 << 10, SECRET_BYTES = 32 };
@@ -304,18 +302,13 @@ static void hook_write(struct cli *x, const char *name, int64_t revision,
     cofre_txn_free(t);
 }
 
-/* An etcd would store the hook, but post nothing. A cofre node has at least one
- * of these RPCs, depending on its version and features. */
+/* An etcd would store the hook, but post nothing. */
 static void hook_check_server(struct cli *x)
 {
     Pbt__TimesRequest request = PBT__TIMES_REQUEST__INIT;
-    Pblim__ListRequest limits = PBLIM__LIST_REQUEST__INIT;
     request.after_revision = INT64_MAX;
     if (cofre_call(x->client, RPC_PATH(Times, List), &request.base,
                    &pbt__times_response__descriptor,
-                   NULL) == COFRE_UNIMPLEMENTED &&
-        cofre_call(x->client, RPC_PATH(Limits, List), &limits.base,
-                   &pblim__list_response__descriptor,
                    NULL) == COFRE_UNIMPLEMENTED) {
         cli_exit(CLI_EXIT_ERROR, "this server has no webhooks, because it is "
                                  "an etcd");

@@ -193,6 +193,7 @@ int node_services_start(struct node *n)
                       .ctx = n},
     };
     n->api = api_new(&ac);
+    api_add_rpcs(n->api, node_history_rpcs, n);
     NODE_EACH_FEATURE(f, n, rpcs) {
         api_add_rpcs(n->api, f->is->rpcs, f->state);
     }

@@ -30,6 +30,7 @@
 #include "proto/health.pb-c.h"
 #include "proto/keys.pb-c.h"
 #include "proto/limits.pb-c.h"
+#include "proto/lineage.pb-c.h"
 #include "proto/load.pb-c.h"
 #include "proto/lock.pb-c.h"
 #include "proto/node.pb-c.h"

@@ -18,7 +18,6 @@
     {.path = RPC_PATH(service, method), .kind = GRPC_##kind_, proxy},
 
 /* The members may have this service, even if this build does not. */
-#define RPC_OF_Times "/cofre.Times/"
 
 const struct proxy_route proxy_routes[] = {
     RPCS(ROUTE)

@@ -28,7 +28,6 @@ struct timeline {
 };
 
 /* The methods of rpcs.h. */
-void timeline_list_times(struct grpc_call *call, struct slice message);
 void timeline_list_callers(struct grpc_call *call, struct slice message);
 void timeline_key_history(struct grpc_call *call, struct slice message);
 

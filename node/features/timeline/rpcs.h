@@ -2,11 +2,8 @@
 #ifndef TIMELINE_RPCS_H
 #define TIMELINE_RPCS_H
 
-#define RPC_OF_Times "/cofre.Times/"
-
 /* clang-format off */
 #define TIMELINE_RPCS(X) \
-    X(Times, List,    UNARY, USER, READS, NO_PATH,                             UNARY(timeline_list_times)) \
     X(Times, Callers, UNARY, KEYS, READS, NO_PATH,                             UNARY(timeline_list_callers)) \
     X(Times, History, UNARY, KEYS, READS, PATH("times/history", pbt, history), UNARY(timeline_key_history))
 /* clang-format on */

@@ -14,6 +14,7 @@
 #ifndef SERVER_HISTORY_H
 #define SERVER_HISTORY_H
 
+#include "api/call.h"
 #include "features/feature.h"
 
 struct kvdb;
@@ -50,5 +51,8 @@ const char *node_history_trouble(struct node *n);
 const char *node_history_text(void *node);
 enum peer_history node_history_compare(void *node, uint64_t from,
                                        const char *text, bool is_accepted);
+
+/* list_times.c: the state of these RPCs is the node. */
+extern const struct api_rpc node_history_rpcs[];
 
 #endif

@@ -27,6 +27,7 @@
 #define RPC_OF_Health "/grpc.health.v1.Health/"
 #define RPC_OF_Limits "/cofre.Limits/"
 #define RPC_OF_Node "/cofre.Node/"
+#define RPC_OF_Times "/cofre.Times/"
 
 /* The column `json` has the messages' names in snake case. protoc-gen-c does
  * not split KVRequest and KVResponse into two words. */
@@ -95,6 +96,10 @@
     X(Limits, List,    UNARY,         USER,    READS,  PATH("limits/list", pblim, list), CALL(limits_list)) \
     X(Node,   Connections, UNARY,     ADMIN,   READS,  PATH("node/connections", pbn, connections), AT_ONCE(node_connections)) \
     X(Node,   LogLevel, UNARY,        ADMIN,   ACTS,   PATH("node/log-level", pbn, log_level), AT_ONCE(node_log_level))
+
+/* Served by server/, which adds them to the API as a feature does. */
+#define RPCS_OF_SERVER(X) \
+    X(Times,  List,    UNARY,         USER,    READS,  NO_PATH, UNARY(node_list_times))
 /* clang-format on */
 
 #endif

@@ -159,3 +159,15 @@ status_names_other_cluster() {
     COFRE=$MINIMAL cluster_start --initial-cluster-state auto
     wait_for 90 status_names_other_cluster
 }
+
+@test "backups through a minimal and a default member belong to one history" {
+    start_mixed
+    wait_for 30 has_history 1
+    ctl put a 1
+    ctl_on 2 backup save "$DIR/backups"
+    ctl put a 2
+    ctl compact "$(ctl put a 3 -w json | jq .header.revision)"
+    ctl_on 1 get a
+    ctl_on 1 backup save "$DIR/backups"
+    ctl backup fetch "$DIR/backups" "$DIR/fetched.db"
+}

@@ -1,8 +1,10 @@
-/* cofre.Times/List: returns the time of each revision, as recorded by this
- * member. */
+/* cofre.Times/List. Every build serves it, because backups distinguish clusters
+ * by the lineage in its response. The times of revisions are optional. */
 #include <time.h>
 
-#include "internal.h"
+#include "features/feature.h"
+#include "history.h"
+#include "proto/lineage.pb-c.h"
 
 struct times_call {
     struct grpc_call *call;
@@ -19,8 +21,8 @@ static uint32_t times_first_span(const struct times *t, int64_t after)
     return first;
 }
 
-static void add_spans(const struct times *t, uint32_t first,
-                      struct arena *arena, Pbt__TimesResponse *r)
+static void times_add_spans(const struct times *t, uint32_t first,
+                            struct arena *arena, Pbt__TimesResponse *r)
 {
     r->n_spans = t->count - first;
     Pbt__Span *spans = arena_alloc(arena, r->n_spans * sizeof *spans + 1);
@@ -49,28 +51,28 @@ static void times_put_lineage(const struct lineage *l, struct arena *arena,
 static void times_serve(struct api_call *c)
 {
     const struct times_call *q = api_call_data(c);
-    const struct timeline *t = api_rpc_state(q->call);
+    struct node *n = api_rpc_state(q->call);
     struct arena *arena = grpc_call_arena(q->call);
-    const struct times *times = node_times(t->node);
+    const struct times *times = node_times(n);
     uint32_t first = times ? times_first_span(times, q->after_revision) : 0;
     if (times &&
         !api_call_take_room(c, (times->count - first) * sizeof(Pbt__Span),
                             times_serve)) {
         return;
     }
-    int64_t compacted = mvcc_compact_revision(node_mvcc(t->node));
+    int64_t compacted = mvcc_compact_revision(node_mvcc(n));
     Pbt__TimesResponse r = PBT__TIMES_RESPONSE__INIT;
     r.header = api_new_header(q->call);
     r.now_s = time(NULL);
     r.compact_revision = compacted > 0 ? compacted : 0;
     if (times) {
-        add_spans(times, first, arena, &r);
+        times_add_spans(times, first, arena, &r);
     }
-    times_put_lineage(node_lineage(t->node), arena, &r);
+    times_put_lineage(node_lineage(n), arena, &r);
     api_reply(q->call, &r.base);
 }
 
-void timeline_list_times(struct grpc_call *call, struct slice message)
+static void node_list_times(struct grpc_call *call, struct slice message)
 {
     const Pbt__TimesRequest *request =
         grpc_unpack(call, &pbt__times_request__descriptor, message);
@@ -81,3 +83,5 @@ void timeline_list_times(struct grpc_call *call, struct slice message)
         api_call_take_turn(c, times_serve);
     }
 }
+
+const struct api_rpc node_history_rpcs[] = {RPCS_OF_SERVER(API_RPC){0}};
