@@ -20,7 +20,8 @@ struct api_call;
 
 /* With users, only root may change the keys with this prefix. */
 #define API_RESERVED_PREFIX "cofre/hooks/"
-/* The feature that acts on them says so. Otherwise the member warns of them. */
+/* Declares that a feature acts on these keys. Without this call the member
+ * warns that they have no effect. */
 void api_use_reserved_keys(struct api *a);
 
 /* ---- RPCs ---- */

@@ -437,7 +437,7 @@ void raft_report_snapshot(struct raft *r, uint64_t id, bool ok);
 /* Asserts the invariants of the state. Cheap: its cost grows with the number of
  * members, not of entries. */
 void raft_check(const struct raft *r);
-/* Those of each entry in memory. This takes too long outside of tests. */
+/* Checks each entry in memory, which takes too long outside of tests. */
 void raft_check_entries(const struct raft *r);
 
 bool raft_has_ready(const struct raft *r);

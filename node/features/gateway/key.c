@@ -218,7 +218,7 @@ void gateway_key_body_end(struct gateway_call *c)
 {
     struct gateway_key *k = c->key;
     key_find_moment(c);
-    if (k->request.action != KEY_WRITE) { /* the others may wait for long */
+    if (k->request.action != KEY_WRITE) { /* only a write uses its body */
         gateway_drop_body(c);
     }
     if (k->status) {

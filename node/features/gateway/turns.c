@@ -25,7 +25,7 @@ static const char *gateway_turns_find(const struct gateway_call *c,
     return found;
 }
 
-/* In a proxy it is the token. Empty: there is none. */
+/* The user of the token; a proxy knows only the token. Empty: there is none. */
 static struct slice gateway_turns_user(const struct gateway_call *c)
 {
     const struct gateway_config *config = &c->gateway->config;

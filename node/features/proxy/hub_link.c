@@ -647,7 +647,7 @@ static void hub_send_all_progress(struct hub_link *l, const struct answer *a)
     }
 }
 
-/* ---- interface ---- */
+/* ---- dispatching a response ---- */
 
 static struct hub_broadcast *find_broadcast(struct hub_link *l, int64_t id)
 {

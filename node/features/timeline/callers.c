@@ -320,12 +320,10 @@ int callers_of(const struct callers *c, int64_t revision,
     return is_there ? 0 : ERR_NOT_FOUND;
 }
 
-/* ---- the file ---- */
-
 static const char magic[10] = "callers 1\n";
 enum { HAS_GAP = 2, HAS_COUNT = 1 };
 
-/* ---- items ---- */
+/* ---- the items of the file ---- */
 
 static const uint8_t *read_caller(const uint8_t *at, const uint8_t *end,
                                   struct callers_item *ret)

@@ -4,8 +4,8 @@
  * server stores the encoded list.
  *
  * Records are kept in their encoded form, since most take one or two bytes
- * (callers.c). They are in two generations, each readable without the other.
- * When the newer generation is full it replaces the older one, which is
+ * (see callers.c). They are in two generations, each readable without the
+ * other. When the newer generation is full it replaces the older one, which is
  * dropped. So the oldest records are dropped first, and nothing is moved.
  */
 #ifndef CALLERS_CALLERS_H

@@ -2,13 +2,13 @@
  * The witness of --witness: passes Raft's requests to its storage, checks the
  * storage, and reports its trouble.
  *
- * The leader adds or removes the witness, which is a
- * change of the configuration like any other. The leader adds it when the
- * number of voters is even, and all of them respond and have found it in their
- * storage. The leader removes it when their number is odd, when no voter finds
- * its state, when a voter uses a copy of the storage, or when its state is
- * obsolete because all members were restored from an earlier time. The witness
- * never counts towards a majority before the change is applied.
+ * Adding or removing the witness is a change of the configuration like any
+ * other. The leader adds it when the number of voters is even, and all of them
+ * respond and have found it in their storage. The leader removes it when their
+ * number is odd, when no voter finds its state, when a voter uses a copy of the
+ * storage, or when its state is obsolete because all members were restored from
+ * an earlier time. The witness never counts towards a majority before the
+ * change is applied.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -296,7 +296,8 @@ static bool witness_would_vote(const struct witness_member *w)
     return raft_witness_decide(&state, &rq) == RAFT_WITNESS_GRANTED;
 }
 
-static void witness_report(void *state, Pbf__Report *r, struct arena *arena)
+static void witness_feature_report(void *state, Pbf__Report *r,
+                                   struct arena *arena)
 {
     const struct witness_member *w = state;
     const struct node *n = w->node;
@@ -550,7 +551,7 @@ static void witness_end_search(struct witness_member *w,
     witness_log(w);
 }
 
-/* Each heartbeat interval in WITNESS_VERIFYING. */
+/* Runs each heartbeat interval in WITNESS_VERIFYING. */
 static void witness_continue_verifying(struct witness_member *w)
 {
     static const char *const causes[] = {
@@ -597,7 +598,6 @@ static void witness_continue_verifying(struct witness_member *w)
     }
 }
 
-/* Callbacks of the storage. */
 static void witness_on_created(void *ctx, uint64_t id, int err)
 {
     struct witness_member *w = ctx;
@@ -659,7 +659,7 @@ static bool witness_is_obsolete(const struct witness_member *w)
             (w->stored.set_term == now->term && !now->uses_witness));
 }
 
-/* Each election timeout, on the leader. */
+/* Runs each election timeout, on the leader. */
 static void witness_upkeep(struct witness_member *w, uint64_t now_ms)
 {
     struct node *n = w->node;
@@ -728,6 +728,6 @@ const struct feature witness_feature = {
     .tick = witness_feature_tick,
     .close = witness_feature_close,
     .metrics = witness_metrics,
-    .report = witness_report,
+    .report = witness_feature_report,
     .ask_witness = witness_feature_ask,
 };

@@ -287,8 +287,8 @@ int apply_range(struct apply *a, const struct proto_range *range,
     if (err) {
         return err;
     }
-    job.is_store_pinned =
-        true; /* the store does not change between these steps */
+    /* The store does not change between these steps. */
+    job.is_store_pinned = true;
     while (err == 0 && !job.done) {
         err = apply_range_step(*a->mvcc, &job, body);
     }

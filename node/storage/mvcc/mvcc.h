@@ -399,7 +399,7 @@ struct mvcc_stats {
 };
 /* Asserts the invariants between deltas, LMDB and revisions. Cheap. */
 void mvcc_check(const struct mvcc *m);
-/* Those of each record in memory. This takes too long outside of tests. */
+/* Checks each record in memory, which takes too long outside of tests. */
 void mvcc_check_records(const struct mvcc *m);
 void mvcc_get_stats(const struct mvcc *m, struct mvcc_stats *ret_stats);
 
