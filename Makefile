@@ -53,7 +53,7 @@ endif
 FLAVOURS := rel pic san tsan bug fuzz
 
 # The features of the node, in the order in which they open. Each is a directory of node/features, whose README.md explains them.
-ALL_FEATURES := audit discovery findings gateway console load proxy search sharing takeover timeline webhooks witness
+ALL_FEATURES := audit discovery gateway console load proxy search sharing takeover timeline webhooks witness
 # Only the command line sets it, because Gentoo's builds have this name in their environment.
 FEATURES := $(ALL_FEATURES)
 include $(wildcard node/features/*/feature.mk)
@@ -79,12 +79,13 @@ USES_mvcc := kvdb snapshot
 USES_v2entry := proto
 USES_notes := net
 
-IN_consensus := lineage raft health replica formation lifecycle peer
+IN_consensus := lineage raft health replica formation lifecycle findings peer
 USES_raft := lineage
 USES_health := proto raft
 USES_replica := proto raft health
 USES_formation := lineage replica
 USES_lifecycle := formation
+USES_findings := proto replica
 USES_peer := proto net http1 raft snapshot
 
 IN_state := auth lease watch quota limit apply
@@ -115,7 +116,7 @@ CLIENT_MODULES := client restore backup cli
 USES_client := net h2 grpc proto snapshot
 USES_restore := proto v2entry snapshot kvdb mvcc wal raft replica lifecycle takeover
 USES_backup := client grpc proto s3 lineage restore times
-USES_cli := $(USES_client) client backup pflag pki replica lifecycle restore srv times httpclient findings load search timeline webhooks
+USES_cli := $(USES_client) client backup pflag pki replica lifecycle restore srv times httpclient load search timeline webhooks
 
 $(foreach l,$(LAYERS),$(foreach m,$(IN_$(l)),$(eval FOLDER_$(m) := node/$(l)$(if $(filter $(l),$(m)),,/$(m)))))
 FOLDER_client := client/lib

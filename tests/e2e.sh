@@ -79,8 +79,8 @@ export DPKG_DEB_COMPRESSOR_LEVEL=0
 
 # The longest files start first, so that the groups end at about the same time.
 LONGEST=(checkout/{systems,release} compatibility/{mixed,upgrade,upgrade_history}
-    containers/{heal,service,walkthrough} cluster/{branches,restores,left_behind,members,catchup,history}
-    findings/cluster cofrectl/compare
+    containers/{heal,service,walkthrough} cluster/{branches,restores,left_behind,members,catchup,history,findings}
+    cofrectl/compare
     console/{pages,status} hosts/operations witness/faults chart/{values,pods} takeover/basic
     containers/{compose_tls,compose,image} backup/restore gateway/json)
 

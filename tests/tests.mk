@@ -32,6 +32,7 @@ UNIT_MODULES := $(sort $(UNIT_MODULES))
 # The modules that tests link in addition to those that their module uses.
 $(foreach m,$(ALL_FEATURES),$(eval UNIT_USES_$(m) := server))
 UNIT_USES_takeover += restore
+UNIT_USES_findings := server
 UNIT_USES_config := server $(ALL_FEATURES)
 define unit_rules
 $(BUILD)/san/tests/unit/$(1)/%: $(BUILD)/san/tests/unit/$(1)/%.o $(call archives,san,$(1) $(UNIT_USES_$(1))) | $(LLHTTP)

@@ -45,7 +45,8 @@ void at_explain_missing_times(const struct revision_times *h)
 {
     if (h->times.count == 0) {
         fprintf(stderr, "Times are missing, because no endpoint has recorded "
-                        "them; etcd and older versions of cofre do not.\n");
+                        "them; etcd, older versions of cofre and builds "
+                        "without the feature \"timeline\" do not.\n");
     }
 }
 

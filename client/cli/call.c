@@ -3,7 +3,6 @@
 #include <stdarg.h>
 
 #include "cli.h"
-#include "findings/rpcs.h"
 #include "load/rpcs.h"
 #include "proto/election.pb-c.h"
 #include "proto/findings.pb-c.h"
@@ -29,8 +28,9 @@
 static const struct {
     const ProtobufCMessageDescriptor *request, *response;
     const char *path;
-} rpcs[] = {RPCS(RPC) RPCS_OF_MEMBERS(RPC) RPCS_OF_SERVER(RPC) FINDINGS_RPCS(
-    RPC) LOAD_RPCS(RPC) SEARCH_RPCS(RPC) TIMELINE_RPCS(RPC)};
+} rpcs[] = {RPCS(RPC) RPCS_OF_MEMBERS(RPC) RPCS_OF_HISTORY(RPC)
+                RPCS_OF_FINDINGS(RPC) LOAD_RPCS(RPC) SEARCH_RPCS(RPC)
+                    TIMELINE_RPCS(RPC)};
 
 int cli_try_call(struct cofre *c, const ProtobufCMessage *request,
                  struct cofre_reply **ret_reply)

@@ -17,7 +17,6 @@
 #include "times/times.h"
 
 struct node;
-struct survey_view;
 
 /* ---- from the member to a feature ---- */
 
@@ -70,14 +69,8 @@ struct feature {
     void (*metrics)(void *state, struct buf *out);
     /* Adds to the report that this member sends to the others. */
     void (*report)(void *state, Pbf__Report *r, struct arena *arena);
-    /* Every second. True: request new reports soon. */
-    bool (*surveyed)(void *state, const struct survey_view *view);
-    /* Appends lines to /readyz?verbose. */
-    void (*explain_readiness)(void *state, struct buf *out);
 
     /* Only one feature may have each of these. */
-    /* An error for this member's StatusResponse; NULL: none. */
-    char *(*status_error)(void *state, struct arena *arena);
     /* The API with bodies and streams on the client port; NULL: it is off. */
     const struct admin_api *(*http_api)(void *state);
     const struct times *(*times)(void *state); /* see node_times() */
@@ -151,37 +144,6 @@ struct peer_exchange *node_ask_member(struct node *n, const struct member *m,
 uint64_t node_connected_ms(const struct node *n, uint64_t id);
 /* Appends why a member is slow; nothing if it is not. */
 void node_health_describe(struct node *n, uint64_t id, struct buf *out);
-
-/* A voter that is further behind is reported as stalled. This is above the sync
- * of a slow disk. */
-enum { SURVEY_STALL_S = 3 };
-
-/* What this member knows of another one, or of itself. */
-struct survey_member {
-    uint64_t id;
-    const char *name, *peer_url;
-    bool is_learner;
-    bool is_reachable; /* connected, and it has answered the last request */
-    /* For a member that sends no reports: "etcd" or "cofre 0.1". NULL: it sends
-     * them, or it has not been asked yet. */
-    const char *program;
-    const Pbf__Report *report; /* NULL: none, or the member is not reachable */
-    const char *slow_cause;    /* NULL: it is not slow */
-};
-
-struct survey_view {
-    const struct survey_member *members; /* at most MEMBERS_MAX */
-    uint32_t member_count;
-    const Pbf__Report *own;
-    int64_t now_s;
-};
-
-/* Makes the present reports of the other members outdated. */
-uint64_t node_survey_refresh(struct node *n);
-/* The view, in `arena`. `refresh` is a result of the function above, or 0 for
- * the present reports. NULL: the new ones have not arrived yet. */
-const struct survey_view *node_survey_view(struct node *n, uint64_t refresh,
-                                           struct arena *arena);
 
 /* ---- the witness in Raft's configuration ---- */
 

@@ -8,8 +8,10 @@
 #include "proto/proto.h"
 #include "server/leadership/health.h"
 #include "server/listeners/certificates.h"
+#include "server/membership/membership.h"
 #include "server/metrics/metrics.h"
 #include "server/repair/repair.h"
+#include "server/survey/survey.h"
 
 static bool admin_callbacks_has_leader(void *ctx)
 {
@@ -97,16 +99,10 @@ static void admin_callbacks_metrics(void *ctx, struct buf *out)
     node_metrics_health(n, out);
     node_metrics_repair(n, out);
     node_metrics_certificates(n, out);
+    node_findings_metrics(n, out);
+    node_witness_metrics(n, out);
     NODE_EACH_FEATURE(f, n, metrics) {
         f->is->metrics(f->state, out);
-    }
-}
-
-static void admin_callbacks_explain(void *ctx, struct buf *out)
-{
-    const struct node *n = ctx;
-    NODE_EACH_FEATURE(f, n, explain_readiness) {
-        f->is->explain_readiness(f->state, out);
     }
 }
 
@@ -132,7 +128,7 @@ int node_admin_start(struct node *n)
                 .has_leader = admin_callbacks_has_leader,
                 .is_repairing = admin_callbacks_lacks_store,
                 .is_learner = admin_callbacks_is_learner,
-                .explain_readiness = admin_callbacks_explain,
+                .explain_readiness = node_findings_explain_readiness,
                 .alarm_no_space = admin_callbacks_has_nospace_alarm,
                 .alarm_corrupt = admin_callbacks_has_corrupt_alarm,
                 .read = admin_callbacks_probe,

@@ -8,7 +8,6 @@
 #include "server/history/history.h"
 #include "server/membership/membership.h"
 #include "server/metrics/metrics.h"
-#include "server/neighbours/neighbours.h"
 #include "server/peers/forward.h"
 #include "server/store/store.h"
 #include "server/survey/survey.h"
@@ -33,18 +32,6 @@ static double api_callbacks_busy_part(void *ctx)
 static uint64_t api_callbacks_connected_ms(void *ctx, uint64_t id)
 {
     return node_connected_ms(ctx, id);
-}
-
-static char *api_callbacks_status_error(void *ctx, struct arena *arena)
-{
-    struct node *n = ctx;
-    NODE_EACH_FEATURE(f, n, status_error) {
-        return f->is->status_error(f->state, arena);
-    }
-    /* No build may hide that clients see two sets of data. */
-    const char *separate = node_neighbours_trouble(n);
-    separate = separate ? separate : node_history_trouble(n);
-    return separate ? arena_strdup(arena, separate) : NULL;
 }
 
 static void on_rpc_started(void *ctx, const struct grpc_method *m)
@@ -181,7 +168,7 @@ int node_services_start(struct node *n)
                       .forward_timetolive = node_forward_timetolive,
                       .forward_promote = node_forward_promote,
                       .connected_ms = api_callbacks_connected_ms,
-                      .status_error = api_callbacks_status_error,
+                      .status_error = node_findings_status_error,
                       .check_users = node_survey_check_users,
                       .check_limits = node_survey_check_limits,
                       .busy_part = api_callbacks_busy_part,
@@ -194,6 +181,7 @@ int node_services_start(struct node *n)
     };
     n->api = api_new(&ac);
     api_add_rpcs(n->api, node_history_rpcs, n);
+    api_add_rpcs(n->api, node_findings_rpcs, n);
     NODE_EACH_FEATURE(f, n, rpcs) {
         api_add_rpcs(n->api, f->is->rpcs, f->state);
     }

@@ -84,4 +84,4 @@ static void node_list_times(struct grpc_call *call, struct slice message)
     }
 }
 
-const struct api_rpc node_history_rpcs[] = {RPCS_OF_SERVER(API_RPC){0}};
+const struct api_rpc node_history_rpcs[] = {RPCS_OF_HISTORY(API_RPC){0}};

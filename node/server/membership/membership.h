@@ -34,7 +34,9 @@ uint64_t node_witness_row_read(struct kvdb *db);
 void node_witness_row_stage(struct kvdb *db, uint64_t id);
 /* The callback of the replica. */
 void node_witness_ask(void *node, const struct raft_witness_request *rq);
+/* In a build that cannot use a witness, these two report that there is one. */
 void node_witness_start(struct node *n);
+void node_witness_metrics(struct node *n, struct buf *out);
 /* A leader that has no feature to reach the witness removes it. */
 void node_witness_tick(struct node *n);
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/metric.h"
 #include "membership.h"
 #include "server/member/node.h"
 #include "server/member/state.h"
@@ -78,12 +79,27 @@ static void node_witness_on_removed(struct replica_proposal *p, int err)
     container_of(p, struct node, witness_removal)->is_removing_witness = false;
 }
 
-void node_witness_start(struct node *n)
+static bool node_witness_is_built(const struct node *n)
 {
     NODE_EACH_FEATURE(f, n, ask_witness) {
-        return;
+        return true;
     }
-    if (n->state.revoked_witness) {
+    return false;
+}
+
+/* cofre-recover learns from this metric that the majority needs one more. */
+void node_witness_metrics(struct node *n, struct buf *out)
+{
+    if (n->members.witness && !node_witness_is_built(n)) {
+        metric_gauge(out, "cofre_witness_available",
+                     "Whether the witness could replace a member that fails.",
+                     0);
+    }
+}
+
+void node_witness_start(struct node *n)
+{
+    if (n->state.revoked_witness && !node_witness_is_built(n)) {
         log_warn("cannot revoke the witness, because this build of cofre lacks "
                  "--witness; do not start the removed members, which could "
                  "lead with it");
@@ -93,10 +109,8 @@ void node_witness_start(struct node *n)
 /* A change of the members waits for the removal, too. */
 void node_witness_tick(struct node *n)
 {
-    NODE_EACH_FEATURE(f, n, ask_witness) {
-        return;
-    }
-    if (n->members.witness == 0 || n->is_removing_witness ||
+    if (n->members.witness == 0 || node_witness_is_built(n) ||
+        n->is_removing_witness ||
         replica_status(n->replica)->role != RAFT_LEADER ||
         !node_voters_respond(n) ||
         raft_conf_change_pending(replica_raft(n->replica))) {

@@ -2,6 +2,7 @@
 #ifndef SERVER_SURVEY_STATE_H
 #define SERVER_SURVEY_STATE_H
 
+#include "findings/findings.h"
 #include "notes/notes.h"
 #include "records.h"
 #include "server/listeners/certificates.h"
@@ -53,7 +54,23 @@ struct survey_records {
     struct notes backups_file;
 };
 
+/* A finding, or the summary, at the last survey. */
+struct findings_shown {
+    enum finding_kind kind; /* FINDING_KINDS: the summary */
+    uint64_t key;           /* tells findings of one kind apart */
+    uint64_t since_ms;
+    char *logged; /* the cause in the log; NULL: it is not logged yet */
+};
+
+struct findings_state {
+    /* The witness is pending since then; 0: it is not. */
+    uint64_t witness_wait_ms;
+    struct findings_shown *shown;
+    size_t shown_count;
+};
+
 struct node_survey {
+    struct findings_state findings;
     struct timer *timer;
     struct survey_peer *peers[MEMBERS_MAX];
     uint32_t peer_count;

@@ -344,9 +344,7 @@ static void survey_on_tick(void *ctx)
     report_tick(n, now_ms);
     survey_update_peers(n, now_ms);
     bool is_urgent = survey_notice_changes(n);
-    NODE_EACH_FEATURE(f, n, surveyed) {
-        is_urgent |= f->is->surveyed(f->state, survey_make_view(n, &arena));
-    }
+    is_urgent |= node_findings_tick(n, survey_make_view(n, &arena));
     if (is_urgent) {
         n->survey->hurry_until_ms = now_ms + HURRY_MS;
     }
@@ -373,6 +371,7 @@ void node_survey_stop(struct node *n)
         free(s->peers[i]);
     }
     report_stop(n);
+    node_findings_forget(n);
     timer_free(s->timer);
     free(s);
     n->survey = NULL;

@@ -1,12 +1,13 @@
 /*
  * Exchanges reports with the other members. They show whether all members can
- * apply an entry, and features compute the cluster's health from them. Loop
+ * apply an entry, and the findings are computed from them. Loop
  * thread only.
  */
 #ifndef SERVER_SURVEY_H
 #define SERVER_SURVEY_H
 
 #include "features/feature.h"
+#include "findings/findings.h"
 
 #define NODE_REPORT_PATH "/cofre/report"
 
@@ -16,6 +17,23 @@ void node_survey_stop(struct node *n);
 /* The callbacks of `api`. */
 int node_survey_check_users(void *node, bool adds, struct buf *ret_why);
 int node_survey_check_limits(void *node, struct buf *ret_why);
+/* Makes the present reports of the other members outdated. */
+uint64_t node_survey_refresh(struct node *n);
+/* The view, in `arena`. `refresh` is a result of the function above, or 0 for
+ * the present reports. NULL: the new ones have not arrived yet. */
+const struct survey_view *node_survey_view(struct node *n, uint64_t refresh,
+                                           struct arena *arena);
+
+/* show.c */
+/* Their state is the node. */
+extern const struct api_rpc node_findings_rpcs[];
+/* Logs the changes, every second. True: request new reports soon. */
+bool node_findings_tick(struct node *n, const struct survey_view *view);
+void node_findings_forget(struct node *n);
+void node_findings_metrics(struct node *n, struct buf *out);
+/* The callbacks of `api` and `admin`. */
+char *node_findings_status_error(void *node, struct arena *arena);
+void node_findings_explain_readiness(void *node, struct buf *out);
 
 /* report.c */
 void node_report_answer(struct node *n, struct peer_request *rq);

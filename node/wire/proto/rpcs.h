@@ -27,6 +27,7 @@
 #define RPC_OF_Health "/grpc.health.v1.Health/"
 #define RPC_OF_Limits "/cofre.Limits/"
 #define RPC_OF_Node "/cofre.Node/"
+#define RPC_OF_Findings "/cofre.Findings/"
 #define RPC_OF_Times "/cofre.Times/"
 
 /* The column `json` has the messages' names in snake case. protoc-gen-c does
@@ -98,8 +99,10 @@
     X(Node,   LogLevel, UNARY,        ADMIN,   ACTS,   PATH("node/log-level", pbn, log_level), AT_ONCE(node_log_level))
 
 /* Served by server/, which adds them to the API as a feature does. */
-#define RPCS_OF_SERVER(X) \
+#define RPCS_OF_HISTORY(X) \
     X(Times,  List,    UNARY,         USER,    READS,  NO_PATH, UNARY(node_list_times))
+#define RPCS_OF_FINDINGS(X) \
+    X(Findings, List,  UNARY,         USER,    READS,  PATH("findings/list", pbf, list), EVERYWHERE(findings_list))
 /* clang-format on */
 
 #endif

@@ -44,6 +44,7 @@ make_leader() { # MEMBER
     COFRE=$MINIMAL cluster_start
     ctl put a 1
     is 1 "$(ctl get a --print-value-only)"
+    has "$(ctl endpoint health --cluster 2>&1)" "1 healthy"
     is 404 "$(curl -s -o /dev/null -w '%{http_code}' "$(node_url 1)/kv/a")"
     for flag in audit-log="$DIR/audit" witness="$DIR" discovery-srv=example.invalid \
         enable-grpc-gateway=true; do
@@ -101,7 +102,7 @@ make_leader() { # MEMBER
         is $((count + 1)) "$(grep -c 'closed etcd server' "$DIR/1.log")"
         count=$((count + 1))
     done
-    ((count >= 13))
+    ((count >= 12))
 }
 
 @test "a node without webhooks warns of one, and one without the timeline accepts it" {

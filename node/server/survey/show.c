@@ -5,33 +5,19 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/table.h"
-#include "findings.h"
-#include "rpcs.h"
+#include "server/member/node.h"
+#include "state.h"
+#include "survey.h"
 
 /* A restart or an election takes less time, and is not logged. */
 enum { LASTING_MS = 3000 };
 
-/* A finding, or the summary, at the last survey. */
-struct findings_shown {
-    enum finding_kind kind; /* FINDING_KINDS: the summary */
-    uint64_t key;           /* tells findings of one kind apart */
-    uint64_t since_ms;
-    char *logged; /* the cause in the log; NULL: it is not logged yet */
-};
-
-struct findings_state {
-    struct node *node;
-    uint64_t
-        witness_wait_ms; /* the witness is pending since then; 0: it is not */
-    struct findings_shown *shown;
-    size_t shown_count;
-};
-
-static Pbf__ListResponse *findings_of_view(struct findings_state *s,
+static Pbf__ListResponse *findings_of_view(struct node *n,
                                            const struct survey_view *view,
                                            struct arena *arena)
 {
-    uint64_t now_ms = loop_now_ms(node_loop(s->node));
+    struct findings_state *s = &n->survey->findings;
+    uint64_t now_ms = loop_now_ms(n->loop);
     if (!findings_await_witness(view)) {
         s->witness_wait_ms = 0;
         return findings_compute(view, 0, arena);
@@ -40,15 +26,14 @@ static Pbf__ListResponse *findings_of_view(struct findings_state *s,
     return findings_compute(view, (now_ms - s->witness_wait_ms) / 1000, arena);
 }
 
-static Pbf__ListResponse *findings_now(struct findings_state *s,
-                                       struct arena *arena)
+static Pbf__ListResponse *findings_now(struct node *n, struct arena *arena)
 {
-    return findings_of_view(s, node_survey_view(s->node, 0, arena), arena);
+    return findings_of_view(n, node_survey_view(n, 0, arena), arena);
 }
 
-static void findings_forget(void *state)
+void node_findings_forget(struct node *n)
 {
-    struct findings_state *s = state;
+    struct findings_state *s = &n->survey->findings;
     for (size_t i = 0; i < s->shown_count; i++) {
         free(s->shown[i].logged);
     }
@@ -87,10 +72,11 @@ static struct findings_shown findings_show_take(struct findings_state *s,
 }
 
 /* True: the findings are other ones than at the last survey. */
-static bool findings_show_log_changes(struct findings_state *s,
+static bool findings_show_log_changes(struct node *n,
                                       const Pbf__ListResponse *list,
                                       uint64_t now_ms)
 {
+    struct findings_state *s = &n->survey->findings;
     size_t count = list->n_findings + 1;
     struct findings_shown *now = mem_alloc(count * sizeof *now);
     bool has_changed = false;
@@ -127,21 +113,20 @@ static bool findings_show_log_changes(struct findings_state *s,
         }
         has_changed = true;
     }
-    findings_forget(s);
+    node_findings_forget(n);
     s->shown = now;
     s->shown_count = count;
     return has_changed;
 }
 
-static bool findings_on_surveyed(void *state, const struct survey_view *view)
+bool node_findings_tick(struct node *n, const struct survey_view *view)
 {
-    struct findings_state *s = state;
     struct arena arena;
     arena_init(&arena);
     bool has_changed = findings_show_log_changes(
-        s, findings_of_view(s, view, &arena), loop_now_ms(node_loop(s->node)));
+        n, findings_of_view(n, view, &arena), loop_now_ms(n->loop));
     arena_release(&arena);
-    return has_changed || s->witness_wait_ms;
+    return has_changed || n->survey->findings.witness_wait_ms;
 }
 
 /* ---- gRPC ---- */
@@ -154,12 +139,11 @@ struct findings_call {
 static bool findings_poll(struct api_call *c)
 {
     const struct findings_call *q = api_call_data(c);
-    struct findings_state *s = api_rpc_state(q->call);
+    struct node *n = api_rpc_state(q->call);
     struct arena *arena = grpc_call_arena(q->call);
-    const struct survey_view *view =
-        node_survey_view(s->node, q->refresh, arena);
+    const struct survey_view *view = node_survey_view(n, q->refresh, arena);
     if (view) {
-        Pbf__ListResponse *r = findings_of_view(s, view, arena);
+        Pbf__ListResponse *r = findings_of_view(n, view, arena);
         r->header = api_new_header(q->call);
         grpc_reply(q->call, &r->base);
     }
@@ -168,25 +152,27 @@ static bool findings_poll(struct api_call *c)
 
 static void findings_list(struct grpc_call *call, struct slice message)
 {
-    const struct findings_state *s = api_rpc_state(call);
+    struct node *n = api_rpc_state(call);
     const Pbf__ListRequest *request =
         grpc_unpack(call, &pbf__list_request__descriptor, message);
     if (request) {
         struct api_call *c =
             api_call_new_with(call, sizeof(struct findings_call));
         *(struct findings_call *)api_call_data(c) = (struct findings_call){
-            call, request->is_cached ? 0 : node_survey_refresh(s->node)};
+            call, request->is_cached ? 0 : node_survey_refresh(n)};
         api_call_poll(c, findings_poll);
     }
 }
 
-static char *findings_status_error(void *state, struct arena *arena)
+const struct api_rpc node_findings_rpcs[] = {RPCS_OF_FINDINGS(API_RPC){0}};
+
+char *node_findings_status_error(void *node, struct arena *arena)
 {
-    struct findings_state *s = state;
-    const Pbf__ListResponse *list = findings_now(s, arena);
+    struct node *n = node;
+    const Pbf__ListResponse *list = findings_now(n, arena);
     for (size_t i = 0; i < list->n_findings; i++) {
         const Pbf__Finding *f = list->findings[i];
-        if (f->member_id == node_id(s->node) &&
+        if (f->member_id == node_id(n) &&
             finding_rows[finding_kind_of(f)].is_status_error) {
             return arena_printf(arena, "%s; %s", f->cause, f->consequence);
         }
@@ -196,11 +182,11 @@ static char *findings_status_error(void *state, struct arena *arena)
 
 /* ---- HTTP ---- */
 
-static void findings_explain_readiness(void *state, struct buf *out)
+void node_findings_explain_readiness(void *node, struct buf *out)
 {
     struct arena arena;
     arena_init(&arena);
-    const Pbf__ListResponse *list = findings_now(state, &arena);
+    const Pbf__ListResponse *list = findings_now(node, &arena);
     buf_printf(out, "[i]%s\n", list->summary);
     for (size_t i = 0; i < list->n_findings; i++) {
         const Pbf__Finding *f = list->findings[i];
@@ -210,12 +196,12 @@ static void findings_explain_readiness(void *state, struct buf *out)
     arena_release(&arena);
 }
 
-static void findings_metrics(void *state, struct buf *out)
+void node_findings_metrics(struct node *n, struct buf *out)
 {
     uint32_t counts[FINDING_KINDS] = {0};
     struct arena arena;
     arena_init(&arena);
-    const Pbf__ListResponse *list = findings_now(state, &arena);
+    const Pbf__ListResponse *list = findings_now(n, &arena);
     for (size_t i = 0; i < list->n_findings; i++) {
         counts[finding_kind_of(list->findings[i])]++;
     }
@@ -233,15 +219,3 @@ static void findings_metrics(void *state, struct buf *out)
     }
     arena_release(&arena);
 }
-
-static const struct api_rpc rpcs[] = {FINDINGS_RPCS(API_RPC){0}};
-
-const struct feature findings_feature = {
-    .state_bytes = sizeof(struct findings_state),
-    .rpcs = rpcs,
-    .close = findings_forget,
-    .metrics = findings_metrics,
-    .surveyed = findings_on_surveyed,
-    .explain_readiness = findings_explain_readiness,
-    .status_error = findings_status_error,
-};

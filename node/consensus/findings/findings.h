@@ -13,8 +13,33 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
-#include "features/feature.h"
 #include "proto/findings.pb-c.h"
+#include "proto/report.pb-c.h"
+#include "replica/replica.h"
+
+/* A voter that is further behind is reported as stalled. This is above the sync
+ * of a slow disk. */
+enum { SURVEY_STALL_S = 3 };
+
+/* What this member knows of another one, or of itself. */
+struct survey_member {
+    uint64_t id;
+    const char *name, *peer_url;
+    bool is_learner;
+    bool is_reachable; /* connected, and it has answered the last request */
+    /* For a member that sends no reports: "etcd" or "cofre 0.1". NULL: it sends
+     * them, or it has not been asked yet. */
+    const char *program;
+    const Pbf__Report *report; /* NULL: none, or the member is not reachable */
+    const char *slow_cause;    /* NULL: it is not slow */
+};
+
+struct survey_view {
+    const struct survey_member *members; /* at most MEMBERS_MAX */
+    uint32_t member_count;
+    const Pbf__Report *own;
+    int64_t now_s;
+};
 
 /* In the order of the list: by severity, and causes before their effects. */
 enum finding_kind {
