@@ -560,8 +560,9 @@ static void witness_continue_verifying(struct witness_member *w)
         [WITNESS_VERIFY_MISSING] =
             "reports that its state is missing; do all members, and no other "
             "cluster, use the same storage?",
-        [WITNESS_VERIFY_UNSUPPORTED] = "is an etcd, or an older version of "
-                                       "cofre, and does not support it",
+        [WITNESS_VERIFY_UNSUPPORTED] =
+            "is an etcd, an older version of cofre or a build without "
+            "--witness, and does not support it",
     };
     struct node *n = w->node;
     uint64_t id;

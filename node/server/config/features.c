@@ -66,7 +66,7 @@ int config_check_word(const struct config *c, const char *flag,
                       const char *words, struct buf *why)
 {
     const char *value = config_text(c, flag);
-    size_t size = strlen(value);
+    size_t size = strchr(value, ',') ? 0 : strlen(value);
     for (const char *w = words; size && (w = strstr(w, value)) != NULL; w++) {
         if ((w == words || w[-1] == ' ') && (w[size] == ',' || !w[size])) {
             return 0;

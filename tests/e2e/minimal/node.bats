@@ -54,6 +54,7 @@ make_leader() { # MEMBER
         env ETCD_AUDIT_LOG="$DIR/audit" timeout 60 "$MINIMAL" --data-dir "$DIR/x"
     echo "audit-log: $DIR/audit" >"$DIR/config.yml"
     refused '--audit-log needs the feature' timeout 60 "$MINIMAL" --config-file "$DIR/config.yml"
+    refused "is none of" timeout 60 "$COFRE" --data-dir "$DIR/x" --webhook-targets "any, none"
     [ ! -e "$DIR/x" ]
 }
 

@@ -37,6 +37,11 @@ void __wrap_replica_read(struct replica *r, struct replica_read *read)
     pending_read = read;
 }
 
+void __wrap_api_use_reserved_keys(struct api *a);
+void __wrap_api_use_reserved_keys(struct api *a)
+{
+}
+
 const struct raft_status *__wrap_replica_status(const struct replica *r);
 const struct raft_status *__wrap_replica_status(const struct replica *r)
 {
