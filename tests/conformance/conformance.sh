@@ -245,7 +245,8 @@ if [ $# = 0 ]; then
         fi
         etcd34=$("$top/tests/lib/peers.sh" etcd34)
         [ -z "$etcd34" ] || lane old "$etcd34"
-        lane one cofre "$BUILD/features/none"
+        lane one minimal "$BUILD/features/none"
+        lane three minimal "$BUILD/features/none"
         lane proxied 1
         lane proxied 3
         lane secure 3

@@ -116,6 +116,9 @@ const struct method *method_find(const char *name)
 bool method_is_absent(const struct side *s, const struct method *m)
 {
     bool is_own = strncmp(m->path, "/cofre.", 7) == 0;
+    bool is_of_feature =
+        strstr("Times.Callers Times.History Keys.List Load.Summary", m->name);
     return (is_own && strcmp(s->name, "etcd") == 0) ||
+           (is_of_feature && strcmp(s->name, "minimal") == 0) ||
            proxy_exempt_path(m->path);
 }

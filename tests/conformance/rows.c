@@ -25,10 +25,15 @@ static const struct word {
     unsigned bit;
 } only_words[] =
     {
-        {"one", ONLY_ONE},       {"three", ONLY_THREE},
-        {"leader", ONLY_LEADER}, {"follower", ONLY_FOLLOWER},
-        {"etcd", ONLY_ETCD},     {"cofre", ONLY_COFRE},
-        {"newer", ONLY_NEWER},   {NULL, 0},
+        {"one", ONLY_ONE},
+        {"three", ONLY_THREE},
+        {"leader", ONLY_LEADER},
+        {"follower", ONLY_FOLLOWER},
+        {"etcd", ONLY_ETCD},
+        {"cofre", ONLY_COFRE},
+        {"newer", ONLY_NEWER},
+        {"features", ONLY_FEATURES},
+        {NULL, 0},
 },
   every_words[] = {
       {"unary", UNARY}, {"server", SERVER}, {"bidi", BIDI}, {NULL, 0}};

@@ -1,8 +1,9 @@
 /*
  * Runs the rules of the API, which are rows in files:
- *   table KIND URL,... FILE...     KIND: etcd, etcd34 (version 3.4), cofre, or
- *                                  proxy: cofre's gRPC proxy, with a cofre
- *                                  behind it (diff/proxy.c)
+ *   table KIND URL,... FILE...     KIND: etcd, etcd34 (version 3.4), cofre,
+ *                                  minimal (cofre without features), or proxy:
+ *                                  cofre's gRPC proxy, with a cofre behind it
+ *                                  (diff/proxy.c)
  *   table --coverage PAGE FILE...  checks that each RPC has a row
  * Each row runs on the leader and on a follower. If ROWS is set, only the rows
  * whose rule contains its text run. The last line of output is "N passed, M
@@ -23,7 +24,8 @@ static struct {
 
 static bool is_meant(const struct row *row, int role)
 {
-    if (proxy_exempt_row(row->rule) || (t.is_old && row->only & ONLY_NEWER)) {
+    if (proxy_exempt_row(row->rule) || (t.is_old && row->only & ONLY_NEWER) ||
+        (row->only & ONLY_FEATURES && strcmp(t.side.name, "minimal") == 0)) {
         return false;
     }
     unsigned here = t.side.member_count == 1 ? ONLY_ONE : ONLY_THREE;

@@ -43,7 +43,8 @@
  *   same NAME METHOD ..  all calls with this NAME in the row must have equal
  *                        answers
  * Lines between the head of a row and its steps:
- *   only WORD..          one three leader follower etcd cofre; newer: an etcd
+ *   only WORD..          one three leader follower etcd cofre; features: not
+ *                        the minimal node; newer: an etcd
  *                        3.4 does not have the rule yet
  *   every KIND           runs the row for each unary, server or bidi RPC; * is
  *                        replaced by its name
@@ -81,6 +82,7 @@ enum only {
     ONLY_ETCD = 16,
     ONLY_COFRE = 32,
     ONLY_NEWER = 64,
+    ONLY_FEATURES = 128,
 };
 
 enum { ROW_STEPS_MAX = 80, WANTED_MAX = 48 };
