@@ -58,7 +58,7 @@ struct detached_proposal {
     /* Only for entries caused by a client's call: */
     struct apply_out out;
     struct api_entry entry;
-    const char *name;        /* of the RPC */
+    const char *name;        /* the RPC's name */
     struct api_identity who; /* in `names` */
     uint8_t *names;
     struct api_reserved reserved;

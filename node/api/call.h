@@ -237,7 +237,7 @@ void api_set_pressure(struct api *a, enum api_pressure pressure);
 
 /* A change that was made through this member. */
 struct api_change {
-    const char *name; /* that of the RPC, or API_LEASE_EXPIRED */
+    const char *name; /* the RPC's name, or API_LEASE_EXPIRED */
     /* Unless is_kept is set, only `address` is valid. */
     struct api_identity who;
     const struct apply_out *out;

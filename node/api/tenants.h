@@ -99,7 +99,7 @@ struct api_writes {
     /* These two are sums of api_reserved over all tenants. */
     uint64_t work;
     int64_t space;
-    struct list tenants; /* those whose queue is not empty */
+    struct list tenants; /* tenants whose queue is not empty */
     bool is_running;     /* `job` is scheduled */
     struct api_wait job;
 };

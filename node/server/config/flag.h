@@ -23,7 +23,7 @@ enum flag_use {
     FLAG_WORKS,
     FLAG_WARNS,   /* parsed, but has no effect; one warning */
     FLAG_RENAMED, /* an older name, which sets its successor; one warning */
-    FLAG_OMITTED, /* of a feature that this build lacks */
+    FLAG_OMITTED, /* this build lacks the flag's feature */
 };
 
 /* Groups of flags, in the order of --help. */

@@ -130,7 +130,7 @@ struct node {
     struct replica_proposal witness_removal;
     bool is_removing_witness;
 
-    struct node_feature *features; /* those of this build, in their order */
+    struct node_feature *features; /* the built features, in opening order */
     uint32_t feature_count;
 };
 

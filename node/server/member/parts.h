@@ -163,7 +163,7 @@ struct node_look_ahead {
     uint32_t left_ticks;       /* 0: inactive */
     uint32_t next;             /* prefetcher, modulo their number */
     uint64_t page_faults;      /* major ones, at the last tick */
-    uint64_t pool_page_faults; /* those on the pool's threads */
+    uint64_t pool_page_faults; /* page faults of the pool's threads */
     struct node_prefetcher {
         struct node *node;
         bool is_busy;

@@ -47,7 +47,7 @@ struct mvcc_index {
     /* Keeps the buckets that the cursor leaves. NULL: they are dropped. */
     struct mvcc_buckets *kept;
     uint64_t sorted_count;  /* keys of all buckets that were sorted */
-    uint64_t entered_count; /* the same, and of those that were sorted before */
+    uint64_t entered_count; /* also counts keys of cached buckets */
 };
 
 int mvcc_index_open(MDB_txn *txn, MDB_dbi index, MDB_dbi long_key,

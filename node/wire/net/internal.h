@@ -34,7 +34,7 @@ struct loop {
     uv_idle_t idle;       /* while active, the poll does not block */
     struct list soon;     /* timers with a delay of 0 */
     bool is_crowded;      /* see NET_READ_CROWDED */
-    size_t read_bytes;    /* of requests, in this pass */
+    size_t read_bytes;    /* request bytes read in this pass */
     uint64_t pass_ns;     /* see loop_pass_ns(); 0: not read yet */
     struct timer *reaper; /* closes the connections in `leaving` */
     struct list hooks;
