@@ -132,6 +132,7 @@ FUZZ_pairs := cli
 FUZZ_pem := pki
 FUZZ_registry := proxy api admin
 FUZZ_request := api pbjson
+FUZZ_rows := mvcc
 FUZZ_s3 := backup
 FUZZ_s3_credentials := s3
 FUZZ_store := mvcc auth lease

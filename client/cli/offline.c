@@ -50,6 +50,10 @@ void cli_defrag_offline(struct cli *x, uint64_t lock_wait_ms)
         cli_exit(CLI_EXIT_ERROR, "Failed to defragment etcd data[%s] (%s)", dir,
                  restore_error_text());
     }
+    if (sizes.is_converted) {
+        log_warn("the store now has format 4, which earlier versions of cofre "
+                 "cannot open; see \"Downgrading\" in docs/operating.md");
+    }
     log_info("finished defragmenting directory", LOG_STR("path", dir),
              LOG_UINT("previous-db-size-bytes", sizes.before),
              LOG_UINT("current-db-size-bytes", sizes.after));

@@ -110,11 +110,17 @@ static void restore_offline_on_defragmented(void *ctx, int err)
 static int defragment(struct kvdb *db, struct restore_sizes *ret_sizes)
 {
     struct kvdb_stats stats;
-    int err = ERR_CANCELED;
+    struct mvcc *m;
     kvdb_get_stats(db, &stats);
     ret_sizes->before = stats.file_bytes;
-    kvdb_defragment(db, restore_offline_on_defragmented, &err);
-    kvdb_drain(db);
+    ret_sizes->is_converted = !kvdb_is_packed(db);
+    int err =
+        mvcc_open(&(struct mvcc_config){.db = db, .only_snapshots = true}, &m);
+    if (err == 0) {
+        mvcc_defragment(m, restore_offline_on_defragmented, &err);
+        kvdb_drain(db);
+        mvcc_close(m);
+    }
     kvdb_get_stats(db, &stats);
     ret_sizes->after = stats.file_bytes;
     return err ? restore_fail(err, "%s", err_text(err)) : 0;

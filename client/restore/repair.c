@@ -165,7 +165,7 @@ static int make_repaired_store(const char *snapshot, const char *fresh,
     struct mvcc_restored restored;
     int err = losses->count
                   ? mvcc_restore(snapshot, fresh, &restore, &restored)
-                  : mvcc_install(snapshot, fresh, 0, NULL, NULL, &index, &term);
+                  : mvcc_install(snapshot, fresh, NULL, &index, &term);
     return err ? restore_fail(err, "the new store: %s", err_text(err)) : 0;
 }
 

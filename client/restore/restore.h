@@ -136,6 +136,7 @@ int restore_check(const char *copy, struct restore_check *ret_check);
 struct restore_sizes {
     uint64_t before; /* size of the store in bytes */
     uint64_t after;
+    bool is_converted; /* the store had the format of an earlier version */
 };
 /* Opens the store, defragments it if `ret_sizes` is not NULL, and closes it.
  * `wait_ms` is the time to wait for a member that still runs; 0: no limit.

@@ -1,4 +1,5 @@
 /* Status, Alarm, HashKV, Defragment, MoveLeader. */
+#include "base/log.h"
 #include "base/version.h"
 #include "internal.h"
 #include "proto/proto.h"
@@ -57,8 +58,8 @@ static Pb__StatusResponse *api_maintenance_status_of(const struct api *a,
         a->config.callbacks.downgrade(a->config.callbacks.ctx, &target);
     r->downgradeinfo->targetversion = arena_strdup(arena, target);
     r->version = arena_strdup(arena, ETCD_VERSION);
-    r->dbsize = (int64_t)stats.file_bytes;
-    r->dbsizeinuse = (int64_t)stats.used_bytes;
+    r->dbsize = (int64_t)stats.size_bytes;
+    r->dbsizeinuse = (int64_t)stats.size_in_use_bytes;
     r->dbsizequota =
         a->config.quota_bytes ? (int64_t)a->config.quota_bytes : -1;
     r->leader = s->leader;
@@ -200,7 +201,12 @@ void api_defragment(struct grpc_call *call, struct slice message)
     if (!grpc_unpack(call, &pb__defragment_request__descriptor, message)) {
         return;
     }
-    kvdb_defragment(*api_of(call)->db, maintenance_defragmented,
+    if (!kvdb_is_packed(*api_of(call)->db)) {
+        log_warn("the defragmentation converts the store to format 4, which "
+                 "earlier versions of cofre cannot open; see \"Downgrading\" "
+                 "in docs/operating.md");
+    }
+    mvcc_defragment(*api_of(call)->mvcc, maintenance_defragmented,
                     grpc_call_ref(call));
 }
 

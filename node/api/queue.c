@@ -14,7 +14,7 @@ struct queue_search {
     int64_t max;
     bool oldest;
     int64_t best; /* create revision; 0: none found */
-    struct slice key;
+    struct buf key;
     const struct mvcc *mvcc;
     uint64_t end_work; /* the mvcc_work() at which the search is given up */
 };
@@ -32,7 +32,8 @@ static bool api_queue_visit(void *ctx, const struct mvcc_kv *kv)
                                              : kv->create_revision > l->best);
     if (kv->create_revision <= l->max && better) {
         l->best = kv->create_revision;
-        l->key = kv->key;
+        l->key.size = 0;
+        buf_append_slice(&l->key, kv->key);
     }
     return api_queue_may_go_on(l, kv->key);
 }
@@ -66,6 +67,7 @@ int api_session_find(struct api *a, struct slice prefix, int64_t max,
     uint64_t limit = a->config.write_work_max;
     struct queue_search l = {.max = max,
                              .oldest = oldest,
+                             .key = BUF_INIT(SIZE_MAX),
                              .mvcc = *a->mvcc,
                              .end_work = mvcc_work(*a->mvcc) + limit};
     mvcc_note_range(*a->mvcc);
@@ -77,12 +79,14 @@ int api_session_find(struct api *a, struct slice prefix, int64_t max,
                    "more than %" PRIu64 " bytes (--max-write-work-bytes); use "
                    "a name of its own, or compact the history",
                    limit);
-        return API_OVER_LIMIT;
+        err = API_OVER_LIMIT;
     }
     if (err == 0 && l.best == 0) {
         err = ERR_KEY_NOT_FOUND;
     }
-    return err ? err : mvcc_get(*a->mvcc, l.key, ret_kv);
+    err = err ? err : mvcc_get(*a->mvcc, buf_slice(&l.key), ret_kv);
+    buf_release(&l.key);
+    return err;
 }
 
 /* ---- waiting ---- */

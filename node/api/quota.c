@@ -1,7 +1,7 @@
 /*
  * Checks the store's quota before a request is proposed. As in etcd, it counts
- * the whole file, and a request that does not fit raises the NOSPACE alarm
- * through the log, for all members.
+ * the whole file, but never less than the uncompressed records, and a request
+ * that does not fit raises the NOSPACE alarm through the log, for all members.
  *
  * Both would let one tenant stop all others until an operator steps in. So
  * while any prefix has a quota, free pages do not count, and the request only
@@ -44,7 +44,7 @@ uint64_t api_store_bytes(const struct api *a)
 {
     struct kvdb_stats stats;
     kvdb_get_stats(*a->db, &stats);
-    uint64_t free_bytes = stats.file_bytes - stats.used_bytes;
+    uint64_t free_bytes = stats.size_bytes - stats.size_in_use_bytes;
     uint64_t most = api_now_ms(a) < a->growing_until_ms ? stats.filled_bytes / 2
                                                         : stats.filled_bytes;
     if (!api_quota_has_tenants(a) ||

@@ -1,4 +1,4 @@
-/* Computes SHA-1 for ids. */
+/* Computes hashes with OpenSSL. */
 #include "crypto.h"
 
 #include <openssl/evp.h>
@@ -10,5 +10,13 @@ void crypto_sha1(struct slice data, uint8_t ret_digest[CRYPTO_SHA1_SIZE])
     if (EVP_Digest(data.data, data.size, ret_digest, NULL, EVP_sha1(), NULL) !=
         1) {
         log_fatal("OpenSSL has no SHA-1");
+    }
+}
+
+void crypto_sha256(struct slice data, uint8_t ret_digest[CRYPTO_SHA256_SIZE])
+{
+    if (EVP_Digest(data.data, data.size, ret_digest, NULL, EVP_sha256(),
+                   NULL) != 1) {
+        log_fatal("OpenSSL has no SHA-256");
     }
 }

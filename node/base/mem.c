@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void *mem_check(void *p)
+void *mem_check(void *p)
 {
     if (p == NULL) {
         fputs("cofre: out of memory\n", stderr);

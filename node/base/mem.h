@@ -9,6 +9,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* For the result of a library's allocation: returns `p`, or aborts if it is
+ * NULL. */
+void *mem_check(void *p);
 void *mem_alloc(size_t size);
 void *mem_zalloc(size_t size);
 void *mem_realloc(void *old, size_t size);

@@ -23,6 +23,8 @@
 #include <unistd.h>
 
 #include "faults.h"
+#include "mvcc/train.h"
+#include "wal/compress.h"
 #include "wal/wal.h"
 
 /* The names that the linker gives to wrapped functions. */
@@ -244,6 +246,13 @@ ssize_t __wrap_write(int fd, const void *data, size_t size)
 /* ---- the log ---- */
 
 enum { SEGMENT_BYTES = 16384 };
+
+/* Even the little data of a run is compressed, and gets a dictionary. */
+static __attribute__((constructor)) void compress_early(void)
+{
+    wal_compress_after_bytes = 0;
+    mvcc_train_bytes_min = 1000;
+}
 
 int __wrap_wal_open(const struct wal_config *config,
                     const struct wal_replay *replay,

@@ -32,7 +32,7 @@
 enum {
     KEYS = 700,
     TURNS = 3, /* times that each key is written */
-    VALUE_BYTES = 120,
+    VALUE_BYTES = 200,
     ENTRIES = 900,
     SEGMENT_BYTES = 64 << 10,
     BLOCK = 4096,
@@ -187,7 +187,15 @@ static bool add_stat(void *ctx, const struct mvcc_kv *kv)
     return true;
 }
 
-/* Each key by itself, and all in one, now and in the past. */
+static bool add_event(void *ctx, const struct mvcc_event *event)
+{
+    struct reader *r = ctx;
+    r->crc = crc32c(r->crc, event->record->data, event->record->size);
+    r->count++;
+    return true;
+}
+
+/* Each key by itself, all in one, now and in the past, and their history. */
 static int read_store(struct mvcc *m, uint32_t *ret_crc)
 {
     struct reader r = {0};
@@ -214,6 +222,7 @@ static int read_store(struct mvcc *m, uint32_t *ret_crc)
         all.keys_only = true;
         err = err ? err : mvcc_range(m, &all, add_stat, &r, &count);
     }
+    err = err ? err : mvcc_history(m, KEYS / 2, add_event, &r);
     r.crc = crc32c(r.crc, (const uint8_t *)&r.count, sizeof r.count);
     *ret_crc = r.crc;
     return err;
@@ -272,7 +281,12 @@ static void make_store(const char *folder)
         char key[32], value[VALUE_BYTES];
         struct mvcc_stat stat;
         snprintf(key, sizeof key, "key-%06d", i * 11 % KEYS);
-        memset(value, 'a' + i % 26, sizeof value);
+        /* A third stays plain; the others are compressed with a dictionary. */
+        struct rng common = {i % 3 ? i % 2 : i + 2};
+        for (size_t at = 0; at < sizeof value; at++) {
+            value[at] = (char)rng_next(&common);
+        }
+        value[0] = (char)i;
         mvcc_begin(m);
         bool exists = mvcc_stat(m, slice_str(key), &stat) == 0;
         mvcc_put(m, slice_str(key), slice_of(value, sizeof value), 0,

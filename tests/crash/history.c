@@ -158,8 +158,12 @@ static unsigned draw_turn(struct turn *t, uint64_t seed, unsigned done)
              (unsigned)rng_below(&t->rng, KEYS));
     t->lease = 1 + (int64_t)rng_below(&t->rng, LEASES);
     t->size = rng_below(&t->rng, VALUE_SMALL);
+    /* Small values resemble each other. Large ones do not compress, so cuts.c
+     * finds them on the disk. */
+    struct rng common = {seed};
     for (size_t i = 0; i < sizeof t->value; i++) {
-        t->value[i] = (uint8_t)rng_next(&t->rng);
+        bool is_own = kinds[kind].make == put_large || i < 8;
+        t->value[i] = (uint8_t)rng_next(is_own ? &t->rng : &common);
     }
     return kind;
 }

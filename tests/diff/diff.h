@@ -285,6 +285,8 @@ struct gen {
     bool has_huge; /* a value near the size limit was generated */
     bool has_users;
 };
+/* A run for a store with the data of earlier ones, see gen_storage.c. */
+void gen_storage_run(struct run *r, uint64_t seed, int members);
 void gen_run(struct run *r, uint64_t seed, int members, bool has_users);
 struct step *gen_add(struct gen *g, enum step_kind kind, const char *path,
                      const void *request,
@@ -316,6 +318,7 @@ void gen_auth(struct gen *g, int want);
 /* ---- shrink.c ---- */
 struct pair {
     struct side a, b; /* a: etcd, b: cofre */
+    bool keeps_data;  /* a run begins with the store that the last one left */
 };
 /* Brings both sides to the same state and executes the run. Returns the first
  * step that differs, or -1. */

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # The differential test: makes the same random calls to an etcd and to a cofre,
 # with one node and with three, and compares the answers (diff/main.c). Fewer
-# runs use TLS, users, and gRPC proxies in front of the cofre.
+# runs use TLS, users, and gRPC proxies in front of the cofre, or keep their data
+# and kill the cofre (storage.sh).
 #   tests/diff/diff.sh [RUNS [SEED]]     a run has about 300 calls; with three
 #                                        nodes there are a third as many runs
 # ETCD names an etcd; by default it is found or built by tests/lib/peers.sh.
@@ -91,6 +92,12 @@ for n in ${NODES:-1 3}; do
     compare "$n" "$count" "$seed" ${VERBOSE:+--verbose} || true
     tally
 done
+echo "with a large store, and kills:"
+if foreground "$here/storage.sh" $(((runs + 9) / 10)) "$seed"; then
+    passed=$((passed + 1))
+else
+    failed=$((failed + 1))
+fi
 echo "diff: $calls calls from seed $seed on, in $SECONDS s"
 echo "diff: $passed passed, $failed failed"
 [ $failed = 0 ]

@@ -5,6 +5,8 @@
  *   --verbose     prints a line for each run
  *   --proxied     the cofre URLs are those of its gRPC proxies
  *   --users       enables authentication and makes calls as several users
+ *   --storage     keeps the data, and makes the calls of gen_storage.c; a
+ *                 difference is not shrunk
  *   --steps       only prints the steps of a run (--seed, --nodes)
  *   --spoil PATH  self-test: changes cofre's answers to calls of this path. The
  *                 exit status is 0 if the difference was found and shrunk to
@@ -84,13 +86,15 @@ struct options {
     bool steps;
     bool is_proxied;
     bool has_users;
+    bool is_storage;
     bool is_verbose; /* print a line for each run */
 };
 
 static int usage(void)
 {
     fputs("usage: diff --etcd URL,... --cofre URL,... [--runs N] [--seed S] "
-          "[--steps [--nodes N]] [--verbose] [--proxied] [--users] [--spoil "
+          "[--steps [--nodes N]] [--verbose] [--proxied] [--users] [--storage] "
+          "[--spoil "
           "PATH]\n",
           stderr);
     return 2;
@@ -121,6 +125,9 @@ static bool parse(int argc, char **argv, struct options *o)
             i--;
         } else if (strcmp(argv[i - 1], "--users") == 0) {
             o->has_users = true;
+            i--;
+        } else if (strcmp(argv[i - 1], "--storage") == 0) {
+            o->is_storage = true;
             i--;
         } else if (strcmp(argv[i - 1], "--proxied") == 0) {
             o->is_proxied = true;
@@ -170,7 +177,11 @@ static int compare(struct pair *p, const struct options *o)
     for (uint64_t i = 0;
          i < o->runs && failed < FINDINGS_MAX && !lost && !(o->spoil && found);
          i++) {
-        gen_run(r, o->seed + i, p->a.member_count, o->has_users);
+        if (o->is_storage) {
+            gen_storage_run(r, o->seed + i, p->a.member_count);
+        } else {
+            gen_run(r, o->seed + i, p->a.member_count, o->has_users);
+        }
         int at = run_in_time(p, r, o->seed + i);
         calls += (uint64_t)r->calls;
         answered += count_ok(&p->a, r);
@@ -180,8 +191,10 @@ static int compare(struct pair *p, const struct options *o)
             printf("seed %llu: a difference at step %d\n",
                    (unsigned long long)(o->seed + i), at);
             show_texts(p, at);
-            shrink(p, r, &at);
-            show(p, r, at);
+            if (!o->is_storage) {
+                shrink(p, r, &at);
+                show(p, r, at);
+            }
             lost = p->a.is_lost || p->b.is_lost;
             differs = !o->spoil || r->count > 1;
         }
@@ -228,6 +241,7 @@ int main(int argc, char **argv)
     }
     side_open(&pair.a, "etcd", o.etcd);
     side_open(&pair.b, "cofre", o.cofre);
+    pair.keeps_data = o.is_storage;
     pair.b.spoil = o.spoil;
     pair.a.has_users = pair.b.has_users = o.has_users;
     if (o.is_proxied) {

@@ -49,9 +49,18 @@ static void begin(struct side *s, const struct run *r)
     s->is_late = false;
 }
 
+static void *resume(void *side)
+{
+    struct side *s = side;
+    s->is_lost |= !side_settle(s);
+    side_barrier(s, s->roles[0]);
+    s->base = s->revision;
+    return NULL;
+}
+
 int pair_run(struct pair *p, const struct run *r)
 {
-    both(clean, &p->a, &p->b);
+    both(p->keeps_data ? resume : clean, &p->a, &p->b);
     if (p->a.is_lost || p->b.is_lost) {
         return r->count;
     }
@@ -59,7 +68,9 @@ int pair_run(struct pair *p, const struct run *r)
         p->a.revision > p->b.revision ? p->a.revision : p->b.revision;
     struct leveling a = {&p->a, revision + LEVEL_REVISIONS};
     struct leveling b = {&p->b, revision + LEVEL_REVISIONS};
-    both(level, &a, &b);
+    if (!p->keeps_data) {
+        both(level, &a, &b);
+    }
     begin(&p->a, r);
     begin(&p->b, r);
     both(run_side, &p->a, &p->b);

@@ -117,7 +117,7 @@ static int install(const char *dir, struct slice snapshot, const char *name,
     snprintf(snapshot_path, sizeof snapshot_path, "%s/image", dir);
     snprintf(ret_path, 300, "%s/%s", dir, name);
     fuzz_write(snapshot_path, snapshot);
-    return mvcc_install(snapshot_path, ret_path, 0, NULL, NULL, &index, &term);
+    return mvcc_install(snapshot_path, ret_path, NULL, &index, &term);
 }
 
 static void run(struct slice input)

@@ -9,6 +9,7 @@
 #include "base/endian.h"
 #include "fuzz.h"
 #include "wal/codec.h"
+#include "wal/compress.h"
 #include "wal/segment.h"
 
 enum { FILE_BYTES = 1 << 14, NOTES_MAX = 1 << 20 };
@@ -145,12 +146,17 @@ static void repair_frames(uint8_t *data, size_t size, size_t at)
         position.offset = at;
         frame.size = get_le32(data + at + 4);
         frame.zero_sectors = get_le32(data + at + 16);
+        frame.plain_size = get_le32(data + at + 24);
         wal_frame_encode(data + at, &frame, &position);
         at += WAL_FRAME_SIZE;
         if (size - at < (size_t)frame.size + WAL_TRAILER_SIZE) {
             break;
         }
-        frame.chain = repair_records(data + at, frame.size, frame.chain);
+        if (frame.plain_size && frame.size >= 4) {
+            put_le32(data + at, crc32c(0, data + at + 4, frame.size - 4));
+        } else {
+            frame.chain = repair_records(data + at, frame.size, frame.chain);
+        }
         frame.number++;
         at += frame.size;
         memcpy(data + at, wal_trailer, WAL_TRAILER_SIZE);
@@ -220,6 +226,8 @@ static void seeds(void)
 {
     seed("one", fill_one);
     seed("three", fill_three);
+    wal_compress_after_bytes = 0;
+    seed("compressed", fill_three);
 }
 
 const struct fuzz_target fuzz_target = {

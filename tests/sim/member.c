@@ -8,6 +8,7 @@
 
 #include "base/err.h"
 #include "kvdb/internal.h"
+#include "mvcc/train.h"
 #include "server/internal.h"
 #include "server/leadership/health.h"
 #include "server/membership/membership.h"
@@ -15,6 +16,7 @@
 #include "server/start/boot.h"
 #include "server/store/store.h"
 #include "sim.h"
+#include "wal/compress.h"
 
 extern const struct feature witness_feature;
 
@@ -216,6 +218,9 @@ static struct wal_config log_config(struct node *n)
 
 static int open_log(struct node *n, struct boot_log *log)
 {
+    /* Training takes long, so few runs have dictionaries. */
+    wal_compress_after_bytes = sim_world()->seed % 3 ? UINT64_MAX : 0;
+    mvcc_train_bytes_min = sim_world()->seed % 16 == 5 ? 4000 : SIZE_MAX / 2;
     struct wal_config wc = log_config(n);
     struct wal_identity who = {n->id, n->cluster_id};
     struct wal_replay replay;
@@ -475,13 +480,14 @@ static void pause_begins(void *ctx, uint64_t busy_ns)
 
 /* The rate depends on the seed: from no defragmentation at all to one every 33
  * ticks. */
-static void defragment(struct sim *s, struct kvdb *db)
+static void defragment(struct sim *s, const struct store *store)
 {
+    struct kvdb *db = store->db;
     static const uint32_t permille[] = {0, 2, 8, 30};
     if (sim_chance(&s->upkeep, permille[s->seed % 4])) {
         kvdb_slice_bytes = 1 + sim_pick(&s->upkeep, 10000);
         if (sim_chance(&s->upkeep, 500)) {
-            kvdb_defragment(db, defragmented, NULL);
+            mvcc_defragment(store->mvcc, defragmented, NULL);
         } else if (!kvdb_is_defragmenting(db)) {
             kvdb_defragment_slowly(db, pause_begins, defragmented, NULL);
         }
@@ -510,7 +516,7 @@ static void tick(struct sim *s, struct sim_member *m)
     if (sim_chance(&s->disk, s->weather.flush_permille)) {
         node_store_flush(n);
     }
-    defragment(s, n->store.db);
+    defragment(s, &n->store);
     if (sim_chance(&s->disk, 20)) {
         sim_model_compare(s, m);
     }

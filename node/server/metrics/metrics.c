@@ -68,10 +68,18 @@ static void metrics_put_store(struct node *n, struct buf *out)
                  "Size that the store may reach.",
                  (double)n->config->quota_backend_bytes);
     metric_gauge(out, "etcd_mvcc_db_total_size_in_bytes",
-                 "Size of the store's file.", (double)db.file_bytes);
+                 "Size that the quota limits: that of the store's file, or of "
+                 "its uncompressed data if that is larger.",
+                 (double)db.size_bytes);
     metric_gauge(out, "etcd_mvcc_db_total_size_in_use_in_bytes",
-                 "Size of the store without free pages.",
-                 (double)db.used_bytes);
+                 "The same size without free pages.",
+                 (double)db.size_in_use_bytes);
+    metric_gauge(out, "cofre_store_file_bytes",
+                 "Size of the store's file on disk.", (double)db.file_bytes);
+    metric_gauge(out, "cofre_store_compression_enabled",
+                 "0 while the store keeps the format of an earlier version, "
+                 "until a defragmentation converts it.",
+                 kvdb_is_packed(n->store.db));
     metric_counter(out, "etcd_mvcc_put_total", "Puts.", (double)kv.put_total);
     metric_counter(out, "etcd_mvcc_delete_total",
                    "Deletions, each of one key or a range.",

@@ -66,7 +66,7 @@ void node_snapshot_answer(struct node *n, struct slice body,
     case 0:
         kvdb_get_stats(n->store.db, &stats);
         snprintf(text, sizeof text, NODE_SNAPSHOT_COMING " bytes\n",
-                 stats.used_bytes);
+                 stats.size_in_use_bytes);
         peer_answer_text(rq, 202, text);
         break;
     case ERR_CORRUPT:

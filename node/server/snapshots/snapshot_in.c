@@ -113,8 +113,12 @@ static void snapshot_in_fill(void *ctx)
     struct node_install *in = ctx;
     const struct node *n = in->node;
     unlink(n->paths.incoming);
-    in->err = mvcc_install(in->snapshot, n->paths.incoming, in->snapshot_index,
-                           snapshot_in_has_member, &in->message.snapshot->conf,
+    const struct mvcc_install options = {.least_index = in->snapshot_index,
+                                         .is_member = snapshot_in_has_member,
+                                         .ctx = &in->message.snapshot->conf,
+                                         .is_unpacked =
+                                             wal_keeps_old_format(n->wal)};
+    in->err = mvcc_install(in->snapshot, n->paths.incoming, &options,
                            &in->index, &in->term);
     unlink(in->snapshot);
     if (in->err == ERR_UNSUPPORTED) {

@@ -78,6 +78,7 @@ struct kvdb_config boot_kvdb_config(struct node *n)
         .wanted_bytes =
             n->config->quota_given ? config_quota_bytes(n->config) : 0,
         .no_fsync = n->config->unsafe_no_fsync,
+        .is_unpacked = n->wal && wal_keeps_old_format(n->wal),
         .notify = boot_db_notified,
         .fatal = boot_on_storage_failure,
         .ctx = n,

@@ -199,6 +199,14 @@ static int store_check_identity(struct node *n)
     return 0;
 }
 
+/* The log follows the store into the new format. */
+static void store_align_log_format(const struct node *n)
+{
+    if (n->wal && kvdb_is_packed(n->store.db)) {
+        wal_leave_old_format(n->wal);
+    }
+}
+
 int node_store_open(struct node *n)
 {
     struct kvdb_config kc = boot_kvdb_config(n);
@@ -214,6 +222,7 @@ int node_store_open(struct node *n)
     if (err) {
         return err;
     }
+    store_align_log_format(n);
     struct mvcc_config mc = {.db = n->store.db, .now_ms = node_time_slice_ms};
     err = mvcc_open(&mc, &n->store.mvcc);
     if (err == 0) {
@@ -327,6 +336,7 @@ static void store_flushed(void *ctx, int err)
                          : mvcc_durable_index(n->store.mvcc);
     uint64_t keep =
         n->repair.log_is_damaged ? 0 : n->config->snapshot_catchup_entries;
+    store_align_log_format(n);
     store_record_flush(n, index, mvcc_durable_term(n->store.mvcc));
     wal_submit(n->wal, false);
     if (index > n->store.wal_released + keep) {

@@ -24,11 +24,12 @@ struct run {
 struct apply_order {
     bool is_filtered;
     bool is_backward; /* by descending key: sent in reverse, without sorting */
-    bool copies_keys; /* keys from the index are valid only during the read */
-    struct arena keys;
-    size_t count;     /* keys in all runs */
-    size_t bytes;     /* their memory */
-    struct run *runs; /* a heap after the last read, unless is_backward */
+    bool
+        needs_values; /* to sort by; otherwise they are read for the response */
+    struct arena copies; /* of what is valid only during the read */
+    size_t count;        /* keys in all runs */
+    size_t bytes;        /* their memory */
+    struct run *runs;    /* a heap after the last read, unless is_backward */
     size_t run_count, run_capacity;
     bool is_read; /* all keys have been read */
     size_t sent;
@@ -87,13 +88,18 @@ static void apply_order_add(struct apply_order *o, const struct mvcc_kv *kv)
     assert(!o->is_read && o->run_count > 0);
     struct run *r = &o->runs[o->run_count - 1];
     ARRAY_RESERVE(r->kvs, r->capacity, r->end + 1, 64);
-    r->kvs[r->end] = *kv;
-    if (o->copies_keys) {
-        r->kvs[r->end].key = arena_slice(&o->keys, kv->key);
-    }
-    r->end++;
+    struct mvcc_kv *kept = &r->kvs[r->end++];
+    *kept = *kv;
     o->count++;
-    o->bytes += sizeof *kv + (o->copies_keys ? kv->key.size : 0);
+    o->bytes += sizeof *kv;
+    if (kv->is_expanded) {
+        kept->encoded = arena_slice(&o->copies, kv->encoded);
+        kept->value.data =
+            kept->encoded.data + (kv->value.data - kv->encoded.data);
+        o->bytes += kv->encoded.size;
+    }
+    kept->key = arena_slice(&o->copies, kv->key);
+    o->bytes += kv->key.size;
 }
 
 /* One step of the scan. mvcc_range() is also stopped within a step, when
@@ -239,7 +245,7 @@ static int apply_order_read(struct mvcc *m, struct apply_range_job *job)
             .key = begun ? buf_slice(&job->from) : range->key,
             .end = range->end,
             .revision = range->revision,
-            .keys_only = o->copies_keys || o->count == r.keep_max,
+            .keys_only = !o->needs_values || o->count == r.keep_max,
             .skip = apply_order_skip,
         };
         r.has_rest = false;
@@ -268,10 +274,13 @@ static int apply_order_send(struct mvcc *m, struct apply_range_job *job,
     for (int i = 0; err == 0 && i < APPLY_STEP_KEYS && o->sent < total &&
                     body->size <= body_max && !is_time_over;
          i++) {
-        const struct mvcc_kv *kv = apply_order_next(o, range);
-        err = apply_range_add(range, kv, body);
+        struct mvcc_kv kv = *apply_order_next(o, range);
+        if (!o->needs_values && !range->keys_only) {
+            err = mvcc_get_at(m, kv.key, range->revision, &kv);
+        }
+        err = err ? err : apply_range_add(range, &kv, body);
         o->sent++;
-        is_time_over = mvcc_time_slice_is_over(m, kv->encoded.size);
+        is_time_over = mvcc_time_slice_is_over(m, kv.encoded.size);
     }
     job->more = is_limited;
     *ret_done = o->sent == total;
@@ -289,7 +298,7 @@ void apply_order_free(struct apply_order *o)
         for (size_t i = 0; i < o->run_count; i++) {
             free(o->runs[i].kvs);
         }
-        arena_release(&o->keys);
+        arena_release(&o->copies);
         free(o->runs);
         free(o);
     }
@@ -306,8 +315,8 @@ static struct apply_order *order_new(const struct proto_range *r)
     struct apply_order *o = mem_zalloc(sizeof *o);
     o->is_filtered = apply_range_is_filtered(r);
     o->is_backward = r->sort_target == BY_KEY;
-    o->copies_keys = apply_range_is_index_only(r);
-    arena_init(&o->keys);
+    o->needs_values = r->sort_target == BY_VALUE;
+    arena_init(&o->copies);
     return o;
 }
 

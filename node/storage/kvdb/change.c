@@ -123,6 +123,12 @@ int kvdb_cursor_put(MDB_cursor *cursor, MDB_val *key, MDB_val *value)
     return mdb_cursor_put(cursor, key, value, 0);
 }
 
+int kvdb_cursor_put_new(MDB_cursor *cursor, MDB_val *key, MDB_val *value)
+{
+    record_put(cursor, key, value);
+    return mdb_cursor_put(cursor, key, value, MDB_NOOVERWRITE);
+}
+
 int kvdb_cursor_replace(MDB_cursor *cursor, MDB_val *key, MDB_val *value)
 {
     record_del(cursor);

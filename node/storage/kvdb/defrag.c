@@ -243,7 +243,7 @@ void kvdb_defragment_next(struct kvdb *db)
 
 bool kvdb_is_defragmenting(const struct kvdb *db)
 {
-    return !list_empty(&db->defrags);
+    return db->rewrite_count || !list_empty(&db->defrags);
 }
 
 void kvdb_defragment_stop(struct kvdb *db)

@@ -39,7 +39,8 @@ struct kvdb {
     MDB_dbi dbi[KVDB_TABLE_COUNT];
     int lock_fd;       /* the file, with a flock() against other processes */
     bool is_migrating; /* the file had an earlier format at start */
-    bool is_newer;     /* the file has a later format, which is unknown here */
+    atomic_bool is_packed, is_converting; /* see kvdb_is_packed() */
+    bool is_newer; /* the file has a later format, which is unknown here */
 
     /* loop thread */
     MDB_txn *reader;
@@ -51,8 +52,10 @@ struct kvdb {
     uint64_t staged_bytes; /* in `stage` and in submitted jobs */
     uint64_t job_count;    /* submitted jobs that are not done */
     struct kvdb_stats stats;
-    uint64_t stats_reader; /* reader_number of `stats`, + 1; 0: none */
-    struct list defrags;   /* struct defrag; the first one runs */
+    uint64_t stats_reader;       /* reader_number of `stats`, + 1; 0: none */
+    uint32_t rewrite_count;      /* see kvdb_rewrite_begin() */
+    uint64_t rewrite_file_bytes; /* the file's size before the rewrite */
+    struct list defrags;         /* struct defrag; the first one runs */
 
     /* shared */
     struct mailbox inbox;

@@ -58,7 +58,8 @@ struct kvdb_config {
      * space is limited; 0: a third of that limit. */
     uint64_t wanted_bytes;
     bool no_fsync;
-    bool no_thread; /* no store thread: the caller runs kvdb_run() */
+    bool no_thread;   /* no store thread: the caller runs kvdb_run() */
+    bool is_unpacked; /* a new file gets the old format, see kvdb_is_packed() */
     /* Called on the store thread after each step of a job, so that the loop
      * calls kvdb_poll(). */
     void (*notify)(void *ctx);
@@ -81,6 +82,14 @@ const char *kvdb_error_text(void);
  * them and calls kvdb_finish_migration() in the transaction of the last one. */
 bool kvdb_is_migrating(const struct kvdb *db);
 int kvdb_finish_migration(const struct kvdb *db, MDB_txn *txn);
+/* Any thread: whether the file has format 4, in which mvcc may pack and
+ * compress its rows. An older file keeps its format, so that its version can
+ * still open it, until kvdb_begin_conversion(). kvdb_is_converting() holds from
+ * then until kvdb_finish_conversion(), even after a restart. */
+bool kvdb_is_packed(const struct kvdb *db);
+bool kvdb_is_converting(const struct kvdb *db);
+int kvdb_begin_conversion(struct kvdb *db, MDB_txn *txn);
+int kvdb_finish_conversion(struct kvdb *db, MDB_txn *txn);
 /* Records whether KVDB_INDEX lacks rows of durable records, so that versions
  * which would miss these rows refuse the file. Not during a migration. */
 int kvdb_mark_lagging_index(const struct kvdb *db, MDB_txn *txn, bool lags);
@@ -181,6 +190,8 @@ int kvdb_row_del(MDB_txn *txn, MDB_dbi table, MDB_val *key, MDB_val *value);
  * value->mv_size bytes to value->mv_data. */
 int kvdb_row_append(MDB_cursor *cursor, MDB_val *key, MDB_val *value);
 int kvdb_cursor_put(MDB_cursor *cursor, MDB_val *key, MDB_val *value);
+/* The same for a key that must not exist; MDB_KEYEXIST. */
+int kvdb_cursor_put_new(MDB_cursor *cursor, MDB_val *key, MDB_val *value);
 /* Replaces the value of the cursor's row by one with the same position in the
  * sort order. */
 int kvdb_cursor_replace(MDB_cursor *cursor, MDB_val *key, MDB_val *value);
@@ -227,11 +238,15 @@ bool kvdb_run(struct kvdb *db);
 /* Ends every job with ERR_CANCELED before its next step, as a crash would. */
 void kvdb_cancel(struct kvdb *db);
 
+/* ---- size.c ---- */
 struct kvdb_stats {
     /* As of the last commit that kvdb_poll() has seen. */
     uint64_t file_bytes;
     uint64_t used_bytes; /* file_bytes without free pages */
-    /* file_bytes without the size of an empty store; the quota limits it. */
+    /* The same two sizes as clients see them: never less than the records take
+     * uncompressed, so that the quota also bounds a snapshot. */
+    uint64_t size_bytes, size_in_use_bytes;
+    /* size_bytes without the size of an empty store; the quota limits it. */
     uint64_t filled_bytes;
     uint64_t map_bytes; /* the file cannot grow beyond this */
     uint64_t commit_count;
@@ -239,7 +254,22 @@ struct kvdb_stats {
     uint64_t staged_bytes;
 };
 void kvdb_get_stats(struct kvdb *db, struct kvdb_stats *ret_stats);
+/* Store thread: changes the size that the packed records take uncompressed. */
+int kvdb_add_plain_bytes(const struct kvdb *db, MDB_txn *txn, int64_t change);
+/* Store thread, for a store that was made from a snapshot of `source_bytes`:
+ * the bytes by which it is larger, as with long keys, do not count towards
+ * size_bytes. So what fitted the quota before still does. */
+int kvdb_exempt_excess(const struct kvdb *db, MDB_txn *txn,
+                       const struct kvdb_stats *now, uint64_t source_bytes);
+/* Loop thread: between these calls, which may nest, rows are rewritten for a
+ * defragmentation. The free pages that this adds do not count towards
+ * size_bytes. */
+void kvdb_rewrite_begin(struct kvdb *db);
+void kvdb_rewrite_end(struct kvdb *db);
+/* Any thread: 0 if the disk has room for `bytes`; ERR_NO_SPACE, ERR_IO. */
+int kvdb_check_room(const struct kvdb *db, uint64_t bytes);
 
+/* ---- defrag.c ---- */
 /* Copies all rows to a new file, which has no free pages and then replaces the
  * old one. Reads and writes continue: other jobs run between the slices of the
  * copy. `done` runs on the loop. After a failure the old file remains in use:
@@ -301,6 +331,11 @@ bool kvdb_is_writing(void);
 static inline struct slice kvdb_slice(MDB_val v)
 {
     return slice_of(v.mv_data, v.mv_size);
+}
+
+static inline MDB_val kvdb_val(struct slice s)
+{
+    return (MDB_val){s.size, (void *)(uintptr_t)s.data};
 }
 
 /* The ERR_* for an LMDB code (MDB_MAP_FULL, ENOSPC -> ERR_NO_SPACE ...). */

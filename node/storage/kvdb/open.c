@@ -30,6 +30,8 @@ enum { MAGIC_AT = 16, PAGE_SIZE_AT = 40, PAGE_BYTES_MAX = 1 << 15 };
  * format 1 would misread them, so the name changes before the first row is
  * migrated. Format 3 is format 2 with an index that lags behind the records.
  * The name changes back when the index is complete, as after an orderly stop.
+ * Format 4 may have blocks, packs and dictionaries besides such rows, and its
+ * index may always lag.
  */
 #define FORMAT_KEY "format"
 #define FORMAT_NAME "cofre-kv "
@@ -37,6 +39,8 @@ enum { MAGIC_AT = 16, PAGE_SIZE_AT = 40, PAGE_BYTES_MAX = 1 << 15 };
 #define FORMAT_1_TO_2 "cofre-kv 1 to 2"
 #define FORMAT_2 "cofre-kv 2"
 #define FORMAT_3 "cofre-kv 3"
+#define FORMAT_3_TO_4 "cofre-kv 3 to 4"
+#define FORMAT_4 "cofre-kv 4"
 
 static const struct {
     const char *name;
@@ -286,7 +290,7 @@ static int fill_to_size(struct kvdb *db)
 
 static int write_format(const struct kvdb *db, MDB_txn *txn, const char *format)
 {
-    MDB_val key = {sizeof FORMAT_KEY - 1, (void *)(uintptr_t)FORMAT_KEY};
+    MDB_val key = kvdb_val(slice_str(FORMAT_KEY));
     MDB_val value = {strlen(format), (void *)(uintptr_t)format};
     return kvdb_row_put(txn, db->dbi[KVDB_STATE], &key, &value);
 }
@@ -294,16 +298,19 @@ static int write_format(const struct kvdb *db, MDB_txn *txn, const char *format)
 static int check_format(struct kvdb *db, MDB_txn *txn, bool is_new)
 {
     if (is_new) {
-        return write_format(db, txn, FORMAT_2);
+        return write_format(db, txn, kvdb_is_packed(db) ? FORMAT_4 : FORMAT_2);
     }
-    MDB_val key = {sizeof FORMAT_KEY - 1, (void *)(uintptr_t)FORMAT_KEY};
+    MDB_val key = kvdb_val(slice_str(FORMAT_KEY));
     MDB_val found;
     int rc = mdb_get(txn, db->dbi[KVDB_STATE], &key, &found);
     if (rc != 0) {
         return rc == MDB_NOTFOUND ? MDB_VERSION_MISMATCH : rc;
     }
     struct slice format = kvdb_slice(found);
-    if (slice_eq_str(format, FORMAT_2) || slice_eq_str(format, FORMAT_3)) {
+    db->is_converting = slice_eq_str(format, FORMAT_3_TO_4);
+    db->is_packed = db->is_converting || slice_eq_str(format, FORMAT_4);
+    if (db->is_packed || slice_eq_str(format, FORMAT_2) ||
+        slice_eq_str(format, FORMAT_3)) {
         return 0;
     }
     db->is_migrating = true;
@@ -324,18 +331,43 @@ bool kvdb_is_migrating(const struct kvdb *db)
 
 int kvdb_finish_migration(const struct kvdb *db, MDB_txn *txn)
 {
-    return kvdb_err(write_format(db, txn, FORMAT_2));
+    return kvdb_mark_lagging_index(db, txn, false);
 }
 
 int kvdb_mark_lagging_index(const struct kvdb *db, MDB_txn *txn, bool lags)
 {
-    return kvdb_err(write_format(db, txn, lags ? FORMAT_3 : FORMAT_2));
+    return kvdb_is_packed(db)
+               ? 0
+               : kvdb_err(write_format(db, txn, lags ? FORMAT_3 : FORMAT_2));
+}
+
+bool kvdb_is_packed(const struct kvdb *db)
+{
+    return db->is_packed;
+}
+
+bool kvdb_is_converting(const struct kvdb *db)
+{
+    return db->is_converting;
+}
+
+int kvdb_begin_conversion(struct kvdb *db, MDB_txn *txn)
+{
+    int err = kvdb_err(write_format(db, txn, FORMAT_3_TO_4));
+    db->is_packed = db->is_converting = err == 0;
+    return err;
+}
+
+int kvdb_finish_conversion(struct kvdb *db, MDB_txn *txn)
+{
+    db->is_converting = false;
+    return kvdb_err(write_format(db, txn, FORMAT_4));
 }
 
 /* Uses the row with the format, which every store has. */
 void kvdb_find_map(struct kvdb *db, MDB_txn *reader)
 {
-    MDB_val key = {sizeof FORMAT_KEY - 1, (void *)(uintptr_t)FORMAT_KEY};
+    MDB_val key = kvdb_val(slice_str(FORMAT_KEY));
     MDB_val value;
     if (mdb_get(reader, db->dbi[KVDB_STATE], &key, &value) == 0) {
         kvdb_note_map(reader, value.mv_data);
@@ -449,6 +481,7 @@ int kvdb_open(const struct kvdb_config *config, struct kvdb **ret_db)
     db->no_fsync = config->no_fsync;
     db->wanted_bytes = config->wanted_bytes;
     db->no_thread = config->no_thread;
+    db->is_packed = !config->is_unpacked;
     db->notify = config->notify;
     db->before_flush = config->before_flush;
     db->fatal = config->fatal;

@@ -1,4 +1,4 @@
-/* Reads committed rows for the loop, verifies tables, computes statistics. */
+/* Reads committed rows for the loop, verifies tables, counts pages. */
 #include "base/err.h"
 #include "internal.h"
 
@@ -152,29 +152,4 @@ void kvdb_measure(MDB_txn *txn, uint64_t *ret_file_bytes,
     }
     *ret_file_bytes = pages * stat.ms_psize;
     *ret_used_bytes = (pages - free_pages) * stat.ms_psize;
-}
-
-/* Size of a store without rows. A commit copies at least one page of each
- * changed table and of the list of tables, and LMDB reuses the old pages two
- * commits later at the earliest. */
-enum { EMPTY_PAGES = 3 * (KVDB_TABLE_COUNT + 1) };
-
-/* Free pages are counted once for each renewal of the transaction, because that
- * reads a table. */
-void kvdb_get_stats(struct kvdb *db, struct kvdb_stats *ret_stats)
-{
-    if (db->stats_reader != db->reader_number + 1) {
-        MDB_stat stat;
-        mdb_env_stat(mdb_txn_env(db->reader), &stat);
-        kvdb_measure(db->reader, &db->stats.file_bytes, &db->stats.used_bytes);
-        uint64_t empty = (uint64_t)EMPTY_PAGES * stat.ms_psize;
-        db->stats.filled_bytes =
-            db->stats.file_bytes > empty ? db->stats.file_bytes - empty : 0;
-        db->stats_reader = db->reader_number + 1;
-    }
-    *ret_stats = db->stats;
-    ret_stats->commit_count = atomic_load(&db->commit_count);
-    ret_stats->commit_ns_total = atomic_load(&db->commit_ns_total);
-    ret_stats->map_bytes = db->map_bytes;
-    ret_stats->staged_bytes = db->staged_bytes;
 }

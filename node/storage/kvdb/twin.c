@@ -17,7 +17,6 @@
 #include <unistd.h>
 
 #include "base/err.h"
-#include "base/file.h"
 #include "base/mem.h"
 #include "internal.h"
 
@@ -218,14 +217,6 @@ static int kvdb_twin_finish(struct kvdb_twin *t, MDB_txn *txn)
     return err ? err : check_counts(t, txn);
 }
 
-static int kvdb_twin_check_room(const struct kvdb_twin *t, uint64_t bytes)
-{
-    if (file_has_room(t->from->path, bytes)) {
-        return 0;
-    }
-    return errno ? ERR_IO : ERR_NO_SPACE;
-}
-
 static int copy_next_slice(struct kvdb_twin *t, MDB_txn *txn)
 {
     /* At the end, the revisions that were added meanwhile. */
@@ -251,7 +242,7 @@ static int copy_next_slice(struct kvdb_twin *t, MDB_txn *txn)
 int kvdb_twin_copy_slice(struct kvdb_twin *t)
 {
     MDB_txn *txn;
-    int err = t->err ? t->err : kvdb_twin_check_room(t, kvdb_slice_bytes);
+    int err = t->err ? t->err : kvdb_check_room(t->from, kvdb_slice_bytes);
     if (err == 0) {
         err = kvdb_err(mdb_txn_begin(t->from->env, NULL, MDB_RDONLY, &txn));
     }
@@ -293,7 +284,7 @@ static int check_room_for_all(const struct kvdb_twin *t)
     }
     kvdb_measure(txn, &file_bytes, &used_bytes);
     mdb_txn_abort(txn);
-    return kvdb_twin_check_room(t, used_bytes);
+    return kvdb_check_room(t->from, used_bytes);
 }
 
 int kvdb_twin_new(struct kvdb *db, struct kvdb_twin **ret_twin)

@@ -114,6 +114,7 @@ static void start_first(struct mvcc *m)
     if (atomic_load(&m->stopping)) {
         return;
     }
+    mvcc_repack_resume(m);
     if (list_empty(&m->compactions)) {
         mvcc_hash_resume(m);
         return;
@@ -138,6 +139,7 @@ static void mvcc_compact_flushed(void *ctx, int err)
     struct mvcc *m = c->m;
     if (err != 0) {
         mvcc_compact_finish(c, err);
+        mvcc_repack_resume(m);
         return;
     }
     c->ready = true;

@@ -21,28 +21,22 @@
 /* Maximum number of records in a batch; tests lower it. */
 extern size_t mvcc_compact_batch_max;
 
-struct mvcc_compact_rev {
-    int64_t main;
-    uint64_t sub;
-};
-
 struct mvcc_compact_entry {
     struct slice key;
-    struct mvcc_compact_rev rev;
+    struct mvcc_rev rev;
 };
 
 struct mvcc_compact_walk {
     const struct mvcc_tables *tables;
     int64_t revision;
-    struct mvcc_compact_rev next; /* next record to read */
-    bool is_reading;              /* the batch is not complete */
-    bool read_all;                /* this batch is the last one */
-    struct kvdb_ahead ahead;
+    struct mvcc_rev next; /* next record to read */
+    bool is_reading;      /* the batch is not complete */
+    bool read_all;        /* this batch is the last one */
     struct arena keys;
     struct mvcc_compact_entry *entries; /* the batch, sorted by key and rev */
     size_t entry_count;
     size_t entry_pos; /* next entry whose index rows are to be deleted */
-    struct mvcc_compact_rev *obsolete; /* records to delete */
+    struct mvcc_rev *obsolete; /* records to delete */
     size_t obsolete_count;
     size_t obsolete_capacity;
     size_t obsolete_pos;

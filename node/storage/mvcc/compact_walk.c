@@ -6,9 +6,10 @@
 
 #include "base/array.h"
 #include "base/err.h"
-#include "base/machine.h"
 #include "base/mem.h"
+#include "block_writer.h"
 #include "compact.h"
+#include "index_writer.h"
 
 /* Deletions in one page cost one copy of the page if they are in the same
  * batch. So a batch is large, which helps if keys have many versions. */
@@ -27,10 +28,8 @@ enum {
 struct step {
     struct mvcc_compact_walk *w;
     MDB_txn *txn;
-    MDB_cursor *rev;
-    MDB_cursor *index;
-    const uint8_t *last_place;
-    int pages; /* changed pages */
+    struct mvcc_index_writer index; /* only within index_batch() */
+    uint64_t bytes; /* size of the pages that finished writers have changed */
     int deletions;
 };
 
@@ -56,26 +55,18 @@ void mvcc_compact_walk_release(struct mvcc_compact_walk *w)
     *w = (struct mvcc_compact_walk){0};
 }
 
-static int compare_revs(struct mvcc_compact_rev a, struct mvcc_compact_rev b)
-{
-    if (a.main != b.main) {
-        return a.main < b.main ? -1 : 1;
-    }
-    return a.sub < b.sub ? -1 : a.sub > b.sub;
-}
-
 static int mvcc_compact_walk_compare_entries(const void *a, const void *b)
 {
     const struct mvcc_compact_entry *x = a;
     const struct mvcc_compact_entry *y = b;
     int c = slice_cmp(x->key, y->key);
-    return c ? c : compare_revs(x->rev, y->rev);
+    return c ? c : mvcc_rev_cmp(x->rev, y->rev);
 }
 
 static int compare_obsolete(const void *a, const void *b)
 {
-    return compare_revs(*(const struct mvcc_compact_rev *)a,
-                        *(const struct mvcc_compact_rev *)b);
+    return mvcc_rev_cmp(*(const struct mvcc_rev *)a,
+                        *(const struct mvcc_rev *)b);
 }
 
 static void add_obsolete(struct mvcc_compact_walk *w, int64_t main,
@@ -83,29 +74,23 @@ static void add_obsolete(struct mvcc_compact_walk *w, int64_t main,
 {
     ARRAY_RESERVE(w->obsolete, w->obsolete_capacity, w->obsolete_count + 1,
                   1024);
-    w->obsolete[w->obsolete_count++] = (struct mvcc_compact_rev){main, sub};
+    w->obsolete[w->obsolete_count++] = (struct mvcc_rev){main, sub};
 }
 
 /* Adds a record to the batch. ERR_NOT_FOUND: it is newer than the compaction's
  * revision. */
 static int mvcc_compact_walk_read_record(struct mvcc_compact_walk *w,
-                                         MDB_val rev, MDB_val row)
+                                         const struct mvcc_records *r)
 {
-    const uint8_t *p = rev.mv_data;
-    struct mvcc_compact_rev at = {(int64_t)get_be64(p), get_be64(p + 8)};
-    if (at.main > w->revision) {
-        return ERR_NOT_FOUND;
+    struct mvcc_stored s;
+    int err = mvcc_records_read(r, &s);
+    if (err != 0 || s.rev.main > w->revision) {
+        return err ? err : ERR_NOT_FOUND;
     }
-    bool tombstone;
-    struct mvcc_kv kv;
-    int err = mvcc_read_row(rev, row, &tombstone, &kv);
-    if (err != 0) {
-        return err;
-    }
-    w->next = (struct mvcc_compact_rev){at.main, at.sub + 1};
-    if (kv.key.size) {
+    w->next = (struct mvcc_rev){s.rev.main, s.rev.sub + 1};
+    if (s.kv.key.size) {
         w->entries[w->entry_count++] =
-            (struct mvcc_compact_entry){arena_slice(&w->keys, kv.key), at};
+            (struct mvcc_compact_entry){arena_slice(&w->keys, s.kv.key), s.rev};
     }
     return 0;
 }
@@ -133,29 +118,22 @@ static bool batch_is_full(const struct mvcc_compact_walk *w)
 static int read_batch(struct step *s)
 {
     struct mvcc_compact_walk *w = s->w;
-    uint8_t at[MVCC_REV_SIZE];
-    mvcc_rev_encode(w->next.main, w->next.sub, at);
-    MDB_val k = {sizeof at, at};
-    MDB_val v;
-    int err = 0;
+    struct mvcc_records r;
     size_t bytes = 0;
-    int rc = mdb_cursor_get(s->rev, &k, &v, MDB_SET_RANGE);
-    for (int rows = 0; rc == 0 && !batch_is_full(w); rows++) {
+    int err = mvcc_records_open(s->txn, w->tables->rev, &r);
+    r.reads_ahead = true;
+    err = err ? err : mvcc_records_seek(&r, w->next);
+    for (int rows = 0; err == 0 && !batch_is_full(w); rows++) {
         if (rows == STEP_ROWS_MAX || bytes >= STEP_ROW_BYTES) {
-            return ERR_AGAIN;
-        }
-        bytes += v.mv_size;
-        kvdb_read_ahead(&w->ahead, v.mv_data);
-        err = mvcc_compact_walk_read_record(w, k, v);
-        if (err != 0) {
+            err = ERR_AGAIN;
             break;
         }
-        rc = mdb_cursor_get(s->rev, &k, &v, MDB_NEXT);
+        bytes += mvcc_records_bytes(&r).size;
+        err = mvcc_compact_walk_read_record(w, &r);
+        err = err ? err : mvcc_records_next(&r);
     }
-    w->read_all = rc == MDB_NOTFOUND || err == ERR_NOT_FOUND;
-    if (err == 0 && rc != MDB_NOTFOUND) {
-        err = kvdb_err(rc);
-    }
+    mvcc_records_close(&r);
+    w->read_all = err == ERR_NOT_FOUND;
     if (err && err != ERR_NOT_FOUND) {
         return err;
     }
@@ -165,20 +143,12 @@ static int read_batch(struct step *s)
     return 0;
 }
 
-static void mvcc_compact_walk_note_page(struct step *s, const void *place)
+/* `pages`: those of the writer that is at work. */
+static bool mvcc_compact_walk_step_is_full(const struct step *s,
+                                           const struct mvcc_pages *pages)
 {
-    const uint8_t *p = place;
-    if (s->last_place == NULL || p < s->last_place ||
-        p >= s->last_place + machine_page_bytes()) {
-        s->pages++;
-        s->last_place = p;
-    }
-    s->deletions++;
-}
-
-static bool mvcc_compact_walk_step_is_full(const struct step *s)
-{
-    return s->pages >= STEP_PAGES_MAX || s->deletions >= STEP_DELETIONS_MAX;
+    return (s->bytes + pages->bytes) / MVCC_PAGE_SIZE >= STEP_PAGES_MAX ||
+           s->deletions >= STEP_DELETIONS_MAX;
 }
 
 /* Matches the records of one key in the batch with its versions in the index. A
@@ -189,10 +159,10 @@ struct match {
 };
 
 static void match_up_to(struct mvcc_compact_walk *w, struct match *t,
-                        struct mvcc_compact_rev rev)
+                        struct mvcc_rev rev)
 {
     while (t->next < t->end) {
-        int c = compare_revs(t->next->rev, rev);
+        int c = mvcc_rev_cmp(t->next->rev, rev);
         if (c > 0) {
             return;
         }
@@ -207,7 +177,7 @@ static void match_up_to(struct mvcc_compact_walk *w, struct match *t,
  * because the key's pages are then copied only once. True: this version is left
  * to the later batch, so that the step and the list `obsolete` stay bounded. */
 static bool is_for_later_batch(const struct mvcc_compact_walk *w,
-                               struct mvcc_compact_rev at, int ahead)
+                               struct mvcc_rev at, int ahead)
 {
     return at.main > w->revision || ahead >= KEY_AHEAD_MAX ||
            w->obsolete_count >= 4 * mvcc_compact_batch_max;
@@ -216,36 +186,31 @@ static bool is_for_later_batch(const struct mvcc_compact_walk *w,
 /* Deletes a key's versions from the oldest on, up to `kept`, exclusive. NULL:
  * all are deleted. */
 static int delete_versions(struct step *s, const struct mvcc_row_key *row,
-                           struct match *t, const struct mvcc_compact_rev *kept)
+                           struct match *t, const struct mvcc_rev *kept)
 {
-    struct mvcc_compact_rev last = t->end[-1].rev; /* the batch's last one */
+    struct mvcc_rev last = t->end[-1].rev; /* the batch's last one */
     for (int ahead = 0;;) {
-        MDB_val k = row->val;
-        MDB_val d;
         struct mvcc_version v;
-        int rc = mdb_cursor_get(s->index, &k, &d, MDB_SET_KEY);
-        if (rc == MDB_NOTFOUND) {
+        int err = mvcc_index_writer_oldest(&s->index, &v);
+        if (err == ERR_NOT_FOUND) {
             return mvcc_longkey_drop(s->txn, s->w->tables->long_key, row);
         }
-        int err =
-            rc ? kvdb_err(rc)
-               : mvcc_version_decode(kvdb_slice(row->val), kvdb_slice(d), &v);
         if (err != 0) {
             return err;
         }
-        struct mvcc_compact_rev at = {v.main, v.sub};
-        if (compare_revs(at, last) > 0 &&
+        struct mvcc_rev at = {v.main, v.sub};
+        if (mvcc_rev_cmp(at, last) > 0 &&
             is_for_later_batch(s->w, at, ahead++)) {
             return 0;
         }
         match_up_to(s->w, t, at);
-        if (kept && compare_revs(at, *kept) == 0) {
+        if (kept && mvcc_rev_cmp(at, *kept) == 0) {
             return 0;
         }
-        mvcc_compact_walk_note_page(s, k.mv_data);
-        rc = kvdb_cursor_del(s->index);
-        if (rc != 0) {
-            return kvdb_err(rc);
+        s->deletions++;
+        err = mvcc_index_writer_remove(&s->index);
+        if (err != 0) {
+            return err;
         }
         add_obsolete(s->w, v.main, v.sub);
     }
@@ -258,12 +223,11 @@ static int mvcc_compact_walk_index_key(struct step *s, size_t first, size_t end)
     struct mvcc_row_key row;
     struct mvcc_version kept;
     int err = mvcc_longkey_find(s->txn, w->tables->long_key, t.next->key, &row);
-    if (err == 0) {
-        err = mvcc_index_row(s->index, row.val, w->revision, &kept);
-    }
+    err = err ? err : mvcc_index_writer_select(&s->index, row.val);
+    err = err ? err : mvcc_index_writer_at(&s->index, w->revision, &kept);
     if (err == 0) {
         bool drop = kept.tombstone && kept.main < w->revision;
-        struct mvcc_compact_rev rev = {kept.main, kept.sub};
+        struct mvcc_rev rev = {kept.main, kept.sub};
         err = delete_versions(s, &row, &t, drop ? NULL : &rev);
     }
     if (err == 0 || err == ERR_NOT_FOUND) {
@@ -278,96 +242,62 @@ static int mvcc_compact_walk_index_key(struct step *s, size_t first, size_t end)
 static int index_batch(struct step *s)
 {
     struct mvcc_compact_walk *w = s->w;
-    while (w->entry_pos < w->entry_count) {
-        if (mvcc_compact_walk_step_is_full(s)) {
-            return ERR_AGAIN;
+    int err = mvcc_index_writer_begin(&s->index, s->txn, w->tables);
+    while (err == 0 && w->entry_pos < w->entry_count) {
+        if (mvcc_compact_walk_step_is_full(s, &s->index.out.pages)) {
+            err = ERR_AGAIN;
+            break;
         }
         size_t end = w->entry_pos + 1;
         while (end < w->entry_count &&
                slice_eq(w->entries[end].key, w->entries[w->entry_pos].key)) {
             end++;
         }
-        int err = mvcc_compact_walk_index_key(s, w->entry_pos, end);
-        if (err != 0) {
-            return err;
-        }
+        err = mvcc_compact_walk_index_key(s, w->entry_pos, end);
         w->entry_pos = end;
     }
-    return 0;
-}
-
-static int delete_record(struct step *s, struct mvcc_compact_rev rev)
-{
-    uint8_t bytes[MVCC_REV_SIZE];
-    mvcc_rev_encode(rev.main, rev.sub, bytes);
-    MDB_val k = {sizeof bytes, bytes};
-    MDB_val v;
-    int rc = mdb_cursor_get(s->rev, &k, &v, MDB_SET_KEY);
-    if (rc == MDB_NOTFOUND) {
-        return 0; /* `obsolete` may have a record twice */
-    }
-    if (rc == 0) {
-        mvcc_compact_walk_note_page(s, k.mv_data);
-        rc = kvdb_cursor_del(s->rev);
-        s->w->deleted++;
-    }
-    return kvdb_err(rc);
+    err = mvcc_index_writer_end(&s->index, err);
+    s->bytes += s->index.out.pages.bytes;
+    return err;
 }
 
 static int delete_records(struct step *s)
 {
     struct mvcc_compact_walk *w = s->w;
+    struct mvcc_block_writer writer;
     if (!w->obsolete_sorted && w->obsolete_count) {
         qsort(w->obsolete, w->obsolete_count, sizeof w->obsolete[0],
               compare_obsolete);
         w->obsolete_sorted = true;
     }
-    while (w->obsolete_pos < w->obsolete_count) {
-        if (mvcc_compact_walk_step_is_full(s)) {
-            return ERR_AGAIN;
+    int err = mvcc_block_writer_begin(&writer, s->txn, w->tables, false);
+    while (err == 0 && w->obsolete_pos < w->obsolete_count) {
+        if (mvcc_compact_walk_step_is_full(s, &writer.pages)) {
+            err = ERR_AGAIN;
+            break;
         }
-        int err = delete_record(s, w->obsolete[w->obsolete_pos]);
-        if (err != 0) {
-            return err;
-        }
-        w->obsolete_pos++;
+        err = mvcc_block_writer_remove(&writer, w->obsolete[w->obsolete_pos++]);
+        s->deletions += err == 0;
+        w->deleted += err == 0;
+        err = err == ERR_NOT_FOUND
+                  ? 0
+                  : err; /* `obsolete` may have a record twice */
     }
-    return 0;
-}
-
-static int mvcc_compact_walk_run(struct step *s)
-{
-    struct mvcc_compact_walk *w = s->w;
-    for (;;) {
-        int err = w->is_reading ? read_batch(s) : 0;
-        if (err == 0) {
-            err = index_batch(s);
-        }
-        if (err == 0) {
-            err = delete_records(s);
-        }
-        if (err != 0 || w->read_all) {
-            return err;
-        }
-        begin_batch(w);
-    }
+    err = mvcc_block_writer_end(&writer, err);
+    s->bytes += writer.pages.bytes;
+    return err;
 }
 
 int mvcc_compact_step(struct mvcc_compact_walk *w, MDB_txn *txn)
 {
     struct step s = {.w = w, .txn = txn};
-    int err = kvdb_err(mdb_cursor_open(txn, w->tables->rev, &s.rev));
-    if (err == 0) {
-        err = kvdb_err(mdb_cursor_open(txn, w->tables->index, &s.index));
+    for (;;) {
+        int err = w->is_reading ? read_batch(&s) : 0;
+        err = err ? err : index_batch(&s);
+        err = err ? err : delete_records(&s);
+        if (err != 0 || w->read_all) {
+            return err;
+        }
+        begin_batch(w);
     }
-    if (err == 0) {
-        err = mvcc_compact_walk_run(&s);
-    }
-    if (s.index) {
-        mdb_cursor_close(s.index);
-    }
-    if (s.rev) {
-        mdb_cursor_close(s.rev);
-    }
-    return err;
 }

@@ -146,6 +146,7 @@ static void freeze(struct mvcc *m)
         .job = {.run = flush_run, .done = flush_done, .staged = true},
         .m = m,
         .step = {.tables = &m->tables,
+                 .compression = &m->compression,
                  .delta = m->frozen,
                  .pending = m->pending,
                  .defers = lag.records > 0},

@@ -9,74 +9,62 @@
 
 #include "base/array.h"
 #include "base/err.h"
+#include "block_writer.h"
+#include "index_writer.h"
 #include "internal.h"
-
-enum {
-    STEP_PAGE_SIZE = 4096,
-    /* LMDB moves the versions of a key with more of them to separate pages. */
-    INLINE_VERSIONS_MAX = 40,
-};
 
 struct step {
     struct mvcc_flush_step *f;
     MDB_txn *txn;
-    uint64_t bytes;        /* size of the pages that records were appended to */
-    uint64_t pages;        /* number of changed pages of the index */
-    const uint8_t *lowest; /* range of row addresses in the last such page */
-    const uint8_t *highest;
-    MDB_cursor *rev;
-    MDB_cursor *index;
+    uint64_t bytes; /* size of the changed pages, except those of `index` */
+    struct mvcc_index_writer index;
     struct mvcc_version *versions; /* the versions of one key, newest first */
     size_t versions_capacity;
 };
 
 static bool mvcc_flush_step_is_full(const struct step *s)
 {
-    return s->pages + s->bytes / STEP_PAGE_SIZE >= mvcc_flush_limits.pages_max;
+    return mvcc_flush_is_full(s->bytes + s->index.out.pages.bytes);
 }
 
-/* The share of its pages that a row of this size uses: rows are not split, and
- * one larger than half a page has its own pages. */
-static uint64_t page_share(size_t row)
+static int append_rec(struct mvcc_block_writer *w, struct mvcc_compressor *c,
+                      const struct mvcc_rec *rec)
 {
-    enum { ROOM = STEP_PAGE_SIZE - 16 };
-    return row <= ROOM / 2
-               ? STEP_PAGE_SIZE / (ROOM / row)
-               : (row + STEP_PAGE_SIZE - 1) / STEP_PAGE_SIZE * STEP_PAGE_SIZE;
-}
-
-static int append_rec(struct step *s, const struct mvcc_rec *rec)
-{
-    uint8_t rev[MVCC_REV_SIZE];
-    mvcc_rev_encode(rec->main, rec->sub, rev);
-    struct slice stored = mvcc_record_stored(bytes_slice(rec->record),
-                                             rec->key_size, rec->tombstone);
-    MDB_val k = {sizeof rev, rev};
-    MDB_val v = {MVCC_ROW_HEADER_SIZE + stored.size, NULL};
-    int rc = kvdb_row_append(s->rev, &k, &v);
-    if (rc != 0) {
-        return kvdb_err(rc);
+    struct mvcc_stored s = {.rev = {rec->main, rec->sub},
+                            .tombstone = rec->tombstone};
+    int err =
+        mvcc_record_decode(mvcc_record_stored(bytes_slice(rec->record),
+                                              rec->key_size, rec->tombstone),
+                           &s.kv);
+    if (err == 0 && w->is_packed) {
+        mvcc_compress(c, &s);
     }
-    mvcc_row_encode(rev, rec->tombstone, stored, v.mv_data);
-    s->f->digest += mvcc_rec_digest(rec);
-    s->bytes += page_share(k.mv_size + v.mv_size + 2 * sizeof(uint64_t));
-    return 0;
+    return err ? err : mvcc_block_writer_add(w, &s);
 }
 
 static int append_recs(struct step *s)
 {
     struct mvcc_flush_step *f = s->f;
-    while (f->next_rec < f->delta->rec_count) {
-        if (mvcc_flush_step_is_full(s)) {
-            return ERR_AGAIN;
-        }
-        int err = append_rec(s, mvcc_delta_rec(f->delta, f->next_rec));
-        if (err != 0) {
-            return err;
-        }
-        f->next_rec++;
+    struct mvcc_compressor c = {s->txn, f->tables->state,
+                                &f->compression->rule};
+    struct mvcc_block_writer w;
+    int err = mvcc_block_writer_begin(&w, s->txn, f->tables, true);
+    if (err == 0 && f->next_rec == 0 && w.is_packed) {
+        err = mvcc_train_if_due(s->txn, f->tables, f->compression, f->delta);
     }
-    return 0;
+    while (err == 0 && f->next_rec < f->delta->rec_count) {
+        if (mvcc_flush_is_full(w.pages.bytes + w.bytes.size)) {
+            err = ERR_AGAIN;
+            break;
+        }
+        const struct mvcc_rec *rec = mvcc_delta_rec(f->delta, f->next_rec++);
+        f->digest += mvcc_rec_digest(rec);
+        err = append_rec(&w, &c, rec);
+    }
+    mvcc_compressor_release(&c);
+    err = mvcc_block_writer_end(&w, err);
+    s->bytes += w.pages.bytes;
+    return err;
 }
 
 static int lease_row(struct step *s, int64_t lease, int64_t main, uint64_t sub,
@@ -87,7 +75,7 @@ static int lease_row(struct step *s, int64_t lease, int64_t main, uint64_t sub,
     MDB_val k = {sizeof row, row};
     MDB_val nothing = {0, NULL};
     MDB_dbi table = s->f->tables->lease_key;
-    s->pages++;
+    s->bytes += MVCC_PAGE_SIZE;
     if (put) {
         return kvdb_err(kvdb_row_put(s->txn, table, &k, &nothing));
     }
@@ -97,10 +85,10 @@ static int lease_row(struct step *s, int64_t lease, int64_t main, uint64_t sub,
 
 /* Deletes the lease row of the version that is the key's newest in LMDB's
  * index. */
-static int drop_old_lease(struct step *s, MDB_val row)
+static int drop_old_lease(struct step *s)
 {
     struct mvcc_version v;
-    int err = mvcc_index_row(s->index, row, INT64_MAX, &v);
+    int err = mvcc_index_writer_at(&s->index, INT64_MAX, &v);
     if (err != 0) {
         return err == ERR_NOT_FOUND ? 0 : err;
     }
@@ -108,41 +96,7 @@ static int drop_old_lease(struct step *s, MDB_val row)
                                    : 0;
 }
 
-static bool is_same_page(struct step *s, const uint8_t *place)
-{
-    const uint8_t *low = place < s->lowest ? place : s->lowest;
-    const uint8_t *high = place > s->highest ? place : s->highest;
-    if (s->lowest == NULL || high - low >= STEP_PAGE_SIZE) {
-        return false;
-    }
-    s->lowest = low;
-    s->highest = high;
-    return true;
-}
-
-/* Counts the page of the cursor's row, unless the last row was in the same
- * page. LMDB does not tell the page, but the rows of one are less than a page's
- * size apart. */
-static void mvcc_flush_note_page(struct step *s, const MDB_val *row,
-                                 int64_t version)
-{
-    MDB_val k = *row;
-    MDB_val v;
-    if (mdb_cursor_get(s->index, &k, &v, MDB_GET_CURRENT) != 0) {
-        s->pages++;
-        return;
-    }
-    const uint8_t *place = k.mv_data;
-    if (!is_same_page(s, place)) {
-        s->pages++;
-        s->lowest = s->highest = place;
-    }
-    if (version > INLINE_VERSIONS_MAX) {
-        s->pages += 2;
-    }
-}
-
-static int put_versions(struct step *s, MDB_val row)
+static int put_versions(struct step *s)
 {
     const struct mvcc_pending_merge *g = &s->f->keys;
     struct mvcc_pending_row older = g->row;
@@ -155,16 +109,11 @@ static int put_versions(struct step *s, MDB_val row)
         mvcc_pending_take(&older, &s->versions[count++]);
     }
     assert(count == g->count);
-    while (count > 0) {
-        uint8_t bytes[MVCC_VERSION_SIZE];
-        mvcc_version_encode(kvdb_slice(row), &s->versions[--count], bytes);
-        MDB_val v = {sizeof bytes, bytes};
-        int rc = kvdb_cursor_put(s->index, &row, &v);
-        if (rc != 0) {
-            return kvdb_err(rc);
-        }
+    int err = 0;
+    while (err == 0 && count > 0) {
+        err = mvcc_index_writer_add(&s->index, &s->versions[--count]);
     }
-    return 0;
+    return err;
 }
 
 /* Writes all versions of the merge's present key in one transaction, so that
@@ -173,18 +122,18 @@ static int mvcc_flush_index_key(struct step *s)
 {
     const struct mvcc_pending_merge *g = &s->f->keys;
     struct mvcc_row_key row;
-    int err = mvcc_longkey_add(s->txn, s->f->tables->long_key, g->key, &row);
+    int err = mvcc_longkey_add(s->txn, s->f->tables, g->key, &row);
+    err = err ? err : mvcc_index_writer_select(&s->index, row.val);
     if (err == 0 && g->prev_leased) {
-        err = drop_old_lease(s, row.val);
+        err = drop_old_lease(s);
     }
     if (err == 0) {
-        err = put_versions(s, row.val);
+        err = put_versions(s);
     }
     if (err != 0) {
         return err;
     }
     const struct mvcc_version *newest = &s->versions[0];
-    mvcc_flush_note_page(s, &row.val, newest->version);
     if (row.val.mv_size == MVCC_LONG_ROW_SIZE) {
         s->bytes += g->key.size;
     }
@@ -232,21 +181,10 @@ int mvcc_flush_step(struct mvcc_flush_step *f, MDB_txn *txn)
         return ERR_CANCELED;
     }
     struct step s = {.f = f, .txn = txn};
-    int err = kvdb_err(mdb_cursor_open(txn, f->tables->rev, &s.rev));
+    int err = f->in_index ? 0 : append_recs(&s);
     if (err == 0) {
-        err = kvdb_err(mdb_cursor_open(txn, f->tables->index, &s.index));
-    }
-    if (err == 0) {
-        err = append_recs(&s);
-    }
-    if (err == 0) {
-        err = index_keys(&s);
-    }
-    if (s.index) {
-        mdb_cursor_close(s.index);
-    }
-    if (s.rev) {
-        mdb_cursor_close(s.rev);
+        err = mvcc_index_writer_begin(&s.index, txn, f->tables);
+        err = mvcc_index_writer_end(&s.index, err ? err : index_keys(&s));
     }
     free(s.versions);
     /* ERR_EXISTS: LMDB has the revision already, but its state is older. */

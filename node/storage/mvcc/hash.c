@@ -16,6 +16,7 @@
 
 enum {
     STEP_RECORDS_MAX = 4000,
+    STEP_BYTES = 32 << 20,
 };
 
 struct mvcc_hash_job {
@@ -33,8 +34,8 @@ struct mvcc_hash_job {
     void (*kept)(void *ctx, int err);
     /* store thread */
     MDB_txn *txn;
-    MDB_cursor *rev;
-    struct kvdb_ahead ahead;
+    struct mvcc_records records;
+    struct buf expanded;
     struct mvcc_index index;
     /* etcd's `keep` set: the versions that are visible at the revision. The
      * hash leaves out records up to compact_revision that are not in the set,
@@ -46,11 +47,9 @@ struct mvcc_hash_job {
 
 static int open_reader(struct mvcc_hash_job *h, MDB_env *env)
 {
-    int rc = mdb_txn_begin(env, NULL, MDB_RDONLY, &h->txn);
-    if (rc == 0) {
-        rc = mdb_cursor_open(h->txn, h->tables.rev, &h->rev);
-    }
-    int err = kvdb_err(rc);
+    int err = kvdb_err(mdb_txn_begin(env, NULL, MDB_RDONLY, &h->txn));
+    err = err ? err : mvcc_records_open(h->txn, h->tables.rev, &h->records);
+    h->records.reads_ahead = true;
     if (err == 0) {
         err = mvcc_index_open(h->txn, h->tables.index, h->tables.long_key,
                               &h->index);
@@ -63,13 +62,11 @@ static int open_reader(struct mvcc_hash_job *h, MDB_env *env)
 static void close_reader(struct mvcc_hash_job *h)
 {
     mvcc_index_close(&h->index);
-    if (h->rev) {
-        mdb_cursor_close(h->rev);
-    }
+    mvcc_records_close(&h->records);
+    buf_release(&h->expanded);
     if (h->txn) {
         mdb_txn_abort(h->txn);
     }
-    h->rev = NULL;
     h->txn = NULL;
 }
 
@@ -100,64 +97,58 @@ static int find_visible_key(struct mvcc_hash_job *h)
 }
 
 /* Whether the record is the visible version of its key at the revision. */
-static int is_visible(struct mvcc_hash_job *h, struct slice encoded,
-                      int64_t main, uint64_t sub, bool *ret_kept)
+static int is_visible(struct mvcc_hash_job *h, const struct mvcc_stored *s,
+                      bool *ret_kept)
 {
-    struct mvcc_kv kv;
-    int err = mvcc_record_decode(encoded, &kv);
-    if (err != 0 || kv.key.size == 0) {
-        *ret_kept = err == 0;
-        return err;
-    }
     struct mvcc_version v;
-    err = mvcc_index_find(&h->index, kv.key, h->revision, &v);
+    if (s->kv.key.size == 0) {
+        *ret_kept = true;
+        return 0;
+    }
+    int err = mvcc_index_find(&h->index, s->kv.key, h->revision, &v);
     if (err == 0) {
-        *ret_kept = v.main == main && v.sub == sub && !v.tombstone;
+        *ret_kept = mvcc_rev_cmp(mvcc_rev_of(&v), s->rev) == 0 && !v.tombstone;
     }
     return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
 }
 
-static int hash_record(struct mvcc_hash_job *h, MDB_val rev, MDB_val row)
+/* Adds the bytes that it has hashed to *bytes. */
+static int hash_record(struct mvcc_hash_job *h, size_t *bytes)
 {
-    bool tombstone;
-    struct slice encoded;
-    int err = mvcc_check_row(rev, row, &tombstone, &encoded);
+    struct mvcc_stored s;
+    struct mvcc_kv kv;
+    int err = mvcc_records_read(&h->records, &s);
     if (err != 0) {
         return err;
     }
-    const uint8_t *p = rev.mv_data;
-    int64_t main = (int64_t)get_be64(p);
-    uint64_t sub = get_be64(p + 8);
-    bool hashed = !(tombstone && main == h->compact_revision);
-    if (hashed && main <= h->compact_revision && !h->keep_empty) {
-        err = is_visible(h, encoded, main, sub, &hashed);
-        if (err != 0) {
-            return err;
-        }
+    bool hashed = !(s.tombstone && s.rev.main == h->compact_revision);
+    if (hashed && s.rev.main <= h->compact_revision && !h->keep_empty) {
+        err = is_visible(h, &s, &hashed);
     }
-    if (hashed) {
+    if (err || !hashed) {
+        return err;
+    }
+    err = mvcc_expand(h->txn, &h->tables, &s, &h->expanded, &kv);
+    if (err == 0) {
         uint8_t key[MVCC_SNAPSHOT_TOMBSTONE_SIZE];
-        size_t size = mvcc_snapshot_rev_encode(main, sub, tombstone, key);
+        size_t size =
+            mvcc_snapshot_rev_encode(s.rev.main, s.rev.sub, s.tombstone, key);
         h->crc = crc32c(h->crc, key, size);
-        h->crc = crc32c(h->crc, encoded.data, encoded.size);
+        h->crc = crc32c(h->crc, kv.encoded.data, kv.encoded.size);
+        *bytes += kv.encoded.size;
     }
-    return 0;
+    return err;
 }
 
 static int hash_records(struct mvcc_hash_job *h)
 {
-    for (int i = 0; i < STEP_RECORDS_MAX; i++) {
-        MDB_val k;
-        MDB_val v;
-        int rc = mdb_cursor_get(h->rev, &k, &v, MDB_NEXT);
-        if (rc != 0) {
-            return rc == MDB_NOTFOUND ? 0 : kvdb_err(rc);
+    size_t bytes = 0;
+    for (int i = 0; i < STEP_RECORDS_MAX && bytes < STEP_BYTES; i++) {
+        int err = mvcc_records_next(&h->records);
+        if (err || mvcc_records_is_after(&h->records, h->revision, &err)) {
+            return err == ERR_NOT_FOUND ? 0 : err;
         }
-        kvdb_read_ahead(&h->ahead, v.mv_data);
-        if ((int64_t)get_be64(k.mv_data) > h->revision) {
-            return 0;
-        }
-        int err = hash_record(h, k, v);
+        err = hash_record(h, &bytes);
         if (err != 0) {
             return err;
         }

@@ -7,20 +7,27 @@ struct history {
     struct mvcc *m;
     bool (*visit)(void *ctx, const struct mvcc_event *event);
     void *ctx;
-    struct kvdb_ahead ahead;
+    struct buf expanded;
     bool ended;
 };
 
-/* Passes a row of KVDB_REV to `visit` as an event with a copy of the record. */
-static int visit_row(struct history *h, MDB_val rev, MDB_val row)
+/* Passes the record at the cursor to `visit` as an event with a copy of it. */
+static int visit_row(struct history *h, const struct mvcc_records *r)
 {
-    bool tombstone;
+    struct mvcc_stored stored;
     struct mvcc_kv kv;
-    int err = mvcc_read_row(rev, row, &tombstone, &kv);
+    if (r->reads_ahead) {
+        kvdb_read_whole(kvdb_val(mvcc_records_bytes(r)));
+    }
+    int err = mvcc_records_read(r, &stored);
+    err = err ? err
+              : mvcc_expand(mvcc_reader(h->m), &h->m->tables, &stored,
+                            &h->expanded, &kv);
     if (err != 0 || kv.key.size == 0) {
         return err;
     }
-    int64_t main = (int64_t)get_be64(rev.mv_data);
+    bool tombstone = stored.tombstone;
+    int64_t main = stored.rev.main;
     struct bytes *record = tombstone ? mvcc_record_new_tombstone(kv.key, main)
                                      : bytes_copy(kv.encoded);
     struct mvcc_event event = {
@@ -39,30 +46,18 @@ static int visit_row(struct history *h, MDB_val rev, MDB_val row)
  * are read from the deltas, even if a flush has written some already. */
 static int visit_rows(struct history *h, int64_t from, int64_t until)
 {
-    MDB_cursor *cursor;
-    int rc = mdb_cursor_open(mvcc_reader(h->m), h->m->tables.rev, &cursor);
-    if (rc != 0) {
-        return kvdb_err(rc);
+    struct mvcc_records r;
+    int err = mvcc_records_open(mvcc_reader(h->m), h->m->tables.rev, &r);
+    r.reads_ahead = h->m->reads_ahead;
+    err = err ? err : mvcc_records_seek(&r, (struct mvcc_rev){from, 0});
+    while (err == 0 && !h->ended &&
+           !mvcc_records_is_after(&r, until - 1, &err)) {
+        err = visit_row(h, &r);
+        err = err || h->ended ? err : mvcc_records_next(&r);
     }
-    uint8_t first[MVCC_REV_SIZE];
-    mvcc_rev_encode(from, 0, first);
-    MDB_val k = {sizeof first, first};
-    MDB_val v;
-    int err = 0;
-    rc = mdb_cursor_get(cursor, &k, &v, MDB_SET_RANGE);
-    while (rc == 0 && (int64_t)get_be64(k.mv_data) < until) {
-        if (h->m->reads_ahead) {
-            kvdb_read_ahead(&h->ahead, v.mv_data);
-            kvdb_read_whole(v);
-        }
-        err = visit_row(h, k, v);
-        if (err != 0 || h->ended) {
-            break;
-        }
-        rc = mdb_cursor_get(cursor, &k, &v, MDB_NEXT);
-    }
-    mdb_cursor_close(cursor);
-    return err != 0 || rc == MDB_NOTFOUND ? err : kvdb_err(rc);
+    mvcc_records_close(&r);
+    buf_release(&h->expanded);
+    return err == ERR_NOT_FOUND ? 0 : err;
 }
 
 static void visit_delta(struct history *h, const struct mvcc_delta *d,

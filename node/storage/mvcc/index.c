@@ -9,11 +9,6 @@
 
 enum { PAGE_SIZE_MIN = 4096 };
 
-static MDB_val val_of(struct slice s)
-{
-    return (MDB_val){s.size, (void *)(uintptr_t)s.data};
-}
-
 int mvcc_index_open(MDB_txn *txn, MDB_dbi index, MDB_dbi long_key,
                     struct mvcc_index *ret_index)
 {
@@ -170,11 +165,14 @@ static int enter_bucket(struct mvcc_index *x, MDB_val row)
 static int check_neighbour(MDB_val row, MDB_val data, bool is_in_order)
 {
     struct mvcc_version v;
+    struct mvcc_pack pack;
     if (!is_in_order || !kvdb_is_in_place(row.mv_data)) {
         return kvdb_note_damage(row.mv_data,
                                 "the keys of the index are not in order");
     }
-    return mvcc_version_decode(kvdb_slice(row), kvdb_slice(data), &v);
+    return mvcc_is_pack(data)
+               ? mvcc_pack_open(row, data, &pack)
+               : mvcc_version_decode(kvdb_slice(row), kvdb_slice(data), &v);
 }
 
 /* Checks that `row` is missing in the index, and not hidden by a damaged page,
@@ -213,11 +211,39 @@ static bool is_near(const uint8_t *a, const uint8_t *b)
     return ((uintptr_t)a ^ (uintptr_t)b) < PAGE_SIZE_MIN;
 }
 
+static void mvcc_index_decode_key(struct mvcc_index *x)
+{
+    x->key = mvcc_pack_key(&x->pack, x->keys[x->key.data == x->keys[0]]);
+}
+
+/* Moves to the first key >= `from` in the pack at the cursor. */
+static int mvcc_index_enter_pack(struct mvcc_index *x, struct slice from)
+{
+    int err = mvcc_pack_open(x->row, x->first, &x->pack);
+    if (err) {
+        return err;
+    }
+    const uint8_t *first = x->pack.versions.data;
+    if (from.size) {
+        mvcc_pack_seek(&x->pack, from);
+    }
+    if (x->pack.versions.size == 0) {
+        return kvdb_note_damage(x->row.mv_data,
+                                "the keys of the index are not in order");
+    }
+    x->has_passed = x->pack.versions.data != first;
+    mvcc_index_decode_key(x);
+    return 0;
+}
+
+/* `row` is empty unless `op` is MDB_SET_RANGE. */
 static int seek_row(struct mvcc_index *x, MDB_val row, MDB_cursor_op op)
 {
+    struct slice from = kvdb_slice(row);
     MDB_val data;
     int rc = mdb_cursor_get(x->cursor, &row, &data, op);
-    x->in_bucket = false;
+    x->in_bucket = x->has_passed = false;
+    x->pack.versions.size = 0;
     if (rc != 0) {
         return kvdb_err(rc);
     }
@@ -226,12 +252,16 @@ static int seek_row(struct mvcc_index *x, MDB_val row, MDB_cursor_op op)
                                              "place of another one");
     }
     x->place = row.mv_data;
+    x->row = row;
+    x->first = data;
+    if (mvcc_is_pack(data)) {
+        return mvcc_index_enter_pack(x, from);
+    }
     if (row.mv_size != MVCC_LONG_ROW_SIZE ||
         (x->end.size &&
          slice_cmp(slice_of(row.mv_data, MVCC_SHORT_KEY_SIZE_MAX), x->end) >=
              0)) {
         x->key = kvdb_slice(row);
-        x->first = kvdb_slice(data);
         return 0;
     }
     return enter_bucket(x, row);
@@ -280,14 +310,14 @@ int mvcc_index_seek(struct mvcc_index *x, struct slice key)
         return seek_row(x, row, MDB_FIRST);
     }
     int err = seek_row(x, row, MDB_SET_RANGE);
-    bool is_there = err == 0 && (x->in_bucket || slice_eq(x->key, key));
-    if (is_there || (err != 0 && err != ERR_NOT_FOUND)) {
+    bool is_certain =
+        err == 0 && (x->in_bucket || x->has_passed || slice_eq(x->key, key));
+    if (is_certain || (err != 0 && err != ERR_NOT_FOUND)) {
         return err;
     }
     bool moved;
-    int gap_err =
-        mvcc_index_check_gap(x->cursor, row, err ? MDB_NOTFOUND : 0,
-                             val_of(x->key), val_of(x->first), &moved);
+    int gap_err = mvcc_index_check_gap(x->cursor, row, err ? MDB_NOTFOUND : 0,
+                                       x->row, x->first, &moved);
     if (gap_err || err) {
         return gap_err ? gap_err : err;
     }
@@ -298,11 +328,15 @@ int mvcc_index_seek(struct mvcc_index *x, struct slice key)
  * wrong position has keys that do not follow the previous ones. */
 static int next_row(struct mvcc_index *x)
 {
+    if (x->pack.versions.size && mvcc_pack_next(&x->pack)) {
+        mvcc_index_decode_key(x);
+        return 0;
+    }
     struct slice before = x->key;
     int err = seek_row(x, (MDB_val){0}, MDB_NEXT_NODUP);
     return err || slice_cmp(before, x->key) < 0
                ? err
-               : kvdb_note_damage(x->key.data,
+               : kvdb_note_damage(x->row.mv_data,
                                   "the keys of the index are not in order");
 }
 
@@ -361,7 +395,22 @@ int mvcc_index_row(MDB_cursor *cursor, MDB_val row, int64_t revision,
     MDB_val found = row;
     MDB_val data;
     int rc = mdb_cursor_get(cursor, &found, &data, MDB_SET_RANGE);
-    if (rc == 0 && slice_eq(kvdb_slice(found), kvdb_slice(row))) {
+    if (rc == 0 && mvcc_is_pack(data)) {
+        struct mvcc_pack pack;
+        int err = mvcc_pack_open(found, data, &pack);
+        if (err) {
+            return err;
+        }
+        const uint8_t *first = pack.versions.data;
+        if (mvcc_pack_seek(&pack, kvdb_slice(row))) {
+            return mvcc_pack_at(&pack, revision, ret_version);
+        }
+        /* Two entries of an intact pack enclose the key. */
+        if (pack.versions.size && pack.versions.data != first &&
+            kvdb_is_in_place(found.mv_data)) {
+            return ERR_NOT_FOUND;
+        }
+    } else if (rc == 0 && slice_eq(kvdb_slice(found), kvdb_slice(row))) {
         return last_up_to(cursor, row, revision, ret_version);
     }
     bool moved;
@@ -374,7 +423,7 @@ int mvcc_index_row(MDB_cursor *cursor, MDB_val row, int64_t revision,
 static int only_version(const struct mvcc_index *x, int64_t revision,
                         struct mvcc_version *ret_version)
 {
-    int err = mvcc_version_decode(x->key, x->first, ret_version);
+    int err = mvcc_version_decode(x->key, kvdb_slice(x->first), ret_version);
     return err == 0 && ret_version->main > revision ? ERR_NOT_FOUND : err;
 }
 
@@ -382,15 +431,18 @@ int mvcc_index_at(struct mvcc_index *x, int64_t revision,
                   struct mvcc_version *ret_version)
 {
     size_t versions;
+    if (x->pack.versions.size) {
+        return mvcc_pack_at(&x->pack, revision, ret_version);
+    }
     if (!x->in_bucket && mdb_cursor_count(x->cursor, &versions) == 0 &&
         versions == 1) {
         return only_version(x, revision, ret_version);
     }
     if (x->in_bucket) {
         struct slice row = x->bucket.entries[x->bucket_pos].row;
-        return mvcc_index_row(x->cursor, val_of(row), revision, ret_version);
+        return mvcc_index_row(x->cursor, kvdb_val(row), revision, ret_version);
     }
-    return last_up_to(x->cursor, val_of(x->key), revision, ret_version);
+    return last_up_to(x->cursor, kvdb_val(x->key), revision, ret_version);
 }
 
 int mvcc_index_find(struct mvcc_index *x, struct slice key, int64_t revision,

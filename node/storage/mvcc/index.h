@@ -9,7 +9,7 @@
 
 #include "base/table.h"
 #include "longkey.h"
-#include "record.h"
+#include "pack.h"
 
 struct mvcc_index_entry {
     struct slice row; /* key in KVDB_INDEX */
@@ -34,9 +34,14 @@ struct mvcc_index {
     MDB_txn *txn;
     MDB_dbi long_key;
     MDB_cursor *cursor;
-    struct slice key;     /* key at the cursor, borrowed from the transaction */
-    struct slice first;   /* its oldest version; unset in a bucket */
-    const uint8_t *place; /* last row; kvdb_is_in_place() held for its page */
+    /* The key at the cursor. One from a pack is in `keys`, and stays valid for
+     * one more move; others are borrowed from the transaction. */
+    struct slice key;
+    uint8_t keys[2][MVCC_PACKED_KEY_SIZE_MAX];
+    MDB_val row, first; /* LMDB's row and its first value; unset in a bucket */
+    struct mvcc_pack pack; /* `versions` is empty unless the row is a pack */
+    bool has_passed;       /* the last seek has passed an entry of that pack */
+    const uint8_t *place;  /* last row; kvdb_is_in_place() held for its page */
     /* The last bucket of long keys; the cursor is in it if `in_bucket`. */
     struct mvcc_bucket bucket;
     size_t bucket_pos;
@@ -67,7 +72,8 @@ int mvcc_index_find(struct mvcc_index *x, struct slice key, int64_t revision,
                     struct mvcc_version *ret_version);
 
 /* Finds the newest version with main <= revision of the key `row`, and moves
- * the cursor, which is one of KVDB_INDEX, to it. ERR_NOT_FOUND. */
+ * the cursor, which is one of KVDB_INDEX, to it or to its pack. ERR_NOT_FOUND.
+ */
 int mvcc_index_row(MDB_cursor *cursor, MDB_val row, int64_t revision,
                    struct mvcc_version *ret_version);
 

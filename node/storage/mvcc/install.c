@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/err.h"
@@ -18,9 +19,7 @@
 enum {
     NAME_SHOWN_BYTES = 60,
     DELTA_BYTES = 10 << 20,
-    STEP_BYTES = 4 << 20,      /* rows of small tables in one commit */
-    DENSE_KEY_BYTES_MAX = 250, /* see mvcc_install_note_slack() */
-    INDEX_ROW_BYTES = 32,      /* roughly, without the key */
+    STEP_BYTES = 4 << 20, /* rows of small tables in one commit */
 };
 
 static const struct {
@@ -47,6 +46,7 @@ enum phase {
     PHASE_FILL,
     PHASE_FLUSH,
     PHASE_STATE,
+    PHASE_EXEMPT, /* in a second run of the job */
 };
 
 struct install {
@@ -55,10 +55,8 @@ struct install {
     struct mvcc_tables tables;
     struct snapshot_reader *reader;
     struct pace pace;
-    uint64_t least_index;
-    bool (*is_member)(const void *ctx,
-                      uint64_t member_id); /* see mvcc_install() */
-    const void *is_member_ctx;
+    struct mvcc_install options;
+    struct mvcc_compression compression;
     enum phase phase;
     int bucket;
     bool in_bucket;
@@ -72,8 +70,8 @@ struct install {
     int64_t unbumped;
     int64_t compacted; /* revision up to which a restore marks the history as
                           compacted; 0: none */
-    bool has_flushed;
-    uint64_t record_bytes, slack_bytes;
+    uint64_t snapshot_bytes;
+    struct kvdb_stats stats; /* of the complete store */
     int err;
 };
 
@@ -82,12 +80,12 @@ struct install {
 static bool mvcc_install_is_wanted(const struct install *in, struct slice key)
 {
     char id[17];
-    if (in->is_member == NULL ||
+    if (in->options.is_member == NULL ||
         small_buckets[in->bucket].table != KVDB_MEMBERS) {
         return true;
     }
     snprintf(id, sizeof id, "%.*s", (int)key.size, (const char *)key.data);
-    return in->is_member(in->is_member_ctx, strtoull(id, NULL, 16));
+    return in->options.is_member(in->options.ctx, strtoull(id, NULL, 16));
 }
 
 static _Thread_local char refusal[256];
@@ -200,20 +198,6 @@ static int check_record(const struct mvcc_kv *kv, int64_t main, bool tombstone)
                : ERR_CORRUPT;
 }
 
-/* Estimates the free and partly empty pages of the index, with which the store
- * could exceed the quota that the original fits. Only the first flush fills its
- * pages, and only with short keys. */
-static void mvcc_install_note_slack(struct install *in,
-                                    const struct mvcc_kv *kv)
-{
-    in->record_bytes += kv->encoded.size;
-    if (kv->key.size > DENSE_KEY_BYTES_MAX) {
-        in->slack_bytes += 2 * kv->key.size;
-    } else if (in->has_flushed) {
-        in->slack_bytes += (kv->key.size + INDEX_ROW_BYTES) / 2;
-    }
-}
-
 static int mvcc_install_add_record(struct install *in, struct slice rev,
                                    struct slice encoded)
 {
@@ -244,7 +228,6 @@ static int mvcc_install_add_record(struct install *in, struct slice rev,
                                  });
     in->unbumped = kv.key.size ? 0 : in->last_main ? in->last_main : 1;
     in->last_main = main;
-    mvcc_install_note_slack(in, &kv);
     if (main > in->state.revision) {
         in->state.revision = main;
     }
@@ -307,8 +290,9 @@ static int fill_delta(struct install *in, MDB_txn *txn)
             return err;
         }
     }
-    in->flush =
-        (struct mvcc_flush_step){.tables = &in->tables, .delta = in->delta};
+    in->flush = (struct mvcc_flush_step){.tables = &in->tables,
+                                         .compression = &in->compression,
+                                         .delta = in->delta};
     in->phase = PHASE_FLUSH;
     return 0;
 }
@@ -319,7 +303,6 @@ static int mvcc_install_flush(struct install *in, MDB_txn *txn)
     if (err == 0) {
         mvcc_delta_unref(in->delta);
         in->delta = NULL;
-        in->has_flushed = true;
         in->phase = in->snapshot_ended ? PHASE_STATE : PHASE_FILL;
     }
     return err;
@@ -366,7 +349,7 @@ static int write_state(struct install *in, MDB_txn *txn)
     if (err == 0) {
         err = meta_u64(in, txn, "term", &in->state.term);
     }
-    if (err == 0 && in->state.index < in->least_index) {
+    if (err == 0 && in->state.index < in->options.least_index) {
         err = ERR_CORRUPT;
     }
     return err ? err : mvcc_state_write(txn, &in->tables, &in->state);
@@ -403,6 +386,8 @@ static int install_run(struct kvdb_job *job, MDB_txn *txn)
         break;
     case PHASE_STATE:
         return write_state(in, txn);
+    case PHASE_EXEMPT:
+        return kvdb_exempt_excess(in->db, txn, &in->stats, in->snapshot_bytes);
     }
     return err == 0 ? ERR_AGAIN : err;
 }
@@ -418,6 +403,25 @@ static void install_defragmented(void *ctx, int err)
     ((struct install *)ctx)->err = err == ERR_NO_SPACE ? 0 : err;
 }
 
+/* A store that is larger than its snapshot could exceed a quota that the
+ * original fits. Its free pages are removed, and what is still too much is
+ * exempted. */
+static void mvcc_install_fit(struct install *in)
+{
+    kvdb_get_stats(in->db, &in->stats);
+    if (in->stats.filled_bytes <= in->snapshot_bytes) {
+        return;
+    }
+    kvdb_defragment(in->db, install_defragmented, in);
+    kvdb_drain(in->db);
+    kvdb_get_stats(in->db, &in->stats);
+    if (in->err == 0 && in->stats.filled_bytes > in->snapshot_bytes) {
+        in->phase = PHASE_EXEMPT;
+        kvdb_submit(in->db, &in->job);
+        kvdb_drain(in->db);
+    }
+}
+
 /* Creates the store as `in` describes, whose results are in `in`, too. */
 static int install_snapshot(const char *snapshot_path, const char *db_path,
                             struct install *in)
@@ -429,12 +433,17 @@ static int install_snapshot(const char *snapshot_path, const char *db_path,
     if (err != 0) {
         return err;
     }
+    struct stat st;
+    in->snapshot_bytes =
+        stat(snapshot_path, &st) == 0 ? (uint64_t)st.st_size : 0;
     if (!in->restore) {
         snapshot_reader_consume(in->reader, snapshot_path);
     }
     struct kvdb *db = NULL;
-    struct kvdb_config config = {
-        .path = db_path, .no_fsync = true, .no_thread = true};
+    struct kvdb_config config = {.path = db_path,
+                                 .no_fsync = true,
+                                 .no_thread = true,
+                                 .is_unpacked = in->options.is_unpacked};
     err = kvdb_open(&config, &db);
     if (err == 0) {
         in->job = (struct kvdb_job){.run = install_run, .done = install_done};
@@ -444,9 +453,8 @@ static int install_snapshot(const char *snapshot_path, const char *db_path,
         kvdb_submit(db, &in->job);
         kvdb_drain(db);
         mvcc_delta_unref(in->delta);
-        if (in->err == 0 && in->slack_bytes > in->record_bytes / 50) {
-            kvdb_defragment(db, install_defragmented, in);
-            kvdb_drain(db);
+        if (in->err == 0) {
+            mvcc_install_fit(in);
         }
         err = in->err;
     }
@@ -466,13 +474,11 @@ static int install_snapshot(const char *snapshot_path, const char *db_path,
 }
 
 int mvcc_install(const char *snapshot_path, const char *db_path,
-                 uint64_t least_index,
-                 bool (*is_member)(const void *ctx, uint64_t member_id),
-                 const void *ctx, uint64_t *ret_index, uint64_t *ret_term)
+                 const struct mvcc_install *options, uint64_t *ret_index,
+                 uint64_t *ret_term)
 {
-    struct install in = {.least_index = least_index,
-                         .is_member = is_member,
-                         .is_member_ctx = ctx};
+    struct install in = {.options =
+                             options ? *options : (struct mvcc_install){0}};
     int err = install_snapshot(snapshot_path, db_path, &in);
     if (err == 0) {
         *ret_index = in.state.index;

@@ -9,6 +9,7 @@
 #include "index.h"
 #include "mvcc/mvcc.h"
 #include "pending.h"
+#include "train.h"
 
 /* A callback that waits for a flush or a compaction. */
 struct mvcc_waiter {
@@ -45,15 +46,6 @@ struct mvcc_state {
     int64_t keys; /* number of existing keys, see count.c */
     bool knows_keys;
     struct mvcc_lag lag;
-};
-
-struct mvcc_tables {
-    MDB_dbi rev;
-    MDB_dbi index;
-    MDB_dbi long_key;
-    MDB_dbi lease_key;
-    MDB_dbi state;
-    MDB_dbi meta;
 };
 
 struct mvcc_compaction;
@@ -106,6 +98,7 @@ struct mvcc {
     struct mvcc_event *events;
     uint32_t event_capacity;
 
+    struct buf expanded; /* the last value that a look-up has decompressed */
     /* a cursor for look-ups of single keys in LMDB */
     struct mvcc_index point;
     uint64_t point_reader; /* kvdb_reader_number() of its transaction */
@@ -126,6 +119,9 @@ struct mvcc {
     struct mvcc_hash kept[MVCC_HASHES_KEPT]; /* newest first */
     uint32_t kept_count;
 
+    struct list repacks; /* struct mvcc_repack; the first one runs */
+    struct mvcc_compression compression; /* store thread */
+
     struct mvcc_stats stats;
     _Atomic uint64_t compacted_total;
 };
@@ -141,26 +137,12 @@ uint64_t mvcc_reader_number(const struct mvcc *m);
 /* The cursor for look-ups of single keys, moved to the current read
  * transaction. */
 int mvcc_point(struct mvcc *m, struct mvcc_index **ret_index);
-/* Verifies and decodes a row of KVDB_REV. ERR_CORRUPT, which is also reported
- * to kvdb_note_damage(). */
-int mvcc_check_row(MDB_val rev, MDB_val row, bool *ret_tombstone,
-                   struct slice *ret_encoded);
-/* Verifies that the record to which the index has led from `key` is one of this
- * key. ERR_CORRUPT. */
-int mvcc_check_key(struct slice key, const struct mvcc_kv *kv);
-/* As mvcc_check_row(), and decodes the record, which is borrowed from the
- * transaction. */
-int mvcc_read_row(MDB_val rev, MDB_val row, bool *ret_tombstone,
-                  struct mvcc_kv *ret_kv);
-/* The record of a revision; borrowed from the transaction. */
-int mvcc_load(MDB_txn *txn, MDB_dbi rev_table, int64_t main, uint64_t sub,
+/* Reads the record to which the index has led from `key`, and verifies that it
+ * is one of this key. The result is borrowed from the transaction or from
+ * `expanded`. ERR_CORRUPT. */
+int mvcc_load(struct mvcc *m, struct mvcc_records *records, struct slice key,
+              const struct mvcc_version *v, struct buf *expanded,
               struct mvcc_kv *ret_kv);
-/* As mvcc_load(), with a cursor of KVDB_REV. That is cheaper if the revision is
- * near the previous one, as in a range of keys that were written in key order.
- * `follows`: the cursor is at a row, and this revision is probably the next
- * one. `is_slow`: the row probably has to be read from the disk. */
-int mvcc_load_next(MDB_cursor *revs, int64_t main, uint64_t sub, bool follows,
-                   bool is_slow, struct mvcc_kv *ret_kv);
 /* The newest revision that reads see: in a transaction with changes, that of
  * the transaction. */
 int64_t mvcc_read_revision(const struct mvcc *m);
@@ -174,7 +156,8 @@ int64_t mvcc_first_in_delta(const struct mvcc *m);
 
 /* range.c: as mvcc_range(), but `visit` also gets the stat of each key. Without
  * `values`, `kv` has only what is in the index. `stat.sub` may be 0 for a
- * single key, whose record does not have it. */
+ * single key, whose record does not have it. A key longer than
+ * MVCC_PACKED_KEY_SIZE_MAX stays valid after the call, until the next flush. */
 struct mvcc_found {
     struct mvcc_kv kv;
     struct mvcc_stat stat;
@@ -212,6 +195,7 @@ int mvcc_redo(struct mvcc *m);
 /* flush_step.c */
 struct mvcc_flush_step {
     const struct mvcc_tables *tables;
+    struct mvcc_compression *compression;
     const struct mvcc_delta *delta;
     struct mvcc_pending *pending; /* borrowed; older than the delta */
     bool defers; /* keys with few versions go to `next_pending`, not to LMDB */
@@ -238,6 +222,12 @@ struct mvcc_flush_limits {
     struct mvcc_lag lag_max; /* limits the time of a start after a crash */
 };
 extern struct mvcc_flush_limits mvcc_flush_limits;
+/* Whether a commit that changes so many bytes of pages has reached its limit.
+ */
+static inline bool mvcc_flush_is_full(uint64_t bytes)
+{
+    return bytes / MVCC_PAGE_SIZE >= mvcc_flush_limits.pages_max;
+}
 void mvcc_flush_if_due(struct mvcc *m);
 /* Frees the delta on the store thread. */
 void mvcc_delta_discard(struct mvcc *m, struct mvcc_delta *d);
@@ -249,6 +239,10 @@ void mvcc_compact_resume(struct mvcc *m, int64_t revision);
 int mvcc_compact_read(MDB_txn *txn, MDB_dbi meta, const char *row,
                       int64_t *ret_revision);
 void mvcc_compact_close(struct mvcc *m);
+
+/* repack.c: starts a defragmentation that has waited for a compaction. */
+void mvcc_repack_resume(struct mvcc *m);
+void mvcc_repack_close(struct mvcc *m);
 
 /* hash.c: starts the jobs that have waited for the end of compactions. */
 void mvcc_hash_resume(struct mvcc *m);

@@ -3,14 +3,21 @@
 
 #include <stdbool.h>
 
+#include "base/crypto.h"
 #include "base/endian.h"
 #include "base/err.h"
 #include "kvdb/kvdb.h"
 
 uint64_t mvcc_longkey_hash_mask = UINT64_MAX;
 
-/* FNV-1a. Collisions cost time only. */
 static uint64_t mvcc_longkey_hash(struct slice key)
+{
+    uint8_t digest[CRYPTO_SHA256_SIZE];
+    crypto_sha256(key, digest);
+    return get_be64(digest) & mvcc_longkey_hash_mask;
+}
+
+static uint64_t mvcc_longkey_old_hash(struct slice key)
 {
     uint64_t h = 0xcbf29ce484222325u;
     for (size_t i = 0; i < key.size; i++) {
@@ -29,37 +36,48 @@ static uint64_t get_id(const struct mvcc_row_key *row)
     return get_be64(row->data + MVCC_SHORT_KEY_SIZE_MAX);
 }
 
-int mvcc_longkey_find(MDB_txn *txn, MDB_dbi table, struct slice key,
-                      struct mvcc_row_key *ret_row)
+/* ERR_NOT_FOUND leaves the first unused id in `row`. */
+static int mvcc_longkey_probe(MDB_txn *txn, MDB_dbi table, struct slice key,
+                              uint64_t id, struct mvcc_row_key *row)
 {
-    if (key.size <= MVCC_SHORT_KEY_SIZE_MAX) {
-        ret_row->val = (MDB_val){key.size, (void *)(uintptr_t)key.data};
-        return 0;
-    }
-    memcpy(ret_row->data, key.data, MVCC_SHORT_KEY_SIZE_MAX);
-    ret_row->val = (MDB_val){MVCC_LONG_ROW_SIZE, ret_row->data};
-    for (uint64_t id = mvcc_longkey_hash(key);; id++) {
+    for (;; id++) {
         MDB_val whole;
-        set_id(ret_row, id);
-        int rc = mdb_get(txn, table, &ret_row->val, &whole);
-        if (rc != 0) {
+        set_id(row, id);
+        int rc = mdb_get(txn, table, &row->val, &whole);
+        if (rc != 0 || slice_eq(key, kvdb_slice(whole))) {
             return kvdb_err(rc);
-        }
-        if (slice_eq(key, kvdb_slice(whole))) {
-            return 0;
         }
     }
 }
 
-/* mvcc_longkey_find() has stopped at the first unused id and left it in
- * ret_row. */
-int mvcc_longkey_add(MDB_txn *txn, MDB_dbi table, struct slice key,
-                     struct mvcc_row_key *ret_row)
+int mvcc_longkey_find(MDB_txn *txn, MDB_dbi table, struct slice key,
+                      struct mvcc_row_key *ret_row)
 {
-    int err = mvcc_longkey_find(txn, table, key, ret_row);
+    if (key.size <= MVCC_SHORT_KEY_SIZE_MAX) {
+        ret_row->val = kvdb_val(key);
+        return 0;
+    }
+    memcpy(ret_row->data, key.data, MVCC_SHORT_KEY_SIZE_MAX);
+    ret_row->val = (MDB_val){MVCC_LONG_ROW_SIZE, ret_row->data};
+    int err =
+        mvcc_longkey_probe(txn, table, key, mvcc_longkey_hash(key), ret_row);
+    return err == ERR_NOT_FOUND
+               ? mvcc_longkey_probe(txn, table, key, mvcc_longkey_old_hash(key),
+                                    ret_row)
+               : err;
+}
+
+int mvcc_longkey_add(MDB_txn *txn, const struct mvcc_tables *t,
+                     struct slice key, struct mvcc_row_key *ret_row)
+{
+    int err = mvcc_longkey_find(txn, t->long_key, key, ret_row);
+    if (err == ERR_NOT_FOUND && kvdb_is_packed(t->db)) {
+        err = mvcc_longkey_probe(txn, t->long_key, key, mvcc_longkey_hash(key),
+                                 ret_row);
+    }
     if (err == ERR_NOT_FOUND) {
-        MDB_val whole = {key.size, (void *)(uintptr_t)key.data};
-        err = kvdb_err(kvdb_row_put(txn, table, &ret_row->val, &whole));
+        MDB_val whole = kvdb_val(key);
+        err = kvdb_err(kvdb_row_put(txn, t->long_key, &ret_row->val, &whole));
     }
     return err;
 }

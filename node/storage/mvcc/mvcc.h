@@ -30,8 +30,9 @@
 
 struct mvcc;
 
-/* A key and its value. Borrowed: valid until the next write, flush or
- * kvdb_poll(). */
+/* A key and its value. Borrowed: one that is passed to a callback is valid
+ * during that call, and one that is returned until the next read, write, flush
+ * or kvdb_poll(). */
 struct mvcc_kv {
     struct slice key;
     struct slice value;
@@ -40,6 +41,9 @@ struct mvcc_kv {
     int64_t version;
     int64_t lease;
     struct slice encoded; /* the KeyValue message */
+    /* False: value and encoded stay valid as long as the view or read
+     * transaction. */
+    bool is_expanded;
 };
 
 /* A key's newest version as the index has it, without the value. */
@@ -277,6 +281,12 @@ int mvcc_compact(struct mvcc *m, int64_t revision,
  * lost entry end. Between mvcc_begin() and mvcc_end(), without changes. */
 void mvcc_raise_revision(struct mvcc *m, int64_t by);
 
+/* As kvdb_defragment(), after it has waited for the compactions requested so
+ * far, replaced the compression dictionaries, and converted a store of the old
+ * format. `done` may be NULL. */
+void mvcc_defragment(struct mvcc *m, void (*done)(void *ctx, int err),
+                     void *ctx);
+
 /* Opens a snapshot of the whole store: flushes, then calls `ready` on the loop.
  * The snapshot has its own read transaction; any one thread may read it, and
  * then has to close it. */
@@ -298,19 +308,23 @@ uint64_t mvcc_snapshot_index(const struct mvcc_snapshot *snapshot);
 uint64_t mvcc_snapshot_term(const struct mvcc_snapshot *snapshot);
 void mvcc_snapshot_close(struct mvcc_snapshot *snapshot);
 
+struct mvcc_install {
+    uint64_t least_index; /* the snapshot's consistent index must reach it */
+    /* Whether an id is that of a member: stores of etcd up to 3.5 may also list
+     * others, which are left out. May be NULL. */
+    bool (*is_member)(const void *ctx, uint64_t member_id);
+    const void *ctx;
+    bool is_unpacked; /* see struct kvdb_config */
+};
 /* Creates a store file at `db_path`, which must not exist yet, from an etcd
  * snapshot. Runs on the calling thread, in bounded memory. Holes are punched
  * into the snapshot file while it is read, so snapshot and store together need
- * the disk space of one. After a failure no store file is left. The snapshot's
- * consistent index must be >= least_index. `is_member` (may be NULL) tells
- * whether an id is that of a member: stores of etcd up to 3.5 may also list
- * others, which are left out. ERR_CORRUPT, ERR_IO, ERR_NO_SPACE, ERR_EXISTS,
- * ERR_UNSUPPORTED (the name of a user, role ... is longer than
- * KVDB_KEY_SIZE_MAX). */
+ * the disk space of one. After a failure no store file is left. `options` may
+ * be NULL. ERR_CORRUPT, ERR_IO, ERR_NO_SPACE, ERR_EXISTS, ERR_UNSUPPORTED (the
+ * name of a user, role ... is longer than KVDB_KEY_SIZE_MAX). */
 int mvcc_install(const char *snapshot_path, const char *db_path,
-                 uint64_t least_index,
-                 bool (*is_member)(const void *ctx, uint64_t member_id),
-                 const void *ctx, uint64_t *ret_index, uint64_t *ret_term);
+                 const struct mvcc_install *options, uint64_t *ret_index,
+                 uint64_t *ret_term);
 
 /* After ERR_UNSUPPORTED on this thread: which name was too long. */
 const char *mvcc_refusal_text(void);

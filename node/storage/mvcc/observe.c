@@ -8,30 +8,39 @@ void mvcc_observe(struct mvcc *m, const struct mvcc_observer *observer)
     m->observer = observer ? *observer : (struct mvcc_observer){0};
 }
 
-/* The record's checksum is not verified, so that the deletion of a large range
- * does not read all pages of its values. */
+/* Reads the size from LMDB. The checksum is only verified if the value is
+ * compressed, so that the deletion of a large range does not read all pages of
+ * its values. False: the record is not the expected one. */
+static bool mvcc_observe_peek(struct mvcc *m, struct slice key,
+                              const struct mvcc_stat *stat, int64_t *ret_size)
+{
+    struct mvcc_rev rev = {stat->mod_revision, (uint64_t)stat->sub};
+    struct mvcc_records r;
+    struct mvcc_stored s;
+    bool is_found = mvcc_records_open(mvcc_reader(m), m->tables.rev, &r) == 0 &&
+                    mvcc_records_seek(&r, rev) == 0 &&
+                    mvcc_rev_cmp(r.rev, rev) == 0 &&
+                    mvcc_stored_peek(rev, mvcc_records_bytes(&r), &s) &&
+                    s.kv.mod_revision == rev.main && slice_eq(s.kv.key, key) &&
+                    (!s.is_compressed || mvcc_records_read(&r, &s) == 0);
+    mvcc_records_close(&r);
+    if (is_found) {
+        *ret_size = (int64_t)mvcc_value_size_of(&s);
+    }
+    return is_found;
+}
+
 static int mvcc_observe_value_size(struct mvcc *m, struct slice key,
                                    const struct mvcc_stat *stat,
                                    int64_t *ret_size)
 {
-    struct mvcc_kv kv;
-    int err;
-    if (stat->mod_revision >= mvcc_first_in_delta(m)) {
-        err = mvcc_get_at(m, key, mvcc_read_revision(m), &kv);
-    } else {
-        uint8_t rev[MVCC_REV_SIZE];
-        mvcc_rev_encode(stat->mod_revision, (uint64_t)stat->sub, rev);
-        MDB_val k = {sizeof rev, rev}, row;
-        bool is_plausible =
-            mdb_get(mvcc_reader(m), m->tables.rev, &k, &row) == 0 &&
-            row.mv_size >= MVCC_ROW_HEADER_SIZE &&
-            mvcc_record_decode(
-                slice_from(kvdb_slice(row), MVCC_ROW_HEADER_SIZE), &kv) == 0 &&
-            kv.mod_revision == stat->mod_revision && slice_eq(kv.key, key);
-        /* An ordinary read needs no `sub`, and reports any damage. */
-        err =
-            is_plausible ? 0 : mvcc_get_at(m, key, mvcc_read_revision(m), &kv);
+    if (stat->mod_revision < mvcc_first_in_delta(m) &&
+        mvcc_observe_peek(m, key, stat, ret_size)) {
+        return 0;
     }
+    /* An ordinary read needs no `sub`, and reports any damage. */
+    struct mvcc_kv kv;
+    int err = mvcc_get_at(m, key, mvcc_read_revision(m), &kv);
     if (err == 0) {
         *ret_size = (int64_t)kv.value.size;
     }

@@ -51,6 +51,7 @@ static int read_state(struct mvcc *m, int64_t *ret_scheduled)
 static void mvcc_open_release(struct mvcc *m)
 {
     mvcc_index_close(&m->point);
+    buf_release(&m->expanded);
     free(m->bucket.entries);
     mvcc_buckets_release(&m->txn_buckets);
     mvcc_delta_unref(m->active);
@@ -73,6 +74,7 @@ int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc)
     list_init(&m->flush_queued);
     list_init(&m->compactions);
     list_init(&m->hashes);
+    list_init(&m->repacks);
     mvcc_tables_init(&m->tables, m->db);
     int64_t scheduled;
     int err = read_state(m, &scheduled);
@@ -96,6 +98,9 @@ int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc)
     if (kvdb_is_migrating(m->db)) {
         mvcc_seal_index(m);
     }
+    if (kvdb_is_converting(m->db) && !m->only_snapshots) {
+        mvcc_defragment(m, NULL, NULL);
+    }
     *ret_mvcc = m;
     return 0;
 }
@@ -118,6 +123,7 @@ void mvcc_close(struct mvcc *m)
     }
     mvcc_compact_close(m);
     mvcc_hash_close(m);
+    mvcc_repack_close(m);
     mvcc_open_release(m);
 }
 
@@ -125,22 +131,22 @@ struct leased {
     struct mvcc *m;
     void (*attach)(void *ctx, int64_t lease, struct slice key);
     void *ctx;
+    struct mvcc_records records;
 };
 
 static int attach_row(void *ctx, struct slice row, struct slice nothing)
 {
-    const struct leased *l = ctx;
-    struct mvcc_kv kv;
+    struct leased *l = ctx;
+    struct mvcc_stored s;
     if (row.size != MVCC_LEASE_KEY_SIZE) {
         return ERR_CORRUPT;
     }
-    int err = mvcc_load(kvdb_reader(l->m->db), l->m->tables.rev,
-                        (int64_t)get_be64(row.data + 8),
-                        get_be64(row.data + 16), &kv);
+    int err = mvcc_records_find(&l->records, mvcc_rev_decode(row.data + 8));
+    err = err ? err : mvcc_records_read(&l->records, &s);
     struct mvcc_version newer;
-    if (err == 0 && !mvcc_pending_find(l->m->pending, kv.key, INT64_MAX,
+    if (err == 0 && !mvcc_pending_find(l->m->pending, s.kv.key, INT64_MAX,
                                        &l->m->skipped, &newer)) {
-        l->attach(l->ctx, (int64_t)get_be64(row.data), kv.key);
+        l->attach(l->ctx, (int64_t)get_be64(row.data), s.kv.key);
     }
     return err;
 }
@@ -166,7 +172,9 @@ int mvcc_each_leased(struct mvcc *m,
         }
     }
     struct leased l = {m, attach, ctx};
-    int err = kvdb_each(m->db, KVDB_LEASE_KEY, attach_row, &l);
+    int err = mvcc_records_open(kvdb_reader(m->db), m->tables.rev, &l.records);
+    err = err ? err : kvdb_each(m->db, KVDB_LEASE_KEY, attach_row, &l);
+    mvcc_records_close(&l.records);
     if (err != ERR_CORRUPT) {
         return err;
     }

@@ -2,9 +2,9 @@
  * The pending index; see pending.h. Its rows stand in key order in one block.
  * All numbers are varints:
  *
- *   row      key's size | key | count * 2 + prev_leased | version ...
- *   version  main | sub * 2 + tombstone | main - create revision | version |
- *            lease
+ *   key's size | key | count * 2 + prev_leased | version ...
+ *
+ * The versions are encoded by mvcc_version_put().
  *
  * Ranges search the rows by bisection. Single keys, of which most are not
  * pending, are looked up in a hash table with linear probing.
@@ -34,7 +34,6 @@ struct mvcc_pending {
     uint8_t *rows;
 };
 
-enum { VERSION_FIELDS = 5 };
 #define NUMBER_MASK 0xfffffu
 
 struct mvcc_pending *mvcc_pending_ref(struct mvcc_pending *p)
@@ -125,23 +124,11 @@ uint32_t mvcc_pending_seek(const struct mvcc_pending *p, struct slice key)
 bool mvcc_pending_take(struct mvcc_pending_row *row,
                        struct mvcc_version *ret_version)
 {
-    uint64_t fields[VERSION_FIELDS];
     if (row->count == 0) {
         return false;
     }
     row->count--;
-    for (int i = 0; i < VERSION_FIELDS; i++) {
-        fields[i] = mvcc_pending_number(&row->versions);
-    }
-    *ret_version = (struct mvcc_version){
-        .main = (int64_t)fields[0],
-        .sub = (uint32_t)(fields[1] >> 1),
-        .tombstone = fields[1] & 1,
-        .create_revision = (int64_t)(fields[0] - fields[2]),
-        .version = (int64_t)fields[3],
-        .lease = (int64_t)fields[4],
-    };
-    return true;
+    return mvcc_version_take(&row->versions, ret_version);
 }
 
 bool mvcc_pending_at(struct mvcc_pending_row row, int64_t revision,
@@ -223,8 +210,8 @@ struct mvcc_pending *mvcc_pending_begin(const struct mvcc_pending *old,
 {
     size_t size = mvcc_pending_rows_size(old);
     for (size_t i = 0; i < delta->rec_count; i++) {
-        size += mvcc_delta_rec(delta, i)->key_size +
-                (2 + VERSION_FIELDS) * VARINT_SIZE_MAX;
+        size += mvcc_delta_rec(delta, i)->key_size + 2 * VARINT_SIZE_MAX +
+                MVCC_VERSION_PUT_SIZE_MAX;
     }
     size_t count = mvcc_pending_count(old) + delta->rec_count;
     assert(size <= UINT32_MAX && count < NUMBER_MASK);
@@ -252,11 +239,9 @@ void mvcc_pending_add(struct mvcc_pending *p,
         old = mvcc_pending_encoded(g->old, g->next_row - 1);
     }
     for (const struct mvcc_rec *rec = g->newest; rec; rec = rec->prev) {
-        to = varint_put(to, (uint64_t)rec->main);
-        to = varint_put(to, (uint64_t)rec->sub << 1 | rec->tombstone);
-        to = varint_put(to, (uint64_t)(rec->main - rec->create_revision));
-        to = varint_put(to, (uint64_t)rec->version);
-        to = varint_put(to, (uint64_t)rec->lease);
+        struct mvcc_version v;
+        mvcc_rec_version(rec, &v);
+        to = mvcc_version_put(to, &v);
     }
     if (old.size) {
         to = mempcpy(to, old.data, old.size);

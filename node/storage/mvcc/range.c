@@ -25,9 +25,8 @@ struct merge {
     uint32_t pending_next;           /* number of the row after `pending` */
     struct mvcc_index index;
     bool index_at_end;
-    MDB_cursor *revs;  /* on KVDB_REV; opened when a value is needed */
-    int64_t last_main; /* revision of the last value read; 0: none */
-    struct kvdb_ahead ahead;
+    struct mvcc_records records; /* opened when a value is needed */
+    struct buf expanded;
 };
 
 static void pending_step(struct merge *g)
@@ -162,22 +161,17 @@ static int mvcc_range_take(struct merge *g, struct slice key,
     return err == 0 && ret_version->tombstone ? ERR_NOT_FOUND : err;
 }
 
-static int mvcc_range_load(struct merge *g, const struct mvcc_version *v,
-                           struct mvcc_kv *ret_kv)
+static int mvcc_range_load(struct merge *g, struct slice key,
+                           const struct mvcc_version *v, struct mvcc_kv *ret_kv)
 {
-    if (g->revs == NULL) {
-        int rc = mdb_cursor_open(g->index.txn, g->m->tables.rev, &g->revs);
-        if (rc != 0) {
-            return kvdb_err(rc);
-        }
-    }
-    bool follows = g->last_main > 0 && v->main == g->last_main + 1;
-    g->last_main = v->main;
-    int err = mvcc_load_next(g->revs, v->main, v->sub, follows,
-                             g->m->reads_ahead, ret_kv);
-    if (err == 0 && g->m->reads_ahead) {
-        kvdb_read_ahead(&g->ahead, ret_kv->encoded.data);
-    }
+    int err =
+        g->records.cursor
+            ? 0
+            : mvcc_records_open(g->index.txn, g->m->tables.rev, &g->records);
+    g->records.reads_ahead = g->m->reads_ahead;
+    err =
+        err ? err : mvcc_load(g->m, &g->records, key, v, &g->expanded, ret_kv);
+    ret_kv->key = key;
     return err;
 }
 
@@ -191,8 +185,7 @@ static int mvcc_range_describe(struct merge *g, struct slice key,
         return mvcc_rec_kv(rec, &ret_found->kv);
     }
     if (g->values) {
-        int err = mvcc_range_load(g, v, &ret_found->kv);
-        return err ? err : mvcc_check_key(key, &ret_found->kv);
+        return mvcc_range_load(g, key, v, &ret_found->kv);
     }
     ret_found->kv = (struct mvcc_kv){
         .key = key,
@@ -270,6 +263,7 @@ static int scan_one(struct mvcc *m, const struct mvcc_range *range,
     } else {
         err = mvcc_get_at(m, range->key, revision, &found.kv);
         if (err == 0) {
+            found.kv.key = range->key;
             found.stat = (struct mvcc_stat){
                 .create_revision = found.kv.create_revision,
                 .mod_revision = found.kv.mod_revision,
@@ -318,9 +312,8 @@ static int scan_many(struct mvcc *m, const struct mvcc_range *range,
         .scan = s,
     };
     int err = kvdb_try(merge_all, &all);
-    if (all.merge.revs) {
-        mdb_cursor_close(all.merge.revs);
-    }
+    mvcc_records_close(&all.merge.records);
+    buf_release(&all.merge.expanded);
     uint64_t each = MVCC_ROW_WORK + MVCC_SHORT_KEY_SIZE_MAX;
     m->work += all.merge.index.sorted_count * each;
     m->sorting_work += all.merge.index.entered_count * each;

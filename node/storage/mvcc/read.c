@@ -6,6 +6,8 @@
 #include "base/err.h"
 #include "internal.h"
 
+enum { EXPANDED_KEPT_BYTES = 64 << 10 }; /* from one look-up to the next */
+
 int64_t mvcc_revision(const struct mvcc *m)
 {
     return m->revision;
@@ -52,91 +54,25 @@ int mvcc_point(struct mvcc *m, struct mvcc_index **ret_index)
     return err;
 }
 
-int mvcc_check_row(MDB_val rev, MDB_val row, bool *ret_tombstone,
-                   struct slice *ret_encoded)
-{
-    int err = mvcc_row_decode(kvdb_slice(rev), kvdb_slice(row), ret_tombstone,
-                              ret_encoded);
-    if (err && rev.mv_size == MVCC_REV_SIZE) {
-        kvdb_note_damage(row.mv_data,
-                         "the record of revision %" PRId64
-                         " does not match its checksum",
-                         (int64_t)get_be64(rev.mv_data));
-    } else if (err) {
-        kvdb_note_damage(rev.mv_data, "a record has an invalid revision");
-    }
-    return err;
-}
-
-int mvcc_read_row(MDB_val rev, MDB_val row, bool *ret_tombstone,
-                  struct mvcc_kv *ret_kv)
-{
-    struct slice encoded;
-    int err = mvcc_check_row(rev, row, ret_tombstone, &encoded);
-    return err ? err : mvcc_record_decode(encoded, ret_kv);
-}
-
-static int fail_load(int rc, int64_t main)
-{
-    return rc == MDB_NOTFOUND
-               ? kvdb_note_damage(NULL,
-                                  "the index has revision %" PRId64
-                                  ", whose record is missing",
-                                  main)
-               : kvdb_err(rc);
-}
-
-int mvcc_check_key(struct slice key, const struct mvcc_kv *kv)
-{
-    if (slice_eq(kv->key, key)) {
-        return 0;
-    }
-    return kvdb_note_damage(kv->encoded.data,
-                            "the index has revision %" PRId64
-                            " for another key than the record",
-                            kv->mod_revision);
-}
-
-int mvcc_load(MDB_txn *txn, MDB_dbi rev_table, int64_t main, uint64_t sub,
+int mvcc_load(struct mvcc *m, struct mvcc_records *records, struct slice key,
+              const struct mvcc_version *v, struct buf *expanded,
               struct mvcc_kv *ret_kv)
 {
-    uint8_t rev[MVCC_REV_SIZE];
-    mvcc_rev_encode(main, sub, rev);
-    MDB_val k = {sizeof rev, rev};
-    MDB_val v;
-    bool is_tombstone;
-    int rc = mdb_get(txn, rev_table, &k, &v);
-    if (rc != 0) {
-        return fail_load(rc, main);
+    struct mvcc_stored stored;
+    int err = mvcc_records_find(records, mvcc_rev_of(v));
+    if (err == 0 && records->reads_ahead) {
+        kvdb_read_whole(kvdb_val(mvcc_records_bytes(records)));
     }
-    return mvcc_read_row(k, v, &is_tombstone, ret_kv);
-}
-
-static bool is_row_of(MDB_val key, const uint8_t *rev)
-{
-    return key.mv_size == MVCC_REV_SIZE &&
-           memcmp(key.mv_data, rev, MVCC_REV_SIZE) == 0;
-}
-
-int mvcc_load_next(MDB_cursor *revs, int64_t main, uint64_t sub, bool follows,
-                   bool is_slow, struct mvcc_kv *ret_kv)
-{
-    uint8_t rev[MVCC_REV_SIZE];
-    mvcc_rev_encode(main, sub, rev);
-    MDB_val k, v;
-    bool is_tombstone;
-    int rc = follows ? mdb_cursor_get(revs, &k, &v, MDB_NEXT) : MDB_NOTFOUND;
-    if (rc == MDB_NOTFOUND || (rc == 0 && !is_row_of(k, rev))) {
-        k = (MDB_val){sizeof rev, rev};
-        rc = mdb_cursor_get(revs, &k, &v, MDB_SET);
+    err = err ? err : mvcc_records_read(records, &stored);
+    if (err == 0 && !slice_eq(stored.kv.key, key)) {
+        return kvdb_note_damage(stored.kv.encoded.data,
+                                "the index has revision %" PRId64
+                                " for another key than the record",
+                                v->main);
     }
-    if (rc != 0) {
-        return fail_load(rc, main);
-    }
-    if (is_slow) {
-        kvdb_read_whole(v);
-    }
-    return mvcc_read_row(k, v, &is_tombstone, ret_kv);
+    return err ? err
+               : mvcc_expand(mvcc_reader(m), &m->tables, &stored, expanded,
+                             ret_kv);
 }
 
 void mvcc_stat_of(const struct mvcc_version *v, struct mvcc_stat *ret_stat)
@@ -208,11 +144,15 @@ static int mvcc_read_get(struct mvcc *m, struct slice key, int64_t revision,
     if (rec) {
         err = rec->tombstone ? ERR_KEY_NOT_FOUND : mvcc_rec_kv(rec, ret_kv);
     } else {
+        struct mvcc_records records = {0};
+        if (m->expanded.capacity > EXPANDED_KEPT_BYTES) {
+            buf_release(&m->expanded);
+        }
         err = find_version(m, key, revision, &v);
         err = err ? err
-                  : mvcc_load(mvcc_reader(m), m->tables.rev, v.main, v.sub,
-                              ret_kv);
-        err = err ? err : mvcc_check_key(key, ret_kv);
+                  : mvcc_records_open(mvcc_reader(m), m->tables.rev, &records);
+        err = err ? err : mvcc_load(m, &records, key, &v, &m->expanded, ret_kv);
+        mvcc_records_close(&records);
     }
     m->work += err ? 0 : ret_kv->encoded.size;
     return err;

@@ -16,10 +16,6 @@ enum {
     TAG_LEASE = 0x30,
 };
 
-enum {
-    ROW_TOMBSTONE = 1,
-};
-
 static size_t bytes_field_size(struct slice s)
 {
     return s.size ? 1 + varint_size(s.size) + s.size : 0;
@@ -145,45 +141,40 @@ int mvcc_record_decode(struct slice encoded, struct mvcc_kv *ret_kv)
     return 0;
 }
 
-static uint32_t row_crc(const uint8_t *rev, const uint8_t *flags, size_t size)
+uint8_t *mvcc_version_put(uint8_t *to, const struct mvcc_version *v)
 {
-    return crc32c(crc32c(0, rev, MVCC_REV_SIZE), flags, size);
+    bool is_short = v->tombstone || (v->create_revision == v->main &&
+                                     v->version == 1 && v->lease == 0);
+    to = varint_put(to, (uint64_t)v->main);
+    to = varint_put(to, (uint64_t)v->sub << 2 | is_short << 1 | v->tombstone);
+    if (!is_short) {
+        to = varint_put(to, (uint64_t)v->main - (uint64_t)v->create_revision);
+        to = varint_put(to, (uint64_t)v->version);
+        to = varint_put(to, (uint64_t)v->lease);
+    }
+    return to;
 }
 
-void mvcc_row_encode(const uint8_t rev[MVCC_REV_SIZE], bool tombstone,
-                     struct slice encoded, uint8_t *row)
+bool mvcc_version_take(struct slice *rest, struct mvcc_version *ret_version)
 {
-    row[4] = tombstone ? ROW_TOMBSTONE : 0;
-    if (encoded.size) {
-        memcpy(row + MVCC_ROW_HEADER_SIZE, encoded.data, encoded.size);
+    uint64_t main, field, age = 0, version = 1, lease = 0;
+    if (!varint_take(rest, &main) || !varint_take(rest, &field)) {
+        return false;
     }
-    put_le32(row, row_crc(rev, row + 4, 1 + encoded.size));
-}
-
-int mvcc_row_decode(struct slice rev, struct slice row, bool *ret_tombstone,
-                    struct slice *ret_encoded)
-{
-    if (rev.size != MVCC_REV_SIZE || row.size < MVCC_ROW_HEADER_SIZE ||
-        row.data[4] > ROW_TOMBSTONE ||
-        get_le32(row.data) != row_crc(rev.data, row.data + 4, row.size - 4)) {
-        return ERR_CORRUPT;
+    bool tombstone = field & 1, is_short = field & 2;
+    if (!is_short && !(varint_take(rest, &age) && varint_take(rest, &version) &&
+                       varint_take(rest, &lease))) {
+        return false;
     }
-    *ret_tombstone = row.data[4] & ROW_TOMBSTONE;
-    *ret_encoded = slice_from(row, MVCC_ROW_HEADER_SIZE);
-    return 0;
-}
-
-int mvcc_row_guess(struct slice rev, uint8_t *row, size_t size,
-                   bool *ret_tombstone, struct mvcc_kv *ret_kv)
-{
-    if (rev.size != MVCC_REV_SIZE || size < MVCC_ROW_HEADER_SIZE) {
-        return ERR_CORRUPT;
-    }
-    crc32c_correct_byte(get_le32(row) ^ row_crc(rev.data, row + 4, size - 4),
-                        row + 4, size - 4);
-    *ret_tombstone = row[4] & ROW_TOMBSTONE;
-    return mvcc_record_decode(
-        slice_from(slice_of(row, size), MVCC_ROW_HEADER_SIZE), ret_kv);
+    *ret_version = (struct mvcc_version){
+        .main = (int64_t)main,
+        .sub = (uint32_t)(field >> 2),
+        .tombstone = tombstone,
+        .create_revision = tombstone ? 0 : (int64_t)(main - age),
+        .version = tombstone ? 0 : (int64_t)version,
+        .lease = (int64_t)lease,
+    };
+    return true;
 }
 
 enum { CHECK_AT = 20 };

@@ -1,16 +1,11 @@
 /*
  * The format of mvcc's rows in LMDB and in an etcd snapshot. Sizes are in
- * bytes; integers are big endian, except for the crc.
+ * bytes; integers are big endian.
  *
- * KVDB_REV: one row for each revision
+ * KVDB_REV: the records in order of revision, see block.h
  *
- *   key    main 8 | sub 8
- *   value  crc 4 | flags 1 | encoded KeyValue
- *
- *   crc    CRC-32C of key, flags and KeyValue, little endian
- *   flags  bit 0: tombstone
- *
- * KVDB_INDEX: the versions of a key, as sorted duplicates (MDB_DUPSORT)
+ * KVDB_INDEX: packs of several keys (pack.h), and rows with the versions of one
+ * key as sorted duplicates (MDB_DUPSORT):
  *
  *   key    the user's key, or a substitute for a long one (longkey.h)
  *   value  main 8 | sub * 2 + tombstone 4 | create revision 8 | check 2 |
@@ -34,17 +29,31 @@
 
 #include "base/bytes.h"
 #include "base/endian.h"
+#include "base/varint.h"
 #include "mvcc/mvcc.h"
 
 enum {
     MVCC_REV_SIZE = 16,
-    MVCC_ROW_HEADER_SIZE = 5,
     MVCC_VERSION_SIZE = 36,
     MVCC_VERSION_BITS = 48, /* size of `version`; `check` is above it */
+    MVCC_VERSION_PUT_SIZE_MAX = 5 * VARINT_SIZE_MAX,
     MVCC_LEASE_KEY_SIZE = 24,
     MVCC_SNAPSHOT_REV_SIZE = 17,
     MVCC_SNAPSHOT_TOMBSTONE_SIZE = 18,
 };
+
+struct mvcc_rev {
+    int64_t main;
+    uint64_t sub;
+};
+
+static inline int mvcc_rev_cmp(struct mvcc_rev a, struct mvcc_rev b)
+{
+    if (a.main != b.main) {
+        return a.main < b.main ? -1 : 1;
+    }
+    return a.sub < b.sub ? -1 : a.sub > b.sub;
+}
 
 /* One version of a key as the index has it. */
 struct mvcc_version {
@@ -55,6 +64,11 @@ struct mvcc_version {
     int64_t version;
     int64_t lease;
 };
+
+static inline struct mvcc_rev mvcc_rev_of(const struct mvcc_version *v)
+{
+    return (struct mvcc_rev){v->main, v->sub};
+}
 
 /* Encodes a KeyValue as etcd does: fields in order, zeros omitted. kv->encoded
  * is ignored. The caller owns one reference. */
@@ -69,17 +83,17 @@ struct slice mvcc_record_key(const uint8_t *encoded, size_t key_size);
 /* *ret_kv borrows its slices from `encoded`. ERR_CORRUPT: not a KeyValue. */
 int mvcc_record_decode(struct slice encoded, struct mvcc_kv *ret_kv);
 
-/* Writes MVCC_ROW_HEADER_SIZE + encoded.size bytes to `row`. */
-void mvcc_row_encode(const uint8_t rev[MVCC_REV_SIZE], bool tombstone,
-                     struct slice encoded, uint8_t *row);
-/* ERR_CORRUPT: wrong checksum. */
-int mvcc_row_decode(struct slice rev, struct slice row, bool *ret_tombstone,
-                    struct slice *ret_encoded);
-/* Decodes a copy of a row with a wrong checksum, after correcting it in case a
- * single byte is wrong. The result is a guess, which the caller has to confirm.
- * ERR_CORRUPT. */
-int mvcc_row_guess(struct slice rev, uint8_t *row, size_t size,
-                   bool *ret_tombstone, struct mvcc_kv *ret_kv);
+/* Writes the short form of a version, for packs and the pending index, and
+ * returns its end. All numbers are varints:
+ *
+ *   main | sub * 4 + is short * 2 + tombstone |
+ *   unless it is short: main - create revision | version | lease
+ *
+ * A tombstone is short, and so is the first version of a key without a lease.
+ */
+uint8_t *mvcc_version_put(uint8_t *to, const struct mvcc_version *v);
+/* Takes one off the front of `rest`; false if there is none. */
+bool mvcc_version_take(struct slice *rest, struct mvcc_version *ret_version);
 
 /* For the following functions, `row` is the key in KVDB_INDEX. */
 void mvcc_version_encode(struct slice row, const struct mvcc_version *v,
@@ -94,6 +108,11 @@ static inline void mvcc_rev_encode(int64_t main, uint64_t sub, uint8_t *to)
 {
     put_be64(to, (uint64_t)main);
     put_be64(to + 8, sub);
+}
+
+static inline struct mvcc_rev mvcc_rev_decode(const uint8_t *from)
+{
+    return (struct mvcc_rev){(int64_t)get_be64(from), get_be64(from + 8)};
 }
 
 static inline void mvcc_lease_key_encode(int64_t lease, int64_t main,

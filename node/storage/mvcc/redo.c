@@ -17,7 +17,7 @@ enum { BATCH_BYTES = 4 << 20 };
 
 struct redo {
     struct mvcc *m;
-    MDB_cursor *revs;
+    struct mvcc_records revs;
     struct mvcc_delta *batch; /* has keys without values */
     uint64_t records;         /* number of records read so far */
     uint32_t digest;          /* of these records */
@@ -39,47 +39,53 @@ static void mvcc_redo_merge_batch(struct redo *r)
     r->batch = mvcc_delta_new();
 }
 
+static int mvcc_redo_read_or_guess(struct redo *r,
+                                   struct mvcc_stored *ret_stored)
+{
+    if (mvcc_records_read(&r->revs, ret_stored) == 0) {
+        return 0;
+    }
+    struct slice damaged = mvcc_records_bytes(&r->revs);
+    free(r->guessed);
+    r->guessed = mem_dup(damaged.data, damaged.size);
+    mvcc_stored_correct(r->revs.rev, r->guessed, damaged.size);
+    return mvcc_stored_peek(r->revs.rev, slice_of(r->guessed, damaged.size),
+                            ret_stored)
+               ? 0
+               : ERR_CORRUPT;
+}
+
 /* A record that a damaged page hides would leave its key with an older value.
  * So the records must ascend, and their number must be the stored one. */
 static int mvcc_redo_read_records(void *ctx)
 {
     struct redo *r = ctx;
     struct mvcc_lag *lag = &r->m->durable.lag;
-    struct kvdb_ahead ahead = {0};
-    uint8_t least[MVCC_REV_SIZE];
-    mvcc_rev_encode(lag->revision + 1, 0, least);
-    MDB_val k = {sizeof least, least}, v;
-    int rc = mdb_cursor_get(r->revs, &k, &v, MDB_SET_RANGE);
-    for (; rc == 0 && r->records <= lag->records;
-         rc = mdb_cursor_get(r->revs, &k, &v, MDB_NEXT)) {
-        bool tombstone;
-        struct mvcc_kv kv;
-        kvdb_read_ahead(&ahead, v.mv_data);
-        int err = mvcc_read_row(k, v, &tombstone, &kv);
-        if (err) {
-            free(r->guessed);
-            r->guessed = mem_dup(v.mv_data, v.mv_size);
-            err = mvcc_row_guess(kvdb_slice(k), r->guessed, v.mv_size,
-                                 &tombstone, &kv);
-        }
+    struct mvcc_rev least = {lag->revision + 1, 0};
+    int err = mvcc_records_seek(&r->revs, least);
+    for (; err == 0 && r->records <= lag->records;
+         err = mvcc_records_next(&r->revs)) {
+        struct mvcc_stored s;
+        err = mvcc_redo_read_or_guess(r, &s);
         if (err) {
             return err;
         }
-        if (memcmp(k.mv_data, least, sizeof least) < 0) {
-            return kvdb_note_damage(k.mv_data, "the records are not in order");
+        if (mvcc_rev_cmp(s.rev, least) < 0) {
+            return kvdb_note_damage(r->revs.block.value.data,
+                                    "the records are not in order");
         }
         struct mvcc_rec rec = {
-            .record = mvcc_record_new(&(struct mvcc_kv){.key = kv.key}),
-            .main = (int64_t)get_be64(k.mv_data),
-            .sub = (uint32_t)get_be64((const uint8_t *)k.mv_data + 8),
-            .create_revision = kv.create_revision,
-            .version = kv.version,
-            .lease = kv.lease,
-            .key_size = (uint32_t)kv.key.size,
-            .tombstone = tombstone,
+            .record = mvcc_record_new(&(struct mvcc_kv){.key = s.kv.key}),
+            .main = s.rev.main,
+            .sub = (uint32_t)s.rev.sub,
+            .create_revision = s.kv.create_revision,
+            .version = s.kv.version,
+            .lease = s.kv.lease,
+            .key_size = (uint32_t)s.kv.key.size,
+            .tombstone = s.tombstone,
             .prev_leased = true,
         };
-        mvcc_rev_encode(rec.main, rec.sub + 1, least);
+        least = (struct mvcc_rev){s.rev.main, s.rev.sub + 1};
         mvcc_delta_append(r->batch, &rec);
         r->digest += mvcc_rec_digest(&rec);
         r->records++;
@@ -87,8 +93,8 @@ static int mvcc_redo_read_records(void *ctx)
             mvcc_redo_merge_batch(r);
         }
     }
-    if (rc != 0 && rc != MDB_NOTFOUND) {
-        return kvdb_err(rc);
+    if (err != 0 && err != ERR_NOT_FOUND) {
+        return err;
     }
     if (r->records != lag->records) {
         return kvdb_note_damage(NULL,
@@ -108,15 +114,16 @@ static int mvcc_redo_read_records(void *ctx)
 int mvcc_redo(struct mvcc *m)
 {
     struct redo r = {.m = m};
-    int rc = mdb_cursor_open(kvdb_reader(m->db), m->tables.rev, &r.revs);
-    if (rc != 0) {
-        return kvdb_err(rc);
+    int err = mvcc_records_open(kvdb_reader(m->db), m->tables.rev, &r.revs);
+    if (err != 0) {
+        return err;
     }
+    r.revs.reads_ahead = true;
     r.batch = mvcc_delta_new();
-    int err = kvdb_try(mvcc_redo_read_records, &r);
+    err = kvdb_try(mvcc_redo_read_records, &r);
     mvcc_delta_unref(r.batch);
     free(r.guessed);
-    mdb_cursor_close(r.revs);
+    mvcc_records_close(&r.revs);
     /* A key may now have any number of pending versions, which makes reads of
      * its old ones slow. */
     m->wants_index = true;

@@ -40,11 +40,12 @@ static bool mvcc_scrub_is_same(const struct mvcc_version *v,
 }
 
 static int check_index(const struct mvcc_scrub *s, struct mvcc_index *index,
-                       MDB_val rev, const struct mvcc_kv *kv, bool tombstone)
+                       const struct mvcc_stored *stored)
 {
+    const struct mvcc_kv *kv = &stored->kv;
     struct mvcc_version v;
-    int64_t main = (int64_t)get_be64(rev.mv_data);
-    uint64_t sub = get_be64((const uint8_t *)rev.mv_data + 8);
+    int64_t main = stored->rev.main;
+    uint64_t sub = stored->rev.sub;
     if (kv->key.size == 0 || main <= s->revision_after ||
         main > s->revision_last) {
         return 0;
@@ -57,7 +58,8 @@ static int check_index(const struct mvcc_scrub *s, struct mvcc_index *index,
     /* If one transaction has changed a key several times, the index returns the
      * last version. */
     bool is_wrong =
-        v.sub < sub || (v.sub == sub && !mvcc_scrub_is_same(&v, kv, tombstone));
+        v.sub < sub ||
+        (v.sub == sub && !mvcc_scrub_is_same(&v, kv, stored->tombstone));
     return err == 0 && is_wrong
                ? kvdb_note_damage(
                      NULL,
@@ -68,7 +70,7 @@ static int check_index(const struct mvcc_scrub *s, struct mvcc_index *index,
 
 struct scrub_slice {
     struct mvcc_scrub *scrub;
-    MDB_cursor *revs;
+    struct mvcc_records records;
     struct mvcc_index index;
     uint64_t bytes;
 };
@@ -77,24 +79,21 @@ static int mvcc_scrub_read_rows(void *ctx)
 {
     struct scrub_slice *r = ctx;
     struct mvcc_scrub *s = r->scrub;
-    MDB_val k = {sizeof s->next, s->next};
-    MDB_val v;
-    int rc = mdb_cursor_get(r->revs, &k, &v, MDB_SET_RANGE);
-    for (uint64_t done = 0; rc == 0 && done < r->bytes;) {
-        bool tombstone;
-        struct mvcc_kv kv;
-        int err = mvcc_read_row(k, v, &tombstone, &kv);
-        err = err ? err : check_index(s, &r->index, k, &kv, tombstone);
-        if (err) {
-            return err;
-        }
-        done += v.mv_size + ROW_BYTES;
-        rc = mdb_cursor_get(r->revs, &k, &v, MDB_NEXT);
+    int err = mvcc_records_seek(&r->records, mvcc_rev_decode(s->next));
+    for (uint64_t done = 0; err == 0 && done < r->bytes;) {
+        struct mvcc_stored stored;
+        done += mvcc_records_bytes(&r->records).size + ROW_BYTES;
+        err = mvcc_records_read(&r->records, &stored);
+        err = err ? err : check_index(s, &r->index, &stored);
+        err = err ? err : mvcc_records_next(&r->records);
     }
-    if (rc == 0 && k.mv_size == sizeof s->next) {
-        memcpy(s->next, k.mv_data, sizeof s->next);
+    /* If a damaged entry gave the next position, records could be skipped. */
+    struct mvcc_stored next;
+    err = err ? err : mvcc_records_read(&r->records, &next);
+    if (err == 0) {
+        mvcc_rev_encode(next.rev.main, next.rev.sub, s->next);
     }
-    return kvdb_err(rc);
+    return err;
 }
 
 int mvcc_scrub_read(struct mvcc_scrub *s, uint64_t bytes)
@@ -102,16 +101,17 @@ int mvcc_scrub_read(struct mvcc_scrub *s, uint64_t bytes)
     struct scrub_slice r = {.scrub = s, .bytes = bytes};
     MDB_txn *txn = s->reader->txn;
     const MDB_dbi *dbi = s->reader->dbi;
-    int err = kvdb_err(mdb_cursor_open(txn, dbi[KVDB_REV], &r.revs));
+    int err = mvcc_records_open(txn, dbi[KVDB_REV], &r.records);
     if (err) {
         return err;
     }
     err = mvcc_index_open(txn, dbi[KVDB_INDEX], dbi[KVDB_LONG_KEY], &r.index);
     err = err ? err : kvdb_try(mvcc_scrub_read_rows, &r);
     mvcc_index_close(&r.index);
-    mdb_cursor_close(r.revs);
+    mvcc_records_close(&r.records);
     if (err == ERR_NOT_FOUND) {
         int rest = kvdb_read_txn_check(s->reader);
+        rest = rest ? rest : mvcc_dictionaries_check(txn, dbi[KVDB_STATE]);
         err = rest ? rest : err;
     }
     if (err) {

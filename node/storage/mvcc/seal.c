@@ -57,8 +57,8 @@ static int seal_some(struct seal *s, MDB_cursor *cursor)
                 return ERR_AGAIN;
             }
         }
-        bool sealed;
-        int err = seal_row(cursor, key, data, &sealed);
+        bool sealed = false; /* a conversion may have made packs meanwhile */
+        int err = mvcc_is_pack(data) ? 0 : seal_row(cursor, key, data, &sealed);
         if (err != 0) {
             return err;
         }

@@ -37,30 +37,23 @@ struct mvcc_snapshot {
     void *ctx;
     struct snapshot_source source;
     MDB_dbi dbi[BUCKET_COUNT];
-    MDB_dbi state_table;
+    struct mvcc_tables tables;
     MDB_txn *txn;
     struct mvcc_state state;
     int bucket; /* position in `buckets`; -1: before the first one */
-    MDB_cursor *cursor;
-    struct kvdb_ahead ahead;
+    /* In other buckets than that of the records, only its cursor is used. */
+    struct mvcc_records records;
+    struct buf expanded;
     uint8_t key[MVCC_SNAPSHOT_TOMBSTONE_SIZE];
     /* See mvcc_snapshot_skip_damaged(). NULL: a damaged record is an error. */
     void (*skipped)(void *ctx, int64_t revision, struct slice encoded);
     void *skipped_ctx;
 };
 
-static void close_cursor(struct mvcc_snapshot *snapshot)
-{
-    if (snapshot->cursor) {
-        mdb_cursor_close(snapshot->cursor);
-        snapshot->cursor = NULL;
-    }
-}
-
 static int source_rewind(void *ctx)
 {
     struct mvcc_snapshot *snapshot = ctx;
-    close_cursor(snapshot);
+    mvcc_records_close(&snapshot->records);
     snapshot->bucket = -1;
     return 0;
 }
@@ -68,83 +61,80 @@ static int source_rewind(void *ctx)
 static int source_next_bucket(void *ctx, struct slice *ret_name)
 {
     struct mvcc_snapshot *snapshot = ctx;
-    close_cursor(snapshot);
+    mvcc_records_close(&snapshot->records);
     if (snapshot->bucket + 1 >= BUCKET_COUNT) {
         return ERR_NOT_FOUND;
     }
     snapshot->bucket++;
-    int rc = mdb_cursor_open(snapshot->txn, snapshot->dbi[snapshot->bucket],
-                             &snapshot->cursor);
-    if (rc == 0) {
+    int err = mvcc_records_open(snapshot->txn, snapshot->dbi[snapshot->bucket],
+                                &snapshot->records);
+    snapshot->records.reads_ahead = true;
+    if (err == 0) {
         *ret_name = slice_str(buckets[snapshot->bucket].name);
     }
-    return kvdb_err(rc);
+    return err;
 }
 
-static int revision_record(struct mvcc_snapshot *snapshot, MDB_val rev,
-                           MDB_val row, struct slice *ret_key,
-                           struct slice *ret_value)
+static int revision_record(struct mvcc_snapshot *snapshot,
+                           struct slice *ret_key, struct slice *ret_value)
 {
-    bool tombstone;
-    int err = mvcc_check_row(rev, row, &tombstone, ret_value);
-    if (err != 0) {
-        return err;
-    }
-    int64_t main = (int64_t)get_be64(rev.mv_data);
-    if (main > snapshot->state.revision) {
+    struct mvcc_stored s;
+    struct mvcc_kv kv;
+    int err = mvcc_records_read(&snapshot->records, &s);
+    if (err == 0 && s.rev.main > snapshot->state.revision) {
         return ERR_NOT_FOUND;
     }
-    size_t size = mvcc_snapshot_rev_encode(
-        main, get_be64((const uint8_t *)rev.mv_data + 8), tombstone,
-        snapshot->key);
-    *ret_key = slice_of(snapshot->key, size);
-    return 0;
-}
-
-static bool skip_damaged_record(const struct mvcc_snapshot *snapshot,
-                                MDB_val rev, MDB_val row)
-{
-    if (snapshot->skipped == NULL || rev.mv_size != MVCC_REV_SIZE ||
-        row.mv_size < MVCC_ROW_HEADER_SIZE) {
-        return false;
-    }
-    snapshot->skipped(snapshot->skipped_ctx, (int64_t)get_be64(rev.mv_data),
-                      slice_from(kvdb_slice(row), MVCC_ROW_HEADER_SIZE));
-    return true;
-}
-
-static int next_revision(struct mvcc_snapshot *snapshot, MDB_val k, MDB_val v,
-                         struct slice *ret_key, struct slice *ret_value)
-{
-    int err;
-    while ((err = revision_record(snapshot, k, v, ret_key, ret_value)) ==
-               ERR_CORRUPT &&
-           skip_damaged_record(snapshot, k, v)) {
-        int rc = mdb_cursor_get(snapshot->cursor, &k, &v, MDB_NEXT);
-        if (rc != 0) {
-            return kvdb_err(rc);
-        }
+    err = err ? err
+              : mvcc_expand(snapshot->txn, &snapshot->tables, &s,
+                            &snapshot->expanded, &kv);
+    if (err == 0) {
+        *ret_key =
+            slice_of(snapshot->key,
+                     mvcc_snapshot_rev_encode(s.rev.main, s.rev.sub,
+                                              s.tombstone, snapshot->key));
+        *ret_value = kv.encoded;
     }
     return err;
+}
+
+static int next_revision(struct mvcc_snapshot *snapshot, struct slice *ret_key,
+                         struct slice *ret_value)
+{
+    struct mvcc_records *r = &snapshot->records;
+    for (;;) {
+        struct mvcc_rev before = r->rev;
+        struct slice damaged = {0};
+        int err = mvcc_records_next(r);
+        if (err == 0) {
+            err = revision_record(snapshot, ret_key, ret_value);
+            damaged = mvcc_records_bytes(r);
+        } else if (mvcc_rev_cmp(before, r->rev) == 0) {
+            return err; /* the end, or damage that hides the next row */
+        }
+        if (err != ERR_CORRUPT || snapshot->skipped == NULL) {
+            return err;
+        }
+        snapshot->skipped(snapshot->skipped_ctx, r->rev.main,
+                          damaged.size > MVCC_RECORD_HEAD_SIZE
+                              ? slice_from(damaged, MVCC_RECORD_HEAD_SIZE)
+                              : slice_of(NULL, 0));
+    }
 }
 
 static int source_next_record(void *ctx, struct slice *ret_key,
                               struct slice *ret_value)
 {
     struct mvcc_snapshot *snapshot = ctx;
-    MDB_val k;
-    MDB_val v;
-    int rc = mdb_cursor_get(snapshot->cursor, &k, &v, MDB_NEXT);
-    if (rc != 0) {
-        return kvdb_err(rc);
-    }
-    kvdb_read_ahead(&snapshot->ahead, v.mv_data);
     if (buckets[snapshot->bucket].table == KVDB_REV) {
-        return next_revision(snapshot, k, v, ret_key, ret_value);
+        return next_revision(snapshot, ret_key, ret_value);
     }
-    *ret_key = kvdb_slice(k);
-    *ret_value = kvdb_slice(v);
-    return 0;
+    MDB_val k, v;
+    int rc = mdb_cursor_get(snapshot->records.cursor, &k, &v, MDB_NEXT);
+    if (rc == 0) {
+        *ret_key = kvdb_slice(k);
+        *ret_value = kvdb_slice(v);
+    }
+    return kvdb_err(rc);
 }
 
 /* On the store thread, so no commit is in progress. */
@@ -157,8 +147,8 @@ static int snapshot_run(struct kvdb_job *job, MDB_txn *txn)
         snapshot->txn = NULL;
         return kvdb_err(rc);
     }
-    int err =
-        mvcc_state_read(snapshot->txn, snapshot->state_table, &snapshot->state);
+    int err = mvcc_state_read(snapshot->txn, snapshot->tables.state,
+                              &snapshot->state);
     return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
 }
 
@@ -205,7 +195,7 @@ void mvcc_snapshot_open(struct mvcc *m,
         .source = {.rewind = source_rewind,
                    .next_bucket = source_next_bucket,
                    .next_record = source_next_record},
-        .state_table = m->tables.state,
+        .tables = m->tables,
         .bucket = -1,
     };
     snapshot->source.ctx = snapshot;
@@ -245,7 +235,8 @@ void mvcc_snapshot_close(struct mvcc_snapshot *snapshot)
     if (snapshot == NULL) {
         return;
     }
-    close_cursor(snapshot);
+    mvcc_records_close(&snapshot->records);
+    buf_release(&snapshot->expanded);
     if (snapshot->txn) {
         mdb_txn_abort(snapshot->txn);
         kvdb_sweep();

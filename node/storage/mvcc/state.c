@@ -28,7 +28,10 @@ static MDB_val val_str(const char *text)
 
 void mvcc_tables_init(struct mvcc_tables *t, struct kvdb *db)
 {
+    static _Atomic uint64_t last_serial;
     *t = (struct mvcc_tables){
+        .db = db,
+        .serial = ++last_serial,
         .rev = kvdb_dbi(db, KVDB_REV),
         .index = kvdb_dbi(db, KVDB_INDEX),
         .long_key = kvdb_dbi(db, KVDB_LONG_KEY),

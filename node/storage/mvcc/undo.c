@@ -6,6 +6,8 @@
 #include <assert.h>
 
 #include "base/err.h"
+#include "block_writer.h"
+#include "index_writer.h"
 #include "internal.h"
 
 enum {
@@ -27,10 +29,11 @@ static int not_found_is_fine(int rc)
 /* After the deletion of a key's newest version: restores the lease row of the
  * previous one, or removes the row of a long key that has none. */
 static int restore_older(MDB_txn *txn, const struct mvcc_tables *t,
-                         MDB_cursor *index, struct mvcc_row_key *row)
+                         struct mvcc_index_writer *index,
+                         struct mvcc_row_key *row)
 {
     struct mvcc_version v;
-    int err = mvcc_index_row(index, row->val, INT64_MAX, &v);
+    int err = mvcc_index_writer_at(index, INT64_MAX, &v);
     if (err == ERR_NOT_FOUND) {
         return mvcc_longkey_drop(txn, t->long_key, row);
     }
@@ -45,26 +48,22 @@ static int restore_older(MDB_txn *txn, const struct mvcc_tables *t,
 }
 
 static int undo_index(MDB_txn *txn, const struct mvcc_tables *t,
-                      MDB_cursor *index, const struct mvcc_kv *kv, int64_t main,
-                      uint64_t sub)
+                      struct mvcc_index_writer *index,
+                      const struct mvcc_stored *s)
 {
     struct mvcc_row_key row;
-    int err = mvcc_longkey_find(txn, t->long_key, kv->key, &row);
-    if (err != 0) {
-        return err == ERR_NOT_FOUND ? 0 : err;
-    }
     struct mvcc_version v;
-    err = mvcc_index_row(index, row.val, INT64_MAX, &v);
-    if (err == ERR_NOT_FOUND || (err == 0 && v.main != main) ||
-        (err == 0 && v.sub != sub)) {
+    int err = mvcc_longkey_find(txn, t->long_key, s->kv.key, &row);
+    err = err ? err : mvcc_index_writer_select(index, row.val);
+    err = err ? err : mvcc_index_writer_at(index, INT64_MAX, &v);
+    if (err == ERR_NOT_FOUND ||
+        (err == 0 && mvcc_rev_cmp(mvcc_rev_of(&v), s->rev) != 0)) {
         return 0; /* the interrupted flush had not written this row */
     }
-    if (err == 0) {
-        err = kvdb_err(kvdb_cursor_del(index));
-    }
+    err = err ? err : mvcc_index_writer_remove(index);
     if (err == 0 && v.lease) {
         uint8_t lease_row[MVCC_LEASE_KEY_SIZE];
-        mvcc_lease_key_encode(v.lease, main, sub, lease_row);
+        mvcc_lease_key_encode(v.lease, v.main, v.sub, lease_row);
         MDB_val k = {sizeof lease_row, lease_row};
         err = kvdb_err(
             not_found_is_fine(kvdb_row_del(txn, t->lease_key, &k, NULL)));
@@ -72,58 +71,54 @@ static int undo_index(MDB_txn *txn, const struct mvcc_tables *t,
     return err ? err : restore_older(txn, t, index, &row);
 }
 
-/* Deletes the newest record and its index row. ERR_NOT_FOUND: no record is
- * newer than the last complete flush. */
-static int undo_newest(struct undo *u, MDB_txn *txn, MDB_cursor *rev,
-                       MDB_cursor *index)
+/* Deletes the index rows of the records after u->revision in the last block,
+ * and then these records, whose number it adds to *count. ERR_NOT_FOUND: it has
+ * none. */
+static int undo_block(struct undo *u, MDB_txn *txn,
+                      struct mvcc_index_writer *index,
+                      const struct mvcc_block *b, int *count)
 {
-    MDB_val k;
-    MDB_val v;
-    int rc = mdb_cursor_get(rev, &k, &v, MDB_LAST);
-    if (rc != 0) {
-        return kvdb_err(rc);
+    struct mvcc_block_writer w;
+    uint32_t first = b->count;
+    int err = b->last.main > u->revision ? 0 : ERR_NOT_FOUND;
+    while (err == 0 && first > 0 &&
+           mvcc_block_rev(b, first - 1).main > u->revision) {
+        struct mvcc_stored s;
+        first--;
+        err = mvcc_stored_decode(mvcc_block_rev(b, first),
+                                 mvcc_block_record(b, first), &s);
+        if (err == 0 && s.kv.key.size) {
+            err = undo_index(txn, u->tables, index, &s);
+        }
     }
-    if (k.mv_size != MVCC_REV_SIZE) {
-        return ERR_CORRUPT;
+    if (err || first == b->count) {
+        return err ? err
+                   : kvdb_note_damage(b->value.data,
+                                      "the records are not in order");
     }
-    int64_t main = (int64_t)get_be64(k.mv_data);
-    uint64_t sub = get_be64((const uint8_t *)k.mv_data + 8);
-    if (main <= u->revision) {
-        return ERR_NOT_FOUND;
+    *count += (int)(b->count - first);
+    struct mvcc_rev from = mvcc_block_rev(b, first);
+    err = mvcc_block_writer_begin(&w, txn, u->tables, false);
+    err = err ? err : mvcc_block_writer_remove(&w, from);
+    while (err == 0 && w.next < w.taken.count) {
+        mvcc_block_writer_drop_next(&w);
     }
-    bool tombstone;
-    struct mvcc_kv kv;
-    int err = mvcc_read_row(k, v, &tombstone, &kv);
-    if (err == 0 && kv.key.size) {
-        err = undo_index(txn, u->tables, index, &kv, main, sub);
-    }
-    return err ? err : kvdb_err(kvdb_cursor_del(rev));
+    return mvcc_block_writer_end(&w, err == ERR_NOT_FOUND ? ERR_CORRUPT : err);
 }
 
 static int undo_run(struct kvdb_job *job, MDB_txn *txn)
 {
     struct undo *u = container_of(job, struct undo, job);
-    MDB_cursor *rev;
-    MDB_cursor *index;
-    int rc = mdb_cursor_open(txn, u->tables->rev, &rev);
-    if (rc != 0) {
-        return kvdb_err(rc);
+    struct mvcc_index_writer index;
+    struct mvcc_records r = {0};
+    int err = mvcc_index_writer_begin(&index, txn, u->tables);
+    err = err ? err : mvcc_records_open(txn, u->tables->rev, &r);
+    for (int count = 0; err == 0;) {
+        err = count < STEP_RECS ? mvcc_records_last(&r) : ERR_AGAIN;
+        err = err ? err : undo_block(u, txn, &index, &r.block, &count);
     }
-    rc = mdb_cursor_open(txn, u->tables->index, &index);
-    if (rc != 0) {
-        mdb_cursor_close(rev);
-        return kvdb_err(rc);
-    }
-    int err = 0;
-    for (int i = 0; err == 0 && i < STEP_RECS; i++) {
-        err = undo_newest(u, txn, rev, index);
-    }
-    mdb_cursor_close(rev);
-    mdb_cursor_close(index);
-    if (err == 0) {
-        return ERR_AGAIN;
-    }
-    return err == ERR_NOT_FOUND ? 0 : err;
+    mvcc_records_close(&r);
+    return mvcc_index_writer_end(&index, err == ERR_NOT_FOUND ? 0 : err);
 }
 
 static void undo_done(struct kvdb_job *job, int err)
@@ -134,20 +129,17 @@ static void undo_done(struct kvdb_job *job, int err)
 int mvcc_undo(struct mvcc *m)
 {
     assert(m->frozen == NULL);
-    MDB_cursor *rev;
-    MDB_val k;
-    MDB_val v;
-    int rc = mdb_cursor_open(kvdb_reader(m->db), m->tables.rev, &rev);
-    if (rc == 0) {
-        rc = mdb_cursor_get(rev, &k, &v, MDB_LAST);
-        mdb_cursor_close(rev);
-    }
-    if (rc != 0) {
-        return kvdb_err(not_found_is_fine(rc));
-    }
-    if (k.mv_size == MVCC_REV_SIZE &&
-        (int64_t)get_be64(k.mv_data) <= m->durable.revision) {
+    struct mvcc_records r;
+    int err = mvcc_records_open(kvdb_reader(m->db), m->tables.rev, &r);
+    err = err ? err : mvcc_records_last(&r);
+    mvcc_records_close(&r);
+    /* A damaged block that needs no rollback is left to the reads. */
+    if (r.rev.main > 0 ? r.rev.main <= m->durable.revision
+                       : err == ERR_NOT_FOUND) {
         return 0;
+    }
+    if (err != 0) {
+        return err;
     }
     struct undo u = {
         .job = {.run = undo_run, .done = undo_done},

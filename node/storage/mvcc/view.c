@@ -167,6 +167,7 @@ void mvcc_view_free(struct mvcc_view *v)
             v->m.point.cursor = NULL;
         }
         mvcc_index_close(&v->m.point);
+        buf_release(&v->m.expanded);
         free(v->m.bucket.entries);
         mvcc_delta_unref(v->m.active);
         mvcc_delta_unref(v->m.frozen);

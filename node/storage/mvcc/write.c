@@ -112,19 +112,6 @@ static void delete_one(struct mvcc *m, struct slice key,
     m->keys--;
 }
 
-struct batch {
-    struct mvcc_found found[DELETE_BATCH];
-    size_t count;
-};
-
-static bool mvcc_write_add_to_batch(void *ctx, const struct mvcc_found *found)
-{
-    struct batch *b = ctx;
-    assert(b->count < DELETE_BATCH);
-    b->found[b->count++] = *found;
-    return true;
-}
-
 struct deletion {
     struct mvcc *m;
     struct mvcc_range range;
@@ -134,28 +121,48 @@ struct deletion {
     int64_t count;
 };
 
-/* The batch's keys and values are borrowed from the delta and from LMDB. They
- * stay valid, because the delta only grows and the loop's read transaction is
- * not renewed in between. */
+struct batch {
+    struct deletion *deletion;
+    size_t count;
+    struct {
+        struct slice key; /* in `keys` if it may come from a pack */
+        struct mvcc_stat stat;
+    } found[DELETE_BATCH];
+    size_t keys_size;
+    uint8_t keys[];
+};
+
+static bool mvcc_write_add_to_batch(void *ctx, const struct mvcc_found *found)
+{
+    struct batch *b = ctx;
+    struct slice key = found->kv.key;
+    assert(b->count < DELETE_BATCH);
+    if (b->deletion->range.end.size && key.size <= MVCC_PACKED_KEY_SIZE_MAX) {
+        key.data = memcpy(b->keys + b->keys_size, key.data, key.size);
+        b->keys_size += key.size;
+    }
+    b->found[b->count].key = key;
+    b->found[b->count++].stat = found->stat;
+    if (b->deletion->deleted) {
+        b->deletion->deleted(b->deletion->ctx, &found->kv);
+    }
+    return true;
+}
+
 static int delete_batch(struct deletion *d, struct batch *b)
 {
-    b->count = 0;
+    b->count = b->keys_size = 0;
     int err =
         mvcc_scan(d->m, &d->range, d->values, mvcc_write_add_to_batch, b, NULL);
     for (size_t i = 0; err == 0 && d->m->observer.find && i < b->count; i++) {
-        err = mvcc_observe_change(d->m, b->found[i].kv.key, &b->found[i].stat,
+        err = mvcc_observe_change(d->m, b->found[i].key, &b->found[i].stat,
                                   MVCC_NO_VALUE);
     }
     if (err != 0) {
         return err;
     }
     for (size_t i = 0; i < b->count; i++) {
-        if (d->deleted) {
-            d->deleted(d->ctx, &b->found[i].kv);
-        }
-    }
-    for (size_t i = 0; i < b->count; i++) {
-        delete_one(d->m, b->found[i].kv.key, &b->found[i].stat);
+        delete_one(d->m, b->found[i].key, &b->found[i].stat);
     }
     d->count += (int64_t)b->count;
     return 0;
@@ -163,13 +170,16 @@ static int delete_batch(struct deletion *d, struct batch *b)
 
 static int delete_many(struct deletion *d)
 {
-    struct batch *b = mem_alloc(sizeof *b);
+    size_t keys_size =
+        d->range.end.size ? DELETE_BATCH * MVCC_PACKED_KEY_SIZE_MAX : 0;
+    struct batch *b = mem_alloc(sizeof *b + keys_size);
+    b->deletion = d;
     struct buf from = BUF_INIT(SIZE_MAX);
     d->range.limit = DELETE_BATCH;
     int err = delete_batch(d, b);
     while (err == 0 && b->count == DELETE_BATCH) {
         /* the smallest key after `last` is `last` with a zero byte appended */
-        struct slice last = b->found[b->count - 1].kv.key;
+        struct slice last = b->found[b->count - 1].key;
         buf_reset(&from, SIZE_MAX);
         err = buf_append_slice(&from, last);
         if (err == 0) {

@@ -178,7 +178,7 @@ void wal_frame_encode(uint8_t to[WAL_FRAME_SIZE], const struct wal_frame *frame,
     put_le64(to + 8, frame->number);
     put_le32(to + 16, frame->zero_sectors);
     put_le32(to + 20, frame->chain);
-    put_le32(to + 24, 0);
+    put_le32(to + 24, frame->plain_size);
     put_le32(to + 28, frame_crc(to, position));
 }
 
@@ -192,6 +192,7 @@ int wal_frame_decode(const uint8_t from[WAL_FRAME_SIZE],
     }
     *ret_frame = (struct wal_frame){
         .size = get_le32(from + 4),
+        .plain_size = get_le32(from + 24),
         .number = get_le64(from + 8),
         .zero_sectors = get_le32(from + 16),
         .chain = get_le32(from + 20),
@@ -221,7 +222,7 @@ void wal_header_encode(struct buf *b, const struct wal_header *header)
     uint8_t *p = b->data + b->size;
     memset(p, 0, total);
     memcpy(p, header_magic, sizeof header_magic);
-    put_le32(p + 8, WAL_VERSION);
+    put_le32(p + 8, header->is_plain ? WAL_VERSION_PLAIN : WAL_VERSION);
     put_le32(p + 12, (uint32_t)total);
     put_le64(p + 16, header->identity.member_id);
     put_le64(p + 24, header->identity.cluster_id);
@@ -257,7 +258,8 @@ int wal_header_decode(struct slice bytes, struct wal_header *ret_header,
         header_crc(slice_of(p, total)) != get_le32(p + 108)) {
         return ERR_CORRUPT;
     }
-    if (get_le32(p + 8) != WAL_VERSION) {
+    bool is_plain = get_le32(p + 8) == WAL_VERSION_PLAIN;
+    if (!is_plain && get_le32(p + 8) != WAL_VERSION) {
         return ERR_UNSUPPORTED;
     }
     if (conf_size > WAL_CONF_SIZE_MAX || wal_header_size(conf_size) != total ||
@@ -265,6 +267,7 @@ int wal_header_decode(struct slice bytes, struct wal_header *ret_header,
         return ERR_CORRUPT;
     }
     *ret_header = (struct wal_header){
+        .is_plain = is_plain,
         .identity = {get_le64(p + 16), get_le64(p + 24)},
         .sequence = get_le64(p + 32),
         .frame_number = get_le64(p + 48),

@@ -9,7 +9,7 @@
  * SEGMENT HEADER
  *
  *     0  u8[8]  magic, "cofrewal"
- *     8  u32    version of the format
+ *     8  u32    version of the format: 2 if frames may be compressed, else 1
  *    12  u32    size of the header, including conf and padding
  *    16  u64    member id
  *    24  u64    cluster id
@@ -33,15 +33,22 @@
  * FRAME: the records of one write(2) and one fdatasync(2)
  *
  *     0  u32    magic, "fram"
- *     4  u32    size of the records
+ *     4  u32    size of the body
  *     8  u64    number, which ascends by 1 through all segments
  *    16  u32    zero sectors: how many of the file's sectors of 512 bytes
- *               consist of zeros because the records do
+ *               consist of zeros because the body does
  *    20  u32    chain: checksum of the last record before this frame
- *    24  u32    zero
+ *    24  u32    size of the records if they are compressed, else zero
  *    28  u32    CRC-32C of bytes 0 to 27 and the frame's position
- *    32         records
+ *    32         body: the records, plain or compressed
  *     .  u8[8]  trailer, a constant without a zero byte
+ *
+ * COMPRESSED BODY
+ *
+ *     0  u32    CRC-32C of all that follows
+ *     4  u32    size of the data * 2, + 1 if it begins a stream, as the first
+ *               one does in each segment and after each restart
+ *     8         the next blocks of a zstd stream, zero padding
  *
  * RECORD
  *
@@ -58,7 +65,8 @@
  *    checksum is member id, segment and offset, so that a copy of a log inside
  *    a value is not taken for frames;
  * 2. its number and its chain follow from the frame before it;
- * 3. every record has the right checksum, and the trailer follows them.
+ * 3. a compressed body and every record have the right checksum, and the
+ *    trailer follows the body.
  *
  * A reader takes frames up to the first invalid one. The writer begins a frame
  * only when the previous one is durable, so a crash can tear the last frame
@@ -78,7 +86,8 @@
 #include "wal/wal.h"
 
 enum {
-    WAL_VERSION = 1,
+    WAL_VERSION_PLAIN = 1,
+    WAL_VERSION = 2,
     WAL_HEADER_SIZE = 112,
     WAL_CONF_SIZE_MAX = 64 * 1024,
     WAL_FRAME_SIZE = 32,
@@ -118,6 +127,7 @@ struct wal_state {
 };
 
 struct wal_header {
+    bool is_plain; /* WAL_VERSION_PLAIN */
     struct wal_identity identity;
     uint64_t sequence;
     uint64_t frame_number;  /* number of the segment's first frame */
@@ -126,7 +136,8 @@ struct wal_header {
 };
 
 struct wal_frame {
-    uint32_t size; /* size of the records in bytes */
+    uint32_t size;       /* size of the body in bytes */
+    uint32_t plain_size; /* size of the records; 0: they are not compressed */
     uint32_t zero_sectors;
     uint32_t chain;
     uint64_t number;

@@ -10,6 +10,7 @@
 
 #include "base/mailbox.h"
 #include "wal/codec.h"
+#include "wal/compress.h"
 #include "wal/direct.h"
 #include "wal/segment.h"
 #include "wal/wal.h"
@@ -41,6 +42,11 @@ struct wal_writer {
     int fd;
     uint64_t end;        /* offset of the next frame */
     uint64_t file_bytes; /* size of the segment that is being written */
+    /* The bytes that compression has saved in this segment. They count towards
+     * its size, so that a start has no more to replay than without it. */
+    uint64_t saved_bytes;
+    bool is_plain; /* the header of this segment forbids compression */
+    struct wal_compressor compressor;
     struct wal_direct direct;
     int next_fd; /* preallocated next segment, or -1 */
     uint64_t next_bytes;
@@ -72,8 +78,9 @@ struct wal {
     /* Shared. */
     struct mailbox inbox;
     struct mailbox returned;
-    atomic_uint spare_count;     /* batches in `returned` and `spare` */
-    atomic_uint_fast64_t posted; /* number of the last batch in `inbox` */
+    atomic_bool keeps_old_format; /* see wal_keeps_old_format() */
+    atomic_uint spare_count;      /* batches in `returned` and `spare` */
+    atomic_uint_fast64_t posted;  /* number of the last batch in `inbox` */
     atomic_uint_fast64_t durable;
     atomic_uint_fast64_t frame_end; /* a copy of writer.frame_number */
     atomic_uint_fast64_t fsync_count;

@@ -26,6 +26,7 @@ struct replayer {
     struct wal *w;
     const struct wal_replay *to;
     struct wal_cursor cursor;
+    struct wal_expander expander;
     uint64_t sequence; /* number of the segment that is being read */
     char name[WAL_SEGMENT_NAME_SIZE];
     uint64_t frame_number; /* number that the next frame must have */
@@ -37,7 +38,8 @@ struct replayer {
 struct found {
     struct wal_frame frame;
     bool has_head;        /* `frame` is set: rule 1 of codec.h holds */
-    const uint8_t *bytes; /* head, records, trailer */
+    const uint8_t *bytes; /* head, body, trailer */
+    struct slice records; /* the body, expanded if it is compressed */
     uint64_t invalid_at;  /* offset of the first invalid part */
     const char *why;      /* the reason, for the operator; NULL: valid */
 };
@@ -81,24 +83,34 @@ static int set_invalid(struct found *f, uint64_t at, const char *why)
     return FRAME_INVALID;
 }
 
-/* Checks the records and the trailer of the frame at `at`. */
-static int check_frame_records(const struct replayer *r, uint64_t at,
-                               struct found *f)
+/* The offset in the file for a position in the records of the frame at `at`. */
+static uint64_t wal_replay_offset(const struct found *f, uint64_t at,
+                                  size_t done)
 {
+    return at + WAL_FRAME_SIZE + (f->frame.plain_size ? 0 : done);
+}
+
+/* Checks the body and the trailer of the frame at `at`, and sets f->records. */
+static int check_frame_records(struct replayer *r, uint64_t at, struct found *f)
+{
+    f->records = slice_of(f->bytes + WAL_FRAME_SIZE, f->frame.size);
+    if (f->frame.plain_size &&
+        wal_expand(&r->expander, f->records, f->frame.plain_size, &f->records) <
+            0) {
+        return set_invalid(f, at + WAL_FRAME_SIZE,
+                           "a compressed record does not match its checksum");
+    }
     uint32_t chain = r->state.chain;
-    size_t done = WAL_FRAME_SIZE;
-    size_t end = done + f->frame.size;
-    while (done < end) {
+    for (size_t done = 0, size; done < f->records.size; done += size) {
         struct wal_record record;
-        size_t size;
-        if (wal_record_decode(slice_of(f->bytes + done, end - done),
+        if (wal_record_decode(slice_from(f->records, done),
                               HAS_BUG(TORN_TAKEN) ? NULL : &chain, &record,
                               &size) < 0) {
-            return set_invalid(f, at + done,
+            return set_invalid(f, wal_replay_offset(f, at, done),
                                "a record does not match its checksum");
         }
-        done += size;
     }
+    size_t end = WAL_FRAME_SIZE + (size_t)f->frame.size;
     if (memcmp(f->bytes + end, wal_trailer, WAL_TRAILER_SIZE) != 0) {
         return set_invalid(f, at + end, "a frame has no valid trailer");
     }
@@ -161,15 +173,14 @@ static int wal_replay_record(const struct replayer *r,
 static int wal_replay_frame(struct replayer *r, uint64_t at,
                             const struct found *f)
 {
-    size_t done = WAL_FRAME_SIZE;
-    size_t end = done + f->frame.size;
-    while (done < end) {
+    size_t done = 0;
+    while (done < f->records.size) {
         struct wal_record record;
         size_t size;
-        int err = wal_record_decode(slice_of(f->bytes + done, end - done), NULL,
-                                    &record, &size);
+        int err = wal_record_decode(slice_from(f->records, done), NULL, &record,
+                                    &size);
         if (err == 0) {
-            r->state.chain = get_le32(f->bytes + done);
+            r->state.chain = get_le32(f->records.data + done);
             wal_state_add(&r->state, &record);
             err = wal_replay_record(r, &record);
         }
@@ -177,17 +188,21 @@ static int wal_replay_frame(struct replayer *r, uint64_t at,
             return wal_fail(err,
                             "the record at offset %" PRIu64 " of %s/%s was "
                             "refused: %s",
-                            at + done, r->w->dir, r->name, err_text(err));
+                            wal_replay_offset(f, at, done), r->w->dir, r->name,
+                            err_text(err));
         }
         if (record.type == WAL_SNAPSHOT) {
             buf_reset(&r->w->writer.conf, 0);
             err = buf_append_slice(&r->w->writer.conf, record.data);
             if (err < 0) {
-                return corrupt(r, at + done, "a snapshot record is too large",
-                               "");
+                return corrupt(r, wal_replay_offset(f, at, done),
+                               "a snapshot record is too large", "");
             }
         }
         done += size;
+    }
+    if (f->records.size > f->frame.size) {
+        r->w->writer.saved_bytes += f->records.size - f->frame.size;
     }
     r->frame_number++;
     return 0;
@@ -467,6 +482,8 @@ static int replay_segment(struct replayer *r, size_t i, bool first)
         err = check_header(r, &header, segment, first);
     }
     if (err == 0) {
+        wr->is_plain = header.is_plain;
+        wr->saved_bytes = 0;
         err = read_frames(r, size, continues, &wr->end);
     }
     if (err == 0 && continues) {
@@ -503,6 +520,8 @@ int wal_replay_segments(struct wal *w, const struct wal_replay *replay)
         err = check_front(&r);
     }
     wal_cursor_release(&r.cursor);
+    wal_expander_release(&r.expander);
+    atomic_store(&w->keeps_old_format, w->writer.is_plain);
     w->writer.state = r.state;
     w->writer.frame_number = r.frame_number;
     return err;
@@ -547,6 +566,7 @@ int wal_verify_segments(struct wal *w, uint64_t frame_end)
         }
     }
     wal_cursor_release(&r.cursor);
+    wal_expander_release(&r.expander);
     if (err == 0 && r.frame_number < frame_end) {
         return corrupt(&r, w->writer.end, "a frame is missing", "");
     }

@@ -112,6 +112,7 @@ void wal_close(struct wal *w)
     mailbox_release(&w->returned);
     mailbox_release(&w->inbox);
     wal_segments_release(&w->writer.segments);
+    wal_compressor_release(&w->writer.compressor);
     wal_direct_release(&w->writer.direct);
     buf_release(&w->writer.conf);
     free(w->dir);
@@ -293,6 +294,16 @@ int wal_open(const struct wal_config *config, const struct wal_replay *replay,
 uint64_t wal_frame_end(struct wal *w)
 {
     return atomic_load(&w->frame_end);
+}
+
+bool wal_keeps_old_format(struct wal *w)
+{
+    return atomic_load(&w->keeps_old_format);
+}
+
+void wal_leave_old_format(struct wal *w)
+{
+    atomic_store(&w->keeps_old_format, false);
 }
 
 int wal_check(const char *dir, uint64_t frame_end)

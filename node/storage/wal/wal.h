@@ -4,7 +4,8 @@
  * describes the format. One writer thread appends the batches that the loop
  * submits, and calls fdatasync once for all that have arrived since the
  * previous call (group commit). Under load it delays the next group, so that
- * one sync serves more entries. Small groups bypass the page cache (direct.h).
+ * one sync serves more entries. Small groups bypass the page cache (direct.h),
+ * and all but the smallest are compressed (compress.h).
  *
  * On the path of a Put: replica -> wal_entry() ... wal_submit() on the loop
  * thread -> writer thread: write, fdatasync -> `notify` -> the loop reads
@@ -144,6 +145,12 @@ int wal_check(const char *dir, uint64_t frame_end);
  * segment can be deleted as soon as the store holds its entries and
  * wal_release() was called for them. */
 void wal_rotate(struct wal *w);
+
+/* Any thread. A log that a version without compression has created keeps its
+ * format, so that this version can still open it. */
+bool wal_keeps_old_format(struct wal *w);
+/* Ends that: frames may be compressed from the next segment on. */
+void wal_leave_old_format(struct wal *w);
 
 /* With no_thread, for the simulator: writes everything that was submitted so
  * far. */

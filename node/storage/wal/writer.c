@@ -27,7 +27,8 @@
 struct group {
     struct wal_batch *batches[WAL_GROUP_BATCHES_MAX];
     int count;
-    size_t bytes; /* size of all records */
+    size_t bytes;      /* size of all records */
+    size_t body_bytes; /* their size in the frame, once that is written */
 };
 
 static size_t frame_bytes(size_t records_bytes)
@@ -123,6 +124,7 @@ static int switch_segment(struct wal *w, uint64_t need)
         return err;
     }
     const struct wal_header header = {
+        .is_plain = wal_keeps_old_format(w),
         .identity = w->identity,
         .sequence = wr->segments.items[wr->segments.count - 1].sequence + 1,
         .frame_number = wr->frame_number,
@@ -142,6 +144,9 @@ static int switch_segment(struct wal *w, uint64_t need)
     wr->end = end;
     assert(end + need <= wr->next_bytes);
     wr->file_bytes = wr->next_bytes;
+    wr->saved_bytes = 0;
+    wr->is_plain = header.is_plain;
+    wr->compressor.has_stream = false;
     wal_writer_use_segment(w);
     wal_segments_add(
         &wr->segments,
@@ -158,7 +163,7 @@ static void prepare_ahead(struct wal *w)
 {
     struct wal_writer *wr = &w->writer;
     if (wr->next_fd < 0 && !wr->prepare_failed &&
-        wr->end > wr->file_bytes / 2) {
+        wr->end + wr->saved_bytes > wr->file_bytes / 2) {
         prepare_segment(w, w->config.segment_bytes);
     }
 }
@@ -238,39 +243,50 @@ static int timed_sync(struct wal *w)
     return err;
 }
 
-static int write_frame(struct wal *w, const struct group *g)
+static int write_frame(struct wal *w, struct group *g, bool compresses)
 {
     struct wal_writer *wr = &w->writer;
     /* A failed sync is never retried, and nothing may follow its frame. */
     assert(!wr->failed);
     assert(g->count > 0 && g->count <= WAL_GROUP_BATCHES_MAX);
     assert(g->bytes <= UINT32_MAX);
-    assert(wr->end + frame_bytes(g->bytes) <= wr->file_bytes);
     struct iovec iov[WAL_GROUP_BATCHES_MAX + 2];
     uint8_t head[WAL_FRAME_SIZE];
     uint8_t trailer[WAL_TRAILER_SIZE];
-    uint32_t zeros = 0;
-    uint64_t at = wr->end + WAL_FRAME_SIZE;
-    for (int i = 0; i < g->count; i++) {
+    int parts = g->count;
+    for (int i = 0; i < parts; i++) {
         struct buf *records = &g->batches[i]->records;
-        zeros += wal_zero_sectors(buf_slice(records), at, false);
         iov[i + 1] = (struct iovec){records->data, records->size};
-        at += records->size;
     }
-    assert(at == wr->end + WAL_FRAME_SIZE + g->bytes);
-    wal_frame_encode(head,
-                     &(struct wal_frame){.size = (uint32_t)g->bytes,
-                                         .number = wr->frame_number,
-                                         .zero_sectors = zeros,
-                                         .chain = wr->state.chain},
-                     &(struct wal_position){
-                         w->identity.member_id,
-                         wr->segments.items[wr->segments.count - 1].sequence,
-                         wr->end});
+    if (compresses) {
+        struct slice body =
+            wal_compress(&wr->compressor, iov + 1, parts, g->bytes);
+        iov[1] = (struct iovec){(void *)(uintptr_t)body.data, body.size};
+        parts = 1;
+    }
+    uint32_t zeros = 0;
+    g->body_bytes = 0;
+    for (int i = 1; i <= parts; i++) {
+        zeros +=
+            wal_zero_sectors(slice_of(iov[i].iov_base, iov[i].iov_len),
+                             wr->end + WAL_FRAME_SIZE + g->body_bytes, false);
+        g->body_bytes += iov[i].iov_len;
+    }
+    assert(wr->end + frame_bytes(g->body_bytes) <= wr->file_bytes);
+    wal_frame_encode(
+        head,
+        &(struct wal_frame){.size = (uint32_t)g->body_bytes,
+                            .plain_size = compresses ? (uint32_t)g->bytes : 0,
+                            .number = wr->frame_number,
+                            .zero_sectors = zeros,
+                            .chain = wr->state.chain},
+        &(struct wal_position){
+            w->identity.member_id,
+            wr->segments.items[wr->segments.count - 1].sequence, wr->end});
     memcpy(trailer, wal_trailer, sizeof trailer);
     iov[0] = (struct iovec){head, sizeof head};
-    iov[g->count + 1] = (struct iovec){trailer, sizeof trailer};
-    int err = timed_write(w, iov, g->count + 2);
+    iov[parts + 1] = (struct iovec){trailer, sizeof trailer};
+    int err = timed_write(w, iov, parts + 2);
     if (err < 0) {
         wal_writer_fail(w, err, "write");
         return err;
@@ -287,7 +303,8 @@ static void wal_writer_advance(struct wal *w, const struct group *g)
     struct wal_writer *wr = &w->writer;
     /* Batches become durable in the order of their submission. */
     assert(atomic_load(&w->durable) <= g->batches[g->count - 1]->number);
-    wr->end += frame_bytes(g->bytes);
+    wr->end += frame_bytes(g->body_bytes);
+    wr->saved_bytes += g->bytes > g->body_bytes ? g->bytes - g->body_bytes : 0;
     atomic_store(&w->frame_end, ++wr->frame_number);
     wr->state = g->batches[g->count - 1]->state_after;
     for (int i = 0; i < g->count; i++) {
@@ -297,7 +314,7 @@ static void wal_writer_advance(struct wal *w, const struct group *g)
             buf_append_slice(&wr->conf, buf_slice(&b->conf));
         }
     }
-    atomic_fetch_add(&w->bytes_written, frame_bytes(g->bytes));
+    atomic_fetch_add(&w->bytes_written, frame_bytes(g->body_bytes));
     atomic_store_explicit(&w->durable, g->batches[g->count - 1]->number,
                           memory_order_release);
 }
@@ -321,9 +338,13 @@ static void wal_writer_flush(struct wal *w, struct group *g)
     }
     struct wal_writer *wr = &w->writer;
     uint64_t need = frame_bytes(g->bytes);
-    if (!wr->failed &&
-        (wr->end + need <= wr->file_bytes || switch_segment(w, need) == 0) &&
-        write_frame(w, g) == 0) {
+    if (!wr->failed && wr->end + wr->saved_bytes + need > wr->file_bytes) {
+        switch_segment(w, need);
+    }
+    bool compresses =
+        !wr->is_plain && wal_compress_wants(&wr->compressor, g->bytes) &&
+        wr->end + frame_bytes(wal_compress_bound(g->bytes)) <= wr->file_bytes;
+    if (!wr->failed && write_frame(w, g, compresses) == 0) {
         wal_writer_advance(w, g);
         if (w->config.notify) {
             w->config.notify(w->config.ctx);
@@ -343,7 +364,8 @@ static bool wal_writer_fits(const struct wal *w, const struct group *g,
 {
     size_t bytes = g->bytes + b->records.size;
     return bytes < WAL_RECORD_SIZE_MAX &&
-           w->writer.end + frame_bytes(bytes) <= w->writer.file_bytes;
+           w->writer.end + w->writer.saved_bytes + frame_bytes(bytes) <=
+               w->writer.file_bytes;
 }
 
 /* More batches than one write can name arrive during a slow sync. They are

@@ -96,7 +96,7 @@ static void newer_format(void **state)
         int err;
         const char *text;
     } rows[] = {
-        {"cofre-kv 4", ERR_UNSUPPORTED, "newer version of cofre"},
+        {"cofre-kv 5", ERR_UNSUPPORTED, "newer version of cofre"},
         {"another", ERR_CORRUPT, "not a store of cofre"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -13,6 +13,8 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "mvcc/block.h"
+#include "mvcc/index.h"
 #include "mvcc/mvcc.h"
 
 #define FIXTURE_PATH "store.db"
@@ -22,7 +24,8 @@ struct fixture {
     struct mvcc *m;
     uint64_t index;
     int fatal_err;
-    bool no_thread; /* kvdb_drain() runs the jobs step by step */
+    bool no_thread;   /* kvdb_drain() runs the jobs step by step */
+    bool is_unpacked; /* a new store gets format 2 */
 };
 
 static inline void fixture_fatal(void *ctx, int err, const char *text)
@@ -37,6 +40,7 @@ static inline void fixture_open(struct fixture *f)
         .path = FIXTURE_PATH,
         .no_fsync = true,
         .no_thread = f->no_thread,
+        .is_unpacked = f->is_unpacked,
         .fatal = fixture_fatal,
         .ctx = f,
     };
@@ -54,9 +58,10 @@ static inline void fixture_close(struct fixture *f)
     f->db = NULL;
 }
 
-static inline void fixture_new_at(struct fixture *f, bool no_thread)
+static inline void fixture_new_as(struct fixture *f, bool no_thread,
+                                  bool is_unpacked)
 {
-    *f = (struct fixture){.no_thread = no_thread};
+    *f = (struct fixture){.no_thread = no_thread, .is_unpacked = is_unpacked};
     unlink(FIXTURE_PATH);
     unlink(FIXTURE_PATH "-lock");
     fixture_open(f);
@@ -64,14 +69,14 @@ static inline void fixture_new_at(struct fixture *f, bool no_thread)
 
 static inline void fixture_new(struct fixture *f)
 {
-    fixture_new_at(f, false);
+    fixture_new_as(f, false, false);
 }
 
 /* Creates a store without a thread: kvdb_drain() runs the jobs, one step of
  * each in turn. For tests that act between two steps. */
 static inline void fixture_new_stepped(struct fixture *f)
 {
-    fixture_new_at(f, true);
+    fixture_new_as(f, true, false);
 }
 
 static inline void fixture_reopen(struct fixture *f)
@@ -155,6 +160,46 @@ static inline void fixture_expect(struct fixture *f, const char *key,
     }
     assert_int_equal(err, 0);
     assert_true(slice_eq_str(kv.value, value));
+}
+
+/* The number of records in LMDB. */
+static inline uint64_t fixture_record_count(struct fixture *f)
+{
+    struct mvcc_records r;
+    uint64_t count = 0;
+    assert_int_equal(
+        mvcc_records_open(kvdb_reader(f->db), kvdb_dbi(f->db, KVDB_REV), &r),
+        0);
+    while (mvcc_records_next(&r) == 0) {
+        count++;
+    }
+    mvcc_records_close(&r);
+    return count;
+}
+
+/* The number of versions in LMDB's index. */
+static inline uint64_t fixture_version_count(struct fixture *f)
+{
+    MDB_cursor *cursor;
+    MDB_val k, v;
+    uint64_t count = 0;
+    assert_int_equal(mdb_cursor_open(kvdb_reader(f->db),
+                                     kvdb_dbi(f->db, KVDB_INDEX), &cursor),
+                     0);
+    while (mdb_cursor_get(cursor, &k, &v, MDB_NEXT) == 0) {
+        struct mvcc_pack p = {0};
+        struct mvcc_version version;
+        count += !mvcc_is_pack(v);
+        assert_true(!mvcc_is_pack(v) || mvcc_pack_open(k, v, &p) == 0);
+        for (; p.versions.size; mvcc_pack_next(&p)) {
+            for (struct slice rest = p.versions;
+                 mvcc_version_take(&rest, &version);) {
+                count++;
+            }
+        }
+    }
+    mdb_cursor_close(cursor);
+    return count;
 }
 
 #endif

@@ -3,14 +3,6 @@
 #include "mvcc/compact.h"
 #include "mvcc/internal.h"
 
-static uint64_t row_count(struct fixture *f, enum kvdb_table table)
-{
-    MDB_stat stat;
-    assert_int_equal(
-        mdb_stat(kvdb_reader(f->db), kvdb_dbi(f->db, table), &stat), 0);
-    return stat.ms_entries;
-}
-
 static int64_t revision_row(struct fixture *f, const char *row)
 {
     int64_t revision;
@@ -40,7 +32,7 @@ static void test_keeps(void **state)
     assert_int_equal(mvcc_revision(f.m), 7);
     assert_int_equal(fixture_compact(&f, 7), 0);
     /* These remain: a=2, and the tombstone of the compacted revision. */
-    assert_int_equal(row_count(&f, KVDB_REV), 2);
+    assert_int_equal(fixture_record_count(&f), 2);
     assert_int_equal(revision_row(&f, MVCC_ROW_SCHEDULED), 7);
     assert_int_equal(revision_row(&f, MVCC_ROW_FINISHED), 7);
     struct mvcc_stats stats;
@@ -48,8 +40,8 @@ static void test_keeps(void **state)
     assert_int_equal(stats.compacted_total, 4);
     fixture_put(&f, "d", "1");
     assert_int_equal(fixture_compact(&f, 8), 0);
-    assert_int_equal(row_count(&f, KVDB_REV), 2); /* a=2, d=1 */
-    assert_int_equal(row_count(&f, KVDB_INDEX), 2);
+    assert_int_equal(fixture_record_count(&f), 2); /* a=2, d=1 */
+    assert_int_equal(fixture_version_count(&f), 2);
     fixture_expect(&f, "a", "2");
     fixture_expect(&f, "c", NULL);
     fixture_close(&f);
@@ -91,7 +83,7 @@ static void test_resumed(void **state)
     assert_int_equal(mvcc_compact_revision(f.m), 6);
     kvdb_drain(f.db);
     assert_int_equal(revision_row(&f, MVCC_ROW_FINISHED), 6);
-    assert_int_equal(row_count(&f, KVDB_REV), 3);
+    assert_int_equal(fixture_record_count(&f), 3);
     fixture_expect(&f, "a", "2");
     fixture_close(&f);
 }
@@ -104,7 +96,7 @@ static void test_orphans(void **state)
     struct fixture f;
     MDB_txn *txn;
     uint8_t row[MVCC_VERSION_SIZE];
-    fixture_new(&f);
+    fixture_new_as(&f, false, true);
     fill(&f);
     assert_int_equal(fixture_flush(&f), 0);
     struct mvcc_version v = {.main = 2, .create_revision = 2, .version = 1};
@@ -118,7 +110,7 @@ static void test_orphans(void **state)
     assert_int_equal(mdb_del(txn, kvdb_dbi(f.db, KVDB_INDEX), &k, NULL), 0);
     assert_int_equal(mdb_txn_commit(txn), 0);
     assert_int_equal(fixture_compact(&f, 7), 0);
-    assert_int_equal(row_count(&f, KVDB_REV), 2);
+    assert_int_equal(fixture_record_count(&f), 2);
     fixture_expect(&f, "a", "2");
     fixture_close(&f);
 }
@@ -148,12 +140,12 @@ static void test_many(void **state)
         kvdb_poll(f.db);
     }
     assert_int_equal(fixture_flush(&f), 0);
-    assert_int_equal(row_count(&f, KVDB_REV), 1001);
-    assert_int_equal(row_count(&f, KVDB_INDEX), 1001);
+    assert_int_equal(fixture_record_count(&f), 1001);
+    assert_int_equal(fixture_version_count(&f), 1001);
     fixture_expect(&f, "key-0", "w");
     assert_int_equal(fixture_compact(&f, mvcc_revision(f.m)), 0);
-    assert_int_equal(row_count(&f, KVDB_REV), 500);
-    assert_int_equal(row_count(&f, KVDB_INDEX), 500);
+    assert_int_equal(fixture_record_count(&f), 500);
+    assert_int_equal(fixture_version_count(&f), 500);
     fixture_close(&f);
 }
 
@@ -177,8 +169,8 @@ static void test_many_versions(void **state)
     fixture_put(&f, "hot", "w");
     assert_int_equal(fixture_flush(&f), 0);
     assert_int_equal(fixture_compact(&f, revision), 0);
-    assert_int_equal(row_count(&f, KVDB_REV), 2 + 20 + 1);
-    assert_int_equal(row_count(&f, KVDB_INDEX), 2 + 20 + 1);
+    assert_int_equal(fixture_record_count(&f), 2 + 20 + 1);
+    assert_int_equal(fixture_version_count(&f), 2 + 20 + 1);
     fixture_expect(&f, "hot", "w");
     fixture_expect(&f, "warm", "v");
     fixture_close(&f);

@@ -141,8 +141,8 @@ static void test_collisions(void **state)
     mvcc_end(f.m, ++f.index, 1);
     put_key(&f, slice_str("short"));
     assert_int_equal(fixture_compact(&f, mvcc_revision(f.m)), 0);
-    assert_int_equal(row_count(&f, KVDB_INDEX), 1);
-    assert_int_equal(row_count(&f, KVDB_REV), 1);
+    assert_int_equal(fixture_version_count(&f), 1);
+    assert_int_equal(fixture_record_count(&f), 1);
     assert_true(row_count(&f, KVDB_LONG_KEY) <= 4);
     mvcc_longkey_hash_mask = UINT64_MAX;
     fixture_close(&f);

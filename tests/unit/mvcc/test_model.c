@@ -1,7 +1,8 @@
 /*
  * Compares the store with the reference model of model.h: random transactions,
- * reads at old revisions, compactions, complete and interrupted flushes, and
- * restarts. All results of the module's public functions are compared.
+ * reads at old revisions, compactions, complete and interrupted flushes,
+ * defragmentations and restarts, in both formats. All results of the module's
+ * public functions are compared.
  */
 #include "ranges.h"
 
@@ -365,6 +366,12 @@ static void check_hash(struct model *w)
     assert_int_equal(hash.hash, model_hash(w, revision, false));
 }
 
+/* Views may hold too many replaced files open. */
+static void defragmented(void *ctx, int err)
+{
+    assert_true(err == 0 || err == ERR_CANCELED || err == ERR_BUSY);
+}
+
 static void step(struct model *w)
 {
     switch (below(w, 40)) {
@@ -379,6 +386,11 @@ static void step(struct model *w)
     case 2:
     case 22:
         assert_int_equal(fixture_flush_records(&w->f), 0);
+        break;
+    case 23:
+        if (below(w, 12) == 0) {
+            mvcc_defragment(w->f.m, defragmented, NULL);
+        }
         break;
     case 3:
         check_all(w);
@@ -436,7 +448,8 @@ static void run_seed(uint64_t seed, int steps)
     mvcc_flush_limits.pending_bytes_max = 1 + below(w, 100000);
     mvcc_longkey_hash_mask = below(w, 2) ? 1 : UINT64_MAX;
     make_keys(w);
-    fixture_new(&w->f);
+    mvcc_train_bytes_min = seed % 3 ? SIZE_MAX / 2 : 5000;
+    fixture_new_as(&w->f, false, seed % 2);
     for (int i = 0; i < steps; i++) {
         step(w);
     }

@@ -21,14 +21,6 @@ static void put_keys(struct fixture *f, int first, int count)
     }
 }
 
-static size_t index_rows(struct fixture *f)
-{
-    MDB_stat stat;
-    assert_int_equal(
-        mdb_stat(kvdb_reader(f->db), kvdb_dbi(f->db, KVDB_INDEX), &stat), 0);
-    return stat.ms_entries;
-}
-
 static void expect_format(struct fixture *f, const char *name)
 {
     struct slice row;
@@ -40,17 +32,17 @@ static void expect_format(struct fixture *f, const char *name)
 static void format_follows_the_index(void **state)
 {
     struct fixture f;
-    fixture_new(&f);
+    fixture_new_as(&f, false, true);
     for (int round = 0; round < 2; round++) {
         put_keys(&f, round * 100, 100);
         assert_int_equal(fixture_flush_records(&f), 0);
-        assert_int_equal(index_rows(&f), round * 100);
+        assert_int_equal(fixture_version_count(&f), round * 100);
         expect_format(&f, "cofre-kv 3");
         fixture_reopen(&f);
         assert_int_equal(f.index, round * 100 + 100);
         fixture_expect(&f, "key-000099", "key-000099");
         assert_int_equal(fixture_flush(&f), 0);
-        assert_int_equal(index_rows(&f), round * 100 + 100);
+        assert_int_equal(fixture_version_count(&f), round * 100 + 100);
         expect_format(&f, "cofre-kv 2");
         assert_false(mvcc_index_lags(f.m));
     }
@@ -68,7 +60,7 @@ static int flushes_until_index(void)
         put_keys(&f, count++ * 100, 100);
         assert_int_equal(fixture_flush_records(&f), 0);
     } while (mvcc_index_lags(f.m) && count < 100);
-    assert_int_equal(index_rows(&f), count * 100);
+    assert_int_equal(fixture_version_count(&f), count * 100);
     fixture_close(&f);
     mvcc_flush_limits = usual;
     return count;
@@ -92,16 +84,16 @@ static void key_with_many_versions_is_written(void **state)
     fixture_new(&f);
     put_keys(&f, 0, 1);
     for (uint32_t i = 0; i <= usual.versions_max; i++) {
-        assert_int_equal(index_rows(&f), 0);
+        assert_int_equal(fixture_version_count(&f), 0);
         fixture_put(&f, "hot", "v");
         assert_int_equal(fixture_flush_records(&f), 0);
     }
-    assert_int_equal(index_rows(&f), usual.versions_max + 1);
+    assert_int_equal(fixture_version_count(&f), usual.versions_max + 1);
     /* The start makes them pending again, and no row is written twice. */
     fixture_reopen(&f);
     assert_int_equal(fixture_flush_records(&f), 0);
     assert_false(mvcc_index_lags(f.m));
-    assert_int_equal(index_rows(&f), usual.versions_max + 2);
+    assert_int_equal(fixture_version_count(&f), usual.versions_max + 2);
     fixture_close(&f);
 }
 
@@ -115,7 +107,7 @@ static void close_completes_a_queued_flush(void **state)
     put_keys(&f, 10, 10);
     mvcc_flush(f.m, NULL, NULL);
     fixture_reopen(&f);
-    assert_int_equal(index_rows(&f), 20);
+    assert_int_equal(fixture_version_count(&f), 20);
     expect_format(&f, "cofre-kv 2");
     fixture_close(&f);
 }
@@ -131,7 +123,7 @@ static void start_rebuilds_several_batches(void **state)
     fixture_put(&f, "key-000002", "new");
     assert_int_equal(fixture_flush_records(&f), 0);
     fixture_reopen(&f);
-    assert_int_equal(index_rows(&f), 0);
+    assert_int_equal(fixture_version_count(&f), 0);
     fixture_expect(&f, "key-000001", NULL);
     fixture_expect(&f, "key-000002", "new");
     struct mvcc_range all = {
@@ -171,7 +163,7 @@ static void on_snapshot(void *ctx, struct mvcc_snapshot *snapshot, int err)
 static void missing_record_is_damage(void **state)
 {
     struct fixture f;
-    fixture_new(&f);
+    fixture_new_as(&f, false, true);
     fixture_put(&f, "key", "old");
     assert_int_equal(fixture_flush(&f), 0);
     fixture_put(&f, "key", "new");
@@ -195,28 +187,34 @@ static void missing_record_is_damage(void **state)
     kvdb_close(f.db);
 }
 
-/* XORs `count` bytes of the row of a revision, from `at` on. */
+/* XORs `count` bytes of the record of a revision, from `at` on. */
 struct flip {
     struct kvdb_job job;
     MDB_dbi table;
     int64_t revision;
     size_t at, count;
-    size_t size; /* result: the size of the row */
+    size_t size; /* result: the size of the record */
 };
 
 static int flip_row(struct kvdb_job *job, MDB_txn *txn)
 {
     struct flip *l = container_of(job, struct flip, job);
     uint8_t rev[MVCC_REV_SIZE], row[128];
-    MDB_val k = {sizeof rev, rev}, v;
-    mvcc_rev_encode(l->revision, 0, rev);
-    assert_int_equal(mdb_get(txn, l->table, &k, &v), 0);
-    l->size = v.mv_size;
-    memcpy(row, v.mv_data, l->size);
+    MDB_val k = {sizeof rev, rev};
+    struct mvcc_records r;
+    assert_int_equal(mvcc_records_open(txn, l->table, &r), 0);
+    assert_int_equal(mvcc_records_find(&r, (struct mvcc_rev){l->revision, 0}),
+                     0);
+    mvcc_records_close(&r);
+    mvcc_rev_encode(r.block.last.main, r.block.last.sub, rev);
+    l->size = mvcc_records_bytes(&r).size;
+    memcpy(row, r.block.value.data, r.block.value.size);
+    uint8_t *record = row + (mvcc_records_bytes(&r).data - r.block.value.data);
     for (size_t i = l->at; i < l->at + l->count; i++) {
-        row[i] ^= (uint8_t)(1 + 37 * i % 255);
+        record[i] ^= (uint8_t)(1 + 37 * i % 255);
     }
-    return kvdb_err(mdb_put(txn, l->table, &k, &(MDB_val){l->size, row}, 0));
+    return kvdb_err(
+        mdb_put(txn, l->table, &k, &(MDB_val){r.block.value.size, row}, 0));
 }
 
 static size_t flip(struct fixture *f, int64_t revision, size_t at, size_t count)
@@ -311,7 +309,7 @@ static void unknown_key_prevents_the_start(void **state)
 {
     struct fixture f;
     lag_behind_changes(&f);
-    flip(&f, BAD_REVISION, MVCC_ROW_HEADER_SIZE + 2, 3);
+    flip(&f, BAD_REVISION, MVCC_RECORD_HEAD_SIZE + 2, 3);
     assert_int_equal(restart(&f), ERR_CORRUPT);
     fixture_close(&f);
 }

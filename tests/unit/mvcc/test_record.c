@@ -1,5 +1,6 @@
 #include "fixture.h"
 
+#include "mvcc/block.h"
 #include "mvcc/longkey.h"
 #include "mvcc/record.h"
 
@@ -60,25 +61,23 @@ static void test_negative_lease(void **state)
 
 static void test_row(void **state)
 {
-    uint8_t rev[MVCC_REV_SIZE];
-    uint8_t row[MVCC_ROW_HEADER_SIZE + 4];
-    bool tombstone;
-    struct slice encoded;
-    mvcc_rev_encode(7, 1, rev);
-    mvcc_row_encode(rev, true, slice_str("abcd"), row);
-    struct slice r = slice_of(rev, sizeof rev);
+    uint8_t row[MVCC_RECORD_HEAD_SIZE + 4];
+    struct mvcc_stored s = {.rev = {7, 1},
+                            .tombstone = true,
+                            .kv.encoded = slice_str("\x0a\2ab")},
+                       back;
+    mvcc_stored_encode(&s, row);
     struct slice v = slice_of(row, sizeof row);
-    assert_int_equal(mvcc_row_decode(r, v, &tombstone, &encoded), 0);
-    assert_true(tombstone);
-    assert_true(slice_eq_str(encoded, "abcd"));
+    assert_int_equal(mvcc_stored_decode(s.rev, v, &back), 0);
+    assert_true(back.tombstone);
+    assert_true(slice_eq_str(back.kv.key, "ab"));
     for (size_t bit = 0; bit < 8 * sizeof row; bit++) {
         row[bit / 8] ^= (uint8_t)(1 << bit % 8);
-        assert_int_equal(mvcc_row_decode(r, v, &tombstone, &encoded),
-                         ERR_CORRUPT);
+        assert_int_equal(mvcc_stored_decode(s.rev, v, &back), ERR_CORRUPT);
         row[bit / 8] ^= (uint8_t)(1 << bit % 8);
     }
-    rev[15] ^= 1; /* a valid record under a wrong key */
-    assert_int_equal(mvcc_row_decode(r, v, &tombstone, &encoded), ERR_CORRUPT);
+    s.rev.sub = 0; /* a valid record under a wrong revision */
+    assert_int_equal(mvcc_stored_decode(s.rev, v, &back), ERR_CORRUPT);
 }
 
 static void test_version_order(void **state)

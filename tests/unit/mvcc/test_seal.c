@@ -85,7 +85,7 @@ static void test_migrated(void **state)
 {
     struct fixture f;
     int sealed, open, rows;
-    fixture_new_stepped(&f);
+    fixture_new_as(&f, true, true);
     fill(&f);
     count(&f, &rows, &open);
     assert_int_equal(open, 0);

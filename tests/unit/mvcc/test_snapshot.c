@@ -215,8 +215,9 @@ static void test_round_trip(void **state)
     unlink(COPY_PATH);
     uint64_t index = 0;
     uint64_t term = 0;
-    assert_int_equal(mvcc_install(SNAPSHOT_PATH, COPY_PATH, f.index, NULL, NULL,
-                                  &index, &term),
+    assert_int_equal(mvcc_install(SNAPSHOT_PATH, COPY_PATH,
+                                  &(struct mvcc_install){f.index}, &index,
+                                  &term),
                      0);
     assert_int_equal(index, f.index);
     assert_int_equal(term, 1);
@@ -271,9 +272,9 @@ static void test_amid_flush(void **state)
     unlink(COPY_PATH);
     uint64_t got;
     uint64_t term;
-    assert_int_equal(
-        mvcc_install(SNAPSHOT_PATH, COPY_PATH, index, NULL, NULL, &got, &term),
-        0);
+    assert_int_equal(mvcc_install(SNAPSHOT_PATH, COPY_PATH,
+                                  &(struct mvcc_install){index}, &got, &term),
+                     0);
     assert_int_equal(got, index);
     struct fixture g = {0};
     assert_int_equal(kvdb_open(&(struct kvdb_config){.path = COPY_PATH}, &g.db),
@@ -296,16 +297,17 @@ static void test_refused(void **state)
     uint64_t index;
     uint64_t term;
     unlink(COPY_PATH);
-    assert_int_equal(mvcc_install(SNAPSHOT_PATH, COPY_PATH, f.index + 1, NULL,
-                                  NULL, &index, &term),
+    assert_int_equal(mvcc_install(SNAPSHOT_PATH, COPY_PATH,
+                                  &(struct mvcc_install){f.index + 1}, &index,
+                                  &term),
                      ERR_CORRUPT);
     assert_int_equal(access(COPY_PATH, F_OK), -1);
     assert_int_equal(
-        mvcc_install(SNAPSHOT_PATH, FIXTURE_PATH, 0, NULL, NULL, &index, &term),
+        mvcc_install(SNAPSHOT_PATH, FIXTURE_PATH, NULL, &index, &term),
         ERR_EXISTS);
     assert_int_equal(truncate(SNAPSHOT_PATH, 3 * 4096), 0);
-    assert_true(mvcc_install(SNAPSHOT_PATH, COPY_PATH, 0, NULL, NULL, &index,
-                             &term) < 0);
+    assert_true(mvcc_install(SNAPSHOT_PATH, COPY_PATH, NULL, &index, &term) <
+                0);
     assert_int_equal(access(COPY_PATH, F_OK), -1);
     fixture_close(&f);
 }
@@ -327,7 +329,7 @@ static void test_version_too_large(void **state)
     uint64_t index, term;
     unlink(COPY_PATH);
     assert_int_equal(
-        mvcc_install(SNAPSHOT_PATH, COPY_PATH, 0, NULL, NULL, &index, &term),
+        mvcc_install(SNAPSHOT_PATH, COPY_PATH, NULL, &index, &term),
         ERR_CORRUPT);
     fixture_close(&f);
 }
@@ -353,7 +355,8 @@ static void test_only_members(void **state)
     write_snapshot(snapshot);
     mvcc_snapshot_close(snapshot);
     unlink(COPY_PATH);
-    assert_int_equal(mvcc_install(SNAPSHOT_PATH, COPY_PATH, 0, is_member, NULL,
+    assert_int_equal(mvcc_install(SNAPSHOT_PATH, COPY_PATH,
+                                  &(struct mvcc_install){0, is_member, NULL},
                                   &index, &term),
                      0);
     assert_int_equal(kvdb_open(&(struct kvdb_config){.path = COPY_PATH}, &g.db),
@@ -398,8 +401,7 @@ static void assert_copy_is_dense(struct fixture *f)
     unlink(COPY_PATH);
     uint64_t index, term;
     assert_int_equal(
-        mvcc_install(SNAPSHOT_PATH, COPY_PATH, 0, NULL, NULL, &index, &term),
-        0);
+        mvcc_install(SNAPSHOT_PATH, COPY_PATH, NULL, &index, &term), 0);
     assert_int_equal(stat(COPY_PATH, &restored), 0);
     assert_in_range(restored.st_size, 0, dense.file_bytes * 102 / 100);
     unlink(COPY_PATH);

@@ -87,7 +87,7 @@ static int reseal_run(struct kvdb_job *job, MDB_txn *txn)
     for (uint64_t n = below(w, 300); rc == 0 && n > 0; n--) {
         rc = mdb_cursor_get(cursor, &k, &v, MDB_NEXT_DUP);
     }
-    if (rc == 0) {
+    if (rc == 0 && !mvcc_is_pack(v)) {
         enum { CHECK_AT = 20 };
         uint8_t version[MVCC_VERSION_SIZE];
         memcpy(version, v.mv_data, sizeof version);

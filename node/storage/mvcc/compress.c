@@ -1,0 +1,214 @@
+/* Compresses and expands the values of records; see compress.h. */
+#include "compress.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdlib.h>
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/varint.h"
+
+/* An etcd snapshot adds a key and the head of bbolt's element to a record. */
+enum { SNAPSHOT_OVERHEAD = MVCC_SNAPSHOT_REV_SIZE + 16 };
+
+/* Encodes `kv` into `to` with a value of `size` bytes, which the caller then
+ * writes to the returned address. */
+static uint8_t *mvcc_replace_value(struct mvcc_kv *kv, size_t size,
+                                   struct buf *to)
+{
+    size_t head = (size_t)(kv->value.data - kv->encoded.data) -
+                  varint_size(kv->value.size);
+    struct slice tail =
+        slice_from(kv->encoded, (size_t)(kv->value.data - kv->encoded.data) +
+                                    kv->value.size);
+    size_t total = head + varint_size(size) + size + tail.size;
+    to->size = 0;
+    to->max = SIZE_MAX;
+    buf_reserve(to, total);
+    uint8_t *value =
+        varint_put(mempcpy(to->data, kv->encoded.data, head), size);
+    memcpy(value + size, tail.data, tail.size);
+    kv->value = slice_of(value, size);
+    kv->encoded = slice_of(to->data, total);
+    return value;
+}
+
+/* ---- reading ---- */
+
+/* A thread's decompressor, and the dictionaries that it has used last. */
+struct expander {
+    ZSTD_DCtx *zstd;
+    struct cached_dictionary {
+        uint64_t serial; /* of the store; see struct mvcc_tables */
+        uint32_t id;
+        ZSTD_DDict *zstd;
+    } cached[MVCC_DICTIONARIES_MAX + 1]; /* in order of their last use */
+};
+
+static pthread_key_t expander_key;
+
+static void mvcc_expander_free(void *ctx)
+{
+    struct expander *x = ctx;
+    for (size_t i = 0; i < sizeof x->cached / sizeof *x->cached; i++) {
+        ZSTD_freeDDict(x->cached[i].zstd);
+    }
+    ZSTD_freeDCtx(x->zstd);
+    free(x);
+}
+
+static void mvcc_expander_make_key(void)
+{
+    if (pthread_key_create(&expander_key, mvcc_expander_free) != 0) {
+        mem_check(NULL);
+    }
+}
+
+static struct expander *mvcc_expander_of_thread(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, mvcc_expander_make_key);
+    struct expander *x = pthread_getspecific(expander_key);
+    if (x == NULL) {
+        x = mem_zalloc(sizeof *x);
+        x->zstd = mem_check(ZSTD_createDCtx());
+        pthread_setspecific(expander_key, x);
+    }
+    return x;
+}
+
+/* NULL: the dictionary is damaged. */
+static ZSTD_DDict *mvcc_expander_find(struct expander *x, MDB_txn *txn,
+                                      const struct mvcc_tables *t, uint32_t id)
+{
+    size_t at = 0, last = sizeof x->cached / sizeof *x->cached - 1;
+    while (at < last &&
+           (x->cached[at].id != id || x->cached[at].serial != t->serial)) {
+        at++;
+    }
+    struct cached_dictionary found = x->cached[at];
+    if (found.id != id || found.serial != t->serial || found.zstd == NULL) {
+        struct slice bytes;
+        if (mvcc_dictionary_get(txn, t->state, id, &bytes) != 0) {
+            return NULL;
+        }
+        ZSTD_freeDDict(found.zstd);
+        found = (struct cached_dictionary){
+            t->serial, id, ZSTD_createDDict(bytes.data, bytes.size)};
+    }
+    memmove(x->cached + 1, x->cached, at * sizeof found);
+    x->cached[0] = found;
+    return found.zstd;
+}
+
+/* 0 if the frame states no size, or one that mvcc_compress() never writes. */
+size_t mvcc_value_size_of(const struct mvcc_stored *s)
+{
+    if (!s->is_compressed) {
+        return s->kv.value.size;
+    }
+    unsigned long long size =
+        ZSTD_getFrameContentSize(s->kv.value.data, s->kv.value.size);
+    return size <= MVCC_COMPRESS_SIZE_MAX ? (size_t)size : 0;
+}
+
+size_t mvcc_plain_bytes(const struct mvcc_stored *s)
+{
+    size_t size = SNAPSHOT_OVERHEAD + s->kv.encoded.size;
+    if (s->is_compressed) {
+        size_t plain = mvcc_value_size_of(s), stored = s->kv.value.size;
+        size += plain + varint_size(plain) - stored - varint_size(stored);
+    }
+    return size;
+}
+
+int mvcc_expand(MDB_txn *txn, const struct mvcc_tables *t,
+                const struct mvcc_stored *s, struct buf *to,
+                struct mvcc_kv *ret_kv)
+{
+    *ret_kv = s->kv;
+    if (!s->is_compressed) {
+        return 0;
+    }
+    ret_kv->is_expanded = true;
+    struct slice frame = s->kv.value;
+    struct expander *x = mvcc_expander_of_thread();
+    size_t size = mvcc_value_size_of(s);
+    uint32_t id = ZSTD_getDictID_fromFrame(frame.data, frame.size);
+    ZSTD_DDict *dictionary = id ? mvcc_expander_find(x, txn, t, id) : NULL;
+    if (size == 0 || (id && dictionary == NULL) ||
+        ZSTD_decompress_usingDDict(
+            x->zstd, mvcc_replace_value(ret_kv, size, to), size, frame.data,
+            frame.size, dictionary) != size) {
+        return kvdb_note_damage(frame.data,
+                                "the record of revision %" PRId64
+                                " cannot be decompressed",
+                                s->rev.main);
+    }
+    return 0;
+}
+
+/* ---- writing ---- */
+
+bool mvcc_may_compress(struct slice value)
+{
+    return value.size >= MVCC_COMPRESS_SIZE_MIN &&
+           value.size <= MVCC_COMPRESS_SIZE_MAX &&
+           !slice_starts(value, slice_str("k8s:enc:"));
+}
+
+/* If the dictionary is damaged, which is reported, values are compressed
+ * without one. */
+static void mvcc_compressor_start(struct mvcc_compressor *c)
+{
+    struct mvcc_dictionaries all;
+    struct slice bytes;
+    c->zstd = mem_check(ZSTD_createCCtx());
+    buf_init(&c->frame, SIZE_MAX);
+    ZSTD_CCtx_setParameter(c->zstd, ZSTD_c_compressionLevel,
+                           MVCC_COMPRESS_LEVEL);
+    if (mvcc_dictionaries_read(c->txn, c->state, &all) == 0 && all.newest &&
+        mvcc_dictionary_get(c->txn, c->state, all.newest, &bytes) == 0 &&
+        bytes.size) {
+        c->dictionary = mem_check(
+            ZSTD_createCDict(bytes.data, bytes.size, MVCC_COMPRESS_LEVEL));
+        ZSTD_CCtx_refCDict(c->zstd, c->dictionary);
+    }
+}
+
+void mvcc_compress(struct mvcc_compressor *c, struct mvcc_stored *s)
+{
+    struct slice value = s->kv.value;
+    /* A snapshot may encode the length with more bytes than needed, the last of
+     * which is then 0. Expanding could not reproduce that. */
+    if (!mvcc_may_compress(value) || value.data[-1] == 0 ||
+        !compress_rule_allows(c->rule, value.size)) {
+        return;
+    }
+    if (c->zstd == NULL) {
+        mvcc_compressor_start(c);
+    }
+    size_t most = ZSTD_compressBound(value.size);
+    buf_reserve(&c->frame, most);
+    size_t size =
+        ZSTD_compress2(c->zstd, c->frame.data, most, value.data, value.size);
+    if (ZSTD_isError(size)) {
+        mem_check(NULL); /* only an allocation can fail */
+    }
+    s->is_compressed = compress_rule_gains(value.size, size);
+    compress_rule_note(c->rule, value.size,
+                       s->is_compressed ? size : value.size);
+    if (s->is_compressed) {
+        memcpy(mvcc_replace_value(&s->kv, size, &c->record), c->frame.data,
+               size);
+    }
+}
+
+void mvcc_compressor_release(struct mvcc_compressor *c)
+{
+    ZSTD_freeCCtx(c->zstd);
+    ZSTD_freeCDict(c->dictionary);
+    buf_release(&c->frame);
+    buf_release(&c->record);
+}

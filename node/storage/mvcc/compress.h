@@ -1,0 +1,84 @@
+/*
+ * Compresses the values of records with zstd, each by itself so that a read
+ * expands no other one. A dictionary of typical content makes that effective
+ * and fast. Each member trains its own (train.h), so compressed bytes are never
+ * hashed, compared or sent.
+ *
+ * Dictionaries are rows of KVDB_STATE, and never change. A frame names its
+ * dictionary by id; new values use the one with the highest. Each is stored
+ * twice, because all its records would be lost with it.
+ *
+ *   key    "dictionary" | id 4, big endian | number of the copy 1
+ *   value  CRC-32C of id and dictionary 4 | dictionary, or nothing for "none"
+ */
+#ifndef MVCC_COMPRESS_H
+#define MVCC_COMPRESS_H
+
+#include <zstd.h>
+
+#include "base/compress_rule.h"
+#include "block.h"
+#include "tables.h"
+
+enum {
+    /* Other values stay plain. The maximum bounds what a read allocates. */
+    MVCC_COMPRESS_SIZE_MIN = 64,
+    MVCC_COMPRESS_SIZE_MAX = 16 << 20,
+    MVCC_COMPRESS_LEVEL = 1,
+    MVCC_DICTIONARY_SIZE_MAX = 110 << 10,
+    MVCC_DICTIONARIES_MAX = 16, /* between two defragmentations */
+};
+
+/* ---- reading, on any thread ---- */
+
+/* The size of the record's plain value, without expanding it. */
+size_t mvcc_value_size_of(const struct mvcc_stored *s);
+/* The bytes that the record takes in a full page of an etcd snapshot. */
+size_t mvcc_plain_bytes(const struct mvcc_stored *s);
+/* The plain KeyValue of a verified record. It is borrowed from the record or,
+ * if that is compressed, from `to`. ERR_CORRUPT. */
+int mvcc_expand(MDB_txn *txn, const struct mvcc_tables *t,
+                const struct mvcc_stored *s, struct buf *to,
+                struct mvcc_kv *ret_kv);
+
+/* ---- dictionaries ---- */
+
+struct mvcc_dictionaries {
+    uint32_t oldest, newest; /* ids; both 0 if there is none */
+};
+int mvcc_dictionaries_read(MDB_txn *txn, MDB_dbi state,
+                           struct mvcc_dictionaries *ret);
+/* Returns an intact copy, borrowed from the transaction. ERR_CORRUPT. */
+int mvcc_dictionary_get(MDB_txn *txn, MDB_dbi state, uint32_t id,
+                        struct slice *ret_dictionary);
+/* Verifies all copies. ERR_CORRUPT. */
+int mvcc_dictionaries_check(MDB_txn *txn, MDB_dbi state);
+/* Stores a dictionary as the newest, and writes its id into it. An empty one
+ * makes new values use none. */
+int mvcc_dictionary_add(MDB_txn *txn, MDB_dbi state, uint8_t *dictionary,
+                        size_t size);
+/* Deletes all but the newest. */
+int mvcc_dictionaries_prune(MDB_txn *txn, MDB_dbi state);
+
+/* ---- writing, within one transaction of the store thread ---- */
+
+/* The caller sets the first three members and zeroes the others. zstd's memory
+ * is allocated at the first attempt. */
+struct mvcc_compressor {
+    MDB_txn *txn;
+    MDB_dbi state;
+    struct compress_rule *rule;
+    ZSTD_CCtx *zstd;
+    ZSTD_CDict *dictionary; /* NULL: none */
+    struct buf frame, record;
+};
+
+/* False for values of the wrong size, and for those that Kubernetes has
+ * encrypted. */
+bool mvcc_may_compress(struct slice value);
+/* Compresses the value of a plain record if that is worthwhile. The record then
+ * borrows from `c` until the next call. */
+void mvcc_compress(struct mvcc_compressor *c, struct mvcc_stored *s);
+void mvcc_compressor_release(struct mvcc_compressor *c);
+
+#endif
