@@ -261,9 +261,9 @@ greedy: all $(BUILD)/greedy | packages-test
 	@BUILD=$(abspath $(BUILD)) tests/greedy/greedy.sh $(SEED) $(or $(TIME),60)
 
 # Benchmark: programs and the script that runs them beside etcd.
-BENCH_METERED := $(addprefix $(BUILD)/bench/,beside calls connections fanout keepalive kubernetes large steady stream tenants)
+BENCH_METERED := $(addprefix $(BUILD)/bench/,beside calls connections fanout keepalive kubernetes large objects steady stream tenants)
 $(BENCH_METERED): $(BUILD)/rel/tests/bench/meter.o
-$(BUILD)/bench/kubernetes: $(patsubst %,$(BUILD)/rel/tests/bench/kube_%.o,compact store watch)
+$(BUILD)/bench/kubernetes $(BUILD)/bench/objects: $(patsubst %,$(BUILD)/rel/tests/bench/kube_%.o,compact objects store watch)
 $(BUILD)/bench/load $(BUILD)/bench/gap $(BENCH_METERED): $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o $(call archives,rel,grpc proto)
 	$(call link,rel,$(CLIENT_LIBS))
 # Go verifies the modules with its checksum database.

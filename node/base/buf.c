@@ -59,7 +59,9 @@ int buf_reserve(struct buf *b, size_t more)
     return 0;
 }
 
-int buf_append(struct buf *b, const void *data, size_t size)
+/* Not inlined, so that the usual append saves no registers. */
+static __attribute__((noinline)) int
+buf_grow_and_append(struct buf *b, const void *data, size_t size)
 {
     int err = buf_reserve(b, size);
     if (err == 0 && size) {
@@ -67,6 +69,19 @@ int buf_append(struct buf *b, const void *data, size_t size)
         b->size += size;
     }
     return err;
+}
+
+int buf_append(struct buf *b, const void *data, size_t size)
+{
+    size_t at = b->size;
+    if (size > b->capacity - at || b->capacity > b->max) {
+        return buf_grow_and_append(b, data, size);
+    }
+    b->size += size;
+    if (size) {
+        memcpy(b->data + at, data, size);
+    }
+    return 0;
 }
 
 int buf_append_slice(struct buf *b, struct slice s)

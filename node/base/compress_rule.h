@@ -16,12 +16,6 @@ struct compress_rule {
     uint32_t pause_factor; /* the next pause as a multiple of its probe */
 };
 
-/* Whether the gain is at least an eighth. */
-static inline bool compress_rule_gains(uint64_t plain, uint64_t stored)
-{
-    return stored <= plain - plain / 8;
-}
-
 /* Whether to try to compress the next `size` bytes. */
 static inline bool compress_rule_allows(struct compress_rule *r, size_t size)
 {
@@ -32,10 +26,11 @@ static inline bool compress_rule_allows(struct compress_rule *r, size_t size)
     return false;
 }
 
-/* Records the result of an attempt. The first failed probe causes no pause,
+/* Records the result of an attempt. A probe fails unless it saves at least the
+ * part 1 / `gain_divisor` of its bytes. The first failed probe causes no pause,
  * because one archive among other values says little about the next ones. */
 static inline void compress_rule_note(struct compress_rule *r, size_t plain,
-                                      size_t stored)
+                                      size_t stored, uint32_t gain_divisor)
 {
     enum {
         PROBE_BYTES = 16 << 10,
@@ -48,7 +43,7 @@ static inline void compress_rule_note(struct compress_rule *r, size_t plain,
     if (r->plain_bytes < PROBE_BYTES) {
         return;
     }
-    if (compress_rule_gains(r->plain_bytes, r->stored_bytes)) {
+    if (r->stored_bytes <= r->plain_bytes - r->plain_bytes / gain_divisor) {
         r->pause_factor = 0;
     } else {
         uint64_t pause = r->plain_bytes * r->pause_factor;

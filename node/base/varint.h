@@ -45,6 +45,11 @@ static inline const uint8_t *varint_get(const uint8_t *at, const uint8_t *end,
         *ret = (at[0] & 0x7f) | (uint64_t)at[1] << 7;
         return at + 2;
     }
+    if (end - at > 2 && at[2] < 0x80) { /* revisions up to two million */
+        *ret = (at[0] & 0x7f) | (uint64_t)(at[1] & 0x7f) << 7 |
+               (uint64_t)at[2] << 14;
+        return at + 3;
+    }
     for (int shift = 0; at < end && shift < 7 * VARINT_SIZE_MAX; shift += 7) {
         uint8_t byte = *at++;
         v |= (uint64_t)(byte & 0x7f) << shift;

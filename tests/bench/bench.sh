@@ -29,6 +29,8 @@ N=${N:-100000}
 . "$here/http.sh"
 # shellcheck source=tests/bench/kubernetes.sh
 . "$here/kubernetes.sh"
+# shellcheck source=tests/bench/sizes.sh
+. "$here/sizes.sh"
 # shellcheck source=tests/bench/slow.sh
 . "$here/slow.sh"
 # shellcheck source=tests/bench/wear.sh
@@ -38,7 +40,7 @@ N=${N:-100000}
 
 if [ "${1:-}" = report ]; then
     KILLS=${KILLS:-8} "$0" real_more versions small_memory one connections api failover \
-        kubernetes kubernetes_loop | tee "$BUILD/bench/report.txt"
+        kubernetes kubernetes_loop sizes | tee "$BUILD/bench/report.txt"
     "$here/report.py" "$BUILD/bench/report.txt" "$top/docs/benchmarks.md" "$top/README.md"
     exit
 fi
@@ -123,7 +125,7 @@ for what; do
         far_network cofre "$BUILD/cofre" "${ROUND_TRIP_MS:-80}" "${LOSS:-5}"
         [ -z "$etcd" ] || far_network etcd "$etcd" "${ROUND_TRIP_MS:-80}" "${LOSS:-5}"
         ;;
-    connections | kubernetes | kubernetes_loop | failover | catchup | compaction | slow_disk | frozen_leader | wear)
+    connections | kubernetes | kubernetes_loop | failover | catchup | compaction | slow_disk | frozen_leader | wear | sizes)
         echo
         "$what" cofre "$BUILD/cofre"
         [ -z "$etcd" ] || "$what" etcd "$etcd"

@@ -22,6 +22,7 @@
 
 #include "base/mem.h"
 #include "meter.h"
+#include "noise.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
 
@@ -55,7 +56,6 @@ static struct {
     struct timer *pause;
     struct times times;
     uint64_t started_ns, end_ns;
-    uint8_t value[VALUE_BYTES];
 } writer;
 
 static uint8_t first[] = "k", end[] = "l";
@@ -211,7 +211,7 @@ static void put(void *ctx)
     static uint8_t key[] = "beside";
     Pb__PutRequest p = PB__PUT_REQUEST__INIT;
     p.key = (ProtobufCBinaryData){sizeof key - 1, key};
-    p.value = (ProtobufCBinaryData){VALUE_BYTES, writer.value};
+    p.value = bench_noise(VALUE_BYTES);
     writer.started_ns = loop_now_ns(writer.loop);
     struct grpc_client_call *c = grpc_client_start(
         writer.channel, "/etcdserverpb.KV/Put", NULL, 0, &handler, NULL);

@@ -20,6 +20,7 @@
 
 #include "base/mem.h"
 #include "meter.h"
+#include "noise.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
 
@@ -55,7 +56,6 @@ static struct {
     struct loop *loop;
     struct meter *meter;
     uint64_t to_start, to_end;
-    uint8_t value[VALUE_BYTES];
     const char *metadata[3]; /* "token" with the value of TOKEN; NULL: none */
 } calls;
 
@@ -183,7 +183,7 @@ static void send_put(struct slot *s, struct grpc_client_call *c)
     char key[KEY_BYTES_MAX];
     Pb__PutRequest put = PB__PUT_REQUEST__INIT;
     put.key = key_of(key, "k", pick(s, KEYS));
-    put.value = (ProtobufCBinaryData){SMALL_BYTES, calls.value};
+    put.value = bench_noise(SMALL_BYTES);
     grpc_client_send(c, &put.base);
 }
 
@@ -218,7 +218,7 @@ static void send_txn(struct slot *s, struct grpc_client_call *c)
     char own[KEY_BYTES_MAX], one[KEY_BYTES_MAX], other[KEY_BYTES_MAX];
     Pb__PutRequest put = PB__PUT_REQUEST__INIT;
     put.key = key_of(own, "txn/", s->number);
-    put.value = (ProtobufCBinaryData){256, calls.value};
+    put.value = bench_noise(256);
     Pb__RangeRequest get = PB__RANGE_REQUEST__INIT, second = get;
     get.key = key_of(one, "k", pick(s, KEYS));
     second.key = key_of(other, "k", pick(s, KEYS));
@@ -375,7 +375,6 @@ int main(int argc, char **argv)
     size_t connections = argc > 6 ? bench_number(argv[6], 1) : 16;
     size_t in_flight = argc > 7 ? bench_number(argv[7], 1) : 1;
     loop_new(&calls.loop);
-    memset(calls.value, 'v', sizeof calls.value);
     if (getenv("TOKEN")) {
         calls.metadata[0] = "token";
         calls.metadata[1] = getenv("TOKEN");

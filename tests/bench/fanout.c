@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "meter.h"
+#include "noise.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
 
@@ -39,7 +40,6 @@ static struct {
     uint64_t puts, started, answered, events;
     uint32_t window;
     uint64_t *start_ns; /* start of each put */
-    uint8_t value[VALUE_BYTES];
 } fan;
 
 /* ---- the writer ---- */
@@ -77,7 +77,7 @@ static void start_put(void)
     static const struct grpc_client_handler handler = {put_message, put_status};
     Pb__PutRequest put = PB__PUT_REQUEST__INIT;
     put.key = (ProtobufCBinaryData){sizeof key - 1, (uint8_t *)(uintptr_t)key};
-    put.value = (ProtobufCBinaryData){VALUE_BYTES, fan.value};
+    put.value = bench_noise(VALUE_BYTES);
     fan.start_ns[fan.started++] = loop_now_ns(fan.loop);
     struct grpc_client_call *c = grpc_client_start(
         fan.writer, "/etcdserverpb.KV/Put", NULL, 0, &handler, NULL);
@@ -196,7 +196,6 @@ int main(int argc, char **argv)
     fan.window = (uint32_t)bench_number(argv[5], 1);
     fan.stream_count = argc > 7 ? bench_number(argv[7], 1) : 100;
     loop_new(&fan.loop);
-    memset(fan.value, 'v', sizeof fan.value);
     fan.seen = mem_zalloc(fan.watchers * sizeof *fan.seen);
     fan.start_ns = mem_zalloc(fan.puts * sizeof *fan.start_ns);
     fan.streams = mem_zalloc(fan.stream_count * sizeof *fan.streams);

@@ -6,26 +6,7 @@
 #include "kubernetes.h"
 #include "proto/rpc.pb-c.h"
 
-enum { VALUE_BYTES_MAX = 10000 };
-
-const struct kube_kind_info kube_kinds[KUBE_KINDS] = {
-    [KUBE_LEASE] = {"/registry/leases/", 400},
-    [KUBE_NODE] = {"/registry/minions/", VALUE_BYTES_MAX},
-    [KUBE_POD] = {"/registry/pods/", VALUE_BYTES_MAX},
-    [KUBE_EVENT] = {"/registry/events/", 1000},
-};
-
 /* ---- reading answers ---- */
-uint64_t kube_sent_ns(struct slice value)
-{
-    uint64_t sent_ns;
-    if (value.size < sizeof sent_ns) {
-        bench_fail("a value of %zu bytes", value.size);
-    }
-    memcpy(&sent_ns, value.data, sizeof sent_ns);
-    return sent_ns;
-}
-
 struct slice kube_field(struct slice message, uint32_t number)
 {
     struct proto_field f;
@@ -134,7 +115,7 @@ static void write_message(void *ctx, struct slice answer)
     struct slice pair = kube_field(kube_field(kube_field(answer, 3), 1), 2);
     w->believed = kube_number(pair, 3);
     if (!w->is_stale || w->believed != w->revision ||
-        kube_field(pair, 5).size != kube_kinds[w->kind].value_bytes) {
+        !kube_is_whole(kube_field(pair, 5))) {
         bench_fail("%s: revision %ld instead of %ld", w->key, (long)w->believed,
                    (long)w->revision);
     }
@@ -164,9 +145,6 @@ static void send_write(void *ctx)
     struct kube_write *w = ctx;
     static const struct grpc_client_handler handler = {write_message,
                                                        write_status};
-    static uint8_t value[VALUE_BYTES_MAX];
-    uint64_t now_ns = loop_now_ns(w->loop);
-    memcpy(value, &now_ns, sizeof now_ns);
     Pb__Compare compare = PB__COMPARE__INIT, *compares[] = {&compare};
     compare.key = text(w->key);
     compare.target = PB__COMPARE__COMPARE_TARGET__MOD;
@@ -174,7 +152,7 @@ static void send_write(void *ctx)
     compare.mod_revision = w->believed;
     Pb__PutRequest put = PB__PUT_REQUEST__INIT;
     put.key = compare.key;
-    put.value = (ProtobufCBinaryData){kube_kinds[w->kind].value_bytes, value};
+    put.value = kube_value(w->kind, w->key, loop_now_ns(w->loop));
     put.lease = w->lease;
     Pb__DeleteRangeRequest del = PB__DELETE_RANGE_REQUEST__INIT;
     del.key = compare.key;
@@ -228,12 +206,11 @@ static void page_message(void *ctx, struct slice answer)
     while (proto_next(&answer, &f) > 0) {
         if (f.number == 2) {
             struct slice key = kube_field(f.bytes, 1);
-            size_t value_bytes = kube_field(f.bytes, 5).size;
-            if (key.size >= sizeof l->last ||
-                value_bytes != kube_kinds[KUBE_POD].value_bytes ||
+            struct slice value = kube_field(f.bytes, 5);
+            if (key.size >= sizeof l->last || !kube_is_whole(value) ||
                 slice_cmp(slice_of(l->last, strlen(l->last)), key) >= 0) {
                 bench_fail("list: key %.*s after %s, a value of %zu bytes",
-                           (int)key.size, key.data, l->last, value_bytes);
+                           (int)key.size, key.data, l->last, value.size);
             }
             memcpy(l->last, key.data, key.size);
             l->last[key.size] = 0;

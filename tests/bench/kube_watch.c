@@ -37,8 +37,7 @@ static void check_before(const struct watcher *w, struct slice pair,
     int64_t revision = kube_number(pair, 3), old = kube_number(before, 3);
     bool is_new = !is_delete && kube_number(pair, 4) == 1;
     if (revision < w->revision || is_new != (old == 0) || old >= revision ||
-        (old &&
-         kube_field(before, 5).size != kube_kinds[w->kind].value_bytes)) {
+        (old && !kube_is_whole(kube_field(before, 5)))) {
         struct slice key = kube_field(pair, 1);
         bench_fail("watch: %.*s has revision %ld, before it %ld, after %ld",
                    (int)key.size, key.data, (long)revision, (long)old,
@@ -102,7 +101,7 @@ static void start(struct watcher *w, struct grpc_channel *channel)
 {
     static const struct grpc_client_handler handler = {on_message, on_status};
     static const char *const metadata[] = {"hasleader", "true", NULL};
-    const char *prefix = kube_kinds[w->kind].prefix;
+    const char *prefix = kube_prefixes[w->kind];
     char *end = mem_strdup(prefix);
     end[strlen(end) - 1]++;
     Pb__WatchCreateRequest create = PB__WATCH_CREATE_REQUEST__INIT;

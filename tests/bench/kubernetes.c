@@ -78,7 +78,7 @@ static struct object *object_of(enum kube_kind kind, uint64_t number)
 static void namespace_of(uint64_t pod, char *to, size_t size)
 {
     uint64_t namespaces = kube.pods / PODS_PER_NAMESPACE + 1;
-    snprintf(to, size, "%sns-%04lu/", kube_kinds[KUBE_POD].prefix,
+    snprintf(to, size, "%sns-%04lu/", kube_prefixes[KUBE_POD],
              (unsigned long)(pod % namespaces));
 }
 
@@ -88,7 +88,7 @@ static void name(struct kube_write *w, uint64_t number)
     if (w->kind == KUBE_POD) {
         namespace_of(number, folder, sizeof folder);
     } else {
-        snprintf(folder, sizeof folder, "%s", kube_kinds[w->kind].prefix);
+        snprintf(folder, sizeof folder, "%s", kube_prefixes[w->kind]);
     }
     snprintf(w->key, sizeof w->key, "%s%s%010lu", folder,
              w->kind == KUBE_LEASE ? "kube-node-lease/" : "",

@@ -9,18 +9,29 @@
 
 enum { KUBE_SERVERS = 3, KUBE_KEY_BYTES_MAX = 96, KUBE_PAGE_ROWS = 500 };
 
-enum kube_kind { KUBE_LEASE, KUBE_NODE, KUBE_POD, KUBE_EVENT, KUBE_KINDS };
-
-struct kube_kind_info {
-    const char *prefix; /* prefix of its keys */
-    uint32_t value_bytes;
+enum kube_kind {
+    KUBE_LEASE,
+    KUBE_NODE,
+    KUBE_POD,
+    KUBE_EVENT,
+    KUBE_KINDS, /* the load of kubernetes.c has only those before */
+    KUBE_DEPLOYMENT = KUBE_KINDS,
+    KUBE_CONFIG_MAP,
+    KUBE_SECRET,
+    KUBE_CUSTOM,
+    KUBE_ALL_KINDS,
 };
-extern const struct kube_kind_info kube_kinds[KUBE_KINDS];
+
+/* ---- kube_objects.c ---- */
+extern const char *const kube_prefixes[KUBE_ALL_KINDS];
+/* A value for the key, borrowed until the next call. */
+ProtobufCBinaryData kube_value(enum kube_kind kind, const char *key,
+                               uint64_t now_ns);
+bool kube_is_whole(struct slice value);
+/* The `now_ns` of the value. */
+uint64_t kube_sent_ns(struct slice value);
 
 /* ---- kube_store.c ---- */
-/* The time at which the value was sent, by loop_now_ns(). Each value begins
- * with it. */
-uint64_t kube_sent_ns(struct slice value);
 struct slice kube_field(struct slice message, uint32_t number);
 int64_t kube_number(struct slice message, uint32_t number);
 int64_t kube_revision(struct slice answer); /* from the response's header */

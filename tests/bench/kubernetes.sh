@@ -13,13 +13,13 @@ thread_written() { # NAME
 }
 
 # Prints the bytes of the device; then those of the log's thread, the log's frames, the
-# store's thread and the store's pages in use; then the log's syncs.
+# store's thread and the store's file; then the log's syncs.
 kubernetes_counters() {
     local metrics
     metrics=$(curl -s "http://127.0.0.1:$port/metrics")
     metric() { awk -v name="$1" '$1 == name {n = $2} END {printf "%.0f", n}' <<<"$metrics"; }
     echo "$(wear_written) $(thread_written wal) $(metric etcd_disk_wal_write_bytes_total)" \
-        "$(thread_written store) $(metric etcd_mvcc_db_total_size_in_use_in_bytes)" \
+        "$(thread_written store) $(metric cofre_store_file_bytes)" \
         "$(fsyncs "127.0.0.1:$port")"
 }
 
@@ -40,6 +40,7 @@ kubernetes_causes() { # LABEL SECTOR-BYTES DEVICE LOG FRAMES STORE GROWTH SYNCS
 kubernetes_on() {
     local port peer load before after i sector scale=${SCALE:-5000}
     port=$(free_port) peer=$(free_port)
+    unpack_objects
     start "$1" "$2" "$disk/$1-kubernetes" "$port" "$peer" \
         "$1=http://127.0.0.1:$peer" --quota-backend-bytes $((32 << 30))
     wait_healthy "127.0.0.1:$port"

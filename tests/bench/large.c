@@ -12,11 +12,11 @@
 
 #include "base/mem.h"
 #include "meter.h"
+#include "noise.h"
 #include "proto/rpc.pb-c.h"
 
 enum {
     IN_FLIGHT = 64,
-    POOL_BYTES = 64 << 20,
     STRIDE = 7368787, /* prime, so that every key is visited once */
     TICK_MS = 1,
 };
@@ -30,8 +30,7 @@ static struct {
     struct grpc_channel *channel;
     struct meter *meter;
     struct timer *tick;
-    uint8_t *pool; /* random bytes, from which the values are taken */
-    uint64_t random, begin_ns;
+    uint64_t begin_ns;
     uint64_t count, started, ended, first, keys, rate;
     size_t value_bytes;
 } large;
@@ -41,14 +40,6 @@ static volatile sig_atomic_t is_enough;
 static void on_signal(int number)
 {
     is_enough = 1;
-}
-
-static uint64_t draw(void)
-{
-    large.random ^= large.random << 13;
-    large.random ^= large.random >> 7;
-    large.random ^= large.random << 17;
-    return large.random;
 }
 
 static void start_one(uint64_t due_ns);
@@ -83,12 +74,11 @@ static void start_one(uint64_t due_ns)
     uint64_t turn = large.first + large.started++;
     int n = snprintf(key, sizeof key, "k%09lu",
                      (unsigned long)(turn * STRIDE % large.keys));
-    uint8_t *value = large.pool + draw() % (POOL_BYTES - large.value_bytes);
     struct call *c = mem_alloc(sizeof *c);
     c->due_ns = due_ns;
     Pb__PutRequest put = PB__PUT_REQUEST__INIT;
     put.key = (ProtobufCBinaryData){(size_t)n, (uint8_t *)key};
-    put.value = (ProtobufCBinaryData){large.value_bytes, value};
+    put.value = bench_noise(large.value_bytes);
     struct grpc_client_call *call = grpc_client_start(
         large.channel, "/etcdserverpb.KV/Put", NULL, 0, &handler, c);
     grpc_client_send(call, &put.base);
@@ -120,12 +110,6 @@ int main(int argc, char **argv)
     large.keys = bench_number(argv[6], 1);
     large.first = bench_number(argv[7], 0);
     large.rate = argc > 8 ? bench_number(argv[8], 1) : 0;
-    large.random = 88172645463325252u + large.first;
-    large.pool = mem_alloc(POOL_BYTES);
-    for (size_t i = 0; i < POOL_BYTES; i += sizeof(uint64_t)) {
-        uint64_t bytes = draw();
-        memcpy(large.pool + i, &bytes, sizeof bytes);
-    }
     signal(SIGTERM, on_signal);
     loop_new(&large.loop);
     large.channel = bench_channel(large.loop, argv[1]);

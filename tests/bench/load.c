@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "grpc/grpc.h"
+#include "noise.h"
 #include "proto/rpc.pb-c.h"
 
 static struct {
@@ -13,7 +14,6 @@ static struct {
     struct grpc_channel *channel;
     uint64_t next, last, done;
     size_t value_size;
-    uint8_t *value;
     bool ordered;
     int status;
 } load;
@@ -56,7 +56,7 @@ static void start_one(void)
     int n = snprintf(key, sizeof key, "k%09lu", (unsigned long)number);
     Pb__PutRequest put = PB__PUT_REQUEST__INIT;
     put.key = (ProtobufCBinaryData){(size_t)n, (uint8_t *)key};
-    put.value = (ProtobufCBinaryData){load.value_size, load.value};
+    put.value = bench_noise(load.value_size);
     struct grpc_client_call *c = grpc_client_start(
         load.channel, "/etcdserverpb.KV/Put", NULL, 0, &handler, NULL);
     grpc_client_send(c, &put.base);
@@ -87,8 +87,6 @@ int main(int argc, char **argv)
     load.last = first + strtoull(argv[2], NULL, 10);
     load.done = first;
     load.value_size = strtoull(argv[3], NULL, 10);
-    load.value = mem_zalloc(load.value_size);
-    memset(load.value, 'v', load.value_size);
     for (int i = 0; i < in_flight; i++) {
         start_one();
     }

@@ -149,6 +149,22 @@ def device(run: Run) -> list[Row]:
     ]
 
 
+def sizes(run: Run) -> list[Row]:
+    def row(text: str, label: str, position: int = 0, divisor: int = 1) -> Row:
+        ours, theirs = (run.number(server + label, position) / divisor for server in ("cofre", "etcd"))
+        return [text, rounded(ours), rounded(theirs), f"{ours / theirs:.2f}"]
+
+    return [
+        ["what", "cofre", "etcd", "ratio"],
+        row("80,000 Kubernetes objects, MiB", " store file, Kubernetes objects:"),
+        *(
+            row(f"{count:,} random values of {size:,} bytes, MiB", f" store file, {count} random values of {size} bytes:")
+            for count, size in ((100000, 20), (100000, 256), (10000, 4200))
+        ),
+        row("CPU for a list of 1,000 pods, ms", " list of 1000 pods", CPU, 1000),
+    ]
+
+
 def headline(run: Run) -> list[Row]:
     def requests(label: str) -> Row:
         return [f"{run.one(server + label, CPU)} us, {run.one(server + label, RATE)} a second" for server in ("cofre", "etcd")]
@@ -167,7 +183,7 @@ def headline(run: Run) -> list[Row]:
 
 
 TABLES: dict[str, Callable[[Run], list[Row]]] = {
-    table.__name__: table for table in (real, hot, api, connections, failures, kubernetes, device, headline)
+    table.__name__: table for table in (real, hot, api, connections, failures, kubernetes, device, sizes, headline)
 }
 
 

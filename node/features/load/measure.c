@@ -181,6 +181,16 @@ static struct api_keys load_keys_of_events(struct slice events)
     return (struct api_keys){0};
 }
 
+/* Not inlined, so that the many events that are not sampled save no registers.
+ */
+static __attribute__((noinline)) void
+load_note_events(struct load *l, const struct grpc_call *call, size_t bytes,
+                 struct slice events, uint32_t event_count, uint32_t n)
+{
+    const struct load_sums sums = {.events = event_count, .bytes_out = bytes};
+    load_note_call(l, call, load_keys_of_events(events), &sums, n, 0);
+}
+
 static void load_on_stream_response(void *state, const struct grpc_call *call,
                                     size_t bytes, struct slice events,
                                     uint32_t event_count)
@@ -189,9 +199,7 @@ static void load_on_stream_response(void *state, const struct grpc_call *call,
     load_count_answer(s->load, api_rpc_index(call), event_count, bytes);
     uint32_t n = bytes >= LOAD_LARGE_BYTES ? 1 : load_draw(s->load);
     if (n) {
-        const struct load_sums sums = {.events = event_count,
-                                       .bytes_out = bytes};
-        load_note_call(s->load, call, load_keys_of_events(events), &sums, n, 0);
+        load_note_events(s->load, call, bytes, events, event_count, n);
     }
 }
 

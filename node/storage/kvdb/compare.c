@@ -50,3 +50,13 @@ int kvdb_compare_keys(const MDB_val *wanted, const MDB_val *stored)
         }
     }
 }
+
+int kvdb_compare_revisions(const MDB_val *wanted, const MDB_val *stored)
+{
+    const uint8_t *a = wanted->mv_data, *b = stored->mv_data;
+    if (wanted->mv_size >= WORD_BYTES && stored->mv_size >= WORD_BYTES &&
+        get_be64(a) != get_be64(b)) {
+        return get_be64(a) < get_be64(b) ? -1 : 1;
+    }
+    return slice_cmp(kvdb_slice(*wanted), kvdb_slice(*stored));
+}

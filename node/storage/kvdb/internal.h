@@ -115,6 +115,9 @@ void kvdb_find_map(struct kvdb *db, MDB_txn *reader);
 
 /* compare.c: as memcmp(), and a key is below those that it is a prefix of. */
 int kvdb_compare_keys(const MDB_val *wanted, const MDB_val *stored);
+/* The same without prefetching, for a table of blocks, which has few pages of
+ * keys. */
+int kvdb_compare_revisions(const MDB_val *wanted, const MDB_val *stored);
 
 /* damage.c: finds the address of the map, which has `row`, a row that `txn` has
  * read. */

@@ -395,6 +395,9 @@ static int open_tables(struct kvdb *db)
     if (rc == 0) {
         rc = check_format(db, txn, is_new);
     }
+    if (rc == 0 && kvdb_is_packed(db)) {
+        rc = mdb_set_compare(txn, db->dbi[KVDB_REV], kvdb_compare_revisions);
+    }
     if (rc == 0) {
         rc = mdb_txn_commit(txn);
     } else if (txn) {

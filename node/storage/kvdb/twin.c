@@ -295,6 +295,7 @@ int kvdb_twin_new(struct kvdb *db, struct kvdb_twin **ret_twin)
     t->from = db;
     t->to.path = path_of_new(db->path);
     t->to.lock_fd = -1;
+    t->to.is_packed = kvdb_is_packed(db);
     t->to.map_bytes = db->map_bytes; /* it will take the place of `db` */
     int err = check_room_for_all(t);
     if (err == 0) {

@@ -258,6 +258,14 @@ int mvcc_records_find(struct mvcc_records *r, struct mvcc_rev rev)
         return 0;
     }
     int err = mvcc_records_enter(r, MDB_SET_RANGE, rev);
+    /* Until a compaction most blocks have one record for each revision. */
+    uint64_t back = (uint64_t)r->block.last.main - (uint64_t)rev.main;
+    if (err == 0 && back < r->block.count) {
+        mvcc_records_move(r, r->block.count - 1 - (uint32_t)back);
+        if (mvcc_rev_cmp(r->rev, rev) == 0) {
+            return 0;
+        }
+    }
     if (err == 0) {
         uint32_t number = mvcc_block_search(&r->block, rev);
         mvcc_records_move(r, number < r->block.count ? number : 0);

@@ -196,9 +196,9 @@ void mvcc_compress(struct mvcc_compressor *c, struct mvcc_stored *s)
     if (ZSTD_isError(size)) {
         mem_check(NULL); /* only an allocation can fail */
     }
-    s->is_compressed = compress_rule_gains(value.size, size);
+    s->is_compressed = mvcc_compress_gains(value.size, size);
     compress_rule_note(c->rule, value.size,
-                       s->is_compressed ? size : value.size);
+                       s->is_compressed ? size : value.size, MVCC_GAIN_DIVISOR);
     if (s->is_compressed) {
         memcpy(mvcc_replace_value(&s->kv, size, &c->record), c->frame.data,
                size);

@@ -25,9 +25,15 @@ enum {
     MVCC_COMPRESS_SIZE_MIN = 64,
     MVCC_COMPRESS_SIZE_MAX = 16 << 20,
     MVCC_COMPRESS_LEVEL = 1,
+    MVCC_GAIN_DIVISOR = 8, /* a gain below this part is not worth the CPU */
     MVCC_DICTIONARY_SIZE_MAX = 110 << 10,
     MVCC_DICTIONARIES_MAX = 16, /* between two defragmentations */
 };
+
+static inline bool mvcc_compress_gains(size_t plain, size_t stored)
+{
+    return stored <= plain - plain / MVCC_GAIN_DIVISOR;
+}
 
 /* ---- reading, on any thread ---- */
 

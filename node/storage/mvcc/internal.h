@@ -102,6 +102,8 @@ struct mvcc {
     /* a cursor for look-ups of single keys in LMDB */
     struct mvcc_index point;
     uint64_t point_reader; /* kvdb_reader_number() of its transaction */
+    struct mvcc_records point_records; /* the same for their records */
+    uint64_t point_records_reader;
     /* the long keys that the last scan has sorted, and their transaction */
     struct mvcc_bucket bucket;
     struct mvcc_buckets txn_buckets; /* the earlier ones of the open write */

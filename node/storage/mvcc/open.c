@@ -51,6 +51,7 @@ static int read_state(struct mvcc *m, int64_t *ret_scheduled)
 static void mvcc_open_release(struct mvcc *m)
 {
     mvcc_index_close(&m->point);
+    mvcc_records_close(&m->point_records);
     buf_release(&m->expanded);
     free(m->bucket.entries);
     mvcc_buckets_release(&m->txn_buckets);

@@ -62,8 +62,29 @@ bool mvcc_pack_next(struct mvcc_pack *p)
     return p->versions.size > 0;
 }
 
-/* Of two keys up to the row's, the one that shares less with it is the smaller.
- * So most entries are passed by their first byte. */
+/* Passes the entries after the current one that their first bytes show to be
+ * below a key. Of two keys up to the row's, the one that shares less with it is
+ * smaller. */
+static void mvcc_pack_skip(struct mvcc_pack *p, size_t shared,
+                           struct slice suffix)
+{
+    enum { READ_SIZE = MVCC_PACK_ENTRY_HEAD_SIZE + 2 };
+    const uint8_t *rest = p->rest.data;
+    size_t at = 0;
+    uint32_t start = suffix.size > 1 ? get_be16(suffix.data)
+                     : suffix.size   ? (uint32_t)suffix.data[0] << 8
+                                     : 0;
+    /* A byte beyond an entry's suffix decides only if the entry is a proper
+     * prefix of the key, and then the entry is below it anyway. */
+    uint32_t wanted = (uint32_t)shared << 16 | start;
+    while (at + READ_SIZE <= p->rest.size &&
+           ((uint32_t)rest[at] << 16 |
+            get_be16(rest + at + MVCC_PACK_ENTRY_HEAD_SIZE)) < wanted) {
+        at += (size_t)MVCC_PACK_ENTRY_HEAD_SIZE + rest[at + 1] + rest[at + 2];
+    }
+    p->rest = slice_from(p->rest, at < p->rest.size ? at : p->rest.size);
+}
+
 bool mvcc_pack_seek(struct mvcc_pack *p, struct slice key)
 {
     size_t shared = mvcc_pack_shared(key, p->last);
@@ -72,15 +93,13 @@ bool mvcc_pack_seek(struct mvcc_pack *p, struct slice key)
         (shared == p->last.size || suffix.data[0] > p->last.data[shared])) {
         p->rest.size = p->versions.size = 0;
     }
-    for (; p->versions.size && p->shared <= shared; mvcc_pack_next(p)) {
-        if (p->shared < shared || (p->suffix.size && suffix.size &&
-                                   p->suffix.data[0] < suffix.data[0])) {
-            continue;
-        }
-        int order = slice_cmp(p->suffix, suffix);
+    while (p->versions.size && p->shared <= shared) {
+        int order = p->shared < shared ? -1 : slice_cmp(p->suffix, suffix);
         if (order >= 0) {
             return order == 0;
         }
+        mvcc_pack_skip(p, shared, suffix);
+        mvcc_pack_next(p);
     }
     return false;
 }

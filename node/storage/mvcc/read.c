@@ -54,6 +54,19 @@ int mvcc_point(struct mvcc *m, struct mvcc_index **ret_index)
     return err;
 }
 
+static int mvcc_read_point_records(struct mvcc *m)
+{
+    struct mvcc_records *r = &m->point_records;
+    uint64_t number = mvcc_reader_number(m), before = m->point_records_reader;
+    m->point_records_reader = number;
+    r->block.count = 0;
+    return r->cursor == NULL
+               ? mvcc_records_open(mvcc_reader(m), m->tables.rev, r)
+           : number != before
+               ? kvdb_err(mdb_cursor_renew(mvcc_reader(m), r->cursor))
+               : 0;
+}
+
 int mvcc_load(struct mvcc *m, struct mvcc_records *records, struct slice key,
               const struct mvcc_version *v, struct buf *expanded,
               struct mvcc_kv *ret_kv)
@@ -144,15 +157,14 @@ static int mvcc_read_get(struct mvcc *m, struct slice key, int64_t revision,
     if (rec) {
         err = rec->tombstone ? ERR_KEY_NOT_FOUND : mvcc_rec_kv(rec, ret_kv);
     } else {
-        struct mvcc_records records = {0};
         if (m->expanded.capacity > EXPANDED_KEPT_BYTES) {
             buf_release(&m->expanded);
         }
         err = find_version(m, key, revision, &v);
+        err = err ? err : mvcc_read_point_records(m);
         err = err ? err
-                  : mvcc_records_open(mvcc_reader(m), m->tables.rev, &records);
-        err = err ? err : mvcc_load(m, &records, key, &v, &m->expanded, ret_kv);
-        mvcc_records_close(&records);
+                  : mvcc_load(m, &m->point_records, key, &v, &m->expanded,
+                              ret_kv);
     }
     m->work += err ? 0 : ret_kv->encoded.size;
     return err;

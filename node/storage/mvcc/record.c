@@ -81,61 +81,49 @@ struct slice mvcc_record_key(const uint8_t *encoded, size_t key_size)
     return slice_of(encoded + 1 + varint_size(key_size), key_size);
 }
 
-static const uint8_t *decode_bytes(const uint8_t *p, const uint8_t *end,
-                                   struct slice *ret_bytes)
+/* Each of these two decodes the field at `p` if it has the tag. They return the
+ * position of the next field; NULL if this one is invalid, or `p` is NULL. */
+static inline const uint8_t *mvcc_record_number(const uint8_t *p,
+                                                const uint8_t *end, uint8_t tag,
+                                                int64_t *number)
+{
+    return p && p < end && *p == tag
+               ? varint_get(p + 1, end, (uint64_t *)number)
+               : p;
+}
+
+static inline const uint8_t *mvcc_record_bytes(const uint8_t *p,
+                                               const uint8_t *end, uint8_t tag,
+                                               struct slice *bytes)
 {
     uint64_t size;
-    p = varint_get(p, end, &size);
+    if (p == NULL || p == end || *p != tag) {
+        return p;
+    }
+    p = varint_get(p + 1, end, &size);
     if (p == NULL || size > (uint64_t)(end - p)) {
         return NULL;
     }
-    *ret_bytes = slice_of(p, size);
+    *bytes = slice_of(p, size);
     return p + size;
 }
 
-static const uint8_t *decode_field(const uint8_t *p, const uint8_t *end,
-                                   struct mvcc_kv *kv)
-{
-    uint64_t v;
-    int64_t *number;
-    uint8_t tag = *p++;
-    switch (tag) {
-    case TAG_KEY:
-        return decode_bytes(p, end, &kv->key);
-    case TAG_VALUE:
-        return decode_bytes(p, end, &kv->value);
-    case TAG_CREATE:
-        number = &kv->create_revision;
-        break;
-    case TAG_MOD:
-        number = &kv->mod_revision;
-        break;
-    case TAG_VERSION:
-        number = &kv->version;
-        break;
-    case TAG_LEASE:
-        number = &kv->lease;
-        break;
-    default:
-        return NULL;
-    }
-    p = varint_get(p, end, &v);
-    if (p) {
-        *number = (int64_t)v;
-    }
-    return p;
-}
-
+/* One round of the loop decodes a record whose fields are in order. */
 int mvcc_record_decode(struct slice encoded, struct mvcc_kv *ret_kv)
 {
     struct mvcc_kv kv = {.encoded = encoded};
-    const uint8_t *p = encoded.data;
     const uint8_t *end = encoded.data + encoded.size;
-    while (p && p < end) {
-        p = decode_field(p, end, &kv);
-    }
-    if (encoded.size && p == NULL) {
-        return ERR_CORRUPT;
+    for (const uint8_t *p = encoded.data, *start; p != end;) {
+        start = p;
+        p = mvcc_record_bytes(p, end, TAG_KEY, &kv.key);
+        p = mvcc_record_number(p, end, TAG_CREATE, &kv.create_revision);
+        p = mvcc_record_number(p, end, TAG_MOD, &kv.mod_revision);
+        p = mvcc_record_number(p, end, TAG_VERSION, &kv.version);
+        p = mvcc_record_bytes(p, end, TAG_VALUE, &kv.value);
+        p = mvcc_record_number(p, end, TAG_LEASE, &kv.lease);
+        if (p == NULL || p == start) {
+            return ERR_CORRUPT;
+        }
     }
     *ret_kv = kv;
     return 0;

@@ -39,6 +39,7 @@ struct mvcc_repack {
     uint64_t used_bytes; /* of the file, which the copy will need */
     /* store thread */
     enum repack_phase phase;
+    bool has_dictionary;        /* the new one is not "none" */
     struct mvcc_rev next, last; /* the records that are left to rewrite */
     struct buf position;        /* see mvcc_index_writer_repack() */
     int err;                    /* why the job has canceled itself */
@@ -57,7 +58,7 @@ static int mvcc_repack_begin(struct mvcc_repack *r, MDB_txn *txn)
     if (err && err != ERR_NOT_FOUND) {
         return err;
     }
-    err = mvcc_train_anew(txn, &m->tables, &m->compression);
+    err = mvcc_train_anew(txn, &m->tables, &m->compression, &r->has_dictionary);
     if (err == 0 && !kvdb_is_packed(m->db)) {
         err = kvdb_begin_conversion(m->db, txn);
     }
@@ -66,8 +67,8 @@ static int mvcc_repack_begin(struct mvcc_repack *r, MDB_txn *txn)
     return err ? err : ERR_AGAIN;
 }
 
-/* Whether the block has the old format or a compressed record. Others, which
- * have only values that do not compress, gain nothing. */
+/* Whether the block has the old format or a compressed record. Without a new
+ * dictionary, others gain nothing from a rewrite. */
 static bool mvcc_repack_wants(const struct mvcc_block *b)
 {
     for (uint32_t i = 0; !b->is_single && i < b->count; i++) {
@@ -124,7 +125,7 @@ static int mvcc_repack_some_records(struct mvcc_repack *r,
             return err == ERR_NOT_FOUND ? 0 : err;
         }
         struct mvcc_rev last = s->records.block.last;
-        if (mvcc_repack_wants(&s->records.block)) {
+        if (r->has_dictionary || mvcc_repack_wants(&s->records.block)) {
             err = mvcc_repack_block(s, last);
         } else {
             s->plain_bytes += MIN(s->records.block.value.size, MVCC_PAGE_SIZE);

@@ -151,7 +151,7 @@ static bool mvcc_train_is_promising(const struct sample_set *set)
     size_t size = MIN(set->bytes.size, PROBE_BYTES);
     struct sample_set joined = {
         .bytes = set->bytes, .sizes = &size, .count = 1};
-    return compress_rule_gains(size,
+    return mvcc_compress_gains(size,
                                mvcc_train_measure(&joined, slice_of(NULL, 0)));
 }
 
@@ -170,7 +170,7 @@ static size_t mvcc_train(const struct samples *s, struct slice rival,
         to, MIN(bytes / SAMPLE_BYTES_PER_BYTE, MVCC_DICTIONARY_SIZE_MAX),
         set->bytes.data, set->sizes, (unsigned)set->count);
     return !ZDICT_isError(size) &&
-                   compress_rule_gains(
+                   mvcc_compress_gains(
                        mvcc_train_measure(&s->held_out, rival),
                        mvcc_train_measure(&s->held_out, slice_of(to, size)))
                ? size
@@ -181,7 +181,7 @@ static size_t mvcc_train(const struct samples *s, struct slice rival,
 static int mvcc_train_and_store(MDB_txn *txn, const struct mvcc_tables *t,
                                 struct mvcc_compression *c,
                                 const struct mvcc_delta *delta,
-                                struct slice rival)
+                                struct slice rival, bool *ret_is_better)
 {
     struct samples s = {.training.bytes = BUF_INIT(SIZE_MAX),
                         .held_out.bytes = BUF_INIT(SIZE_MAX)};
@@ -198,6 +198,7 @@ static int mvcc_train_and_store(MDB_txn *txn, const struct mvcc_tables *t,
         c->rule =
             (struct compress_rule){0}; /* a pause was due to the old one */
     }
+    *ret_is_better = size > 0;
     c->untrained_bytes = 0;
     free(dictionary);
     buf_release(&s.training.bytes);
@@ -230,12 +231,14 @@ int mvcc_train_if_due(MDB_txn *txn, const struct mvcc_tables *t,
     }
     c->interval_bytes =
         MIN(INTERVAL_STEP * c->untrained_bytes, INTERVAL_BYTES_MAX);
-    return mvcc_train_and_store(txn, t, c, delta, newest);
+    bool is_better;
+    return mvcc_train_and_store(txn, t, c, delta, newest, &is_better);
 }
 
 int mvcc_train_anew(MDB_txn *txn, const struct mvcc_tables *t,
-                    struct mvcc_compression *c)
+                    struct mvcc_compression *c, bool *ret_has_dictionary)
 {
     c->interval_bytes = 0;
-    return mvcc_train_and_store(txn, t, c, NULL, slice_of(NULL, 0));
+    return mvcc_train_and_store(txn, t, c, NULL, slice_of(NULL, 0),
+                                ret_has_dictionary);
 }

@@ -29,6 +29,6 @@ int mvcc_train_if_due(MDB_txn *txn, const struct mvcc_tables *t,
 /* Stores a dictionary that has only bytes of the records now in the store, or
  * "none" if these do not compress. */
 int mvcc_train_anew(MDB_txn *txn, const struct mvcc_tables *t,
-                    struct mvcc_compression *c);
+                    struct mvcc_compression *c, bool *ret_has_dictionary);
 
 #endif

@@ -167,6 +167,7 @@ void mvcc_view_free(struct mvcc_view *v)
             v->m.point.cursor = NULL;
         }
         mvcc_index_close(&v->m.point);
+        mvcc_records_close(&v->m.point_records);
         buf_release(&v->m.expanded);
         free(v->m.bucket.entries);
         mvcc_delta_unref(v->m.active);

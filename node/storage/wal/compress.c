@@ -13,6 +13,9 @@ enum {
     PLAIN_SIZE_MIN = 256,
     PLAIN_SIZE_MAX = 16 << 20,
     KEPT_BYTES = 128 << 10, /* capacity of the output between two frames */
+    /* Frames must shrink by half. Those with random values gain up to a third
+     * from their keys and heads alone, which is not worth the CPU. */
+    GAIN_DIVISOR = 2,
     LEVEL = 1,
     WINDOW_LOG = 19, /* 512 KiB, which hold some dozens of pods */
 };
@@ -71,7 +74,7 @@ struct slice wal_compress(struct wal_compressor *c, const struct iovec *records,
     memset(body + HEAD_SIZE + out.pos, 0, total - HEAD_SIZE - out.pos);
     put_le32(body + 4, (uint32_t)out.pos << 1 | begins);
     put_le32(body, crc32c(0, body + 4, total - 4));
-    compress_rule_note(&c->rule, size, total);
+    compress_rule_note(&c->rule, size, total, GAIN_DIVISOR);
     return slice_of(body, total);
 }
 

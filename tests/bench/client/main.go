@@ -38,7 +38,7 @@ var (
 	serverPID   = flag.Int("pid", 0, "the server's process, for the memory of idle connections")
 
 	url   string
-	value string
+	noise string
 	ctx   = context.Background()
 )
 
@@ -59,12 +59,18 @@ func connect() *clientv3.Client {
 	return client
 }
 
+// randomValue returns bytes that do not compress.
+func randomValue() string {
+	at := rand.IntN(len(noise) - *valueBytes)
+	return noise[at : at+*valueBytes]
+}
+
 func randomKey() string {
 	return fmt.Sprintf("k%09d", rand.IntN(*keys))
 }
 
 func put(client *clientv3.Client, _ int) error {
-	_, err := client.Put(ctx, randomKey(), value)
+	_, err := client.Put(ctx, randomKey(), randomValue())
 	return err
 }
 
@@ -125,7 +131,11 @@ func main() {
 	// The generator has one core, which is better spent on requests than on collecting garbage.
 	debug.SetGCPercent(800)
 	debug.SetMemoryLimit(6 << 30)
-	url, value = flag.Arg(0), strings.Repeat("v", *valueBytes)
+	pool := make([]byte, 16<<20)
+	for i := range pool {
+		pool[i] = byte(rand.Uint32())
+	}
+	url, noise = flag.Arg(0), string(pool)
 	switch flag.Arg(1) {
 	case "put":
 		fmt.Println(run(*count, put, all))

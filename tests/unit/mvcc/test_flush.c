@@ -6,13 +6,17 @@
 
 #include "fixture.h"
 
+#include "base/rng.h"
 #include "mvcc/internal.h"
 
 static void put_many(struct fixture *f, int count, size_t value_size)
 {
     char *value = mem_alloc(value_size);
-    memset(value, 'v', value_size);
+    struct rng rng = {1};
     for (int i = 0; i < count; i++) {
+        for (size_t at = 0; at < value_size; at++) {
+            value[at] = (char)rng_next(&rng);
+        }
         char key[32];
         snprintf(key, sizeof key, "key-%06d", i);
         mvcc_begin(f->m);
@@ -50,7 +54,7 @@ static void test_disk_full(void **state)
     put_many(&f, 2000, 1000);
     assert_int_equal(stat(FIXTURE_PATH, &st), 0);
     signal(SIGXFSZ, SIG_IGN);
-    limit_file_size((rlim_t)st.st_size + (256 << 10));
+    limit_file_size((rlim_t)st.st_size);
     assert_int_equal(fixture_flush(&f), ERR_NO_SPACE);
     limit_file_size(RLIM_INFINITY);
     assert_int_equal(f.fatal_err, ERR_NO_SPACE);

@@ -101,7 +101,7 @@ static void key_with_many_versions_is_written(void **state)
 static void close_completes_a_queued_flush(void **state)
 {
     struct fixture f;
-    fixture_new_stepped(&f);
+    fixture_new_as(&f, true, true);
     put_keys(&f, 0, 10);
     mvcc_flush_records(f.m, NULL, NULL);
     put_keys(&f, 10, 10);

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 
+#include "wal/compress.h"
 #include "wal/direct.h"
 #include "wal/io.h"
 
@@ -78,6 +79,8 @@ static void create(uint64_t segment_bytes, uint32_t sector_bytes)
     io.sector_bytes = disk_sector_bytes;
     io.set_direct = disk_set_direct;
     wal_io = &io;
+    wal_compress_after_bytes =
+        UINT64_MAX; /* frames have the sizes that tests choose */
     memset(&disk, 0, sizeof disk);
     disk.sector_bytes = disk.alignment = sector_bytes;
     last_index = 0;
