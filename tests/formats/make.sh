@@ -5,7 +5,7 @@
 #   BUILD=folder bash tests/formats/make.sh NAME  (NAME: the format's number)
 # For etcd-3.x the folder contains a link named cofre to that etcd. etcd 3.4,
 # which returns no hash of a compacted revision, needs AT="21 64 0".
-# Format 3 needs FLAGS="--snapshot-count 20", so that the index lags.
+# Formats 3 and 4 need FLAGS="--snapshot-count 20", so that the index lags.
 # tests/formats/NAME.tar.xz   the data directory of a member that was killed
 # tests/formats/NAME.txt      the member's answers at that time
 set -euo pipefail
@@ -51,6 +51,11 @@ ctl put --lease="$lease" leased "kept alive" >/dev/null
 learner=$(ctl member add gone --learner \
     --peer-urls "http://127.0.0.1:$(free_port)" | awk '{ print $2; exit }')
 ctl member remove "$learner" >/dev/null
+# Enough similar values for a dictionary and for compressed frames of the log.
+put_similar() { # FIRST LAST
+    for i in $(seq "$1" "$2"); do ctl put similar "$i $(seq -s ' ' 1000 1300) $i"; done >/dev/null
+}
+put_similar 1 60
 # An idle node flushes the previous writes to the store. The following ones are
 # only in the log, or with FLAGS also in records that the index lacks.
 ctl defrag >/dev/null
@@ -60,6 +65,7 @@ ctl put leased "has no lease now" >/dev/null
 ctl del a/5 >/dev/null
 for i in $(seq 1 30); do ctl put "b/$i" "only in the log $i"; done >/dev/null
 ctl del b/5 b/7 >/dev/null
+put_similar 61 70
 # The copy is made first, because a hash flushes the store.
 kill -STOP "$pid"
 tar -C "$work" --sparse --hole-detection=raw --owner=0 --group=0 --exclude='*-lock' \

@@ -223,6 +223,11 @@ int node_store_open(struct node *n)
         return err;
     }
     store_align_log_format(n);
+    if (!kvdb_is_packed(n->store.db)) {
+        log_info("the store keeps the uncompressed format of an earlier "
+                 "version; the next defragmentation by command converts it, "
+                 "after which that version cannot open it");
+    }
     struct mvcc_config mc = {.db = n->store.db, .now_ms = node_time_slice_ms};
     err = mvcc_open(&mc, &n->store.mvcc);
     if (err == 0) {

@@ -17,18 +17,25 @@ ctl() {
     "$COFRECTL" --endpoints "$(node_url 1)" "$@"
 }
 
-@test "a data directory of each format opens with all its data" {
+has_data_of() { # SAMPLE
     . "$ROOT/tests/formats/ask.bash"
     # Only etcd 3.6 returns the revision of a hash.
-    local sample count=0 unsaid='/"hash_revision"/d; s/^  "hash": \([0-9]*\),$/  "hash": \1/'
+    local unsaid='/"hash_revision"/d; s/^  "hash": \([0-9]*\),$/  "hash": \1/'
+    sed "$unsaid" "${1%.tar.xz}.txt" >"$DIR/wanted"
+    AT=$(sed -n 's/^== keys at revision //p' "$DIR/wanted") ask ctl |
+        sed "$unsaid" >"$DIR/answers"
+    diff -u "$DIR/wanted" "$DIR/answers"
+}
+
+@test "a data directory of each format opens and converts with all its data" {
+    local sample count=0
     for sample in "$ROOT"/tests/formats/*.tar.xz; do
         tar -C "$DIR" -xJf "$sample"
         mv "$DIR/data" "$DIR/1.data"
         cluster_start
-        sed "$unsaid" "${sample%.tar.xz}.txt" >"$DIR/wanted"
-        AT=$(sed -n 's/^== keys at revision //p' "$DIR/wanted") ask ctl |
-            sed "$unsaid" >"$DIR/answers"
-        diff -u "$DIR/wanted" "$DIR/answers"
+        has_data_of "$sample"
+        ctl defrag --command-timeout 60s
+        has_data_of "$sample"
         # The member accepts writes, and has the same data after a restart.
         ctl put after "the old format"
         node_stop 1
