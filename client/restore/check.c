@@ -167,6 +167,18 @@ static int read_records(const struct restore_store *store, int64_t *ret_count)
     return err == ERR_NOT_FOUND ? 0 : err;
 }
 
+/* Finds what a running node would find in the background. */
+static int restore_check_scrub(struct mvcc *m)
+{
+    struct mvcc_scrub scrub = {0};
+    int err = mvcc_scrub_begin(m, &scrub);
+    if (err == 0) {
+        err = mvcc_scrub_read(&scrub, UINT64_MAX);
+        mvcc_scrub_end(&scrub);
+    }
+    return err == ERR_NOT_FOUND ? 0 : err;
+}
+
 static int restore_check_read_all(const struct restore_store *s,
                                   struct restore_check *ret)
 {
@@ -175,6 +187,7 @@ static int restore_check_read_all(const struct restore_store *s,
     int err = read_index(s->mvcc, &ret->key_count);
     err = err ? err : read_records(s, &count);
     err = err ? err : count == ret->key_count ? 0 : ERR_CORRUPT;
+    err = err ? err : restore_check_scrub(s->mvcc);
     return err ? restore_fail(err, "the store: %s", err_text(err)) : 0;
 }
 

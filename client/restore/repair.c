@@ -22,7 +22,9 @@
 
 struct loss {
     int64_t revision;
-    struct bytes *key; /* NULL: unknown */
+    struct bytes *key;  /* NULL: unknown */
+    bool is_from_index; /* otherwise from the damaged record, and perhaps wrong
+                         */
 };
 
 struct losses {
@@ -44,14 +46,19 @@ static struct bytes *restore_repair_key_of(struct slice kv)
     return has_key && f.bytes.size ? bytes_copy(f.bytes) : NULL;
 }
 
-static void add_loss(void *ctx, int64_t revision, struct slice kv)
+static void add_loss(struct losses *l, struct loss loss)
+{
+    ARRAY_RESERVE(l->list, l->capacity, l->count + 1, 16);
+    l->list[l->count++] = loss;
+}
+
+static void on_skipped_record(void *ctx, int64_t revision, struct slice kv)
 {
     struct losses *l = ctx;
-    if (l->is_complete) {
-        return;
+    if (!l->is_complete) {
+        add_loss(l, (struct loss){.revision = revision,
+                                  .key = restore_repair_key_of(kv)});
     }
-    ARRAY_RESERVE(l->list, l->capacity, l->count + 1, 16);
-    l->list[l->count++] = (struct loss){revision, restore_repair_key_of(kv)};
 }
 
 struct output {
@@ -77,7 +84,7 @@ static int restore_repair_write_snapshot(struct mvcc_snapshot *snapshot,
     if (o.fd < 0) {
         return restore_fail(ERR_IO, "%s: %s", path, strerror(errno));
     }
-    mvcc_snapshot_skip_damaged(snapshot, add_loss, losses);
+    mvcc_snapshot_skip_damaged(snapshot, on_skipped_record, losses);
     int err = snapshot_measure(source, &bytes);
     losses->is_complete = true;
     err = err ? err : snapshot_write(source, bytes, &sink);
@@ -107,7 +114,64 @@ static int restore_repair_read_old(const char *path, const char *snapshot_path,
     return err;
 }
 
-/* ---- the new store ---- */
+/* ---- what is lost ---- */
+
+struct comparison {
+    struct mvcc *old, *fresh;
+    struct losses *losses;
+};
+
+static bool note_missing_key(void *ctx, const struct mvcc_kv *old)
+{
+    struct comparison *c = ctx;
+    struct mvcc_stat stat;
+    struct mvcc_kv kv;
+    /* After a crash the old index may lack a deletion; the record is then
+     * intact. */
+    if (mvcc_stat(c->fresh, old->key, &stat) == ERR_KEY_NOT_FOUND &&
+        mvcc_get(c->old, old->key, &kv) != 0) {
+        add_loss(c->losses,
+                 (struct loss){old->mod_revision, bytes_copy(old->key), true});
+    }
+    return true;
+}
+
+static bool note_outdated_key(void *ctx, const struct mvcc_kv *fresh)
+{
+    struct comparison *c = ctx;
+    struct mvcc_stat last;
+    if (mvcc_change_at(c->old, fresh->key, mvcc_revision(c->old), &last) == 0 &&
+        last.mod_revision > fresh->mod_revision) {
+        add_loss(c->losses, (struct loss){last.mod_revision,
+                                          bytes_copy(fresh->key), true});
+    }
+    return true;
+}
+
+/* Damage can hide the keys of a whole block of records, but the old index still
+ * has them. It may be damaged, too, which only ends the search. */
+static void name_lost_keys(const char *old_path, struct mvcc *fresh,
+                           struct losses *losses)
+{
+    const struct mvcc_range all = {
+        .key = slice_of("", 1), .end = slice_of("", 1), .keys_only = true};
+    struct restore_store old;
+    if (restore_store_open(old_path, true, &old) == 0) {
+        struct comparison c = {old.mvcc, fresh, losses};
+        mvcc_range(old.mvcc, &all, note_missing_key, &c, NULL);
+        mvcc_range(fresh, &all, note_outdated_key, &c, NULL);
+        restore_store_close(&old);
+    }
+}
+
+/* By revision, and those from the index first. */
+static int compare_losses(const void *a, const void *b)
+{
+    const struct loss *x = a, *y = b;
+    return x->revision != y->revision
+               ? (x->revision > y->revision) - (x->revision < y->revision)
+               : y->is_from_index - x->is_from_index;
+}
 
 static void report_loss(struct mvcc *m, const struct loss *l,
                         void (*lost)(void *ctx, const struct restore_lost *),
@@ -122,21 +186,31 @@ static void report_loss(struct mvcc *m, const struct loss *l,
     lost(ctx, &one);
 }
 
-static int report_losses(const char *path, const struct losses *losses,
+static int report_losses(const char *old_path, const char *fresh_path,
+                         struct losses *losses,
                          void (*lost)(void *ctx, const struct restore_lost *),
                          void *ctx)
 {
     struct restore_store s;
-    int err = restore_store_open(path, false, &s);
-    if (err) {
+    int err = losses->count ? restore_store_open(fresh_path, false, &s) : 0;
+    if (err || losses->count == 0) {
         return err;
     }
+    name_lost_keys(old_path, s.mvcc, losses);
+    qsort(losses->list, losses->count, sizeof *losses->list, compare_losses);
+    int64_t named = 0; /* the last revision that the index has named */
     for (size_t i = 0; i < losses->count; i++) {
-        report_loss(s.mvcc, &losses->list[i], lost, ctx);
+        const struct loss *l = &losses->list[i];
+        named = l->is_from_index ? l->revision : named;
+        if (l->is_from_index || l->revision != named) {
+            report_loss(s.mvcc, l, lost, ctx);
+        }
     }
     restore_store_close(&s);
     return 0;
 }
+
+/* ---- the new store ---- */
 
 /* Syncs everything, because the caller may delete the old directory next. */
 static int sync_all(const char *folder)
@@ -197,7 +271,7 @@ int restore_repair(const char *copy,
             : restore_fail(ERR_NOT_FOUND, "%s: %s", store, strerror(errno));
     err = err ? err : make_repaired_store(snapshot, fresh, &losses);
     unlink(snapshot);
-    err = err ? err : report_losses(fresh, &losses, lost, ctx);
+    err = err ? err : report_losses(store, fresh, &losses, lost, ctx);
     err = err ? err : restore_repair_replace(fresh, store);
     err = err ? err : restore_check(copy, &check);
     err = err ? err : sync_all(copy);

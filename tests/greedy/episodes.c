@@ -290,7 +290,11 @@ static uint64_t run_key_watches(struct rng *r)
     v.count = at_most(PICK(r, 4000, 30000), SENT_BYTES_MAX / span_bytes());
     v.connection_count = PICK(r, 8, 200);
     volley_start(&v, r);
-    fire_method(r, PUT, READS_PROMPTLY, v.count);
+    if (data.value_bytes < 100000) {
+        fire_method(r, PUT, READS_PROMPTLY, v.count);
+    } else {
+        fire_method(r, DELETE, READS_PROMPTLY, 16);
+    }
     return volley_finish(&v);
 }
 
@@ -384,6 +388,7 @@ const struct kind kinds[] = {
     {"http-watches", run_http_watches, ANY_SHAPE, 1},
     {"heads", run_heads, ANY_SHAPE, 1},
     {"key-watches", run_key_watches, ORDINARY_KEYS, 1},
+    {"large-key-watches", run_key_watches, LARGE_VALUES, 1},
     {"tall-txns", run_tall_txns, TINY_KEYS, 1},
     {"combined", run_combined, ANY_SHAPE, 1},
 };
@@ -411,11 +416,13 @@ static void draw_data_set(struct rng *r, enum shape shape)
 uint64_t episode_run(const struct kind *k, uint64_t seed, struct rng *r)
 {
     struct buf b = BUF_INIT(SIZE_MAX);
-    data = (struct data_set){.id = seed, .is_leased = k->run == run_leases};
+    data = (struct data_set){.id = seed,
+                             .is_noise = PICK(r, 0, 1),
+                             .is_leased = k->run == run_leases};
     draw_data_set(r, k->shape);
-    printf("episode %lu, %s: %lu keys padded by %lu + %lu, values of %lu\n",
+    printf("episode %lu, %s: %lu keys padded by %lu + %lu, values of %lu%s\n",
            seed, k->name, data.count, data.shared_bytes, data.tail_bytes,
-           data.value_bytes);
+           data.value_bytes, data.is_noise ? ", noise" : "");
     proto_add_u64(&b, LEASE_GRANT_REQUEST_TTL, 86400);
     struct slice granted = user_ask(&root, LEASE "LeaseGrant", &b);
     data.lease = field_of(granted, LEASE_GRANT_RESPONSE_ID).value;

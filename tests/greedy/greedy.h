@@ -103,6 +103,7 @@ void volley_abandon(struct volley *v);
  * index, and `tail_bytes` of padding. */
 struct data_set {
     uint64_t id, count, shared_bytes, tail_bytes, value_bytes;
+    bool is_noise;                     /* the values do not compress */
     uint64_t lease;                    /* granted for each episode */
     bool is_leased;                    /* the keys are attached to it */
     uint64_t first_revision, revision; /* before and after they were written */

@@ -22,6 +22,17 @@ static void add_padding(struct buf *b, uint64_t size)
     b->size += size;
 }
 
+/* The store keeps padding in a few bytes, and noise at its full size. */
+static void add_value(struct buf *b, uint64_t index)
+{
+    struct rng noise = {index};
+    size_t start = b->size;
+    add_padding(b, data.value_bytes);
+    for (size_t at = start; data.is_noise && at + 8 <= b->size; at += 8) {
+        memcpy(b->data + at, &(uint64_t){rng_next(&noise)}, 8);
+    }
+}
+
 void add_key(struct buf *b, uint32_t field, uint64_t index)
 {
     size_t mark;
@@ -75,7 +86,7 @@ static void requests_add_put(struct buf *b, uint64_t index, bool ignores_value,
     if (!ignores_value) {
         size_t mark;
         proto_begin(b, PUT_REQUEST_VALUE, &mark);
-        add_padding(b, data.value_bytes);
+        add_value(b, index);
         proto_end(b, mark);
     }
     proto_add_u64(b, PUT_REQUEST_LEASE, data.is_leased ? data.lease : 0);

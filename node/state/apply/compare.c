@@ -165,6 +165,9 @@ int apply_compare_step(struct mvcc *m, const Pb__TxnRequest *txn,
             return err;
         }
         apply_compare_end_one(&run);
+        if (run.cut) {
+            return 0;
+        }
     }
     job->done = true;
     return 0;

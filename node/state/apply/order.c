@@ -26,10 +26,10 @@ struct apply_order {
     bool is_backward; /* by descending key: sent in reverse, without sorting */
     bool
         needs_values; /* to sort by; otherwise they are read for the response */
-    struct arena copies; /* of what is valid only during the read */
-    size_t count;        /* keys in all runs */
-    size_t bytes;        /* their memory */
-    struct run *runs;    /* a heap after the last read, unless is_backward */
+    struct arena keys; /* a decompressed value has an allocation of its own */
+    size_t count;      /* keys in all runs */
+    size_t bytes;      /* their memory */
+    struct run *runs;  /* a heap after the last read, unless is_backward */
     size_t run_count, run_capacity;
     bool is_read; /* all keys have been read */
     size_t sent;
@@ -93,13 +93,33 @@ static void apply_order_add(struct apply_order *o, const struct mvcc_kv *kv)
     o->count++;
     o->bytes += sizeof *kv;
     if (kv->is_expanded) {
-        kept->encoded = arena_slice(&o->copies, kv->encoded);
+        kept->encoded.data = mem_dup(kv->encoded.data, kv->encoded.size);
         kept->value.data =
             kept->encoded.data + (kv->value.data - kv->encoded.data);
         o->bytes += kv->encoded.size;
     }
-    kept->key = arena_slice(&o->copies, kv->key);
+    kept->key = arena_slice(&o->keys, kv->key);
     o->bytes += kv->key.size;
+}
+
+static void apply_order_release(struct apply_order *o, const struct mvcc_kv *kv)
+{
+    if (kv->is_expanded) {
+        free((void *)(uintptr_t)kv->encoded.data);
+        o->bytes -= kv->encoded.size;
+    }
+}
+
+static void apply_order_free_runs(struct apply_order *o)
+{
+    for (size_t i = 0; i < o->run_count; i++) {
+        struct run *r = &o->runs[i];
+        for (size_t at = r->at; o->needs_values && at < r->end; at++) {
+            apply_order_release(o, &r->kvs[at]);
+        }
+        free(r->kvs);
+    }
+    o->run_count = 0;
 }
 
 /* One step of the scan. mvcc_range() is also stopped within a step, when
@@ -228,6 +248,23 @@ static const struct mvcc_kv *apply_order_next(struct apply_order *o,
     return &r->kvs[r->at++];
 }
 
+/* Keeps the `count` first keys as one run, so that a sort with a limit does not
+ * hold all decompressed values. */
+static void apply_order_prune(struct apply_order *o, struct proto_range *by,
+                              size_t count)
+{
+    struct run best = {.kvs = mem_alloc(count * sizeof *best.kvs),
+                       .capacity = count};
+    end_reading(o, by);
+    while (best.end < count) {
+        best.kvs[best.end++] = *apply_order_next(o, by);
+    }
+    apply_order_free_runs(o);
+    o->runs[o->run_count++] = best;
+    o->count = count;
+    o->is_read = false;
+}
+
 /* ---- steps ---- */
 static int apply_order_read(struct mvcc *m, struct apply_range_job *job)
 {
@@ -257,6 +294,10 @@ static int apply_order_read(struct mvcc *m, struct apply_range_job *job)
     end_run(o, range);
     if (!r.has_rest) {
         end_reading(o, range);
+    } else if (o->needs_values && range->limit > 0 &&
+               range->limit <= APPLY_STEP_KEYS &&
+               o->count > 2 * (size_t)range->limit + 1 && limit == 0) {
+        apply_order_prune(o, range, (size_t)range->limit + 1);
     }
     return 0;
 }
@@ -274,11 +315,13 @@ static int apply_order_send(struct mvcc *m, struct apply_range_job *job,
     for (int i = 0; err == 0 && i < APPLY_STEP_KEYS && o->sent < total &&
                     body->size <= body_max && !is_time_over;
          i++) {
-        struct mvcc_kv kv = *apply_order_next(o, range);
+        const struct mvcc_kv *kept = apply_order_next(o, range);
+        struct mvcc_kv kv = *kept;
         if (!o->needs_values && !range->keys_only) {
             err = mvcc_get_at(m, kv.key, range->revision, &kv);
         }
         err = err ? err : apply_range_add(range, &kv, body);
+        apply_order_release(o, kept);
         o->sent++;
         is_time_over = mvcc_time_slice_is_over(m, kv.encoded.size);
     }
@@ -295,10 +338,8 @@ size_t apply_range_held_bytes(const struct apply_range_job *job)
 void apply_order_free(struct apply_order *o)
 {
     if (o) {
-        for (size_t i = 0; i < o->run_count; i++) {
-            free(o->runs[i].kvs);
-        }
-        arena_release(&o->copies);
+        apply_order_free_runs(o);
+        arena_release(&o->keys);
         free(o->runs);
         free(o);
     }
@@ -316,7 +357,7 @@ static struct apply_order *order_new(const struct proto_range *r)
     o->is_filtered = apply_range_is_filtered(r);
     o->is_backward = r->sort_target == BY_KEY;
     o->needs_values = r->sort_target == BY_VALUE;
-    arena_init(&o->copies);
+    arena_init(&o->keys);
     return o;
 }
 

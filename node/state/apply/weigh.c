@@ -290,6 +290,7 @@ int apply_weigh_step(struct mvcc *m, struct apply_weighing *g)
             .revision =
                 mvcc_check_revision(m, span->revision) ? 0 : span->revision,
             .keys_only = span->value_copies == 0,
+            .sizes_only = true,
             .continues = g->from.size > 0,
             .skip = weigh_skip,
         };

@@ -150,7 +150,8 @@ int limits_count_slice(struct limits *l, bool *ret_more)
         buf_append_slice(&from, buf_slice(&c.account->uncounted));
         const struct mvcc_range range = {
             .key = buf_slice(&from),
-            .end = auth_prefix_end(c.account->prefix, end)};
+            .end = auth_prefix_end(c.account->prefix, end),
+            .sizes_only = true};
         err = mvcc_range(l->mvcc, &range, limit_count_key, &c, NULL);
         if (err == 0 && !c.is_cut) {
             quota_count_end(&l->book, c.account);

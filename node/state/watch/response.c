@@ -197,6 +197,19 @@ static bool watch_response_emit(struct watch_hub *h,
     return room;
 }
 
+/* Whether the event's previous value alone is larger than `room`. Encoding it
+ * to find that out would take its memory for each of hundreds of watchers. */
+static bool watch_response_prev_exceeds(struct watch_hub *h,
+                                        const struct watch_event *e,
+                                        uint64_t room)
+{
+    int64_t size;
+    return !e->created && !e->with_prev &&
+           mvcc_value_size_at(*h->mvcc, watch_response_key_of(e->record),
+                              e->mod_revision - 1, &size) == 0 &&
+           (uint64_t)size > room;
+}
+
 /* Shortens the watcher's list to the whole revisions that fit in `bytes_max`.
  * Returns the first revision that is left out; INT64_MAX: none is. */
 static int64_t watch_response_fit(struct watch_hub *h, struct watch_slot *slot,
@@ -219,6 +232,8 @@ static int64_t watch_response_fit(struct watch_hub *h, struct watch_slot *slot,
             bytes_max = WATCH_FREE_BYTES;
         }
         if ((is_new && bytes >= RESPONSE_FULL_BYTES) ||
+            (slot->watcher->prev_kv && bytes_max <= WATCH_FREE_BYTES &&
+             watch_response_prev_exceeds(h, e, bytes_max)) ||
             (bytes += encoded(h, e, slot->watcher->prev_kv)->size) >
                 bytes_max) {
             *begin = 0;

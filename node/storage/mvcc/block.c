@@ -111,6 +111,12 @@ static uint32_t mvcc_stored_crc(struct mvcc_rev rev, struct slice record)
                   record.size - MVCC_FLAGS_AT);
 }
 
+static bool mvcc_stored_is_intact(struct mvcc_rev rev, struct slice record)
+{
+    return record.size >= MVCC_RECORD_HEAD_SIZE &&
+           get_le32(record.data) == mvcc_stored_crc(rev, record);
+}
+
 void mvcc_stored_encode(const struct mvcc_stored *s, uint8_t *to)
 {
     struct slice encoded = s->kv.encoded;
@@ -142,8 +148,7 @@ bool mvcc_stored_peek(struct mvcc_rev rev, struct slice record,
 int mvcc_stored_decode(struct mvcc_rev rev, struct slice record,
                        struct mvcc_stored *ret_stored)
 {
-    if (record.size >= MVCC_RECORD_HEAD_SIZE &&
-        get_le32(record.data) == mvcc_stored_crc(rev, record) &&
+    if (mvcc_stored_is_intact(rev, record) &&
         mvcc_stored_peek(rev, record, ret_stored)) {
         return 0;
     }
@@ -160,6 +165,45 @@ void mvcc_stored_correct(struct mvcc_rev rev, uint8_t *record, size_t size)
                                 mvcc_stored_crc(rev, slice_of(record, size)),
                             record + MVCC_FLAGS_AT, size - MVCC_FLAGS_AT);
     }
+}
+
+static bool mvcc_block_has_intact(const struct mvcc_block *b, uint32_t number)
+{
+    return mvcc_stored_is_intact(mvcc_block_rev(b, number),
+                                 mvcc_block_record(b, number));
+}
+
+/* Finds the count and the widths without the head: the first record begins
+ * where the entries end, and only the right layout gives the first and the last
+ * record their checksums. False: the damage is elsewhere, or this is a row of
+ * the old format. */
+static bool mvcc_block_recover(MDB_val key, MDB_val value,
+                               struct mvcc_block *ret_block)
+{
+    enum { WIDTHS = sizeof(uint64_t) + 1 };
+    for (int i = 0; key.mv_size == MVCC_REV_SIZE && i < WIDTHS * WIDTHS; i++) {
+        struct mvcc_block b = {.value = kvdb_slice(value),
+                               .last = mvcc_rev_decode(key.mv_data),
+                               .main_width = (uint8_t)(i / WIDTHS),
+                               .sub_width = (uint8_t)(i % WIDTHS)};
+        size_t second = mvcc_block_entry_at(&b, 1);
+        size_t end =
+            second <= value.mv_size
+                ? get_be16(b.value.data + second - MVCC_BLOCK_OFFSET_SIZE)
+                : 0;
+        if (end < second || end > value.mv_size) {
+            continue;
+        }
+        b.count = (uint32_t)((end - MVCC_BLOCK_HEAD_SIZE) /
+                             mvcc_block_entry_size(&b));
+        if (mvcc_block_entry_at(&b, b.count) == end &&
+            mvcc_block_has_intact(&b, 0) &&
+            mvcc_block_has_intact(&b, b.count - 1)) {
+            *ret_block = b;
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- the table ---- */
@@ -198,6 +242,9 @@ static int mvcc_records_enter(struct mvcc_records *r, MDB_cursor_op op,
     }
     if (r->reads_ahead) {
         kvdb_read_ahead(&r->ahead, v.mv_data);
+    }
+    if (r->recovers_heads && mvcc_block_recover(k, v, &r->block)) {
+        return 0;
     }
     int err = mvcc_block_open(k, v, &r->block);
     if (err && k.mv_size == MVCC_REV_SIZE) {

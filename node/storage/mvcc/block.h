@@ -81,6 +81,8 @@ struct mvcc_records {
     uint32_t number;     /* of the record in the block */
     struct mvcc_rev rev; /* of the record, or of its row if that is damaged */
     bool reads_ahead;    /* set by the caller for a long scan */
+    bool recovers_heads; /* set for a repair, so that a damaged head loses no
+                            record */
     struct kvdb_ahead ahead;
 };
 

@@ -3,6 +3,7 @@
  * bounded steps, see compact.h.
  */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/array.h"
 #include "base/err.h"
@@ -20,8 +21,13 @@ enum {
     STEP_ROWS_MAX = 16384, /* rows that are read */
     STEP_ROW_BYTES = 32 << 20,
     KEY_AHEAD_MAX = 4096,
-    /* A page counts twice, since its address changes when it is copied. */
-    STEP_PAGES_MAX = 4096,
+    /* The pages that a step replaces cannot be reused until two commits later,
+     * and the file grows by as many. So a step is a small share of the store.
+     */
+    STEP_SHARE = 64,
+    STEP_PAGES_MIN = 32,
+    STEP_PAGES_MAX = 4096, /* a page can count twice, since its address changes
+                              when it is copied */
     STEP_DELETIONS_MAX = 10000,
 };
 
@@ -30,6 +36,7 @@ struct step {
     MDB_txn *txn;
     struct mvcc_index_writer index; /* only within index_batch() */
     uint64_t bytes; /* size of the pages that finished writers have changed */
+    uint64_t pages_max;
     int deletions;
 };
 
@@ -147,7 +154,7 @@ static int read_batch(struct step *s)
 static bool mvcc_compact_walk_step_is_full(const struct step *s,
                                            const struct mvcc_pages *pages)
 {
-    return (s->bytes + pages->bytes) / MVCC_PAGE_SIZE >= STEP_PAGES_MAX ||
+    return (s->bytes + pages->bytes) / MVCC_PAGE_SIZE >= s->pages_max ||
            s->deletions >= STEP_DELETIONS_MAX;
 }
 
@@ -290,7 +297,16 @@ static int delete_records(struct step *s)
 
 int mvcc_compact_step(struct mvcc_compact_walk *w, MDB_txn *txn)
 {
-    struct step s = {.w = w, .txn = txn};
+    MDB_stat stat;
+    int rc = mdb_stat(txn, w->tables->rev, &stat);
+    if (rc != 0) {
+        return kvdb_err(rc);
+    }
+    uint64_t share = (stat.ms_leaf_pages + stat.ms_overflow_pages) / STEP_SHARE;
+    struct step s = {.w = w,
+                     .txn = txn,
+                     .pages_max =
+                         MIN(MAX(share, STEP_PAGES_MIN), STEP_PAGES_MAX)};
     for (;;) {
         int err = w->is_reading ? read_batch(&s) : 0;
         err = err ? err : index_batch(&s);

@@ -123,6 +123,14 @@ size_t mvcc_plain_bytes(const struct mvcc_stored *s)
     return size;
 }
 
+struct mvcc_kv mvcc_expand_sizes(const struct mvcc_stored *s)
+{
+    struct mvcc_kv kv = s->kv;
+    kv.value = slice_of(NULL, mvcc_value_size_of(s));
+    kv.encoded = slice_of(NULL, mvcc_plain_bytes(s) - SNAPSHOT_OVERHEAD);
+    return kv;
+}
+
 int mvcc_expand(MDB_txn *txn, const struct mvcc_tables *t,
                 const struct mvcc_stored *s, struct buf *to,
                 struct mvcc_kv *ret_kv)

@@ -47,6 +47,9 @@ int mvcc_expand(MDB_txn *txn, const struct mvcc_tables *t,
                 const struct mvcc_stored *s, struct buf *to,
                 struct mvcc_kv *ret_kv);
 
+/* The same with only the sizes of value and encoded. */
+struct mvcc_kv mvcc_expand_sizes(const struct mvcc_stored *s);
+
 /* ---- dictionaries ---- */
 
 struct mvcc_dictionaries {

@@ -14,7 +14,7 @@ enum {
     KEY_SIZE = PREFIX_SIZE + ID_SIZE + 1,
     CRC_SIZE = 4,
     COPIES = 2,
-    ZSTD_ID_AT = 4, /* in a dictionary; RFC 8878, section 5 */
+    ZSTD_ID_AT = 4, /* in a dictionary, after the magic number */
 };
 
 static MDB_val mvcc_dictionary_key(uint32_t id, int copy, uint8_t to[KEY_SIZE])

@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/err.h"
@@ -433,9 +432,7 @@ static int install_snapshot(const char *snapshot_path, const char *db_path,
     if (err != 0) {
         return err;
     }
-    struct stat st;
-    in->snapshot_bytes =
-        stat(snapshot_path, &st) == 0 ? (uint64_t)st.st_size : 0;
+    in->snapshot_bytes = snapshot_reader_bytes(in->reader);
     if (!in->restore) {
         snapshot_reader_consume(in->reader, snapshot_path);
     }

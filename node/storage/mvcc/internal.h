@@ -141,7 +141,7 @@ uint64_t mvcc_reader_number(const struct mvcc *m);
 int mvcc_point(struct mvcc *m, struct mvcc_index **ret_index);
 /* Reads the record to which the index has led from `key`, and verifies that it
  * is one of this key. The result is borrowed from the transaction or from
- * `expanded`. ERR_CORRUPT. */
+ * `expanded`; if that is NULL, it has only the value's size. ERR_CORRUPT. */
 int mvcc_load(struct mvcc *m, struct mvcc_records *records, struct slice key,
               const struct mvcc_version *v, struct buf *expanded,
               struct mvcc_kv *ret_kv);

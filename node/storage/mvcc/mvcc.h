@@ -60,8 +60,9 @@ struct mvcc_config {
     /* Size of the delta at which mvcc_wants_flush() asks for a flush; 0: 5 MiB.
      */
     uint64_t flush_bytes;
-    /* No key will be read or written, so the pending index is not rebuilt,
-     * which can fail if one of its records is damaged. */
+    /* For a repair: the pending index is not rebuilt, which can fail if one of
+     * its records is damaged. Nothing may be written, and reads of keys may
+     * miss recent changes. */
     bool only_snapshots;
     /* Clock for mvcc_time_slice_is_over(); NULL: a time slice never ends. */
     uint64_t (*now_ms)(void);
@@ -111,8 +112,11 @@ struct mvcc_range {
     struct slice end; /* empty: one key; "\0": all >= key */
     /* <= 0: newest, including the open transaction's changes. */
     int64_t revision;
-    int64_t limit;   /* keys passed to `visit`; <= 0: all */
-    bool keys_only;  /* reads only the index; value and encoded are empty */
+    int64_t limit;  /* keys passed to `visit`; <= 0: all */
+    bool keys_only; /* reads only the index; value and encoded are empty */
+    /* Expands no value: value and encoded have their sizes, and must not be
+     * read. */
+    bool sizes_only;
     bool count_only; /* `visit` is not called */
     /* An earlier scan has stopped before `key`, and has counted the long keys
      * there in mvcc_sorting_work(). */
@@ -222,6 +226,9 @@ struct mvcc_observer {
 void mvcc_observe(struct mvcc *m, const struct mvcc_observer *observer);
 /* The size of a key's newest value. ERR_KEY_NOT_FOUND. */
 int mvcc_value_size(struct mvcc *m, struct slice key, int64_t *ret_size);
+/* The same at a revision. ERR_COMPACTED, ERR_FUTURE. */
+int mvcc_value_size_at(struct mvcc *m, struct slice key, int64_t revision,
+                       int64_t *ret_size);
 
 /* An event of a closed transaction. */
 struct mvcc_event {

@@ -1,5 +1,7 @@
 /* Reports changes, with the sizes of the old and the new value, to the store's
  * observer. */
+#include <sys/param.h>
+
 #include "base/err.h"
 #include "internal.h"
 
@@ -40,7 +42,8 @@ static int mvcc_observe_value_size(struct mvcc *m, struct slice key,
     }
     /* An ordinary read needs no `sub`, and reports any damage. */
     struct mvcc_kv kv;
-    int err = mvcc_get_at(m, key, mvcc_read_revision(m), &kv);
+    int err =
+        mvcc_get_at(m, key, MAX(stat->mod_revision, m->compact_revision), &kv);
     if (err == 0) {
         *ret_size = (int64_t)kv.value.size;
     }
@@ -49,11 +52,20 @@ static int mvcc_observe_value_size(struct mvcc *m, struct slice key,
 
 int mvcc_value_size(struct mvcc *m, struct slice key, int64_t *ret_size)
 {
+    return mvcc_value_size_at(m, key, mvcc_read_revision(m), ret_size);
+}
+
+int mvcc_value_size_at(struct mvcc *m, struct slice key, int64_t revision,
+                       int64_t *ret_size)
+{
     struct mvcc_stat stat;
     uint64_t work =
         m->work + MVCC_ROW_WORK; /* the value's bytes are not read */
-    int err = mvcc_stat(m, key, &stat);
-    err = err ? err : mvcc_observe_value_size(m, key, &stat, ret_size);
+    int err = mvcc_change_at(m, key, revision, &stat);
+    if (err == 0) {
+        err = stat.version ? mvcc_observe_value_size(m, key, &stat, ret_size)
+                           : ERR_KEY_NOT_FOUND;
+    }
     m->work = work;
     return err;
 }

@@ -18,8 +18,8 @@ struct merge {
     int64_t revision;
     struct slice end; /* empty: no end */
     bool values;
-    bool continues; /* see struct mvcc_range */
-    bool has_delta; /* the deltas have more keys */
+    bool sizes_only, continues; /* see struct mvcc_range */
+    bool has_delta;             /* the deltas have more keys */
     struct mvcc_tree_cursor delta[SOURCE_DELTA_COUNT];
     struct mvcc_pending_row pending; /* `count` is 0 at the end */
     uint32_t pending_next;           /* number of the row after `pending` */
@@ -169,8 +169,9 @@ static int mvcc_range_load(struct merge *g, struct slice key,
             ? 0
             : mvcc_records_open(g->index.txn, g->m->tables.rev, &g->records);
     g->records.reads_ahead = g->m->reads_ahead;
-    err =
-        err ? err : mvcc_load(g->m, &g->records, key, v, &g->expanded, ret_kv);
+    err = err ? err
+              : mvcc_load(g->m, &g->records, key, v,
+                          g->sizes_only ? NULL : &g->expanded, ret_kv);
     ret_kv->key = key;
     return err;
 }
@@ -306,6 +307,7 @@ static int scan_many(struct mvcc *m, const struct mvcc_range *range,
                   .revision = revision,
                   .end = open_end ? (struct slice){0} : range->end,
                   .values = values,
+                  .sizes_only = range->sizes_only,
                   .continues = range->continues,
                   .has_delta = true},
         .first = range->key,

@@ -83,6 +83,10 @@ int mvcc_load(struct mvcc *m, struct mvcc_records *records, struct slice key,
                                 " for another key than the record",
                                 v->main);
     }
+    if (err == 0 && expanded == NULL) {
+        *ret_kv = mvcc_expand_sizes(&stored);
+        return 0;
+    }
     return err ? err
                : mvcc_expand(mvcc_reader(m), &m->tables, &stored, expanded,
                              ret_kv);

@@ -69,6 +69,7 @@ static int source_next_bucket(void *ctx, struct slice *ret_name)
     int err = mvcc_records_open(snapshot->txn, snapshot->dbi[snapshot->bucket],
                                 &snapshot->records);
     snapshot->records.reads_ahead = true;
+    snapshot->records.recovers_heads = snapshot->skipped != NULL;
     if (err == 0) {
         *ret_name = slice_str(buckets[snapshot->bucket].name);
     }

@@ -119,6 +119,11 @@ restore_with() { # COFRECTL
     put_all "$(printf '%0600d' 7)" 30 v
     ctl snapshot save "$DIR/saved.db"
     size=$(stat -c %s "$DIR/saved.db")
+    # Like the file of an etcd member, which grows in large steps.
+    truncate -s -32 "$DIR/saved.db"
+    truncate -s +16M "$DIR/saved.db"
+    openssl dgst -sha256 -binary "$DIR/saved.db" >"$DIR/sum"
+    cat "$DIR/sum" >>"$DIR/saved.db"
     restore_with "$COFRECTL"
     node_start 1 --quota-backend-bytes $((size + 100000))
     wait_for 30 node_healthy 1

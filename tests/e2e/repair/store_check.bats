@@ -131,6 +131,44 @@ Its revisions are higher than before, so that clients read everything anew." "$o
     is $((revision + 1)) "$(ctl get gone -w json | jq .header.revision)"
 }
 
+# block.h has the format. The block's first entry begins after 5 bytes.
+@test "repair: a block's damaged head loses nothing, and worse damage names every lost key" {
+    local store=$DIR/1.data/member/store.mdb block offset i
+    cluster_start
+    ctl put deleted soon
+    for i in {1..9}; do
+        { echo && seq -f "put key-$i%02g value" 0 99 && printf '\n\n'; } | ctl txn >/dev/null
+        [ "$i" != 5 ] || ctl del deleted
+    done
+    ctl defrag
+    node_stop 1
+    cp "$store" "$DIR/store"
+    # A block has pages of its own, and begins after LMDB's header of 16 bytes.
+    block=$(grep -abo deleted "$store" | awk -F: '{ print $1 - $1 % 4096 + 16 }' | while read -r at; do
+        while ((at > 0)) && [ "$(od -An -tx1 -j $((at + 4)) -N1 "$store")" != " b4" ]; do at=$((at - 4096)); done
+        echo "$at"
+    done | sort -n | tail -n 1)
+    for offset in 0 1 2 3 4; do
+        cp "$DIR/store" "$store"
+        printf '\x07' | dd of="$store" bs=1 seek=$((block + offset)) conv=notrunc status=none
+        run -1 "$COFRECTL" store check "$DIR/1.data"
+        run -0 "$COFRECTL" store repair "$DIR/1.data" --to "$DIR/head-$offset"
+        has "$output" "0 records are lost"
+        has "$("$COFRECTL" store check "$DIR/head-$offset")" " 900 keys"
+    done
+    head -c 64 /dev/zero | dd of="$store" bs=1 seek="$block" conv=notrunc status=none
+    "$COFRECTL" store repair "$DIR/1.data" >"$DIR/report"
+    rm -r "$DIR/1.data"
+    mv "$DIR/1.data.repaired" "$DIR/1.data"
+    cluster_start
+    (($(grep -c "the key is gone" "$DIR/report") > 50))
+    is "$(seq -f key-%g 100 999)" "$({
+        ctl get key- --prefix --keys-only
+        grep "the key is gone" "$DIR/report"
+    } | grep -o 'key-[0-9]*' | sort)"
+    is "$(ctl get deleted --keys-only | grep -c deleted)" "$(grep -c '"deleted"; it has its older value' "$DIR/report")"
+}
+
 @test "repair: the first format, and a store that cannot be opened" {
     tar -C "$DIR" -xJf "$ROOT"/tests/formats/1.tar.xz
     run -0 "$COFRECTL" store repair "$DIR/data"

@@ -161,6 +161,41 @@ static void sorted_in_steps(void **state)
     fx_stop(&f);
 }
 
+static void sort_with_a_limit_holds_few_values(void **state)
+{
+    enum { MANY = 2000, VALUE_BYTES = 20000 };
+    static char value[VALUE_BYTES];
+    const struct proto_range range = {ALL, .sort_target = 4, .sort_order = 1,
+                                      .limit = 3, .keys_only = true};
+    struct buf body = BUF_INIT(1 << 20);
+    struct apply_range_job job;
+    struct fixture f;
+    fx_open(&f);
+    for (int i = 0; i < MANY; i++) {
+        snprintf(value, sizeof value, "%04d%0*d", (i + 1000) % MANY,
+                 VALUE_BYTES - 5, 0);
+        fx_put(&f, key_of(i), value, 0);
+    }
+    store_flush(&f.store);
+    store_look_ms = 2;
+    assert_int_equal(apply_range_begin(f.store.mvcc, &range, &job), 0);
+    while (!job.done) {
+        assert_int_equal(apply_range_step(f.store.mvcc, &job, &body), 0);
+        assert_in_range(apply_range_held_bytes(&job), 0,
+                        MANY * VALUE_BYTES / 10);
+    }
+    store_look_ms = 0;
+    apply_range_end(&job);
+    Pb__RangeResponse *r =
+        pb__range_response__unpack(NULL, body.size, body.data);
+    assert_true(r->n_kvs == 3 && r->more && r->count == MANY);
+    assert_memory_equal(r->kvs[0]->key.data, "k1000", 5);
+    assert_memory_equal(r->kvs[2]->key.data, "k1002", 5);
+    pb__range_response__free_unpacked(r, NULL);
+    buf_release(&body);
+    fx_stop(&f);
+}
+
 static void refused_and_cut_off(void **state)
 {
     struct fixture f;
@@ -306,6 +341,7 @@ int main(void)
         cmocka_unit_test(steps_of_all_sizes),
         cmocka_unit_test(writes_in_between_are_not_seen),
         cmocka_unit_test(sorted_in_steps),
+        cmocka_unit_test(sort_with_a_limit_holds_few_values),
         cmocka_unit_test(refused_and_cut_off),
         cmocka_unit_test(pauses),
         cmocka_unit_test(deleted_keys_take_steps),

@@ -373,6 +373,26 @@ static void pages_are_nearly_full(void **state)
     }
 }
 
+/* Each compaction rewrites most blocks. 7.4 MB are live, and 1.9 MB obsolete.
+ */
+static void compactions_leave_few_free_pages(void **state)
+{
+    struct fixture f;
+    struct rng rng = {1};
+    char key[32];
+    fixture_new(&f);
+    for (uint64_t n = 0; n < 30000; n++) {
+        snprintf(key, sizeof key, "key-%04d",
+                 (int)(n < 8000 ? n : rng_below(&rng, 8000)));
+        put(&f, slice_str(key), noise_of(n, 900));
+        if (n % 2000 == 1999) {
+            assert_int_equal(fixture_compact(&f, mvcc_revision(f.m)), 0);
+        }
+    }
+    assert_in_range(stats_of(&f).file_bytes, 9000000, 14000000);
+    fixture_close(&f);
+}
+
 static void put_texts(struct fixture *f, int first, int count)
 {
     for (int i = first; i < first + count; i++) {
@@ -518,6 +538,7 @@ int main(void)
                                   reset_limits),
         cmocka_unit_test(conversion_does_not_use_up_the_quota),
         cmocka_unit_test(pages_are_nearly_full),
+        cmocka_unit_test(compactions_leave_few_free_pages),
         cmocka_unit_test(quota_counts_uncompressed_records),
         cmocka_unit_test(deleted_values_leave_the_dictionary),
         cmocka_unit_test(new_kind_of_values_gets_a_dictionary),

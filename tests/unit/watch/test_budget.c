@@ -102,6 +102,26 @@ static void too_many_previous_values_cancel_only_their_watcher(void **state)
     watch_check(f.hub);
 }
 
+static void previous_values_are_not_copied_for_watchers_that_wait(void **state)
+{
+    static char value[WORK_MAX];
+    char key[16];
+    memset(value, 'v', sizeof value - 1);
+    use_budget(0);
+    put_keys(CROWD, value);
+    for (int i = 0; i < CROWD; i++) {
+        snprintf(key, sizeof key, "k%04d", i);
+        create((struct watch_create){.key = slice_str(key), .prev_kv = true});
+    }
+    uint64_t before = mvcc_work(f.store.mvcc);
+    delete_keys();
+    assert_in_range(mvcc_work(f.store.mvcc) - before, 1,
+                    CROWD * sizeof value / 10);
+    while (catch_up()) {
+    }
+    assert_int_equal(stats_now().events_total, CROWD);
+}
+
 static void short_of_memory_ordinary_events_are_still_sent(void **state)
 {
     static char value[2 * WORK_MAX / 3];
@@ -207,6 +227,7 @@ int main(void)
         TEST(a_crowd_gets_a_large_revision_in_many_passes),
         TEST(too_many_previous_values_cancel_only_their_watcher),
         TEST(short_of_memory_ordinary_events_are_still_sent),
+        TEST(previous_values_are_not_copied_for_watchers_that_wait),
         TEST(far_above_the_limit_watchers_catch_up_slowly_then_not_at_all),
         TEST(while_memory_is_critical_new_events_wait),
         TEST(a_read_at_the_ceiling_cancels_no_watcher),
