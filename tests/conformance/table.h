@@ -22,6 +22,7 @@
  *              member; member100: the member that was added last
  *   lease0 ...           lease ids that the server has chosen in this row
  *   "x"*1000             the bytes, repeated 1000 times
+ *   "x"*1000~            as many bytes of noise, which does not compress
  *   $peer                the peer URL of a server that joins
  *   (..)*10              the text ten times, with %d replaced by 0, 1, ...
  *   raw ".."             the encoded message

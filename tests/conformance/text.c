@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "base/rng.h"
 #include "table.h"
 
 enum { DEPTH_MAX = 8000, NESTED_BYTES_MAX = 64 << 20 };
@@ -66,6 +67,13 @@ const char *text_literal(const char *at, struct buf *out)
             buf_reserve(out, size);
             buf_append(out, out->data + start, size);
         }
+    }
+    if (*at == '~') {
+        struct rng rng = {1};
+        for (size_t i = start; i < out->size; i++) {
+            out->data[i] = (uint8_t)rng_next(&rng);
+        }
+        at++;
     }
     return at;
 }

@@ -364,12 +364,13 @@ int kvdb_finish_conversion(struct kvdb *db, MDB_txn *txn)
     return kvdb_err(write_format(db, txn, FORMAT_4));
 }
 
-/* Uses the row with the format, which every store has. */
+/* Uses the row with the format, which every store has. The map is global, so
+ * only the member's own store, which has `fatal`, may set it. */
 void kvdb_find_map(struct kvdb *db, MDB_txn *reader)
 {
     MDB_val key = kvdb_val(slice_str(FORMAT_KEY));
     MDB_val value;
-    if (mdb_get(reader, db->dbi[KVDB_STATE], &key, &value) == 0) {
+    if (db->fatal && mdb_get(reader, db->dbi[KVDB_STATE], &key, &value) == 0) {
         kvdb_note_map(reader, value.mv_data);
     }
 }

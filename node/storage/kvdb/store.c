@@ -5,6 +5,7 @@
  */
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/err.h"
@@ -12,6 +13,8 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "internal.h"
+
+enum { PANIC_WAIT_S = 10 };
 
 /* After a failed fsync it is unknown which pages are on the disk, and a second
  * call may succeed without writing them. So nothing is written after the first
@@ -300,6 +303,11 @@ static void renew_and_finish(struct kvdb *db, struct letter *letters)
     if (reader || commit_count != db->reader_commit || kvdb_damage()) {
         mdb_txn_reset(db->reader);
         int rc = mdb_txn_renew(db->reader);
+        if (rc == MDB_PANIC && !db->no_thread) {
+            /* A commit has just failed. The store thread knows why, and exits
+             * the process. */
+            sleep(PANIC_WAIT_S);
+        }
         if (rc != 0) {
             /* This transaction has its reader slot already, so only a damaged
              * lock file can be the reason. */

@@ -70,6 +70,15 @@ struct mvcc_rec *mvcc_rec_at(struct mvcc_rec *newest, int64_t revision,
     return newest;
 }
 
+static struct mvcc_rec *mvcc_delta_at_path(const struct mvcc_path *path,
+                                           int64_t revision, uint64_t *skipped)
+{
+    int leaf = path->depth - 1;
+    return path->found ? mvcc_rec_at(path->node[leaf]->rec[path->pos[leaf]],
+                                     revision, skipped)
+                       : NULL;
+}
+
 struct mvcc_rec *mvcc_delta_find(struct mvcc_delta *d, struct slice key,
                                  int64_t revision, uint64_t *skipped)
 {
@@ -77,12 +86,19 @@ struct mvcc_rec *mvcc_delta_find(struct mvcc_delta *d, struct slice key,
         return NULL;
     }
     find_path(d, key);
-    if (!d->path.found) {
+    return mvcc_delta_at_path(&d->path, revision, skipped);
+}
+
+struct mvcc_rec *mvcc_delta_find_shared(const struct mvcc_delta *d,
+                                        struct slice key, int64_t revision,
+                                        uint64_t *skipped)
+{
+    struct mvcc_path path;
+    if (d->rec_count == 0) {
         return NULL;
     }
-    int leaf = d->path.depth - 1;
-    return mvcc_rec_at(d->path.node[leaf]->rec[d->path.pos[leaf]], revision,
-                       skipped);
+    mvcc_tree_find(&d->tree, key, &path);
+    return mvcc_delta_at_path(&path, revision, skipped);
 }
 
 static struct mvcc_rec *next_slot(struct mvcc_delta *d)

@@ -71,6 +71,10 @@ static inline struct slice mvcc_rec_key(const struct mvcc_rec *rec)
  * that may follow. */
 struct mvcc_rec *mvcc_delta_find(struct mvcc_delta *d, struct slice key,
                                  int64_t revision, uint64_t *skipped);
+/* The same without the cached path, for a delta that other threads read. */
+struct mvcc_rec *mvcc_delta_find_shared(const struct mvcc_delta *d,
+                                        struct slice key, int64_t revision,
+                                        uint64_t *skipped);
 struct mvcc_rec *mvcc_rec_at(struct mvcc_rec *newest, int64_t revision,
                              uint64_t *skipped);
 /* Takes over the record's reference and sets rec->prev. A record without a key,

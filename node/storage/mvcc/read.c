@@ -116,7 +116,10 @@ static struct mvcc_rec *find_rec(struct mvcc *m, struct slice key,
         m->active ? mvcc_delta_find(m->active, key, revision, &m->skipped)
                   : NULL;
     if (rec == NULL && m->frozen) {
-        rec = mvcc_delta_find(m->frozen, key, revision, &m->skipped);
+        rec =
+            m->view_txn
+                ? mvcc_delta_find_shared(m->frozen, key, revision, &m->skipped)
+                : mvcc_delta_find(m->frozen, key, revision, &m->skipped);
     }
     return rec;
 }

@@ -330,7 +330,7 @@ static void with_a_quota_free_pages_do_not_count(void **state)
     assert_int_equal(write_ops(put("a1", ""), NULL), GRPC_RESOURCE_EXHAUSTED);
     compaction.revision = mvcc_revision(*fake.api->mvcc);
     assert_int_equal(ask("/etcdserverpb.KV/Compact", &compaction), GRPC_OK);
-    store_flush(&fake.store);
+    kvdb_drain(fake.store.db);
     assert_int_equal(write_ops(put("a1", ""), NULL), GRPC_OK);
 }
 

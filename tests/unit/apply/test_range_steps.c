@@ -173,7 +173,7 @@ static void sort_with_a_limit_holds_few_values(void **state)
     fx_open(&f);
     for (int i = 0; i < MANY; i++) {
         snprintf(value, sizeof value, "%04d%0*d", (i + 1000) % MANY,
-                 VALUE_BYTES - 5, 0);
+                 VALUE_BYTES - 10, 0);
         fx_put(&f, key_of(i), value, 0);
     }
     store_flush(&f.store);

@@ -380,7 +380,7 @@ static void compactions_leave_few_free_pages(void **state)
     struct fixture f;
     struct rng rng = {1};
     char key[32];
-    fixture_new(&f);
+    fixture_new_stepped(&f);
     for (uint64_t n = 0; n < 30000; n++) {
         snprintf(key, sizeof key, "key-%04d",
                  (int)(n < 8000 ? n : rng_below(&rng, 8000)));
