@@ -31,7 +31,11 @@ static void print_lost(void *ctx, const struct restore_lost *l)
 {
     struct buf key = BUF_INIT(SIZE_MAX);
     ++*(uint64_t *)ctx;
-    printf("lost: revision %" PRId64, l->revision);
+    if (l->revision) {
+        printf("lost: revision %" PRId64, l->revision);
+    } else {
+        printf("lost: records of unknown revisions");
+    }
     if (l->key.size) {
         text_quote(&key, l->key);
         printf(" of the key %s", buf_text(&key));

@@ -196,9 +196,12 @@ static int report_losses(const char *old_path, const char *fresh_path,
     if (err || losses->count == 0) {
         return err;
     }
+    size_t record_count = losses->count;
     name_lost_keys(old_path, s.mvcc, losses);
     qsort(losses->list, losses->count, sizeof *losses->list, compare_losses);
-    int64_t named = 0; /* the last revision that the index has named */
+    /* The last revision that the index has named. Hidden records have revision
+     * 0, and are only reported if it has named none. */
+    int64_t named = losses->count > record_count ? 0 : -1;
     for (size_t i = 0; i < losses->count; i++) {
         const struct loss *l = &losses->list[i];
         named = l->is_from_index ? l->revision : named;

@@ -137,7 +137,7 @@ struct reading {
 static bool apply_order_stop_after(struct reading *r, struct slice key)
 {
     r->err = apply_continue_after(&r->job->from, key);
-    r->has_rest = true;
+    r->has_rest = r->job->range.end.size > 0; /* a single key has no rest */
     return false;
 }
 

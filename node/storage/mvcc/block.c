@@ -240,6 +240,7 @@ static int mvcc_records_enter(struct mvcc_records *r, MDB_cursor_op op,
     if (rc != 0) {
         return kvdb_err(rc);
     }
+    r->row_count++;
     if (r->reads_ahead) {
         kvdb_read_ahead(&r->ahead, v.mv_data);
     }
@@ -284,6 +285,26 @@ int mvcc_records_next(struct mvcc_records *r)
         mvcc_records_move(r, has_more ? r->number + 1 : 0);
     }
     return err;
+}
+
+int mvcc_records_check_count(struct mvcc_records *r)
+{
+    MDB_val key;
+    MDB_stat stat;
+    int rc;
+    r->block.count = 0;
+    while ((rc = mdb_cursor_get(r->cursor, &key, NULL, MDB_NEXT)) == 0) {
+        r->row_count++;
+    }
+    if (rc == MDB_NOTFOUND) {
+        rc = mdb_stat(mdb_cursor_txn(r->cursor), mdb_cursor_dbi(r->cursor),
+                      &stat);
+    }
+    return rc == 0 && r->row_count != stat.ms_entries
+               ? kvdb_note_damage(NULL,
+                                  "the records have %zu rows instead of %zu",
+                                  r->row_count, stat.ms_entries)
+               : kvdb_err(rc);
 }
 
 int mvcc_records_last(struct mvcc_records *r)

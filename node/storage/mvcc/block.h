@@ -80,6 +80,7 @@ struct mvcc_records {
     struct mvcc_block block;
     uint32_t number;     /* of the record in the block */
     struct mvcc_rev rev; /* of the record, or of its row if that is damaged */
+    size_t row_count;    /* rows that were entered */
     bool reads_ahead;    /* set by the caller for a long scan */
     bool recovers_heads; /* set for a repair, so that a damaged head loses no
                             record */
@@ -95,6 +96,10 @@ int mvcc_records_seek(struct mvcc_records *r, struct mvcc_rev rev);
  * continues after a damaged row. */
 int mvcc_records_next(struct mvcc_records *r);
 int mvcc_records_last(struct mvcc_records *r);
+/* Ends a scan that has only used mvcc_records_next(): counts the remaining rows
+ * without reading their values, and verifies that no damaged page hides any.
+ * ERR_CORRUPT. */
+int mvcc_records_check_count(struct mvcc_records *r);
 /* Moves to a record that the index refers to, so a missing one is ERR_CORRUPT.
  * Cheapest for one that follows the position. */
 int mvcc_records_find(struct mvcc_records *r, struct mvcc_rev rev);

@@ -72,7 +72,8 @@ static void start_walk(struct mvcc_compaction *c)
     struct mvcc *m = c->m;
     assert(c->ready && c->running);
     assert(c->revision <= m->compact_revision);
-    mvcc_compact_walk_init(&c->walk, &m->tables, m->compacted_revision,
+    mvcc_compact_walk_init(&c->walk, &m->tables,
+                           m->has_compacted ? m->compacted_revision : -1,
                            c->revision);
     kvdb_submit(m->db, &c->job);
 }
@@ -94,6 +95,7 @@ static void compact_done(struct kvdb_job *job, int err)
     if (err == 0) {
         m->compacted_revision = c->revision;
     }
+    m->has_compacted = err == 0;
     mvcc_compact_finish(c, err);
     start_first(m);
 }

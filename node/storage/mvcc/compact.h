@@ -9,8 +9,8 @@
  * The walk works in batches, so that a page is written once for many deletions:
  * it reads records in order of revision, sorts their keys, deletes the versions
  * from the index in that order, then the records in order of revision. A crash
- * in between leaves records without an index entry; the next walk over them
- * deletes them.
+ * in between leaves records without an index entry, which may be of any age. So
+ * the first walk after a start reads all records, and deletes those, too.
  */
 #ifndef MVCC_COMPACT_H
 #define MVCC_COMPACT_H
@@ -44,7 +44,7 @@ struct mvcc_compact_walk {
     uint64_t deleted; /* number of deleted records */
 };
 
-/* `from`: the last finished compaction's revision, or -1. */
+/* `from`: the last finished compaction's revision; -1: all records are read. */
 void mvcc_compact_walk_init(struct mvcc_compact_walk *w,
                             const struct mvcc_tables *tables, int64_t from,
                             int64_t revision);

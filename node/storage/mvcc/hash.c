@@ -106,10 +106,10 @@ static int is_visible(struct mvcc_hash_job *h, const struct mvcc_stored *s,
         return 0;
     }
     int err = mvcc_index_find(&h->index, s->kv.key, h->revision, &v);
-    if (err == 0) {
-        *ret_kept = mvcc_rev_cmp(mvcc_rev_of(&v), s->rev) == 0 && !v.tombstone;
-    }
-    return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
+    *ret_kept =
+        err == 0 && mvcc_rev_cmp(mvcc_rev_of(&v), s->rev) == 0 && !v.tombstone;
+    /* A crash may have left a record without an index entry; see compact.h. */
+    return err == ERR_NOT_FOUND ? 0 : err;
 }
 
 /* Adds the bytes that it has hashed to *bytes. */

@@ -117,6 +117,7 @@ struct mvcc {
 
     struct list compactions;    /* struct mvcc_compaction; the first one runs */
     int64_t compacted_revision; /* last finished compaction; -1: none */
+    bool has_compacted; /* the last walk ran in this process, and to its end */
     struct list hashes; /* struct mvcc_hash_job that wait for compactions */
     struct mvcc_hash kept[MVCC_HASHES_KEPT]; /* newest first */
     uint32_t kept_count;

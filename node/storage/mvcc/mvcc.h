@@ -306,7 +306,7 @@ const struct snapshot_source *
 mvcc_snapshot_source(struct mvcc_snapshot *snapshot);
 /* From now on, reads of the snapshot skip records with a wrong checksum instead
  * of failing. `skipped` is called each time such a record is read, with the
- * damaged bytes. */
+ * damaged bytes, and with revision 0 if damage hides records. */
 void mvcc_snapshot_skip_damaged(struct mvcc_snapshot *snapshot,
                                 void (*skipped)(void *ctx, int64_t revision,
                                                 struct slice encoded),
@@ -383,6 +383,8 @@ struct mvcc_scrub {
     /* Every record with a revision above `revision_after`, up to and including
      * `revision_last`, must be in the index. */
     int64_t revision_after, revision_last;
+    bool
+        is_packed; /* the store has so few rows that one slice can count them */
 };
 /* Loop thread, before each slice. ERR_BUSY: no read transaction is available.
  */

@@ -10,9 +10,9 @@ void mvcc_observe(struct mvcc *m, const struct mvcc_observer *observer)
     m->observer = observer ? *observer : (struct mvcc_observer){0};
 }
 
-/* Reads the size from LMDB. The checksum is only verified if the value is
- * compressed, so that the deletion of a large range does not read all pages of
- * its values. False: the record is not the expected one. */
+/* Reads the size from LMDB, at the cost of a row however large the value is. So
+ * the checksum is only verified for a small compressed record, in which damage
+ * is likely to hit the size. False: the record is not the expected one. */
 static bool mvcc_observe_peek(struct mvcc *m, struct slice key,
                               const struct mvcc_stat *stat, int64_t *ret_size)
 {
@@ -24,7 +24,8 @@ static bool mvcc_observe_peek(struct mvcc *m, struct slice key,
                     mvcc_rev_cmp(r.rev, rev) == 0 &&
                     mvcc_stored_peek(rev, mvcc_records_bytes(&r), &s) &&
                     s.kv.mod_revision == rev.main && slice_eq(s.kv.key, key) &&
-                    (!s.is_compressed || mvcc_records_read(&r, &s) == 0);
+                    (!s.is_compressed || s.kv.encoded.size > MVCC_PAGE_SIZE ||
+                     mvcc_records_read(&r, &s) == 0);
     mvcc_records_close(&r);
     if (is_found) {
         *ret_size = (int64_t)mvcc_value_size_of(&s);

@@ -22,6 +22,7 @@ int mvcc_scrub_begin(struct mvcc *m, struct mvcc_scrub *s)
     s->revision_after = m->compact_revision;
     s->revision_last =
         mvcc_index_lags(m) ? m->durable.lag.revision : m->durable.revision;
+    s->is_packed = kvdb_is_packed(m->db) && !kvdb_is_converting(m->db);
     return 0;
 }
 
@@ -96,6 +97,26 @@ static int mvcc_scrub_read_rows(void *ctx)
     return err;
 }
 
+static int mvcc_scrub_count_rows(void *ctx)
+{
+    return mvcc_records_check_count(ctx);
+}
+
+/* What the slices of records do not cover. */
+static int mvcc_scrub_finish(const struct mvcc_scrub *s)
+{
+    MDB_txn *txn = s->reader->txn;
+    struct mvcc_records all = {0};
+    int err = kvdb_read_txn_check(s->reader);
+    err = err ? err : mvcc_dictionaries_check(txn, s->reader->dbi[KVDB_STATE]);
+    if (err == 0 && s->is_packed) {
+        err = mvcc_records_open(txn, s->reader->dbi[KVDB_REV], &all);
+        err = err ? err : kvdb_try(mvcc_scrub_count_rows, &all);
+        mvcc_records_close(&all);
+    }
+    return err ? err : ERR_NOT_FOUND;
+}
+
 int mvcc_scrub_read(struct mvcc_scrub *s, uint64_t bytes)
 {
     struct scrub_slice r = {.scrub = s, .bytes = bytes};
@@ -110,9 +131,7 @@ int mvcc_scrub_read(struct mvcc_scrub *s, uint64_t bytes)
     mvcc_index_close(&r.index);
     mvcc_records_close(&r.records);
     if (err == ERR_NOT_FOUND) {
-        int rest = kvdb_read_txn_check(s->reader);
-        rest = rest ? rest : mvcc_dictionaries_check(txn, dbi[KVDB_STATE]);
-        err = rest ? rest : err;
+        err = mvcc_scrub_finish(s);
     }
     if (err) {
         memset(s->next, 0, sizeof s->next);

@@ -122,12 +122,24 @@ static int next_revision(struct mvcc_snapshot *snapshot, struct slice *ret_key,
     }
 }
 
+static int mvcc_snapshot_end_revisions(struct mvcc_snapshot *snapshot)
+{
+    int err = mvcc_records_check_count(&snapshot->records);
+    if (err == ERR_CORRUPT && snapshot->skipped) {
+        snapshot->skipped(snapshot->skipped_ctx, 0, slice_of(NULL, 0));
+        err = 0;
+    }
+    return err ? err : ERR_NOT_FOUND;
+}
+
 static int source_next_record(void *ctx, struct slice *ret_key,
                               struct slice *ret_value)
 {
     struct mvcc_snapshot *snapshot = ctx;
     if (buckets[snapshot->bucket].table == KVDB_REV) {
-        return next_revision(snapshot, ret_key, ret_value);
+        int err = next_revision(snapshot, ret_key, ret_value);
+        return err == ERR_NOT_FOUND ? mvcc_snapshot_end_revisions(snapshot)
+                                    : err;
     }
     MDB_val k, v;
     int rc = mdb_cursor_get(snapshot->records.cursor, &k, &v, MDB_NEXT);

@@ -169,6 +169,33 @@ Its revisions are higher than before, so that clients read everything anew." "$o
     is "$(ctl get deleted --keys-only | grep -c deleted)" "$(grep -c '"deleted"; it has its older value' "$DIR/report")"
 }
 
+# LMDB's page header has the end of the row pointers at offset 12, and flags at 10; 2 is a leaf.
+@test "a page that hides rows fails a backup, and a repair names their keys" {
+    local store=$DIR/1.data/member/store.mdb i
+    cluster_start
+    for i in {1..9}; do
+        { echo && seq -f "put key-$i%02g value" 0 99 && printf '\n\n'; } | ctl txn >/dev/null
+    done
+    ctl defrag
+    node_stop 1
+    python3 - "$store" <<'END'
+import struct, sys
+with open(sys.argv[1], "r+b") as f:
+    data = f.read()
+    word = lambda at: struct.unpack_from("<H", data, at)[0]
+    for page in range(8192, len(data), 4096):
+        if word(page) == page // 4096 and word(page + 10) == 2 and word(page + word(page + 16) + 6) == 16:
+            f.seek(page + 12)
+            f.write(struct.pack("<H", word(page + 12) - 2))
+END
+    run -0 "$COFRECTL" store repair "$DIR/1.data"
+    has "$output" '"key-999"; the key is gone'
+    has "$output" "Its revisions are higher than before"
+    cluster_start
+    wait_for 30 grep -q "rows instead of" "$DIR/1.log"
+    run ! ctl snapshot save "$DIR/saved.db"
+}
+
 @test "repair: the first format, and a store that cannot be opened" {
     tar -C "$DIR" -xJf "$ROOT"/tests/formats/1.tar.xz
     run -0 "$COFRECTL" store repair "$DIR/data"

@@ -196,6 +196,35 @@ static void sort_with_a_limit_holds_few_values(void **state)
     fx_stop(&f);
 }
 
+/* The step's time is over after the large value. */
+static void sorted_single_key_has_no_next_key(void **state)
+{
+    static char value[200000];
+    const struct proto_range range = {KEY("k"), .sort_target = 4,
+                                      .sort_order = 1};
+    struct buf body = BUF_INIT(1 << 20);
+    struct apply_range_job job;
+    struct fixture f;
+    Pb__PutRequest next = PB__PUT_REQUEST__INIT;
+    Pb__InternalRaftRequest request = PB__INTERNAL_RAFT_REQUEST__INIT;
+    fx_open(&f);
+    memset(value, 'v', sizeof value - 1);
+    fx_put(&f, "k", value, 0);
+    next.key = proto_binary(slice_of("k", 2));
+    request.put = &next;
+    assert_int_equal(fx_run(&f, &request), 0);
+    store_look_ms = 10;
+    assert_int_equal(apply_range_begin(f.store.mvcc, &range, &job), 0);
+    while (!job.done) {
+        assert_int_equal(apply_range_step(f.store.mvcc, &job, &body), 0);
+    }
+    store_look_ms = 0;
+    assert_int_equal(job.count, 1);
+    apply_range_end(&job);
+    buf_release(&body);
+    fx_stop(&f);
+}
+
 static void refused_and_cut_off(void **state)
 {
     struct fixture f;
@@ -341,6 +370,7 @@ int main(void)
         cmocka_unit_test(steps_of_all_sizes),
         cmocka_unit_test(writes_in_between_are_not_seen),
         cmocka_unit_test(sorted_in_steps),
+        cmocka_unit_test(sorted_single_key_has_no_next_key),
         cmocka_unit_test(sort_with_a_limit_holds_few_values),
         cmocka_unit_test(refused_and_cut_off),
         cmocka_unit_test(pauses),

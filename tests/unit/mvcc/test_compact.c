@@ -115,6 +115,41 @@ static void test_orphans(void **state)
     fixture_close(&f);
 }
 
+/* Each key's value is older than the previous compaction. If its record stayed,
+ * a snapshot would bring the key back. */
+static void test_crash_between_index_and_records(void **state)
+{
+    enum { KEYS = 12000 }; /* more deletions than a step makes */
+    struct fixture f;
+    fixture_new_stepped(&f);
+    for (int i = 0; i < KEYS; i++) {
+        char key[32];
+        snprintf(key, sizeof key, "key-%d", i);
+        fixture_put(&f, key, "v");
+    }
+    assert_int_equal(fixture_compact(&f, mvcc_revision(f.m)), 0);
+    mvcc_begin(f.m);
+    assert_int_equal(mvcc_delete_range(f.m, slice_str("k"), slice_str("l"),
+                                       false, NULL, NULL, NULL),
+                     0);
+    mvcc_end(f.m, ++f.index, 1);
+    fixture_put(&f, "last", "v");
+    assert_int_equal(fixture_flush(&f), 0);
+    mvcc_begin(f.m);
+    assert_int_equal(mvcc_compact(f.m, mvcc_revision(f.m), NULL, NULL), 0);
+    mvcc_end(f.m, ++f.index, 1);
+    while (fixture_version_count(&f) > 2 * KEYS) {
+        kvdb_run(f.db);
+        kvdb_poll(f.db);
+    }
+    assert_int_equal(fixture_record_count(&f), 2 * KEYS + 1);
+    kvdb_cancel(f.db);
+    fixture_reopen(&f);
+    kvdb_drain(f.db);
+    assert_int_equal(fixture_record_count(&f), 1);
+    fixture_close(&f);
+}
+
 /* The compaction needs several batches of many steps, with writes between them.
  */
 static void test_many(void **state)
@@ -179,9 +214,13 @@ static void test_many_versions(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_keeps),   cmocka_unit_test(test_refused),
-        cmocka_unit_test(test_resumed), cmocka_unit_test(test_orphans),
-        cmocka_unit_test(test_many),    cmocka_unit_test(test_many_versions),
+        cmocka_unit_test(test_keeps),
+        cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_resumed),
+        cmocka_unit_test(test_orphans),
+        cmocka_unit_test(test_crash_between_index_and_records),
+        cmocka_unit_test(test_many),
+        cmocka_unit_test(test_many_versions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
