@@ -243,8 +243,9 @@ struct kvdb_stats {
     /* As of the last commit that kvdb_poll() has seen. */
     uint64_t file_bytes;
     uint64_t used_bytes; /* file_bytes without free pages */
-    /* The same two sizes as clients see them: never less than the records take
-     * uncompressed, so that the quota also bounds a snapshot. */
+    /* The same two sizes as clients see them: without the index, as in etcd,
+     * and never less than the records take uncompressed, so that the quota also
+     * bounds a snapshot. */
     uint64_t size_bytes, size_in_use_bytes;
     /* size_bytes without the size of an empty store; the quota limits it. */
     uint64_t filled_bytes;

@@ -23,6 +23,7 @@ enum {
      * changed table and of the list of tables, and LMDB reuses the old pages
      * two commits later at the earliest. */
     EMPTY_PAGES = 3 * (KVDB_TABLE_COUNT + 1),
+    FILE_PER_SIZE_MAX = 3, /* so that the quota also bounds the index */
 };
 
 struct kvdb_size_row {
@@ -82,7 +83,35 @@ static uint64_t kvdb_size_exempt(struct kvdb_size_row row, uint64_t used_bytes)
     double share = used_bytes < row.installed_bytes
                        ? (double)used_bytes / (double)row.installed_bytes
                        : 1;
-    return MIN((uint64_t)((double)row.excess_bytes * share), used_bytes);
+    return (uint64_t)((double)row.excess_bytes * share);
+}
+
+/* The size of the tables whose content etcd keeps in memory. LMDB has no figure
+ * for the pages of duplicates, so the other tables are subtracted. 0 for the
+ * old format, so that a store that fits its quota also does after a downgrade.
+ */
+static uint64_t kvdb_size_of_index(const struct kvdb *db, uint64_t used_bytes)
+{
+    for (int i = 0; i < KVDB_TABLE_COUNT; i++) {
+        MDB_stat t;
+        if (!kvdb_is_packed(db) || mdb_stat(db->reader, db->dbi[i], &t) != 0) {
+            return 0;
+        }
+        if (i != KVDB_INDEX && i != KVDB_LONG_KEY && i != KVDB_LEASE_KEY) {
+            used_bytes -=
+                MIN(used_bytes, (uint64_t)t.ms_psize *
+                                    (t.ms_branch_pages + t.ms_leaf_pages +
+                                     t.ms_overflow_pages));
+        }
+    }
+    return used_bytes;
+}
+
+static uint64_t kvdb_size_counted(uint64_t bytes, uint64_t index,
+                                  uint64_t exempt)
+{
+    bytes = MAX(bytes - index, bytes / FILE_PER_SIZE_MAX);
+    return bytes - MIN(exempt, bytes);
 }
 
 static void kvdb_size_compute(struct kvdb *db)
@@ -98,8 +127,14 @@ static void kvdb_size_compute(struct kvdb *db)
         file = MIN(file, MAX(db->rewrite_file_bytes, s->used_bytes));
     }
     uint64_t empty = (uint64_t)EMPTY_PAGES * stat.ms_psize;
-    s->size_bytes = MAX(file - exempt, row.plain_bytes);
-    s->size_in_use_bytes = MAX(s->used_bytes - exempt, row.plain_bytes);
+    uint64_t index =
+        kvdb_size_of_index(db, s->used_bytes - MIN(empty, s->used_bytes));
+    /* Rewriting the index frees up to as many pages as it has. */
+    uint64_t freed = MIN(file - s->used_bytes, index);
+    s->size_bytes =
+        MAX(kvdb_size_counted(file, index + freed, exempt), row.plain_bytes);
+    s->size_in_use_bytes =
+        MAX(kvdb_size_counted(s->used_bytes, index, exempt), row.plain_bytes);
     s->filled_bytes =
         MAX(s->size_bytes - MIN(empty, s->size_bytes), row.plain_bytes);
 }

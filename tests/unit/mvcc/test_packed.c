@@ -412,6 +412,34 @@ static void quota_counts_uncompressed_records(void **state)
     fixture_close(&f);
 }
 
+/* A registry of services. etcd 3.7 takes 120 bytes for each of these records.
+ */
+static void quota_does_not_count_the_index(void **state)
+{
+    enum { SERVICES = 20000 };
+    struct fixture f;
+    struct rng rng = {1};
+    char key[64];
+    fixture_new_stepped(&f);
+    for (int n = 0; n < SERVICES * 6 / 5; n++) {
+        unsigned number =
+            (unsigned)(n < SERVICES ? (uint64_t)n : rng_below(&rng, SERVICES));
+        snprintf(key, sizeof key, "/services/%08x/%018u", number * 2654435761u,
+                 number);
+        mvcc_begin(f.m);
+        fixture_put_one(&f, slice_str(key), slice_str("10.20.30.40:8080"),
+                        (INT64_C(1) << 60) + number % 100);
+        mvcc_end(f.m, ++f.index, 1);
+        if (n % 400 == 399) {
+            assert_int_equal(fixture_compact(&f, mvcc_revision(f.m)), 0);
+        }
+    }
+    assert_true(stats_of(&f).file_bytes > SERVICES * 150);
+    assert_in_range(stats_of(&f).size_bytes, stats_of(&f).file_bytes / 3,
+                    SERVICES * 120);
+    fixture_close(&f);
+}
+
 /* ---- dictionaries ---- */
 
 static size_t count_in_file(struct slice text, off_t *ret_first)
@@ -540,6 +568,7 @@ int main(void)
         cmocka_unit_test(pages_are_nearly_full),
         cmocka_unit_test(compactions_leave_few_free_pages),
         cmocka_unit_test(quota_counts_uncompressed_records),
+        cmocka_unit_test(quota_does_not_count_the_index),
         cmocka_unit_test(deleted_values_leave_the_dictionary),
         cmocka_unit_test(new_kind_of_values_gets_a_dictionary),
         cmocka_unit_test(damaged_dictionary_gives_no_wrong_bytes),
