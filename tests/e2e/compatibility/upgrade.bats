@@ -41,7 +41,13 @@ teardown() {
 
 @test "members return to the first release one after the other, under writes" {
     local i
-    start_cluster 3 --snapshot-count 50
+    PROGRAM=$folder/cofre start_cluster 3 --snapshot-count 50
+    for i in $(members); do
+        node_stop "$i"
+        rm "$DIR/$i.as"
+        run_member "$i"
+        wait_for 20 node_healthy "$i"
+    done
     writer_start
     for i in $(members); do
         writes_go_on

@@ -78,6 +78,9 @@ release_ends_after_a_crash() {
 @test "the release refuses a store whose index lags, and opens it after an orderly stop" {
     cluster_init 1
     echo 1 >"$DIR/set"
+    # No older version opens a data directory that this one has created.
+    COFRE=$folder/cofre cluster_start
+    node_stop 1
     wait_for 30 release_ends_after_a_crash
     grep -q "the store was written by a newer version" "$DIR/1.log"
     cluster_start --snapshot-count 5
