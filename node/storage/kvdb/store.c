@@ -14,7 +14,7 @@
 #include "base/thread.h"
 #include "internal.h"
 
-enum { PANIC_WAIT_S = 10 };
+enum { PANIC_WAIT_S = 10, DRAIN_POLL_US = 200 };
 
 /* After a failed fsync it is unknown which pages are on the disk, and a second
  * call may succeed without writing them. So nothing is written after the first
@@ -333,7 +333,10 @@ void kvdb_drain(struct kvdb *db)
             kvdb_run(db);
             kvdb_poll(db);
         } else {
-            renew_and_finish(db, mailbox_wait(&db->outbox));
+            /* Waiting for the end of a job would keep the reader from before
+             * it, and none of the pages that its steps free could be reused. */
+            usleep(DRAIN_POLL_US);
+            kvdb_poll(db);
         }
     }
 }

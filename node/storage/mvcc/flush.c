@@ -14,8 +14,9 @@
 #include "internal.h"
 
 struct mvcc_flush_limits mvcc_flush_limits = {
-    /* A commit has at most 3 MiB of dirty pages, because LMDB never frees their
-     * memory. With 1 MiB, a put to a random key costs a tenth more. */
+    /* A commit has at most 3 MiB of dirty pages (12 with many leased keys),
+     * because LMDB never frees their memory. With 1 MiB, a put to a random key
+     * costs a tenth more. */
     .pages_max = 768,
     .steps_max = UINT64_MAX,
     /* A flush holds two pending indexes. */

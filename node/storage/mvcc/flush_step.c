@@ -13,10 +13,16 @@
 #include "index_writer.h"
 #include "internal.h"
 
+/* Lease rows are written in the order of keys, which is not their own, so each
+ * commit copies much of their table. To keep the commits few, its pages count a
+ * quarter. */
+enum { LEASE_PAGE_BYTES = MVCC_PAGE_SIZE / 4 };
+
 struct step {
     struct mvcc_flush_step *f;
     MDB_txn *txn;
     uint64_t bytes; /* size of the changed pages, except those of `index` */
+    uint64_t lease_pages; /* an upper bound of the changed ones */
     struct mvcc_index_writer index;
     struct mvcc_version *versions; /* the versions of one key, newest first */
     size_t versions_capacity;
@@ -75,7 +81,12 @@ static int lease_row(struct step *s, int64_t lease, int64_t main, uint64_t sub,
     MDB_val k = {sizeof row, row};
     MDB_val nothing = {0, NULL};
     MDB_dbi table = s->f->tables->lease_key;
-    s->bytes += MVCC_PAGE_SIZE;
+    MDB_stat stat;
+    if (mdb_stat(s->txn, table, &stat) != 0 ||
+        s->lease_pages <= stat.ms_leaf_pages) {
+        s->lease_pages++;
+        s->bytes += LEASE_PAGE_BYTES;
+    }
     if (put) {
         return kvdb_err(kvdb_row_put(s->txn, table, &k, &nothing));
     }

@@ -105,7 +105,7 @@ is_larger() { # FILE BYTES
 # Most of the file is free afterwards.
 empty_store() { # FILE [COMMAND, while it is full]
     local i
-    head -c 1000000 /dev/zero | tr '\0' x >"$DIR/value"
+    head -c 1000000 /dev/urandom >"$DIR/value"
     for i in {1..160}; do ctl put "big/$i" <"$DIR/value" >/dev/null; done
     ctl put small kept
     wait_for 30 is_larger "$1" 150000000

@@ -20,7 +20,7 @@ size() {
 
 history() { # leaves much free space behind
     local i value
-    value=$(head -c 30000 /dev/zero | tr '\0' x)
+    value=$(head -c 22500 /dev/urandom | base64 -w0 | tr +/ ab)
     for i in $(seq 1 60); do ctl put big "$value$i" >/dev/null; done
     ctl compaction --physical "$(ctl get big -w json | jq .header.revision)"
 }

@@ -440,6 +440,26 @@ static void quota_does_not_count_the_index(void **state)
     fixture_close(&f);
 }
 
+/* While a snapshot is read, each commit adds the pages that it copies to the
+ * file. */
+static void leased_keys_are_indexed_in_few_commits(void **state)
+{
+    struct fixture f;
+    char key[32];
+    fixture_new(&f);
+    struct kvdb_read_txn *reader = kvdb_read_txn_ref(f.db, 0);
+    for (unsigned n = 0; n < 30000; n++) {
+        snprintf(key, sizeof key, "/sessions/%08x", n * 2654435761u);
+        mvcc_begin(f.m);
+        fixture_put_one(&f, slice_str(key), slice_str("10.0.0.1:8080"), 7);
+        mvcc_end(f.m, ++f.index, 1);
+    }
+    assert_int_equal(fixture_flush(&f), 0);
+    assert_true(stats_of(&f).file_bytes < 2 * stats_of(&f).used_bytes);
+    kvdb_read_txn_unref(reader);
+    fixture_close(&f);
+}
+
 /* ---- dictionaries ---- */
 
 static size_t count_in_file(struct slice text, off_t *ret_first)
@@ -569,6 +589,7 @@ int main(void)
         cmocka_unit_test(compactions_leave_few_free_pages),
         cmocka_unit_test(quota_counts_uncompressed_records),
         cmocka_unit_test(quota_does_not_count_the_index),
+        cmocka_unit_test(leased_keys_are_indexed_in_few_commits),
         cmocka_unit_test(deleted_values_leave_the_dictionary),
         cmocka_unit_test(new_kind_of_values_gets_a_dictionary),
         cmocka_unit_test(damaged_dictionary_gives_no_wrong_bytes),
