@@ -95,7 +95,7 @@ store_is_below() { # BYTES
     local i
     cluster_init 1
     cluster_start
-    for i in {1..12}; do printf '%01000000d' 0 | ctl put "large/$i"; done
+    for i in {1..12}; do head -c 1000000 /dev/urandom | ctl put "large/$i"; done
     ctl endpoint hashkv # flushes the store
     ctl del --prefix large/
     ctl put small kept
