@@ -207,7 +207,7 @@ larger_than() { # member bytes
 
 @test "defrag frees space during writes and survives a kill" {
     local n before hash writer
-    head -c 400000 /dev/urandom >"$BATS_TEST_TMPDIR/value"
+    head -c 400000 /dev/urandom | tr '\n' v >"$BATS_TEST_TMPDIR/value"
     for n in $(seq 1 30); do
         at "$OURS" put d/big <"$BATS_TEST_TMPDIR/value" >/dev/null
     done
