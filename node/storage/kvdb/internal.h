@@ -52,10 +52,9 @@ struct kvdb {
     uint64_t staged_bytes; /* in `stage` and in submitted jobs */
     uint64_t job_count;    /* submitted jobs that are not done */
     struct kvdb_stats stats;
-    uint64_t stats_reader;       /* reader_number of `stats`, + 1; 0: none */
-    uint32_t rewrite_count;      /* see kvdb_rewrite_begin() */
-    uint64_t rewrite_file_bytes; /* the file's size before the rewrite */
-    struct list defrags;         /* struct defrag; the first one runs */
+    uint64_t stats_reader;  /* reader_number of `stats`, + 1; 0: none */
+    uint32_t rewrite_count; /* see kvdb_rewrite_begin() */
+    struct list defrags;    /* struct defrag; the first one runs */
 
     /* shared */
     struct mailbox inbox;

@@ -263,7 +263,7 @@ int kvdb_add_plain_bytes(const struct kvdb *db, MDB_txn *txn, int64_t change);
 int kvdb_exempt_excess(const struct kvdb *db, MDB_txn *txn,
                        const struct kvdb_stats *now, uint64_t source_bytes);
 /* Loop thread: between these calls, which may nest, rows are rewritten for a
- * defragmentation. The free pages that this adds do not count towards
+ * defragmentation. Free pages, of which this adds many, do not count towards
  * size_bytes. */
 void kvdb_rewrite_begin(struct kvdb *db);
 void kvdb_rewrite_end(struct kvdb *db);

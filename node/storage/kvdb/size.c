@@ -122,10 +122,7 @@ static void kvdb_size_compute(struct kvdb *db)
     kvdb_measure(db->reader, &s->file_bytes, &s->used_bytes);
     struct kvdb_size_row row = kvdb_size_read(db, db->reader);
     uint64_t exempt = kvdb_size_exempt(row, s->used_bytes);
-    uint64_t file = s->file_bytes;
-    if (db->rewrite_count) {
-        file = MIN(file, MAX(db->rewrite_file_bytes, s->used_bytes));
-    }
+    uint64_t file = db->rewrite_count ? s->used_bytes : s->file_bytes;
     uint64_t empty = (uint64_t)EMPTY_PAGES * stat.ms_psize;
     uint64_t index =
         kvdb_size_of_index(db, s->used_bytes - MIN(empty, s->used_bytes));
@@ -156,11 +153,8 @@ void kvdb_get_stats(struct kvdb *db, struct kvdb_stats *ret_stats)
 
 void kvdb_rewrite_begin(struct kvdb *db)
 {
-    struct kvdb_stats now;
-    kvdb_get_stats(db, &now);
-    if (db->rewrite_count++ == 0) {
-        db->rewrite_file_bytes = now.file_bytes;
-    }
+    db->rewrite_count++;
+    db->stats_reader = 0;
 }
 
 void kvdb_rewrite_end(struct kvdb *db)

@@ -245,6 +245,8 @@ void mvcc_compact_close(struct mvcc *m);
 
 /* repack.c: starts a defragmentation that has waited for a compaction. */
 void mvcc_repack_resume(struct mvcc *m);
+/* Starts a defragmentation if the last one was interrupted. */
+void mvcc_repack_open(struct mvcc *m);
 void mvcc_repack_close(struct mvcc *m);
 
 /* hash.c: starts the jobs that have waited for the end of compactions. */

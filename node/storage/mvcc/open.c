@@ -99,8 +99,8 @@ int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc)
     if (kvdb_is_migrating(m->db)) {
         mvcc_seal_index(m);
     }
-    if (kvdb_is_converting(m->db) && !m->only_snapshots) {
-        mvcc_defragment(m, NULL, NULL);
+    if (!m->only_snapshots) {
+        mvcc_repack_open(m);
     }
     *ret_mvcc = m;
     return 0;

@@ -8,7 +8,7 @@
  * A dictionary consists of pieces of values, so this is what removes deleted
  * ones from the disk. It also converts a store of the old format. Old and new
  * rows can be mixed, so a crash may interrupt any step; the next start then
- * completes a conversion.
+ * begins again.
  */
 #include <stdlib.h>
 #include <sys/param.h>
@@ -26,7 +26,11 @@ enum {
     STEP_ROOM_BYTES = 16 << 20, /* free disk space that it needs */
 };
 
-enum repack_phase { REPACK_BEGIN, REPACK_RECORDS, REPACK_INDEX };
+/* In KVDB_STATE from the first step until after the copy, which removes the
+ * free pages that the rewrite has added. */
+#define UNFINISHED_KEY "defragmenting"
+
+enum repack_phase { REPACK_BEGIN, REPACK_RECORDS, REPACK_INDEX, REPACK_COPIED };
 
 struct mvcc_repack {
     struct list link;
@@ -62,6 +66,9 @@ static int mvcc_repack_begin(struct mvcc_repack *r, MDB_txn *txn)
     if (err == 0 && !kvdb_is_packed(m->db)) {
         err = kvdb_begin_conversion(m->db, txn);
     }
+    MDB_val key = kvdb_val(slice_str(UNFINISHED_KEY)), nothing = {0};
+    err = err ? err
+              : kvdb_err(kvdb_row_put(txn, m->tables.state, &key, &nothing));
     m->compression.is_replacing = true;
     r->phase = REPACK_RECORDS;
     return err ? err : ERR_AGAIN;
@@ -177,6 +184,10 @@ static int mvcc_repack_run(struct kvdb_job *job, MDB_txn *txn)
 {
     struct mvcc_repack *r = container_of(job, struct mvcc_repack, job);
     struct mvcc *m = r->m;
+    if (r->phase == REPACK_COPIED) {
+        MDB_val key = kvdb_val(slice_str(UNFINISHED_KEY));
+        return kvdb_err(kvdb_row_del(txn, m->tables.state, &key, NULL));
+    }
     r->err = atomic_load(&m->stopping)
                  ? ERR_CANCELED
                  : kvdb_check_room(m->db, r->phase == REPACK_BEGIN
@@ -210,13 +221,24 @@ static void mvcc_repack_finish(void *ctx, int err)
     mvcc_repack_resume(m);
 }
 
+static void mvcc_repack_copied(void *ctx, int err)
+{
+    struct mvcc_repack *r = ctx;
+    if (err) {
+        mvcc_repack_finish(r, err);
+    } else {
+        r->phase = REPACK_COPIED;
+        kvdb_submit(r->m->db, &r->job);
+    }
+}
+
 static void mvcc_repack_done(struct kvdb_job *job, int err)
 {
     struct mvcc_repack *r = container_of(job, struct mvcc_repack, job);
-    if (err) {
+    if (err || r->phase == REPACK_COPIED) {
         mvcc_repack_finish(r, r->err ? r->err : err);
     } else {
-        kvdb_defragment(r->m->db, mvcc_repack_finish, r);
+        kvdb_defragment(r->m->db, mvcc_repack_copied, r);
     }
 }
 
@@ -251,6 +273,14 @@ void mvcc_defragment(struct mvcc *m, void (*done)(void *ctx, int err),
     list_append(&m->repacks, &r->link);
     kvdb_rewrite_begin(m->db);
     mvcc_repack_resume(m);
+}
+
+void mvcc_repack_open(struct mvcc *m)
+{
+    MDB_val key = kvdb_val(slice_str(UNFINISHED_KEY)), value;
+    if (mdb_get(kvdb_reader(m->db), m->tables.state, &key, &value) == 0) {
+        mvcc_defragment(m, NULL, NULL);
+    }
 }
 
 void mvcc_repack_close(struct mvcc *m)

@@ -344,10 +344,11 @@ put_another_page() { # STORE PAGE
     restored 1
     ctl put /z 1
     node_stop 1
-    LC_ALL=C sed -i 's,/k/1199,/k/119X,g' "$(store_of 1)"
+    # Of these keys, the index has only the last one of each pack in full.
+    LC_ALL=C sed -i 's,\(/k/11[0-9]\)[0-9],\1X,g' "$(store_of 1)"
     node_start 1
     wait_for 30 ctl get /k/1
-    run ! ctl put /k/119X 2
+    run ! ctl put /k/1150 2
     wait_for 30 node_dead 1
     grep -q 'cannot be applied to this store.*cofrectl store repair' "$DIR/1.log"
 }

@@ -191,9 +191,14 @@ END
     run -0 "$COFRECTL" store repair "$DIR/1.data"
     has "$output" '"key-999"; the key is gone'
     has "$output" "Its revisions are higher than before"
-    cluster_start
-    wait_for 30 grep -q "rows instead of" "$DIR/1.log"
+    cp -R "$DIR/1.data" "$DIR/damaged"
+    cluster_start --store-scrub-period 0
     run ! ctl snapshot save "$DIR/saved.db"
+    node_kill 1
+    rm -r "$DIR/1.data" "$DIR/1.log"
+    mv "$DIR/damaged" "$DIR/1.data"
+    node_start 1
+    wait_for 30 grep -q "rows instead of" "$DIR/1.log"
 }
 
 @test "repair: the first format, and a store that cannot be opened" {

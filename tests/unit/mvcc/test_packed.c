@@ -353,6 +353,36 @@ static void conversion_does_not_use_up_the_quota(void **state)
     fixture_close(&f);
 }
 
+static void interrupted_defragmentation_does_not_use_up_the_quota(void **state)
+{
+    struct fixture f;
+    fixture_new_stepped(&f);
+    for (int i = 0; i < 1000; i++) {
+        static const uint8_t zeros[200]; /* blocks without a compressed value
+                                            are not rewritten */
+        put(&f, key_of(i),
+            i % 2 ? noise_of((uint64_t)i, 3800)
+                  : slice_of(zeros, sizeof zeros));
+    }
+    assert_int_equal(fixture_flush(&f), 0);
+    struct kvdb_stats before = stats_of(&f);
+    struct kvdb_read_txn *reader = kvdb_read_txn_ref(f.db, 0);
+    mvcc_defragment(f.m, NULL, NULL);
+    while (stats_of(&f).file_bytes < before.file_bytes * 3 / 2) {
+        assert_true(kvdb_run(f.db));
+        kvdb_poll(f.db);
+    }
+    kvdb_read_txn_unref(reader);
+    kvdb_cancel(f.db);
+    fixture_reopen(&f);
+    assert_true(stats_of(&f).filled_bytes <= before.filled_bytes * 21 / 20);
+    kvdb_drain(f.db);
+    assert_true(stats_of(&f).filled_bytes <= before.filled_bytes * 21 / 20);
+    fixture_reopen(&f);
+    assert_false(kvdb_run(f.db));
+    fixture_close(&f);
+}
+
 /* ---- sizes ---- */
 
 static void pages_are_nearly_full(void **state)
@@ -585,6 +615,7 @@ int main(void)
         cmocka_unit_test_teardown(old_format_stays_until_a_defragmentation,
                                   reset_limits),
         cmocka_unit_test(conversion_does_not_use_up_the_quota),
+        cmocka_unit_test(interrupted_defragmentation_does_not_use_up_the_quota),
         cmocka_unit_test(pages_are_nearly_full),
         cmocka_unit_test(compactions_leave_few_free_pages),
         cmocka_unit_test(quota_counts_uncompressed_records),
