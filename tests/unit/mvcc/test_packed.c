@@ -358,11 +358,9 @@ static void interrupted_defragmentation_does_not_use_up_the_quota(void **state)
     struct fixture f;
     fixture_new_stepped(&f);
     for (int i = 0; i < 1000; i++) {
-        static const uint8_t zeros[200]; /* blocks without a compressed value
-                                            are not rewritten */
-        put(&f, key_of(i),
-            i % 2 ? noise_of((uint64_t)i, 3800)
-                  : slice_of(zeros, sizeof zeros));
+        static uint8_t value[3000]; /* only compressed values are rewritten */
+        memcpy(value, noise_of((uint64_t)i, 2000).data, 2000);
+        put(&f, key_of(i), slice_of(value, sizeof value));
     }
     assert_int_equal(fixture_flush(&f), 0);
     struct kvdb_stats before = stats_of(&f);
