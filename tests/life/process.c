@@ -356,7 +356,10 @@ int __wrap_kvdb_note_damage(const void *place, const char *format, ...)
 REPLACES(kvdb_damage);
 const struct kvdb_damage *__wrap_kvdb_damage(void)
 {
-    return world.running->damage.what[0] ? &world.running->damage : NULL;
+    /* No host runs while the operator restores a backup. */
+    return world.running && world.running->damage.what[0]
+               ? &world.running->damage
+               : NULL;
 }
 
 /* With the node's settings of malloc() each start would clear megabytes. */
