@@ -407,8 +407,10 @@ static void install_defragmented(void *ctx, int err)
  * exempted. */
 static void mvcc_install_fit(struct install *in)
 {
+    enum { SMALL_BYTES = 256 << 10 }; /* an excess that is not worth a copy */
     kvdb_get_stats(in->db, &in->stats);
-    if (in->stats.filled_bytes <= in->snapshot_bytes) {
+    if (in->stats.filled_bytes <= in->snapshot_bytes &&
+        in->stats.file_bytes <= in->snapshot_bytes + SMALL_BYTES) {
         return;
     }
     kvdb_defragment(in->db, install_defragmented, in);
