@@ -42,7 +42,7 @@ struct mvcc_stored {
 };
 
 struct mvcc_block {
-    struct slice value; /* of the row */
+    struct slice value; /* the row's whole value */
     struct mvcc_rev last;
     uint32_t count; /* 0: there is no block */
     uint8_t main_width, sub_width;
@@ -78,8 +78,8 @@ void mvcc_stored_correct(struct mvcc_rev rev, uint8_t *record, size_t size);
 struct mvcc_records {
     MDB_cursor *cursor;
     struct mvcc_block block;
-    uint32_t number;     /* of the record in the block */
-    struct mvcc_rev rev; /* of the record, or of its row if that is damaged */
+    uint32_t number;     /* the record's position in the block */
+    struct mvcc_rev rev; /* the record's revision, or a damaged row's */
     size_t row_count;    /* rows that were entered */
     bool reads_ahead;    /* set by the caller for a long scan */
     bool recovers_heads; /* set for a repair, so that a damaged head loses no

@@ -16,7 +16,7 @@ enum {
     GATHERED_BYTES_MAX = 4 * BLOCK_BYTES_MAX,
     WASTE_DIVISOR = 16, /* a block may leave this part of its pages empty */
     PAGE_HEAD_SIZE = 16,
-    NODE_HEAD_SIZE = 10, /* what LMDB adds to each row */
+    NODE_HEAD_SIZE = 10, /* LMDB adds these bytes to each row */
 };
 
 int mvcc_block_writer_begin(struct mvcc_block_writer *w, MDB_txn *txn,

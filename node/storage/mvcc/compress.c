@@ -40,7 +40,7 @@ static uint8_t *mvcc_replace_value(struct mvcc_kv *kv, size_t size,
 struct expander {
     ZSTD_DCtx *zstd;
     struct cached_dictionary {
-        uint64_t serial; /* of the store; see struct mvcc_tables */
+        uint64_t serial; /* identifies the store; see struct mvcc_tables */
         uint32_t id;
         ZSTD_DDict *zstd;
     } cached[MVCC_DICTIONARIES_MAX + 1]; /* in order of their last use */

@@ -70,7 +70,7 @@ struct install {
     int64_t compacted; /* revision up to which a restore marks the history as
                           compacted; 0: none */
     uint64_t snapshot_bytes;
-    struct kvdb_stats stats; /* of the complete store */
+    struct kvdb_stats stats; /* the sizes of the complete store */
     int err;
 };
 

@@ -40,7 +40,7 @@ struct mvcc_repack {
     void *ctx;
     int64_t compact_revision; /* the compaction to wait for */
     bool is_running;
-    uint64_t used_bytes; /* of the file, which the copy will need */
+    uint64_t used_bytes; /* the copy needs this much disk space */
     /* store thread */
     enum repack_phase phase;
     bool has_dictionary;        /* the new one is not "none" */

@@ -14,8 +14,8 @@ enum {
     PLACES = 256,
     PLACE_BYTES = 4 << 10,
     PLACE_RECORDS_MAX = 64,
-    SAMPLE_SIZE_MAX = 16 << 10, /* of a larger value only the start is used */
-    SAMPLE_BYTES_PER_BYTE = 16, /* of the dictionary */
+    SAMPLE_SIZE_MAX = 16 << 10, /* a larger value is truncated */
+    SAMPLE_BYTES_PER_BYTE = 16, /* for each byte of the dictionary */
     HELD_OUT_EVERY = 5,         /* such samples judge the result */
     PROBE_BYTES = 64 << 10,
     INTERVAL_STEP = 4,
