@@ -48,7 +48,7 @@ TEST_PACKAGES="bats etcd-client jq curl cppcheck clang-format shellcheck procps
 FUZZ_PACKAGES="clang libclang-rt-dev llvm"
 CRASH_PACKAGES="libfuse3-dev e2fsprogs xfsprogs btrfs-progs"
 WEATHER_PACKAGES="curl iproute2 jq nftables python3"
-BENCH_PACKAGES="curl jq nghttp2-client python3 valgrind"
+BENCH_PACKAGES="curl jq nghttp2-client python3 strace valgrind"
 ARM64_PACKAGES="qemu-user-static"
 PROOF_PACKAGES="$FUZZ_PACKAGES $CRASH_PACKAGES $WEATHER_PACKAGES $BENCH_PACKAGES
     $ARM64_PACKAGES debootstrap spin dnsmasq-base chromium chromium-driver

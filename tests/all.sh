@@ -93,6 +93,7 @@ suite_fuzz() { make -s fuzz; }
 suite_flips() { make -s flips; }
 suite_crash() { make -s crash FAULTS=200; }
 suite_instructions() { make -s instructions; }
+suite_system-calls() { make -s system-calls; }
 # The benchmark's Go client: its format, go vet, and that it compiles.
 suite_go() {
     if ! command -v go >/dev/null; then
@@ -327,11 +328,11 @@ proof)
     # Two suites need the programs for arm64, and report it if these are missing.
     [[ ${SYSTEMS:-1} == 0 ]] || make -s arm64-programs >/dev/null 2>&1 || true
     lane 5000 lint crash unit sim life sim-bugs model fuzz arm64 &
-    lane 8500 weather conformance diff tls tsan instructions go greedy &
+    lane 8500 weather conformance diff tls tsan instructions system-calls go greedy &
     FREE_PORTS="$work/free-5000 $work/free-8500" run_suite e2e &
     wait
     close lint unit crash sim life sim-bugs model fuzz arm64 weather conformance diff \
-        tls tsan instructions go greedy e2e
+        tls tsan instructions system-calls go greedy e2e
     ;;
 *)
     echo "usage: tests/all.sh test|proof" >&2

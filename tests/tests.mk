@@ -1,7 +1,7 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
 .PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) proof test-programs proof-programs e2e-programs lint layers server-parts unit sim life sim-bugs sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
-  weather greedy soak bench instructions test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
+  weather greedy soak bench instructions system-calls test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
 # fail, and the others report the tests that they skip.
@@ -11,7 +11,7 @@ packages-test packages-weather packages-bench: packages-%: | $(DEPS_STAMP)
 	@deploy/deps.sh $* || true
 conformance diff tls tsan: | packages-test
 weather: | packages-weather
-bench soak instructions: | packages-bench
+bench soak instructions system-calls: | packages-bench
 
 # The minimal node, and the default one without each feature in turn: features/without-audit ...
 $(BUILD)/features/%: $(BUILD)/rel/node/server/main.o $(call node_parts,rel,%)
@@ -59,6 +59,7 @@ $(BUILD)/san/tests/unit/server/test_store_room: private WRAPPED := replica_statu
 $(BUILD)/san/tests/unit/sharing/test_calls: private WRAPPED := loop_now_ms
 $(BUILD)/san/tests/unit/kvdb/test_defrag: private WRAPPED := kvdb_find_map
 $(BUILD)/san/tests/unit/mvcc/test_longkey: private WRAPPED := qsort
+$(BUILD)/san/tests/unit/mvcc/test_packed: private WRAPPED := crc32c
 $(BUILD)/san/tests/unit/peer/test_snapshot: private WRAPPED := statvfs
 $(BUILD)/san/tests/unit/wal/test_check: private WRAPPED := pread
 # make unit UNIT="raft wal" runs those of two modules.
@@ -274,6 +275,7 @@ $(BUILD)/bench/client: $(wildcard tests/bench/client/*.go)
 	    go build -trimpath -gcflags=all=-dwarf=false -o ../client . && go vet -trimpath -gcflags=all=-dwarf=false .
 $(BUILD)/bench/mvcc_store: $(BUILD)/rel/tests/bench/mvcc_store.o $(call archives,rel,mvcc)
 	$(call link,rel,-llmdb $(CRYPTO) -lpthread)
+$(BUILD)/bench/floor: $(BUILD)/rel/tests/bench/floor_peers.o
 $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o
 	$(call link,rel,-lnghttp2)
 bench: all $(FAULT_PROGRAMS) $(addprefix $(BUILD)/bench/,client floor body load gap free_port) $(BENCH_METERED)
@@ -284,6 +286,9 @@ $(BUILD)/instructions/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/
 	$(call link,rel,$(NODE_LIBS))
 instructions: all $(BUILD)/instructions/cofre $(addprefix $(BUILD)/bench/,load calls fanout)
 	@BUILD=$(abspath $(BUILD)) tests/instructions/count.sh
+# Counts the system calls of a put in a cluster of three.
+system-calls: all $(BUILD)/bench/calls
+	@BUILD=$(abspath $(BUILD)) tests/instructions/system_calls.sh
 # Measures memory, files and disk of one node during 10 million calls, 100,000 connections and 1,000 defragmentations.
 soak: all $(addprefix $(BUILD)/bench/,load calls free_port)
 	@BUILD=$(abspath $(BUILD)) tests/bench/soak.sh $(or $(CALLS),10000000) $(or $(ROUNDS),1000)

@@ -8,12 +8,12 @@ void mailbox_init(struct mailbox *m, void (*wake)(void *ctx), void *ctx)
     *m = (struct mailbox){.wake = wake, .wake_ctx = ctx};
     m->last = &m->first;
     pthread_mutex_init(&m->mutex, NULL);
-    pthread_cond_init(&m->filled, NULL);
+    sem_init(&m->filled, 0, 0);
 }
 
 void mailbox_release(struct mailbox *m)
 {
-    pthread_cond_destroy(&m->filled);
+    sem_destroy(&m->filled);
     pthread_mutex_destroy(&m->mutex);
 }
 
@@ -21,13 +21,14 @@ void mailbox_post(struct mailbox *m, struct letter *l)
 {
     l->next = NULL;
     pthread_mutex_lock(&m->mutex);
-    bool was_empty = m->first == NULL;
+    bool was_empty = m->first == NULL, is_awaited = m->is_awaited;
+    m->is_awaited = false;
     *m->last = l;
     m->last = &l->next;
-    if (was_empty) {
-        pthread_cond_signal(&m->filled);
-    }
     pthread_mutex_unlock(&m->mutex);
+    if (is_awaited) {
+        sem_post(&m->filled);
+    }
     if (was_empty && m->wake) {
         m->wake(m->wake_ctx);
     }
@@ -53,7 +54,10 @@ struct letter *mailbox_wait(struct mailbox *m)
 {
     pthread_mutex_lock(&m->mutex);
     while (m->first == NULL && !m->closed) {
-        pthread_cond_wait(&m->filled, &m->mutex);
+        m->is_awaited = true;
+        pthread_mutex_unlock(&m->mutex);
+        sem_wait(&m->filled);
+        pthread_mutex_lock(&m->mutex);
     }
     struct letter *l = mailbox_take_locked(m);
     pthread_mutex_unlock(&m->mutex);
@@ -64,6 +68,6 @@ void mailbox_close(struct mailbox *m)
 {
     pthread_mutex_lock(&m->mutex);
     m->closed = true;
-    pthread_cond_broadcast(&m->filled);
     pthread_mutex_unlock(&m->mutex);
+    sem_post(&m->filled);
 }

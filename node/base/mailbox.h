@@ -8,6 +8,7 @@
 #define BASE_MAILBOX_H
 
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdbool.h>
 
 struct letter {
@@ -16,7 +17,10 @@ struct letter {
 
 struct mailbox {
     pthread_mutex_t mutex;
-    pthread_cond_t filled;
+    /* With a condition variable, each wake-up would take two more system calls
+     * for the mutex. */
+    sem_t filled;
+    bool is_awaited; /* the owner is waiting for `filled` */
     struct letter *first;
     struct letter **last;
     bool closed;

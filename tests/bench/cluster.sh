@@ -4,17 +4,17 @@
 # shellcheck shell=bash disable=SC2154 # set by those who source it
 
 # members NAME BINARY [FLAG...]: starts three members, or $count, on all cores. Sets
-# ports[], peers[], flags[] and pids_of[].
+# ports[], peers[], flags[] and pids_of[]. Their URLs have the scheme $scheme, or http.
 members() {
     local i cluster='' last=$((${count:-3} - 1))
     ports=() peers=() pids_of=() flags=("${@:3}")
     for ((i = 0; i <= last; i++)); do
         ports+=("$(free_port)") peers+=("$(free_port)")
-        cluster+="${cluster:+,}$1$i=http://${peer_host:-127.0.0.1}:${peers[i]}"
+        cluster+="${cluster:+,}$1$i=${scheme:-http}://${peer_host:-127.0.0.1}:${peers[i]}"
     done
     initial=$cluster
     for ((i = 0; i <= last; i++)); do member "$1" "$2" "$i"; done
-    for ((i = 0; i <= last; i++)); do wait_healthy "127.0.0.1:${ports[i]}"; done
+    for ((i = 0; i <= last; i++)); do wait_healthy "${scheme:-http}://127.0.0.1:${ports[i]}"; done
 }
 
 wrapper() { # I COMMAND...: runs member I; a part of the benchmark may replace this function
@@ -23,10 +23,10 @@ wrapper() { # I COMMAND...: runs member I; a part of the benchmark may replace t
 
 member() { # NAME BINARY I: starts it, or again
     wrapper "$3" "$2" --name "$1$3" --data-dir "$work/$1-$$-$3" --log-level error \
-        --listen-client-urls "http://127.0.0.1:${ports[$3]}" \
-        --advertise-client-urls "http://127.0.0.1:${ports[$3]}" \
-        --listen-peer-urls "http://${peer_listen:-127.0.0.1}:${peers[$3]}" \
-        --initial-advertise-peer-urls "http://${peer_host:-127.0.0.1}:${peers[$3]}" \
+        --listen-client-urls "${scheme:-http}://127.0.0.1:${ports[$3]}" \
+        --advertise-client-urls "${scheme:-http}://127.0.0.1:${ports[$3]}" \
+        --listen-peer-urls "${scheme:-http}://${peer_listen:-127.0.0.1}:${peers[$3]}" \
+        --initial-advertise-peer-urls "${scheme:-http}://${peer_host:-127.0.0.1}:${peers[$3]}" \
         --initial-cluster "$initial" "${flags[@]}" >>"$work/$1$3.log" 2>&1 &
     pids_of[$3]=$!
     pids+=($!)

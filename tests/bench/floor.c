@@ -5,6 +5,9 @@
  *   floor PORT read      each request gets the same small answer
  *   floor PORT write     bodies go to a preallocated file first, with one
  *                        fdatasync a pass of the loop
+ *   floor PORT write MEMBER PEER-PORT
+ *                        the same as member 0, 1 or 2 of a cluster, see
+ *                        floor_peers.h
  *
  * It has no limits and no checks, and is not a usable server.
  */
@@ -19,6 +22,8 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+#include "floor_peers.h"
 
 enum {
     READ_BYTES = 256 << 10,
@@ -45,9 +50,11 @@ static struct {
     struct client *client;
     int32_t stream;
 } pending[PENDING_MAX];
-static size_t pending_count;
+/* Requests ever; `pending` is a ring of those in between. */
+static uint64_t received, answered;
 static uint8_t *log_buf;
 static size_t log_size;
+static int log_fd;
 static bool is_write;
 
 /* The response to a put, and to a get that finds no key: a message of 27 bytes
@@ -96,6 +103,9 @@ static int on_data(nghttp2_session *h2, uint8_t flags, int32_t stream,
     if (b && b->size + size <= sizeof b->bytes) {
         memcpy(b->bytes + b->size, data, size);
         b->size += size;
+    } else { /* nothing reads the log, so the order does not matter */
+        memcpy(log_buf + log_size, data, size);
+        log_size += size;
     }
     return 0;
 }
@@ -114,8 +124,8 @@ static int on_frame(nghttp2_session *h2, const nghttp2_frame *f, void *user)
     struct body *b = nghttp2_session_get_stream_user_data(h2, f->hd.stream_id);
     memcpy(log_buf + log_size, b->bytes, b->size);
     log_size += b->size;
-    pending[pending_count].client = user;
-    pending[pending_count++].stream = f->hd.stream_id;
+    pending[received % PENDING_MAX].client = user;
+    pending[received++ % PENDING_MAX].stream = f->hd.stream_id;
     return 0;
 }
 
@@ -189,17 +199,28 @@ static bool read_client(struct client *c)
     return false;
 }
 
-static void sync_log(int fd, off_t *at)
+static void sync_log(const uint8_t *data, size_t size)
 {
-    if (pwrite(fd, log_buf, log_size, *at) < 0 || fdatasync(fd) != 0) {
+    static off_t at;
+    if (pwrite(log_fd, data, size, at) < 0 || fdatasync(log_fd) != 0) {
         perror("floor");
         exit(1);
     }
-    *at = (*at + (off_t)log_size) % (LOG_BYTES - (16 << 20));
-    for (size_t i = 0; i < pending_count; i++) {
-        respond(pending[i].client, pending[i].stream);
+    at = (at + (off_t)size) % (LOG_BYTES - (16 << 20));
+}
+
+static void respond_until(uint64_t durable)
+{
+    for (uint64_t i = answered; i < durable; i++) {
+        respond(pending[i % PENDING_MAX].client,
+                pending[i % PENDING_MAX].stream);
     }
-    pending_count = log_size = 0;
+    for (struct client *last = NULL; answered < durable; answered++) {
+        if (pending[answered % PENDING_MAX].client != last) {
+            last = pending[answered % PENDING_MAX].client;
+            flush(last);
+        }
+    }
 }
 
 static int open_log(void)
@@ -216,13 +237,14 @@ static int open_log(void)
 
 int main(int argc, char **argv)
 {
-    if (argc != 3) {
-        fputs("usage: floor PORT read|write\n", stderr);
+    bool has_peers = argc == 5;
+    if (argc != 3 && !has_peers) {
+        fputs("usage: floor PORT read|write [MEMBER PEER-PORT]\n", stderr);
         return 2;
     }
     is_write = strcmp(argv[2], "write") == 0;
     log_buf = malloc(PENDING_MAX * (size_t)BODY_BYTES);
-    int log_fd = is_write ? open_log() : -1;
+    log_fd = is_write ? open_log() : -1;
     int lfd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0), on = 1;
     struct sockaddr_in a = {.sin_family = AF_INET,
                             .sin_port = htons((uint16_t)atoi(argv[1])),
@@ -237,20 +259,30 @@ int main(int argc, char **argv)
     struct epoll_event ev = {.events = EPOLLIN};
     epoll_ctl(ep, EPOLL_CTL_ADD, lfd, &ev);
     nghttp2_session_callbacks *cb = make_callbacks();
-    for (off_t at = 0;;) {
+    if (has_peers) {
+        floor_peers_connect(atoi(argv[3]), (uint16_t)atoi(argv[4]), ep,
+                            sync_log);
+    }
+    for (;;) {
         struct epoll_event ready[EVENTS_MAX];
         struct client *touched[EVENTS_MAX];
         int n = epoll_wait(ep, ready, EVENTS_MAX, -1), touched_count = 0;
         for (int i = 0; i < n; i++) {
             if (ready[i].data.ptr == NULL) {
                 accept_all(lfd, ep, cb);
+            } else if (floor_peers_read(ready[i].data.ptr)) {
+                continue;
             } else if (read_client(ready[i].data.ptr)) {
                 touched[touched_count++] = ready[i].data.ptr;
             }
         }
-        if (log_size) {
-            sync_log(log_fd, &at);
+        if (has_peers) {
+            respond_until(floor_peers_pass(log_buf, log_size, received));
+        } else if (log_size) {
+            sync_log(log_buf, log_size);
+            respond_until(received);
         }
+        log_size = 0;
         for (int i = 0; i < touched_count; i++) {
             flush(touched[i]);
         }

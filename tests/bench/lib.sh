@@ -40,7 +40,11 @@ cpu_ticks() { # of the processes: user + system
     echo "$total"
 }
 resident_kb() { awk '/^RssAnon:/ {print $2}' "/proc/$1/status"; }
-ctl() { "$BUILD/cofrectl" --command-timeout 20s --endpoints "$@"; }
+ctl() {
+    local trust=()
+    [[ $1 != https:* ]] || trust=(--cacert "$work/ca.pem")
+    "$BUILD/cofrectl" --command-timeout 20s "${trust[@]}" --endpoints "$@"
+}
 revision() { ctl "$1" get nothing -w json | sed 's/.*"revision":\([0-9]*\).*/\1/'; }
 fsyncs() { # host:port; sum of what either server calls it
     { curl -s --max-time 5 "http://$1/metrics" || true; } | awk '

@@ -1,9 +1,9 @@
 /*
  * Fills a store with the objects of a Kubernetes cluster, or lists its pods:
- *   objects HOST:PORT PID fill
+ *   objects HOST:PORT PID fill PODS
  *   objects HOST:PORT PID list LABEL
- * Each namespace has 1,000 pods. They are written in turns with those of the
- * others, so that a list reads records from all over the store.
+ * With 20,000 pods, which `list` needs, each namespace has 1,000. They are
+ * written in turns with those of the others, so that a list reads records from all over the store.
  */
 #include <stdio.h>
 #include <string.h>
@@ -23,13 +23,13 @@ static struct {
     struct loop *loop;
     struct grpc_channel *channel;
     struct meter *meter;
-    uint64_t written[KUBE_ALL_KINDS], round, in_flight, lists;
+    uint64_t written[KUBE_ALL_KINDS], round, in_flight, lists, pods;
 } all;
 
 static void write_next(struct kube_write *done, int64_t revision)
 {
     all.in_flight -= done != NULL;
-    for (; all.round <= PODS / shares[KUBE_POD]; all.round++) {
+    for (; all.round <= all.pods / shares[KUBE_POD]; all.round++) {
         for (enum kube_kind kind = 0; kind < KUBE_ALL_KINDS; kind++) {
             if (all.written[kind] < all.round * shares[kind]) {
                 struct kube_write w = {.kind = kind, .done = write_next};
@@ -69,10 +69,11 @@ static void list_next(struct kube_list *done)
 int main(int argc, char **argv)
 {
     bool lists = argc == 5 && strcmp(argv[3], "list") == 0;
-    if (!lists && (argc != 4 || strcmp(argv[3], "fill") != 0)) {
-        fputs("usage: objects HOST:PORT PID fill | list LABEL\n", stderr);
+    if (!lists && (argc != 5 || strcmp(argv[3], "fill") != 0)) {
+        fputs("usage: objects HOST:PORT PID fill PODS | list LABEL\n", stderr);
         return 2;
     }
+    all.pods = lists ? PODS : bench_number(argv[4], 1);
     loop_new(&all.loop);
     all.channel = bench_channel(all.loop, argv[1]);
     all.meter = meter_new(all.loop, (int)bench_number(argv[2], 1));

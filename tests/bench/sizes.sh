@@ -31,7 +31,7 @@ sizes() { # name binary
     port=$(free_port) peer=$(free_port)
     unpack_objects
     sizes_start "$@"
-    taskset -c 1 "$BUILD/bench/objects" "127.0.0.1:$port" "$pid" fill
+    taskset -c 1 "$BUILD/bench/objects" "127.0.0.1:$port" "$pid" fill 20000
     settle
     taskset -c 1 "$BUILD/bench/objects" "127.0.0.1:$port" "$pid" list "$1 list of 1000 pods"
     sizes_end "$1" 'Kubernetes objects'

@@ -123,6 +123,8 @@ const struct health_status *health_status(const struct health *h);
 /* For how long the previous leader may still renew leases, since it has not
  * noticed the loss of its majority yet. At least an election timeout. */
 uint64_t health_overlap_ms(const struct health *h);
+/* The leader's raft_replicated_index(). False: the leader does not report it. */
+bool health_replicated_index(const struct health *h, uint64_t *ret_index);
 /* The measurements of a member, also of this one; NULL: no recent report. */
 const struct health_member *health_member(const struct health *h, uint64_t id);
 /* Why the member is slow; the first cause that applies. *ret_us: the duration

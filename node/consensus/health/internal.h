@@ -82,6 +82,8 @@ struct health {
         uint64_t sent_ms; /* to be repeated in the response; 0: none */
         uint32_t election_ms;
         uint32_t rank;
+        bool has_replicated_index;
+        uint64_t replicated_index;
     } order;
 
     struct health_timing {

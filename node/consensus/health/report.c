@@ -69,6 +69,8 @@ static struct bytes *report_for_heartbeat(struct health *h,
     report.rank =
         health_timing_may_hurry(h) && h->timing.is_agreed ? p->rank : 0;
     report.has_sent_ms = report.has_election_ms = report.has_rank = true;
+    report.replicated_index = raft_replicated_index(h->raft);
+    report.has_replicated_index = true;
     if (transfer->to == h->own.id) {
         report.reason = transfer->reason;
         report.predecessor = transfer->from;
@@ -164,6 +166,8 @@ static void report_read(struct health *h, const Pbr__Health *report,
             .sent_ms = is_waiting ? h->order.sent_ms : report->sent_ms,
             .election_ms = report->election_ms,
             .rank = report->rank,
+            .has_replicated_index = report->has_replicated_index,
+            .replicated_index = report->replicated_index,
         };
         if (report->predecessor && h->leadership.transfer.term < m->term) {
             h->leadership.transfer = (struct health_transfer){
@@ -236,4 +240,18 @@ void health_received(struct health *h, uint64_t now_ms)
         }
         p->echo_ms = 0;
     }
+}
+
+bool health_replicated_index(const struct health *h, uint64_t *ret_index)
+{
+    struct raft_status now;
+    raft_get_status(h->raft, &now);
+    bool leads = now.role == RAFT_LEADER;
+    if (!leads &&
+        (h->order.leader != now.leader || !h->order.has_replicated_index)) {
+        return false;
+    }
+    *ret_index =
+        leads ? raft_replicated_index(h->raft) : h->order.replicated_index;
+    return true;
 }

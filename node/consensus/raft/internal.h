@@ -148,6 +148,7 @@ struct raft {
     struct raft_witness_request ready_witness; /* in the last ready */
 
     bool is_apply_paused;
+    bool holds_entries; /* see raft_hold_entries() */
     uint32_t stall_ticks, answer_ticks; /* see raft_set_witness_ticks() */
     /* Since its start this member has known a leader, or has skipped terms. */
     bool has_recent_term;
@@ -319,6 +320,8 @@ void raft_election_witness_voted(struct raft *r);
 void raft_election_renew(struct raft *r);
 
 /* replication.c */
+/* The last entry that may be written and sent. */
+uint64_t raft_last_released(const struct raft *r);
 int raft_replication_propose(struct raft *r, struct raft_entry *entries,
                              uint32_t count);
 /* Here and below, `common` is that of struct raft_conflict. */

@@ -455,6 +455,9 @@ void raft_applied(struct raft *r, uint64_t index);
 /* While paused, raft_ready() returns no committed entries. Those that it has
  * returned and that are not applied yet are returned again afterwards. */
 void raft_pause_apply(struct raft *r, bool is_paused);
+/* While this is set, a leader neither sends its new entries nor returns them
+ * for writing, so that they form one group afterwards. */
+void raft_hold_entries(struct raft *r, bool holds);
 
 /*
  * A conf change entry was applied. Call it for a refused change too, with
@@ -486,11 +489,13 @@ void raft_compact(struct raft *r, uint64_t index);
 
 /* The lowest index up to which some active follower has the log: it still needs
  * the entries after this index. Active means that it has responded within the
- * last one or two election timeouts; `also_silent` counts the other followers,
- * too. If these entries were dropped, a follower that has just installed a
+ * last one or two election timeouts. If these entries were dropped, a follower that has just installed a
  * snapshot would need another one. UINT64_MAX: there is no such follower, or
  * this member does not lead. */
-uint64_t raft_waited_for(const struct raft *r, bool also_silent);
+uint64_t raft_waited_for(const struct raft *r);
+/* On the leader, the index up to which every follower has confirmed the log in
+ * this term. */
+uint64_t raft_replicated_index(const struct raft *r);
 
 /* Sets the snapshot that the leader sends when a follower needs entries that
  * have left memory. It is not sent while its index is 0 (no snapshot), while

@@ -91,7 +91,7 @@ bool raft_has_ready(const struct raft *r)
     return r->flush || r->incoming_new || r->state_count > 0 ||
            r->out[r->filling].count > 0 ||
            r->out_persist[r->filling].count > 0 ||
-           l->persisting < raft_log_last(l) || appliable(r) > l->applying ||
+           l->persisting < raft_last_released(r) || appliable(r) > l->applying ||
            raft_ready_hard_state_differs(r, &r->ready_hard_state) ||
            raft_read_flushable(r) || r->witness.is_new;
 }
@@ -115,7 +115,7 @@ static void hand_out_entries(struct raft *r, struct raft_ready *ready)
 {
     struct raft_log *l = &r->log;
     assert(l->persisting <= raft_log_last(l));
-    ready->entry_count = raft_log_last(l) - l->persisting;
+    ready->entry_count = raft_last_released(r) - l->persisting;
     if (ready->entry_count) {
         ready->entries = raft_log_at(l, l->persisting + 1);
         l->persisting = raft_log_last(l);
@@ -214,13 +214,12 @@ void raft_persisted(struct raft *r, uint64_t index, uint64_t term)
 }
 
 /* A follower that receives a snapshot needs the entries after it next. */
-uint64_t raft_waited_for(const struct raft *r, bool also_silent)
+uint64_t raft_waited_for(const struct raft *r)
 {
     uint64_t least = UINT64_MAX;
     for (uint32_t i = 0; r->role == RAFT_LEADER && i < r->peer_count; i++) {
         const struct raft_peer *p = &r->peers[i];
-        bool answers = p->recent_active || p->was_active;
-        if (p->id == r->config.id || !(answers || also_silent)) {
+        if (p->id == r->config.id || !(p->recent_active || p->was_active)) {
             continue;
         }
         uint64_t index = p->state == RAFT_SNAPSHOT ? p->pending_snapshot
@@ -228,6 +227,16 @@ uint64_t raft_waited_for(const struct raft *r, bool also_silent)
                          : p->match                ? p->match
                                                    : p->assumed_match;
         least = index < least ? index : least;
+    }
+    return least;
+}
+
+uint64_t raft_replicated_index(const struct raft *r)
+{
+    uint64_t least = raft_log_last(&r->log);
+    for (uint32_t i = 0; i < r->peer_count; i++) {
+        const struct raft_peer *p = &r->peers[i];
+        least = p->id != r->config.id && p->match < least ? p->match : least;
     }
     return least;
 }
@@ -262,7 +271,7 @@ void raft_applied(struct raft *r, uint64_t index)
         r->incoming.index) {
         return;
     }
-    uint64_t waited_for = raft_waited_for(r, false);
+    uint64_t waited_for = raft_waited_for(r);
     shrink_log(l, r->config.log_bytes_max,
                waited_for < index ? waited_for : index);
     shrink_log(l, r->config.log_bytes_waited_max, index);

@@ -83,6 +83,18 @@ int raft_replication_propose(struct raft *r, struct raft_entry *entries,
     return 0;
 }
 
+void raft_hold_entries(struct raft *r, bool holds)
+{
+    r->flush |= r->holds_entries && !holds;
+    r->holds_entries = holds;
+}
+
+uint64_t raft_last_released(const struct raft *r)
+{
+    return r->holds_entries && r->role == RAFT_LEADER ? r->log.persisting
+                                                      : raft_log_last(&r->log);
+}
+
 /* ---- sending ---- */
 
 uint32_t raft_replication_fitting(const struct raft *r, uint64_t from,
@@ -136,7 +148,7 @@ static bool send_append(struct raft *r, struct raft_peer *p, bool with_entries)
     }
     if (with_entries) {
         m.entry_count =
-            raft_replication_fitting(r, p->next, raft_log_last(&r->log));
+            raft_replication_fitting(r, p->next, raft_last_released(r));
         m.entries = raft_replication_copy(r, p->next, m.entry_count);
     }
     m.lineage = raft_epochs_for(r, p);
@@ -149,7 +161,7 @@ static bool send_append(struct raft *r, struct raft_peer *p, bool with_entries)
 static void flush_peer(struct raft *r, struct raft_peer *p)
 {
     for (;;) {
-        bool has_entries = p->next <= raft_log_last(&r->log);
+        bool has_entries = p->next <= raft_last_released(r);
         bool has_news = has_entries || p->sent_commit < r->log.commit;
         if (p->state == RAFT_SNAPSHOT) {
             return;
@@ -347,8 +359,14 @@ int raft_replication_append(struct raft *r, struct raft_message *m,
     if (err) {
         return err;
     }
+    /* A leader that has sent these entries before needs no second response. If
+     * it lacks the first one, the next heartbeat makes it ask again. */
+    bool only_commits = m->entry_count == 0 && r->log.commit < last &&
+                        r->log.commit < m->commit;
     raft_replication_commit_to(r, m->commit < last ? m->commit : last);
-    acknowledge(r, m->from, last);
+    if (!only_commits) {
+        acknowledge(r, m->from, last);
+    }
     return 0;
 }
 
@@ -437,7 +455,7 @@ void raft_replication_heartbeat_answered(struct raft *r,
     p->recent_active = true;
     p->silent_ticks = 0;
     p->paused = false;
-    if (p->match < raft_log_last(&r->log) || p->state == RAFT_PROBE) {
+    if (p->match < raft_last_released(r) || p->state == RAFT_PROBE) {
         p->must_send = true;
         r->flush = true;
     }

@@ -1,7 +1,7 @@
 /*
  * The cluster version is the lowest version (major and minor) of all members.
  * The leader requests /version from each member at the start of its term and
- * every few seconds. It sets the cluster version through Raft when there is
+ * every few seconds, until the cluster has the leader's own version. It sets the cluster version through Raft when there is
  * none yet, or when it can be raised; it is never lowered. While a member does
  * not answer, the first version is 3.0, and a later one stays.
  */
@@ -151,7 +151,11 @@ static void cluster_version_begin(struct node_cluster_version *v)
 static void cluster_version_on_timer(void *ctx)
 {
     struct node_cluster_version *v = ctx;
-    if (v->waiting == 0 && cluster_version_leads(v->node)) {
+    struct version_number now, own;
+    bool is_highest = version_parse(v->node->cluster_version, &now) == 0 &&
+                      version_parse(ETCD_VERSION, &own) == 0 &&
+                      !version_is_less(now, own);
+    if (v->waiting == 0 && !is_highest && cluster_version_leads(v->node)) {
         cluster_version_begin(v);
     }
 }

@@ -1,42 +1,37 @@
 /* Decides how much of Raft's log stays in memory, and from where on followers
  * get a snapshot instead. */
+#include <sys/param.h>
+
 #include "snapshots.h"
 
 enum {
     /* multiple of snapshot_catchup_entries that is kept for a slow follower */
     LOG_KEPT_FACTOR = 10,
-    LOG_ALONE_BYTES = 1 << 20,
+    LOG_SMALL_BYTES = 1 << 20,
 };
-
-/* Number of applied entries to keep for members that join. A single member
- * keeps a tenth of them once they take more than LOG_ALONE_BYTES, since a
- * member that joins can get a snapshot. */
-static uint64_t offer_entries_kept(struct node *n)
-{
-    const struct raft *raft = replica_raft(n->replica);
-    const struct raft_conf_state *conf = raft_conf(raft);
-    uint64_t keep = n->config->snapshot_catchup_entries;
-    bool alone = conf->voter_count + conf->learner_count == 1;
-    return alone && raft_log_bytes(raft) > LOG_ALONE_BYTES ? keep / 10 : keep;
-}
 
 /* Index up to which Raft's log may be compacted. Entries that the slowest
  * follower needs are kept within bounds, since it may return soon. For a
  * follower that is catching up they are kept up to Raft's limit in bytes:
  * otherwise the entries written while it installs a large snapshot would be
- * gone, and it would need the next snapshot immediately. */
+ * gone, and it would need the next snapshot immediately.
+ *
+ * Entries that all followers have only help members that join, which can get a
+ * snapshot instead. So a large log keeps only a tenth of the usual number of
+ * them. */
 static uint64_t offer_compact_index(struct node *n, uint64_t index)
 {
-    uint64_t keep = offer_entries_kept(n);
-    uint64_t most = keep * LOG_KEPT_FACTOR;
-    uint64_t low = index > most ? index - most : 0;
-    uint64_t high = index > keep ? index - keep : 0;
     const struct raft *raft = replica_raft(n->replica);
-    uint64_t slowest = raft_waited_for(raft, true);
-    uint64_t needed = slowest < high ? slowest : high;
-    uint64_t end = needed > low ? needed : low;
-    uint64_t waited_for = raft_waited_for(raft, false);
-    return end < waited_for ? end : waited_for;
+    uint64_t keep = n->config->snapshot_catchup_entries;
+    uint64_t low = index - MIN(index, keep * LOG_KEPT_FACTOR);
+    uint64_t end = index - MIN(index, keep), replicated;
+    if (health_replicated_index(replica_health(n->replica), &replicated)) {
+        replicated = MIN(replicated, index);
+        end = raft_log_bytes(raft) > LOG_SMALL_BYTES
+                  ? replicated - MIN(replicated, keep / 10)
+                  : MIN(replicated, end);
+    }
+    return MIN(MAX(end, low), raft_waited_for(raft));
 }
 
 /* A snapshot of the present state is always registered, so that a follower

@@ -24,7 +24,9 @@ enum {
     /* Other values stay plain. The maximum bounds what a read allocates. */
     MVCC_COMPRESS_SIZE_MIN = 64,
     MVCC_COMPRESS_SIZE_MAX = 16 << 20,
-    MVCC_COMPRESS_LEVEL = 1,
+    /* A negative level omits the Huffman coding of literals. Kubernetes objects
+     * get a seventh larger, and lists of them a seventh faster. */
+    MVCC_COMPRESS_LEVEL = -1,
     MVCC_GAIN_DIVISOR = 8, /* a gain below this part is not worth the CPU */
     MVCC_DICTIONARY_SIZE_MAX = 110 << 10,
     MVCC_DICTIONARIES_MAX = 16, /* between two defragmentations */

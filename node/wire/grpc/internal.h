@@ -37,6 +37,7 @@ enum {
     GRPC_STOP_MS = 800,
     GRPC_COMMON_NAME_MAX = 64 << 10,
     GRPC_STRIKES_MAX = 2,
+    GRPC_PING_HOLD_MS = 100, /* see h2_conn_holds_ping() */
 };
 
 enum {
@@ -142,6 +143,7 @@ struct grpc_conn {
     struct h2_conn *h2;
     struct list link;
     struct timer *keepalive;
+    struct timer *ping_timer; /* answers a held PING; NULL: none was held yet */
     uint64_t read_ms;      /* when bytes were last received */
     uint64_t ping_seen_ms; /* when the peer's last PING was received */
     uint32_t sent_at_ping; /* number of frames sent by then */

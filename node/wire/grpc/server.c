@@ -58,6 +58,12 @@ void grpc_server_leave(struct grpc_conn *gc, uint32_t code, const char *debug)
     }
 }
 
+static void grpc_server_answer_ping(void *ctx)
+{
+    struct grpc_conn *gc = ctx;
+    h2_conn_answer_ping(gc->h2);
+}
+
 /* Closes the connection of a client that pings too often, as documented for the
  * API. The rule is more lenient than etcd's, since some clients ping without
  * open calls. While this side sends frames, every PING is allowed: clients
@@ -69,6 +75,13 @@ static void grpc_server_on_ping(void *ctx, bool is_ack)
     uint64_t now = loop_now_ms(gc->server->loop);
     if (is_ack) {
         return;
+    }
+    if (h2_conn_holds_ping(gc->h2)) {
+        if (gc->ping_timer == NULL) {
+            gc->ping_timer =
+                timer_new(gc->server->loop, grpc_server_answer_ping, gc);
+        }
+        timer_start(gc->ping_timer, GRPC_PING_HOLD_MS, 0);
     }
     uint32_t sent = h2_conn_sent_count(gc->h2);
     if (sent != gc->sent_at_ping || !gc->ping_seen_ms) {
@@ -165,6 +178,7 @@ static void grpc_server_free_conn(struct grpc_conn *gc)
         f->has_state_changed = true;
     }
     timer_free(gc->keepalive);
+    timer_free(gc->ping_timer);
     h2_conn_free(gc->h2); /* ends the calls, which may need the peer */
     grpc_peer_close(gc);
     list_remove(&gc->link);

@@ -117,6 +117,10 @@ static int on_frame_recv(nghttp2_session *ng, const nghttp2_frame *f, void *ctx)
         }
         break;
     case NGHTTP2_PING:
+        if (!(f->hd.flags & NGHTTP2_FLAG_ACK) &&
+            h2_ping_receive(c, f->ping.opaque_data) != 0) {
+            return NGHTTP2_ERR_CALLBACK_FAILURE;
+        }
         c->events->on_ping(c->ctx, f->hd.flags & NGHTTP2_FLAG_ACK);
         break;
     case NGHTTP2_GOAWAY:
@@ -219,6 +223,7 @@ static nghttp2_option *h2_conn_make_options(void)
     }
     nghttp2_option_set_no_http_messaging(o, 1);
     nghttp2_option_set_no_closed_streams(o, 1);
+    nghttp2_option_set_no_auto_ping_ack(o, 1);
     /* See h2_stream_pause(). */
     nghttp2_option_set_no_auto_window_update(o, 1);
     nghttp2_option_set_stream_reset_rate_limit(o, RESETS_MAX, RESETS_MAX);
@@ -328,8 +333,9 @@ bool h2_conn_send(struct h2_conn *c, struct buf *out, size_t room)
         buf_append(out, frame, (size_t)n);
     }
     c->out = NULL;
+    bool answers = h2_ping_check(c);
     unread_report(c->unread, &c->own_unread);
-    return h2_conn_report_drained(c) || out->size >= c->limit;
+    return h2_conn_report_drained(c) || answers || out->size >= c->limit;
 }
 
 bool h2_conn_is_over(struct h2_conn *c)

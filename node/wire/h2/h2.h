@@ -149,6 +149,10 @@ bool h2_conn_send(struct h2_conn *c, struct buf *out, size_t room);
  * closed. */
 bool h2_conn_is_over(struct h2_conn *c);
 void h2_conn_ping(struct h2_conn *c);
+/* A server may delay the answer to a PING, see ping.c. If this is true in
+ * on_ping, the caller has to call h2_conn_answer_ping() soon. */
+bool h2_conn_holds_ping(const struct h2_conn *c);
+void h2_conn_answer_ping(struct h2_conn *c);
 /* Sends GOAWAY, which refuses new streams; open ones continue. */
 void h2_conn_goaway(struct h2_conn *c, uint32_t code, const char *debug);
 uint32_t h2_conn_stream_count(const struct h2_conn *c);

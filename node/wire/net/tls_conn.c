@@ -65,12 +65,15 @@ static ssize_t tls_conn_result(SSL *ssl, int result)
 }
 
 /* Reads only while there is room for a whole record: the poll does not report
- * bytes that are left inside the session. */
+ * bytes that are left inside the session. Reading ahead saves two of three
+ * system calls, but may leave another record's worth of bytes there. */
 static ssize_t tls_recv(struct conn *c, void *data, size_t size, bool peek)
 {
     SSL *ssl = c->ops_ctx;
     size_t got = 0;
     while (size - got >= TLS_RECORD_BYTES) {
+        bool reads_ahead = size - got >= 3 * TLS_RECORD_BYTES;
+        SSL_set_read_ahead(ssl, reads_ahead);
         ERR_clear_error();
         int n = SSL_read(ssl, (uint8_t *)data + got, (int)(size - got));
         if (n <= 0) {
@@ -80,6 +83,10 @@ static ssize_t tls_recv(struct conn *c, void *data, size_t size, bool peek)
             return got ? (ssize_t)got : why;
         }
         got += (size_t)n;
+        /* The socket is most likely empty. If not, the poll reports it. */
+        if (reads_ahead && n < TLS_RECORD_BYTES && !SSL_has_pending(ssl)) {
+            break;
+        }
     }
     return (ssize_t)got;
 }

@@ -14,8 +14,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-func anonymousKiB() (kib int) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", *serverPID))
+func anonymousKiB(pid string) (kib int) {
+	status, err := os.ReadFile("/proc/" + pid + "/status")
 	must(err)
 	_, line, _ := strings.Cut(string(status), "RssAnon:")
 	_, err = fmt.Sscan(line, &kib)
@@ -33,12 +33,12 @@ func idle() string {
 	}
 	// The first connection also allocates what all of them share.
 	watch(0)
-	before := anonymousKiB()
+	before := anonymousKiB(*serverPIDs)
 	for i := range *count {
 		watch(i + 1)
 	}
 	time.Sleep(3 * time.Second)
-	return fmt.Sprintf("count=%d kib=%.1f", *count, float64(anonymousKiB()-before)/float64(*count))
+	return fmt.Sprintf("count=%d kib=%.1f", *count, float64(anonymousKiB(*serverPIDs)-before)/float64(*count))
 }
 
 // One attempt to open a connection: the handshake, the preface, and the server's SETTINGS.
@@ -88,7 +88,7 @@ func reconnect() string {
 		})
 	}
 	clients.Wait()
-	seconds := time.Since(began).Seconds()
+	elapsed := time.Since(began).Seconds()
 	must(put(writer, 0))
-	return fmt.Sprintf("count=%d seconds=%.3f generator=%.3f", len(open), seconds, cpuSeconds()-cpu)
+	return fmt.Sprintf("count=%d seconds=%.3f generator=%.3f", len(open), elapsed, cpuSeconds()-cpu)
 }

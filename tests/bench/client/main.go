@@ -35,7 +35,9 @@ var (
 	connections = flag.Int("connections", 16, "number of connections")
 	inFlight    = flag.Int("in-flight", 32, "requests in progress on each connection")
 	isBaseline  = flag.Bool("baseline", false, "the server has no store, so its responses are empty")
-	serverPID   = flag.Int("pid", 0, "the server's process, for the memory of idle connections")
+	serverPIDs  = flag.String("pid", "", "the server's process; for kubernetes, several with commas")
+	rate        = flag.Float64("rate", 1000, "writes per second of kubernetes")
+	seconds     = flag.Float64("seconds", 10, "duration of kubernetes")
 
 	url   string
 	noise string
@@ -108,7 +110,7 @@ func run(total int, request func(*clientv3.Client, int) error, isMeasured func(i
 		}
 	}
 	workers.Wait()
-	seconds := time.Since(began).Seconds()
+	elapsed := time.Since(began).Seconds()
 	var measured []time.Duration
 	for i, t := range took {
 		if isMeasured(i) {
@@ -118,7 +120,7 @@ func run(total int, request func(*clientv3.Client, int) error, isMeasured func(i
 	slices.Sort(measured)
 	ms := func(percent int) float64 { return measured[(len(measured)-1)*percent/100].Seconds() * 1e3 }
 	return fmt.Sprintf("count=%d seconds=%.3f p50=%.3f p99=%.3f longest=%.3f generator=%.3f",
-		total, seconds, ms(50), ms(99), ms(100), cpuSeconds()-cpu)
+		total, elapsed, ms(50), ms(99), ms(100), cpuSeconds()-cpu)
 }
 
 func all(int) bool { return true }
@@ -154,8 +156,10 @@ func main() {
 		fmt.Println(idle())
 	case "reconnect":
 		fmt.Println(reconnect())
+	case "kubernetes":
+		fmt.Println(kubernetes())
 	default:
-		fmt.Fprintln(os.Stderr, "usage: client [FLAG...] URL put|get|mixed|leases|idle|reconnect")
+		fmt.Fprintln(os.Stderr, "usage: client [FLAG...] URL put|get|mixed|leases|idle|reconnect|kubernetes")
 		os.Exit(2)
 	}
 }

@@ -231,6 +231,52 @@ static void frames_may_be_cut_anywhere(void **state)
     exchange(1 << 20);
 }
 
+static int receive_ping(struct end *e, const char data[8])
+{
+    uint8_t frame[17] = {0, 0, 8, NGHTTP2_PING};
+    memcpy(frame + 9, data, 8);
+    return h2_conn_recv(e->s, slice_of(frame, sizeof frame));
+}
+
+static void bandwidth_ping_waits_for_enough_output(void **state)
+{
+    enum { ACK = 100 }; /* see on_ping() */
+    static const char bandwidth[8] = {2, 4, 16, 16, 9, 14, 7, 7};
+    struct end c, s;
+    end_open(&c, true);
+    end_open(&s, false);
+    ask(&c, 0, true);
+    pump(&c, &s, SIZE_MAX);
+    assert_int_equal(receive_ping(&s, bandwidth), 0);
+    answer(last(&s), 1000, NULL, false);
+    pump(&s, &c, SIZE_MAX);
+    assert_true(h2_conn_holds_ping(s.s));
+    assert_int_equal(c.pings, 0);
+    /* The answer does not wait for another PING or for more data. */
+    answer(last(&s), 40000, NULL, false);
+    pump(&s, &c, SIZE_MAX);
+    assert_int_equal(c.pings, ACK);
+
+    receive_ping(&s, bandwidth);
+    h2_conn_answer_ping(s.s);
+    pump(&s, &c, SIZE_MAX);
+    assert_int_equal(c.pings, 2 * ACK);
+
+    /* Any other PING is answered immediately, after the held one. */
+    receive_ping(&s, bandwidth);
+    receive_ping(&s, "liveness");
+    pump(&s, &c, SIZE_MAX);
+    assert_int_equal(c.pings, 4 * ACK);
+
+    int err = 0;
+    for (int i = 0; i < 20000 && err == 0; i++) {
+        err = receive_ping(&s, bandwidth);
+    }
+    assert_int_equal(err, ERR_PROTOCOL);
+    end_close(&c);
+    end_close(&s);
+}
+
 /* A client that has not ended its side gets RST_STREAM after the response. */
 static void early_end_is_followed_by_reset(void **state)
 {
@@ -515,6 +561,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(frames_may_be_cut_anywhere),
+        cmocka_unit_test(bandwidth_ping_waits_for_enough_output),
         cmocka_unit_test(early_end_is_followed_by_reset),
         cmocka_unit_test(stalled_stream_blocks_no_other),
         cmocka_unit_test(long_answers_interleave),

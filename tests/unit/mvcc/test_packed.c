@@ -605,6 +605,37 @@ static void damaged_dictionary_gives_no_wrong_bytes(void **state)
     fixture_close(&f);
 }
 
+static size_t checksummed_bytes;
+
+uint32_t __real_crc32c(uint32_t crc, const void *data, size_t size);
+uint32_t __wrap_crc32c(uint32_t crc, const void *data, size_t size);
+uint32_t __wrap_crc32c(uint32_t crc, const void *data, size_t size)
+{
+    checksummed_bytes += size;
+    return __real_crc32c(crc, data, size);
+}
+
+/* Quotas look up the size of each value that a write replaces, and count that
+ * as the work of one row. */
+static void size_of_a_large_value_is_found_without_reading_it(void **state)
+{
+    static uint8_t value[2 * VALUE_BYTES_MAX];
+    struct fixture f;
+    struct mvcc_kv kv;
+    int64_t size;
+    fixture_new(&f);
+    memcpy(value, noise_of(1, VALUE_BYTES_MAX).data, VALUE_BYTES_MAX);
+    put(&f, key_of(1), slice_of(value, sizeof value));
+    fixture_flush(&f);
+    checksummed_bytes = 0;
+    assert_int_equal(mvcc_value_size(f.m, key_of(1), &size), 0);
+    assert_int_equal(size, sizeof value);
+    assert_true(checksummed_bytes < MVCC_PAGE_SIZE);
+    assert_int_equal(mvcc_get(f.m, key_of(1), &kv), 0);
+    assert_true(kv.is_expanded && checksummed_bytes >= VALUE_BYTES_MAX);
+    fixture_close(&f);
+}
+
 int main(void)
 {
     usual = mvcc_flush_limits;
@@ -614,6 +645,7 @@ int main(void)
                                   reset_limits),
         cmocka_unit_test(conversion_does_not_use_up_the_quota),
         cmocka_unit_test(interrupted_defragmentation_does_not_use_up_the_quota),
+        cmocka_unit_test(size_of_a_large_value_is_found_without_reading_it),
         cmocka_unit_test(pages_are_nearly_full),
         cmocka_unit_test(compactions_leave_few_free_pages),
         cmocka_unit_test(quota_counts_uncompressed_records),

@@ -307,6 +307,37 @@ static void test_an_end_right_behind_bytes_is_seen(void **state)
     assert_int_equal(far.heard, 2);
 }
 
+/* No later byte arrives to reveal those that a session has read ahead. */
+static void test_no_record_stays_in_the_session(void **state)
+{
+    static uint8_t bytes[NET_READ_BYTES + 2 * TLS_RECORD_BYTES];
+    connect_both();
+    for (size_t i = 0; i < sizeof bytes; i++) {
+        bytes[i] = byte_at(i);
+    }
+    for (size_t size = 100; size < TLS_RECORD_BYTES; size += size / 2) {
+        for (size_t total = sizeof bytes; total > NET_READ_BYTES - 40000;
+             total -= 6000) {
+            far.heard = 0;
+            for (size_t sent = 0; sent < total;) {
+                size_t n = total - sent < size ? total - sent : size;
+                int taken = SSL_write(near.conn->ops_ctx, bytes + sent, (int)n);
+                sent += taken > 0 ? (size_t)taken : 0;
+                if (taken <= 0) {
+                    conn_pause(far.conn, false);
+                    uv_run(loop_uv(loop), UV_RUN_NOWAIT);
+                }
+            }
+            for (int i = 0; i < ROUNDS_MAX && far.heard < total; i++) {
+                conn_pause(far.conn, false);
+                uv_run(loop_uv(loop), UV_RUN_NOWAIT);
+            }
+            assert_int_equal(far.heard, total);
+        }
+    }
+    assert_true(far.is_right);
+}
+
 /* The peer has answered, and has closed before it had read everything. */
 static void test_bytes_before_a_reset_are_heard(void **state)
 {
@@ -415,6 +446,7 @@ int main(void)
         TEST(test_a_port_may_take_both),
         TEST(test_a_port_agrees_on_what_it_speaks),
         TEST(test_an_end_right_behind_bytes_is_seen),
+        TEST(test_no_record_stays_in_the_session),
         TEST(test_bytes_before_a_reset_are_heard),
         TEST(test_the_end_waits_for_the_socket),
         TEST(test_garbage_is_closed),

@@ -1,0 +1,226 @@
+package main
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+	"unsafe"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// The two kinds of objects that make most of a Kubernetes cluster's writes.
+var kinds = []struct {
+	prefix string
+	share  float64
+	bytes  int // about the mean size of the real objects, for the baseline
+}{
+	{"/registry/leases/", 0.87, 500},
+	{"/registry/pods/", 0.13, 7000},
+}
+
+// An object as an API server has it in its cache. The mutex is held during a write.
+type object struct {
+	sync.Mutex
+	key      string
+	value    []byte // begins with the time of the write
+	revision int64
+}
+
+type durations struct {
+	sync.Mutex
+	all []time.Duration
+}
+
+func (d *durations) add(took time.Duration) {
+	d.Lock()
+	defer d.Unlock()
+	d.all = append(d.all, took)
+}
+
+func (d *durations) reset() {
+	d.Lock()
+	defer d.Unlock()
+	d.all = d.all[:0]
+}
+
+func (d *durations) count() int {
+	d.Lock()
+	defer d.Unlock()
+	return len(d.all)
+}
+
+func (d *durations) ms(percent int) float64 {
+	d.Lock()
+	defer d.Unlock()
+	if len(d.all) == 0 {
+		return 0
+	}
+	slices.Sort(d.all)
+	return d.all[(len(d.all)-1)*percent/100].Seconds() * 1e3
+}
+
+func listObjects(client *clientv3.Client, prefix string, bytes int) (objects []*object) {
+	if *isBaseline {
+		for i := range 2500 {
+			objects = append(objects, &object{key: prefix + strconv.Itoa(i), value: []byte(noise[:bytes])})
+		}
+		return objects
+	}
+	for from := prefix; ; from = objects[len(objects)-1].key + "\x00" {
+		page, err := client.Get(ctx, from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)), clientv3.WithLimit(500))
+		must(err)
+		for _, kv := range page.Kvs {
+			objects = append(objects, &object{key: string(kv.Key), value: kv.Value, revision: kv.ModRevision})
+		}
+		if len(objects) == 0 {
+			must(errors.New("the store has nothing under " + prefix))
+		}
+		if !page.More {
+			return objects
+		}
+	}
+}
+
+func (o *object) update(client *clientv3.Client, now time.Time) {
+	o.Lock()
+	defer o.Unlock()
+	binary.LittleEndian.PutUint64(o.value, uint64(now.UnixNano()))
+	write := func() (*clientv3.TxnResponse, error) {
+		return client.Txn(ctx).
+			If(clientv3.Compare(clientv3.ModRevision(o.key), "=", o.revision)).
+			Then(clientv3.OpPut(o.key, string(o.value))).
+			Else(clientv3.OpGet(o.key)).Commit()
+	}
+	response, err := write()
+	for errors.Is(err, rpctypes.ErrTooManyRequests) {
+		time.Sleep(100 * time.Millisecond)
+		response, err = write()
+	}
+	must(err)
+	if !response.Succeeded && !*isBaseline {
+		must(errors.New("another client has changed " + o.key))
+	}
+	o.revision = response.Header.Revision
+}
+
+// watchAges records for each event the time since its write began.
+func watchAges(client *clientv3.Client, prefix string, ages *durations) {
+	responses := client.Watch(clientv3.WithRequireLeader(ctx), prefix,
+		clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithCreatedNotify())
+	<-responses
+	go func() {
+		for response := range responses {
+			must(response.Err())
+			for _, event := range response.Events {
+				ages.add(time.Since(time.Unix(0, int64(binary.LittleEndian.Uint64(event.Kv.Value)))))
+			}
+		}
+	}()
+}
+
+// serverUse returns the CPU time and the anonymous memory of all processes in -pids.
+func serverUse() (cpu time.Duration, kib float64) {
+	for text := range strings.SplitSeq(*serverPIDs, ",") {
+		pid, err := strconv.Atoi(text)
+		must(err)
+		var t syscall.Timespec
+		clock := ^pid<<3 | 2 // as clock_getcpuclockid(3) computes it
+		if _, _, errno := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, uintptr(clock), uintptr(unsafe.Pointer(&t)), 0); errno != 0 {
+			must(errno)
+		}
+		cpu += time.Duration(t.Nano())
+		kib += float64(anonymousKiB(text))
+	}
+	return cpu, kib
+}
+
+// arrive runs request at random, independent times, -rate times a second on average, and returns
+// when all have ended. It does not wait in between, so a stalled server gets all that were due.
+func arrive(seconds float64, request func()) {
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	began := time.Now()
+	for due := 0.0; ; requests.Go(request) {
+		due = min(seconds, due + rand.ExpFloat64() / *rate)
+		// Go's own timers would round the pause up to a millisecond.
+		if pause := time.Duration(due*1e9) - time.Since(began); pause > 0 {
+			t := syscall.NsecToTimespec(int64(pause))
+			for syscall.Nanosleep(&t, &t) == syscall.EINTR {
+			}
+		}
+		if due == seconds {
+			return
+		}
+	}
+}
+
+// kubernetes acts as one API server for each of the comma-separated URLs. They update the leases
+// and pods that `objects fill` has written, and each of them watches both kinds.
+func kubernetes() string {
+	var servers []*clientv3.Client
+	var objects [][]*object
+	var latencies, ages durations
+	// A heap that grows during the measurement would spend the generator's time on page faults.
+	debug.SetGCPercent(100)
+	for url = range strings.SplitSeq(url, ",") {
+		servers = append(servers, connect())
+	}
+	watchers := len(servers)
+	if *isBaseline {
+		watchers = 0
+	}
+	for _, kind := range kinds {
+		objects = append(objects, listObjects(servers[0], kind.prefix, kind.bytes))
+		for _, server := range servers[:watchers] {
+			watchAges(server, kind.prefix, &ages)
+		}
+	}
+	run := func(seconds float64) (took time.Duration) {
+		began := time.Now()
+		arrive(seconds, func() {
+			of, now := objects[0], time.Now()
+			if rand.Float64() > kinds[0].share {
+				of = objects[1]
+			}
+			of[rand.IntN(len(of))].update(servers[rand.IntN(len(servers))], now)
+			latencies.add(time.Since(now))
+		})
+		took = time.Since(began)
+		for ages.count() < watchers*latencies.count() {
+			if time.Since(began) > took+2*time.Minute {
+				must(errors.New("the watchers have missed events"))
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+		return took
+	}
+	run(1) // lets the generator's heap and the windows of its connections grow
+	latencies.reset()
+	ages.reset()
+
+	cpuBefore, peakKiB := serverUse()
+	done := make(chan time.Duration)
+	go func() { done <- run(*seconds) }()
+	for {
+		select {
+		case <-time.After(100 * time.Millisecond):
+			_, kib := serverUse()
+			peakKiB = max(peakKiB, kib)
+		case took := <-done:
+			cpu, _ := serverUse()
+			return fmt.Sprintf("rate=%.0f cores=%.4f p50=%.3f p99=%.3f oldest=%.1f mib=%.1f",
+				float64(latencies.count())/took.Seconds(), (cpu-cpuBefore).Seconds()/took.Seconds(),
+				latencies.ms(50), latencies.ms(99), ages.ms(100), peakKiB/1024)
+		}
+	}
+}
