@@ -154,10 +154,9 @@ static int find_local(const struct tm *asked, const char *zone, int64_t *ret_s,
         }
     }
     if (count == 0 && *zone == 0) {
-        *ret_reason = "never was: clocks were set forward over it";
+        *ret_reason = "does not exist: it was skipped when the clocks were set forward";
     } else if (count > 1) {
-        *ret_reason = "came twice, since clocks were set back: write the zone "
-                      "behind it, as in +01:00";
+        *ret_reason = "is ambiguous because the clocks were set back; add a UTC offset, such as +01:00";
     }
     return count == 1 ? 0 : ERR_INVALID;
 }
@@ -232,8 +231,7 @@ static int parse_time(const char *text, int64_t now_s, int64_t *ret_s,
     struct tm day;
     const char *end = strptime(text, "%Y-%m-%d", &day);
     if (end && *end == 0) {
-        *ret_reason = "has no time of day; with one it is written in quotes: "
-                      "\"2026-12-24 14:05\"";
+        *ret_reason = "has no time of day; add one and use quotes: \"2026-12-24 14:05\"";
     }
     return ERR_INVALID;
 }
@@ -250,7 +248,7 @@ int at_parse(const char *text, int64_t now_s, struct at *ret,
     while (size && count_blanks(text + size - 1)) {
         size--;
     }
-    *ret_reason = "names no state; that takes " AT_HELP;
+    *ret_reason = "is not a valid point in time; use " AT_HELP;
     if (size == 0 || size >= sizeof plain) {
         return ERR_INVALID;
     }

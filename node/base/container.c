@@ -9,8 +9,8 @@
 
 enum { FILE_BYTES_MAX = 1 << 20, PATH_BYTES_MAX = 4096 };
 
-/* Docker and Kubernetes mount /etc/hosts from a folder whose name contains the
- * id of the container or pod. Field 4 of mountinfo is that folder, field 5 the
+/* Docker and Kubernetes mount /etc/hosts from a directory whose name contains the
+ * id of the container or pod. Field 4 of mountinfo is that directory, field 5 the
  * mount point. */
 void container_id(struct buf *out)
 {

@@ -1,7 +1,7 @@
 /*
  * The file `left` in a data directory: the node was removed from its cluster by
  * cofre-leave, and must not join again. It is valid for the container in which
- * the node ran, also after a restart. A new container with the same volume
+ * the node ran, even after a restart. A new container with the same volume
  * joins the cluster as a new node. On a host without containers the file is
  * valid until the data directory is deleted.
  *

@@ -9,7 +9,7 @@ void crypto_sha1(struct slice data, uint8_t ret_digest[CRYPTO_SHA1_SIZE])
 {
     if (EVP_Digest(data.data, data.size, ret_digest, NULL, EVP_sha1(), NULL) !=
         1) {
-        log_fatal("OpenSSL has no SHA-1");
+        log_fatal("OpenSSL does not provide SHA-1");
     }
 }
 
@@ -17,6 +17,6 @@ void crypto_sha256(struct slice data, uint8_t ret_digest[CRYPTO_SHA256_SIZE])
 {
     if (EVP_Digest(data.data, data.size, ret_digest, NULL, EVP_sha256(),
                    NULL) != 1) {
-        log_fatal("OpenSSL has no SHA-256");
+        log_fatal("OpenSSL does not provide SHA-256");
     }
 }

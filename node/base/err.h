@@ -9,12 +9,12 @@
 #define ERR_LIST(X)                                         \
     X(NOMEM, 1, "out of memory")                            \
     X(INVALID, 2, "invalid argument")                       \
-    X(TOO_LARGE, 3, "larger than its limit")                \
+    X(TOO_LARGE, 3, "size limit exceeded")                \
     X(CORRUPT, 4, "data is corrupt")                        \
     X(IO, 5, "input/output error")                          \
     X(NOT_FOUND, 6, "not found")                            \
     X(EXISTS, 7, "already exists")                          \
-    X(AGAIN, 8, "not now, try again")                       \
+    X(AGAIN, 8, "temporarily unavailable, try again")                       \
     X(CLOSED, 9, "closed")                                  \
     X(TIMEOUT, 10, "timed out")                             \
     X(COMPACTED, 11, "revision has been compacted")         \
@@ -36,23 +36,23 @@
     X(BUSY, 27, "in use by another process")                \
     X(TLS, 28, "the TLS handshake failed")                  \
     X(AUTH_OFF, 29, "authentication is not enabled")        \
-    X(USER_EMPTY, 30, "no user is given")                   \
-    X(USER_EXISTS, 31, "the user exists")                   \
+    X(USER_EMPTY, 30, "no user specified")                   \
+    X(USER_EXISTS, 31, "user already exists")                   \
     X(USER_NOT_FOUND, 32, "no such user")                   \
-    X(ROLE_EMPTY, 33, "no role is given")                   \
-    X(ROLE_EXISTS, 34, "the role exists")                   \
+    X(ROLE_EMPTY, 33, "no role specified")                   \
+    X(ROLE_EXISTS, 34, "role already exists")                   \
     X(ROLE_NOT_FOUND, 35, "no such role")                   \
-    X(ROLE_NOT_GRANTED, 36, "the role is not granted")      \
-    X(RIGHT_MISSING, 37, "no permission is given")          \
+    X(ROLE_NOT_GRANTED, 36, "role is not granted")      \
+    X(RIGHT_MISSING, 37, "no permission specified")          \
     X(RIGHT_NOT_GRANTED, 38, "permission is not granted")   \
-    X(BAD_LOGIN, 39, "wrong user or password")              \
-    X(NO_PASSWORD, 40, "the user has no password")          \
+    X(BAD_LOGIN, 39, "invalid user name or password")              \
+    X(NO_PASSWORD, 40, "user has no password")          \
     X(BAD_TOKEN, 41, "unknown token")                       \
     X(OLD_RIGHTS, 42, "permissions have changed")           \
     X(DENIED, 43, "permission denied")                      \
     X(BAD_AUTH_CHANGE, 44, "invalid user or role change")   \
-    X(NO_ROOT_USER, 45, "there is no user root")            \
-    X(NO_ROOT_ROLE, 46, "root does not have the role root") \
+    X(NO_ROOT_USER, 45, "root user does not exist")            \
+    X(NO_ROOT_ROLE, 46, "root user does not have the root role") \
     X(TOO_MANY_LEARNERS, 47, "too many learners")           \
     X(TOO_SMALL, 48, "too small")
 

@@ -1,5 +1,5 @@
 /*
- * Writes files, syncs folders, and ensures after a failed sync that reads come
+ * Writes files, syncs directories, and ensures after a failed sync that reads come
  * from the disk; for the log and the store.
  */
 #include "base/file.h"
@@ -198,8 +198,8 @@ int file_drop_cache(int fd)
     return 0;
 }
 
-/* A failed sync in this function breaks no guarantee: the earlier process has
- * ended before it could report these pages as durable. Only the content of the
+/* A failed sync in this function breaks no guarantee: the earlier process exited
+ * before it could report these pages as durable. Only the content of the
  * disk counts. */
 int file_settle(int fd, int (*sync)(int fd), int (*drop)(int fd))
 {

@@ -17,7 +17,7 @@
 int file_write(int fd, struct slice bytes);
 
 /* Whether the file system of `path` has space for `bytes` and for the next
- * segments of the log, without which a node ends. False with errno 0: it has
+ * segments of the log, without which a node exits. False with errno 0: it has
  * not. */
 bool file_has_room(const char *path, uint64_t bytes);
 
@@ -33,19 +33,19 @@ int file_read(const char *path, struct buf *to);
 /* The same for an open file or a pipe, from its position to its end. */
 int file_read_rest(int fd, struct buf *to);
 
-/* Makes a folder and its missing parents, for this user alone, and syncs their
- * directory entries. If `path` is a symbolic link to a missing folder, that one
- * is made. Returns 0 (*ret_made is false if the folder exists) or -1. */
+/* Creates a directory and its missing parents, for this user alone, and syncs their
+ * directory entries. If `path` is a symbolic link to a missing directory, that one
+ * is created. Returns 0 (*ret_made is false if the directory exists) or -1. */
 int file_make_folder(const char *path, bool *ret_made);
 
-/* The folder that contains a file or folder. The caller frees the path. */
+/* The directory that contains a file or directory. The caller frees the path. */
 char *file_folder_of(const char *path);
 
-/* Syncs a folder's entries: files that were created, renamed or removed in it.
+/* Syncs a directory's entries: files that were created, renamed or removed in it.
  * 0 or -1. */
 int file_sync_folder(const char *path);
 
-/* The same for the folder of the file at `path`. */
+/* The same for the directory of the file at `path`. */
 int file_sync_name(const char *path);
 
 /* Marks a file after a failed sync or write. The mark is the sticky bit, which
@@ -61,8 +61,8 @@ int file_settle(int fd, int (*sync)(int fd), int (*drop)(int fd));
 
 /* Advice to the operator after EBUSY. */
 #define FILE_SETTLE_HELP                                                     \
-    "stop other programs that have the file open, or mount its file system " \
-    "again"
+    "stop other programs that have the file open, or unmount its file " \
+    "system and mount it again"
 
 /* Removes every page of the file from the page cache. 0 or -1. */
 int file_drop_cache(int fd);

@@ -1,4 +1,4 @@
-/* Makes folders. */
+/* Creates directories. */
 #include <errno.h>
 #include <libgen.h>
 #include <limits.h>

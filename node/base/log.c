@@ -115,13 +115,13 @@ static int log_parse_components(char *list, const char **ret_named,
             continue;
         }
         if (count == LOG_COMPONENTS_MAX) {
-            buf_printf(why, "the log level names more than %d components",
+            buf_printf(why, "the log level specifies more than %d components",
                        LOG_COMPONENTS_MAX);
             return ERR_INVALID;
         }
         if ((ret_named[count++] = log_find_component(name)) == NULL) {
             buf_printf(why,
-                       "\"%.32s\" is no component of the log; there are: %s",
+                       "unknown log component \"%.32s\"; valid components are: %s",
                        name, log_components);
             return ERR_INVALID;
         }
@@ -219,7 +219,7 @@ static void base_log_put_value(struct buf *b, const struct log_field *f)
     }
 }
 
-/* The last folder and the file: "server/start.c:12". */
+/* The last directory and the file: "server/start.c:12". */
 static void base_log_put_caller(struct buf *b, const char *file, int line)
 {
     const char *start = file;
@@ -322,7 +322,7 @@ static void log_append_dropped_line(struct buf *line, uint64_t count)
 {
     const struct log_field dropped = LOG_UINT("dropped-lines", count);
     log_format(line, LOG_LEVEL_WARN, NULL, __FILE__, __LINE__,
-               "log lines were dropped, because this output did not take them",
+               "log lines were dropped because this output could not accept them",
                &dropped, 1);
 }
 

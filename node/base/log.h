@@ -9,7 +9,7 @@
  * Thread-safe: a line is one write(2). After log_detach() it is made by another
  * thread, so that a blocked output does not stop the caller.
  *
- * A component is the module that a line comes from, by the folder of its source
+ * A component is the module that a line comes from, by the directory of its source
  * file (raft, wal, mvcc ...), or the layer that has the module (consensus,
  * storage, proxy ...).
  */
@@ -101,7 +101,7 @@ void log_set_outputs(const struct log_output *outputs, int count);
  */
 void log_detach(void);
 /* Waits until all pending lines are written. Call it before _exit(), exec or a
- * signal that ends the process: only exit() does it by itself. */
+ * signal that terminates the process: only exit() does it by itself. */
 enum { LOG_FLUSH_MS = 1000 };
 void log_flush(uint64_t timeout_ms);
 /* Number of lines dropped since the start, because an output was too slow. */
@@ -151,7 +151,7 @@ void log_write(enum log_level level, const char *logger, const char *file,
 #define log_warn(msg, ...) LOG_AT(LOG_LEVEL_WARN, NULL, msg, ##__VA_ARGS__)
 #define log_error(msg, ...) LOG_AT(LOG_LEVEL_ERROR, NULL, msg, ##__VA_ARGS__)
 
-/* Logs at fatal level and ends the process with status 1. */
+/* Logs at fatal level and exits with status 1. */
 #define log_fatal(msg, ...)                                \
     do {                                                   \
         LOG_AT(LOG_LEVEL_FATAL, NULL, msg, ##__VA_ARGS__); \

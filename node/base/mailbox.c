@@ -1,4 +1,4 @@
-/* Passes letters from one thread to another. */
+/* Passes messages from one thread to another. */
 #include "mailbox.h"
 
 #include <stddef.h>

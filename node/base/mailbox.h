@@ -1,6 +1,6 @@
 /*
- * Messages between threads: a queue of intrusive letters, to which any thread
- * posts and from which the owning thread takes all letters at once. The owner
+ * Messages between threads: a queue of intrusive items, to which any thread
+ * posts and from which the owning thread takes all of them at once. The owner
  * either blocks in mailbox_wait() (log writer and store thread) or is woken by
  * `wake` (the loop).
  */
@@ -31,13 +31,13 @@ struct mailbox {
 void mailbox_init(struct mailbox *m, void (*wake)(void *ctx), void *ctx);
 void mailbox_release(struct mailbox *m);
 
-/* Posts a letter, which belongs to the mailbox until it is taken. */
+/* Posts a message, which belongs to the mailbox until it is taken. */
 void mailbox_post(struct mailbox *m, struct letter *l);
 
-/* Takes all letters, in the order of posting. NULL: none. */
+/* Takes all messages, in the order of posting. NULL: none. */
 struct letter *mailbox_take(struct mailbox *m);
 
-/* The same, but waits for a letter. NULL: only after mailbox_close(). */
+/* The same, but waits for a message. NULL: only after mailbox_close(). */
 struct letter *mailbox_wait(struct mailbox *m);
 
 void mailbox_close(struct mailbox *m);

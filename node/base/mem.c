@@ -1,4 +1,4 @@
-/* Allocates memory, or ends the process when there is none. */
+/* Allocates memory, or terminates the process when there is none. */
 #include "mem.h"
 
 #include <malloc.h>

@@ -73,13 +73,13 @@ static bool pem_has_text(const struct buf *b, const char *text)
 static int pem_refuse(const char *path, const char *what,
                       const struct buf *text, struct buf *why)
 {
-    buf_printf(why, "%s: no %s in it", path, what);
+    buf_printf(why, "%s: no %s found", path, what);
     if (text->size == 0) {
         buf_append_str(why, ": the file is empty");
     } else if (pem_has_text(text, "PRIVATE KEY-----")) {
-        buf_append_str(why, ": it has a private key");
+        buf_append_str(why, ": the file contains a private key");
     } else if (pem_has_text(text, "-----BEGIN CERTIFICATE-----")) {
-        buf_append_str(why, ": it has a certificate");
+        buf_append_str(why, ": the file contains a certificate");
     } else {
         buf_append_str(why, ": ");
         pem_first_error(why);
@@ -212,7 +212,7 @@ int pem_read_key(const char *path, EVP_PKEY **ret_key, struct buf *why)
     }
     BIO_free(from);
     if (has_password) {
-        buf_printf(why, "%s: the key has a password; save it without one",
+        buf_printf(why, "%s: the key is password-protected; save it without a password",
                    path);
         err = ERR_INVALID;
     } else if (key == NULL) {

@@ -11,9 +11,7 @@
 void program_setup(void)
 {
     if (sandbox_allow_clone() != 0) {
-        log_warn("a seccomp filter of this container or service rejects the "
-                 "system call clone3 with EPERM, so threads may not start; "
-                 "please update the container engine or systemd");
+        log_warn("a seccomp filter of this container or service rejects the clone3 system call with EPERM, so threads may fail to start; update the container engine or systemd");
     }
     /* Excludes all memory from core files; see core(5). Without /proc there are
      * no core files either. */
@@ -26,7 +24,7 @@ void program_setup(void)
      * OpenSSL must not be cleaned up then. */
     if (OPENSSL_init_crypto(
             OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ATEXIT, NULL) != 1) {
-        log_fatal("cannot set up OpenSSL");
+        log_fatal("cannot initialize OpenSSL");
     }
     __nss_configure_lookup("hosts", "files dns");
 }

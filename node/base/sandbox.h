@@ -1,4 +1,4 @@
-/* Makes threads work below seccomp filters that are older than clone3(). */
+/* Makes threads work under seccomp filters that are older than clone3(). */
 #ifndef BASE_SANDBOX_H
 #define BASE_SANDBOX_H
 

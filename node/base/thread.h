@@ -18,7 +18,7 @@ void thread_cond_init(pthread_cond_t *c);
 /* The time of `clock` after `ms` milliseconds. */
 struct timespec thread_deadline(clockid_t clock, int64_t ms);
 
-/* Tests how many threads can run: starts up to `count` threads at once, ends
+/* Tests how many threads can run: starts up to `count` threads at once, stops
  * them, and returns their number. A limit of the user or of the container may
  * allow fewer. */
 uint32_t thread_try(uint32_t count);

@@ -129,7 +129,7 @@ static void trust_load_folders(X509_STORE *all)
     free(folders);
 }
 
-/* Finds the issuer. Hashed names in folders are searched first: loading all
+/* Finds the issuer. Hashed names in directories are searched first: loading all
  * public CAs takes longer than a handshake. */
 static int trust_find_issuer(X509 **ret_issuer, X509_STORE_CTX *store,
                              X509 *cert)

@@ -1,7 +1,7 @@
 /*
  * A limit for the memory of responses that clients have not read yet, shared by
  * all connections of a process, on any thread. While it is exceeded, no large
- * read of keys begins or continues, so clients that read get their answers
+ * read of keys begins or continues, so clients that read get their responses
  * later, and the connections with the largest unread output are closed if their
  * clients read too slowly. A single response may exceed the limit, but all
  * together have a ceiling, at which the one that grows fails.

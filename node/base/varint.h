@@ -61,7 +61,7 @@ static inline const uint8_t *varint_get(const uint8_t *at, const uint8_t *end,
     return NULL;
 }
 
-/* The same, refusing what does not fit into 64 bits. */
+/* The same, rejecting what does not fit into 64 bits. */
 static inline const uint8_t *
 varint_get_strict(const uint8_t *at, const uint8_t *end, uint64_t *ret)
 {

@@ -63,7 +63,7 @@ struct feature {
     void (*close)(void *state);
 
     /* A request on the client port that admin_api does not take. True: the
-     * feature answers it, now or later. */
+     * feature responds to it, now or later. */
     bool (*serve_http)(void *state, struct admin_request *rq,
                        const char *method, const char *path);
     void (*metrics)(void *state, struct buf *out);
@@ -160,13 +160,13 @@ void node_forget_former_witness(struct node *n);
 
 /* ---- during `open` and `find_members`, and in commands ---- */
 
-/* Logs why the start is refused, the path concerned and what to do. Returns
+/* Logs why the node cannot start, the path concerned and what to do. Returns
  * ERR_INVALID. */
 int boot_refuse(const char *what, const char *path, const char *why);
 /* The data directory was written by another program, so the member has to
  * publish its attributes again. */
 void boot_note_conversion(struct node *n);
-/* These two run the loop. SIGTERM and SIGINT end the process meanwhile. */
+/* These two run the loop. SIGTERM and SIGINT terminate the process while they run. */
 void boot_pause(struct node *n, uint64_t ms);
 struct boot_client {
     const char *user; /* NAME or NAME:PASSWORD; "": none */

@@ -108,7 +108,7 @@ static int logfile_reopen(struct logfile *f)
 }
 
 /* Whether the file must be opened again: after SIGHUP, or when it has been
- * deleted. A deleted file would occupy the disk until the process ends, and
+ * deleted. A deleted file would occupy the disk until the process exits, and
  * nobody could read it. */
 static bool logfile_must_reopen(const struct logfile *f, const struct stat *st)
 {

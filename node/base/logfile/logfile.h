@@ -33,7 +33,7 @@ int logfile_rules_parse(const char *json, struct logfile_rules *ret,
                         struct buf *why);
 
 struct logfile;
-/* Makes a log file without opening it. With rotation, missing folders are
+/* Makes a log file without opening it. With rotation, missing directories are
  * created when it is opened. */
 struct logfile *logfile_new(const char *path,
                             const struct logfile_rules *rules);

@@ -76,7 +76,7 @@ void pflag_help(const struct pflag *flags, bool with_help, const char *name,
     static const char *const notes[] = {
         [PFLAG_WORKS] = "",
         [PFLAG_WARNS] = " (no effect in cofre)",
-        [PFLAG_REFUSED] = " (not built yet, refused)",
+        [PFLAG_REFUSED] = " (not implemented, rejected if set)",
     };
     const struct pflag *all[PFLAG_COUNT_MAX];
     char help_text[128];

@@ -26,7 +26,7 @@ enum pflag_kind {
 enum pflag_use {
     PFLAG_WORKS,
     PFLAG_WARNS, /* accepted without effect, with a warning */
-    /* Not implemented: any value but the initial one is refused, so that nobody
+    /* Not implemented: any value but the initial one is rejected, so that nobody
      * relies on it. */
     PFLAG_REFUSED,
 };

@@ -102,7 +102,7 @@ static void pki_describe_add_subject(struct buf *out, const X509_NAME *name)
                        (XN_FLAG_ONELINE & ~(unsigned long)XN_FLAG_SPC_EQ) &
                            ~(unsigned long)ASN1_STRFLGS_ESC_MSB);
     if (BIO_pending(bio) == 0) {
-        BIO_puts(bio, "nobody by name");
+        BIO_puts(bio, "(empty name)");
     }
     pki_describe_add_bio(out, bio);
 }
@@ -149,7 +149,7 @@ void pki_describe_key(const struct pki_pair *p, struct buf *out)
     EVP_PKEY *key = p->cert ? X509_get0_pubkey(p->cert) : p->key;
     char group[64];
     if (key == NULL) {
-        buf_append_str(out, "of an unknown kind");
+        buf_append_str(out, "unknown type");
     } else if (EVP_PKEY_is_a(key, "RSA")) {
         buf_printf(out, "RSA, %d bits", EVP_PKEY_get_bits(key));
     } else if (EVP_PKEY_get_group_name(key, group, sizeof group, NULL) == 1) {
@@ -170,8 +170,8 @@ static const char *pki_describe_uses(const struct pki_pair *p)
                    : "signing certificates (it is a CA)";
     }
     return server && client ? "servers and clients"
-           : server         ? "servers; as a client's it is refused"
-           : client         ? "clients; as a server's it is refused"
+           : server         ? "servers only; rejected as a client certificate"
+           : client         ? "clients only; rejected as a server certificate"
                             : "neither servers nor clients";
 }
 
@@ -194,7 +194,7 @@ static void pki_describe_add_time_left(const struct pki_pair *p,
 
 void pki_describe(const struct pki_pair *p, struct buf *out)
 {
-    buf_append_str(out, "  belongs to  ");
+    buf_append_str(out, "  subject     ");
     pki_describe_add_subject(out, X509_get_subject_name(p->cert));
     if (pki_has_hosts(p)) {
         buf_append_str(out, "\n  host names  ");
@@ -202,16 +202,16 @@ void pki_describe(const struct pki_pair *p, struct buf *out)
     } else if (!pki_is_ca(p) &&
                X509_get_extended_key_usage(p->cert) & XKU_SSL_SERVER) {
         buf_append_str(out,
-                       "\n  host names  NONE: clients refuse such a server");
+                       "\n  host names  NONE: clients will reject this server certificate");
     }
-    buf_printf(out, "\n  is for      %s\n  signed by   ", pki_describe_uses(p));
+    buf_printf(out, "\n  usage       %s\n  signed by   ", pki_describe_uses(p));
     if (X509_self_signed(p->cert, 0) == 1) {
         buf_append_str(out, "itself");
     } else {
         pki_describe_add_subject(out, X509_get_issuer_name(p->cert));
     }
     for (int i = 0; i < sk_X509_num(p->chain); i++) {
-        buf_append_str(out, i ? ", " : "\n  behind it   ");
+        buf_append_str(out, i ? ", " : "\n  chain       ");
         pki_describe_add_subject(
             out, X509_get_subject_name(sk_X509_value(p->chain, i)));
     }

@@ -114,13 +114,13 @@ static int pki_make_set_time(X509 *cert, uint32_t days, const X509 *ca,
 {
     time_t now = time(NULL);
     if (days == 0 || days > DAYS_MAX) {
-        buf_printf(why, "a certificate is made for 1 to %d days, not for %u",
+        buf_printf(why, "certificate validity must be from 1 to %d days, not %u",
                    DAYS_MAX, days);
         return ERR_INVALID;
     }
     const ASN1_TIME *end = ca ? X509_get0_notAfter(ca) : NULL;
     if (end && X509_cmp_time(end, &now) <= 0) {
-        buf_append_str(why, "the CA has expired: renew it first");
+        buf_append_str(why, "the CA certificate has expired; renew it first");
         return ERR_INVALID;
     }
     X509_time_adj_ex(X509_getm_notBefore(cert), 0, -BACKDATED_S, &now);
@@ -184,7 +184,7 @@ static int pki_make_add_hosts(X509 *cert, const struct pki_request *r,
     if (err == 0 && r->host_count &&
         X509_add1_ext_i2d(cert, NID_subject_alt_name, names, 0,
                           X509V3_ADD_DEFAULT) != 1) {
-        err = pki_fail(why, "host names");
+        err = pki_fail(why, "cannot add the host names to the certificate");
     }
     GENERAL_NAMES_free(names);
     return err;
@@ -201,7 +201,7 @@ static int pki_make_fill(X509 *cert, const struct pki_request *r, X509 *issuer,
         err = pki_make_add_text(name, NID_commonName, r->common_name, why);
     }
     if (err == 0 && !pki_make_add_uses(cert, issuer, r->uses)) {
-        err = pki_fail(why, "uses of the certificate");
+        err = pki_fail(why, "cannot add the key usages to the certificate");
     }
     return err ? err : pki_make_add_hosts(cert, r, why);
 }
@@ -281,7 +281,7 @@ int pki_make(const struct pki_request *r, const struct pki_pair *signer,
     struct pki_pair *p = mem_zalloc(sizeof *p);
     p->cert = X509_new();
     p->key = EVP_EC_gen("P-256");
-    int err = p->cert && p->key ? 0 : pki_fail(why, "cannot make a key");
+    int err = p->cert && p->key ? 0 : pki_fail(why, "cannot generate a key");
     if (err == 0) {
         err = pki_make_fill(p->cert, r, signer ? signer->cert : p->cert, why);
     }
@@ -302,7 +302,7 @@ int pki_renew(struct pki_pair *p, const struct pki_pair *signer, uint32_t days,
     if (new_key) {
         EVP_PKEY *key = new_key_like(X509_get0_pubkey(p->cert));
         if (key == NULL) {
-            return pki_fail(why, "cannot make a key");
+            return pki_fail(why, "cannot generate a key");
         }
         EVP_PKEY_free(p->key);
         p->key = key;

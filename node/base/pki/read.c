@@ -23,18 +23,18 @@ struct found {
 };
 
 #define LOCKED \
-    "its key has a password; save it without: openssl pkey -in %s -out NEW"
+    "the key is password-protected; remove the password with: openssl pkey -in %s -out NEW"
 #define OTHER_P12                                                            \
-    "this is a PKCS#12 archive; take it apart: openssl pkcs12 -in %s -nodes" \
-    " -out NEW"
+    "this is a PKCS#12 archive; convert it with: openssl pkcs12 -in %s" \
+    " -nodes -out NEW"
 #define OTHER_REQUEST \
-    "%s is a request for a certificate, which a CA has yet to answer"
-#define OTHER_CRL "%s is a list of revoked certificates"
+    "%s is a certificate signing request; have a CA sign it first"
+#define OTHER_CRL "%s is a certificate revocation list"
 #define OTHER_PKCS7                                                           \
-    "this is a PKCS#7 archive; take it apart: openssl pkcs7 -print_certs -in" \
+    "this is a PKCS#7 archive; convert it with: openssl pkcs7 -print_certs -in" \
     " %s -out NEW"
-#define DAMAGED "%s: a block in it is damaged; copy the file again"
-#define NOTHING "%s holds neither a certificate nor a private key"
+#define DAMAGED "%s contains a damaged block; copy the file again"
+#define NOTHING "%s contains neither a certificate nor a private key"
 
 /* ---- blocks ---- */
 
@@ -232,13 +232,13 @@ int pki_read_both(const char *cert_path, const char *key_path,
         err = pki_read(key_path, &key, why);
     }
     if (err == 0 && !pki_has_cert(cert)) {
-        buf_printf(why, "%s holds no certificate", cert_path);
+        buf_printf(why, "%s does not contain a certificate", cert_path);
         err = ERR_INVALID;
     } else if (err == 0 && !pki_has_key(key)) {
-        buf_printf(why, "%s holds no private key", key_path);
+        buf_printf(why, "%s does not contain a private key", key_path);
         err = ERR_INVALID;
     } else if (err == 0 && !pki_is_key_of(key, cert)) {
-        buf_printf(why, "%s is not the key of the certificate in %s", key_path,
+        buf_printf(why, "the key in %s does not match the certificate in %s", key_path,
                    cert_path);
         err = ERR_INVALID;
     }

@@ -25,7 +25,7 @@ int pki_make_folder(const char *path, struct buf *why)
     bool is_made;
     return file_make_folder(path, &is_made) == 0
                ? 0
-               : pki_save_fail(why, "make the folder", path);
+               : pki_save_fail(why, "create the directory", path);
 }
 
 /* Sets the owner before the mode, so that nobody else can read a key at any

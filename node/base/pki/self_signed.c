@@ -18,7 +18,7 @@ static int pki_self_signed_remove_partial(const char *dir, const char *cert,
 {
     if ((unlink(cert) != 0 && errno != ENOENT) ||
         (unlink(key) != 0 && errno != ENOENT) || file_sync_folder(dir) != 0) {
-        buf_printf(why, "cannot remove half a pair from %s: %s", dir,
+        buf_printf(why, "cannot remove an incomplete certificate and key pair from %s: %s", dir,
                    strerror(errno));
         return ERR_IO;
     }

@@ -65,7 +65,7 @@ struct times_state {
 /* The revision of the store when second `at_s` began. ERR_NOT_FOUND: `at_s` is
  * before the first known time. */
 int times_at(const struct times *t, int64_t at_s, struct times_state *ret);
-/* Whether the cluster had only its first revision when `at_s` began. False also
+/* Whether the cluster had only its first revision when `at_s` began. Also false
  * if that is unknown, as on a member that joined later. */
 bool times_was_empty(const struct times *t, int64_t at_s);
 /* The first second for which times_at() succeeds; 0: none. */

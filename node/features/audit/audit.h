@@ -1,6 +1,6 @@
 /*
  * The audit log: a line of JSON for each change that a client makes through
- * this member, and for each refused request. It names keys, users and members.
+ * this member, and for each rejected request. It names keys, users and members.
  * Of a request it contains only the fields listed in request.c, so never a
  * value, password or token.
  *

@@ -1,6 +1,6 @@
 /*
  * Reports events to the audit log: changes that clients make through this
- * member, and refused calls. A change is written when its entry is applied,
+ * member, and rejected calls. A change is written when its entry is applied,
  * with its result; any other call when it ends.
  */
 #include "audit.h"
@@ -95,7 +95,7 @@ static void audit_on_applied(void *audit, const struct api_change *change)
     audit_note(audit, &e);
 }
 
-/* ---- refusals, and what has no entry ---- */
+/* ---- rejected calls, and calls without an entry ---- */
 
 /* Whether the client's login, token or permissions were rejected. */
 static bool audit_is_refusal(int err, enum grpc_code code)

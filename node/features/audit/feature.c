@@ -37,7 +37,7 @@ static int audit_feature_open(void *state)
         buf_append_str(&why, number ? strerror(number) : "");
     }
     if (s->audit == NULL) {
-        log_error("the audit log cannot be used",
+        log_error("cannot use the audit log",
                   LOG_STR("audit-log", config.place),
                   LOG_STR("error", buf_text(&why)));
     }
@@ -67,10 +67,10 @@ static void audit_metrics(void *state, struct buf *out)
         struct audit_stats stats;
         audit_get_stats(s->audit, &stats);
         metric_counter(out, "cofre_audit_log_lines_total",
-                       "Lines for the audit log.", (double)stats.lines);
+                       "Total number of lines generated for the audit log.", (double)stats.lines);
         metric_counter(
             out, "cofre_audit_log_lost_lines_total",
-            "Lines that the audit log did not take, and that are lost.",
+            "Total number of audit log lines that could not be written and were lost.",
             (double)stats.lost);
     }
 }

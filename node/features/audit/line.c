@@ -1,4 +1,4 @@
-/* Formats an event as a line of JSON. A busy member writes 100,000 lines a
+/* Formats an event as a line of JSON. A busy member writes 100,000 lines per
  * second, so frequent parts are copied as constant text. */
 #include <stdio.h>
 #include <time.h>

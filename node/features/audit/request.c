@@ -10,7 +10,7 @@
 #include "proto/rpc.pb-c.h"
 
 enum {
-    DEPTH_MAX = 500, /* nested Txns; api refuses deeper ones */
+    DEPTH_MAX = 500, /* nested Txns; api rejects deeper ones */
     TEXT_MAX = 200,  /* bytes logged of a field */
 };
 

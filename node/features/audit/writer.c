@@ -36,11 +36,10 @@ static void audit_writer_log_failure(struct audit_writer *w, int number)
 {
     if (!w->is_failing) {
         w->is_failing = true;
-        log_warn("the audit log cannot be written; its lines wait in memory, "
-                 "as far as there is room",
+        log_warn("cannot write the audit log; buffering lines in memory until the buffer is full",
                  LOG_STR("audit-log", w->place),
                  LOG_STR("error", number == ENXIO || number == EPIPE
-                                      ? "nobody reads the pipe"
+                                      ? "the pipe has no reader"
                                   : number == EAGAIN ? "the reader is too slow"
                                                      : strerror(number)));
     }
@@ -50,7 +49,7 @@ static void audit_writer_log_success(struct audit_writer *w)
 {
     if (w->is_failing) {
         w->is_failing = false;
-        log_info("the audit log is written again",
+        log_info("resumed writing the audit log",
                  LOG_STR("audit-log", w->place));
     }
 }
@@ -62,7 +61,7 @@ static void audit_writer_log_lost(const struct audit_writer *w,
     for (size_t i = 0; i < rest.size; i++) {
         count += rest.data[i] == '\n';
     }
-    log_warn("lines of the audit log are lost", LOG_STR("audit-log", w->place),
+    log_warn("audit log lines were lost", LOG_STR("audit-log", w->place),
              LOG_UINT("lines", count));
 }
 
@@ -173,7 +172,7 @@ bool audit_writer_stop(struct audit_writer *w, struct buf *last)
     pthread_cond_signal(&w->changed);
     pthread_mutex_unlock(&w->mutex);
     if (pthread_timedjoin_np(w->thread, NULL, &until) != 0) {
-        log_warn("lines of the audit log are lost: a write does not return",
+        log_warn("audit log lines were lost because a write is blocked",
                  LOG_STR("audit-log", w->place));
         return false;
     }

@@ -1,5 +1,5 @@
 /*
- * The web console below /ui/: static files that were compressed at build time.
+ * The web console under /ui/: static files that were compressed at build time.
  * They use the node's API like any other client; the server only decides
  * whether the console offers changes. Two other paths have the status of
  * other members, and the load of the last minutes.
@@ -98,7 +98,7 @@ static void console_answer_json(struct admin_request *rq, int status,
                  status == 200 ? json : slice_str("{}\n"));
 }
 
-/* While the node stops, `admin` answers its requests itself. */
+/* While the node stops, `admin` responds to its requests itself. */
 static void console_on_status(void *ctx, int err, int status,
                               const char *cluster_id, struct slice body)
 {
@@ -115,7 +115,7 @@ static void console_answer_status(struct node *n, struct admin_request *rq)
     const char *token = admin_header(rq, "Authorization");
     uint64_t id = 0;
     if (member == NULL || text_parse_u64(member, 10, &id) != 0) {
-        admin_answer(rq, 400, ADMIN_TEXT, slice_str("which member?\n"));
+        admin_answer(rq, 400, ADMIN_TEXT, slice_str("missing or invalid member parameter\n"));
     } else if (auth_is_on(node_auth(n)) &&
                api_user_of_token(node_api(n), token ? token : "").size == 0) {
         console_answer_json(rq, 401, slice_of(NULL, 0));

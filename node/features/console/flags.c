@@ -2,8 +2,7 @@
 
 const struct flag console_flags[] = {
     {"ui", "read",
-     "console in the browser, below /ui/ of the client port: read, write (it "
-     "may change things), or off",
+     "web console under /ui/ on the client port: read (read-only), write (allows changes), or off",
      .type = FLAG_STRING, .group = FLAGS_LISTEN, .off = "off"},
     {0},
 };

@@ -1,5 +1,5 @@
 /*
- * The load of the last 15 minutes, for visitors of the console: requests a
+ * The load of the last 15 minutes, for visitors of the console: requests per
  * second, the time of a linearizable read, and that of a sync of the log. It is
  * kept in memory only.
  */

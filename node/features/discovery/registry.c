@@ -1,7 +1,7 @@
 /*
  * The first members of a cluster find each other through the store of another
  * one (--discovery-token, --discovery-endpoints), compatible with etcd. It has
- * these keys below /_etcd/registry/TOKEN:
+ * these keys under /_etcd/registry/TOKEN:
  *
  *   _config/size    number of members that form the cluster; written by the
  *                   operator in advance
@@ -56,7 +56,7 @@ static ProtobufCMessage *registry_call(struct registry *g, const char *path,
 }
 
 /* The values of a key, or of all keys that begin with it, by creation. NULL:
- * the store does not answer. */
+ * the store does not respond. */
 static Pb__RangeResponse *registry_read(struct registry *g, const char *name,
                                         bool is_prefix)
 {
@@ -114,8 +114,7 @@ static int registry_read_size(struct registry *g, uint64_t *ret_size)
 {
     Pb__RangeResponse *r = registry_read(g, "_config/size", false);
     if (r == NULL) {
-        return registry_wait(g, mem_printf("waits for the store that has the "
-                                           "other members: %s",
+        return registry_wait(g, mem_printf("waiting for the discovery service: %s",
                                            buf_text(&g->why)));
     }
     char text[24] = "";
@@ -126,8 +125,7 @@ static int registry_read_size(struct registry *g, uint64_t *ret_size)
     return text_parse_u64(text, 10, ret_size) == 0 && *ret_size > 0 &&
                    *ret_size <= MEMBERS_MAX
                ? 0
-               : registry_fail(g, "discovery: the store has no valid number of "
-                                  "members in _config/size");
+               : registry_fail(g, "discovery: the cluster size in _config/size is missing or invalid");
 }
 
 /* Sets the configuration's initial_cluster when all members have registered. */
@@ -150,8 +148,7 @@ static int registry_read_members(struct registry *g, uint64_t size)
     int err = 0;
     protobuf_c_message_free_unpacked(&r->base, NULL);
     if (!has_own && count >= size) {
-        char *why = mem_printf("discovery: the cluster of this token has its "
-                               "%" PRIu64 " nodes",
+        char *why = mem_printf("discovery: the cluster for this token is full; it already has %" PRIu64 " nodes",
                                size);
         err = registry_fail(g, why);
         free(why);
@@ -159,8 +156,7 @@ static int registry_read_members(struct registry *g, uint64_t size)
         registry_put_own(g);
         err = ERR_AGAIN;
     } else if (count < size) {
-        err = registry_wait(g, mem_printf("waits for %" PRIu64 " of %" PRIu64
-                                          " nodes to use this discovery token",
+        err = registry_wait(g, mem_printf("waiting for %" PRIu64 " of %" PRIu64 " nodes to register with this discovery token",
                                           size - count, size));
     }
     if (err == 0) {

@@ -23,7 +23,7 @@ static const char *moments_find(const struct times *times, int64_t at_s,
 {
     struct times_state state;
     if (at_s > time(NULL)) {
-        return "that time is in the future";
+        return "the requested time is in the future";
     }
     if (times == NULL) {
         return "this build of cofre does not record the times of changes";
@@ -34,9 +34,7 @@ static const char *moments_find(const struct times *times, int64_t at_s,
     }
     *ret_revision = 1;
     return times_was_empty(times, at_s) ? NULL
-                                        : "this member does not know the "
-                                          "changes of that time; rev names "
-                                          "a revision";
+                                        : "this member has no record of the changes at that time; use rev to specify a revision";
 }
 
 static const char *moments_revision_at(void *node, const char *moment,

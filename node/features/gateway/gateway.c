@@ -32,8 +32,7 @@ static void gateway_error_json(struct buf *out, enum grpc_code code,
 {
     const char *help =
         strcmp(text, PROTO_USER_EMPTY_TEXT) == 0
-            ? "; send the token of /v3/auth/authenticate in the header "
-              "Authorization, also if you have a client certificate"
+            ? "; send the token from /v3/auth/authenticate in the Authorization header, even if you use a client certificate"
             : "";
     char *message = mem_printf("%s%s", text, help);
     buf_printf(out, "{\"code\":%d,\"message\":", code);
@@ -145,7 +144,7 @@ static void gateway_on_message(void *ctx, struct slice message)
         c->json_err =
             pbjson_from_proto(c->route->response, message, &c->answer);
         if (c->answer.size > GATEWAY_KEPT_BYTES) {
-            /* Free the spare capacity before the answer is copied again. */
+            /* Free the spare capacity before the response is copied again. */
             buf_trim(&c->answer);
         }
     }
@@ -164,7 +163,7 @@ static void gateway_on_status(void *ctx, enum grpc_code code, const char *text)
         text = GRPC_LOCAL_TOO_LARGE_TEXT;
     } else if (code == GRPC_OK && c->json_err) {
         code = GRPC_INTERNAL;
-        text = "the answer could not be converted to JSON";
+        text = "the response could not be converted to JSON";
     }
     if (code != GRPC_OK) {
         gateway_call_fail(c, code, text);
@@ -473,7 +472,7 @@ struct gateway *gateway_new(const struct gateway_config *config)
     g->config = *config;
     list_init(&g->websockets);
     g->queues = gateway_queues_new(config->loop);
-    /* Larger than the limit, so that the server refuses a message that is too
+    /* Larger than the limit, so that the server rejects a message that is too
      * large with its own error text. */
     buf_init(&g->wire, (size_t)config->message_bytes_max * 6);
     g->logins = gateway_logins_new();
@@ -570,7 +569,7 @@ static void gateway_stream_body(struct gateway_call *c, bool is_end)
     }
     /* If the rest of the body is not JSON, a keep-alive ends as if the body
      * were complete. A watch continues with the earlier requests; without any
-     * it is refused, since it would wait for ever. */
+     * it is rejected, since it would wait forever. */
     if (rc < 0 || (c->is_too_large && !c->is_body_bad)) {
         if (why.size == 0) {
             buf_append_str(&why, "the request is too large");
@@ -616,7 +615,7 @@ static void gateway_stream_message(struct gateway_call *c, struct slice message)
         grpc_client_cancel(c->rpc);
         c->rpc = NULL;
         gateway_stream_status(c, GRPC_INTERNAL,
-                              "the answer could not be shown as JSON");
+                              "the response could not be converted to JSON");
         return;
     }
     if (!c->has_head) {

@@ -25,7 +25,7 @@ enum {
 
 enum key_action {
     KEY_READ,
-    KEY_WAIT,   /* a read that is answered at the next change */
+    KEY_WAIT,   /* a read that completes at the next change */
     KEY_FOLLOW, /* all changes as server-sent events */
     KEY_WRITE,
     KEY_INCREMENT,
@@ -174,7 +174,7 @@ struct gateway_key {
     /* key_list.c */
     struct buf next; /* the first key that is not listed yet */
     bool has_more;   /* keys follow those of the last response */
-    bool has_folder; /* `next` is behind a folder, whose keys are skipped */
+    bool has_folder; /* `next` is past a folder, whose keys are skipped */
     uint64_t names;  /* number of listed names */
 
     /* key_watch.c */
@@ -246,7 +246,7 @@ void key_begin_stream(struct gateway_call *c, const char *type);
 
 /* key_login.c: names and passwords become tokens. */
 void key_login(struct gateway_call *c);
-/* Replaces a token that the server has refused. */
+/* Replaces a token that the server has rejected. */
 void key_login_again(struct gateway_call *c);
 
 /* key_list.c */

@@ -1,5 +1,5 @@
 /*
- * Lists the names below a folder, all at one revision. RangeStream limits each
+ * Lists the names under a folder, all at one revision. RangeStream limits each
  * of its messages in bytes, and pauses with the HTTP client. Without `recurse`
  * a name ends at its first slash, and the keys behind that slash are skipped:
  * another call begins after them.
@@ -12,7 +12,7 @@
 enum {
     /* A list that is shorter is one response with a length. */
     PART_BYTES = 64 << 10,
-    /* Keys in a Range, for an etcd behind a proxy that has no RangeStream. */
+    /* Keys in a Range, for an etcd member behind a proxy that has no RangeStream. */
     PAGE_KEYS = 1000,
     PAGE_KEYS_WITH_VALUES = 16,
 };

@@ -46,7 +46,7 @@ static void key_renew_lease_of_key(struct gateway_call *c)
     if (c->key->revision == 0) {
         key_refuse(c, 404, KEY_MISSING);
     } else if (c->key->lease_of_key == 0) {
-        key_refuse(c, 409, "the key has no lifetime");
+        key_refuse(c, 409, "the key has no TTL");
     } else {
         key_renewal_message(c, c->key->lease_of_key);
         key_call(c, &step);
@@ -72,7 +72,7 @@ static void key_keep_lock_path(struct gateway_call *c, struct slice key)
 static void key_answer_lock(struct gateway_call *c)
 {
     if (c->key->renewed_s <= 0) {
-        key_refuse(c, 503, "the lock has expired before its grant; try again");
+        key_refuse(c, 503, "the lock expired before it was granted; try again");
         return;
     }
     key_add_revision(c, c->key->store_revision);
@@ -157,12 +157,12 @@ static void key_lock_tried(struct gateway_call *c)
     if (c->key->succeeded) {
         key_locked(c);
     } else {
-        key_refuse(c, 409, "another client has the lock");
+        key_refuse(c, 409, "the lock is held by another client");
     }
 }
 
 /* Creates the key that the Lock service would create, NAME/LEASE, if there is
- * no other one below NAME/. */
+ * no other one under NAME/. */
 static void key_lock_try(struct gateway_call *c)
 {
     static const struct key_step step = {RPC_PATH(KV, Txn), key_take_txn,

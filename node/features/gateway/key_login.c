@@ -42,14 +42,14 @@ static void key_login_digest(struct key_logins *all, const char *basic,
 {
     EVP_MD_CTX *md = EVP_MD_CTX_new();
     if (!all->has_secret && RAND_bytes(all->secret, DIGEST_SIZE) != 1) {
-        log_fatal("no random numbers from OpenSSL");
+        log_fatal("OpenSSL cannot generate random numbers");
     }
     all->has_secret = true;
     if (md == NULL || !EVP_DigestInit_ex(md, EVP_sha256(), NULL) ||
         !EVP_DigestUpdate(md, all->secret, DIGEST_SIZE) ||
         !EVP_DigestUpdate(md, basic, strlen(basic)) ||
         !EVP_DigestFinal_ex(md, ret, NULL)) {
-        log_fatal("OpenSSL has no SHA-256");
+        log_fatal("OpenSSL does not provide SHA-256");
     }
     EVP_MD_CTX_free(md);
 }
@@ -151,7 +151,7 @@ static void key_login_on_first(struct gateway_call *c)
     const uint8_t *colon = all.size ? memchr(all.data, ':', all.size) : NULL;
     if (err || colon == NULL) {
         key_refuse(c, 400,
-                   "Authorization: Basic needs base64 of NAME:PASSWORD");
+                   "Authorization: Basic requires NAME:PASSWORD encoded in base64");
     } else {
         size_t name = (size_t)(colon - all.data);
         struct buf *m = key_message(c);

@@ -164,18 +164,17 @@ static const char *key_read_query(struct arena *arena, const char *query,
         struct slice value = {NULL, 0};
         size_t from = name_size + (name_size < size);
         if (!key_decode(arena, slice_of(query + from, size - from), &value)) {
-            return "the query has a % that begins no %XX";
+            return "the query has a % that is not followed by two hex digits";
         }
         const struct key_parameter *p = key_find_parameter(name, verb);
         if (size && p == NULL) {
             return arena_printf(arena,
-                                "%s has no parameter \"%.*s\"; a ? that is "
-                                "part of the key is written %%3F",
+                                "%s does not accept the parameter \"%.*s\"; if the ? is part of the key, encode it as %%3F",
                                 method, (int)name_size, query);
         }
         if (size && (strlen((const char *)value.data) != value.size ||
                      !p->take(r, (const char *)value.data))) {
-            return arena_printf(arena, "the parameter \"%s\" is invalid",
+            return arena_printf(arena, "invalid value for the parameter \"%s\"",
                                 p->name);
         }
         query += size + (query[size] == '&');
@@ -225,14 +224,13 @@ static int key_read_header_line(struct arena *arena, const char *name,
 {
     static const char basic[] = "Basic ";
     if (!key_read_condition(arena, name, value, &r->conditions)) {
-        *ret_why = "If-Match and If-None-Match take ETags of responses, as in "
-                   "\"17\", or *";
+        *ret_why = "If-Match and If-None-Match must be * or ETags from earlier responses, such as \"17\"";
         return 400;
     }
     if (strcasecmp(name, "last-event-id") == 0 && *value) {
         r->is_resumed = true;
         if (!key_parse_position(value, &r->after)) {
-            *ret_why = "Last-Event-ID is the id of an event";
+            *ret_why = "Last-Event-ID must be the ID of an event";
             return 400;
         }
     }
@@ -252,18 +250,16 @@ static int key_read_header_line(struct arena *arena, const char *name,
     }
     if (is_write && strcasecmp(name, "content-encoding") == 0 &&
         strcasecmp(value, "identity") != 0) {
-        *ret_why = "values are stored as sent: send this one uncompressed, or "
-                   "without Content-Encoding";
+        *ret_why = "values are stored as sent; send this one uncompressed, or omit Content-Encoding";
         return 415;
     }
     if (is_write && strcasecmp(name, "content-range") == 0) {
-        *ret_why = "a value is written as a whole: send no Content-Range";
+        *ret_why = "partial writes are not supported; omit Content-Range";
         return 400;
     }
     if (is_write && strcasecmp(name, "content-type") == 0 &&
         strncasecmp(value, "multipart/", 10) == 0) {
-        *ret_why = "this is a form around the value: with curl, send the value "
-                   "by -T FILE or --data-binary @FILE";
+        *ret_why = "form uploads are not supported; with curl, send the value using -T FILE or --data-binary @FILE";
         return 415;
     }
     return 0;
@@ -298,32 +294,29 @@ static const char *key_check(const struct key_request *r)
     bool is_primitive = r->action == KEY_INCREMENT || r->action == KEY_LOCK ||
                         r->action == KEY_RENEW;
     if (r->is_folder && (r->action == KEY_WRITE || is_primitive)) {
-        return "the URL names no key: it ends in a slash; a slash that ends a "
-               "key is written %2F";
+        return "the URL ends in a slash, so it does not name a key; if the slash is part of the key, encode it as %2F";
     }
     if (!r->is_folder && (r->is_recursive || r->has_values)) {
-        return "recurse and values are for URLs that end in a slash";
+        return "recurse and values require a URL that ends in a slash";
     }
     if (r->is_folder && r->action == KEY_DELETE && !r->is_recursive) {
-        return "add ?recurse to delete all keys below this URL";
+        return "add ?recurse to delete all keys under this URL";
     }
     if (key_has_conditions(&r->conditions) &&
         (is_primitive || (r->is_folder && r->action == KEY_DELETE))) {
-        return "conditions are for reading, and for writing and deleting one "
-               "key";
+        return "conditions are supported only for reads, and for writing or deleting a single key";
     }
     if (r->action == KEY_LOCK && r->ttl_s == 0) {
-        return "a lock needs a lifetime: add &ttl=60s";
+        return "a lock requires a TTL; add &ttl=60s";
     }
     if ((r->action == KEY_INCREMENT || r->action == KEY_RENEW) && r->ttl_s) {
-        return "increment and renew keep the ttl of the key, so they take none";
+        return "increment and renew keep the key's TTL, so they cannot be combined with ttl";
     }
     if ((r->revision || r->at) && r->action != KEY_READ) {
-        return "rev and at read the past, which does not change: they exclude "
-               "wait";
+        return "rev and at read past revisions, so they cannot be combined with wait";
     }
     if (r->revision && r->at) {
-        return "rev and at exclude each other";
+        return "rev and at are mutually exclusive";
     }
     return NULL;
 }
@@ -336,15 +329,14 @@ int key_request_read(struct arena *arena, const char *method,
     *r = (struct key_request){.after.revision = -1};
     int verb = key_read_method(method, r);
     if (verb == 0) {
-        *ret_why = "a key is read by GET, written by PUT and deleted by DELETE";
+        *ret_why = "use GET to read a key, PUT to write it, or DELETE to delete it";
         return 405;
     }
     target += sizeof GATEWAY_KEY_PREFIX - 1;
     size_t size = strcspn(target, "?");
     r->is_folder = size == 0 || target[size - 1] == '/';
     if (!key_decode(arena, slice_of(target, size), &r->name)) {
-        *ret_why = "the URL has a % that begins no %XX; a % itself is written "
-                   "%25";
+        *ret_why = "the URL has a % that is not followed by two hex digits; encode a literal % as %25";
         return 400;
     }
     for (size_t i = 0; headers[i]; i += 2) {

@@ -70,8 +70,7 @@ static void key_watch_answer_change(struct gateway_call *c, struct slice events)
 static void key_watch_refuse_position(struct gateway_call *c)
 {
     key_refuse(c, 410,
-               "the changes after this revision are not stored; read the keys "
-               "again");
+               "the changes after this revision are not available; read the keys again");
 }
 
 /* ---- follow ---- */
@@ -259,7 +258,7 @@ static void key_watch_on_message(struct gateway_call *c, struct slice message)
     }
 }
 
-/* The server has ended the stream, because it stops. */
+/* The server has ended the stream, because it is stopping. */
 static void key_watch_over(struct gateway_call *c)
 {
     key_fail(c, GRPC_UNAVAILABLE, "the member is stopping");

@@ -247,11 +247,11 @@ static void key_add_number(struct gateway_call *c)
     struct gateway_key *k = c->key;
     int64_t number;
     if (!key_parse_number(&c->answer, k->revision > 0, &number)) {
-        key_refuse(c, 409, "the value is no whole number");
+        key_refuse(c, 409, "the value is not an integer");
         return;
     }
     if (__builtin_add_overflow(number, k->request.increment, &number)) {
-        key_refuse(c, 409, "the sum is too large");
+        key_refuse(c, 409, "the result is out of range");
         return;
     }
     size_t marks[2];

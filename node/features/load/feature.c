@@ -43,10 +43,10 @@ static void load_metrics(void *state, struct buf *out)
         const char *name, *help;
     } metrics[] = {
         {"cofre_prefix_requests",
-         "Requests a second about the keys of a prefix with much load."},
-        {"cofre_prefix_bytes", "Bytes a second, in and out, likewise."},
+         "Requests per second for the keys under a busy prefix."},
+        {"cofre_prefix_bytes", "Bytes received and sent per second for the keys under a busy prefix."},
         {"cofre_prefix_work",
-         "Seconds a second that threads work for it, likewise."},
+         "Seconds of thread time spent per second on the keys under a busy prefix."},
     };
     if (s->load == NULL || auth_is_on(node_auth(n))) {
         return;

@@ -2,7 +2,7 @@
 
 const struct flag load_flags[] = {
     {"note-load", "true",
-     "count which clients, prefixes and keys load the member: cofrectl top",
+     "track the load by client, prefix and key, for cofrectl top",
      .type = FLAG_BOOL, .group = FLAGS_MEMBER, .off = "false"},
     {0},
 };

@@ -34,7 +34,7 @@ enum {
     LOAD_CLIENTS = 128,    /* table sizes: clients, keys, prefixes */
     LOAD_KEYS = 128,
     LOAD_PREFIXES = 512,
-    LOAD_LARGEST = 16, /* largest answers kept for each window */
+    LOAD_LARGEST = 16, /* largest responses kept for each window */
     /* A prefix gets its own row if its weight is at least 1/64 of the total. */
     LOAD_PREFIX_PART = 64,
 };
@@ -71,13 +71,13 @@ struct load_row {
     uint64_t missed;  /* upper bound of the weight that was not counted */
 };
 
-/* The largest answer of this kind to this client for this key. */
+/* The largest response of this kind to this client for this key. */
 struct load_answer {
     struct slice client, key, end;
     uint32_t kind;
     uint64_t bytes;
     uint64_t busy_ns;
-    uint64_t count; /* number of large answers */
+    uint64_t count; /* number of large responses */
 };
 
 struct load *load_new(uint64_t now_ms, uint64_t seed);
@@ -86,7 +86,7 @@ void load_free(struct load *l); /* NULL is fine */
  * over. */
 void load_tick(struct load *l, uint64_t now_ms);
 
-/* Exact counts, for every request and every answer. */
+/* Exact counts, for every request and every response. */
 void load_count(struct load *l, uint32_t kind, uint64_t bytes_in);
 void load_count_answer(struct load *l, uint32_t kind, uint64_t events,
                        uint64_t bytes_out);

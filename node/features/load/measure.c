@@ -2,7 +2,7 @@
  * Reports each request to the load summary: its client, its keys, the
  * bytes received and sent, and the time that threads worked for it. That is the
  * time inside the method, for applying the entry, and for reading and encoding
- * the answer. Connections, TLS and the log serve all requests of a pass
+ * the response. Connections, TLS and the log serve all requests of a pass
  * together, so their time is assigned to none.
  *
  * Reading the clock for each put would cost too much, so puts and other small

@@ -10,7 +10,7 @@
 
 enum {
     WATCHERS_MAX = 256,            /* clients whose watches are listed */
-    WATCHES_EXAMINED_MAX = 100000, /* watches examined for one answer */
+    WATCHES_EXAMINED_MAX = 100000, /* watches examined for one response */
 };
 
 /* ---- rows ---- */

@@ -1,4 +1,4 @@
-/* Keeps answers to serializable ranges, for kv.c. */
+/* Keeps responses to serializable ranges, for kv.c. */
 #include "cache.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Passes calls with one request to a member as bytes, and its answers and
+/* Passes calls with one request to a member as bytes, and its responses and
  * status back. */
 #include "internal.h"
 
@@ -120,7 +120,7 @@ static void proxy_forward_on_status(void *ctx, enum grpc_code code,
     if (code == GRPC_OK && !f->has_answer &&
         grpc_call_method(f->call)->kind == GRPC_UNARY) {
         code = GRPC_INTERNAL;
-        text = "the member answered without a message";
+        text = "the member's response has no message";
     }
     if (f->settled) {
         f->settled(f, code);
@@ -166,7 +166,7 @@ void proxy_forward_end(struct grpc_call *call)
 {
     struct proxy_forward *f = grpc_call_ctx(call);
     if (f == NULL) {
-        return; /* the request was refused and never sent */
+        return; /* the request was rejected and never sent */
     }
     proxy_forward_abort(f);
     buf_release(&f->rewritten);

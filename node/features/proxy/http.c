@@ -86,8 +86,8 @@ static void proxy_http_try_members(struct page *g);
 
 /* Evaluates the read of the health check. A member that denies permission is
  * healthy. One that requires a user, which the health check does not have, is
- * asked for its own /health. True: continue; false: the request is answered, or
- * will be. */
+ * asked for its own /health. True: continue; false: a response has been sent,
+ * or will be. */
 static bool proxy_http_check_read(struct page *g, enum grpc_code code,
                                   const char *text)
 {
@@ -242,7 +242,7 @@ static void proxy_http_try_members(struct page *g)
 
 static void version(struct page *g);
 
-/* Returns the page of the first member that answers. */
+/* Returns the page of the first member that responds. */
 static void on_version(void *ctx, int err, int status, const char *cluster_id,
                        struct slice body)
 {
@@ -263,7 +263,7 @@ static void version(struct page *g)
         proxy_http_fetch(g, &from, "/version", VERSION_MS, on_version);
         return;
     }
-    admin_answer(g->rq, 503, text_plain, slice_str("no member answers\n"));
+    admin_answer(g->rq, 503, text_plain, slice_str("no member is responding\n"));
     page_free(g);
 }
 

@@ -116,10 +116,10 @@ static void hub_broadcast_drop(struct hub_broadcast *b)
 }
 
 /* Cancels the watch of a broadcast without watchers, and frees the broadcast
- * now or when its create is answered. */
+ * now or when its create is acknowledged. */
 static void hub_broadcast_cancel(struct hub_broadcast *b)
 {
-    /* A pending broadcast is freed when it is answered, since the answers come
+    /* A pending broadcast is freed when its response arrives, since the responses come
      * in the order of the creates. */
     if (b->id && !b->is_created) {
         return;
@@ -135,7 +135,7 @@ static void hub_broadcast_cancel(struct hub_broadcast *b)
 }
 
 /* Whether a new or returning watcher may join this broadcast instead of getting
- * its own. If the member has not answered yet, the broadcast must
+ * its own. If the member has not responded yet, the broadcast must
  * begin where the watcher does; the member's check of the token then counts for
  * both. Later the broadcast must have caught up and not be ahead of the
  * watcher, and a watcher with a token cannot join, since no member would check
@@ -154,7 +154,7 @@ void hub_subscribe(struct hub_watcher *w)
     struct hub_link *l = w->stream->link;
     struct hub_group *g = group_of(l, w->key, w->end);
     struct hub_broadcast *found = NULL;
-    /* Clients are answered in order, so no watcher joins while another one of
+    /* Clients get their responses in order, so no watcher joins while another one of
      * its stream waits for "created". Each of these has its own broadcast, and
      * a burst of them must not be searched. */
     bool must_wait = w->stream->created_pending > !w->is_created_sent;
@@ -221,7 +221,7 @@ static void forget_session(struct hub_link *l)
         b->id = 0;
         b->is_created = b->is_live = b->is_ahead = false;
         list_remove(&b->in_pending);
-        /* It was kept only until its create was answered. */
+        /* It was kept only until its create was acknowledged. */
         if (b->count == 0) {
             hub_broadcast_drop(b);
         }
@@ -262,7 +262,7 @@ static void end_link(struct hub_link *l, enum grpc_code code, const char *text)
 static void hub_link_lose(struct hub_link *l)
 {
     l->hub->config.ops.close(l->uplink);
-    end_link(l, GRPC_UNAVAILABLE, "the member wants a new login");
+    end_link(l, GRPC_UNAVAILABLE, "the member requires the client to authenticate again");
 }
 
 static bool proxy_hub_link_on_down(void *ctx, enum grpc_code code,
@@ -431,7 +431,7 @@ static int hub_answer_read_answer(struct slice message, struct answer *a)
 
 /* ---- ends ---- */
 
-/* A create that was refused, or a watch that a member has ended. */
+/* A create that was rejected, or a watch that a member has ended. */
 static void end_broadcast(struct hub_broadcast *b, const struct answer *a)
 {
     struct hub_response say = {.header = &a->header,
@@ -619,7 +619,7 @@ static void hub_send_progress(struct hub_broadcast *b, const struct answer *a)
 }
 
 /* True when all watchers of the stream have seen everything up to this
- * revision, so that the client's progress request can be answered. */
+ * revision, so that the client's progress request can be satisfied. */
 static bool hub_answer_is_at(const struct hub_stream *s, int64_t revision)
 {
     list_each(it, safe, &s->watchers)
@@ -688,15 +688,15 @@ static void hub_answer_take_answer(struct hub_link *l, struct answer *a)
 {
     struct hub_broadcast *b = find_broadcast(l, a->id);
     if (a->created && a->canceled && !list_empty(&l->pending)) {
-        /* A refused create has no watch id, but creates are answered in
-         * order. */
+        /* A rejected create has no watch id, but the responses to creates
+         * arrive in order. */
         b = container_of(l->pending.next, struct hub_broadcast, in_pending);
     }
     if (b == NULL) {
         if (a->id == -1 && !a->created && !a->canceled) {
             hub_send_all_progress(l, a);
         }
-        return; /* or the watch was canceled meanwhile */
+        return; /* or the watch was canceled in the meantime */
     }
     if (a->canceled && hub_needs_login(b, a)) {
         hub_link_lose(l);

@@ -109,11 +109,11 @@ struct proxy_forward {
     bool is_paused;
     bool has_answer;
     struct buf rewritten; /* the rewritten request, if it differs */
-    /* The answer made by to_client(), until it is sent. */
+    /* The response made by to_client(), until it is sent. */
     struct bytes *answer;
-    /* Called for each answer of the member; may set `answer`, which then
+    /* Called for each response of the member; may set `answer`, which then
      * replaces it. Returns NULL or an error text, with which the call ends as
-     * INTERNAL. NULL: forward answers unchanged. */
+     * INTERNAL. NULL: forward responses unchanged. */
     const char *(*to_client)(struct proxy_forward *f, struct slice answer);
     /* Called once when a started call has ended, before the client gets the
      * status. NULL: nothing to do. */

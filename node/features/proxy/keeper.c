@@ -29,7 +29,7 @@ struct shared_stream {
     struct table by_id;
 };
 
-/* A lease renewal that waits for a member's answer. */
+/* A lease renewal that waits for a member's response. */
 struct renewal {
     struct table_link table;
     struct list in_shared;
@@ -297,7 +297,7 @@ int keeper_stream_message(struct keeper_stream *s, struct slice message)
     struct waiter *w = mem_zalloc(sizeof *w);
     w->stream = s;
     /* A client starts the TTL when it sends its request, so a renewal that was
-     * sent earlier must not answer it. */
+     * sent earlier must not satisfy it. */
     list_append(is_first || !shared->is_up ? &a->waiters : &a->next_waiters,
                 &w->in_renewal);
     list_append(&s->waiters, &w->in_stream);

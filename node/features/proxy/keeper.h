@@ -28,10 +28,10 @@ struct keeper_stream *keeper_stream_new(struct keeper *k,
 void keeper_stream_free(struct keeper_stream *s);
 /* Handles a LeaseKeepAliveRequest. ERR_INVALID: malformed. */
 int keeper_stream_message(struct keeper_stream *s, struct slice message);
-/* Number of requests without an answer. */
+/* Number of requests without a response. */
 uint32_t keeper_stream_waiting(const struct keeper_stream *s);
-/* The client sends no more requests: the stream ends with OK when all are
- * answered. */
+/* The client sends no more requests: the stream ends with OK when all have
+ * a response. */
 void keeper_stream_half_close(struct keeper_stream *s);
 
 struct keeper_stats {

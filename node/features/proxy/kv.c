@@ -3,7 +3,7 @@
 #include "proto/proto.h"
 
 static const char empty_key[] = PROTO_KEY_EMPTY_TEXT;
-static const char bad_answer[] = "the member's answer could not be understood";
+static const char bad_answer[] = "cannot parse the member's response";
 
 enum { TXN_DEPTH_MAX = NAME_SPACE_DEPTH_MAX };
 
@@ -51,9 +51,9 @@ static struct proxy_forward *begin_forward(struct grpc_call *call)
     return f;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-/* Sets f->answer to the answer without the namespace's prefix. */
+/* Sets f->answer to the response without the namespace's prefix. */
 static const char *cut_prefixes(struct proxy_forward *f,
                                 enum name_space_message what,
                                 struct slice answer)
@@ -135,7 +135,7 @@ void proxy_range_message(struct grpc_call *call, struct slice message)
     f->is_filling = true;
     cache_fill_begin(cache, &f->fill, token, &range);
     send_on(f, NAME_SPACE_RANGE);
-    if (f->up == NULL) { /* refused */
+    if (f->up == NULL) { /* rejected */
         range_settled(f, GRPC_INTERNAL);
     }
 }

@@ -1,5 +1,5 @@
-/* Answers MemberList. A client that follows the member list must stay with the
- * proxies, so the list names those: all that are registered below the resolver
+/* Serves MemberList. A client that follows the member list must stay with the
+ * proxies, so the list names those: all that are registered under the resolver
  * prefix, or this one alone. */
 #include "internal.h"
 #include "proto/rpc.pb-c.h"

@@ -1,5 +1,5 @@
 /*
- * Adds a prefix to the keys in requests and removes it from those in answers,
+ * Adds a prefix to the keys in requests and removes it from those in responses,
  * inside the encoded messages.
  */
 #include "namespace.h"
@@ -18,7 +18,7 @@ struct field_role {
 
 struct shape {
     bool adds;       /* a request: the prefix is added */
-    bool needs_key;  /* refused without one */
+    bool needs_key;  /* rejected without one */
     bool always_key; /* the prefix alone where there is none */
     uint32_t count;
     const struct field_role *fields;
@@ -57,7 +57,7 @@ static const struct field_role txn_fields[] = {
     {TXN_REQUEST_FAILURE, ROLE_MESSAGE, &request_op}};
 SHAPE(txn, true, false, false);
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 static const struct field_role kv_fields[] = {{KEY_VALUE_KEY, ROLE_KEY, NULL}};
 SHAPE(kv, false, false, false);
 /* KeyValues are field 2 in responses to Range and Put, and field 3 in those to

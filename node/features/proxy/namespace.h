@@ -1,9 +1,9 @@
 /*
- * A namespace: the clients' keys are stored below a prefix that the clients do
+ * A namespace: the clients' keys are stored under a prefix that the clients do
  * not see. Pure: messages are rewritten as bytes, and fields that are not keys
  * are copied, known or not. A request's key becomes prefix + key. Its range_end
  * stays empty if it is empty; "\0" (no end) becomes the end of the prefix's
- * keys; any other becomes prefix + end. Answers are rewritten the other way
+ * keys; any other becomes prefix + end. Responses are rewritten the other way
  * round.
  */
 #ifndef PROXY_NAMESPACE_H

@@ -9,7 +9,7 @@
 #include "internal.h"
 #include "proto/proto.h"
 
-_Static_assert(GRPC_UNAUTHENTICATED + 1 == PROXY_CODES, "a counter a code");
+_Static_assert(GRPC_UNAUTHENTICATED + 1 == PROXY_CODES, "one counter per status code");
 
 /* ---- RPCs ---- */
 

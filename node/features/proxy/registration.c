@@ -1,5 +1,5 @@
 /*
- * Keeps the proxy registered below the resolver prefix: sends the requests that
+ * Keeps the proxy registered under the resolver prefix: sends the requests that
  * session.c decides on.
  */
 #include "registration.h"
@@ -108,10 +108,10 @@ static void proxy_registration_on_status(void *ctx, enum grpc_code code,
     struct session *s = &r->session;
     r->call = NULL;
     if (r->step == SESSION_RENEW && r->has_answer) {
-        /* The answer counts, whatever the status of the stream. */
+        /* The response counts, whatever the status of the stream. */
         session_renewed(s, r->answer_ttl_s, r->asked_ms);
     } else if (code != GRPC_OK || !r->has_answer) {
-        text = code != GRPC_OK ? text : "no answer";
+        text = code != GRPC_OK ? text : "no response";
         if (r->step != SESSION_RENEW) {
             log_warn("failed to create a session", LOG_STR("error", text));
         }
@@ -161,7 +161,7 @@ static void registration_on_left(void *ctx, enum grpc_code code,
     struct registration *r = ctx;
     r->call = NULL;
     if (code != GRPC_OK) {
-        log_warn("could not revoke the registration; it ends with its lease",
+        log_warn("could not revoke the registration; it will expire with its lease",
                  LOG_STR("error", text));
     }
     r->left(r->left_ctx);

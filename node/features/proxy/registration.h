@@ -1,5 +1,5 @@
 /*
- * The proxy's own entry below --resolver-prefix: the wiring of a session
+ * The proxy's own entry under --resolver-prefix: the wiring of a session
  * (session.h) to the members. On the loop thread.
  */
 #ifndef PROXY_REGISTRATION_H

@@ -1,5 +1,5 @@
 /*
- * The proxies that have registered themselves below a prefix. Pure: a
+ * The proxies that have registered themselves under a prefix. Pure: a
  * RangeResponse and WatchResponses in, the list out. A registration is
  *   key    PREFIX/ADDRESS
  *   value  {"Op":0,"Addr":"ADDRESS","Metadata":"{\"name\":\"HOST\"}"}

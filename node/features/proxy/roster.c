@@ -22,7 +22,7 @@ struct roster {
     uint64_t pause_ms;
     struct upstream_call *load; /* NULL: no load in progress */
     struct buf request;
-    int err; /* result of decoding the answer; ERR_NOT_FOUND: no answer yet */
+    int err; /* result of decoding the response; ERR_NOT_FOUND: no response yet */
     void *uplink;
     bool is_over; /* the watch has ended: ignore further messages */
 };
@@ -64,7 +64,7 @@ static void proxy_roster_on_watch(void *ctx, struct slice message)
     }
     int err = registry_watch(r->registry, message);
     if (err) {
-        log_warn("the watch of the registered proxies has ended", LOG_ERR(err));
+        log_warn("the watch on the registered proxies was closed", LOG_ERR(err));
         restart_later(r);
         return;
     }
@@ -80,7 +80,7 @@ static bool proxy_roster_on_down(void *ctx, enum grpc_code code,
     }
     r->uplink = NULL;
     if (!r->is_over) {
-        log_warn("the watch of the registered proxies has ended",
+        log_warn("the watch on the registered proxies was closed",
                  LOG_STR("error", text));
         restart_later(r);
     }

@@ -12,7 +12,7 @@
 
 struct roster;
 
-/* Lists the proxies below PREFIX/ in the namespace. The upstream must outlive
+/* Lists the proxies under PREFIX/ in the namespace. The upstream must outlive
  * the roster. */
 struct roster *roster_new(struct upstream *u, const struct name_space *ns,
                           const char *prefix);

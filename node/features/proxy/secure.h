@@ -22,6 +22,6 @@ int secure_open(struct secure *s, const struct proxy_config *c);
 /* Call every day, on any thread: renews a generated certificate before it
  * expires. */
 void secure_renew(const struct proxy_config *c);
-void secure_close(struct secure *s); /* also after an error */
+void secure_close(struct secure *s); /* even after an error */
 
 #endif

@@ -63,7 +63,7 @@ uint64_t session_due_ms(const struct session *s);
 /* Timeout of the step's request in ms. */
 uint64_t session_timeout_ms(const struct session *s);
 
-/* `requested_ms`: when the request was sent; `ttl_s`: from the answer. An
+/* `requested_ms`: when the request was sent; `ttl_s`: from the response. An
  * invalid lease (id 0 or no TTL) counts as a failure. */
 void session_granted(struct session *s, int64_t lease, int64_t ttl_s,
                      uint64_t requested_ms);

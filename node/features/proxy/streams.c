@@ -9,7 +9,7 @@ enum {
     /* Unread responses at which the proxy stops reading a stream's requests. */
     WATCH_UNREAD_BYTES = 8 << 20,
     KEEPALIVE_UNREAD_BYTES = 1 << 20,
-    /* The same for requests without an answer. */
+    /* The same for requests without a response. */
     KEEPALIVE_WAITING_MAX = 4096,
 };
 

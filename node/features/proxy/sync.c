@@ -19,7 +19,7 @@ struct sync {
     uint64_t interval_ms;
     struct timer *timer;
     struct upstream_call *call; /* NULL: no request in progress */
-    struct sync_list list;      /* from the current answer */
+    struct sync_list list;      /* from the current response */
     int err;                    /* result of decoding it */
     bool has_answer;
 };
@@ -70,7 +70,7 @@ int sync_read(struct slice response, struct sync_list *ret_list)
 
 /* ---- asking ---- */
 
-/* Whether the answer has usable endpoints. */
+/* Whether the response has usable endpoints. */
 static bool proxy_sync_take(struct sync *s, enum grpc_code code,
                             const char *text)
 {
@@ -78,7 +78,7 @@ static bool proxy_sync_take(struct sync *s, enum grpc_code code,
         log_info("Auto sync endpoints failed.",
                  LOG_STR("error", code != GRPC_OK ? text
                                   : s->err        ? err_text(s->err)
-                                                  : "no answer"));
+                                                  : "no response"));
         return false;
     }
     if (s->list.count == 0) {

@@ -1,8 +1,8 @@
 /*
  * Updates the endpoints from the cluster's member list, at the start and then
  * every interval. Like a client of the cluster, it takes the client URLs of
- * members that have started (they have a name) and are not learners. Without an
- * answer, or without a usable URL in it, the endpoints stay unchanged. Loop
+ * members that have started (they have a name) and are not learners. Without a
+ * response, or without a usable URL in it, the endpoints stay unchanged. Loop
  * thread only.
  */
 #ifndef PROXY_SYNC_H
@@ -22,7 +22,7 @@ int sync_read(struct slice response, struct sync_list *ret_list);
 
 struct sync;
 /* Sends the first request immediately, and others `interval_ms` (> 0) after
- * each answer, or sooner after a failure. The upstream must outlive it. */
+ * each response, or sooner after a failure. The upstream must outlive it. */
 struct sync *sync_new(struct upstream *u, uint64_t interval_ms);
 void sync_free(struct sync *s); /* NULL is fine */
 

@@ -25,8 +25,8 @@ struct uplink {
     struct grpc_client_call *rpc;       /* likewise */
     struct timer *timer;
     uint64_t pause_ms; /* before the next attempt */
-    bool was_answered; /* at least one answer since uplink_open() */
-    bool is_served;    /* at least one answer since the last attempt */
+    bool was_answered; /* at least one response since uplink_open() */
+    bool is_served;    /* at least one response since the last attempt */
     /* How many more "no leader" errors are retried before the clients get
      * one. */
     uint32_t no_leader_retries;
@@ -84,12 +84,12 @@ static void proxy_uplink_on_status(void *ctx, enum grpc_code code,
     u->endpoint = NULL;
     if (uplink_is_temporary(u, text)) {
         code = GRPC_UNAVAILABLE;
-        text = "no member serves the stream yet";
+        text = "no member is serving the stream yet";
     }
     u->is_served = false;
     bool resumes = u->handler.down(u->ctx, code, text);
-    log_debug(resumes ? "a stream to the members ended and will be resumed"
-                      : "a stream to the members ended",
+    log_debug(resumes ? "a stream to the members was closed and will be resumed"
+                      : "a stream to the members was closed",
               LOG_STR("method", u->path), LOG_STR("code", grpc_code_name(code)),
               LOG_STR("error", text),
               LOG_UINT("pause-ms", resumes ? u->pause_ms : 0));

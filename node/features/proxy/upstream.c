@@ -200,7 +200,7 @@ static int parse_list(const char *endpoints, struct endpoint *list,
     }
     *ret_count = count;
     if (count == 0) {
-        buf_append_str(why, "no endpoint given");
+        buf_append_str(why, "no endpoint specified");
         return ERR_INVALID;
     }
     return 0;
@@ -379,7 +379,7 @@ static void proxy_upstream_on_status(void *ctx, enum grpc_code code,
     bool is_harmless = !c->has_answer && end != GRPC_ANSWERED &&
                        (end != GRPC_LOST || c->request.is_idempotent);
     bool has_other = c->tried + 1 < c->upstream->count;
-    /* The member refused the call unread, for instance by GOAWAY: a new
+    /* The member rejected the call unread, for instance by GOAWAY: a new
      * connection to the same member may serve it. */
     has_other |= !c->was_refused && end == GRPC_REFUSED;
     c->was_refused |= end == GRPC_REFUSED;

@@ -1,11 +1,11 @@
 /*
  * The members behind the proxy: one connection to each, used in turn. A call
- * that reached no member is sent to the next one; an idempotent call also when
+ * that reached no member is sent to the next one; an idempotent call even when
  * its connection was lost.
  *
  * The list of endpoints may change (upstream_set()). New calls use only the new
  * list. Calls at a removed endpoint stay there, since its member may still
- * answer. A bidirectional stream moves when its connection ends; its owner then
+ * respond. A bidirectional stream moves when its connection ends; its owner then
  * resumes it without a gap. The connection is closed when no call or stream
  * uses it.
  */
@@ -56,10 +56,10 @@ struct upstream_request {
     /* Wait while no member can be reached, instead of failing. */
     bool waits_for_member;
     bool is_idempotent; /* may be sent again after the connection was lost */
-    bool is_stream;     /* many answers, only as fast as the client reads */
+    bool is_stream;     /* many responses, only as fast as the client reads */
 };
 
-/* Starts a call with a single request. The handler gets the answers and, once,
+/* Starts a call with a single request. The handler gets the responses and, once,
  * the status, always after this has returned. */
 struct upstream_call *upstream_start(struct upstream *u,
                                      const struct upstream_request *request,

@@ -12,7 +12,7 @@
 
 enum {
     SMOOTHING_MS = 200,
-    /* At so many requests a second of clients that need less than the level,
+    /* At so many requests per second of clients that need less than the level,
      * the level is halved. */
     RESERVE_REQUESTS = 200,
     RESERVE_DIVISOR_MAX = 4,

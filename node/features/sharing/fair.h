@@ -1,7 +1,7 @@
 /*
  * Fair shares of a saturated member. Each request costs time of the loop, of
  * the I/O threads and of the log. While only one client is active, or the
- * member has time to spare, every request is admitted at once. Otherwise each
+ * member has time to spare, every request is admitted immediately. Otherwise each
  * client gets a rate, and its requests above that rate wait here.
  *
  *   capacity  the cost of the admitted requests, divided by the part of the
@@ -15,7 +15,7 @@
  * A client's rate fills a token bucket for each lane, so that its long reads
  * delay neither its writes nor the single key that its health check reads.
  *
- * An admitted range cannot be slowed down any more, and holds its answer in
+ * An admitted range cannot be slowed down any more, and holds its response in
  * memory. So beside other clients, one has only as many open ranges as cost
  * FAIR_OPEN_RANGES_NS; with that much work the member is not idle.
  *
@@ -78,7 +78,7 @@ struct fair_client {
     uint64_t range_ns; /* the last range's cost, but at least half of the
                           previous value */
     double usage;      /* cost for each unit of time */
-    double requests;   /* requests in a second */
+    double requests;   /* requests per second */
     struct fair_bucket buckets[FAIR_LANES];
 };
 
@@ -118,7 +118,7 @@ static inline uint64_t fair_cost_ns(const struct fair_client *c,
 }
 
 /* True: the request may run now, and is charged. False: pass it to
- * fair_wait(), or refuse it. `now_ms` may be that of the last tick while
+ * fair_wait(), or reject it. `now_ms` may be that of the last tick while
  * f->is_sharing is not set. */
 static inline bool fair_admit(struct fair *f, struct fair_client *c,
                               enum fair_lane lane, uint64_t bytes,
@@ -141,7 +141,7 @@ bool fair_wait(struct fair *f, struct fair_waiter *w, uint64_t now_ms);
 void fair_cancel(struct fair *f, struct fair_waiter *w);
 
 /* Call it every millisecond while requests wait. For the first request of each
- * queue it asks `is_wanted`, which must cancel it if the answer is false. If
+ * queue it asks `is_wanted`, which must cancel it if the result is false. If
  * the request may run, it is removed, charged and passed to `run`. Both
  * functions may call the others of this module. */
 void fair_dispatch(struct fair *f, uint64_t now_ms,

@@ -67,7 +67,7 @@ struct sharing {
 struct sharing_call {
     struct fair_waiter waiter;
     struct grpc_call *call;
-    uint64_t refuse_ms; /* when the call is refused; 0: a stream waits */
+    uint64_t refuse_ms; /* when the call is rejected; 0: a stream waits */
     bool is_range, is_open;
 };
 
@@ -213,7 +213,7 @@ static bool sharing_hold(struct sharing *s, struct sharing_call *d)
     return true;
 }
 
-/* The call is refused early enough for its client to get the reason. */
+/* The call is rejected early enough for its client to get the reason. */
 static uint64_t sharing_refuse_ms(const struct sharing *s,
                                   const struct grpc_call *call)
 {
@@ -409,10 +409,10 @@ static void sharing_metrics(void *state, struct buf *out)
 {
     const struct sharing *s = state;
     metric_gauge(out, "cofre_share_waiting_requests",
-                 "Requests that wait because their client exceeds its share.",
+                 "Number of requests that are currently delayed because their client exceeds its share.",
                  (double)s->fair.waiting_count);
     metric_counter(out, "cofre_share_delayed_requests_total",
-                   "Requests that have waited for the share of their client.",
+                   "Total number of requests that were delayed because their client exceeded its share.",
                    (double)s->fair.delayed_count);
 }
 

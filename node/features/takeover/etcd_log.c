@@ -1,5 +1,5 @@
 /*
- * Reads an etcd's log, which consists of segments with records. A record is
+ * Reads etcd's log, which consists of segments with records. A record is
  *
  *   0  u64  size of the message in the low 56 bits; if bit 63 is set, bits 56
  *           to 58 are the number of padding bytes
@@ -271,7 +271,7 @@ static int read_segment(struct reading *r, const struct segment *s)
                 return 0;
             }
             return restore_fail(
-                ERR_CORRUPT, "%s: a damaged record at offset %zu", s->path, at);
+                ERR_CORRUPT, "%s: damaged record at offset %zu", s->path, at);
         }
         at = from + size + pad;
     }
@@ -339,7 +339,7 @@ static int restore_etcd_log_check_gap(const struct reading *r, const char *dir)
     return newest >= r->gap
                ? 0
                : restore_fail(ERR_CORRUPT,
-                              "%s: the log lacks entries before %llu", dir,
+                              "%s: log entries before %llu are missing", dir,
                               (unsigned long long)r->gap + 1);
 }
 
@@ -351,9 +351,7 @@ int etcd_log_read(const char *dir, uint64_t base, struct etcd_log *ret_log)
     int count = scandir(dir, &files, is_segment, alphasort);
     int err = count > 0 ? 0
                         : restore_fail(ERR_NOT_FOUND,
-                                       "there is no log of an etcd in %s; "
-                                       "if it is in another folder, name "
-                                       "that with --wal-dir",
+                                       "no etcd write-ahead log found in %s; if it is in another directory, specify that with --wal-dir",
                                        dir);
     for (int i = 0; i < count; i++) {
         char *path = mem_printf("%s/%s", dir, files[i]->d_name);
@@ -361,9 +359,7 @@ int etcd_log_read(const char *dir, uint64_t base, struct etcd_log *ret_log)
          * torn write. */
         if (i == 0 && !etcd_log_is_file(dir, files[i]->d_name)) {
             err = restore_fail(ERR_CORRUPT,
-                               "%s is not a file of etcd's log; use the "
-                               "--wal-dir that etcd has used, if any, and move "
-                               "an earlier log of cofre away",
+                               "%s is not an etcd write-ahead log file; use the same --wal-dir as etcd did, if any, and move any earlier cofre log elsewhere",
                                path);
         }
         err = err ? err : read_file(&r, path, i == count - 1);

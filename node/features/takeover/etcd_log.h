@@ -1,4 +1,4 @@
-/* Reads the write-ahead log of an etcd. */
+/* Reads the write-ahead log of an etcd member. */
 #ifndef TAKEOVER_ETCD_LOG_H
 #define TAKEOVER_ETCD_LOG_H
 
@@ -39,7 +39,7 @@ struct etcd_log {
     size_t snapshot_count;
 };
 
-/* Whether the folder has a file of an etcd's log. */
+/* Whether the directory has a file of etcd's log. */
 bool etcd_log_exists(const char *dir);
 bool etcd_log_is_file(const char *dir, const char *name);
 /* Reads the log and returns the entries after `base`. If a snapshot from the

@@ -103,7 +103,7 @@ static int restore_etcd_members_change(struct members *ms,
     int err = member_change_decode(bytes_slice(e->data), &c);
     if (err) {
         return restore_fail(err,
-                            "entry %llu of the log is no change of the members",
+                            "log entry %llu is not a valid membership change",
                             (unsigned long long)e->index);
     }
     if (member_change_check(ms, &c, learners_max) == 0) {
@@ -161,8 +161,7 @@ int etcd_members_read(const char *snap_dir, const struct etcd_log *log,
         err = err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
     } else {
         err = restore_fail(ERR_CORRUPT,
-                           "the log lacks entry %llu, which may say who the "
-                           "members are",
+                           "log entry %llu is missing, and may contain a membership change",
                            (unsigned long long)r.index + 1);
     }
     if (err) {

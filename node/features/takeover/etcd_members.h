@@ -1,4 +1,4 @@
-/* Reads the members of a cluster from the files of an etcd up to 3.5. */
+/* Reads the members of a cluster from the files of etcd up to 3.5. */
 #ifndef TAKEOVER_ETCD_MEMBERS_H
 #define TAKEOVER_ETCD_MEMBERS_H
 
@@ -6,7 +6,7 @@
 #include "replica/replica.h"
 
 /*
- * Returns the members as of the index `at`. In such an etcd the v2 store has
+ * Returns the members as of the index `at`. In those versions the v2 store has
  * the members: a copy is in the newest snapshot, and the log has later changes.
  * The list in snap/db is not reliable, since it may have members of an earlier
  * cluster from whose backup this one was restored. *ret_has_keys: the v2 store

@@ -1,4 +1,4 @@
-/* Converts the data directory of an etcd before the member reads it. */
+/* Converts the data directory of an etcd member before the node reads it. */
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -10,23 +10,22 @@
 static int takeover_convert(struct node *n, const struct restore_etcd *etcd)
 {
     struct restore_taken taken;
-    log_info("this data directory belongs to an etcd; taking it over",
+    log_info("this data directory belongs to an etcd member; taking it over",
              LOG_STR("path", node_directory(n)));
     int err = restore_take_over(etcd, &taken);
     if (err) {
-        return boot_refuse("cannot take over the data directory of an etcd",
+        return boot_refuse("cannot take over the etcd data directory",
                            node_directory(n), restore_error_text());
     }
     boot_note_conversion(n);
-    log_info("took over the data directory of an etcd",
+    log_info("took over the etcd data directory",
              LOG_ID("local-member-id", taken.member_id),
              LOG_STR("cluster-version", taken.version),
              LOG_UINT("applied-index", taken.index),
              LOG_UINT("entries-behind", taken.entry_count),
              LOG_STR("its-files-are-in", taken.aside));
     if (taken.has_v2_keys) {
-        log_warn("etcd's data directory has keys of the v2 API, which is not "
-                 "supported; they remain in etcd's files",
+        log_warn("the etcd data directory contains keys of the v2 API, which is not supported; they remain in etcd's files",
                  LOG_STR("its-files-are-in", taken.aside));
     }
     return 0;
@@ -49,11 +48,11 @@ static int takeover_open(void *state)
                        conversion */
         return restore_take_over(&etcd, &taken) == 0
                    ? 0
-                   : boot_refuse("cannot finish taking over an etcd's data",
+                   : boot_refuse("cannot finish taking over the etcd data directory",
                                  node_directory(n), restore_error_text());
     }
     if (strcmp(config_text(c, "take-over"), "refuse") == 0) {
-        return boot_refuse("this data directory belongs to an etcd",
+        return boot_refuse("this data directory belongs to an etcd member",
                            node_directory(n),
                            "start without --take-over=refuse, or with an empty "
                            "data directory");

@@ -2,7 +2,7 @@
 
 const struct flag takeover_flags[] = {
     {"take-over", "allow",
-     "start on the data directory of an etcd: allow, or refuse",
+     "whether to take over an existing etcd data directory: allow or refuse",
      .type = FLAG_STRING, .group = FLAGS_MEMBER, .off = "refuse"},
     {0},
 };

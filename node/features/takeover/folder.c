@@ -1,4 +1,4 @@
-/* Creates, checks, syncs and deletes folders. */
+/* Creates, checks, syncs and deletes directories. */
 #include <dirent.h>
 #include <errno.h>
 #include <ftw.h>
@@ -25,7 +25,7 @@ int restore_folder_make(const char *path, bool *ret_made)
 {
     return file_make_folder(path, ret_made) == 0
                ? 0
-               : restore_folder_fail_errno("make the folder", path);
+               : restore_folder_fail_errno("create the directory", path);
 }
 
 int restore_folder_check_empty(const char *path, const char *but)
@@ -50,14 +50,13 @@ int restore_folder_check_room(const char *path, uint64_t needed)
 {
     struct statvfs disk;
     if (statvfs(path, &disk) != 0) {
-        return restore_folder_fail_errno("look at", path);
+        return restore_folder_fail_errno("check the free space of", path);
     }
     uint64_t room = (uint64_t)disk.f_bavail * disk.f_frsize;
     return room >= needed
                ? 0
                : restore_fail(ERR_NO_SPACE,
-                              "it needs %llu MB of free disk for %s, and there "
-                              "are %llu MB",
+                              "%llu MB of free disk space is required for %s, but only %llu MB is available",
                               (unsigned long long)(needed + MB - 1) / MB, path,
                               (unsigned long long)room / MB);
 }
@@ -66,7 +65,7 @@ int restore_folder_sync(const char *path)
 {
     return file_sync_folder(path) == 0
                ? 0
-               : restore_folder_fail_errno("sync the folder", path);
+               : restore_folder_fail_errno("sync the directory", path);
 }
 
 int restore_folder_sync_above(const char *path)

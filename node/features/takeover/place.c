@@ -113,17 +113,16 @@ int place_begin(struct place *p)
     char *snap = mem_printf("%s/snap", p->member);
     int err = is_mount(snap)
                   ? restore_fail(ERR_UNSUPPORTED,
-                                 "%s is a mount point: mount its disk "
-                                 "somewhere else, and copy its files here",
+                                 "%s is a mount point; mount its disk elsewhere and copy its files here",
                                  snap)
                   : 0;
     free(snap);
-    restore_folder_remove(p->new); /* a folder or, if moves_files, a file */
+    restore_folder_remove(p->new); /* a directory or, if moves_files, a file */
     place_abandon(p);
     return err ? err : restore_folder_make(p->part, &made);
 }
 
-/* ---- renaming folders ---- */
+/* ---- renaming directories ---- */
 
 static int rename_new_folder(struct place *p)
 {
@@ -147,7 +146,7 @@ static int replace_folders(struct place *p, const char *aside)
 /* ---- moving files ---- */
 
 /* Selects the files of etcd's log. After a crash, some of ours may be in the
- * same folder. */
+ * same directory. */
 static bool is_etcd_log_file(const char *dir, const char *name)
 {
     size_t digits = strspn(name, "0123456789");
@@ -179,7 +178,7 @@ static int restore_place_move_all(const char *from, const char *to,
     return err ? err : restore_folder_sync(to);
 }
 
-/* Moves etcd's files to a folder that has the structure of member/, except for
+/* Moves etcd's files to a directory that has the structure of member/, except for
  * a log on its own disk. */
 static int set_files_aside(struct place *p, const char *aside)
 {
@@ -206,7 +205,7 @@ static int replace_files(struct place *p, const char *aside)
     err = err ? err : move_in(p->part, p->member, STORE);
     err = err ? err : restore_folder_sync(p->member);
     if (err == 0) {
-        place_abandon(p); /* the temporary folders are empty now */
+        place_abandon(p); /* the temporary directories are empty now */
         unlink(p->new);
         err = restore_folder_sync(p->member);
     }
@@ -214,7 +213,7 @@ static int replace_files(struct place *p, const char *aside)
 }
 
 /* Writes the file that marks the new files as complete. Its content is the name
- * of the folder for etcd's files. */
+ * of the directory for etcd's files. */
 static int mark_complete(struct place *p, const char *aside)
 {
     char *part = mem_printf("%s/new", p->part);

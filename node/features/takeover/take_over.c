@@ -1,7 +1,7 @@
 /*
- * Takes over an etcd's data directory. The member keeps its ids, term, vote and
+ * Takes over an etcd data directory. The member keeps its ids, term, vote and
  * store, and the entries of its log that are not in the store. Etcd's files are
- * not changed, but moved to another folder at the end (see place.h).
+ * not changed, but moved to another directory at the end (see place.h).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -76,7 +76,7 @@ static int lock_etcd_store(struct taking *t)
         }
         if (ms >= LOCK_WAIT_MS) {
             return restore_fail(ERR_BUSY,
-                                "an etcd runs on this data directory");
+                                "etcd is still running on this data directory");
         }
         nanosleep(&pause, NULL);
     }
@@ -145,8 +145,7 @@ static int use_received_snapshot(struct taking *t,
                              (unsigned long long)snapshot.index);
     if (!restore_take_over_exists(t->snapshot)) {
         return restore_fail(ERR_CORRUPT,
-                            "the store ends before the log begins, and %s is "
-                            "not there",
+                            "the store is older than the start of the log, and %s is missing",
                             t->snapshot);
     }
     int err = read_etcd_store(t);
@@ -170,7 +169,7 @@ static int find_term(struct taking *t, struct etcd_position snapshot)
     }
     return t->applied.term || t->applied.index == 0
                ? 0
-               : restore_fail(ERR_CORRUPT, "the log lacks entry %llu",
+               : restore_fail(ERR_CORRUPT, "log entry %llu is missing",
                               (unsigned long long)t->applied.index);
 }
 
@@ -185,7 +184,7 @@ static int restore_take_over_read_log(struct taking *t)
         err = use_received_snapshot(t, snapshot);
     }
     if (err == 0 && t->log.base.index > t->applied.index) {
-        err = restore_fail(ERR_CORRUPT, "the log lacks entry %llu",
+        err = restore_fail(ERR_CORRUPT, "log entry %llu is missing",
                            (unsigned long long)t->applied.index + 1);
     }
     return err ? err : find_term(t, snapshot);
@@ -307,8 +306,7 @@ static int restore_take_over_check_one_store(const struct taking *t)
         restore_take_over_exists(own)
             ? restore_fail(
                   ERR_EXISTS,
-                  "there is a store of cofre, %s, and one of etcd, %s; "
-                  "move the one that you do not want out of the data directory",
+                  "found both a cofre store (%s) and an etcd store (%s); move the one that you do not want out of the data directory",
                   own, t->snapshot)
             : 0;
     free(own);
@@ -342,7 +340,7 @@ int restore_take_over(const struct restore_etcd *etcd,
     if (err == 0 && !restore_take_over_exists(t.snapshot) &&
         etcd_log_exists(t.place.log)) {
         err = restore_fail(ERR_NOT_FOUND,
-                           "an etcd's log is here, and its store is not: %s",
+                           "found an etcd write-ahead log, but its store is missing: %s",
                            t.snapshot);
     }
     if (t.lock >= 0) {

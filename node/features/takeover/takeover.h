@@ -1,5 +1,5 @@
 /*
- * Converts the data directory of an etcd. cofrectl shares the other functions,
+ * Converts the data directory of an etcd member. cofrectl shares the other functions,
  * with which it writes data directories from backups. All block the calling
  * thread and log nothing; restore_error_text() has the reason of a failure.
  */
@@ -9,13 +9,13 @@
 #include "mvcc/mvcc.h"
 #include "replica/replica.h"
 
-/* ---- take_over.c: a node that starts on the data directory of an etcd ---- */
+/* ---- take_over.c: a node that starts on an etcd data directory ---- */
 struct restore_taken {
-    uint64_t member_id; /* 0: there was no data of an etcd */
+    uint64_t member_id; /* 0: there was no etcd data */
     uint64_t index;     /* applied index of the store */
     size_t entry_count; /* entries of the log after that index */
     char version[32];   /* version of the cluster */
-    char aside[80];     /* folder to which etcd's files were moved */
+    char aside[80];     /* directory to which etcd's files were moved */
     bool has_v2_keys;   /* keys of the v2 API exist; they stay in `aside` */
 };
 struct restore_etcd {
@@ -23,9 +23,9 @@ struct restore_etcd {
     const char *wal_dir;  /* "": inside the data directory */
     int64_t learners_max; /* the cluster's --max-learners */
 };
-/* Converts the data directory of an etcd 3.4 to 3.7 into that of the same
- * member in cofre. Does nothing if there is no etcd's data. ERR_BUSY (an etcd
- * runs there), ERR_CORRUPT, ERR_IO, ERR_NO_SPACE, ERR_UNSUPPORTED. */
+/* Converts the data directory of etcd 3.4 to 3.7 into that of the same
+ * member in cofre. Does nothing if there is no etcd data. ERR_BUSY (etcd is
+ * running there), ERR_CORRUPT, ERR_IO, ERR_NO_SPACE, ERR_UNSUPPORTED. */
 int restore_take_over(const struct restore_etcd *etcd,
                       struct restore_taken *ret_taken);
 
@@ -54,17 +54,17 @@ int restore_map(const char *path, struct slice *ret_file);
 void restore_unmap(struct slice file);
 
 /* ---- folder.c ---- */
-/* Creates the folder and its missing parents. *ret_made: it did not exist. */
+/* Creates the directory and its missing parents. *ret_made: it did not exist. */
 int restore_folder_make(const char *path, bool *ret_made);
-/* ERR_EXISTS: the folder has an entry other than `but`. A missing folder counts
+/* ERR_EXISTS: the directory has an entry other than `but`. A missing directory counts
  * as empty. */
 int restore_folder_check_empty(const char *path, const char *but);
-/* ERR_NO_SPACE: the folder's disk has less than `needed` bytes free; ERR_IO. */
+/* ERR_NO_SPACE: the directory's disk has less than `needed` bytes free; ERR_IO. */
 int restore_folder_check_room(const char *path, uint64_t needed);
 int restore_folder_sync(const char *path);
-/* Syncs the folder that contains `path`. */
+/* Syncs the directory that contains `path`. */
 int restore_folder_sync_above(const char *path);
-/* Deletes the folder with all its content, if it exists. */
+/* Deletes the directory with all its content, if it exists. */
 void restore_folder_remove(const char *path);
 
 #endif

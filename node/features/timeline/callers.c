@@ -82,8 +82,8 @@ struct callers_item {
 
 static const uint8_t *callers_read(const uint8_t *at, const uint8_t *end,
                                    int64_t before, struct callers_item *ret);
-static void callers_write_begin(struct callers_generation *h);
-static void callers_write_caller(struct callers_generation *h,
+static void callers_write_begin(struct callers_generation *g);
+static void callers_write_caller(struct callers_generation *g,
                                  struct caller who);
 static void callers_write_record(struct callers *c);
 
@@ -94,11 +94,11 @@ struct callers *callers_new(void)
     return c;
 }
 
-static void free_generation(struct callers_generation *h)
+static void free_generation(struct callers_generation *g)
 {
-    if (h) {
-        buf_release(&h->bytes);
-        free(h);
+    if (g) {
+        buf_release(&g->bytes);
+        free(g);
     }
 }
 
@@ -141,29 +141,29 @@ static void callers_begin_generation(struct callers *c)
     c->is_patched = true;
 }
 
-static bool callers_is_full(const struct callers_generation *h)
+static bool callers_is_full(const struct callers_generation *g)
 {
-    return h->bytes.size + 2 * CALLERS_ITEMS_MAX >
+    return g->bytes.size + 2 * CALLERS_ITEMS_MAX >
                CALLERS_GENERATION_BYTES_MAX ||
-           h->caller_count == CALLERS_DISTINCT_MAX;
+           g->caller_count == CALLERS_DISTINCT_MAX;
 }
 
 /* Call before a record is appended: sets a mark if one is due. */
-static void callers_add_mark(struct callers_generation *h)
+static void callers_add_mark(struct callers_generation *g)
 {
     size_t next =
-        h->mark_count ? h->marks[h->mark_count - 1].at + CALLERS_MARK_BYTES : 0;
-    if (h->bytes.size >= next) {
-        h->marks[h->mark_count++] = (struct callers_mark){
-            .revision = h->revision, .at = (uint32_t)h->bytes.size};
+        g->mark_count ? g->marks[g->mark_count - 1].at + CALLERS_MARK_BYTES : 0;
+    if (g->bytes.size >= next) {
+        g->marks[g->mark_count++] = (struct callers_mark){
+            .revision = g->revision, .at = (uint32_t)g->bytes.size};
     }
 }
 
 /* ---- callers ---- */
 
-static struct caller caller_at(const struct callers_generation *h, uint32_t at)
+static struct caller caller_at(const struct callers_generation *g, uint32_t at)
 {
-    const uint8_t *sizes = h->bytes.data + at, *texts = sizes + CALLERS_SIZES;
+    const uint8_t *sizes = g->bytes.data + at, *texts = sizes + CALLERS_SIZES;
     size_t user = get_le16(sizes);
     return (struct caller){
         .user = slice_of(texts, user),
@@ -216,34 +216,34 @@ static inline uint64_t hash_of(struct slice s)
                                : (e.first ^ e.last << 1) * 0x9e3779b97f4a7c15u;
 }
 
-static uint16_t *callers_slot_of(struct callers_generation *h,
+static uint16_t *callers_slot_of(struct callers_generation *g,
                                  struct caller who)
 {
     uint64_t hash = (hash_of(who.user) >> 7) + hash_of(who.address);
     size_t i = (hash >> 32) % CALLERS_SLOTS;
-    while (h->slots[i] &&
-           !callers_is_same(caller_at(h, h->callers[h->slots[i] - 1u]), who)) {
+    while (g->slots[i] &&
+           !callers_is_same(caller_at(g, g->callers[g->slots[i] - 1u]), who)) {
         i = (i + 1) % CALLERS_SLOTS;
     }
-    return &h->slots[i];
+    return &g->slots[i];
 }
 
 /* Adds the caller whose item was appended last; their texts are at offset
  * `at`. */
-static void callers_add_caller(struct callers_generation *h, uint32_t at)
+static void callers_add_caller(struct callers_generation *g, uint32_t at)
 {
-    uint16_t *slot = callers_slot_of(h, caller_at(h, at));
-    h->callers[h->caller_count++] = at;
-    *slot = (uint16_t)h->caller_count;
+    uint16_t *slot = callers_slot_of(g, caller_at(g, at));
+    g->callers[g->caller_count++] = at;
+    *slot = (uint16_t)g->caller_count;
 }
 
-static uint32_t callers_index_of(struct callers_generation *h,
+static uint32_t callers_index_of(struct callers_generation *g,
                                  struct caller who)
 {
-    const uint16_t *slot = callers_slot_of(h, who);
+    const uint16_t *slot = callers_slot_of(g, who);
     if (*slot == 0) {
-        callers_write_caller(h, who);
-        return h->caller_count - 1;
+        callers_write_caller(g, who);
+        return g->caller_count - 1;
     }
     return *slot - 1u;
 }
@@ -279,24 +279,24 @@ void callers_note(struct callers *c, int64_t revision, struct caller who)
     c->first = c->revision = revision;
 }
 
-static bool callers_find(const struct callers_generation *h, int64_t revision,
+static bool callers_find(const struct callers_generation *g, int64_t revision,
                          struct caller *ret_who)
 {
-    uint32_t low = 0, high = h->mark_count;
+    uint32_t low = 0, high = g->mark_count;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        if (h->marks[middle].revision < revision) {
+        if (g->marks[middle].revision < revision) {
             low = middle + 1;
         } else {
             high = middle;
         }
     }
-    if (low == 0 || revision > h->revision) {
+    if (low == 0 || revision > g->revision) {
         return false;
     }
-    const struct callers_mark *mark = &h->marks[low - 1];
-    const uint8_t *at = h->bytes.data + mark->at;
-    const uint8_t *end = h->bytes.data + h->bytes.size;
+    const struct callers_mark *mark = &g->marks[low - 1];
+    const uint8_t *at = g->bytes.data + mark->at;
+    const uint8_t *end = g->bytes.data + g->bytes.size;
     struct callers_item item = {.last = mark->revision};
     do {
         at = callers_read(at, end, item.last, &item);
@@ -304,7 +304,7 @@ static bool callers_find(const struct callers_generation *h, int64_t revision,
     if (item.first > revision) {
         return false;
     }
-    *ret_who = caller_at(h, h->callers[item.who]);
+    *ret_who = caller_at(g, g->callers[item.who]);
     return true;
 }
 
@@ -389,22 +389,22 @@ static const uint8_t *callers_read(const uint8_t *at, const uint8_t *end,
 
 /* A new generation begins before this one is full, so this never exceeds the
  * buffer's maximum. */
-static uint8_t *callers_reserve(struct callers_generation *h)
+static uint8_t *callers_reserve(struct callers_generation *g)
 {
-    if (h->bytes.capacity - h->bytes.size < CALLERS_ITEMS_MAX) {
-        buf_reserve(&h->bytes, CALLERS_ITEMS_MAX);
+    if (g->bytes.capacity - g->bytes.size < CALLERS_ITEMS_MAX) {
+        buf_reserve(&g->bytes, CALLERS_ITEMS_MAX);
     }
-    return h->bytes.data + h->bytes.size;
+    return g->bytes.data + g->bytes.size;
 }
 
-static void callers_set_end(struct callers_generation *h, const uint8_t *end)
+static void callers_set_end(struct callers_generation *g, const uint8_t *end)
 {
-    h->bytes.size = (size_t)(end - h->bytes.data);
+    g->bytes.size = (size_t)(end - g->bytes.data);
 }
 
-static void callers_write_begin(struct callers_generation *h)
+static void callers_write_begin(struct callers_generation *g)
 {
-    callers_set_end(h, varint_put(callers_reserve(h), CALLERS_BEGIN));
+    callers_set_end(g, varint_put(callers_reserve(g), CALLERS_BEGIN));
 }
 
 static uint8_t *callers_encode_write_text(uint8_t *to, struct slice text)
@@ -415,50 +415,50 @@ static uint8_t *callers_encode_write_text(uint8_t *to, struct slice text)
     return to + text.size;
 }
 
-static void callers_write_caller(struct callers_generation *h,
+static void callers_write_caller(struct callers_generation *g,
                                  struct caller who)
 {
-    uint8_t *to = varint_put(callers_reserve(h), CALLERS_CALLER);
+    uint8_t *to = varint_put(callers_reserve(g), CALLERS_CALLER);
     put_le16(to, (uint16_t)who.user.size);
     put_le16(to + 2, (uint16_t)who.address.size);
     uint8_t *end = callers_encode_write_text(
         callers_encode_write_text(to + CALLERS_SIZES, who.user), who.address);
-    callers_add_caller(h, (uint32_t)(to - h->bytes.data));
-    callers_set_end(h, end);
+    callers_add_caller(g, (uint32_t)(to - g->bytes.data));
+    callers_set_end(g, end);
 }
 
 /* Encodes the current record, if there is one. */
 static void callers_write_record(struct callers *c)
 {
-    struct callers_generation *h = c->newer;
+    struct callers_generation *g = c->newer;
     if (c->first == 0) {
         return;
     }
-    uint64_t gap = (uint64_t)(c->first - h->revision - 1);
+    uint64_t gap = (uint64_t)(c->first - g->revision - 1);
     uint64_t more = (uint64_t)(c->revision - c->first);
-    callers_add_mark(h);
-    uint8_t *to = varint_put(callers_reserve(h),
+    callers_add_mark(g);
+    uint8_t *to = varint_put(callers_reserve(g),
                              CALLERS_RECORD + ((uint64_t)c->who << 2 |
                                                (gap ? HAS_GAP : 0) |
                                                (more ? HAS_COUNT : 0)));
     to = gap ? varint_put(to, gap) : to;
     to = more ? varint_put(to, more) : to;
-    callers_set_end(h, to);
-    h->revision = c->revision;
+    callers_set_end(g, to);
+    g->revision = c->revision;
     c->first = 0;
 }
 
-static void callers_write_checksum(struct callers_generation *h)
+static void callers_write_checksum(struct callers_generation *g)
 {
-    if (h->summed == h->bytes.size) {
+    if (g->summed == g->bytes.size) {
         return;
     }
-    h->crc =
-        crc32c(h->crc, h->bytes.data + h->summed, h->bytes.size - h->summed);
-    uint8_t *to = varint_put(callers_reserve(h), CALLERS_CHECKSUM);
-    put_le32(to, h->crc);
-    callers_set_end(h, to + 4);
-    h->summed = h->bytes.size;
+    g->crc =
+        crc32c(g->crc, g->bytes.data + g->summed, g->bytes.size - g->summed);
+    uint8_t *to = varint_put(callers_reserve(g), CALLERS_CHECKSUM);
+    put_le32(to, g->crc);
+    callers_set_end(g, to + 4);
+    g->summed = g->bytes.size;
 }
 
 /* ---- the list ---- */
@@ -527,24 +527,24 @@ static size_t callers_valid_size(struct slice generation)
 /* Fills the empty newer generation with validated bytes. */
 static void callers_encode_load(struct callers *c, struct slice generation)
 {
-    struct callers_generation *h = c->newer;
+    struct callers_generation *g = c->newer;
     struct callers_item item;
     const uint8_t *end = generation.data + generation.size;
-    h->bytes.size = 0;
+    g->bytes.size = 0;
     for (const uint8_t *at = generation.data, *next; at < end; at = next) {
-        next = callers_read(at, end, h->revision, &item);
+        next = callers_read(at, end, g->revision, &item);
         if (item.kind == CALLERS_RECORD) {
-            callers_add_mark(h);
-            h->revision = c->revision = item.last;
+            callers_add_mark(g);
+            g->revision = c->revision = item.last;
         }
-        buf_append(&h->bytes, at, (size_t)(next - at));
+        buf_append(&g->bytes, at, (size_t)(next - at));
         if (item.kind == CALLERS_CALLER) {
-            callers_add_caller(h, (uint32_t)(h->bytes.size - item.text_size));
+            callers_add_caller(g, (uint32_t)(g->bytes.size - item.text_size));
         } else if (item.kind == CALLERS_CHECKSUM) {
-            h->crc = item.crc;
+            g->crc = item.crc;
         }
     }
-    h->summed = h->encoded = h->bytes.size;
+    g->summed = g->encoded = g->bytes.size;
 }
 
 int callers_decode(struct callers *c, struct slice bytes)

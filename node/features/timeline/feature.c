@@ -47,7 +47,7 @@ static int64_t times_revision_of(const void *list)
 
 static const struct notes_kind times_kind = {
     .file = "times",
-    .name = "the times of revisions",
+    .name = "the revision timestamps",
     .bytes_max = TIMES_BYTES_MAX,
     .decode = timeline_times_decode,
     .encode = timeline_times_encode,
@@ -77,7 +77,7 @@ static int64_t callers_revision_of(const void *list)
 
 static const struct notes_kind callers_kind = {
     .file = "callers",
-    .name = "the callers of changes",
+    .name = "the records of who made each change",
     .bytes_max = CALLERS_BYTES_MAX,
     .decode = timeline_callers_decode,
     .encode = timeline_callers_encode,
@@ -98,7 +98,7 @@ static void times_note(struct timeline *t, int64_t now_s, int64_t confirmed_s)
     }
     if (confirmed_s && t->callers && callers_cut(t->callers, revision)) {
         log_warn(
-            "the store has lost revisions; deleting the callers of changes",
+            "the store has lost revisions; deleting the records of who made each change",
             LOG_INT("revision", revision));
     }
     if (revision > times_revision(&t->times)) {

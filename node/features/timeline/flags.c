@@ -2,7 +2,7 @@
 
 const struct flag timeline_flags[] = {
     {"note-callers", "true",
-     "record user and address of the clients that make changes",
+     "record the user and address of each client that makes a change",
      .type = FLAG_BOOL, .group = FLAGS_MEMBER, .off = "false",
      .deletes = "callers"},
     {0},

@@ -2,7 +2,7 @@
  * cofre.Times/History: the changes of a key across its deletions, each with its
  * time and its caller. A member knows only the callers of changes made through
  * it, so it sends the request to the other members if callers are missing, and
- * takes them from their answers.
+ * takes them from their responses.
  */
 #include <stdlib.h>
 
@@ -22,7 +22,7 @@ struct history_call {
     struct grpc_call *call;
     const Pbt__HistoryRequest *request;
     Pbt__HistoryResponse response;
-    uint32_t pending_count; /* members that have not answered */
+    uint32_t pending_count; /* members that have not responded */
 };
 
 static Pbt__KeyChange *key_history_describe(const struct timeline *t,
@@ -145,7 +145,7 @@ static void key_history_reply(struct history_call *h)
     api_reply(h->call, &h->response.base);
 }
 
-/* A member that does not answer, or that lacks this feature, adds no callers.
+/* A member that does not respond, or that lacks this feature, adds no callers.
  */
 static void key_history_on_answer(void *ctx, int err, int status,
                                   const char *cluster_id, struct slice body)

@@ -93,7 +93,7 @@ void timeline_list_callers(struct grpc_call *call, struct slice message)
     if (rq->n_changes > CHANGES_MAX) {
         grpc_finish(
             call, GRPC_INVALID_ARGUMENT,
-            "cofre: the callers of at most 1000 changes can be asked for");
+            "cofre: a request can ask for the callers of at most 1000 changes");
         return;
     }
     int err = callers_authorize(api_rpc_state(call), call, rq);

@@ -1,6 +1,6 @@
 /*
  * Connects webhooks.h with the store, the HTTP client and Raft. Before each
- * POST the member confirms by a read index that it still leads, so that an old
+ * POST the member confirms by a read index that it is still the leader, so that an old
  * leader does not post old changes after the new leader has posted newer ones.
  */
 #include <stdlib.h>
@@ -81,7 +81,7 @@ static void hooks_on_response(void *ctx, const struct httpclient_response *r)
     char *cause =
         mem_printf("%s%s", r->cause,
                    r->err == ERR_DENIED
-                       ? " by this node; --webhook-targets=any would allow them"
+                       ? " by this node; set --webhook-targets=any to allow them"
                        : "");
     const struct hooks_result result = {
         .status = r->status,
@@ -90,7 +90,7 @@ static void hooks_on_response(void *ctx, const struct httpclient_response *r)
         .location = httpclient_header(r, "Location"),
         .retry_after_ms = hooks_retry_after_ms(r),
     };
-    log_debug("a post of a webhook has ended", LOG_INT("status", r->status),
+    log_debug("webhook request finished", LOG_INT("status", r->status),
               LOG_STR("error", cause),
               LOG_UINT("retry-after-ms", result.retry_after_ms));
     hooks_posted(hook, &result);
@@ -201,19 +201,17 @@ static void hooks_on_catch_up(void *ctx)
 static void hooks_on_report(void *ctx, const char *name, const char *error)
 {
     if (error) {
-        log_warn("changes cannot be posted to the target of a webhook; they "
-                 "are posted again until it accepts them",
+        log_warn("cannot post changes to the webhook target; retrying until it accepts them",
                  LOG_STR("hook", name), LOG_STR("error", error));
     } else {
-        log_info("the target of a webhook accepts changes again",
+        log_info("the webhook target is accepting changes again",
                  LOG_STR("hook", name));
     }
 }
 
 static void hooks_on_omitted(void *ctx, const char *name, int64_t revision)
 {
-    log_warn("the target of a webhook refuses a value as too large; the change "
-             "was posted without it",
+    log_warn("the webhook target rejected a value as too large; the change was posted without the value",
              LOG_STR("hook", name), LOG_INT("revision", revision));
 }
 
@@ -304,13 +302,13 @@ static void webhooks_metrics(void *state, struct buf *out)
         const char *kind, *name, *help;
     } metrics[] = {
         {"gauge", HOOKS_METRIC,
-         "Revisions since the last one that the webhook's target has."},
+         "Number of revisions since the last one delivered to the webhook's target."},
         {"gauge", "cofre_hook_failing",
          "1 if the last POST to the webhook's target failed."},
         {"counter", "cofre_hook_posts_total",
-         "POSTs that the webhook's target has accepted."},
+         "Total number of POSTs accepted by the webhook's target."},
         {"counter", "cofre_hook_failures_total",
-         "POSTs that have failed, and will be repeated."},
+         "Total number of POSTs that failed. Failed POSTs are retried."},
     };
     for (int i = 0; all->hooks && i < 4; i++) {
         struct hooks_metric m = {out, metrics[i].name, i};

@@ -136,16 +136,14 @@ static char *hook_explain(const struct hooks_result *r)
         const char *host = strstr(to, "://");
         int size = host ? (int)(host + 3 + strcspn(host + 3, "/?#") - to) : 0;
         char *text =
-            mem_printf("the target answered %d, a redirect to %.*s%s; "
-                       "\"hook set --url\" changes the URL",
+            mem_printf("the target returned %d, a redirect to %.*s%s; change the URL with \"hook set --url\"",
                        r->status, size, to, host ? "" : "another path");
         free(to);
         return text;
     }
-    return mem_printf("the target answered %d%s", r->status,
+    return mem_printf("the target returned %d%s", r->status,
                       r->status == 410
-                          ? ", so it is gone; remove the hook if it is not "
-                            "needed any more"
+                          ? " (Gone); remove the hook if it is no longer needed"
                           : "");
 }
 
@@ -337,8 +335,7 @@ static void hook_save_progress(struct hook *h)
 void hook_run(struct hook *h)
 {
     const char *fault =
-        h->is_surplus ? "64 older hooks are run; this one waits until one of "
-                        "them is removed"
+        h->is_surplus ? "the limit of 64 active hooks has been reached; this hook will start when an older one is removed"
                       : h->row.fault;
     if (fault) {
         if (!h->error || strcmp(h->error, fault) != 0) {

@@ -1,4 +1,4 @@
-/* All hooks: follows their keys while this member leads. */
+/* All hooks: follows their keys while this member is the leader. */
 #include "webhooks/webhooks.h"
 
 #include <stdlib.h>
@@ -6,9 +6,9 @@
 #include "base/err.h"
 #include "internal.h"
 
-enum { ROWS_MAX = 16 * HOOKS_MAX }; /* keys read below HOOKS_PREFIX */
+enum { ROWS_MAX = 16 * HOOKS_MAX }; /* keys read under HOOKS_PREFIX */
 
-/* ---- the keys below HOOKS_PREFIX ---- */
+/* ---- the keys under HOOKS_PREFIX ---- */
 
 static bool hooks_emit_own(void *ctx, const struct watch_response *r)
 {

@@ -75,7 +75,7 @@ struct hook {
     uint32_t posts_at_limit; /* successes since it was last changed */
     uint32_t event_count;    /* `body` has this many events */
     int64_t first_revision;  /* the first event in `body` has this revision */
-    /* The target has refused the next event alone as too large. */
+    /* The target has rejected the next event alone as too large. */
     bool omits_value;
     struct hook_place next_place; /* after a success */
     struct buf next_cursor;       /* likewise; empty: that was the last page */
@@ -98,7 +98,7 @@ struct hooks {
     struct list list;
     struct watch_stream *own; /* watches HOOKS_PREFIX; NULL without hooks */
     int64_t read_revision;    /* when the keys there were read */
-    bool is_stale;            /* a key below HOOKS_PREFIX has changed */
+    bool is_stale;            /* a key under HOOKS_PREFIX has changed */
 };
 
 /* ---- row.c ---- */

@@ -50,18 +50,18 @@ const char *hooks_check_headers(const char *lines)
     static const char token[] = "abcdefghijklmnopqrstuvwxyz0123456789"
                                 "ABCDEFGHIJKLMNOPQRSTUVWXYZ!#$%&'*+-.^_`|~";
     if (strlen(lines) > HOOKS_OWN_HEADER_BYTES_MAX) {
-        return "the headers have more than 16 KiB";
+        return "the headers exceed 16 KiB";
     }
     for (int count = 1;; count++) {
         size_t size = strspn(lines, token);
         if (size == 0 || lines[size] != ':') {
-            return "a header has the form \"Name: value\"";
+            return "a header must have the form \"Name: value\"";
         }
         if (hooks_is_reserved_header(slice_of(lines, size))) {
-            return "a header is one that only the node sets";
+            return "a header is reserved and can be set only by the node";
         }
         if (count > HOOKS_OWN_HEADERS_MAX) {
-            return "a hook has at most 16 headers";
+            return "a hook can have at most 16 headers";
         }
         for (; *lines && *lines != '\n'; lines++) {
             if (((uint8_t)*lines < ' ' && *lines != '\t') || *lines == 0x7f) {

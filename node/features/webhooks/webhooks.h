@@ -1,5 +1,5 @@
 /*
- * Webhooks: the leader posts each change below a prefix to a URL, at least
+ * Webhooks: the leader posts each change under a prefix to a URL, at least
  * once, and in order of revisions.
  *
  *   watch hub --> hook --> POST --> delivered revision --> store
@@ -8,7 +8,7 @@
  *
  *   {"prefix":"app/","url":"https://example.com/changes","signed":true}
  *
- * So members that are etcds apply the same entries, and snapshots and backups
+ * So etcd members apply the same entries, and snapshots and backups
  * contain it. Its progress is a second key, with HOOKS_PROGRESS at the end:
  *
  *   {"revision":17,"error":"example.com:443: connection refused","since":1766}
@@ -91,7 +91,7 @@ struct hooks_callbacks {
     /* The secret in this role, valid during the call that asks. False: there is
      * none. */
     bool (*secret)(void *ctx, struct slice role, struct slice *ret_secret);
-    /* Tells a revision from the same one after a restore; 0: unknown. */
+    /* Distinguishes a revision from the same one after a restore; 0: unknown. */
     uint32_t (*mark)(void *ctx, int64_t revision);
     /* Requests a call of hooks_run() soon, but not from inside. */
     void (*wake)(void *ctx);
@@ -120,7 +120,7 @@ struct hooks_stats {
     const char *name;
     /* Revisions of the store since the last delivered one. */
     int64_t behind;
-    uint64_t posts;    /* successful ones since this member leads */
+    uint64_t posts;    /* successful ones since this member became leader */
     uint64_t failures; /* likewise */
     bool is_failing;
 };

@@ -110,14 +110,13 @@ static const char *witness_trouble(const struct witness_member *w)
 {
     const struct node *n = w->node;
     if (w->storage == NULL) {
-        return node_members(n)->witness ? "--witness is not set here" : NULL;
+        return node_members(n)->witness ? "--witness is not set on this member" : NULL;
     }
     if (node_members(n)->witness == 0 && !witness_is_needed(w)) {
         return NULL;
     }
     if (witness_is_in_own_store(w)) {
-        return "it is a key of this cluster itself, and fails with it; set "
-               "--witness to another cluster";
+        return "it is stored in this cluster, so it fails when the cluster does; set --witness to another cluster";
     }
     if (!w->is_reachable) {
         const char *error = witness_error(w->storage);
@@ -129,22 +128,18 @@ static const char *witness_trouble(const struct witness_member *w)
                    : w->creation_error;
     }
     if (w->is_recovered) {
-        return "another member has continued alone by a forced recovery; this "
-               "member joins it when they are connected";
+        return "another member has continued alone after a forced recovery; this member will join it when they reconnect";
     }
     if (w->is_elsewhere) {
-        return "its state is missing here, but another member has it; is the "
-               "share mounted on this host?";
+        return "its state is missing on this member, but another member can read it; check that the shared directory is mounted on this host";
     }
     if (witness_is_taken(w)) {
         return "another cluster, or this one before a recovery, has stored its "
                "witness there; give each cluster its own --witness";
     }
     return witness_is_revoked(w->storage)
-               ? "its storage was restored from an older copy; it is replaced "
-                 "when all members run"
-               : "its state is missing; do all members, and no other cluster, "
-                 "use the same storage?";
+               ? "its storage was restored from an older copy; it will be replaced when all members are running"
+               : "its state is missing; check that all members use the same storage, and that no other cluster uses it";
 }
 
 /* Logs each cause of trouble once, and its end. */
@@ -152,8 +147,7 @@ static void witness_log(struct witness_member *w)
 {
     const char *trouble = witness_trouble(w);
     if (trouble && (w->reported == NULL || strcmp(trouble, w->reported) != 0)) {
-        log_warn("the witness is not available: if a member fails now, the "
-                 "cluster accepts no writes",
+        log_warn("the witness is unavailable; if a member fails now, the cluster will stop accepting writes",
                  LOG_STR("witness", w->place), LOG_STR("error", trouble));
     } else if (trouble == NULL && w->reported) {
         log_info("the witness is available again",
@@ -196,8 +190,7 @@ static char *witness_describe_newer(const Pbf__NewerData *newer,
     }
     return arena_printf(
         arena,
-        "%s, which has newer data since %s or earlier, at least %" PRIu64
-        " entries",
+        "%s, which has had newer data since %s or earlier (at least %" PRIu64 " entries)",
         newer->members, since, newer->entries);
 }
 
@@ -251,7 +244,7 @@ static void witness_on_answered(void *ctx,
 {
     struct witness_member *w = ctx;
     bool is_record = rq->kind == RAFT_WITNESS_RECORD;
-    log_debug("a request to the witness has ended",
+    log_debug("witness request finished",
               LOG_STR("request", is_record ? "record" : "vote"),
               LOG_BOOL("granted", answer == RAFT_WITNESS_GRANTED),
               LOG_UINT("request-term", rq->term),
@@ -264,11 +257,9 @@ static void witness_on_answered(void *ctx,
         arena_init(&arena);
         const char *newer =
             witness_describe_newer(witness_newer_data(w, &arena), &arena);
-        log_warn("this member cannot lead", LOG_STR("waits-for", newer),
+        log_warn("this member cannot become the leader", LOG_STR("waits-for", newer),
                  LOG_STR("what-to-do",
-                         "start that member; if it is lost for good, "
-                         "cofre-recover continues here, and these writes are "
-                         "lost"));
+                         "start that member; if it is permanently lost, run cofre-recover on this host to continue without those writes"));
         arena_release(&arena);
     } else if (answer == RAFT_WITNESS_GRANTED && is_record) {
         w->record = *rq;
@@ -322,8 +313,7 @@ static void witness_metrics(void *state, struct buf *out)
                      node_members(n)->witness && witness_trouble(w) == NULL &&
                          witness_would_vote(w));
         metric_gauge(out, "cofre_witness_in_use",
-                     "Whether this leader commits with the witness, because a "
-                     "member does not respond.",
+                     "Whether this leader is using the witness to commit because a member is not responding.",
                      replica_status(node_replica(n))->uses_witness);
     }
 }
@@ -338,18 +328,16 @@ static void witness_on_revoked(void *ctx, int err, bool was_missing)
     if (err) {
         const char *error = witness_error(w->storage);
         witness_schedule_retry(&w->revocation);
-        log_warn("cannot revoke the witness yet; do not start the removed "
-                 "members, which could lead with it",
+        log_warn("cannot revoke the witness yet; do not start the removed members, because they could use it to elect a leader",
                  LOG_STR("witness", w->place),
                  LOG_STR("error", error ? error : "no response"));
         return;
     }
     if (was_missing) {
-        log_warn("the storage had no state of the witness to revoke; do not "
-                 "start the removed members unless they use the same storage",
+        log_warn("the storage had no witness state to revoke; do not start the removed members unless they use the same storage",
                  LOG_STR("witness", w->place));
     } else {
-        log_info("revoked the witness of the cluster before the recovery",
+        log_info("revoked the witness that the cluster used before the recovery",
                  LOG_ID("witness-id", node_former_witness(n)));
     }
     node_forget_former_witness(n);
@@ -368,7 +356,7 @@ static void witness_on_checked(void *ctx, int err,
 static void witness_check_storage(struct witness_member *w, uint64_t now_ms)
 {
     struct node *n = w->node;
-    /* A new witness is checked at once, which shows a member whose storage is
+    /* A new witness is checked immediately, which shows a member whose storage is
      * not that of the leader. */
     if (w->checked_id != node_members(n)->witness) {
         w->checked_id = node_members(n)->witness;
@@ -450,15 +438,14 @@ static int witness_feature_start(void *state)
     w->is_reachable = true;
     if (place[0] == '\0') {
         if (node_former_witness(n)) {
-            log_warn("cannot revoke the witness without --witness; do not "
-                     "start the removed members, which could lead with it");
+            log_warn("cannot revoke the witness without --witness; do not start the removed members, because they could use it to elect a leader");
         }
         return 0;
     }
     w->place = text_url_without_user(place);
     int err = witness_open(node_loop(n), place, &callbacks, &w->storage, &why);
     if (err) {
-        log_error("the witness cannot be used", LOG_STR("witness", w->place),
+        log_error("cannot use the witness", LOG_STR("witness", w->place),
                   LOG_STR("error", why));
         free(why);
         return err;
@@ -539,7 +526,7 @@ static void witness_begin_verifying(struct witness_member *w, bool is_search)
 }
 
 /* If another voter has the state, the storage of this leader is the wrong one,
- * such as the folder below a share that is not mounted. */
+ * such as the mount point of a share that is not mounted. */
 static void witness_end_search(struct witness_member *w,
                                enum witness_verify_result result)
 {
@@ -555,14 +542,11 @@ static void witness_end_search(struct witness_member *w,
 static void witness_continue_verifying(struct witness_member *w)
 {
     static const char *const causes[] = {
-        [WITNESS_VERIFY_COPY] = "uses a copy of the storage; all members "
-                                "must use the same one",
+        [WITNESS_VERIFY_COPY] = "uses a copy of the storage; all members must use the same storage",
         [WITNESS_VERIFY_MISSING] =
-            "reports that its state is missing; do all members, and no other "
-            "cluster, use the same storage?",
+            "reports that its state is missing; check that all members use the same storage, and that no other cluster uses it",
         [WITNESS_VERIFY_UNSUPPORTED] =
-            "is an etcd, an older version of cofre or a build without "
-            "--witness, and does not support it",
+            "does not support a witness: it runs etcd, an older version of cofre or a build without --witness",
     };
     struct node *n = w->node;
     uint64_t id;
@@ -610,8 +594,7 @@ static void witness_on_created(void *ctx, uint64_t id, int err)
     }
     witness_schedule_retry(&w->creation);
     if (err == ERR_REFUSED) {
-        log_warn("the storage has the witness of an earlier or another "
-                 "cluster; it will be replaced",
+        log_warn("the storage contains the witness of an earlier or different cluster; it will be replaced",
                  LOG_STR("witness", w->place));
     } else {
         const char *error = witness_error(w->storage);
@@ -646,7 +629,7 @@ static bool witness_state_is_foreign(const struct node *n,
            s->commit_index > now->last_index || relation == LINEAGE_DIVERGED;
 }
 
-/* Whether this member leads, all voters respond, and the stored state would
+/* Whether this member is the leader, all voters respond, and the stored state would
  * deny some of them their votes, however much they catch up. A record whose
  * response was lost excludes a voter, too: the leader does not know of it, and
  * so never begins the new term that would end it. */
@@ -672,8 +655,7 @@ static void witness_upkeep(struct witness_member *w, uint64_t now_ms)
     if (!node_voters_respond(n) || w->is_proposing ||
         raft_conf_change_pending(replica_raft(node_replica(n)))) {
         if (is_wanted != (node_members(n)->witness != 0) && !w->is_proposing) {
-            log_debug("the witness is added or removed when all voters respond "
-                      "and no other change is pending");
+            log_debug("the witness will be added or removed when all voters respond and no other change is pending");
         }
         return;
     }
@@ -684,9 +666,9 @@ static void witness_upkeep(struct witness_member *w, uint64_t now_ms)
     if (node_members(n)->witness != 0 &&
         (!is_wanted || is_lost || is_copied || witness_is_obsolete(w))) {
         log_info(
-            !is_wanted || is_copied ? "the witness is removed from the cluster"
-            : is_lost ? "the witness has lost its state; it is replaced"
-                      : "the witness is ahead of the members; it is replaced",
+            !is_wanted || is_copied ? "removing the witness from the cluster"
+            : is_lost ? "the witness has lost its state; replacing it"
+                      : "the witness is ahead of the members; replacing it",
             LOG_ID("witness-id", node_members(n)->witness));
         witness_propose(w, 0);
     } else if (node_members(n)->witness == 0 && is_wanted && verified_id &&

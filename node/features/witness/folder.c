@@ -1,5 +1,5 @@
 /*
- * The witness in a folder that all members have mounted, such as a share of a
+ * The witness in a directory that all members have mounted, such as a share of a
  * NAS. Each version of the state is a file of its own, whose name is the number
  * of the version. A new version is written under a temporary name, synced, and
  * then gets its number by link(), which fails if another member was faster. NFS
@@ -14,11 +14,11 @@
  * first, and then verifies that the next number is free. Thus either the reader
  * copies the writer's bytes, or the writer does not report a success.
  *
- * A client of NFS may show an outdated list of the folder. So a read continues
+ * A client of NFS may show an outdated list of the directory. So a read continues
  * with the following numbers until one does not exist, and a replacement relies
  * on the server alone. Old versions are deleted, so a member that was suspended
  * for long may get a number that has become free again; it recognizes that by
- * the much higher numbers in the folder.
+ * the much higher numbers in the directory.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -94,7 +94,7 @@ static void folder_clean(int dir, const char *name)
     }
 }
 
-/* The highest version in the list of the folder; 0: none. */
+/* The highest version in the list of the directory; 0: none. */
 static int folder_newest(struct folder_work *k, uint64_t *ret_version)
 {
     DIR *dir = opendir(k->path);
@@ -139,8 +139,8 @@ static int folder_read_version(struct folder_work *k, uint64_t version)
     return 0;
 }
 
-/* Gives a file the permissions of the folder, because the members may run as
- * different users. The owner of the folder decides who may use it. */
+/* Gives a file the permissions of the directory, because the members may run as
+ * different users. The owner of the directory decides who may use it. */
 static int folder_create(const struct folder_work *k, const char *path)
 {
     struct stat st;
@@ -278,7 +278,7 @@ static void folder_replace(struct folder_work *k)
         k->err = ERR_EXISTS;
     } else if (err) {
         errno = err;
-        folder_fail(k, "cannot name a new version");
+        folder_fail(k, "cannot store a new version");
     } else if (file_sync_folder(k->path) != 0) {
         folder_fail(k, "cannot be synced");
     } else if (folder_newest(k, &newest) == 0 &&
@@ -287,8 +287,7 @@ static void folder_replace(struct folder_work *k)
     }
     if (k->err == 0 && k->verifies && folder_name(k, temporary, next) == 0) {
         k->err = ERR_UNSUPPORTED;
-        k->why = mem_printf("%s: its file system replaces existing files "
-                            "although it must not",
+        k->why = mem_printf("%s: the file system overwrites existing files in an operation that must not overwrite them",
                             k->path);
     }
     unlink(temporary);
@@ -301,7 +300,7 @@ static void folder_replace(struct folder_work *k)
 static void folder_run(struct lookup *q)
 {
     struct folder_work *k = container_of(q, struct folder_work, lookup);
-    /* Only the folder itself is made: if its parent is missing, the share is
+    /* Only the directory itself is created: if its parent is missing, the share is
      * not mounted. */
     if (mkdir(k->path, 0777) != 0 && errno != EEXIST) {
         folder_fail(k, "cannot be created");
@@ -402,7 +401,7 @@ int witness_folder_open(struct loop *loop, const char *path,
         .path = mem_strdup(path),
     };
     if (getrandom(&f->names.state, sizeof f->names.state, 0) < 0) {
-        *ret_why = mem_printf("no random numbers: %s", strerror(errno));
+        *ret_why = mem_printf("cannot generate random numbers: %s", strerror(errno));
         folder_close(&f->base);
         return ERR_IO;
     }

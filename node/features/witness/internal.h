@@ -17,7 +17,7 @@ struct witness_storage_done {
     /* 0; ERR_IO: `why` is the reason. `bytes` is empty if nothing is stored. */
     void (*read)(void *ctx, int err, struct slice bytes,
                  const struct witness_version *version, const char *why);
-    /* 0; ERR_EXISTS: another version has been stored meanwhile; ERR_IO: the
+    /* 0; ERR_EXISTS: another version has been stored in the meantime; ERR_IO: the
      * replacement may or may not have taken effect. */
     void (*replaced)(void *ctx, int err, const char *why);
     void *ctx;
@@ -29,7 +29,7 @@ struct witness_storage {
     void (*read)(struct witness_storage *s);
     /* Stores `bytes` if `seen` is still the newest version. This comparison and
      * the replacement are atomic. `verifies`: the storage also proves that it
-     * refuses an outdated version, and reports ERR_UNSUPPORTED if it does
+     * rejects an outdated version, and reports ERR_UNSUPPORTED if it does
      * not. */
     void (*replace)(struct witness_storage *s,
                     const struct witness_version *seen, struct slice bytes,

@@ -164,8 +164,8 @@ static void witness_key_read(struct witness_storage *base)
     witness_key_begin(k);
 }
 
-/* The comparison with revision 0 succeeds if the key does not exist. An etcd
- * and a cofre always compare, so there is nothing to verify. */
+/* The comparison with revision 0 succeeds if the key does not exist. Both etcd
+ * and cofre always compare, so there is nothing to verify. */
 static void witness_key_replace(struct witness_storage *base,
                                 const struct witness_version *seen,
                                 struct slice bytes, bool verifies)
@@ -227,7 +227,7 @@ int witness_key_open(struct loop *loop, const char *url,
     struct buf key = BUF_INIT(HTTPCLIENT_URL_BYTES_MAX * 2);
     if (path[0] == '\0' || path[1] == '\0') {
         *ret_why =
-            mem_strdup("the URL has no key: add one, such as /cofre/witness");
+            mem_strdup("the URL does not include a key; add one, such as /cofre/witness");
         return ERR_INVALID;
     }
     const char *server = at ? at + 1 : host;

@@ -11,14 +11,14 @@ enum witness_verify_result {
     WITNESS_VERIFY_SAME,        /* all voters have read the nonce */
     WITNESS_VERIFY_COPY,        /* one has this witness with another nonce */
     WITNESS_VERIFY_MISSING,     /* one has not found this witness */
-    WITNESS_VERIFY_UNSUPPORTED, /* one is an etcd, or an older cofre */
-    WITNESS_VERIFY_SILENT,      /* one has not answered */
+    WITNESS_VERIFY_UNSUPPORTED, /* one runs etcd, or an older cofre version */
+    WITNESS_VERIFY_SILENT,      /* one has not responded */
 };
 
 /* When a request to the storage is due. */
 struct witness_schedule {
     uint64_t last_ms; /* time of the previous request */
-    uint32_t pause;   /* election timeouts after it; 0: due at once */
+    uint32_t pause;   /* election timeouts after it; 0: due immediately */
     uint32_t failures_in_row;
 };
 
@@ -35,7 +35,7 @@ struct witness_verify {
     /* The leader's last request to this member. */
     struct witness_verify_read {
         uint64_t id, nonce;
-        int status; /* the answer's HTTP status; 0: there was no request */
+        int status; /* the response's HTTP status; 0: there was no request */
         bool is_repeated;
     } read;
 };
@@ -71,14 +71,14 @@ struct witness_member {
     struct raft_witness_state
         stored; /* the last one that was read; id 0: none */
     struct raft_witness_request record; /* the last one that was granted */
-    /* The state because of which the witness has refused its vote. */
+    /* The state because of which the witness has denied its vote. */
     struct raft_witness_state newer;
     char *reported; /* the trouble that was logged last; NULL: none */
     char *place;    /* --witness without a password */
 };
 
 /* seen.c: keeps the newest state of the witness that this member has
- * seen in a file, so that it refuses an older copy also after a restart. */
+ * seen in a file, so that it rejects an older copy even after a restart. */
 void witness_open_seen(struct witness_member *w);
 void witness_save_seen(struct witness_member *w);
 /* Does nothing if the file was not opened. */

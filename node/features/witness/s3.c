@@ -23,7 +23,7 @@ enum {
     S3_WHY_MAX = 4096,
 };
 
-/* How the server takes the ETag in If-Match. Ceph refuses the standard form. */
+/* How the server takes the ETag in If-Match. Ceph rejects the standard form. */
 enum witness_s3_etags { ETAGS_UNTRIED, ETAGS_QUOTED, ETAGS_BARE };
 
 struct witness_s3;
@@ -301,7 +301,7 @@ static void witness_s3_on_probed(struct witness_s3 *s,
         witness_s3_probe(s);
     } else if (witness_s3_status(r) / 100 == 2) {
         s->etags = ETAGS_UNTRIED;
-        buf_printf(&s->why, "%s ignores the header %.*s, which a witness needs",
+        buf_printf(&s->why, "%s ignores the header %.*s, which a witness requires",
                    s->host, (int)strcspn(s->condition, ":"), s->condition);
         s->done.replaced(s->done.ctx, ERR_UNSUPPORTED, buf_text(&s->why));
     } else {
@@ -309,7 +309,7 @@ static void witness_s3_on_probed(struct witness_s3 *s,
     }
 }
 
-/* If the refused version is still the newest, the server wants the ETag without
+/* If the rejected version is still the newest, the server wants the ETag without
  * quotes. That form is then verified as well. */
 static void witness_s3_on_compared(struct witness_s3 *s,
                                    const struct httpclient_response *r)
@@ -380,7 +380,7 @@ int witness_s3_open(struct loop *loop, const char *url,
     int err = s3_place_read(url, &place, &why);
     if (err == 0 && place.prefix[0] == '\0') {
         s3_place_release(&place);
-        buf_printf(&why, "\"%s\" has no name after the bucket", url);
+        buf_printf(&why, "\"%s\" has no object name after the bucket", url);
         err = ERR_INVALID;
     }
     if (err) {

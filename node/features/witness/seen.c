@@ -23,7 +23,7 @@ static void seen_encode_again(void *storage)
 
 static const struct notes_kind seen_kind = {
     .file = "witness",
-    .name = "the terms of the witness",
+    .name = "the recorded witness terms",
     .bytes_max = WITNESS_STATE_BYTES_MAX,
     .decode = seen_decode,
     .encode = seen_encode,

@@ -19,7 +19,6 @@ int witness_storage_open(struct loop *loop, const char *place,
         strncasecmp(place, "https://", 8) == 0) {
         return witness_key_open(loop, place, done, ret_storage, ret_why);
     }
-    *ret_why = mem_strdup("it is neither the absolute path of a folder, nor "
-                          "s3://bucket/name, nor https://host:2379/key");
+    *ret_why = mem_strdup("expected an absolute directory path, s3://bucket/name or https://host:2379/key");
     return ERR_INVALID;
 }

@@ -4,11 +4,11 @@
  * nonce, and asks each other voter to read it:
  *
  *   GET /cofre/witness: the witness's id and the nonce, in hexadecimal
- *     200  the voter has read the nonce; cofre 0.1 answers so in any case
+ *     200  the voter has read the nonce; cofre 0.1 always returns this
  *     202  the voter is reading; the leader asks again
  *     409  the voter has found this witness with another nonce
  *     503  the voter has not found this witness
- *     404  an etcd, or a cofre without support for a witness
+ *     404  etcd, or a cofre node without support for a witness
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -67,8 +67,7 @@ static void witness_verify_on_answer(void *ctx, int err, int status,
     struct witness_verify *v = &w->verify;
     bool is_outdated = v->is_outdated;
     v->is_requesting = v->is_outdated = false;
-    log_debug("a voter was asked whether it reads this leader's nonce from the "
-              "witness",
+    log_debug("asked a voter whether it can read this leader's nonce from the witness",
               LOG_ID("member-id", v->member_id), LOG_INT("status", status));
     if (is_outdated) {
         return;

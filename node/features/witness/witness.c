@@ -50,7 +50,7 @@ struct witness {
     bool is_late;         /* ignore the result of the operation under way */
     /* The state to be reported once it is stored. */
     struct raft_witness_state next;
-    /* The stored witness because of which the last creation was refused, and
+    /* The stored witness because of which the last creation was rejected, and
      * the term of this creation. */
     uint64_t refusing_id, refused_term;
     /* The newest state that this member has read or written; id 0: none. */
@@ -367,7 +367,7 @@ static void witness_decide(struct witness *w,
 }
 
 /* Reads again, since a replacement by another member or one whose response was
- * lost may have changed the state. A repeated request gets the same answer. */
+ * lost may have changed the state. A repeated request gets the same response. */
 static void witness_retry(struct witness *w)
 {
     if (++w->attempts < WITNESS_ATTEMPTS_MAX) {
@@ -399,7 +399,7 @@ static void witness_on_read(void *ctx, int err, struct slice bytes,
     }
     if (err == 0 && bytes.size) {
         err = witness_state_decode(bytes, &state);
-        why = "the stored state is not one of a witness";
+        why = "the stored data is not a valid witness state";
     }
     /* Bytes that cannot be parsed may be replaced by a new witness. */
     if (err == 0 || (err == ERR_CORRUPT && w->kind == WITNESS_CREATE)) {
@@ -437,7 +437,7 @@ static void witness_on_replaced(void *ctx, int err, const char *why)
     }
     witness_note_error(w,
                        err == ERR_EXISTS
-                           ? "the storage refuses each replacement as outdated"
+                           ? "the storage rejects every conditional write as outdated"
                            : why);
     if (err == ERR_UNSUPPORTED) {
         w->is_unsafe = true;

@@ -2,7 +2,7 @@
  * The witness of a cluster with two members, or another even number: a few
  * bytes on storage that all members reach. This module executes Raft's requests
  * on these bytes: it reads the state, applies raft_witness_decide(), and
- * replaces the state unless another member has replaced it meanwhile.
+ * replaces the state unless another member has replaced it in the meantime.
  * raft/witness.c explains the algorithm.
  *
  * The storage may be slow, full or unreachable. No function blocks. A request
@@ -55,7 +55,7 @@ struct witness_stamp {
     uint64_t commit_term, commit_index;
 };
 
-/* `place` is the path of a folder, s3://BUCKET/NAME, or the URL of a key in
+/* `place` is the path of a directory, s3://BUCKET/NAME, or the URL of a key in
  * another cofre or etcd. ERR_INVALID: *ret_why, which the caller frees, is the
  * reason. */
 int witness_open(struct loop *loop, const char *place,
@@ -70,7 +70,7 @@ void witness_close(struct witness *w);
 void witness_ask(struct witness *w, const struct raft_witness_request *rq);
 /* Stores the first state of a new witness, in place of any other. A state with
  * a higher term is replaced only by a second call with the same `term`. It may
- * be that of a later leader; if the caller still leads afterwards, it is one
+ * be that of a later leader; if the caller is still the leader afterwards, it is one
  * that an earlier cluster has left. */
 void witness_create(struct witness *w, const struct witness_stamp *stamp,
                     uint64_t term);
@@ -82,11 +82,11 @@ void witness_check(struct witness *w, uint64_t id);
 /* As witness_check(), but stores `stamp` if the storage has this witness. */
 void witness_stamp(struct witness *w, const struct witness_stamp *stamp);
 /* As witness_check(), but after the first check only a state with another nonce
- * is written back. A read may be answered from a cache, a replacement cannot;
+ * is written back. A read may be served from a cache, a replacement cannot;
  * so the state that is reported with another nonce is really the newest. */
 void witness_find_nonce(struct witness *w, uint64_t id, uint64_t nonce);
-/* Replaces the state of the witness `id`, or a missing one, by one that answers
- * its requests with RAFT_WITNESS_REVOKED. */
+/* Replaces the state of the witness `id`, or a missing one, by one that responds
+ * to its requests with RAFT_WITNESS_REVOKED. */
 void witness_revoke(struct witness *w, uint64_t id);
 /* Ends a request after its timeout. To be called every heartbeat interval. */
 void witness_tick(struct witness *w, uint64_t now_ms);

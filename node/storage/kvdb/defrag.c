@@ -3,7 +3,7 @@
  * one, while the loop continues to read and write. The file is copied in slices
  * (twin.c), between which the store thread runs other jobs.
  *
- *   copy and compare slices -> sync -> rename -> sync the folder
+ *   copy and compare slices -> sync -> rename -> sync the directory
  *           -> use the new file
  *
  * If a crash comes before the rename, the next start deletes the new file;
@@ -94,7 +94,7 @@ static int replace_store_file(struct kvdb *db, struct kvdb *to)
     }
     int err = kvdb_err(rc);
     if (err) {
-        kvdb_store_fail(db, err, "cannot put a new file in place of",
+        kvdb_store_fail(db, err, "cannot replace",
                         mdb_strerror(rc));
     }
     use_new_file(db, to);

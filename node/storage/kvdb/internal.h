@@ -104,7 +104,7 @@ int kvdb_stage_write(struct kvdb *db, const struct kvdb_stage *stage,
 void kvdb_stage_free(struct kvdb_stage *stage);
 
 /* open.c: opens the file of a zeroed struct with `path` set and `lock_fd` -1.
- * The caller has to call kvdb_close_files() also after a failure. */
+ * The caller has to call kvdb_close_files() even after a failure. */
 int kvdb_open_files(struct kvdb *db, bool no_fsync);
 /* The address range to reserve for a store, within the limit of the process. */
 size_t kvdb_map_bytes(const char *path, uint64_t wanted_bytes);
@@ -112,7 +112,7 @@ void kvdb_close_files(struct kvdb *db);
 /* Tells damage.c the address of the store's map. */
 void kvdb_find_map(struct kvdb *db, MDB_txn *reader);
 
-/* compare.c: as memcmp(), and a key is below those that it is a prefix of. */
+/* compare.c: as memcmp(), and a key sorts before those that it is a prefix of. */
 int kvdb_compare_keys(const MDB_val *wanted, const MDB_val *stored);
 /* The same without prefetching, for a table of blocks, which has few pages of
  * keys. */
@@ -162,7 +162,7 @@ struct kvdb_twin {
 /* Size of the rows in a slice; tests lower it. */
 extern size_t kvdb_slice_bytes;
 /* Creates the new file. ERR_NO_SPACE: the disk has not enough space for the
- * copy; ERR_IO ... The caller has to call kvdb_twin_free() also after a
+ * copy; ERR_IO ... The caller has to call kvdb_twin_free() even after a
  * failure. */
 int kvdb_twin_new(struct kvdb *db, struct kvdb_twin **ret_twin);
 /* Copies the next slice. ERR_AGAIN: more slices follow. 0: the new file is
@@ -186,7 +186,7 @@ void kvdb_close_retired(struct kvdb *db);
 /* Loop thread: makes the store thread do that. */
 void kvdb_close_retired_soon(struct kvdb *db);
 
-/* share.c: locks the folder of the store at `path`, see there. ERR_BUSY,
+/* share.c: locks the directory of the store at `path`, see there. ERR_BUSY,
  * ERR_IO. */
 int kvdb_folder_lock(const char *path, int *ret_fd);
 void kvdb_folder_unlock(int fd);

@@ -91,7 +91,7 @@ bool kvdb_is_converting(const struct kvdb *db);
 int kvdb_begin_conversion(struct kvdb *db, MDB_txn *txn);
 int kvdb_finish_conversion(struct kvdb *db, MDB_txn *txn);
 /* Records whether KVDB_INDEX lacks rows of durable records, so that versions
- * which would miss these rows refuse the file. Not during a migration. */
+ * which would miss these rows reject the file. Not during a migration. */
 int kvdb_mark_lagging_index(const struct kvdb *db, MDB_txn *txn, bool lags);
 /* Waits for the running step; unfinished jobs end with ERR_CANCELED. Open read
  * transactions of other threads stay valid, even after the file is replaced.
@@ -101,7 +101,7 @@ void kvdb_close(struct kvdb *db);
  * its lock file. Returns the error of the commit. */
 int kvdb_close_edited(struct kvdb *db, const char *path);
 /* Renames the store `from` to `path`, and so replaces the one there, which this
- * process must have closed. Both are in one folder, which the caller has to
+ * process must have closed. Both are in one directory, which the caller has to
  * sync. ERR_IO, ERR_NO_SPACE, ERR_BUSY. */
 int kvdb_replace(const char *from, const char *path);
 /* Copies the last committed state of a store, whose member may be running, to a
@@ -282,7 +282,7 @@ void kvdb_defragment(struct kvdb *db, void (*done)(void *ctx, int err),
 /* As kvdb_defragment(), but with low priority. After a slice it calls `pause`
  * on the loop, with the duration of the slice, and waits for
  * kvdb_defragment_next(). There is no pause until it has copied twice as many
- * bytes as were appended to the store meanwhile, or the copy of a growing store
+ * bytes as were appended to the store in the meantime, or the copy of a growing store
  * would never end. A call of kvdb_defragment() ends it with ERR_CANCELED. */
 void kvdb_defragment_slowly(struct kvdb *db,
                             void (*pause)(void *ctx, uint64_t busy_ns),
@@ -317,13 +317,13 @@ bool kvdb_find_place(const void *address, uint64_t *ret_offset);
 bool kvdb_is_in_place(const void *row);
 
 /* Calls `read`, in which a failed assertion of LMDB, caused by a damaged page,
- * returns ERR_CORRUPT instead of ending the process. `read` must not write to
+ * returns ERR_CORRUPT instead of terminating the process. `read` must not write to
  * the store. longjmp() may leave it, so the caller has to close the cursors. */
 int kvdb_try(int (*read)(void *ctx), void *ctx);
 
 /* ---- store.c ---- */
 /* Whether this thread is in a write transaction. There LMDB trusts the pages
- * that it copies, so a damaged one can end the process. May be called by a
+ * that it copies, so a damaged one can crash the process. May be called by a
  * signal handler. */
 bool kvdb_is_writing(void);
 

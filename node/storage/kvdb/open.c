@@ -85,7 +85,7 @@ const char *kvdb_reason(int err)
                                                    : err_text(err);
 }
 
-/* The ERR_* for MDB_BAD_TXN, by which LMDB refuses all calls in a transaction
+/* The ERR_* for MDB_BAD_TXN, by which LMDB rejects all calls in a transaction
  * after an error. That error may be unknown, because mdb_cursor_open() does not
  * return it for a page that it cannot read. */
 static int after_failure(void)
@@ -155,8 +155,7 @@ static int settle_file(struct kvdb *db)
     return file_settle(db->lock_fd, fdatasync, file_drop_cache) == 0
                ? 0
                : kvdb_fail(ERR_IO,
-                           "%s: cannot read it again from the disk after a "
-                           "failed sync: %m; " FILE_SETTLE_HELP,
+                           "%s: cannot reread the file from disk after a failed sync: %m; " FILE_SETTLE_HELP,
                            db->path);
 }
 
@@ -194,7 +193,7 @@ static int clear_half_made(struct kvdb *db)
     return size >= 0 && is_well ? 0 : kvdb_fail(ERR_IO, "%s: %m", db->path);
 }
 
-/* LMDB ends the process when this function returns. */
+/* LMDB aborts the process when this function returns. */
 static void on_assert(MDB_env *env, const char *text)
 {
     kvdb_try_abort(text);
@@ -254,7 +253,7 @@ static int open_env(struct kvdb *db, bool no_fsync)
         db->map_bytes = kvdb_map_bytes(db->path, db->wanted_bytes);
     }
     int rc = open_env_once(db, flags, db->map_bytes);
-    /* valgrind refuses a large map with EINVAL. */
+    /* valgrind rejects a large map with EINVAL. */
     while ((rc == ENOMEM || rc == EINVAL) && db->map_bytes > MAP_BYTES_MIN) {
         db->map_bytes /= 2;
         rc = open_env_once(db, flags, db->map_bytes);
@@ -263,7 +262,7 @@ static int open_env(struct kvdb *db, bool no_fsync)
     if (rc != 0) {
         return kvdb_fail(
             kvdb_err(rc), "%s: %s%s", db->path, mdb_strerror(rc),
-            rc == ENOMEM ? "; raise the limit of the address space (ulimit -v)"
+            rc == ENOMEM ? "; raise the address space limit (ulimit -v)"
                          : "");
     }
     return 0;
@@ -416,12 +415,11 @@ static int open_tables(struct kvdb *db)
     }
     if (db->is_newer) {
         return kvdb_fail(ERR_UNSUPPORTED,
-                         "%s: the store was written by a newer version of "
-                         "cofre; please start that version",
+                         "%s: the store was written by a newer version of cofre; start that version instead",
                          db->path);
     }
     if (rc == MDB_INVALID || rc == MDB_VERSION_MISMATCH) {
-        return kvdb_fail(ERR_CORRUPT, "%s: not a store of cofre", db->path);
+        return kvdb_fail(ERR_CORRUPT, "%s: not a cofre store", db->path);
     }
     if (rc != 0) {
         return kvdb_fail(kvdb_err(rc), "%s: %s", db->path, mdb_strerror(rc));

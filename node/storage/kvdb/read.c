@@ -23,8 +23,7 @@ static int kvdb_read_check_place(MDB_val key)
 {
     return kvdb_is_in_place(key.mv_data)
                ? 0
-               : kvdb_note_damage(key.mv_data, "a page is at the place of "
-                                               "another one");
+               : kvdb_note_damage(key.mv_data, "a page is in the wrong location");
 }
 
 struct rows {
@@ -46,7 +45,7 @@ static int kvdb_read_rows(void *ctx)
         err = kvdb_read_check_place(k);
         if (err == 0 && count++ > 0 &&
             mdb_cmp(r->txn, r->dbi, &before, &k) > 0) {
-            err = kvdb_note_damage(k.mv_data, "the rows are not in order");
+            err = kvdb_note_damage(k.mv_data, "the rows are out of order");
         }
         if (err == 0 && r->row) {
             err = r->row(r->ctx, kvdb_slice(k), kvdb_slice(v));

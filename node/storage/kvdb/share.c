@@ -2,7 +2,7 @@
  * Other processes may read the store while its member runs. They register in
  * LMDB's lock file beside the store, so that LMDB does not reuse the pages that
  * they see. Store and lock file must therefore belong together. To ensure that,
- * a process locks the folder while it
+ * a process locks the directory while it
  *
  * - replaces the store at the path, and its lock file,
  * - opens a store for writing,
@@ -27,7 +27,7 @@
 enum { WAIT_MS = 10000, POLL_MS = 5 };
 
 /* Waits for the lock, which is only held for a moment. A file system without
- * locks on folders, as some network file systems are, is no error: LMDB's
+ * locks on directories, as some network file systems are, is no error: LMDB's
  * shared memory does not work there either, so no other process reads. */
 int kvdb_folder_lock(const char *path, int *ret_fd)
 {
@@ -45,7 +45,7 @@ int kvdb_folder_lock(const char *path, int *ret_fd)
         if (ms >= WAIT_MS) {
             close(fd);
             return kvdb_fail(ERR_BUSY,
-                             "%s: another process holds a lock on its folder",
+                             "%s: another process holds a lock on its directory",
                              path);
         }
         nanosleep(&pause, NULL);
@@ -84,8 +84,7 @@ static int fail_reader(const char *path, int rc)
     /* LMDB identifies readers by their process ids. */
     return rc == EAGAIN
                ? kvdb_fail(ERR_BUSY,
-                           "%s: its member has the same process id in another "
-                           "container; use that container, or stop the member",
+                           "%s: the member that uses this store has the same process ID in another container; run the command in that container, or stop the member",
                            path)
                : kvdb_fail(kvdb_err(rc), "%s: %s", path, mdb_strerror(rc));
 }
@@ -101,7 +100,7 @@ static void chown_lock_file(const char *path, const char *lock)
     }
 }
 
-/* Opens the store and begins a transaction under the folder's lock. A member
+/* Opens the store and begins a transaction under the directory's lock. A member
  * that replaces the file keeps the old one only for open transactions. */
 static int open_for_reading(const char *path, MDB_env *env, MDB_txn **ret_txn)
 {

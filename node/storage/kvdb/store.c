@@ -299,7 +299,7 @@ static void renew_and_finish(struct kvdb *db, struct letter *letters)
         mdb_txn_abort(db->reader);
         db->reader = reader;
     }
-    /* After a read error LMDB refuses further reads in the same transaction. */
+    /* After a read error LMDB rejects further reads in the same transaction. */
     if (reader || commit_count != db->reader_commit || kvdb_damage()) {
         mdb_txn_reset(db->reader);
         int rc = mdb_txn_renew(db->reader);

@@ -8,7 +8,7 @@
  * (change.c).
  *
  * The table of revisions is by far the largest. It is copied first, and at the
- * end the rows that were appended meanwhile. So changes of the index, which are
+ * end the rows that were appended in the meantime. So changes of the index, which are
  * at random positions, are written twice only while the index and the small
  * tables are copied.
  */
@@ -219,7 +219,7 @@ static int kvdb_twin_finish(struct kvdb_twin *t, MDB_txn *txn)
 
 static int copy_next_slice(struct kvdb_twin *t, MDB_txn *txn)
 {
-    /* At the end, the revisions that were added meanwhile. */
+    /* At the end, the revisions that were added in the meantime. */
     bool is_end = t->tables_copied == KVDB_TABLE_COUNT;
     enum kvdb_table table =
         is_end ? KVDB_REV : (enum kvdb_table)t->tables_copied;

@@ -42,8 +42,7 @@ int mvcc_block_open(MDB_val key, MDB_val value, struct mvcc_block *ret_block)
             mvcc_block_entry_at(&b, b.count) > value.mv_size) {
             return kvdb_note_damage(
                 p,
-                "the block of records up to revision %" PRId64
-                " has an invalid head",
+                "the block of records up to revision %" PRId64 " has an invalid header",
                 b.last.main);
         }
     }
@@ -266,7 +265,7 @@ int mvcc_records_seek(struct mvcc_records *r, struct mvcc_rev rev)
     uint32_t number = mvcc_block_search(&r->block, rev);
     if (number == r->block.count) {
         return kvdb_note_damage(r->block.value.data,
-                                "the records are not in order");
+                                "the records are out of order");
     }
     if (number > 0 &&
         mvcc_rev_cmp(mvcc_block_rev(&r->block, number), rev) != 0) {
@@ -302,7 +301,7 @@ int mvcc_records_check_count(struct mvcc_records *r)
     }
     return rc == 0 && r->row_count != stat.ms_entries
                ? kvdb_note_damage(NULL,
-                                  "the records have %zu rows instead of %zu",
+                                  "the record table has %zu rows instead of %zu",
                                   r->row_count, stat.ms_entries)
                : kvdb_err(rc);
 }
@@ -340,8 +339,7 @@ int mvcc_records_find(struct mvcc_records *r, struct mvcc_rev rev)
     }
     return err == ERR_NOT_FOUND || (err == 0 && mvcc_rev_cmp(r->rev, rev) != 0)
                ? kvdb_note_damage(NULL,
-                                  "the index has revision %" PRId64
-                                  ", whose record is missing",
+                                  "the index refers to revision %" PRId64 ", whose record is missing",
                                   rev.main)
                : err;
 }

@@ -301,7 +301,7 @@ static int mvcc_block_check_entries(const struct mvcc_block *b,
     return is_sound && mvcc_rev_cmp(floor, b->last) == 0
                ? 0
                : kvdb_note_damage(b->value.data,
-                                  "the records are not in order");
+                                  "the records are out of order");
 }
 
 /* Takes `b`, which LMDB's cursor is at. A block must not span a row that stays

@@ -91,7 +91,7 @@ static int mvcc_dictionaries_note(void *ctx, uint32_t id)
     struct mvcc_dictionaries *all = ctx;
     if (id == 0 || (all->newest && id - all->newest > 1)) {
         return kvdb_note_damage(
-            NULL, "the compression dictionaries are not in order");
+            NULL, "the compression dictionaries are out of order");
     }
     all->oldest = all->oldest ? all->oldest : id;
     all->newest = id;

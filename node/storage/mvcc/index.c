@@ -47,13 +47,13 @@ static int add_to_bucket(struct mvcc_index *x, MDB_val row)
     int rc = mdb_get(x->txn, x->long_key, &row, &whole);
     if (rc == MDB_NOTFOUND) {
         return kvdb_note_damage(
-            row.mv_data, "the list of long keys lacks a key of the index");
+            row.mv_data, "a key in the index is missing from the list of long keys");
     }
     if (rc != 0) {
         return kvdb_err(rc);
     }
     if (whole.mv_size <= MVCC_SHORT_KEY_SIZE_MAX) {
-        return kvdb_note_damage(row.mv_data, "a long key has lost its end");
+        return kvdb_note_damage(row.mv_data, "a long key is truncated");
     }
     ARRAY_RESERVE(x->bucket.entries, x->bucket.capacity, x->bucket.count + 1,
                   8);
@@ -168,7 +168,7 @@ static int check_neighbour(MDB_val row, MDB_val data, bool is_in_order)
     struct mvcc_pack pack;
     if (!is_in_order || !kvdb_is_in_place(row.mv_data)) {
         return kvdb_note_damage(row.mv_data,
-                                "the keys of the index are not in order");
+                                "the index keys are out of order");
     }
     return mvcc_is_pack(data)
                ? mvcc_pack_open(row, data, &pack)
@@ -229,7 +229,7 @@ static int mvcc_index_enter_pack(struct mvcc_index *x, struct slice from)
     }
     if (x->pack.versions.size == 0) {
         return kvdb_note_damage(x->row.mv_data,
-                                "the keys of the index are not in order");
+                                "the index keys are out of order");
     }
     x->has_passed = x->pack.versions.data != first;
     mvcc_index_decode_key(x);
@@ -248,8 +248,7 @@ static int seek_row(struct mvcc_index *x, MDB_val row, MDB_cursor_op op)
         return kvdb_err(rc);
     }
     if (!is_near(row.mv_data, x->place) && !kvdb_is_in_place(row.mv_data)) {
-        return kvdb_note_damage(row.mv_data, "a page of the index is in the "
-                                             "place of another one");
+        return kvdb_note_damage(row.mv_data, "an index page is in the wrong location");
     }
     x->place = row.mv_data;
     x->row = row;
@@ -337,7 +336,7 @@ static int next_row(struct mvcc_index *x)
     return err || slice_cmp(before, x->key) < 0
                ? err
                : kvdb_note_damage(x->row.mv_data,
-                                  "the keys of the index are not in order");
+                                  "the index keys are out of order");
 }
 
 int mvcc_index_next(struct mvcc_index *x)

@@ -93,7 +93,7 @@ static int mvcc_index_writer_open_span(struct mvcc_index_writer *w)
         has_row ? slice_cmp(mvcc_index_writer_key(w), kvdb_slice(k)) : -1;
     if (order > 0 || k.mv_size > KVDB_KEY_SIZE_MAX) {
         return kvdb_note_damage(k.mv_data,
-                                "the keys of the index are not in order");
+                                "the index keys are out of order");
     }
     if (order == 0 && !is_pack) {
         return 0;
@@ -128,7 +128,7 @@ static int mvcc_index_writer_change_span(struct mvcc_index_writer *w)
     }
     int err = mvcc_index_writer_get(w, &k, &v, MDB_SET_KEY);
     if (err == ERR_NOT_FOUND) {
-        return kvdb_note_damage(NULL, "the keys of the index are not in order");
+        return kvdb_note_damage(NULL, "the index keys are out of order");
     }
     return err ? err : kvdb_err(kvdb_cursor_del(w->out.cursor));
 }
@@ -295,7 +295,7 @@ int mvcc_index_writer_remove(struct mvcc_index_writer *w)
         return kvdb_err(kvdb_cursor_del(w->out.cursor));
     }
     if (w->found >= w->count) {
-        return kvdb_note_damage(NULL, "the keys of the index are not in order");
+        return kvdb_note_damage(NULL, "the index keys are out of order");
     }
     memmove(w->versions + w->found, w->versions + w->found + 1,
             (--w->count - w->found) * sizeof *w->versions);
@@ -339,7 +339,7 @@ int mvcc_index_writer_repack(struct mvcc_index_writer *w, struct buf *position)
     }
     if (slice_cmp(after, kvdb_slice(k)) >= 0 || k.mv_size > KVDB_KEY_SIZE_MAX) {
         return kvdb_note_damage(k.mv_data,
-                                "the keys of the index are not in order");
+                                "the index keys are out of order");
     }
     position->size = 0;
     buf_append_slice(position, kvdb_slice(k));

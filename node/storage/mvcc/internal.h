@@ -202,7 +202,7 @@ struct mvcc_flush_step {
     const struct mvcc_delta *delta;
     struct mvcc_pending *pending; /* borrowed; older than the delta */
     bool defers; /* keys with few versions go to `next_pending`, not to LMDB */
-    /* The caller owns the next pending index, also after an error. */
+    /* The caller owns the next pending index, even after an error. */
     struct mvcc_pending *next_pending;
     size_t next_rec; /* next record for KVDB_REV */
     uint32_t digest; /* of the records before it, as in struct mvcc_lag */

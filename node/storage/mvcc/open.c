@@ -181,7 +181,7 @@ int mvcc_each_leased(struct mvcc *m,
     }
     /* A damaged record does not tell its key. The index has all keys and their
      * leases too, but has to be read as a whole. */
-    kvdb_note_damage(NULL, "the keys of leases cannot be read");
+    kvdb_note_damage(NULL, "the keys attached to leases cannot be read");
     const struct mvcc_range all = {.key = slice_of("", 1),
                                    .end = slice_of("", 1)};
     return mvcc_scan(m, &all, false, attach_found, &l, NULL);

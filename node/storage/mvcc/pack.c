@@ -39,7 +39,7 @@ int mvcc_pack_open(MDB_val key, MDB_val value, struct mvcc_pack *ret_pack)
     }
     ret_pack->versions.size = 0;
     return kvdb_note_damage(value.mv_data,
-                            "a row of the index does not match its checksum");
+                            "an index row does not match its checksum");
 }
 
 bool mvcc_pack_next(struct mvcc_pack *p)
@@ -179,7 +179,7 @@ static int mvcc_pack_write(struct mvcc_pack_writer *w, uint32_t first,
     }
     return err == ERR_EXISTS
                ? kvdb_note_damage(NULL,
-                                  "the keys of the index are not in order")
+                                  "the index keys are out of order")
                : err;
 }
 

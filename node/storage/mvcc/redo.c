@@ -72,7 +72,7 @@ static int mvcc_redo_read_records(void *ctx)
         }
         if (mvcc_rev_cmp(s.rev, least) < 0) {
             return kvdb_note_damage(r->revs.block.value.data,
-                                    "the records are not in order");
+                                    "the records are out of order");
         }
         struct mvcc_rec rec = {
             .record = mvcc_record_new(&(struct mvcc_kv){.key = s.kv.key}),

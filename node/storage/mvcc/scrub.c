@@ -54,7 +54,7 @@ static int check_index(const struct mvcc_scrub *s, struct mvcc_index *index,
     int err = mvcc_index_find(index, kv->key, main, &v);
     if (err == ERR_NOT_FOUND || (err == 0 && v.main != main)) {
         return kvdb_note_damage(
-            NULL, "the index lacks revision %" PRId64 " of a key", main);
+            NULL, "the index is missing revision %" PRId64 " of a key", main);
     }
     /* If one transaction has changed a key several times, the index returns the
      * last version. */
@@ -64,7 +64,7 @@ static int check_index(const struct mvcc_scrub *s, struct mvcc_index *index,
     return err == 0 && is_wrong
                ? kvdb_note_damage(
                      NULL,
-                     "the index has a wrong version for revision %" PRId64,
+                     "the index has the wrong version for revision %" PRId64,
                      main)
                : err;
 }

@@ -94,7 +94,7 @@ static int undo_block(struct undo *u, MDB_txn *txn,
     if (err || first == b->count) {
         return err ? err
                    : kvdb_note_damage(b->value.data,
-                                      "the records are not in order");
+                                      "the records are out of order");
     }
     *count += (int)(b->count - first);
     struct mvcc_rev from = mvcc_block_rev(b, first);

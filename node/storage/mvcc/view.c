@@ -125,7 +125,7 @@ struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
 {
     bool is_one = config->span_count == 1 && config->spans->end.size == 0;
     if (is_one && mvcc_in_delta(m, config->spans->key, config->revision)) {
-        return NULL; /* the loop answers without reading a page */
+        return NULL; /* the loop responds without reading a page */
     }
     struct mvcc_delta *copy = is_one ? NULL : copy_active(m, config);
     if (!is_one && copy == NULL) {

@@ -72,7 +72,7 @@ static void notes_on_written(void *ctx)
         f->retry_s = f->begun_s + RETRY_S;
     }
     if (f->failure && !f->was_told) {
-        notes_log(f->path, f->kind, "cannot keep ", "",
+        notes_log(f->path, f->kind, "cannot save ", "",
                   LOG_STR("error", strerror(f->failure)));
     }
     f->was_told = f->failure != 0;

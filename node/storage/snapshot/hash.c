@@ -87,12 +87,12 @@ static int snapshot_hash_check(int fd, uint8_t ret_expected[SNAPSHOT_HASH_SIZE],
 {
     struct stat st;
     if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode)) {
-        return snapshot_fail(ERR_IO, "the snapshot is not a file");
+        return snapshot_fail(ERR_IO, "the snapshot is not a regular file");
     }
     /* Pages are a multiple of the sector size, so only the hash can be left. */
     if (st.st_size % SECTOR_SIZE != SNAPSHOT_HASH_SIZE) {
         return snapshot_fail(ERR_NOT_FOUND,
-                             "the snapshot has no hash at its end");
+                             "the snapshot does not end with a hash");
     }
     uint8_t actual[SNAPSHOT_HASH_SIZE], expected[SNAPSHOT_HASH_SIZE];
     int err = digest(fd, (uint64_t)st.st_size - SNAPSHOT_HASH_SIZE, actual);

@@ -173,14 +173,14 @@ static int check_elements(const struct snapshot_reader *r, int depth,
     for (uint32_t i = 0; i < l->head.count; i++) {
         struct snapshot_element e;
         if (!snapshot_element_decode(buf_slice(&l->page), &l->head, i, &e)) {
-            return damaged("an element is not inside its page");
+            return damaged("an element extends beyond its page");
         }
         int order = slice_cmp(last, e.key);
         if (order > 0 || (i > 0 && order == 0)) {
             return damaged("keys are out of order");
         }
         if (limit.size && slice_cmp(e.key, limit) >= 0) {
-            return damaged("a key is outside its page's interval");
+            return damaged("a key is outside its page's key range");
         }
         last = e.key;
     }
@@ -193,7 +193,7 @@ static int enter_page(struct snapshot_reader *r)
     struct level *l = &r->levels[r->depth];
     if (l->head.flags != SNAPSHOT_PAGE_LEAF &&
         l->head.flags != SNAPSHOT_PAGE_BRANCH) {
-        return damaged("a page is of the wrong kind");
+        return damaged("a page has the wrong type");
     }
     if (l->head.flags == SNAPSHOT_PAGE_BRANCH && l->head.count == 0) {
         return damaged("a branch page is empty");
@@ -254,11 +254,11 @@ static int push_inline(struct snapshot_reader *r, struct slice page)
 {
     struct level *l = &r->levels[r->depth];
     if (page.size < SNAPSHOT_HEADER_SIZE) {
-        return damaged("a bucket's page is cut short");
+        return damaged("a bucket's page is truncated");
     }
     l->head = snapshot_head_decode(page.data);
     if (l->head.flags != SNAPSHOT_PAGE_LEAF) {
-        return damaged("a page is of the wrong kind");
+        return damaged("a page has the wrong type");
     }
     buf_reset(&l->page, PAGE_KEEP);
     int err = buf_append_slice(&l->page, page);
@@ -278,7 +278,7 @@ static int next_element(struct snapshot_reader *r,
         struct snapshot_element e;
         if (!snapshot_element_decode(buf_slice(&l->page), &l->head, l->next,
                                      &e)) {
-            return damaged("an element is not inside its page");
+            return damaged("an element extends beyond its page");
         }
         l->next++;
         if (l->head.flags == SNAPSHOT_PAGE_LEAF) {
@@ -348,7 +348,7 @@ static int snapshot_reader_add_bucket(struct snapshot_reader *r,
     }
     if (memchr(e->key.data, 0, e->key.size)) {
         /* Names are compared as C strings, so it could equal another one. */
-        return damaged("a bucket's name has a zero byte");
+        return damaged("a bucket name contains a null byte");
     }
     if (r->bucket_count == BUCKETS_MAX) {
         return damaged("there are too many buckets");
@@ -386,11 +386,11 @@ static int snapshot_reader_open_file(struct snapshot_reader *r,
     r->fd = open(path, O_RDONLY | O_CLOEXEC);
     if (r->fd < 0) {
         return errno == ENOENT
-                   ? snapshot_fail(ERR_NOT_FOUND, "there is no such file")
+                   ? snapshot_fail(ERR_NOT_FOUND, "the file does not exist")
                    : snapshot_fail(ERR_IO, "the snapshot cannot be opened");
     }
     if (fstat(r->fd, &st) < 0 || !S_ISREG(st.st_mode)) {
-        return snapshot_fail(ERR_IO, "the snapshot is not a file");
+        return snapshot_fail(ERR_IO, "the snapshot is not a regular file");
     }
     r->file_bytes = (uint64_t)st.st_size;
     return 0;
@@ -491,7 +491,7 @@ int snapshot_reader_bucket(struct snapshot_reader *r, const char *name)
                                                      SNAPSHOT_BUCKET_SIZE));
         return r->failed;
     }
-    return snapshot_fail(ERR_NOT_FOUND, "there is no bucket of that name");
+    return snapshot_fail(ERR_NOT_FOUND, "the bucket does not exist");
 }
 
 int snapshot_reader_next(struct snapshot_reader *r, struct slice *ret_key,
@@ -503,7 +503,7 @@ int snapshot_reader_next(struct snapshot_reader *r, struct slice *ret_key,
     }
     int err = next_element(r, &e);
     if (err == 0 && e.is_bucket) {
-        err = damaged("there is a bucket inside a bucket");
+        err = damaged("a bucket contains a nested bucket");
     }
     if (err < 0) {
         r->failed = err == ERR_NOT_FOUND ? 0 : err;

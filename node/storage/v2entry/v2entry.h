@@ -3,7 +3,7 @@
  * v2 API. This module converts them to entries of the present format. Pure.
  *
  * Callers are apply, for entries of such a member, and restore, when a node
- * takes over an etcd's data directory.
+ * takes over an etcd data directory.
  */
 #ifndef V2ENTRY_V2ENTRY_H
 #define V2ENTRY_V2ENTRY_H

@@ -74,7 +74,7 @@ static void wal_batch_add(struct wal *w, const struct wal_record *record)
     }
     int err = wal_record_encode(&w->building->records, record, &w->state.chain);
     if (err < 0) {
-        fputs("wal: a record is larger than its limit\n", stderr);
+        fputs("wal: a record exceeds the size limit\n", stderr);
         abort(); /* the caller's bug: requests have a far smaller limit */
     }
     wal_state_add(&w->state, record);

@@ -55,7 +55,7 @@ struct wal_writer {
     struct wal_state state;
     struct buf conf; /* conf of the last snapshot record */
     uint64_t release_index;
-    bool must_sync_dir; /* a segment was deleted; the folder is not synced */
+    bool must_sync_dir; /* a segment was deleted; the directory is not synced */
     bool failed;
 };
 

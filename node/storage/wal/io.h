@@ -34,7 +34,7 @@ extern const struct wal_io wal_io_system;
 /* ERR_NO_SPACE for a full disk, quota or size limit, else ERR_IO. */
 int wal_io_error(int errno_value);
 
-/* Writes all bytes, also after short writes; `iov` is modified. ERR_NO_SPACE,
+/* Writes all bytes, even after short writes; `iov` is modified. ERR_NO_SPACE,
  * ERR_IO, errno set. */
 int wal_io_write(int fd, struct iovec *iov, int count, uint64_t offset);
 

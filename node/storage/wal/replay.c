@@ -134,7 +134,7 @@ static int read_frame(struct replayer *r, uint64_t at, struct found *f)
         return slice_is_zero(slice_of(f->bytes, WAL_FRAME_SIZE))
                    ? FRAME_ABSENT
                    : set_invalid(f, at,
-                                 "a frame's head does not match its checksum");
+                                 "a frame header does not match its checksum");
     }
     f->has_head = true;
     if (f->frame.number != r->frame_number ||
@@ -143,7 +143,7 @@ static int read_frame(struct replayer *r, uint64_t at, struct found *f)
     }
     uint64_t size = (uint64_t)WAL_FRAME_SIZE + f->frame.size + WAL_TRAILER_SIZE;
     if (size > rest) {
-        return set_invalid(f, at, "the file ends inside a frame");
+        return set_invalid(f, at, "the file ends in the middle of a frame");
     }
     if (wal_cursor_need(&r->cursor, at, (size_t)size, &f->bytes) < 0) {
         return io_error(r);
@@ -186,8 +186,7 @@ static int wal_replay_frame(struct replayer *r, uint64_t at,
         }
         if (err < 0) {
             return wal_fail(err,
-                            "the record at offset %" PRIu64 " of %s/%s was "
-                            "refused: %s",
+                            "the record at offset %" PRIu64 " of %s/%s was rejected: %s",
                             wal_replay_offset(f, at, done), r->w->dir, r->name,
                             err_text(err));
         }
@@ -274,8 +273,7 @@ static int truncate_torn_frame(struct replayer *r, uint64_t at, uint64_t bytes)
     if (ftruncate(c->fd, (off_t)at) < 0 ||
         (!r->w->config.no_fsync && wal_io_sync(c->fd) < 0)) {
         return wal_fail(wal_io_error(errno),
-                        "cannot cut the torn end of "
-                        "%s/%s: %s",
+                        "cannot truncate the torn write at the end of %s/%s: %s",
                         r->w->dir, r->name, strerror(errno));
     }
     /* A full disk is no error here: the writer continues in a new segment, or
@@ -319,14 +317,13 @@ static int check_log_end(struct replayer *r, uint64_t at, const struct found *f)
 }
 
 /* Syncs the segment before it is read, because its entries count as durable
- * from now on. The previous process may have ended before its last sync, or
+ * from now on. The previous process may have exited before its last sync, or
  * because of a failed one. */
 static int settle_segment(const struct replayer *r, int fd)
 {
     int err = r->w->config.no_fsync ? 0 : wal_io_settle(fd);
     return err < 0 ? wal_fail(err,
-                              "cannot read %s/%s from the disk again, after a "
-                              "failed sync: %s; " FILE_SETTLE_HELP,
+                              "cannot reread %s/%s from disk after a failed sync: %s; " FILE_SETTLE_HELP,
                               r->w->dir, r->name, strerror(errno))
                    : 0;
 }
@@ -372,11 +369,11 @@ static int wal_replay_read_header(struct replayer *r,
     int err = wal_header_decode(slice_of(p, size), ret_header, ret_size);
     if (err == ERR_UNSUPPORTED) {
         return wal_fail(
-            err, "%s/%s was written by a newer version; start that version",
+            err, "%s/%s was written by a newer version of cofre; start that version instead",
             r->w->dir, r->name);
     }
     if (err < 0) {
-        return corrupt(r, 0, "this is not the header of a cofre log", "");
+        return corrupt(r, 0, "the file does not start with a cofre log header", "");
     }
     return 0;
 }
@@ -402,7 +399,7 @@ static int replay_first_header(struct replayer *r, const struct wal_header *h)
         err = r->to->snapshot(r->to->ctx, h->state.snapshot_index,
                               h->state.snapshot_term, h->conf);
     }
-    return err < 0 ? wal_fail(err, "the header of %s/%s was refused: %s",
+    return err < 0 ? wal_fail(err, "the header of %s/%s was rejected: %s",
                               w->dir, r->name, err_text(err))
                    : 0;
 }
@@ -413,7 +410,7 @@ static int check_header(struct replayer *r, const struct wal_header *h,
     const struct wal_identity *mine = &r->w->identity;
     if (h->sequence != segment->sequence ||
         h->state.last_index + 1 != segment->first_index) {
-        return corrupt(r, 0, "the header does not match the file's name", "");
+        return corrupt(r, 0, "the header does not match the file name", "");
     }
     if (first) {
         return replay_first_header(r, h);
@@ -425,8 +422,7 @@ static int check_header(struct replayer *r, const struct wal_header *h,
     if (h->frame_number != r->frame_number ||
         h->state.chain != r->state.chain) {
         return corrupt(r, 0,
-                       "records are missing at the end of the segment "
-                       "before this one",
+                       "records are missing at the end of the previous segment",
                        "");
     }
     return 0;

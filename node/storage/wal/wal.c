@@ -40,7 +40,7 @@ int wal_fail(int err, const char *format, ...)
 static int wal_fail_errno(int err, const char *what, const char *path)
 {
     return wal_fail(err, "cannot %s %s: %s%s", what, path, strerror(errno),
-                    err == ERR_NO_SPACE ? "; free space on that disk" : "");
+                    err == ERR_NO_SPACE ? "; free up space on that disk" : "");
 }
 
 /* The ERR_* for errno after a failed system call on a path. */
@@ -131,7 +131,7 @@ static int wal_start(struct wal *w)
     }
     int failed = thread_start(&w->thread, "wal", wal_writer_main, w);
     if (failed) {
-        return wal_fail(ERR_IO, "cannot start the log's thread: %s",
+        return wal_fail(ERR_IO, "cannot start the write-ahead log thread: %s",
                         strerror(failed));
     }
     w->running = true;
@@ -143,7 +143,7 @@ static int open_directory(struct wal *w)
     w->dir_fd = open(w->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (w->dir_fd < 0) {
         return errno == ENOENT
-                   ? wal_fail(ERR_NOT_FOUND, "there is no log in %s", w->dir)
+                   ? wal_fail(ERR_NOT_FOUND, "no write-ahead log found in %s", w->dir)
                    : wal_fail_errno(ERR_IO, "open the log directory", w->dir);
     }
     return 0;
@@ -154,7 +154,7 @@ static int lock_directory(struct wal *w)
 {
     w->lock_fd = openat(w->dir_fd, "lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (w->lock_fd < 0) {
-        return wal_fail_errno(path_error(), "make the lock file in", w->dir);
+        return wal_fail_errno(path_error(), "create the lock file in", w->dir);
     }
     int failed;
     do {
@@ -174,7 +174,7 @@ static int make_directory(const struct wal *w)
     bool is_made;
     return file_make_folder(w->dir, &is_made) == 0
                ? 0
-               : wal_fail_errno(path_error(), "make the log directory", w->dir);
+               : wal_fail_errno(path_error(), "create the log directory", w->dir);
 }
 
 static int create_first_segment(struct wal *w)
@@ -184,14 +184,14 @@ static int create_first_segment(struct wal *w)
     int err =
         wal_segment_prepare(w->dir_fd, w->config.segment_bytes, &wr->next_fd);
     if (err < 0) {
-        return wal_fail_errno(err, "reserve room for the log in", w->dir);
+        return wal_fail_errno(err, "reserve space for the log in", w->dir);
     }
     const struct wal_header header = {
         .identity = w->identity, .sequence = 0, .frame_number = 1};
     err = wal_segment_begin(w->dir_fd, wr->next_fd, &header, w->config.no_fsync,
                             &wr->end);
     if (err < 0) {
-        return wal_fail_errno(err, "begin the log in", w->dir);
+        return wal_fail_errno(err, "create the log in", w->dir);
     }
     wr->fd = wr->next_fd;
     wr->next_fd = -1;
@@ -223,7 +223,7 @@ static int wal_create_log(struct wal *w)
         return err;
     }
     if (w->writer.segments.count) {
-        return wal_fail(ERR_EXISTS, "there is a log in %s already", w->dir);
+        return wal_fail(ERR_EXISTS, "a write-ahead log already exists in %s", w->dir);
     }
     err = create_first_segment(w);
     return err < 0 ? err : wal_start(w);
@@ -252,7 +252,7 @@ static int wal_open_log(struct wal *w, const struct wal_replay *replay)
     }
     err = list_segments(w);
     if (err == 0 && w->writer.segments.count == 0) {
-        return wal_fail(ERR_NOT_FOUND, "there is no log in %s", w->dir);
+        return wal_fail(ERR_NOT_FOUND, "no write-ahead log found in %s", w->dir);
     }
     if (err == 0) {
         err = lock_directory(w);

@@ -37,7 +37,7 @@ static size_t frame_bytes(size_t records_bytes)
 }
 
 /* Marks the file, so that the next start reads it from the disk and not from
- * the page cache. A file system that refuses the mark has to be mounted again,
+ * the page cache. A file system that rejects the mark has to be mounted again,
  * which drops the page cache, too. */
 static void distrust(int fd)
 {
@@ -56,13 +56,10 @@ static void wal_writer_fail(struct wal *w, int err, const char *what)
     wal_segment_name(name, &s->items[s->count - 1]);
     char *text =
         err == ERR_NO_SPACE
-            ? mem_printf("disk full: %s in the log directory %s failed at "
-                         "segment %s: %s; free space on that disk and "
-                         "start again, nothing acknowledged is lost",
+            ? mem_printf("disk full: %s in the log directory %s failed at segment %s: %s; free up space on that disk and restart the node; no acknowledged write is lost",
                          what, w->dir, name, strerror(errno))
             : mem_printf(
-                  "%s in the log directory %s failed at segment %s: "
-                  "%s; do not trust this disk: check it, then start again",
+                  "%s in the log directory %s failed at segment %s: %s; the disk may be failing: check it before you restart the node",
                   what, w->dir, name, strerror(errno));
     distrust(w->writer.fd);
     distrust(w->writer.next_fd);
@@ -120,7 +117,7 @@ static int switch_segment(struct wal *w, uint64_t need)
     struct wal_writer *wr = &w->writer;
     int err = prepare_for(w, need);
     if (err < 0) {
-        wal_writer_fail(w, err, "reserving room for the next segment");
+        wal_writer_fail(w, err, "reserving space for the next segment");
         return err;
     }
     const struct wal_header header = {
@@ -135,7 +132,7 @@ static int switch_segment(struct wal *w, uint64_t need)
     err = wal_segment_begin(w->dir_fd, wr->next_fd, &header, w->config.no_fsync,
                             &end);
     if (err < 0) {
-        wal_writer_fail(w, err, "beginning the next segment");
+        wal_writer_fail(w, err, "starting the next segment");
         return err;
     }
     close(wr->fd);

@@ -1,11 +1,11 @@
 /*
  * The server thread's side of calls whose connections are on I/O threads:
- * passes their messages to the methods, and collects the answers. See relay.h.
+ * passes their messages to the methods, and collects the responses. See relay.h.
  */
 #include "base/endian.h"
 #include "grpc/relay.h"
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 /* The batch of this pass. */
 static struct relay_batch *replies_of(struct grpc_front *f)
@@ -17,7 +17,7 @@ static struct relay_batch *replies_of(struct grpc_front *f)
     return f->replies;
 }
 
-/* The answer of this pass to a call's front. */
+/* The response of this pass to a call's front. */
 static struct relay_answer *grpc_back_answer_of(struct grpc_call *c)
 {
     struct grpc_front *f = c->io_front;
@@ -43,7 +43,7 @@ void grpc_back_write(struct grpc_call *c, struct h2_chunk *chunk)
     a->last = chunk;
     uint32_t memory = h2_chunk_memory(chunk);
     if (memory >= UNREAD_REPORT_BYTES) {
-        chunk->unread = memory; /* until the front has the answer */
+        chunk->unread = memory; /* until the front has the response */
         unread_count_used(c->server->config.unread, memory);
     }
     c->sent_bytes += chunk->size + (chunk->tail ? chunk->tail->size : 0);

@@ -1,7 +1,7 @@
 /*
  * Creates, ends and recycles the calls of a server. States of a call:
  *
- *   headers -> begun -> finished (answered, aborted, deadline exceeded)
+ *   headers -> begun -> finished (responded, aborted, deadline exceeded)
  *           -> ended (on_end) -> recycled (last reference released)
  */
 #include <assert.h>

@@ -1,6 +1,6 @@
 /*
  * The part of a server on an I/O thread: sends complete messages to the
- * server's thread, and its answers to the clients. See relay.h.
+ * server's thread, and its responses to the clients. See relay.h.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -109,7 +109,7 @@ static void grpc_front_on_half_close(struct grpc_call *c)
     grpc_front_pass_on(c, RELAY_HALF_CLOSE, nothing);
 }
 
-/* Sends the last request of a call. An answered unary call needs none, since no
+/* Sends the last request of a call. A completed unary call needs none, since no
  * other request for it is in flight. */
 static void grpc_front_on_end(struct grpc_call *c)
 {
@@ -164,7 +164,7 @@ static void grpc_front_resume_reading(struct grpc_front *f)
 enum {
     WORK_SLICES_IN_ROW = 8, /* slices before the next job runs */
     /* Jobs that take turns. All others have run one slice at most, because an
-     * unfinished answer holds memory. */
+     * unfinished response holds memory. */
     WORK_OPEN_MAX = 8,
 };
 
@@ -296,7 +296,7 @@ void grpc_front_end_offloads(struct grpc_front *f)
     }
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void grpc_front_take_answer(struct relay_answer *a)
 {

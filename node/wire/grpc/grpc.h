@@ -57,7 +57,7 @@ struct grpc_method {
     void (*on_message)(struct grpc_call *call, struct slice message);
     /* Only for streams: the client has half-closed. NULL: ignored. */
     void (*on_half_close)(struct grpc_call *call);
-    /* The call has ended (answered, reset, deadline exceeded, connection lost):
+    /* The call has ended (responded, reset, deadline exceeded, connection lost):
      * releases what grpc_call_ctx() holds. Called exactly once if on_message
      * has run or the stream has begun. NULL: nothing to release. */
     void (*on_end)(struct grpc_call *call);
@@ -121,11 +121,11 @@ struct grpc_server_config {
      * the client does not read the response. */
     void (*on_released)(void *ctx, const struct grpc_charge *charge);
     /* Called for each call before its method (leader and learner checks).
-     * false: it has answered with grpc_finish(). May be NULL. */
+     * false: it has responded with grpc_finish(). May be NULL. */
     bool (*intercept)(void *ctx, struct grpc_call *call);
     void *ctx;
     /* Serves plain HTTP/2 requests on connections with TLS. NULL: they are
-     * refused. It must outlive the server. */
+     * rejected. It must outlive the server. */
     const struct grpc_pages *pages;
 };
 
@@ -264,7 +264,7 @@ void grpc_send(struct grpc_call *c, const ProtobufCMessage *message);
 void grpc_send_bytes(struct grpc_call *c, struct slice head,
                      struct bytes *tail);
 /* The same with several tails, in order; each is released when it is sent. For
- * long answers: allocating and freeing one large buffer for every answer would
+ * long responses: allocating and freeing one large buffer for every response would
  * take a third of the CPU time of a 1 MiB Range. */
 void grpc_send_parts(struct grpc_call *c, struct slice head,
                      struct bytes *const *parts, size_t count);
@@ -295,9 +295,9 @@ void grpc_call_on_drain(struct grpc_call *c, size_t low,
 /* Index of the I/O thread that has the call's connection; -1: the server's own
  * thread. */
 int grpc_call_thread(const struct grpc_call *c);
-/* Has the I/O thread answer a unary call. There `work` gets the call's struct
+/* Has the I/O thread respond to a unary call. There `work` gets the call's struct
  * on that thread, must send and finish, and is called again, between other
- * work, until it returns true. If the client has closed the call meanwhile, it
+ * work, until it returns true. If the client has closed the call in the meantime, it
  * is not alive, and `work` only releases its resources. `ctx` may be in the
  * call's arena. If `work` yields, `given_back` runs on the server's thread
  * while the call is alive. */
@@ -338,7 +338,7 @@ enum grpc_end {
      * error. */
     GRPC_ANSWERED,
     GRPC_NEVER_SENT, /* not executed: there was no connection */
-    /* Not executed: the server has refused the stream (REFUSED_STREAM, or a
+    /* Not executed: the server has rejected the stream (REFUSED_STREAM, or a
      * stream ID above the last one of a GOAWAY). */
     GRPC_REFUSED,
     GRPC_LOST, /* unknown: the connection was lost during the call */
@@ -365,8 +365,8 @@ struct grpc_channel *grpc_channel_new_local(struct loop *l,
  * the response is copied and converted in this process. */
 uint32_t grpc_local_bytes_max(const struct grpc_server *server);
 #define GRPC_LOCAL_TOO_LARGE_TEXT                                              \
-    "cofre: over HTTP a response may have 1/16 of the node's memory, and 1/8 " \
-    "as JSON; read in pages, or use gRPC. If the request was a write, it has " \
+    "cofre: an HTTP response is limited to 1/16 of the node's memory, or 1/8 " \
+    "as JSON; paginate, or use gRPC. If the request was a write, it has " \
     "been applied"
 /* Uses TLS for future connections. */
 void grpc_channel_use_tls(struct grpc_channel *ch, struct tls *t);

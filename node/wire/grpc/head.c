@@ -1,6 +1,6 @@
 /*
- * Reads and checks a request's header block, and refuses invalid ones with the
- * same answers as grpc-go.
+ * Reads and checks a request's header block, and rejects invalid ones with the
+ * same responses as grpc-go.
  */
 #include <stdio.h>
 

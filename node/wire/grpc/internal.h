@@ -14,7 +14,7 @@ enum {
     GRPC_FREE_CALLS_MAX = 1024,
     GRPC_FREE_CALLS_KEPT = 64, /* kept while the server is idle */
     GRPC_TRIM_MS = 2000,
-    /* When more answer frames than this are unsent, the server stops reading
+    /* When more response frames than this are unsent, the server stops reading
      * from the client. */
     GRPC_UNREAD_FRAMES_MAX = 10000,
     /* Least limit for all calls together: incomplete messages, and memory for
@@ -113,11 +113,11 @@ struct grpc_call {
      * kept until then. */
     bool is_closed, awaits_close;
     bool must_yield; /* see grpc_call_must_yield() */
-    /* Answered by its I/O thread; see grpc_call_hand_over(). */
+    /* Served by its I/O thread; see grpc_call_hand_over(). */
     bool was_handed_over;
     uint8_t code; /* status, once finished */
     bool has_message;
-    /* The server's thread has the only message, and its owner answers for the
+    /* The server's thread has the only message, and its owner is responsible for the
      * memory. */
     bool is_delivered;
     uint32_t refs;
@@ -143,15 +143,15 @@ struct grpc_conn {
     struct h2_conn *h2;
     struct list link;
     struct timer *keepalive;
-    struct timer *ping_timer; /* answers a held PING; NULL: none was held yet */
+    struct timer *ping_timer; /* acknowledges a held PING; NULL: none was held yet */
     uint64_t read_ms;      /* when bytes were last received */
     uint64_t ping_seen_ms; /* when the peer's last PING was received */
     uint32_t sent_at_ping; /* number of frames sent by then */
     struct grpc_peer *peer;
     uint8_t strikes;
-    bool is_pinging; /* our PING is not answered yet */
+    bool is_pinging; /* our PING is not acknowledged yet */
     bool is_leaving;
-    bool is_paused; /* reading is paused until the client reads answers */
+    bool is_paused; /* reading is paused until the client reads responses */
     /* Reading is paused until the server's thread catches up; see relay.h. */
     bool is_ahead;
     bool has_pages; /* plain HTTP/2 requests are served */

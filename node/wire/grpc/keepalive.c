@@ -1,6 +1,6 @@
 /*
  * Detects client connections whose peer has disappeared without closing them,
- * since a watch would otherwise wait for ever. After some time without a
+ * since a watch would otherwise wait forever. After some time without a
  * received byte a PING is sent; if nothing arrives within the timeout, the
  * connection is closed and its calls end.
  */
@@ -15,7 +15,7 @@ static void grpc_keepalive_on_probe(void *ctx)
     } else if (silent_ms < k->keepalive_ms) {
         timer_start(k->probe, k->keepalive_ms - silent_ms, 0);
     } else if (h2_conn_stream_count(k->h2) == 0) {
-        /* No call is open, and servers refuse PINGs without calls. */
+        /* No call is open, and servers reject PINGs without calls. */
         timer_start(k->probe, k->keepalive_ms, 0);
     } else {
         k->is_probing = true;

@@ -195,7 +195,7 @@ static bool grpc_local_is_reading(const struct grpc_local *l)
     return l->client->channel && !l->client->channel->is_paused;
 }
 
-/* A message of a stream is counted once, also if many streams share it, but
+/* A message of a stream is counted once, even if many streams share it, but
  * each client here converts it to a copy of up to six times the size. False:
  * this one has to wait for time or memory. It does not wait for memory that
  * only such copies can free. */
@@ -265,7 +265,7 @@ static void grpc_local_run(struct grpc_local *l)
     }
 }
 
-/* Calls that get work meanwhile run in the next pass of the loop. */
+/* Calls that get work in the meantime run in the next pass of the loop. */
 void grpc_local_on_timer(void *server)
 {
     struct grpc_server *s = server;

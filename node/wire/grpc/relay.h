@@ -4,7 +4,7 @@
  * server's thread, where the methods run as they do without fronts:
  *
  *   h2 -> head.c, receive.c -> front.c  -- requests -->  back.c -> method
- *   h2 <- reply.c <----------- front.c  <-- answers ---  back.c <- grpc_send()
+ *   h2 <- reply.c <----------- front.c  <- responses --  back.c <- grpc_send()
  *
  * Everything that a pass of one loop sends to the other goes in one batch. A
  * call is two structs in one allocation: call[0] belongs to the front's thread
@@ -38,7 +38,7 @@ struct relay_request {
     /* Message in the call's memory; NULL: in batch->bytes. */
     const uint8_t *data;
     size_t at; /* offset in batch->bytes; RELAY_RETURNED: messages sent */
-    /* Size of the message. RELAY_CLOSE: size of the answer, if the front has
+    /* Size of the message. RELAY_CLOSE: size of the response, if the front has
      * made it. RELAY_RETURNED: size of the sent messages with their
      * prefixes. */
     uint32_t size;
@@ -95,7 +95,7 @@ struct grpc_peer {
 struct grpc_front {
     struct grpc_relay *relay;
     struct grpc_server *owner;
-    struct loop *loop; /* NULL after the thread has ended */
+    struct loop *loop; /* NULL after the thread has exited */
     struct grpc_server *server;
     /* The owner's, with the callbacks of front.c. */
     struct grpc_method *methods;
@@ -118,7 +118,7 @@ struct grpc_front {
     atomic_uint_least64_t handled_count;
 
     /* Fields of the server's thread: */
-    struct relay_batch *replies;    /* answers of this pass; NULL: none */
+    struct relay_batch *replies;    /* responses of this pass; NULL: none */
     uint64_t pass;                  /* counts the batches */
     uint32_t accepted_count;        /* connections passed to the front */
     uint32_t closed_by_front_count; /* `closed_count` as reported */
@@ -150,7 +150,7 @@ void grpc_batch_free(struct relay_batch *b);
 void grpc_front_check(struct grpc_conn *gc);
 int grpc_front_start(struct grpc_front *f, struct grpc_server *owner,
                      uint32_t count);
-void grpc_front_take(struct grpc_front *f); /* takes the answers */
+void grpc_front_take(struct grpc_front *f); /* takes the responses */
 /* Completes all jobs of the front, whose calls are not alive any more. */
 void grpc_front_end_offloads(struct grpc_front *f);
 /* Returns the IP address in "10.0.0.1:4711" or "[fe80::1]:4711"; empty for a

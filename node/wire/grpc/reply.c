@@ -1,4 +1,4 @@
-/* Sends answers: messages, status, and the header blocks around them. */
+/* Sends responses: messages, status, and the header blocks around them. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -51,7 +51,7 @@ static size_t grpc_reply_put_status(struct grpc_call *c, enum grpc_code code,
     return 2;
 }
 
-/* Allocates a chunk for a message. A unary call's answer is in the call's
+/* Allocates a chunk for a message. A unary call's response is in the call's
  * arena; messages of a stream are freed when they are sent. */
 static struct h2_chunk *grpc_reply_new_chunk(struct grpc_call *c, size_t size)
 {

@@ -1,5 +1,5 @@
 /*
- * The server's connections: reads them, answers PINGs, and closes them after
+ * The server's connections: reads them, acknowledges PINGs, and closes them after
  * floods, errors and grpc_server_stop().
  */
 #include <stdlib.h>

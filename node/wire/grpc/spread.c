@@ -122,7 +122,7 @@ static void grpc_spread_run_remaining(struct grpc_relay *r,
     }
 }
 
-/* Closes the connections of a front whose thread has ended. */
+/* Closes the connections of a front whose thread has exited. */
 static void grpc_spread_close_front(struct grpc_relay *r, struct grpc_front *f)
 {
     f->server->is_stopping = true;

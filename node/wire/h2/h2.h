@@ -30,7 +30,7 @@ enum {
     H2_HEAD_BYTES_MAX = 1 << 20,
     /* The limit in our SETTINGS. It is lower because nghttp2 closes the whole
      * connection for a single header above it, while a peer that knows the
-     * limit refuses only the call. */
+     * limit rejects only the call. */
     H2_HEAD_BYTES_ANNOUNCED = 64 << 10,
 };
 
@@ -93,7 +93,7 @@ struct h2_stream {
 void h2_stream_init(struct h2_stream *st);
 
 struct h2_events {
-    /* Server: a request begins; NULL refuses it. */
+    /* Server: a request begins; NULL rejects it. */
     struct h2_stream *(*on_begin)(void *ctx, int32_t id);
     void (*on_header)(struct h2_stream *st, struct slice name,
                       struct slice value);
@@ -149,11 +149,11 @@ bool h2_conn_send(struct h2_conn *c, struct buf *out, size_t room);
  * closed. */
 bool h2_conn_is_over(struct h2_conn *c);
 void h2_conn_ping(struct h2_conn *c);
-/* A server may delay the answer to a PING, see ping.c. If this is true in
+/* A server may delay the ACK of a PING, see ping.c. If this is true in
  * on_ping, the caller has to call h2_conn_answer_ping() soon. */
 bool h2_conn_holds_ping(const struct h2_conn *c);
 void h2_conn_answer_ping(struct h2_conn *c);
-/* Sends GOAWAY, which refuses new streams; open ones continue. */
+/* Sends GOAWAY, which rejects new streams; open ones continue. */
 void h2_conn_goaway(struct h2_conn *c, uint32_t code, const char *debug);
 uint32_t h2_conn_stream_count(const struct h2_conn *c);
 /* Number of queued frames, without DATA. */

@@ -59,7 +59,7 @@ struct httpclient_call {
     int err; /* the request itself is malformed, and `cause` has the reason */
     bool is_head_request; /* the response has no body */
     bool is_complete;     /* the parser has read a whole response */
-    char denied[64];      /* the last address that `allows` has refused */
+    char denied[64];      /* the last address that `allows` has rejected */
     struct buf cause;
 };
 
@@ -108,7 +108,7 @@ static void httpclient_explain(struct httpclient_call *x, int err)
         buf_append_str(out, "the host name does not exist");
         break;
     case ERR_UNAVAILABLE:
-        buf_append_str(out, "no name server answers");
+        buf_append_str(out, "no DNS server responded");
         break;
     case ERR_DENIED:
         buf_printf(out, "connections to the address %s are not allowed",
@@ -117,7 +117,7 @@ static void httpclient_explain(struct httpclient_call *x, int err)
     case ERR_REFUSED:
         buf_append_str(out, "connection refused");
         if (x->is_in_body) {
-            buf_printf(out, " with the status %d", http1_status(&x->http));
+            buf_printf(out, " with status %d", http1_status(&x->http));
         }
         break;
     case ERR_TIMEOUT:

@@ -51,9 +51,9 @@ struct httpclient_response {
     /* 0, or the reason why there is no complete response:
      *   ERR_INVALID      the URL or a header of the request is malformed
      *   ERR_NOT_FOUND    the host name does not exist
-     *   ERR_UNAVAILABLE  no name server answers
-     *   ERR_DENIED       `allows` refuses all addresses of the host
-     *   ERR_REFUSED      nothing listens at the port, or the proxy refuses
+     *   ERR_UNAVAILABLE  no name server responds
+     *   ERR_DENIED       `allows` rejects all addresses of the host
+     *   ERR_REFUSED      nothing listens at the port, or the proxy rejects it
      *   ERR_TLS          the handshake failed, or the certificate is not valid
      *   ERR_TIMEOUT      `timeout_ms` has passed
      *   ERR_CLOSED       the server closed the connection

@@ -115,7 +115,7 @@ const char *httpclient_parse_proxy(const char *url,
     if (strncasecmp(url, scheme, sizeof scheme - 1) == 0) {
         url += sizeof scheme - 1;
     } else if (strstr(url, "://")) {
-        return "the URL does not begin with http://";
+        return "the URL does not start with http://";
     }
     const char *at = strrchr(url, '@');
     char *plain = mem_printf("%s%s", scheme, at ? at + 1 : url);

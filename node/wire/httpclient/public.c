@@ -1,5 +1,5 @@
-/* Tells public addresses from those of special purpose (RFC 6890 and the
- * registries of IANA that it founded). */
+/* Distinguishes public addresses from those of special purpose (RFC 6890 and the
+ * registries of IANA that it established). */
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <string.h>

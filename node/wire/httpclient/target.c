@@ -43,13 +43,13 @@ static const char *httpclient_parse_port(const char *text, size_t size,
     char digits[8];
     uint64_t port;
     if (size >= sizeof digits) {
-        return "the port of the URL is not a number from 1 to 65535";
+        return "the URL's port must be a number from 1 to 65535";
     }
     memcpy(digits, text, size);
     digits[size] = '\0';
     if (text_parse_u64(digits, 10, &port) != 0 || port == 0 ||
         port > UINT16_MAX) {
-        return "the port of the URL is not a number from 1 to 65535";
+        return "the URL's port must be a number from 1 to 65535";
     }
     *ret_port = (uint16_t)port;
     return NULL;
@@ -71,7 +71,7 @@ static const char *httpclient_parse_host(const char *text, size_t size,
     t->address.port = usual;
     if (port_size > 1) {
         const char *why = *end != ':'
-                              ? "the URL has text between host and port"
+                              ? "the URL has unexpected text between the host and the port"
                               : httpclient_parse_port(end + 1, port_size - 1,
                                                       &t->address.port);
         if (why) {
@@ -87,11 +87,10 @@ static const char *httpclient_parse_host(const char *text, size_t size,
     for (size_t i = 0; i < host_size; i++) {
         uint8_t b = (uint8_t)text[i];
         if (b >= 0x80) {
-            return "the URL's host name is not ASCII; its DNS form begins with "
-                   "xn--";
+            return "the URL's host name is not ASCII; use its Punycode form (xn--...)";
         }
         if (!isalnum(b) && !strchr(is_v6 ? "[]:.%" : "-._", b)) {
-            return "the URL's host name has a character that is not allowed";
+            return "the URL's host name contains an invalid character";
         }
     }
     snprintf(t->address.host, sizeof t->address.host, "%.*s",
@@ -121,7 +120,7 @@ const char *httpclient_parse_url(const char *url,
     if (httpclient_skip_scheme(&at, "https://")) {
         t.is_tls = true;
     } else if (!httpclient_skip_scheme(&at, "http://")) {
-        return "the URL does not begin with http:// or https://";
+        return "the URL does not start with http:// or https://";
     }
     size_t size = strcspn(at, "/?#");
     if (memchr(at, '@', size)) {

@@ -1,5 +1,5 @@
 /*
- * Threads with a lower priority than those that answer requests: one group for
+ * Threads with a lower priority than those that serve requests: one group for
  * large transfers, such as store snapshots, and one for long computations, such
  * as password hashes, so that a login does not wait for a snapshot. Each group
  * starts with its first job.

@@ -20,15 +20,15 @@ enum {
 };
 
 /* A DNS look-up for a host name. It continues when its dials are cancelled, and
- * later dials to the same name share it: so the answer of a name server that
+ * later dials to the same name share it: so the response of a name server that
  * takes longer than one dial's timeout is used all the same. But an old query
  * may never be answered although the name exists by now. Then the name is
- * queried again, and the first successful answer serves all dials. */
+ * queried again, and the first successful response serves all dials. */
 struct query {
     struct lookup lookup;
     struct loop *loop;
     struct list link;  /* in `loop->queries` until it is answered */
-    struct list dials; /* dials without an answer yet */
+    struct list dials; /* dials without a response yet */
     uint32_t refs;     /* the look-up's and those of all dials that use it */
     char host[256];
     char port[8];

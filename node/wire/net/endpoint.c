@@ -138,8 +138,8 @@ int endpoint_parse_plain(struct slice text, struct net_address *ret_address)
 const char *endpoint_reason(int err)
 {
     return err == ERR_UNSUPPORTED ? "TLS is not supported"
-           : err == ERR_TOO_LARGE ? "the path of the socket is too long"
-                                  : "not host:port";
+           : err == ERR_TOO_LARGE ? "the socket path is too long"
+                                  : "expected host:port";
 }
 
 void endpoint_text(const struct net_address *a, char *ret_text, size_t room)

@@ -1,7 +1,7 @@
 /*
  * Keeps file descriptors free for logs and stores. The kernel assigns the
  * lowest free number, so a new descriptor's number shows how many are in use: a
- * connection whose number lies in the reserve is refused, and nothing needs to
+ * connection whose number lies in the reserve is rejected, and nothing needs to
  * be counted.
  */
 #include <errno.h>
@@ -29,7 +29,7 @@ void net_files_raise(void)
     rlim_t before = r.rlim_cur;
     r.rlim_cur = r.rlim_max;
     if (setrlimit(RLIMIT_NOFILE, &r) != 0) {
-        log_warn("cannot raise the limit of open files",
+        log_warn("cannot raise the open file limit",
                  LOG_UINT("limit", before), LOG_STR("error", strerror(errno)));
     }
 }

@@ -291,8 +291,8 @@ static void net_handshake_on_timeout(void *ctx)
     const struct handshake *h = ctx;
     net_handshake_report(
         ctx, NULL,
-        h->check ? "the DNS look-up of the client's address took too long"
-                 : "the TLS handshake took too long");
+        h->check ? "the DNS lookup of the client's address timed out"
+                 : "the TLS handshake timed out");
 }
 
 struct handshake *handshake_new(const struct handshake_config *config)
@@ -349,7 +349,7 @@ void net_handshakes_make_room(struct loop *l)
     if (l->handshake_count >= TLS_HANDSHAKES_MAX && h) {
         net_handshake_report(
             h, NULL,
-            "it fell silent in the TLS handshake, and too many were pending");
+            "the client stalled during the TLS handshake while too many handshakes were pending");
     }
 }
 

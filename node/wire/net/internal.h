@@ -91,7 +91,7 @@ void net_calls_free(struct net_calls *calls);
  * directly.
  *
  * Draining: sends the remaining output. Lingering: our side is shut down and
- * incoming bytes are dropped, so that the kernel does not answer them with a
+ * incoming bytes are dropped, so that the kernel does not respond to them with a
  * reset that would overtake our last bytes.
  *
  * An open connection whose socket has failed (`is_broken`) is read to its end

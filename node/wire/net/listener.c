@@ -1,5 +1,5 @@
 /*
- * Accepts connections, and refuses those for which too few file descriptors are
+ * Accepts connections, and rejects those for which too few file descriptors are
  * left.
  */
 #include <errno.h>
@@ -39,7 +39,7 @@ struct listener {
     bool takes_plain; /* also without TLS */
     enum net_protocols protocols;
     struct list handshakes; /* connections in the TLS handshake */
-    int fd_end;             /* file descriptors from this one on are refused */
+    int fd_end;             /* file descriptors from this one on are rejected */
     uint64_t warned_ms;     /* when the last warning was logged; 0: never */
     uint64_t refused;       /* connections since `warned_ms` */
 };
@@ -68,7 +68,7 @@ static bool listener_may_warn(struct listener *li)
     return true;
 }
 
-/* Meanwhile new connections wait in the kernel's backlog. */
+/* In the meantime, new connections wait in the kernel's backlog. */
 static void listener_pause_accepting(struct listener *li)
 {
     uv_poll_stop(li->poll);
@@ -92,12 +92,11 @@ static void net_listener_refuse(struct listener *li, int fd)
     close(fd);
     li->refused++;
     if (listener_may_warn(li)) {
-        log_warn("refused a connection: too many files are open",
+        log_warn("rejected a connection: too many open files",
                  LOG_UINT("refused", li->refused),
                  LOG_UINT("limit", net_files_max()),
                  LOG_STR("what-to-do",
-                         "raise the hard limit of open files (ulimit -Hn, "
-                         "systemd's LimitNOFILE), or close connections"));
+                         "raise the hard limit on open files (ulimit -Hn, or LimitNOFILE in systemd), or close connections"));
         li->refused = 0;
     }
 }

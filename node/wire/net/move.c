@@ -99,7 +99,7 @@ void conn_move(struct conn *c, struct loop *to,
         return;
     }
     if (c->fd < 0) {
-        return; /* closed meanwhile */
+        return; /* closed in the meantime */
     }
     struct move *m = mem_alloc(sizeof *m);
     *m = (struct move){

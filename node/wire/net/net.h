@@ -6,7 +6,7 @@
  * A pass of the loop is one batch. First timers, wake-ups and readable sockets
  * run their callbacks, which only decode and queue. Then the pass hooks run
  * once, in order of registration (the server's hook proposes, writes the log,
- * applies and answers). Then on_flush is called for every connection marked by
+ * applies and responds). Then on_flush is called for every connection marked by
  * conn_want_flush(), and its output is sent with one send(2).
  *
  * The hooks also run before the loop sleeps, so work that a timer has queued is
@@ -61,12 +61,12 @@ void loop_stop_on_signals(struct loop *l, struct loop_signals *s);
 struct waker;
 void loop_catch_signals(struct waker *w);
 int loop_caught_signal(void); /* its number; 0: none has arrived */
-/* From now on SIGTERM and SIGINT end the process at once, also process 1 of a
+/* From now on SIGTERM and SIGINT terminate the process immediately, even process 1 of a
  * container; one that was caught or blocked before does so now. `blocks`: they
  * are blocked instead, so that they stay pending during execv().
  * Async-signal-safe. */
 void loop_end_at_signals(bool blocks);
-/* For the end of main: ends the process by the signal itself, so that a
+/* For the end of main: terminates the process with the signal itself, so that a
  * supervisor sees the reason. Process 1 of a container cannot be ended this
  * way; then 0 is returned, to exit with. */
 int loop_exit_by_signal(int number);
@@ -117,7 +117,7 @@ struct net_address {
 };
 
 /* Whether it is a socket file or a privileged port, to listen on which may need
- * the rights of root. */
+ * the root privileges. */
 bool net_address_may_need_root(const struct net_address *a);
 
 struct conn;
@@ -297,7 +297,7 @@ void listener_close(struct listener *li); /* NULL is fine */
 /* Connects to an address: resolves the name each time and tries its addresses
  * in turn. `done` is called once, never from inside: with a conn, or with NULL
  * and an error (ERR_NOT_FOUND: no such name; ERR_UNAVAILABLE: no name server
- * answers; ERR_REFUSED; ERR_TIMEOUT; ERR_IO). */
+ * responds; ERR_REFUSED; ERR_TIMEOUT; ERR_IO). */
 struct dial;
 struct dial *net_dial(struct loop *l, const struct net_address *a,
                       uint64_t timeout_ms,

@@ -1,4 +1,4 @@
-/* Ends a program in order at SIGTERM and SIGINT. */
+/* Shuts a program down gracefully on SIGTERM and SIGINT. */
 #include <errno.h>
 #include <signal.h>
 #include <unistd.h>

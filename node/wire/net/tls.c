@@ -94,11 +94,10 @@ static void tls_reload_changed(struct tls *t)
     if (ctx) {
         SSL_CTX_free(t->ctx);
         t->ctx = ctx;
-        log_info("read changed certificate files again",
+        log_info("reloaded changed certificate files",
                  LOG_STR("cert-file", t->config.cert_file));
     } else {
-        log_warn("changed certificate files cannot be used; the old ones stay "
-                 "in force",
+        log_warn("cannot use the changed certificate files; continuing with the previous ones",
                  LOG_SLICE("error", buf_slice(&why)));
     }
     buf_release(&why);

@@ -27,7 +27,7 @@ struct peer_address {
 /* ---- results of earlier checks ---- */
 
 /* A member gives up after five seconds and comes again; with a slow name server
- * the answer would always be too late for it. */
+ * the response would always be too late for it. */
 struct net_confirmed {
     struct {
         uint8_t digest[DIGEST_SIZE];
@@ -307,8 +307,7 @@ void address_check_explain(int fd, X509 *cert, struct buf *why)
     struct peer_address from;
     tls_address_of_peer(fd, &from);
     buf_printf(why,
-               "the other side's certificate is refused: it connects from %s, "
-               "and the certificate is for ",
+               "the remote certificate was rejected: the connection comes from %s, but the certificate is for ",
                from.text);
     tls_append_names(cert, why);
 }

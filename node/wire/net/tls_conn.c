@@ -9,7 +9,7 @@
 
 /* ---- between the session and the socket ---- */
 
-/* The BIO's write function. OpenSSL's own lets SIGPIPE end the process when the
+/* The BIO's write function. OpenSSL's own lets SIGPIPE terminate the process when the
  * peer has closed. And after a failed write a session cannot be read any more,
  * although bytes that the peer sent before it closed are still in the socket.
  * So the error is kept here, and the session sees a successful write. */

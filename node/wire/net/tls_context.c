@@ -95,7 +95,7 @@ static int tls_context_add_cipher(struct buf *names, const char *name,
 {
     const char *found = tls_context_cipher_name(name);
     if (tls_context_is_weak_cipher(name)) {
-        log_warn("a cipher suite is left out: it is too weak for this program",
+        log_warn("ignoring a cipher suite that is too weak",
                  LOG_STR("cipher-suite", name));
     } else if (found == NULL) {
         buf_printf(why, "unexpected TLS cipher suite \"%s\"", name);
@@ -241,7 +241,7 @@ static int tls_context_use_pair(SSL_CTX *ctx, const char *cert, const char *key,
         err = pem_read_key(key, &own_key, why);
     }
     if (err == 0 && (own = tls_context_take_own(chain, own_key)) == NULL) {
-        buf_printf(why, "%s is not the key of the certificate in %s", key,
+        buf_printf(why, "the key in %s does not match the certificate in %s", key,
                    cert);
         err = ERR_INVALID;
     }

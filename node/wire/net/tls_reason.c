@@ -1,6 +1,6 @@
 /*
  * Describes why a handshake failed so that a user can repair it: which side
- * refused what, and what a certificate lacks.
+ * rejected what, and what a certificate lacks.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -14,7 +14,7 @@
 #include "base/pem.h"
 #include "net/tls.h"
 
-/* ---- a refused certificate ---- */
+/* ---- a rejected certificate ---- */
 
 static void tls_reason_time_text(const ASN1_TIME *t, char *ret_text,
                                  size_t room)
@@ -32,7 +32,7 @@ static void net_tls_reason_append_time(const char *what, const ASN1_TIME *t,
     tls_reason_time_text(t, then, sizeof then);
     tls_reason_time_text(clock, now, sizeof now);
     ASN1_TIME_free(clock);
-    buf_printf(why, " (%s %s, and the clock here says %s)", what, then, now);
+    buf_printf(why, " (%s %s, and the current time on this host is %s)", what, then, now);
 }
 
 static void tls_reason_append_name(const GENERAL_NAME *name, struct buf *out)
@@ -60,7 +60,7 @@ void tls_append_names(const X509 *cert, struct buf *out)
         buf_append_str(out, out->size > before ? ", " : "");
         tls_reason_append_name(sk_GENERAL_NAME_value(names, i), out);
     }
-    buf_append_str(out, out->size > before ? "" : "no name at all");
+    buf_append_str(out, out->size > before ? "" : "no names");
     GENERAL_NAMES_free(names);
 }
 
@@ -75,7 +75,7 @@ static void tls_reason_append_wanted(SSL *ssl, const X509 *cert,
     buf_printf(why, ", not for %s)",
                address ? address
                : host  ? host
-                       : "this one");
+                       : "this host");
     OPENSSL_free(address);
 }
 
@@ -84,21 +84,21 @@ void tls_explain(SSL *ssl, X509_STORE_CTX *store, struct buf *why)
 {
     int number = X509_STORE_CTX_get_error(store);
     const X509 *cert = X509_STORE_CTX_get_current_cert(store);
-    buf_printf(why, "the other side's certificate is refused: %s",
+    buf_printf(why, "the remote certificate was rejected: %s",
                X509_verify_cert_error_string(number));
     switch (number) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
-        net_tls_reason_append_time("it ended", X509_get0_notAfter(cert), why);
+        net_tls_reason_append_time("it expired at", X509_get0_notAfter(cert), why);
         break;
     case X509_V_ERR_CERT_NOT_YET_VALID:
-        net_tls_reason_append_time("it begins", X509_get0_notBefore(cert), why);
+        net_tls_reason_append_time("it is valid from", X509_get0_notBefore(cert), why);
         break;
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
         tls_reason_append_wanted(ssl, cert, why);
         break;
     case X509_V_ERR_INVALID_PURPOSE:
-        buf_printf(why, " (its extended key usages lack %s)",
+        buf_printf(why, " (its extended key usage does not include %s)",
                    SSL_is_server(ssl) ? "clientAuth" : "serverAuth");
         break;
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
@@ -141,8 +141,7 @@ static void tls_reason_append_alert(int alert, struct buf *why)
     const char *text = SSL_alert_desc_string_long(alert);
     switch (alert) {
     case TLS13_AD_CERTIFICATE_REQUIRED:
-        buf_append_str(why, "the other side asks for a certificate, and none "
-                            "was given");
+        buf_append_str(why, "the remote side requires a client certificate, but none was provided");
         break;
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
@@ -150,16 +149,15 @@ static void tls_reason_append_alert(int alert, struct buf *why)
     case SSL_AD_CERTIFICATE_EXPIRED:
     case SSL_AD_CERTIFICATE_UNKNOWN:
     case SSL_AD_UNKNOWN_CA:
-        buf_printf(why, "the other side refuses this one's certificate: %s",
+        buf_printf(why, "the remote side rejected our certificate: %s",
                    text);
         break;
     case SSL_AD_NO_APPLICATION_PROTOCOL:
         buf_append_str(
-            why, "no application protocol in common: is this the right port? "
-                 "Peer, client and metrics URLs are not interchangeable");
+            why, "no application protocol in common; check the port, because peer, client and metrics URLs are not interchangeable");
         break;
     default:
-        buf_printf(why, "the other side ended the handshake: %s", text);
+        buf_printf(why, "the remote side aborted the handshake: %s", text);
     }
 }
 
@@ -171,16 +169,14 @@ void tls_reason(int result, struct buf *why)
         const char *more =
             result == SSL_ERROR_SYSCALL && errno ? strerror(errno) : "";
         buf_printf(why,
-                   "the other side hung up in the handshake%s%s; does it speak "
-                   "TLS?",
+                   "the remote side hung up during the handshake%s%s; check that it uses TLS",
                    *more ? ": " : "", more);
     } else if (ERR_GET_LIB(code) == ERR_LIB_SSL &&
                reason > SSL_AD_REASON_OFFSET) {
         tls_reason_append_alert(reason - SSL_AD_REASON_OFFSET, why);
     } else if (reason == SSL_R_HTTP_REQUEST ||
                reason == SSL_R_WRONG_VERSION_NUMBER) {
-        buf_append_str(why, "the other side does not speak TLS (http:// "
-                            "instead of https://?)");
+        buf_append_str(why, "the remote side does not speak TLS (try http:// instead of https://)");
     } else if (reason == SSL_R_NO_APPLICATION_PROTOCOL) {
         tls_reason_append_alert(SSL_AD_NO_APPLICATION_PROTOCOL, why);
     } else {

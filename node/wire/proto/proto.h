@@ -154,7 +154,7 @@ int proto_decode_delete(struct slice message, struct proto_delete *ret);
 int proto_decode_watch_create(struct slice message,
                               struct proto_watch_create *ret);
 
-/* A learner refuses most calls with this text, without executing them, so the
+/* A learner rejects most calls with this text, without executing them, so the
  * caller may send them to another member, writes as well. `text` may be
  * NULL. */
 #define PROTO_LEARNER_TEXT "etcdserver: rpc not supported for learner"

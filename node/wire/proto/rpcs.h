@@ -88,7 +88,7 @@
     X(Election,    Observe,              SERVER_STREAM, KEYS,    READS,  PATH("election/observe", pbe, leader),                     STREAM(observe),              ONCE(forward))
 
 /* Served only by members, since they return data about the member that
- * answers. */
+ * responds. */
 #define RPCS_OF_MEMBERS(X) \
     X(Health, Check,   UNARY,         NOTHING, READS,  NO_PATH, AT_ONCE(health_check)) \
     X(Health, Watch,   SERVER_STREAM, NOTHING, READS,  NO_PATH, OPEN(health_watch))    \

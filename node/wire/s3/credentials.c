@@ -66,7 +66,7 @@ static int s3_find_web_identity(struct s3_credentials *c,
         c, file, s3_place_variable("AWS_ROLE_ARN", NULL),
         s3_place_variable("AWS_ROLE_SESSION_NAME", NULL), p, sts_url);
     if (err) {
-        buf_append_str(why, "AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
+        buf_append_str(why, "AWS_WEB_IDENTITY_TOKEN_FILE requires AWS_ROLE_ARN");
     }
     return err;
 }
@@ -87,7 +87,7 @@ static int s3_read_profile_key(const struct s3_profile *p, struct s3_key *ret,
     if (p->error) {
         buf_append_str(why, p->error);
     } else if (!s3_profile_exists(p)) {
-        buf_printf(why, "%s: there is no profile [%s]", p->credentials.path,
+        buf_printf(why, "%s: profile [%s] not found", p->credentials.path,
                    p->name);
     } else if ((err = s3_key_from_profile(p, ret, &reason)) != 0) {
         buf_printf(why, "%s: %s", p->credentials.path, buf_text(&reason));
@@ -119,9 +119,7 @@ static int s3_find_in_profile(struct s3_credentials *c,
     for (size_t i = 0; i < sizeof unsupported / sizeof *unsupported; i++) {
         if (s3_has_setting(p, unsupported[i])) {
             buf_printf(why,
-                       "the profile [%s] uses %s, which is not supported: set "
-                       "the variables that `aws configure export-credentials "
-                       "--format env` prints",
+                       "the profile [%s] uses %s, which is not supported; set the variables printed by `aws configure export-credentials --format env`",
                        p->name, unsupported[i]);
             return ERR_INVALID;
         }
@@ -166,9 +164,7 @@ static int s3_find_container(struct s3_credentials *c, struct buf *why)
     }
     if (!s3_is_container_url(c->request.url)) {
         buf_append_str(why,
-                       "AWS_CONTAINER_CREDENTIALS_FULL_URI needs https://, "
-                       "unless it is on loopback or the address of ECS or "
-                       "EKS Pod Identity");
+                       "AWS_CONTAINER_CREDENTIALS_FULL_URI must use https://, unless it points to a loopback, ECS or EKS Pod Identity address");
         return ERR_INVALID;
     }
     return 0;
@@ -283,8 +279,7 @@ static int s3_prepare_request(struct s3_credentials *c, struct buf *why)
         buf_append_str(form, "&WebIdentityToken=");
         s3_append_encoded(form, token, false);
     } else if (token && strpbrk(token, "\r\n")) {
-        buf_append_str(why, "the container's authorization token has a line "
-                            "break in it");
+        buf_append_str(why, "the container's authorization token contains a line break");
         err = ERR_INVALID;
     } else if (token) {
         free(c->request.header);
@@ -323,10 +318,9 @@ int s3_credentials_take(struct s3_credentials *c, time_t now, int status,
     struct s3_key key;
     int err = ERR_DENIED;
     if (is_container) {
-        buf_append_str(&reason, "no key from the container's credential "
-                                "provider (EKS Pod Identity or ECS): ");
+        buf_append_str(&reason, "cannot get credentials from the container's credential provider (EKS Pod Identity or ECS): ");
     } else {
-        buf_printf(&reason, "no key for the role %s: ", c->role);
+        buf_printf(&reason, "cannot get credentials for the role %s: ", c->role);
     }
     if (status == 200) {
         err = is_container ? s3_key_parse_container(body, &key, &reason)

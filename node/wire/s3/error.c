@@ -7,15 +7,15 @@
 static const char remedy_region[] = "check AWS_REGION";
 static const char remedy_style[] = "set COFRE_S3_STYLE=host";
 static const char remedy_token[] = "get a new AWS_SESSION_TOKEN";
-static const char remedy_account[] = "ask the store's provider";
+static const char remedy_account[] = "contact the storage provider";
 static const char remedy_space[] =
-    "the store is full: raise its quota, or keep fewer backups";
+    "the object store is full: raise its quota, or keep fewer backups";
 static const char remedy_lock[] =
-    "the bucket locks its files: let --keep-for be longer than the lock";
-static const char remedy_part_size[] = "set another COFRE_S3_PART_MIB";
+    "the bucket locks its objects: set --keep-for to longer than the retention period";
+static const char remedy_part_size[] = "set COFRE_S3_PART_MIB to a different value";
 static const char remedy_later[] = "try again later";
 static const char remedy_identity[] =
-    "put a valid token into AWS_WEB_IDENTITY_TOKEN_FILE";
+    "put a valid token in AWS_WEB_IDENTITY_TOKEN_FILE";
 
 /* The codes come from Amazon S3, Google Cloud Storage, Cloudflare R2, Backblaze
  * B2, MinIO, Ceph and Alibaba OSS. A code that ends with * is a prefix. The
@@ -27,8 +27,7 @@ static const struct s3_remedy {
 } remedies[] = {
     {"AccessDenied", "raise the account's cap", false, "cap exceeded"},
     {"AccessDenied",
-     "the key needs the right to list, read, write and delete there; if the "
-     "bucket's policy requires server-side encryption, set COFRE_S3_SSE",
+     "the access key needs list, read, write and delete permissions for this location; if the bucket policy requires server-side encryption, set COFRE_S3_SSE",
      true},
     {"AccountProblem", remedy_account},
     {"AllAccessDisabled", remedy_account},
@@ -39,21 +38,21 @@ static const struct s3_remedy {
     {"ExpiredToken", remedy_token},
     {"IllegalLocationConstraintException", remedy_region},
     {"InvalidAccessKeyId", "check AWS_ACCESS_KEY_ID"},
-    {"InvalidBucketName", "check the bucket's name, and COFRE_S3_STYLE"},
+    {"InvalidBucketName", "check the bucket name and COFRE_S3_STYLE"},
     {"InvalidEncryptionAlgorithmError", "check COFRE_S3_SSE"},
     {"InvalidObjectState",
-     "the file is archived: restore it with the store's own tools first"},
-    {"InvalidPart", "the store has lost a part: repeat the backup"},
+     "the object is archived: restore it with the provider's tools first"},
+    {"InvalidPart", "the object store has lost a part of the upload: run the backup again"},
     {"InvalidPayer", remedy_account},
     {"InvalidRegion", remedy_region},
-    {"InvalidRegionName", "check AWS_REGION, which is auto for Cloudflare R2"},
+    {"InvalidRegionName", "check AWS_REGION, which must be auto for Cloudflare R2"},
     {"InvalidRequest", remedy_lock, true, "WORM protected"},
     {"InvalidSecurity", "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"},
     {"InvalidToken", remedy_token},
     {"InvalidTokenId", remedy_token},
-    {"KMS.*", "check COFRE_S3_KMS_KEY, and the right to use that key"},
-    {"NoSuchBucket", "make the bucket first, or check its name"},
-    {"NoSuchUpload", "a lifecycle rule may abort uploads too early"},
+    {"KMS.*", "check COFRE_S3_KMS_KEY and the permission to use that key"},
+    {"NoSuchBucket", "create the bucket first, or check its name"},
+    {"NoSuchUpload", "a lifecycle rule may be aborting uploads too early"},
     {"NotEntitled", remedy_account},
     {"NotSignedUp", remedy_account},
     {"ObjectLockedByBucketPolicy", remedy_lock, true},
@@ -61,7 +60,7 @@ static const struct s3_remedy {
     {"PathStyleDomainForbidden", remedy_style},
     {"PermanentRedirect", "the bucket is in another region: set AWS_REGION"},
     {"QuotaExceeded", remedy_space},
-    {"RequestTimeTooSkewed", "set this machine's clock"},
+    {"RequestTimeTooSkewed", "correct this machine's clock"},
     {"RetentionPolicyNotMet", remedy_lock, true},
     {"SecondLevelDomainForbidden", remedy_style},
     {"SignatureDoesNotMatch", "check AWS_SECRET_ACCESS_KEY"},
@@ -131,10 +130,9 @@ static const char *s3_error_default_remedy(int status, const struct s3_error *e)
     } else if (status / 100 == 3) {
         return "check AWS_REGION and AWS_ENDPOINT_URL";
     } else if (status == 401 || status == 403) {
-        return "check the key and its permissions";
+        return "check the access key and its permissions";
     }
-    return "check the s3:// URL, AWS_ENDPOINT_URL, the key and the COFRE_S3_* "
-           "variables";
+    return "check the s3:// URL, AWS_ENDPOINT_URL, the access key and the COFRE_S3_* variables";
 }
 
 /* A server's text must stay one line of text in a terminal. */
@@ -183,7 +181,7 @@ bool s3_error_is_denial(int status, const struct s3_error *e)
 
 void s3_error_append(struct buf *out, int status, const struct s3_error *e)
 {
-    buf_printf(out, "the server answers %d %s%s%s", status, e->code,
+    buf_printf(out, "the server returned %d %s%s%s", status, e->code,
                e->message[0] ? ": " : "", e->message);
 }
 

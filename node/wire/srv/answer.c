@@ -53,7 +53,7 @@ static int srv_answer_take_u16(struct reader *r, uint16_t *ret_value)
     return 0;
 }
 
-/* Appends a label of `size` bytes and a dot. Refuses bytes that would be
+/* Appends a label of `size` bytes and a dot. Rejects bytes that would be
  * ambiguous as text: a dot would split the label, a zero would end the text. */
 static int srv_answer_take_label(struct reader *r, size_t size, char *text,
                                  size_t *text_size)

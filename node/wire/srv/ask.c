@@ -1,6 +1,6 @@
 /*
  * Queries SRV records with the C library's resolver, which implements
- * resolv.conf, random IDs and ports, and TCP for long answers. It queries one
+ * resolv.conf, random IDs and ports, and TCP for long responses. It queries one
  * name at one server at a time, so that an error can name the server.
  */
 #include <arpa/inet.h>
@@ -162,7 +162,7 @@ static bool srv_ask_is_final(int err)
 static int srv_ask_servers(struct resolution *q, const char *name)
 {
     int attempts = q->state.retry > 0 ? q->state.retry : 1;
-    int err = srv_ask_fail(q, ERR_UNAVAILABLE, "no DNS server is known");
+    int err = srv_ask_fail(q, ERR_UNAVAILABLE, "no DNS server is configured");
     q->state.retry = 1;
     for (int n = 0; n < attempts * q->server_count; n++) {
         srv_ask_choose_server(q, n % q->server_count);

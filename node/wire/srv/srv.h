@@ -47,12 +47,12 @@ struct srv_domain {
 
 /* Finds the records of both services: those with TLS first, then by priority
  * and, within a priority, at random by weight. It is enough if one service has
- * an answer. If none has, *ret_list is not touched, `why` gets both reasons (up
+ * a response. If none has, *ret_list is not touched, `why` gets both reasons (up
  * to 1 KiB), and the second service's error is returned: ERR_NOT_FOUND (no such
  * name, no record), ERR_TIMEOUT, ERR_REFUSED (no name server was reached),
- * ERR_UNAVAILABLE (the name server cannot or will not answer), ERR_CORRUPT,
+ * ERR_UNAVAILABLE (the name server cannot or will not respond), ERR_CORRUPT,
  * ERR_INVALID (a target is not a host name). ERR_TOO_LARGE, also when the other
- * service has an answer: more than SRV_RECORDS_MAX records. */
+ * service has a response: more than SRV_RECORDS_MAX records. */
 int srv_find(const struct srv_domain *d, struct srv_list *ret_list,
              struct buf *why);
 

@@ -77,7 +77,7 @@ export async function call(path, body = {}, wait = 10000) {
     }, /range$|status$|list$|timetolive$|get$|history$|leases$/.test(path) && !path.includes("delete")));
 }
 
-/* The status that another member returns; null: it did not answer. */
+/* The status that another member returns; null: it did not respond. */
 export async function statusOf(id) {
     const answer = await fetch(`status?member=${id}`, { headers: headers(), signal: AbortSignal.timeout(5000) });
     return answer.ok ? answer.json() : null;

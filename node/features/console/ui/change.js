@@ -175,7 +175,7 @@ export function ofKey(done) {
 }
 
 /* Returns the function that makes the buttons of a member. `own` is the status of the node that serves the page: only
- * this node can be defragmented, and only if it leads it can transfer the leadership. */
+ * this node can be defragmented, and only if it is the leader can it transfer the leadership. */
 export function ofMember(leader, own, done) {
     return (member) => {
         const isHere = member.id === own.header.member_id;

@@ -79,7 +79,7 @@ async function fill(list, range, open, read) {
     }
 }
 
-/* Appends the ranges below `prefix` that the user may read. */
+/* Appends the ranges under `prefix` that the user may read. */
 async function fillReadable(list, prefix, open) {
     const ranges = await readable(prefix);
     list.append(make("li", { class: "quiet" }, say(ranges.length ? "mayRead" : "mayReadNothing")),
@@ -150,7 +150,7 @@ export function view(change) {
         place.key = key;
         writeAddress();
         return valueView(key, change?.ofKey(() => reload(key))).then((shown) => {
-            if (key !== place.key) { /* the user has gone on meanwhile */
+            if (key !== place.key) { /* the user has navigated away in the meantime */
                 return;
             }
             detail.replaceChildren(shown);
@@ -168,7 +168,7 @@ export function view(change) {
             lists.querySelector("[aria-current]")?.removeAttribute("aria-current");
             event.target.setAttribute("aria-current", "true");
             await show(one.key);
-            if (event.detail === 0) { /* by keyboard; Escape leads back */
+            if (event.detail === 0) { /* by keyboard; Escape goes back */
                 detail.focus({ preventScroll: true });
             }
         }

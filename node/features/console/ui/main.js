@@ -24,7 +24,7 @@ const views = {
     users: users.view,
 };
 
-/* Retries until the node answers; until then the page shows the error. */
+/* Retries until the node responds; until then the page shows the error. */
 async function readSettings() {
     for (;;) {
         try {

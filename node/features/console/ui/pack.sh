@@ -8,7 +8,7 @@ for file; do
     *.css) type='text/css; charset=utf-8' ;;
     *.js) type='text/javascript; charset=utf-8' ;;
     *.svg) type='image/svg+xml' ;;
-    *) echo "pack.sh: what is $file?" >&2 && exit 1 ;;
+    *) echo "pack.sh: unknown file type: $file" >&2 && exit 1 ;;
     esac
     echo "static const unsigned char ui_file_${n}[] = {"
     gzip -9nc "$file" | od -A n -v -t x1 | sed 's/ \(..\)/0x\1,/g'

@@ -1,4 +1,4 @@
-/* Reads the names below a prefix by many short requests, so that the node works for other clients between them and the
+/* Reads the names under a prefix by many short requests, so that the node works for other clients between them and the
  * page holds only what is shown. */
 import { behind, call } from "./api.js";
 import { button, make } from "./page.js";

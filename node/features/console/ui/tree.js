@@ -1,4 +1,4 @@
-/* The keys below a prefix as folders and keys, page by page. */
+/* The keys under a prefix as folders and keys, page by page. */
 import { behind, call } from "./api.js";
 
 /* A read ends after so many folders or names, whichever comes first. */
@@ -6,7 +6,7 @@ const FOLDERS_MAX = 100;
 const NAMES_MAX = 2000;
 const LIMIT_MIN = 100; /* keys of a request; more while they are not in folders */
 
-/* The folder of a key; null: the key is directly below the prefix. A separator
+/* The folder of a key; null: the key is directly under the prefix. A separator
  * directly after the prefix belongs to the folder's name: "/a/b" is in "/a/". */
 function folderOf(key, prefix, separator) {
     if (!separator) {

@@ -22,14 +22,14 @@ static const struct pflag flags[] = {
     {"endpoints", PFLAG_LIST, "127.0.0.1:2379",
      "comma-separated endpoints to forward to"},
     {"retry-delay", PFLAG_DURATION, "1m0s",
-     "interval after which an endpoint that failed is tried again"},
+     "delay before retrying a failed endpoint"},
     {"discovery-srv", PFLAG_STRING, "",
-     "domain with SRV records of endpoints, taken instead of --endpoints"},
+     "DNS domain whose SRV records list the endpoints; overrides --endpoints"},
     {"discovery-srv-name", PFLAG_STRING, "", "suffix of the SRV service name"},
     {"insecure-discovery", PFLAG_BOOL, "false",
-     "also use SRV records without TLS, and do not test the endpoints first"},
+     "also accept SRV records of endpoints without TLS, and do not validate the endpoints first"},
     {"trusted-ca-file", PFLAG_STRING, "",
-     "take only SRV records whose servers have a certificate of this CA"},
+     "accept only SRV records whose servers have a certificate signed by this CA"},
     {NULL}};
 
 static const struct pflag_command command = {
