@@ -1,23 +1,23 @@
-# make         build/cofre and build/cofrectl: static, stripped, with unstripped copies beside them
-# make FEATURES="gateway console"  a node with only these of node/features; FEATURES= is the minimal node
-# make SYSTEM_LIBS=1  the same, linked dynamically with the libraries that pkg-config finds: docs/building.md
-# make deps    install or build what is missing (run by itself when something is)
-# make package Debian packages, an archive and a Python wheel;  make install: the programs and the client library, below PREFIX
-# make release packages, archives and an image for amd64 and arm64, with checksums and a list of what is linked in
-# make up      three nodes, in containers or, without a Docker engine, as processes; make down undoes it
-# make test    shows in minutes that cofre works, CHANGED=1 faster for what has changed;  make proof: every test;  tests/README.md has the parts
+# make         build static, stripped build/cofre and build/cofrectl, with unstripped copies next to them
+# make FEATURES="gateway console"  build with only these features from node/features; FEATURES= builds the minimal node
+# make SYSTEM_LIBS=1  link dynamically against the system libraries that pkg-config finds; see docs/building.md
+# make deps    install or build missing dependencies (runs automatically when needed)
+# make package build Debian packages, a tarball and a Python wheel;  make install: install the binaries and the client library under PREFIX
+# make release build packages, tarballs and an image for amd64 and arm64, with checksums and a software bill of materials
+# make up      start three nodes in containers, or as local processes if Docker is not available;  make down: stop them
+# make test    run the main tests in a few minutes (CHANGED=1 tests only what has changed);  make proof: run every test;  see tests/README.md
 
 comma := ,
 BUILD ?= build
 # The compiler's .d files contain the path under which an object was built. Therefore BUILD is normalized.
 override BUILD := $(patsubst $(CURDIR)/%,%,$(abspath $(BUILD)))
 VERSION := $(shell cat VERSION)
-# Each step prints a short line; V=1 prints the commands, -s nothing.
+# Each step prints a short line; V=1 prints the full commands, and -s prints nothing.
 V ?= 0
 Q := $(if $(filter 1,$(V)),,@)
 SAY := $(if $(or $(filter 1,$(V)),$(findstring s,$(firstword -$(MAKEFLAGS)))),@:,@printf '  %-5s %s\n')
-# CROSS=aarch64-linux-gnu builds for another architecture and needs a separate BUILD folder. For `package` and `install` HOST_BUILD names a build for this
-# machine, whose programs print the help texts for the manual pages.
+# CROSS=aarch64-linux-gnu builds for another architecture and needs a separate BUILD directory. For `package` and `install`, set HOST_BUILD to a native build,
+# whose help output is used to generate the man pages.
 CROSS ?=
 ifneq ($(CROSS),)
 export CROSS
@@ -30,7 +30,7 @@ STRIP := $(if $(CROSS),$(CROSS)-)strip
 LD := $(if $(CROSS),$(CROSS)-)ld
 OBJCOPY := $(if $(CROSS),$(CROSS)-)objcopy
 
-# A build folder keeps its kind, so that a later `make install` needs no SYSTEM_LIBS.
+# A build directory remembers how it was configured, so a later `make install` does not need SYSTEM_LIBS.
 SYSTEM_MK := $(BUILD)/deps/system.mk
 SYSTEM := $(or $(filter-out 0,$(SYSTEM_LIBS)),$(wildcard $(SYSTEM_MK)))
 UP = BUILD=$(BUILD) SYSTEM_LIBS=$(if $(SYSTEM),1) COFRE_FEATURES='$(FEATURES)' deploy/up.sh
@@ -39,10 +39,10 @@ UP_GOAL := $(if $(filter up,$(MAKECMDGOALS)),$(shell $(UP) goal))
 NO_BUILD_GOALS := help layers server-parts clean up down clean-data
 ifneq ($(SYSTEM),)
 ifneq ($(wildcard $(BUILD)/deps/.stamp),)
-$(error $(BUILD) has a static build: add BUILD=build/system, or delete that folder)
+$(error $(BUILD) contains a static build: add BUILD=build/system, or delete that directory)
 endif
 ifneq ($(filter package release,$(MAKECMDGOALS)),)
-$(error packages and releases have the static programs; with SYSTEM_LIBS use make install DESTDIR=FOLDER)
+$(error packages and releases require static binaries; with SYSTEM_LIBS, use make install DESTDIR=DIR)
 endif
 ifneq ($(filter-out $(NO_BUILD_GOALS),$(or $(MAKECMDGOALS),all) $(UP_GOAL)),)
 include $(SYSTEM_MK)
@@ -52,17 +52,17 @@ endif
 .DEFAULT_GOAL := all
 FLAVOURS := rel pic san tsan bug fuzz
 
-# The features of the node, in the order in which they open. Each is a directory of node/features, whose README.md explains them.
+# The features of the node, in initialization order. Each is a directory in node/features, whose README.md explains them.
 ALL_FEATURES := audit discovery gateway console load proxy search sharing takeover timeline webhooks witness
-# Only the command line sets it, because Gentoo's builds have this name in their environment.
+# It can be set only on the command line, because Gentoo builds have a variable of this name in their environment.
 FEATURES := $(ALL_FEATURES)
 include $(wildcard node/features/*/feature.mk)
 ifneq ($(filter-out $(ALL_FEATURES),$(FEATURES)),)
-$(error there is no feature $(filter-out $(ALL_FEATURES),$(FEATURES)); FEATURES may have: $(ALL_FEATURES))
+$(error unknown feature $(filter-out $(ALL_FEATURES),$(FEATURES)); valid features are: $(ALL_FEATURES))
 endif
-$(foreach f,$(FEATURES),$(if $(filter-out $(FEATURES),$(NEEDS_$(f))),$(error the feature $(f) needs $(NEEDS_$(f)); add it to FEATURES)))
+$(foreach f,$(FEATURES),$(if $(filter-out $(FEATURES),$(NEEDS_$(f))),$(error feature $(f) requires $(NEEDS_$(f)); add it to FEATURES)))
 
-# The layers of the node, bottom first, and the modules of each. A module is the folder node/LAYER/MODULE, or the layer's own folder if it has its name.
+# The layers of the node, bottom first, and the modules of each. A module lives in node/LAYER/MODULE, or in node/LAYER if it is named after its layer.
 # It may include the public headers of base and of the modules in its USES_ line, which must precede it here.
 LAYERS := base wire storage consensus state api server features
 
@@ -103,7 +103,7 @@ IN_server := config server
 USES_config := net logfile
 LIBRARY_MODULES := $(IN_base) $(IN_wire) $(IN_storage) $(IN_consensus) $(IN_state)
 USES_server := $(LIBRARY_MODULES) $(IN_api) config
-# Subfolders of the module server that are not modules themselves, bottom first. Each may use those before it.
+# Subdirectories of the server module that are not modules themselves, bottom first. Each may use those before it.
 PARTS_server := process member history listeners peers metrics leadership membership store aside snapshots repair departure neighbours survey start
 
 # A feature reaches api and server only through features/feature.h.
@@ -122,7 +122,7 @@ $(foreach l,$(LAYERS),$(foreach m,$(IN_$(l)),$(eval FOLDER_$(m) := node/$(l)$(if
 FOLDER_client := client/lib
 $(foreach m,restore backup cli,$(eval FOLDER_$(m) := client/$(m)))
 
-# Warnings are errors only in builds for tests, because each new compiler has new ones.
+# Warnings are errors only in test builds, because each compiler release adds new ones.
 export WERROR ?= $(if $(filter-out all libraries install package release up,$(MAKECMDGOALS)),$(if $(SYSTEM),,-Werror))
 WARN := -Wall -Wextra $(WERROR) -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wcast-qual \
         -Wvla -Wformat=2 -Wimplicit-fallthrough -Wno-unused-parameter -Wno-missing-field-initializers
@@ -131,14 +131,14 @@ QUOTED := $(patsubst %,-iquote %,node $(LAYERS:%=node/%))
 override CPPFLAGS += -D_GNU_SOURCE -DCOFRE_VERSION='"$(VERSION)"' $(QUOTED) -isystem $(BUILD)/gen -isystem $(BUILD)/deps/include -isystem $(BUILD)/gen/proto -Iclient -Iclient/include $(SYSTEM_CPPFLAGS)
 HARDEN := $(shell CROSS=$(CROSS) deploy/deps.sh flags)
 # The linker warns about functions that may load libraries at run time; ARCHITECTURE.md explains why this does not happen. The warnings are filtered here,
-# because the linker's option against them also hides errors.
+# because the linker option that suppresses them also hides errors.
 SHELL := /bin/bash
 .SHELLFLAGS := -o pipefail -c
 # With its default shell make runs simple commands directly, without starting a shell. This saves a tenth of the time to compile all files.
 %.o: SHELL := /bin/sh
 %.o: .SHELLFLAGS := -c
 SIFT := 2>&1 | sed '/: in function /{N;/in statically linked applications/d}; /does not take linker garbage collection into account/d'
-# The programs contain no absolute paths, so that builds of a commit are reproducible in any folder.
+# The programs contain no absolute paths, so that builds of a commit are reproducible in any directory.
 # With SYSTEM_LIBS, CFLAGS replace the default flags, because distributions have their own for hardening.
 CFLAGS_rel := -std=gnu11 $(if $(and $(SYSTEM),$(CFLAGS)),,-O2 -g $(HARDEN)) -ffile-prefix-map=$(BUILD)=build -ffile-prefix-map=$(CURDIR)=. $(CFLAGS)
 LDFLAGS_rel := $(if $(SYSTEM),,-static) $(if $(CROSS),-L$(BUILD)/deps/libc) -Wl,-z,relro,-z,now,-z,noexecstack -Wl,--gc-sections $(LDFLAGS)
@@ -146,7 +146,7 @@ LDFLAGS_rel := $(if $(SYSTEM),,-static) $(if $(CROSS),-L$(BUILD)/deps/libc) -Wl,
 GOLD := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 # For the shared client library.
 CFLAGS_pic := $(CFLAGS_rel) -fPIC
-# The sanitizers need only lines and functions of the debug information, which takes a quarter less time to compile. SAN_DEBUG=-g adds the variables, for gdb.
+# The sanitizers need only line and function debug information, which cuts compile time by a quarter. SAN_DEBUG=-g adds variables, for gdb.
 SAN_DEBUG ?= -g1
 CFLAGS_san := -std=gnu11 -O1 $(SAN_DEBUG) -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined
 LDFLAGS_san := -fsanitize=address,undefined $(GOLD)
@@ -172,9 +172,9 @@ CRYPTO := -lcrypto -lz -lzstd
 NODE_LIBS := -L$(BUILD)/deps/lib -lnghttp2 -lprotobuf-c -llmdb -lmicrohttpd -ljansson -lyaml -lexpat -lssl $(CRYPTO) \
              -lcrypt -l:libuv_a.a -lpthread -lm -ldl -lrt
 CLIENT_LIBS := -L$(BUILD)/deps/lib -lnghttp2 -lprotobuf-c -llmdb -ljansson -lssl $(CRYPTO) -l:libuv_a.a -lpthread -lm -ldl -lrt
-# cofrectl needs libcurl for HTTPS requests, for example to a store for backups, expat for its responses, libmicrohttpd for its own metrics, and zstd for backups. No node links libcurl.
+# cofrectl needs libcurl for HTTPS requests, for example to an object store, expat for its responses, libmicrohttpd for its own metrics, and zstd for backups. No node links libcurl.
 LIBS_backup := -lexpat -lcurl -lmicrohttpd -lzstd
-# libyaml is for files of keys and values.
+# libyaml handles key-value files.
 LIBS_cli := $(LIBS_backup) -lyaml
 CLI_LIBS := $(LIBS_cli) $(CLIENT_LIBS)
 ifneq ($(SYSTEM),)
@@ -219,18 +219,19 @@ $(FIELDS): $(FOLDER_proto)/fields.awk $(PROTOS)
 FORMER_NAMES := service=api restore=takeover $(foreach f,$(ALL_FEATURES),$(FORMER_NAMES_$(f):%=%=$(f)))
 $(FLAVOURS:%=$(BUILD)/%/node/base/log.o): CPPFLAGS += -DCOFRE_COMPONENTS='"$(sort $(LAYERS) $(MODULES))"' -DCOFRE_FORMER_COMPONENTS='"$(strip $(FORMER_NAMES))"'
 
-# The commit that a node reports. The header changes only with it. A tree without git's files gets it by COMMIT=...
+# The commit that a node reports. The header is rewritten only when the commit changes. Outside a git checkout, set it with COMMIT=...
 COMMIT ?= $(if $(wildcard .git),$(shell git rev-parse --short=12 HEAD 2>/dev/null))
 $(BUILD)/gen/commit.h: FORCE
 	@mkdir -p $(@D); echo '#define COFRE_COMMIT "$(or $(COMMIT),unknown)"' >$@.$$$$; cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@
 $(FLAVOURS:%=$(BUILD)/%/node/server/config/version.o): $(BUILD)/gen/commit.h
 
-# The list of features, which changes only with its content. Tests also link nodes with others: gen/features/none.c, all.c, without-NAME.c.
+# The feature list, rewritten only when its content changes. Tests also link nodes with other lists: gen/features/none.c, all.c, without-NAME.c.
 features_of = $(if $(filter chosen,$(1)),$(FEATURES),$(if $(filter none,$(1)),,$(foreach f,$(ALL_FEATURES),$(if $(filter $(1:without-%=%),$(f) $(NEEDS_$(f))),,$(f)))))
 $(patsubst %,$(BUILD)/gen/features/%.c,chosen none all $(ALL_FEATURES:%=without-%)): $(BUILD)/gen/features/%.c: FORCE
 	@mkdir -p $(@D); node/features/list.sh '$(ALL_FEATURES)' '$(call features_of,$*)' >$@.$$$$ && { cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@; }
 
-# One archive a module and flavour: $(BUILD)/rel/libraft.a, $(BUILD)/san/libraft.a ... It depends on its folders, so that it loses the objects of deleted files.
+# One archive per module and flavour: $(BUILD)/rel/libraft.a, $(BUILD)/san/libraft.a ... Each depends on its source directories, so that the objects of deleted
+# files are dropped.
 sources = $(filter-out node/server/main.c,$(wildcard $(FOLDER_$(1))/*.c $(PARTS_$(1):%=$(FOLDER_$(1))/%/*.c)))
 define flavour
 $(BUILD)/$(1)/%.o: %.c $(GEN_H) $(FIELDS) | $(DEPS_STAMP) $(PACKAGES_$(1))
@@ -249,7 +250,7 @@ $(BUILD)/$(1)/libproto.a: $(patsubst $(BUILD)/gen/%.c,$(BUILD)/$(1)/gen/%.o,$(GE
 	@mkdir -p $$(@D) && rm -f $$@ && $$(AR) rcs $$@ $$^
 endef
 $(foreach f,$(FLAVOURS),$(eval $(call flavour,$(f))))
-# For http1/. Empty where the system has a shared library.
+# For http1/. Empty if the system has a shared library.
 LLHTTP := $(if $(findstring -lllhttp,$(SYSTEM_LDLIBS)),,$(BUILD)/deps/lib/libllhttp.a)
 
 # $(call link,FLAVOUR,LIBRARIES): links the objects and archives among the prerequisites. WRAPPED names functions that an object replaces.
@@ -259,14 +260,14 @@ $(SAY) LINK $@
 $(Q)$(or $(CC_$(1)),$(CC)) $(CFLAGS_$(1)) $(LDFLAGS_$(1)) $(MAP) $(WRAPPED:%=-Wl,--wrap=%) $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(2) -o $@ $(SIFT)
 endef
 archives = $(foreach m,$(sort $(call closure,$(2)) base),$(BUILD)/$(1)/lib$(m).a)
-# $(call node_parts,FLAVOUR,LIST): all of a node but main(). The linker takes only the flags from the archives of features that the list leaves out.
+# $(call node_parts,FLAVOUR,LIST): everything in a node except main(). The linker takes only the flags from the archives of features that the list leaves out.
 node_parts = $(BUILD)/$(1)/gen/features/$(2).o $(call archives,$(1),server $(ALL_FEATURES)) $(LLHTTP)
 
 SONAME := libcofre.so.0
 MAP :=
 # The linker's map files list the linked objects of each library, for deploy/release/spdx.sh.
 $(BUILD)/cofre.debug $(BUILD)/cofrectl.debug: private MAP = -Wl,-Map=$(@:.debug=.map)
-# The versions of the machine's libraries, so that programs are linked again with newer ones.
+# The versions of the machine's libraries, so that the binaries are relinked after an upgrade.
 $(BUILD)/linked: FORCE | $(DEPS_STAMP)
 	@deploy/deps.sh linked >$@.$$$$; cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@
 FORCE:
@@ -275,12 +276,12 @@ $(BUILD)/cofre.debug: $(BUILD)/rel/node/server/main.o $(call node_parts,rel,chos
 	@$(if $(SYSTEM),,BUILD=$(BUILD) deploy/deps.sh outdated || true)
 $(BUILD)/cofrectl.debug: $(call archives,rel,cli) $(LLHTTP) $(BUILD)/linked
 	$(call link,rel,$(CLI_LIBS))
-# With SYSTEM_LIBS the symbols stay, because packagers split them off.
+# With SYSTEM_LIBS the symbols are kept, because packagers split them off.
 $(BUILD)/cofre $(BUILD)/cofrectl $(BUILD)/$(SONAME) $(BUILD)/wheel/$(SONAME): %: %.debug
 	$(SAY) $(if $(SYSTEM),COPY,STRIP) $@
 	$(Q)$(if $(SYSTEM),cp -f $< $@,$(STRIP) -s $< -o $@)
 
-# The static client library: one object that exports only the names of cofre.h and includes all dependencies except OpenSSL; with SYSTEM_LIBS none.
+# The static client library: one object that exports only the symbols in cofre.h and bundles all dependencies except OpenSSL (none with SYSTEM_LIBS).
 INCLUDED := $(if $(SYSTEM),,nghttp2 protobuf-c uv_a z)
 $(BUILD)/libcofre.a: $(call archives,rel,client) $(wildcard client/include/*.h)
 	$(SAY) LINK $@
@@ -289,8 +290,8 @@ $(BUILD)/libcofre.a: $(call archives,rel,client) $(wildcard client/include/*.h)
 	$(Q)$(OBJCOPY) -w --keep-global-symbol='cofre_*' $(BUILD)/cofre-library.o
 	$(Q)rm -f $@ && $(AR) rcs $@ $(BUILD)/cofre-library.o && rm $(BUILD)/cofre-library.o
 
-# Debian compiles static libraries for programs (-fPIE). They can be linked into a shared library if it exports none of their names. The exception are
-# variables of the C library, which they access directly: client/shared/outside.c defines replacements.
+# Debian compiles static libraries for executables (-fPIE). They can be linked into a shared library as long as it exports none of their symbols. The exception
+# is C library variables, which they access directly; client/shared/outside.c defines replacements.
 LENT := $(patsubst %,$(BUILD)/pic/lent/lib%.a,$(INCLUDED))
 LENT_TLS := $(patsubst %,$(BUILD)/pic/lent/lib%.a,ssl crypto zstd)
 $(LENT) $(LENT_TLS): $(BUILD)/pic/lent/%: | $(DEPS_STAMP)
@@ -314,7 +315,7 @@ $(BUILD)/wheel/$(SONAME).debug: $(SHARED) $(BUILD)/pic/client/shared/alone.o $(L
 
 PREFIX ?= /usr/local
 LIBDIR ?= $(PREFIX)/lib
-# The module path of Debian's Python; below /usr/local it contains the version.
+# The module path of Debian's Python; under /usr/local it contains the version.
 PYTHON_DIR ?= $(PREFIX)/lib/$(if $(filter /usr/local,$(PREFIX)),$(shell /usr/bin/python3 -c 'import sys; print("python%d.%d" % sys.version_info[:2])' 2>/dev/null || echo python3),python3)/dist-packages
 LIBRARIES := $(BUILD)/libcofre.a $(BUILD)/$(SONAME)
 libraries: $(LIBRARIES) $(if $(SYSTEM),,$(BUILD)/wheel/$(SONAME))
@@ -333,7 +334,7 @@ install: all $(LIBRARIES)
 	$(Q)install -d "$(DESTDIR)$(PYTHON_DIR)/cofre"
 	$(Q)install -m 644 client/python/cofre/*.py client/python/cofre/py.typed "$(DESTDIR)$(PYTHON_DIR)/cofre"
 ifeq ($(DESTDIR)$(filter /usr /usr/local,$(PREFIX)),)
-	@printf '%s\n' "Installed under $(PREFIX). So that programs find it, run:" '    export PATH="$(abspath $(PREFIX))/bin:$$PATH"' \
+	@printf '%s\n' "Installed under $(PREFIX). To use it, run:" '    export PATH="$(abspath $(PREFIX))/bin:$$PATH"' \
 	    '    export PKG_CONFIG_PATH="$(abspath $(LIBDIR))/pkgconfig"' '    export PYTHONPATH="$(abspath $(PYTHON_DIR))"'
 endif
 # For hosts without this checkout: Debian packages, an archive, and a wheel for Python.
@@ -351,7 +352,7 @@ up: $(UP_GOAL)
 down clean-data:
 	@BUILD=$(BUILD) deploy/up.sh $@
 
-# The context of the image's build has no tests.
+# The Docker build context does not include the tests.
 -include tests/tests.mk
 
 clean:

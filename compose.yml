@@ -1,20 +1,20 @@
 # Three nodes on one network. `make up` builds the image on this machine and
 # starts them; `docker compose up -d --wait` builds it from the Dockerfile.
 #   docker compose exec cofre1 etcdctl member list -w table
-# Clients of this machine: 127.0.0.1:2379, :22379 and :32379.
-# COMPOSE_PROFILES=backup,monitoring in .env also makes backups, and starts Prometheus
-# and Grafana: see docs/backups.md and docs/monitoring.md. deploy/tls.yml encrypts all
-# traffic. .env.example has all variables.
+# Clients on the host connect to 127.0.0.1:2379, :22379 and :32379.
+# Set COMPOSE_PROFILES=backup,monitoring in .env to also take backups and run Prometheus and
+# Grafana; see docs/backups.md and docs/monitoring.md. Add deploy/tls.yml to encrypt all traffic.
+# .env.example lists all variables.
 
 x-node: &node
   image: ${COFRE_IMAGE:-cofre:latest}
   build: .
-  # Forms the cluster, and adds a node again that has lost its volume.
+  # Bootstraps the cluster, and adds a node back if it has lost its volume.
   command: [cofre-start]
   restart: unless-stopped
   networks: [cofre]
   secrets: [restore-identity]
-  # Time to transfer the leadership before the node stops.
+  # Allows time to transfer leadership before the node stops.
   stop_grace_period: 20s
   user: "10001:10001"
   read_only: true
@@ -30,7 +30,7 @@ x-node: &node
     retries: 6
     start_period: 10s
 
-# Credentials: for backups in S3, and for a cluster with users.
+# Credentials for S3 backups and for a cluster with authentication enabled.
 x-access: &access
   ETCDCTL_USER: ${ETCDCTL_USER:-}
   AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID:-}
@@ -47,10 +47,10 @@ x-environment: &environment
   <<: *access
   COFRE_RESTORE: ${COFRE_RESTORE:-}
   COFRE_RESTORE_IDENTITY: ${COFRE_RESTORE_IDENTITY:-}
-  # Compose replaces a container when its variables change, but not when a secret's file does.
+  # Compose recreates a container when its variables change, but not when a secret's file does.
   COFRE_RESTORE_IDENTITY_FILE: ${COFRE_RESTORE_IDENTITY_FILE:-}
   ETCD_DATA_DIR: /var/lib/cofre/data
-  # For temporary files of cofrectl, because the root file system is read-only.
+  # cofrectl writes its temporary files here, because the root file system is read-only.
   TMPDIR: /var/lib/cofre
   ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
   ETCD_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
@@ -98,8 +98,7 @@ services:
     ports: ["127.0.0.1:${COFRE_PORT3:-32379}:2379"]
     volumes: ["${COFRE_DATA:-data}3:/var/lib/cofre", "${BACKUP_VOLUME:-backups}:/backups:ro"]
 
-  # Saves a backup at intervals. If BACKUP_VOLUME is a folder of this machine,
-  # user 10001 must be able to write there.
+  # Takes periodic backups. If BACKUP_VOLUME is a host directory, it must be writable by user 10001.
   backup:
     image: ${COFRE_IMAGE:-cofre:latest}
     build: .
@@ -135,8 +134,8 @@ services:
       <<: *access
       ETCDCTL_ENDPOINTS: cofre1:2379,cofre2:2379,cofre3:2379
       BACKUP_ENCRYPT_TO_FILE: ${BACKUP_ENCRYPT_TO_FILE:-}
-      # For backups until they are encrypted or uploaded, and for the node that verifies each one.
-      # It is the image's volume, so that no plain text is written beside encrypted backups.
+      # Holds backups until they are encrypted or uploaded, and the data of the node that verifies
+      # them. This is the image's volume, so no plaintext is written next to encrypted backups.
       TMPDIR: /var/lib/cofre
     volumes: ["${BACKUP_VOLUME:-backups}:/backups:${BACKUP_MOUNT:-rw}"]
     healthcheck:
@@ -172,7 +171,7 @@ services:
     image: ${GRAFANA_IMAGE:-grafana/grafana:13.3.1}
     profiles: [monitoring]
     environment:
-      # The dashboards need no login; changes need the user `admin`.
+      # Anyone can view the dashboards. To change them, log in as `admin`.
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_SECURITY_ADMIN_PASSWORD: ${GRAFANA_PASSWORD:-admin}
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /var/lib/grafana/dashboards/cofre.json
@@ -196,7 +195,7 @@ volumes:
   prometheus: {}
   grafana: {}
 
-# /dev/null stands for no file.
+# /dev/null means that no file is configured.
 secrets:
   backup-recipients: { file: "${BACKUP_ENCRYPT_TO_FILE:-/dev/null}" }
   restore-identity: { file: "${COFRE_RESTORE_IDENTITY_FILE:-/dev/null}" }

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Fails if .env has a setting without effect, such as a misspelled name, or BACKUP_TO without the
-# profile backup. Settings that are empty or have the value of .env.example are accepted.
+# Fails if .env contains a setting that has no effect, such as a misspelled name, or BACKUP_TO
+# without the backup profile. Settings that are empty or unchanged from .env.example are accepted.
 #   deploy/check_env.sh [COMPOSE-COMMAND...]       without a command, no setting has an effect
 set -eu
 cd "$(dirname "$0")/.."
@@ -38,7 +38,7 @@ value_of() { # NAME
     echo "$changed" | sed -n "s/^$1=//p" | tail -n 1
 }
 
-# Compose decides, by whether another value changes its configuration.
+# A setting has an effect if changing its value changes the Compose configuration.
 has_effect() { # NAME COMPOSE-COMMAND...
     setting=$1=7
     shift
@@ -49,14 +49,14 @@ has_effect() { # NAME COMPOSE-COMMAND...
 all=$(settings .env)
 for name in $(echo "$changed" | cut -d= -f1 | sort -u); do
     ! echo "$changed" | grep "^$name=" | grep -qvxF "$(echo "$all" | grep "^$name=" | tail -n 1)" ||
-        reject "the first $name" "a later line sets it again. Keep one of them"
+        reject "the first $name" "a later line overrides it. Keep only one of them"
 done
 
 for name in $(echo "$changed" | cut -d= -f1 | sort -u); do
     section=$(awk -v name="$name" '/^# ---- / { section = $0 }
         $0 ~ "^#?" name "=" { gsub(/^# ---- | ----$/, "", section); print section }' "$example")
     if [ $# = 0 ]; then
-        reject "$name" "it is for containers, and no Docker engine with compose responds. To start\
+        reject "$name" "it applies only to containers, and Docker with Compose is not available. To start\
  processes instead, run: COFRE_UP=local make up"
         continue
     fi
@@ -65,18 +65,18 @@ for name in $(echo "$changed" | cut -d= -f1 | sort -u); do
     COMPOSE_PROFILES)
         for profile in $(echo "$value" | sed 's/ *, */,/g' | tr ' ,*' '_  '); do
             "$@" config --profiles | grep -qxF "$profile" || reject "$name" \
-                "there is no profile $profile; list them with commas"
+                "there is no profile named $profile. Separate profile names with commas"
         done
         continue
         ;;
     COMPOSE_FILE | COMPOSE_PROJECT_NAME | DOCKER_* | BUILDKIT_* | BUILDX_*) continue ;;
     COMPOSE_*)
-        # Compose has many variables. The value gives away a misspelling of the two that matter.
+        # Compose has many variables. A misspelling of the two that matter is detected by its value.
         case $value in *backup* | *monitoring* | *.yml* | *.yaml*) ;; *) continue ;; esac
         ;;
     ETCD_AUTO_COMPACTION_MODE)
         [ -n "${ETCD_AUTO_COMPACTION_RETENTION:-}$(value_of ETCD_AUTO_COMPACTION_RETENTION)" ] ||
-            reject "$name" "set ETCD_AUTO_COMPACTION_RETENTION, too"
+            reject "$name" "set ETCD_AUTO_COMPACTION_RETENTION as well"
         ;;
     esac
     # An override may pass the whole file to the containers, with env_file.
@@ -85,9 +85,9 @@ for name in $(echo "$changed" | cut -d= -f1 | sort -u); do
     ! grep -qE "\\$\\{?$name\\b" .env || continue
     ! has_effect "$name" "$@" || continue
     case $section in
-    '') reject "$name" "no compose file uses this name. See .env.example for the settings" ;;
+    '') reject "$name" "no Compose file uses this variable. See .env.example for the available settings" ;;
     *'profile "'*) reject "$name" "add $(echo "$section" | cut -d'"' -f2) to COMPOSE_PROFILES in .env" ;;
-    *) reject "$name" "it is for $section" ;;
+    *) reject "$name" "it applies only to $section" ;;
     esac
 done
 exit "$status"

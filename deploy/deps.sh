@@ -7,10 +7,10 @@
 #                           bench, arm64 and release
 #   deploy/deps.sh system   checks the libraries for `make SYSTEM_LIBS=1`, and installs nothing
 #   deploy/deps.sh can-build  exits with 0 if `make` has its packages, or can install them
-#   deploy/deps.sh flags    prints the compiler's flags for hardened code
+#   deploy/deps.sh flags    prints the compiler hardening flags
 #   deploy/deps.sh packages prints the names of the packages that `make` needs
-# BUILD names the build folder (default: build). COFRE_SOURCES may name a folder with the
-# pinned source archives, for machines without network access. CROSS names the target of a
+# BUILD is the build directory (default: build). On machines without network access, set
+# COFRE_SOURCES to a directory that contains the pinned source archives. CROSS is the target of a
 # cross build: aarch64-linux-gnu or x86_64-linux-gnu.
 set -eu
 
@@ -18,7 +18,7 @@ here=$(cd "$(dirname "$0")/.." && pwd)
 BUILD=${BUILD:-$here/build}
 cache=${XDG_CACHE_HOME:-${HOME:-/nonexistent}/.cache}/cofre/deps
 
-# The release of Debian, "12" or "13"; empty on any other system.
+# The Debian release, "12" or "13"; empty on any other system.
 debian=$(sed -n 's/^\(1[23]\)\..*/\1/p' /etc/debian_version 2>/dev/null) || debian=
 if [ "$debian" = 13 ]; then
     LLHTTP_PACKAGE=libllhttp-dev
@@ -35,8 +35,7 @@ LINKED_PACKAGES="libc6-dev libnghttp2-dev libprotobuf-c-dev libssl-dev liblmdb-d
     libuv1-dev libjansson-dev libyaml-dev libexpat1-dev zlib1g-dev libzstd-dev libcrypt-dev"
 BUILD_PACKAGES="$LINKED_PACKAGES gcc make binutils dpkg-dev patch xz-utils
     protobuf-c-compiler $LLHTTP_PACKAGE busybox-static ca-certificates libcmocka-dev pkg-config"
-# Packages of the target architecture. They are unpacked into the build folder and not
-# installed.
+# Packages for the target architecture. They are unpacked into the build directory, not installed.
 CROSS_PACKAGES="libnghttp2-dev libprotobuf-c-dev libssl-dev liblmdb-dev
     libuv1-dev libjansson-dev libyaml-dev libexpat1-dev zlib1g-dev libzstd-dev libcrypt-dev libc6-dev
     busybox-static $MORE_CROSS_PACKAGES"
@@ -54,8 +53,8 @@ PROOF_PACKAGES="$FUZZ_PACKAGES $CRASH_PACKAGES $WEATHER_PACKAGES $BENCH_PACKAGES
     $ARM64_PACKAGES debootstrap spin dnsmasq-base chromium chromium-driver
     systemd-container rpm fish mandoc skopeo zsh libevent-dev libglib2.0-dev
     python3-venv"
-# Reverse proxies, behind which the tests put a node. Their packages would install and start
-# services, so they are only unpacked, into the build folder; PROXY_LIBRARIES are installed.
+# Reverse proxies that the tests put in front of a node. Installing their packages would start
+# services, so they are only unpacked into the build directory. PROXY_LIBRARIES are installed.
 PROXY_PACKAGES="nginx nginx-common apache2 haproxy"
 PROXY_LIBRARIES="apache2-bin media-types libpcre2-8-0 $HAPROXY_LIBRARIES"
 
@@ -63,7 +62,7 @@ CROSS=${CROSS:-}
 [ -z "$CROSS" ] || CC=$CROSS-gcc
 CC=${CC:-gcc}
 
-# Prints the compiler's flags for hardened code. They apply to cofre and to the static
+# Prints the compiler hardening flags. They apply to cofre and to the static
 # libraries, so that no library weakens the binary. They are chosen by the architecture's
 # name, because make calls this before the compiler is installed.
 hardened_flags() {
@@ -97,19 +96,19 @@ find_missing() { # PACKAGE...
 install_packages() {
     if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null
     then
-        die "this needs Debian (dpkg and apt-get): install these by hand: $*"
+        die "automatic installation requires Debian (dpkg and apt-get); install these packages manually: $*"
     fi
     find_missing "$@"
     [ -n "$missing" ] || return 0
     if [ "$(id -u)" != 0 ]; then
-        echo "deps: packages are missing; as root, type:" >&2
+        echo "deps: some packages are missing; to install them, run as root:" >&2
         echo "    apt-get update && apt-get install --no-install-recommends" \
             "$missing" >&2
         exit 1
     fi
     say "installing:$missing"
     refresh_lists ||
-        say "could not refresh the package lists, trying with those at hand"
+        say "could not refresh the package lists; continuing with the existing ones"
     # shellcheck disable=SC2086 # a list of words
     DEBIAN_FRONTEND=noninteractive apt-get -q install -y \
         -o DPkg::Lock::Timeout="$LOCK_TIMEOUT_S" \
@@ -121,8 +120,8 @@ report_untested() {
     ! sed 's/^/deps: WARNING: /' "$BUILD/deps"/untested-* 2>/dev/null | grep . >&2
 }
 
-# Reports linked libraries of which the package lists have a newer version, and fails if there
-# are any. A stable release of Debian gets new versions to correct faults.
+# Reports linked libraries that have a newer version in the package lists, and fails if there are
+# any. A stable Debian release gets new versions only to fix bugs.
 report_outdated() {
     command -v apt-cache >/dev/null || return 0
     # shellcheck disable=SC2086 # words
@@ -134,9 +133,9 @@ report_outdated() {
         }')
     [ -n "$outdated" ] || return 0
     echo "$outdated" | while read -r package installed newer; do
-        say "cofre is linked with $package $installed; $newer corrects faults" >&2
+        say "cofre is linked with $package $installed, but $newer is available with bug fixes" >&2
     done
-    say "to link it, type as root: apt-get install --only-upgrade" \
+    say "to upgrade and relink, run as root: apt-get install --only-upgrade" \
         "$(echo "$outdated" | cut -d' ' -f1 | tr '\n' ' ')&& make" >&2
     return 1
 }
@@ -154,7 +153,7 @@ refresh_lists() {
             status=1
             break
         fi
-        [ "$waited" != 0 ] || say "another program refreshes the package lists"
+        [ "$waited" != 0 ] || say "waiting for another process to finish updating the package lists"
         sleep 5
         waited=$((waited + 5))
     done
@@ -170,8 +169,8 @@ listed_mirror() {
     apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | sed -n 1p | grep .
 }
 
-# The same, also on a machine whose package lists were deleted, as in an image.
-find_mirror() ( # folder
+# Like listed_mirror, but also works if the package lists were deleted, as in a container image.
+find_mirror() ( # directory
     listed_mirror || {
         SUITES=
         private_apt "$1/lists" deb
@@ -185,14 +184,14 @@ cross_arch() {
     case $CROSS in
     aarch64-linux-gnu) echo arm64 ;;
     x86_64-linux-gnu) echo amd64 ;;
-    *) die "CROSS=$CROSS: aarch64-linux-gnu or x86_64-linux-gnu" ;;
+    *) die "CROSS=$CROSS is not supported: use aarch64-linux-gnu or x86_64-linux-gnu" ;;
     esac
 }
 
-# Makes an apt configuration in the folder, with this machine's package sources but for
-# another type of packages or another architecture. SUITES names releases of Debian, which
-# then replace them. The system's configuration is unchanged.
-private_apt() { # folder type [LINE of apt.conf...]
+# Creates an apt configuration in the directory that uses this machine's package sources for a
+# different package type or architecture. If SUITES is set, those Debian releases are used instead.
+# The system configuration is not changed.
+private_apt() { # directory type [LINE of apt.conf...]
     mkdir -p "$1/apt/parts" "$1/apt/lists/partial" \
         "$1/apt/cache/archives/partial"
     mirror=
@@ -241,7 +240,7 @@ unpack_proxies() {
         >>"$work/apt/log" 2>&1 || {
         tail -5 "$work/apt/log" >&2
         rm -rf "$work"
-        die "these packages cannot be had here: $PROXY_PACKAGES"
+        die "could not download these packages: $PROXY_PACKAGES"
     }
     for package in "$work"/*.deb; do
         dpkg -x "$package" "$work/root"
@@ -272,8 +271,8 @@ system)
     . "$here/deploy/deps/system.sh"
     ;;
 build)
-    [ -n "$debian" ] || die "the static programs are built on Debian 12 or 13. Here," \
-        "\`make SYSTEM_LIBS=1\` uses this system's libraries, and \`make up\` builds in Docker"
+    [ -n "$debian" ] || die "static binaries can only be built on Debian 12 or 13. On this system," \
+        "\`make SYSTEM_LIBS=1\` uses the system libraries, and \`make up\` builds in Docker"
     # shellcheck disable=SC2086 # words
     install_packages $BUILD_PACKAGES ${CROSS:+"gcc-$CROSS"
         "libc6-dev-$(cross_arch)-cross"}
@@ -320,7 +319,7 @@ release)
     install_packages $RELEASE_PACKAGES
     ;;
 *)
-    die "unknown word '$1': nothing, test, proof, fuzz, crash, weather, bench," \
+    die "unknown argument '$1': expected no argument, or test, proof, fuzz, crash, weather, bench," \
         "arm64, release, system, can-build, flags, packages, linked or outdated"
     ;;
 esac

@@ -1,16 +1,16 @@
 #!/bin/sh
-# Builds the container image from the binaries of this host, without a registry or network.
+# Builds the container image from binaries built on this host, without a registry or network.
 #   deploy/image.sh [NAME...]       (default: $COFRE_IMAGE, else
 #                               cofre:latest, and cofre:<version>)
-# BUILD, COFRE, COFRECTL as for deploy/release/rootfs.sh.
+# BUILD, COFRE and COFRECTL work as in deploy/release/rootfs.sh.
 set -eu
 
 here=$(cd "$(dirname "$0")/.." && pwd)
-# An image that .env names is not replaced, because it may be a release to roll back to.
+# An image named in .env is not overwritten, because it may be a release to roll back to.
 if [ $# = 0 ] && [ -z "${COFRE_IMAGE:-}" ] &&
     grep -sE '^(export +)?COFRE_IMAGE *= *[^[:space:]]' "$here/.env" | grep -qvE '= *.?cofre(:latest)?[^:[:alnum:]-]*$'
 then
-    echo "Warning: .env sets COFRE_IMAGE, so compose does not use this build." \
+    echo "Warning: .env sets COFRE_IMAGE, so Compose will not use this build." \
         "To replace that image, run: deploy/image.sh NAME" >&2
 fi
 [ $# -gt 0 ] ||
@@ -19,7 +19,7 @@ fi
 context=$(mktemp -d)
 trap 'rm -rf "$context"' EXIT
 "$here/deploy/release/rootfs.sh" "$context"
-# Uses the second stage of the Dockerfile, with the files copied from this folder instead of
+# Uses the second stage of the Dockerfile, with the files copied from this directory instead of
 # the first stage.
 sed -n '/^FROM scratch/,$p' "$here/Dockerfile" |
     sed 's,--from=build ,,; s, /out/, ,' >"$context/Dockerfile"

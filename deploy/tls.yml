@@ -1,11 +1,11 @@
-# Adds TLS to the three nodes of compose.yml, also to a cluster that runs without it:
+# Adds TLS to the three nodes in compose.yml, even if the cluster is already running without it:
 #   docker compose -f compose.yml -f deploy/tls.yml up -d --wait
-# With this line in .env, all further commands need no -f:
+# Add this line to .env so that later commands do not need -f:
 #   COMPOSE_FILE=compose.yml:deploy/tls.yml
-# The way back, without that line:
+# To turn TLS off again, remove that line and run:
 #   ETCD_PEER_ALLOW_PLAINTEXT=true docker compose up -d --wait --remove-orphans
-# The certificates are made at the first start and renewed automatically. Clients need the
-# CA: see docs/tls.md. Paths are relative to compose.yml.
+# Certificates are generated on the first start and renewed automatically. Clients need the CA
+# certificate; see docs/tls.md. Paths are relative to compose.yml.
 
 x-environment: &environment
   ETCD_LISTEN_CLIENT_URLS: https://0.0.0.0:2379

@@ -1,12 +1,12 @@
 #!/bin/sh
-# Runs three nodes on this machine: in containers by compose.yml or, without a Docker engine, as
-# processes.
+# Runs three nodes on this machine: in containers using compose.yml, or as local processes if Docker
+# is not available.
 #   deploy/up.sh up             start, wait until healthy, print the next commands
 #   deploy/up.sh down           stop and keep the data
-#   deploy/up.sh clean-data     stop and delete the data; backups, the CA and certificates stay
+#   deploy/up.sh clean-data     stop and delete the data; backups, the CA and certificates are kept
 #   deploy/up.sh goal           print what make has to build before `up`
-# COFRE_UP=compose or local selects the method, COFRE_LOCAL the folder of the processes (default:
-# build/local), COFRE_PORT1 to COFRE_PORT3 the client ports.
+# COFRE_UP (compose or local) selects the method. COFRE_LOCAL is the directory for local processes
+# (default: build/local). COFRE_PORT1 to COFRE_PORT3 are the client ports.
 set -eu
 
 here=$(cd "$(dirname "$0")/.." && pwd)
@@ -27,14 +27,14 @@ die() {
     exit 1
 }
 
-# Finds Compose v2, else docker-compose. Fails without a Docker engine.
+# Finds Compose v2, falling back to docker-compose. Leaves $compose empty without a Docker engine.
 find_compose() {
     compose=
     docker info >/dev/null 2>&1 || return 0
     if docker compose version >/dev/null 2>&1; then
         compose="docker compose"
     elif command -v docker-compose >/dev/null; then
-        # Version 1 would warn of each secret whose file is /dev/null.
+        # Version 1 would warn about each secret whose file is /dev/null.
         compose="docker-compose --log-level ERROR"
     fi
 }
@@ -46,7 +46,7 @@ find_way() {
         way=local
         [ -z "$compose" ] || way=compose
     elif [ "$way" = compose ] && [ -z "$compose" ]; then
-        die "no Docker engine with compose answers here"
+        die "Docker with Compose is not available on this machine"
     fi
 }
 
@@ -54,7 +54,7 @@ endpoints() {
     echo "127.0.0.1:$ports" | sed 's/ /,127.0.0.1:/g'
 }
 
-# Queries all nodes. In containers etcdctl has the certificates and the user of the cluster.
+# Queries all nodes. In the containers, etcdctl already has the certificates and credentials.
 query() { # ARGUMENT of cofrectl...
     if [ "$way" = local ]; then
         "$COFRECTL" --endpoints="$(endpoints)" "$@"
@@ -65,14 +65,14 @@ query() { # ARGUMENT of cofrectl...
     fi
 }
 
-# Waits until each node answers a linearizable read.
+# Waits until each node serves a linearizable read.
 wait_healthy() { # COMMAND that prints the logs...
     waited=0
     until query --command-timeout=2s endpoint health >/dev/null 2>&1; do
         waited=$((waited + 1))
         if [ "$waited" -gt "$wait_s_max" ]; then
             "$@" >&2 || true
-            die "the nodes are not healthy after $wait_s_max s"
+            die "the nodes did not become healthy within $wait_s_max seconds"
         fi
         sleep 1
     done
@@ -96,7 +96,7 @@ show() { # ADDRESS of the first node, COMMAND LINE of etcdctl
     say "    $* put greeting hello"
     say "    $* get greeting"
     say "    make down        # stops them and keeps the data"
-    say "To look at them: $scheme://$address/ui/"
+    say "Web console: $scheme://$address/ui/"
 }
 
 # Runs compose and prints its output only if it fails.
@@ -112,7 +112,7 @@ run_compose() {
     exit 1
 }
 
-# The image needs static programs for Linux, which SYSTEM_LIBS does not give.
+# The image needs static Linux binaries, which SYSTEM_LIBS does not produce.
 builds_here() {
     [ "$way" = local ] || { [ -z "${SYSTEM_LIBS:-}" ] && deploy/deps.sh can-build; }
 }
@@ -122,8 +122,8 @@ make_image() {
         deploy/image.sh
         return
     fi
-    say "This machine cannot build the image's programs: building them in Docker."
-    say "There will be no build/cofrectl; use the commands at the end."
+    say "The binaries for the image cannot be built on this machine; building them in Docker."
+    say "This does not create build/cofrectl; use the commands printed at the end instead."
     docker build --force-rm -t "${COFRE_IMAGE:-cofre:latest}" \
         ${COFRE_FEATURES+--build-arg "FEATURES=$COFRE_FEATURES"} \
         --build-arg COMMIT="${COMMIT:-$(git rev-parse --short=12 HEAD 2>/dev/null || true)}" .
@@ -138,19 +138,19 @@ wait_for_backups() {
         waited=$((waited + 1))
         if [ "$waited" -gt "$wait_s_max" ]; then
             $compose logs --tail=3 backup >&2 || true
-            die "the nodes are up, but no backups are made"
+            die "the nodes are up, but backups are not being taken"
         fi
         sleep 1
     done
 }
 
-# Sets $services. Another compose file is another project, whose data is not this script's.
-require_own_cluster() { # WORDS of the compose command that does the same
+# Sets $services. A different Compose file is a different project, whose data must not be touched.
+require_own_cluster() { # ARGUMENTS of the equivalent Compose command
     # shellcheck disable=SC2086 # several words
     services=$($compose config --services)
     echo "$services" | grep -qx cofre3 ||
-        die "make controls the nodes of compose.yml, but COMPOSE_FILE names another cluster." \
-            "For that one, run: $compose $1"
+        die "make manages only the nodes in compose.yml, but COMPOSE_FILE selects a different cluster." \
+            "For that cluster, run: $compose $1"
 }
 
 up_compose() {
@@ -170,7 +170,7 @@ up_compose() {
     show "$($compose port cofre1 2379)" "$compose exec cofre1 etcdctl"
 }
 
-pid_of() { # NUMBER: prints the node's process id if this script started it and it runs
+pid_of() { # NUMBER: prints the node's PID if this script started it and it is running
     [ -f "$COFRE_LOCAL/$1.pid" ] || return 1
     pid=$(cat "$COFRE_LOCAL/$1.pid")
     [ -r "/proc/$pid/cmdline" ] || return 1
@@ -182,7 +182,7 @@ pid_of() { # NUMBER: prints the node's process id if this script started it and 
 # Another cluster on the ports would pass the health check.
 check_port() { # PORT
     ! grep -qsE "^ *[0-9]+: (0100007F|0+):$(printf %04X "$1") 0+:0000 0A " /proc/net/tcp /proc/net/tcp6 ||
-        die "port $1 is in use: stop that program, or choose other ports with COFRE_PORT1 to COFRE_PORT3"
+        die "port $1 is already in use: stop the program that is using it, or choose other ports with COFRE_PORT1 to COFRE_PORT3"
 }
 
 start_local() { # number client-port cluster
@@ -205,7 +205,7 @@ logs_local() {
 up_local() {
     if [ "${COFRE_UP:-}" != local ]; then
         deploy/check_env.sh
-        say "No Docker engine with compose here: starting three processes."
+        say "Docker with Compose is not available; starting three local processes."
     fi
     mkdir -p "$COFRE_LOCAL"
     cluster=''
@@ -225,8 +225,8 @@ up_local() {
     show "127.0.0.1:${ports%% *}" "${COFRECTL#"$here/"} --endpoints=$(endpoints)"
 }
 
-# Whether any thread of the process runs. When the first thread has ended, the process has no
-# command line any more, but other threads may still hold its sockets.
+# Succeeds if any thread of the process is running. Once the main thread has exited, the process no
+# longer has a command line, but other threads may still hold its sockets.
 is_running() { # pid
     [ -d "/proc/$1/task" ] || return 1
     [ "$(find "/proc/$1/task" -mindepth 1 -maxdepth 1 2>/dev/null |
@@ -245,7 +245,7 @@ down_local() {
         waited=0
         while is_running "$pid"; do
             waited=$((waited + 1))
-            [ "$waited" -le 150 ] || die "process $pid does not stop"
+            [ "$waited" -le 150 ] || die "process $pid did not stop"
             sleep 0.1
         done
     done
@@ -257,9 +257,9 @@ down() {
     export COMPOSE_PROFILES=backup,monitoring
     [ ! -d "$COFRE_LOCAL" ] || down_local
     if [ -z "${COFRE_UP:-}$compose" ] && command -v docker >/dev/null && ! docker info >/dev/null 2>&1; then
-        unseen="Docker does not respond, so any containers and volumes stay. Start Docker, or use sudo."
-        [ -d "$COFRE_LOCAL" ] || die "No nodes run here as processes. $unseen"
-        say "The processes are stopped. $unseen" >&2
+        unseen="Docker is not responding, so no containers or volumes were removed. Start Docker, or use sudo."
+        [ -d "$COFRE_LOCAL" ] || die "No nodes are running as local processes. $unseen"
+        say "Stopped the local processes. $unseen" >&2
     fi
     [ "$way" != local ] || return 0
     require_own_cluster down
@@ -306,7 +306,7 @@ clean_compose() {
         [ ! -e "$path" ] || [ -z "$(ls -A "$path" 2>&1)" ] || echo "    $path"
     done)
     [ -z "$directories" ] ||
-        die "The nodes are stopped, but their data is in directories of this machine. Empty them yourself:
+        die "The nodes are stopped, but their data is in host directories. Empty them manually:
 $directories"
 }
 

@@ -1,4 +1,4 @@
 #!/bin/sh
-# The image's /bin/bash, for commands and scripts that name it and use no more than busybox's
-# shell has.
+# Installed as /bin/bash in the image, for commands and scripts that call bash but use only features
+# of the BusyBox shell.
 exec /bin/sh "$@"

@@ -1,4 +1,4 @@
 #!/bin/sh
-# Runs its arguments, as the entry point of Bitnami's image does. It is also its setup.sh,
-# which has nothing to do, because cofre-run prepares the node.
+# Runs its arguments, like the entrypoint of the Bitnami image. It also serves as setup.sh, which
+# has nothing to do because cofre-run prepares the node.
 exec "$@"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Exits with 0 if the node of this container is healthy. Health checks and probes that were
-# written for Bitnami's image call this path.
+# Exits with 0 if the node in this container is healthy. Health checks and probes written for the
+# Bitnami image call this path.
 set -eu
 # shellcheck source=deploy/init/client.sh
 . "${COFRE_LIBRARY:-/usr/local/lib/cofre}/client.sh"

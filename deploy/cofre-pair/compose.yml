@@ -1,9 +1,9 @@
-# Two nodes and a witness on one machine, to try what docs/clusters.md says of two hosts:
+# Two nodes and a witness on one machine, for trying out the two-host setup in docs/clusters.md:
 #   docker compose -f deploy/cofre-pair/compose.yml up -d --wait
 #   docker compose -f deploy/cofre-pair/compose.yml kill cofre1
 #   docker compose -f deploy/cofre-pair/compose.yml exec cofre2 etcdctl put greeting hello
 #   docker compose -f deploy/cofre-pair/compose.yml start cofre1
-# The witness is a volume that both nodes mount. Two real hosts use hostip.yml.
+# The witness is a volume that both nodes mount. For two real hosts, use hostip.yml.
 
 x-node: &node
   environment:
@@ -33,7 +33,7 @@ volumes:
   data2: {}
   witness: {}
 
-# /dev/null stands for no file.
+# /dev/null means that no file is configured.
 secrets:
   backup-recipients: { file: "${BACKUP_ENCRYPT_TO_FILE:-/dev/null}" }
   restore-identity: { file: "${COFRE_RESTORE_IDENTITY_FILE:-/dev/null}" }

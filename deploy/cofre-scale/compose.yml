@@ -3,15 +3,14 @@
 #   echo COFRE_REPLICAS=5 >>.env
 #   docker compose up -d --wait
 #   docker compose exec cofre etcdctl member list -w table
-# Unlike COFRE_REPLICAS, --scale applies to one command, so the next `up` stops the additional nodes.
-# New nodes join automatically. Before you lower the number, remove the last nodes from
+# Unlike COFRE_REPLICAS, --scale applies to a single command, so the next `up` stops the extra
+# nodes. New nodes join automatically. Before you scale down, remove the highest-numbered nodes from
 # the cluster:
 #   docker compose exec --index 5 cofre cofre-leave
-# The nodes share one volume, in which each has its own folder. COMPOSE_PROFILES=backup
-# also makes backups: see docs/backups.md.
-# The name of the project is that of this file's folder, cofre-scale. For a cluster
-# that was started with deploy/compose/scale.yml keep using that path, so that it
-# keeps its volume.
+# The nodes share one volume, and each has its own directory on it. To take backups, set
+# COMPOSE_PROFILES=backup; see docs/backups.md.
+# The project is named after this file's directory, cofre-scale. If you started a cluster with
+# deploy/compose/scale.yml, keep using that path so that the cluster keeps its volume.
 services:
   cofre:
     image: ${COFRE_IMAGE:-cofre:latest}
@@ -27,7 +26,7 @@ services:
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     volumes: ["${COFRE_DATA:-data}:/var/lib/cofre", "${BACKUP_VOLUME:-backups}:/backups:ro"]
-    # A port for each node.
+    # One port per node.
     ports: ["127.0.0.1:${ClientPorts:-2379-2387}:2379"]
     environment:
       COFRE_SERVICE: cofre
@@ -38,9 +37,9 @@ services:
       ETCD_LOG_LEVEL: ${ETCD_LOG_LEVEL:-info}
       COFRE_RESTORE: ${COFRE_RESTORE:-}
       COFRE_RESTORE_IDENTITY: ${COFRE_RESTORE_IDENTITY:-}
-      # Compose replaces a container when its variables change, but not when a secret's file does.
+      # Compose recreates a container when its variables change, but not when a secret's file does.
       COFRE_RESTORE_IDENTITY_FILE: ${COFRE_RESTORE_IDENTITY_FILE:-}
-      # For temporary files of cofrectl, because the root file system is read-only.
+      # cofrectl writes its temporary files here, because the root file system is read-only.
       TMPDIR: /var/lib/cofre
       ETCDCTL_USER: ${ETCDCTL_USER:-}
       AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID:-}
@@ -65,14 +64,14 @@ services:
       ETCDCTL_ENDPOINTS: cofre:2379
 
 networks:
-  # The network of the backups.
+  # The network that the backup container uses.
   cofre: {}
 
 volumes:
   backups: {}
   data: {}
 
-# /dev/null stands for no file.
+# /dev/null means that no file is configured.
 secrets:
   backup-recipients: { file: "${BACKUP_ENCRYPT_TO_FILE:-/dev/null}" }
   restore-identity: { file: "${COFRE_RESTORE_IDENTITY_FILE:-/dev/null}" }

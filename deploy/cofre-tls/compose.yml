@@ -1,15 +1,14 @@
-# Three nodes that encrypt all traffic, in a project of their own with the names etcd, etcd2
-# and etcd3. deploy/tls.yml does the same for the nodes of compose.yml. The certificates are
-# made at the first start and renewed automatically:
+# Three nodes named etcd, etcd2 and etcd3, in a separate project, with all traffic encrypted.
+# deploy/tls.yml does the same for the nodes in compose.yml. Certificates are generated on the first
+# start and renewed automatically:
 #   docker compose -f deploy/cofre-tls/compose.yml up -d --wait
 #   docker compose -f deploy/cofre-tls/compose.yml exec etcd etcdctl member list -w table
-# Clients of this machine, at 127.0.0.1:2379, :22379 and :32379, need the CA:
+# Clients on the host connect to 127.0.0.1:2379, :22379 and :32379, and need the CA certificate:
 #   docker compose -f deploy/cofre-tls/compose.yml exec -T renewal cat /certificates/ca.pem >ca.pem
-# With ClientCA=/certificates/ca.pem they also need a certificate: root.pem and
-# root.key in the same folder are that of the user root.
-# The name of the project is that of this file's folder, cofre-tls. For a cluster
-# that was started with deploy/compose/tls.yml keep using that path, so that it keeps
-# its volumes.
+# With ClientCA=/certificates/ca.pem, they also need a client certificate. The root user's
+# certificate and key are root.pem and root.key in the same directory.
+# The project is named after this file's directory, cofre-tls. If you started a cluster with
+# deploy/compose/tls.yml, keep using that path so that the cluster keeps its volumes.
 
 x-environment: &environment
   ETCD_LISTEN_CLIENT_URLS: https://0.0.0.0:2379
@@ -79,7 +78,7 @@ volumes:
   data2: {}
   data3: {}
 
-# /dev/null stands for no file.
+# /dev/null means that no file is configured.
 secrets:
   backup-recipients: { file: "${BACKUP_ENCRYPT_TO_FILE:-/dev/null}" }
   restore-identity: { file: "${COFRE_RESTORE_IDENTITY_FILE:-/dev/null}" }

@@ -1,21 +1,21 @@
-# As hostip.yml, with all traffic encrypted. The certificates are made at the first
-# start and renewed automatically. Put these lines into the checkout's .env:
+# Like hostip.yml, but with all traffic encrypted. Certificates are generated on the first start and
+# renewed automatically. Add these lines to .env in the checkout:
 #   COMPOSE_FILE=deploy/compose/hostip-tls.yml
 #   HostIP=192.0.2.10
 # Then run:
 #   docker compose up -d --wait
 #   docker compose exec etcd etcdctl member list -w table
-# Several machines need one CA. Beside COFRE_HOSTS, or NodeName and OtherNodes
-# with https://, give each machine a folder for the CA; start one machine, and
-# copy its folder to the others before they start:
+# All machines must use the same CA. In addition to COFRE_HOSTS (or NodeName and OtherNodes with
+# https:// URLs), set a CA directory on each machine. Start one machine, then copy its CA directory
+# to the others before you start them:
 #   CaFolder=/etc/cofre-ca
-# Clients need the CA, and with ClientCA=/certificates/ca.pem also a certificate: see
-# tls.yml.
+# Clients need the CA certificate. With ClientCA=/certificates/ca.pem, they also need a client
+# certificate. See tls.yml.
 
 services:
   certificates:
     extends: { file: certificates.yml, service: certificates }
-    command: [cofre-certificates, make, "${HostIP:?set HostIP to the address of this machine in .env, as the first lines of this file show}", etcd]
+    command: [cofre-certificates, make, "${HostIP:?set HostIP to the address of this machine in .env, as shown at the top of this file}", etcd]
   renewal:
     extends: { file: certificates.yml, service: certificates }
     command: [cofre-certificates, keep, "${HostIP}", etcd]
@@ -31,9 +31,9 @@ services:
     environment:
       ETCD_LISTEN_CLIENT_URLS: https://0.0.0.0:2379
       ETCD_LISTEN_PEER_URLS: https://0.0.0.0:2380
-    # Members connect from addresses that Docker assigns, so their certificates are
-    # not compared with the address. They must be signed by the CA and have the name
-    # of a node, which certificates of clients do not have.
+    # Members connect from addresses that Docker assigns, so their certificates are not checked
+    # against the source address. They must be signed by the CA and contain the name "node", which
+    # client certificates do not.
     command: >
       /usr/local/bin/cofre-start
       --cert-file /certificates/node.pem
@@ -63,7 +63,7 @@ volumes:
   data: {}
   witness: {}
 
-# /dev/null stands for no file.
+# /dev/null means that no file is configured.
 secrets:
   backup-recipients: { file: "${BACKUP_ENCRYPT_TO_FILE:-/dev/null}" }
   restore-identity: { file: "${COFRE_RESTORE_IDENTITY_FILE:-/dev/null}" }

@@ -1,25 +1,25 @@
-# One node, whose URLs all have the address of this machine. With these lines in the checkout's
-# .env, `docker compose` needs no -f and works in every shell:
+# A single node that uses this machine's address in all its URLs. Add these lines to .env in the
+# checkout, so that `docker compose` works from any shell without -f:
 #   COMPOSE_FILE=deploy/compose/hostip.yml
 #   HostIP=192.0.2.10
 # Then run:
 #   docker compose up -d --wait
 #   docker compose exec etcd etcdctl member list -w table
-# For a cluster of several machines, add this list, which is the same on all of them. The first
-# `up` waits for all machines.
+# For a multi-machine cluster, add the same host list on every machine. The first `up` waits for all
+# of them.
 #   COFRE_HOSTS=192.0.2.10,192.0.2.11,192.0.2.12
-# A machine that starts later joins the cluster, even after it has lost its volume. The
-# client port has to be the same on all machines. See docs/clusters.md.
-# Two machines also need storage that both reach, so that either may fail. For a NAS at
-# /mnt/nas, where user 10001 may write to the directory cofre:
+# A machine that starts later joins the cluster, even if it has lost its volume. The client port
+# must be the same on all machines. See docs/clusters.md.
+# A two-machine cluster also needs shared storage to survive the failure of either machine. For a
+# NAS mounted at /mnt/nas, with a directory named cofre that is writable by user 10001:
 #   WITNESS_VOLUME=/mnt/nas
 #   WITNESS_MOUNT=rslave
 #   COFRE_WITNESS=/witness/cofre
 # An IPv6 address may be in brackets: HostIP=[2001:db8::10]
-# In place of COFRE_HOSTS, each machine may have a name and the others' URLs:
+# Instead of COFRE_HOSTS, you can give each machine a name and the URLs of the others:
 #   NodeName=b
 #   OtherNodes=a=http://192.0.2.10:2380,c=http://192.0.2.12:2380
-# COMPOSE_PROFILES=backup also makes backups; set it on one machine. See docs/backups.md.
+# To take backups, set COMPOSE_PROFILES=backup on one machine. See docs/backups.md.
 services:
   etcd:
     image: ${COFRE_IMAGE:-cofre:latest}
@@ -42,7 +42,7 @@ services:
       - ${WITNESS_VOLUME:-witness}:/witness:${WITNESS_MOUNT:-rw}
     command: [/usr/local/bin/cofre-start]
     environment:
-      HostIP: ${HostIP:?set HostIP to the address of this machine in .env, as the first lines of this file show}
+      HostIP: ${HostIP:?set HostIP to the address of this machine in .env, as shown at the top of this file}
       COFRE_HOSTS: ${COFRE_HOSTS:-}
       COFRE_WITNESS: ${COFRE_WITNESS:-}
       COFRE_CLIENT_PORT: ${ClientPort:-2379}
@@ -61,9 +61,9 @@ services:
       ETCD_LOG_LEVEL: ${ETCD_LOG_LEVEL:-info}
       COFRE_RESTORE: ${COFRE_RESTORE:-}
       COFRE_RESTORE_IDENTITY: ${COFRE_RESTORE_IDENTITY:-}
-      # Compose replaces a container when its variables change, but not when a secret's file does.
+      # Compose recreates a container when its variables change, but not when a secret's file does.
       COFRE_RESTORE_IDENTITY_FILE: ${COFRE_RESTORE_IDENTITY_FILE:-}
-      # For temporary files of cofrectl, because the root file system is read-only.
+      # cofrectl writes its temporary files here, because the root file system is read-only.
       TMPDIR: /var/lib/cofre
       ETCDCTL_USER: ${ETCDCTL_USER:-}
       AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID:-}
@@ -89,7 +89,7 @@ services:
       ETCDCTL_ENDPOINTS: etcd:2379
 
 networks:
-  # The network of the backups.
+  # The network that the backup container uses.
   cofre: {}
 
 volumes:
@@ -97,7 +97,7 @@ volumes:
   data: {}
   witness: {}
 
-# /dev/null stands for no file.
+# /dev/null means that no file is configured.
 secrets:
   backup-recipients: { file: "${BACKUP_ENCRYPT_TO_FILE:-/dev/null}" }
   restore-identity: { file: "${COFRE_RESTORE_IDENTITY_FILE:-/dev/null}" }

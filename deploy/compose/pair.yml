@@ -1,4 +1,4 @@
-# deploy/cofre-pair/compose.yml under its old path, with the same project and volumes. It needs
+# The old path of deploy/cofre-pair/compose.yml, with the same project name and volumes. Requires
 # Compose 2.20 or later.
 name: cofre-pair
 

@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2154 # deps.sh sets what is not set here
-# For `make SYSTEM_LIBS=1`: names all that is missing, or writes $BUILD/deps/system.mk with the
-# flags of the libraries that pkg-config finds; sourced by deps.sh. It needs neither apt nor root
-# nor a network.
+# For `make SYSTEM_LIBS=1`: lists everything that is missing, or writes $BUILD/deps/system.mk with
+# the flags for the libraries that pkg-config finds. Sourced by deps.sh. It does not need apt, root
+# or network access.
 
 PKG_CONFIG=${PKG_CONFIG:-pkg-config}
 # Older versions of libmicrohttpd accept ambiguous requests.
@@ -14,7 +14,7 @@ for program in "${CC%% *}" "$PKG_CONFIG" protoc-c; do
 done
 [ -z "$missing" ] || die "these programs are missing:$missing"
 printf '#include <features.h>\n#ifndef __GLIBC__\n#error\n#endif\n' | $CC -E - >/dev/null 2>&1 ||
-    die "cofre needs the resolver of glibc, which $CC does not have. The static programs" \
+    die "cofre requires the glibc resolver, which $CC does not provide. The static binaries" \
         "and the image run on systems with another C library, such as Alpine"
 
 # Debian 12 and Ubuntu 24.04 have only the sources of llhttp, in the package node-llhttp.
@@ -24,8 +24,8 @@ fi
 for library in $CLIENT_LIBRARIES $OTHER_LIBRARIES; do
     "$PKG_CONFIG" --exists "$(echo "$library" | sed 's/>=/ & /')" || missing="$missing $library"
 done
-[ -z "$missing" ] || die "$PKG_CONFIG does not find these libraries:$missing." \
-    "docs/building.md has the names of their packages"
+[ -z "$missing" ] || die "$PKG_CONFIG cannot find these libraries:$missing." \
+    "See docs/building.md for the package names"
 
 all=$(echo "$CLIENT_LIBRARIES $OTHER_LIBRARIES" | sed 's/>=[0-9.]*//g')
 mkdir -p "$BUILD/deps/lib" "$BUILD/deps/include"

@@ -1,12 +1,13 @@
 #!/bin/sh
-# Makes the certificates of nodes in containers and renews them. The image has this script
-# as cofre-certificates.
-#   cofre-certificates make NAME...   makes or renews the certificates once; NAME is the host
+# Generates and renews certificates for nodes in containers. Installed in the image as
+# cofre-certificates.
+#   cofre-certificates make NAME...   creates or renews the certificates once; NAME is the host
 #                                     name or address of a node
 #   cofre-certificates keep NAME...   does the same now and once a day
-# $CERTIFICATES (default: /certificates) is for nodes and clients. It gets ca.pem, and
-# node.pem and root.pem with their keys. $CA (default: /ca) has the CA with its key, which
-# only this script needs. If the folder is empty, a CA is made; you can also provide one.
+# $CERTIFICATES (default: /certificates) is shared with nodes and clients. It receives ca.pem, as
+# well as node.pem and root.pem with their keys. $CA (default: /ca) holds the CA certificate and
+# key, which only this script needs. If that directory is empty, a CA is generated; you can also
+# provide your own.
 set -eu
 # shellcheck source=deploy/init/defaults.sh
 . "${COFRE_LIBRARY:-/usr/local/lib/cofre}/defaults.sh"
@@ -20,7 +21,7 @@ sign() { # node|client NAME...
     cofrectl cert "$@" --dir "$CERTIFICATES" --ca "$CA/ca.pem" --force
 }
 
-# Whether the certificate exists, matches its key, is signed by this CA and has not expired.
+# Succeeds if the certificate exists, matches its key, is signed by this CA and has not expired.
 is_good() { # NAME
     cofrectl cert show "$CERTIFICATES/$1.pem" "$CA/ca.pem" >/dev/null 2>&1
 }
@@ -35,7 +36,7 @@ make_missing() {
     is_good root || sign client root
 }
 
-# Renews all certificates in the folder, including those of other clients.
+# Renews all certificates in the directory, including those of other clients.
 renew() {
     cofrectl cert renew --within "$renew_ca_days" "$CA/ca.pem"
     for file in "$CERTIFICATES"/*.pem; do
@@ -57,7 +58,7 @@ publish() {
 keep() {
     trap 'kill "$!"; exit 0' TERM INT
     while :; do
-        "$0" make "$@" || echo "cofre-certificates: tries again in a day" >&2
+        "$0" make "$@" || echo "cofre-certificates: retrying in 24 hours" >&2
         sleep "$day_s" &
         wait "$!"
     done
@@ -72,7 +73,7 @@ make)
     set -- $(echo "$*" | tr -d '[]')
     make_missing "$@"
     publish
-    # cofrectl reports certificates that it cannot renew. Nodes can start nevertheless.
+    # cofrectl reports certificates that it cannot renew. Nodes can still start.
     renew || true
     ;;
 keep) keep "$@" ;;

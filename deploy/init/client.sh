@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2154 # defaults.sh sets $defaults
-# Lets cofrectl connect to the node of this host or container, by the node's own settings; sourced
-# after defaults.sh. ETCDCTL_ variables that are set are not changed.
+# Configures cofrectl to connect to the node on this host or in this container, using the node's own
+# settings. Sourced after defaults.sh. ETCDCTL_ variables that are already set are left unchanged.
 
 client_trust() {
     if [ -z "${ETCD_CERT_FILE:-}" ]; then
@@ -9,7 +9,7 @@ client_trust() {
         esac
         return
     fi
-    # Without one of these CAs the machine's public ones apply.
+    # If neither of these CAs matches, the system's CA certificates are used.
     for ca in "${ETCD_TRUSTED_CA_FILE:-}" "${ETCD_PEER_TRUSTED_CA_FILE:-}"; do
         if [ -n "$ca" ] && cofrectl cert show "$ETCD_CERT_FILE" "$ca" >/dev/null 2>&1; then
             export ETCDCTL_CACERT="$ca"
@@ -31,7 +31,7 @@ client_connect_to() { # URL
 client_connect_to_service() {
     [ -e "$defaults" ] || return 0
     [ -r "$defaults" ] || {
-        echo "Error: $defaults cannot be read: run this as root" >&2
+        echo "Error: cannot read $defaults; run this command as root" >&2
         exit 1
     }
     # start.sh writes this file. The node's certificate is valid for that URL.

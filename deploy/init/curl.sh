@@ -1,10 +1,10 @@
 #!/bin/sh
-# The image's curl, for health checks that were written for images with the real one. It
+# A minimal curl substitute, for health checks written for images that include the real curl. It
 # sends one GET request, and fails on an HTTP error even without --fail.
 set -eu
 
 refuse() {
-    echo "curl: $1. This image has only a stand-in for curl: use" \
+    echo "curl: $1. This image includes only a minimal curl substitute; use" \
         "\`etcdctl endpoint health\` as the health check, or wget" >&2
     exit 2
 }
@@ -26,7 +26,7 @@ while [ $# -gt 0 ]; do
     esac
     shift
 done
-[ -n "$url" ] || refuse "no URL is given"
+[ -n "$url" ] || refuse "no URL specified"
 case $url in
 http://*) ;;
 *) url=http://$url ;;

@@ -1,13 +1,13 @@
 # shellcheck shell=sh
-# Reads the settings of the systemd service, so that commands of the kit that are run by hand have
-# them, too. Variables of the environment take precedence. COFRE_DEFAULTS names another file.
+# Reads the settings of the systemd service, so that they also apply when the cofre-* scripts are
+# run manually. Environment variables take precedence. Set COFRE_DEFAULTS to read a different file.
 #
 # The file is not sourced, because it has the syntax of systemd's EnvironmentFile, in which $, `,
-# ; and blanks are part of a value.
+# ; and spaces are part of a value.
 
 defaults=${COFRE_DEFAULTS:-/etc/default/cofre}
 
-# Prints a command that exports each variable of the file with its last value.
+# Prints a command that exports each variable in the file with its last value.
 defaults_commands() {
     awk -v q="'" '
     function take() { c = substr(text, at++, 1); return c != "" }
@@ -22,7 +22,7 @@ defaults_commands() {
             add(c)
         }
     }
-    # Quotes have a meaning only before the first character without quotes.
+    # Quotes are special only before the first unquoted character.
     function read_value(    is_bare) {
         value = ""; kept = 0
         while (take() && c != "\n") {
@@ -50,8 +50,8 @@ defaults_commands() {
     }' "$defaults"
 }
 
-# systemd has no comments after a value. The environment is checked instead of the file, which the
-# service cannot read. Values are not printed, because they may be passwords.
+# systemd does not support comments after a value. This checks the environment because the service
+# cannot read the file. Values are not printed, because they may be passwords.
 defaults_warn_of_comments() {
     awk 'BEGIN {
         for (name in ENVIRON)
@@ -59,10 +59,10 @@ defaults_warn_of_comments() {
                 ENVIRON[name] ~ /^#|[ \t]#|#[ \t]/) print name
     }' | while read -r name; do
         cofrectl log warn "the value of $name includes a # and the text after it; in $defaults,\
- put each comment on a line of its own"
+ put each comment on its own line"
     done
 }
 
-# The service's user may not read the file; systemd has read it.
+# The service user may be unable to read the file, but in that case systemd has already loaded it.
 [ ! -r "$defaults" ] || eval "$(defaults_commands)"
 [ ! -e "$defaults" ] || defaults_warn_of_comments

@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2154,SC2034 # start.sh shares its variables
-# Determines the hosts of the cluster and which of them is this one; sourced by start.sh.
-# Sets those URLs and lists of the node that its configuration does not contain, from one of
-# these variables:
+# Determines the hosts in the cluster and which one is this host; sourced by start.sh. Fills in any
+# URLs and member lists that are missing from the node's configuration, based on one of these
+# variables:
 #
 #   COFRE_HOSTS         list of addresses or host names, the same on every host: a,b,c.
 #                       An entry may include the node's name and peer port: n1=a:2380
@@ -10,7 +10,7 @@
 #                       of this node alone
 #
 # With a list and without HostIP, this host is identified by its name or its addresses.
-# COFRE_HOSTS=localhost makes a cluster of one node that only programs on this machine can
+# COFRE_HOSTS=localhost creates a single-node cluster that only programs on this machine can
 # reach.
 
 client_port=${COFRE_CLIENT_PORT:-2379}
@@ -20,7 +20,7 @@ hosts=
 discover() {
     host=$(plain_host "${HostIP:-}")
     # A node that has already run with this value must still start. start.sh writes the file;
-    # data of older versions have none.
+    # data directories from older versions do not have it.
     seen=${ETCD_DATA_DIR:-$(cofrectl host data-dir)}
     [ ! -e "$seen/member" ] || seen=$(cat "$seen/host" 2>/dev/null || echo "$host")
     [ -z "$host" ] || [ "$host" = "$seen" ] || check_host HostIP "$host"
@@ -32,7 +32,7 @@ discover() {
     elif [ -n "${ETCD_DISCOVERY_SRV:-}" ]; then
         list=_etcd-server$(service_suffix)._tcp.$ETCD_DISCOVERY_SRV
         until hosts=$(srv_lines "$list"); do
-            warn "waits for SRV records of $list$(why_nowhere $?)"
+            warn "waiting for SRV records for $list$(why_nowhere $?)"
             sleep 1
         done
         unset ETCD_DISCOVERY_SRV ETCD_DISCOVERY_SRV_NAME
@@ -50,12 +50,13 @@ discover() {
 
 # ---- the list of hosts
 
-plain_host() { # HOST: prints it in lower case, without brackets, spaces and a final dot
+plain_host() { # HOST: prints it in lower case, without brackets, spaces or a trailing dot
     echo "$1" | tr '[:upper:]' '[:lower:]' | tr -d '[] \t\r' | sed 's/\.$//'
 }
 
-# Prints each host on a line, so that equal addresses are equal text. It is only for
-# comparisons: URLs keep the list's spelling, because the IDs of members derive from them.
+# Prints one host per line in canonical form, so that equal addresses compare equal as strings. Use
+# this only for comparisons: URLs keep the spelling from the list, because member IDs are derived
+# from them.
 canonical() { # HOST...
     case "$*" in
     *:* | 0[0-9]* | *.0[0-9]*) cofrectl lookup --canonical -- "$@" ;;
@@ -103,13 +104,13 @@ check_list() {
             [ "$each $(echo "$hosts" | wc -l)" = "localhost 1" ] ||
             check_host "$list" "$each"
         if [ "${#its}" -gt 5 ] || [ "$its" -lt 1 ] || [ "$its" -gt 65535 ]; then
-            refuse "$list: $its is no port"
+            refuse "$list: $its is not a valid port"
         fi
     done
     for column in 1 3,4; do
         twice=$(canonical_lines | cut -d' ' -f"$column" | sort | uniq -d |
             head -n 1)
-        [ -z "$twice" ] || refuse "$list has ${twice#* } twice"
+        [ -z "$twice" ] || refuse "$list contains ${twice#* } more than once"
     done
 }
 
@@ -117,26 +118,26 @@ check_list() {
 check_host() { # SETTING HOST
     set -- "$1" "$(canonical "$2")"
     case $2 in
-    localhost | 127.* | ::1) why="only this machine reaches it" ;;
-    0.0.0.0 | ::) why="it stands for all addresses" ;;
-    169.254.* | fe80:*) why="it holds on one cable alone" ;;
-    22[4-9].*.*.* | 23[0-9].*.*.* | ff??:*) why="it belongs to a group" ;;
-    */*) why="write the address alone, without / and what is around it" ;;
-    *:*:*) why=$(echo "$2" | grep -qE '^[0-9a-f:.]+$' || echo "not an address") ;;
-    *:*) why="write it without a port: COFRE_PEER_PORT has it" ;;
+    localhost | 127.* | ::1) why="other hosts cannot reach a loopback address" ;;
+    0.0.0.0 | ::) why="it is a wildcard address" ;;
+    169.254.* | fe80:*) why="it is a link-local address" ;;
+    22[4-9].*.*.* | 23[0-9].*.*.* | ff??:*) why="it is a multicast address" ;;
+    */*) why="specify only the address, without a scheme, path or prefix length" ;;
+    *:*:*) why=$(echo "$2" | grep -qE '^[0-9a-f:.]+$' || echo "not a valid IP address") ;;
+    *:*) why="remove the port and set it in COFRE_PEER_PORT instead" ;;
     *[!0-9.]*) why=$(echo "$2" | grep -qE '^[a-z0-9_]([a-z0-9_.-]*[a-z0-9_])?$' ||
-        echo "not a host name") ;;
+        echo "not a valid host name") ;;
     *) why=$(echo "$2" | awk -F. '
         { for (i = 1; i <= NF; i++) bad += $i == "" || $i > 255 }
-        bad || NF != 4 { print "not an address" }') ;;
+        bad || NF != 4 { print "not a valid IP address" }') ;;
     esac
     [ -z "$why" ] || refuse "$1 cannot be $2: $why"
 }
 
 # ---- this host
 
-# Finds this host's line in the list: by HostIP, else by its host name, else by one of its
-# addresses. If several nodes run on one host, the peer port identifies the line.
+# Finds this host's entry in the list by HostIP, then by host name, then by one of its addresses. If
+# several nodes run on one host, the peer port identifies the entry.
 find_mine() {
     called=$(hostname | tr '[:upper:]' '[:lower:]')
     addresses=$(own_addresses | xargs)
@@ -149,10 +150,10 @@ find_mine() {
         mine=$(on_list "$called" "${called%%.*}" "$longer")
         [ -n "$mine" ] || mine=$(on_list "$addresses" localhost)
         [ -n "$mine" ] || find_mine_by_dns
-        [ -n "$mine" ] || refuse "$list has neither the name nor an address of" \
-            "this host ($called, $addresses): set HostIP to the one that it is"
+        [ -n "$mine" ] || refuse "$list contains neither the name nor an address of" \
+            "this host ($called, $addresses): set HostIP to this host's entry in the list"
     fi
-    [ "$(echo "$mine" | wc -l)" = 1 ] || refuse "$list has this host more than once" \
+    [ "$(echo "$mine" | wc -l)" = 1 ] || refuse "$list contains this host more than once" \
         "($(echo "$mine" | cut -d' ' -f2 | xargs)): set HostIP or COFRE_PEER_PORT"
 }
 
@@ -172,8 +173,8 @@ find_mine_by_dns() {
             done
         done
         [ -n "$mine" ] || [ -z "$waits_for" ] || {
-            warn "no name of $list is this host's; waits for DNS to know$waits_for," \
-                "or set HostIP"
+            warn "no name in $list resolves to this host; waiting for DNS to resolve$waits_for." \
+                "To skip this lookup, set HostIP"
             sleep 1
         }
     done
@@ -231,8 +232,8 @@ fill_in() {
     # shellcheck disable=SC2086 # three words
     set -- $mine
     [ "${ETCD_NAME:-$1}" = "$1" ] ||
-        refuse "the node of $2 is called $ETCD_NAME here and $1 in $list:" \
-            "write $ETCD_NAME=$2 there, on every host"
+        refuse "the node at $2 is named $ETCD_NAME here but $1 in $list:" \
+            "change its entry to $ETCD_NAME=$2 on every host"
     peers=$(scheme PEER_) clients=$(scheme)
     all=$(echo "$hosts" | while read -r name each its; do
         printf ',%s=%s://%s:%s' "$name" "$peers" "$(in_url "$each")" "$its"
@@ -259,7 +260,7 @@ fill_in() {
 check_count() {
     count=$(echo "$hosts" | grep -c . || true)
     [ "$count" = 0 ] || [ $((count % 2)) = 1 ] || [ -n "${ETCD_WITNESS:-}" ] ||
-        refuse "$list names $count hosts: use $((count - 1)) or $((count + 1))," \
-            "since $count survive no more failures than $((count - 1)), or set" \
-            "COFRE_WITNESS to storage that all hosts reach"
+        refuse "$list contains $count hosts: use $((count - 1)) or $((count + 1))," \
+            "because $count hosts tolerate no more failures than $((count - 1)), or set" \
+            "COFRE_WITNESS to storage that all hosts can reach"
 }

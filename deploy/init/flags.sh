@@ -1,10 +1,10 @@
 # shellcheck shell=sh
-# Converts flags of the node's command line into their ETCD_ variables, so that the scripts
+# Converts the node's command-line flags into their ETCD_ variables, so that the scripts
 # find each setting in one place. Sourced by start.sh, pod.sh and run.sh, whose arguments
 # are those of the node. Converted flags are removed from "$@"; the others keep their order.
 
 # Interprets a boolean as the node does. Quotes are ignored, because `docker --env-file`
-# keeps those in the file.
+# does not strip them.
 is_true() { # VALUE
     case $(echo "$1" | tr -d "\"'") in
     1 | t | T | true | TRUE | True) ;;

@@ -1,41 +1,41 @@
 # shellcheck shell=sh
 # The output of `cofre-start --help`; sourced by start.sh.
 cat <<'HELP'
-cofre-start starts a node of a cofre cluster that forms and mends itself.
-It looks for data of this node, asks the other nodes, and then becomes the node.
+cofre-start starts a node in a cofre cluster that bootstraps and repairs itself.
+It checks for existing data, contacts the other nodes, and then runs the node.
 
 Usage:
 
-  cofre-start [flags of cofre]
+  cofre-start [cofre flags]
     Start a node.
 
   cofre-start -h | --help
-    Show this text.
+    Show this help.
 
-Variables that say which hosts the cluster has; one is enough:
+Variables that define the cluster (set one of them):
 
   COFRE_HOSTS='192.0.2.1,192.0.2.2,192.0.2.3'
-    addresses or names, the same list on every host; localhost: a cluster of one, for this machine
+    addresses or host names, the same list on every host; use localhost for a local single-node cluster
   HostIP='192.0.2.1'
-    this host's address; alone: a cluster of one
+    the address of this host; on its own, it creates a single-node cluster
   ETCD_DISCOVERY_SRV='example.com'
-    the domain whose SRV records name the hosts
+    the domain whose SRV records list the hosts
   ETCD_INITIAL_CLUSTER='n1=http://192.0.2.1:2380'
-    every node by hand; ETCD_NAME and the URLs of this one as well
+    an explicit list of all nodes; also set ETCD_NAME and the URLs of this node
 
-Further variables:
+Other variables:
 
   COFRE_RESTORE=''
-    a backup that a new cluster begins with: a file, a folder, or s3://BUCKET/PREFIX;
-    with @2026-12-24T14:05:30Z behind a folder or prefix, the state of that time
+    a backup to bootstrap a new cluster from: a file, a directory, or s3://BUCKET/PREFIX;
+    append @2026-12-24T14:05:30Z to a directory or prefix to restore to that point in time
   COFRE_RESTORE_IDENTITY=''
-    for encrypted backups: the private key, or a file that has it
+    for encrypted backups: the private key, or a file that contains it
   COFRE_WITNESS=''
-    storage that both hosts of a pair reach: a folder on a NAS, s3://BUCKET/NAME, or
-    https://HOST:2379/KEY of another cluster; writes then continue when one host fails
+    shared storage for a two-host cluster: a directory on a NAS, s3://BUCKET/NAME, or
+    https://HOST:2379/KEY in another cluster; lets writes continue when one host fails
   ETCDCTL_USER=''
-    root:PASSWORD, which a node needs for joining a cluster with users
+    root:PASSWORD, which a node needs to join a cluster that has authentication enabled
 
-Each flag of cofre is a variable as well. On hosts with systemd these settings are in /etc/default/cofre,
-which cofre-start, cofre-leave and cofre-recover also read when they are run by hand.
+Every cofre flag can also be set as a variable. On systemd hosts, put these settings in /etc/default/cofre.
+cofre-start, cofre-leave and cofre-recover also read that file when you run them manually.
 HELP

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Removes the node of this container or host from its cluster permanently:
+# Permanently removes the node in this container or on this host from its cluster:
 #   docker compose exec cofre4 cofre-leave
 set -eu
 library=${COFRE_LIBRARY:-/usr/local/lib/cofre}

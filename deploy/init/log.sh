@@ -1,7 +1,7 @@
 # shellcheck shell=sh
-# Log functions. $speaker is the name of the script that sources them; empty: cofre-start. They
-# use the node's log format, because the node continues the same log. Consecutive equal messages
-# are written once.
+# Logging functions. $speaker is the name of the calling script (default: cofre-start). They use the
+# node's log format, because the node writes to the same log. Consecutive identical messages are
+# logged only once.
 
 tell() { # LEVEL TEXT
     [ "${told:-}" = "$2" ] || cofrectl log "$1" "${speaker:-cofre-start}: $2"
@@ -12,7 +12,7 @@ say() { # WORD...: describes the current action
     tell info "$*"
 }
 
-warn() { # WORD...: reports why this node does not serve yet, or what was lost
+warn() { # WORD...: reports why this node is not serving yet, or what was lost
     tell warn "$*"
 }
 

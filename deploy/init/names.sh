@@ -1,20 +1,19 @@
 # shellcheck shell=sh disable=SC2154 # start.sh sets what is not set here
-# Name resolution; sourced by start.sh. All queries use cofrectl and not the tools of
-# busybox: these are linked statically and would load the libraries that the host's
-# nsswitch.conf names.
+# Name resolution; sourced by start.sh. All queries use cofrectl rather than the BusyBox tools,
+# which are statically linked and would load the libraries listed in the host's nsswitch.conf.
 #
-# A timeout of the name server does not mean that the name does not exist. How a timeout is
-# handled depends on the purpose of the query:
+# A DNS timeout does not mean that the name does not exist. How a timeout is handled depends on the
+# purpose of the query:
 #
 #   address of another host     as for an unknown name: the host is missing, and the query is
 #                               repeated, since both results can change
 #   identity of this host       the same, because a wrong guess could give two nodes the same
-#                               identity; the log suggests to set HostIP
+#                               identity; the log suggests setting HostIP
 #   whether a container has     Docker's name server knows all containers. If it resolves the
 #   been removed                name of this one, a timeout for another means "removed"
 
-# Prints the addresses of a name, or the names of an address. Exit status 3: the name does
-# not exist; 2: no name server has answered.
+# Prints the addresses for a name, or the names for an address. Exits with 3 if the name does not
+# exist, and with 2 if no DNS server responded.
 look_up() { # WORD...
     ETCDCTL_COMMAND_TIMEOUT=${patience:-2s} cofrectl lookup "$@" 2>/dev/null
 }
@@ -31,7 +30,7 @@ addresses_of() { # NAME or ADDRESS; an IPv6 address may be in brackets
 why_nowhere() { # STATUS
     case $1 in
     3) echo " (no such name)" ;;
-    2) echo " (no name server answers)" ;;
+    2) echo " (no response from DNS)" ;;
     esac
 }
 

@@ -1,12 +1,12 @@
 #!/bin/sh
-# Starts the node of a StatefulSet's pod; the image has this script as cofre-pod:
+# Starts the node in a StatefulSet pod. Installed in the image as cofre-pod:
 #   cofre-pod STATEFULSET [FLAG...]             flags as for cofre-start
 #   cofre-pod --replicas STATEFULSET SECONDS    prints the desired number of pods
 # The number of pods is requested from the Kubernetes API, because the chart's
 # ETCD_INITIAL_CLUSTER dates from the last helm upgrade. After a "kubectl scale" to more pods
 # it is incomplete, and a pod that has lost its volume could form a second cluster.
 set -eu
-# Timeout of this request for a node without data. A node with data does not need the list.
+# The timeout for this request on a node without data. A node with data does not need the list.
 patience_s=60
 
 # Prints the entry of pod NUMBER, derived from the first entry of ETCD_INITIAL_CLUSTER.
@@ -15,12 +15,12 @@ entry() { # NUMBER
         sed "s,^$set_name-0=,$set_name-$1=,; s,//$set_name-0\.,//$set_name-$1.,"
 }
 
-# Enables authentication as soon as the cluster serves. The chart's job does the same, but
-# Helm starts it last, and not at all after a "helm install --wait" that has timed out. This
-# is done only once per data directory, because an operator may disable authentication later.
+# Enables authentication as soon as the cluster is available. The chart's Job does the same, but
+# Helm runs it last, and not at all if "helm install --wait" times out. This is done only once per
+# data directory, because an operator may disable authentication later.
 switch_users_on() {
     until answer=$(cofre-users 2>&1); do
-        # Authentication is enabled already, with another password.
+        # Authentication is already enabled, with a different password.
         case $answer in *"users are on"*) break ;; esac
         sleep 1
     done
@@ -39,8 +39,8 @@ library=${COFRE_LIBRARY:-/usr/local/lib/cofre}
 data=${ETCD_DATA_DIR:-/var/lib/cofre/data}
 [ ! -e "$data/member" ] || patience_s=0
 if ! wanted=$(cofrectl replicas "$set_name" --within "$patience_s" 2>&1); then
-    warn "the API server does not say how many nodes there are to be;" \
-        "expects those of the last helm upgrade: $wanted"
+    warn "cannot get the replica count from the API server;" \
+        "using the node list from the last helm upgrade: $wanted"
 elif [ "$wanted" -gt 0 ]; then
     all=$(entry 0) number=1
     while [ "$number" -lt "$wanted" ]; do

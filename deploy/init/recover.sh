@@ -1,5 +1,5 @@
 #!/bin/sh
-# Lets the node of this container or host go on after the majority was lost for good:
+# Recovers the node in this container or on this host after quorum is permanently lost:
 #   cofre-recover [--join] [--yes]
 set -eu
 library=${COFRE_LIBRARY:-/usr/local/lib/cofre}

@@ -1,16 +1,16 @@
 #!/bin/sh
-# Restores a backup into a data directory, and starts the node; the node executes this program with
-# its own arguments when a new cluster is to begin with a backup. COFRE_RESTORE is a file, or a
-# folder or s3://BUCKET/PREFIX with backups. Their last state is used, or, with @TIME at the end,
-# the state at that time. COFRE_RESTORE_IDENTITY is the private key of encrypted backups, or a file
-# that has it. Without it, the compose secret restore-identity is used.
+# Restores a backup into a data directory and starts the node. The node runs this script with its
+# own arguments to bootstrap a new cluster from a backup. COFRE_RESTORE is a file, or a directory or
+# s3://BUCKET/PREFIX that contains backups. The latest state is restored, unless the value ends in
+# @TIME to select a point in time. COFRE_RESTORE_IDENTITY is the private key for encrypted backups,
+# or a file that contains it. If it is not set, the Compose secret restore-identity is used.
 #
-# All nodes need the setting, so that none of them forms an empty cluster. Each node executes this
-# program once to learn the state that it can restore, which it gets in COFRE_RESTORE_STATE. The
-# node with the newest state executes it again, which restores a cluster of one member, and the
-# others join it. A node with data ignores the setting.
+# All nodes need the setting, so that none of them bootstraps an empty cluster. Each node runs this
+# script once to find out which state it can restore, and receives the result in
+# COFRE_RESTORE_STATE. The node with the newest state runs it again to restore a single-member
+# cluster, which the others then join. A node that already has data ignores the setting.
 #
-# With COFRE_RESTORE_ONLY it only fills the data directory, as the job of the chart does.
+# With COFRE_RESTORE_ONLY, which the chart's Job sets, it only populates the data directory.
 set -eu
 library=${COFRE_LIBRARY:-/usr/local/lib/cofre}
 # shellcheck source=deploy/init/log.sh
@@ -22,7 +22,7 @@ member=$data/member
 wal=${ETCD_WAL_DIR:-$member/wal}
 restoring=$data/restoring
 is_only=${COFRE_RESTORE_ONLY:-}
-# Under compose it is always mounted; /dev/null stands for no file.
+# Compose always mounts this secret; /dev/null means that no file is configured.
 secret=/run/secrets/restore-identity
 
 # Runs cofrectl on the backups, and sets $output. Its temporary files are next to the data, because
@@ -44,7 +44,7 @@ restore_error() {
         reason="$reason directory with mode 700, and give the file mode 644"
         ;;
     "--identity "*": No such file or directory")
-        reason="$reason. To use a file of the host, set COFRE_RESTORE_IDENTITY_FILE instead"
+        reason="$reason. To use a file on the host, set COFRE_RESTORE_IDENTITY_FILE instead"
         ;;
     *) [ -n "${COFRE_RESTORE_IDENTITY:-}" ] || setting=COFRE_RESTORE_IDENTITY_FILE ;;
     esac
@@ -61,13 +61,13 @@ restore_fail() {
     refuse "$(restore_error)"
 }
 
-# Sets COFRE_RESTORE_STATE. While the backups are of several clusters, it waits for the operator.
+# Sets COFRE_RESTORE_STATE. Waits for the operator if the backups come from several clusters.
 restore_read_state() {
     # Without a handler, process 1 of a container ignores these signals.
     trap 'exit 0' TERM INT
     until restore_run host restorable; do
         case $? in
-        8) # Another host may have backups. If none has, the first one reports it and ends.
+        8) # Another host may have backups. If none does, the first host reports this and exits.
             warn "$(restore_error)"
             output='0 0'
             break
@@ -93,7 +93,7 @@ own_entries() {
 
 if [ -e "$restoring" ]; then
     # An interrupted restore may have moved its log, but $member appears only in its last step.
-    # If the log's folder is a mount point, only its contents can be deleted.
+    # If the WAL directory is a mount point, only its contents can be deleted.
     if [ -e "$restoring/data/member" ] && [ ! -e "$member" ]; then
         rm -rf "$wal" 2>/dev/null || true
     fi
@@ -120,7 +120,7 @@ if [ -z "${COFRE_RESTORE_STATE:-}" ]; then
 fi
 revision=${COFRE_RESTORE_STATE%% *}
 unset COFRE_RESTORE_STATE
-say "restores $COFRE_RESTORE"
+say "restoring $COFRE_RESTORE"
 restore_run host restorable --bump || restore_fail
 restore_warn
 bump=$(echo "$output" | tail -n 1)
@@ -131,9 +131,9 @@ restore_run snapshot restore --data-dir="$restoring/data" \
     --bump-revision="$bump" --mark-compacted || restore_fail
 restore_warn
 fetched=$(echo "$output" | sed -n 's/^State: //p')
-restored="has restored ${fetched:-revision $revision} of $backup"
+restored="restored ${fetched:-revision $revision} from $backup"
 say "$restored"
-# Helm deletes the job with its log, so start.sh repeats this line in the node's log.
+# Helm deletes the Job and its log, so start.sh repeats this line in the node's log.
 [ -z "$is_only" ] || echo "$restored" >"$data/restored"
 if [ -n "${ETCD_WAL_DIR:-}" ]; then
     mkdir -p "$wal"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Starts the node of a container without a command; the image has this script as cofre-run.
-# It supports compose files that were written for other etcd images:
+# Starts the node when a container is run without a command. Installed in the image as cofre-run. It
+# supports Compose files written for other etcd images:
 #
 #   without ETCD_LISTEN_CLIENT_URLS                    other containers and published ports
 #                                                      reach the node
@@ -21,23 +21,23 @@ choose_folder() {
     folder=$(cofrectl host data-dir)
     case $folder in
     /*)
-        say "keeps the data on the volume that is mounted for $folder"
+        say "storing data on the volume mounted for $folder"
         export ETCD_DATA_DIR="$folder"
         ;;
     *)
         theirs=$(cofrectl host data-dir --other-volume)
-        [ -z "$theirs" ] || warn "the data are in $PWD/$folder, on a volume that" \
-            "goes with this container: move them to $theirs"
+        [ -z "$theirs" ] || warn "the data is in $PWD/$folder, on a volume that" \
+            "is tied to this container; move it to $theirs"
         ;;
     esac
 }
 
-# Enables authentication. Runs in the background, because the node has to serve first.
+# Enables authentication. Runs in the background, because the node must be serving first.
 switch_users_on() { # PASSWORD
     if answer=$(ETCDCTL_PASSWORD=$1 cofre-users 2>&1); then
-        say "users are on, and root has the password of ETCD_ROOT_PASSWORD"
+        say "authentication is enabled, with the root password from ETCD_ROOT_PASSWORD"
     else
-        warn "users are not on, in spite of ETCD_ROOT_PASSWORD: $answer"
+        warn "could not enable authentication with ETCD_ROOT_PASSWORD: $answer"
     fi
 }
 

@@ -1,20 +1,20 @@
 # shellcheck shell=sh disable=SC2154 # start.sh sets what is not set here
-# Supports nodes that are replicas of one compose service, whose name is in COFRE_SERVICE;
+# Supports nodes that are replicas of one Compose service, whose name is in COFRE_SERVICE;
 # sourced by start.sh. The replicas share one volume with these files:
 #
-#   founder          name and URL of the node that forms the cluster, which is the first node
-#                    that has created this file
+#   founder          name and URL of the node that bootstraps the cluster, which is the first
+#                    node to create this file
 #   SERVICE-N/url    name and URL of node SERVICE-N at its last start
-#   SERVICE-N/       data directory of node SERVICE-N; `container` in it has the name of the
+#   SERVICE-N/       data directory of node SERVICE-N; its `container` file names the
 #                    container that ran it last
 #
-# With these files each node finds the others, whatever their number, and no second cluster
-# is formed as long as one of them has data.
+# These files let each node find the others, however many there are, and prevent a second cluster
+# from being bootstrapped as long as any node has data.
 
 replica_begin() {
     volume=${ETCD_DATA_DIR:-$PWD}
     until replica=$(replica_host) && [ -n "$replica" ]; do
-        warn "waits for the name of this container, $COFRE_SERVICE-N"
+        warn "waiting for DNS to return the name of this container ($COFRE_SERVICE-N)"
         sleep 0.5
     done
     number=${replica##*[-_]}
@@ -32,10 +32,10 @@ replica_host() {
     done | head -n 1
 }
 
-# Sets ETCD_INITIAL_CLUSTER to this replica, the founder, and all that have data.
+# Sets ETCD_INITIAL_CLUSTER to this replica, the bootstrap node, and all replicas that have data.
 replica_look() {
-    # Only a new container inherits: another node may be stopped for a while, when this one was
-    # removed and restarts.
+    # Only a new container takes over another node's data. When a removed node restarts, the other
+    # node may just be stopped temporarily.
     if [ "$(cat "$data/container" 2>/dev/null)" != "$(hostname)" ]; then
         replica_is_member "$data" || replica_inherit
         hostname >"$data/container"
@@ -52,8 +52,8 @@ replica_look() {
             ETCD_INITIAL_CLUSTER=$ETCD_INITIAL_CLUSTER,$(cat "$sibling/url")
         fi
     done
-    # The loop finds only replicas with data. The founder may have lost its data, and is added
-    # here.
+    # The loop finds only replicas with data. The bootstrap node may have lost its data, so it is
+    # added here.
     case ",$ETCD_INITIAL_CLUSTER," in
     *",${founder%%=*}="*) ;;
     *) ETCD_INITIAL_CLUSTER=$ETCD_INITIAL_CLUSTER,$founder ;;
@@ -61,26 +61,27 @@ replica_look() {
     export ETCD_INITIAL_CLUSTER
 }
 
-# Waits until a replica has data, except in the founder, which forms the cluster alone. The others
-# then join a running cluster. Without data they would compare their lists of nodes, which differ.
+# Waits until some replica has data. The bootstrap node does not wait: it creates the cluster alone,
+# and the others then join a running cluster. Otherwise, nodes without data would compare their node
+# lists, which differ.
 replica_await_cluster() {
     [ "${founder%%=*}" != "$ETCD_NAME" ] || return 0
     # Without a handler, process 1 of a container ignores these signals.
     trap 'exit 0' TERM INT
     until ls -d "$volume/$COFRE_SERVICE"-*/member >/dev/null 2>&1; do
-        say "waits until ${founder%%=*} has formed the cluster"
+        say "waiting for ${founder%%=*} to bootstrap the cluster"
         sleep 0.5
     done
     trap - TERM INT
 }
 
-# Whether the folder has data of a replica that has not left the cluster and was not removed.
-replica_is_member() { # FOLDER
+# Succeeds if the directory holds the data of a replica that has neither left nor been removed.
+replica_is_member() { # DIRECTORY
     [ -e "$1/member/store.mdb" ] && [ ! -e "$1/left" ] && [ ! -e "$1/member/removed" ] &&
         ! grep -qs '"phase":"removed"' "$1/member/state"
 }
 
-# Takes over the data of a member whose container has been removed, because compose gives the
+# Takes over the data of a member whose container has been removed, because Compose gives the
 # replacement a new number.
 replica_inherit() {
     for sibling in "$volume/$COFRE_SERVICE"-*; do
@@ -92,7 +93,7 @@ replica_inherit() {
             [ ! -e "$data/member" ] || mv "$data/member" "$data/member.removed-$(date +%s)"
             mv "$sibling/member" "$data/member" || continue
             rm -f "$data/left" "$data/leaving"
-            say "goes on with the data of ${sibling##*/}, whose container is gone"
+            say "taking over the data of ${sibling##*/}, whose container no longer exists"
             return
         fi
     done

@@ -1,11 +1,11 @@
 #!/bin/sh
-# Starts a node that forms, joins or rejoins its cluster without manual steps; the image has this
-# script as cofre-start. It determines the hosts of the cluster, and replaces itself with the node
-# by exec. With --initial-cluster-state=auto the node decides how to begin; the last table
-# of docs/failures.md lists its decisions.
+# Starts a node that bootstraps, joins or rejoins its cluster without manual steps. Installed in the
+# image as cofre-start. It determines the hosts in the cluster and then execs the node. With
+# --initial-cluster-state=auto, the node decides how to start; the last table in docs/failures.md
+# lists the cases.
 #
-# The settings of the node come from variables or flags: name, data directory, URLs, and the
-# expected nodes in ETCD_INITIAL_CLUSTER. discover.sh and service.sh determine missing ones.
+# The node's settings come from variables or flags: its name, data directory and URLs, and the
+# expected nodes in ETCD_INITIAL_CLUSTER. discover.sh and service.sh fill in any that are missing.
 set -eu
 library=${COFRE_LIBRARY:-/usr/local/lib/cofre}
 case ${1:-} in
@@ -28,7 +28,7 @@ esac
 # shellcheck source=deploy/init/service.sh
 . "$library/service.sh"
 
-# Whether the node finds the others through the store of another cluster.
+# Succeeds if the node finds the others through the store of another cluster.
 is_registered() {
     [ -n "${ETCD_DISCOVERY_TOKEN:-}${ETCD_DISCOVERY_ENDPOINTS:-}" ]
 }
@@ -38,18 +38,18 @@ check_settings() {
         $(is_registered || echo ETCD_INITIAL_CLUSTER); do
         eval "value=\${$setting:-}"
         [ -n "$value" ] ||
-            refuse "set COFRE_HOSTS to the hosts of the cluster, or $setting"
+            refuse "$setting is not set: set it, or list the cluster's hosts in COFRE_HOSTS"
     done
     bad=$(echo "${ETCD_INITIAL_CLUSTER:-}" | tr ',' '\n' | sed 's/^ *//; s/ *$//' |
         grep -vE '^([^= ]+=https?://[^ /]+:[0-9]+/*)?$' || true)
     [ -z "$bad" ] ||
-        refuse "ETCD_INITIAL_CLUSTER: not NAME=http://HOST:PORT:" "$bad"
+        refuse "ETCD_INITIAL_CLUSTER: expected NAME=http://HOST:PORT, but got:" "$bad"
 }
 
 # Waits forever, since cofre-leave has removed this node from the cluster.
 stay_out() {
     trap 'exit 0' TERM INT
-    warn "has left the cluster; remove this container, or disable this service"
+    warn "this node has left the cluster; remove this container or disable this service"
     while :; do
         sleep 3600 &
         wait "$!"
@@ -85,9 +85,9 @@ if [ -e "$data/restored" ]; then
     [ ! -e "$data/member" ] || say "the restore job $(cat "$data/restored")"
     rm "$data/restored"
 elif [ -n "${COFRE_RESTORE:-}" ] && [ -e "$data/member" ]; then
-    say "ignores COFRE_RESTORE, because this node has data; to restore, delete the data of all nodes"
+    say "ignoring COFRE_RESTORE because this node already has data; to restore, delete the data on all nodes"
 fi
-[ -z "$hosts" ] || say "this host is $own_host, of $(list_hosts)"
+[ -z "$hosts" ] || say "this host is $own_host; cluster hosts: $(list_hosts)"
 [ -z "${host:-}" ] || (umask 077 && mkdir -p "$data" && echo "$host" >"$data/host")
 # For cofre-leave and cofre-recover on a host with systemd.
 [ ! -e "$defaults" ] ||
@@ -96,12 +96,12 @@ fi
 unset ETCD_DATA_DIR
 export ETCD_INITIAL_CLUSTER_STATE=auto
 if [ -e "$data/recover" ]; then
-    # cofre-recover has created this file: the node continues as a cluster of one member.
+    # cofre-recover has created this file: the node continues as a single-member cluster.
     rm "$data/recover"
     unset ETCD_FORCE_NEW_CLUSTER
     exec cofre --data-dir="$data" --force-new-cluster "$@"
 fi
-# The node executes this program when all hosts wait without data for the backup.
+# The node runs this script when no host has data and all of them are waiting for the restore.
 export COFRE_RESTORE_PROGRAM="$library/restore.sh"
 [ ! -e "$data/restoring" ] || exec "$COFRE_RESTORE_PROGRAM" --data-dir="$data" "$@"
 exec cofre --data-dir="$data" "$@"

@@ -1,9 +1,9 @@
 #!/bin/sh
-# The preStop hook of a StatefulSet's pods; the image has this script as cofre-stop:
+# The preStop hook for StatefulSet pods. Installed in the image as cofre-stop:
 #   cofre-stop STATEFULSET SECONDS
-# After a reduction of the replicas, the pods with the highest numbers leave the cluster within
-# SECONDS, the highest number first. Any other pod stays a member, because Kubernetes restarts
-# or moves it, or stops all pods (0 replicas).
+# After a scale-down, the pods with the highest ordinals leave the cluster within SECONDS, highest
+# first. Any other pod remains a member, because Kubernetes is only restarting or rescheduling it,
+# or is stopping all pods (0 replicas).
 set -eu
 set_name=$1 patience_s=$2 ends_s=$(($(date +%s) + $2))
 pod=${POD_NAME:-$(hostname)}
@@ -18,19 +18,19 @@ say() {
 }
 
 stay() {
-    say "stays a member of its cluster: $*"
+    say "not leaving the cluster: $*"
     exit 0
 }
 
 # Two thirds of the time are for this request; the rest is reserved for leaving the cluster.
 wanted=$(cofrectl replicas "$set_name" --within $((patience_s * 2 / 3)) 2>&1) ||
-    stay "the API server does not say how many there are to be: $wanted"
+    stay "cannot get the replica count from the API server: $wanted"
 [ "$wanted" -gt 0 ] && [ "$number" -ge "$wanted" ] || exit 0
 
-say "leaves its cluster, which is to have $wanted nodes"
+say "leaving the cluster, which is scaling down to $wanted nodes"
 # The command fails until it is this pod's turn.
 until answer=$(cofrectl host leave --statefulset "$set_name" --replicas "$wanted" 2>&1); do
-    [ "$(date +%s)" -lt "$ends_s" ] || stay "$answer. Remove it by hand: cofrectl member remove ID"
+    [ "$(date +%s)" -lt "$ends_s" ] || stay "$answer. To remove the member manually, run: cofrectl member remove ID"
     sleep 1
 done
-say "has left"
+say "left the cluster"

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Creates the user root with the password in ETCDCTL_PASSWORD and enables authentication; the
-# image has this script as cofre-users. A second run changes nothing.
+# Creates the root user with the password in ETCDCTL_PASSWORD and enables authentication. Installed
+# in the image as cofre-users. Running it again changes nothing.
 set -eu
-: "${ETCDCTL_PASSWORD:?is to hold the password of root}"
+: "${ETCDCTL_PASSWORD:?must be set to the root password}"
 export ETCDCTL_USER=root
 wait_s=300
 
@@ -18,10 +18,10 @@ until status=$(cofrectl auth status 2>&1); do
         refuse "users are on, and this is not the password of root"
         ;;
     esac
-    [ "$(date +%s)" -lt "$ends_s" ] || refuse "the cluster does not answer: $status"
+    [ "$(date +%s)" -lt "$ends_s" ] || refuse "the cluster is not responding: $status"
     sleep 1
 done
-case $status in *"Status: true"*) echo "Users are on already." && exit ;; esac
+case $status in *"Status: true"*) echo "Authentication is already enabled." && exit ;; esac
 
 # Passes the password on standard input, because flags are visible in the process list.
 give_password() { # add|passwd

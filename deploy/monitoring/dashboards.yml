@@ -1,4 +1,4 @@
-# The folder from which Grafana loads the dashboard.
+# The directory that Grafana loads the dashboard from.
 apiVersion: 1
 providers:
   - name: cofre

@@ -1,4 +1,4 @@
-# The address of Prometheus for Grafana.
+# The Prometheus data source for Grafana.
 apiVersion: 1
 datasources:
   - name: Prometheus

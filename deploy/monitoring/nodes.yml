@@ -1,2 +1,2 @@
-# The nodes that Prometheus queries.
+# The nodes that Prometheus scrapes.
 - targets: ["cofre1:2379", "cofre2:2379", "cofre3:2379"]

@@ -1,4 +1,4 @@
-# Configuration of Prometheus in the profile "monitoring" of compose.yml.
+# Prometheus configuration for the "monitoring" profile in compose.yml.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -9,8 +9,7 @@ scrape_configs:
   - job_name: cofre
     file_sd_configs:
       - files: [/etc/prometheus/nodes.yml]
-  # The container `backup` runs only with the profile "backup", so DNS is queried for
-  # it.
+  # The `backup` container runs only with the "backup" profile, so it is discovered through DNS.
   - job_name: cofre-backup
     dns_sd_configs:
       - { names: [backup], type: A, port: 2382 }

@@ -1,9 +1,9 @@
 #!/bin/sh
 # Installs the built binaries and the start scripts for use without containers:
 #   deploy/release/install.sh ROOT PREFIX     copies to ROOT/PREFIX; the files will run from PREFIX
-# BUILD names the build folder; COFRE, COFRECTL and BUSYBOX may name other binaries.
-# The scripts run in a static busybox, which hosts rarely have: it is installed
-# with them, unless KIT_SHELL names a shell.
+# BUILD is the build directory. Set COFRE, COFRECTL or BUSYBOX to use other binaries. The scripts
+# run in a static BusyBox, which few hosts have, so it is installed with them unless KIT_SHELL
+# specifies a shell.
 set -eu
 
 here=$(cd "$(dirname "$0")/../.." && pwd)

@@ -1,13 +1,13 @@
 #!/bin/bash
-# Generates manual pages and shell completions from the help texts of the programs, into a
-# folder with the layout of /usr/share:
-#   deploy/release/manuals.sh FOLDER
-# BUILD names a build folder whose programs run on this machine.
+# Generates man pages and shell completions from the programs' help output, in a directory with the
+# same layout as /usr/share:
+#   deploy/release/manuals.sh DIR
+# BUILD is a build directory whose binaries run on this machine.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")/../.." && pwd)
 BUILD=${BUILD:-$here/build}
-out=${1:?usage: deploy/release/manuals.sh FOLDER}
+out=${1:?usage: deploy/release/manuals.sh DIR}
 umask 022
 rm -rf "$out"
 
@@ -45,16 +45,16 @@ install_page() { # FILE; the page on stdin
 }
 
 "$BUILD/cofre" --help |
-    page cofre 8 "a node of a replicated store that speaks etcd's v3 API" \
+    page cofre 8 "distributed key-value store compatible with the etcd v3 API" \
         cofre-start cofrectl | install_page man8/cofre.8
 sh "$here/deploy/init/help.sh" |
-    page cofre-start 8 "starts a node of a cluster that forms and mends itself" \
+    page cofre-start 8 "start a node in a cluster that bootstraps and repairs itself" \
         cofre cofrectl | install_page man8/cofre-start.8
 {
     all_commands
-    echo "# Flags of all commands"
+    echo "# Global flags"
     "$BUILD/cofrectl" options
-} | page cofrectl 1 "command line of a cofre or etcd cluster" \
+} | page cofrectl 1 "command-line client for cofre and etcd" \
     cofre cofre-start | install_page man1/cofrectl.1
 
 mkdir -p "$out/bash-completion/completions" "$out/zsh/site-functions" \

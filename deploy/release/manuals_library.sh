@@ -1,11 +1,11 @@
 #!/bin/sh
-# Generates the manual pages of the client library from the comments of its headers:
-#   deploy/release/manuals_library.sh FOLDER      writes cofre(3) and a page for each function to
-#                                         FOLDER, a directory man3
+# Generates the man pages for the client library from the comments in its headers:
+#   deploy/release/manuals_library.sh DIR      writes cofre(3) and a page for each function to
+#                                              DIR, a man3 directory
 set -eu
 
 here=$(cd "$(dirname "$0")/../.." && pwd)
-folder=${1:?usage: deploy/release/manuals_library.sh FOLDER}
+folder=${1:?usage: deploy/release/manuals_library.sh DIR}
 heading="$(date -u -d "@$("$here/deploy/release/epoch.sh")" +%F) \"cofre $(cat "$here/VERSION")\" \"\""
 umask 022
 rm -rf "$folder"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Makes one archive with the image for several architectures, in the OCI image layout 1.0,
-# without a container engine or network:
+# Builds a multi-architecture image archive in OCI image layout 1.0, without a container engine or
+# network access:
 #   deploy/release/oci.sh FILE ARCH=BUILD...    deploy/release/oci.sh image.tar amd64=build arm64=build/arm64
 # skopeo, podman and newer Docker engines load the image of their architecture from it, under
 # the name IMAGE (default: localhost/cofre:VERSION). Older engines read manifest.json, which
@@ -34,7 +34,7 @@ stage() {
 }
 
 # Writes the files of a COPY line as a tar archive: the contents of /out/... in their target
-# folder.
+# directory.
 layer() { # ROOTFS WORD...
     local rootfs=$1 owner=0:0 from to
     shift
@@ -61,7 +61,7 @@ config() { # the layers' ids on stdin; ARCH
             '{ExposedPorts: ($v | split(" ") | map({("\(.)/tcp"): {}}) | add)}' ;;
         CMD) jq -nc --argjson v "$line" '{Cmd: $v}' ;;
         FROM | COPY) ;;
-        *) echo "oci: the Dockerfile's $word is not known here" >&2 && return 1 ;;
+        *) echo "oci: unsupported Dockerfile instruction: $word" >&2 && return 1 ;;
         esac
     done >"$work/settings"
     jq -Rnc --arg arch "$1" --argjson epoch "$epoch" --slurpfile all "$work/settings" '

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Prints the Debian source package of a library or program:
 #   deploy/release/origin.sh FILE       "SOURCE VERSION", then the package's copyright file
-# For files that deps.sh has built or fetched, it has recorded the source. All other files
-# belong to a package that is installed on this machine.
+# deps.sh records the source of every file that it builds or downloads. All other files belong to a
+# package that is installed on this machine.
 set -eu
 
 file=$(realpath "$1")

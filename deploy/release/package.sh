@@ -1,12 +1,12 @@
 #!/bin/sh
-# Makes a Debian package, one for Fedora, RHEL and SUSE where rpmbuild is installed, and
-# an archive for other systems:
-#   deploy/release/package.sh [FOLDER]      cofre_VERSION_ARCH.deb
+# Builds a Debian package, an RPM for Fedora, RHEL and SUSE (if rpmbuild is installed), and a
+# tarball for other systems:
+#   deploy/release/package.sh [DIR] cofre_VERSION_ARCH.deb
 #                                   cofre-VERSION-1.MACHINE.rpm
 #                                   cofre-VERSION-linux-ARCH.tar.gz
-# They go to the build folder, or to FOLDER. BUILD and CROSS as for make, BUSYBOX as for
-# install.sh. With CROSS, HOST_BUILD names a build for this machine, which prints the help
-# that the manual pages are made of. The same commit gives the same bytes.
+# They are written to DIR (default: the build directory). BUILD and CROSS work as in make, and
+# BUSYBOX as in install.sh. With CROSS, set HOST_BUILD to a native build, whose help output is used
+# to generate the man pages. The packages are reproducible for a given commit.
 set -eu
 
 here=$(cd "$(dirname "$0")/../.." && pwd)
@@ -19,7 +19,7 @@ BUSYBOX=${BUSYBOX:-${CROSS:+$BUILD/deps}/bin/busybox}
 export BUSYBOX
 SOURCE_DATE_EPOCH=$("$here/deploy/release/epoch.sh")
 export SOURCE_DATE_EPOCH
-[ -z "${CROSS:-}" ] || : "${HOST_BUILD:?names a build folder with programs for this machine}"
+[ -z "${CROSS:-}" ] || : "${HOST_BUILD:?must be set to a build directory with binaries for this machine}"
 umask 022
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -40,7 +40,7 @@ service() { # ROOT PREFIX
     {
         cat "$here/LICENSE"
         echo
-        echo "lib/cofre/busybox is a program of its own: Debian's busybox" \
+        echo "lib/cofre/busybox is a separate program: Debian's busybox" \
             "$busybox, under these terms."
         sed 1d "$work/busybox"
     } >"$1$2/share/doc/cofre/copyright"
@@ -51,14 +51,14 @@ tree() { # ROOT
     "$here/deploy/release/install.sh" "$1" /usr
     service "$1" /usr
     mkdir -p "$1/etc/default"
-    # The file may contain the password of the user root.
+    # The file may contain the password of the root user.
     install -m 600 "$here/deploy/systemd/default" "$1/etc/default/cofre"
 }
 
 debian() {
     root=$work/deb
     tree "$root"
-    # Debian's zsh searches this folder.
+    # Debian's zsh searches this directory.
     mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
     mkdir "$root/DEBIAN"
     echo /etc/default/cofre >"$root/DEBIAN/conffiles"
@@ -77,7 +77,7 @@ debian() {
 # prevent rpmbuild from modifying the programs and from recording properties of this machine.
 redhat() {
     command -v rpmbuild >/dev/null || {
-        echo "package: no rpm, because rpmbuild is not installed" >&2
+        echo "package: skipping the RPM because rpmbuild is not installed" >&2
         return 0
     }
     tree "$work/rpm"

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Makes packages of the client library:
-#   deploy/release/package_library.sh [FOLDER]
+# Builds the client library packages:
+#   deploy/release/package_library.sh [DIR]
 #       libcofre0_VERSION_ARCH.deb, cofre-dev_VERSION_ARCH.deb, python3-cofre_VERSION_all.deb
 #       cofre-VERSION-py3-none-manylinux_GLIBC_MACHINE.whl
-# They go to the build folder, or to FOLDER. BUILD and CROSS as for make. The same commit
-# gives the same bytes.
+# They are written to DIR (default: the build directory). BUILD and CROSS work as in make. The
+# packages are reproducible for a given commit.
 set -eu
 
 here=$(cd "$(dirname "$0")/../.." && pwd)
@@ -68,7 +68,7 @@ shared() {
     finish libcofre0 "$arch" libs \
         "libc6 (>= $(needs_libc "$BUILD/libcofre.so.0")), libssl3 | libssl3t64" \
         "client library for cofre and etcd" \
-        "Calls, watches, leases and locks for programs in C, with or without an event loop."
+        "Provides requests, watches, leases and locks for C programs, with or without an event loop."
 }
 
 development() {
@@ -83,27 +83,27 @@ development() {
     finish cofre-dev "$arch" libdevel \
         "libcofre0 (= $version), libc6-dev, libssl-dev, libprotobuf-c-dev" \
         "client library for cofre and etcd: development files" \
-        "The headers, their manual pages, the static library and the file for pkg-config."
+        "Contains the headers, man pages, static library and pkg-config file."
 }
 
-python_files() { # FOLDER
+python_files() { # DIR
     mkdir -p "$1"
     install -m 644 "$here"/client/python/cofre/*.py "$here/client/python/cofre/py.typed" "$1"
 }
 
-# Makes Debian's Python package, which depends on libcofre0.
+# Builds the Debian Python package, which depends on libcofre0.
 python_debian() {
     python_files "$work/python3-cofre/usr/lib/python3/dist-packages/cofre"
     finish python3-cofre all python "python3 (>= 3.9), libcofre0 (>= $version)" \
-        "client of cofre and etcd for Python" \
-        "For threads and for asyncio, on top of libcofre0."
+        "Python client for cofre and etcd" \
+        "Supports both threads and asyncio. Built on libcofre0."
 }
 
-# Makes the wheel, which contains the library and OpenSSL and runs on any Linux with a C library
+# Builds the wheel, which contains the library and OpenSSL and runs on any Linux with a C library
 # of at least that version.
 python_wheel() {
     command -v python3 >/dev/null || {
-        echo "package: no wheel, because python3 is not installed" >&2
+        echo "package: skipping the wheel because python3 is not installed" >&2
         return 0
     }
     root=$work/wheel info=$work/wheel/cofre-$version.dist-info
@@ -117,7 +117,7 @@ python_wheel() {
 Metadata-Version: 2.1
 Name: cofre
 Version: $version
-Summary: Client of cofre and etcd clusters
+Summary: Python client for cofre and etcd
 License: Apache-2.0
 License-File: LICENSE
 Requires-Python: >=3.9

@@ -1,12 +1,12 @@
 #!/bin/sh
-# Makes all files of a release, for amd64 and arm64, in build/release:
+# Builds all release artifacts, for amd64 and arm64, in build/release:
 #   cofre_VERSION_ARCH.deb, cofre-VERSION-1.MACHINE.rpm, cofre-VERSION-linux-ARCH.tar.gz
 #   the client library's packages: deploy/release/package_library.sh
 #   cofre-VERSION-image.tar     the image for both: deploy/release/oci.sh
 #   cofre-VERSION.spdx.json     what is linked in: deploy/release/spdx.sh
 #   SHA256SUMS
-# The same commit and the same Debian packages result in the same bytes.
-# BUILD names the build folder. ARCHS restricts the architectures, for example to "amd64".
+# The output is reproducible for a given commit and set of Debian packages.
+# BUILD is the build directory. ARCHS restricts the architectures, for example to "amd64".
 set -eu
 
 cd "$(dirname "$0")/../.."
@@ -16,16 +16,16 @@ export HOST_BUILD="$BUILD"
 unset COFRE COFRECTL BUSYBOX
 version=$(cat VERSION)
 deploy/deps.sh release
-# OLD_LIBRARIES=1 makes a release for tests.
+# OLD_LIBRARIES=1 allows outdated libraries, for test releases.
 deploy/deps.sh outdated || [ -n "${OLD_LIBRARIES:-}" ] || exit 1
 [ -z "$(git status --porcelain 2>/dev/null)" ] ||
-    echo "release: it has changes that are not committed" >&2
+    echo "release: the working tree has uncommitted changes" >&2
 SOURCE_DATE_EPOCH=$(deploy/release/epoch.sh)
 export SOURCE_DATE_EPOCH
 case $(uname -m) in
 x86_64) here=amd64 there=arm64 cross=aarch64-linux-gnu ;;
 aarch64) here=arm64 there=amd64 cross=x86_64-linux-gnu ;;
-*) echo "release: this needs an amd64 or arm64 machine" >&2 && exit 1 ;;
+*) echo "release: an amd64 or arm64 machine is required" >&2 && exit 1 ;;
 esac
 to=$BUILD/release
 rm -rf "$to"

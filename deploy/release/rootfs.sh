@@ -1,12 +1,12 @@
 #!/bin/sh
-# Makes the image's root file system from built binaries.
-#   deploy/release/rootfs.sh FOLDER     FOLDER/root: root's files
-#                               FOLDER/data/lib, FOLDER/data/top: folders of
-#                               the image's user below /var/lib and /
-# BUILD names the build folder; COFRE, COFRECTL and BUSYBOX may name other binaries.
+# Creates the image's root file system from built binaries.
+#   deploy/release/rootfs.sh DIR DIR/root: root's files
+#                                DIR/data/lib, DIR/data/top: directories owned by
+#                                the image's user under /var/lib and /
+# BUILD is the build directory. Set COFRE, COFRECTL or BUSYBOX to use other binaries.
 set -eu
 
-out=${1:?usage: deploy/release/rootfs.sh FOLDER}
+out=${1:?usage: deploy/release/rootfs.sh DIR}
 here=$(cd "$(dirname "$0")/../.." && pwd)
 BUILD=${BUILD:-$here/build}
 COFRE=${COFRE:-$BUILD/cofre}
@@ -27,7 +27,7 @@ mkdir -p "$out/root" "$out/data/lib/cofre" "$out/data/lib/etcd" \
 cd "$out/root"
 mkdir -p bin etc/ssl/certs tmp usr/bin usr/lib/ssl usr/local/bin var/lib
 chmod 1777 tmp
-# Writable for any --user and for a root without capabilities. The sticky bit protects the files
+# Writable for any --user and for root without capabilities. The sticky bit protects the files
 # of each user.
 chmod 1777 "$out"/data/*/*
 
@@ -48,7 +48,7 @@ ln -s cofrectl usr/local/bin/etcdctl
 # restore` there. In this image the working directory is on the volume, so / has a link.
 ln -s var/lib/cofre/default.etcd default.etcd
 
-# The paths that compose files and probes for Bitnami's image call.
+# The paths that Compose files and probes written for the Bitnami image call.
 mkdir -p opt/bitnami/etcd/bin opt/bitnami/scripts/etcd
 install "$here"/deploy/bitnami/entrypoint.sh "$here"/deploy/bitnami/healthcheck.sh \
     opt/bitnami/scripts/etcd/
@@ -58,8 +58,8 @@ ln -s /usr/local/bin/cofre-run opt/bitnami/scripts/etcd/run.sh
 ln -s /usr/local/bin/cofre-run opt/bitnami/etcd/bin/etcd
 ln -s /usr/local/bin/etcdctl /usr/local/bin/etcdutl opt/bitnami/etcd/bin/
 
-# Busybox is the shell of the start scripts. It runs its tools without these links, which are for
-# `docker exec`.
+# BusyBox provides the shell for the start scripts. The shell finds its applets without these links,
+# which exist for `docker exec`.
 cp "$BUSYBOX" bin/busybox
 chmod 755 bin/busybox
 for tool in sh cat cp date df du env grep head hostname id ip ls mkdir mv \
@@ -79,7 +79,7 @@ root:x:0:
 cofre:x:10001:
 nogroup:x:65534:
 GROUP
-# Static binaries can resolve names by files and DNS only.
+# Static binaries can resolve names only through files and DNS.
 echo 'hosts: files dns' >etc/nsswitch.conf
 
 # The CA certificates of Debian's package, without those that were added on this host. A bind

@@ -22,7 +22,7 @@ part() { # ARCH RELATION FILE
     read -r source version <"$work/origin"
     sed 1d "$work/origin" >"$work/copyright"
     [[ -s $work/copyright ]] || {
-        echo "spdx: this machine keeps no copyright file of $source" >&2
+        echo "spdx: no copyright file for $source was found on this machine" >&2
         exit 1
     }
     jq -nc --arg arch "$1" --arg relation "$2" --arg name "$source" \

@@ -1,9 +1,9 @@
 #!/usr/bin/python3
-"""Makes a Python wheel from a folder with its contents, and adds the list of files:
+"""Builds a Python wheel from the contents of a directory, and adds the RECORD file:
 
-    deploy/release/wheel.py FOLDER FILE.whl
+    deploy/release/wheel.py DIR FILE.whl
 
-$SOURCE_DATE_EPOCH is the time of its files. The same folder gives the same bytes.
+$SOURCE_DATE_EPOCH sets the file timestamps, so the output is reproducible.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ def make_wheel(folder: Path, wheel: Path, epoch: int) -> None:
         for path in folder.rglob("*")
         if path.is_file()
     }
-    # The package's metadata come last, so that tools can append to them.
+    # The package's metadata comes last, so that tools can append to it.
     names = sorted(files, key=lambda name: (".dist-info/" in name, name))
     record = next(folder.glob("*.dist-info")).name + "/RECORD"
     lines = [record_line(name, files[name]) for name in names]

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: cofre
-description: A durable key-value store that speaks etcd's v3 API, three nodes
+description: A durable key-value store compatible with the etcd v3 API, with three nodes by default
 type: application
 version: 0.4.0
 appVersion: "0.4.0"

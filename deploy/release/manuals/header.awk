@@ -3,7 +3,7 @@
 # "/* ---- TITLE ----" and becomes the page of its first function. A comment belongs to
 # the declarations below it, up to the next comment or empty line; a comment at the end of
 # a line belongs to that line. Indented text in a comment is an example. Prints "PAGE
-# TITLE", and "PAGE = FUNCTION" for each further function. With is_overview it prints the
+# TITLE", and "PAGE = FUNCTION" for each additional function. With is_overview it prints the
 # header's first comment.
 
 function add(text) { body = body text "\n" }

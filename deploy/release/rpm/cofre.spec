@@ -1,17 +1,18 @@
 # The package for Fedora, RHEL, SUSE and distributions based on them. deploy/release/package.sh
-# runs rpmbuild with the files in %%{tree}, which need no library of the system.
+# runs rpmbuild with the files in %%{tree}, which need no system libraries.
 Name: cofre
 Version: %{version}
 Release: 1
-Summary: Replicated store for a distributed system's most critical data
+Summary: Distributed key-value store compatible with etcd
 License: Apache-2.0 AND GPL-2.0-only
 Requires: systemd
 AutoReqProv: no
 
 %description
-cofre speaks etcd's v3 API to unmodified clients, replicates by Raft and stores in
-LMDB. The service forms a cluster out of the hosts in /etc/default/cofre, and takes a
-host back in whose disk was lost.
+cofre implements the etcd v3 API, so etcd clients work with it unchanged. It
+replicates data with Raft and stores it in LMDB. The service bootstraps a
+cluster from the hosts listed in /etc/default/cofre, and automatically adds a
+host back if it loses its disk.
 
 %install
 cp -a %{tree}/. %{buildroot}
@@ -27,9 +28,9 @@ if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
 fi
 
 %postun
-# After an upgrade a node that runs, or waits for other hosts, is restarted. The upgrade
-# does not wait for the node, because it serves only with a majority. The data stay in
-# /var/lib/cofre, also after a removal.
+# After an upgrade, restart the node if it is running or waiting for other hosts. The upgrade does
+# not wait for the node, because it cannot serve without a quorum. The data in /var/lib/cofre is
+# kept even after the package is removed.
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
     systemctl --no-block try-restart cofre-backup || true

@@ -1,5 +1,5 @@
-# Defaults of Bitnami's chart of etcd that differ from this chart's. In a copy of its values
-# nobody has chosen them, so they count as unset.
+# Defaults of the Bitnami etcd chart that differ from this chart's. In a copy of its values file,
+# they were not chosen deliberately, so they are treated as unset.
 initialClusterToken: etcd-cluster-k8s
 image.registry: docker.io
 image.repository: bitnami/etcd

@@ -1,8 +1,8 @@
-# When somebody has to look at a cluster of cofre or etcd. For Prometheus
-# (rule_files), for compose.yml's profile "monitoring", and for the chart.
-# Members with the same job, and the same namespace if they have one, are one
-# cluster. A Prometheus that finds pods by their annotations gives all of them one
-# job; there the chart's label cofre_cluster tells clusters apart.
+# Alerting rules for cofre and etcd clusters. Used by Prometheus (rule_files), by the "monitoring"
+# profile in compose.yml, and by the chart.
+# Members with the same job label, and the same namespace if they have one, are treated as one
+# cluster. When Prometheus discovers pods by their annotations, they all get the same job label, so
+# the chart's cofre_cluster label distinguishes the clusters.
 groups:
   - name: cofre
     rules:
@@ -11,10 +11,10 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ or $labels.cofre_cluster $labels.job }} has no leader: nothing can be written"
+          summary: "{{ or $labels.cofre_cluster $labels.job }} has no leader and cannot accept writes"
           description: >-
-            No majority of the members reaches each other. Start those that are
-            down, and check the network between them.
+            Quorum is lost. Start the members that are down, and check the network
+            between the members.
 
       - alert: CofreMemberDown
         # etcd still reports removed members as inactive, with
@@ -25,17 +25,17 @@ groups:
         for: 3m
         labels: { severity: warning }
         annotations:
-          summary: "No member of {{ or $labels.cofre_cluster $labels.job }} hears member {{ $labels.Remote }}"
+          summary: "Member {{ $labels.Remote }} of {{ or $labels.cofre_cluster $labels.job }} is unreachable from all other members"
           description: >-
-            `cofrectl member list` shows which one it is. Its log says why it
-            ended or whom it cannot reach.
+            Run `cofrectl member list` to identify the member. Check its log to see
+            why it exited or which peers it cannot reach.
 
       - alert: CofreNodeSilent
         expr: up == 0 and on (job, instance) last_over_time(etcd_server_id[1d])
         for: 3m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} of {{ or $labels.cofre_cluster $labels.job }} gives no metrics"
+          summary: "{{ $labels.instance }} of {{ or $labels.cofre_cluster $labels.job }} cannot be scraped"
           description: The node is down, or Prometheus cannot reach it.
 
       - alert: CofreQuorumAtRisk
@@ -48,53 +48,54 @@ groups:
         for: 3m
         labels: { severity: critical }
         annotations:
-          summary: "{{ or $labels.cofre_cluster $labels.job }} stops when one more member is lost"
+          summary: "{{ or $labels.cofre_cluster $labels.job }} will lose quorum if one more member fails"
           description: >-
-            Bring the members back that are down. One that is gone for good is
-            replaced: `cofrectl member remove`, and a new one joins.
+            Restart the members that are down. If a member is permanently lost, remove
+            it with `cofrectl member remove` and let a new member join.
 
       - alert: CofreWitnessUnavailable
         expr: cofre_witness_available == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ or $labels.cofre_cluster $labels.job }} stops when one of its members is lost"
+          summary: "{{ or $labels.cofre_cluster $labels.job }} will lose quorum if a member fails"
           description: >-
-            {{ $labels.instance }} does not reach the storage of the witness, or
-            finds no state there. Its log has the cause.
+            {{ $labels.instance }} cannot reach the witness storage, or
+            found no state there. Check its log for the cause.
 
-      # Findings for which another rule exists are left out.
+      # Findings that have their own alert are excluded.
       - alert: CofreFinding
         expr: >-
           max by (namespace, job, cofre_cluster, finding, severity) (cofre_findings{severity!="info",
           finding!~"no_leader|no_majority|member_down|member_slow|witness_unavailable|certificate|prefix_quota"}) > 0
         for: 5m
         annotations:
-          summary: "{{ or $labels.cofre_cluster $labels.job }} has the finding {{ $labels.finding }}"
+          summary: "{{ or $labels.cofre_cluster $labels.job }} reports a problem: {{ $labels.finding }}"
           description: >-
-            `cofrectl endpoint health --cluster` prints its cause, its consequence
-            and the remedy.
+            Run `cofrectl endpoint health --cluster` to see the cause, the impact
+            and how to fix it.
 
       - alert: CofreStoreDamaged
         expr: cofre_store_damaged > 0 or time() - (cofre_store_mended_timestamp_seconds > 0) < 86400
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.instance }} has damaged the store of {{ or $labels.cofre_cluster $labels.job }}"
+          summary: "The disk of {{ $labels.instance }} has corrupted the store of {{ or $labels.cofre_cluster $labels.job }}"
           description: >-
-            A member gets a new store from the others by itself; its log says what
-            was damaged, and what it waits for. Check the disk: it will do it again.
+            The member automatically fetches a new store from the other members. Its log
+            shows what was corrupted and what it is waiting for. Check the disk, because
+            the problem is likely to recur.
 
       - alert: CofreLeaderChanges
         expr: max by (namespace, job, cofre_cluster) (increase(etcd_server_leader_changes_seen_total[15m])) >= 4
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ or $labels.cofre_cluster $labels.job }} changed its leader {{ $value | humanize }} times in 15 minutes"
+          summary: "{{ or $labels.cofre_cluster $labels.job }} had {{ $value | humanize }} leader changes in 15 minutes"
           description: >-
-            Members lose each other, or a disk or processor keeps them from
-            answering in time.
+            Members are losing contact with each other, or a slow disk or CPU is
+            keeping them from responding in time.
 
-      # Each member reports all, so `instance` would name the wrong one.
+      # Each member reports on all members, so `instance` would identify the wrong one.
       - alert: CofreSlowMember
         expr: max by (namespace, job, cofre_cluster, name, cause) (cofre_member_slow_seconds) > 0
         for: 5m
@@ -102,8 +103,8 @@ groups:
         annotations:
           summary: "{{ $labels.name }} is slow; cause: {{ $labels.cause }}, {{ $value | humanizeDuration }}"
           description: >-
-            The time is that of a sync of its log (disk), of a pause of its
-            process (stall), or of a round trip from the leader (network).
+            The value is the member's WAL fsync latency (disk), the length of a process
+            pause (stall), or the round-trip time from the leader (network).
 
       - alert: CofreSlowLog
         expr: >-
@@ -112,10 +113,10 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a sync of the log"
+          summary: "WAL fsync on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
           description: >-
-            Writes wait for the disks of a majority. Give the log (`--wal-dir`) a
-            faster disk, or one that it shares with nobody.
+            Every write waits for the disks of a majority of members. Move the WAL
+            (`--wal-dir`) to a faster or dedicated disk.
 
       - alert: CofreSlowStore
         expr: >-
@@ -124,19 +125,19 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} needs {{ $value | humanizeDuration }} for a commit to its store"
+          summary: "Store commits on {{ $labels.instance }} take {{ $value | humanizeDuration }}"
           description: >-
-            No request waits for this, but changes gather in memory, and a
-            restart has more to read.
+            Requests do not wait for commits, but changes accumulate in memory, and a
+            restart has more to replay.
 
       - alert: CofreQuotaNearlyFull
         expr: etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.9
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "The store of {{ $labels.instance }} has {{ $value | humanizePercentage }} of its quota"
+          summary: "The store on {{ $labels.instance }} is using {{ $value | humanizePercentage }} of its quota"
           description: >-
-            At 100 % the cluster refuses writes. Compact the history
+            At 100%, the cluster rejects writes. Compact old revisions
             (`--auto-compaction-retention`), run `cofrectl defrag --cluster`, or
             raise `--quota-backend-bytes`.
 
@@ -145,10 +146,10 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "A prefix of {{ or $labels.cofre_cluster $labels.job }} uses {{ $value | humanizePercentage }} of its quota"
+          summary: "A prefix in {{ or $labels.cofre_cluster $labels.job }} is using {{ $value | humanizePercentage }} of its quota"
           description: >-
-            At 100 % the writes that enlarge it are refused. `cofrectl quota list`
-            names the prefix.
+            At 100%, writes that increase its usage are rejected. Run
+            `cofrectl quota list` to find the prefix.
 
       - alert: CofreFragmented
         expr: >-
@@ -157,8 +158,8 @@ groups:
         for: 1h
         labels: { severity: info }
         annotations:
-          summary: "Only {{ $value | humanizePercentage }} of the store's file of {{ $labels.instance }} is in use"
-          description: "`cofrectl defrag --cluster` gives the rest back, while the cluster serves."
+          summary: "Only {{ $value | humanizePercentage }} of the store file on {{ $labels.instance }} is in use"
+          description: "Run `cofrectl defrag --cluster` to reclaim the unused space. The cluster stays available."
 
       - alert: CofreLearnerStuck
         expr: etcd_server_is_learner == 1
@@ -167,17 +168,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has been a learner for an hour"
           description: >-
-            It has no vote. `cofrectl member promote` makes it a voter once it has
-            caught up.
+            Learners cannot vote. Once it has caught up, run `cofrectl member promote`
+            to make it a voting member.
 
       - alert: CofreCertificateEnds
         expr: cofre_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "The {{ $labels.side }} certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
+          summary: "The {{ $labels.side }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: >-
-            `cofrectl cert renew` gives it more time; the node takes the new file
+            Renew it with `cofrectl cert renew`. The node loads the new file
             without a restart.
 
       - alert: CofreHookFailing
@@ -185,10 +186,10 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "The target of the webhook {{ $labels.hook }} accepts no changes"
+          summary: "The target of webhook {{ $labels.hook }} is not accepting changes"
           description: >-
-            `cofrectl hook list` shows the reason. No change is lost; the target
-            gets all of them later.
+            Run `cofrectl hook list` to see why. No changes are lost; they will all
+            be delivered later.
 
       - alert: CofreBackupTooOld
         expr: time() - cofre_backup_newest_timestamp_seconds > 2 * cofre_backup_interval_seconds + 300
@@ -197,4 +198,4 @@ groups:
         annotations:
           summary: "The newest backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} old"
           description: >-
-            The log of `cofrectl backup save` says what fails.
+            Check the log of `cofrectl backup save` for errors.

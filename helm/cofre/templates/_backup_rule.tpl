@@ -1,4 +1,4 @@
-{{/* The CronJob's pods end before Prometheus could read their metrics, so the time of the
+{{/* The CronJob's pods exit before Prometheus can scrape them, so the time of the
 last backup comes from kube-state-metrics. */}}
 {{- define "cofre.backupRule" -}}
 {{- $name := include "cofre.cronJobName" (list (include "cofre.name" .) "backup") -}}
@@ -11,11 +11,12 @@ last backup comes from kube-state-metrics. */}}
   labels: { severity: critical, cronjob: {{ toYaml $name }} }
   annotations:
     summary: "{{ `The newest backup of {{ $labels.cronjob }} is {{ $value | humanizeDuration }} old` }}"
-    description: The log of the CronJob's last pod says what fails.
+    description: Check the log of the CronJob's most recent pod for errors.
 {{- end -}}
 
-{{/* The rule of rules.yml reads the metrics of the Deployment's pod, and is silent while there is
-none. Only the chart's ServiceMonitor gives them labels that are known here. */}}
+{{/* The rule in rules.yml uses the metrics of the Deployment's pod, so it cannot fire when
+there is no pod. The labels of those metrics are known only when they are scraped through the
+chart's ServiceMonitor. */}}
 {{- define "cofre.followRule" -}}
 {{- $name := printf "%s-backup" (include "cofre.name" .) -}}
 - alert: CofreBackupTooOld
@@ -23,6 +24,6 @@ none. Only the chart's ServiceMonitor gives them labels that are known here. */}
   for: 15m
   labels: { severity: critical, deployment: {{ toYaml $name }} }
   annotations:
-    summary: "{{ $name }} has served no metrics for 15 minutes, so it probably makes no backups"
-    description: "`kubectl describe deployment {{ $name }}` and the log of its pod say why."
+    summary: "{{ $name }} has served no metrics for 15 minutes, so backups are probably not being taken"
+    description: "Run `kubectl describe deployment {{ $name }}` and check the log of its pod."
 {{- end -}}

@@ -1,5 +1,5 @@
-{{/* Accepts values with the names of Bitnami's chart of etcd. Those without a counterpart
-are refused, with an error that names what to use instead. */}}
+{{/* Accepts the value names of the Bitnami etcd chart. Values without an equivalent are
+rejected with an error that says what to use instead. */}}
 {{- define "cofre.takeBitnamis" -}}
 {{- if eq (toString .Values.image.repository) "bitnami/etcd" -}}
 {{- $_ := unset .Values.image "tag" -}}
@@ -26,10 +26,10 @@ are refused, with an error that names what to use instead. */}}
 {{- if eq (len $words) 2 -}}
 {{- $isSet = not (has (toString $value) (list "" "<nil>" (last $words))) -}}
 {{- end -}}
-{{- /* In a parent chart, or a copy of Bitnami's values, nobody has chosen these. */ -}}
+{{- /* In a parent chart, or a copy of Bitnami's values, these were not set deliberately. */ -}}
 {{- $isIdle := and (hasPrefix "leave it out" $instead) (or $isCopy (not $.Chart.IsRoot)) -}}
 {{- if and $isSet (not $isIdle) -}}
-{{- $refused = append $refused (printf "%s is not a value of this chart: %s" (first $words) $instead) -}}
+{{- $refused = append $refused (printf "%s is not supported by this chart: %s" (first $words) $instead) -}}
 {{- end -}}
 {{- end -}}
 {{- with $refused -}}
@@ -37,7 +37,7 @@ are refused, with an error that names what to use instead. */}}
 {{- end -}}
 {{- end -}}
 
-{{/* Returns an empty text if the value is empty, contains only empty values, or is
+{{/* Returns an empty string if the value is empty, contains only empty values, or is
 disabled. */}}
 {{- define "cofre.saysSomething" -}}
 {{- if not (or (kindIs "map" .) (kindIs "slice" .)) -}}
@@ -69,56 +69,57 @@ metrics.podMonitor.additionalLabels metrics.serviceMonitor.additionalLabels
 metrics.podMonitor.relabelings metrics.serviceMonitor.relabelings
 {{- end -}}
 
-{{/* Values that the chart refuses, and what to use instead. NAME=VALUE: this value is
-accepted, because it describes what the chart always does. */}}
+{{/* Values that the chart rejects, and what to use instead. NAME=VALUE means that this one
+value is accepted, because it describes what the chart always does. cofre.takeBitnamis matches
+the prefix "leave it out". */}}
 {{- define "cofre.refused" -}}
 args: use extraArgs
 command: use extraArgs
-configuration: use extraEnvVars, with the names that etcd's variables have
-existingConfigmap: use extraEnvVars, with the names that etcd's variables have
-initialClusterState: leave it out, the nodes find out by themselves
+configuration: use extraEnvVars with etcd's environment variable names
+existingConfigmap: use extraEnvVars with etcd's environment variable names
+initialClusterState: leave it out; the nodes detect the cluster state automatically
 maxProcs: use resources.limits.cpu
 namespaceOverride: use helm --namespace
 kubeVersion: use helm template --kube-version
 diagnosticMode: use kubectl debug
-lifecycleHooks: leave it out, a pod that is to go leaves the cluster by itself
-preUpgradeJob: leave it out, a pod that is to go leaves the cluster by itself
+lifecycleHooks: leave it out; pods leave the cluster automatically on scale-down
+preUpgradeJob: leave it out; pods leave the cluster automatically on scale-down
 resourcesPreset: use resources
-podManagementPolicy=Parallel: leave it out, no node gets ready before a majority has started
-automountServiceAccountToken: leave it out, the node has the token that it needs
-shareProcessNamespace: leave it out, no process stays behind
-extraVolumeClaimTemplates: use extraVolumes, with a claim that exists
+podManagementPolicy=Parallel: leave it out; no node becomes ready until a majority has started
+automountServiceAccountToken: leave it out; the chart already mounts the token that the node needs
+shareProcessNamespace: leave it out; no processes are left behind
+extraVolumeClaimTemplates: use extraVolumes with an existing PVC
 podAffinityPreset: use affinity
 nodeAffinityPreset: use affinity
-containerPorts: use service.port, the pods' own ports are fixed
+containerPorts: use service.port; the container ports are fixed
 volumePermissions: use podSecurityContext.fsGroup
 usePasswordFiles: leave it out
 image.debug: use logLevel=debug
-service.enabled=true: leave it out, the chart's jobs need the service
-service.ports.peer=2380: leave it out, only the nodes use this port
-service.ports.metrics=2381: leave it out, the metrics' port is 2381
+service.enabled=true: leave it out; the chart's jobs need the service
+service.ports.peer=2380: leave it out; only the nodes use this port
+service.ports.metrics=2381: leave it out; the metrics port is 2381
 {{- range list "nodePorts.peer" "nodePorts.metrics" "clientPortNameOverride" "peerPortNameOverride" "metricsPortNameOverride" }}
-service.{{ . }}: apply a service of your own beside the chart
+service.{{ . }}: create your own Service alongside the chart
 {{- end }}
-serviceAccount.automountServiceAccountToken: leave it out, the node has the token that it needs
+serviceAccount.automountServiceAccountToken: leave it out; the chart already mounts the token that the node needs
 serviceAccount.labels: use commonLabels
-metrics.podAnnotations: use podAnnotations, those for Prometheus are there with metrics.enabled
-metrics.podMonitor.scheme=http: leave it out, metrics are served without TLS
-metrics.podMonitor.tlsConfig: leave it out, metrics are served without TLS
-disasterRecovery.cronjob.snapshotsDir=/snapshots: leave it out, the claim has the backups in its top folder
-disasterRecovery.pvc.subPath: use backup.existingClaim, a claim for backups alone
+metrics.podAnnotations: use podAnnotations; metrics.enabled adds the Prometheus annotations
+metrics.podMonitor.scheme=http: leave it out; metrics are served without TLS
+metrics.podMonitor.tlsConfig: leave it out; metrics are served without TLS
+disasterRecovery.cronjob.snapshotsDir=/snapshots: leave it out; backups are stored in the root directory of the PVC
+disasterRecovery.pvc.subPath: use backup.existingClaim with a dedicated PVC for backups
 {{- range $job := list "disasterRecovery" "defrag" }}
 {{- range list "podSecurityContext" "containerSecurityContext" "resourcesPreset" "resources" "nodeSelector" "tolerations" "serviceAccountName" "command" }}
-{{ $job }}.cronjob.{{ . }}: leave it out, the pods of jobs are like the nodes'
+{{ $job }}.cronjob.{{ . }}: leave it out; job pods use the same settings as the nodes
 {{- end }}
 {{- end }}
-disasterRecovery.cronjob.historyLimit=1: leave it out, Kubernetes keeps the last job
+disasterRecovery.cronjob.historyLimit=1: leave it out; Kubernetes keeps the last job
 {{- range list "args" "startingDeadlineSeconds" "concurrencyPolicy=Forbid" "suspend" "successfulJobsHistoryLimit=1" "failedJobsHistoryLimit=1" "labels" "annotations" "activeDeadlineSeconds" "restartPolicy=OnFailure" "extraEnvVars" "extraEnvVarsCM" "extraEnvVarsSecret" }}
-defrag.cronjob.{{ . }}: leave it out, or apply a CronJob of your own beside the chart
+defrag.cronjob.{{ . }}: leave it out, or create your own CronJob alongside the chart
 {{- end }}
 {{- end -}}
 
-{{/* Moves a value from Bitnami's name to ours. Given a list: the values,
+{{/* Moves a value from Bitnami's name to ours. Takes a list: the values,
 Bitnami's name, our name, our default. */}}
 {{- define "cofre.move" -}}
 {{- $theirs := index . 1 -}}
@@ -131,7 +132,7 @@ Bitnami's name, our name, our default. */}}
 {{- $value := get $from.map $from.key -}}
 {{- $old := get $to.map $to.key -}}
 {{- if and $old (ne (toString $old) (index . 3)) (ne (toString $old) (toString $value)) -}}
-{{- fail (printf "%s=%v and %s=%v are two names of one value: leave one out" $theirs $value $ours $old) -}}
+{{- fail (printf "%s=%v and %s=%v are two names for the same value: set only one of them" $theirs $value $ours $old) -}}
 {{- end -}}
 {{- $_ := set $to.map $to.key $value -}}
 {{- $_ := unset $from.map $from.key -}}

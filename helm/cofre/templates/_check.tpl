@@ -1,72 +1,72 @@
-{{/* Refuses values that cannot work. */}}
+{{/* Rejects values that cannot work. */}}
 {{- define "cofre.check" -}}
 {{- include "cofre.checkName" . -}}
 {{- $allowed := ternary (list 1 2 3 4 5 6 7) (list 1 3 5 7) (ne .Values.witness "") -}}
 {{- if not (has (int .Values.replicas) $allowed) -}}
-{{- fail (printf "replicas=%d: use 1, 3, 5 or 7; an even number adds a node and no safety, unless witness is set" (int .Values.replicas)) -}}
+{{- fail (printf "replicas=%d: use 1, 3, 5 or 7; an even number adds a node without improving fault tolerance, unless witness is set" (int .Values.replicas)) -}}
 {{- end -}}
 {{- if regexMatch "bitnami|^(.*/)?(milvusdb|coreos)/etcd$" .Values.image.repository -}}
-{{- fail (printf "image.repository=%s is an image of etcd: leave image out, or name one of cofre" .Values.image.repository) -}}
+{{- fail (printf "image.repository=%s is an etcd image: remove the image values, or specify a cofre image" .Values.image.repository) -}}
 {{- end -}}
 {{- if regexMatch "^[0-9]+[dw]" (toString .Values.autoCompactionRetention) -}}
-{{- fail (printf "autoCompactionRetention=%v: give the time in hours, such as 168h" .Values.autoCompactionRetention) -}}
+{{- fail (printf "autoCompactionRetention=%v: specify the duration in hours, such as 168h" .Values.autoCompactionRetention) -}}
 {{- end -}}
 {{- include "cofre.checkTLS" . -}}
 {{- include "cofre.checkUsers" . -}}
 {{- include "cofre.checkSnapshots" . -}}
 {{- if and .Values.ingress.enabled (not .Values.ingress.hostname) -}}
-{{- fail "ingress.enabled needs ingress.hostname" -}}
+{{- fail "ingress.enabled requires ingress.hostname" -}}
 {{- end -}}
 {{- if and .Values.ingress.enabled (not .Values.auth.rbac.create) -}}
-{{- fail "ingress.enabled needs auth.rbac.create: otherwise everybody who reaches the ingress can change the data" -}}
+{{- fail "ingress.enabled requires auth.rbac.create: otherwise anyone who can reach the Ingress can change the data" -}}
 {{- end -}}
 {{- if and .Values.pdb.minAvailable .Values.pdb.maxUnavailable -}}
-{{- fail "pdb.minAvailable and pdb.maxUnavailable exclude each other: leave one out" -}}
+{{- fail "pdb.minAvailable and pdb.maxUnavailable are mutually exclusive: set only one of them" -}}
 {{- end -}}
 {{- end -}}
 
-{{/* Refuses settings that request a protection which they would not enable. */}}
+{{/* Rejects settings that ask for a security feature but would not actually enable it. */}}
 {{- define "cofre.checkTLS" -}}
 {{- range $side := list "client" "peer" -}}
 {{- $tls := get $.Values.auth $side -}}
 {{- if and $tls.secureTransport (not $tls.useAutoTLS) (not $tls.existingSecret) -}}
-{{- fail (printf "auth.%s.secureTransport needs auth.%s.existingSecret, a secret with the certificate, or auth.%s.useAutoTLS" $side $side $side) -}}
+{{- fail (printf "auth.%s.secureTransport requires auth.%s.existingSecret (a Secret with the certificate) or auth.%s.useAutoTLS" $side $side $side) -}}
 {{- end -}}
 {{- if and $tls.enableAuthentication (not (include "cofre.hasSecret" $tls)) -}}
-{{- fail (printf "auth.%s.enableAuthentication needs auth.%s.secureTransport and a CA in auth.%s.existingSecret, without useAutoTLS" $side $side $side) -}}
+{{- fail (printf "auth.%s.enableAuthentication requires auth.%s.secureTransport and a CA in auth.%s.existingSecret, without useAutoTLS" $side $side $side) -}}
 {{- end -}}
 {{- if and (not $tls.secureTransport) (or $tls.useAutoTLS $tls.existingSecret) -}}
-{{- fail (printf "auth.%s has certificates and does not use them: set auth.%s.secureTransport" $side $side) -}}
+{{- fail (printf "auth.%s configures certificates, but TLS is disabled: set auth.%s.secureTransport" $side $side) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
 
-{{/* Refuses an upgrade that turns TLS between the nodes off, because values are easily left
-out by mistake. Given a list: the context and the existing StatefulSet. */}}
+{{/* Rejects an upgrade that turns TLS between the nodes off, because values are easily left
+out by mistake. Takes a list: the context and the existing StatefulSet. */}}
 {{- define "cofre.checkPlaintext" -}}
 {{- $peer := (index . 0).Values.auth.peer -}}
 {{- $hasTLS := contains "--listen-peer-urls=https:" (dig "spec" "template" "" (index . 1) | toJson) -}}
 {{- if and $hasTLS (not $peer.secureTransport) (not $peer.allowPlaintext) -}}
-{{- fail "the nodes use TLS between them, and these values do not: keep auth.peer.secureTransport, or turn it off with auth.peer.allowPlaintext=true" -}}
+{{- fail "this upgrade would turn off TLS between the nodes: keep auth.peer.secureTransport=true, or confirm the change with auth.peer.allowPlaintext=true" -}}
 {{- end -}}
 {{- end -}}
 
 {{- define "cofre.checkUsers" -}}
 {{- $rbac := .Values.auth.rbac -}}
 {{- if and $rbac.create (not $rbac.existingSecret) (not $rbac.rootPassword) -}}
-{{- fail "auth.rbac.create needs auth.rbac.existingSecret, a secret with root's password" -}}
+{{- fail "auth.rbac.create requires auth.rbac.existingSecret, a Secret with the root password" -}}
 {{- end -}}
 {{- if and (not $rbac.create) (eq (toString $rbac.allowNoneAuthentication) "false") -}}
-{{- fail "auth.rbac.allowNoneAuthentication=false needs auth.rbac.create" -}}
+{{- fail "auth.rbac.allowNoneAuthentication=false requires auth.rbac.create" -}}
 {{- end -}}
 {{- if and $rbac.existingSecret $rbac.rootPassword -}}
-{{- fail "auth.rbac.existingSecret and auth.rbac.rootPassword both give root's password: leave one out" -}}
+{{- fail "auth.rbac.existingSecret and auth.rbac.rootPassword both specify the root password: set only one of them" -}}
 {{- end -}}
 {{- if and (not $rbac.create) (or $rbac.existingSecret $rbac.rootPassword) -}}
-{{- fail "auth.rbac has root's password and no users: set auth.rbac.create" -}}
+{{- fail "auth.rbac specifies a root password, but authentication is not enabled: set auth.rbac.create" -}}
 {{- end -}}
 {{- if and (eq .Values.auth.token.type "jwt") (not .Values.auth.token.privateKey.existingSecret) -}}
-{{- fail "auth.token.type=jwt needs auth.token.privateKey.existingSecret, a secret with the key that signs" -}}
+{{- fail "auth.token.type=jwt requires auth.token.privateKey.existingSecret, a Secret with the signing key" -}}
 {{- end -}}
 {{- end -}}
 
@@ -74,24 +74,24 @@ out by mistake. Given a list: the context and the existing StatefulSet. */}}
 {{- $start := .Values.startFromSnapshot -}}
 {{- $isInS3 := hasPrefix "s3://" $start.snapshotFilename -}}
 {{- if and $start.enabled $isInS3 $start.existingClaim -}}
-{{- fail "startFromSnapshot.snapshotFilename is in S3: leave startFromSnapshot.existingClaim out" -}}
+{{- fail "startFromSnapshot.snapshotFilename is an S3 URL: remove startFromSnapshot.existingClaim" -}}
 {{- end -}}
 {{- if and $start.enabled (not $isInS3) (not $start.existingClaim) -}}
-{{- fail "startFromSnapshot.enabled needs startFromSnapshot.existingClaim, the claim with the backup, or s3://BUCKET/PREFIX in startFromSnapshot.snapshotFilename" -}}
+{{- fail "startFromSnapshot.enabled requires startFromSnapshot.existingClaim (the PVC with the backup) or s3://BUCKET/PREFIX in startFromSnapshot.snapshotFilename" -}}
 {{- end -}}
 {{- if and .Values.backup.to .Values.backup.existingClaim -}}
-{{- fail "backup.to and backup.existingClaim are two places: leave one out" -}}
+{{- fail "backup.to and backup.existingClaim both specify a backup destination: set only one of them" -}}
 {{- end -}}
 {{- end -}}
 
-{{/* Refuses two clusters with the same name, because they would use the same volumes. All
+{{/* Rejects two clusters with the same name, because they would use the same volumes. All
 charts of a release share the map .Release. */}}
 {{- define "cofre.checkName" -}}
 {{- $name := include "cofre.name" . -}}
 {{- $charts := get .Release "cofreCharts" | default dict -}}
 {{- $other := get $charts $name -}}
 {{- if and $other (ne $other .Chart.Name) -}}
-{{- fail (printf "%s and %s would both be called %s: give the new one a name of its own, for example %s.nameOverride=%s" $other .Chart.Name $name .Chart.Name .Chart.Name) -}}
+{{- fail (printf "%s and %s would both be named %s: give the new one a different name, for example %s.nameOverride=%s" $other .Chart.Name $name .Chart.Name .Chart.Name) -}}
 {{- end -}}
 {{- $_ := set .Release "cofreCharts" (set $charts $name .Chart.Name) -}}
 {{- end -}}

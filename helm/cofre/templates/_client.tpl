@@ -1,4 +1,4 @@
-{{/* The variables with which cofrectl connects. Given a list: the context and the URL. */}}
+{{/* The connection variables for cofrectl. Takes a list: the context and the URL. */}}
 {{- define "cofre.clientEnvironment" -}}
 {{- $ := index . 0 -}}
 {{- $client := $.Values.auth.client -}}
@@ -33,8 +33,8 @@
 {{- end }}
 {{- end -}}
 
-{{/* The labels and annotations of a job's pod. Given a list: the context, the job's name,
-further labels, and further annotations.
+{{/* The labels and annotations of a job's pod. Takes a list: the context, the job's name,
+extra labels, and extra annotations.
 Bitnami's chart has these values for each of its CronJobs. */}}
 {{- define "cofre.jobMetadata" -}}
 {{- $ := index . 0 -}}
@@ -48,7 +48,7 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end -}}
 
-{{/* The pod of a job that is a client of the cluster. Given a dict: context, name,
+{{/* The pod of a job that is a client of the cluster. Takes a dict: context, name,
 command (a list), and, where needed, envFrom (a secret), claim and mountPath,
 serviceAccountName, and metricsPort, which also serves its health. */}}
 {{- define "cofre.clientPod" -}}
@@ -117,7 +117,7 @@ spec:
     {{- end }}
 {{- end -}}
 
-{{/* The variables of a node's container. */}}
+{{/* The environment variables of a node's container. */}}
 {{- define "cofre.nodeEnvironment" -}}
 {{- $name := include "cofre.name" . -}}
 {{- $start := .Values.startFromSnapshot -}}

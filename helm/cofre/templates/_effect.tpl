@@ -1,6 +1,6 @@
-{{/* Refuses values that would have no effect. Given a list: the context, and the default values.
-A switch that is set to false is a decision, and may keep its settings for later. That is why the
-switches have no default. */}}
+{{/* Rejects values that would have no effect. Takes a list: the context and the default
+values. A switch that is explicitly set to false may keep its settings for later, which is why
+the switches have no default. */}}
 {{- define "cofre.checkEffect" -}}
 {{- $ := index . 0 -}}
 {{- $defaults := index . 1 -}}
@@ -20,11 +20,11 @@ switches have no default. */}}
 {{- $unused := list -}}
 {{- range $name, $needed := include "cofre.unmetNeeds" $ | fromYaml -}}
 {{- with include "cofre.changedValue" (list $.Values $defaults $name) -}}
-{{- $unused = append $unused (printf "%s has no effect: %s, or leave it out" . $needed) -}}
+{{- $unused = append $unused (printf "%s has no effect: %s, or remove this value" . $needed) -}}
 {{- end -}}
 {{- end -}}
 {{- /* An upgrade may change a mode and reuse the values of the previous one, and a parent chart may
-have values for all modes, which its user cannot leave out. Both only get a warning. */ -}}
+have values for all modes, which its user cannot remove. Both cases produce only a warning. */ -}}
 {{- if and $unused $.Release.IsInstall (not (contains "/charts/" $.Template.BasePath)) -}}
 {{- join "\n" $unused | fail -}}
 {{- end -}}
@@ -44,7 +44,7 @@ networkPolicy.enabled networkPolicy
 ingress.enabled ingress
 {{- end -}}
 
-{{/* The values that the chosen modes do not use, each with the remedy. */}}
+{{/* The values that the chosen modes do not use, each with the fix. */}}
 {{- define "cofre.unmetNeeds" -}}
 {{- with .Values -}}
 {{- if and .backup.enabled .backup.follow }}
@@ -54,8 +54,8 @@ backup.every: set backup.follow=true, or use backup.schedule
 {{- end }}
 {{- $isOwnClaim := has .backup.existingClaim (list "" nil (printf "%s-backup" (include "cofre.name" $))) }}
 {{- if and .backup.enabled (or .backup.to (not $isOwnClaim)) }}
-backup.size: it is for the claim that the chart creates
-backup.storageClass: it is for the claim that the chart creates
+backup.size: use the PVC that the chart creates
+backup.storageClass: use the PVC that the chart creates
 {{- end }}
 {{- if not (or .autoCompactionRetention .extraArgs .extraEnvVars .extraEnvVarsCM .extraEnvVarsSecret) }}
 autoCompactionMode: set autoCompactionRetention
@@ -83,7 +83,7 @@ networkPolicy.extraEgress: set networkPolicy.allowExternalEgress=false
 {{- end -}}
 {{- end -}}
 
-{{/* Returns the name of a value that differs from its default, at a name or under it. Given a
+{{/* Returns the name of a value that differs from its default, at a name or under it. Takes a
 list: the values, the default values, and the dotted name. */}}
 {{- define "cofre.changedValue" -}}
 {{- $given := dict -}}

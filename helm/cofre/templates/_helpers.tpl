@@ -12,7 +12,7 @@ the state of the API server. */}}
 {{- end -}}
 {{- end -}}
 
-{{/* The name of a CronJob, which may have 52 characters. */}}
+{{/* The name of a CronJob, which is limited to 52 characters. */}}
 {{- define "cofre.cronJobName" -}}
 {{- $name := index . 0 -}}
 {{- $full := printf "%s-%s" $name (index . 1) -}}
@@ -23,7 +23,7 @@ the state of the API server. */}}
 {{- end -}}
 {{- end -}}
 
-{{/* Kubernetes does not permit a change of these labels in a StatefulSet. */}}
+{{/* Kubernetes does not allow these labels to change in a StatefulSet. */}}
 {{- define "cofre.selector" -}}
 app.kubernetes.io/name: cofre
 app.kubernetes.io/instance: {{ toYaml .Release.Name }}
@@ -60,14 +60,14 @@ cofre-cluster: {{ include "cofre.name" . | toYaml }}
 {{- include "cofre.labelsAnd" (list . dict) -}}
 {{- end -}}
 
-{{/* All labels of an object. Given a list: the context and additional labels. */}}
+{{/* All labels of an object. Takes a list: the context and additional labels. */}}
 {{- define "cofre.labelsAnd" -}}
 {{- $selector := include "cofre.selector" (index . 0) | fromYaml -}}
 {{- $common := include "cofre.commonLabels" (index . 0) | fromYaml -}}
 {{- merge $selector (index . 1 | default dict) $common | toYaml -}}
 {{- end -}}
 
-{{/* The annotations of an object, if it has any. Given a list: the context and the object's
+{{/* The annotations of an object, if it has any. Takes a list: the context and the object's
 own annotations. */}}
 {{- define "cofre.annotations" -}}
 {{- with merge dict (index . 1 | default dict) ((index . 0).Values.commonAnnotations | default dict) }}
@@ -134,9 +134,9 @@ imagePullSecrets:
 {{- end }}
 {{- end -}}
 
-{{/* The storage class of a claim. Given a list: the context, the claim's own value,
-and the claim's specification where it exists already: Kubernetes does not let it
-change, and earlier charts did not know global.storageClass. */}}
+{{/* The storage class of a claim. Takes a list: the context, the claim's own value, and the
+claim's spec if it already exists. Kubernetes does not allow the class to change, and earlier
+chart versions did not support global.storageClass. */}}
 {{- define "cofre.storageClass" -}}
 {{- $global := (index . 0).Values.global | default dict -}}
 {{- $claim := index . 2 -}}
@@ -149,7 +149,7 @@ storageClassName: {{ ternary "" . (eq . "-") | toYaml }}
 {{- end }}
 {{- end -}}
 
-{{/* Given a list: the context and a security context. OpenShift selects users and
+{{/* Takes a list: the context and a security context. OpenShift selects users and
 groups itself; "global" has the same setting for it as in Bitnami's charts. */}}
 {{- define "cofre.securityContext" -}}
 {{- $ := index . 0 -}}
@@ -175,8 +175,8 @@ groups itself; "global" has the same setting for it as in Bitnami's charts. */}}
 {{- .Values.auth.rbac.existingSecret | default (printf "%s-root" (include "cofre.name" .)) -}}
 {{- end -}}
 
-{{/* A probe of the node. Given a list: the context, "startup", "liveness" or "readiness",
-the address, and our numbers, which the user's replace. */}}
+{{/* A probe of the node. Takes a list: the context, "startup", "liveness" or "readiness",
+the address, and the default timings, which the user's values override. */}}
 {{- define "cofre.probe" -}}
 {{- $values := (index . 0).Values -}}
 {{- $name := index . 1 -}}

@@ -1,7 +1,7 @@
-{{/* Normalizes the values in place. Given a list: the context, and a map with the values.
-- Helm reads every number of a file as a float, and would write 1000000 as 1e+06.
-- A text may be a template, as in Bitnami's charts: parents of this chart name
-  secrets after the release. Only a text that refers to an object of Helm is
+{{/* Normalizes the values in place. Takes a list: the context, and a map with the values.
+- Helm reads every number in a file as a float, and would write 1000000 as 1e+06.
+- A string may be a template, as in Bitnami's charts: parents of this chart name
+  secrets after the release. Only a string that refers to a Helm object is
   a template. Templates of Prometheus, Vault and others also have braces, and are not
   changed. */}}
 {{- define "cofre.read" -}}
@@ -14,7 +14,7 @@
 {{- end -}}
 {{- end -}}
 
-{{/* Given a list: the context, a value, and a dict that receives it as "value". */}}
+{{/* Takes a list: the context, a value, and a dict that receives it as "value". */}}
 {{- define "cofre.readOne" -}}
 {{- $context := index . 0 -}}
 {{- $value := index . 1 -}}

@@ -13,7 +13,7 @@
 {{- end -}}
 
 {{/* "true" if a job restores the backup into the volume of the first pod, and no pod mounts the
-backup's claim. That is for a claim that only one machine can mount, and for a new release
+backup's claim. This applies when only one machine can mount the claim, in a new release
 whose other pods have no volumes, since those may have newer data. It needs `lookup`, so
 "helm template" never chooses it. The StatefulSet records the choice for upgrades. */}}
 {{- define "cofre.isRestoredByJob" -}}
@@ -31,7 +31,7 @@ whose other pods have no volumes, since those may have newer data. It needs `loo
 {{- $isChosen = false -}}
 {{- end -}}
 {{- end -}}
-{{- /* The job has no volume for a separate log. */ -}}
+{{- /* The job has no volume for a separate WAL. */ -}}
 {{- if and $isChosen (not (regexMatch "wal-dir|WAL_DIR" (toJson (list .Values.extraArgs .Values.extraEnvVars)))) -}}
 true
 {{- end -}}
@@ -47,7 +47,7 @@ true
 {{- end -}}
 {{- end -}}
 
-{{/* The specification of a pod's claim. Given a list: the context and the existing one. */}}
+{{/* The specification of a pod's claim. Takes a list: the context and the existing one. */}}
 {{- define "cofre.dataClaim" -}}
 {{- $ := index . 0 -}}
 {{- $existing := index . 1 -}}

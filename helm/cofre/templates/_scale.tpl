@@ -1,7 +1,6 @@
-{{/* Refuses to reduce the replicas if the remaining pods might not be a majority. It
-assumes that the pods that are not ready are among those that remain. "helm template"
-sees no cluster, so it checks nothing. The cluster checks each removal
-again. */}}
+{{/* Rejects a scale-down if the remaining pods might not have a quorum. It assumes that the
+pods that are not ready are among those that remain. "helm template" cannot see the cluster,
+so it checks nothing. The cluster checks each removal again. */}}
 {{- define "cofre.checkScale" -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "cofre.name" .) -}}
 {{- if $set -}}
@@ -10,7 +9,7 @@ again. */}}
 {{- $ready := int ($set.status.readyReplicas | default 0) -}}
 {{- $staying := sub $ready (sub $now $wanted) | int -}}
 {{- if and (lt $wanted $now) (le (mul 2 $staying) $wanted) -}}
-{{- fail (printf "replicas=%d would take the majority away: %d of %d pods are ready. Wait until all are, or see why they are not" $wanted $ready $now) -}}
+{{- fail (printf "replicas=%d could cause a loss of quorum: only %d of %d pods are ready. Wait until all pods are ready, or find out why they are not" $wanted $ready $now) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -1,9 +1,9 @@
-{{/* Every template begins with this. The first call normalizes the values, and refuses
+{{/* Every template begins with this. The first call normalizes the values, and rejects
 settings that contradict each other. All templates of the chart
 share .Values. */}}
 {{- define "cofre.settle" -}}
 {{- if not .Values.isSettled -}}
-{{- /* "helm upgrade --reuse-values" replaces this chart's defaults by those of the earlier one.
+{{- /* "helm upgrade --reuse-values" replaces this chart's defaults with those of the earlier one.
 Otherwise a missing value is one that the user has set to null. */ -}}
 {{- $defaults := .Files.Get "files/defaults.yaml" | fromYaml -}}
 {{- if lt (int .Values.valuesRevision) (int $defaults.valuesRevision) -}}
@@ -18,8 +18,8 @@ Otherwise a missing value is one that the user has set to null. */ -}}
 {{- end -}}
 {{- end -}}
 
-{{/* Given a list: a map of values, and its defaults. A map that goes into an object as it is
-gets no single defaults, because the user may have removed them. */}}
+{{/* Takes a list: a map of values, and its defaults. A map that is copied verbatim into an
+object does not get defaults for individual keys, because the user may have removed them. */}}
 {{- define "cofre.addMissing" -}}
 {{- $values := index . 0 -}}
 {{- range $key, $default := index . 1 -}}
@@ -67,7 +67,7 @@ auth.peer.certKeyFilename key.pem
 {{- end -}}
 {{- end -}}
 
-{{/* Finds a value. Given a list: the values, a dotted name, and a dict for the
+{{/* Finds a value. Takes a list: the values, a dotted name, and a dict for the
 result: "map", which holds the value, and "key", its name there. */}}
 {{- define "cofre.find" -}}
 {{- $path := splitList "." (index . 1) -}}

@@ -4,7 +4,7 @@ auth.client or auth.peer. */}}
 {{- ternary "https" "http" .secureTransport -}}
 {{- end -}}
 
-{{/* Not empty: certificates come from the secret. */}}
+{{/* Non-empty if certificates come from the secret. */}}
 {{- define "cofre.hasSecret" -}}
 {{- if and .secureTransport (not .useAutoTLS) }}yes{{ end -}}
 {{- end -}}
@@ -13,7 +13,7 @@ auth.client or auth.peer. */}}
 {{- .caFilename | default (ternary "ca.crt" "" .enableAuthentication) -}}
 {{- end -}}
 
-{{/* Not empty: health and metrics have a port of their own, because the kubelet has no
+{{/* Non-empty if health and metrics use a separate port, because the kubelet has no
 certificate, and Prometheus may not be able to reach the client port. */}}
 {{- define "cofre.hasMetricsPort" -}}
 {{- $metrics := .Values.metrics -}}
@@ -57,7 +57,7 @@ certificate, and Prometheus may not be able to reach the client port. */}}
 {{- end -}}
 {{- end -}}
 
-{{/* Folders below /certificates: a line "FOLDER SECRET" each. */}}
+{{/* The directories under /certificates, one "DIRECTORY SECRET" line for each. */}}
 {{- define "cofre.secretFolders" -}}
 {{- range $side := list "client" "peer" }}
 {{- $tls := get $.Values.auth $side }}

@@ -16,7 +16,7 @@ kind: PersistentVolumeClaim
 metadata:
   name: {{ $own }}
   labels: {{- include "cofre.labels" $ | nindent 4 }}
-  # Backups stay when the release is uninstalled.
+  # Backups are kept when the release is uninstalled.
   {{- include "cofre.annotations" (list $ (dict "helm.sh/resource-policy" "keep")) }}
 spec:
   accessModes: [ReadWriteOnce]
@@ -27,9 +27,8 @@ spec:
 ---
 {{- if and (not .follow) (ne (get (get $found "status" | default dict) "phase") "Bound") }}
 {{- $first := include "cofre.clientPod" (merge (dict "restartPolicy" "OnFailure") $pod) }}
-# The first backup, at once: many storage classes give a claim its volume only when a
-# pod uses it, and "helm --wait" waits for that. A job cannot be changed, so that each
-# has a name of its own.
+# Takes the first backup immediately: many storage classes bind a claim only when a pod uses it, and
+# "helm --wait" waits for that. Jobs are immutable, so each version gets a different name.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -71,7 +70,7 @@ metadata:
   labels: {{- include "cofre.labels" $ | nindent 4 }}
   {{- include "cofre.annotations" (list $ dict) }}
 spec:
-  # Two would store the changes twice, and most volumes are for one machine.
+  # Two pods would save the changes twice, and most volumes attach to only one machine.
   strategy: { type: Recreate }
   selector:
     matchLabels:

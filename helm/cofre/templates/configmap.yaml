@@ -1,6 +1,5 @@
 {{- include "cofre.settle" . -}}
-# The list of nodes is not in the pods' template, so that a new number of
-# replicas restarts no pod.
+# The node list is kept out of the pod template, so that scaling does not restart any pods.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -41,7 +41,7 @@ spec:
         {{- end }}
       {{- end }}
     {{- if include "cofre.hasMetricsPort" $ }}
-    # This port serves no keys and no values.
+    # This port does not expose keys or values.
     - ports:
         - port: metrics
           protocol: TCP
@@ -54,7 +54,7 @@ spec:
     - to:
         - podSelector:
             matchLabels: {{- include "cofre.selector" $ | nindent 14 }}
-    # The name server and the API server, whose addresses the chart cannot know.
+    # DNS and the API server, whose addresses the chart cannot know.
     - ports:
         - { port: 53, protocol: UDP }
         - { port: 53, protocol: TCP }

@@ -1,6 +1,6 @@
 {{- include "cofre.settle" . -}}
 {{- if .Values.pdb.create }}
-# By default not minAvailable: a cluster of one node would block every drain.
+# minAvailable is not the default, because a single-node cluster would then block every drain.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

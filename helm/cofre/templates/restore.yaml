@@ -5,7 +5,7 @@
 {{- $job := include "cofre.cronJobName" (list $name "restore") }}
 {{- $claim := printf "data-%s-0" $name }}
 {{- if not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim) }}
-# The claim that the StatefulSet would make for its first pod. Without a delete policy Helm
+# The claim that the StatefulSet would create for its first pod. Without a delete policy Helm
 # would delete a claim of this name first.
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -35,7 +35,7 @@ spec:
       {{- with include "cofre.podSecurityContext" . }}
       securityContext: {{- . | nindent 8 }}
       {{- end }}
-      {{- /* The volume is made where the first pod may run. */}}
+      {{- /* The volume must be created where the first pod can run. */}}
       {{- range $key := list "nodeSelector" "tolerations" "affinity" }}
       {{- with get $.Values $key }}
       {{ dict $key . | toYaml | nindent 6 | trim }}

@@ -1,7 +1,7 @@
 {{- include "cofre.settle" . -}}
 {{- $service := .Values.service -}}
-# How the nodes find each other: also while they are not ready, since none is
-# before a majority has met.
+# The Service for peer discovery. It includes nodes that are not ready, because no node becomes
+# ready until there is a quorum.
 apiVersion: v1
 kind: Service
 metadata:
@@ -19,7 +19,7 @@ spec:
     - { name: metrics, port: 2381, targetPort: metrics, protocol: TCP }
     {{- end }}
 ---
-# What clients use: nodes that are ready.
+# The Service for clients. It includes only nodes that are ready.
 apiVersion: v1
 kind: Service
 metadata:

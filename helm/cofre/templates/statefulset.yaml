@@ -19,7 +19,7 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "cofre.peersService" . | toYaml }}
-  # All at once: after a full stop no node gets ready before the others.
+  # Start all pods together: after a full shutdown, no node becomes ready without the others.
   podManagementPolicy: Parallel
   updateStrategy: {{- toYaml .Values.updateStrategy | nindent 4 }}
   {{- with .Values.persistentVolumeClaimRetentionPolicy }}
@@ -57,7 +57,7 @@ spec:
       {{- end }}
       {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints:
-        {{- /* Without a selector Kubernetes would count no pod. */}}
+        {{- /* Without a selector Kubernetes would not count any pods. */}}
         {{- $own := dict "labelSelector" (dict "matchLabels" (include "cofre.selector" $ | fromYaml)) }}
         {{- range . }}
         {{- list (ternary . (merge dict . $own) (hasKey . "labelSelector")) | toYaml | nindent 8 }}
@@ -119,7 +119,7 @@ spec:
             - {{ . | quote }}
             {{- end }}
           env:
-            {{- /* Server-side apply rejects a name that is there twice. */}}
+            {{- /* Server-side apply rejects duplicate names. */}}
             {{- $names := dict }}
             {{- range .Values.extraEnvVars }}{{ $_ := set $names .name true }}{{ end }}
             {{- range include "cofre.nodeEnvironment" . | fromYamlArray }}

@@ -13,8 +13,8 @@ data:
   {{ toYaml .existingSecretPasswordKey }}: {{ .rootPassword | toString | b64enc | quote }}
 ---
 {{- end }}
-# The pods switch users on as soon as their cluster serves. This job makes Helm wait for
-# it, and fail where root has another password.
+# The pods enable authentication as soon as the cluster is available. This Job makes Helm wait for
+# that, and fail if root has a different password.
 apiVersion: batch/v1
 kind: Job
 metadata:
