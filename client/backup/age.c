@@ -350,19 +350,16 @@ static int age_reader_header(struct age_reader *r)
     if (!r->has_file_key || has_passphrase) {
         buf_append_str(
             r->why,
-            has_passphrase    ? "it is encrypted with a passphrase: decrypt it "
-                                "with age -d first"
-            : is_post_quantum ? "it is encrypted to a post-quantum key: "
-                                "decrypt it with age -d first"
-                              : "it is encrypted to another key than that of "
-                                "--identity");
+            has_passphrase    ? "it is encrypted with a passphrase; decrypt it with age -d first"
+            : is_post_quantum ? "it is encrypted to a post-quantum key; decrypt it with age -d first"
+                              : "it is encrypted to a key that does not match --identity");
         return ERR_DENIED;
     }
     age_header_mac(r->file_key, slice_of(r->header.data, r->line_start + 3),
                    expected);
     r->has_header = CRYPTO_memcmp(mac, expected, MAC_SIZE) == 0;
     return r->has_header ? 0
-                         : age_reader_refuse(r, "its age header was changed");
+                         : age_reader_refuse(r, "its age header has been modified");
 }
 
 /* Takes the bytes of the header's current line from `in`. */
@@ -371,7 +368,7 @@ static int age_reader_line(struct age_reader *r, struct slice *in)
     const uint8_t *end = memchr(in->data, '\n', in->size);
     size_t size = end ? (size_t)(end - in->data) + 1 : in->size;
     if (buf_append(&r->header, in->data, size) != 0) {
-        return age_reader_refuse(r, "its age header has no end");
+        return age_reader_refuse(r, "its age header is not terminated");
     }
     *in = slice_from(*in, size);
     struct slice line = slice_from(buf_slice(&r->header), r->line_start);
@@ -387,8 +384,7 @@ static int age_reader_flush(struct age_reader *r, bool is_last)
     /* Only the chunk of an empty file may be empty. */
     if (r->size < TAG_SIZE + (size_t)(r->cipher.counter > 0) ||
         !age_cipher_run(&r->cipher, r->chunk, r->size - TAG_SIZE, is_last)) {
-        return age_reader_refuse(r, "its encrypted content was changed or "
-                                    "truncated");
+        return age_reader_refuse(r, "its encrypted content has been modified or truncated");
     }
     struct slice plain = slice_of(r->chunk, r->size - TAG_SIZE);
     r->size = 0;
@@ -432,7 +428,7 @@ int age_reader_add(struct age_reader *r, struct slice bytes)
 int age_reader_end(struct age_reader *r)
 {
     return r->cipher.ctx ? age_reader_flush(r, true)
-                         : age_reader_refuse(r, "it ends in its age header");
+                         : age_reader_refuse(r, "it is truncated within its age header");
 }
 
 void age_reader_free(struct age_reader *r)

@@ -8,8 +8,8 @@
  *   --- MAC                HMAC-SHA-256 of the header, by the file key
  *   a nonce of 16 bytes, then chunks of 64 KiB with ChaCha20-Poly1305
  *
- * The format proves that a file is complete and unchanged. It does not prove
- * who made it: everyone who has a public key can write one.
+ * The format guarantees that a file is complete and unchanged. It does not prove
+ * who made it: anyone who has a public key can write one.
  *
  * Writers and readers pass their output to a sink as soon as a chunk is
  * complete. After an error `why` has one line of text, unless the sink failed.
@@ -43,7 +43,7 @@ struct age_keys {
 };
 
 /* Adds the keys of a file's content, which are separated by white space; "#"
- * begins a comment. ERR_INVALID, also if there is no key; ERR_UNSUPPORTED:
+ * begins a comment. ERR_INVALID, including when there is no key; ERR_UNSUPPORTED:
  * there are only private keys that cofre cannot use. `why` never quotes the
  * text, which may be a secret. */
 int age_keys_parse(struct age_keys *keys, enum age_key_kind kind,
@@ -66,7 +66,7 @@ struct age_writer *age_writer_new(const struct age_keys *recipients,
                                   struct byte_sink sink);
 int age_writer_add(struct age_writer *w, struct slice plain);
 int age_writer_end(struct age_writer *w);
-void age_writer_free(struct age_writer *w); /* NULL is fine */
+void age_writer_free(struct age_writer *w); /* accepts NULL */
 
 struct age_reader;
 /* `identities` and `why` must exist as long as the reader. */
@@ -76,6 +76,6 @@ struct age_reader *age_reader_new(const struct age_keys *identities,
  * age_reader_end() has succeeded. */
 int age_reader_add(struct age_reader *r, struct slice bytes);
 int age_reader_end(struct age_reader *r);
-void age_reader_free(struct age_reader *r); /* NULL is fine */
+void age_reader_free(struct age_reader *r); /* accepts NULL */
 
 #endif

@@ -159,7 +159,7 @@ static const char *age_keys_add(struct age_keys *keys, enum age_key_kind kind,
     static const uint8_t any_private[AGE_KEY_SIZE] = {1};
     uint8_t key[AGE_KEY_SIZE], secret[AGE_KEY_SIZE];
     if (keys->count == AGE_KEYS_MAX) {
-        return "there are more than 128 keys";
+        return "too many keys (the maximum is 128)";
     }
     if (age_key_decode(word, kind, key) &&
         (kind == AGE_IDENTITY || age_key_agree(any_private, key, secret))) {
@@ -168,27 +168,22 @@ static const char *age_keys_add(struct age_keys *keys, enum age_key_kind kind,
     }
     if (slice_starts(word, slice_str("AGE-SECRET-KEY-PQ-1")) ||
         (slice_starts(word, slice_str("age1pq1")) && word.size > 100)) {
-        return "post-quantum keys are not supported; backup keygen makes a key "
-               "pair";
+        return "post-quantum keys are not supported; generate a key pair with \"backup keygen\"";
     }
     if (slice_starts(word, slice_str("ssh-")) ||
         slice_starts(word, slice_str("-----BEGIN")) ||
         slice_starts(word, slice_str("age-encryption.org")) ||
         slice_starts(word, slice_str("AGE-PLUGIN-"))) {
-        return "keys of SSH, of plugins and with a passphrase are not "
-               "supported; backup keygen makes a key pair";
+        return "SSH keys, plugin keys and passphrase-protected keys are not supported; generate a key pair with \"backup keygen\"";
     }
     if (kind == AGE_RECIPIENT) {
         return age_key_decode(word, AGE_IDENTITY, key)
-                   ? "this is a private key, and encryption takes the public "
-                     "one, age1..."
-                   : "this is no valid public key (age1... with 62 characters)";
+                   ? "this is a private key, but encryption requires the public key (age1...)"
+                   : "invalid public key (expected 62 characters starting with age1)";
     }
     return age_key_decode(word, AGE_RECIPIENT, key)
-               ? "this is a public key, and decryption takes the private one, "
-                 "AGE-SECRET-KEY-1..."
-               : "this is no valid private key (AGE-SECRET-KEY-1... with 74 "
-                 "characters)";
+               ? "this is a public key, but decryption requires the private key (AGE-SECRET-KEY-1...)"
+               : "invalid private key (expected 74 characters starting with AGE-SECRET-KEY-1)";
 }
 
 int age_keys_parse(struct age_keys *keys, enum age_key_kind kind,
@@ -226,7 +221,7 @@ int age_keys_parse(struct age_keys *keys, enum age_key_kind kind,
     if (reason || keys->count == count_before) {
         buf_append_str(why, reason    ? reason
                             : skipped ? skipped
-                                      : "there is no key");
+                                      : "no key found");
         return !reason && skipped ? ERR_UNSUPPORTED : ERR_INVALID;
     }
     return 0;

@@ -2,7 +2,7 @@
  * Collects the changes of a store and writes them to a repository in change
  * files (changes.h), one every few seconds. Every ten minutes, or earlier if
  * they are large, the small change files are replaced by a joined one. A
- * repository that refuses to remove change files keeps the small ones: it would
+ * repository that does not allow removing change files keeps the small ones: it would
  * have each change twice.
  */
 #ifndef CLIENT_BACKUP_CHANGE_WRITER_H
@@ -48,7 +48,7 @@ struct change_writer {
     struct housekeeping housekeeping; /* the caller runs it */
     /* the empty change file that the next file replaces; the name "": none */
     struct change_file empty_file;
-    time_t removes_from; /* the repository has refused to remove a change file;
+    time_t removes_from; /* the repository has rejected the removal of a change file;
                             change files are joined and removed again from this
                             time on */
     bool is_new;         /* a change file is due even without a change */
@@ -70,7 +70,7 @@ void change_writer_take(struct change_writer *p, const Pb__Event *event);
 void change_writer_observe(struct change_writer *p,
                            const struct observation *o);
 /* True if the collected changes exceed the size of a change file and should be
- * stored at once. */
+ * stored immediately. */
 bool change_writer_are_many(const struct change_writer *p);
 /* Stores the collected changes, which must include all changes before second
  * `until`. `times` has the times of the revisions from p->last on, `ttl_s` the

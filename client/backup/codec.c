@@ -267,7 +267,7 @@ int codec_require_key(const struct age_keys *identities, const char *name,
     if (!identities) {
         buf_printf(
             why,
-            "%s is encrypted: name the file with its private key by --identity",
+            "%s is encrypted; specify the private key file with --identity",
             name);
     }
     return identities ? 0 : ERR_DENIED;
@@ -301,8 +301,7 @@ int codec_decode_file(const struct age_keys *identities, const char *name,
     uint8_t *block = mem_alloc(BLOCK_SIZE);
     int err = 0;
     if (codec_begins_with(in_fd, AGE_ARMOR_MAGIC)) {
-        buf_append_str(&reason, "it has the ASCII armor of age -a: decrypt it "
-                                "with age -d first");
+        buf_append_str(&reason, "it is ASCII-armored (age -a); decrypt it with age -d first");
         err = ERR_DENIED;
     } else if (codec_begins_with(in_fd, AGE_MAGIC)) {
         age = age_reader_new(identities, (struct byte_sink){codec_unpack, &u},
@@ -325,7 +324,7 @@ int codec_decode_file(const struct age_keys *identities, const char *name,
         err = ERR_CORRUPT;
     }
     if (out.number) {
-        buf_printf(&reason, "writing the copy: %s", strerror(out.number));
+        buf_printf(&reason, "cannot write the copy: %s", strerror(out.number));
     }
     age_reader_free(age);
     ZSTD_freeDCtx(u.z);

@@ -25,7 +25,7 @@ struct codec_thread {
     int number; /* errno of a failed read or write; 0: none */
     pthread_t thread;
 };
-/* Starts the thread, and takes over `in_fd`, also after an error. That is
+/* Starts the thread, and takes over `in_fd`, even after an error. That is
  * closed as soon as the thread fails, so the writer of a pipe must block
  * SIGPIPE. Returns 0 or an errno. */
 int codec_thread_start(struct codec_thread *t, const struct codec *c, int in_fd,

@@ -17,9 +17,9 @@ enum {
     UNSTORED_BYTES_MAX = CHANGES_PLAIN_MAX / 4,
 };
 
-static const char other_cluster[] = "the stored changes are another cluster's";
+static const char other_cluster[] = "the stored changes belong to a different cluster";
 static const char compacted[] =
-    "changes are compacted that the backups do not have";
+    "changes were compacted before they could be backed up";
 
 void follow_init(struct follow *f, struct repository *d, struct source *s,
                  struct source *observed)
@@ -124,7 +124,7 @@ static int follow_check_base(struct follow *f, int64_t base_revision,
     for (uint32_t i = 0; !err && i < state.lineage.count; i++) {
         const struct epoch *e = &state.lineage.epochs[i];
         if (e->id && e->revision == base_revision) {
-            f->backup_reason = "there was an election since the last change";
+            f->backup_reason = "a leader election has taken place since the last change";
         }
     }
     return err;
@@ -140,7 +140,7 @@ static int follow_resume(struct follow *f, struct buf *why)
         return err;
     }
     if (!follow_find_chain(&list, &end)) {
-        follow_end_chain(f, "no changes are stored yet");
+        follow_end_chain(f, "no changes have been stored yet");
     } else if ((err = backup_history_read_label(d, &list, &end, why)) == 0) {
         err = end.revision == end.base.revision
                   ? follow_check_base(f, end.revision, why)
@@ -150,7 +150,7 @@ static int follow_resume(struct follow *f, struct buf *why)
             f->users = end.base.users;
         }
     } else if (err == ERR_CORRUPT) {
-        follow_end_chain(f, "the newest changes are damaged");
+        follow_end_chain(f, "the latest stored changes are damaged");
         buf_reset(why, why->max);
         err = 0;
     }
@@ -223,7 +223,7 @@ static int follow_verify(struct follow *f, struct buf *why)
         follow_end_chain(
             f, relation == BACKUP_HISTORY_OTHER ? other_cluster
                : record.size
-                   ? "the stored changes cannot be compared with the cluster's"
+                   ? "the stored changes cannot be compared with the cluster"
                    : compacted);
     } else if (!err && w->newest_change.size == 0) {
         buf_append_slice(&w->newest_change, buf_slice(&record));
@@ -400,7 +400,7 @@ static void follow_take_audit(struct follow *f)
     if (a.is_restorable) {
         f->users = a.users;
     } else {
-        follow_end_chain(f, "files that the last changes need are missing");
+        follow_end_chain(f, "files needed to restore the latest changes are missing");
     }
 }
 

@@ -5,7 +5,7 @@
  * asks for a full backup, which starts a new chain. It also asks for one when
  * users, roles or limits have changed, since no watch reports those.
  *
- * One thread calls these functions; follow_thread.h runs them beside the full
+ * One thread calls these functions; follow_thread.h runs them alongside the full
  * backups.
  */
 #ifndef CLIENT_BACKUP_FOLLOW_H
@@ -37,7 +37,7 @@ struct follow {
     struct lineage lineage; /* the cluster's at the last query; zeroed: none */
     uint64_t users;         /* their version in the newest backup */
     /* The times of the changes as far as they are known without the server:
-     * they were made before they arrived, and after writer.until. An etcd does
+     * they were made before they arrived, and after writer.until. etcd does
      * not record times. */
     struct times arrivals;
 };

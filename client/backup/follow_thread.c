@@ -65,7 +65,7 @@ static void follow_thread_exchange(struct follow_thread *t)
     struct follow *f = &t->follow;
     pthread_mutex_lock(&t->lock);
     if (f->backup_reason && !t->has_backup && !t->needs_backup) {
-        printf("A whole backup is needed: %s\n", f->backup_reason);
+        printf("A full backup is needed: %s\n", f->backup_reason);
         fflush(stdout);
         t->needs_backup = true;
         pthread_cond_broadcast(&t->changed);
@@ -87,12 +87,11 @@ static void follow_thread_report_progress(struct follow_thread *t)
 {
     const struct follow *f = &t->follow;
     if (t->is_failure_reported) {
-        printf("The changes follow again, up to revision %" PRId64 "\n",
+        printf("Continuous backup has resumed; changes are stored up to revision %" PRId64 "\n",
                f->writer.last);
     }
     if (!t->is_chain_reported) {
-        printf("The changes after revision %" PRId64
-               " follow, each few seconds\n",
+        printf("Backing up changes after revision %" PRId64 " every few seconds\n",
                f->start_revision);
     }
     fflush(stdout);
@@ -100,8 +99,7 @@ static void follow_thread_report_progress(struct follow_thread *t)
      * repository grows until its owner removes old files. */
     if (f->writer.removes_from && !t->is_refusal_reported) {
         fprintf(stderr,
-                "%s: the key may not delete there, so the changes stay in many "
-                "small files: let a lifecycle rule remove old ones\n",
+                "%s: the credentials do not allow deleting objects, so changes will be kept in many small files; add a lifecycle rule to remove old ones\n",
                 repository_text(f->writer.repository));
         t->is_refusal_reported = true;
     }
@@ -125,7 +123,7 @@ static void *follow_thread_run(void *ctx)
             if (t->is_failure_reported) {
                 nanosleep(&pause, NULL);
             } else {
-                fprintf(stderr, "Error: the changes do not follow: %s\n",
+                fprintf(stderr, "Error: continuous backup is interrupted: %s\n",
                         buf_text(&why));
             }
             t->is_failure_reported = true;
@@ -147,8 +145,7 @@ static void *follow_thread_observe(void *ctx)
         int err = observer_step(o, &why);
         if (err && !is_reported) {
             fprintf(stderr,
-                    "Warning: the cluster's hash and leases are not recorded: "
-                    "%s\n",
+                    "Warning: cannot record the cluster's hash and leases: %s\n",
                     buf_text(&why));
         }
         is_reported = err || (is_reported && o->hash_wait_s > 0);

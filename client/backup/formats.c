@@ -27,14 +27,14 @@ const char *formats_describe(struct slice head)
         {257, "ustar", "a tar archive; extract the snapshot with tar -xf"},
         {0, "PK\x03\x04", "a zip archive; extract the snapshot with unzip"},
         {0, "7z\xbc\xaf", "a 7z archive; extract the snapshot with 7z x"},
-        {0, "\3757zXZ", "compressed with xz; unpack it with xz -d"},
-        {0, "BZh", "compressed with bzip2; unpack it with bzip2 -d"},
-        {0, "\x04\x22\x4d\x18", "compressed with lz4; unpack it with lz4 -d"},
+        {0, "\3757zXZ", "compressed with xz; decompress it with xz -d"},
+        {0, "BZh", "compressed with bzip2; decompress it with bzip2 -d"},
+        {0, "\x04\x22\x4d\x18", "compressed with lz4; decompress it with lz4 -d"},
         {0, "Salted__", "encrypted with openssl enc; decrypt it first"},
         {0, "-----BEGIN PGP", "encrypted with gpg; decrypt it first"},
     };
     if (formats_is_gzip(head) || formats_is_zstd(head)) {
-        return "compressed twice; unpack it first";
+        return "compressed twice; decompress it first";
     }
     for (size_t i = 0; i < sizeof formats / sizeof *formats; i++) {
         if (formats_has(head, formats[i].at, formats[i].magic)) {

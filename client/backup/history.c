@@ -161,7 +161,7 @@ static int backup_history_continues(
 
 /* The last digits of a new history's name. They show whether it has come from
  * the same cluster as an earlier one, and keep apart two clusters that begin at
- * once in one repository. */
+ * the same time in one repository. */
 static uint32_t backup_history_choose_bits(const struct source_state *state)
 {
     uint32_t bits = history_mark(state->lineage.history.id);

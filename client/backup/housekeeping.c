@@ -176,7 +176,7 @@ void housekeeping_wait(struct housekeeping *h)
     pthread_mutex_unlock(&h->lock);
 }
 
-/* Removals precede joins, because a join is useless if they are refused. */
+/* Removals precede joins, because a join is useless if they are rejected. */
 int housekeeping_run(struct housekeeping *h, struct repository *d,
                      struct buf *why)
 {

@@ -59,7 +59,7 @@ void housekeeping_release(struct housekeeping *h);
 void housekeeping_join(struct housekeeping *h, struct housekeeping_join *join);
 void housekeeping_remove(struct housekeeping *h,
                          const struct change_file *file);
-/* Whether the repository has refused a removal since the last call; the joins
+/* Whether the repository has rejected a removal since the last call; the joins
  * and removals up to now are then dropped. Otherwise those that have failed are
  * tried again. */
 bool housekeeping_take_refusal(struct housekeeping *h);

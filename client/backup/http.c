@@ -153,13 +153,13 @@ static int http_explain(struct exchange *x, CURLcode code, const char *text)
     buf_reset(out, out->max);
     append_server(out, x->request->url);
     if (x->error == ERR_TOO_LARGE) {
-        buf_printf(out, ": the answer is larger than %zu bytes", out->max);
+        buf_printf(out, ": the response is larger than %zu bytes", out->max);
         return ERR_TOO_LARGE;
     }
     if (x->error) {
         buf_printf(out, ": %s",
                    x->system_error ? strerror(x->system_error)
-                                   : "the file that is sent became shorter");
+                                   : "the file was truncated during the upload");
         return x->system_error == ENOSPC ? ERR_NO_SPACE : ERR_IO;
     }
     buf_printf(out, ": %s", *text ? text : curl_easy_strerror(code));

@@ -109,7 +109,7 @@ static bool leftovers_read_note(const struct repository *d, int fd,
            repository_parse_name(text + place + 1, ret);
 }
 
-/* Handles the notes of processes that have ended. */
+/* Handles the notes of processes that have exited. */
 static void leftovers_visit_notes(struct repository *d)
 {
     struct dirent *e;
@@ -148,7 +148,7 @@ static void leftovers_hurry(struct repository *d, bool is_hurried)
     }
 }
 
-/* Called when a signal ends the process. The checksum remains, because the
+/* Called when a signal terminates the process. The checksum remains, because the
  * server may still complete a request of another thread. */
 static void leftovers_on_signal(void *ctx)
 {

@@ -1,11 +1,11 @@
 /*
  * Leftovers of a backup whose storing was interrupted: its checksum, which is
  * stored first, and parts of an upload, which are billed although no list of
- * files shows them. They are removed after a failure; an upload also after
+ * files shows them. They are removed after a failure; an upload is also removed after
  * SIGHUP, SIGINT or SIGTERM. After a crash the next command that stores a
  * backup removes them.
  *
- * For an S3 repository a note in the scratch folder names the backup, and is
+ * For an S3 repository a note in the scratch directory names the backup, and is
  * locked while the process that stores it runs. Leftovers without a note, such
  * as those of another host, are removed after a day.
  */

@@ -61,20 +61,20 @@ static void metrics_write_all(struct buf *out)
     time_t until = followed_until;
     pthread_mutex_unlock(&lock);
     metrics_append(out, "cofre_backup_interval_seconds", "gauge",
-                   "Time between two backups.", m.every_s);
+                   "Interval between backups.", m.every_s);
     metrics_append(out, "cofre_backup_newest_timestamp_seconds", "gauge",
-                   "When the newest backup was made; 0: there is none.",
+                   "Time of the latest backup, or 0 if there is none.",
                    m.newest_s);
     metrics_append(out, "cofre_backup_newest_size_bytes", "gauge",
-                   "Size of the newest backup.", m.newest_bytes);
+                   "Size of the latest backup.", m.newest_bytes);
     metrics_append(out, "cofre_backup_newest_revision", "gauge",
-                   "Revision of the newest backup.", m.newest_revision);
+                   "Revision of the latest backup.", m.newest_revision);
     metrics_append(out, "cofre_backup_failures_total", "counter",
-                   "Backups that failed since this program started.",
+                   "Number of failed backups since the process started.",
                    (int64_t)m.failures);
     metrics_append(
         out, "cofre_backup_followed_timestamp_seconds", "gauge",
-        "With --follow: the changes before this time are in the backups.",
+        "With --follow, the time up to which all changes have been backed up.",
         until);
 }
 
@@ -102,8 +102,8 @@ static enum MHD_Result metrics_answer(void *ctx, struct MHD_Connection *c,
         pthread_mutex_unlock(&lock);
         buf_append_str(&out,
                        works   ? "ok\n"
-                       : hangs ? "the store or the cluster does not respond\n"
-                               : "backups fail; the job's log has the cause\n");
+                       : hangs ? "the backup storage or the cluster is not responding\n"
+                               : "backups are failing; see the job's log for the cause\n");
         status = works ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
     } else {
         buf_append_str(&out, "metrics are at /metrics\n");

@@ -99,12 +99,10 @@ static void recovery_append_windows(const struct recovery_window *all,
                                     size_t count, struct buf *why)
 {
     if (count == 0) {
-        buf_append_str(why, "only whole backups are there, whose times backup "
-                            "list shows; backup save --follow adds the changes "
-                            "between them");
+        buf_append_str(why, "it contains only full backups (\"backup list\" shows their times); use \"backup save --follow\" to also save the changes between them");
         return;
     }
-    buf_append_str(why, "what can be had is each second from ");
+    buf_append_str(why, "you can restore any point in time from ");
     for (size_t i = 0; i < count; i++) {
         buf_printf(why, "%s%s to", i ? ", and from " : "",
                    backup_time_text(all[i].from).text);
@@ -197,7 +195,7 @@ static int recovery_choose_history(const struct repository *d,
         *ret = *newest;
         return 0;
     }
-    buf_printf(why, "%s has the backups of several clusters; name one of them:",
+    buf_printf(why, "%s contains backups of several clusters; specify one of them:",
                repository_text(d));
     for (const struct recovery_point *p = all; p < all + count; p++) {
         if (!recovery_is_empty(p)) {
@@ -388,10 +386,10 @@ static int recovery_find_in(struct repository *d, struct repository_list *list,
     }
     int err = ERR_NOT_FOUND;
     if (history_count == 0) {
-        buf_printf(why, "%s holds no backup%s", repository_text(d),
+        buf_printf(why, "%s contains no backup%s", repository_text(d),
                    d->has_selection ? " of this history" : "");
     } else if (count == 0) {
-        buf_printf(why, "%s has no such state; ", repository_text(d));
+        buf_printf(why, "%s does not contain the requested state; ", repository_text(d));
         recovery_append_windows(windows, window_count, why);
     } else {
         err = recovery_choose_history(d, candidates, count, ret, why);

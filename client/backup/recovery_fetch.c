@@ -246,7 +246,7 @@ static int recovery_fetch_collect(struct repository *d,
             }
         }
         if (!p) {
-            buf_printf(why, "%s has no changes from revision %" PRId64 " on",
+            buf_printf(why, "%s contains no changes from revision %" PRId64 " onward",
                        repository_text(d), g->after + 1);
             err = ERR_NOT_FOUND;
             break;
@@ -262,7 +262,7 @@ static int recovery_fetch_collect(struct repository *d,
                                           : err_text(err));
         }
         if (err == ERR_CORRUPT) {
-            buf_printf(why, ". --at %" PRId64 " gives the last state before it",
+            buf_printf(why, ". Use --at %" PRId64 " to get the last state before it",
                        g->after);
         }
     }
@@ -294,7 +294,7 @@ static int recovery_fetch_optional(const struct collected_changes *g, int err,
     bool is_unreadable = err == ERR_CORRUPT || err == ERR_DENIED;
     if (is_unreadable && g->skipped) {
         g->skipped(reason->size ? buf_text(reason)
-                                : "a file of changes is damaged");
+                                : "a change file is damaged");
     }
     if (!err || err == ERR_NOT_FOUND || is_unreadable) {
         return 0;
@@ -392,7 +392,7 @@ static int recovery_fetch_write(struct collected_changes *g, const char *base,
                   0);
     }
     if (size < 0 || (size > 0 && at == MAP_FAILED)) {
-        buf_printf(why, "the changes: %s", strerror(errno));
+        buf_printf(why, "cannot read the fetched changes: %s", strerror(errno));
         return ERR_IO;
     }
     g->whole = slice_of(size ? at : NULL, (size_t)size);

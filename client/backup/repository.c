@@ -71,7 +71,7 @@ int repository_open(const char *where, bool for_writing,
     void *ctx = NULL;
     if (!*where || (!is_s3 && strstr(where, "://"))) {
         buf_printf(why,
-                   "\"%s\": backups go to a folder or to s3://bucket/prefix",
+                   "\"%s\": the backup location must be a directory or s3://bucket/prefix",
                    where);
         return ERR_INVALID;
     }
@@ -350,7 +350,7 @@ static int store_sum(struct repository *d, const char *name, const char *sum,
 /* ---- store, fetch, remove ---- */
 
 /* Backups that are in the repository now were made before `b`. If their names
- * have later times, a clock was ahead: it also dated the files of a folder, and
+ * have later times, a clock was ahead: it also dated the files of a directory, and
  * so they get the last time before `b`. */
 static void repository_date_earlier(struct repository *d,
                                     const struct repository_backup *b)
@@ -432,14 +432,14 @@ static int read_sum(struct repository *d, const char *name,
     char sum_file[REPOSITORY_NAME_SIZE + 8], text[512] = "";
     FILE *file = fmemopen(text, sizeof text - 1, "w");
     if (!file) {
-        buf_printf(why, "no memory");
+        buf_printf(why, "out of memory");
         return ERR_IO;
     }
     sum_name(name, sum_file);
     int err = d->driver->get(d->ctx, sum_file, file, why);
     fclose(file);
     if (!err && strspn(text, "0123456789abcdef") != DIGITS) {
-        buf_printf(why, "%s/%s holds no SHA-256", d->text, sum_file);
+        buf_printf(why, "%s/%s does not contain a SHA-256 checksum", d->text, sum_file);
         err = ERR_CORRUPT;
     }
     if (!err) {
@@ -471,13 +471,12 @@ static int repository_fetch_stored(struct repository *d, const char *name,
         return err;
     }
     if (fflush(into) != 0 || repository_sum(into, real) != 0) {
-        buf_printf(why, "the copy of %s: %s", name, strerror(errno));
+        buf_printf(why, "cannot verify the copy of %s: %s", name, strerror(errno));
         return ERR_IO;
     }
     if (strcmp(expected, real) != 0) {
         buf_printf(why,
-                   "%s/%s is damaged: its SHA-256 is %s, and %s.sha256 says "
-                   "%s. Take an older backup",
+                   "%s/%s is damaged: its SHA-256 is %s, but %s.sha256 contains %s. Use an older backup",
                    d->text, name, real, name, expected);
         return ERR_CORRUPT;
     }

@@ -37,7 +37,7 @@ int repository_fetch_changes(struct repository *d, const char *name,
     const char *reason = "too large";
     FILE *into = open_memstream(&stored, &size);
     if (!into) {
-        buf_printf(why, "no memory");
+        buf_printf(why, "out of memory");
         return ERR_IO;
     }
     int err = d->driver->get(d->ctx, name, into, why);

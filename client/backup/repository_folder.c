@@ -24,8 +24,7 @@ static int repository_folder_explain(const char *path, const char *name,
     const char *slash = *name ? "/" : "";
     if (is_denied) {
         buf_printf(why,
-                   "%s%s%s: %s: user %u needs the right to read and write "
-                   "there (chown %u it)",
+                   "%s%s%s: %s: user %u needs read and write permission (run chown %u on it)",
                    path, slash, name, strerror(number), geteuid(), geteuid());
     } else {
         buf_printf(why, "%s%s%s: %s", path, slash, name, strerror(number));
@@ -128,7 +127,7 @@ static int repository_folder_get(void *ctx, const char *name, FILE *into,
     for (size_t n; !err && (n = fread(block, 1, sizeof block, from)) > 0;) {
         if (fwrite(block, 1, n, into) != n ||
             pace_file(&pace, fileno(into)) != 0) {
-            buf_printf(why, "writing the copy of %s: %s", name,
+            buf_printf(why, "cannot write the copy of %s: %s", name,
                        strerror(errno));
             err = errno == ENOSPC ? ERR_NO_SPACE : ERR_IO;
         }

@@ -34,7 +34,7 @@ struct s3 {
     bool is_hurried; /* see repository_driver.hurry */
     bool is_patient; /* a multipart upload would be lost: wait for minutes */
     /* path and query of the multipart upload that is not complete; NULL: none.
-     * A thread that ends the process takes it. */
+     * A thread that terminates the process takes it. */
     _Atomic(char *) open_upload;
     unsigned pause_us; /* between the first two attempts of a request */
     bool has_answered; /* the server has responded to a request */
@@ -50,8 +50,8 @@ void s3_close(struct s3 *s);
 /* s3_ask.c */
 #define S3_EMPTY_SHA256 \
     "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-/* Signs `r` and sends it to `path`, which it frees: path and query below the
- * bucket's URL. Retries while the server is busy or the connection fails, and
+/* Signs `r` and sends it to `path`, which it frees: path and query relative to
+ * the bucket's URL. Retries while the server is busy or the connection fails, and
  * resumes a download where it was interrupted. `sum` is the body's SHA-256 in
  * hexadecimal, `md5` its MD5 in base64; `md5` NULL: there is no body.
  * ERR_NOT_FOUND; ERR_DENIED: the key lacks the permission; ERR_UNSUPPORTED: the
@@ -59,7 +59,7 @@ void s3_close(struct s3 *s);
  * server. */
 int s3_send(struct s3 *s, struct http_request *r, char *path, const char *sum,
             const char *md5, struct buf *answer, struct buf *why);
-/* Returns an object's path below the bucket's URL; the caller frees it. */
+/* Returns an object's path relative to the bucket's URL; the caller frees it. */
 char *s3_object_path(const struct s3 *s, const char *name);
 
 /* s3_upload.c: uploads are atomic, the object appears complete or not at all.
@@ -75,7 +75,7 @@ int s3_upload_stream(struct s3 *s, const char *name, int fd,
                                    struct buf *why),
                      void *ctx, struct buf *why);
 
-/* s3_uploads.c: aborts the multipart uploads of objects whose names begin with
+/* s3_uploads.c: aborts the multipart uploads of objects with the prefix
  * `begin`. `before` 0: all of them; else those that were begun before. */
 int s3_abort_uploads(struct s3 *s, const char *begin, time_t before,
                      struct buf *why);

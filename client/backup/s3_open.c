@@ -16,8 +16,7 @@ static int read_part_size(struct s3 *s, const char *text, struct buf *why)
     if (*text && (text_parse_u64(text, 10, &mib) != 0 || mib < MIB_MIN ||
                   mib > MIB_MAX)) {
         buf_printf(why,
-                   "COFRE_S3_PART_MIB is \"%s\": it is a number of MiB from "
-                   "%d to %d",
+                   "invalid COFRE_S3_PART_MIB \"%s\": expected a number of MiB from %d to %d",
                    text, MIB_MIN, MIB_MAX);
         return ERR_INVALID;
     }

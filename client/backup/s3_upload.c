@@ -29,8 +29,8 @@ static const uint64_t part_size_default = (uint64_t)64 << 20;
 struct upload {
     struct s3 *s;
     FILE *file;
-    const char *name; /* the object's name below the prefix */
-    char *object;     /* the object's path below the bucket's URL */
+    const char *name; /* the object's name under the prefix */
+    char *object;     /* the object's path relative to the bucket's URL */
     char *id;         /* UploadId of the multipart upload, percent-encoded */
     uint64_t size;    /* bytes of the parts that were sent */
     /* CreateMultipartUpload was repeated, and each attempt may have created an
@@ -101,7 +101,7 @@ static int s3_upload_send_bytes(struct upload *u, uint64_t size, char *path,
 {
     struct sums sums;
     if (!s3_upload_find_sums(u->file, size, &sums)) {
-        buf_printf(u->why, "the backup's file cannot be read");
+        buf_printf(u->why, "cannot read the backup file");
         free(path);
         return ERR_IO;
     }
@@ -129,7 +129,7 @@ static int s3_upload_begin_parts(struct upload *u)
     s3_xml_parse(buf_slice(&u->answer), &xml);
     const char *id = s3_xml_text(xml.document, "UploadId");
     if (err == 0 && !*id) {
-        buf_printf(u->why, "%s: the server takes no uploads in parts",
+        buf_printf(u->why, "%s: the server does not support multipart uploads",
                    u->s->text);
         err = ERR_UNSUPPORTED;
     }
@@ -154,7 +154,7 @@ static int s3_upload_send_part(struct upload *u, unsigned number, uint64_t size)
     int err = s3_upload_send_bytes(u, size, path, &etag);
     u->s->is_patient = false;
     if (err == 0 && etag.size == 0) {
-        buf_printf(u->why, "%s: the server gives parts no ETag", u->s->text);
+        buf_printf(u->why, "%s: the server did not return an ETag for an uploaded part", u->s->text);
         err = ERR_REFUSED;
     }
     if (err == 0) {
@@ -195,7 +195,7 @@ static int s3_upload_complete(struct upload *u)
         fclose(body);
     }
     if (!is_ok) {
-        buf_printf(u->why, "no memory");
+        buf_printf(u->why, "out of memory");
         return ERR_IO;
     }
     struct http_request r = {.method = "POST",
@@ -284,7 +284,7 @@ int s3_upload(struct s3 *s, const char *name, const char *path, struct buf *why)
 {
     struct upload u = upload_of(s, name, fopen(path, "re"), why);
     if (!u.file || fseeko(u.file, 0, SEEK_END) != 0) {
-        buf_printf(why, "%s cannot be read", path);
+        buf_printf(why, "cannot read %s", path);
         s3_upload_release(&u);
         return ERR_IO;
     }
@@ -335,7 +335,7 @@ static int send_stream(struct upload *u, int fd, EVP_MD_CTX *all)
     for (unsigned number = 1; err == 0 && size == room; number++) {
         err = fill_part(u, fd, room, all, &size);
         if (err == 0 && number > STREAM_PARTS_MAX) {
-            buf_printf(u->why, "%s: more than %d parts", u->s->text,
+            buf_printf(u->why, "%s: the upload needs more than %d parts", u->s->text,
                        STREAM_PARTS_MAX);
             err = ERR_TOO_LARGE;
         }
@@ -344,7 +344,7 @@ static int send_stream(struct upload *u, int fd, EVP_MD_CTX *all)
         }
         if (number > PARTS_MAX &&
             (err == ERR_TOO_LARGE || err == ERR_REFUSED)) {
-            buf_append_str(u->why, " (set a larger COFRE_S3_PART_MIB)");
+            buf_append_str(u->why, " (increase COFRE_S3_PART_MIB)");
         }
     }
     return err;

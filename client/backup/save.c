@@ -64,7 +64,7 @@ static int save_label(struct save *s, int64_t bump_revision, struct buf *why)
          history_differs(&s->before.lineage.history, &now.lineage.history) ||
          lineage_compare(&s->before.lineage, &now.lineage).relation ==
              LINEAGE_DIVERGED)) {
-        buf_append_str(why, "another cluster answers than at the beginning");
+        buf_append_str(why, "the responding cluster is not the one on which the backup started");
         err = ERR_UNAVAILABLE;
     }
     err = err ? err
@@ -105,7 +105,7 @@ static void save_observe(struct save *s, int64_t compact_revision)
     }
     if (!err && compact_revision > MAX(o->compact_revision, 1) &&
         compact_revision != revision) {
-        buf_append_str(why, "the hash came from a member that lags behind");
+        buf_append_str(why, "the hash came from a member that is lagging behind");
         err = ERR_UNAVAILABLE;
     }
     err = err ? err : source_leases(s->source, revision, o, why);
@@ -183,14 +183,14 @@ static int save_stream(struct save *s, struct buf *why)
         return err;
     }
     if (pipe2(ends, O_CLOEXEC) != 0) {
-        return save_fail("no pipe", errno, why);
+        return save_fail("cannot create a pipe", errno, why);
     }
     s->out_fd = ends[1];
     int number = thread_start(&s->thread, "receive", save_receive, s);
     if (number) {
         close(ends[0]);
         close(ends[1]);
-        return save_fail("no thread", number, why);
+        return save_fail("cannot start a thread", number, why);
     }
     save_enter(s, SAVE_STORING, -1);
     err = repository_store_stream(s->repository, ends[0], b,
@@ -250,16 +250,15 @@ static bool save_has_lagged(const struct save *s,
                              status->is_auth_enabled, status->limits_revision);
     if (status->store_revision < s->before.revision && s->before.revision > 1) {
         buf_printf(why,
-                   "the snapshot has revision %" PRId64
-                   ", but the cluster had reached %" PRId64,
+                   "the snapshot is at revision %" PRId64 ", but the cluster had reached %" PRId64,
                    status->store_revision, s->before.revision);
     } else if (users < s->result->backup.users) {
         buf_append_str(why,
-                       "the snapshot lacks a change of users, roles or limits");
+                       "the snapshot is missing a change to users, roles or limits");
     } else {
         return false;
     }
-    buf_append_str(why, ": it came from a member that lags behind");
+    buf_append_str(why, "; it came from a member that is lagging behind");
     return true;
 }
 

@@ -40,7 +40,7 @@ struct save_result {
     char unobserved_reason[256];
 };
 
-/* The caller releases ret->change, also after an error. */
+/* The caller releases ret->change, even after an error. */
 int save_backup(struct repository *d, struct source *s,
                 const struct save_options *o, struct save_result *ret,
                 struct buf *why);

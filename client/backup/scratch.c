@@ -220,7 +220,7 @@ void scratch_free_signals(void)
     sigprocmask(SIG_UNBLOCK, &signals, NULL);
 }
 
-/* ---- files and folders ---- */
+/* ---- files and directories ---- */
 
 const char *scratch_place(void)
 {

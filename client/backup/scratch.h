@@ -1,10 +1,10 @@
 /*
  * Temporary files and directories of a command. They are removed when the
- * process exits, also after SIGHUP, SIGINT or SIGTERM: a thread waits for these
+ * process exits, even after SIGHUP, SIGINT or SIGTERM: a thread waits for these
  * signals, because removing directories is not async-signal-safe. After SIGKILL
  * or a crash a child process removes them. If that is killed, too, the next
  * command that creates a temporary file in the same directory removes
- * directories at once, and files after a day.
+ * directories immediately, and files after a day.
  */
 #ifndef CLIENT_BACKUP_SCRATCH_H
 #define CLIENT_BACKUP_SCRATCH_H
@@ -15,7 +15,7 @@
 #include "base/buf.h"
 
 /* Starts the thread that handles these signals; call it before any other thread
- * starts. `is_service`: SIGTERM is a normal end with exit status 0. Further
+ * starts. `is_service`: SIGTERM is a normal shutdown with exit status 0. Further
  * calls do nothing. */
 void scratch_guard(bool is_service);
 

@@ -125,7 +125,7 @@ int source_query(struct source *s, struct source_state *ret, struct buf *why)
     return source_result(s->c, code, why);
 }
 
-/* The number of changes of limits; an etcd has none. */
+/* The number of changes of limits; etcd has none. */
 static int source_count_limits(struct source *s, uint64_t *ret_revision)
 {
     Pblim__ListRequest request = PBLIM__LIST_REQUEST__INIT;
@@ -296,7 +296,7 @@ int source_leases(struct source *s, int64_t revision, struct observation *o,
     return 0;
 }
 
-/* An etcd reports this revision only with a hash. So it is found by bisection,
+/* etcd reports this revision only with a hash. So it is found by bisection,
  * whose first read usually shows that it has not changed. */
 int source_compact_revision(struct source *s, int64_t revision,
                             int64_t *compact_revision, struct buf *why)
@@ -332,7 +332,7 @@ static void source_stream_on_end(void *ctx, int code, const char *text)
     struct source_stream *w = ctx;
     if (!w->err) {
         w->err = ERR_UNAVAILABLE;
-        buf_printf(&w->reason, "the watch has ended: %s", text ? text : "");
+        buf_printf(&w->reason, "the watch was terminated: %s", text ? text : "");
     }
     source_stream_wake(w);
 }
@@ -484,8 +484,7 @@ int source_watch(struct source *s, int64_t from_revision,
     source_unwatch(s);
     if (source_has_namespace(s)) {
         buf_append_str(why,
-                       "the endpoint is a proxy with --namespace, whose watch "
-                       "lacks keys of the backup; use the members' endpoints");
+                       "the endpoint is a proxy with --namespace, so its watch does not cover all keys in the backup; use the members' endpoints");
         return ERR_UNAVAILABLE;
     }
     /* A watch may start at the compacted revision, but that may lack changes.
@@ -518,7 +517,7 @@ int source_await(struct source *s, int64_t revision, int64_t limit_ms,
     *ret_is_delivered = w->delivered_revision >= revision;
     if (is_left_behind && !*ret_is_delivered) {
         source_stream_on_end(w, COFRE_UNAVAILABLE,
-                             "its member does not respond");
+                             "the member serving it is not responding");
     }
     return err;
 }

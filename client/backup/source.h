@@ -22,16 +22,16 @@ struct source *source_new(struct cofre *c, uint64_t timeout_ms);
 void source_free(struct source *s);
 
 struct source_state {
-    int64_t now_s; /* the server's clock; for an etcd, the local one */
+    int64_t now_s; /* the server's clock; for etcd, the local one */
     /* Read linearizably: it has all writes acknowledged before `now_s`. */
     int64_t revision;
     /* Reaches at least `revision`, unless a proxy has chosen a lagging member.
-     * An etcd has none. */
+     * etcd has none. */
     struct lineage lineage;
 };
 int source_query(struct source *s, struct source_state *ret, struct buf *why);
 /* A number that increases with each change of users, roles and limits, and when
- * authentication is enabled or disabled. 0: an etcd 3.4, which has none. */
+ * authentication is enabled or disabled. 0: etcd 3.4, which has none. */
 int source_users(struct source *s, uint64_t *ret_version, struct buf *why);
 /* Computes the version that source_users() returns. Enabling authentication
  * does not raise the auth revision, and disabling it does. */
@@ -41,13 +41,13 @@ static inline uint64_t source_users_version(uint64_t auth_revision,
 {
     return 2 * (auth_revision + limits_revision) + is_auth_enabled;
 }
-/* The times of the revisions after `after`; none for an etcd. The first span
+/* The times of the revisions after `after`; none for etcd. The first span
  * begins at 0 if the member does not know them. The caller releases *ret after
  * success. */
 int source_times(struct source *s, int64_t after, struct times *ret,
                  struct buf *why);
 /* Replaces each TTL of 0 by the one with which the lease was granted, unless
- * the lease has ended. */
+ * the lease no longer exists. */
 int source_lease_ttls(struct source *s, struct restore_lease *leases,
                       size_t count, struct buf *why);
 /* Appends the first change of a revision as label.h takes it: a record of
@@ -74,7 +74,7 @@ int source_compact_revision(struct source *s, int64_t revision,
 
 /* ---- the watch on all keys ----
  * It does not resume after a lost connection, because another cluster may
- * answer then. Once it has ended, the functions that wait return ERR_COMPACTED
+ * respond then. Once it has ended, the functions that wait return ERR_COMPACTED
  * or ERR_UNAVAILABLE. */
 
 /* Starts the watch, or replaces it. `on_event` is called only during the two

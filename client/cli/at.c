@@ -12,7 +12,7 @@ enum {
 };
 
 /* Takes the times from any endpoint that has them: each member records them for
- * itself, and an etcd or an older cofre does not. */
+ * itself, and etcd and older versions of cofre do not. */
 static void at_query_others(struct cli *x, struct revision_times *ret)
 {
     size_t count;
@@ -44,9 +44,7 @@ void at_query_history(struct cli *x, struct revision_times *ret)
 void at_explain_missing_times(const struct revision_times *h)
 {
     if (h->times.count == 0) {
-        fprintf(stderr, "Times are missing, because no endpoint has recorded "
-                        "them; etcd, older versions of cofre and builds "
-                        "without the feature \"timeline\" do not.\n");
+        fprintf(stderr, "Timestamps are unavailable because no endpoint has recorded them. etcd, older versions of cofre and builds without the \"timeline\" feature do not record timestamps.\n");
     }
 }
 
@@ -93,13 +91,11 @@ _Noreturn void at_refuse_compacted(const struct revision_times *h,
 {
     if (h->compact_revision == 0) {
         cli_exit(CLI_EXIT_ERROR,
-                 "revision %" PRId64 " has been compacted; only later ones, up "
-                 "to %" PRId64 ", may still be there",
+                 "revision %" PRId64 " has been compacted; only later revisions, up to %" PRId64 ", may still be available",
                  revision, h->revision);
     }
     cli_exit(CLI_EXIT_ERROR,
-             "that has been compacted; the oldest state that can be had is "
-             "%s",
+             "the requested state has been compacted; the oldest available state is %s",
              at_name_of(h, h->compact_revision));
 }
 
@@ -108,15 +104,13 @@ static int64_t at_revision_at(const struct revision_times *h, int64_t at_s)
     struct times_state s;
     if (h->times.count == 0) {
         cli_exit(CLI_EXIT_ERROR,
-                 "no endpoint has recorded the times of revisions, which etcd, "
-                 "older versions of cofre and builds without the feature "
-                 "\"timeline\" do not; name a revision instead of a time");
+                 "no endpoint has recorded revision timestamps (etcd, older versions of cofre and builds without the \"timeline\" feature do not record them); specify a revision instead of a time");
     }
     if (at_s > h->now_s) {
         struct buf now = BUF_INIT(128);
         append_time(h->now_s, &now);
         cli_exit(CLI_EXIT_ERROR,
-                 "that time is in the future; the server has %s",
+                 "the requested time is in the future; the server's time is %s",
                  buf_text(&now));
     }
     bool is_known = times_at(&h->times, at_s, &s) == 0;
@@ -132,8 +126,7 @@ static int64_t at_revision_at(const struct revision_times *h, int64_t at_s)
         }
         append_time(times_first_s(&h->times), &first);
         cli_exit(CLI_EXIT_ERROR,
-                 "this member knows the times of revisions from %s on; for an "
-                 "earlier state name a revision, from %" PRId64 " on",
+                 "this member has revision timestamps only since %s; for an earlier state, specify a revision (%" PRId64 " or later)",
                  buf_text(&first), oldest);
     }
     struct times_span later;
@@ -141,8 +134,7 @@ static int64_t at_revision_at(const struct revision_times *h, int64_t at_s)
         times_of(&h->times, s.revision + 1, &later) == 0 &&
         later.to_s - later.from_s >= CLOSE_S) {
         fprintf(stderr,
-                "Revisions %" PRId64 " to %" PRId64 " may have come before or "
-                "after that time; taken is %s.\n",
+                "Revisions %" PRId64 " to %" PRId64 " may have been written before or after that time; using %s.\n",
                 s.revision + 1, s.revision_latest, at_name_of(h, s.revision));
     }
     return s.revision;
@@ -174,7 +166,7 @@ int64_t at_revision(struct cli *x, const struct revision_times *h,
         at.kind == AT_REVISION ? at.number : at_revision_at(h, at.number);
     if (revision > h->revision) {
         cli_exit(CLI_EXIT_ERROR,
-                 "revision %" PRId64 " is in the future; the newest is %s",
+                 "revision %" PRId64 " is in the future; the latest is %s",
                  revision, at_name_of(h, h->revision));
     }
     if (revision < h->compact_revision) {

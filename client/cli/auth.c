@@ -79,15 +79,15 @@ static void auth_run_status(struct cli *x, int argc, char **argv)
 
 const struct cli_command cli_auth = {
     .name = "auth",
-    .summary = "Commands for turning authentication on and off",
+    .summary = "Commands for enabling and disabling authentication",
     .group = "Authentication commands",
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
-        CLI_COMMAND(&cli_auth, "enable", NULL, "Turns authentication on", NULL,
+        CLI_COMMAND(&cli_auth, "enable", NULL, "Enables authentication", NULL,
                     auth_run_enable),
-        CLI_COMMAND(&cli_auth, "disable", NULL, "Turns authentication off",
+        CLI_COMMAND(&cli_auth, "disable", NULL, "Disables authentication",
                     NULL, run_disable),
         CLI_COMMAND(&cli_auth, "status", NULL,
-                    "Shows whether authentication is on", NULL,
+                    "Shows whether authentication is enabled", NULL,
                     auth_run_status),
         NULL}};

@@ -81,8 +81,7 @@ static void backup_run_list(struct cli *x, int argc, char **argv)
     struct repository_list list;
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     if (argc != 1) {
-        cli_refuse_usage(x, "backup list needs one argument: a folder or "
-                            "s3://bucket/prefix");
+        cli_refuse_usage(x, "backup list requires one argument: a directory or s3://bucket/prefix");
     }
     cli_begin_local(x, CLI_SIMPLE | CLI_TABLE | CLI_JSON);
     struct backup_place place;
@@ -110,8 +109,7 @@ static void backup_run_remove(struct cli *x, int argc, char **argv)
     if (argc != 1 || !strstr(argv[0], "/" RECOVERY_HISTORY_PREFIX)) {
         cli_refuse_usage(
             x,
-            "backup remove needs one argument: a folder or s3://bucket/prefix, "
-            "and after a slash a history of backup list");
+            "backup remove requires one argument: a directory or s3://bucket/prefix, followed by a slash and a history shown by \"backup list\"");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     backup_place_open(x, argv[0], &place);
@@ -120,7 +118,7 @@ static void backup_run_remove(struct cli *x, int argc, char **argv)
     }
     if (!place.repository->has_selection ||
         list.count + list.change_count == 0) {
-        cli_exit(CLI_EXIT_ERROR, "%s: there is no such history", argv[0]);
+        cli_exit(CLI_EXIT_ERROR, "%s: no such history", argv[0]);
     }
     for (size_t i = 0; i < list.count; i++) {
         list.all[i].is_expired = true;
@@ -142,16 +140,16 @@ static void backup_run_remove(struct cli *x, int argc, char **argv)
 
 const struct cli_command cli_backup = {
     .name = "backup",
-    .summary = "Keeps backups in a folder or an S3 store, and proves them",
+    .summary = "Saves and verifies backups in a directory or an S3 bucket",
     .group = "Cluster maintenance commands",
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
         &cli_backup_save,
-        CLI_COMMAND(&cli_backup, "list", "<folder | s3://bucket/prefix>",
-                    "Lists backups, the oldest first", NULL, backup_run_list),
+        CLI_COMMAND(&cli_backup, "list", "<directory | s3://bucket/prefix>",
+                    "Lists backups, oldest first", NULL, backup_run_list),
         &cli_backup_fetch, &cli_backup_prove,
         CLI_COMMAND(&cli_backup, "remove",
-                    "<folder | s3://bucket/prefix>/<history>",
+                    "<directory | s3://bucket/prefix>/<history>",
                     "Deletes all backups and changes of one history", NULL,
                     backup_run_remove),
         &cli_backup_keygen, NULL}};

@@ -10,23 +10,23 @@
 #define BACKUP_IDENTITY_FLAG                                               \
     {                                                                      \
         "identity", PFLAG_LINES, "",                                       \
-            "file with the private key of encrypted backups (-: standard " \
-            "input); repeat it for several"                                \
+            "private key file for encrypted backups (- for standard " \
+            "input); may be repeated"                                \
     }
 
 /* ---- backup_keys.c ---- */
 extern const struct cli_command cli_backup_keygen;
 /* The keys of --encrypt-to and of --identity; NULL: the flag is not given. They
- * end the process if it is invalid. */
+ * exit the process if it is invalid. */
 const struct age_keys *backup_recipients(struct cli *x);
 const struct age_keys *backup_identities(struct cli *x);
 /* Whether a file has the private key of backups, or one in PEM format. */
 bool backup_has_private_key(const char *path, bool includes_pem);
-/* Ends the process if a file that is about to be replaced has a private key, or
+/* Exits the process if a file that is about to be replaced has a private key, or
  * belongs to a directory of backups. */
 void backup_protect_file(struct cli *x, const char *path);
 
-/* ---- backup_open.c: these end the process on failure ---- */
+/* ---- backup_open.c: these exit the process on failure ---- */
 _Noreturn void backup_refuse(const struct buf *why);
 
 /* An argument that says where backups are. */
@@ -35,11 +35,11 @@ struct backup_place {
     struct repository_backup
         backup; /* the one that is named; else its name is "" */
 };
-/* `where` is a folder or s3://bucket/prefix. The name of a backup or of a
+/* `where` is a directory or s3://bucket/prefix. The name of a backup or of a
  * history may follow. */
 void backup_place_open(struct cli *x, const char *where,
                        struct backup_place *ret);
-/* The folder or URL in `where`, without such a name. */
+/* The directory or URL in `where`, without such a name. */
 const char *backup_folder_of(struct cli *x, const char *where);
 /* Parses --at; an age becomes a time. */
 struct at backup_read_at(const char *text);
@@ -65,7 +65,7 @@ void backup_copy(struct cli *x, const char *where, const char *at,
  * for standard input. Exits if it is an archive. */
 const char *backup_decode(struct cli *x, const char *file, const char *folder);
 /* Creates a temporary file without a name, which lasts until it is closed or
- * the process ends. */
+ * the process exits. */
 void backup_open_unnamed(struct scratch_unnamed *u, const char *folder);
 
 /* ---- backup_range.c ---- */

@@ -20,13 +20,13 @@
 #define AT_FLAG                                               \
     {                                                         \
         "at", PFLAG_STRING, "",                               \
-            "the state of this time, where the changes were " \
-            "followed: " AT_HELP                              \
+            "restore to this point (requires backups made with " \
+            "--follow): " AT_HELP                              \
     }
 
 static const struct pflag fetch_flags[] = {
     {"prefix", PFLAG_STRING, "",
-     "only the keys with this prefix and their leases, and no users"},
+     "fetch only the keys with this prefix and their leases, without users"},
     AT_FLAG,
     BACKUP_IDENTITY_FLAG,
     {NULL}};
@@ -51,7 +51,7 @@ static const char *backup_fetch_target(struct cli *x, const char *path,
         return path;
     }
     if (!S_ISDIR(st.st_mode)) {
-        cli_exit(CLI_EXIT_INVALID_INPUT, "%s is neither a file nor a folder",
+        cli_exit(CLI_EXIT_INVALID_INPUT, "%s is neither a file nor a directory",
                  path);
     }
     return arena_printf(&x->flags.arena, "%s/%s", path, name);
@@ -78,7 +78,7 @@ static void backup_fetch_warn_of_empty(struct cli *x, const char *path,
         .ctx = &has_key};
     backup_read_range(x, &range);
     if (!has_key) {
-        fprintf(stderr, "Warning: the backup has no key under %s.\n",
+        fprintf(stderr, "Warning: the backup has no keys under %s.\n",
                 cli_quoted(&x->flags.arena, range.first));
     }
 }
@@ -94,7 +94,7 @@ static void backup_fetch_state(struct cli *x, const char *where, FILE *into,
         return;
     }
     if (!*prefix) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--prefix is empty");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--prefix must not be empty");
     }
     backup_open_unnamed(&whole, scratch_place());
     backup_copy(x, where, at, (struct recovery_options){0}, whole.file, ret);
@@ -120,8 +120,7 @@ static void backup_fetch_check_target(const char *target)
         if (repository_list(d, &list, &why) == 0 && list.count &&
             !repository_lacks_sum(d, list.all[0].name)) {
             cli_exit(CLI_EXIT_BAD_ARGS,
-                     "%s holds backups; fetch into another directory, or name "
-                     "a file",
+                     "%s contains backups; fetch into a different directory, or specify a file name",
                      target);
         }
         repository_list_release(&list);
@@ -137,13 +136,12 @@ static void run_fetch(struct cli *x, int argc, char **argv)
     int fd = -1;
     at_check(pflag_text(&x->flags, "at"));
     if (argc != 2) {
-        cli_refuse_usage(x, "backup fetch needs two arguments: where the "
-                            "backup is, and a file for it");
+        cli_refuse_usage(x, "backup fetch requires two arguments: the backup location and an output file");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     if (strcmp(argv[1], "-") == 0) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "backup fetch cannot write to standard output; name a file");
+                 "backup fetch cannot write to standard output; specify a file");
     }
     backup_protect_file(x, argv[1]);
     scratch_guard(false);
@@ -166,7 +164,7 @@ static void run_fetch(struct cli *x, int argc, char **argv)
             .time = state.point.time ? state.point.time : b.time};
     }
     repository_make_name(&b);
-    /* In a folder, a part must not pass for a backup of the whole store. */
+    /* In a directory, a part must not pass for a backup of the whole store. */
     path = backup_fetch_target(
         x, argv[1],
         arena_printf(&x->flags.arena, "%s%s",
@@ -225,7 +223,7 @@ static void backup_fetch_prove(struct cli *x, const char *name,
         bool is_undecided =
             err == ERR_IO || err == ERR_NO_SPACE || err == ERR_TIMEOUT;
         cli_exit(CLI_EXIT_ERROR, "%s %s: %.*s", name,
-                 is_undecided ? "is not proved" : "is broken", (int)why.size,
+                 is_undecided ? "could not be verified" : "is damaged", (int)why.size,
                  (const char *)why.data);
     }
     printf("Proved %s: a node started on it and has its revision %" PRId64 ", ",
@@ -285,8 +283,7 @@ static void run_prove(struct cli *x, int argc, char **argv)
 {
     struct backup_state state;
     if (argc != 1) {
-        cli_refuse_usage(x, "backup prove needs one argument: where the "
-                            "backups are, one of them, or a file");
+        cli_refuse_usage(x, "backup prove requires one argument: a backup location, a backup in it, or a file");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     scratch_guard(false);
@@ -301,8 +298,7 @@ static void run_prove(struct cli *x, int argc, char **argv)
     prove_copy(x, argv[0], "", &state);
     if (state.point.unreachable_revision) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%s: a file of changes after revision %" PRId64
-                 " is missing; make a new backup",
+                 "%s: a change file after revision %" PRId64 " is missing; take a new backup",
                  argv[0], state.point.revision);
     }
     prove_random_second(x, state.where);
@@ -347,9 +343,7 @@ static void backup_print_bump(struct cli *x, const char *where,
         target =
             MIN(highest, INT64_MAX - REVISIONS_LOST_MAX) + REVISIONS_LOST_MAX;
         fprintf(stderr,
-                "Warning: the backups reach revision %" PRId64
-                ", which is ahead of this host's clock; clients of an earlier "
-                "restore that has no backup may miss changes\n",
+                "Warning: the backups go up to revision %" PRId64 ", which is ahead of this host's clock; if an earlier restore was never backed up, its clients may miss changes\n",
                 highest);
     }
     printf("%" PRId64 "\n", target - revision);
@@ -364,7 +358,7 @@ static void backup_run_restorable(struct cli *x, int argc, char **argv)
     struct repository_list list;
     const char *text = pflag_text(&x->flags, "at");
     if (argc != 1) {
-        cli_refuse_usage(x, "host restorable needs one argument");
+        cli_refuse_usage(x, "host restorable requires one argument");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     if (backup_is_file(argv[0])) {
@@ -392,7 +386,7 @@ static void backup_run_restorable(struct cli *x, int argc, char **argv)
             p.revision = place.backup.revision;
             err = 0;
         } else {
-            buf_printf(&why, "%s: there is no such backup", argv[0]);
+            buf_printf(&why, "%s: no such backup", argv[0]);
         }
         if (err) {
             cli_exit(err == ERR_MISMATCH    ? EXIT_AMBIGUOUS
@@ -414,46 +408,30 @@ static void backup_run_restorable(struct cli *x, int argc, char **argv)
 
 const struct cli_command cli_host_restorable = {
     .name = "restorable",
-    .arguments = "[options] <file | folder | s3://bucket/prefix>",
-    .summary = "Prints revision and time of the state that would be restored",
-    .details = "Prints revision and Unix time of the state that would be "
-               "restored. The exit status is\n8 if there is none, and 7 if the "
-               "choice among several histories is ambiguous.",
+    .arguments = "[options] <file | directory | s3://bucket/prefix>",
+    .summary = "Prints the revision and time of the state that would be restored",
+    .details = "Prints the revision and Unix time of the state that would be restored. The exit status\nis 8 if there is none, and 7 if the choice among several histories is ambiguous.",
     .flags = restorable_flags,
     .parent = &cli_host,
     .run = backup_run_restorable,
 };
 const struct cli_command cli_backup_fetch = {
     .name = "fetch",
-    .arguments = "[options] <folder | s3://bucket/prefix>[/name] <file>",
+    .arguments = "[options] <directory | s3://bucket/prefix>[/name] <file>",
     .summary =
-        "Copies the last stored state, a named backup, or any second's state",
+        "Fetches the latest state, a named backup, or a point in time",
     .details =
-        "Makes a plain backup of the last stored state, or copies the named "
-        "backup, and checks\nit. Where backup save --follow has run, --at "
-        "makes the backup of any second. Append\n/history-NAME to choose among "
-        "the histories of backup list.\n\n"
-        "  backup fetch /backups newest.db\n"
-        "  backup fetch /backups then.db --at 2026-12-24T14:05:30Z\n"
-        "  backup fetch /backups team-a.db --prefix /team-a/",
+        "Writes the latest stored state, or the named backup, to a plain snapshot file and\nchecks it. If the backups were made with \"backup save --follow\", --at selects any\npoint in time, to the second. Append /history-NAME to choose one of the histories\nshown by \"backup list\".\n\n  backup fetch /backups newest.db\n  backup fetch /backups then.db --at 2026-12-24T14:05:30Z\n  backup fetch /backups team-a.db --prefix /team-a/",
     .flags = fetch_flags,
     .parent = &cli_backup,
     .run = run_fetch,
 };
 const struct cli_command cli_backup_prove = {
     .name = "prove",
-    .arguments = "<folder | s3://bucket/prefix>[/name] | <file>",
-    .summary = "Starts a node on a backup and compares what it has",
+    .arguments = "<directory | s3://bucket/prefix>[/name] | <file>",
+    .summary = "Verifies a backup by starting a node from it",
     .details =
-        "Restores the last state, or the named backup, into a temporary "
-        "folder, starts a node\non it that nobody else can reach, and compares "
-        "revision, keys and hash with the\nbackup, and hash and leases with "
-        "those that the cluster reported. Then it removes\neverything. The "
-        "exit "
-        "status is 0 when the backup is good. Where the changes are\nfollowed, "
-        "the state of a drawn second is proved, too.\n\n"
-        "TMPDIR names the folder; it needs room for the backup and a store of "
-        "its size.",
+        "Verifies a backup. Restores the latest state, or the named backup, into a temporary\ndirectory and starts an isolated node from it. The node's revision, keys and hash are\ncompared with the backup, and the hash and leases with those that the cluster\nreported. The temporary data is then removed. The exit status is 0 if the backup is\nvalid. For backups made with --follow, a random point in time is verified as well.\n\nThe directory is created in TMPDIR, which needs space for the backup and for a store\nof the same size.",
     .flags = prove_flags,
     .parent = &cli_backup,
     .run = run_prove,

@@ -57,7 +57,7 @@ const struct age_keys *backup_recipients(struct cli *x)
     bool is_required = *given || (pflag_given(&x->flags, "encrypt-to") &&
                                   !pflag_given(&x->flags, "every"));
     if (is_required && keys.count == 0) {
-        cli_exit(CLI_EXIT_INVALID_INPUT, "--encrypt-to: there is no key");
+        cli_exit(CLI_EXIT_INVALID_INPUT, "--encrypt-to: no key found");
     }
     if (keys.count == 0 && pflag_given(&x->flags, "encrypt-to")) {
         fputs("Warning: --encrypt-to is empty, so the backups are not "
@@ -76,8 +76,7 @@ const struct age_keys *backup_identities(struct cli *x)
     }
     if (backup_is_private_key(flag->text)) {
         cli_exit(CLI_EXIT_INVALID_INPUT,
-                 "--identity takes the name of a file, because other users can "
-                 "read a command line");
+                 "--identity requires a file name, not the key itself, because other users can see the command line");
     }
     char *list = keys.count ? NULL : arena_strdup(&x->flags.arena, flag->text);
     for (char *path; (path = strsep(&list, "\n")) != NULL;) {
@@ -122,11 +121,11 @@ void backup_protect_file(struct cli *x, const char *path)
     const char *reason =
         is_stored                                  ? "is a stored backup"
         : text_ends_with(path, "member/store.mdb") ? "is a member's store"
-        : backup_has_private_key(path, true)       ? "has a private key"
+        : backup_has_private_key(path, true)       ? "contains a private key"
                                                    : NULL;
     if (reason) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%s %s, and is not replaced; name another file", path, reason);
+                 "%s %s and will not be overwritten; specify a different file", path, reason);
     }
 }
 
@@ -137,7 +136,7 @@ static void backup_run_keygen(struct cli *x, int argc, char **argv)
     if (argc != 1 || strcmp(argv[0], "-") == 0) {
         cli_refuse_usage(
             x,
-            "backup keygen needs one argument: a new file for the private key");
+            "backup keygen requires one argument: a new file for the private key");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     age_key_generate(private_key, public_key);
@@ -164,11 +163,8 @@ static void backup_run_keygen(struct cli *x, int argc, char **argv)
 const struct cli_command cli_backup_keygen = {
     .name = "keygen",
     .arguments = "<file>",
-    .summary = "Makes a key pair for encrypted backups",
-    .details = "Writes a new private key to the file, for --identity, and "
-               "prints its public key, for\nbackup save --encrypt-to. Keep the "
-               "file away from the cluster and from its backups:\nwithout it "
-               "they cannot be restored.",
+    .summary = "Generates a key pair for encrypted backups",
+    .details = "Writes a new private key to the file, for use with --identity, and prints the public\nkey, for use with \"backup save --encrypt-to\". Store the file separately from the\ncluster and its backups. The backups cannot be restored without it.",
     .parent = &cli_backup,
     .run = backup_run_keygen,
 };

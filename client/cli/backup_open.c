@@ -33,7 +33,7 @@ void backup_open_unnamed(struct scratch_unnamed *u, const char *folder)
 
 /* ---- places ---- */
 
-/* A folder that exists is a folder, whatever its name. */
+/* An existing directory is treated as one, whatever its name. */
 static bool backup_names_history(const char *where, uint64_t *ret)
 {
     const char *name = basename(where);
@@ -80,8 +80,7 @@ void backup_place_open(struct cli *x, const char *where,
 static void backup_print_skipped(const char *why)
 {
     fprintf(stderr,
-            "Warning: %s. The keys are complete, but leases without keys and "
-            "the compaction may be those of an earlier time.\n",
+            "Warning: %s. All keys are present, but leases without keys and the compact revision may be out of date.\n",
             why);
 }
 
@@ -120,14 +119,12 @@ static void backup_print_doubts(const struct recovery_point *p)
     if (p->revision_latest > p->revision) {
         fprintf(
             stderr,
-            "Revisions %" PRId64 " to %" PRId64
-            " may have come before or after that time; they are not in it.\n",
+            "Revisions %" PRId64 " to %" PRId64 " may have been written before or after that time; they are not included.\n",
             p->revision + 1, p->revision_latest);
     }
     if (p->unreachable_revision) {
         fprintf(stderr,
-                "Warning: revisions %" PRId64 " to %" PRId64
-                " are lost, because a file that they need is missing.\n",
+                "Warning: revisions %" PRId64 " to %" PRId64 " cannot be restored because a required file is missing.\n",
                 p->revision + 1, p->unreachable_revision);
     }
 }
@@ -144,8 +141,7 @@ void backup_copy(struct cli *x, const char *where, const char *at,
     struct repository_backup unused;
     if (*at && (backup_is_file(where) ||
                 repository_parse_name(basename(where), &unused))) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--at takes a folder of backups or "
-                                    "s3://bucket/prefix, not one backup");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--at requires a backup directory or s3://bucket/prefix, not a single backup");
     }
     backup_place_open(x, where, &place);
     struct repository *d = place.repository;
@@ -209,7 +205,7 @@ static int backup_copy_stream(const char *file, const char *folder,
     ssize_t size = -1;
     while (fd >= 0 && (size = read(fd, block, sizeof block)) > 0) {
         if (file_write(fileno(ret->file), slice_of(block, (size_t)size)) != 0) {
-            cli_exit(CLI_EXIT_IO, "a temporary file in %s (TMPDIR): %s", folder,
+            cli_exit(CLI_EXIT_IO, "cannot write a temporary file in %s (TMPDIR): %s", folder,
                      strerror(errno));
         }
     }

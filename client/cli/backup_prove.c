@@ -39,7 +39,7 @@ struct backup_prove_place {
  * environment contains only PATH, because ETCD_* variables would change its
  * configuration, and a variable that stops webhooks: the targets of those in
  * the backup must get nothing from a test. Older versions of cofre ignore that
- * variable, but would refuse the flag. */
+ * variable, but would reject the flag. */
 _Noreturn static void become_node(int dir_fd, pid_t parent)
 {
     char *const words[] = {"cofre",
@@ -76,7 +76,7 @@ _Noreturn static void become_node(int dir_fd, pid_t parent)
     }
     execvpe("cofre", words, environment);
     dprintf(STDERR_FILENO,
-            "the program cofre is neither beside cofrectl nor in PATH\n");
+            "cannot find the cofre executable next to cofrectl or in PATH\n");
     _exit(NO_PROGRAM);
 }
 
@@ -195,7 +195,7 @@ static int await_leader(const struct backup_prove_place *p, pid_t node,
          * before the later kill(). */
         if (waitid(P_PID, (id_t)node, &end, WEXITED | WNOHANG | WNOWAIT) == 0 &&
             end.si_pid == node) {
-            buf_append_str(why, "the node that was started on it ended: ");
+            buf_append_str(why, "the node started from it exited: ");
             append_log(p->fd, why);
             return end.si_code == CLD_EXITED && end.si_status != NO_PROGRAM
                        ? ERR_CORRUPT
@@ -204,7 +204,7 @@ static int await_leader(const struct backup_prove_place *p, pid_t node,
         nanosleep(&pause, NULL);
         clock_gettime(CLOCK_MONOTONIC, &now);
     } while (now.tv_sec - begin.tv_sec < START_MAX_S);
-    buf_printf(why, "the node that was started on it does not serve after %d s",
+    buf_printf(why, "the node started from it is not ready after %d s",
                START_MAX_S);
     return ERR_TIMEOUT;
 }
@@ -220,8 +220,7 @@ static int backup_prove_compare(struct cli *x,
     int err = 0;
     if (revision < f->revision) {
         buf_printf(why,
-                   "it has revision %" PRId64
-                   ", and the node that was started on it %" PRId64,
+                   "it is at revision %" PRId64 ", but the node started from it is at %" PRId64,
                    f->revision, revision);
         return ERR_CORRUPT;
     }
@@ -232,15 +231,13 @@ static int backup_prove_compare(struct cli *x,
     }
     if (hash != f->hash) {
         buf_printf(why,
-                   "it has the hash %" PRIx32
-                   ", and the node that was started on it %" PRIx32,
+                   "its hash is %" PRIx32 ", but the node started from it reports %" PRIx32,
                    f->hash, hash);
         return ERR_CORRUPT;
     }
     if (*ret_count >= 0 && *ret_count != f->key_count) {
         buf_printf(why,
-                   "it has %" PRId64
-                   " keys, and the node that was started on it %" PRId64,
+                   "it has %" PRId64 " keys, but the node started from it has %" PRId64,
                    f->key_count, *ret_count);
         return ERR_CORRUPT;
     }
@@ -256,7 +253,7 @@ static int start_and_compare(struct cli *x, const struct backup_prove_place *p,
         become_node(p->fd, parent);
     }
     if (node < 0) {
-        buf_printf(why, "no process can be started: %s", strerror(errno));
+        buf_printf(why, "cannot start a process: %s", strerror(errno));
         return ERR_IO;
     }
     scratch_child(node);
@@ -313,7 +310,7 @@ static int backup_prove_observed(const char *path, const char *folder,
     struct restore_hash hash = {f->hash, f->revision, f->compact_revision};
     int err = 0;
     if (!o->has_hash) {
-        f->uncompared_reason = "no hash of it was recorded with this backup";
+        f->uncompared_reason = "the cluster's hash was not recorded with this backup";
         return 0;
     }
     if (o->revision != f->revision ||
@@ -326,8 +323,7 @@ static int backup_prove_observed(const char *path, const char *folder,
         (!err && hash.compact_revision > MAX(o->compact_revision, 1));
     if (is_further && f->compact_revision != o->revision) {
         buf_printf(why,
-                   "it is compacted to revision %" PRId64
-                   ", and the cluster was only to %" PRId64,
+                   "it is compacted to revision %" PRId64 ", but the cluster was compacted only to %" PRId64,
                    f->compact_revision, o->compact_revision);
         return ERR_CORRUPT;
     }
@@ -341,16 +337,15 @@ static int backup_prove_observed(const char *path, const char *folder,
     err =
         err ? err : restore_each_lease(path, backup_prove_find_lease, &leases);
     if (err) {
-        buf_printf(why, "the cluster had revision %" PRId64 ": %s", o->revision,
+        buf_printf(why, "cannot compare it with the cluster at revision %" PRId64 ": %s", o->revision,
                    restore_error_text());
     } else if (!is_further && hash.hash != o->hash) {
         buf_printf(why,
-                   "at revision %" PRId64 " the cluster had the hash %" PRIx32
-                   ", and the backup has %" PRIx32,
+                   "at revision %" PRId64 " the cluster's hash was %" PRIx32 ", but the backup's is %" PRIx32,
                    o->revision, o->hash, hash.hash);
         err = ERR_CORRUPT;
     } else if (leases.found_count < o->lease_count) {
-        buf_printf(why, "it lacks %zu of the %zu leases that the cluster had",
+        buf_printf(why, "it is missing %zu of the %zu leases that the cluster had",
                    o->lease_count - leases.found_count, o->lease_count);
         err = ERR_CORRUPT;
     }

@@ -39,15 +39,14 @@ static int64_t backup_range_read_file(struct cli *x,
     }
     if (err == ERR_NOT_FOUND) {
         fprintf(stderr,
-                "Warning: %s has no checksum, so damage may go unnoticed.\n",
+                "Warning: %s has no checksum, so corruption may go undetected.\n",
                 r->where);
     }
     int64_t revision = backup_range_read_snapshot(r, path);
     if (*r->at &&
         strcmp(r->at, arena_printf(&x->flags.arena, "%" PRId64, revision))) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "%s has only the state of revision %" PRId64
-                 "; leave --at out",
+                 "%s contains only the state at revision %" PRId64 "; omit --at",
                  r->where, revision);
     }
     return revision;

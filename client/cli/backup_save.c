@@ -26,25 +26,21 @@ enum {
 static const struct pflag save_flags[] = {
     {"compress", PFLAG_BOOL, "false", "compress each backup with zstd"},
     {"encrypt-to", PFLAG_LIST, "",
-     "encrypt in the age format to these public keys (age1...), or to those in "
-     "these files"},
+     "encrypt with age to these public keys (age1...), or to the keys in these files"},
     {"every", PFLAG_DURATION, "0s",
-     "go on until SIGTERM, with a backup at this interval (0: only one)"},
+     "take a backup at this interval until SIGTERM (0: take one backup and exit)"},
     {"follow", PFLAG_BOOL, "false",
-     "with --every: add the changes between two backups as they happen; then "
-     "each second can be had"},
+     "with --every: continuously save changes between backups, for point-in-time recovery"},
     {"keep", PFLAG_INT, "0",
-     "remove older backups beyond this number (0: keep all)"},
+     "number of backups to keep; older ones are removed (0: keep all)"},
     {"keep-for", PFLAG_STRING, "",
-     "instead of --keep: keep what the states of this time need: 7d, 12h"},
+     "instead of --keep: keep what is needed to restore any state in this period, such as 7d or 12h"},
     {"metrics-port", PFLAG_INT, "0",
-     "with --every: serve /metrics for Prometheus, and /health, at this port "
-     "(0: no)"},
+     "with --every: serve Prometheus /metrics and /health on this port (0: disabled)"},
     {"prove", PFLAG_BOOL, "false",
-     "start a node on each backup before it counts, as backup prove does"},
+     "verify each backup before accepting it, as \"backup prove\" does"},
     {"stream", PFLAG_BOOL, "false",
-     "for S3: send the backup while it arrives, so that TMPDIR needs no room "
-     "for it"},
+     "for S3: upload the backup as it is received, so that it needs no space in TMPDIR"},
     {NULL}};
 
 struct save_job {
@@ -57,7 +53,7 @@ struct save_job {
     struct retention_rule retention;
     int64_t every_s;
     struct follow_thread *follow; /* NULL: without --follow */
-    /* The last backup has failed although the cluster answered. */
+    /* The last backup has failed although the cluster responded. */
     bool has_failed;
     struct backup_metrics metrics;
 };
@@ -86,7 +82,7 @@ static int backup_save_prove(void *ctx, const char *path,
 static void backup_save_on_stage(void *ctx, enum save_stage stage, int fd)
 {
     struct save_job *s = ctx;
-    /* The first backup may take long, and the job is healthy meanwhile. */
+    /* The first backup may take long, and the job is healthy in the meantime. */
     backup_health_set(BACKUP_PART_FULL, !s->has_failed);
     cli_progress_end();
     cli_progress_begin(s->x,
@@ -115,7 +111,7 @@ static void backup_save_print_result(const struct save_job *s,
     fflush(stdout);
     if (r->unobserved_reason[0]) {
         fprintf(stderr,
-                "Warning: the cluster's hash and leases are not recorded: %s\n",
+                "Warning: cannot record the cluster's hash and leases: %s\n",
                 r->unobserved_reason);
     }
     buf_release(&text);
@@ -194,7 +190,7 @@ static void note_newest(struct save_job *s, const struct repository_backup *b)
 }
 
 /* Returns the seconds from now until the backup after the one of `last` is due:
- * one interval at most, also when a wrong clock has dated `last` in the future.
+ * one interval at most, even when a wrong clock has dated `last` in the future.
  */
 static int64_t seconds_until_due(const struct save_job *s, time_t last)
 {
@@ -247,7 +243,7 @@ static void backup_save_await_cluster(struct save_job *s, time_t deadline)
             break;
         }
         if (i + 1 == s->endpoint_count) {
-            backup_save_print_error("no backup is possible yet: ", &why);
+            backup_save_print_error("cannot take a backup yet: ", &why);
         }
         pause_s(RETRY_S_MIN);
     }
@@ -260,7 +256,7 @@ _Noreturn static void save_at_intervals(struct save_job *s)
     int64_t wait = first_wait(s), retry_s = 0;
     bool awaits_cluster = false;
     if (wait > 0) {
-        backup_save_print_next("The newest backup is young enough; next one",
+        backup_save_print_next("The latest backup is recent enough; next backup",
                                wait);
         time_t due = time(NULL) + wait;
         /* The thread that follows the changes reports its own failures. */
@@ -292,18 +288,18 @@ _Noreturn static void save_at_intervals(struct save_job *s)
         } else if (err) {
             s->metrics.failures++;
             backup_metrics_set(&s->metrics);
-            backup_save_print_error("no backup: ", &why);
+            backup_save_print_error("backup failed: ", &why);
             retry_s = retry_s && !awaits_cluster ? 2 * retry_s : RETRY_S_MIN;
             retry_s = retry_s < RETRY_S_MAX ? retry_s : RETRY_S_MAX;
             wait = s->every_s < retry_s ? s->every_s : retry_s;
-            backup_save_print_next("Trying again", wait);
+            backup_save_print_next("Retrying", wait);
         } else {
             note_newest(s, &r.backup);
             if (s->follow) {
                 follow_thread_on_backup(s->follow, &r);
             }
             if (backup_save_remove_old(s, r.backup.name, &why) != 0) {
-                backup_save_print_error("older backups are still there: ",
+                backup_save_print_error("cannot remove old backups: ",
                                         &why);
             }
             retry_s = 0;
@@ -332,15 +328,13 @@ static void read_flags(struct save_job *s)
     s->every_s = every_ns / 1000000000;
     s->metrics.every_s = s->every_s;
     if (s->options.streams && s->options.prove) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--prove needs the whole backup in TMPDIR: "
-                                    "leave out --stream, or use backup prove");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--prove needs the entire backup in TMPDIR; omit --stream, or run \"backup prove\" separately");
     }
     if (s->retention.keep < 0) {
         cli_exit(CLI_EXIT_BAD_ARGS, "--keep must not be negative");
     }
     if (every_ns < 0 || (every_ns > 0 && s->every_s < 1)) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--every must be at least a second: 1h, "
-                                    "30m");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--every must be at least one second, for example 1h or 30m");
     }
     const char *keep_for = pflag_text(f, "keep-for");
     int64_t keep_ns = 0;
@@ -349,20 +343,17 @@ static void read_flags(struct save_job *s)
         if (!keep_for[strspn(keep_for, "0123456789.")] ||
             cli_parse_duration(keep_for, &keep_ns) != 0 || keep_ns < 1 ||
             s->retention.keep) {
-            cli_exit(CLI_EXIT_BAD_ARGS, "--keep-for takes a time such as 7d or "
-                                        "12h, and no --keep beside it");
+            cli_exit(CLI_EXIT_BAD_ARGS, "--keep-for requires a duration such as 7d or 12h, and cannot be combined with --keep");
         }
         s->retention.keep_s = cli_whole_seconds(keep_ns);
     }
     if (pflag_bool(f, "follow") && !s->every_s) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "--follow goes with --every, which says how "
-                 "often a whole backup is made: 1h");
+                 "--follow requires --every, the interval between full backups (for example 1h)");
     }
     if (port < 0 || port > PORT_MAX || (port && !s->every_s)) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "--metrics-port is a port from 1 to 65535, and goes with "
-                 "--every");
+                 "--metrics-port must be between 1 and 65535, and requires --every");
     }
 }
 
@@ -383,8 +374,7 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
     struct save_job s = {.x = x};
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     if (argc != 1) {
-        cli_refuse_usage(x, "backup save needs one argument: a folder or "
-                            "s3://bucket/prefix");
+        cli_refuse_usage(x, "backup save requires one argument: a directory or s3://bucket/prefix");
     }
     cli_begin(x, CLI_TEXT_ONLY);
     read_flags(&s);
@@ -392,8 +382,7 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
     scratch_guard(s.every_s > 0);
     s.repository = backup_save_open(&s, argv[0]);
     if (s.options.streams && !repository_takes_streams(s.repository)) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--stream is for S3: a folder takes the "
-                                    "backup without room in TMPDIR");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--stream applies only to S3; saving to a directory needs no space in TMPDIR");
     }
     int64_t port = pflag_int(&x->flags, "metrics-port");
     backup_metrics_set(&s.metrics);
@@ -409,7 +398,7 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
             backup_save_open(&s, argv[0]), backup_save_open(&s, argv[0]),
             backup_save_connect(x, all), backup_save_connect(x, all));
         if (!s.follow) {
-            cli_exit(CLI_EXIT_ERROR, "no thread: %s", strerror(errno));
+            cli_exit(CLI_EXIT_ERROR, "cannot start a thread: %s", strerror(errno));
         }
     }
     if (s.every_s) {
@@ -419,11 +408,11 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
     int err = backup_save_one(&s, &r, &why);
     buf_release(&r.change);
     if (err) {
-        cli_exit(CLI_EXIT_ERROR, "no backup: %.*s", (int)why.size,
+        cli_exit(CLI_EXIT_ERROR, "backup failed: %.*s", (int)why.size,
                  (const char *)why.data);
     }
     if (backup_save_remove_old(&s, r.backup.name, &why) != 0) {
-        cli_exit(CLI_EXIT_ERROR, "older backups are still there: %.*s",
+        cli_exit(CLI_EXIT_ERROR, "cannot remove old backups: %.*s",
                  (int)why.size, (const char *)why.data);
     }
     repository_close(s.repository);
@@ -432,18 +421,10 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
 
 const struct cli_command cli_backup_save = {
     .name = "save",
-    .arguments = "[options] <folder | s3://bucket/prefix>",
-    .summary = "Saves the store as a backup, once or at intervals",
+    .arguments = "[options] <directory | s3://bucket/prefix>",
+    .summary = "Saves a backup of the store, once or at regular intervals",
     .details =
-        "Saves the store as a backup, with its SHA-256 beside it. One folder "
-        "or prefix holds\nthe backups of one cluster.\n\n"
-        "  backup save /backups --every 1h --keep 48\n"
-        "  backup save /backups --every 1h --follow --keep-for 7d\n"
-        "  backup save s3://bucket/cofre --compress --encrypt-to age1...\n\n"
-        "For S3 the variables of Amazon's tools count: AWS_ACCESS_KEY_ID, "
-        "AWS_SECRET_ACCESS_KEY,\nAWS_SESSION_TOKEN, AWS_REGION, "
-        "AWS_ENDPOINT_URL, AWS_CA_BUNDLE. Without a key, a\nweb identity or "
-        "~/.aws/credentials is used.",
+        "Saves a backup of the store, along with its SHA-256 checksum. Use a separate directory\nor prefix for each cluster.\n\n  backup save /backups --every 1h --keep 48\n  backup save /backups --every 1h --follow --keep-for 7d\n  backup save s3://bucket/cofre --compress --encrypt-to age1...\n\nS3 is configured with the standard AWS environment variables: AWS_ACCESS_KEY_ID,\nAWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION, AWS_ENDPOINT_URL and\nAWS_CA_BUNDLE. If no access key is set, a web identity or ~/.aws/credentials is used.",
     .flags = save_flags,
     .parent = &cli_backup,
     .run = backup_save_run_save,

@@ -77,8 +77,7 @@ struct pki_pair *cli_cert_ca(struct cli *x, const char *dir)
     }
     if (is_default && access(cert, F_OK) != 0) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "there is no CA in %s; make one with \"%s cert ca\", or name "
-                 "yours by --ca",
+                 "no CA found in %s; create one with \"%s cert ca\", or specify yours with --ca",
                  dir, x->program);
     }
     int err =
@@ -88,7 +87,7 @@ struct pki_pair *cli_cert_ca(struct cli *x, const char *dir)
     }
     if (!pki_is_ca(ca)) {
         cli_exit(CLI_EXIT_INVALID_INPUT,
-                 "%s is not a CA: what it signs is trusted by nobody", cert);
+                 "%s is not a CA, so certificates signed by it would not be trusted", cert);
     }
     buf_release(&why);
     return ca;
@@ -108,7 +107,7 @@ static struct files files_for(struct cli *x, const char *name)
     const char *dir = pflag_text(&x->flags, "dir");
     if (*name == 0 || *name == '.' || strchr(name, '/') || strchr(name, '*')) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "\"%s\" cannot be the name of a file, which it becomes", name);
+                 "\"%s\" is not a valid name, because it cannot be used as a file name", name);
     }
     const char *before =
         strcmp(dir, ".") == 0 ? "" : arena_printf(a, "%s/", dir);
@@ -124,13 +123,12 @@ static void refuse_existing(struct cli *x, const struct files *f)
     if (backup_has_private_key(f->key, false)) {
         cli_exit(
             CLI_EXIT_BAD_ARGS,
-            "%s is the private key of backups; choose another name or --dir",
+            "%s is a private key for backups; choose a different name or --dir",
             f->key);
     }
     if (old && !pflag_bool(&x->flags, "force")) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "%s exists; \"cert renew\" gives it more time, --force "
-                 "replaces it",
+                 "%s already exists; use \"cert renew\" to extend it, or --force to replace it",
                  old);
     }
 }
@@ -157,7 +155,7 @@ static void cert_make(struct cli *x, const struct files *f,
         buf_append_str(&text, ", for ");
         pki_describe_names(p, &text);
     }
-    buf_printf(&text, "\n%s: its key, which nobody else may read\n", f->key);
+    buf_printf(&text, "\n%s: private key; keep it secret\n", f->key);
     cli_print_buf(&text);
     pki_free(p);
     buf_release(&why);
@@ -183,7 +181,7 @@ static void cert_make_signed(struct cli *x, const struct pki_request *r)
 {
     struct files f = files_for(x, r->common_name);
     if (strcmp(r->common_name, "ca") == 0) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "%s is the CA's own file", f.cert);
+        cli_exit(CLI_EXIT_BAD_ARGS, "%s is reserved for the CA; choose a different name", f.cert);
     }
     refuse_existing(x, &f);
     struct pki_pair *ca = cli_cert_ca(x, f.dir);
@@ -203,7 +201,7 @@ static uint32_t cert_read_hosts(struct cli *x, int argc, char **argv,
         struct slice one;
         while (endpoint_next(&list, &one)) {
             if (count == HOSTS_MAX - 3) {
-                cli_exit(CLI_EXIT_BAD_ARGS, "more than %d hosts", count);
+                cli_exit(CLI_EXIT_BAD_ARGS, "too many hosts (the maximum is %d)", count);
             }
             ret_hosts[count++] = arena_printf(
                 &x->flags.arena, "%.*s", (int)one.size, (const char *)one.data);
@@ -219,7 +217,7 @@ static void run_node(struct cli *x, int argc, char **argv)
 {
     const char *hosts[HOSTS_MAX];
     if (argc < 1) {
-        cli_refuse_usage(x, "cert node needs the node's name");
+        cli_refuse_usage(x, "cert node requires the node's name");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     const struct pki_request r = {
@@ -235,7 +233,7 @@ static void run_node(struct cli *x, int argc, char **argv)
 static void run_client(struct cli *x, int argc, char **argv)
 {
     if (argc != 1) {
-        cli_refuse_usage(x, "cert client needs one name");
+        cli_refuse_usage(x, "cert client requires one name");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     const struct pki_request r = {
@@ -249,30 +247,28 @@ static void run_client(struct cli *x, int argc, char **argv)
 /* ---- commands ---- */
 
 #define MAKE_FLAGS                                                   \
-    {"dir", PFLAG_STRING, ".", "folder of the files"},               \
+    {"dir", PFLAG_STRING, ".", "directory for the certificate and key files"},               \
     {                                                                \
-        "force", PFLAG_BOOL, "false", "replace files that are there" \
+        "force", PFLAG_BOOL, "false", "overwrite existing files" \
     }
 
 static const struct pflag ca_flags[] = {
     MAKE_FLAGS,
-    {"days", PFLAG_INT, "3650", "days until it expires"},
+    {"days", PFLAG_INT, "3650", "validity period in days"},
     {"name", PFLAG_STRING, "cofre CA", "name of the CA"},
     {NULL}};
 static const struct pflag signed_flags[] = {
     MAKE_FLAGS,
     CLI_CERT_CA_FLAGS,
-    {"days", PFLAG_INT, "365", "days until it expires"},
+    {"days", PFLAG_INT, "365", "validity period in days"},
     {NULL}};
 
 static const struct cli_command ca_command = {
     .name = "ca",
     .arguments = "[options]",
-    .summary = "Makes a CA: ca.pem, which nodes and clients trust, and ca.key",
+    .summary = "Creates a CA: ca.pem, which nodes and clients trust, and ca.key",
     .details =
-        "Makes a CA: ca.pem, which nodes and clients trust, and ca.key.\n\n"
-        "Who has ca.key can make certificates that all of them accept. Keep it "
-        "where no\nnode runs.",
+        "Creates a CA: ca.pem, which nodes and clients trust, and ca.key.\n\nAnyone who has ca.key can issue certificates that all nodes and clients accept.\nKeep it on a machine that does not run a node.",
     .flags = ca_flags,
     .parent = &cli_cert,
     .run = run_ca,
@@ -280,26 +276,22 @@ static const struct cli_command ca_command = {
 static const struct cli_command node_command = {
     .name = "node",
     .arguments = "[options] <name> [host...]",
-    .summary = "Makes a node's certificate, for its clients and its peers",
+    .summary = "Creates a node certificate for client and peer connections",
     .details =
-        "Makes NAME.pem and NAME.key, for a node's clients and its peers.\n\n"
-        "It is valid for the name, localhost and the hosts that are named: "
-        "host names,\naddresses, and *.NAME for all hosts of a domain.\n\n"
-        "  cert node n1 n1.example.com 192.0.2.10\n"
-        "  cert node cofre '*.cofre.default.svc'",
+        "Creates NAME.pem and NAME.key for a node's client and peer connections.\n\nThe certificate is valid for the name, localhost and the listed hosts, which can\nbe host names, IP addresses, or *.NAME for all hosts in a domain.\n\n  cert node n1 n1.example.com 192.0.2.10\n  cert node cofre '*.cofre.default.svc'",
     .flags = signed_flags,
     .parent = &cli_cert,
     .run = run_node,
 };
 const struct cli_command cli_cert = {
     .name = "cert",
-    .summary = "Makes, renews and shows certificates for TLS",
+    .summary = "Creates, renews and inspects TLS certificates",
     .group = "Utility commands",
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
         &ca_command, &node_command,
         CLI_COMMAND(
             &cli_cert, "client", "[options] <name>",
-            "Makes a client's certificate; the name is the user's, as root",
+            "Creates a client certificate for a user, such as root",
             signed_flags, run_client),
         &cli_cert_renew, &cli_cert_show, NULL}};

@@ -24,7 +24,7 @@ static struct renewal begin_renewal(struct cli *x, const char *path)
         .new_key = pflag_bool(&x->flags, "new-key"),
     };
     if (!pki_has_cert(r.cert)) {
-        cli_exit(CLI_EXIT_INVALID_INPUT, "%s is a key; name its certificate",
+        cli_exit(CLI_EXIT_INVALID_INPUT, "%s is a key; specify its certificate instead",
                  path);
     }
     r.is_self_signed = pki_is_signed_by(r.cert, r.cert);
@@ -38,8 +38,7 @@ static struct pki_pair *find_ca(struct cli *x, const struct renewal *r)
     struct pki_pair *ca = cli_cert_ca(x, dirname(path));
     if (!pki_is_signed_by(r->cert, ca)) {
         cli_exit(CLI_EXIT_INVALID_INPUT,
-                 "%s was signed by another CA; name that one by --ca, or make "
-                 "a new certificate",
+                 "%s was signed by a different CA; specify that CA with --ca, or create a new certificate",
                  r->path);
     }
     return ca;
@@ -53,8 +52,7 @@ static void cert_renew_renew(struct cli *x, struct renewal *r)
         cli_cert_days(x, pki_is_ca(r->cert) ? CLI_CERT_CA_DAYS : CLI_CERT_DAYS);
     if (r->new_key && pki_is_ca(r->cert)) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "%s is a CA: with a new key, nothing that it has signed would "
-                 "be accepted; \"cert ca\" makes another one",
+                 "%s is a CA, and a new key would invalidate every certificate it has signed; use \"cert ca\" to create a new CA",
                  r->path);
     }
     int err;
@@ -87,7 +85,7 @@ static void cert_renew_renew(struct cli *x, struct renewal *r)
 static void run_renew(struct cli *x, int argc, char **argv)
 {
     if (argc < 1) {
-        cli_refuse_usage(x, "cert renew needs a certificate's file");
+        cli_refuse_usage(x, "cert renew requires a certificate file");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     const char *time = pflag_text(&x->flags, "within");
@@ -96,7 +94,7 @@ static void run_renew(struct cli *x, int argc, char **argv)
         cli_parse_duration(time, &ns) != 0) {
         cli_exit(
             CLI_EXIT_BAD_ARGS,
-            "--within takes a number of days, or a time such as 30d or 12h");
+            "--within must be a number of days, or a duration such as 30d or 12h");
     }
     for (int i = 0; i < argc; i++) {
         struct renewal r = begin_renewal(x, argv[i]);
@@ -118,22 +116,18 @@ static void run_renew(struct cli *x, int argc, char **argv)
 
 static const struct pflag renew_flags[] = {
     CLI_CERT_CA_FLAGS,
-    {"days", PFLAG_INT, "0", "days until it expires (0: 365, for a CA 3650)"},
-    {"new-key", PFLAG_BOOL, "false", "make a new key, too, of the same kind"},
+    {"days", PFLAG_INT, "0", "validity period in days (0: 365, or 3650 for a CA)"},
+    {"new-key", PFLAG_BOOL, "false", "also generate a new key of the same type"},
     {"within", PFLAG_STRING, "0",
-     "renew only what expires within so many days, or within a time such as "
-     "12h"},
+     "renew only certificates that expire within this many days, or within a duration such as 12h"},
     {NULL}};
 
 const struct cli_command cli_cert_renew = {
     .name = "renew",
     .arguments = "[options] <certificate>...",
-    .summary = "Gives certificates more time; names, uses and key stay",
+    .summary = "Renews certificates, keeping their names, usages and keys",
     .details =
-        "Gives certificates more time; names, uses and key stay.\n\n"
-        "Nodes take the new files from their next connection on. To renew what "
-        "is due\nwithin a month, run this every day:\n\n"
-        "  cert renew --within 30 *.pem",
+        "Renews certificates, keeping their names, usages and keys.\n\nNodes use the new files for new connections. To renew certificates that expire\nwithin a month, run this daily:\n\n  cert renew --within 30 *.pem",
     .flags = renew_flags,
     .parent = &cli_cert,
     .run = run_renew,

@@ -46,15 +46,15 @@ static void show_key_beside(struct shown *s, const struct entry *e)
 {
     const char *path = cli_cert_key_path(s->arena, e->path);
     if (access(path, F_OK) != 0) {
-        buf_append_str(&s->text, "; not found beside it");
+        buf_append_str(&s->text, "; no key file next to the certificate");
         return;
     }
     struct pki_pair *p = cli_cert_read(path);
     if (pki_has_key(p) && pki_is_key_of(p, e->held)) {
         buf_printf(&s->text, ", in %s", path);
     } else {
-        buf_printf(&s->text, "; %s holds ANOTHER", path);
-        add_problem(s, path, "is not the key of the certificate beside it");
+        buf_printf(&s->text, "; %s contains a DIFFERENT key", path);
+        add_problem(s, path, "does not match the certificate next to it");
     }
     pki_free(p);
 }
@@ -85,8 +85,8 @@ static void show_lone_key(struct shown *s, const struct entry *e)
     buf_printf(&s->text, "%s: a private key\n  key         ", e->path);
     pki_describe_key(e->held, &s->text);
     if (has_certs && !is_known) {
-        buf_append_str(&s->text, ", of NONE of these certificates");
-        add_problem(s, e->path, "belongs to none of the certificates");
+        buf_append_str(&s->text, ", matches NONE of these certificates");
+        add_problem(s, e->path, "does not match any of the certificates");
     }
     buf_append_byte(&s->text, '\n');
 }
@@ -110,17 +110,16 @@ static void show_signature(struct shown *s, const struct entry *e)
         buf_printf(&s->text, "  signature   made by the CA in %s", ca);
         if (!pki_names_ca(e->held, other->held)) {
             buf_append_str(&s->text,
-                           ", but it NAMES another certificate of it");
+                           ", but it refers to a DIFFERENT certificate of that CA");
             add_problem(s, e->path,
-                        "names another certificate of its CA; many programs "
-                        "refuse it until it is renewed");
+                        "refers to a different certificate of its CA; many programs will reject it until it is renewed");
         }
         buf_append_byte(&s->text, '\n');
         return;
     }
     if (ca) {
         buf_printf(&s->text, "  signature   NOT made by the CA in %s\n", ca);
-        add_problem(s, e->path, "was signed by another CA");
+        add_problem(s, e->path, "was signed by a different CA");
     }
 }
 
@@ -146,7 +145,7 @@ static void run_show(struct cli *x, int argc, char **argv)
     struct arena *a = &x->flags.arena;
     struct shown s = {.arena = a, .text = BUF_INIT(16 << 20)};
     if (argc < 1) {
-        cli_refuse_usage(x, "cert show needs a file");
+        cli_refuse_usage(x, "cert show requires a file");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     s.files = arena_alloc(a, (size_t)argc * sizeof *s.files);
@@ -169,13 +168,9 @@ static void run_show(struct cli *x, int argc, char **argv)
 const struct cli_command cli_cert_show = {
     .name = "show",
     .arguments = "<file>...",
-    .summary = "Says what certificates hold and whether their keys are theirs",
+    .summary = "Shows certificate details and checks that the keys match",
     .details =
-        "Says what certificates hold and whether their keys are theirs.\n\n"
-        "A key is looked for among the files and beside the certificate. Name "
-        "a "
-        "CA as\nwell, to see whether it has signed them. Ends with 1 when a "
-        "certificate has\nexpired, or its key or CA is another one.",
+        "Shows certificate details and checks that the keys match.\n\nKeys are looked up among the given files and next to each certificate. Pass a\nCA as well to check that it signed the certificates. The exit status is 1 if a\ncertificate has expired, or if its key or CA does not match.",
     .parent = &cli_cert,
     .run = run_show,
 };

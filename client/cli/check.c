@@ -63,7 +63,7 @@ struct run {
         uint64_t count;
     } errors[ERRORS_MAX];
     size_t error_count;
-    /* Totals; each client adds its own results when it ends. */
+    /* Totals; each client adds its own results when it finishes. */
     uint64_t puts;
     double sum_s, squares_s, slowest_s;
 };
@@ -128,7 +128,7 @@ static void check_put_all(struct run *r, struct cofre *c)
     memcpy(key, r->prefix, prefix_size);
     while (wait_turn(r)) {
         if (getrandom(key + prefix_size, KEY_RANDOM_SIZE, 0) < 0) {
-            note_error(r, "no random bytes");
+            note_error(r, "cannot generate random bytes");
             break;
         }
         uint64_t before = clock_now_ns();
@@ -374,7 +374,7 @@ static void cli_run_check_datascale(struct cli *x, int argc, char **argv)
 /* ---- requests to a single server, and the table of commands ---- */
 
 /* Returns the resident memory of an endpoint's server in bytes, from its
- * metrics; ends the process if they cannot be read. */
+ * metrics; exits the process if they cannot be read. */
 static double cli_check_memory(struct cli *x, const char *endpoint)
 {
     struct buf answer = BUF_INIT(CLI_METRICS_MAX);
@@ -383,7 +383,7 @@ static double cli_check_memory(struct cli *x, const char *endpoint)
         cli_metric(buf_text(&answer), "process_resident_memory_bytes");
     if (bytes < 0) {
         cli_exit(CLI_EXIT_ERROR,
-                 "failed to read the memory of %s from its /metrics%s%s",
+                 "failed to read the memory usage of %s from /metrics%s%s",
                  endpoint, err ? ": " : "", err ? net_err_text(err) : "");
     }
     buf_release(&answer);
@@ -405,19 +405,19 @@ static void cli_check_defrag(struct cli *x, const char *endpoint)
 
 static const struct pflag perf_flags[] = {
     {"auto-compact", PFLAG_BOOL, "false",
-     "compact the history that the check has written"},
-    {"auto-defrag", PFLAG_BOOL, "false", "defragment afterwards"},
-    {"load", PFLAG_STRING, "s", "size of the load: s, m, l, xl"},
+     "compact the history written by the check"},
+    {"auto-defrag", PFLAG_BOOL, "false", "defragment after the check"},
+    {"load", PFLAG_STRING, "s", "workload size: s, m, l or xl"},
     {"prefix", PFLAG_STRING, "/etcdctl-check-perf/",
-     "prefix of the keys that are written and deleted again"},
+     "prefix for the temporary keys that the check writes"},
     {NULL}};
 static const struct pflag datascale_flags[] = {
     {"auto-compact", PFLAG_BOOL, "false",
-     "compact the history that the check has written"},
-    {"auto-defrag", PFLAG_BOOL, "false", "defragment afterwards"},
-    {"load", PFLAG_STRING, "s", "size of the load: s, m, l, xl"},
+     "compact the history written by the check"},
+    {"auto-defrag", PFLAG_BOOL, "false", "defragment after the check"},
+    {"load", PFLAG_STRING, "s", "workload size: s, m, l or xl"},
     {"prefix", PFLAG_STRING, "/etcdctl-check-datascale/",
-     "prefix of the keys that are written and deleted again"},
+     "prefix for the temporary keys that the check writes"},
     {NULL}};
 
 const struct cli_command cli_check = {
@@ -427,10 +427,10 @@ const struct cli_command cli_check = {
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
         CLI_COMMAND(&cli_check, "perf", "[options]",
-                    "Checks whether the cluster is fast enough for a load",
+                    "Checks whether the cluster is fast enough for a workload",
                     perf_flags, cli_run_check_perf),
         CLI_COMMAND(
             &cli_check, "datascale", "[options]",
-            "Measures how much memory a server needs for a number of keys",
+            "Measures a server's memory usage for a given number of keys",
             datascale_flags, cli_run_check_datascale),
         NULL}};

@@ -6,7 +6,7 @@
  * the environment and the output format, so that invalid input is rejected
  * before any request is sent. Then it calls cli_connect(), sends its requests
  * and prints the responses in the chosen format. After a failure cli_exit()
- * ends the process.
+ * exits the process.
  */
 #ifndef CLIENT_CLI_CLI_H
 #define CLIENT_CLI_CLI_H
@@ -30,7 +30,7 @@ enum {
     CLI_EXIT_BAD_FEATURE = 4,
     CLI_EXIT_INTERRUPTED = 5,
     CLI_EXIT_IO = 6,
-    /* The cluster has answered, and a condition does not hold: a key exists, is
+    /* The cluster has responded, and a condition does not hold: a key exists, is
      * missing, or has another value. */
     CLI_EXIT_UNMET = 7,
     /* `lock` has lost the lock while its command ran. Otherwise it exits with
@@ -56,7 +56,7 @@ struct cli_command {
     const struct pflag *flags;
     /* Replaces `flags` under the name cofrectl; NULL: they are the same. */
     const struct pflag *own_flags;
-    const struct cli_command *const *children; /* ended by NULL */
+    const struct cli_command *const *children; /* terminated by NULL */
     const struct cli_command *parent;          /* NULL: the root */
     void (*run)(struct cli *x, int argc, char **argv);
     bool allows_empty_switches; /* --flag= means false, and is no error */
@@ -81,7 +81,7 @@ extern const struct cli_command cli_utl_defrag, cli_utl_migrate;
 const struct cli_command *cli_tree_find(const struct cli_command *root,
                                         const struct pflag *global, int *argc,
                                         char **argv);
-/* Calls pflag_word() with the flags of `c` and of all commands below it. */
+/* Calls pflag_word() with the flags of `c` and of all its subcommands. */
 int cli_tree_word(const struct cli_command *c, const struct pflag *global,
                   int argc, char **argv);
 /* Appends the "Did you mean this?" lines for an unknown word. */
@@ -132,14 +132,14 @@ static inline bool cli_emulates_etcd(const struct cli *x)
     return strncmp(x->program, "etcd", 4) == 0;
 }
 
-/* Prints "Error: text" on standard error and ends the process. */
+/* Prints "Error: text" on standard error and exits the process. */
 _Noreturn void cli_exit(int code, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Like cli_exit(), but also prints the command's usage; for invalid arguments.
  */
 _Noreturn void cli_refuse_usage(struct cli *x, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Flushes standard output and ends the process. A failed write is reported and
+/* Flushes standard output and exits the process. A failed write is reported and
  * changes `code` 0 to CLI_EXIT_IO. */
 _Noreturn void cli_quit(int code);
 /* Runs the command named by argv, which does not contain the program. */
@@ -158,7 +158,7 @@ const char *cli_v2_hint(struct cli *x, const char *word);
 
 /* ---- flags.c ---- */
 enum { CLI_NS_PER_S = 1000000000 };
-#define CLI_DURATION_HELP "a time such as 30 (seconds), 500ms, 1h30m or 2d"
+#define CLI_DURATION_HELP "a duration such as 30 (seconds), 500ms, 1h30m or 2d"
 /* The flags that a command has under this name of the program. */
 const struct pflag *cli_flags_of(const char *program,
                                  const struct cli_command *c);
@@ -184,32 +184,32 @@ extern const struct pflag cli_global_flags[];
 /* Those of etcdctl: all but the first, --context. */
 #define CLI_ETCDCTL_FLAGS (cli_global_flags + 1)
 extern const struct pflag cli_utl_flags[]; /* etcdutl's global flags */
-/* Sets the global flags from environment variables. Ends the process if a flag
+/* Sets the global flags from environment variables. Exits the process if a flag
  * is given in both the environment and the command line. */
 void cli_env_apply(struct cli *x);
 /* Value of COFRECTL_<NAME>, or else of ETCDCTL_<NAME>; NULL: neither is set. */
 const char *cli_env_get(const char *name);
 
 /* ---- connect.c ---- */
-/* Prepares a command; ends the process if flags or environment are invalid.
+/* Prepares a command; exits the process if flags or environment are invalid.
  * `formats`: bits of enum cli_format that the command supports; CLI_TEXT_ONLY:
  * it ignores --write-out. */
 enum { CLI_TEXT_ONLY = 0 };
 void cli_begin(struct cli *x, unsigned formats);
 /* Like cli_begin(), for a command that needs no server. */
 void cli_begin_local(struct cli *x, unsigned formats);
-/* Opens x->client and logs in; ends the process on failure. `timed`: calls time
+/* Opens x->client and logs in; exits the process on failure. `timed`: calls time
  * out after --command-timeout. */
 struct cofre *cli_connect(struct cli *x, bool timed);
 /* Opens another client, which logs in at its first call. NULL: an endpoint is
  * invalid. */
 struct cofre *cli_try_open(struct cli *x, const char *endpoints);
-/* Like cli_try_open(), but ends the process if the endpoint is invalid. */
+/* Like cli_try_open(), but exits the process if the endpoint is invalid. */
 struct cofre *cli_open_one(struct cli *x, const char *endpoint);
 /* Reads the TLS flags, for connections without the client library. Returns
  * whether to use TLS for endpoints without a scheme. */
 bool cli_tls_config(struct cli *x, struct tls_config *ret_config);
-/* --endpoints as a list ended by NULL, in the flags' arena. */
+/* --endpoints as a list terminated by NULL, in the flags' arena. */
 char **cli_endpoints(struct cli *x, size_t *ret_count);
 /* Text of the client's last error, formatted by cli_format_error(). Valid until
  * the client's next call or the arena's release. */
@@ -233,7 +233,7 @@ char **cli_chosen_endpoints(struct cli *x, size_t *ret_count);
  * `ret_reply` may be NULL. */
 int cli_try_call(struct cofre *c, const ProtobufCMessage *request,
                  struct cofre_reply **ret_reply);
-/* Like cli_try_call() with x->client, but ends the process on failure with the
+/* Like cli_try_call() with x->client, but exits the process on failure with the
  * text "prefix (reason)"; `prefix` may be NULL. */
 struct cofre_reply *cli_call(struct cli *x, const ProtobufCMessage *request,
                              const char *prefix);
@@ -246,7 +246,7 @@ struct cofre_reply *cli_call_and_print(struct cli *x,
  * for CLI_SIMPLE. */
 void cli_change(struct cli *x, const ProtobufCMessage *request,
                 const char *done, ...) __attribute__((format(printf, 3, 4)));
-/* Ends the process unless `code`, of a call with x->client, is COFRE_OK. */
+/* Exits the process unless `code`, of a call with x->client, is COFRE_OK. */
 void cli_check_call(struct cli *x, int code);
 /* The response's header, which is the first field; NULL: it has none. */
 const Pb__ResponseHeader *cli_header(const ProtobufCMessage *m);
@@ -276,7 +276,7 @@ void cli_hex(struct buf *out, struct slice s);
 /* Appends a JSON string, escaped as by Go's encoding/json. */
 void cli_json_string(struct buf *out, struct slice s);
 /* Splits a line at white space. "..." is unquoted as in Go; '...' is taken
- * literally. The list is in the arena and ended by NULL. */
+ * literally. The list is in the arena and terminated by NULL. */
 char **cli_split(struct arena *a, const char *line, int *ret_count);
 /* False if a word of cli_split() has a quote that is not closed or an invalid
  * escape sequence, and so keeps its quotes, or is cut at a zero byte. */
@@ -315,7 +315,7 @@ const char *cli_folder_of(struct cli *x, const char *path);
  */
 bool cli_print_raw(struct cli *x, const ProtobufCMessage *m);
 void cli_print_buf(struct buf *b); /* also releases the buffer */
-/* Appends text with control characters as \xNN, except line ends and tabs. */
+/* Appends text with control characters as \xNN, except line endings and tabs. */
 void cli_put_escaped(struct buf *out, struct slice text);
 void cli_print_simple_kv(struct cli *x, const Pb__KeyValue *kv, bool keys,
                          bool values);
@@ -359,7 +359,7 @@ extern const struct pflag cli_put_own_flags[];
 extern const struct pflag cli_del_own_flags[];
 
 /* ---- kv.c ---- */
-/* These build requests from flags and arguments; invalid input ends the
+/* These build requests from flags and arguments; invalid input exits the
  * process. `with_input`: a missing value is read from standard input. */
 void cli_get_request(struct pflag_set *f, int argc, char **argv,
                      Pb__RangeRequest *ret);
@@ -412,7 +412,7 @@ const char *cli_txn_op(struct arena *a, const char *line,
 struct cli_watch {
     const char *key;
     const char *range_end; /* NULL: none */
-    char **command;        /* words after --, ended by NULL; NULL: none */
+    char **command;        /* words after --, terminated by NULL; NULL: none */
     bool prefix;
     bool previous;
     bool progress_notify;

@@ -7,12 +7,12 @@
 #define PHYSICAL_FLAG                                          \
     {                                                          \
         "physical", PFLAG_BOOL, "false",                       \
-            "wait until old revisions are gone from the store" \
+            "wait until old revisions are physically removed from the store" \
     }
 static const struct pflag compaction_flags[] = {PHYSICAL_FLAG, {NULL}};
 static const struct pflag compaction_own_flags[] = {
     {"current", PFLAG_BOOL, "false",
-     "compact to the current revision, which keeps only the newest values"},
+     "compact to the current revision, keeping only the latest values"},
     PHYSICAL_FLAG,
     {NULL}};
 
@@ -45,7 +45,7 @@ static void compaction_run(struct cli *x, int argc, char **argv)
         cli_exit(CLI_EXIT_BAD_ARGS,
                  cli_emulates_etcd(x)
                      ? "compaction command needs 1 argument"
-                     : "compaction needs either a revision or --current");
+                     : "compaction requires either a revision or --current");
     }
     const char *error = is_current
                             ? NULL
@@ -68,7 +68,7 @@ static void compaction_run(struct cli *x, int argc, char **argv)
 const struct cli_command cli_compaction = {
     .name = "compaction",
     .arguments = "[options] <revision>",
-    .summary = "Compacts the history below a revision",
+    .summary = "Compacts the key-value history before a revision",
     .group = "Key-value commands",
     .flags = compaction_flags,
     .own_flags = compaction_own_flags,

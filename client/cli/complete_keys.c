@@ -89,7 +89,7 @@ void cli_complete_keys(struct cli *x, int argc, char **argv)
         .program = x->program, .root = x->root, .global = x->global};
     int count;
     if (argc < 1) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "completion keys takes a command line");
+        cli_exit(CLI_EXIT_BAD_ARGS, "completion keys requires a command line");
     }
     pflag_init(&line.flags);
     char **words = cli_split(&x->flags.arena, argv[0], &count);

@@ -193,7 +193,7 @@ static void print_script(struct cli *x, bool zsh)
                x->program, x->program);
     if (zsh) {
         /* zsh autoloads a file in fpath at the first completion, which this
-         * first run must already answer. */
+         * first run must already handle. */
         buf_printf(&out,
                    "[ \"$funcstack[1]\" != _%s ] ||"
                    " _bash_complete -o default -F _%s\n",
@@ -220,7 +220,7 @@ void cli_run_completion(struct cli *x, int argc, char **argv)
     if (!zsh && strcmp(argv[0], "bash") != 0) {
         bool known = strcmp(argv[0], "powershell") == 0;
         cli_exit(CLI_EXIT_ERROR,
-                 known ? "%s is not supported, only bash, zsh and fish"
+                 known ? "%s is not supported; use bash, zsh or fish"
                        : "invalid argument \"%s\" for \"completion\"",
                  argv[0]);
     }
@@ -230,11 +230,8 @@ void cli_run_completion(struct cli *x, int argc, char **argv)
 const struct cli_command cli_completion = {
     .name = "completion",
     .arguments = "[bash|zsh|fish]",
-    .summary = "Prints a script that completes commands in a shell",
-    .details = "Prints a script that completes commands in a shell.\n\n"
-               "  source <(cofrectl completion bash)\n"
-               "  cofrectl completion fish | source\n\n"
-               "The packages install the scripts where the shells look.\n",
+    .summary = "Prints a shell completion script",
+    .details = "Prints a shell completion script.\n\n  source <(cofrectl completion bash)\n  cofrectl completion fish | source\n\nThe packages install these scripts in the standard locations.\n",
     .group = "Utility commands",
     .parent = &cli_root,
     .run = cli_run_completion,

@@ -15,7 +15,7 @@
 void cli_quit(int code)
 {
     if (fflush(stdout) != 0 || ferror(stdout)) {
-        fprintf(stderr, "Error: standard output cannot be written\n");
+        fprintf(stderr, "Error: cannot write to standard output\n");
         code = code ? code : CLI_EXIT_IO;
     }
     exit(code);

@@ -90,19 +90,18 @@ static struct contexts context_load(struct cli *x)
     } else if (home && *home) {
         c.path = arena_printf(c.arena, "%s/.config/cofre/contexts.yaml", home);
     }
-    /* After `su`, HOME may be a folder that this user cannot enter. */
+    /* After `su`, HOME may be a directory that this user cannot enter. */
     if (!c.path || stat(c.path, &st) != 0 || st.st_size == 0) {
         return c;
     }
     if (st.st_mode & (S_IRWXG | S_IRWXO)) {
         cli_exit(CLI_EXIT_INVALID_INPUT,
-                 "other users have access to %s, which may hold passwords; run "
-                 "\"chmod 600\" on it",
+                 "other users can access %s, which may contain passwords; run \"chmod 600\" on it",
                  c.path);
     }
     int number = file_read(c.path, &text);
     if (number) {
-        cli_exit(CLI_EXIT_IO, "%s cannot be read: %s", c.path,
+        cli_exit(CLI_EXIT_IO, "cannot read %s: %s", c.path,
                  strerror(number));
     }
     if (pairs_read(&text, c.path, PAIRS_YAML, &c.file) != 0) {
@@ -117,7 +116,7 @@ static struct contexts context_load(struct cli *x)
         struct pair p = c.file.list[i];
         if (!slice_eq_str(p.key, CURRENT) && !context_of_key(&c, p.key)) {
             cli_exit(CLI_EXIT_INVALID_INPUT,
-                     "%s, line %zu: %s is no setting of a context", c.path,
+                     "%s, line %zu: %s is not a valid context setting", c.path,
                      p.line, cli_quoted(c.arena, p.key));
         }
     }
@@ -176,7 +175,7 @@ static void context_save(struct cli *x, struct contexts *c)
                      ? errno
                      : file_put(c->path, buf_slice(&text));
     if (number) {
-        cli_exit(CLI_EXIT_IO, "%s cannot be written: %s", c->path,
+        cli_exit(CLI_EXIT_IO, "cannot write %s: %s", c->path,
                  strerror(number));
     }
     buf_release(&text);
@@ -194,7 +193,7 @@ static void context_require(struct contexts *c, const char *name)
 {
     if (!*context_address(c, name)) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "there is no context %s; see \"context list\"",
+                 "context %s does not exist; see \"context list\"",
                  cli_quoted(c->arena, slice_str(name)));
     }
 }
@@ -251,7 +250,7 @@ void cli_context_apply(struct cli *x)
 static void context_run_set(struct cli *x, int argc, char **argv)
 {
     if (argc != 1 || !*argv[0] || strchr(argv[0], '/')) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "context set takes one name, without a /");
+        cli_exit(CLI_EXIT_BAD_ARGS, "context set requires one name, which must not contain /");
     }
     struct contexts c = context_load(x);
     for (size_t i = 0; i < SETTINGS; i++) {
@@ -263,7 +262,7 @@ static void context_run_set(struct cli *x, int argc, char **argv)
         if (settings[i].is_path && *text && *text != '/') {
             char *folder = get_current_dir_name();
             if (!folder) {
-                cli_exit(CLI_EXIT_IO, "the current folder is unknown: %m");
+                cli_exit(CLI_EXIT_IO, "cannot determine the current directory: %m");
             }
             text = arena_printf(c.arena, "%s/%s", folder, text);
             free(folder);
@@ -272,7 +271,7 @@ static void context_run_set(struct cli *x, int argc, char **argv)
     }
     if (!*context_address(&c, argv[0])) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "a context needs --endpoints or --discovery-srv");
+                 "a context requires --endpoints or --discovery-srv");
     }
     context_save(x, &c);
     printf("Context %s saved\n", argv[0]);
@@ -282,7 +281,7 @@ static void context_run_use(struct cli *x, int argc, char **argv)
 {
     if (argc != 1) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "context use takes one name, and \"\" for none");
+                 "context use requires one name, or \"\" for no context");
     }
     struct contexts c = context_load(x);
     if (*argv[0]) {
@@ -290,12 +289,11 @@ static void context_run_use(struct cli *x, int argc, char **argv)
     }
     context_put(&c, CURRENT, argv[0]);
     context_save(x, &c);
-    printf("Commands use %s%s\n", *argv[0] ? "the context " : "no context",
+    printf("Now using %s%s\n", *argv[0] ? "context " : "no context",
            argv[0]);
     const char *endpoints = cli_env_get("endpoints");
     if (*argv[0] && endpoints && *endpoints) {
-        fputs("In this shell COFRECTL_ENDPOINTS or ETCDCTL_ENDPOINTS takes "
-              "precedence.\n",
+        fputs("In this shell, COFRECTL_ENDPOINTS or ETCDCTL_ENDPOINTS takes precedence.\n",
               stderr);
     }
 }
@@ -303,7 +301,7 @@ static void context_run_use(struct cli *x, int argc, char **argv)
 static void context_run_remove(struct cli *x, int argc, char **argv)
 {
     if (argc != 1) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "context remove takes one name");
+        cli_exit(CLI_EXIT_BAD_ARGS, "context remove requires one name");
     }
     struct contexts c = context_load(x);
     context_require(&c, argv[0]);
@@ -334,7 +332,7 @@ static void context_run_list(struct cli *x, int argc, char **argv)
         last = name;
     }
     if (!*last) {
-        puts("there is no context");
+        puts("no contexts are defined");
     }
     pairs_release(&c.file);
 }
@@ -342,24 +340,17 @@ static void context_run_list(struct cli *x, int argc, char **argv)
 const struct cli_command cli_context = {
     .name = "context",
     .summary =
-        "Names for clusters, with their endpoints, certificates and user",
+        "Manages named connection settings: endpoints, certificates, user",
     .details =
-        "Saves endpoints, certificates and user under a name, in\n"
-        "~/.config/cofre/contexts.yaml, which only its owner may read.\n\n"
-        "  context set prod --endpoints https://192.0.2.1:2379 --cacert ca.pem "
-        "--user ann\n"
-        "  context use prod\n"
-        "  --context prod get app/color\n\n"
-        "The current context applies unless a flag or a variable names "
-        "endpoints.",
+        "Saves endpoints, certificates and a user under a name. Contexts are stored in\n~/.config/cofre/contexts.yaml, which must be readable only by its owner.\n\n  context set prod --endpoints https://192.0.2.1:2379 --cacert ca.pem --user ann\n  context use prod\n  --context prod get app/color\n\nThe current context is used unless a flag or an environment variable specifies\nendpoints.",
     .group = "Utility commands",
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
         CLI_COMMAND(&cli_context, "set", "<name> --endpoints <list> [options]",
-                    "Saves the given connection flags; an empty one is removed",
+                    "Saves the given connection flags; an empty value removes a flag",
                     NULL, context_run_set),
         CLI_COMMAND(&cli_context, "use", "<name>",
-                    "Makes a context the current one", NULL, context_run_use),
+                    "Sets the current context", NULL, context_run_use),
         CLI_COMMAND(&cli_context, "list", NULL,
                     "Lists the contexts; * marks the current one", NULL,
                     context_run_list),

@@ -8,21 +8,25 @@
 /* Rows for the table of a command's flags. */
 /* clang-format off */
 #define DESTINATION_FLAGS                                                      \
-    {"dest-cacert", PFLAG_STRING, "", "as --cacert, for the destination"},     \
-    {"dest-cert", PFLAG_STRING, "", "as --cert, for the destination"},         \
+    {"dest-cacert", PFLAG_STRING, "", \
+     "like --cacert, for the destination"}, \
+    {"dest-cert", PFLAG_STRING, "", \
+     "like --cert, for the destination"}, \
     {"dest-insecure-transport", PFLAG_BOOL, "true",                            \
      "connect to the destination without TLS"},                                \
-    {"dest-key", PFLAG_STRING, "", "as --key, for the destination"},           \
+    {"dest-key", PFLAG_STRING, "", \
+     "like --key, for the destination"}, \
     {"dest-password", PFLAG_STRING, "",                                        \
-     "password for the destination; --dest-user then holds the name alone"},   \
+     "password for the destination; if set, --dest-user is only the user " \
+     "name"}, \
     {"dest-user", PFLAG_STRING, "", "name[:password] for the destination"}
 /* clang-format on */
 
-/* Opens a client; `config` has the endpoints, and may have a callback. Ends the
+/* Opens a client; `config` has the endpoints, and may have a callback. Exits the
  * process if a flag is invalid. */
 struct cofre *destination_open(struct cli *x, struct cofre_config config);
-/* Ends the process unless a server responds within --command-timeout; on a
- * terminal at once if all refuse the connection. The calls of `c` keep this
+/* Exits the process unless a server responds within --command-timeout; on a
+ * terminal immediately if all refuse the connection. The calls of `c` keep this
  * timeout. */
 void destination_check(struct cli *x, struct cofre *c);
 

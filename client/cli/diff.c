@@ -1,5 +1,5 @@
 /*
- * cofrectl diff: compares the keys below a prefix with those of an earlier
+ * cofrectl diff: compares the keys under a prefix with those of an earlier
  * time, of another prefix, or of another cluster. The first side is kept in
  * memory; both are sorted, so the second one is compared while it is read.
  */
@@ -14,7 +14,7 @@
 #include "scan.h"
 
 static const struct pflag diff_flags[] = {
-    {"at", PFLAG_STRING, "", "read the first prefix in the state of " AT_HELP},
+    {"at", PFLAG_STRING, "", "read the first prefix at an earlier point: " AT_HELP},
     {"dest", PFLAG_STRING, "",
      "read the second prefix from the cluster with these endpoints"},
     DESTINATION_FLAGS,
@@ -98,7 +98,7 @@ static void run_diff(struct cli *x, int argc, char **argv)
     at_check(at);
     if (argc < 1 || argc > 2 || (argc == 1 && !*at && !*dest)) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "diff takes two prefixes, or one with --at or --dest");
+                 "diff requires two prefixes, or one prefix with --at or --dest");
     }
     cli_begin(x, CLI_SIMPLE);
     struct cli_scan first = {.x = x,
@@ -137,7 +137,7 @@ static void run_diff(struct cli *x, int argc, char **argv)
 const struct cli_command cli_diff = {
     .name = "diff",
     .arguments = "[options] <prefix> [second prefix]",
-    .summary = "Compares keys between two prefixes, times or clusters",
+    .summary = "Compares keys between two prefixes, points in time or clusters",
     .details = "Prints the keys that differ, without their prefix: \"-\" marks "
                "the first side,\nand \"+\" the second.\n\n"
                "  diff app/ --at yesterday\n"

@@ -14,13 +14,13 @@
 enum { DEPTH_MAX = 32, ROWS_MAX = 10000 };
 
 static const struct pflag du_flags[] = {
-    {"limit", PFLAG_INT, "20", "number of prefixes"}, {NULL}};
+    {"limit", PFLAG_INT, "20", "maximum number of prefixes to show"}, {NULL}};
 
 struct du_prefix {
     char *name; /* set in rows only */
     size_t size;
     uint64_t bytes, keys;
-    uint64_t below; /* keys of the prefix below this one that has most */
+    uint64_t below; /* keys of the prefix under this one that has the most */
 };
 
 struct du {
@@ -54,7 +54,7 @@ static void du_add_row(struct du *d, const struct du_prefix *p)
     d->count++;
 }
 
-/* Closes the last prefix. One that has all its keys below one other prefix is
+/* Closes the last prefix. One that has all its keys under one other prefix gets
  * no row of its own. */
 static void du_close(struct du *d)
 {
@@ -121,10 +121,10 @@ static void run_du(struct cli *x, int argc, char **argv)
     int64_t limit = pflag_int(&x->flags, "limit");
     const char *prefix = argc ? argv[0] : "";
     if (argc > 1) {
-        cli_refuse_usage(x, "du takes one prefix, or none for all keys");
+        cli_refuse_usage(x, "du accepts one prefix, or none for all keys");
     }
     if (limit < 1 || limit > ROWS_MAX) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--limit is a number from 1 to %d",
+        cli_exit(CLI_EXIT_BAD_ARGS, "--limit must be between 1 and %d",
                  ROWS_MAX);
     }
     d.limit = (size_t)limit;
@@ -163,13 +163,9 @@ static void run_du(struct cli *x, int argc, char **argv)
 const struct cli_command cli_du = {
     .name = "du",
     .arguments = "[options] [prefix]",
-    .summary = "Prints the prefixes whose keys and values need most space",
+    .summary = "Shows the prefixes that use the most space",
     .details =
-        "Prints the prefixes whose keys and values need most space, with "
-        "size and number\nof keys. Each includes those below it; a "
-        "prefix ends with / or :. Old revisions do\nnot count.\n\n"
-        "  du\n"
-        "  du /registry/ --limit 5",
+        "Shows the prefixes whose keys and values use the most space, with their size and\nkey count. A prefix ends with / or : and includes all prefixes under it. Old\nrevisions are not counted.\n\n  du\n  du /registry/ --limit 5",
     .group = "Key-value commands",
     .flags = du_flags,
     .parent = &cli_root,

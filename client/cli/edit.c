@@ -1,5 +1,5 @@
 /* cofrectl edit: changes a value in the user's editor, and writes it if nobody
- * else has changed the key meanwhile. */
+ * else has changed the key in the meantime. */
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -37,8 +37,7 @@ static void edit_run_editor(struct cli *x, const char *path)
     if (child < 0 || waitpid(child, &status, 0) != child || status != 0) {
         unlink(path);
         cli_exit(CLI_EXIT_ERROR,
-                 "the editor \"%s\" has failed, so nothing is changed; the "
-                 "variable EDITOR names another one",
+                 "the editor \"%s\" failed, so nothing was changed; set EDITOR to use a different editor",
                  editor);
     }
 }
@@ -52,7 +51,7 @@ static char *edit_write_file(struct cli *x, struct slice value)
     FILE *f = fd < 0 ? NULL : fdopen(fd, "w");
     if (f == NULL || fwrite(value.data, 1, value.size, f) != value.size ||
         fclose(f) != 0) {
-        cli_exit(CLI_EXIT_IO, "%s cannot be written: %m", path);
+        cli_exit(CLI_EXIT_IO, "cannot write %s: %m", path);
     }
     return path;
 }
@@ -62,7 +61,7 @@ static void edit_read_file(const char *path, struct slice before,
 {
     int number = file_read(path, ret);
     if (number) {
-        cli_exit(CLI_EXIT_IO, "%s cannot be read: %s", path, strerror(number));
+        cli_exit(CLI_EXIT_IO, "cannot read %s: %s", path, strerror(number));
     }
     /* Editors end the last line; the value is as before in this respect. */
     bool was_ended = before.size && before.data[before.size - 1] == '\n';
@@ -81,13 +80,12 @@ static void edit_commit(struct cli *x, const char *key, struct slice value,
     cofre_txn_put(t, true, COFRE_STR(key),
                   (struct cofre_bytes){value.data, value.size}, old->lease);
     if (cofre_txn_commit(x->client, t, &is_written, NULL) != COFRE_OK) {
-        cli_exit(CLI_EXIT_ERROR, "%s; your text is in %s",
+        cli_exit(CLI_EXIT_ERROR, "%s; your changes are saved in %s",
                  cli_error_text(x->client, &x->flags.arena), path);
     }
     if (!is_written) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%s has been changed meanwhile, so it is not written; your "
-                 "text is in %s",
+                 "%s was modified by another client, so it was not written; your changes are saved in %s",
                  key, path);
     }
     cofre_txn_free(t);
@@ -99,7 +97,7 @@ static void run_edit(struct cli *x, int argc, char **argv)
     struct cofre_reply *reply;
     struct cofre_kv old = {0};
     if (argc != 1) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "edit takes one key");
+        cli_exit(CLI_EXIT_BAD_ARGS, "edit requires one key");
     }
     cli_begin(x, CLI_SIMPLE);
     cli_connect(x, true);
@@ -113,8 +111,7 @@ static void run_edit(struct cli *x, int argc, char **argv)
     struct slice before = slice_of(old.value.data, old.value.size);
     if (!text_is_utf8(before) ||
         (before.size && memchr(before.data, 0, before.size))) {
-        cli_exit(CLI_EXIT_ERROR, "the value is no text; \"get --raw\" and "
-                                 "\"put\" move its bytes to a file and back");
+        cli_exit(CLI_EXIT_ERROR, "the value is not text; use \"get --raw\" to save it to a file, and \"put\" to write it back");
     }
     char *path = edit_write_file(x, before);
     edit_run_editor(x, path);
@@ -133,10 +130,8 @@ static void run_edit(struct cli *x, int argc, char **argv)
 const struct cli_command cli_edit = {
     .name = "edit",
     .arguments = "<key>",
-    .summary = "Changes a value in $EDITOR",
-    .details = "Opens the value in $VISUAL, $EDITOR or vi, and writes it if "
-               "nobody else has\nchanged the key meanwhile. A missing key is "
-               "created.",
+    .summary = "Edits a value in $EDITOR",
+    .details = "Opens the value in $VISUAL, $EDITOR or vi, and saves it unless another client has\nmodified the key in the meantime. If the key does not exist, it is created.",
     .group = "Key-value commands",
     .parent = &cli_root,
     .run = run_edit,

@@ -7,11 +7,11 @@
 
 const struct pflag cli_cluster_flag[] = {
     {"cluster", PFLAG_BOOL, "false",
-     "use all endpoints of the cluster's member list"},
+     "use all endpoints from the cluster's member list"},
     {NULL}};
 static const struct pflag hashkv_flags[] = {
     {"cluster", PFLAG_BOOL, "false",
-     "use all endpoints of the cluster's member list"},
+     "use all endpoints from the cluster's member list"},
     {"rev", PFLAG_INT, "0", "highest revision to hash (0: all)"},
     {NULL}};
 
@@ -285,10 +285,10 @@ const struct cli_command cli_endpoint = {
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
         CLI_COMMAND(&cli_endpoint, "health", NULL,
-                    "Checks whether the endpoints work", cli_cluster_flag,
+                    "Checks the health of the endpoints", cli_cluster_flag,
                     cli_endpoint_health),
         CLI_COMMAND(&cli_endpoint, "status", NULL,
-                    "Prints the state of the endpoints", cli_cluster_flag,
+                    "Prints the status of the endpoints", cli_cluster_flag,
                     endpoint_run_status),
         CLI_COMMAND(&cli_endpoint, "hashkv", NULL,
                     "Prints the hash of the endpoints' key-value history",

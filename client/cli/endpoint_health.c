@@ -116,7 +116,7 @@ static void endpoint_check_all(struct health *all, size_t count,
     free(jobs);
 }
 
-/* A member without a usable store refuses clients. Replaces its error, such as
+/* A member without a usable store rejects clients. Replaces its error, such as
  * "connection refused", by the state of its repair, which a healthy member can
  * query. */
 static void endpoint_explain(struct cli *x, struct health *all, size_t count)
@@ -155,7 +155,7 @@ static void health_warn_of_witness(const struct health *h)
     cofre_reply_free(reply);
 }
 
-/* Each member has the measurements of all, so one response suffices. An etcd
+/* Each member has the measurements of all, so one response suffices. etcd
  * has none, and with users enabled only root gets them. */
 static void health_warn_of_slow_members(const struct health *all, size_t count)
 {
@@ -197,8 +197,8 @@ static struct cofre_header health_identify(struct cofre *c)
 
 /* The exit status does not depend on the findings. They come from the member
  * that has listed the others, because a listed address may belong to another
- * cluster by now. If that member is unhealthy, a healthy one knows more. A
- * cofre 0.1 has none, and reports its witness and slow members in other calls.
+ * cluster by now. If that member is unhealthy, a healthy one knows more. cofre
+ * 0.1 has none, and reports its witness and slow members in other calls.
  */
 static void health_print_findings(struct cli *x, const struct health *all,
                                   size_t count)

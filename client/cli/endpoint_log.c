@@ -1,5 +1,5 @@
 /* endpoint log: prints term and index of the last entry of each member's Raft
- * log. After the loss of a majority, the survivor with the highest term, and
+ * log. After the loss of quorum, the survivor with the highest term, and
  * among equal terms the highest index, has the most acknowledged entries. The
  * values come from the metrics, because the gRPC API does not have them. */
 #include <inttypes.h>
@@ -21,7 +21,7 @@ static bool print_log(struct cli *x, const char *endpoint, struct buf *answer)
     double index = cli_metric(text, "cofre_raft_last_log_index");
     double has_leader = cli_metric(text, "etcd_server_has_leader");
     if (term < 0 || index < 0 || has_leader < 0) {
-        fprintf(stderr, "%s: does not say how far its log reaches\n", endpoint);
+        fprintf(stderr, "%s: does not report its last log position\n", endpoint);
         return false;
     }
     printf("%s, %" PRIu64 ", %" PRIu64 ", %s\n", endpoint, (uint64_t)term,
@@ -47,12 +47,8 @@ static void endpoint_log_run_log(struct cli *x, int argc, char **argv)
 
 const struct cli_command cli_endpoint_log = {
     .name = "log",
-    .summary = "Prints how far the Raft logs of the endpoints reach",
-    .details = "Prints a line for each endpoint: the endpoint, term and index "
-               "of the last\nentry of its log, and whether it knows a leader. "
-               "Of members that have lost\ntheir majority, the one with the "
-               "highest term and then the highest index has\nthe most of what "
-               "was acknowledged.",
+    .summary = "Prints the last Raft log position of the endpoints",
+    .details = "Prints a line for each endpoint: the endpoint, the term and index of its last\nlog entry, and whether it has a leader. After a loss of quorum, the member with\nthe highest term, and then the highest index, has the most acknowledged writes.",
     .flags = cli_cluster_flag,
     .parent = &cli_endpoint,
     .run = endpoint_log_run_log,

@@ -103,7 +103,7 @@ static void endpoint_node_run_log_level(struct cli *x, int argc, char **argv)
 {
     Pbn__LogLevelRequest request = PBN__LOG_LEVEL_REQUEST__INIT;
     if (argc > 1 || (argc == 1 && argv[0][0] == '\0')) {
-        cli_refuse_usage(x, "endpoint log-level takes one level, or none");
+        cli_refuse_usage(x, "endpoint log-level accepts at most one level");
     }
     if (argc) {
         request.level = argv[0];
@@ -116,10 +116,7 @@ const struct cli_command cli_endpoint_connections = {
     .name = "connections",
     .summary = "Lists the clients that are connected to the endpoints",
     .details =
-        "Prints a line for each gRPC connection: the endpoint, the client's "
-        "address, its\nuser, the name in its certificate, and its age. "
-        "HTTP/1 connections are not listed.\nWith authentication "
-        "enabled, it needs the role root.",
+        "Prints a line for each gRPC connection: the endpoint, the client's address, its\nuser, the name in its certificate, and the connection's age. HTTP/1 connections\nare not listed. If authentication is enabled, the root role is required.",
     .flags = cli_cluster_flag,
     .parent = &cli_endpoint,
     .run = endpoint_node_run_connections,
@@ -130,10 +127,7 @@ const struct cli_command cli_endpoint_log_level = {
     .arguments = "[level]",
     .summary = "Prints or changes the log level of the endpoints",
     .details =
-        "Prints or changes the log level of the endpoints: debug, info, "
-        "warn or error, or\ndebug:raft,peer for single components. A "
-        "restart returns to --log-level. With\nauthentication enabled, it "
-        "needs the role root.",
+        "Prints or changes the log level of the endpoints: debug, info, warn or error, or\ndebug:raft,peer for individual components. A restart resets the level to\n--log-level. If authentication is enabled, the root role is required.",
     .flags = cli_cluster_flag,
     .parent = &cli_endpoint,
     .run = endpoint_node_run_log_level,

@@ -148,7 +148,7 @@ static void run_explain(struct cli *x, int argc, char **argv)
 const struct cli_command cli_role_explain = {
     .name = "explain",
     .arguments = "[options] <user name> <key> [endkey]",
-    .summary = "Tells why a user may read or write keys, or may not",
+    .summary = "Explains why a user can or cannot read or write keys",
     .flags = cli_range_flags,
     .parent = &cli_role,
     .run = run_explain,

@@ -1,4 +1,4 @@
-/* cofrectl export: prints the keys below a prefix as YAML or JSON, all of one
+/* cofrectl export: prints the keys under a prefix as YAML or JSON, all of one
  * revision. */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -8,12 +8,12 @@
 #include "scan.h"
 #include "webhooks/webhooks.h"
 
-enum { OUTPUT_BYTES = 64 << 10 }; /* written at once */
+enum { OUTPUT_BYTES = 64 << 10 }; /* bytes per write */
 
 static const struct pflag export_flags[] = {
-    {"at", PFLAG_STRING, "", "the state of " AT_HELP},
-    {"leased", PFLAG_BOOL, "false", "also keys that expire with a lease"},
-    {"nested", PFLAG_BOOL, "false", "print a level for each / of the keys"},
+    {"at", PFLAG_STRING, "", "export the state at an earlier point: " AT_HELP},
+    {"leased", PFLAG_BOOL, "false", "include keys that are attached to a lease"},
+    {"nested", PFLAG_BOOL, "false", "nest the output, with one level for each / in the keys"},
     {"relative", PFLAG_BOOL, "false", "print the keys without the prefix"},
     {NULL}};
 
@@ -33,7 +33,7 @@ static bool export_is_partial; /* some of the output is written, not all */
 static void export_invalidate_partial(void)
 {
     if (export_is_partial) {
-        puts("\n@ the export has failed here");
+        puts("\n@ the export failed here");
     }
 }
 
@@ -48,13 +48,12 @@ static void export_add(void *ctx, const struct cofre_kv *kv)
         e->leased++;
     } else if (key.size == e->cut) {
         fprintf(stderr,
-                "%s is left out, because it has no name without the prefix.\n",
+                "Skipping %s because its name is empty without the prefix.\n",
                 cli_quoted(a, key));
     } else if (pairs_write(e->writer, slice_from(key, e->cut),
                            slice_of(kv->value.data, kv->value.size)) != 0) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%s or its value is not UTF-8, which JSON requires; YAML, the "
-                 "default format, takes all bytes",
+                 "%s or its value is not valid UTF-8, which JSON requires; use YAML, the default format, which supports arbitrary bytes",
                  cli_quoted(a, key));
     }
     if (e->out.size >= OUTPUT_BYTES) {
@@ -71,7 +70,7 @@ static void run_export(struct cli *x, int argc, char **argv)
     const char *at = pflag_text(&x->flags, "at");
     if (argc != 1) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "export takes one prefix, and \"\" for all keys");
+                 "export requires one prefix, or \"\" for all keys");
     }
     cli_begin(x, CLI_SIMPLE | CLI_JSON);
     scan.client = cli_connect(x, true);
@@ -88,15 +87,14 @@ static void run_export(struct cli *x, int argc, char **argv)
     export_is_partial = false;
     if (e.leased) {
         fprintf(stderr,
-                "%" PRIu64 " %s out, because %s with a lease; --leased prints "
-                "%s.\n",
-                e.leased, e.leased == 1 ? "key is left" : "keys are left",
+                "%" PRIu64 " %s skipped because %s with a lease; use --leased to include %s.\n",
+                e.leased, e.leased == 1 ? "key was" : "keys were",
                 e.leased == 1 ? "it expires" : "they expire",
                 e.leased == 1 ? "it" : "them");
     }
     if (e.hooks) {
-        fputs("The keys of hooks are left out; \"export " HOOKS_PREFIX
-              "\" prints them.\n",
+        fputs("Webhook keys were skipped; use \"export " HOOKS_PREFIX
+              "\" to print them.\n",
               stderr);
     }
 }
@@ -104,14 +102,9 @@ static void run_export(struct cli *x, int argc, char **argv)
 const struct cli_command cli_export = {
     .name = "export",
     .arguments = "[options] <prefix>",
-    .summary = "Prints keys and values as YAML, for review, git and import",
+    .summary = "Exports keys and values as YAML, for review, git or import",
     .details =
-        "Prints the keys with this prefix as YAML, sorted, all of one "
-        "revision.\nKeys with a lease and those of hooks are left out.\n\n"
-        "  export app/ > app.yaml\n"
-        "  export app/ --relative --nested > config.yaml\n"
-        "  export app/ -w json > app.json\n"
-        "  export app/ | cofrectl --endpoints other:2379 import -",
+        "Prints the keys with this prefix as sorted YAML, all from the same revision.\nKeys attached to a lease and webhook keys are skipped.\n\n  export app/ > app.yaml\n  export app/ --relative --nested > config.yaml\n  export app/ -w json > app.json\n  export app/ | cofrectl --endpoints other:2379 import -",
     .group = "Key-value commands",
     .flags = export_flags,
     .parent = &cli_root,

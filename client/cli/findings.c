@@ -13,7 +13,7 @@ const Pbf__ListResponse *cli_findings_call(struct cofre *c, bool is_cached,
     Pbf__ListRequest request = PBF__LIST_REQUEST__INIT;
     request.is_cached = is_cached;
     *ret_reply = NULL;
-    /* The refusal of an etcd is no failure to report. */
+    /* A rejection by etcd is not reported as a failure. */
     cofre_set_failed(c, NULL, NULL);
     return cli_try_call(c, &request.base, ret_reply) == COFRE_OK
                ? CLI_MESSAGE(Pbf__ListResponse, *ret_reply)

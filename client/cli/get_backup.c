@@ -54,7 +54,7 @@ Pb__RangeResponse *cli_get_from_backup(struct cli *x,
                                  .visit = get_backup_add,
                                  .ctx = &g};
     if (range.where[0] == '\0') {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--from is empty");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--from must not be empty");
     }
     pb__range_response__init(g.response);
     g.response->header = arena_alloc(a, sizeof *g.response->header);

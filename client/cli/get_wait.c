@@ -84,7 +84,7 @@ struct cofre_reply *cli_get_when_present(struct cli *x,
         /* The deadline is checked after a read, so that an outage is not
          * reported as a missing key. */
         if (deadline_ns && clock_now_ns() >= deadline_ns) {
-            cli_exit(CLI_EXIT_UNMET, "there is no such key after %s",
+            cli_exit(CLI_EXIT_UNMET, "key not found after waiting %s",
                      pflag_text(&x->flags, "timeout"));
         }
         int64_t seen = range.revision ? range.revision

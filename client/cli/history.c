@@ -1,9 +1,9 @@
 /*
- * cofrectl history: prints the past values of a key, or all changes below a
+ * cofrectl history: prints the past values of a key, or all changes under a
  * prefix, with revision, time and caller. They are read by a watch that starts
  * at an old revision. The watch is complete when a progress notification has
  * the revision that was the newest at the start; a server ignores the request
- * for it while the watch lags, so it is repeated. An old etcd answers it too
+ * for it while the watch lags, so it is repeated. Old etcd versions respond to it too
  * early. There the watch covers all keys, and is complete when it has delivered
  * the newest revision, which always has a change of some key.
  *
@@ -26,9 +26,9 @@ struct change {
 };
 
 static const struct pflag history_flags[] = {
-    {"from-key", PFLAG_BOOL, "false", "the key and all keys after it"},
-    {"prefix", PFLAG_BOOL, "false", "all keys with this prefix"},
-    {"since", PFLAG_STRING, "", "changes after this state: " AT_HELP},
+    {"from-key", PFLAG_BOOL, "false", "show the key and all keys after it"},
+    {"prefix", PFLAG_BOOL, "false", "show all keys with this prefix"},
+    {"since", PFLAG_STRING, "", "show only changes after this point: " AT_HELP},
     {NULL}};
 
 struct reading {
@@ -262,8 +262,7 @@ static bool read_changes(struct reading *r)
     }
     if (r->cancel_reason_text && r->compacted <= r->from) {
         cli_exit(CLI_EXIT_ERROR, "%s%s", r->cancel_reason_text,
-                 r->watches_all ? "; the history of an etcd before 3.4.25 or "
-                                  "3.5.8 needs the right to read all keys"
+                 r->watches_all ? "; on etcd before 3.4.25 or 3.5.8, history requires permission to read all keys"
                                 : "");
     }
     return r->cancel_reason_text == NULL;
@@ -286,7 +285,7 @@ static void run_history(struct cli *x, int argc, char **argv)
     ProtobufCBinaryData first, end = {0};
     at_check(pflag_text(&x->flags, "since"));
     if (argc != 1) {
-        cli_refuse_usage(x, "history needs a key, or --prefix and a prefix");
+        cli_refuse_usage(x, "history requires a key, or a prefix with --prefix");
     }
     cli_begin(x, CLI_SIMPLE | CLI_JSON);
     cli_set_range(&x->flags, argv[0], NULL, &first, &end);
@@ -319,7 +318,7 @@ static void run_history(struct cli *x, int argc, char **argv)
     times_release(&h.times);
     if (r.count == 0 && x->format != CLI_JSON) {
         cli_exit(CLI_EXIT_ERROR,
-                 "nothing has changed there since revision %" PRId64,
+                 "no changes since revision %" PRId64,
                  r.from - 1);
     }
 }
@@ -327,14 +326,9 @@ static void run_history(struct cli *x, int argc, char **argv)
 const struct cli_command cli_history = {
     .name = "history",
     .arguments = "[options] <key>",
-    .summary = "Prints the values that a key had, with revision and time",
+    .summary = "Prints the past values of a key, with revisions and times",
     .details =
-        "Prints the values that a key had, with revision and time, or the "
-        "changes of all\nkeys with a prefix. The history reaches back to the "
-        "last compaction. Where a\nmember has noted it, user and address of "
-        "the client that made the change follow\nthe time.\n\n"
-        "  history app/a\n"
-        "  history --prefix app/ --since 10m",
+        "Prints the past values of a key, or the changes to all keys with a prefix, with\ntheir revisions and times. The history goes back to the last compaction. If a\nmember recorded the user and address of the client that made a change, they are\nshown after the time.\n\n  history app/a\n  history --prefix app/ --since 10m",
     .group = "Key-value commands",
     .flags = history_flags,
     .parent = &cli_root,

@@ -14,21 +14,20 @@
 enum { VALUE_BYTES_MAX = 64 << 10, SECRET_BYTES = 32 };
 
 static const struct pflag add_flags[] = {
-    {"name", PFLAG_STRING, "", "the hook's name (default: from the prefix)"},
+    {"name", PFLAG_STRING, "", "name of the hook (default: derived from the prefix)"},
     {"secret", PFLAG_STRING, "",
-     "sign each request with this secret; -: read it from standard input"},
+     "sign each request with this secret (- to read it from standard input)"},
     {"sign", PFLAG_BOOL, "false",
-     "sign each request with a new secret, and print that"},
+     "generate and print a secret, and sign each request with it"},
     {"header", PFLAG_LINES, "",
-     "send \"Name: value\" with each request; may be repeated; -: read the "
-     "lines of standard input"},
+     "send the header \"Name: value\" with each request; may be repeated (- to read headers from standard input)"},
     {NULL}};
 
 static const struct pflag set_flags[] = {
     {"url", PFLAG_STRING, "", "post to this URL"},
     {"secret", PFLAG_STRING, "", "replace the secret, as in \"hook add\""},
     {"sign", PFLAG_BOOL, "false",
-     "replace the secret by a new one, and print that"},
+     "replace the secret with a newly generated one, and print it"},
     {"header", PFLAG_LINES, "", "replace the headers, as in \"hook add\""},
     {NULL}};
 
@@ -60,7 +59,7 @@ static const char *hook_new_secret(struct cli *x)
     uint8_t bytes[SECRET_BYTES];
     struct buf text = BUF_INIT(256);
     if (RAND_bytes(bytes, sizeof bytes) != 1) {
-        cli_exit(CLI_EXIT_ERROR, "the system has no random numbers");
+        cli_exit(CLI_EXIT_ERROR, "cannot generate random bytes");
     }
     buf_append_str(&text, "whsec_");
     text_base64(&text, slice_of(bytes, sizeof bytes));
@@ -75,8 +74,7 @@ static const char *hook_read_secret_flag(struct cli *x)
     const char *secret = pflag_text(&x->flags, "secret");
     if (pflag_bool(&x->flags, "sign")) {
         if (*secret) {
-            cli_exit(CLI_EXIT_BAD_ARGS, "--sign and --secret exclude each "
-                                        "other");
+            cli_exit(CLI_EXIT_BAD_ARGS, "--sign and --secret are mutually exclusive");
         }
         return hook_new_secret(x);
     }
@@ -139,10 +137,7 @@ static const char *hook_read_url(struct cli *x, const char *url,
                      : "");
     }
     if (!at && memchr(user, ':', strcspn(user, "/?#")) && strchr(user, '@')) {
-        fputs("Warning: if this URL has a password, write its / as %2F, ? as "
-              "%3F and # as %23; "
-              "otherwise it is taken for a port and a path, and is not kept "
-              "secret\n",
+        fputs("Warning: if this URL contains a password, write / as %2F, ? as %3F and # as %23 in it; otherwise the password is parsed as a port and a path, and is not kept secret\n",
               stderr);
     }
     return url;
@@ -156,8 +151,7 @@ static const char *hook_add_login(struct cli *x, const char *login,
     }
     if (strcasestr(arena_printf(&x->flags.arena, "\n%s", headers),
                    "\nAuthorization:")) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "a hook cannot have both a password in its "
-                                    "URL and a header Authorization");
+        cli_exit(CLI_EXIT_BAD_ARGS, "a hook cannot have both a password in its URL and an Authorization header");
     }
     const char *all = arena_printf(&x->flags.arena, "%s%s%s", login,
                                    *headers ? "\n" : "", headers);
@@ -246,8 +240,7 @@ static const char *hook_load_headers(struct cli *x, const char *key)
     if (end) {
         return end + 1;
     }
-    cli_exit(CLI_EXIT_ERROR, "the headers of the hook are missing; add "
-                             "--header, and --url if it had a password");
+    cli_exit(CLI_EXIT_ERROR, "the hook's headers are missing; specify --header, and also --url if the URL contained a password");
 }
 
 /* ---- the commands ---- */
@@ -267,15 +260,14 @@ static void hook_check_free(struct cli *x, const char *name, const char *key)
         struct slice other = slice_of(bytes.data, bytes.size);
         if (slice_eq_str(other, key)) {
             cli_exit(CLI_EXIT_ERROR,
-                     "there is a hook \"%s\"; change it with \"hook set\", or "
-                     "choose another name with --name",
+                     "hook \"%s\" already exists; change it with \"hook set\", or choose a different name with --name",
                      name);
         }
         count += hooks_is_name(slice_from(other, sizeof HOOKS_PREFIX - 1));
     }
     if (count >= HOOKS_MAX) {
         cli_exit(CLI_EXIT_ERROR,
-                 "a cluster runs at most %d hooks; remove one first",
+                 "a cluster can have at most %d hooks; remove one first",
                  HOOKS_MAX);
     }
     cofre_reply_free(reply);
@@ -296,13 +288,13 @@ static void hook_write(struct cli *x, const char *name, int64_t revision,
         hook_exit_failed(x);
     }
     if (!is_written) {
-        cli_exit(CLI_EXIT_ERROR, "somebody else has just %s the hook \"%s\"",
+        cli_exit(CLI_EXIT_ERROR, "another client has just %s the hook \"%s\"",
                  revision ? "changed" : "added", name);
     }
     cofre_txn_free(t);
 }
 
-/* An etcd would store the hook, but post nothing. */
+/* etcd would store the hook, but post nothing. */
 static void hook_check_server(struct cli *x)
 {
     Pbt__TimesRequest request = PBT__TIMES_REQUEST__INIT;
@@ -310,8 +302,7 @@ static void hook_check_server(struct cli *x)
     if (cofre_call(x->client, RPC_PATH(Times, List), &request.base,
                    &pbt__times_response__descriptor,
                    NULL) == COFRE_UNIMPLEMENTED) {
-        cli_exit(CLI_EXIT_ERROR, "this server has no webhooks, because it is "
-                                 "an etcd");
+        cli_exit(CLI_EXIT_ERROR, "this server is etcd, which does not support webhooks");
     }
 }
 
@@ -319,14 +310,14 @@ static void run_hook_add(struct cli *x, int argc, char **argv)
 {
     struct buf value = BUF_INIT(VALUE_BYTES_MAX);
     if (argc != 2) {
-        cli_refuse_usage(x, "hook add takes a prefix and a URL");
+        cli_refuse_usage(x, "hook add requires a prefix and a URL");
     }
     const char *login, *url = hook_read_url(x, argv[1], &login);
     const char *name = pflag_text(&x->flags, "name");
     name = *name ? name : hook_name_of_prefix(x, argv[0]);
     if (!hooks_is_name(slice_str(name))) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "the name of a hook has up to %d letters, digits, - and _",
+                 "a hook name must consist of at most %d letters, digits, hyphens and underscores",
                  HOOKS_NAME_BYTES_MAX);
     }
     const char *key = hook_key(x, name);
@@ -393,8 +384,7 @@ static void run_hook_set(struct cli *x, int argc, char **argv)
          has_headers = pflag_given(f, "header");
     struct cofre_reply *reply;
     if (argc != 1 || !(has_secret || has_url || has_headers)) {
-        cli_refuse_usage(x, "hook set takes the name of a hook, and --url, "
-                            "--secret, --sign or --header");
+        cli_refuse_usage(x, "hook set requires a hook name, and --url, --secret, --sign or --header");
     }
     const char *login = NULL; /* the stored one is kept */
     const char *new_url =
@@ -409,7 +399,7 @@ static void run_hook_set(struct cli *x, int argc, char **argv)
     }
     if (cofre_reply_kv_count(reply) == 0 ||
         !hooks_is_name(slice_str(argv[0]))) {
-        cli_exit(CLI_EXIT_ERROR, "there is no hook \"%s\"; see \"hook list\"",
+        cli_exit(CLI_EXIT_ERROR, "hook \"%s\" does not exist; see \"hook list\"",
                  argv[0]);
     }
     struct cofre_kv kv = cofre_reply_kv(reply, 0);
@@ -446,7 +436,7 @@ static void run_hook_remove(struct cli *x, int argc, char **argv)
 {
     bool exists = false;
     if (argc != 1) {
-        cli_refuse_usage(x, "hook remove takes the name of a hook");
+        cli_refuse_usage(x, "hook remove requires a hook name");
     }
     cli_begin(x, CLI_SIMPLE);
     cli_connect(x, true);
@@ -463,7 +453,7 @@ static void run_hook_remove(struct cli *x, int argc, char **argv)
     }
     cofre_txn_free(t);
     if (!exists) {
-        cli_exit(CLI_EXIT_ERROR, "there is no hook \"%s\"; see \"hook list\"",
+        cli_exit(CLI_EXIT_ERROR, "hook \"%s\" does not exist; see \"hook list\"",
                  argv[0]);
     }
     hook_store_secret(x, key, "");
@@ -473,20 +463,16 @@ static void run_hook_remove(struct cli *x, int argc, char **argv)
 
 const struct cli_command cli_hook = {
     .name = "hook",
-    .summary = "Commands for webhooks: post changes of keys to a URL",
+    .summary = "Commands for webhooks, which post key changes to a URL",
     .group = "Key-value commands",
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
         &(const struct cli_command){
             .name = "add",
             .arguments = "[options] <prefix> <url>",
-            .summary = "Posts each change below a prefix to a URL",
+            .summary = "Posts each change under a prefix to a URL",
             .details =
-                "Posts each change of a key with this prefix to a URL, from "
-                "now on. The leader\nrepeats a request until the target "
-                "answers 2xx.\n\n"
-                "  hook add app/ https://example.com/changes\n"
-                "  hook add app/ https://example.com/changes --sign",
+                "Posts each future change to a key with this prefix to a URL. The leader retries\neach request until the target responds with a 2xx status.\n\n  hook add app/ https://example.com/changes\n  hook add app/ https://example.com/changes --sign",
             .flags = add_flags,
             .parent = &cli_hook,
             .run = run_hook_add,
@@ -497,11 +483,7 @@ const struct cli_command cli_hook = {
             .arguments = "[options] <name>",
             .summary = "Changes the URL, the secret or the headers of a hook",
             .details =
-                "Changes a hook, which keeps the changes that its target does "
-                "not have yet.\n--header replaces all headers. An empty "
-                "--header or --secret removes them.\n\n"
-                "  hook set app --url https://example.com/moved\n"
-                "  hook set app --header 'Authorization: Bearer TOKEN'",
+                "Updates a hook. Changes that have not been delivered yet are kept.\n--header replaces all headers. An empty --header or --secret removes them.\n\n  hook set app --url https://example.com/moved\n  hook set app --header 'Authorization: Bearer TOKEN'",
             .flags = set_flags,
             .parent = &cli_hook,
             .run = run_hook_set,

@@ -103,7 +103,7 @@ static void hook_list_put_text(const struct hook_view *v, struct buf *out)
         struct tm tm;
         strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S %Z",
                  localtime_r(&since, &tm));
-        buf_printf(out, "; fails since %s: ", text);
+        buf_printf(out, "; failing since %s: ", text);
         cli_put_escaped(out, slice_str(error));
     }
     buf_append_byte(out, '\n');
@@ -137,7 +137,7 @@ static json_t *hook_list_read(struct cofre_bytes value)
     return o;
 }
 
-/* Reads the metrics of the endpoint that leads; "": it is none of them. */
+/* Reads the metrics of the leader's endpoint; "": it is none of them. */
 static void hook_list_read_leader(struct cli *x, struct buf *ret)
 {
     size_t count;
@@ -240,7 +240,7 @@ static void run_hook_list(struct cli *x, int argc, char **argv)
 
 const struct cli_command cli_hook_list = {
     .name = "list",
-    .summary = "Shows how far the target of each hook is behind, and why",
+    .summary = "Shows how far behind each hook's target is, and why",
     .parent = &cli_hook,
     .run = run_hook_list,
 };

@@ -1,6 +1,6 @@
 /*
  * host leave: removes the node of this host from its cluster permanently. The
- * kit has it as cofre-leave. The cluster refuses if the remaining members would
+ * kit has it as cofre-leave. The cluster rejects this if the remaining members would
  * have no quorum. The data of the node are kept.
  */
 #include "host.h"
@@ -67,13 +67,8 @@ static void host_find_process(struct cli *x, struct host_node *ret)
     }
     if (count != 1) {
         cli_exit(CLI_EXIT_ERROR, "%s",
-                 count ? "several nodes run here: set ETCD_DATA_DIR to that of "
-                         "one"
-                       : "no node runs here that cofre-start has started with "
-                         "--initial-cluster-state=auto, which it does unless "
-                         "ETCD_CONFIG_FILE, ETCD_FORCE_NEW_CLUSTER or "
-                         "ETCD_INITIAL_CLUSTER_STATE=existing is set; remove "
-                         "that setting and restart the node");
+                 count ? "several nodes are running on this host; set ETCD_DATA_DIR to the data directory of one of them"
+                       : "no running node on this host was started by cofre-start with --initial-cluster-state=auto. cofre-start uses that mode unless ETCD_CONFIG_FILE, ETCD_FORCE_NEW_CLUSTER or ETCD_INITIAL_CLUSTER_STATE=existing is set; remove that setting and restart the node");
     }
 }
 
@@ -89,7 +84,7 @@ static uint64_t host_read_volume(struct cli *x, const struct host_node *h)
 }
 
 /* Whether the node at `url` is this one: by the ID of its data directory, or by
- * the start of its process if it has none, is an older version or an etcd. The
+ * the start of its process if it has none, is an older version or etcd. The
  * only endpoint is also accepted if it serves no metrics. */
 static bool host_is_at(struct cli *x, const struct host_node *h,
                        const char *url, bool is_only)
@@ -121,12 +116,11 @@ void host_find_local(struct cli *x, struct host_node *ret)
         }
     }
     cli_exit(CLI_EXIT_BAD_ARGS,
-             "the node of %s does not respond at %s; set ETCDCTL_ENDPOINTS to "
-             "its own client URL",
+             "the node for %s is not responding at %s; set ETCDCTL_ENDPOINTS to that node's client URL",
              ret->data_dir, pflag_text(&x->flags, "endpoints"));
 }
 
-/* Also connects to the node. Ends the process if it does not answer. */
+/* Also connects to the node. Exits the process if it does not respond. */
 static void host_find_node(struct cli *x, struct host_node *ret)
 {
     host_find_local(x, ret);
@@ -139,7 +133,7 @@ static void host_find_node(struct cli *x, struct host_node *ret)
 
 static const Pb__MemberListResponse *host_members(struct cli *x)
 {
-    /* The reply is not freed: the process ends soon. */
+    /* The reply is not freed: the process exits soon. */
     Pb__MemberListRequest request = PB__MEMBER_LIST_REQUEST__INIT;
     return CLI_MESSAGE(Pb__MemberListResponse,
                        cli_call(x, &request.base, NULL));
@@ -186,7 +180,7 @@ static void host_move_leader(struct cli *x, const struct host_node *h,
     }
 }
 
-static const char only_node[] = "this is the only node of its cluster";
+static const char only_node[] = "this is the only node in its cluster";
 
 /* The other nodes may have left at the same time. */
 static bool host_is_last(struct cli *x, const struct host_node *h)
@@ -226,7 +220,7 @@ static void host_remove(struct cli *x, const struct host_node *h,
         }
         if (i == TRIES_MAX || !is_temporary) {
             unlink(host_path(x, h, CONTAINER_LEAVING));
-            cli_exit(CLI_EXIT_ERROR, "the cluster refuses it: %s",
+            cli_exit(CLI_EXIT_ERROR, "the cluster rejected the removal: %s",
                      cli_error_text(client, &x->flags.arena));
         }
         sleep(1);
@@ -238,8 +232,7 @@ static void host_run_leave(struct cli *x, int argc, char **argv)
     struct host_node h;
     struct buf others = BUF_INIT(SIZE_MAX), container = BUF_INIT(SIZE_MAX);
     if (argc) {
-        cli_refuse_usage(x, "takes no arguments; it is for the node that runs "
-                            "here");
+        cli_refuse_usage(x, "this command takes no arguments; it applies to the node running on this host");
     }
     cli_begin(x, CLI_TEXT_ONLY);
     const char *set = pflag_text(&x->flags, "statefulset");
@@ -264,8 +257,7 @@ static void host_run_leave(struct cli *x, int argc, char **argv)
     host_remove(x, &h, buf_text(&others));
     host_put(x, &h, CONTAINER_LEFT, buf_slice(&container));
     unlink(host_path(x, &h, CONTAINER_LEAVING));
-    puts("This node has left the cluster. Now remove its container, or disable "
-         "its service.");
+    puts("This node has left the cluster. You can now remove its container or disable its service.");
     buf_release(&others);
     buf_release(&container);
 }
@@ -280,28 +272,27 @@ static void host_run_has_left(struct cli *x, int argc, char **argv)
 
 static const struct pflag data_dir_flags[] = {
     {"other-volume", PFLAG_BOOL, "false",
-     "only the directory on a volume for another image; an empty line if there "
-     "is none"},
+     "print only the directory on a volume mounted for another image, or an empty line if there is none"},
     {0}};
 
 static const struct pflag leave_flags[] = {
     {"statefulset", PFLAG_STRING, "",
-     "the pod's StatefulSet: pods with higher numbers leave first"},
+     "the pod's StatefulSet; pods with higher ordinals leave first"},
     {"replicas", PFLAG_INT, "0",
      "with --statefulset: the number of pods that remain"},
     {0}};
 
 static const struct pflag recover_flags[] = {
     {"join", PFLAG_BOOL, "false",
-     "give up the separate cluster of this node, and join that of the others"},
-    {"yes", PFLAG_BOOL, "false", "do it"},
+     "abandon this node's separate cluster and join the cluster of the other hosts"},
+    {"yes", PFLAG_BOOL, "false", "apply the change instead of only describing it"},
     {0}};
 
 /* Help does not list commands without a group: the kit has cofre-leave and
  * cofre-recover. */
 const struct cli_command cli_host = {
     .name = "host",
-    .summary = "The node that runs on this host",
+    .summary = "Manages the node running on this host",
     .group = "",
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
@@ -309,12 +300,12 @@ const struct cli_command cli_host = {
                     "Removes this host's node from its cluster", leave_flags,
                     host_run_leave),
         CLI_COMMAND(&cli_host, "recover", "[options]",
-                    "Lets this host's node go on without a majority",
+                    "Recovers the cluster from this host's node after quorum is lost",
                     recover_flags, host_run_recover),
         CLI_COMMAND(&cli_host, "has-left", "<data-dir>",
-                    "Exits with 0 if the node was removed by `host leave`",
+                    "Exits with status 0 if the node was removed by `host leave`",
                     NULL, host_run_has_left),
         CLI_COMMAND(&cli_host, "data-dir", "[options]",
-                    "Prints the default data directory of a node here",
+                    "Prints the default data directory for a node on this host",
                     data_dir_flags, host_run_data_dir),
         &cli_host_restorable, NULL}};

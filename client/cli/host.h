@@ -11,14 +11,14 @@ struct host_node {
 };
 
 /* Finds the node, but not its ID, and reduces --endpoints to the node's own. If
- * several run here, ETCD_DATA_DIR selects one. Ends the process if there is
+ * several run here, ETCD_DATA_DIR selects one. Exits the process if there is
  * none. */
 void host_find_local(struct cli *x, struct host_node *ret);
 /* The path of a file in the node's data directory. */
 const char *host_path(struct cli *x, const struct host_node *h,
                       const char *name);
 /* Writes a file that cofre-start or the node reads at its next start. It gets
- * the owner of the data directory, because a service does not run as root. Ends
+ * the owner of the data directory, because a service does not run as root. Exits
  * the process on an error. */
 void host_put(struct cli *x, const struct host_node *h, const char *name,
               struct slice text);
@@ -26,13 +26,13 @@ void host_put(struct cli *x, const struct host_node *h, const char *name,
 /* host_order.c */
 /* The pods of a StatefulSet that is being reduced to `replicas`. */
 struct host_order {
-    const char *set; /* NULL: the node leaves at once */
+    const char *set; /* NULL: the node leaves immediately */
     int64_t replicas;
 };
 /* Whether the member remains after the reduction. */
 bool host_stays(const Pb__Member *m, const struct host_order *o);
-/* Ends the process with an error while a pod with a higher number is a member.
- * Removes this pod if it does not answer, because it cannot leave by itself. */
+/* Exits the process with an error while a pod with a higher number is a member.
+ * Removes this pod if it does not respond, because it cannot leave by itself. */
 void host_wait_for_turn(struct cli *x, const struct host_node *h,
                         const Pb__MemberListResponse *all,
                         const struct host_order *o);

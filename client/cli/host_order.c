@@ -57,8 +57,8 @@ void host_wait_for_turn(struct cli *x, const struct host_node *h,
     request.id = last->id;
     const char *result =
         cli_try_call(x->client, &request.base, NULL) == COFRE_OK
-            ? "was removed"
+            ? "it was removed"
             : cli_error_text(x->client, &x->flags.arena);
-    cli_exit(CLI_EXIT_ERROR, "%s is to leave, too, and does not answer: %s",
+    cli_exit(CLI_EXIT_ERROR, "%s also has to leave, but is not responding: %s",
              last->name, result);
 }

@@ -1,6 +1,5 @@
 /*
- * host recover: recovers a cluster that has permanently lost the majority of
- * its nodes. The node of this host continues as a cluster of one member, which
+ * host recover: recovers a cluster that has permanently lost quorum. The node of this host continues as a cluster of one member, which
  * the others join. With --join the node gives up the separate cluster that it
  * belongs to, and joins that of the other hosts. The kit has it as
  * cofre-recover. Without --yes it only prints what it would do.
@@ -122,8 +121,7 @@ static void recover_look(struct cli *x, struct host_node *h,
     h->id = recover_ask(x, own_url, &own);
     if (h->id == 0) {
         cli_exit(CLI_EXIT_BAD_CONNECTION,
-                 "the node of this host does not respond at %s, or serves no "
-                 "/metrics there",
+                 "the node on this host is not responding at %s, or does not serve /metrics there",
                  own_url);
     }
     recover_read_members(x, h, &all);
@@ -166,7 +164,7 @@ static bool recover_is_equal(const struct recover_survey *a,
 
 /* Returns the first survey that equals the previous one, or the last. A single
  * one can be wrong: a node reports a dead leader until its election timeout,
- * and a busy node may not answer in time. */
+ * and a busy node may not respond in time. */
 static void recover_look_twice(struct cli *x, struct host_node *h,
                                struct recover_survey *ret)
 {
@@ -196,15 +194,14 @@ static void recover_print_longer_logs(const struct recover_survey *s,
     for (size_t i = 0; i < s->count; i++) {
         const struct recover_member *m = &s->list[i];
         if (m->answers && recover_has_more(m, self)) {
-            printf("%s has a longer log, but %s. The cluster will lack its "
-                   "later writes.\n",
-                   m->name, m->lacks_store ? "no store" : "is a learner");
+            printf("%s has a longer log, but %s. Its later writes will be lost.\n",
+                   m->name, m->lacks_store ? "has no store" : "is a learner");
         }
     }
 }
 
-/* Ends the process unless this node may continue alone: there is no leader, no
- * majority of the voters answers, and no voter with a store has a log that is
+/* Exits the process unless this node may continue alone: there is no leader, no
+ * majority of the voters responds, and no voter with a store has a log that is
  * more up to date by Raft's rule. */
 static void recover_check(const struct recover_survey *s,
                           const struct host_node *h)
@@ -218,8 +215,7 @@ static void recover_check(const struct recover_survey *s,
          * gone. */
         if (m->has_leader && m->is_voter) {
             cli_exit(CLI_EXIT_ERROR,
-                     "the cluster has a leader and works: there "
-                     "is nothing to recover");
+                     "the cluster has a leader and is working; there is nothing to recover");
         }
         voters += m->is_voter;
         alive += m->is_voter && (m->answers || m->hides_log);
@@ -230,40 +226,33 @@ static void recover_check(const struct recover_survey *s,
             best = m;
         }
     }
-    /* A witness stays beside an odd number of voters until all respond. */
+    /* A witness stays alongside an odd number of voters until all respond. */
     if (alive * 2 > voters + (self && self->has_witness)) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%zu of %zu voters answer, which is a majority: find out what "
-                 "keeps them from electing a leader, the network or a disk. If "
-                 "their logs say that they have committed different entries, "
-                 "first run cofre-recover --join on the hosts whose data you "
-                 "want to give up",
+                 "%zu of %zu voting members are responding, which is a quorum. Check whether a network or disk problem is preventing them from electing a leader. If their logs report that they have committed different entries, first run cofre-recover --join on the hosts whose data you want to discard",
                  alive, voters);
     }
     if (self == NULL || !self->answers) {
         cli_exit(
             CLI_EXIT_ERROR,
-            "this node is no member, or does not say how far its log reaches");
+            "this node is not a member, or does not report its last log position");
     } else if (unknown) {
         cli_exit(
             CLI_EXIT_ERROR,
-            "%s is running and may have more writes, but does not report "
-            "the length of its log. Start this version of cofre on its "
-            "data directory and try again, or stop it to give up those writes",
+            "%s is running and may have more writes, but does not report its last log position. Start this version of cofre on its data directory and try again, or stop it to discard those writes",
             unknown->name);
     } else if (self->lacks_store) {
-        cli_exit(CLI_EXIT_ERROR, "this node has lost its store: run this on %s",
+        cli_exit(CLI_EXIT_ERROR, "this node has lost its store; run this command on %s",
                  best ? best->name
-                      : "a node that has one, or restore a backup");
+                      : "a node that still has one, or restore a backup");
     } else if (best && !self->is_voter) {
-        cli_exit(CLI_EXIT_ERROR, "this node is a learner: run this on %s",
+        cli_exit(CLI_EXIT_ERROR, "this node is a learner; run this command on %s",
                  best->name);
     } else if (best && recover_has_more(best, self)) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%s has more of what was written: run this there", best->name);
+                 "%s has more recent data; run this command on that node", best->name);
     }
-    printf("%zu of %zu voters answer. They are no majority, so nothing can be "
-           "written.\n",
+    printf("%zu of %zu voting members are responding. Quorum is lost, so the cluster cannot accept writes.\n",
            alive, voters);
     recover_print_longer_logs(s, self);
 }
@@ -328,9 +317,7 @@ static void recover_join(struct cli *x)
     host_find_local(x, &h);
     if (!pflag_bool(&x->flags, "yes")) {
         printf(
-            "This node gives up its own cluster, and joins that of the other "
-            "hosts.\nIts data are saved in %s before.\n"
-            "Nothing has been changed. To do it: cofre-recover --join --yes\n",
+            "This node will abandon its own cluster and join the cluster of the other hosts.\nIts data will be saved in %s first.\nNothing has been changed. To proceed, run: cofre-recover --join --yes\n",
             h.data_dir);
         return;
     }
@@ -338,14 +325,13 @@ static void recover_join(struct cli *x)
     const char *backup = arena_printf(&x->flags.arena, "%s/separate-%s.db",
                                       h.data_dir, time_text);
     if (recover_save(x, backup)) {
-        printf("The data are saved in %s.\n", backup);
+        printf("The data has been saved to %s.\n", backup);
     } else {
-        printf("No snapshot was saved: %s\nThe node keeps its old files in "
-               "%s/member.removed-<time>.\n",
+        printf("No snapshot was saved: %s\nThe node will keep its old files in %s/member.removed-<time>.\n",
                cli_error_text(x->client, &x->flags.arena), h.data_dir);
     }
     recover_mark(x, &h, "yields", "by command\n");
-    puts("The node restarts now, and joins the cluster of the other hosts.");
+    puts("The node is restarting and will join the cluster of the other hosts.");
 }
 
 void host_run_recover(struct cli *x, int argc, char **argv)
@@ -353,7 +339,7 @@ void host_run_recover(struct cli *x, int argc, char **argv)
     struct host_node h;
     struct recover_survey s;
     if (argc) {
-        cli_refuse_usage(x, "takes --join, --yes or nothing");
+        cli_refuse_usage(x, "this command takes no arguments, only --join and --yes");
     }
     cli_begin(x, CLI_TEXT_ONLY);
     if (pflag_bool(&x->flags, "join")) {
@@ -365,14 +351,13 @@ void host_run_recover(struct cli *x, int argc, char **argv)
     recover_look_twice(x, &h, &s);
     recover_check(&s, &h);
     recover_print_names(&s, false, 0, "Lost: ", "\n");
-    printf("This node goes on alone, with everything in its log");
+    printf("This node will continue as a single-member cluster, with everything in its log");
     recover_print_names(&s, true, h.id, "; ", " will join it");
-    printf(".\nWhat only the lost nodes had acknowledged is gone. If enough of "
-           "them can still be\nstarted, start them instead.\n");
+    printf(".\nWrites acknowledged only by the lost nodes will be lost. If enough of those nodes\ncan still be started, start them instead.\n");
     if (pflag_bool(&x->flags, "yes")) {
         recover_mark(x, &h, CONTAINER_RECOVER, "");
-        puts("The node restarts now. Nodes without data join by themselves.");
+        puts("The node is restarting. Nodes without data will join automatically.");
     } else {
-        puts("Nothing has been changed. To do it: cofre-recover --yes");
+        puts("Nothing has been changed. To proceed, run: cofre-recover --yes");
     }
 }

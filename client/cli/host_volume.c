@@ -4,7 +4,7 @@
  *
  * Compose files that were written for other etcd images mount the volume at the
  * data directory of that image. The node uses this directory if such a volume
- * exists, and if the current folder is only an anonymous volume, which Docker
+ * exists, and if the current directory is only an anonymous volume, which Docker
  * deletes with the container.
  */
 #include <ctype.h>
@@ -17,7 +17,7 @@
 
 enum { PATH_BYTES_MAX = 4096, VOLUME_ID_SIZE = 64 };
 
-/* Mount points of other images' compose files, and the data directory below
+/* Mount points of other images' compose files, and the data directory under
  * each. */
 static const char *const places[][2] = {
     {"/bitnami", "/bitnami/etcd/data"},
@@ -29,7 +29,7 @@ static const char *const places[][2] = {
     {"/etcd_data", "/etcd_data"},
 };
 
-/* Whether the folder on the host is that of a volume without a name:
+/* Whether the directory on the host is that of a volume without a name:
  * .../ID/_data, with an ID of 64 hexadecimal digits. */
 static bool host_volume_is_anonymous(char *folder)
 {
@@ -56,7 +56,7 @@ static const char *host_volume_of_others(void)
         here[0] = '\0';
     }
     while (f && fgets(line, sizeof line, f)) {
-        /* Fields 4 to 6: the mounted folder, the mount point, the options. */
+        /* Fields 4 to 6: the mounted directory, the mount point, the options. */
         if (sscanf(line, "%*s %*s %*s %4095s %4095s %4095s", from, at,
                    options) != 3) {
             continue;
@@ -85,7 +85,7 @@ void host_run_data_dir(struct cli *x, int argc, char **argv)
     const char *folder =
         arena_printf(&x->flags.arena, "%s.etcd", name && *name ? name : "etcd");
     glob_t all = {0};
-    /* The only folder with data is used, because the node may have had another
+    /* The only directory with data is used, because the node may have had another
      * name. */
     bool has_data = glob("*.etcd/member", 0, NULL, &all) == 0;
     if (has_data && all.gl_pathc == 1) {

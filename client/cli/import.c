@@ -1,7 +1,7 @@
 /*
  * cofrectl import: writes the pairs of a file that differ from those in the
  * cluster. It leaves alone what export leaves out, and keys that others change
- * meanwhile.
+ * in the meantime.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -22,12 +22,11 @@ enum { BATCH_KEYS = 100 };
 
 static const struct pflag import_flags[] = {
     {"delete-others", PFLAG_STRING, "",
-     "also delete the keys with this prefix that the file does not have, "
-     "except those with a lease"},
-    {"dry-run", PFLAG_BOOL, "false", "only print the old and new values"},
+     "also delete keys with this prefix that are not in the file, unless they are attached to a lease"},
+    {"dry-run", PFLAG_BOOL, "false", "print the old and new values without writing anything"},
     {"format", PFLAG_STRING, "",
-     PAIRS_FORMAT_NAMES "; by default recognized by name and content"},
-    {"to", PFLAG_STRING, "", "put this in front of each key"},
+     PAIRS_FORMAT_NAMES "; detected from the file name and content by default"},
+    {"to", PFLAG_STRING, "", "prefix to add to each key"},
     {NULL}};
 
 static const char import_signs[UNDO_KINDS] = {
@@ -49,7 +48,7 @@ static void import_read_file(struct import_run *m, const char *path)
     const char *format_name = pflag_text(&m->changes.x->flags, "format");
     enum pairs_format format = PAIRS_ANY;
     if (*format_name && pairs_find_format(format_name, &format) != 0) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--format takes " PAIRS_FORMAT_NAMES);
+        cli_exit(CLI_EXIT_BAD_ARGS, "--format must be " PAIRS_FORMAT_NAMES);
     }
     bool is_input = strcmp(path, "-") == 0;
     const char *name = is_input ? "standard input" : path;
@@ -63,7 +62,7 @@ static void import_read_file(struct import_run *m, const char *path)
         cli_exit(CLI_EXIT_INVALID_INPUT, "%s is larger than 1 GiB", name);
     }
     if (number) {
-        cli_exit(CLI_EXIT_IO, "%s cannot be read: %s", name, strerror(number));
+        cli_exit(CLI_EXIT_IO, "cannot read %s: %s", name, strerror(number));
     }
     if (!is_input) {
         close(fd);
@@ -75,7 +74,7 @@ static void import_read_file(struct import_run *m, const char *path)
     buf_release(&text);
 }
 
-/* Applies --to, and refuses a file that --delete-others cannot be meant for. */
+/* Applies --to, and rejects a file that --delete-others cannot be meant for. */
 static void import_place(struct import_run *m, const char *to)
 {
     size_t above = strlen(to);
@@ -92,17 +91,16 @@ static void import_place(struct import_run *m, const char *to)
     }
     if (!is_below) {
         cli_exit(CLI_EXIT_INVALID_INPUT,
-                 "the file has no key below %s, so --delete-others would "
-                 "delete all of them; %s",
+                 "the file has no keys under %s, so --delete-others would delete every key with that prefix; %s",
                  cli_quoted(&m->file.arena, slice_str(m->others)),
-                 m->file.count ? "--to puts a prefix in front of its keys"
-                               : "\"del --prefix\" does that");
+                 m->file.count ? "use --to to add a prefix to the file's keys"
+                               : "use \"del --prefix\" if that is what you want");
     }
 }
 
 /* ---- the differences ---- */
 
-/* `old` NULL: the key does not exist. A dry run prints the change at once,
+/* `old` NULL: the key does not exist. A dry run prints the change immediately,
  * because old values are not kept. */
 static void import_note(struct import_run *m, enum undo_kind kind,
                         struct pair p, const struct cofre_kv *old)
@@ -160,7 +158,7 @@ static void import_compare(struct import_run *m, const struct pair *pairs,
             continue;
         }
         if (kv.lease) {
-            fprintf(stderr, "%s has a lease, and is left alone.\n",
+            fprintf(stderr, "Skipping %s because it is attached to a lease.\n",
                     cli_quoted(&m->changes.arena, pairs[i].key));
             m->leased++;
         } else {
@@ -220,8 +218,8 @@ static void import_print_undo(const struct import_run *m, int64_t revision)
                       slice_starts(k->key, slice_str(m->others));
     }
     buf_append_str(
-        &out, covers_all ? "To take it back: "
-                         : "To take back only the changes under the prefix: ");
+        &out, covers_all ? "To undo this import, run: "
+                         : "To undo only the changes under the prefix, run: ");
     cli_append_invocation(m->changes.x, &out);
     buf_printf(&out, " undo --at %" PRId64 " --prefix %s", revision,
                *m->others == '-' ? "-- " : "");
@@ -241,13 +239,12 @@ static void import_report_others(const struct undo *u)
         }
     }
     if (u->error) {
-        cli_exit(CLI_EXIT_ERROR, "%s; only the keys above are written",
+        cli_exit(CLI_EXIT_ERROR, "%s; only the keys listed above were written",
                  u->error);
     }
     if (skipped) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%" PRIu64 " left alone, marked by !, because others have "
-                 "changed them meanwhile",
+                 "%" PRIu64 " key(s) skipped (marked with !) because other clients modified them during the import",
                  skipped);
     }
 }
@@ -262,10 +259,10 @@ static void run_import(struct cli *x, int argc, char **argv)
         .x = x, .prefix = m.others, .visit = import_visit_other, .ctx = &m};
     if (argc != 1) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "import takes one file, and - for standard input");
+                 "import requires one file, or - for standard input");
     }
     if (pflag_given(&x->flags, "delete-others") && !*m.others) {
-        fputs("--delete-others has an empty prefix, and deletes nothing.\n",
+        fputs("--delete-others has an empty prefix, so nothing will be deleted.\n",
               stderr);
     }
     cli_begin(x, CLI_SIMPLE);
@@ -292,8 +289,7 @@ static void run_import(struct cli *x, int argc, char **argv)
     import_report_others(u);
     if (m.leased) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%" PRIu64
-                 " left alone, because keys with a lease belong to its holder",
+                 "%" PRIu64 " key(s) skipped because keys attached to a lease belong to the lease holder",
                  m.leased);
     }
     pairs_release(&m.file);
@@ -304,17 +300,9 @@ static void run_import(struct cli *x, int argc, char **argv)
 const struct cli_command cli_import = {
     .name = "import",
     .arguments = "[options] <file>",
-    .summary = "Writes the keys and values of a configuration file",
+    .summary = "Imports keys and values from a configuration file",
     .details =
-        "Writes those keys of the file that are missing or differ. It reads "
-        "YAML and JSON,\n"
-        "where each level becomes a /, .env, .properties, and the output of\n"
-        "\"consul kv export\" and \"etcdctl get -w json\", up to 1 GiB. Keys "
-        "with a lease\n"
-        "are left alone.\n\n"
-        "  import app.yaml --dry-run\n"
-        "  import app.yaml --delete-others app/\n"
-        "  import .env --to app/",
+        "Writes the keys in the file that are missing or have a different value. Supported\nformats are YAML and JSON (nested names are joined with /), .env, .properties, and\nthe output of \"consul kv export\" and \"etcdctl get -w json\", up to 1 GiB. Keys\nattached to a lease are not modified.\n\n  import app.yaml --dry-run\n  import app.yaml --delete-others app/\n  import .env --to app/",
     .group = "Key-value commands",
     .flags = import_flags,
     .parent = &cli_root,

@@ -167,7 +167,7 @@ static void print_get(struct cli *x, const Pb__RangeResponse *m)
 {
     if (cli_has_own_flag(x, "fail") && m->n_kvs == 0 &&
         (m->count == 0 || !pflag_bool(&x->flags, "count-only"))) {
-        cli_exit(CLI_EXIT_UNMET, "there is no such key");
+        cli_exit(CLI_EXIT_UNMET, "key not found");
     }
     if (pflag_bool(&x->flags, "count-only") && x->format == CLI_SIMPLE) {
         printf("%lld\n", (long long)m->count);
@@ -206,7 +206,7 @@ static void kv_exclude_flags(struct cli *x, const char *flag,
 {
     for (; cli_has_own_flag(x, flag) && *others; others++) {
         if (cli_has_own_flag(x, *others)) {
-            cli_exit(CLI_EXIT_BAD_ARGS, "--%s and --%s exclude each other",
+            cli_exit(CLI_EXIT_BAD_ARGS, "--%s and --%s are mutually exclusive",
                      flag, *others);
         }
     }
@@ -224,7 +224,7 @@ static void kv_check_get_source(struct cli *x)
         }
     }
     if (cli_has_own_flag(x, "timeout") && pflag_int(&x->flags, "timeout") < 0) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--timeout is negative");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--timeout must not be negative");
     }
     kv_exclude_flags(x, "from",
                      (const char *[]){"wait", "rev", "order", "sort-by",
@@ -240,7 +240,7 @@ void cli_run_get(struct cli *x, int argc, char **argv)
     const char *at = pflag_text(&x->flags, "at");
     at_check(at);
     if (*at && pflag_given(&x->flags, "rev")) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--at and --rev exclude each other");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--at and --rev are mutually exclusive");
     }
     kv_check_get_source(x);
     cli_get_request(&x->flags, argc, argv, &request);
@@ -250,7 +250,7 @@ void cli_run_get(struct cli *x, int argc, char **argv)
                  "--count-only is only for `--write-out=fields`");
     }
     if (pflag_bool(&x->flags, "raw") && x->format != CLI_SIMPLE) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--raw has no other format");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--raw cannot be combined with another output format");
     }
     if (pflag_bool(&x->flags, "print-value-only") && x->format != CLI_SIMPLE) {
         cli_exit(CLI_EXIT_BAD_ARGS,
@@ -356,7 +356,7 @@ static bool kv_read_condition(struct cli *x, ProtobufCBinaryData key,
     if (count > 1) {
         cli_exit(
             CLI_EXIT_BAD_ARGS,
-            "--if-absent, --if-value and --if-revision exclude each other");
+            "--if-absent, --if-value and --if-revision are mutually exclusive");
     }
     pb__compare__init(ret);
     ret->key = key;
@@ -388,15 +388,15 @@ static void kv_put_if(struct cli *x, Pb__Compare *condition,
         if (pflag_int(&x->flags, "ttl")) {
             cofre_lease_revoke(x->client, put->lease); /* else it expires */
         }
-        cli_exit(CLI_EXIT_UNMET, "the key %s, so nothing is written",
+        cli_exit(CLI_EXIT_UNMET, "the key %s, so nothing was written",
                  cli_has_own_flag(x, "if-absent") ? "exists"
                  : cli_has_own_flag(x, "if-value")
-                     ? "does not have this value"
-                     : "does not have this revision");
+                     ? "does not have the expected value"
+                     : "does not have the expected revision");
     }
     if (m->n_responses != 1 || m->responses[0]->response_case !=
                                    PB__RESPONSE_OP__RESPONSE_RESPONSE_PUT) {
-        cli_exit(CLI_EXIT_ERROR, "the answer has an unknown type");
+        cli_exit(CLI_EXIT_ERROR, "the response has an unknown type");
     }
     Pb__PutResponse done = *m->responses[0]->response_put;
     done.header = m->header;
@@ -412,15 +412,13 @@ void cli_run_put(struct cli *x, int argc, char **argv)
     Pb__Compare condition;
     int64_t ttl_ns = pflag_int(&x->flags, "ttl");
     if (argc > 2 && !cli_emulates_etcd(x)) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "put takes one value: put a value with "
-                                    "blanks in quotes");
+        cli_exit(CLI_EXIT_BAD_ARGS, "put accepts only one value; quote the value if it contains spaces");
     }
     cli_put_request(&x->flags, argc, argv, true, &request);
     bool has_condition = kv_read_condition(x, request.key, &condition);
     if (ttl_ns < 0 || (ttl_ns && (request.lease || request.ignore_lease))) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "--ttl needs a positive time, and neither --lease nor "
-                 "--ignore-lease");
+                 "--ttl must be a positive duration, and cannot be combined with --lease or --ignore-lease");
     }
     cli_begin(x, CLI_SIMPLE | CLI_FIELDS | CLI_JSON | CLI_PROTOBUF);
     cli_connect(x, true);

@@ -36,7 +36,7 @@ static void lease_run_grant(struct cli *x, int argc, char **argv)
     }
     if (error && cli_parse_duration(argv[0], &ttl_ns) != 0) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "bad TTL: lease grant takes " CLI_DURATION_HELP);
+                 "bad TTL: lease grant requires " CLI_DURATION_HELP);
     }
     request.ttl = error ? cli_whole_seconds(ttl_ns) : request.ttl;
     cli_begin(x, ALL_BUT_TABLE);
@@ -396,7 +396,7 @@ static const struct pflag time_to_live_flags[] = {
     {"keys", PFLAG_BOOL, "false", "get the keys attached to the lease"},
     {NULL}};
 static const struct pflag keep_alive_flags[] = {
-    {"once", PFLAG_BOOL, "false", "renew it once and return"}, {NULL}};
+    {"once", PFLAG_BOOL, "false", "renew the lease once and exit"}, {NULL}};
 
 static const struct pflag list_own_flags[] = {
     {"keys", PFLAG_BOOL, "false",
@@ -417,16 +417,16 @@ const struct cli_command cli_lease = {
     .group = "Key-value commands",
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
-        CLI_COMMAND(&cli_lease, "grant", "<ttl>", "Makes a lease", NULL,
+        CLI_COMMAND(&cli_lease, "grant", "<ttl>", "Creates a lease", NULL,
                     lease_run_grant),
         CLI_COMMAND(&cli_lease, "revoke", "<leaseID>",
-                    "Ends a lease and deletes its keys", NULL,
+                    "Revokes a lease and deletes its keys", NULL,
                     lease_run_revoke),
         CLI_COMMAND(&cli_lease, "timetolive", "<leaseID> [options]",
-                    "Shows what is left of a lease", time_to_live_flags,
+                    "Shows the remaining TTL of a lease", time_to_live_flags,
                     run_time_to_live),
         &lease_list,
         CLI_COMMAND(&cli_lease, "keep-alive", "[options] <leaseID>",
-                    "Renews a lease again and again", keep_alive_flags,
+                    "Keeps a lease alive by renewing it periodically", keep_alive_flags,
                     run_keep_alive),
         NULL}};

@@ -11,20 +11,20 @@
 /* `quota remove` has the last one only. */
 static const struct pflag quota_flags[] = {
     {"bytes", PFLAG_STRING, "",
-     "size of all keys and values, such as 400MB or 2GiB, or none"},
-    {"keys", PFLAG_STRING, "", "number of keys, such as 100000, or none"},
+     "maximum total size of keys and values, such as 400MB or 2GiB, or none"},
+    {"keys", PFLAG_STRING, "", "maximum number of keys, such as 100000, or none"},
     {"each-role", PFLAG_BOOL, "false",
-     "each prefix that a role may write, also of later roles"},
+     "apply to each prefix that a role can write to, including roles created later"},
     {NULL}};
 /* `limit remove` has the last one only. */
 static const struct pflag limit_flags[] = {
     {"share", PFLAG_STRING, "",
-     "of a saturated member: a cap such as 10%, a weight such as 2x, or none"},
-    {"watches", PFLAG_STRING, "", "watches on each member, or none"},
-    {"connections", PFLAG_STRING, "", "connections to each member, or none"},
-    {"leases", PFLAG_STRING, "", "leases in the cluster, or none"},
+     "share of an overloaded member: a cap such as 10%, a weight such as 2x, or none"},
+    {"watches", PFLAG_STRING, "", "maximum number of watches on each member, or none"},
+    {"connections", PFLAG_STRING, "", "maximum number of connections to each member, or none"},
+    {"leases", PFLAG_STRING, "", "maximum number of leases in the cluster, or none"},
     {"user", PFLAG_LINES, "",
-     "the user who is limited; a second --user NAME:PASSWORD logs in"},
+     "the user to limit; to log in, add a second --user NAME:PASSWORD"},
     {NULL}};
 
 struct cofre_reply *cli_limits_call(struct cli *x,
@@ -35,8 +35,7 @@ struct cofre_reply *cli_limits_call(struct cli *x,
     int code = cli_try_call(x->client, request, &reply);
     if (code == COFRE_UNIMPLEMENTED) {
         cli_exit(CLI_EXIT_ERROR,
-                 "the endpoint has no limits for tenants: it is an etcd, an "
-                 "older cofre or a proxy");
+                 "the endpoint does not support tenant limits: it is etcd, an older version of cofre, or a proxy");
     }
     if (code != COFRE_OK) {
         cli_exit(code == COFRE_NOT_FOUND ? CLI_EXIT_UNMET : CLI_EXIT_ERROR,
@@ -57,11 +56,11 @@ static int64_t limit_read_amount(struct cli *x, const char *flag)
     int err = is_size ? amount_parse_size(text, &amount)
                       : amount_parse_count(text, &amount);
     if (err) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--%s %s is %s; it takes %s, or none", flag,
+        cli_exit(CLI_EXIT_BAD_ARGS, "--%s %s is %s; expected %s, or none", flag,
                  cli_quoted(&x->flags.arena, slice_str(text)),
                  err == ERR_TOO_LARGE ? "too large" : "not valid",
-                 is_size ? "a size above 0, such as 400MB or 1.5GiB"
-                         : "a number above 0, such as 5000 or 100k");
+                 is_size ? "a size greater than 0, such as 400MB or 1.5GiB"
+                         : "a number greater than 0, such as 5000 or 100k");
     }
     return amount;
 }
@@ -88,12 +87,11 @@ static Pblim__SetRequest quota_read_subject(struct cli *x, int argc,
     Pblim__SetRequest r = PBLIM__SET_REQUEST__INIT;
     r.each_role = pflag_bool(&x->flags, "each-role");
     if (argc != !r.each_role) {
-        cli_refuse_usage(x, "quota %s takes one prefix, or --each-role",
+        cli_refuse_usage(x, "quota %s requires one prefix, or --each-role",
                          x->command->name);
     }
     if (argc && !*argv[0]) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "the prefix is empty; the whole store is "
-                                    "limited by --quota-backend-bytes");
+        cli_exit(CLI_EXIT_BAD_ARGS, "the prefix must not be empty; to limit the entire store, use --quota-backend-bytes");
     }
     r.prefix = proto_binary(slice_str(argc ? argv[0] : ""));
     return r;
@@ -105,7 +103,7 @@ static void run_quota_set(struct cli *x, int argc, char **argv)
     r.max_bytes = limit_read_amount(x, "bytes");
     r.max_keys = limit_read_amount(x, "keys");
     if (!r.max_bytes && !r.max_keys) {
-        cli_refuse_usage(x, "quota set needs --bytes or --keys");
+        cli_refuse_usage(x, "quota set requires --bytes or --keys");
     }
     limit_send(x, &r, "Quota");
 }
@@ -146,7 +144,7 @@ static Pblim__SetRequest limit_read_subject(struct cli *x, int argc,
     if (argc > 1 || count < 1 || count > 2 || !*values[subject] ||
         limit_has_password(values[subject])) {
         cli_refuse_usage(
-            x, "limit %s needs the name of one user, as in --user team-a",
+            x, "limit %s requires one user name, for example --user team-a",
             x->command->name);
     }
     own->flag = &hidden;
@@ -168,8 +166,7 @@ static void run_limit_set(struct cli *x, int argc, char **argv)
     if (has_share &&
         amount_parse_share(share, &r.share_percent, &r.share_weight) != 0) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "--share %s is not valid; it takes a cap from 1%% to 100%%, a "
-                 "weight from 1x to 1000x, or none",
+                 "--share %s is not valid; expected a cap from 1%% to 100%%, a weight from 1x to 1000x, or none",
                  cli_quoted(&x->flags.arena, slice_str(share)));
     }
     r.max_watches = limit_read_amount(x, "watches");
@@ -177,7 +174,7 @@ static void run_limit_set(struct cli *x, int argc, char **argv)
     r.max_leases = limit_read_amount(x, "leases");
     if (!has_share && !r.max_watches && !r.max_connections && !r.max_leases) {
         cli_refuse_usage(
-            x, "limit set needs --share, --watches, --connections or --leases");
+            x, "limit set requires --share, --watches, --connections or --leases");
     }
     limit_send(x, &r, "Limits");
 }
@@ -195,29 +192,24 @@ static const struct cli_command *const quota_commands[] = {
     &(const struct cli_command){
         .name = "set",
         .arguments = "[options] <prefix>",
-        .summary = "Limits the bytes and keys below a prefix",
+        .summary = "Limits the size and number of keys under a prefix",
         .details =
-            "Limits the bytes and keys below a prefix. Writes that would "
-            "exceed "
-            "the quota are\nrefused; reads, deletions and writes that do not "
-            "enlarge the prefix continue. A\nlimit that is not given stays.\n\n"
-            "  quota set /team-a/ --bytes 400MB --keys 100000\n"
-            "  quota set --each-role --bytes 400MB",
+            "Limits the size and number of keys under a prefix. Writes that would exceed the\nquota are rejected; reads, deletes and writes that do not increase usage still\nsucceed. Limits that you do not specify are left unchanged.\n\n  quota set /team-a/ --bytes 400MB --keys 100000\n  quota set --each-role --bytes 400MB",
         .flags = quota_flags,
         .parent = &cli_quota,
         .run = run_quota_set},
     CLI_COMMAND(&cli_quota, "remove", "[options] <prefix>",
-                "Removes the quota of a prefix; its keys stay", quota_flags + 2,
+                "Removes the quota from a prefix, keeping its keys", quota_flags + 2,
                 run_quota_remove),
     CLI_COMMAND(&cli_quota, "list", "[prefix]",
-                "Prints use, limit and growth in the last hour of each prefix",
+                "Shows each prefix's usage, limits and growth in the last hour",
                 NULL, cli_run_quota_list),
     NULL};
 
 const struct cli_command cli_quota = {
     .name = "quota",
     .arguments = "<subcommand>",
-    .summary = "Limits the space of prefixes",
+    .summary = "Manages storage quotas for prefixes",
     .group = GROUP,
     .children = quota_commands,
     .parent = &cli_root,
@@ -227,29 +219,24 @@ static const struct cli_command *const limit_commands[] = {
     &(const struct cli_command){
         .name = "set",
         .arguments = "[options] --user <name>",
-        .summary = "Limits the work, watches, connections and leases of a user",
+        .summary = "Limits a user's server share, watches, connections and leases",
         .details =
-            "Limits the work, watches, connections and leases of a user; in a "
-            "cluster without\nusers, those of an IP address. A limit that is "
-            "not given stays.\n\n"
-            "  limit set --user team-a --share 10% --watches 5000 "
-            "--connections 500\n"
-            "  --user root:PASSWORD limit set --user team-a --share 2x",
+            "Limits a user's share of the server, watches, connections and leases. In a cluster\nwithout users, limits apply to an IP address. Limits that you do not specify are\nleft unchanged.\n\n  limit set --user team-a --share 10% --watches 5000 --connections 500\n  --user root:PASSWORD limit set --user team-a --share 2x",
         .flags = limit_flags,
         .parent = &cli_limit,
         .run = run_limit_set},
     CLI_COMMAND(&cli_limit, "remove", "[options] --user <name>",
-                "Gives a user the default limits again", limit_flags + 4,
+                "Resets a user's limits to the defaults", limit_flags + 4,
                 run_limit_remove),
     CLI_COMMAND(&cli_limit, "list", NULL,
-                "Prints the limits of users, and their use of one member", NULL,
+                "Shows each user's limits and usage on one member", NULL,
                 cli_run_limit_list),
     NULL};
 
 const struct cli_command cli_limit = {
     .name = "limit",
     .arguments = "<subcommand>",
-    .summary = "Limits what a user takes of the members",
+    .summary = "Manages per-user resource limits",
     .group = GROUP,
     .children = limit_commands,
     .parent = &cli_root,

@@ -8,7 +8,7 @@
 
 /* ---- amount.c ---- */
 /* ---- limit.c ---- */
-/* Makes a call of cofre.Limits; ends the process on failure. */
+/* Makes a call of cofre.Limits; exits the process on failure. */
 struct cofre_reply *cli_limits_call(struct cli *x,
                                     const ProtobufCMessage *request);
 

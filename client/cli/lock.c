@@ -110,14 +110,14 @@ static void lock_run_command(struct cli_session *s, char **words)
         cofre_run(s->x->client);
         if (lost == NULL && (lost = cli_session_check(s)) != NULL) {
             fprintf(stderr,
-                    "Warning: the lock is lost (%s), the command still runs\n",
+                    "Warning: the lock was lost (%s), but the command is still running\n",
                     lost);
         }
     }
     cli_session_end(s);
     if (lost) {
         cli_exit(CLI_EXIT_LOCK_LOST,
-                 "the lock was lost while the command ran (%s)", lost);
+                 "the lock was lost while the command was running (%s)", lost);
     }
     if (WIFSIGNALED(c.status)) {
         char *name =
@@ -137,7 +137,7 @@ static void run_lock(struct cli *x, int argc, char **argv)
     struct cofre_reply *reply = NULL;
     if (pflag_bool(&x->flags, "list")) {
         if (argc > 1) {
-            cli_refuse_usage(x, "lock --list takes one prefix, or none");
+            cli_refuse_usage(x, "lock --list accepts at most one prefix");
         }
         cli_begin(x, CLI_SIMPLE);
         cli_connect(x, true);
@@ -153,7 +153,7 @@ static void run_lock(struct cli *x, int argc, char **argv)
         int64_t wait_ns = pflag_int(&x->flags, "timeout");
         if (wait_ns < 0 || (wait_ns && pflag_bool(&x->flags, "try"))) {
             cli_exit(CLI_EXIT_BAD_ARGS,
-                     "--timeout needs a positive time, and no --try");
+                     "--timeout must be a positive duration, and cannot be combined with --try");
         }
         s.is_limited =
             pflag_bool(&x->flags, "try") || pflag_given(&x->flags, "timeout");
@@ -182,7 +182,7 @@ static void run_lock(struct cli *x, int argc, char **argv)
 
 /* ---- elect ---- */
 
-/* Reads the key with the lowest create revision below the prefix: the leader's.
+/* Reads the key with the lowest create revision under the prefix: the leader's.
  */
 static struct cofre_reply *leader_of(struct cli *x, const char *prefix)
 {
@@ -287,33 +287,29 @@ static void run_elect(struct cli *x, int argc, char **argv)
 }
 
 #define LIST_HELP \
-    "only print the locks and elections with this prefix, and their holders"
+    "list the locks and elections with this prefix, and their holders"
 static const struct pflag lock_own_flags[] = {
     {"list", PFLAG_BOOL, "false", LIST_HELP},
     {"timeout", PFLAG_DURATION, "0s",
-     "give up after this time, with exit status 121"},
+     "give up after this long, with exit status 121"},
     {"try", PFLAG_BOOL, "false",
-     "give up at once if another client holds the lock, with exit status 121"},
+     "give up immediately if another client holds the lock, with exit status 121"},
     {"ttl", PFLAG_DURATION, "10s",
-     "time after which a lock is released when its holder has gone"},
+     "time after which the lock is released if its holder fails"},
     {NULL}};
 static const struct pflag lock_flags[] = {
     {"list", PFLAG_BOOL, "false", LIST_HELP},
     {"ttl", PFLAG_INT, "10",
-     "seconds after which a lock is released when its holder has gone"},
+     "seconds after which the lock is released if its holder fails"},
     {NULL}};
 static const struct pflag elect_flags[] = {
-    {"listen", PFLAG_BOOL, "false", "only print who leads", 'l'}, {NULL}};
+    {"listen", PFLAG_BOOL, "false", "observe the leader without taking part in the election", 'l'}, {NULL}};
 
 const struct cli_command cli_lock = {
     .name = "lock",
     .arguments = "<lockname> [exec-command arg1 arg2 ...]",
     .summary = "Holds a lock, or runs a command while holding it",
-    .details = "Holds a lock until it is told to stop, or runs a command while "
-               "holding it and\nends with its status; with 120 when the lock "
-               "was lost meanwhile.\n\n"
-               "  lock jobs/backup ./backup.sh\n"
-               "  lock --list jobs/",
+    .details = "Holds a lock until interrupted, or runs a command while holding it. Exits with the\ncommand's status, or with 120 if the lock was lost while the command was running.\n\n  lock jobs/backup ./backup.sh\n  lock --list jobs/",
     .group = "Concurrency commands",
     .flags = lock_flags,
     .own_flags = lock_own_flags,
@@ -323,7 +319,7 @@ const struct cli_command cli_lock = {
 const struct cli_command cli_elect = {
     .name = "elect",
     .arguments = "<election-name> [proposal]",
-    .summary = "Takes part in an election, or watches one",
+    .summary = "Takes part in a leader election, or observes one",
     .group = "Concurrency commands",
     .flags = elect_flags,
     .parent = &cli_root,

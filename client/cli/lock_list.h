@@ -4,7 +4,7 @@
 
 #include "cli.h"
 
-/* Prints the locks whose names begin with `prefix`, and their holders. */
+/* Prints the locks with the prefix `prefix`, and their holders. */
 void cli_lock_list(struct cli *x, const char *prefix);
 
 #endif

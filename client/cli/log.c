@@ -19,7 +19,7 @@ static void log_run_log(struct cli *x, int argc, char **argv)
 {
     enum log_level level, least = LOG_LEVEL_INFO;
     if (argc != 2 || log_level_parse(argv[0], &level) != 0) {
-        cli_refuse_usage(x, "log needs a level and a text");
+        cli_refuse_usage(x, "log requires a level and a message");
     }
     const struct log_field name =
         LOG_STR("name", log_node_setting("ETCD_NAME"));
@@ -41,7 +41,7 @@ static void log_run_log(struct cli *x, int argc, char **argv)
 const struct cli_command cli_log = {
     .name = "log",
     .arguments = "<level> <text>",
-    .summary = "Writes a line as a node does",
+    .summary = "Writes a log line in the same format as a node",
     .group = "",
     .parent = &cli_root,
     .run = log_run_log,

@@ -24,9 +24,9 @@ enum {
 
 static const struct pflag lookup_flags[] = {
     {"canonical", PFLAG_BOOL, "false",
-     "resolve nothing; print each argument, addresses in their shortest form"},
+     "print each argument without resolving it, with addresses in their shortest form"},
     {"srv", PFLAG_BOOL, "false",
-     "print host:port of each SRV record of the name"},
+     "print host:port for each SRV record of the name"},
     {NULL}};
 
 /* ---- timeout ---- */
@@ -44,9 +44,9 @@ static void lookup_on_timeout(int number)
 _Noreturn static void lookup_fail(const char *name, bool is_unknown)
 {
     if (is_unknown) {
-        cli_exit(EXIT_NO_SUCH_NAME, "there is no such name: %s", name);
+        cli_exit(EXIT_NO_SUCH_NAME, "name not found: %s", name);
     }
-    cli_exit(EXIT_NO_ANSWER, "no name server knows whether there is %s", name);
+    cli_exit(EXIT_NO_ANSWER, "no name server could resolve %s", name);
 }
 
 /* ---- queries ---- */
@@ -87,7 +87,7 @@ static void print_names(const char *address, const struct addrinfo *at)
                                 NULL, 0, NI_NAMEREQD);
         if (status[i] == 0) {
             puts(name);
-            fflush(stdout); /* the DNS query may end the process */
+            fflush(stdout); /* the DNS query may terminate the process */
         }
     }
     if (status[0] != 0 && status[1] != 0) {
@@ -142,7 +142,7 @@ static void run_lookup(struct cli *x, int argc, char **argv)
         return;
     }
     if (argc != 1) {
-        cli_refuse_usage(x, "lookup needs one name or address");
+        cli_refuse_usage(x, "lookup requires one name or address");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     /* getaddrinfo() has no timeout parameter: it waits for each server as long
@@ -151,7 +151,7 @@ static void run_lookup(struct cli *x, int argc, char **argv)
     const struct itimerval once = {
         .it_value = {.tv_sec = us / 1000000, .tv_usec = us % 1000000}};
     snprintf(timeout_text, sizeof timeout_text,
-             "Error: no name server has answered about %.255s in %s\n", argv[0],
+             "Error: no name server responded to the query for %.255s within %s\n", argv[0],
              pflag_text(&x->flags, "command-timeout"));
     signal(SIGALRM, lookup_on_timeout);
     setitimer(ITIMER_REAL, &once, NULL);
@@ -168,12 +168,9 @@ static void run_lookup(struct cli *x, int argc, char **argv)
 const struct cli_command cli_lookup = {
     .name = "lookup",
     .arguments = "[options] <name or address>",
-    .summary = "Prints a name's addresses, or an address's names",
+    .summary = "Resolves a name to addresses, or an address to names",
     .details =
-        "Prints a name's addresses, or an address's names, as a node finds "
-        "them: by\n/etc/hosts and the name servers.\n\n"
-        "The status is 3 when there is no such name, and 2 when no name "
-        "server has\nanswered within --command-timeout.",
+        "Resolves a name to addresses, or an address to names, the same way a node does:\nusing /etc/hosts and DNS.\n\nThe exit status is 3 if the name does not exist, and 2 if no name server\nresponds within --command-timeout.",
     .group = "Utility commands",
     .flags = lookup_flags,
     .parent = &cli_root,

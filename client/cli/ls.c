@@ -19,7 +19,7 @@ struct listing {
 static const char *ls_begin(struct cli *x, int argc, char **argv)
 {
     if (argc > 1) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "%s takes one prefix, or none for all keys",
+        cli_exit(CLI_EXIT_BAD_ARGS, "%s accepts one prefix, or none for all keys",
                  x->command->name);
     }
     cli_begin(x, CLI_SIMPLE);
@@ -35,7 +35,7 @@ static void ls_read(struct listing *l, struct cli_names *n, const char *prefix)
     n->ctx = l;
     cli_check_call(l->x, cli_names_read(l->x, n));
     if (l->count == 0 && *prefix) {
-        cli_exit(CLI_EXIT_UNMET, "no key begins with %s",
+        cli_exit(CLI_EXIT_UNMET, "no keys with the prefix %s",
                  cli_quoted(&l->x->flags.arena, slice_str(prefix)));
     }
 }
@@ -116,7 +116,7 @@ static void run_tree(struct cli *x, int argc, char **argv)
 const struct cli_command cli_ls = {
     .name = "ls",
     .arguments = "[prefix]",
-    .summary = "Lists the keys and folders directly below a prefix",
+    .summary = "Lists the keys and folders directly under a prefix",
     .group = "Key-value commands",
     .parent = &cli_root,
     .run = run_ls,
@@ -124,7 +124,7 @@ const struct cli_command cli_ls = {
 const struct cli_command cli_tree = {
     .name = "tree",
     .arguments = "[prefix]",
-    .summary = "Shows all keys below a prefix as a tree",
+    .summary = "Shows all keys under a prefix as a tree",
     .group = "Key-value commands",
     .parent = &cli_root,
     .run = run_tree,

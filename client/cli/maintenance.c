@@ -153,7 +153,7 @@ void cli_run_defrag(struct cli *x, int argc, char **argv)
     bool ok = true;
     if (pflag_text(&x->flags, "data-dir")[0] == '\0' &&
         pflag_given(&x->flags, "data-dir") && !cli_emulates_etcd(x)) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--data-dir is empty");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--data-dir must not be empty");
     }
     if (pflag_text(&x->flags, "data-dir")[0]) {
         cli_defrag_offline(
@@ -256,8 +256,7 @@ void cli_run_move_leader(struct cli *x, int argc, char **argv)
         }
     }
     if (leader == 0 && all) {
-        cli_exit(CLI_EXIT_ERROR, "the cluster has no leader; `cofrectl "
-                                 "endpoint health --cluster` says why");
+        cli_exit(CLI_EXIT_ERROR, "the cluster has no leader; run `cofrectl endpoint health --cluster` to find out why");
     }
     if (endpoint == NULL) {
         maintenance_refuse_followers(x);
@@ -324,7 +323,7 @@ const struct cli_command cli_alarm = {
     .group = "Cluster maintenance commands",
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
-        CLI_COMMAND(&cli_alarm, "disarm", NULL, "Takes all alarms back", NULL,
+        CLI_COMMAND(&cli_alarm, "disarm", NULL, "Disarms all alarms", NULL,
                     run_alarm_disarm),
         CLI_COMMAND(&cli_alarm, "list", NULL, "Lists all alarms", NULL,
                     run_alarm_list),
@@ -332,16 +331,16 @@ const struct cli_command cli_alarm = {
 
 const struct cli_command cli_downgrade = {
     .name = "downgrade",
-    .summary = "Commands for going back to an older version",
+    .summary = "Commands for downgrading to an older version",
     .group = "Cluster maintenance commands",
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
         CLI_COMMAND(&cli_downgrade, "validate", "<TARGET_VERSION>",
-                    "Checks whether the cluster can go back to a version", NULL,
+                    "Checks whether the cluster can be downgraded to a version", NULL,
                     run_validate),
         CLI_COMMAND(&cli_downgrade, "enable", "<TARGET_VERSION>",
-                    "Begins going back to a version", NULL,
+                    "Starts a downgrade to a version", NULL,
                     maintenance_run_enable),
         CLI_COMMAND(&cli_downgrade, "cancel", NULL,
-                    "Ends going back to a version", NULL, run_cancel),
+                    "Cancels the current downgrade", NULL, run_cancel),
         NULL}};

@@ -132,7 +132,7 @@ static void member_run_list(struct cli *x, int argc, char **argv)
     cofre_reply_free(reply);
 }
 
-/* Ends the process unless the URL consists of scheme, host and port. */
+/* Exits the process unless the URL consists of scheme, host and port. */
 static void member_check_url(const char *text)
 {
     struct url url;
@@ -277,14 +277,12 @@ static const struct pflag list_flags[] = {
     {"consistency", PFLAG_STRING, "l", "linearizable (l) or serializable (s)"},
     {NULL}};
 static const struct pflag add_flags[] = {
-    {"learner", PFLAG_BOOL, "false", "add it as a learner, without a vote"},
+    {"learner", PFLAG_BOOL, "false", "add the member as a learner (non-voting member)"},
     {"peer-urls", PFLAG_STRING, "",
-     "URLs for the other members, "
-     "separated by commas"},
+     "comma-separated peer URLs of the member"},
     {NULL}};
 static const struct pflag update_flags[] = {{"peer-urls", PFLAG_STRING, "",
-                                             "URLs for the other members, "
-                                             "separated by commas"},
+                                             "comma-separated peer URLs of the member"},
                                             {NULL}};
 
 const struct cli_command cli_member = {

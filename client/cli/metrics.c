@@ -47,7 +47,7 @@ int cli_read_metrics(struct cli *x, const char *text, struct buf *answer)
     struct endpoint endpoint;
     struct reading r = {.answer = answer};
     if (endpoint_parse(slice_str(text), &endpoint) != 0) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "%s is not an endpoint", text);
+        cli_exit(CLI_EXIT_BAD_ARGS, "%s is not a valid endpoint", text);
     }
     struct tls *tls = metrics_read_tls(x, &endpoint);
     if (loop_new(&r.loop) != 0) {

@@ -1,6 +1,6 @@
 /*
  * make-mirror copies all keys with a prefix at one revision to another cluster,
- * and then every change, one transaction per revision; copy ends after the
+ * and then every change, one transaction per revision; copy exits after the
  * first part. Source and destination have separate clients. The watch's
  * callback writes to the destination synchronously, so that a slow destination
  * throttles the watch.
@@ -295,8 +295,7 @@ static void run_copy(struct cli *x, int argc, char **argv)
 {
     static struct mirror m = {.command = "copy"};
     if (argc != 2) {
-        cli_refuse_usage(x, "copy takes a prefix, \"\" for all keys, and a "
-                            "destination");
+        cli_refuse_usage(x, "copy requires a prefix (\"\" for all keys) and a destination");
     }
     mirror_open(&m, x, argv[0], argv[1]);
     /* Later failures are retried without limit, as make-mirror does. */
@@ -317,20 +316,21 @@ static void run_copy(struct cli *x, int argc, char **argv)
 #define MIRROR_FLAGS                                                           \
     DESTINATION_FLAGS,                                                         \
     {"dest-prefix", PFLAG_STRING, "",                                          \
-     "prefix in the destination, instead of the source's"},                    \
-    {"max-txn-ops", PFLAG_INT, "128", "most changes in one transaction"},      \
+     "prefix to use in the destination instead of the source prefix"}, \
+    {"max-txn-ops", PFLAG_INT, "128", \
+     "maximum number of operations per transaction"}, \
     {"no-dest-prefix", PFLAG_BOOL, "false", "write the keys without the prefix"}
 /* clang-format on */
 
 static const struct pflag mirror_flags[] = {
-    {"prefix", PFLAG_STRING, "", "copy only keys that begin with this prefix"},
+    {"prefix", PFLAG_STRING, "", "copy only keys with this prefix"},
     {"rev", PFLAG_INT, "0",
-     "begin with the changes of this revision (0: copy everything first)"},
+     "start with the changes at this revision (0: copy everything first)"},
     MIRROR_FLAGS,
     {NULL}};
 static const struct pflag copy_flags[] = {
     {"no-leases", PFLAG_BOOL, "false",
-     "write the keys without their leases, so that they stay"},
+     "write the keys without their leases, so that they do not expire"},
     MIRROR_FLAGS,
     {NULL}};
 
@@ -338,7 +338,7 @@ const struct cli_command cli_make_mirror = {
     .name = "make-mirror",
     .arguments = "[options] <destination>",
     .summary =
-        "Copies a cluster's keys into another one and keeps them up to date",
+        "Copies a cluster's keys to another cluster and keeps them in sync",
     .group = "Utility commands",
     .flags = mirror_flags,
     .parent = &cli_root,
@@ -349,11 +349,7 @@ const struct cli_command cli_copy = {
     .arguments = "[options] <prefix> <destination>",
     .summary = "Copies the keys with a prefix to another cluster",
     .details =
-        "Copies the keys with this prefix, all of one revision, to "
-        "another cluster, and ends.\nOther keys of the destination stay, "
-        "and leases are granted there with their IDs and\ntheir whole TTL.\n\n"
-        "  copy app/ other:2379\n"
-        "  copy app/ other:2379 --dest-prefix old/",
+        "Copies the keys with this prefix, all from the same revision, to another cluster and\nexits. Other keys in the destination are kept. Leases are granted in the destination\nwith the same IDs and their full TTL.\n\n  copy app/ other:2379\n  copy app/ other:2379 --dest-prefix old/",
     .group = "Utility commands",
     .flags = copy_flags,
     .parent = &cli_root,

@@ -14,8 +14,8 @@ enum {
 }; /* A transaction is repeated if other clients change its keys. */
 
 static const struct pflag mv_flags[] = {
-    {"force", PFLAG_BOOL, "false", "overwrite keys that have the new names"},
-    {"prefix", PFLAG_BOOL, "false", "move all keys with the first prefix"},
+    {"force", PFLAG_BOOL, "false", "overwrite existing keys at the destination"},
+    {"prefix", PFLAG_BOOL, "false", "move all keys with the source prefix"},
     {NULL}};
 
 struct move {
@@ -25,7 +25,7 @@ struct move {
     struct cli_page page;
     struct buf next;  /* the first key that is not moved yet */
     struct slice end; /* the range of the old keys ends here */
-    size_t txn_keys;  /* halved when the server refuses a transaction's size */
+    size_t txn_keys;  /* halved when the server rejects a transaction's size */
     uint64_t moved, txn_count;
 };
 
@@ -121,8 +121,7 @@ _Noreturn static void mv_fail(struct move *m, int status, const char *why)
 {
     if (m->moved) {
         cli_exit(status,
-                 "%s; %" PRIu64 " keys are moved, and the same command with "
-                 "--force moves the others",
+                 "%s; %" PRIu64 " keys were moved; run the same command with --force to move the rest",
                  why, m->moved);
     }
     cli_exit(status, "%s", why);
@@ -172,8 +171,7 @@ static void mv_refuse_existing(struct move *m)
                    cofre_get(m->x->client, COFRE_STR(m->to), &options, &reply));
     if (cofre_reply_kv_count(reply)) {
         cli_exit(CLI_EXIT_UNMET,
-                 "there is a key %s already; --force moves nevertheless, and "
-                 "overwrites",
+                 "key %s already exists; use --force to overwrite it",
                  cli_quoted(&m->x->flags.arena,
                             mv_slice(cofre_reply_kv(reply, 0).key)));
     }
@@ -183,7 +181,7 @@ static void mv_refuse_existing(struct move *m)
 static void mv_read_arguments(struct move *m, int argc, char **argv)
 {
     if (argc != 2 || !*argv[0] || !*argv[1]) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "mv takes the old and the new name");
+        cli_exit(CLI_EXIT_BAD_ARGS, "mv requires the old name and the new name");
     }
     m->from = argv[0];
     m->to = argv[1];
@@ -201,8 +199,7 @@ static void mv_read_arguments(struct move *m, int argc, char **argv)
     struct slice from = slice_str(m->from), to = slice_str(m->to);
     if (slice_eq(from, to) ||
         (m->is_prefix && (slice_starts(from, to) || slice_starts(to, from)))) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "the old and the new names overlap; move "
-                                    "the keys to a third name first");
+        cli_exit(CLI_EXIT_BAD_ARGS, "the old and new names overlap; move the keys to a temporary name first");
     }
 }
 
@@ -233,12 +230,12 @@ static void run_mv(struct cli *x, int argc, char **argv)
         }
         tries = m.moved > before ? 0 : tries;
         if (tries == TRIES_MAX) {
-            mv_fail(&m, CLI_EXIT_UNMET, "others keep changing the keys");
+            mv_fail(&m, CLI_EXIT_UNMET, "other clients keep modifying the keys");
         }
     }
     if (m.moved == 0) {
         cli_exit(CLI_EXIT_UNMET, "%s %s",
-                 m.is_prefix ? "no key begins with" : "there is no key",
+                 m.is_prefix ? "no keys with the prefix" : "key not found:",
                  cli_quoted(&x->flags.arena, slice_str(m.from)));
     }
     printf("%" PRIu64 " %s moved", m.moved, m.moved == 1 ? "key" : "keys");
@@ -255,13 +252,7 @@ const struct cli_command cli_mv = {
     .name = "mv",
     .arguments = "[options] <key or folder/> <new name>",
     .summary = "Renames a key, or all keys with a prefix",
-    .details = "Renames a key, or all keys below a name that ends with /. They "
-               "keep their\n"
-               "leases. Up to 126 keys and 1.5 MB, with the servers' default "
-               "limits, are moved\n"
-               "atomically; more in several transactions.\n\n"
-               "  mv app/colour app/color\n"
-               "  mv staging/ app/",
+    .details = "Renames a key, or all keys under a name that ends with /. Keys keep their leases.\nWith the default server limits, up to 126 keys and 1.5 MB are moved atomically;\nlarger moves use several transactions.\n\n  mv app/colour app/color\n  mv staging/ app/",
     .group = "Key-value commands",
     .flags = mv_flags,
     .parent = &cli_root,

@@ -44,7 +44,7 @@ int cli_names_read(struct cli *x, const struct cli_names *n)
             next.size = 0;
             buf_append_slice(&next, name);
             if (slash) {
-                next.data[next.size - 1]++; /* behind all keys below it */
+                next.data[next.size - 1]++; /* after all keys under it */
             } else {
                 buf_append_byte(&next, 0);
             }

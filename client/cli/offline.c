@@ -8,15 +8,15 @@
 
 static const struct pflag defrag_flags[] = {
     {"data-dir", PFLAG_STRING, "",
-     "data directory, of a member that does not run (required)"},
+     "data directory of a stopped member (required)"},
     {NULL}};
 
 static const struct pflag migrate_flags[] = {
     {"data-dir", PFLAG_STRING, "",
-     "data directory, of a member that does not run (required)"},
-    {"force", PFLAG_BOOL, "false", "without effect: there is one version"},
+     "data directory of a stopped member (required)"},
+    {"force", PFLAG_BOOL, "false", "has no effect, because there is only one storage version"},
     {"target-version", PFLAG_STRING, "",
-     "version of the storage that is wanted, as " ETCD_SERIES " (required)"},
+     "target storage version, such as " ETCD_SERIES " (required)"},
     {NULL}};
 
 static void require_flags(struct cli *x, const struct pflag *flags)
@@ -95,8 +95,7 @@ static void run_migrate(struct cli *x, int argc, char **argv)
     }
     if (strcmp(version, ETCD_SERIES) != 0) {
         cli_exit(CLI_EXIT_ERROR,
-                 "cannot create migration plan: version \"%u.%u.0\" is not "
-                 "supported: cofre's storage is of " ETCD_SERIES " alone",
+                 "cannot create migration plan: version \"%u.%u.0\" is not supported: cofre supports storage version " ETCD_SERIES " only",
                  major, minor);
     }
     log_info("storage version up-to-date",
@@ -105,7 +104,7 @@ static void run_migrate(struct cli *x, int argc, char **argv)
 
 const struct cli_command cli_utl_defrag = {
     .name = "defrag",
-    .summary = "Defragments the store of a data directory",
+    .summary = "Defragments the store in a data directory",
     .group = "Cluster maintenance commands",
     .flags = defrag_flags,
     .parent = &cli_utl_root,

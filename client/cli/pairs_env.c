@@ -214,8 +214,8 @@ static int pairs_env_quoted(struct env_reading *e)
     }
     return pairs_refuse_at(e->r, start,
                            is_closed
-                               ? "text follows the end of this quoted value"
-                               : "this quote is not closed");
+                               ? "unexpected text after the quoted value"
+                               : "unterminated quote");
 }
 
 static void pairs_env_plain(struct env_reading *e)
@@ -255,20 +255,19 @@ static void pairs_env_note(struct env_reading *e, size_t line,
 {
     if (e->has_odd_space) {
         pairs_note(e->r, line, name,
-                   "has a no-break or other unusual space around its name or "
-                   "value, which is ignored");
+                   "has a non-breaking or other unusual space around its name or value, which is ignored");
     }
     if (e->differs_in_compose) {
         pairs_note(e->r, line, name,
-                   "is read differently by Docker Compose; check its value");
+                   "is parsed differently by Docker Compose; check its value");
     }
     if (e->has_variable) {
         pairs_note(e->r, line, name,
-                   "is stored as it is written; $ is not expanded");
+                   "is stored literally; $ is not expanded");
     } else if (e->differs_in_shell && !e->differs_in_compose) {
         pairs_note(
             e->r, line, name,
-            "is read as in Docker Compose; a shell would read something else");
+            "is parsed as in Docker Compose; a shell would parse it differently");
     }
 }
 
@@ -285,7 +284,7 @@ static int pairs_env_assignment(struct env_reading *e)
             !pairs_env_end_line(e)) {
             return pairs_refuse(e->r, line, "expected NAME=VALUE");
         }
-        pairs_note(e->r, line, name, "has no =, and the line is left out");
+        pairs_note(e->r, line, name, "has no =, so the line is skipped");
         return 0;
     }
     bool is_for_shell = pairs_env_consists_of(name, ALPHANUMERIC "_") &&

@@ -2,7 +2,7 @@
  * Reads nested JSON, and the JSON that consul and etcdctl print. Jansson parses
  * each string, number and record, and this file the objects and arrays around
  * them. A tree of the whole file would need many times its size, lose the text
- * of numbers (1.10), and refuse keys with a zero byte.
+ * of numbers (1.10), and reject keys with a zero byte.
  */
 #include <jansson.h>
 
@@ -38,13 +38,13 @@ static int pairs_json_expected(struct json_reading *j, const char *what)
     char reason[100];
     uint8_t c = pairs_json_peek(j);
     snprintf(reason, sizeof reason, "expected %s%s", what,
-             c == '/' || c == '#' ? "; JSON has no comments"
-             : c == 0             ? ", but the input ends"
+             c == '/' || c == '#' ? "; JSON does not allow comments"
+             : c == 0             ? ", but reached the end of the input"
                                   : "");
     return pairs_refuse_at(j->r, j->at, reason);
 }
 
-/* Parses the next value, which the caller releases. NULL: it is refused. */
+/* Parses the next value, which the caller releases. NULL: it is rejected. */
 static json_t *pairs_json_load(struct json_reading *j)
 {
     json_error_t error;
@@ -106,7 +106,7 @@ static int pairs_json_each(struct json_reading *j, char open,
         j->at += i > 0;
         if (pairs_json_peek(j) == close) {
             return pairs_refuse_at(j->r, j->at,
-                                   "JSON has no comma after the last entry");
+                                   "JSON does not allow a trailing comma");
         }
         snprintf(index, sizeof index, "%zu", i);
         if (open == '{' ? pairs_json_member(j, visit)
@@ -182,21 +182,19 @@ static int pairs_json_consul_record(struct json_reading *j, struct slice name)
     json_t *value = pairs_json_field(record, "value", "Value");
     json_t *flags = pairs_json_field(record, "flags", "Flags");
     int err;
-    /* "flags" tells a record from a list of plain keys and values, some of
+    /* "flags" distinguishes a record from a list of plain keys and values, some of
      * which could be decoded as base64. */
     if (!json_is_string(key) || !value || (!flags && j->is_guessed) ||
         !pairs_json_base64(value, &bytes)) {
         err =
             pairs_refuse(j->r, line,
-                         "expected an object of keys and values, or a list as "
-                         "from \"consul kv export\", with \"key\", \"flags\" "
-                         "and a \"value\" in base64");
+                         "expected an object of keys and values, or a list in the format of \"consul kv export\", with \"key\", \"flags\" and a base64-encoded \"value\"");
     } else {
         err = pairs_add(j->r, line, pairs_json_text(key), buf_slice(&bytes));
     }
     if (err == 0 && json_number_value(flags) != 0) {
         pairs_note(j->r, line, pairs_json_text(key),
-                   "has flags, which are left out");
+                   "has flags, which are ignored");
     }
     buf_release(&bytes);
     json_decref(record);
@@ -216,12 +214,12 @@ static int pairs_json_etcdctl_record(struct json_reading *j, struct slice name)
     int err = 0;
     if (!pairs_json_base64(json_object_get(record, "key"), &key) ||
         !pairs_json_base64(json_object_get(record, "value"), &bytes)) {
-        err = pairs_refuse(j->r, line, "\"key\" and \"value\" must be base64");
+        err = pairs_refuse(j->r, line, "\"key\" and \"value\" must be base64-encoded");
     } else if (json_number_value(lease) != 0 ||
                (json_is_string(lease) &&
                 !slice_eq_str(pairs_json_text(lease), "0"))) {
         pairs_note(j->r, line, buf_slice(&key),
-                   "is left out, because it expires with a lease");
+                   "is skipped because it is attached to a lease");
     } else {
         err = pairs_add(j->r, line, buf_slice(&key), buf_slice(&bytes));
     }
@@ -257,13 +255,11 @@ static int pairs_json_etcdctl(struct json_reading *j)
     if (err == 0 && j->is_guessed && j->is_incomplete) {
         return pairs_refuse(
             j->r, 1,
-            "this output of etcdctl lacks keys, as after --limit; "
-            "--format etcdctl imports it nevertheless");
+            "this etcdctl output is incomplete, as when --limit is used; use --format etcdctl to import it anyway");
     }
     if (err == 0 && j->is_guessed && j->record_count && !j->value_count) {
         return pairs_refuse(j->r, 1,
-                            "this output of etcdctl has no values, as after "
-                            "--keys-only; --format etcdctl imports empty ones");
+                            "this etcdctl output has no values, as when --keys-only is used; use --format etcdctl to import the keys with empty values");
     }
     return err;
 }

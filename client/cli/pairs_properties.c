@@ -72,7 +72,7 @@ static bool pairs_properties_decode(struct slice *s, const char *ends,
         if (c != '\\') {
             buf_append_byte(out, c);
             if (s->size == 1 && strchr(BLANKS, c)) {
-                *note = "ends with a blank, which is part of the value";
+                *note = "ends with whitespace, which is part of the value";
             }
         } else if ((c = s->data[1]) == 'u') {
             uint32_t unit = pairs_properties_unit(*s);
@@ -89,7 +89,7 @@ static bool pairs_properties_decode(struct slice *s, const char *ends,
         } else {
             buf_append_byte(out, c);
             if (!strchr(BLANKS "\\=:#!\"'", c)) {
-                *note = "loses a backslash, as in Java; write \\\\ for one";
+                *note = "has a backslash that is dropped, as in Java; write \\\\ for a literal backslash";
             }
         }
         *s = slice_from(*s, size);
@@ -123,8 +123,7 @@ int pairs_parse_properties(struct pairs_reader *r)
         }
         if (!is_valid || !pairs_properties_decode(&s, "", &value, &note)) {
             err = pairs_refuse(r, line,
-                               "\\u needs the four hexadecimal digits of a "
-                               "character; write \\\\ for a backslash");
+                               "\\u must be followed by the four hexadecimal digits of a character; write \\\\ for a literal backslash");
             break;
         }
         if (value.size > 1 && memchr("\"'", value.data[0], 2) &&
@@ -132,7 +131,7 @@ int pairs_parse_properties(struct pairs_reader *r)
             note = "keeps its quotes, as in Java";
         }
         if (slice_starts(buf_slice(&value), slice_str(PAIRS_NO_BREAK_SPACE))) {
-            note = "has a no-break space at the start of its value";
+            note = "has a non-breaking space at the start of its value";
         }
         if (note) {
             pairs_note(r, line, buf_slice(&key), note);

@@ -95,8 +95,7 @@ int pairs_charge(struct pairs_reader *r, size_t line, size_t bytes)
 {
     if (bytes > r->bytes_left) {
         return pairs_refuse(r, line,
-                            "by aliases or nesting, the keys and values are "
-                            "more than %d times as large as the file",
+                            "aliases or nesting expand the keys and values to more than %d times the size of the file",
                             GROWTH_MAX);
     }
     r->bytes_left -= bytes;
@@ -118,7 +117,7 @@ int pairs_add(struct pairs_reader *r, size_t line, struct slice key,
         memmem(key.data, key.size, "\xe2\x80\x8b", 3) ||
         memmem(key.data, key.size, "\xef\xbb\xbf", 3)) {
         pairs_note(r, line, key,
-                   "has a no-break or zero-width space in its name");
+                   "has a non-breaking or zero-width space in its name");
     }
     uint8_t *bytes = arena_alloc(&p->arena, key.size + value.size);
     memcpy(bytes, key.data, key.size);
@@ -136,7 +135,7 @@ int pairs_descend(struct pairs_reader *r, size_t line, struct slice name,
                   unsigned depth)
 {
     if (depth > PAIRS_DEPTH_MAX) {
-        return pairs_refuse(r, line, "there are more than %d levels",
+        return pairs_refuse(r, line, "nesting is deeper than %d levels",
                             PAIRS_DEPTH_MAX);
     }
     r->has_content = true;
@@ -146,7 +145,7 @@ int pairs_descend(struct pairs_reader *r, size_t line, struct slice name,
     return 0;
 }
 
-/* ---- encodings and line ends ---- */
+/* ---- encodings and line endings ---- */
 
 /* A surrogate without its partner, or half a unit at the end, becomes a byte
  * that is not UTF-8. */
@@ -188,9 +187,8 @@ static int pairs_decode(struct pairs_reader *r, struct buf *text)
         if (c <= 0) {
             return pairs_refuse_at(
                 r, i,
-                c ? "this byte is not UTF-8; save the file as UTF-8"
-                  : "a zero byte, as in UTF-16 without a byte order mark or in "
-                    "a binary file; save the file as UTF-8");
+                c ? "invalid UTF-8 byte; save the file as UTF-8"
+                  : "found a zero byte, which suggests a binary file or UTF-16 without a byte order mark; save the file as UTF-8");
         }
     }
     return 0;
@@ -286,9 +284,7 @@ static int pairs_parse_env_or_properties(struct pairs_reader *r)
     if (!is_same_error && (same < longer->count || !err != !other_err)) {
         err =
             pairs_refuse(r, same < longer->count ? longer->list[same].line : 1,
-                         "the file has another meaning as .env than as "
-                         ".properties; choose --format env or --format "
-                         "properties");
+                         "the file parses differently as .env and as .properties; specify --format env or --format properties");
     }
     pairs_release(&other);
     return err;
@@ -321,7 +317,7 @@ static void pairs_explain_pasted(struct pairs_reader *r)
             is_refused ? PAIRS_NO_BREAK_SPACE : ":" PAIRS_NO_BREAK_SPACE;
         if (memmem(line.data, line.size, space, strlen(space)) ||
             slice_starts(line, slice_str(PAIRS_NO_BREAK_SPACE))) {
-            cause = "has a no-break space (U+00A0); replace it with a space";
+            cause = "has a non-breaking space (U+00A0); replace it with a regular space";
             cause_line = n;
         }
     }
@@ -361,7 +357,7 @@ static int pairs_parse(struct pairs_reader *r, const char *path,
     if (err && is_guessed && format != PAIRS_ANY && r->pairs->count == 0) {
         r->pairs->why = arena_printf(
             &r->pairs->arena,
-            "%s (read as %s; --format takes " PAIRS_FORMAT_NAMES ")",
+            "%s (parsed as %s; --format accepts " PAIRS_FORMAT_NAMES ")",
             r->pairs->why, format_names[format]);
     }
     if (err) {
@@ -397,11 +393,11 @@ static int pairs_sort(struct pairs_reader *r)
         if (!r->is_last_used || earlier == next.line) {
             text_quote(&r->path, next.key);
             return pairs_refuse(
-                r, next.line, "the key %.500s is there twice, also in line %zu",
+                r, next.line, "duplicate key %.500s, also defined on line %zu",
                 buf_text(&r->path), earlier);
         }
         buf_printf(&r->path,
-                   "is set again, which replaces the value of line %zu",
+                   "is set again, overriding the value on line %zu",
                    earlier);
         pairs_note(r, next.line, next.key, buf_text(&r->path));
         p->list[kept - 1] = next;
@@ -420,7 +416,7 @@ int pairs_read(struct buf *text, const char *path, enum pairs_format format,
     if (err == 0 && ret->count == 0 && !r.has_content) {
         /* The command before a pipe has probably failed. */
         err = pairs_refuse(&r, 1,
-                           "the input is empty; an export without keys is {}");
+                           "the input is empty; an export with no keys would contain {}");
     }
     if (r.note_count > NOTES_MAX) {
         buf_printf(&ret->notes, "and %zu more notes\n",

@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "pairs.h"
 
-#define PAIRS_NO_ENTRIES "has no entries, and becomes no key"
+#define PAIRS_NO_ENTRIES "has no entries, so no key is created"
 #define PAIRS_NO_BREAK_SPACE "\xc2\xa0"
 #define PAIRS_FENCE "this is a Markdown code fence; remove it"
 
@@ -37,12 +37,12 @@ int pairs_refuse_at(struct pairs_reader *r, size_t offset, const char *reason);
 /* Adds the note: line N: "KEY" PREDICATE. */
 void pairs_note(struct pairs_reader *r, size_t line, struct slice key,
                 const char *predicate);
-/* Subtracts from r->bytes_left, and refuses the file when that is used up. */
+/* Subtracts from r->bytes_left, and rejects the file when that is used up. */
 int pairs_charge(struct pairs_reader *r, size_t line, size_t bytes);
 /* Copies a pair into the list. */
 int pairs_add(struct pairs_reader *r, size_t line, struct slice key,
               struct slice value);
-/* Begins a level below `name`, which is the end of r->path; `depth` is 0
+/* Begins a level under `name`, which is the end of r->path; `depth` is 0
  * for the outermost one. */
 int pairs_descend(struct pairs_reader *r, size_t line, struct slice name,
                   unsigned depth);

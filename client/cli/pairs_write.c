@@ -35,7 +35,7 @@ static int pairs_on_output(void *ctx, unsigned char *bytes, size_t size)
 static void pairs_emit(struct pairs_writer *w, yaml_event_t *event, int is_made)
 {
     if (!is_made || !yaml_emitter_emit(&w->emitter, event)) {
-        cli_exit(CLI_EXIT_ERROR, "no memory to write YAML");
+        cli_exit(CLI_EXIT_ERROR, "out of memory while writing YAML");
     }
 }
 
@@ -72,8 +72,8 @@ static bool pairs_is_unprintable(int32_t c)
            c == 0xffff;
 }
 
-/* Whether the text can be written as indented lines: YAML would change other
- * line ends than "\n". */
+/* Whether the text can be written as indented lines: YAML would change line
+ * endings other than "\n". */
 static bool pairs_is_block(struct slice s)
 {
     bool has_lines = false;
@@ -179,7 +179,7 @@ struct pairs_writer *pairs_writer_new(struct buf *out, enum pairs_format format,
     buf_init(&w->key_ends, SIZE_MAX);
     if (!w->is_json) {
         if (!yaml_emitter_initialize(&w->emitter)) {
-            cli_exit(CLI_EXIT_ERROR, "no memory to write YAML");
+            cli_exit(CLI_EXIT_ERROR, "out of memory while writing YAML");
         }
         yaml_emitter_set_output(&w->emitter, pairs_on_output, w);
         yaml_emitter_set_unicode(&w->emitter, 1);

@@ -68,13 +68,13 @@ static int pairs_yaml_next(struct yaml_reading *y)
     if (yaml_parser_parse(&y->parser, &y->event)) {
         return 0;
     }
-    const char *problem = p->problem ? p->problem : "no memory";
+    const char *problem = p->problem ? p->problem : "out of memory";
     if (p->error == YAML_READER_ERROR) {
         return pairs_refuse_at(y->r, p->problem_offset, problem);
     }
     if (p->context && p->context_mark.line != p->problem_mark.line) {
         return pairs_refuse(y->r, p->problem_mark.line + 1,
-                            "%s, %s that begins in line %zu", problem,
+                            "%s, %s that starts on line %zu", problem,
                             p->context, p->context_mark.line + 1);
     }
     return pairs_refuse(y->r, p->problem_mark.line + 1,
@@ -101,7 +101,7 @@ static int pairs_yaml_check_tag(struct yaml_reading *y, const yaml_char_t *tag)
             return 0;
         }
     }
-    return pairs_yaml_refuse(y, "in YAML, ! begins a tag" QUOTE_IT);
+    return pairs_yaml_refuse(y, "in YAML, ! starts a tag" QUOTE_IT);
 }
 
 /* Appends the bytes of the current scalar. */
@@ -117,14 +117,14 @@ static int pairs_yaml_scalar(struct yaml_reading *y, struct buf *out)
         return buf_append_slice(out, text);
     }
     struct buf plain = BUF_INIT(SIZE_MAX);
-    for (size_t i = 0; i < text.size; i++) { /* long texts have line ends */
+    for (size_t i = 0; i < text.size; i++) { /* long texts have line endings */
         if (!memchr(" \t\r\n", text.data[i], 4)) {
             buf_append_byte(&plain, text.data[i]);
         }
     }
     int err = text_parse_base64(buf_slice(&plain), out);
     buf_release(&plain);
-    return err ? pairs_yaml_refuse(y, "!!binary needs base64") : 0;
+    return err ? pairs_yaml_refuse(y, "!!binary requires base64") : 0;
 }
 
 static bool pairs_yaml_is_missing(const yaml_event_t *e)
@@ -163,15 +163,14 @@ static const char *pairs_yaml_doubt(struct yaml_reading *y, bool is_in_braces)
         return e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
                        strstr((const char *)e->data.scalar.value,
                               ":" PAIRS_NO_BREAK_SPACE)
-                   ? "has a no-break space after a colon in its value; only a "
-                     "normal space makes a key of the text before it"
+                   ? "has a non-breaking space after a colon in its value; the text before a colon is a key only if a regular space follows"
                    : NULL;
     }
     if (is_in_braces) {
-        return "is empty, because { begins a mapping in YAML" QUOTE_IF_MEANT;
+        return "is empty because { starts a mapping in YAML" QUOTE_IF_MEANT;
     }
     return pairs_yaml_hides_value(y)
-               ? "is empty, because # begins a comment in YAML" QUOTE_IF_MEANT
+               ? "is empty because # starts a comment in YAML" QUOTE_IF_MEANT
                : NULL;
 }
 
@@ -227,7 +226,7 @@ static int pairs_yaml_find_anchor(struct yaml_reading *y, struct anchor *ret)
     if (index == NULL) {
         return pairs_yaml_refuse(
             y,
-            "in YAML, * begins an alias, and this one has no anchor" QUOTE_IT);
+            "in YAML, * starts an alias, and this alias has no matching anchor" QUOTE_IT);
     }
     struct anchor *a =
         (struct anchor *)(void *)y->anchors.data + json_integer_value(index);
@@ -310,8 +309,7 @@ static int pairs_yaml_read_merges(struct yaml_reading *y, unsigned depth,
         if (err == 0 && (a.type != YAML_MAPPING_START_EVENT ||
                          buf_append(merges, &a, sizeof a) != 0)) {
             err = pairs_refuse(y->r, pairs_yaml_line(y),
-                               "<< takes up to %d mappings or aliases of "
-                               "mappings",
+                               "<< accepts up to %d mappings or aliases of mappings",
                                MERGES_MAX);
         }
         if (err || !is_list) {
@@ -379,8 +377,7 @@ static int pairs_yaml_key(struct yaml_reading *y)
         return ERR_INVALID;
     }
     if (a.type != YAML_SCALAR_EVENT) {
-        return pairs_yaml_refuse(y, "a key must be text; put keys and values "
-                                    "that begin with {, [ or * in quotes");
+        return pairs_yaml_refuse(y, "a key must be a string; quote keys and values that start with {, [ or *");
     }
     if (y->event.type == YAML_ALIAS_EVENT) {
         struct slice name = pairs_yaml_pair(y, &a, a.first).value;
@@ -523,8 +520,7 @@ static int pairs_yaml_documents(struct yaml_reading *y)
         } else if (type == YAML_SEQUENCE_START_EVENT ||
                    type == YAML_ALIAS_EVENT ||
                    (type == YAML_SCALAR_EVENT && y->event.data.scalar.length)) {
-            err = pairs_yaml_refuse(y, "expected \"key: value\", not a list or "
-                                       "a single text");
+            err = pairs_yaml_refuse(y, "expected \"key: value\", not a list or a single value");
         }
     }
     struct anchor a;
@@ -533,7 +529,7 @@ static int pairs_yaml_documents(struct yaml_reading *y)
         if (a.type == YAML_SCALAR_EVENT && !a.is_used) {
             pairs_note(
                 y->r, a.line, pairs_yaml_pair(y, &a, a.first).key,
-                "has an unused anchor, which & begins in YAML" QUOTE_IF_MEANT);
+                "has an unused anchor (& starts an anchor in YAML)" QUOTE_IF_MEANT);
         }
     }
     return err;
@@ -546,7 +542,7 @@ int pairs_parse_yaml(struct pairs_reader *r)
                              .anchors = BUF_INIT(SIZE_MAX),
                              .anchor_indexes = json_object()};
     if (!y.anchor_indexes || !yaml_parser_initialize(&y.parser)) {
-        cli_exit(CLI_EXIT_ERROR, "no memory to read YAML");
+        cli_exit(CLI_EXIT_ERROR, "out of memory while reading YAML");
     }
     arena_init(&y.arena);
     yaml_parser_set_input_string(&y.parser, r->text.data, r->text.size);

@@ -86,7 +86,7 @@ void cli_progress_begin(const struct cli *x, const char *what, uint64_t total)
     atomic_store(&line.done, 0);
     atomic_store(&line.fd, -1);
     line.begin_ns = clock_now_ns();
-    /* The thread would end if it read is_running before this assignment. */
+    /* The thread would exit if it read is_running before this assignment. */
     pthread_mutex_lock(&line.mutex);
     thread_cond_init(&line.ended);
     line.is_running =

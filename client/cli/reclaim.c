@@ -30,7 +30,7 @@ static const char *reclaim_bytes_text(struct cli *x, int64_t bytes)
 
 /* ---- the members ---- */
 
-/* Keeps the connection for the member that answers at `endpoint`. */
+/* Keeps the connection for the member that responds at `endpoint`. */
 static void reclaim_try_endpoint(struct cli *x, const char *endpoint,
                                  struct reclaim_member *all, size_t count,
                                  uint64_t *ret_leader)
@@ -127,8 +127,7 @@ static bool reclaim_defragment(struct cli *x, const struct reclaim_member *m,
     struct reclaim_sizes before;
     if (m->client == NULL) {
         fprintf(stderr,
-                "%s: not defragmented: it does not answer; add its address to "
-                "--endpoints\n",
+                "%s: not defragmented: the member is not responding; add its address to --endpoints\n",
                 m->name);
         return false;
     }
@@ -190,7 +189,7 @@ static void reclaim_run(struct cli *x, int argc, char **argv)
         } else if (now.quota > 0 &&
                    now.file / FULL_PERCENT >= now.quota / 100) {
             full = arena_printf(&x->flags.arena,
-                                "%s still has %s of its quota of %s",
+                                "%s still uses %s of its %s quota",
                                 all[i].name, reclaim_bytes_text(x, now.file),
                                 reclaim_bytes_text(x, now.quota));
         }
@@ -199,8 +198,7 @@ static void reclaim_run(struct cli *x, int argc, char **argv)
     if (full) {
         cli_exit(
             CLI_EXIT_ERROR,
-            "%s: delete keys (`cofrectl du` shows the largest prefixes) or "
-            "raise --quota-backend-bytes, then run this again",
+            "%s; delete keys (`cofrectl du` shows the largest prefixes) or increase --quota-backend-bytes, then run this command again",
             full);
     }
     reclaim_disarm(x);
@@ -215,11 +213,7 @@ const struct cli_command cli_reclaim = {
     .summary =
         "Deletes all old revisions, frees their space and disarms NOSPACE",
     .details =
-        "The remedy for \"database space exceeded\". Compacts to the current "
-        "revision,\ndefragments every member, and disarms the alarm NOSPACE if "
-        "the stores have room.\nKeys keep their current values. Their earlier "
-        "values are lost, and watchers that\nare behind must read again. "
-        "Learners reject defragmentation, and\nare only reported.",
+        "Recovers from \"database space exceeded\". Compacts to the current revision,\ndefragments every member, and disarms the NOSPACE alarm if the stores have free\nspace. Keys keep their current values. Earlier values are lost, and watchers that\nare behind must read the keys again. Learners reject defragmentation, which is\nreported but is not an error.",
     .group = "Cluster maintenance commands",
     .parent = &cli_root,
     .run = reclaim_run,

@@ -1,4 +1,4 @@
-/* Queries the state of a member that repairs its store and refuses clients. */
+/* Queries the state of a member that repairs its store and rejects clients. */
 #ifndef CLIENT_CLI_REPAIR_STATE_H
 #define CLIENT_CLI_REPAIR_STATE_H
 

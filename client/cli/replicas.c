@@ -20,8 +20,8 @@ enum { ANSWER_SIZE_MAX = 1 << 20, FILE_SIZE_MAX = 64 << 10, TIMEOUT_MS = 5000 };
 static const struct pflag replicas_flags[] = {
     {"credentials", PFLAG_STRING,
      "/var/run/secrets/kubernetes.io/serviceaccount",
-     "folder with token, ca.crt and namespace"},
-    {"within", PFLAG_DURATION, "0s", "time in which the request is repeated"},
+     "directory containing token, ca.crt and namespace"},
+    {"within", PFLAG_DURATION, "0s", "how long to retry the request"},
     {NULL}};
 
 static const char *path_in(struct cli *x, const char *name)
@@ -38,8 +38,7 @@ static const char *replicas_read_line(struct cli *x, const char *name)
     FILE *f = fopen(path, "re");
     if (!f || !fgets(line, FILE_SIZE_MAX, f)) {
         cli_exit(CLI_EXIT_IO,
-                 "%s cannot be read: the pod needs the token of "
-                 "its service account",
+                 "cannot read %s: the pod needs its service account token",
                  path);
     }
     fclose(f);
@@ -52,8 +51,7 @@ static const char *replicas_variable(const char *name)
     const char *value = getenv(name);
     if (!value || !*value) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%s is not set: this runs in a pod of "
-                 "Kubernetes only",
+                 "%s is not set: this command works only in a Kubernetes pod",
                  name);
     }
     return value;
@@ -91,7 +89,7 @@ static long long parse_scale(const struct buf *answer)
 }
 
 /* Repeats the request until the API server has decided it: 400 to 409 are its
- * answers to a wrong address or missing rights. */
+ * responses to a wrong address or missing permissions. */
 static int replicas_send(struct cli *x, const struct http_request *request,
                          struct buf *answer)
 {
@@ -111,7 +109,7 @@ static int replicas_send(struct cli *x, const struct http_request *request,
 static void run_replicas(struct cli *x, int argc, char **argv)
 {
     if (argc != 1) {
-        cli_refuse_usage(x, "replicas needs the name of a StatefulSet");
+        cli_refuse_usage(x, "replicas requires the name of a StatefulSet");
     }
     struct buf answer = BUF_INIT(ANSWER_SIZE_MAX);
     const char *const headers[] = {arena_printf(&x->flags.arena,
@@ -131,11 +129,11 @@ static void run_replicas(struct cli *x, int argc, char **argv)
                  (const char *)answer.data);
     }
     if (status != 200) {
-        cli_exit(CLI_EXIT_ERROR, "%s answers %d", request.url, status);
+        cli_exit(CLI_EXIT_ERROR, "%s returned HTTP status %d", request.url, status);
     }
     long long replicas = parse_scale(&answer);
     if (replicas < 0) {
-        cli_exit(CLI_EXIT_ERROR, "%s answers what is no Scale", request.url);
+        cli_exit(CLI_EXIT_ERROR, "%s did not return a Scale object", request.url);
     }
     printf("%lld\n", replicas);
     buf_release(&answer);
@@ -146,7 +144,7 @@ static void run_replicas(struct cli *x, int argc, char **argv)
 const struct cli_command cli_replicas = {
     .name = "replicas",
     .arguments = "<statefulset>",
-    .summary = "Prints how many pods Kubernetes is to run",
+    .summary = "Prints the desired number of replicas of a StatefulSet",
     .group = "",
     .flags = replicas_flags,
     .parent = &cli_root,

@@ -231,8 +231,8 @@ static void role_run_revoke(struct cli *x, int argc, char **argv)
 
 const struct pflag cli_range_flags[] = {
     {"from-key", PFLAG_BOOL, "false",
-     "the key and all keys after it, in byte order"},
-    {"prefix", PFLAG_BOOL, "false", "the keys with this prefix"},
+     "apply to the key and all keys after it, in byte order"},
+    {"prefix", PFLAG_BOOL, "false", "apply to all keys with this prefix"},
     {NULL}};
 
 const struct cli_command cli_role = {
@@ -251,9 +251,9 @@ const struct cli_command cli_role = {
                     role_run_list),
         CLI_COMMAND(&cli_role, "grant-permission",
                     "[options] <role name> <permission type> <key> [endkey]",
-                    "Lets a role read or write keys", cli_range_flags,
+                    "Grants a role permission to read or write keys", cli_range_flags,
                     role_run_grant),
         CLI_COMMAND(
             &cli_role, "revoke-permission", "<role name> <key> [endkey]",
-            "Takes a permission from a role", cli_range_flags, role_run_revoke),
+            "Revokes a permission from a role", cli_range_flags, role_run_revoke),
         &cli_role_explain, NULL}};

@@ -12,12 +12,12 @@
 
 static const struct pflag defrag_flags[] = {
     {"cluster", PFLAG_BOOL, "false",
-     "use all endpoints of the cluster's member list"},
+     "use all endpoints from the cluster's member list"},
     {"data-dir", PFLAG_STRING, "",
-     "defragment this data directory of a stopped member instead"},
+     "defragment this data directory of a stopped member instead of the endpoints"},
     {NULL}};
 static const struct pflag txn_flags[] = {
-    {"interactive", PFLAG_BOOL, "false", "prompt for the input", 'i'}, {NULL}};
+    {"interactive", PFLAG_BOOL, "false", "prompt for input", 'i'}, {NULL}};
 
 static const struct cli_command get = {
     .name = "get",
@@ -33,12 +33,8 @@ static const struct cli_command put = {
     .name = "put",
     .arguments =
         "[options] <key> <value> (<value> can also be given from stdin)",
-    .summary = "Puts a key with its value",
-    .details = "Puts a key with its value.\n\n"
-               "A value that begins with '-' needs '--' in front of it:\n"
-               "  put -- <key> <value>\n"
-               "Without a value it is read from standard input, whole:\n"
-               "  put <key> < file",
+    .summary = "Sets the value of a key",
+    .details = "Sets the value of a key.\n\nIf the value starts with '-', put '--' before it:\n  put -- <key> <value>\nIf the value is omitted, all of standard input is used as the value:\n  put <key> < file",
     .group = KEY_VALUE,
     .flags = cli_put_flags,
     .own_flags = cli_put_own_flags,
@@ -48,7 +44,7 @@ static const struct cli_command put = {
 static const struct cli_command del = {
     .name = "del",
     .arguments = "[options] <key> [range_end]",
-    .summary = "Deletes a key or the keys of [key, range_end)",
+    .summary = "Deletes a key, or the keys in the range [key, range_end)",
     .group = KEY_VALUE,
     .flags = cli_del_flags,
     .own_flags = cli_del_own_flags,
@@ -60,12 +56,7 @@ static const struct cli_command txn = {
     .arguments = "[options]",
     .summary = "Runs a transaction read from standard input",
     .details =
-        "Runs a transaction read from standard input: compares, requests "
-        "for\nsuccess, requests for failure, each block ended by an empty "
-        "line.\n\n"
-        "  mod(\"key1\") > \"0\"\n\n"
-        "  put key1 \"overwrote-key1\"\n\n"
-        "  put key1 \"created-key1\"\n",
+        "Runs a transaction read from standard input. The input has three blocks, each\nterminated by an empty line: comparisons, success requests and failure requests.\n\n  mod(\"key1\") > \"0\"\n\n  put key1 \"overwrote-key1\"\n\n  put key1 \"created-key1\"\n",
     .group = KEY_VALUE,
     .flags = txn_flags,
     .parent = &cli_root,
@@ -92,10 +83,9 @@ static const struct cli_command defrag = {
 static const struct cli_command move_leader = {
     .name = "move-leader",
     .arguments = "<transferee-member-id>",
-    .summary = "Makes another member the leader",
+    .summary = "Transfers leadership to another member",
     .details =
-        "Makes another member the leader. cofrectl also accepts the member's "
-        "name, and\nfinds the current leader through any endpoint.",
+        "Transfers leadership to another member. cofrectl also accepts the member's name,\nand finds the current leader through any endpoint.",
     .group = CLUSTER,
     .parent = &cli_root,
     .run = cli_run_move_leader,
@@ -117,7 +107,7 @@ static const struct cli_command options = {
 static const struct cli_command help = {
     .name = "help",
     .arguments = "[command]",
-    .summary = "Help about a command",
+    .summary = "Shows help for a command",
     .group = UTILITY,
     .parent = &cli_root,
     .run = cli_run_help,
@@ -179,7 +169,7 @@ static const struct cli_command *const commands[] = {&cli_quota,
                                                      &cli_diff,
                                                      NULL};
 
-#define ROOT_SUMMARY "Command line of a cofre (or etcd) cluster."
+#define ROOT_SUMMARY "Command-line client for cofre and etcd clusters."
 const struct cli_command cli_root = {
     .name = "", .summary = ROOT_SUMMARY, .children = commands};
 const struct cli_command cli_etcdctl_root = {
@@ -355,7 +345,7 @@ void cli_root_run(struct cli *x, int argc, char **argv)
         print_help(x, c);
         if (c->parent && !pflag_bool(&x->flags, "help") &&
             !cli_emulates_etcd(x)) {
-            cli_exit(CLI_EXIT_ERROR, "%s needs a subcommand", root_path(x, c));
+            cli_exit(CLI_EXIT_ERROR, "%s requires a subcommand", root_path(x, c));
         }
         return;
     }

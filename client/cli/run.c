@@ -23,14 +23,13 @@ enum { SIGNALS = sizeof run_signals / sizeof *run_signals };
 
 static const struct pflag run_flags[] = {
     {"env", PFLAG_LINES, "",
-     "prefix whose keys become variables; of several, later ones take "
-     "precedence"},
+     "prefix whose keys become environment variables; if repeated, later ones take precedence"},
     {"register", PFLAG_LINES, "",
-     "KEY=VALUE to keep while the command lives; may be repeated"},
+     "KEY=VALUE to keep in the store while the command runs; may be repeated"},
     {"restart", PFLAG_BOOL, "false",
-     "restart the command when a variable has changed"},
+     "restart the command when a variable changes"},
     {"signal", PFLAG_STRING, "",
-     "instead send it HUP, INT, QUIT, TERM, USR1 or USR2"},
+     "send this signal instead of restarting: HUP, INT, QUIT, TERM, USR1 or USR2"},
     {"ttl", PFLAG_DURATION, "10s",
      "time after which registered keys are deleted if this host fails"},
     {NULL}};
@@ -88,7 +87,7 @@ static void run_start(struct supervisor *s)
     s->is_running = true;
     s->is_restarting = false;
     if (err) {
-        fprintf(stderr, "Error: %s cannot be started: %s\n", s->words[0],
+        fprintf(stderr, "Error: cannot start %s: %s\n", s->words[0],
                 uv_strerror(err));
         s->status = err == UV_ENOENT ? NOT_FOUND : NOT_EXECUTABLE;
         uv_close((uv_handle_t *)&s->process, run_on_closed);
@@ -129,7 +128,7 @@ static void run_on_settled(void *ctx)
     const char *error = run_env_make(s->sources, s->source_count, &now);
     s->is_settling = false;
     if (error) {
-        fprintf(stderr, "Warning: %s; the command keeps its variables\n",
+        fprintf(stderr, "Warning: %s; the command keeps its current environment\n",
                 error);
     }
     if (error || run_env_equals(&now, &s->env)) {
@@ -163,7 +162,7 @@ static void run_on_view_end(void *ctx, int code, const char *text)
     struct supervisor *s = ctx;
     if (s->env.list) {
         fprintf(stderr,
-                "Warning: changes of the keys are no longer noticed (%s)\n",
+                "Warning: no longer watching the keys for changes (%s)\n",
                 text);
     }
 }
@@ -186,7 +185,7 @@ static void run_read_env(struct supervisor *s, char **prefixes)
         if (isalnum((unsigned char)prefix[strlen(prefix) - 1])) {
             prefix = arena_printf(&x->flags.arena, "%s/", prefix);
         }
-        /* A call reports at once why no server answers, and a view does not. */
+        /* A call reports immediately why no server responds, and a view does not. */
         cli_check_call(x, cofre_get(x->client, COFRE_STR(prefix), NULL, NULL));
         s->sources[i] = (struct run_source){
             prefix, cofre_view_new(x->client, COFRE_STR(prefix), run_on_news,
@@ -212,7 +211,7 @@ static char **run_values(struct cli *x, const char *flag, size_t *ret_count)
         arena_alloc(&x->flags.arena, (strlen(rest) + 1) * sizeof *values);
     for (*ret_count = 0; rest && pflag_given(&x->flags, flag);) {
         if (*(values[(*ret_count)++] = strsep(&rest, "\n")) == 0) {
-            cli_exit(CLI_EXIT_BAD_ARGS, "--%s is empty", flag);
+            cli_exit(CLI_EXIT_BAD_ARGS, "--%s must not be empty", flag);
         }
     }
     return values;
@@ -225,7 +224,7 @@ static int run_change_signal(struct cli *x)
     if ((restarts && *name) ||
         ((restarts || *name) && !pflag_given(&x->flags, "env"))) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "--restart and --signal need --env, and exclude each other");
+                 "--restart and --signal require --env, and are mutually exclusive");
     }
     if (!*name) {
         return restarts ? SIGTERM : 0;
@@ -237,7 +236,7 @@ static int run_change_signal(struct cli *x)
         }
     }
     cli_exit(CLI_EXIT_BAD_ARGS,
-             "--signal takes HUP, INT, QUIT, TERM, USR1 or USR2");
+             "--signal must be HUP, INT, QUIT, TERM, USR1 or USR2");
 }
 
 static void run_supervise(struct cli *x, int argc, char **argv)
@@ -249,13 +248,13 @@ static void run_supervise(struct cli *x, int argc, char **argv)
     int64_t ttl_s = cli_whole_seconds(pflag_int(&x->flags, "ttl"));
     if (argc < 1 || s.source_count + pair_count == 0) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "run takes --env or --register, and a command after --");
+                 "run requires --env or --register, and a command after --");
     }
     for (size_t i = 0; i < pair_count; i++) {
         if (!strchr(pairs[i], '=') || ttl_s <= 0) {
             cli_exit(
                 CLI_EXIT_BAD_ARGS,
-                "--register takes KEY=VALUE in one line, and a positive --ttl");
+                "--register requires KEY=VALUE on a single line, and a positive --ttl");
         }
     }
     s.x = x;
@@ -294,14 +293,7 @@ const struct cli_command cli_run = {
     .arguments = "[options] -- <command> [arguments]",
     .summary = "Runs a command with keys as its environment, or registers it",
     .details =
-        "Runs a command and ends with its status. With --env app/, the key "
-        "app/db/host\n"
-        "is its variable DB_HOST: capitals, and _ for all but letters and "
-        "digits.\n"
-        "A restart sends SIGTERM, and SIGKILL after 10 seconds.\n\n"
-        "  run --env app/ -- ./server\n"
-        "  run --env common/ --env app/ --restart -- ./server\n"
-        "  run --register services/web/$HOSTNAME=192.0.2.1:80 -- ./server",
+        "Runs a command and exits with its status. With --env app/, the key app/db/host\nbecomes the environment variable DB_HOST: letters are converted to uppercase, and\ncharacters other than letters and digits are replaced with _.\nA restart sends SIGTERM, followed by SIGKILL after 10 seconds.\n\n  run --env app/ -- ./server\n  run --env common/ --env app/ --restart -- ./server\n  run --register services/web/$HOSTNAME=192.0.2.1:80 -- ./server",
     .group = "Key-value commands",
     .flags = run_flags,
     .parent = &cli_root,

@@ -17,7 +17,7 @@ struct run_source {
 
 struct run_env {
     struct arena arena;
-    char **list; /* "NAME=VALUE", sorted by name and ended by NULL */
+    char **list; /* "NAME=VALUE", sorted by name and terminated by NULL */
 };
 
 /* Makes the environment from this process's own and the views' keys; later
@@ -30,11 +30,11 @@ bool run_env_equals(const struct run_env *a, const struct run_env *b);
 /* ---- run_register.c ---- */
 struct run_registration;
 /* Puts the pairs "KEY=VALUE" with a lease that is renewed while the client's
- * loop runs, and puts them again if it is lost. Ends the process if the first
+ * loop runs, and puts them again if it is lost. Exits the process if the first
  * attempt fails. */
 struct run_registration *run_register(struct cli *x, char **pairs, size_t count,
                                       int64_t ttl_s);
-/* Deletes the keys. NULL is fine. */
+/* Deletes the keys. Accepts NULL. */
 void run_unregister(struct run_registration *r);
 
 #endif

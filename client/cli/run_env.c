@@ -1,4 +1,4 @@
-/* Converts keys to variables: below app/, the key app/db/host is DB_HOST. */
+/* Converts keys to variables: under app/, the key app/db/host is DB_HOST. */
 #include <ctype.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -36,11 +36,11 @@ static const char *run_env_convert(struct arena *a, struct cofre_kv kv,
     struct slice key = slice_of(kv.key.data, kv.key.size),
                  name = slice_from(key, skip);
     if (kv.value.size && memchr(kv.value.data, 0, kv.value.size)) {
-        return arena_printf(a, "%s has a zero byte, which no variable can hold",
+        return arena_printf(a, "%s contains a zero byte, which is not allowed in an environment variable",
                             cli_quoted(a, key));
     }
     if (name.size + kv.value.size + 2 > VARIABLE_BYTES_MAX) {
-        return arena_printf(a, "%s is larger than the 128 KiB of a variable",
+        return arena_printf(a, "%s exceeds the 128 KiB limit for an environment variable",
                             cli_quoted(a, key));
     }
     ret->key = key;
@@ -84,7 +84,7 @@ const char *run_env_make(const struct run_source *sources, size_t count,
             }
         }
         if (n == before) {
-            return arena_printf(a, "no key begins with %s",
+            return arena_printf(a, "no keys with the prefix %s",
                                 cli_quoted(a, slice_str(sources[s].prefix)));
         }
     }
@@ -94,7 +94,7 @@ const char *run_env_make(const struct run_source *sources, size_t count,
         if (i + 1 == n || run_env_compare_names(&all[i], &all[i + 1]) != 0) {
             *end++ = all[i].text;
         } else if (all[i].source && all[i].source == all[i + 1].source) {
-            return arena_printf(a, "%s and %s are both the variable %.*s",
+            return arena_printf(a, "%s and %s both map to the variable %.*s",
                                 cli_quoted(a, all[i].key),
                                 cli_quoted(a, all[i + 1].key),
                                 (int)strcspn(all[i].text, "="), all[i].text);

@@ -7,7 +7,7 @@
 
 enum {
     PAGE_BYTES = 4 << 20,
-    /* An etcd before 3.7 limits a response only by its number of keys, which is
+    /* etcd before 3.7 limits a response only by its number of keys, which is
      * then adapted to the sizes in the last one. */
     PAGE_KEYS_FIRST = 16,
     PAGE_KEYS_MAX = 10000,

@@ -36,7 +36,7 @@ struct cli_scan {
     void *ctx;
 };
 
-/* Ends the process after an error. */
+/* Exits the process after an error. */
 void cli_scan(struct cli_scan *s);
 /* True if a key belongs to a hook, and `prefix` is not that of the hooks. Such
  * a key is no configuration: in another cluster it would post each change a

@@ -25,7 +25,7 @@ struct cli_session {
     uv_signal_t signals[2];
 };
 
-/* Acquires the lock; *ret_reply contains its key. Ends the process on failure
+/* Acquires the lock; *ret_reply contains its key. Exits the process on failure
  * or after a signal. */
 void cli_session_take(struct cli_session *s, struct cli *x, const char *name,
                       int64_t ttl_s, const char *value,

@@ -35,9 +35,7 @@ _Noreturn static void refuse_file(const char *path, int number)
 {
     if (number == EACCES) {
         cli_exit(CLI_EXIT_INTERRUPTED,
-                 "could not open %s (open %s: permission denied): user %u "
-                 "needs the right to write in that folder: chown %u it, or "
-                 "run this as its owner",
+                 "could not open %s (open %s: permission denied): user %u needs write permission for that directory; run chown %u on it, or run this command as its owner",
                  path, path, geteuid(), geteuid());
     }
     cli_exit(CLI_EXIT_INTERRUPTED, "could not open %s (open %s: %s)", path,
@@ -100,8 +98,7 @@ static int snapshot_open_stream(const char *path)
     }
     if (fd >= 0 && isatty(fd)) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "the snapshot would go to a terminal; redirect it, and use "
-                 "docker exec or kubectl exec without -t");
+                 "cannot write a snapshot to a terminal; redirect the output, and run docker exec or kubectl exec without -t");
     }
     return fd;
 }
@@ -148,8 +145,7 @@ static void snapshot_run_save(struct cli *x, int argc, char **argv)
     /* The rename is durable only after fsync() of the directory. */
     if (file_sync_name(path) != 0) {
         cli_exit(CLI_EXIT_INTERRUPTED,
-                 "%s is written, but its folder could "
-                 "not be synchronised (%s)",
+                 "%s was written, but its directory could not be synced (%s)",
                  path, strerror(errno));
     }
     log_info("saved", LOG_STR("path", path));
@@ -167,7 +163,7 @@ const struct cli_command cli_snapshot = {
     .children = (const struct cli_command *const[]){
         CLI_COMMAND(
             &cli_snapshot, "save", "<filename>",
-            "Saves the store of one node as a file; - is standard output", NULL,
+            "Saves a snapshot of one node to a file (- for standard output)", NULL,
             snapshot_run_save),
         &cli_snapshot_status, &cli_snapshot_restore, &cli_snapshot_hashkv,
         NULL}};

@@ -17,33 +17,32 @@ enum { LOCAL_FORMATS = CLI_SIMPLE | CLI_FIELDS | CLI_JSON | CLI_TABLE };
 
 static const struct pflag restore_flags[] = {
     {"at", PFLAG_STRING, "",
-     "of backups that were followed, the state of this time: " AT_HELP},
+     "restore to this point (requires backups made with --follow): " AT_HELP},
     {"bump-revision", PFLAG_INT, "0",
-     "raise the revision by this much, above everything that clients of the "
-     "old cluster have seen (with --mark-compacted)"},
+     "increase the revision by this amount, so that it exceeds any revision that clients of the old cluster have seen (requires --mark-compacted)"},
     {"data-dir", PFLAG_STRING, "",
-     "data directory to make (default: <name>.etcd)"},
+     "data directory to create (default: <name>.etcd)"},
     BACKUP_IDENTITY_FLAG,
     {"initial-advertise-peer-urls", PFLAG_STRING, "http://localhost:2380",
      "this member's peer URLs"},
     {"initial-cluster", PFLAG_STRING, "default=http://localhost:2380",
-     "the members of the new cluster: name=url, separated by commas"},
+     "members of the new cluster, as a comma-separated list of name=url"},
     {"initial-cluster-token", PFLAG_STRING, "etcd-cluster",
      "token that distinguishes this cluster from others"},
-    {"initial-memory-map-size", PFLAG_INT, "0", "without meaning here"},
+    {"initial-memory-map-size", PFLAG_INT, "0", "has no effect"},
     {"mark-compacted", PFLAG_BOOL, "false",
-     "with --bump-revision: all history counts as compacted"},
+     "with --bump-revision: mark the entire history as compacted"},
     {"name", PFLAG_STRING, "default", "this member's name"},
     {"skip-hash-check", PFLAG_BOOL, "false",
      "accept a file without a checksum, such as one copied from a data "
      "directory"},
     {"wal-dir", PFLAG_STRING, "",
-     "folder for the log (default: in the data directory)"},
+     "directory for the write-ahead log (default: inside the data directory)"},
     {NULL}};
 
 static const struct pflag hashkv_flags[] = {
     BACKUP_IDENTITY_FLAG,
-    {"rev", PFLAG_INT, "0", "revision to hash up to (0: the newest)"},
+    {"rev", PFLAG_INT, "0", "highest revision to hash (0: the latest)"},
     {NULL}};
 
 static const struct pflag status_flags[] = {BACKUP_IDENTITY_FLAG, {NULL}};
@@ -280,14 +279,14 @@ static void run_restore(struct cli *x, int argc, char **argv)
 #define STATUS_COMMAND(above)                                             \
     {                                                                     \
         .name = "status", .arguments = "<filename>",                      \
-        .summary = "Shows what a snapshot file holds", .parent = (above), \
+        .summary = "Shows information about a snapshot file", .parent = (above), \
         .flags = status_flags, .run = snapshot_file_run_status,           \
     }
 #define RESTORE_COMMAND(above)                                             \
     {                                                                      \
         .name = "restore",                                                 \
-        .arguments = "<filename | folder | s3://bucket/prefix> [options]", \
-        .summary = "Makes a member of a new cluster out of a snapshot's "  \
+        .arguments = "<filename | directory | s3://bucket/prefix> [options]", \
+        .summary = "Restores a member of a new cluster from a snapshot "  \
                    "file",                                                 \
         .flags = restore_flags, .parent = (above), .run = run_restore,     \
     }
@@ -306,7 +305,7 @@ const struct cli_command cli_snapshot_hashkv = HASHKV_COMMAND(&cli_snapshot);
 /* ---- called as etcdutl ---- */
 
 const struct pflag cli_utl_flags[] = {
-    {"timeout", PFLAG_DURATION, "10s", "time to wait for a file's lock"},
+    {"timeout", PFLAG_DURATION, "10s", "how long to wait for a file lock"},
     {"write-out", PFLAG_STRING, "simple",
      "output format (fields, json, simple, table)", 'w'},
     {NULL}};
@@ -316,7 +315,7 @@ static const struct cli_command utl_status = STATUS_COMMAND(&utl_snapshot);
 static const struct cli_command utl_restore = RESTORE_COMMAND(&utl_snapshot);
 static const struct cli_command utl_snapshot = {
     .name = "snapshot",
-    .summary = "Commands for snapshots' files",
+    .summary = "Commands for snapshot files",
     .group = "Cluster maintenance commands",
     .parent = &cli_utl_root,
     .children =
@@ -333,7 +332,7 @@ static const struct cli_command utl_version = {
 static const struct cli_command utl_completion = {
     .name = "completion",
     .arguments = "[bash|zsh|fish]",
-    .summary = "Prints a script that completes commands in a shell",
+    .summary = "Prints a shell completion script",
     .group = "Utility commands",
     .parent = &cli_utl_root,
     .run = cli_run_completion,
@@ -348,14 +347,14 @@ static const struct cli_command utl_options = {
 static const struct cli_command utl_help = {
     .name = "help",
     .arguments = "[command]",
-    .summary = "Help about a command",
+    .summary = "Shows help for a command",
     .group = "Utility commands",
     .parent = &cli_utl_root,
     .run = cli_run_help,
 };
 const struct cli_command cli_utl_root = {
     .name = "",
-    .summary = "Works on the files of etcd or cofre, without a server.",
+    .summary = "Operates directly on etcd or cofre data files, without a server.",
     .children =
         (const struct cli_command *const[]){
             &utl_snapshot, &utl_hashkv, &cli_utl_defrag, &cli_utl_migrate,

@@ -21,14 +21,14 @@ static void spool_reserve(struct spool *s)
     }
     if (data == MAP_FAILED ||
         mprotect(data, PIECE_BYTES, PROT_READ | PROT_WRITE) != 0) {
-        cli_exit(CLI_EXIT_ERROR, "no memory: %s", strerror(errno));
+        cli_exit(CLI_EXIT_ERROR, "cannot allocate memory: %s", strerror(errno));
     }
     s->data = data;
     s->mapped = PIECE_BYTES;
 }
 
 /* The space is allocated first, because a write to a mapping of a full disk
- * would end the process by a signal. */
+ * would kill the process with a signal. */
 static void spool_add_piece(struct spool *s)
 {
     if (s->file.file == NULL) {
@@ -44,7 +44,7 @@ static void spool_add_piece(struct spool *s)
         number = errno;
     }
     if (number) {
-        cli_exit(CLI_EXIT_IO, "a temporary file in %s (TMPDIR): %s",
+        cli_exit(CLI_EXIT_IO, "cannot write a temporary file in %s (TMPDIR): %s",
                  scratch_place(), strerror(number));
     }
     s->mapped += PIECE_BYTES;

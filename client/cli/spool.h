@@ -17,7 +17,7 @@ struct spool {
     struct scratch_unnamed file;
 };
 
-/* Appends a copy, without alignment, and returns it. Ends the process if there
+/* Appends a copy, without alignment, and returns it. Exits the process if there
  * is no space. */
 void *spool_append(struct spool *s, const void *data, size_t size);
 void spool_release(struct spool *s);

@@ -13,7 +13,7 @@
 
 static const struct pflag check_flags[] = {
     {"wal-dir", PFLAG_STRING, "",
-     "folder of the log, if it is not in the data directory"},
+     "directory of the write-ahead log, if it is not in the data directory"},
     {NULL}};
 
 /* Result of the check, from the child process. */
@@ -70,14 +70,11 @@ static void store_print_text(const struct restore_check *c)
     putchar('\n');
     buf_release(&size);
     if (c->torn_bytes) {
-        printf("The last %" PRIu64
-               " bytes of the log are half a write, which a "
-               "start cuts off.\n",
+        printf("The last %" PRIu64 " bytes of the log are an incomplete write, which will be truncated at startup.\n",
                c->torn_bytes);
     }
     if (c->is_etcd) {
-        printf("An etcd %s made this. cofre would start on it as the same "
-               "member, and set the etcd's files aside.\n",
+        printf("This data directory was created by etcd %s. cofre would start from it as the same member, and move etcd's files aside.\n",
                c->version);
     } else {
         puts("A start would work.");
@@ -89,7 +86,7 @@ static void run_check(struct cli *x, int argc, char **argv)
     struct finding f = {0};
     struct buf why = BUF_INIT(1 << 16);
     if (argc != 1) {
-        cli_refuse_usage(x, "store check needs one argument: a data directory");
+        cli_refuse_usage(x, "store check requires one argument: a data directory");
     }
     cli_begin_local(x, CLI_SIMPLE | CLI_JSON);
     scratch_guard(false);
@@ -101,18 +98,17 @@ static void run_check(struct cli *x, int argc, char **argv)
         restore_copy_member(argv[0], pflag_text(&x->flags, "wal-dir"), copy);
     if (err) {
         cli_exit(CLI_EXIT_ERROR, "%s%s", restore_error_text(),
-                 err == ERR_NO_SPACE ? ": set TMPDIR to another folder" : "");
+                 err == ERR_NO_SPACE ? "; set TMPDIR to a different directory" : "");
     }
     bool is_answered = apart_run(store_check_copy, copy, &f, sizeof f);
     const char *reason = store_name_folder(x, f.why, copy, argv[0]);
     scratch_remove(copy);
     if (!is_answered) {
         cli_exit(CLI_EXIT_ERROR,
-                 "a start would fail: the store is damaged, and "
-                 "reading it ends the program");
+                 "the member would fail to start: the store is damaged, and reading it crashes the process");
     }
     if (f.err) {
-        cli_exit(CLI_EXIT_ERROR, "a start would fail: %s", reason);
+        cli_exit(CLI_EXIT_ERROR, "the member would fail to start: %s", reason);
     }
     if (x->format == CLI_JSON) {
         store_print_json(&f.check);
@@ -125,13 +121,9 @@ static void run_check(struct cli *x, int argc, char **argv)
 static const struct cli_command check = {
     .name = "check",
     .arguments = "[options] <data directory>",
-    .summary = "Reads all of a stopped member's data: would a start work?",
+    .summary = "Checks whether a stopped member could start from its data",
     .details =
-        "Copies the data directory of a member that does not run to TMPDIR, "
-        "opens it as a\nstart would, and reads every record. It takes those of "
-        "an etcd, too. Nothing in the\ndirectory is changed. The exit status "
-        "is "
-        "0 when a start would work.",
+        "Copies the data directory of a stopped member to TMPDIR, opens it as a node does at\nstartup, and reads every record. etcd data directories are also supported. The\noriginal is not modified. The exit status is 0 if the member could start.",
     .flags = check_flags,
     .parent = &cli_store,
     .run = run_check,
@@ -139,7 +131,7 @@ static const struct cli_command check = {
 
 const struct cli_command cli_store = {
     .name = "store",
-    .summary = "Looks into the data directory of a member that does not run",
+    .summary = "Checks or repairs the data directory of a stopped member",
     .group = "Cluster maintenance commands",
     .parent = &cli_root,
     .children =

@@ -16,9 +16,9 @@
 
 static const struct pflag repair_flags[] = {
     {"to", PFLAG_STRING, "",
-     "new data directory (default: the old one's name and \".repaired\")"},
+     "new data directory (default: the original name with \".repaired\" appended)"},
     {"wal-dir", PFLAG_STRING, "",
-     "folder of the log, if it is not in the data directory"},
+     "directory of the write-ahead log, if it is not in the data directory"},
     {NULL}};
 
 struct repaired {
@@ -41,12 +41,12 @@ static void print_lost(void *ctx, const struct restore_lost *l)
         printf(" of the key %s", buf_text(&key));
     }
     if (l->now > l->revision) {
-        printf("; its value of today is there");
+        printf("; its current value is intact");
     } else if (l->now) {
-        printf("; it has its older value of revision %" PRId64 " again",
+        printf("; it reverts to its value at revision %" PRId64,
                l->now);
     } else if (l->key.size) {
-        printf("; the key is gone");
+        printf("; the key no longer exists");
     }
     putchar('\n');
     buf_release(&key);
@@ -87,7 +87,7 @@ static char *target_of(struct cli *x, const char *from)
                                      without_slashes(x, from));
     if (access(to, F_OK) == 0) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "%s is there already: name a new folder with --to", to);
+                 "%s already exists; specify a new directory with --to", to);
     }
     return to;
 }
@@ -98,7 +98,7 @@ static void run_repair(struct cli *x, int argc, char **argv)
     struct buf why = BUF_INIT(1 << 16);
     if (argc != 1) {
         cli_refuse_usage(x,
-                         "store repair needs one argument: a data directory");
+                         "store repair requires one argument: a data directory");
     }
     cli_begin_local(x, CLI_SIMPLE);
     const char *to = target_of(x, argv[0]);
@@ -113,11 +113,10 @@ static void run_repair(struct cli *x, int argc, char **argv)
     }
     if (!apart_run(store_repair_copy, copy, &r, sizeof r)) {
         cli_exit(CLI_EXIT_ERROR,
-                 "pages of the store itself are damaged, and reading them ends "
-                 "the program: restore a backup");
+                 "the store's own pages are damaged, and reading them crashes the process; restore a backup");
     }
     if (r.err) {
-        cli_exit(CLI_EXIT_ERROR, "cannot be repaired: %s; restore a backup",
+        cli_exit(CLI_EXIT_ERROR, "cannot repair the store: %s; restore a backup",
                  store_name_folder(x, r.why, copy, argv[0]));
     }
     if (rename(copy, to) != 0) {
@@ -128,8 +127,7 @@ static void run_repair(struct cli *x, int argc, char **argv)
            "it.\n",
            r.lost, r.lost == 1 ? " is" : "s are", to);
     if (r.lost) {
-        puts("Its revisions are higher than before, so that clients read "
-             "everything anew.");
+        puts("Its revisions have been bumped, so that clients will read all keys again.");
     }
     buf_release(&why);
 }
@@ -137,12 +135,9 @@ static void run_repair(struct cli *x, int argc, char **argv)
 const struct cli_command store_repair = {
     .name = "repair",
     .arguments = "[options] <data directory>",
-    .summary = "Saves what can be read of a damaged store, and lists the rest",
+    .summary = "Salvages the readable data in a damaged store and lists what is lost",
     .details =
-        "Copies the data directory of a member that does not run, and puts a "
-        "new store into the\ncopy, with every record whose checksum fits. "
-        "Nothing in the old directory is changed.\nA member of a cluster needs "
-        "no repair: it gets its store from the others.",
+        "Copies the data directory of a stopped member and rebuilds the store in the copy from\nevery record that has a valid checksum. The original directory is not modified.\nA member of a multi-node cluster does not need this: it gets a new store from its peers.",
     .flags = repair_flags,
     .parent = &cli_store,
     .run = run_repair,

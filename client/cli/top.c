@@ -8,10 +8,10 @@ enum { SECOND_MS = 1000, WIDTH_PIPED = 200, ROWS_MAX = 1000 };
 
 static const struct pflag top_flags[] = {
     {"once", PFLAG_BOOL, "false", "print the tables once"},
-    {"cluster", PFLAG_BOOL, "false", "ask all members of the cluster"},
-    {"sort", PFLAG_STRING, "work", "work, requests, events, in or out"},
+    {"cluster", PFLAG_BOOL, "false", "query all members of the cluster"},
+    {"sort", PFLAG_STRING, "work", "sort by work, requests, events, in or out"},
     {"rows", PFLAG_INT, "10",
-     "rows of each table, where they are printed once"},
+     "number of rows per table when the tables are printed once"},
     {NULL}};
 
 static enum top_order read_order(struct cli *x)
@@ -23,7 +23,7 @@ static enum top_order read_order(struct cli *x)
         }
     }
     cli_exit(CLI_EXIT_BAD_ARGS,
-             "--sort takes work, requests, events, in or out, not \"%s\"",
+             "--sort must be work, requests, events, in or out, not \"%s\"",
              name);
 }
 
@@ -68,7 +68,7 @@ static void run_top(struct cli *x, int argc, char **argv)
     }
     int64_t rows = pflag_int(&x->flags, "rows");
     if (rows < 1 || rows > ROWS_MAX) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--rows takes 1 to %d", ROWS_MAX);
+        cli_exit(CLI_EXIT_BAD_ARGS, "--rows must be between 1 and %d", ROWS_MAX);
     }
     struct top_style style = {
         .rows = (size_t)rows,
@@ -99,16 +99,9 @@ static void run_top(struct cli *x, int argc, char **argv)
 
 const struct cli_command cli_top = {
     .name = "top",
-    .summary = "Shows which clients, prefixes and keys load the members",
+    .summary = "Shows which clients, prefixes and keys cause the most load",
     .details =
-        "Shows which clients, prefixes and keys load the members, anew each "
-        "second. All\ncounts are for a second, over the last five to ten. "
-        "WORK is the time of threads:\n100% is one processor.\n\n"
-        "Keys: w, r, e, i and o sort by work, requests, events, bytes in and "
-        "bytes out;\ntab changes between the tables where the terminal is "
-        "small; q ends.\n\n"
-        "With --once, -w json or a pipe the tables are printed once. With "
-        "users on, only\nroot may ask.",
+        "Shows which clients, prefixes and keys cause the most load, updated every second.\nRates are per second, averaged over the last 5 to 10 seconds. WORK is thread time:\n100% is one CPU.\n\nPress w, r, e, i or o to sort by work, requests, events, bytes in or bytes out,\nTab to switch between tables on a small terminal, and q to quit.\n\nWith --once or -w json, or if the output is a pipe, the tables are printed once.\nIf authentication is enabled, only root can use this command.",
     .group = "Cluster maintenance commands",
     .flags = top_flags,
     .parent = &cli_root,

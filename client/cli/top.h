@@ -77,7 +77,7 @@ struct top {
 };
 
 void top_open(struct top *t, struct cli *x);
-/* Queries all members. Ends the process if none has statistics. */
+/* Queries all members. Exits the process if none has statistics. */
 void top_query(struct top *t);
 void top_close(struct top *t);
 

@@ -262,8 +262,7 @@ void top_query(struct top *t)
         int code = cli_try_call(m->client, &request.base, &m->reply);
         if (code != COFRE_OK) {
             m->error = code == COFRE_UNIMPLEMENTED
-                           ? "it is an etcd, an older cofre, or a build "
-                             "without the feature \"load\""
+                           ? "the server is etcd, an older version of cofre, or a build without the \"load\" feature"
                            : arena_strdup(&t->arena,
                                           cli_error_text(m->client, &t->arena));
             continue;
@@ -271,7 +270,7 @@ void top_query(struct top *t)
         m->summary = CLI_MESSAGE(Pbload__SummaryResponse, m->reply);
         if (m->summary->span_ms == 0) {
             m->summary = NULL;
-            m->error = "it runs with --note-load=false";
+            m->error = "the server is running with --note-load=false";
         } else if (top_is_repeated(t, i)) {
             m->summary = NULL;
             m->is_repeated = true;
@@ -284,7 +283,7 @@ void top_query(struct top *t)
     if (!has_any) {
         cli_exit(CLI_EXIT_ERROR, "%s: %s",
                  t->member_count ? t->members[0].endpoint : "no endpoint",
-                 t->member_count ? t->members[0].error : "there is none");
+                 t->member_count ? t->members[0].error : "there is no member to query");
     }
     top_merge_members(t);
 }

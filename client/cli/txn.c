@@ -67,7 +67,7 @@ static void read_compares(struct txn_input *in)
         }
         if (!in->emulates_etcd && cli_txn_compare_has_rest(&in->arena, line)) {
             cli_exit(CLI_EXIT_INVALID_INPUT,
-                     "text follows the comparison; write one in each line: %s",
+                     "unexpected text after the comparison; write one comparison per line: %s",
                      line);
         }
         in->compares = txn_grow(in->compares, in->counts[0]);
@@ -90,13 +90,12 @@ static void read_ops(struct txn_input *in, size_t branch)
         }
         if (!in->emulates_etcd && !cli_split_is_exact(&in->arena, line)) {
             cli_exit(CLI_EXIT_INVALID_INPUT,
-                     "a quote is not closed, or has an invalid escape sequence "
-                     "or a zero byte: %s",
+                     "a quoted string is unterminated, or contains an invalid escape sequence or a zero byte: %s",
                      line);
         }
         if (!in->emulates_etcd && op->has_extra_words) {
             cli_exit(CLI_EXIT_BAD_ARGS,
-                     "too many words; put a value with blanks in quotes: %s",
+                     "too many arguments; quote the value if it contains spaces: %s",
                      line);
         }
         in->ops[branch] = txn_grow(in->ops[branch], *count);
@@ -129,7 +128,7 @@ static void txn_print_response(struct cli *x, const Pb__ResponseOp *op,
         cli_print_delete(x, op->response_delete_range);
         break;
     default:
-        cli_exit(CLI_EXIT_ERROR, "the answer has an unknown type");
+        cli_exit(CLI_EXIT_ERROR, "the response has an unknown type");
     }
 }
 

@@ -191,7 +191,7 @@ const char *cli_txn_compare(struct arena *a, const char *line, Pb__Compare *ret)
         return arena_printf(
             a, "invalid txn compare request: %s%s", line,
             ret->target == PB__COMPARE__COMPARE_TARGET__LEASE
-                ? " (a lease ID is hexadecimal, as `lease list` prints it)"
+                ? " (lease IDs are hexadecimal, as printed by `lease list`)"
                 : "");
     }
     if (!read_operator(c.op, ret)) {
@@ -227,7 +227,7 @@ static void txn_parse_build(struct arena *a, struct pflag_set *f, int argc,
         ret->op.request_range = arena_alloc(a, sizeof *ret->op.request_range);
         if (pflag_given(f, "at") || pflag_given(f, "raw")) {
             cli_exit(CLI_EXIT_BAD_ARGS,
-                     "a transaction takes neither --at nor --raw");
+                     "--at and --raw are not supported in a transaction");
         }
         cli_get_request(f, argc, argv, ret->op.request_range);
         ret->values_only = pflag_bool(f, "print-value-only");
@@ -236,7 +236,7 @@ static void txn_parse_build(struct arena *a, struct pflag_set *f, int argc,
         ret->op.request_put = arena_alloc(a, sizeof *ret->op.request_put);
         if (pflag_given(f, "ttl")) {
             cli_exit(CLI_EXIT_BAD_ARGS,
-                     "a transaction takes --lease, not --ttl");
+                     "--ttl is not supported in a transaction; use --lease");
         }
         cli_put_request(f, argc, argv, false, ret->op.request_put);
     } else {

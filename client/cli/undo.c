@@ -16,20 +16,17 @@ enum {
 };
 
 static const struct pflag undo_flags[] = {
-    {"at", PFLAG_STRING, "", "the state to go back to: " AT_HELP},
+    {"at", PFLAG_STRING, "", "the state to restore: " AT_HELP},
     {"force", PFLAG_LIST, "",
-     "keys to write even if others have changed them since the look"},
+     "keys to restore even if other clients have modified them since the preview"},
     {"from", PFLAG_STRING, "",
-     "the state as these backups have it: a file, or a folder or "
-     "s3://bucket/prefix where "
-     "the changes were followed"},
-    {"from-key", PFLAG_BOOL, "false", "the key and all keys after it"},
+     "read the state from backups: a file, or a directory or s3://bucket/prefix written by \"backup save --follow\""},
+    {"from-key", PFLAG_BOOL, "false", "restore the key and all keys after it"},
     BACKUP_IDENTITY_FLAG,
-    {"prefix", PFLAG_BOOL, "false", "all keys with this prefix"},
+    {"prefix", PFLAG_BOOL, "false", "restore all keys with this prefix"},
     {"seen", PFLAG_INT, "0",
-     "the revision of an earlier look: what others have changed after it is "
-     "left alone"},
-    {"yes", PFLAG_BOOL, "false", "write it"},
+     "revision of an earlier preview; keys that other clients have modified since then are skipped"},
+    {"yes", PFLAG_BOOL, "false", "apply the changes instead of previewing them"},
     {NULL}};
 
 /* ---- commands printed for the user ---- */
@@ -122,8 +119,7 @@ static void undo_print_skipped(const struct undo *u, uint64_t left)
     if (left == 0) {
         return;
     }
-    printf("%" PRIu64 " left alone, because others have changed %s since; "
-           "--force KEY writes one all the same:\n",
+    printf("%" PRIu64 " skipped because other clients have modified %s since; use --force KEY to restore a key anyway:\n",
            left, left == 1 ? "it" : "them");
     uint64_t listed = 0;
     for (size_t i = 0; i < u->count && listed < LISTED_MAX; i++) {
@@ -162,12 +158,11 @@ static void print_preview(const struct undo *u, const struct revision_times *h)
            u->revision, when.size ? ", whose last change came " : "",
            buf_text(&when));
     if (t.lost_leases) {
-        printf("%" PRIu64 " %s had a lease that has ended, and will have "
-               "none.\n",
+        printf("%" PRIu64 " %s had a lease that no longer exists, and will be restored without one.\n",
                t.lost_leases, keys_word(t.lost_leases));
     }
     char *next = undo_make_command(u, u->revision, u->seen, true);
-    printf("Nothing is written yet. This writes it:\n%s\n", next);
+    printf("Nothing has been written yet. To apply these changes, run:\n%s\n", next);
     free(next);
     buf_release(&when);
 }
@@ -195,14 +190,14 @@ static void print_written(const struct undo *u)
     }
     puts(".");
     if (t.lost_leases) {
-        printf("%" PRIu64 " %s had a lease that has ended, and %s none now.\n",
+        printf("%" PRIu64 " %s had a lease that no longer exists, and now %s no lease.\n",
                t.lost_leases, keys_word(t.lost_leases),
                t.lost_leases == 1 ? "has" : "have");
     }
     undo_print_skipped(u, t.states[UNDO_SKIPPED]);
     char *back = undo_revert_command(u);
     if (back) {
-        printf("This takes it back:\n%s\n", back);
+        printf("To revert this, run:\n%s\n", back);
     }
     free(back);
 }
@@ -240,7 +235,7 @@ static void undo_print_json(const struct undo *u, bool is_written)
     cli_print_buf(&out);
 }
 
-/* Ends the process after a partial write, with the number of written keys and
+/* Exits the process after a partial write, with the number of written keys and
  * the command that continues. */
 _Noreturn static void undo_fail(const struct undo *u)
 {
@@ -248,13 +243,12 @@ _Noreturn static void undo_fail(const struct undo *u)
     char *rest = undo_make_command(u, u->revision, u->seen, true);
     struct buf unknown = BUF_INIT(128);
     if (t.states[UNDO_UNKNOWN]) {
-        buf_printf(&unknown, ", nobody has answered about %" PRIu64,
+        buf_printf(&unknown, ", the outcome is unknown for %" PRIu64,
                    t.states[UNDO_UNKNOWN]);
     }
     fflush(stdout);
     cli_exit(CLI_EXIT_ERROR,
-             "%s; %" PRIu64 " of %zu keys are written%s, the others are as "
-             "they were. This goes on:\n%s",
+             "%s; %" PRIu64 " of %zu keys were written%s, and the rest are unchanged. To continue, run:\n%s",
              u->error, t.states[UNDO_WRITTEN], u->count, buf_text(&unknown),
              rest);
 }
@@ -288,14 +282,13 @@ static void check_words(struct cli *x, int argc)
     bool is_open = pflag_bool(f, "prefix") || pflag_bool(f, "from-key");
     at_check(pflag_text(f, "at"));
     if (argc < 1 || argc > (is_open ? 1 : 2)) {
-        cli_refuse_usage(x, "undo needs a key, a key and the end of a range, "
-                            "or --prefix and a prefix");
+        cli_refuse_usage(x, "undo requires a key, a key and a range end, or a prefix with --prefix");
     }
     if (pflag_bool(f, "prefix") && pflag_bool(f, "from-key")) {
-        cli_refuse_usage(x, "--prefix and --from-key exclude each other");
+        cli_refuse_usage(x, "--prefix and --from-key are mutually exclusive");
     }
     if (*pflag_text(f, "at") == 0 && !backup_is_file(pflag_text(f, "from"))) {
-        cli_refuse_usage(x, "--at is missing: " AT_HELP);
+        cli_refuse_usage(x, "--at is required: " AT_HELP);
     }
 }
 
@@ -340,8 +333,7 @@ static void run_undo(struct cli *x, int argc, char **argv)
     undo_find_differences(&u, &h);
     if (u.total == 0) {
         cli_exit(CLI_EXIT_ERROR,
-                 "there is no such key, neither now nor at revision %" PRId64
-                 "%s",
+                 "the key does not exist now and did not exist at revision %" PRId64 "%s",
                  u.revision, undo_describe_deleted(&u, &h));
     }
     mark_forced(&u);
@@ -352,7 +344,7 @@ static void run_undo(struct cli *x, int argc, char **argv)
     if (x->format == CLI_JSON) {
         undo_print_json(&u, is_written);
     } else if (u.count == 0) {
-        printf("Nothing to do: all is as at revision %" PRId64 ".\n",
+        printf("Nothing to do: the keys already match revision %" PRId64 ".\n",
                u.revision);
     } else if (!is_written) {
         print_preview(&u, &h);
@@ -365,7 +357,7 @@ static void run_undo(struct cli *x, int argc, char **argv)
     if (is_written && undo_has_skipped(&u)) {
         fflush(stdout);
         cli_exit(CLI_EXIT_ERROR,
-                 "not all keys are restored, because others have changed some");
+                 "some keys were not restored because other clients have modified them");
     }
     spool_release(&u.key_list);
     spool_release(&u.past_list);
@@ -377,17 +369,9 @@ static void run_undo(struct cli *x, int argc, char **argv)
 const struct cli_command cli_undo = {
     .name = "undo",
     .arguments = "[options] --at <time or revision> <key> [range_end]",
-    .summary = "Takes changes back: keys get the state that they had",
+    .summary = "Restores keys to an earlier state",
     .details =
-        "Takes changes back: the keys get the values that they had, and those "
-        "that were not\nthere are deleted. Without --yes it only shows what "
-        "would change.\n\n"
-        "  undo --prefix app/ --at 10m\n"
-        "  undo --prefix app/ --at 10m --yes\n"
-        "  undo --prefix app/ --at 2d --from s3://bucket/cofre --yes\n"
-        "  undo --prefix /team-a/ --from team-a.db --yes\n\n"
-        "What others change meanwhile is left alone. The history reaches back "
-        "to the last\ncompaction. An etcd knows no times, only revisions.",
+        "Restores keys to the values they had at an earlier time or revision, and deletes keys\nthat did not exist then. Without --yes, it only shows what would change.\n\n  undo --prefix app/ --at 10m\n  undo --prefix app/ --at 10m --yes\n  undo --prefix app/ --at 2d --from s3://bucket/cofre --yes\n  undo --prefix /team-a/ --from team-a.db --yes\n\nKeys that other clients modify in the meantime are skipped. The history goes back to\nthe last compaction. etcd does not record times, so with etcd use a revision.",
     .group = "Key-value commands",
     .flags = undo_flags,
     .parent = &cli_root,

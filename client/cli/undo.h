@@ -25,7 +25,7 @@ struct undo_key {
     struct slice key;
     struct slice value;   /* the value to restore, unless UNDO_DELETE */
     int64_t lease;        /* the lease to restore; 0: none, or it has expired */
-    int64_t lease_ttl_s;  /* not 0: a lease that has ended is granted again */
+    int64_t lease_ttl_s;  /* not 0: a lease that no longer exists is granted again */
     int64_t mod_revision; /* at the comparison; 0: the key did not exist */
     enum undo_kind kind;
     enum undo_state state;
@@ -81,7 +81,7 @@ const char *undo_describe_deleted(struct undo *u,
                                   const struct revision_times *h);
 /* undo_look.c: appends a copy to u->keys. */
 void undo_append_key(struct undo *u, const struct undo_key *k);
-/* Ends the process because the server has compacted the state to restore. */
+/* Exits the process because the server has compacted the state to restore. */
 _Noreturn void undo_refuse_compacted(const struct undo *u,
                                      const struct revision_times *h,
                                      int64_t revision);

@@ -43,7 +43,7 @@ struct writer {
     struct work *work;
     struct cofre *client;
     pthread_t thread;
-    bool was_alone; /* no other transaction ran beside its last one */
+    bool was_alone; /* no other transaction ran concurrently with its last one */
 };
 
 static atomic_bool is_interrupted;
@@ -189,7 +189,7 @@ static bool undo_write_is_transient(int code, const char *text)
            strcmp(text, PROTO_LEADER_CHANGED_TEXT) == 0;
 }
 
-/* Whether a transaction with fewer keys may succeed. gRPC refuses a large
+/* Whether a transaction with fewer keys may succeed. gRPC rejects a large
  * message with the code of a full store, but not with a text of the API. */
 static bool undo_write_is_too_large(int code, const char *text)
 {

@@ -185,16 +185,16 @@ static void user_run_revoke_role(struct cli *x, int argc, char **argv)
 
 static const struct pflag add_flags[] = {
     {"interactive", PFLAG_BOOL, "true",
-     "ask for the password (else: a line of standard input)"},
+     "prompt for the password; if false, read it from standard input"},
     {"new-user-password", PFLAG_STRING, "", "password of the new user"},
     {"no-password", PFLAG_BOOL, "false",
-     "a user without password, for certificates only"},
+     "create a user without a password, for certificate authentication only"},
     {NULL}};
 static const struct pflag get_flags[] = {
-    {"detail", PFLAG_BOOL, "false", "show the roles' permissions"}, {NULL}};
+    {"detail", PFLAG_BOOL, "false", "show the permissions of the user's roles"}, {NULL}};
 static const struct pflag passwd_flags[] = {
     {"interactive", PFLAG_BOOL, "true",
-     "ask for the password (else: a line of standard input)"},
+     "prompt for the password; if false, read it from standard input"},
     {NULL}};
 
 const struct cli_command cli_user = {
@@ -214,7 +214,7 @@ const struct cli_command cli_user = {
         CLI_COMMAND(&cli_user, "passwd", "<user name> [options]",
                     "Changes a user's password", passwd_flags, user_run_passwd),
         CLI_COMMAND(&cli_user, "grant-role", "<user name> <role name>",
-                    "Gives a user a role", NULL, user_run_grant_role),
+                    "Grants a role to a user", NULL, user_run_grant_role),
         CLI_COMMAND(&cli_user, "revoke-role", "<user name> <role name>",
-                    "Takes a role from a user", NULL, user_run_revoke_role),
+                    "Revokes a role from a user", NULL, user_run_revoke_role),
         NULL}};

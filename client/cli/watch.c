@@ -19,7 +19,7 @@
 struct watching {
     struct cli *x;
     struct cofre_watcher *watcher;
-    const char *error; /* reason to end; NULL: none */
+    const char *error; /* reason to exit; NULL: none */
 
     /* For -i: passes one line from the reader thread to the loop. */
     pthread_mutex_t mutex;
@@ -87,7 +87,7 @@ static void check_status(char **command, int status, int exec_error)
     command_failed(command, why);
 }
 
-/* Runs a command and waits for its end. If exec fails, the child writes errno
+/* Runs a command and waits for it to exit. If exec fails, the child writes errno
  * to a pipe; if it succeeds, the pipe is closed by O_CLOEXEC. */
 static void watch_run_command(char **command, int64_t revision,
                               const struct cofre_event *e)

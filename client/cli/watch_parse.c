@@ -7,10 +7,10 @@ const struct pflag cli_watch_flags[] = {
      "input",
      'i'},
     {"prefix", PFLAG_BOOL, "false", "watch the keys with this prefix"},
-    {"prev-kv", PFLAG_BOOL, "false", "print the previous pair"},
+    {"prev-kv", PFLAG_BOOL, "false", "print the previous key-value pair"},
     {"progress-notify", PFLAG_BOOL, "false",
-     "get a progress report with the revision from time to time"},
-    {"rev", PFLAG_INT, "0", "first revision to watch"},
+     "get periodic progress notifications with the current revision"},
+    {"rev", PFLAG_INT, "0", "revision to start watching from"},
     {NULL}};
 
 const char *cli_watch_parse(struct pflag_set *f, int argc, char **argv,

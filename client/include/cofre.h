@@ -1,10 +1,10 @@
 /*
- * cofre's client library: plain C, one handle for each thread.
+ * cofre's client library: plain C, one handle per thread.
  *
  * A call returns when it has the response. Streams (watch, keep-alive) call a
  * callback for each response while cofre_run() runs. Programs with an event
- * loop use the functions whose names end in _async instead, see "calls that do
- * not wait". Handles share no state, so each thread may have one. The library
+ * loop use the functions whose names end in _async instead; see "asynchronous
+ * calls". Handles share no state, so each thread may have one. The library
  * prints and logs nothing.
  *
  *   struct cofre *c;
@@ -18,8 +18,8 @@
  *   }
  *   cofre_close(c);
  *
- * Every call returns COFRE_OK or the gRPC code of the failure; code and text
- * can be read until the next call on the handle. A `ret_` pointer may be NULL
+ * Every call returns COFRE_OK or the gRPC code of the failure; the code and
+ * error text can be read until the next call on the handle. A `ret_` pointer may be NULL
  * if the result is not needed, except for cofre_open().
  *
  * `make install` installs this header, the library and cofre.pc:
@@ -61,7 +61,7 @@ enum cofre_code {
 struct cofre;       /* a client */
 struct cofre_reply; /* a response, and the memory that it refers to */
 
-/* Borrowed bytes, not terminated by a zero. */
+/* Borrowed bytes, not NUL-terminated. */
 struct cofre_bytes {
     const void *data;
     size_t size;
@@ -86,7 +86,7 @@ struct cofre_config {
     const char *endpoints;    /* "host:port,http://host:port"; required */
     uint64_t dial_timeout_ms; /* 0: 2000 */
     uint64_t
-        call_timeout_ms; /* limit for a unary call and its retries; 0: none */
+        call_timeout_ms; /* timeout for a unary call, including retries; 0: none */
     /* If a connection with open calls receives nothing for keepalive_time_ms,
      * the client sends a PING (0: never; servers reject less than 10 s). If
      * nothing arrives within the timeout (0: 6 s), the connection is closed. */
@@ -96,9 +96,9 @@ struct cofre_config {
     const char *password;
     const char *token;        /* existing token; NULL: none */
     size_t request_bytes_max; /* 0: 2 MiB */
-    /* TLS for https:// endpoints. If one of these fields is set, also for
-     * endpoints without a scheme. Files are PEM. */
-    const char *ca_file;   /* CAs of the servers; NULL: those of this machine */
+    /* TLS for https:// endpoints. If any of these fields is set, endpoints without
+     * a scheme also use TLS. Files are in PEM format. */
+    const char *ca_file;   /* CA bundle; NULL: the system's CAs */
     const char *cert_file; /* client certificate; NULL: none */
     const char *key_file;
     bool use_tls;
@@ -108,34 +108,34 @@ struct cofre_config {
 };
 
 /* Copies the configuration; connections are opened by the first call.
- * COFRE_INVALID_ARGUMENT: no endpoint, one that cannot be parsed, or a file for
- * TLS that cannot be used. Then *ret_client is NULL and cofre_open_error()
+ * Returns COFRE_INVALID_ARGUMENT if there is no endpoint, an endpoint cannot be parsed,
+ * or a TLS file cannot be used. In that case *ret_client is NULL and cofre_open_error()
  * returns the reason. */
 int cofre_open(const struct cofre_config *config, struct cofre **ret_client);
-/* The reason why this thread's last cofre_open() failed. */
+/* Returns the reason why this thread's last cofre_open() failed. */
 const char *cofre_open_error(void);
-void cofre_close(struct cofre *c); /* NULL is fine */
+void cofre_close(struct cofre *c); /* accepts NULL */
 
 /* Logs in now instead of before the first call, if a user is configured. */
 int cofre_login(struct cofre *c);
 
-/* Code and text of the last call on this handle. */
+/* Return the status code and error text of the last call on this handle. */
 int cofre_error_code(const struct cofre *c);
 const char *cofre_error_text(const struct cofre *c);
-/* Why the latest attempt of a call or an object failed and is repeated, for
- * example because no server can be reached; "": it did not fail. */
+/* Returns why the latest attempt of a call or an object failed and is being
+ * retried, for example because no server is reachable, or "" if it did not fail. */
 const char *cofre_retry_reason(const struct cofre *c);
-/* "Canceled", "NotFound" ... */
+/* Returns the name of a status code, such as "Canceled" or "NotFound". */
 const char *cofre_code_name(int code);
 /* Replaces the configuration's call_timeout_ms. */
 void cofre_set_call_timeout(struct cofre *c, uint64_t timeout_ms);
-/* Replaces the configuration's on_failed; NULL: none. */
+/* Replaces the configuration's on_failed callback; NULL removes it. */
 void cofre_set_failed(struct cofre *c,
                       void (*on_failed)(void *ctx,
                                         const struct cofre_failure *f),
                       void *ctx);
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 struct cofre_kv {
     struct cofre_bytes key;
     struct cofre_bytes value;
@@ -158,10 +158,10 @@ struct cofre_header {
  *   }
  *   int64_t revision = cofre_reply_header(reply).revision;
  *   cofre_reply_free(reply);
- * What a reply points at is freed with it. */
-void cofre_reply_free(struct cofre_reply *r); /* NULL is fine */
+ * All memory that a reply points to is freed with the reply. */
+void cofre_reply_free(struct cofre_reply *r); /* accepts NULL */
 struct cofre_header cofre_reply_header(const struct cofre_reply *r);
-/* The pairs of a get, or the previous pairs of a put or delete. */
+/* The key-value pairs returned by a get, or the previous pairs of a put or delete. */
 size_t cofre_reply_kv_count(const struct cofre_reply *r);
 struct cofre_kv cofre_reply_kv(const struct cofre_reply *r, size_t index);
 
@@ -175,9 +175,9 @@ struct cofre_kv cofre_reply_kv(const struct cofre_reply *r, size_t index);
  */
 struct cofre_get_options {
     struct cofre_bytes range_end; /* size 0: only the key */
-    bool prefix;                  /* all keys that begin with the key */
+    bool prefix;                  /* treat the key as a prefix */
     int64_t limit;
-    int64_t revision; /* 0: the newest */
+    int64_t revision; /* 0: the latest */
     bool serializable;
     bool keys_only;
 };
@@ -186,7 +186,7 @@ int cofre_get(struct cofre *c, struct cofre_bytes key,
               const struct cofre_get_options *options,
               struct cofre_reply **ret_reply);
 
-/* Writes the smallest key after all keys that begin with `prefix` to `ret_end`,
+/* Writes the smallest key after all keys with the prefix `prefix` to `ret_end`,
  * which must have space for as many bytes as the prefix, and at least one. If
  * there is no such key, writes a single zero byte, which means "no end".
  * Returns the size. */
@@ -211,11 +211,11 @@ int cofre_delete(struct cofre *c, struct cofre_bytes key,
                  const struct cofre_delete_options *options,
                  int64_t *ret_deleted, struct cofre_reply **ret_reply);
 
-/* Deletes the history below `revision`. */
+/* Compacts the key-value history before `revision`. */
 int cofre_compact(struct cofre *c, int64_t revision, bool physical);
 
 /* ---- transactions ----
- * Put a key only if it does not exist, else read it:
+ * Put a key only if it does not exist, otherwise read it:
  *   struct cofre_txn *t = cofre_txn_new();
  *   cofre_txn_if_number(t, COFRE_STR("a"), COFRE_TARGET_VERSION,
  *                       COFRE_EQUAL, 0);
@@ -236,22 +236,22 @@ enum cofre_target {
 };
 
 struct cofre_txn *cofre_txn_new(void);
-void cofre_txn_free(struct cofre_txn *t); /* NULL is fine */
+void cofre_txn_free(struct cofre_txn *t); /* accepts NULL */
 /* Keys and values are copied. */
 void cofre_txn_if_number(struct cofre_txn *t, struct cofre_bytes key,
                          enum cofre_target target, enum cofre_compare op,
                          int64_t number);
 void cofre_txn_if_value(struct cofre_txn *t, struct cofre_bytes key,
                         enum cofre_compare op, struct cofre_bytes value);
-/* `on_success`: adds an operation for the case that all comparisons succeed
- * (true), or for the other case (false). */
+/* Add an operation that runs if all comparisons succeed (`on_success` is
+ * true) or if any of them fails (`on_success` is false). */
 void cofre_txn_put(struct cofre_txn *t, bool on_success, struct cofre_bytes key,
                    struct cofre_bytes value, int64_t lease);
 void cofre_txn_delete(struct cofre_txn *t, bool on_success,
                       struct cofre_bytes key, struct cofre_bytes range_end);
 void cofre_txn_get(struct cofre_txn *t, bool on_success, struct cofre_bytes key,
                    struct cofre_bytes range_end);
-/* The reply has the pairs of all executed gets, one after the other. */
+/* The reply contains the pairs of all executed gets, in order. */
 int cofre_txn_commit(struct cofre *c, struct cofre_txn *t, bool *ret_succeeded,
                      struct cofre_reply **ret_reply);
 
@@ -282,7 +282,7 @@ struct ProtobufCMessageDescriptor;
 /* The argument of a watch's callback, valid during the callback. */
 struct cofre_watch_news {
     int64_t watch_id;
-    /* The ctx of the watch's options; NULL: this concerns the whole stream. */
+    /* The ctx of the watch's options; NULL if this is about the whole stream. */
     void *watch_ctx;
     struct cofre_header header;
     /* No events; everything up to header.revision has been received. */
@@ -312,42 +312,42 @@ struct cofre_watcher *
 cofre_watcher_new(struct cofre *c,
                   void (*on_news)(void *ctx, const struct cofre_watch_news *n),
                   void *ctx);
-/* The i-th event of the news; i < event_count. */
+/* Returns the i-th event; i must be less than event_count. */
 struct cofre_event cofre_watch_event(const struct cofre_watch_news *n,
                                      size_t i);
 /* `on_end` is called with the ctx of the watcher when its stream has ended
- * permanently. Without it cofre_run() or cofre_dispatch() returns the code. */
+ * permanently. If it is not set, cofre_run() or cofre_dispatch() returns the code. */
 void cofre_watcher_on_end(struct cofre_watcher *w,
                           void (*on_end)(void *ctx, int code,
                                          const char *text));
-/* Pauses the watcher while the program cannot process events. Afterwards it
- * receives all events of that time without a gap; if they were compacted, the
+/* Pauses the watcher while the program cannot process events. When resumed,
+ * it receives all events that occurred during the pause; if they have been compacted, the
  * watch is canceled. */
 void cofre_watcher_pause(struct cofre_watcher *w, bool paused);
-void cofre_watcher_free(struct cofre_watcher *w); /* NULL is fine */
+void cofre_watcher_free(struct cofre_watcher *w); /* accepts NULL */
 /* Adds a watch. With start_revision 0 it reports each change that is made after
- * the function has returned; for this the function waits for the store's
- * revision, but not longer than dial_timeout_ms. Where calls must not wait, the
+ * the function has returned; to guarantee this, the function waits up to
+ * dial_timeout_ms for the store's revision. Where calls must not block, the
  * watch begins when a server has received the request. */
 int cofre_watch_add(struct cofre_watcher *w, struct cofre_bytes key,
                     const struct cofre_watch_options *options);
-/* Requests a progress notification. An etcd before 3.4.25 or 3.5.8 sends it
- * also while events up to its revision are still to be delivered. */
+/* Requests a progress notification. etcd before 3.4.25 or 3.5.8 may send it
+ * even while events up to its revision are still to be delivered. */
 int cofre_watch_progress(struct cofre_watcher *w);
 
 /* ---- running callbacks ---- */
 
 /* Runs callbacks until one of them calls cofre_stop(), or until a stream ends
- * permanently; then returns its code. */
+ * permanently, and returns its code. */
 int cofre_run(struct cofre *c);
 void cofre_stop(struct cofre *c);
 /* Like cofre_run(), but returns COFRE_OK after `timeout_ms`. */
 int cofre_run_for(struct cofre *c, uint64_t timeout_ms);
-/* For other threads and signal handlers: lets the current cofre_run(), or the
+/* For other threads and signal handlers: makes the current cofre_run(), or the
  * next one, return COFRE_OK. The handle must stay open in the meantime. */
 void cofre_interrupt(struct cofre *c);
 
-/* ---- calls that do not wait ----
+/* ---- asynchronous calls ----
  *   static void on_put(void *ctx, const struct cofre_result *r)
  *   {
  *       puts(r->code == COFRE_OK ? "done" : r->text);
@@ -358,18 +358,18 @@ void cofre_interrupt(struct cofre *c);
  *       cofre_dispatch(c);
  *   }
  *
- * All callbacks run inside cofre_dispatch(), cofre_run() or a call that waits.
- * They may start and cancel calls and free watchers, but a call that waits
+ * All callbacks run inside cofre_dispatch(), cofre_run() or a blocking call.
+ * They may start and cancel calls and free watchers, but a blocking call
  * returns COFRE_FAILED_PRECONDITION there, and cofre_close() must not be
  * called. Only one thread at a time may use a handle, except for
- * cofre_interrupt(). After fork() the child must open a handle of its own,
+ * cofre_interrupt(). After fork() the child must open its own handle,
  * since calls on the parent's handle fail there.
  */
 
-/* A file descriptor that becomes readable when cofre_dispatch() must be called,
- * also for timers and for calls that were just started. It is the same until
- * cofre_close(), which closes it. -1: the process has no descriptors left.
- * After the first call of this function cofre_watch_add() does not wait for a
+/* Returns a file descriptor that becomes readable when cofre_dispatch() must be called,
+ * including for timers and for calls that were just started. It stays the same until
+ * cofre_close(), which closes it. Returns -1 if the process is out of file descriptors.
+ * Once this function has been called, cofre_watch_add() does not wait for a
  * login. */
 int cofre_fd(struct cofre *c);
 /* Runs everything that is ready, without waiting. Returns COFRE_OK, or the code
@@ -380,16 +380,16 @@ struct cofre_task; /* a call in progress; invalid after its callback */
 struct cofre_result {
     int code; /* result of the function without _async */
     const char *text;
-    /* NULL after a failure. Freed after the callback, unless that calls
+    /* NULL after a failure. Freed after the callback, unless the callback calls
      * cofre_reply_keep(). */
     struct cofre_reply *reply;
 };
 typedef void cofre_on_done(void *ctx, const struct cofre_result *r);
 
-/* Cancels the call: `on_done` will not run. The server may execute the call
- * nevertheless. NULL is fine. */
+/* Cancels the call: `on_done` will not run. The server may still execute the
+ * call. Accepts NULL. */
 void cofre_cancel(struct cofre_task *t);
-/* Adds a reference, for one more cofre_reply_free(). Returns the reply. */
+/* Adds a reference, which needs one more cofre_reply_free(). Returns the reply. */
 struct cofre_reply *cofre_reply_keep(struct cofre_reply *r);
 
 /* Each function is the asynchronous form of the one without _async. Its results
@@ -466,20 +466,20 @@ void cofre_reply_status(const struct cofre_reply *r,
  *   cofre_keeper_free(k);
  *   cofre_lease_revoke(c, lease);
  */
-/* `id` 0: the server chooses the id. */
+/* If `id` is 0, the server chooses the ID. */
 int cofre_lease_grant(struct cofre *c, int64_t ttl_s, int64_t id,
                       int64_t *ret_id, int64_t *ret_ttl_s);
 /* Revokes the lease, which deletes its keys. */
 int cofre_lease_revoke(struct cofre *c, int64_t id);
-/* Renews the lease once. *ret_ttl_s 0: the lease does not exist. */
+/* Renews the lease once. *ret_ttl_s is 0 if the lease does not exist. */
 int cofre_lease_keep_alive(struct cofre *c, int64_t id, int64_t *ret_ttl_s);
 /* Renews the lease over one stream, every third of its TTL, while cofre_run()
- * or any call runs. `ttl_s`: the current TTL of the lease, which applies until
+ * or any call runs. `ttl_s` is the current TTL of the lease, which applies until
  * the first response (0: unknown). `on_over` runs once, when the lease does not
  * exist (COFRE_NOT_FOUND), no server has responded within its TTL
- * (COFRE_DEADLINE_EXCEEDED), or it may not be renewed; then cofre_run()
+ * (COFRE_DEADLINE_EXCEEDED), or renewal is not permitted; cofre_run() then
  * returns. The TTL starts when the library sends a renewal, so `on_over` runs
- * before the cluster ends the lease. Both callbacks may be NULL. */
+ * before the cluster expires the lease. Both callbacks may be NULL. */
 struct cofre_keeper;
 struct cofre_keeper *
 cofre_keeper_new(struct cofre *c, int64_t id, int64_t ttl_s,
@@ -487,7 +487,7 @@ cofre_keeper_new(struct cofre *c, int64_t id, int64_t ttl_s,
                                    int64_t ttl_s),
                  void (*on_over)(void *ctx, int code, const char *text),
                  void *ctx);
-void cofre_keeper_free(struct cofre_keeper *k); /* NULL is fine */
+void cofre_keeper_free(struct cofre_keeper *k); /* accepts NULL */
 /* *ret_ttl_s is -1 if the lease does not exist. */
 int cofre_lease_time_to_live(struct cofre *c, int64_t id, int64_t *ret_ttl_s,
                              int64_t *ret_granted_ttl_s);
@@ -529,7 +529,7 @@ struct cofre_status {
     bool is_learner;
     size_t error_count; /* "etcdserver: no leader" and the like */
 };
-/* The status of the first endpoint that responds. */
+/* Returns the status of the first endpoint that responds. */
 int cofre_status(struct cofre *c, struct cofre_status *ret_status);
 
 /* ---- snapshot ----
@@ -542,7 +542,7 @@ struct cofre_snapshot {
     char version[32]; /* storage version of the cluster */
 };
 /* Writes a snapshot of the store to `fd` and verifies its SHA-256.
- * COFRE_DATA_LOSS: it is wrong or missing; COFRE_UNKNOWN: `fd` cannot be
+ * Returns COFRE_DATA_LOSS if the checksum is wrong or missing, and COFRE_UNKNOWN if `fd` cannot be
  * written. Does not call fsync(). The call timeout applies. `opened` may be
  * NULL; it runs when the client has logged in. */
 int cofre_snapshot(struct cofre *c, int fd, void (*opened)(void *ctx),
@@ -551,7 +551,7 @@ struct cofre_task *cofre_snapshot_async(struct cofre *c, int fd,
                                         cofre_on_done *on_done, void *ctx);
 struct cofre_snapshot cofre_reply_snapshot(const struct cofre_reply *r);
 
-/* ---- for programs that have messages generated by protobuf-c ----
+/* ---- calls with protobuf-c messages ----
  *   cofre_call(c, "/etcdserverpb.Maintenance/Hash", &request.base,
  *              &etcdserverpb__hash_response__descriptor, &reply);
  *   const HashResponse *r = (const void *)cofre_reply_message(reply);
@@ -561,7 +561,7 @@ int cofre_call(struct cofre *c, const char *path,
                const struct ProtobufCMessage *request,
                const struct ProtobufCMessageDescriptor *answer,
                struct cofre_reply **ret_reply);
-/* `path` and `answer` must exist until the call has ended. */
+/* `path` and `answer` must remain valid until the call completes. */
 struct cofre_task *
 cofre_call_async(struct cofre *c, const char *path,
                  const struct ProtobufCMessage *request,
@@ -572,7 +572,7 @@ const struct ProtobufCMessage *cofre_reply_message(const struct cofre_reply *r);
 /* Starts any stream with one request. Sends `request`, and half-closes the
  * stream if `half_close`. `on_message` runs for each response, which is valid
  * during the callback, and returns false to stop. Returns the status code at
- * the end of the stream, or COFRE_OK after a stop. The call timeout applies if
+ * the end of the stream, or COFRE_OK if the callback stopped it. The call timeout applies if
  * `timed`. */
 int cofre_stream(struct cofre *c, const char *path,
                  const struct ProtobufCMessage *request, bool half_close,
@@ -581,8 +581,8 @@ int cofre_stream(struct cofre *c, const char *path,
                                     const struct ProtobufCMessage *m),
                  void *ctx);
 
-/* `on_message` gets `message_ctx`. `path` and `answer` must exist until the
- * stream has ended. */
+/* `on_message` gets `message_ctx`. `path` and `answer` must remain valid until
+ * the stream ends. */
 struct cofre_task *cofre_stream_async(
     struct cofre *c, const char *path, const struct ProtobufCMessage *request,
     bool half_close, bool timed,

@@ -14,12 +14,12 @@ extern "C" {
 
 /* ---- calls with encoded messages ---- */
 
-/* Makes any unary call of the API. `path` must exist until the call has ended.
+/* Makes any unary call of the API. `path` must remain valid until it completes.
  */
 struct cofre_task *cofre_call_bytes_async(struct cofre *c, const char *path,
                                           struct cofre_bytes request,
                                           cofre_on_done *on_done, void *ctx);
-/* The response message of cofre_call_bytes_async(). */
+/* Returns the response message of cofre_call_bytes_async(). */
 struct cofre_bytes cofre_reply_bytes(const struct cofre_reply *r);
 /* Starts any stream with one request, without a timeout. `on_message` and
  * `on_done` get the same ctx. */

@@ -1,12 +1,12 @@
 /*
  * The reason why calls do not succeed: its text, and whether another attempt
  * can succeed without a change of the configuration. A server that does not run
- * may start later. A refused certificate remains refused, and so does an
+ * may start later. A rejected certificate stays rejected, and so does an
  * http:// endpoint whose server expects TLS, or the opposite. The latter
  * servers just close the connection, as one does that stops, so a probe with
  * the other scheme verifies this.
  *
- * Once a server has answered, the configuration is known to be right, and each
+ * Once a server has responded, the configuration is known to be right, and each
  * failure counts as temporary.
  */
 #include <stdlib.h>
@@ -24,7 +24,7 @@ static bool cause_has(const char *text, const char *part)
     return strstr(text, part) != NULL;
 }
 
-/* True if the server closed the connection instead of answering. */
+/* True if the server closed the connection instead of responding. */
 static bool cause_is_closed(const char *text)
 {
     return cause_has(text, dialing) ? text_ends_with(text, ": closed\"")
@@ -44,12 +44,11 @@ static bool cause_is_absent(const char *text)
 static char *cause_reason(const char *text)
 {
     if (cause_is_closed(text)) {
-        return mem_strdup("it closes the connection without an answer; is this "
-                          "its address for clients?");
+        return mem_strdup("the server closed the connection without responding; check that this is its client address");
     }
     if (cause_has(text, "REFUSED_STREAM")) {
         return mem_strdup(
-            "it refuses requests; is this its address for clients?");
+            "the server is rejecting requests; check that this is its client address");
     }
     const char *begin = text, *end = text + strlen(text);
     const char *address = strstr(text, dialing);
@@ -76,7 +75,7 @@ static void cause_on_probed(void *ctx, enum grpc_code code, const char *text)
     struct client_endpoint *e = ctx;
     bool is_answered = grpc_client_ended_as(e->probe_call) != GRPC_NEVER_SENT;
     e->probe_call = NULL;
-    /* A server that speaks TLS may refuse our handshake. */
+    /* A server that speaks TLS may reject our handshake. */
     e->has_other_scheme =
         is_answered || (cause_has(text, handshake) && !cause_is_closed(text));
 }
@@ -135,9 +134,9 @@ static void cause_note_unreachable(struct cofre *c, struct client_endpoint *e,
     char *reason = cause_reason(text);
     if (e->has_other_scheme) {
         free(reason);
-        reason = e->is_tls ? mem_printf("its server does not speak TLS; use %s",
+        reason = e->is_tls ? mem_printf("the server does not speak TLS; use %s",
                                         is_unix ? "unix://" : "http://")
-                           : mem_printf("its server speaks TLS; use %s",
+                           : mem_printf("the server requires TLS; use %s",
                                         is_unix ? "unixs://" : "https://");
     }
     cause_set(c, mem_printf("cannot reach %s: %s", e->text, reason));
@@ -158,7 +157,7 @@ void client_note_answer(struct cofre *c)
 
 void client_note_silence(struct cofre *c, size_t index)
 {
-    cause_set(c, mem_printf("%s does not answer", c->endpoints[index].text));
+    cause_set(c, mem_printf("%s is not responding", c->endpoints[index].text));
 }
 
 void client_note_end(struct cofre *c, size_t index, enum grpc_end end, int code,

@@ -23,7 +23,7 @@ struct client_endpoint {
     /* See cause.c. */
     struct grpc_channel *probe;          /* with the other scheme; NULL: none */
     struct grpc_client_call *probe_call; /* pending; NULL: none */
-    bool has_other_scheme; /* the server answers only with the other scheme */
+    bool has_other_scheme; /* the server responds only with the other scheme */
     bool is_hopeless;      /* the last failure will repeat */
 };
 
@@ -49,7 +49,7 @@ struct cofre {
     char *error_text; /* never NULL */
     char *cause;      /* why the last attempt failed; NULL: it succeeded, or
                          will not be repeated */
-    bool was_reached; /* a server has answered */
+    bool was_reached; /* a server has responded */
     bool imitates_etcd;
     bool fails_when_refused;
     bool streams_without_leader;
@@ -71,7 +71,7 @@ struct cofre {
     int timer_fd;
     bool is_due; /* the loop's next pass may find work */
     bool is_dispatching;
-    bool is_wake_pending; /* timer_fd was set to expire at once */
+    bool is_wake_pending; /* timer_fd was set to expire immediately */
 };
 
 struct cofre_reply {
@@ -93,7 +93,7 @@ struct cofre_reply {
 /* Sets the handle's error and returns `code`. */
 int client_error(struct cofre *c, int code, const char *text);
 
-/* Overwrites the text first. NULL is fine. */
+/* Overwrites the text first. Accepts NULL. */
 void client_free_secret(char *text);
 
 struct grpc_channel *client_channel(struct cofre *c, size_t index);
@@ -103,7 +103,7 @@ struct grpc_channel *client_channel(struct cofre *c, size_t index);
 /* These keep c->cause up to date. An attempt has ended: */
 void client_note_end(struct cofre *c, size_t index, enum grpc_end end, int code,
                      const char *text);
-/* The endpoint has not answered in time: */
+/* The endpoint has not responded in time: */
 void client_note_silence(struct cofre *c, size_t index);
 /* A server has sent a message: */
 void client_note_answer(struct cofre *c);
@@ -133,7 +133,7 @@ bool client_may_resume(const struct cofre *c, int code, const char *text,
                        size_t *refusals);
 
 enum { CLIENT_METADATA_COUNT = 9 };
-/* Fills the request's metadata: names and values in turn, ended by NULL.
+/* Fills the request's metadata: names and values in turn, terminated by NULL.
  * Returns their number. There is room for one more name and value. */
 size_t client_metadata(const struct cofre *c, bool require_leader,
                        const char *ret_metadata[CLIENT_METADATA_COUNT]);

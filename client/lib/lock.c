@@ -1,5 +1,5 @@
 /*
- * Locks as in etcd's concurrency package. Each contender puts a key below
+ * Locks as in etcd's concurrency package. Each contender puts a key under
  * "NAME/" with its own lease; the key with the lowest create revision holds the
  * lock, and every other contender watches its predecessor:
  *
@@ -49,7 +49,7 @@ static void lock_set_state(struct cofre_lock *l, enum cofre_lock_state state,
     }
 }
 
-/* True if the lease or the key is gone, and not if the cluster has refused a
+/* True if the lease or the key is gone, and not if the cluster has rejected a
  * call. */
 static bool lock_has_lost_place(int code)
 {

@@ -96,7 +96,7 @@ static int lib_open_add_endpoints(struct cofre *c, const char *list,
         }
     }
     if (c->endpoint_count == 0) {
-        snprintf(open_error, sizeof open_error, "no endpoint given");
+        snprintf(open_error, sizeof open_error, "no endpoints specified");
         return COFRE_INVALID_ARGUMENT;
     }
     return 0;
@@ -208,7 +208,7 @@ struct grpc_channel *client_channel(struct cofre *c, size_t index)
     uv_update_time(loop_uv(c->loop));
     struct client_endpoint *e = &c->endpoints[index];
     if (!e->channel) {
-        /* An endpoint that accepts the connection but never answers must leave
+        /* An endpoint that accepts the connection but never responds must leave
          * time to try the others. */
         uint64_t share_ms = c->dial_timeout_ms / c->endpoint_count;
         e->channel =

@@ -1,5 +1,5 @@
 /*
- * A queue: each element is a key below "NAME/", ordered by create revision. A
+ * A queue: each element is a key under "NAME/", ordered by create revision. A
  * client pops an element by deleting its key in a transaction, which only one
  * client can do.
  *
@@ -414,8 +414,7 @@ static void queue_on_ended(void *ctx, const struct cofre_result *r)
     free(e);
     if (is_late) {
         client_end(whole, COFRE_ABORTED,
-                   "the element is not taken with this lease; another client "
-                   "may have it",
+                   "the element is not claimed with this lease; another client may have taken it",
                    NULL);
     } else {
         client_end(whole, r->code, r->text, r->reply);

@@ -29,21 +29,19 @@ bool client_refuses_to_wait(struct cofre *c)
 {
     if (client_is_forked(c)) {
         client_error(c, COFRE_FAILED_PRECONDITION,
-                     "the handle belongs to the process that opened it, and "
-                     "not to its child after fork()");
+                     "the handle belongs to the process that opened it, and cannot be used in a child process after fork()");
         return true;
     }
     if (c->callback_depth > 0) {
         client_error(c, COFRE_FAILED_PRECONDITION,
-                     "a callback must not wait: use the form of the call that "
-                     "ends in _async");
+                     "a callback must not make a blocking call; use the _async version of the function");
         return true;
     }
     return false;
 }
 
 /* An interrupt that arrives while cofre_run() is not running ends the next
- * cofre_run() at once. */
+ * cofre_run() immediately. */
 int cofre_run(struct cofre *c)
 {
     if (client_refuses_to_wait(c)) {

@@ -1,5 +1,5 @@
 /* Read-modify-write of one key: reads it, and puts the new value in a
- * transaction that fails if the key has changed meanwhile; then it starts
+ * transaction that fails if the key has changed in the meantime; then it starts
  * again. */
 #include <errno.h>
 #include <inttypes.h>

@@ -103,7 +103,7 @@ static void watch_read_origin(struct cofre_watcher *w, struct watch *watch)
     }
 }
 
-/* Returns the revision after the current one; 0: no server has answered. */
+/* Returns the revision after the current one; 0: no server has responded. */
 static int64_t watch_wait_for_origin(struct cofre *c, ProtobufCBinaryData key)
 {
     struct client_wait w = {.client = c};
@@ -212,7 +212,7 @@ static void watch_deliver(struct cofre_watcher *w, Pb__WatchResponse *m)
                m->header && m->header->revision >= watch->next_revision) {
         /* A progress notification: all events up to its revision were
          * delivered. The next stream begins after it, so that older revisions
-         * may be compacted meanwhile. */
+         * may be compacted in the meantime. */
         watch->next_revision = m->header->revision + 1;
     }
     if (m->canceled && watch) {

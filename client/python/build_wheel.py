@@ -1,7 +1,7 @@
 """Builds the package for `pip install ./client/python`, without other packages.
 
-The wheel includes the shared library if there is one: $COFRE_LIBRARY, or that of `make
-libraries` in this checkout. Otherwise the package uses the library of the system."""
+The wheel includes the shared library if there is one: $COFRE_LIBRARY, or the one built
+by `make libraries` in this checkout. Otherwise the package uses the system library."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def build_wheel(
         info.mkdir()
         (info / "METADATA").write_text(
             f"Metadata-Version: 2.1\nName: cofre\nVersion: {version}\n"
-            "Summary: Client of cofre and etcd clusters\nRequires-Python: >=3.9\n"
+            "Summary: Client for cofre and etcd clusters\nRequires-Python: >=3.9\n"
         )
         (info / "WHEEL").write_text(
             "Wheel-Version: 1.0\nGenerator: cofre\n"

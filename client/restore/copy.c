@@ -54,7 +54,7 @@ static int copy_data(int from, int to, off_t size)
     return ftruncate(to, size);
 }
 
-/* Whether a running member has locked the file: a cofre locks wal/lock, an etcd
+/* Whether a running member has locked the file: cofre locks wal/lock, etcd locks
  * snap/db. */
 static bool is_locked(int fd, const char *name)
 {
@@ -72,8 +72,7 @@ static int copy_file(const char *from, const char *to, const char *name)
     if (is_locked(in, name)) {
         close(in);
         return restore_fail(ERR_BUSY,
-                            "a member runs there: stop it first, or check a "
-                            "copy of the folder");
+                            "the data directory is in use by a running member; stop the member first, or check a copy of the directory");
     }
     int out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     int err = out < 0 || copy_data(in, out, st.st_size) != 0
@@ -115,7 +114,7 @@ static int copy_folder(const char *from, const char *to, int depth)
     return err;
 }
 
-/* The disk space in bytes that the folder's files use. */
+/* The disk space in bytes that the directory's files use. */
 static uint64_t disk_usage(const char *folder, int depth)
 {
     struct dirent *e;

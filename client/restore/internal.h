@@ -10,7 +10,7 @@
 #include "restore/restore.h"
 
 /* ---- status.c ---- */
-/* stat(2) with errors for the user. ERR_NOT_FOUND, ERR_INVALID (a folder),
+/* stat(2) with errors for the user. ERR_NOT_FOUND, ERR_INVALID (a directory),
  * ERR_IO. */
 int restore_find_file(const char *snapshot, struct stat *ret_file);
 struct restore_count {

@@ -49,7 +49,7 @@ int restore_store_open(const char *path, bool only_snapshots,
     err = mvcc_open(&mc, &s.mvcc);
     if (err) {
         kvdb_close(s.db);
-        return restore_fail(err, "the store: %s", err_text(err));
+        return restore_fail(err, "store error: %s", err_text(err));
     }
     *ret_store = s;
     return 0;
@@ -73,8 +73,7 @@ static int find_store(const char *data_dir, char **ret_path)
         path = NULL;
     } else if (access(etcd, F_OK) == 0) {
         err = restore_fail(ERR_UNSUPPORTED,
-                           "this is an etcd's data directory: use the etcdutl "
-                           "of its release");
+                           "this is an etcd data directory; use the etcdutl from the same etcd release");
     } else {
         err = restore_fail(ERR_NOT_FOUND, "stat %s: no such file or directory",
                            path);
@@ -97,7 +96,7 @@ static int restore_offline_open_store(const char *path, uint64_t wait_ms,
         nanosleep(&pause, NULL);
         waited_ms += LOCK_POLL_MS;
     }
-    return err == ERR_BUSY ? restore_fail(err, "a member runs there")
+    return err == ERR_BUSY ? restore_fail(err, "the data directory is in use by a running member")
            : err           ? restore_fail(err, "%s", kvdb_error_text())
                            : 0;
 }

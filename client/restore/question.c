@@ -44,7 +44,7 @@ static int scratch_open(const char *snapshot, const char *folder,
     *s = (struct scratch){.folder = mem_printf("%s/cofre-XXXXXX", folder)};
     if (mkdtemp(s->folder) == NULL) {
         int err =
-            restore_fail(ERR_IO, "cannot make a temporary store in %s: %s",
+            restore_fail(ERR_IO, "cannot create a temporary store in %s: %s",
                          folder, strerror(errno));
         free(s->folder);
         s->folder = NULL;
@@ -249,7 +249,7 @@ static int restore_trim_store(const char *snapshot, struct restore_store *s,
     }
     err = ftruncate(fd, 0) == 0 && lseek(fd, 0, SEEK_SET) == 0
               ? restore_write(snapshot, mvcc_snapshot_source(trimmed), fd)
-              : restore_fail(ERR_IO, "writing the backup: %s", strerror(errno));
+              : restore_fail(ERR_IO, "cannot write the backup: %s", strerror(errno));
     mvcc_snapshot_close(trimmed);
     return err;
 }

@@ -89,7 +89,7 @@ static int restore_repair_write_snapshot(struct mvcc_snapshot *snapshot,
     losses->is_complete = true;
     err = err ? err : snapshot_write(source, bytes, &sink);
     close(o.fd);
-    return err ? restore_fail(err, "the store: %s", err_text(err)) : 0;
+    return err ? restore_fail(err, "cannot read the store: %s", err_text(err)) : 0;
 }
 
 static int restore_repair_read_old(const char *path, const char *snapshot_path,
@@ -107,7 +107,7 @@ static int restore_repair_read_old(const char *path, const char *snapshot_path,
         losses->index = mvcc_snapshot_index(snapshot);
         losses->term = mvcc_snapshot_term(snapshot);
     } else {
-        err = restore_fail(ERR_CORRUPT, "the store: %s", err_text(ERR_CORRUPT));
+        err = restore_fail(ERR_CORRUPT, "cannot read the store: %s", err_text(ERR_CORRUPT));
     }
     mvcc_snapshot_close(snapshot);
     restore_store_close(&s);
@@ -243,7 +243,7 @@ static int make_repaired_store(const char *snapshot, const char *fresh,
     int err = losses->count
                   ? mvcc_restore(snapshot, fresh, &restore, &restored)
                   : mvcc_install(snapshot, fresh, NULL, &index, &term);
-    return err ? restore_fail(err, "the new store: %s", err_text(err)) : 0;
+    return err ? restore_fail(err, "cannot create the new store: %s", err_text(err)) : 0;
 }
 
 static int restore_repair_replace(const char *fresh, const char *store)

@@ -39,7 +39,7 @@ struct restore_options {
  * under a temporary name and renamed at the end. A failure leaves no files, and
  * after a crash the function can be called again. Every member of the cluster
  * must be restored from the same snapshot. ERR_INVALID (an option), ERR_EXISTS
- * (a folder is not empty), ERR_NOT_FOUND (no such snapshot), ERR_CORRUPT,
+ * (a directory is not empty), ERR_NOT_FOUND (no such snapshot), ERR_CORRUPT,
  * ERR_UNSUPPORTED, ERR_TOO_LARGE (revision), ERR_NO_SPACE, ERR_IO. */
 int restore_run(const struct restore_options *options);
 
@@ -62,7 +62,7 @@ struct restore_status {
     char version[32]; /* etcd's version of the store's format; "" before 3.6 */
 };
 /* Reads the whole snapshot, and so verifies its structure. `scratch` is a
- * folder for a temporary store, which is only needed if the snapshot has an
+ * directory for a temporary store, which is only needed if the snapshot has an
  * unfinished compaction. ERR_NOT_FOUND, ERR_TOO_SMALL (the file cannot
  * be a snapshot), ERR_CORRUPT, ERR_IO, ERR_NO_SPACE. */
 int restore_status_read(const char *snapshot, const char *scratch,
@@ -109,7 +109,7 @@ int restore_read_range(const char *snapshot, const char *scratch,
                        void *ctx, int64_t *ret_revision);
 
 /* ---- copy.c and check.c: would a node start on this data directory? ---- */
-/* Copies a data directory into the empty folder `to`, with the log from
+/* Copies a data directory into the empty directory `to`, with the log from
  * `wal_dir` if that is not "". ERR_BUSY (a member runs there), ERR_NOT_FOUND,
  * ERR_IO, ERR_NO_SPACE.
  */
@@ -117,7 +117,7 @@ int restore_copy_member(const char *data_dir, const char *wal_dir,
                         const char *to);
 
 struct restore_check {
-    bool is_etcd;     /* it is the data of an etcd, which a start takes over */
+    bool is_etcd;     /* it is etcd data, which cofre takes over at startup */
     char version[32]; /* only if is_etcd: version of the cluster */
     uint64_t member_id, cluster_id;
     int64_t revision, key_count;
@@ -128,7 +128,7 @@ struct restore_check {
     uint64_t torn_bytes; /* size of a torn write, which a start truncates */
 };
 /* Verifies a copy made by restore_copy_member(), which it may change. Damaged
- * pages of the store may end the process, so this must be called in a child
+ * pages of the store may crash the process, so this must be called in a child
  * process. Errors are those of a start. */
 int restore_check(const char *copy, struct restore_check *ret_check);
 
@@ -140,7 +140,7 @@ struct restore_sizes {
 };
 /* Opens the store, defragments it if `ret_sizes` is not NULL, and closes it.
  * `wait_ms` is the time to wait for a member that still runs; 0: no limit.
- * ERR_NOT_FOUND, ERR_UNSUPPORTED (the data of an etcd), ERR_BUSY, ERR_CORRUPT,
+ * ERR_NOT_FOUND, ERR_UNSUPPORTED (etcd data), ERR_BUSY, ERR_CORRUPT,
  * ERR_IO, ERR_NO_SPACE. */
 int restore_use_folder(const char *data_dir, uint64_t wait_ms,
                        struct restore_sizes *ret_sizes);
@@ -157,7 +157,7 @@ struct restore_lease {
     int64_t id;
     int64_t ttl_s;
     /* For restore_extend(): a lease of the snapshot that has this ID and
-     * another TTL has ended since. */
+     * another TTL has since expired or been revoked. */
     bool replaces;
 };
 /* Calls `visit` for the leases of a snapshot. Errors as in
@@ -187,7 +187,7 @@ int restore_extend(const char *snapshot, const struct restore_changes *changes,
                    int fd);
 
 /* ---- extract.c ---- */
-/* Writes a snapshot with only the keys below the prefix, their history and
+/* Writes a snapshot with only the keys under the prefix, their history and
  * their leases, and without users, roles, limits and alarms. `fd` and errors as
  * in restore_extend(). */
 int restore_extract(const char *snapshot, struct slice prefix, int fd);
@@ -200,7 +200,7 @@ struct restore_lost {
 };
 /* Replaces the damaged store in a copied data directory by a new one with all
  * intact records, and calls `lost` for the others. The index is built anew, so
- * this also helps if no record is damaged. Damaged pages may end the process.
+ * this also helps if no record is damaged. Damaged pages may crash the process.
  * ERR_NOT_FOUND, ERR_CORRUPT, ERR_IO, ERR_NO_SPACE. */
 int restore_repair(const char *copy,
                    void (*lost)(void *ctx, const struct restore_lost *),

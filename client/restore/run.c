@@ -6,7 +6,7 @@
  *   (or <wal-dir>.part/)
  *
  * When both are synced, they are renamed, the log first. After a crash between
- * the two renames there is a log without a store, which a start refuses.
+ * the two renames there is a log without a store, which is rejected at startup.
  *
  * The log has no entries, only a snapshot record. Its index is one above that
  * of the configuration changes with which a new member begins. So a member of
@@ -41,7 +41,7 @@ struct restore {
     const struct restore_options *o;
     struct members members;
     uint64_t own_id;
-    char *part; /* temporary folder, which is renamed to `member` */
+    char *part; /* temporary directory, which is renamed to `member` */
     char *member;
     char *store;    /* inside `part` */
     char *wal_part; /* inside `part`, or <wal-dir>.part */
@@ -99,8 +99,7 @@ static int restore_run_find_self(struct restore *r)
     }
     if (!restore_run_same_urls(self, o->advertise_peer_urls)) {
         return restore_fail(ERR_INVALID,
-                            "--initial-cluster has other URLs for %s than "
-                            "--initial-advertise-peer-urls=%s",
+                            "the URLs for %s in --initial-cluster do not match --initial-advertise-peer-urls=%s",
                             o->name, o->advertise_peer_urls);
     }
     r->own_id = self->id;
@@ -244,7 +243,7 @@ static int restore_run_make_log(struct restore *r)
                : 0;
 }
 
-/* ---- the folders ---- */
+/* ---- the directories ---- */
 
 static int check_folders(const struct restore_options *o)
 {

@@ -50,7 +50,7 @@ int restore_count_record(struct restore_count *c, struct slice rev,
     if (rev.size < REVISION_SIZE ||
         restore_status_read_version(kv, &version, &empty) != 0) {
         return restore_fail(ERR_CORRUPT,
-                            "a record of the snapshot cannot be read");
+                            "cannot read a record in the snapshot");
     }
     int64_t main = (int64_t)get_be64(rev.data);
     bool tombstone = rev.size > REVISION_SIZE;
@@ -164,7 +164,7 @@ int restore_find_file(const char *snapshot, struct stat *ret_file)
             missing ? "no such file or directory" : strerror(errno));
     }
     return S_ISDIR(ret_file->st_mode)
-               ? restore_fail(ERR_INVALID, "%s is a folder, not a file",
+               ? restore_fail(ERR_INVALID, "%s is a directory, not a file",
                               snapshot)
                : 0;
 }
@@ -183,8 +183,7 @@ int restore_status_read(const char *snapshot, const char *scratch,
     }
     if (restore_is_store(snapshot)) {
         return restore_fail(ERR_UNSUPPORTED,
-                            "%s is a member's store, not a snapshot: hashkv "
-                            "reads it, snapshot save makes one",
+                            "%s is a member's store, not a snapshot; use \"hashkv\" to read it, or \"snapshot save\" to create a snapshot",
                             snapshot);
     }
     struct snapshot_reader *r;

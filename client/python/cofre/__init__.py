@@ -1,4 +1,4 @@
-"""Client of cofre and etcd clusters.
+"""Client for cofre and etcd clusters.
 
     import cofre
 
@@ -6,7 +6,7 @@
         client.put("greeting", "hello")
         value, metadata = client.get("greeting")
 
-cofre.aio has the same for asyncio.
+cofre.aio provides the same API for asyncio.
 """
 
 from __future__ import annotations

@@ -25,7 +25,7 @@ from ._waiting import Waiter
 from .errors import Error
 from .values import Event, News, Pair, Text, to_bytes
 
-# A watch pauses while so many of its events wait to be read.
+# A watch pauses while this many of its events are waiting to be read.
 EVENTS_MAX = 4096
 
 
@@ -43,7 +43,7 @@ class Lease:
         self._client._call(_requests.revoke(self.id))
 
     def refresh(self) -> int:
-        """Renews the lease. Returns its remaining seconds; 0: it has ended."""
+        """Renews the lease. Returns its TTL in seconds, or 0 if it is gone."""
         return self._client._call(_requests.refresh(self.id)).ttl
 
     @property
@@ -68,8 +68,8 @@ def watch(
 
 
 class Events(Iterator[Event]):
-    """Iterates over the events of a watch. The watch continues after restarts of
-    servers and changes of the leader, without missing or repeating an event. Raises
+    """Iterates over the events of a watch. The watch continues across server restarts
+    and leader changes, without missing or repeating an event. Raises
     Compacted if events were compacted before they were received."""
 
     def __init__(
@@ -90,7 +90,7 @@ class Events(Iterator[Event]):
             self._watcher.pause(True)
 
     def wait(self, timeout: Optional[float] = None) -> Optional[Event]:
-        """Returns the next event; None: there was none within `timeout` seconds."""
+        """Returns the next event, or None if none arrives within `timeout` seconds."""
         with self._client._news:
             if self._is_paused and not self._events:
                 self._is_paused = False
@@ -113,7 +113,7 @@ class Events(Iterator[Event]):
         return event
 
     def cancel(self) -> None:
-        """Ends the iteration, also in other threads."""
+        """Ends the iteration, including in other threads."""
         with self._client._news:
             self._is_canceled = True
             self._watcher.free()
@@ -136,14 +136,13 @@ class Lock:
         self._lock: Optional[LockObject] = None
 
     def acquire(self, timeout: Optional[float] = None) -> bool:
-        """Waits for the lock. False: it was not acquired within `timeout` seconds,
-        and this client has left the queue; 0 makes one attempt. Raises
-        DeadlineExceeded if it could not enter the queue within the timeout of the
-        client."""
+        """Waits for the lock. Returns False, and leaves the queue, if it was not
+        acquired within `timeout` seconds; a timeout of 0 makes one attempt. Raises
+        DeadlineExceeded if it could not join the queue within the client's timeout."""
         client = self._client
         with client._news:
             if self._lock:
-                raise RuntimeError("this lock is in use; make another one")
+                raise RuntimeError("this lock is already in use; create a new one")
             lock = self._lock = LockObject(
                 client._handle, client._news.notify_all, *self._arguments
             )
@@ -166,8 +165,8 @@ class Lock:
             return self._lock is not None
 
     def wait_lost(self, timeout: Optional[float] = None) -> bool:
-        """Waits until the lock is lost or released. False: it is still held after
-        `timeout` seconds."""
+        """Waits until the lock is lost or released. Returns False if it is still held
+        after `timeout` seconds."""
         with self._client._news:
             return self._client._run_until(
                 lambda: not self._lock or self._lock.state != HELD, timeout
@@ -185,14 +184,14 @@ class Lock:
 
     @property
     def left(self) -> float:
-        """The number of seconds for which no other client can get the lock. 0: it is
-        lost."""
+        """The number of seconds for which no other client can acquire the lock, or 0 if
+        it is lost."""
         with self._client._news:
             return self._lock.left if self._lock else 0.0
 
     @property
     def key(self) -> bytes:
-        """The key of this holder; empty: the lock is not held."""
+        """The key of this holder, or empty if the lock is not held."""
         with self._client._news:
             return self._lock.key if self._lock else b""
 
@@ -237,8 +236,8 @@ class Session:
 
     @property
     def left(self) -> float:
-        """The number of seconds for which the lease certainly exists. 0: it is
-        lost."""
+        """The number of seconds for which the lease is guaranteed to exist, or
+        0 if it is lost."""
         with self._client._news:
             return self._session.left
 
@@ -259,8 +258,8 @@ class Session:
 
 
 class View(Mapping[bytes, bytes]):
-    """A copy in memory of all pairs with a prefix, at one revision and in the order
-    of the keys."""
+    """An in-memory copy of all pairs with a prefix, at one revision and in key
+    order."""
 
     def __init__(
         self,
@@ -404,7 +403,7 @@ class Watch(_Fields):
 
     def __iter__(self) -> Iterator[Any]:
         # Python takes the fields of a tuple by the same method as a loop takes the
-        # events. Only the instruction that calls it tells them apart.
+        # events. Only the instruction that calls it distinguishes them.
         frame = sys._getframe(1)
         instruction = dis.opname[frame.f_code.co_code[frame.f_lasti]]
         if instruction in _UNPACKING:

@@ -43,7 +43,7 @@ class Settings:
 
     host: str = "localhost"  # or "host:port"
     port: int = 2379
-    # These replace host and port: a list, or a text with commas.
+    # These replace host and port: a list, or a comma-separated string.
     endpoints: Union[str, Sequence[str], None] = None
     timeout: Optional[float] = 10.0  # of a call including its retries; None: no limit
     dial_timeout: float = 2.0
@@ -102,7 +102,7 @@ def opens_with_settings(
 
     def client(*args: P.args, **kwargs: P.kwargs) -> T:
         """Returns a Client. Takes host and port, or `endpoints`, and the other fields of
-        Settings, such as timeout, user and ca_cert. That of cofre.aio must be called
+        Settings, such as timeout, user and ca_cert. cofre.aio.client() must be called
         inside a coroutine."""
         return make(settings(*args, **kwargs))
 
@@ -116,7 +116,7 @@ def milliseconds(seconds: Optional[float]) -> int:
     if not seconds:
         return 0
     if seconds < 0:
-        raise ValueError("a time must not be negative")
+        raise ValueError("a duration must not be negative")
     return max(1, round(seconds * 1000))
 
 
@@ -278,7 +278,7 @@ class Handle:
 
     @property
     def retry_reason(self) -> str:
-        """Why calls fail and are repeated; "": they do not fail."""
+        """Why calls are failing and being retried, or "" if they are not."""
         text: bytes = lib.cofre_retry_reason(self.pointer) if self.pointer else b""
         return text.decode(errors="replace")
 
@@ -296,8 +296,8 @@ class Handle:
     def check_open(self) -> None:
         if self.is_forked:
             raise Error(
-                "the client belongs to the process that opened it, and not to its "
-                "child after fork(): open another one",
+                "the client belongs to the process that opened it and cannot be used "
+                "in a child process after fork(); open a new client",
                 9,
                 "FailedPrecondition",
             )
@@ -344,7 +344,7 @@ class Handle:
         lib.cofre_interrupt(self.pointer)
 
     def close(self) -> None:
-        """Closes the handle. Pending calls end with an error."""
+        """Closes the handle. Pending calls fail with an error."""
         if not self.pointer:
             return
         for thing in list(self.objects):

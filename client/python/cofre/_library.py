@@ -320,10 +320,10 @@ def _load() -> ctypes.CDLL:
         except OSError as e:
             errors.append(str(e))
     raise ImportError(
-        f"{errors[0]}. The package cofre needs the shared library of the same version: "
+        f"{errors[0]}. The cofre package needs the shared library of the same version: "
         "in a checkout of cofre, `make install` installs it, and `make package` writes "
         "the Debian package libcofre0 and a wheel that includes it. COFRE_LIBRARY may "
-        "name the file."
+        "be set to the path of the library."
     )
 
 

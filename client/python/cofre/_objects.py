@@ -1,4 +1,4 @@
-"""The library's locks, leases that are renewed, and views. The clients add functions
+"""The library's locks, auto-renewed leases, and views. The clients add functions
 that wait for their changes."""
 
 from __future__ import annotations
@@ -224,7 +224,7 @@ class ViewObject(_Object, Mapping[bytes, bytes]):
 
     def ask(self) -> None:
         """Requests the store's current revision, which the view then reaches even
-        without changes of its keys."""
+        if its keys do not change."""
         lib.cofre_view_progress(self._open())
 
     @property

@@ -18,8 +18,8 @@ class Taken(_requests.Element[Waiter]):
     the queue, or returned to it if the block has raised an exception."""
 
     def done(self) -> None:
-        """Removes the element. Raises LockLost if the session has ended meanwhile, so
-        that another client may have the element."""
+        """Removes the element. Raises LockLost if the session has ended, in which
+        case another client may have taken the element."""
         self._finish(True)
 
     def give_back(self) -> None:
@@ -51,7 +51,7 @@ class Queue:
 
     def take(self, timeout: Optional[float] = None) -> Taken:
         """Takes the oldest element that no other client has taken; waits until there
-        is one. Raises DeadlineExceeded if there was none within `timeout` seconds;
+        is one. Raises DeadlineExceeded if none is available within `timeout` seconds;
         0 makes one attempt."""
         end = None if timeout is None else time.monotonic() + timeout
         while True:
@@ -65,9 +65,9 @@ class Queue:
                 )
                 return Taken(self._client, self._name, *element, lease)
             except NotFound:
-                self._end_session()  # its lease has ended in an outage
+                self._end_session()  # its lease expired during an outage
             except Late:
-                raise DeadlineExceeded("there was no element in time") from None
+                raise DeadlineExceeded("timed out waiting for an element") from None
 
     def _take_once(self, lease: int) -> Taken:
         value, metadata = self._client._call(

@@ -134,7 +134,9 @@ def put(
 def lease_for_put(ttl: float, lease: int, keep_lease: bool) -> Request[LeaseInfo]:
     """Grants the lease of a put with `ttl` seconds, which are rounded up."""
     if ttl <= 0 or lease or keep_lease:
-        raise ValueError("ttl must be positive, and excludes lease and keep_lease")
+        raise ValueError(
+            "ttl must be positive, and cannot be combined with lease or keep_lease"
+        )
     return grant(math.ceil(ttl), 0)
 
 
@@ -406,7 +408,7 @@ def _snapshot(reply: int) -> Snapshot:
 @contextlib.contextmanager
 def descriptor_of(file: IO[bytes]) -> Iterator[int]:
     """Returns a file descriptor to which the library can write. An object that is not
-    a plain file gets the data at the end, because it may convert them, for example by
+    a plain file gets the data at the end, because it may transform it, for example by
     compression."""
     if isinstance(file, (io.FileIO, io.BufferedWriter, io.BufferedRandom)):
         file.flush()

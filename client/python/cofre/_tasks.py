@@ -119,7 +119,7 @@ class Events(AsyncIterator[Event]):
         raise self._error
 
     def cancel(self) -> None:
-        """Ends the iteration, also in other tasks."""
+        """Ends the iteration, including in other tasks."""
         self._is_canceled = True
         self._has_news.set()
         if self._watcher:
@@ -156,7 +156,7 @@ class _Changes:
 
 
     async def ready(self, client: Waiter, is_ready: Callable[[], Any]) -> None:
-        """Waits for an object's first state, for the timeout of the client at most."""
+        """Waits for an object's first state, for at most the client's timeout."""
         if not await self.until(is_ready, client._handle.timeout):
             raise client._handle.late()
 
@@ -179,7 +179,7 @@ class Lock:
 
     async def acquire(self, timeout: Optional[float] = None) -> bool:
         if self._lock:
-            raise RuntimeError("this lock is in use; make another one")
+            raise RuntimeError("this lock is already in use; create a new one")
         lock = self._lock = LockObject(
             self._client._handle, self._changes.tell, *self._arguments
         )
@@ -202,8 +202,8 @@ class Lock:
         return self._lock is not None
 
     async def wait_lost(self, timeout: Optional[float] = None) -> bool:
-        """Waits until the lock is lost or released. False: it is still held after
-        `timeout` seconds."""
+        """Waits until the lock is lost or released. Returns False if it is still held
+        after `timeout` seconds."""
         return await self._changes.until(
             lambda: not self._lock or self._lock.state != HELD, timeout
         )
@@ -366,7 +366,7 @@ class Queue:
                 )
                 return Taken(self._client, self._name, *element, lease)
             except NotFound:
-                await self.close()  # the lease has ended in an outage
+                await self.close()  # the lease expired during an outage
 
     async def _lease(self) -> int:
         async with self._making_session:

@@ -18,7 +18,7 @@ T = TypeVar("T")
 
 
 class Late(Exception):
-    """The timeout of the caller is over, not that of the call."""
+    """The caller's timeout has expired, not the call's."""
 
 
 Self = TypeVar("Self", bound="Waiter")
@@ -88,7 +88,7 @@ class Waiter:
         return True
 
     def _wait_for(self, is_ready: Callable[[], Any]) -> None:
-        """Waits for an object's first state, for the timeout of the client at most.
+        """Waits for an object's first state, for at most the client's timeout.
         The caller holds self._news."""
         if not self._run_until(is_ready, self._handle.timeout):
             raise self._handle.late()
@@ -102,7 +102,7 @@ class Waiter:
 
     def _keep_running(self) -> None:
         """Keeps one thread polling, because leases must be renewed and views updated
-        also while no other thread waits. The caller holds self._news."""
+        even while no other thread waits. The caller holds self._news."""
 
         def run() -> None:
             with self._news:

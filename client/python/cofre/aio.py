@@ -138,8 +138,8 @@ class Client(Waiter):
         no_put: bool = False,
         no_delete: bool = False,
     ) -> Events:
-        """Events from the moment on at which the watch is entered or first iterated,
-        or from `start_revision` on."""
+        """Returns events starting when the watch is entered or first iterated, or
+        starting at `start_revision`."""
         options = watch_options(prefix, start_revision, prev_kv, no_put, no_delete)
         return Events(self, key, options)
 
@@ -184,7 +184,7 @@ class Client(Waiter):
     def view(
         self, prefix: Text, on_change: Optional[Callable[[list[Event]], None]] = None
     ) -> View:
-        """The view can be read after it was entered, or after wait()."""
+        """The view can be read once it has been entered, or after wait()."""
         return View(self, prefix, on_change)
 
     def follow(

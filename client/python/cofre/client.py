@@ -1,4 +1,4 @@
-"""The client for programs that wait for results. Several threads may share a client.
+"""The synchronous client. Several threads may share a client.
 Ctrl-C interrupts a wait."""
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class Client(Waiter):
     def get(
         self, key: Text, *, revision: int = 0, serializable: bool = False
     ) -> MaybePair:
-        """Returns the value and its metadata; (None, None): the key does not
+        """Returns the value and its metadata, or (None, None) if the key does not
         exist."""
         return self._call(_requests.get(key, revision, serializable))
 
@@ -58,8 +58,7 @@ class Client(Waiter):
         serializable: bool = False,
         keys_only: bool = False,
     ) -> list[Pair]:
-        """Returns all pairs whose keys begin with `prefix`, in the order of the
-        keys."""
+        """Returns all pairs whose keys start with `prefix`, in key order."""
         return self._call(
             _requests.get_prefix(prefix, limit, revision, serializable, keys_only)
         )
@@ -73,7 +72,7 @@ class Client(Waiter):
         revision: int = 0,
         serializable: bool = False,
     ) -> list[Pair]:
-        """Returns all pairs with keys from `range_start` to before `range_end`."""
+        """Returns all pairs with keys in the range [`range_start`, `range_end`)."""
         return self._call(
             _requests.get_range(range_start, range_end, limit, revision, serializable)
         )
@@ -92,7 +91,7 @@ class Client(Waiter):
     ) -> int:
         """Returns the revision of the change. The value None keeps the existing
         value, and `keep_lease` the existing lease. With `ttl` the key is deleted after
-        so many seconds, by a lease of its own."""
+        that many seconds, using a dedicated lease."""
         if ttl is not None:
             lease = self._call(_requests.lease_for_put(ttl, int(lease), keep_lease)).id
         return self._call(_requests.put(key, value, int(lease), keep_lease))
@@ -126,7 +125,7 @@ class Client(Waiter):
         return self._call(_requests.take(key))
 
     def delete_prefix(self, prefix: Text) -> int:
-        """Deletes all keys with the prefix and returns their number."""
+        """Deletes all keys with the prefix and returns how many were deleted."""
         return self._call(_requests.delete(prefix, True))
 
     def transaction(
@@ -139,7 +138,7 @@ class Client(Waiter):
         return self._call(_requests.transaction(compare, success, failure))
 
     def compact(self, revision: int, physical: bool = False) -> None:
-        """Deletes the history below `revision`."""
+        """Compacts the key-value history before `revision`."""
         self._call(_requests.compact(revision, physical))
 
     # ---- watches ----
@@ -154,11 +153,11 @@ class Client(Waiter):
         no_put: bool = False,
         no_delete: bool = False,
     ) -> Watch:
-        """Events from now on, or from `start_revision` on:
+        """Returns events starting now, or starting at `start_revision`:
 
             for event in client.watch("a"): ...
 
-        Where something else ends the watch:
+        To cancel the watch from elsewhere:
 
             with client.watch("a") as events:
                 for event in events: ...
@@ -198,7 +197,7 @@ class Client(Waiter):
         no_put: bool = False,
         no_delete: bool = False,
     ) -> Event:
-        """Returns the next event. Raises DeadlineExceeded if there was none within
+        """Returns the next event. Raises DeadlineExceeded if none arrives within
         `timeout` seconds."""
         with self.watch(
             key,
@@ -210,7 +209,7 @@ class Client(Waiter):
         ) as events:
             event = events.wait(timeout)
         if event is None:
-            raise DeadlineExceeded("there was no event in time")
+            raise DeadlineExceeded("timed out waiting for an event")
         return event
 
     def add_watch_callback(
@@ -225,7 +224,7 @@ class Client(Waiter):
         no_delete: bool = False,
     ) -> int:
         """`callback` runs on a thread of the client and must not call the client.
-        Returns a number for cancel_watch()."""
+        Returns an ID for cancel_watch()."""
 
         def on_news(events: list[Event], error: Optional[Error]) -> None:
             if events:
@@ -260,7 +259,7 @@ class Client(Waiter):
         )
 
     def cancel_watch(self, number: int) -> None:
-        """Ends the watch. Its callback does not run after this."""
+        """Cancels the watch. Its callback does not run after this."""
         with self._news:
             for watcher in list(self._handle.watchers):
                 if watcher.number == number:
@@ -303,8 +302,8 @@ class Client(Waiter):
         value: Text = "",
         on_lost: Optional[Callable[[Error], None]] = None,
     ) -> Lock:
-        """`ttl`: after how many seconds another client can get the lock if this
-        program ends without releasing it. An election is a lock whose value names the
+        """Returns a lock. Another client can acquire it `ttl` seconds after this
+        program exits without releasing it. An election is a lock whose value names the
         leader. `on_lost` runs immediately when the lock is lost, on a thread of the
         client, and must not call the client."""
         return Lock(self, name, ttl, value, on_lost)
@@ -319,7 +318,7 @@ class Client(Waiter):
     def view(
         self, prefix: Text, on_change: Optional[Callable[[list[Event]], None]] = None
     ) -> View:
-        """Returns a copy in memory of all pairs with the prefix. `on_change` runs on
+        """Returns an in-memory copy of all pairs with the prefix. `on_change` runs on
         a thread of the client and must not call the client."""
         return View(self, prefix, on_change)
 
@@ -327,8 +326,8 @@ class Client(Waiter):
 
     def update(self, key: Text, change: Callable[[Optional[bytes]], Text]) -> bytes:
         """Puts the value that `change` returns for the old one (None: the key does
-        not exist). Repeats this if another client has changed the key in the
-        meantime. An exception in `change` ends the call."""
+        not exist). Retries if another client has changed the key in the
+        meantime. An exception in `change` aborts the call."""
         return self._call(_requests.update(key, change))
 
     def add(self, key: Text, summand: int = 1) -> int:
@@ -339,8 +338,8 @@ class Client(Waiter):
         self._call(_requests.push(queue, value))
 
     def pop(self, queue: Text, timeout: Optional[float] = None) -> Optional[bytes]:
-        """Removes and returns the oldest element; waits until there is one. None:
-        there was none within the timeout; 0 makes one attempt."""
+        """Removes and returns the oldest element; waits until there is one. Returns
+        None if none arrives within the timeout; 0 makes one attempt."""
         if timeout == 0:
             return self._call(_requests.try_take(queue, 0))[0]
         try:
@@ -353,8 +352,8 @@ class Client(Waiter):
 
             with client.queue("jobs") as jobs, jobs.take() as job: ...
 
-        `ttl`: after how many seconds other clients can take the element if this
-        program ends without finishing it. push() and pop() use the same queue."""
+        Other clients can take the element `ttl` seconds after this program
+        exits without finishing it. push() and pop() use the same queue."""
         return Queue(self, name, ttl)
 
     # ---- cluster ----
@@ -389,9 +388,9 @@ class Client(Waiter):
         self._call(_requests.login())
 
     def call(self, method: str, message: bytes) -> bytes:
-        """Any call of etcd's API, for programs that have its messages:
+        """Calls any RPC of etcd's API, with serialized protobuf messages:
 
-            answer = client.call(
+            response = client.call(
                 "/etcdserverpb.Maintenance/Alarm", request.SerializeToString()
             )
         """

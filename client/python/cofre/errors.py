@@ -24,7 +24,7 @@ class DeadlineExceeded(Error, TimeoutError):
 
 
 class NotFound(Error, LookupError):
-    """For example a lease that has ended."""
+    """Something does not exist, for example an expired lease."""
 
     code = 5
 
@@ -44,8 +44,8 @@ class Unauthenticated(Error, PermissionError):
 
 
 class LockLost(Error):
-    """The lock was held, and another client may have it now: its lease has ended, or
-    its key was deleted. The same for a taken element of a queue."""
+    """The lock was held, and another client may have it now: its lease is gone, or
+    its key was deleted. Also raised for a taken queue element."""
 
     code = 10
 
@@ -57,7 +57,7 @@ class Compacted(Error):
 
     def __init__(self, compacted_revision: int) -> None:
         super().__init__(
-            f"the history up to revision {compacted_revision} is deleted"
+            f"the history up to revision {compacted_revision} has been compacted"
         )
         self.compacted_revision = compacted_revision
 

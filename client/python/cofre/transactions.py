@@ -48,7 +48,7 @@ class Target:
         if self._target == _VALUE:
             operand = to_bytes(operand)
         elif not isinstance(operand, int):
-            raise TypeError("this is compared with a number")
+            raise TypeError("this field can only be compared with a number")
         return Compare(self._key, self._target, op, operand)
 
     def __eq__(self, other: object) -> Compare:  # type: ignore[override]
@@ -67,7 +67,7 @@ class Target:
 
 
 def version(key: Text) -> Target:
-    """The number of puts since the key was created; 0: it does not exist."""
+    """The number of puts since the key was created, or 0 if it does not exist."""
     return Target(key, _VERSION)
 
 

@@ -23,13 +23,13 @@ def to_bytes(text: Text) -> bytes:
     else:
         hint = "for example json.dumps(...)"
     raise TypeError(
-        f"keys and values are str or bytes, not {type(text).__name__}: write {hint}"
+        f"keys and values must be str or bytes, not {type(text).__name__}; use {hint}"
     )
 
 
 @dataclass(frozen=True)
 class Metadata:
-    """All fields of a pair but its value."""
+    """All fields of a pair except its value."""
 
     key: bytes
     create_revision: int
@@ -128,7 +128,7 @@ class Failure(NamedTuple):
 
 
 class Status(NamedTuple):
-    """The status of the member that has answered."""
+    """The status of the member that responded."""
 
     version: str
     db_size: int
