@@ -23,9 +23,9 @@ enum { API_PASS_WORK_MAX = 16 << 20 };
 
 /* Provided by the server, for what is outside this module. */
 struct api_callbacks {
-    /* LeaseKeepAlive and LeaseTimeToLive are answered by the leader; on any
+    /* LeaseKeepAlive and LeaseTimeToLive are served by the leader; on any
      * other member the server forwards them to the leader's peer URL. `done` is
-     * called once: err 0 and the answer, ERR_LEASE_NOT_FOUND, ERR_NO_LEADER,
+     * called once: err 0 and the response, ERR_LEASE_NOT_FOUND, ERR_NO_LEADER,
      * ERR_TIMEOUT or another ERR_*. */
     void (*forward_keepalive)(void *ctx, int64_t lease,
                               void (*done)(void *done_ctx, int err,
@@ -91,7 +91,7 @@ struct api_config {
     uint64_t memory_bytes; /* the memory of the process; 0: unknown */
     uint64_t election_timeout_ms;
     uint64_t request_timeout_ms;
-    bool strict_reconfig; /* refuse changes that could lose the quorum */
+    bool strict_reconfig; /* reject changes that could lose the quorum */
     int64_t learners_max;
     /* How much history automatic compaction keeps; both 0: it is off. */
     uint64_t compact_period_ms;
@@ -112,18 +112,18 @@ void api_add_rpcs(struct api *a, const struct api_rpc *rpcs, void *state);
 void api_remove_hooks(struct api *a);
 /* Passes a change that was not made by a call to the hooks. */
 void api_report_change(struct api *a, const struct api_change *change);
-/* Call it after a snapshot has replaced the store: rights are checked again,
+/* Call it after a snapshot has replaced the store: permissions are checked again,
  * and waiting calls continue. */
 void api_store_replaced(struct api *a);
 /* This member has caught up with its cluster at least once, so its store may
- * answer by itself. Until then serializable reads wait for a read index, and
- * watches are refused. */
+ * serve reads by itself. Until then serializable reads wait for a read index, and
+ * watches are rejected. */
 void api_set_joined(struct api *a);
 const struct grpc_method *api_methods(struct api *a, uint32_t *ret_count);
 /* For grpc_server_config.intercept; ctx is the api. */
 bool api_intercept(void *ctx, struct grpc_call *call);
 enum api_pressure api_pressure(const struct api *a);
-/* Number of calls refused with API_TOO_MANY_REQUESTS. */
+/* Number of calls rejected with API_TOO_MANY_REQUESTS. */
 uint64_t api_refused_count(const struct api *a);
 
 enum api_limit_kind {

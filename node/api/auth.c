@@ -67,7 +67,7 @@ static bool api_auth_check_name(struct grpc_call *call, struct slice name)
 {
     if (name.size > KVDB_KEY_SIZE_MAX) {
         grpc_finish(call, GRPC_INVALID_ARGUMENT,
-                    "cofre: the name of a user or role may have 511 bytes");
+                    "cofre: a user or role name cannot be longer than 511 bytes");
     }
     return name.size <= KVDB_KEY_SIZE_MAX;
 }
@@ -202,7 +202,7 @@ static void auth_hash_then_propose(struct grpc_call *call, uint32_t field,
     }
     if (has_zero(password)) {
         grpc_finish(call, GRPC_INVALID_ARGUMENT,
-                    "a password cannot have a zero byte");
+                    "a password cannot contain a NUL byte");
         return;
     }
     struct password_job *s = api_call_new_sized(call, sizeof *s);

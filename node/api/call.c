@@ -1,4 +1,4 @@
-/* Shared by unary calls: propose, read, wait, answer. */
+/* Shared by unary calls: propose, read, wait, respond. */
 #include <stdlib.h>
 
 #include "internal.h"
@@ -422,7 +422,7 @@ void api_call_poll(struct api_call *c, bool (*poll)(struct api_call *c))
     }
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 size_t api_header(const struct api *a, int64_t revision,
                   uint8_t to[API_HEADER_BYTES_MAX])
 {

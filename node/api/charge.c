@@ -46,11 +46,10 @@ int api_charge(struct grpc_call *call, uint64_t bytes)
     max += is_small ? max / 2 : 0;
     if (max && t->call_bytes - charge->bytes > max) {
         struct buf *text = api_tenant_refusal(a, API_LIMIT_MEMORY);
-        buf_append_str(text, "the open calls of ");
+        buf_append_str(text, "the in-flight requests of ");
         api_tenant_quote(text, t->name);
         buf_printf(text,
-                   " take more than %" PRIu64 " bytes of memory; make fewer "
-                   "or smaller calls at the same time",
+                   " use more than %" PRIu64 " bytes of memory; send fewer or smaller concurrent requests",
                    max);
         return API_OVER_LIMIT;
     }

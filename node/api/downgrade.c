@@ -1,7 +1,7 @@
 /*
- * Downgrade: ENABLE is refused for every version, because no older cofre
+ * Downgrade: ENABLE is rejected for every version, because no older cofre
  * supports an older storage format, so the job could never finish. VALIDATE,
- * which predicts the result of ENABLE, is therefore refused as well. CANCEL
+ * which predicts the result of ENABLE, is therefore rejected as well. CANCEL
  * ends a job that an etcd member has started.
  */
 #include <ctype.h>

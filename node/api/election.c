@@ -1,5 +1,5 @@
 /* The Election service, except Observe. The leader is the creator of the oldest
- * key below the name; the key's value is what the leader has proclaimed. */
+ * key under the name; the key's value is what the leader has proclaimed. */
 #include "proto/election.pb-c.h"
 #include "session.h"
 

@@ -37,7 +37,7 @@ void api_health_watch(struct grpc_call *call, struct slice message)
     }
 }
 
-/* The answer is a map from services to their states. It is written by hand,
+/* The response is a map from services to their states. It is written by hand,
  * because protobuf-c knows no maps and would leave out the empty name. */
 void api_health_list(struct grpc_call *call, struct slice message)
 {

@@ -2,7 +2,7 @@
  * Checks before every method, in this order: the call must not have waited too
  * long; before this member has joined, and on a learner, only some methods are
  * served; the client's version must be UTF-8; a client that requires a leader
- * is refused without one; with auth on, who.c must admit the user; tenant.c
+ * is rejected without one; with auth on, who.c must admit the user; tenant.c
  * and the hooks must admit the call. Streams get their context here, so that
  * the server can end them.
  */
@@ -16,7 +16,7 @@ static bool learner_serves(const struct api_rpc *rpc)
     if (m->kind != GRPC_UNARY) {
         return strcmp(m->path, RPC_PATH(Maintenance, Snapshot)) == 0;
     }
-    /* Linearizable ranges are refused in api_kv_range(). */
+    /* Linearizable ranges are rejected in api_kv_range(). */
     return rpc->is_for_learners ||
            strcmp(m->path, RPC_PATH(Maintenance, Status)) == 0 ||
            strncmp(m->path, RPC_OF_Node, strlen(RPC_OF_Node)) == 0 ||
@@ -25,7 +25,7 @@ static bool learner_serves(const struct api_rpc *rpc)
 
 /* Before this member has joined, its store may lack what the client has seen on
  * another member. Range and Txn then use a read index (api_can_read_locally())
- * and writes go through the log, but these methods would answer from the store.
+ * and writes go through the log, but these methods would respond from the store.
  * Clients retry them on another member. */
 static bool needs_store(const struct grpc_method *m)
 {
@@ -47,8 +47,8 @@ static bool needs_store(const struct grpc_method *m)
 /*
  * Load shedding. Under overload, requests queue up in the sockets, and each
  * would be served only after its client has given up. So requests that have
- * waited for half of their time are refused, which costs little. Calls that
- * keep leases alive or show the state of the member are never refused.
+ * waited for half of their time are rejected, which costs little. Calls that
+ * keep leases alive or show the state of the member are never rejected.
  */
 static bool has_waited_too_long(const struct api *a,
                                 const struct grpc_call *call)

@@ -27,7 +27,7 @@ enum {
     API_LOST_KEYS_BYTES = 64 << 10,
     API_CHECKPOINT_PERIOD_MS = 500,
     API_CHECKPOINTS_MAX = 1000, /* in one entry */
-    API_SMALL_BODY = 4096,      /* larger answers are shared, not copied */
+    API_SMALL_BODY = 4096,      /* larger responses are shared, not copied */
     /* A response of this size never fails for lack of memory. */
     API_RESPONSE_BYTES_MIN = 4 << 20,
     /* A larger buffer is handed over to the call. */
@@ -37,7 +37,7 @@ enum {
     API_SLICE_MS = 5,
     API_SLICES_IN_ROW = 8, /* slices of a job before the next job runs */
     /* Long reads that take turns. All others have run one slice at most,
-     * because an unfinished answer holds memory. */
+     * because an unfinished response holds memory. */
     API_READS_OPEN_MAX = 8,
     /* Refcount header, see api_body_begin(). */
     API_BODY_ROOM = sizeof(struct bytes),
@@ -137,7 +137,7 @@ struct api {
     struct list offloads;
     struct list reads;   /* jobs of api_read_in_slices() */
     struct timer *room;  /* calls api_later() when reads wait for room */
-    struct buf scratch;  /* body of the current answer */
+    struct buf scratch;  /* body of the current response */
     struct timer *later; /* fires api_later_fire() */
     bool later_armed;
     /* While `reads` are paced, their next slice runs at this time. */
@@ -178,7 +178,7 @@ struct api {
      * none. */
     struct api_meter *metered;
     uint64_t metered_ns;
-    /* Index and data of the entry whose proposal is being answered. */
+    /* Index and data of the entry whose proposal is being responded to. */
     uint64_t applying;
     struct slice applied_entry;
     struct api_tenants tenants;
@@ -290,7 +290,7 @@ void api_respond(struct api *a, struct grpc_call *call, int64_t revision,
                  struct slice body);
 void api_respond_body(struct api *a, struct grpc_call *call, int64_t revision,
                       struct buf *body);
-/* Sends the answer that apply has encoded in c->out. */
+/* Sends the response that apply has encoded in c->out. */
 void api_respond_applied(struct api_call *c);
 /* Encodes field 1, the response header; returns its size. */
 size_t api_header(const struct api *a, int64_t revision,

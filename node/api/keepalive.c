@@ -1,7 +1,7 @@
 /*
- * LeaseKeepAlive: a stream of lease ids, each answered in order. The leader
+ * LeaseKeepAlive: a stream of lease ids, with responses in the same order. The leader
  * renews the lease; other members forward requests to the leader, several at a
- * time. A client with too many unanswered requests or unread answers is stopped
+ * time. A client with too many pending requests or unread responses is stopped
  * by flow control.
  *
  * A deposed leader that was stopped or partitioned may not know of its
@@ -21,7 +21,7 @@ struct renewal {
     struct api *api;
     struct api_wait wait;
     bool is_forwarded; /* the leader has been asked */
-    /* The leader's answer, which waits for those of earlier requests. */
+    /* The leader's response, which waits for those of earlier requests. */
     bool is_answered;
     int err;
     int64_t ttl_s;
@@ -59,7 +59,7 @@ static void api_keepalive_answer_renewal(struct renewal *r, int64_t ttl_s)
                    (size_t)(to - head), (struct slice){NULL, 0}, 0);
 }
 
-/* Answers the renewal, removes it from its stream and frees it. */
+/* Responds to the renewal, removes it from its stream and frees it. */
 static void keepalive_end_renewal(struct renewal *r, int err, int64_t ttl_s)
 {
     struct api_stream *s = r->stream;
@@ -125,7 +125,7 @@ static void keepalive_forward(struct keepalive *ka)
     }
 }
 
-/* True: answered, and r is freed. */
+/* True: the response is sent, and r is freed. */
 static bool keepalive_try_renewal(struct renewal *r)
 {
     struct api *a = r->api;
@@ -317,7 +317,7 @@ static bool keepalive_poll(struct api_wait *w)
     } else if (!keepalive_try_renewal(r)) {
         bool leading = lease_is_primary(a->config.lessor) || api_is_leader(a);
         if (!leading) {
-            /* Leadership was lost meanwhile: ask the new leader. */
+            /* Leadership was lost in the meantime: ask the new leader. */
             list_remove(&r->wait.link);
             keepalive_forward(s->state);
             return true;

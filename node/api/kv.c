@@ -40,7 +40,7 @@ void api_kv_delete_range(struct grpc_call *call, struct slice message)
 /* ---- Compact ---- */
 struct compact_call {
     struct api_call base;
-    bool physical; /* answer after the old records are deleted */
+    bool physical; /* respond after the old records are deleted */
     bool applied;
     bool is_deleted;
 };

@@ -166,7 +166,7 @@ static void lease_answer_ttl(const struct ttl_call *t)
     }
 }
 
-/* The leader has answered without checking the client's permissions. */
+/* The leader has responded without checking the client's permissions. */
 static int lease_authorize_answer(const struct api_call *c,
                                   const Pb__LeaseTimeToLiveResponse *r)
 {
@@ -191,7 +191,7 @@ static void api_lease_forwarded(void *ctx, int err,
     const struct ttl_call *t = container_of(c, struct ttl_call, base);
     unread_count_read(c->api->config.unread, -t->forwarded_bytes);
     api_slot_release(c->api, API_NEEDS_FORWARD);
-    if (err == ERR_LEASE_NOT_FOUND) { /* the answer of an etcd */
+    if (err == ERR_LEASE_NOT_FOUND) { /* etcd's response */
         expired.id = t->id;
         expired.ttl = -1;
         r = &expired;

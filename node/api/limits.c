@@ -74,7 +74,7 @@ void api_limits_set(struct grpc_call *call, struct slice message)
     }
     /* A later version may know more limits, which must not be dropped. */
     const char *fault = r->base.n_unknown_fields
-                            ? "this member does not know a field of the request"
+                            ? "the request contains a field that this member does not recognize"
                             : limits_check(r);
     if (fault) {
         grpc_finish(call, GRPC_INVALID_ARGUMENT,

@@ -1,4 +1,4 @@
-/* The Lock service: the creator of the oldest key below the name holds the
+/* The Lock service: the creator of the oldest key under the name holds the
  * lock. */
 #include "proto/lock.pb-c.h"
 #include "proto/proto.h"

@@ -77,7 +77,7 @@ void api_node_log_level(struct grpc_call *call, struct slice message)
         /* No level hides this line, which explains the lines that follow. */
         log_write(
             LOG_LEVEL_WARN, NULL, __FILE__, __LINE__,
-            "a client has changed the log level",
+            "log level changed by a client",
             (struct log_field[]){LOG_STR("log-level", r.level),
                                  LOG_STR("client", grpc_call_remote(call))},
             2);

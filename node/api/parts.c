@@ -1,5 +1,5 @@
 /*
- * Builds a long answer in parts of equal size, so that the allocator can reuse
+ * Builds a long response in parts of equal size, so that the allocator can reuse
  * freed parts. Each is freed when it is sent.
  */
 #include <stdlib.h>

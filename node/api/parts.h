@@ -1,4 +1,4 @@
-/* Long answers, which are made in parts of equal size; parts.c. */
+/* Long responses, which are made in parts of equal size; parts.c. */
 #ifndef API_PARTS_H
 #define API_PARTS_H
 
@@ -8,20 +8,20 @@
 
 struct api;
 
-/* The finished parts of a long answer. */
+/* The finished parts of a long response. */
 struct api_parts {
     struct bytes **items;
     size_t count, capacity;
     size_t size;           /* total bytes */
-    struct unread *unread; /* counts the memory of the unfinished answer */
+    struct unread *unread; /* counts the memory of the unfinished response */
     bool is_paced;         /* a slice has only one step */
     size_t unread_bytes;   /* counted there */
 };
 
-/* Starts an answer in `body`. The first API_BODY_ROOM bytes become the header
+/* Starts a response in `body`. The first API_BODY_ROOM bytes become the header
  * of a struct bytes, so that api_body_detach() need not copy. */
 void api_body_begin(struct buf *body);
-/* Makes such an answer of a buffer's contents, without a second copy. */
+/* Makes such a response of a buffer's contents, without a second copy. */
 void api_body_adopt(struct buf *body);
 struct bytes *api_body_detach(struct buf *body);
 /* Moves the content of `body` to the parts and starts a new body.
@@ -42,7 +42,7 @@ void api_parts_send(struct api_parts *p, struct grpc_call *call,
  * `other_bytes`.
  * ERR_TOO_LARGE: the read must end, because responses exceed their ceiling. */
 int api_parts_count(struct api_parts *p, size_t other_bytes);
-/* The limit of an answer that is made in one buffer, and then copied. */
+/* The limit of a response that is made in one buffer, and then copied. */
 size_t api_body_bytes_max(const struct unread *u);
 void api_parts_release(struct api_parts *p);
 /* Sends header, parts and body as the response of a unary call.

@@ -3,7 +3,7 @@
  * number of keys in each further one follows from the size of the last. Header,
  * more and count are in the last message. The range is read in slices, and only
  * as fast as the client takes them, so memory holds one message and what the
- * connection has queued. Only a range sorted by another target than the key is
+ * connection has queued. Only a range sorted by a target other than the key is
  * read completely first, as by Range.
  *
  * If the client's connection has an I/O thread, that thread reads and sends all
@@ -78,7 +78,7 @@ static void range_stream_begin_message(struct range_stream *s)
     }
 }
 
-/* Cuts the next message from a sorted answer, at field boundaries. The last
+/* Cuts the next message from a sorted response, at field boundaries. The last
  * message also gets the fields after the last key. */
 static int range_stream_cut_sorted(struct range_stream *s)
 {

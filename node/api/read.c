@@ -115,7 +115,7 @@ int api_view_on_loop(struct api *a, struct grpc_call *call,
 }
 
 /* The store may not change under a sorted range, so without a view the whole
- * range is read at once. */
+ * range is read in one step. */
 static int api_read_on_loop(struct api *a, struct grpc_call *call,
                             struct api_ranges *r)
 {
@@ -165,7 +165,7 @@ static bool api_read_fits_allowance(struct read_call *r)
     return false;
 }
 
-/* True: the call is answered, waits for memory, or an I/O thread has taken it
+/* True: the call has its response, waits for memory, or an I/O thread has taken it
  * over. */
 static bool api_read_next_slice(struct read_call *r)
 {
@@ -298,7 +298,7 @@ static void api_read_serve(struct api_call *c)
         api_call_await(c, API_NEEDS_TIME, api_read_continue_rationed);
         return;
     }
-    /* A Range that has filled its short first slice gets a whole one at once,
+    /* A Range that has filled its short first slice gets a whole one immediately,
      * unless other reads wait. */
     bool is_alone = list_empty(&a->reads);
     if (is_alone && r->txn == NULL && body->size >= APPLY_STEP_BYTES &&

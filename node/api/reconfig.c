@@ -109,8 +109,8 @@ void api_promote(struct api *a, uint64_t member,
         .type = RAFT_CONF_ADD_NODE, .promote = true, .member = {.id = member}};
     int err = check_promotion(a, &c->change);
     if (err == ERR_NOT_FOUND) {
-        /* A follower may apply the entry that adds the member, and answer a
-         * client, before this leader applies it. */
+        /* A follower may apply the entry that adds the member, and respond to
+         * a client, before this leader applies it. */
         c->read.done = api_reconfig_look_again;
         replica_read(a->config.replica, &c->read);
     } else {

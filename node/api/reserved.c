@@ -1,7 +1,7 @@
 /*
  * With users, only root may change keys under API_RESERVED_PREFIX, because they
- * can make a leader send any key elsewhere. Members that are etcds would apply
- * such an entry whoever has proposed it, so it is refused before it is
+ * can make a leader send any key elsewhere. Members that run etcd would apply
+ * such an entry whoever has proposed it, so it is rejected before it is
  * proposed.
  */
 #include <stdlib.h>
@@ -105,7 +105,7 @@ int api_check_reserved(struct api *a, const struct auth_caller *who,
                        uint32_t field, struct slice message)
 {
     const struct auth *auth = apply_auth(a->config.apply);
-    /* Requests without a user are refused when they are applied. */
+    /* Requests without a user are rejected when they are applied. */
     if (!auth_is_on(auth) || who->user.size == 0 ||
         auth_check_admin(auth, who) == 0) {
         return 0;
@@ -129,9 +129,7 @@ void api_reserved_tick(struct api *a)
     const struct slice zero = slice_of("", 1);
     if (!a->ignores_reserved && reserved_is_deleted(a, zero, zero)) {
         a->ignores_reserved = true;
-        log_warn("the keys under " API_RESERVED_PREFIX " configure a feature "
-                 "that this build of cofre lacks; they have no effect while "
-                 "this member leads",
+        log_warn("the keys under " API_RESERVED_PREFIX " configure a feature that is not included in this build of cofre; they have no effect while this member is the leader",
                  LOG_STR("what-to-do", "run the default build on this member"));
     }
 }

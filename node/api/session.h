@@ -1,10 +1,10 @@
 /*
- * What Lock and Election have in common: a lease, a key of its own below
+ * What Lock and Election have in common: a lease, a key of its own under
  * "<name>/" whose create revision is its place in the queue, and waiting until
  * no older key is left. It uses the same transactions, reads and watches that a
  * client would send, without a socket.
  *
- *   begin (lease) -> enter (transaction) -> wait -> the service's answer
+ *   begin (lease) -> enter (transaction) -> wait -> the service's response
  *
  * It is the context of the unary methods of both services. Every failure inside
  * reaches the client with code 2, as in etcd, where these services are clients
@@ -70,11 +70,11 @@ bool api_txn_succeeded(const struct api_call *c);
 
 /* Returns "<name>/". */
 struct slice api_session_prefix(struct arena *arena, struct slice name);
-/* Whether the client may read all keys below the prefix: a waiting client and
+/* Whether the client may read all keys under the prefix: a waiting client and
  * the Leader method learn the keys of others. */
 int api_session_may_read(struct api *a, const struct grpc_call *call,
                          struct slice prefix);
-/* The first (`oldest`) or last created key below the prefix with a create
+/* The first (`oldest`) or last created key under the prefix with a create
  * revision of at most `max`, with kv.encoded set. ERR_KEY_NOT_FOUND;
  * API_OVER_LIMIT: the search is more work than a write may be. */
 int api_session_find(struct api *a, struct slice prefix, int64_t max,

@@ -249,7 +249,7 @@ static void api_space_add_txn(struct space_plan *p, const Pb__TxnRequest *txn,
     free(second.items);
 }
 
-/* ---- refusals ---- */
+/* ---- rejections ---- */
 
 bool api_space_is_visible(const struct api *a, const struct auth_caller *who,
                           const struct quota_account *account)
@@ -275,7 +275,7 @@ static int api_space_refuse(struct api *a, const struct auth_caller *who,
     buf_printf(text, " is exceeded: its limit is %" PRId64 " %s", limit,
                is_of_bytes ? "bytes" : "keys");
     if (api_space_is_visible(a, who, account)) {
-        buf_printf(text, ", %" PRId64 " are used", used);
+        buf_printf(text, ", %" PRId64 " are in use", used);
     }
     int64_t added = is_of_bytes ? g->claim.net.bytes : g->claim.net.keys;
     if (added > 0) {
@@ -364,7 +364,7 @@ static struct auth_caller api_space_caller(const struct api_call *c)
                            : (struct auth_caller){0};
 }
 
-/* A write without permission is refused when it is applied. Here and for a Txn
+/* A write without permission is rejected when it is applied. Here and for a Txn
  * it must neither learn a use, nor reserve the space of another tenant. */
 int api_space_reserve_put(struct api_call *c, const struct proto_put *put)
 {
@@ -428,7 +428,7 @@ int api_space_reserve_txn(struct api_call *c, const Pb__TxnRequest *txn)
 /* ---- the first count ---- */
 
 /* After an error the next tick tries again; the store reports its damage
- * itself. The result of a long count is stored at once. */
+ * itself. The result of a long count is stored immediately. */
 static bool api_space_count_slice(struct api_wait *w)
 {
     struct api *a = container_of(w, struct api, counting);

@@ -28,17 +28,17 @@
     X(NO_SPACE, RESOURCE_EXHAUSTED,                                           \
       "etcdserver: mvcc: database space exceeded")                            \
     X(OVER_LIMIT, RESOURCE_EXHAUSTED,                                         \
-      "cofre: a limit of the tenant is exceeded")                             \
-    X(NO_SUCH_LIMIT, NOT_FOUND, "cofre: there is no such quota or limit")     \
+      "cofre: tenant limit exceeded")                             \
+    X(NO_SUCH_LIMIT, NOT_FOUND, "cofre: quota or limit not found")     \
     X(TOO_MANY_LIMITS, RESOURCE_EXHAUSTED,                                    \
-      "cofre: at most 50000 prefixes and users can have limits of their own") \
+      "cofre: at most 50000 prefixes and users can have their own limits") \
     X(RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED,                                 \
-      "grpc: trying to send message larger than max: a response may have "    \
-      "2 GiB, and all responses up to half of the node's memory; read in "    \
-      "pages. If the request was a write, it has been applied")               \
+      "grpc: trying to send message larger than max: one response is limited to "    \
+      "2 GiB, and all responses together to half of the node's memory; use "    \
+      "pagination. If the request was a write, it has been applied")               \
     X(HTTP_RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED, GRPC_LOCAL_TOO_LARGE_TEXT) \
     X(WATCH_KEYS_TOO_LARGE, RESOURCE_EXHAUSTED,                               \
-      "cofre: watches on keys above 1 KiB already use 1/16 of the node's "    \
+      "cofre: watches on keys over 1 KiB already use 1/16 of the node's "    \
       "memory")                                                               \
     X(LEASE_NOT_FOUND, NOT_FOUND, PROTO_LEASE_NOT_FOUND_TEXT)                 \
     X(LEASE_EXISTS, FAILED_PRECONDITION, "etcdserver: lease already exists")  \

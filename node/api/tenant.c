@@ -156,8 +156,7 @@ static void api_tenants_check_shares(struct api *a)
     limits_each_user(all->limits, api_tenant_find_share,
                      &all->has_warned_of_shares);
     if (all->has_warned_of_shares) {
-        log_warn("the cluster limits the shares of users, which this build of "
-                 "cofre does not enforce; it enforces all other limits",
+        log_warn("the cluster has per-user share limits, which this build of cofre does not enforce; all other limits are enforced",
                  LOG_STR("what-to-do", "run the default build on this member"));
     }
 }
@@ -191,7 +190,7 @@ void api_tenants_tick(struct api *a, uint64_t now_ms)
     api_write_wake(a);
 }
 
-/* ---- refusals ---- */
+/* ---- rejections ---- */
 
 struct buf *api_tenant_refusal(struct api *a, enum api_limit_kind kind)
 {

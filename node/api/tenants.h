@@ -162,10 +162,10 @@ struct api_tenant *api_tenant_find(const struct api *a, struct slice name,
  * `is_known`: this member can tell the call's user. False: the call has ended.
  */
 bool api_tenant_admit(struct api *a, struct grpc_call *call, bool is_known);
-/* Counts a refusal, and returns the buffer for its text. */
+/* Counts a rejection, and returns the buffer for its text. */
 struct buf *api_tenant_refusal(struct api *a, enum api_limit_kind kind);
 /* A follower may not have applied the deletion that has made room. True: the
- * refusal `err` is withdrawn, and `again` is called after a linearizable read,
+ * rejection `err` is withdrawn, and `again` is called after a linearizable read,
  * once for each call. */
 bool api_tenant_confirms_refusal(struct api_call *c, int err,
                                  void (*again)(struct api_call *c));

@@ -195,7 +195,7 @@ uint64_t api_auth_revision(const struct api *a)
 /* ---- before the method ---- */
 
 /* Methods that need permissions on keys check the token themselves, after the
- * other faults of a request, and Watch, Lock and Election report a bad token in
+ * other errors in a request, and Watch, Lock and Election report a bad token in
  * their own way. Here the call only waits until this member can know the
  * token. */
 static int auth_wait_for_token(const struct api *a,

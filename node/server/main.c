@@ -16,7 +16,7 @@ int main(int argc, char **argv)
     loop_end_at_signals(false);
     program_setup();
     table_seed(node_random());
-    /* If the log goes to a pipe, its reader may end before the node does. */
+    /* If the log goes to a pipe, its reader may exit before the node does. */
     signal(SIGPIPE, SIG_IGN);
     /* As process 1 of a container, the node inherits the orphans of health
      * checks. Unlike SIG_IGN, this flag does not outlast exec. */

@@ -58,18 +58,16 @@ static void peer_other_cluster(void *ctx, uint64_t id)
         return;
     }
     if (n->cluster_version == NULL) {
-        log_warn("the peers belong to another cluster; waits until they are "
-                 "replaced",
+        log_warn("the peers belong to a different cluster; waiting for them to be replaced",
                  LOG_ID("cluster-id", n->cluster_id));
         n->was_accepted = true; /* ends this check */
         return;
     }
-    log_error("the peers belong to another cluster than this data directory",
+    log_error("the peers and this data directory belong to different clusters",
               LOG_ID("cluster-id", n->cluster_id),
               LOG_STR("path", n->config->data_dir),
               LOG_STR("what-to-do",
-                      "give this member the data directory of its own "
-                      "cluster, or the URLs of the cluster of these data"));
+                      "start this member with the data directory that belongs to this cluster, or with the URLs of the cluster that the data belongs to"));
     n->exit_status = 1;
     n->stopping = true;
     loop_stop(n->loop);

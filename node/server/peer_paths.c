@@ -1,4 +1,4 @@
-/* Answers the HTTP requests of other members, except Raft's messages. */
+/* Serves the HTTP requests of other members, except Raft's messages. */
 #include <stdlib.h>
 
 #include "base/err.h"
@@ -22,7 +22,7 @@ struct lease_request {
     struct node *node;
     struct peer_request *rq;
     int64_t id;
-    bool keys; /* the answer lists the lease's keys */
+    bool keys; /* the response lists the lease's keys */
     struct replica_read read;
 };
 
@@ -71,7 +71,7 @@ static void peer_paths_answer_renewal(struct peer_request *rq, int64_t id,
 }
 
 /* Waits for a read index: then a majority has confirmed that this member leads,
- * and everything that another member may have answered to a client is applied
+ * and everything that another member may have returned to a client is applied
  * here. Calls `done` with 0. */
 static void peer_paths_read_index(struct node *n, struct peer_request *rq,
                                   int64_t id, bool keys,
@@ -270,7 +270,7 @@ void node_peer_request(void *ctx, const char *method, const char *path,
         node_committed_answer(n, body, rq);
     } else if (strcmp(path, NODE_DIFFERS_PATH) == 0 && post) {
         node_repair_diverged(n);
-        peer_answer_text(rq, 202, "it gets a new store\n");
+        peer_answer_text(rq, 202, "this member will replace its store\n");
     } else if (strcmp(path, NODE_REPLACE_PATH) == 0 && post) {
         node_replace_answer(n, false, body, rq);
     } else if (strcmp(path, NODE_REPLACE_PATH "/again") == 0 && post) {

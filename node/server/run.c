@@ -135,7 +135,7 @@ static void on_db(void *ctx)
     node_measure_store(n);
 }
 
-/* ---- start and end ---- */
+/* ---- start and stop ---- */
 
 static void run_start_timers(struct node *n)
 {
@@ -247,7 +247,7 @@ static int run_start(struct node *n)
     if (err) {
         return err;
     }
-    /* A signal that has arrived meanwhile stops the member in the first pass.
+    /* A signal that has arrived in the meantime stops the member in the first pass.
      */
     n->is_started = true;
     if (HAS_BUG(LIFE_SIGNAL_LOST)) {

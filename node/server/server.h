@@ -9,7 +9,7 @@
 #include "base/version.h"
 #include "config/config.h"
 
-/* Runs a member until a signal, its removal from the cluster or an error ends
+/* Runs a member until a signal, its removal from the cluster or an error stops
  * it. Returns the exit status. */
 int server_run(struct config *c);
 

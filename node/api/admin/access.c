@@ -62,7 +62,7 @@ static bool access_is_cross_site(const struct admin_request *rq)
 }
 
 /* A browser sends forms and opens websockets without a preflight request, so
- * these must be refused here. That all origins may read responses is the
+ * these must be rejected here. That all origins may read responses is the
  * default of --cors, and does not count. */
 static bool access_is_foreign(struct admin_request *rq)
 {
@@ -149,13 +149,7 @@ static void access_refuse_host(struct admin_request *rq, struct slice host)
 {
     struct buf b = BUF_INIT(64 << 10);
     buf_printf(&b,
-               "\netcd received your request, but the Host header was "
-               "unrecognized.\n\nEither of these helps:\n"
-               "- Talk to it over TLS: any host name is good there.\n"
-               "- Add the host name to the list:\n"
-               "  - e.g. etcd --host-whitelist \"%.*s\"\n\n"
-               "The list is a guard against DNS rebinding "
-               "(CVE-2018-5702).\n\n",
+               "\netcd received your request, but the Host header was unrecognized.\n\nTo fix this, do one of the following:\n- Connect over TLS, which allows any host name.\n- Add the host name to the whitelist:\n  - e.g. etcd --host-whitelist \"%.*s\"\n\nThe whitelist protects against DNS rebinding attacks (CVE-2018-5702).\n\n",
                (int)host.size, (const char *)host.data);
     static const char *const headers[] = {
         "Content-Type", ADMIN_TEXT, "X-Content-Type-Options", "nosniff", NULL};
@@ -313,12 +307,11 @@ void admin_access_answer(struct admin_request *rq)
         access_refuse_host(rq, access_host_name(rq->host));
         break;
     case ADMIN_ACCESS_ORIGIN:
-        log_debug("refused a request from a page of another origin",
+        log_debug("rejected a cross-origin request",
                   LOG_STR("origin", origin ? origin : ""),
                   LOG_STR("host", rq->host));
         admin_reply(rq, 403, plain,
-                    slice_str("pages of this origin may not send this request; "
-                              "--cors names those that may\n"));
+                    slice_str("this request is not allowed from this origin; to allow it, add the origin to --cors\n"));
         break;
     case ADMIN_ACCESS_TOO_LARGE:
         admin_reply(rq, 413, plain, slice_str("the request is too large\n"));

@@ -87,7 +87,7 @@ struct admin_api {
     void (*body_end)(void *call);
     void (*pause)(void *call, bool is_paused);
     void (*cancel)(void *call); /* no callback follows */
-    /* Answers the handshake of a websocket under `prefix`, with admin_upgrade()
+    /* Responds to the handshake of a websocket under `prefix`, with admin_upgrade()
      * or admin_reply(). */
     void (*upgrade)(void *ctx, struct admin_request *rq,
                     const struct admin_head *head, const char *path);
@@ -115,13 +115,13 @@ struct admin_callbacks {
     void (*version_json)(void *ctx, struct buf *out);
     void (*metrics)(void *ctx, struct buf *out);
     void (*vars_json)(void *ctx, struct buf *out); /* /debug/vars */
-    /* Further paths of the client port. True: it answers the request once, now
+    /* Further paths of the client port. True: it responds to the request once, now
      * or later, but not after admin_free(). May be NULL. */
     bool (*serve)(void *ctx, struct admin_request *rq, const char *method,
                   const char *path);
     /* For programs other than a member, which have paths of their own: called
      * for every request instead of the functions above, which may then be NULL.
-     * It answers each request once, now or later, with
+     * It responds to each request once, now or later, with
      * admin_answer(). NULL: serve the paths of a member. */
     void (*route)(void *ctx, struct admin_request *rq, const char *method,
                   const char *path);
@@ -147,16 +147,16 @@ struct admin_config {
 
 /* ERR_IO. */
 int admin_new(const struct admin_config *config, struct admin **ret_admin);
-/* Answers pending requests with 503. */
+/* Responds to pending requests with 503. */
 void admin_free(struct admin *a);
-/* For `route` and `serve`: answers a request and frees it. The body is copied,
+/* For `route` and `serve`: responds to a request and frees it. The body is copied,
  * the content type is not. */
 void admin_answer(struct admin_request *rq, int status,
                   const char *content_type, struct slice body);
 /* The same with any headers (name, value ..., NULL). */
 void admin_reply(struct admin_request *rq, int status,
                  const char *const *headers, struct slice body);
-/* False: the method is another, and the request has been answered. */
+/* False: the method does not match, and a response has been sent. */
 bool admin_require_get(struct admin_request *rq);
 /* The value of the first header with this name; NULL: none. */
 const char *admin_header(const struct admin_request *rq, const char *name);

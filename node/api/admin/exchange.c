@@ -345,7 +345,7 @@ bool admin_exchange_is_busy(const struct admin *a)
 }
 
 /* libmicrohttpd does not poll suspended connections, so hangups are found here.
- * Other paths than the API's do not wait for long. */
+ * Paths other than the API's do not wait for long. */
 void admin_exchange_find_hangups(struct admin *a)
 {
     enum { BATCH = 256 };

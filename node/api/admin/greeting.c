@@ -3,7 +3,7 @@
  *
  * Probes in shell scripts end their lines with LF alone, which RFC 9112
  * (section 2.2) lets a server accept. A proxy in front may divide such bytes
- * into other requests than we do, so the connection is closed after one
+ * into requests differently than we do, so the connection is closed after one
  * request. Later requests of other connections must end their lines with CRLF.
  */
 #include <stdlib.h>

@@ -7,7 +7,7 @@
  * connection displaces the oldest of them.
  *
  * The limit is checked here and not by libmicrohttpd, which would close further
- * connections without an answer.
+ * connections without a response.
  *
  * libmicrohttpd does not report a head until it is complete, so heads cannot be
  * counted as they arrive. Instead, the number of connections is limited by what
@@ -118,7 +118,7 @@ static struct admin_daemon *admin_daemon_new(struct admin_port *port,
         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_TIMEOUT_S,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT,
         (size_t)(large ? LARGE_BYTES : SMALL_BYTES),
-        /* Ambiguous requests are refused. */
+        /* Ambiguous requests are rejected. */
         MHD_OPTION_CLIENT_DISCIPLINE_LVL, is_lenient ? 0 : 1, MHD_OPTION_END);
     if (mhd == NULL) {
         return NULL;
@@ -175,7 +175,7 @@ static bool admin_port_displace_spare(struct admin_port *port)
     return true;
 }
 
-/* libmicrohttpd closes the descriptor also when it refuses it, so it must not
+/* libmicrohttpd closes the descriptor even when it rejects it, so it must not
  * be closed again here: the number may have been reused. */
 void admin_port_add(struct admin_port *port, struct admin_link *link,
                     struct conn *c)

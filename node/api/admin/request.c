@@ -215,7 +215,7 @@ void admin_request_stop(struct admin_request *rq)
 {
     if (rq->is_routed) {
         admin_answer(rq, 503, ADMIN_TEXT,
-                     slice_str("the member is stopping\n"));
+                     slice_str("the member is shutting down\n"));
     } else {
         admin_request_finish(rq, false);
     }

@@ -1,4 +1,4 @@
-/* Answers the paths of a member. */
+/* Serves the paths of a member. */
 #include "base/err.h"
 #include "base/text.h"
 #include "internal.h"
@@ -79,7 +79,7 @@ bool admin_require_get(struct admin_request *rq)
     return false;
 }
 
-/* Answers the paths that the port for metrics lacks. False: another path. */
+/* Serves the paths that the port for metrics lacks. False: another path. */
 static bool route_client_port(struct admin_request *rq)
 {
     const struct admin_callbacks *callbacks = &rq->admin->callbacks;
@@ -107,15 +107,13 @@ static void route_not_found(struct admin_request *rq)
 {
     const char *why = NULL;
     if (route_is_under(rq->path, "/v2")) {
-        why = "cofre does not serve etcd's v2 API; configure the client for "
-              "the v3 API, as with etcd3: in Patroni or ETCDCTL_API=3";
+        why = "cofre does not support the etcd v2 API; configure the client to use the v3 API, for example with etcd3: in Patroni or ETCDCTL_API=3";
     } else if (route_is_under(rq->path, "/raft") ||
                route_is_under(rq->path, "/members")) {
         why =
             "this is not a peer port; members must use each other's peer URLs";
     } else if (rq->head.is_metrics_only && route_is_under(rq->path, "/v3")) {
-        why = "this port serves only metrics and health; use a client URL of "
-              "the member";
+        why = "this port serves only metrics and health checks; use one of the member's client URLs";
     }
     if (why) {
         net_log_rejected(rq->admin->config.loop, NET_FOR_CLIENTS,

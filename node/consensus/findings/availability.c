@@ -79,7 +79,7 @@ static bool findings_is_healthy(const struct survey_view *v,
            !findings_is_stalled(v, m);
 }
 
-/* Whether a member follows a leader that answers, and that has not reported
+/* Whether a member follows a leader that responds, and that has not reported
  * that it no longer leads. */
 static bool findings_has_leader(const struct survey_view *v)
 {
@@ -222,7 +222,7 @@ static void findings_check_members(struct findings *f, bool has_majority)
                                                     : FINDING_MEMBER_DOWN,
                          m, span,
                          m->is_learner
-                             ? "this learner keeps others from joining"
+                             ? "this learner prevents other members from joining"
                              : "it counts as a failed voter");
         }
     }
@@ -230,7 +230,7 @@ static void findings_check_members(struct findings *f, bool has_majority)
         /* A single voter can lack only the vote of its witness. */
         findings_add(f, FINDING_NO_MAJORITY, NULL,
                      *names ? times : "the witness",
-                     *names ? names : "the storage of the witness");
+                     *names ? names : "the witness storage");
     }
 }
 
@@ -248,7 +248,7 @@ struct findings_witness {
     /* All have the same witness and an entry of the current term, and the
      * witness would give each of them its vote. */
     bool is_settled;
-    bool all_report; /* all are reachable, and none is an etcd or a cofre 0.1 */
+    bool all_report; /* all are reachable, and none runs etcd or cofre 0.1 */
 };
 
 /* Whether `from` has missed a voter for longer than it takes to begin using the
@@ -313,7 +313,7 @@ static const char *findings_replaced_names(struct findings *f)
                                  m->name);
         }
     }
-    return *names ? names : "a member that lacks entries";
+    return *names ? names : "a member that is missing log entries";
 }
 
 static void findings_add_newer(struct findings *f,

@@ -26,7 +26,7 @@ struct survey_member {
     uint64_t id;
     const char *name, *peer_url;
     bool is_learner;
-    bool is_reachable; /* connected, and it has answered the last request */
+    bool is_reachable; /* connected, and it has responded to the last request */
     /* For a member that sends no reports: "etcd" or "cofre 0.1". NULL: it sends
      * them, or it has not been asked yet. */
     const char *program;

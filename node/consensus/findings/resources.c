@@ -58,7 +58,7 @@ static const char *findings_forecast(struct findings *f, const Pbf__Space *s)
     return full_s == UINT64_MAX
                ? ""
                : arena_printf(
-                     f->arena, "; at %s an hour it is full in %s",
+                     f->arena, "; at %s per hour, it will be full in %s",
                      findings_bytes(f, (uint64_t)s->growth_bytes_per_hour),
                      findings_span(f, full_s));
 }
@@ -81,7 +81,7 @@ static void findings_check_quota(struct findings *f)
     if (percent >= QUOTA_PERCENT || findings_full_in_s(s) < DAY_S) {
         Pbf__Finding *it = findings_add(
             f, FINDING_QUOTA, fullest,
-            arena_printf(f->arena, "%.0f %% of its quota of %s%s", percent,
+            arena_printf(f->arena, "%.0f%% of its %s quota%s", percent,
                          findings_bytes(f, s->limit_bytes),
                          findings_forecast(f, s)),
             arena_printf(f->arena, "%" PRId64, fullest->report->revision));

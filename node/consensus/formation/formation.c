@@ -22,7 +22,7 @@ enum {
        second at most. */
     ALONE_MS_MIN = 2000,
     ALONE_ROUNDS_MIN = 3,
-    /* After the first round in which a majority of the founders agree, the
+    /* After the first round in which a majority of the bootstrap members agree, the
        others need one more to see this host's state. */
     AGREED_MIN = 2,
 };
@@ -97,14 +97,14 @@ static bool formation_is_first(const struct formation *f,
 
 /* What the other hosts without data report. */
 struct formation_round {
-    struct buf missing;   /* " NAME (why)" for each host without an answer */
+    struct buf missing;   /* " NAME (why)" for each host that has not responded */
     struct buf differing; /* the same for hosts that expect another cluster */
     struct formation_volumes present; /* volumes of all hosts without data */
     const struct formation_volumes
-        *heard; /* a list of founders that has this volume */
+        *heard; /* a list of bootstrap members that has this volume */
 };
 
-/* The first host has the newest list of founders. */
+/* The first host has the newest list of bootstrap members. */
 static void formation_count_waiting(const struct formation *f,
                                     const struct member *host,
                                     const struct formation_report *r,
@@ -148,7 +148,7 @@ static bool formation_was_called(const struct formation *f, uint64_t now_ms)
     return f->called_ms && now_ms - f->called_ms < CALLED_MS;
 }
 
-/* The first host chooses the founders: all that are present. */
+/* The first host chooses the bootstrap members: all that are present. */
 static void formation_choose(struct formation *f,
                              const struct formation_round *round,
                              uint64_t now_ms, struct buf *why)
@@ -160,8 +160,7 @@ static void formation_choose(struct formation *f,
         return;
     }
     if (formation_was_called(f, now_ms)) {
-        buf_append_str(why, "a member calls that has data of this cluster; "
-                            "forms no other one");
+        buf_append_str(why, "contacted by a member that has data from this cluster; not bootstrapping a new cluster");
         return;
     }
     if (f->has_former_members) {
@@ -175,8 +174,8 @@ static void formation_choose(struct formation *f,
     f->founders = round->present;
 }
 
-/* Whether a majority of the hosts are founders by the same list, and no founder
- * that answers has yet to learn it. The list determines the id of the history.
+/* Whether a majority of the hosts are bootstrap members by the same list, and no bootstrap member
+ * that responds has yet to learn it. The list determines the id of the history.
  */
 static bool formation_is_agreed(const struct formation *f,
                                 const struct formation_report *reports)
@@ -227,7 +226,7 @@ static uint32_t formation_find_newest(const struct formation *f,
     return best;
 }
 
-/* Decides which founder restores. All hosts have answered in this round: one
+/* Decides which bootstrap member restores. All hosts have responded in this round: one
  * that has not may be restoring. */
 static enum formation_action
 formation_restore(const struct formation *f,
@@ -245,13 +244,13 @@ formation_restore(const struct formation *f,
                 return FORMATION_RESTORE;
             }
             buf_append_str(why,
-                           "waits for the first host to restore the backup");
+                           "waiting for the first host to restore the backup");
             return FORMATION_WAIT;
         }
         unread = b->state == FORMATION_BACKUP_UNREAD ? hosts[i].name : unread;
     }
     if (unread) {
-        buf_printf(why, "waits for %s to read its backups", unread);
+        buf_printf(why, "waiting for %s to read its backups", unread);
         return FORMATION_WAIT;
     }
     uint32_t best = formation_find_newest(f, reports);
@@ -262,10 +261,7 @@ formation_restore(const struct formation *f,
         /* Within one history a later state has no lower revision. */
         if (newest->time_s && b->revision && b->time_s > newest->time_s) {
             buf_printf(why,
-                       "the backups of %s end at revision %" PRId64
-                       ", and those of %s later, at revision %" PRId64
-                       ": they are of different clusters. Move the unwanted "
-                       "ones away, and restart their host",
+                       "the backups on %s end at revision %" PRId64 ", but those on %s are more recent and end at revision %" PRId64 ", so they come from different clusters. Move the unwanted backups elsewhere and restart their host",
                        hosts[best].name, newest->revision, hosts[i].name,
                        b->revision);
             return FORMATION_WAIT;
@@ -275,10 +271,10 @@ formation_restore(const struct formation *f,
         return FORMATION_RESTORE;
     }
     if (newest->revision) {
-        buf_printf(why, "waits for %s to restore revision %" PRId64,
+        buf_printf(why, "waiting for %s to restore revision %" PRId64,
                    hosts[best].name, newest->revision);
     } else {
-        buf_append_str(why, "no host has a backup; waits for one");
+        buf_append_str(why, "no host has a backup; waiting for one");
     }
     return FORMATION_WAIT;
 }
@@ -290,12 +286,11 @@ formation_form(struct formation *f, const struct formation_report *reports,
 {
     const struct formation_volumes before = f->founders;
     if (round->differing.size) {
-        buf_append_str(why, "these have another list of nodes, token or "
-                            "COFRE_RESTORE:");
+        buf_append_str(why, "these hosts have a different node list, token or COFRE_RESTORE setting:");
         buf_append_slice(why, buf_slice(&round->differing));
-        buf_printf(why, "; this one has %s", f->expects);
+        buf_printf(why, "; this host has %s", f->expects);
     } else if (round->missing.size) {
-        buf_append_str(why, "no data here, and no cluster answers; waits for");
+        buf_append_str(why, "this node has no data and found no running cluster; waiting for");
         buf_append_slice(why, buf_slice(&round->missing));
     } else if (formation_is_first(f, f->self)) {
         formation_choose(f, round, now_ms, why);
@@ -321,7 +316,7 @@ static const char *formation_name_of(const struct formation *f,
                                      const struct formation_report *reports,
                                      const struct formation_report *r)
 {
-    return r == f->caller ? "a host that calls"
+    return r == f->caller ? "a connecting host"
                           : f->expected->list[r - reports].name;
 }
 
@@ -344,8 +339,7 @@ formation_find_cluster(const struct formation *f,
             best ? formation_compare(best, r) : FORMATION_YIELDS;
         if (relation == FORMATION_CONFLICT) {
             buf_printf(why,
-                       "%s and %s have data of separate clusters; joins none "
-                       "of them",
+                       "%s and %s have data from separate clusters; not joining either",
                        formation_name_of(f, reports, best),
                        formation_name_of(f, reports, r));
             return NULL;
@@ -411,9 +405,9 @@ formation_join(const struct formation *f,
 {
     const struct member *m =
         formation_find_self(f, reports, &d->cluster->members);
-    /* A founder is listed before it has run. The others may have started before
+    /* A bootstrap member is listed before it has run. The others may have started before
      * it has learned that it is one. Its name has to match, because it may have
-     * the former address of another founder. */
+     * the former address of another bootstrap member. */
     if (m && !m->is_learner && strcmp(m->name, f->self->name) == 0 &&
         m->client_url_count == 0 &&
         (formation_has_volume(&f->founders, f->volume) ||
@@ -432,7 +426,7 @@ formation_join(const struct formation *f,
     }
     if (!d->cluster->has_leader) {
         buf_printf(&d->why,
-                   "no data here; waits for a majority of the cluster of %s",
+                   "this node has no data; waiting for quorum in the cluster of %s",
                    formation_name_of(f, reports, d->cluster));
         return FORMATION_WAIT;
     }
@@ -441,9 +435,7 @@ formation_join(const struct formation *f,
     }
     if (!formation_has_url(m, f->self)) {
         buf_printf(&d->why,
-                   "no data here, and the cluster knows %s at %s: give this "
-                   "node a name of its own; or, if the other one is gone for "
-                   "good, run: cofrectl member remove %" PRIx64,
+                   "this node has no data, and the cluster already has a member named %s at %s: give this node a unique name; or, if that member is permanently lost, run: cofrectl member remove %" PRIx64,
                    f->self->name, m->peer_urls[0], m->id);
         return FORMATION_WAIT;
     }

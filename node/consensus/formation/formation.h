@@ -1,20 +1,20 @@
 /*
  * Decides how a host without data begins: as one of the first members of a new
  * cluster, as a new member of a running one, or in place of a member whose data
- * it has lost; and which of two clusters that were formed separately gives way.
+ * it has lost; and which of two clusters that were formed separately joins the other.
  * The last table of docs/failures.md has all decisions.
  *
  * Pure: server/start/form.c collects the reports of the other hosts, and
  * executes the decisions.
  *
  * A new cluster is formed only when all expected hosts report that they have no
- * data. The host whose name sorts first then chooses the founders: the data
+ * data. The host whose name sorts first then chooses the bootstrap members (`founders`): the data
  * directories that exist at this time, by their random numbers. The others
- * learn the founders from each other. Only a founder starts a new cluster, so a
+ * learn the bootstrap members from each other. Only a bootstrap member starts a new cluster, so a
  * volume that is attached later, empty or with data, cannot lead to a second
- * one. The founders also determine the id of the cluster's history.
+ * one. The bootstrap members also determine the id of the cluster's history.
  *
- * If the cluster begins with a backup, each founder then reads its backups and
+ * If the cluster begins with a backup, each bootstrap member then reads its backups and
  * reports the state that it can restore. The host with the newest state makes a
  * cluster of one member from it, and the others join.
  */
@@ -26,7 +26,7 @@
 #include "replica/replica.h"
 
 enum formation_state {
-    FORMATION_SILENT,  /* the host has not answered */
+    FORMATION_SILENT,  /* the host has not responded */
     FORMATION_WAITING, /* the host has no data, and waits for the others */
     FORMATION_MEMBER,  /* the host has data of a cluster */
 };
@@ -97,7 +97,7 @@ struct formation {
     uint64_t began_ms;
     uint32_t rounds;
     uint32_t agreed; /* consecutive rounds in which a majority of the hosts knew
-                        that they are founders */
+                        that they are bootstrap members */
     /* Time of the last connection by a member with data, which may not be one
      * of the expected hosts; 0: none. */
     uint64_t called_ms;
@@ -144,8 +144,8 @@ enum formation_relation {
     FORMATION_SAME,     /* one cluster; or not comparable */
     FORMATION_COPY,     /* two processes use copies of one data directory */
     FORMATION_YIELDS,   /* separate clusters: `own` was never written to, and
-                           gives way */
-    FORMATION_STAYS,    /* separate clusters: `other` gives way */
+                           joins `other` */
+    FORMATION_STAYS,    /* separate clusters: `other` joins `own` */
     FORMATION_CONFLICT, /* separate clusters, both written to */
 };
 enum formation_relation formation_compare(const struct formation_report *own,

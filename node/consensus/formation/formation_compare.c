@@ -32,8 +32,8 @@ static bool formation_is_separate(const struct formation_report *a,
     return a->member_id == b->member_id && a->volume != b->volume;
 }
 
-/* Whether `other` has a leader although it was left behind, or on another
- * branch than the leader of `own`. It may know none of the hosts that could
+/* Whether `other` has a leader although it was left behind, or on a
+ * different branch from the leader of `own`. It may know none of the hosts that could
  * tell it so. */
 static bool formation_serves_apart(const struct formation_report *own,
                                    const struct formation_report *other)
@@ -72,7 +72,7 @@ enum formation_relation formation_compare(const struct formation_report *own,
                : own->was_written                     ? FORMATION_STAYS
                                                       : FORMATION_YIELDS;
     }
-    /* Two foundings by the same hosts: only one with a majority can add the
+    /* Two bootstraps by the same hosts: only one with a majority can add the
      * hosts of the other. */
     if (own->members.cluster_id == other->members.cluster_id &&
         own->members.count > 1 && !(own->has_leader && other->has_leader)) {

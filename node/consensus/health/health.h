@@ -4,7 +4,7 @@
  * election timeout (timing.c), and which member should lead (leadership.c).
  *
  * Reports travel in heartbeats and their responses. A member that sends none,
- * such as an etcd, keeps the cluster at the default timing and never gets the
+ * such as an etcd member, keeps the cluster at the default timing and never gets the
  * leadership by a decision of this module. No member compares its clock with
  * that of another one. Raft's safety depends on none of these decisions.
  *
@@ -66,7 +66,7 @@ enum health_reason {
 /* Why measurements or priorities have no effect. */
 enum health_obstacle {
     HEALTH_OBSTACLE_NONE,
-    HEALTH_OBSTACLE_NO_REPORTS,   /* a voter is an etcd or an older cofre */
+    HEALTH_OBSTACLE_NO_REPORTS,   /* a voter runs etcd or an older version of cofre */
     HEALTH_OBSTACLE_FIXED_TIMING, /* another voter has configured timeouts */
     HEALTH_OBSTACLE_BAD_TIMING,   /* the leader's timeout is out of bounds */
     HEALTH_OBSTACLE_NO_PRIORITY,  /* all voters have priority 0 */

@@ -10,7 +10,7 @@
  *
  * Each member counts the changes of the leader that it sees, whatever their
  * cause. A leader rests after a change, and the rest period doubles with each
- * one. So a fault that follows the leadership causes ever fewer transfers.
+ * one. So a problem that follows the leadership causes ever fewer transfers.
  */
 #include "base/bug.h"
 #include "internal.h"

@@ -12,7 +12,7 @@
 
 #include "formation/formation.h"
 
-/* Name of the file, in the member's folder. */
+/* Name of the file, in the member's directory. */
 #define LIFECYCLE_FILE "state"
 /* Key in the store's table `meta` with the id of the history in hexadecimal.
  * Backups carry it; the store's own member never reads it. */
@@ -32,7 +32,7 @@ enum lifecycle_phase {
     LIFECYCLE_LEARNER,
     /* A forced recovery has a new history; the log may lack its entries. */
     LIFECYCLE_FORCING,
-    /* The host gives its cluster up, unless that is written to meanwhile. */
+    /* The host gives its cluster up, unless that is written to in the meantime. */
     LIFECYCLE_YIELDING,
     /* The same by an operator's command, whatever the cluster has. */
     LIFECYCLE_ABANDONED,
@@ -99,8 +99,8 @@ struct lifecycle_facts {
 };
 
 enum lifecycle_step {
-    LIFECYCLE_SET_ASIDE,  /* rename the member's folder, and begin again */
-    LIFECYCLE_FORM,       /* formation_decide(), until it founds or joins */
+    LIFECYCLE_SET_ASIDE,  /* rename the member's directory, and begin again */
+    LIFECYCLE_FORM,       /* formation_decide(), until it bootstraps or joins */
     LIFECYCLE_CREATE_LOG, /* as --initial-cluster and its state say */
     LIFECYCLE_OPEN_LOG,
     LIFECYCLE_MARK_OUTDATED, /* enter that phase, and restart the process */

@@ -1,5 +1,5 @@
 /*
- * Answers one question for members, hosts, backups, event IDs and the witness:
+ * Settles one question for members, hosts, backups, event IDs and the witness:
  * do two positions lie on the same sequence of writes, and up to which point?
  *
  * Raft identifies an entry by its index and term. That holds only while no
@@ -94,7 +94,7 @@ bool lineage_is_recovered_from(const struct lineage *l, uint64_t id);
  */
 uint32_t lineage_mark(const struct lineage *l, int64_t revision);
 uint32_t history_mark(uint64_t id);
-/* What the state with this revision and mark is to `l`: LINEAGE_ANCESTOR, also
+/* What the state with this revision and mark is to `l`: LINEAGE_ANCESTOR, even
  * if it is the same, LINEAGE_DIVERGED, or LINEAGE_UNKNOWN if only one of the
  * two knows the epoch, or `l` has not reached the revision. */
 enum lineage_relation lineage_locate(const struct lineage *l, int64_t revision,

@@ -233,8 +233,8 @@ int peer_add_entry(struct raft_message *m, uint32_t *capacity,
     return 0;
 }
 
-/* Inserts an id in ascending order, as Raft expects it. An etcd that was
- * restarted sends them in any order. */
+/* Inserts an id in ascending order, as Raft expects it. An etcd member that
+ * was restarted sends them in any order. */
 static int add_member(uint64_t *ids, uint32_t *count, uint64_t id)
 {
     if (*count == RAFT_MEMBERS_MAX) {

@@ -42,7 +42,7 @@ static void peer_fetch_finish(struct peer_exchange *x, int err)
     struct slice body = err ? slice_of(NULL, 0) : buf_slice(&x->body);
     const char *id = x->cluster_id ? x->cluster_id : "";
     if (err || status >= 400) {
-        log_debug("a request to another host has failed",
+        log_debug("request to another host failed",
                   LOG_STR("url", x->url), LOG_STR("path", x->path),
                   LOG_INT("status", status),
                   LOG_STR("error", err ? err_text(err) : ""));
@@ -156,8 +156,7 @@ const char *peer_explain_response(int status, struct slice body)
         return "its port expects TLS; use https://";
     }
     if (status == 400 && slice_starts(body, slice_str(NET_WRONG_SOURCE_TEXT))) {
-        return "it rejects this member's certificate, which lacks the address "
-               "from which this member connects";
+        return "it rejected this member's certificate, which does not include the address that this member connects from";
     }
     return status == 404 && slice_starts(body, slice_str("404 page not found"))
                ? "it is not a peer port; use the member's peer URL, not its "

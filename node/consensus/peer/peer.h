@@ -1,6 +1,6 @@
 /*
  * etcd's protocol between members, over HTTP/1.1, so that a peer may be an
- * etcd. It consists of streams in both directions, single POSTs, store
+ * etcd member. It consists of streams in both directions, single POSTs, store
  * snapshots, probes, and requests such as /members, /version and /leases.
  *
  * On the path of a Put: replica's messages -> peer_send() -> frames in an HTTP
@@ -30,12 +30,12 @@ struct peer_request;
  * history, which only cofre sends. */
 #define PEER_FROM_FIELD "X-Server-From"
 #define PEER_HISTORY_FIELD "X-Cofre-History"
-/* This path is answered whatever history the sender has. */
+/* This path is served whatever history the sender has. */
 #define PEER_HOST_PATH "/cofre/host"
 
 enum peer_history {
     PEER_HISTORY_SAME,
-    PEER_HISTORY_OTHER, /* the request is answered with 412 */
+    PEER_HISTORY_OTHER, /* the request gets a 412 response */
     /* A forced recovery of this member has removed the sender: 410. */
     PEER_HISTORY_LEFT_BEHIND,
 };
@@ -43,7 +43,7 @@ enum peer_history {
 struct peer_callbacks {
     /* Set by a host without data, which has no cluster yet; then only `request`
      * and `tls` are used besides. Called when a member of a cluster sends a
-     * request for Raft, which is answered with 404. `urls` are the member's
+     * request for Raft, which gets a 404 response. `urls` are the member's
      * own, separated by commas; "": not known. */
     void (*called)(void *ctx, const char *urls);
     /* A message from a peer; takes over its contents. */
@@ -57,10 +57,10 @@ struct peer_callbacks {
     void (*unreachable)(void *ctx, uint64_t id);
     /* peer_send_snapshot() has completed (`ok`) or failed. */
     void (*snapshot_sent)(void *ctx, uint64_t id, bool ok);
-    /* A peer answered 410: this member has been removed from the cluster.
+    /* A peer responded with 410: this member has been removed from the cluster.
      * `history` is that peer's PEER_HISTORY_FIELD, or "". */
     void (*removed)(void *ctx, const char *history);
-    /* A peer answered 412: it belongs to another cluster. */
+    /* A peer responded with 412: it belongs to another cluster. */
     void (*other_cluster)(void *ctx, uint64_t id);
     bool (*is_removed)(void *ctx, uint64_t id);
     /* The value of PEER_HISTORY_FIELD, borrowed. NULL: no field is sent, and
@@ -75,7 +75,7 @@ struct peer_callbacks {
     void (*version_json)(void *ctx, struct buf *out);
     /* A request for any other path: POST /leases, /leases/internal,
      * /members/promote/<id>, GET /members/hashkv, /downgrade/enabled ... `body`
-     * is borrowed. The callee answers now or later with peer_answer(). */
+     * is borrowed. The callee responds now or later with peer_answer(). */
     void (*request)(void *ctx, const char *method, const char *path,
                     struct slice body, struct peer_request *rq);
     /* The TLS settings for connections to this URL. May be NULL if no URL is
@@ -142,7 +142,7 @@ void peer_send_snapshot(struct peers *peers, struct raft_message *m,
 
 /* Sends the response to a request and frees `rq`. content_type may be NULL.
  * Must be called once for every request, even if the struct peers has been
- * freed meanwhile. */
+ * freed in the meantime. */
 void peer_answer(struct peer_request *rq, int status, const char *content_type,
                  struct slice body);
 

@@ -302,7 +302,7 @@ void peers_put(struct peers *peers, uint64_t id, char *const *urls,
         if (url_parse(urls[i], &parsed[count]) == 0) {
             count++;
         } else {
-            log_warn("peer URL cannot be used", LOG_ID("peer-id", id),
+            log_warn("peer URL is not usable", LOG_ID("peer-id", id),
                      LOG_STR("url", urls[i]));
         }
     }

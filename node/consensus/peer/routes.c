@@ -218,7 +218,7 @@ static void finish_raft(struct peer_server *s)
 static void start_snapshot(struct peer_server *s, uint64_t sender)
 {
     if (s->peers->snapshots_in == PEER_SNAPSHOTS_IN_MAX) {
-        peer_server_text(s, 503, "too many snapshots at once", true);
+        peer_server_text(s, 503, "too many concurrent snapshots", true);
         return;
     }
     bool has_hash =
@@ -315,8 +315,7 @@ static bool routes_is_for_clients(const char *path)
 void peer_route_head(struct peer_server *s)
 {
     if (routes_is_for_clients(path_of(s))) {
-        static const char why[] = "404 page not found: this is a peer port; "
-                                  "use a client URL of the member";
+        static const char why[] = "404 page not found: this is a peer port; use one of the member's client URLs";
         s->route = ROUTE_NONE;
         net_log_rejected(conn_loop(s->conn), NET_FOR_PEERS,
                          conn_remote(s->conn), why);

@@ -78,7 +78,7 @@ void peer_server_text(struct peer_server *s, int status, const char *text,
 {
     struct buf line = BUF_INIT(4 << 10);
     if (status >= 400) {
-        log_debug("refused a request on the peer port",
+        log_debug("rejected a request on the peer port",
                   LOG_SLICE("path", buf_slice(&s->http.target)),
                   LOG_INT("status", status), LOG_STR("error", text));
     }

@@ -1,6 +1,6 @@
 /*
  * Receives a store snapshot into a file in the snapshot directory. The request
- * body consists of the MSG_SNAP, the snapshot and, if the sender is a cofre,
+ * body consists of the MSG_SNAP, the snapshot and, if the sender runs cofre,
  * its hash. The bulk threads write the file. While a job is writing, received
  * bytes are collected up to a limit; then reading pauses.
  *
@@ -176,7 +176,7 @@ static void refuse_snapshot(struct peer_snapshot_in *s, int status,
         return;
     }
     s->is_failed = true;
-    log_warn("refused database snapshot",
+    log_warn("rejected database snapshot",
              LOG_ID("local-member-id", s->peers->config.self),
              LOG_ID("remote-snapshot-sender-id", s->sender),
              LOG_STR("error", why ? why : what));
@@ -251,7 +251,7 @@ static void on_written(void *ctx)
     }
     if (s->job_errno != 0) {
         refuse_snapshot(s, 500, "failed to save KV snapshot",
-                        s->job_errno == EBADMSG ? "it does not match its hash"
+                        s->job_errno == EBADMSG ? "snapshot hash mismatch"
                                                 : strerror(s->job_errno));
         return;
     }
@@ -274,14 +274,14 @@ static bool is_sound(struct peer_snapshot_in *s)
     }
     if (!m->snapshot || !m->snapshot->index) {
         refuse_snapshot(s, 400, "failed to decode raft message",
-                        "no snapshot in it");
+                        "the message contains no snapshot");
         return false;
     }
     const struct peer_callbacks *callbacks = &s->peers->config.callbacks;
     if (m->to != s->peers->config.self ||
         callbacks->is_removed(callbacks->ctx, m->from)) {
         refuse_snapshot(s, 500, "failed to process raft message",
-                        "wrong receiver or removed sender");
+                        "wrong recipient, or the sender has been removed");
         return false;
     }
     return true;
@@ -298,7 +298,7 @@ static bool fill_head(struct peer_snapshot_in *s, size_t want,
     return s->head.size >= want;
 }
 
-/* Reads the MSG_SNAP. False: it is incomplete or was refused. */
+/* Reads the MSG_SNAP. False: it is incomplete or was rejected. */
 static bool read_head(struct peer_snapshot_in *s, struct slice *bytes)
 {
     if (!fill_head(s, 8, bytes)) {
@@ -307,7 +307,7 @@ static bool read_head(struct peer_snapshot_in *s, struct slice *bytes)
     uint64_t size = get_be64(s->head.data);
     if (size > PEER_SNAPSHOT_HEAD_BYTES_MAX) {
         refuse_snapshot(s, 400, "failed to decode raft message",
-                        "larger than its limit");
+                        "the message exceeds the size limit");
         return false;
     }
     if (!fill_head(s, 8 + (size_t)size, bytes)) {
@@ -362,7 +362,7 @@ void peer_snapshot_in_end(struct peer_snapshot_in *s)
         return;
     }
     if (s->snapshot_bytes <= (s->hash ? SNAPSHOT_HASH_SIZE : 0)) {
-        refuse_snapshot(s, 500, "failed to save KV snapshot", "it is empty");
+        refuse_snapshot(s, 500, "failed to save KV snapshot", "the snapshot is empty");
         return;
     }
     s->is_ended = true;
@@ -439,7 +439,7 @@ void peer_snapshot_in_sweep(const char *dir)
     for (const struct dirent *e; (e = readdir(d));) {
         if (strncmp(e->d_name, TMP_PREFIX, strlen(TMP_PREFIX)) == 0 &&
             unlinkat(dirfd(d), e->d_name, 0) != 0) {
-            log_warn("cannot remove an unfinished snapshot",
+            log_warn("cannot remove an incomplete snapshot",
                      LOG_STR("file", e->d_name),
                      LOG_STR("error", strerror(errno)));
         }

@@ -109,12 +109,12 @@ static void log_refusal(struct peer_instream *s, int status)
     s->status = status;
     if (status == 404 && !s->has_reader) {
         /* It has not started yet, or has not applied this member's addition. */
-        log_info("remote peer does not know this member yet",
+        log_info("remote peer does not recognize this member yet",
                  LOG_ID("local-member-id", peers->config.self),
                  LOG_ID("remote-peer-id", s->peer->id));
         return;
     }
-    log_warn("remote peer refused the stream",
+    log_warn("remote peer rejected the stream",
              LOG_STR("stream-reader-type", peer_kind_log(s->kind)),
              LOG_ID("local-member-id", peers->config.self),
              LOG_ID("remote-peer-id", s->peer->id), LOG_INT("status", status));

@@ -1,5 +1,5 @@
 /*
- * Invariants that hold between any two calls. A violation ends the process
+ * Invariants that hold between any two calls. A violation aborts the process
  * before it can reach the log, the store or another member.
  */
 #include <assert.h>

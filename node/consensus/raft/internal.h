@@ -110,7 +110,7 @@ struct raft_witness {
      * of this term. */
     bool has_record;
     bool is_waiting; /* `request` was not granted, and is not repeated */
-    /* Ticks for which an answer to `request` is still expected; 0: it has
+    /* Ticks for which a response to `request` is still expected; 0: it has
      * arrived, or is overdue. */
     uint32_t answer_ticks;
     bool is_new; /* raft_ready() has not returned `request` yet */
@@ -142,7 +142,7 @@ struct raft {
     bool flush; /* the next raft_ready() checks which peers need a MSG_APP */
 
     struct raft_witness witness;
-    /* The last vote request that the witness has refused with
+    /* The last vote request that the witness has rejected with
      * RAFT_WITNESS_OLD_LOG; term 0: none. */
     struct raft_witness_request witness_refused;
     struct raft_witness_request ready_witness; /* in the last ready */
@@ -387,7 +387,7 @@ void raft_witness_tick(struct raft *r);
  * the witness has recorded; 0: it has recorded none in this term. */
 uint64_t raft_witness_value(const struct raft *r, const uint64_t *values);
 /* Whether a leader without a majority of members may continue: the witness
- * completes it, or has not answered yet. */
+ * completes it, or has not responded yet. */
 bool raft_witness_is_active(const struct raft *r);
 
 /* transfer.c */

@@ -20,7 +20,7 @@
  * raft_config.unstable_bytes_max.
  *
  * The rules are those of Ongaro's dissertation (3 basics, 4 membership, 6.4
- * read index, 9.6 pre-vote, 3.10 transfer). Messages and answers are those of
+ * read index, 9.6 pre-vote, 3.10 transfer). Messages and responses are those of
  * etcd v3.7 (raftpb), so that an etcd member can be on the other side.
  */
 #ifndef RAFT_RAFT_H
@@ -53,7 +53,7 @@ struct raft_entry {
 /* The sum of the sizes of the entries' data. */
 uint64_t raft_entries_bytes(const struct raft_entry *entries, uint64_t count);
 
-/* The numbers are raftpb's. raft_step() refuses types that no member sends
+/* The numbers are raftpb's. raft_step() rejects types that no member sends
  * (HUP, BEAT, UNREACHABLE, SNAP_STATUS, CHECK_QUORUM). */
 enum raft_message_type {
     RAFT_MSG_HUP = 0,
@@ -132,7 +132,7 @@ bool raft_message_is_remote(enum raft_message_type type);
  * The witness is a voter without a log and without a process: a few bytes on
  * storage that all members reach. Each member executes the witness's rules
  * itself: it reads the state, calls raft_witness_decide(), and replaces the
- * state if no other member has replaced it meanwhile. witness.c explains the
+ * state if no other member has replaced it in the meantime. witness.c explains the
  * algorithm.
  */
 enum raft_witness_kind {
@@ -256,7 +256,7 @@ struct raft_restore {
 };
 
 struct raft_read_state {
-    uint64_t index;   /* answer the read once this index is applied */
+    uint64_t index;   /* serve the read once this index is applied */
     uint64_t request; /* as given to raft_read_index() */
 };
 
@@ -320,7 +320,7 @@ struct raft_status {
     /* This leader commits entries with the witness instead of a member that
      * does not respond. */
     bool uses_witness;
-    /* The witness has refused its vote: another member may have entries that
+    /* The witness has denied its vote: another member may have entries that
      * this one lacks. */
     bool waits_for_newer;
 };
@@ -360,7 +360,7 @@ void raft_set_election_ticks(struct raft *r, uint32_t election_ticks,
                              uint32_t timeout_ticks);
 /* With a witness, a follower counts as failed when it lacks entries and its
  * match index has not advanced for `stall_ticks`; 0: never. Candidates and
- * leaders wait up to `answer_ticks` for the witness's answer, even if the
+ * leaders wait up to `answer_ticks` for the witness's response, even if the
  * election timeout is shorter. Both are 0 at first. */
 void raft_set_witness_ticks(struct raft *r, uint32_t stall_ticks,
                             uint32_t answer_ticks);
@@ -404,7 +404,7 @@ int raft_take_committed(struct raft *r, struct raft_message *m);
  * its log. A follower forwards it to the leader as MSG_PROP without the cookie;
  * the proposer then recognises its entry by the content. A normal entry gets
  * the current term or is lost: its message has this term, and every member,
- * also an etcd, ignores messages of older terms. While
+ * even an etcd member, ignores messages of older terms. While
  * raft_conf_change_pending(), a conf change is replaced by an empty normal
  * entry. ERR_DROPPED: no leader, leadership is being transferred, or too many
  * uncommitted bytes.
@@ -460,7 +460,7 @@ void raft_pause_apply(struct raft *r, bool is_paused);
 void raft_hold_entries(struct raft *r, bool holds);
 
 /*
- * A conf change entry was applied. Call it for a refused change too, with
+ * A conf change entry was applied. Call it for a rejected change too, with
  * node_id 0: nothing changes, but the next change may be proposed. Writes the
  * configuration that is now in force.
  */
@@ -473,11 +473,11 @@ void raft_apply_witness(struct raft *r, uint64_t witness,
 
 /* Executes a request on the witness's state. Only when it returns
  * RAFT_WITNESS_GRANTED may it have changed `state`, which then must be stored
- * before the answer counts. */
+ * before the response counts. */
 enum raft_witness_answer
 raft_witness_decide(struct raft_witness_state *state,
                     const struct raft_witness_request *rq);
-/* Reports the answer to a request; `term` is that of the state, or 0. Answers
+/* Reports the response to a request; `term` is that of the state, or 0. Responses
  * to requests of an earlier term or election are ignored. */
 void raft_witness_answered(struct raft *r,
                            const struct raft_witness_request *rq,

@@ -1,6 +1,6 @@
 /*
  * Read index (dissertation 6.4). The leader records its commit index, sends a
- * round of heartbeats, and answers the read once a majority has responded,
+ * round of heartbeats, and serves the read once a majority has responded,
  * which confirms that it still leads. All requests before one raft_ready()
  * share a round. The heartbeats' context is the number of the round, and a
  * response to a later round confirms the earlier ones as well.

@@ -11,7 +11,7 @@ static bool is_from_leader(const struct raft_message *m)
            m->type == RAFT_MSG_SNAP;
 }
 
-/* Answers count only from members: a removed member must not raise the term of
+/* Responses count only from members: a removed member must not raise the term of
  * the others. */
 static bool is_answer(const struct raft_message *m)
 {
@@ -73,9 +73,7 @@ static bool check_message_term(struct raft *r, const struct raft_message *m)
     }
     if (ignored_for_lease(r, m)) {
         RAFT_DEBUG(r,
-                   "%" PRIx64 " [term: %" PRIu64
-                   "] ignored a vote request from %" PRIx64 " at term %" PRIu64
-                   ": its leader %" PRIx64 " was heard %" PRIu32 " ticks ago",
+                   "%" PRIx64 " [term: %" PRIu64 "] ignored a vote request from %" PRIx64 " at term %" PRIu64 ": heard from leader %" PRIx64 " %" PRIu32 " ticks ago",
                    r->config.id, r->term, m->from, m->term, r->leader,
                    r->election_elapsed);
         return false;
@@ -95,7 +93,7 @@ static int raft_step_propose(struct raft *r, struct raft_message *m)
     if (r->role == RAFT_LEADER) {
         return raft_replication_propose(r, m->entries, m->entry_count);
     }
-    /* An etcd panics when it has to forward a proposal that has a term. */
+    /* etcd panics when it has to forward a proposal that has a term. */
     if (r->leader == 0 || r->leader == m->from || m->term != 0) {
         raft_note(
             r, "%" PRIx64 " no leader at term %" PRIu64 "; dropping proposal",
@@ -189,10 +187,7 @@ int raft_step(struct raft *r, struct raft_message *m)
     }
     if (err == ERR_PROTOCOL) {
         RAFT_DEBUG(r,
-                   "%" PRIx64 " [term: %" PRIu64 ", commit: %" PRIu64
-                   "] refused a message of type %d from %" PRIx64
-                   " [term: %" PRIu64 ", logterm: %" PRIu64 ", index: %" PRIu64
-                   "], which violates the protocol",
+                   "%" PRIx64 " [term: %" PRIu64 ", commit: %" PRIu64 "] rejected a message of type %d from %" PRIx64 " [term: %" PRIu64 ", logterm: %" PRIu64 ", index: %" PRIu64 "], which violates the protocol",
                    r->config.id, r->term, r->log.commit, (int)m->type, m->from,
                    m->term, m->log_term, m->index);
     }

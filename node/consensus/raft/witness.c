@@ -20,7 +20,7 @@
  *   - the candidate's last entry is of a later term than the record, or
  *   - it is of the same term, and all members that have voted for the candidate
  *     are in the recorded replication set.
- * It also refuses a candidate that lacks the last entry that a leader has
+ * It also rejects a candidate that lacks the last entry that a leader has
  * reported as committed. That is not needed while disks keep their data, but
  * stops a member whose log was reverted to an older copy.
  *
@@ -37,7 +37,7 @@
  * witness. A set has exactly the members that are missing for a majority, which
  * is at least half of all members, so it shares a member with each majority of
  * members. If both were completed by the witness, its vote for U came after the
- * record of T, since it refuses records of terms below that of its vote. Then
+ * record of T, since it rejects records of terms below that of its vote. Then
  * either the voters are the recorded set itself, or the candidate's last entry
  * is of a term between T and U, whose leader had the entry by induction.
  */
@@ -188,7 +188,7 @@ static bool witness_same_vote(const struct raft_witness_request *a,
                   a->member_count * sizeof a->members[0]) == 0;
 }
 
-/* Requests the vote if it is the only one that is missing. A refusal because of
+/* Requests the vote if it is the only one that is missing. A rejection because of
  * the log is final, so that a member that waits for another one causes no load
  * on the storage. */
 static void witness_request_vote(struct raft *r)
@@ -353,7 +353,7 @@ void raft_apply_witness(struct raft *r, uint64_t witness,
     *ret_conf = r->conf;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void witness_refused(struct raft *r,
                             const struct raft_witness_request *rq,
@@ -365,9 +365,9 @@ static void witness_refused(struct raft *r,
         [RAFT_WITNESS_OLD_LOG] = "another member may have newer entries",
         [RAFT_WITNESS_MISSING] = "its state is missing",
         [RAFT_WITNESS_FAILED] = "its storage did not respond",
-        [RAFT_WITNESS_REVOKED] = "a forced recovery has revoked it",
+        [RAFT_WITNESS_REVOKED] = "it was revoked by a forced recovery",
     };
-    raft_note(r, "%" PRIx64 " has no %s of the witness at term %" PRIu64 ": %s",
+    raft_note(r, "%" PRIx64 " did not obtain a %s from the witness at term %" PRIu64 ": %s",
               r->config.id, rq->kind == RAFT_WITNESS_RECORD ? "record" : "vote",
               rq->term, reasons[answer]);
     if (answer == RAFT_WITNESS_OLD_TERM && term > r->term) {
@@ -424,8 +424,7 @@ void raft_witness_answered(struct raft *r,
         return;
     }
     raft_note(r,
-              "%" PRIx64 " commits with the witness at term %" PRIu64
-              ": %" PRIu32 " of %" PRIu32 " members respond",
+              "%" PRIx64 " is committing with the witness at term %" PRIu64 ": %" PRIu32 " of %" PRIu32 " members are responding",
               r->config.id, r->term, rq->member_count, r->conf.voter_count);
     w->has_record = true;
     raft_replication_commit(r);

@@ -30,7 +30,7 @@ static void replica_held_note(struct replica *r, const struct raft_message *m,
 {
     if (r->config.raft.has_debug_notes) {
         char text[160];
-        snprintf(text, sizeof text, "a proposal of %" PRIx64 " %s", m->from,
+        snprintf(text, sizeof text, "a proposal from %" PRIx64 " %s", m->from,
                  fate);
         r->callbacks.note(r->callbacks.ctx, true, text);
     }
@@ -70,15 +70,15 @@ void replica_held_step(struct replica *r, struct raft_message *m)
                      sizeof(struct held_proposal);
     if (r->stopping || r->held_bytes + bytes > HELD_BYTES_MAX) {
         replica_held_note(r, m,
-                          r->stopping ? "is dropped: this member stops"
-                                      : "is dropped: too many are waiting");
+                          r->stopping ? "was dropped: this member is shutting down"
+                                      : "was dropped: too many proposals are waiting");
         raft_message_release(m);
         return;
     }
     replica_held_note(r, m,
                       queue == &r->held_changes
-                          ? "waits until a conf change is possible"
-                          : "waits for the next leader");
+                          ? "is waiting until a conf change is possible"
+                          : "is waiting for the next leader");
     struct held_proposal *p = mem_alloc(sizeof *p);
     p->deadline_ms = queue == &r->held_changes && HAS_BUG(LIFE_NO_DEADLINE)
                          ? UINT64_MAX
@@ -100,15 +100,15 @@ static void replica_held_release_queue(struct replica *r, struct list *queue)
         bool is_outdated = p->message.term && p->message.term != now->term;
         if (r->stopping || r->now_ms >= p->deadline_ms || is_outdated) {
             replica_held_note(r, &p->message,
-                              is_outdated ? "is dropped: its term has ended"
+                              is_outdated ? "was dropped: its term has ended"
                               : r->stopping
-                                  ? "is dropped: this member stops"
-                                  : "is dropped: its deadline has passed");
+                                  ? "was dropped: this member is shutting down"
+                                  : "was dropped: its deadline has passed");
             raft_message_release(&p->message);
         } else if (replica_held_lacks_leader(now)) {
             return;
         } else if (now->leader == p->message.from) {
-            /* A member refuses messages that name it as their sender. */
+            /* A member rejects messages that name it as their sender. */
             p->message.from = now->id;
             p->message.to = now->leader;
             r->callbacks.send(r->callbacks.ctx, &p->message, 1);

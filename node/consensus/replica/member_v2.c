@@ -1,6 +1,6 @@
 /*
  * Reads members from a v2 store, which is authoritative for the membership in
- * an etcd up to 3.5. A Raft snapshot contains that store as JSON, a tree of
+ * etcd up to 3.5. A Raft snapshot contains that store as JSON, a tree of
  *
  *   /0/members/<id>/raftAttributes     {"peerURLs":[..],"isLearner":true?}
  *   /0/members/<id>/attributes         {"name":"..","clientURLs":[..]}

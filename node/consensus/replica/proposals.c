@@ -128,7 +128,7 @@ void replica_requeue(struct replica *r, struct raft_message *m)
         const struct raft_entry *e = &m->entries[i];
         struct replica_proposal *p =
             idmap_get(&r->by_id, r->callbacks.request_id(r->callbacks.ctx, e));
-        /* If the terms differ, the entry was proposed again meanwhile. */
+        /* If the terms differ, the entry was proposed again in the meantime. */
         if (p && proposal_is_repeatable(p) && p->term == m->term) {
             p->proposed = false;
         }
@@ -211,7 +211,7 @@ void replica_proposals_snapshot_installed(struct replica *r)
     }
 }
 
-/* Handles an empty entry. A leader that is an etcd replaces a conf change by an
+/* Handles an empty entry. An etcd leader replaces a conf change by an
  * empty entry while another one is pending, and the entry does not show which
  * member proposed the change. So this member proposes all its forwarded changes
  * again at the next tick, if they are idempotent. The first entry of a term is

@@ -94,8 +94,8 @@ void members_to_json(const struct members *ms, struct buf *out);
 /* Parses the above. ERR_INVALID: it is not an array of at most MEMBERS_MAX
  * members. */
 int members_from_json(struct slice json, struct members *ret_members);
-/* Reads the members from the JSON of a v2 store, which the Raft snapshots of an
- * etcd up to 3.5 contain. *ret_has_keys: the store also has keys of the v2 API.
+/* Reads the members from the JSON of a v2 store, which the Raft snapshots of etcd
+ * up to 3.5 contain. *ret_has_keys: the store also has keys of the v2 API.
  * ERR_INVALID: it has no valid list of members. */
 int members_from_v2(struct slice json, struct members *ret_members,
                     bool *ret_has_keys);
@@ -111,7 +111,7 @@ struct member_change {
      * 0. */
     int64_t raise_revision;
     /* UPDATE_NODE that also replaces the witness. Its member is the proposer,
-     * unchanged: an etcd, which ignores the witness, applies it without any
+     * unchanged: an etcd member, which ignores the witness, applies it without any
      * effect. */
     bool sets_witness;
     uint64_t witness; /* 0: none */
@@ -119,7 +119,7 @@ struct member_change {
      * "": the change has none. */
     char history[64];
     /* ADD_LEARNER: --max-learners of the proposer, so that all members apply
-     * the same limit. An etcd or an older cofre names none. */
+     * the same limit. etcd and older versions of cofre name none. */
     bool names_limit;
     int64_t learners_max;
 };
@@ -176,8 +176,8 @@ struct replica_proposal {
     enum raft_entry_type type;
     const void *request; /* the decoded request, for callbacks.apply, or NULL */
     void *out;           /* callbacks.apply stores the response here, or NULL */
-    /* An idempotent conf change. It is proposed again when a leader that is an
-     * etcd may have replaced it by an empty entry. */
+    /* An idempotent conf change. It is proposed again when an etcd leader
+     * may have replaced it by an empty entry. */
     bool repeats;
     /* Called once, but not after replica_propose_cancel(). 0: the entry was
      * applied and `out` is filled; ERR_NO_LEADER: there was no leader until the
@@ -195,7 +195,7 @@ struct replica_proposal {
 };
 
 struct replica_read {
-    /* 0: the store may be read now; ERR_TIMEOUT, also when there is no leader;
+    /* 0: the store may be read now; ERR_TIMEOUT, including when there is no leader;
      * ERR_LEADER_CHANGED; ERR_CLOSED: the member stops. */
     void (*done)(struct replica_read *rd, int err);
     /* Private to replica: */

@@ -32,7 +32,7 @@ struct node_aside {
 
 static int aside_fail(const char *path, int number)
 {
-    log_error("cannot set old data aside", LOG_STR("path", path),
+    log_error("cannot move the old data aside", LOG_STR("path", path),
               LOG_STR("error", strerror(number)));
     return ERR_IO;
 }
@@ -120,7 +120,7 @@ int node_aside_record_store(struct node *n)
         access(n->paths.store, F_OK) != 0) {
         return 0;
     }
-    /* A damaged store may end the process. The next start then goes on with
+    /* A damaged store may crash the process. The next start then goes on with
      * this record. */
     int err = aside_write(n, &(struct aside_record){0});
     if (err) {
@@ -214,7 +214,7 @@ static int aside_keep(struct node *n, const char *record_name)
     err = err ? err : aside_rename(member, record_name, to, FORMER);
     if (err == 0) {
         n->repair.has_damaged_file = false;
-        log_warn("moved this member's former data", LOG_STR("path", to));
+        log_warn("moved this member's previous data", LOG_STR("path", to));
     }
     free(to);
     return err;
@@ -287,20 +287,17 @@ static bool aside_compare(struct node *n, const char *dir)
     }
     if (missing) {
         log_error(
-            "this member's former data holds writes that the cluster lacks",
+            "this member's previous data contains writes that the cluster does not have",
             LOG_STR("path", dir), LOG_STR("writes", missing),
             LOG_STR("what-to-do",
-                    "copy the keys that you need, as "
-                    "docs/failures.md describes, then delete the directory"));
+                    "copy the keys that you need, as described in docs/failures.md, then delete the directory"));
     } else if (c.relation == LINEAGE_UNKNOWN || r.lineage.count == 0 ||
                r.lineage.epochs[r.lineage.count - 1].id == 0) {
         /* Entries without an epoch id were compared only by their terms. */
-        log_warn("cannot tell whether this member's former data holds writes "
-                 "that the cluster lacks",
+        log_warn("cannot determine whether this member's previous data contains writes that the cluster does not have",
                  LOG_STR("path", dir));
     } else {
-        log_info("the cluster has all writes that this member's former data "
-                 "knows to be committed",
+        log_info("the cluster has every write that is recorded as committed in this member's previous data",
                  LOG_STR("path", dir));
     }
     aside_unlink(dir, FORMER);

@@ -39,8 +39,7 @@ static char *config_env_unquote(const char *name, const char *value)
     if (!is_quoted) {
         return mem_strdup(value);
     }
-    log_warn("the quotes around the value of an environment variable are "
-             "left out",
+    log_warn("ignoring the quotes around the value of an environment variable",
              LOG_STR("variable-name", name));
     return mem_printf("%.*s", (int)size - 2, value + 1);
 }

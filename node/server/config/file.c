@@ -118,8 +118,7 @@ static char *config_file_join_list(yaml_document_t *doc,
         const yaml_node_t *item = yaml_document_get_node(doc, *it);
         if (item->type != YAML_SCALAR_NODE || config_file_is_null(item)) {
             buf_printf(why,
-                       "error unmarshaling JSON: an item in the list of %s is "
-                       "not a text",
+                       "error unmarshaling JSON: an item in the %s list is not a string",
                        key);
             buf_release(&b);
             return NULL;
@@ -127,7 +126,7 @@ static char *config_file_join_list(yaml_document_t *doc,
         if (buf_printf(&b, "%s%s", b.size ? "," : "",
                        config_file_scalar(item))) {
             buf_printf(why,
-                       "error unmarshaling JSON: the list of %s is too long",
+                       "error unmarshaling JSON: the %s list is too long",
                        key);
             buf_release(&b);
             return NULL;
@@ -151,7 +150,7 @@ static char *config_file_value_text(yaml_document_t *doc, const yaml_node_t *n,
     if (n->type == YAML_SEQUENCE_NODE && config_file_takes_list(f)) {
         return config_file_join_list(doc, n, key, why);
     }
-    buf_printf(why, "error unmarshaling JSON: %s is a %s, not a value", key,
+    buf_printf(why, "error unmarshaling JSON: %s is a %s, but must be a single value", key,
                n->type == YAML_SEQUENCE_NODE ? "list" : "map");
     return NULL;
 }
@@ -172,7 +171,7 @@ static int config_file_set_one(struct config *c, const struct flag *f,
                    "%.*s%s",
                    value, key, (int)reason.size, (const char *)reason.data,
                    f->type == FLAG_DURATION
-                       ? " (durations are whole nanoseconds here)"
+                       ? " (durations in this file are integers, in nanoseconds)"
                        : "");
     }
     free(text);
@@ -317,7 +316,7 @@ static void config_file_explain_no_break_spaces(struct slice text,
                                                 struct buf *why)
 {
     if (text.size && memmem(text.data, text.size, "\u00a0", 2)) {
-        buf_append_str(why, " (the file has no-break spaces: write blanks)");
+        buf_append_str(why, " (the file contains non-breaking spaces; replace them with regular spaces)");
     }
 }
 
@@ -335,7 +334,7 @@ static void config_file_explain(const yaml_parser_t *parser, struct slice text,
     buf_printf(why, "line %zu: %s", line + 1,
                parser->problem ? parser->problem : "unreadable");
     if (begins_with_tab(text, line)) {
-        buf_append_str(why, " (a tab: YAML is indented with blanks)");
+        buf_append_str(why, " (found a tab; YAML must be indented with spaces)");
     }
     config_file_explain_no_break_spaces(text, why);
 }
@@ -353,8 +352,7 @@ static int config_file_read_document(struct config *c, yaml_parser_t *parser,
     if (root && root->type == YAML_MAPPING_NODE) {
         err = config_file_read_map(c, &doc, root, NULL, 0, why);
     } else if (root && !config_file_is_null(root)) {
-        buf_append_str(why, "error unmarshaling JSON: not a map of keys and "
-                            "values");
+        buf_append_str(why, "error unmarshaling JSON: expected a map of keys and values");
         config_file_explain_no_break_spaces(text, why);
         err = ERR_INVALID;
     }
@@ -411,7 +409,7 @@ int config_read_file(struct config *c, const char *path, struct buf *why)
              "flags and environment variables will be ignored if provided",
              LOG_STR("path", path));
     if (config_file_is_nested_deeply(buf_slice(&text))) {
-        buf_printf(why, "more than %d open brackets", BRACKETS_MAX);
+        buf_printf(why, "brackets are nested more than %d levels deep", BRACKETS_MAX);
         buf_release(&text);
         return ERR_INVALID;
     }

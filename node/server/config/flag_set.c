@@ -83,7 +83,7 @@ static int flag_set_size(int64_t *to, const char *value, uint64_t zero,
         buf_append_str(
             why, err == ERR_TOO_LARGE
                      ? "value out of range"
-                     : "parse error: write bytes, or a size such as 8GiB");
+                     : "parse error: expected a number of bytes, or a size such as 8GiB");
         return ERR_INVALID;
     }
     *to = bytes;

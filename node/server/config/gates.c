@@ -192,8 +192,7 @@ int config_gates_verify(const struct config *c, struct buf *why)
         return ERR_INVALID;
     }
     if (checkpoints && !keeps) {
-        log_warn("the feature gate LeaseCheckpoint keeps checkpoints across "
-                 "restarts here, LeaseCheckpointPersist or not");
+        log_warn("in cofre, the LeaseCheckpoint feature gate persists checkpoints across restarts even without LeaseCheckpointPersist");
     }
     for (size_t i = 0; i < GATE_COUNT; i++) {
         if ((c->gates & gates[i].bit) && gates[i].use == NO_EFFECT) {

@@ -67,8 +67,8 @@ char *config_yaml_value(const char *text, enum flag_type type);
  * warning, because etcd 3.7 ignores most of the names that are obsolete. */
 bool flag_forgive(const struct flag *f, const char *name, struct buf *why);
 
-/* Reads the ETCD_* variables. A variable whose flag is set, too, ends the
- * process. ERR_INVALID, with the reason in `why`. */
+/* Reads the ETCD_* variables. A variable whose flag is also set makes the
+ * process exit. ERR_INVALID, with the reason in `why`. */
 int config_read_environment(struct config *c, struct buf *why);
 
 /* The value of ETCD_CONFIG_FILE, which the caller frees; NULL: not set. */

@@ -173,7 +173,7 @@ static const char *const deprecations[][2] = {
 static char *config_load_warning(const struct flag *f)
 {
     if (f->use == FLAG_RENAMED && flag_successor(f)->use == FLAG_WORKS) {
-        return mem_printf("--%s is an old name; %s", f->name, f->help);
+        return mem_printf("--%s is deprecated; %s", f->name, f->help);
     }
     for (size_t i = 0; i < sizeof deprecations / sizeof *deprecations; i++) {
         if (strcmp(f->name, deprecations[i][0]) == 0) {
@@ -293,8 +293,7 @@ enum config_action config_load(int argc, char **argv, struct config *c,
         buf_printf(&why, "\"%s\" is not a valid flag", word);
         for (const struct config_feature *f = config_features; f->name; f++) {
             if (!f->is_built) {
-                buf_append_str(&why, ", nor a command of this build, which "
-                                     "lacks features; see --version");
+                buf_append_str(&why, " or a command in this build, which omits some features; see --version");
                 break;
             }
         }

@@ -45,9 +45,9 @@ static int config_urls_check_socket(const char *url, struct buf *why)
         return 0;
     }
     if (url_place(url)[0] == '\0') {
-        buf_printf(why, "URL names no socket: %s", url);
+        buf_printf(why, "URL does not contain a socket path: %s", url);
     } else {
-        buf_printf(why, "the path of the socket is longer than %zu bytes: %s",
+        buf_printf(why, "socket path is longer than %zu bytes: %s",
                    sizeof parsed.address.path - 1, url);
     }
     return ERR_INVALID;

@@ -115,8 +115,7 @@ static void config_verify_address_space(const struct config *c)
     if (getrlimit(RLIMIT_AS, &limit) == 0 &&
         limit.rlim_cur / 3 < config_quota_bytes(c)) {
         log_warn(
-            "the address space is too small for the quota; the node may exit "
-            "before the store reaches it",
+            "the address space limit is too low for the quota; the node may exit before the store reaches its quota",
             LOG_UINT("limit-bytes", limit.rlim_cur),
             LOG_STR("what-to-do", "raise ulimit -v to four times "
                                   "--quota-backend-bytes, or lower the quota"));
@@ -132,8 +131,7 @@ int config_verify(struct config *c, struct buf *why)
     if (strcmp(c->v2_proxy, "on") == 0 ||
         strcmp(c->v2_proxy, "readonly") == 0) {
         buf_printf(why,
-                   "--proxy=%s needs the v2 API, which cofre lacks; use `cofre "
-                   "grpc-proxy start` or `cofre gateway start`",
+                   "--proxy=%s requires the v2 API, which cofre does not support; use `cofre grpc-proxy start` or `cofre gateway start`",
                    c->v2_proxy);
         return ERR_UNSUPPORTED;
     }
@@ -197,8 +195,7 @@ int config_verify(struct config *c, struct buf *why)
     err = err ? err : config_check_features(c, why);
     if (err == 0 && !c->initial_cluster[0] && strpbrk(c->name, ",=")) {
         buf_printf(why,
-                   "--name \"%s\" must have no comma and no \"=\": "
-                   "--initial-cluster is a list of name=url",
+                   "--name \"%s\" must not contain a comma or \"=\", because --initial-cluster is a list of name=url pairs",
                    c->name);
         err = ERR_INVALID;
     }
@@ -218,7 +215,7 @@ int config_verify(struct config *c, struct buf *why)
         uint64_t given = c->leader_priority;
         text_parse_u64(config_default("leader-priority"), 10,
                        &c->leader_priority);
-        log_warn("--leader-priority is out of bounds; the default is used",
+        log_warn("--leader-priority is out of range; using the default",
                  LOG_UINT("given", given),
                  LOG_UINT("highest", CONFIG_PRIORITY_MAX),
                  LOG_UINT("default", c->leader_priority));

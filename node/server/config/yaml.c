@@ -45,7 +45,7 @@ static bool config_yaml_is_decimal(const char *text)
 }
 
 /* Converts integers only. Other numbers stay as they are, and flag_set()
- * refuses them. */
+ * rejects them. */
 static char *config_yaml_number(const char *text)
 {
     const char *digits = text + (*text == '+');

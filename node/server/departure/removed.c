@@ -45,7 +45,7 @@ void node_removed(struct node *n, bool is_left_behind)
                               "the cluster"));
     log_warn("data-dir used by this member must be removed",
              LOG_STR("data-dir", n->config->data_dir));
-    /* With --initial-cluster-state=auto the next start sets the data aside. */
+    /* With --initial-cluster-state=auto the next start moves the data aside. */
     node_aside_record(n, is_left_behind);
     n->state.is_left_behind = is_left_behind;
     node_state_enter(n, LIFECYCLE_REMOVED);
@@ -60,7 +60,7 @@ static void removed_on_answer(void *ctx, int err, int status,
 {
     struct node_removal_peer *other = ctx;
     other->is_informing = false;
-    /* 404: an etcd or an earlier version, without support for this. */
+    /* 404: etcd or an earlier version, without support for this. */
     other->is_informed = err == 0 && (status == 410 || status == 404);
 }
 

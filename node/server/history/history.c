@@ -147,10 +147,10 @@ static bool history_note_foreign(struct node *n, uint64_t id,
     return is_due;
 }
 
-/* A member that was restored from another snapshot than the majority is
+/* A member that was restored from a different snapshot than the majority is
  * admitted until it has run once, so that the leader supersedes its log. Later
  * such a member is the first of the next restore, and must keep its data. It
- * answers only those that have admitted it. */
+ * responds only to those that have admitted it. */
 static bool history_is_misrestored(struct node *n, uint64_t from,
                                    const struct history *other,
                                    bool has_accepted)
@@ -197,16 +197,12 @@ enum peer_history node_history_compare(void *ctx, uint64_t from,
         return PEER_HISTORY_LEFT_BEHIND;
     }
     if (history_note_foreign(n, from, true)) {
-        log_error("a peer has the data of another history, which was "
-                  "bootstrapped, restored or recovered separately; rejecting "
-                  "its messages",
+        log_error("a peer has data from a different cluster history (it was bootstrapped, restored or recovered separately); rejecting its messages",
                   LOG_ID("remote-peer-id", from),
                   LOG_ID("its-history-id", other.id),
                   LOG_ID("history-id", node_history_id(n)),
                   LOG_STR("what-to-do",
-                          "restore all members from one snapshot; or choose "
-                          "the data to keep, and on the other hosts run "
-                          "cofre-recover --join or move the data away"));
+                          "restore all members from the same snapshot; or choose the data to keep, and on the other hosts run cofre-recover --join or move the data elsewhere"));
     }
     return PEER_HISTORY_OTHER;
 }
@@ -220,16 +216,10 @@ static void history_check_conflicts(struct node *n)
     h->conflict_count = now->conflict_count;
     if (is_new && now->leader == 0 &&
         history_note_foreign(n, now->conflict_member, false)) {
-        log_error("a peer lacks entries that this member has committed, so one "
-                  "of the "
-                  "two runs on an older copy of its data; they cannot form a "
-                  "quorum together",
+        log_error("a peer is missing entries that this member has committed, so one of the two is running on an older copy of its data; they cannot form a quorum together",
                   LOG_ID("remote-peer-id", now->conflict_member),
                   LOG_STR("what-to-do",
-                          "start the other members; if there is still no "
-                          "leader, run cofre-recover --join on the hosts whose "
-                          "data you want to give up, and then cofre-recover on "
-                          "the one whose data you want to keep"));
+                          "start the other members; if there is still no leader, run cofre-recover --join on the hosts whose data you want to discard, and then cofre-recover on the host whose data you want to keep"));
     }
 }
 
@@ -244,8 +234,8 @@ const char *node_history_trouble(struct node *n)
     }
     snprintf(h->trouble, sizeof h->trouble,
              h->is_other_history
-                 ? "%s forms a separate cluster: its data is of another history"
-                 : "%s has committed other entries than this member",
+                 ? "%s belongs to a separate cluster: its data has a different history"
+                 : "%s and this member have committed different entries",
              m->name[0] ? m->name : m->peer_urls[0]);
     return h->trouble;
 }
@@ -261,10 +251,10 @@ static void history_adopt(struct node *n, struct history h)
     }
     n->state.history = h;
     if (node_state_save(n) != 0) {
-        log_fatal("cannot store the identity of the cluster's history");
+        log_fatal("cannot save the cluster's history ID");
     }
     node_history_stage(n);
-    log_info("the history of the cluster has an identity",
+    log_info("recorded the cluster's history ID",
              LOG_ID("history-id", h.id), LOG_ID("parent-id", h.parent));
 }
 

@@ -59,16 +59,13 @@ static void node_health_log_obstacles(struct node *n,
 {
     static const char *const texts[HEALTH_OBSTACLES] = {
         [HEALTH_OBSTACLE_NO_REPORTS] =
-            "a member is an etcd or an older version, and reports no "
-            "measurements; the default timeouts are used",
+            "a member runs etcd or an older version of cofre and reports no latency measurements; using the default timeouts",
         [HEALTH_OBSTACLE_FIXED_TIMING] =
-            "a member has set --heartbeat-interval, --election-timeout or "
-            "--pre-vote=false; the others use the default timeouts",
+            "a member has --heartbeat-interval, --election-timeout or --pre-vote=false set; the other members use the default timeouts",
         [HEALTH_OBSTACLE_BAD_TIMING] =
-            "the leader's election timeout is out of bounds; the default "
-            "timeouts are used",
+            "the leader's election timeout is out of range; using the default timeouts",
         [HEALTH_OBSTACLE_NO_PRIORITY] =
-            "all voters have --leader-priority=0; any of them may lead",
+            "all voters have --leader-priority=0; any of them can become the leader",
     };
     for (int i = 0; i < HEALTH_OBSTACLES; i++) {
         if (now->obstacles & ~n->health.obstacles & 1u << i) {
@@ -89,7 +86,7 @@ static void node_health_log_transfer(struct node *n, const struct health *h)
     } else {
         buf_append_str(&text, "the transferee has a higher --leader-priority");
     }
-    log_info("moving the leadership to a better member",
+    log_info("transferring leadership to a better-suited member",
              LOG_ID("transferee-member-id", now->transferee),
              LOG_STR("name", node_health_name(n, now->transferee)),
              LOG_SLICE("cause", buf_slice(&text)));
@@ -109,7 +106,7 @@ void node_health_tick(struct node *n)
     seen->connected_leader = is_connected ? leader : 0;
 
     if (seen->election_ms && now->election_ms != seen->election_ms) {
-        log_info("adapted the timeouts to the measurements",
+        log_info("adjusted the timeouts to the measured latency",
                  LOG_DURATION("heartbeat-interval",
                               now->heartbeat_ms * UINT64_C(1000000)),
                  LOG_DURATION("election-timeout",

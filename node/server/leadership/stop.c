@@ -145,8 +145,7 @@ void node_stop(struct node *n)
         .ctx = n};
     if (replica_status(n->replica)->role != RAFT_LEADER ||
         !stop_transfer_next(s)) {
-        log_info("skipped leadership transfer; local server is not leader "
-                 "or has nobody to hand over to",
+        log_info("skipped leadership transfer; local server is not leader or has no eligible transferee",
                  LOG_ID("local-member-id", n->id));
         free(s);
         node_stop_clients(n);
@@ -163,7 +162,7 @@ static void stop_on_signal(void *ctx)
     if (n->signal) {
         return;
     }
-    /* Also a member that stops in order to restart must end. */
+    /* Also a member that stops in order to restart must exit. */
     n->signal = loop_caught_signal();
     if (!n->is_started) {
         loop_stop(n->loop);

@@ -4,7 +4,7 @@
 
 #include "server/member/node.h"
 
-/* From now on SIGTERM and SIGINT end a start that waits, and call
+/* From now on SIGTERM and SIGINT abort a start that is waiting, and call
  * node_stop() once n->is_started. */
 void node_signals_start(struct node *n);
 /* Transfers the leadership, then node_stop_clients(). */

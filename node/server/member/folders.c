@@ -1,4 +1,4 @@
-/* Names and creates the member's folders, or refuses to start and names the
+/* Names and creates the member's directories, or refuses to start and names the
  * missing permission. */
 #include <errno.h>
 #include <stdlib.h>
@@ -19,15 +19,12 @@ static int boot_folders_refuse(const char *path, int number)
                             strerror(number), geteuid());
     char *help;
     if (!denied) {
-        help = mem_strdup("name another folder with --data-dir; in a "
-                          "container, one on a volume");
+        help = mem_strdup("choose another directory with --data-dir; in a container, choose one on a volume");
     } else if (geteuid() == 0 && stat(path, &st) == 0) {
-        help = mem_printf("start as its owner: --user %u:%u (compose: user: "
-                          "\"%u:%u\")",
+        help = mem_printf("run as the owner of the directory: --user %u:%u (compose: user: \"%u:%u\")",
                           st.st_uid, st.st_gid, st.st_uid, st.st_gid);
     } else {
-        help = mem_printf("chown -R %u:%u %s (of a container: the folder that "
-                          "is mounted there)",
+        help = mem_printf("chown -R %u:%u %s (for a container, use the host directory that is mounted there)",
                           geteuid(), getegid(), path);
     }
     boot_refuse(what, path, help);
@@ -73,7 +70,7 @@ int boot_make_folders(struct node *n)
         err = boot_folders_make(n->paths.snap);
     }
     if (err == 0) {
-        /* wal_create() creates the log's folder, but not its parent. */
+        /* wal_create() creates the log's directory, but not its parent. */
         char *parent = file_folder_of(n->paths.wal);
         err = access(parent, F_OK) == 0 ? 0 : boot_folders_make(parent);
         free(parent);

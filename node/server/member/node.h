@@ -1,4 +1,4 @@
-/* The running member, and the functions of this folder that all others need. */
+/* The running member, and the functions of this directory that all others need. */
 #ifndef SERVER_NODE_H
 #define SERVER_NODE_H
 
@@ -21,7 +21,7 @@ enum {
     NODE_UPKEEP_INTERVAL_MS = 2000,
 };
 
-/* Paths of the member's files and folders. */
+/* Paths of the member's files and directories. */
 struct node_paths {
     char *member;  /* <data-dir>/member */
     char *wal;     /* <member>/wal, or --wal-dir */
@@ -77,7 +77,7 @@ struct node {
      * or of the installed snapshot. */
     uint64_t conf_index;
     /* Last entry that raised the revision, see boot_force.c. Members that join
-     * get a snapshot instead of it, because an etcd would not raise its. */
+     * get a snapshot instead of it, because an etcd member would not raise its own. */
     uint64_t raised_index;
     struct members joined; /* from peers, until the log names members */
     bool has_joined;       /* see node_check_joined() */
@@ -109,7 +109,7 @@ struct node {
     int exit_status;
     int signal;
 
-    /* The state of the other folders: private behind a pointer, or in parts.h.
+    /* The state of the other directories: private behind a pointer, or in parts.h.
      */
     struct node_aside *aside; /* NULL: before the start */
     struct node_certificates certificates;

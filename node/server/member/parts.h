@@ -1,5 +1,5 @@
-/* The state of other folders that struct node embeds. It is defined here, so
- * that no header of this folder depends on theirs. */
+/* The state of other directories that struct node embeds. It is defined here, so
+ * that no header of this directory depends on theirs. */
 #ifndef SERVER_PARTS_H
 #define SERVER_PARTS_H
 
@@ -136,7 +136,7 @@ struct node_repair {
     struct timer *timer;
     bool is_requesting;
     uint32_t next_source; /* modulo their number */
-    /* Consecutive answers 404 and 410. */
+    /* Consecutive 404 and 410 responses. */
     uint32_t peers_without_support;
     uint32_t peers_without_store;
     uint64_t started_ms;

@@ -39,7 +39,7 @@ int node_state_enter(struct node *n, enum lifecycle_phase phase)
     if (err) {
         n->state.phase = before;
     } else if (phase != before) {
-        log_debug("the data directory has entered another phase",
+        log_debug("data directory phase changed",
                   LOG_STR("from", lifecycle_phase_name(before)),
                   LOG_STR("to", lifecycle_phase_name(phase)));
     }
@@ -58,21 +58,20 @@ int node_state_load(struct node *n)
     int err = number ? 0 : lifecycle_decode(buf_slice(&json), &n->state);
     buf_release(&json);
     if (number && number != ENOENT && number != ENOTDIR) {
-        /* The error of the folders names a missing permission. */
+        /* The error from creating the directories names a missing permission. */
         err = boot_make_folders(n);
         return err ? err
-                   : boot_refuse("cannot read the state of the data directory",
+                   : boot_refuse("cannot read the state file of the data directory",
                                  path, strerror(number));
     }
     if (err == ERR_UNSUPPORTED) {
-        return boot_refuse("a later version of cofre has written this file",
-                           path, "start that version");
+        return boot_refuse("this file was written by a newer version of cofre",
+                           path, "run that version instead");
     }
     if (err) {
         return boot_refuse(
-            "the state of the data directory is damaged", path,
-            "if other members have the data, move the folder of this file "
-            "away; otherwise delete the file");
+            "the state file of the data directory is damaged", path,
+            "if other members have the data, move the directory that contains this file elsewhere; otherwise, delete the file");
     }
     if (node_markers_read(n) && (err = node_state_save(n)) == 0) {
         node_markers_delete(n);

@@ -1,7 +1,7 @@
 /*
  * The state of the data directory (lifecycle/lifecycle.h) in its file. The file
- * is in the member's folder, so that it moves and disappears with the data.
- * While a host has no such folder, it is in the data directory itself.
+ * is in the member's directory, so that it moves and disappears with the data.
+ * While a host has no such directory, it is in the data directory itself.
  * Functions block, and log their errors. Loop thread only.
  */
 #ifndef SERVER_STATE_H

@@ -22,8 +22,8 @@ static void markers_read_formation(struct lifecycle *s, const char *text)
     }
 }
 
-/* The expected cluster, the id of the volume, and those of the founders between
- * commas. The ids are no numbers, so the volume gets a new one. */
+/* The expected cluster, the id of the volume, and those of the bootstrap members,
+ * separated by commas. The ids are not numbers, so the volume gets a new one. */
 static void markers_read_forming(struct lifecycle *s, const char *text)
 {
     char *copy = mem_strdup(text), *rest = copy;
@@ -87,7 +87,7 @@ static void markers_read_differs(struct lifecycle *s, const char *text)
 
 /* A later marker overrides the phase of an earlier one. */
 static const struct {
-    const char *path; /* below the data directory */
+    const char *path; /* under the data directory */
     void (*read)(struct lifecycle *s, const char *text);
 } markers[] = {
     {"forming", markers_read_forming},
@@ -119,7 +119,7 @@ bool node_markers_read(struct node *n)
 }
 
 /* In the order of the table, so that the markers that a crash leaves still give
- * the same phase. The folders are synced, since a marker that came back would
+ * the same phase. The directories are synced, since a marker that came back would
  * undo later changes of the state. */
 void node_markers_delete(const struct node *n)
 {

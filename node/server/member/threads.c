@@ -32,15 +32,14 @@ static uint32_t threads_io_count(const struct node *n)
     uint64_t cores = uv_available_parallelism(), most = machine_cpu_limit();
     cores = most < cores ? most : cores;
     if (c->io_threads == 0 && cores <= 2 && threads_store_exceeds_memory(n)) {
-        log_info("the store is larger than half of the memory, so connections "
-                 "get threads of their own",
+        log_info("the store is larger than half of memory; serving connections on dedicated I/O threads",
                  LOG_UINT("io-threads", 2));
         return 2;
     }
     uint64_t wanted = c->io_threads ? c->io_threads : cores - 1;
     uint64_t limit = cores < IO_THREADS_MAX ? cores : IO_THREADS_MAX;
     if (c->io_threads > limit) {
-        log_warn("there are fewer processors than --io-threads",
+        log_warn("--io-threads exceeds the number of CPUs",
                  LOG_UINT("io-threads", c->io_threads),
                  LOG_UINT("processors", cores), LOG_UINT("used", limit));
     }
@@ -49,7 +48,7 @@ static uint32_t threads_io_count(const struct node *n)
 }
 
 #define RAISE_LIMIT \
-    "raise the limit of the container (pids) or of the user (ulimit -u)"
+    "raise the container's limit (pids) or the user's limit (ulimit -u)"
 
 /* The process exits when it cannot start a thread, so test the limit before
  * anything is written. */
@@ -60,14 +59,12 @@ bool node_has_threads(struct node *n)
     uint32_t all = first + THREADS_LATER;
     uint32_t got = thread_try(all);
     if (got < first) {
-        log_error("the system allows this process too few threads; "
-                  "please " RAISE_LIMIT,
+        log_error("the thread limit for this process is too low; " RAISE_LIMIT,
                   LOG_UINT("allowed", got + 1), LOG_UINT("needed", all + 1));
         return false;
     }
     if (got < all) {
-        log_warn("the system allows this process so few threads that it may "
-                 "end later; please " RAISE_LIMIT,
+        log_warn("the thread limit for this process is so low that it may exit later; " RAISE_LIMIT,
                  LOG_UINT("allowed", got + 1), LOG_UINT("needed", all + 1));
     }
     return true;

@@ -3,7 +3,7 @@
  * The leader requests /version from each member at the start of its term and
  * every few seconds, until the cluster has the leader's own version. It sets the cluster version through Raft when there is
  * none yet, or when it can be raised; it is never lowered. While a member does
- * not answer, the first version is 3.0, and a later one stays.
+ * not respond, the first version is 3.0, and a later one stays.
  */
 #include <inttypes.h>
 #include <jansson.h>
@@ -19,7 +19,7 @@ enum { PERIOD_MS = 4000, QUERY_TIMEOUT_MS = 1000 };
 
 struct version_query {
     struct node_cluster_version *round;
-    struct peer_exchange *exchange; /* NULL: answered */
+    struct peer_exchange *exchange; /* NULL: the response has been sent */
 };
 
 struct node_cluster_version {
@@ -174,7 +174,7 @@ void node_version_leader(struct node *n)
         return;
     }
     if (v->waiting) {
-        /* answers to requests sent as a follower are not used */
+        /* responses to requests sent as a follower are not used */
         v->again = true;
     } else {
         timer_start(v->timer, 0, PERIOD_MS);

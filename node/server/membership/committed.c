@@ -75,12 +75,12 @@ void node_committed_answer(struct node *n, struct slice body,
         peer_answer_text(rq, 204, "");
         break;
     case ERR_AGAIN:
-        peer_answer_text(rq, 409, "the entries do not follow the log here\n");
+        peer_answer_text(rq, 409, "the entries are not contiguous with this member's log\n");
         break;
     case ERR_REMOVED:
         peer_answer_text(rq, 410, "the sender was removed from the cluster\n");
         break;
     default:
-        peer_answer_text(rq, 400, "not for this member\n");
+        peer_answer_text(rq, 400, "the message is not for this member\n");
     }
 }

@@ -157,7 +157,7 @@ static void conf_change(struct node *n, const struct member_change *c)
     }
 }
 
-/* An invalid entry ends the process, because other members may have been able
+/* An invalid entry makes the process exit, because other members may have been able
  * to apply it. */
 int node_conf_decode(const struct raft_entry *e, struct member_change *ret)
 {
@@ -165,7 +165,7 @@ int node_conf_decode(const struct raft_entry *e, struct member_change *ret)
                   ? member_change_decode(bytes_slice(e->data), ret)
                   : ERR_CORRUPT;
     if (err) {
-        log_fatal("an entry of the log is not a valid membership change",
+        log_fatal("a log entry is not a valid membership change",
                   LOG_UINT("index", e->index), LOG_INT("kind", e->type));
     }
     return err;

@@ -14,7 +14,7 @@ struct node;
  */
 void node_apply_conf(struct node *n, const struct raft_entry *e,
                      struct replica_proposal *p);
-/* Ends the process when the entry is invalid. The caller releases ret->member.
+/* Exits when the entry is invalid. The caller releases ret->member.
  */
 int node_conf_decode(const struct raft_entry *e, struct member_change *ret);
 /* Adds all other members of the list as peers, or updates their URLs. */

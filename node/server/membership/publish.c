@@ -4,7 +4,7 @@
  * cluster_version.c decides on. When both are applied here, the member is ready
  * to serve.
  *
- * A member of etcd 3.4 ends when it applies one of these entries. So unless the
+ * An etcd 3.4 member crashes when it applies one of these entries. So unless the
  * cluster version excludes such members, their versions are queried first.
  */
 #include <inttypes.h>
@@ -190,7 +190,7 @@ void node_publish_version(struct node *n, struct version_number to)
     publish_propose(&p->version, &rq, publish_version_done);
 }
 
-/* Ends the process if the cluster version is newer than this program, which
+/* Exits if the cluster version is newer than this program, which
  * could misinterpret the messages of the other members. */
 static void publish_check_version(const struct node *n, const char *version)
 {
@@ -260,9 +260,7 @@ void node_publish_checked(struct node *n, struct version_number least)
     }
     p->is_checking = false;
     if (version_is_less(least, first_supported)) {
-        log_fatal("this cluster has members of an etcd before 3.5, which would "
-                  "end at the first entry of this member; stop all members, "
-                  "then start all of them as cofre",
+        log_fatal("this cluster has members running etcd older than 3.5, which would crash on this member's first log entry; stop all members, then start them all with cofre",
                   LOG_ID("local-member-id", n->id),
                   LOG_UINT("lowest-major", least.major),
                   LOG_UINT("lowest-minor", least.minor));

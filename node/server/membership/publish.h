@@ -17,7 +17,7 @@ void node_publish_start(struct node *n);
 /* Call every heartbeat: publishes as soon as the other members are known to
  * accept it. */
 void node_publish_check(struct node *n);
-/* `least`: the lowest version of all members that have answered. */
+/* `least`: the lowest version of all members that have responded. */
 void node_publish_checked(struct node *n, struct version_number least);
 void node_publish_stop(struct node *n);
 /* A snapshot was installed. It may cover the entry with this member's name,
@@ -40,8 +40,8 @@ void node_version_query(struct node *n);
 /* "3.7.1" -> major and minor; ERR_INVALID. NULL is invalid. */
 int version_parse(const char *text, struct version_number *ret);
 bool version_is_less(struct version_number a, struct version_number b);
-/* `least`: the lowest version among the members that answered; `all_known`: all
- * have answered; `current`: the cluster version, NULL: none yet. True: set it
+/* `least`: the lowest version among the members that responded; `all_known`: all
+ * have responded; `current`: the cluster version, NULL: none yet. True: set it
  * to *ret. */
 bool version_decide(struct version_number least, bool all_known,
                     const char *current, struct version_number *ret);

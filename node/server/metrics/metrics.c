@@ -35,7 +35,7 @@ static void metrics_put_raft(struct node *n, struct buf *out)
     buf_printf(out, "etcd_server_id{server_id=\"%" PRIx64 "\"} 1\n", n->id);
     metric_head(
         out, "gauge", "cofre_data_directory_info",
-        "The random ID of the data directory, as a label; 0 if it has none.");
+        "Random ID of the data directory, as a label; 0 if it has none.");
     buf_printf(out, "cofre_data_directory_info{id=\"%" PRIx64 "\"} 1\n",
                n->state.volume);
     metric_head(out, "gauge", "etcd_server_version",
@@ -77,8 +77,7 @@ static void metrics_put_store(struct node *n, struct buf *out)
     metric_gauge(out, "cofre_store_file_bytes",
                  "Size of the store's file on disk.", (double)db.file_bytes);
     metric_gauge(out, "cofre_store_compression_enabled",
-                 "0 while the store keeps the format of an earlier version, "
-                 "until a defragmentation converts it.",
+                 "Whether the store is compressed; 0 while it uses the format of an earlier version, until defragmentation converts it.",
                  kvdb_is_packed(n->store.db));
     metric_counter(out, "etcd_mvcc_put_total", "Puts.", (double)kv.put_total);
     metric_counter(out, "etcd_mvcc_delete_total",
@@ -122,16 +121,16 @@ static void metrics_put_store(struct node *n, struct buf *out)
                    "Revisions removed by compaction.",
                    (double)kv.compacted_total);
     metric_gauge(out, "cofre_delta_bytes",
-                 "Applied changes that are not in LMDB yet.",
+                 "Size of the applied changes that have not been written to LMDB yet.",
                  (double)mvcc_delta_bytes(n->store.mvcc));
     metric_counter(out, "cofre_requests_refused_total",
-                   "Calls that ended with: too many requests.",
+                   "Number of requests rejected with a 'too many requests' error.",
                    (double)api_refused_count(n->api));
     metric_gauge(out, "cofre_unread_response_bytes",
-                 "Memory of responses that clients have not read.",
+                 "Memory used by responses that clients have not read yet.",
                  (double)atomic_load(&n->unread.used));
     metric_counter(out, "cofre_log_lines_dropped_total",
-                   "Log lines lost because an output did not accept them.",
+                   "Number of log lines dropped because an output did not accept them.",
                    (double)log_dropped());
     metric_gauge(out, "cofre_raft_last_log_term",
                  "Term of the last entry of the Raft log.",
@@ -139,7 +138,7 @@ static void metrics_put_store(struct node *n, struct buf *out)
     metric_gauge(out, "cofre_raft_last_log_index",
                  "Index of the last entry of the Raft log.",
                  (double)replica_status(n->replica)->last_index);
-    metric_gauge(out, "cofre_raft_log_bytes", "Log entries held in memory.",
+    metric_gauge(out, "cofre_raft_log_bytes", "Size of the Raft log entries held in memory.",
                  (double)raft_log_bytes(replica_raft(n->replica)));
 }
 
@@ -157,7 +156,7 @@ static void put_disk(struct node *n, struct buf *out)
                     "etcd_disk_backend_commit_duration_seconds",
                     "Time of a commit to LMDB.", out);
     metric_counter(out, "cofre_wal_fsync_total",
-                   "Calls of fdatasync on the log.", (double)wal.fsync_count);
+                   "Number of fdatasync calls on the write-ahead log.", (double)wal.fsync_count);
     metric_gauge(out, "etcd_disk_wal_write_bytes_total",
                  "Bytes written to the log.", (double)wal.bytes_written);
 }

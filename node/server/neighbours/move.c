@@ -23,7 +23,7 @@ static void move_on_changed(void *ctx, int err)
     struct node *n = ctx;
     n->host.move.is_under_way = false;
     if (err && err != ERR_CLOSED) {
-        log_warn("the cluster has not changed the peer URLs of this member",
+        log_warn("failed to update this member's peer URLs in the cluster",
                  LOG_ID("local-member-id", n->id), LOG_ERR(err));
     }
 }
@@ -35,13 +35,13 @@ static void move_propose_urls(struct node *n)
     char *urls[CONFIG_URLS_MAX];
     memcpy(urls, own->urls, own->count * sizeof *urls);
     qsort(urls, own->count, sizeof *urls, text_order);
-    log_info("this member has moved; changes its peer URLs in the member list",
+    log_info("this member's address has changed; updating its peer URLs in the member list",
              LOG_ID("local-member-id", n->id),
              LOG_STR("from", self->peer_urls[0]), LOG_STR("to", own->text));
     api_set_urls(n->api, n->id, urls, own->count, move_on_changed, n);
 }
 
-/* The last answer decides: the old URL must not lead to another process with
+/* The last response decides: the old URL must not lead to another process with
  * this member's data, and other members must accept TLS if the new URL needs
  * it. */
 static void move_end_request(struct node *n)
@@ -77,12 +77,11 @@ static void move_on_old_url(void *ctx, int err, int status,
             n->host.move.is_refused = true;
             if (move_may_log(n)) {
                 log_error(
-                    "another process runs as this member at its former address",
+                    "another process is running as this member at its previous address",
                     LOG_ID("local-member-id", n->id),
                     LOG_ID("cluster-id", n->cluster_id),
                     LOG_STR("what-to-do",
-                            "stop one of the two, delete its data directory, "
-                            "and start it again"));
+                            "stop one of the two, delete its data directory, and restart it"));
             }
         }
         formation_report_release(&r);
@@ -159,10 +158,9 @@ static bool move_is_url_taken(struct node *n)
         urls != other->peer_urls) {
         move_release_url(n);
     } else if (other && move_may_log(n)) {
-        char *command = mem_printf("if its data are gone for good, run: "
-                                   "cofrectl member remove %" PRIx64,
+        char *command = mem_printf("if that member's data is permanently lost, run: cofrectl member remove %" PRIx64,
                                    other->id);
-        log_error("this member runs at the peer URL of another member",
+        log_error("this member is running at another member's peer URL",
                   LOG_ID("local-member-id", n->id),
                   LOG_STR("peer-url", own->urls[0]),
                   LOG_STR("what-to-do", command));

@@ -2,11 +2,11 @@
  * --initial-cluster-state=auto, while the node runs.
  *
  * Finds expected hosts that belong to a cluster of their own. If only one of
- * the two clusters was ever written to, the other one gives way: its node
- * restarts, sets its data aside, and joins. Otherwise nothing is changed, and
+ * the two clusters was ever written to, the other one is abandoned: its node
+ * restarts, moves its data aside, and joins. Otherwise nothing is changed, and
  * the log names both clusters.
  *
- * Also finds members at other addresses than the member list has, so that they
+ * Also finds members at addresses that are not in the member list, so that they
  * can elect the leader which they need to correct the list.
  */
 #include <inttypes.h>
@@ -29,7 +29,7 @@
 enum {
     TICK_MS = 1000,
     REQUEST_TIMEOUT_MS = 2000,
-    /* Hosts that do not answer get a request every tick in the first minute,
+    /* Hosts that do not respond get a request every tick in the first minute,
        then every POLL_MS. */
     POLL_SOON_MS = 60000,
     POLL_MS = 15000,
@@ -110,7 +110,7 @@ static void neighbours_log_conflict(const struct neighbour *o,
                                     const struct formation_report *r)
 {
     struct node *n = o->node;
-    char changed[32] = "not known";
+    char changed[32] = "unknown";
     time_t at = r->changed_s;
     struct tm t;
     if (at) {
@@ -130,15 +130,13 @@ static void neighbours_log_conflict(const struct neighbour *o,
               LOG_INT("last-common-revision",
                       lineage_compare(node_lineage(n), &r->lineage).revision),
               LOG_STR("what-to-do",
-                      "on each host whose data are to give way, run: "
-                      "cofre-recover --join"));
+                      "choose the cluster to keep; on each host of the other cluster, run: cofre-recover --join"));
 }
 
 static void neighbours_give_way(struct neighbour *o)
 {
     struct node *n = o->node;
-    log_warn("this node was started apart from an expected host, and its "
-             "cluster has no data: restarts to join that of the host",
+    log_warn("this node was bootstrapped separately from an expected host, and its own cluster has no data; restarting to join that host's cluster",
              LOG_STR("host", o->host->name),
              LOG_ID("cluster-id", n->cluster_id));
     if (node_state_enter(n, LIFECYCLE_YIELDING) == 0) {
@@ -155,8 +153,8 @@ const char *node_neighbours_trouble(struct node *n)
         if (relation == FORMATION_CONFLICT || relation == FORMATION_COPY) {
             snprintf(all->trouble, sizeof all->trouble,
                      relation == FORMATION_COPY
-                         ? "%s runs with a copy of this node's data"
-                         : "%s forms a separate cluster, which has data, too",
+                         ? "%s is running with a copy of this node's data"
+                         : "%s belongs to a separate cluster that also has data",
                      all->list[i].host->name);
             return all->trouble;
         }
@@ -212,13 +210,12 @@ static void neighbours_compare(struct neighbour *o,
                 now - o->logged_ms >= LOG_INTERVAL_MS)) {
         o->logged_ms = now;
         if (o->relation == FORMATION_COPY) {
-            log_error("an expected host runs with a copy of this node's data",
+            log_error("an expected host is running with a copy of this node's data",
                       LOG_STR("host", o->host->name),
                       LOG_ID("local-member-id", o->node->id),
                       LOG_ID("cluster-id", o->node->cluster_id),
                       LOG_STR("what-to-do",
-                              "stop one of the two, delete its data "
-                              "directory, and start it again"));
+                              "stop one of the two, delete its data directory, and restart it"));
         } else {
             neighbours_log_conflict(o, r);
         }
@@ -295,7 +292,7 @@ static void neighbours_locate(struct node *n)
         *found = (struct node_found){id, o->host->peer_urls[0]};
         has_changed = true;
         if (id) {
-            log_info("found a member at an address that the member list lacks",
+            log_info("found a member at an address that is not in the member list",
                      LOG_ID("remote-peer-id", id),
                      LOG_STR("peer-url", found->url));
         }
@@ -412,8 +409,7 @@ void node_neighbours_start(struct node *n)
     if (c->initial_cluster[0] &&
         members_parse(c->initial_cluster, c->initial_cluster_token,
                       &all->expected, &why) != 0) {
-        log_warn("--initial-cluster cannot be read; does not look for hosts "
-                 "that were started apart",
+        log_warn("cannot parse --initial-cluster; not checking for hosts that were bootstrapped separately",
                  LOG_STR("error", why),
                  LOG_STR("initial-cluster", c->initial_cluster));
     }

@@ -1,5 +1,5 @@
 /*
- * Forwards calls that only the leader can answer to its peer URLs, with retries
+ * Forwards calls that only the leader can serve to its peer URLs, with retries
  * until the request's timeout: renewals and remaining times of leases, since
  * only the leader counts them, and promotions, since only the leader knows the
  * learner's progress.
@@ -87,7 +87,7 @@ static void forward_read_timetolive(struct forward *f, struct slice body)
 }
 
 /* etcd's protocol uses each HTTP status for several errors, so the text in the
- * body identifies them. After any other answer the request is repeated. */
+ * body identifies them. After any other response the request is repeated. */
 static void forward_read_promotion(struct forward *f, int status,
                                    struct slice body)
 {

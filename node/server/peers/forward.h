@@ -1,5 +1,5 @@
-/* Calls of clients that this member answers with the help of other members, and
- * its answers to such requests of theirs. Loop thread only. */
+/* Calls of clients that this member serves with the help of other members, and
+ * its responses to such requests of theirs. Loop thread only. */
 #ifndef SERVER_FORWARD_H
 #define SERVER_FORWARD_H
 
@@ -20,7 +20,7 @@ void node_forward_timetolive(void *ctx, int64_t lease, bool keys,
                                           Pb__LeaseTimeToLiveResponse *r),
                              void *done_ctx);
 
-/* Errors with which the leader answers a forwarded promotion, as etcd does. */
+/* Errors that the leader returns for a forwarded promotion, as etcd does. */
 #define FORWARD_NO_MEMBER_TEXT "membership: ID not found"
 #define FORWARD_NOT_A_LEARNER_TEXT \
     "membership: can only promote a learner member"

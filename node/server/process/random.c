@@ -11,7 +11,7 @@ uint64_t node_random(void)
     uint64_t number = 0;
     while (number == 0) {
         if (getrandom(&number, sizeof number, 0) < 0 && errno != EINTR) {
-            log_fatal("the system has no random numbers",
+            log_fatal("cannot get random numbers from the operating system",
                       LOG_STR("error", strerror(errno)));
         }
     }

@@ -83,7 +83,7 @@ static bool user_follow(const char *path)
     return true;
 }
 
-/* An etcd that ran as a user of its own must be able to return to its volume,
+/* An etcd server that ran as its own user must be able to return to its volume,
  * even if that is empty now. `needs_image_user`: other users may be unable to
  * read the files in the settings. */
 static void user_follow_data(const char *data_dir, bool needs_image_user)
@@ -189,9 +189,8 @@ static int user_hand_over(const char *folder, const char *const *trees)
         number = number ? number : user_check_reach(folder, *trees);
     }
     if (number) {
-        /* Some network file systems refuse chown(2), and serve root alone. */
-        log_warn("cannot hand the folder over to the user of this image; going "
-                 "on as root",
+        /* Some network file systems reject chown(2), and serve only root. */
+        log_warn("cannot change the owner of the directory to the image's user; continuing as root",
                  LOG_STR("path", folder), LOG_UINT("user-id", owner.uid),
                  LOG_STR("error", strerror(number)));
     }
@@ -214,26 +213,25 @@ static void user_set_capabilities(uint32_t caps)
     struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {
         {.effective = caps, .permitted = caps, .inheritable = caps}};
     if (syscall(SYS_capset, &head, sets) != 0) {
-        log_fatal("cannot drop the capabilities of root",
+        log_fatal("cannot drop root capabilities",
                   LOG_STR("error", strerror(errno)));
     }
     for (unsigned long cap = 0; caps >> cap; cap++) {
         if (caps >> cap & 1 &&
             prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, cap, 0, 0) != 0) {
-            log_warn("access to the files of root will end when the node "
-                     "restarts itself",
+            log_warn("the node will lose access to files owned by root when it restarts itself",
                      LOG_STR("error", strerror(errno)));
             return;
         }
     }
 }
 
-/* False: the system refuses, as in user namespaces that map root alone. */
+/* False: the system denies it, as in user namespaces that map root alone. */
 static bool user_change(uint32_t kept)
 {
     if (setgroups(1, &owner.gid) != 0 ||
         setresgid(owner.gid, owner.gid, owner.gid) != 0) {
-        log_warn("cannot change to the user of this image; continuing as root",
+        log_warn("cannot switch to the image's user; continuing as root",
                  LOG_UINT("user-id", owner.uid),
                  LOG_STR("error", strerror(errno)));
         return false;
@@ -245,7 +243,7 @@ static bool user_change(uint32_t kept)
     if (prctl(PR_SET_KEEPCAPS, 1, 0, 0, 0) != 0 ||
         setresuid(owner.uid, owner.uid, owner.uid) != 0 ||
         prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0) {
-        log_fatal("cannot change to another user",
+        log_fatal("cannot switch to another user",
                   LOG_UINT("user-id", owner.uid),
                   LOG_STR("error", strerror(errno)));
     }
@@ -260,11 +258,10 @@ static void user_check_logs(void)
 {
     const char *path = logfile_find_inaccessible();
     if (path) {
-        log_fatal("the user of this image cannot rotate or reopen the log",
+        log_fatal("the image's user cannot rotate or reopen the log file",
                   LOG_STR("path", path), LOG_UINT("user-id", owner.uid),
                   LOG_STR("what-to-do",
-                          "give this user the directory of the log, or the "
-                          "container the capability DAC_OVERRIDE"));
+                          "make this user the owner of the log directory, or give the container the DAC_OVERRIDE capability"));
     }
 }
 
@@ -279,7 +276,7 @@ void process_drop_privileges(const char *data_dir, const char *wal_dir,
         return;
     }
     if (user_parse(text) != 0) {
-        log_fatal("COFRE_USER is not of the form user-id:group-id",
+        log_fatal("COFRE_USER must have the form user-id:group-id",
                   LOG_STR("value", text));
     }
     uint32_t caps = user_get_capabilities();
@@ -296,7 +293,7 @@ void process_drop_privileges(const char *data_dir, const char *wal_dir,
         return;
     }
     user_check_logs();
-    log_info("started as root, continuing as the user of this image",
+    log_info("started as root; switched to the image's user",
              LOG_UINT("user-id", owner.uid),
              LOG_BOOL("keeps-access-to-files", may_need_root));
 }

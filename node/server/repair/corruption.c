@@ -51,8 +51,7 @@ static void corruption_raise_alarms(struct node *n, const uint64_t *ids,
                                     uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        log_error("members do not hold the same: raising the alarm CORRUPT; "
-                  "replace the member that is wrong",
+        log_error("the members' data is inconsistent; raising the CORRUPT alarm. Replace the member that has the wrong data",
                   LOG_ID("local-member-id", n->id),
                   LOG_ID("member-id", ids[i]));
         api_raise_corrupt(n->api, ids[i]);
@@ -115,8 +114,7 @@ static void corruption_request_repair(struct node *n, uint64_t id)
     }
     struct repair_request *v = mem_alloc(sizeof *v);
     *v = (struct repair_request){n, id};
-    log_warn("a member holds something else than the majority; requesting the "
-             "repair of its store",
+    log_warn("a member's data differs from the majority's; asking it to repair its store",
              LOG_ID("local-member-id", n->id), LOG_ID("member-id", id));
     node_fetch(n, &url, "POST", NODE_DIFFERS_PATH, NULL,
                (struct slice){NULL, 0}, REPAIR_REQUEST_TIMEOUT_MS,
@@ -140,7 +138,7 @@ static void corruption_settle(struct node *n, const uint64_t *wrong,
 }
 
 /* Whether to repeat the check soon instead of raising an alarm: members differ
- * without a majority, and the hash of a member that has not answered could make
+ * without a majority, and the hash of a member that has not responded could make
  * one. */
 static bool corruption_should_retry(struct node *n, bool is_undecided,
                                     const struct peer_hashes *others,
@@ -157,8 +155,7 @@ static bool corruption_should_retry(struct node *n, bool is_undecided,
     }
     if (*since_ms == 0) {
         *since_ms = now;
-        log_warn("members do not hold the same, and one that could decide who "
-                 "is right does not answer; waiting for it",
+        log_warn("the members' data is inconsistent, and a member that could break the tie is not responding; waiting for it",
                  LOG_ID("local-member-id", n->id));
     }
     return now < *since_ms + WAIT_MS;
@@ -170,7 +167,7 @@ static void corruption_abort(struct node_corruption *c, int err)
 {
     c->is_busy = false;
     if (err != ERR_CANCELED && err != ERR_CLOSED) {
-        log_warn("the members could not be compared",
+        log_warn("could not compare the members' data",
                  LOG_ID("local-member-id", c->node->id), LOG_ERR(err));
     }
 }
@@ -271,7 +268,7 @@ static void corruption_compare_once(struct node *n)
 {
     if (n->repair.corruption->periodic == NULL) {
         /* Not started: the timer is only for a repetition while a member does
-         * not answer. */
+         * not respond. */
         n->repair.corruption->periodic =
             timer_new(n->loop, corruption_on_periodic, n->repair.corruption);
     }
@@ -379,7 +376,7 @@ static void corruption_first_answered(void *ctx,
     for (uint32_t i = 0; i < hashes->count; i++) {
         const struct peer_hash_answer *p = &hashes->list[i];
         if (p->err) {
-            log_info("skipped a member that could not be compared",
+            log_info("skipped a member whose data could not be compared",
                      LOG_ID("remote-peer-id", p->id), LOG_ERR(p->err));
         } else if (p->hash.compact_revision == c->own.compact_revision &&
                    p->hash.hash != c->own.hash) {

@@ -4,7 +4,7 @@
  * also compares the hashes that compactions store. With InitialCorruptCheck a
  * member does so before it opens its ports. A member that differs from a
  * majority gets a new store (repair.h). If no hash has a majority, or the
- * member cannot be repaired, the alarm CORRUPT is raised, which refuses all
+ * member cannot be repaired, the alarm CORRUPT is raised, which rejects all
  * writes. Loop thread only.
  */
 #ifndef SERVER_CORRUPTION_H
@@ -16,7 +16,7 @@
 struct peer_hash_answer {
     uint64_t id;
     /* ERR_FUTURE: the revision is not applied there yet; other errors: no valid
-     * answer */
+     * response */
     int err;
     int64_t revision; /* the member's current revision */
     struct mvcc_hash hash;
@@ -35,7 +35,7 @@ peer_hash_query(struct node *n, int64_t revision,
                 void (*done)(void *ctx, const struct peer_hashes *hashes),
                 void *ctx);
 void peer_hash_cancel(struct peer_hash_round *r); /* NULL: no effect */
-/* Answers GET /members/hashkv with the body {"revision":N}; 0: the current
+/* Serves GET /members/hashkv with the body {"revision":N}; 0: the current
  * revision. */
 void peer_hash_answer(struct node *n, struct slice body,
                       struct peer_request *rq);
@@ -44,7 +44,7 @@ void peer_hash_answer(struct node *n, struct slice body,
 /*
  * Finds the members whose data differs from the leader's. `own` is the leader's
  * hash from before the others were asked, `others` are their hashes of the same
- * revision, and `now` is the leader's hash from after they have answered.
+ * revision, and `now` is the leader's hash from after they have responded.
  * Writes at most MEMBERS_MAX + 1 ids and returns how many.
  */
 uint32_t corruption_compare(uint64_t self, const struct mvcc_hash *own,
@@ -69,8 +69,8 @@ void node_corruption_start(struct node *n);
  * call node_corruption_free() after that. */
 void node_corruption_stop(struct node *n);
 void node_corruption_free(struct node *n);
-/* Compares this member with the others before it serves. `done` may run at
- * once; ERR_CORRUPT: another member has a different hash of the same data. */
+/* Compares this member with the others before it serves. `done` may run
+ * immediately; ERR_CORRUPT: another member has a different hash of the same data. */
 void node_corruption_first(struct node *n,
                            void (*done)(struct node *n, int err));
 

@@ -1,4 +1,4 @@
-/* Finds the members whose data are wrong, from the hashes of all members. Pure.
+/* Finds the members whose data is wrong, from the hashes of all members. Pure.
  */
 #include "base/err.h"
 #include "corruption.h"
@@ -10,7 +10,7 @@ static bool corruption_compare_differs(const struct mvcc_hash *own,
     if (p->err) {
         return false;
     }
-    /* The leader has computed `now` after the others' answers, so no correct
+    /* The leader has computed `now` after the others' responses, so no correct
      * member is ahead of it. */
     return p->revision > now->hash_revision ||
            p->hash.compact_revision > now->compact_revision ||

@@ -1,6 +1,6 @@
 /*
  * HashKV between members: requests the hashes of a revision from the other
- * members, and answers such requests. Both bodies are JSON.
+ * members, and serves such requests. Both bodies are JSON.
  */
 #include <inttypes.h>
 #include <jansson.h>
@@ -140,7 +140,7 @@ void peer_hash_cancel(struct peer_hash_round *r)
     free(r);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 struct hash_request {
     struct node *node;

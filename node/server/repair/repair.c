@@ -1,5 +1,5 @@
 /* Repair of a damaged store: decides at start where the next store comes from,
- * and sets a store aside in which a read found damage. See repair.h. */
+ * and moves a store aside if a read found damage in it. See repair.h. */
 #include "repair.h"
 
 #include <errno.h>
@@ -45,9 +45,9 @@ static bool repair_put_back_damaged(const struct node *n)
     bool is_back = stat(n->paths.damaged, &st) == 0 && st.st_size > 0 &&
                    rename(n->paths.damaged, n->paths.store) == 0;
     if (is_back) {
-        log_error("the store is damaged, and no other member can send one",
+        log_error("the store is damaged, and no other member can send a copy",
                   LOG_STR("path", n->paths.store),
-                  LOG_STR("what-to-do", "restore a backup"));
+                  LOG_STR("what-to-do", "restore from a backup"));
     }
     return is_back;
 }
@@ -81,8 +81,7 @@ void node_repair_choose(struct node *n, struct boot_log *log)
     node_fault_handle(n, repair_has_source(n, &n->joined));
     uint64_t offset;
     if (restart_reason(&offset)) {
-        log_error("an unreadable page of the store stopped the process; the "
-                  "store was set aside",
+        log_error("the process stopped on an unreadable page in the store; the store was moved aside",
                   LOG_STR("path", n->paths.store), LOG_UINT("offset", offset),
                   LOG_STR("set-aside-as", n->paths.damaged));
     }
@@ -96,8 +95,7 @@ void node_repair_choose(struct node *n, struct boot_log *log)
         /* The file also marks that a repair is under way; it may be missing
          * because an operator has deleted the damaged store. */
         m->has_damaged_file = file_mark(n->paths.damaged) == 0;
-        log_warn("there is no store; rebuilding it from the log, which has "
-                 "every entry",
+        log_warn("the store is missing; rebuilding it from the write-ahead log, which contains every entry",
                  LOG_STR("path", n->paths.store),
                  LOG_UINT("entries", log->count - log->first));
     } else if (repair_has_peers(n, &n->joined)) {
@@ -105,8 +103,7 @@ void node_repair_choose(struct node *n, struct boot_log *log)
         boot_log_without_store(log);
         m->has_damaged_file = file_mark(n->paths.damaged) == 0;
         m->log_base = log->store_least;
-        log_warn("there is no store; this member keeps its log and its vote, "
-                 "and serves clients after another member has sent it a store",
+        log_warn("the store is missing; this member keeps its log and its vote, and will serve clients once it has received a snapshot from another member",
                  LOG_STR("path", n->paths.store),
                  LOG_ID("local-member-id", n->id));
     } else {
@@ -158,23 +155,21 @@ void node_repair_check(struct node *n)
     if (!node_fault_has_source()) {
         repair_log_damage(
             n, d,
-            "nothing by itself: there is no other member that can send a "
-            "store; save the readable keys, and restore a backup");
+            "no automatic repair: no other member can send a snapshot; save the readable keys and restore from a backup");
         return;
     }
     if (!repair_others_have_quorum(n)) {
         repair_log_damage(n, d,
-                          "this member repairs its store as soon as a majority "
-                          "of the other members is connected");
+                          "this member will repair its store as soon as a majority of the other members is connected");
         return;
     }
     int number = node_fault_set_aside();
     if (number) {
-        repair_log_damage(n, d, "nothing: the file cannot be renamed");
+        repair_log_damage(n, d, "no automatic repair: the file cannot be renamed");
         return;
     }
     repair_log_damage(
-        n, d, "the file is set aside, and this member restarts without it");
+        n, d, "the file has been moved aside, and this member will restart without it");
     file_sync_folder(n->paths.member);
     n->restarts = true;
     node_stop(n);
@@ -198,7 +193,7 @@ void node_repair_tick(struct node *n)
         node_state_save(n);
     }
     n->repair.repaired_s = time(NULL);
-    log_warn("the store is mended; check the disk",
+    log_warn("the store has been repaired; check the disk",
              LOG_STR("path", n->paths.store),
              LOG_INT("revision", mvcc_revision(n->store.mvcc)),
              LOG_STR("deleted", n->paths.damaged));
@@ -225,8 +220,7 @@ void node_repair_diverged(struct node *n)
     n->state.store_differs = true;
     if (node_state_save(n) == 0) {
         n->repair.log_is_complete = false;
-        kvdb_note_damage(NULL, "it holds something else than the stores of a "
-                               "majority of the members");
+        kvdb_note_damage(NULL, "its contents differ from those of a majority of the members");
     }
 }
 
@@ -245,10 +239,10 @@ void node_repair_keep_damaged(struct node *n)
 void node_metrics_repair(struct node *n, struct buf *out)
 {
     metric_gauge(out, "cofre_store_damaged",
-                 "Whether the store or the log is damaged, and not mended yet.",
+                 "Whether the store or the write-ahead log is damaged and has not been repaired yet.",
                  n->repair.lacks_store || kvdb_damage() != NULL ||
                      n->repair.log_is_damaged);
     metric_gauge(out, "cofre_store_mended_timestamp_seconds",
-                 "When damage was last mended; 0: not since the start.",
+                 "Time of the last repair, in seconds since the Unix epoch; 0 if there has been none since startup.",
                  (double)n->repair.repaired_s);
 }

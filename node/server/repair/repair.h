@@ -41,7 +41,7 @@ void node_repair_tick(struct node *n);
 void node_metrics_repair(struct node *n, struct buf *out);
 
 /* No member can send a store. Restarts the process with the damaged one, which
- * is better than none, and is then used until the process ends. */
+ * is better than none, and is then used until the process exits. */
 void node_repair_keep_damaged(struct node *n);
 
 /* POST without a body, from the leader: the data of this member differ from
@@ -66,7 +66,7 @@ uint32_t node_repair_percent(const struct node *n);
 const char *node_repair_state(struct node *n);
 
 /* ---- repair_source.c ---- */
-/* Texts of answers to NODE_SNAPSHOT_PATH: the size of the sender's store; and
+/* Texts of responses to NODE_SNAPSHOT_PATH: the size of the sender's store; and
  * the commit index of a member that has not applied enough entries. */
 #define NODE_SNAPSHOT_COMING "it is coming: %" PRIu64
 #define NODE_SNAPSHOT_BEHIND \

@@ -5,7 +5,7 @@
  *   POST /cofre/image {"member":"ID","index":N}
  *   POST /cofre/entries: see committed.c
  *
- * An etcd and earlier versions of cofre do not support this request. They send
+ * etcd and earlier versions of cofre do not support this request. They send
  * a snapshot only to a follower whose log ends before theirs begins. When no
  * connected member supports the request, this member therefore requests a
  * transfer of the leadership, and rejects the appends of the new leader, as a
@@ -27,8 +27,8 @@
 enum {
     POLL_MS = 250,
     REQUEST_TIMEOUT_MS = 5000,
-    PAUSE_MS = 1000, /* after an answer other than 202 */
-    /* from the answer 202 to the first byte of the snapshot */
+    PAUSE_MS = 1000, /* after a response other than 202 */
+    /* from the 202 response to the first byte of the snapshot */
     SNAPSHOT_WAIT_MS = 5000,
     REJECT_MS = 30000, /* how long appends are rejected */
     LOG_INTERVAL_MS = 30000,
@@ -98,8 +98,7 @@ static void repair_snapshot_provoke(struct node *n,
     if (count < voters / 2 + 1) {
         return;
     }
-    log_info("the other members send a snapshot only to a follower that is far "
-             "behind; requesting a leadership transfer, and rejecting entries",
+    log_info("the other members send a snapshot only to a follower that is far behind; requesting a leadership transfer and rejecting entries to trigger one",
              LOG_ID("local-member-id", n->id));
     m->rejects_until_ms = m->next_request_ms;
     replica_transfer(n->replica, list[0]->id);
@@ -164,7 +163,7 @@ static void repair_snapshot_send_entries(struct node *n, uint64_t source_commit)
         return;
     }
     m.to = n->repair.source_id;
-    log_info("sending committed entries to a member that lacks them",
+    log_info("sending committed entries to a member that is missing them",
              LOG_ID("remote-peer-id", m.to), LOG_UINT("after-index", m.index),
              LOG_UINT("entries", m.entry_count));
     node_committed_encode(n, &m, &body);
@@ -209,7 +208,7 @@ static void repair_snapshot_request(struct node *n, const struct member *source)
                         "{\"member\":\"%" PRIx64 "\",\"index\":%" PRIu64 "}",
                         n->id, m->log_base);
     m->source_id = source->id;
-    log_info("requesting a snapshot of a member's store",
+    log_info("requesting a snapshot from another member",
              LOG_ID("remote-peer-id", source->id));
     repair_snapshot_post(n, NODE_SNAPSHOT_PATH, "application/json",
                          slice_of(body, (size_t)size),
@@ -222,15 +221,14 @@ static void repair_snapshot_log_waiting(struct node *n, uint32_t connected)
     uint64_t now = loop_now_ms(n->loop);
     if (now >= m->next_log_ms) {
         m->next_log_ms = now + LOG_INTERVAL_MS;
-        log_warn("this member has no store, and waits for a snapshot from "
-                 "another member",
+        log_warn("this member has no store; waiting for a snapshot from another member",
                  LOG_ID("local-member-id", n->id),
                  LOG_UINT("members-connected", connected),
                  LOG_UINT("members", n->joined.count));
     }
 }
 
-/* Whether no member has a store: all other members have answered so twice, or
+/* Whether no member has a store: all other members have responded so twice, or
  * all connected ones have for ABSENT_MS, since the rest may never return. */
 static bool repair_snapshot_has_no_source(const struct node *n,
                                           uint32_t connected)
@@ -295,17 +293,17 @@ const char *node_repair_state(struct node *n)
         return kvdb_damage() ? "the store is damaged" : NULL;
     }
     if (n->snapshots.install) {
-        return PROTO_REPAIR_PREFIX ": the store of another member has come";
+        return PROTO_REPAIR_PREFIX ": received a snapshot from another member";
     }
     if (!node_repair_receives_snapshot(n, NULL)) {
-        return PROTO_REPAIR_PREFIX ": waiting for the store of another member";
+        return PROTO_REPAIR_PREFIX ": waiting for a snapshot from another member";
     }
     if (m->expected_bytes == 0) {
-        return PROTO_REPAIR_PREFIX ": the store of another member is coming";
+        return PROTO_REPAIR_PREFIX ": receiving a snapshot from another member";
     }
     snprintf(m->state, sizeof m->state,
              PROTO_REPAIR_PREFIX
-             ", %u %%: the store of another member is coming",
+             ", %u%%: receiving a snapshot from another member",
              node_repair_percent(n));
     return m->state;
 }

@@ -59,7 +59,7 @@ void node_snapshot_answer(struct node *n, struct slice body,
     bool is_sound = member && text_parse_u64(member, 16, &id) == 0;
     json_decref(root);
     if (!is_sound) {
-        peer_answer_text(rq, 400, "the request names no member\n");
+        peer_answer_text(rq, 400, "the request does not specify a member\n");
         return;
     }
     switch (node_snapshot_request(n, id, index)) {
@@ -74,7 +74,7 @@ void node_snapshot_answer(struct node *n, struct slice body,
         break;
     case ERR_NOT_FOUND:
         peer_answer_text(rq, 403,
-                         "the cluster has no other member with this id\n");
+                         "the cluster has no other member with this ID\n");
         break;
     case ERR_AGAIN:
         snprintf(text, sizeof text, NODE_SNAPSHOT_BEHIND "\n",
@@ -82,6 +82,6 @@ void node_snapshot_answer(struct node *n, struct slice body,
         peer_answer_text(rq, 503, text);
         break;
     default:
-        peer_answer_text(rq, 503, "this member is stopping\n");
+        peer_answer_text(rq, 503, "this member is shutting down\n");
     }
 }

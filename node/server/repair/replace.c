@@ -16,7 +16,7 @@
 #include "server/process/restart.h"
 
 #define NO_MAJORITY \
-    "the other members would have no majority without this one\n"
+    "the other members would lose quorum without this one\n"
 
 enum { VOTE_PAUSE_MS = 1000 };
 
@@ -40,8 +40,7 @@ static void replace_on_replaced(void *ctx, int err, uint64_t id)
 {
     struct replace_request *h = ctx;
     if (err == 0) {
-        log_warn("replaced a member whose log is damaged: removed it, and "
-                 "added a learner with its URLs",
+        log_warn("replaced a member whose log is damaged: removed it and added a learner with the same URLs",
                  LOG_ID("removed-member-id", h->old_id),
                  LOG_ID("added-member-id", id));
         replace_answer_members(h->node, h->rq);
@@ -49,12 +48,12 @@ static void replace_on_replaced(void *ctx, int err, uint64_t id)
         peer_answer_text(h->rq, REPLACE_REJECTED, NO_MAJORITY);
     } else {
         peer_answer_text(h->rq, REPLACE_UNCERTAIN,
-                         "the leader has not made the change\n");
+                         "the leader did not complete the membership change\n");
     }
     free(h);
 }
 
-/* A learner with other URLs than `old`, which means that another member is
+/* A learner whose URLs differ from `old`, which means that another member is
  * joining. */
 static const struct member *replace_find_joining(const struct members *ms,
                                                  const struct member *old)
@@ -69,7 +68,7 @@ static const struct member *replace_find_joining(const struct members *ms,
     return NULL;
 }
 
-/* An earlier request has replaced the member, but its answer was lost. */
+/* An earlier request has replaced the member, but its response was lost. */
 static bool replace_is_done(const struct members *ms, const struct member *old)
 {
     const struct member *m =
@@ -99,24 +98,24 @@ static void replace_member(struct node *n, const struct member *old,
     const struct member *known = members_find(ms, old->id);
     if (n->stopping || n->repair.lacks_store || old->id == n->id) {
         peer_answer_text(rq, REPLACE_UNAVAILABLE,
-                         "this member cannot replace another one now\n");
+                         "this member cannot replace another member right now\n");
     } else if (!replica_has_leader(n->replica)) {
         peer_answer_text(
             rq, REPLACE_UNAVAILABLE,
-            "there is no leader: the other members have no majority\n");
+            "there is no leader: the other members do not have quorum\n");
     } else if (replace_is_done(ms, old)) {
         replace_answer_members(n, rq);
     } else if (known == NULL && !is_retry) {
         peer_answer_text(rq, 410,
                          "the member has been removed from the cluster\n");
     } else if (known == NULL && !members_is_removed(ms, old->id)) {
-        peer_answer_text(rq, 403, "no member has this id\n");
+        peer_answer_text(rq, 403, "no member has this ID\n");
     } else if (known &&
                !member_has_urls(known, old->peer_urls, old->peer_url_count)) {
-        peer_answer_text(rq, 403, "the member has other URLs\n");
+        peer_answer_text(rq, 403, "the member has different peer URLs\n");
     } else if (known && node_connected_ms(n, old->id)) {
         peer_answer_text(rq, REPLACE_REJECTED,
-                         "a node with the id of this member is running\n");
+                         "a node with this member's ID is still running\n");
     } else if (known && !replace_has_majority(n, known)) {
         peer_answer_text(rq, REPLACE_REJECTED, NO_MAJORITY);
     } else if (replace_find_joining(ms, old) && !(known && ms->witness)) {
@@ -143,7 +142,7 @@ void node_replace_answer(struct node *n, bool is_retry, struct slice body,
 {
     struct member old;
     if (member_from_json(body, &old, NULL) != 0) {
-        peer_answer_text(rq, 400, "which member?\n");
+        peer_answer_text(rq, 400, "the request does not specify a member\n");
         return;
     }
     replace_member(n, &old, is_retry, rq);
@@ -155,10 +154,7 @@ void node_replace_answer(struct node *n, bool is_retry, struct slice body,
 void node_replace_superseded(struct node *n, uint64_t by, uint64_t term,
                              const struct members *ms)
 {
-    log_error("the cluster has committed other entries than this member, after "
-              "it continued from an older copy of a data directory or from "
-              "another snapshot; moving this member's data aside, and "
-              "requesting the cluster's",
+    log_error("this member's committed entries conflict with the cluster's, because the cluster continued from an older copy of a data directory or from a different snapshot; moving this member's data aside and requesting the cluster's data",
               LOG_ID("local-member-id", n->id), LOG_ID("remote-peer-id", by),
               LOG_INT("revision", node_lineage(n)->revision),
               LOG_STR("path", n->paths.member));
@@ -191,13 +187,12 @@ void node_replace_check(struct node *n)
         return;
     }
     log_error(
-        "this member has acknowledged entries that its log does not have: "
-        "the data directory is an older copy, or the disk has lost writes",
+        "this member has acknowledged entries that are missing from its log: the data directory is an older copy, or the disk has lost writes",
         LOG_ID("local-member-id", n->id),
         LOG_UINT("last-index", now->last_index),
         LOG_UINT("acknowledged-index", now->lost_index),
         LOG_STR("path", n->config->data_dir));
-    /* Nothing that was received in this pass is answered. */
+    /* Nothing that was received in this pass gets a response. */
     if (node_aside_record(n, false) == 0 &&
         node_state_enter(n, LIFECYCLE_OUTDATED) == 0) {
         log_flush(LOG_FLUSH_MS);
@@ -229,8 +224,7 @@ void node_replace_request_promotion(struct node *n)
             return;
         }
         log_info(node_aside_delete_log(n)
-                     ? "the replacement of this member is complete; its "
-                       "damaged log is deleted"
+                     ? "this member has been replaced successfully; deleted its damaged log"
                      : "this member has joined the cluster",
                  LOG_STR("path", n->paths.wal),
                  LOG_ID("local-member-id", n->id));

@@ -24,7 +24,7 @@
 
 #define NODE_REPLACE_PATH "/cofre/replace"
 
-/* HTTP statuses of answers other than success. */
+/* HTTP statuses of responses other than success. */
 enum {
     /* nothing was changed: the cluster still has the member */
     REPLACE_REJECTED = 409,
@@ -46,7 +46,7 @@ int replacement_note_added(struct node *n, const struct members *ms,
 enum replace_result {
     REPLACED,      /* the phase is LIFECYCLE_ADDED */
     REMOVED,       /* the cluster has removed the member before */
-    NOT_SUPPORTED, /* all members are etcds or old versions */
+    NOT_SUPPORTED, /* all members run etcd or old versions */
     NOT_STORED,    /* the state file cannot be written; logged */
     RETRY,
 };
@@ -67,8 +67,8 @@ int boot_replace(struct node *n, const char *damage);
 int boot_replace_log(struct node *n);
 
 /* ---- replace.c ---- */
-/* Answers a request for a replacement. `is_retry`: an earlier request may have
- * succeeded although its answer was lost. */
+/* Handles a request for a replacement. `is_retry`: an earlier request may have
+ * succeeded although its response was lost. */
 void node_replace_answer(struct node *n, bool is_retry, struct slice body,
                          struct peer_request *rq);
 /* The branch of member `by`, which has reached `term` and has the members `ms`,

@@ -1,7 +1,7 @@
 /*
  * Verifies the store in the background, in slices spread over
  * --store-scrub-period, and after each pass over the store the log. The first
- * pass after a start is faster, since a fault of the machine may have caused
+ * pass after a start is faster, since a hardware failure may have caused
  * the restart. A thread of low priority reads the slices. The page cache evicts
  * pages that were read only once first, so the pages in use stay.
  *
@@ -70,9 +70,7 @@ static void scrub_renew_log(struct node_scrub *s)
 {
     struct node *n = s->node;
     if (!n->repair.log_is_damaged) {
-        log_error("the log is damaged; this member goes on in a new segment, "
-                  "and deletes the damaged one as soon as its entries are in "
-                  "the store",
+        log_error("the write-ahead log is damaged; this member is continuing in a new segment, and will delete the damaged one once its entries are in the store",
                   LOG_STR("path", n->paths.wal),
                   LOG_STR("damage", s->log_error));
         n->repair.log_is_damaged = true;
@@ -92,11 +90,11 @@ static void scrub_log_checked(void *ctx)
     if (s->err == ERR_CORRUPT) {
         scrub_renew_log(s);
     } else if (s->err) {
-        log_warn("cannot verify the log", LOG_STR("error", s->log_error));
+        log_warn("cannot verify the write-ahead log", LOG_STR("error", s->log_error));
     } else if (n->repair.log_is_damaged) {
         n->repair.log_is_damaged = false;
         n->repair.repaired_s = time(NULL);
-        log_warn("the log is whole again; check the disk",
+        log_warn("the write-ahead log has been repaired; check the disk",
                  LOG_STR("path", n->paths.wal));
     }
     scrub_schedule(s);
@@ -117,7 +115,7 @@ static void scrub_slice_checked(void *ctx)
     }
     if (s->err == ERR_NOT_FOUND) {
         if (s->passes++ == 0) {
-            log_info("verified the whole store: no damage");
+            log_info("verified the entire store; no damage found");
         }
         s->frame_end = wal_frame_end(n->wal);
         s->is_busy = true;

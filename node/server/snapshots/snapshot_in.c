@@ -10,8 +10,8 @@
  *   WAL -> renamed to store.mdb -> opened
  *
  * The index in the name marks a complete store, and names its record in the
- * log; all other leftovers are deleted. The sender gets its answer when Raft
- * has accepted the snapshot. A snapshot that cannot be read is refused, and
+ * log; all other leftovers are deleted. The sender gets its response when Raft
+ * has accepted the snapshot. A snapshot that cannot be read is rejected, and
  * changes nothing.
  */
 #include <dirent.h>
@@ -37,7 +37,7 @@
 struct node_install {
     struct node *node;
     struct raft_message message;  /* empty after Raft has taken it */
-    struct peer_request *request; /* the sender's request, not answered yet */
+    struct peer_request *request; /* the sender's request, still awaiting its response */
     /* path of the received file, which is deleted after reading */
     char *snapshot;
     char *refusal;           /* why the snapshot cannot be installed */
@@ -219,14 +219,13 @@ static void snapshot_in_repair_store(struct node_install *in)
     bool is_other_branch = common < replica_status(n->replica)->commit;
     if (in->index < n->repair.log_base || is_other_branch) {
         log_warn(is_other_branch
-                     ? "the snapshot of a member lacks entries that this "
-                       "member has committed"
-                     : "the snapshot of a member ends before the log begins",
+                     ? "the received snapshot is missing entries that this member has committed"
+                     : "the received snapshot ends before this member's log begins",
                  LOG_ID("from", in->message.from), LOG_UINT("index", in->index),
                  LOG_UINT("log-begins-after", n->repair.log_base));
         snapshot_in_delete_complete(n, in->index);
         snapshot_in_answer(in->request, 500,
-                           "the snapshot does not fit the log\n");
+                           "the snapshot does not match the log\n");
         snapshot_in_end(in);
         return;
     }
@@ -234,12 +233,12 @@ static void snapshot_in_repair_store(struct node_install *in)
         snapshot_in_write_record(n, in);
     }
     if (snapshot_in_replace_store(n, in->index) != 0) {
-        log_fatal("cannot replace the store by the received snapshot",
+        log_fatal("cannot replace the store with the received snapshot",
                   LOG_STR("path", n->paths.store));
     }
     snapshot_in_answer(in->request, 204, NULL);
     snapshot_in_end(in);
-    log_info("received the store of another member; restarting with it",
+    log_info("received a snapshot from another member; restarting to use it",
              LOG_STR("path", n->paths.store));
     node_restart_soon(n);
 }
@@ -250,7 +249,7 @@ static void snapshot_in_filled(void *ctx)
     struct node *n = in->node;
     if (in->err) {
         log_error(
-            "a store snapshot from a peer cannot be installed",
+            "cannot install a snapshot received from a peer",
             LOG_ERR(in->err), LOG_STR("cause", in->refusal ? in->refusal : ""),
             LOG_ID("from", in->message.from), LOG_STR("path", in->snapshot),
             LOG_UINT("index", in->snapshot_index));
@@ -260,7 +259,7 @@ static void snapshot_in_filled(void *ctx)
         return;
     }
     if (n->stopping) {
-        snapshot_in_answer(in->request, 500, "this member is stopping\n");
+        snapshot_in_answer(in->request, 500, "this member is shutting down\n");
         snapshot_in_end(in);
         return;
     }
@@ -272,7 +271,7 @@ static void snapshot_in_filled(void *ctx)
     in->message = (struct raft_message){0};
     snapshot_in_answer(in->request, 204, NULL);
     if (!is_taken) {
-        /* obsolete: entries have arrived meanwhile */
+        /* obsolete: entries have arrived in the meantime */
         snapshot_in_delete_complete(n, in->index);
         snapshot_in_end(in);
     }
@@ -286,13 +285,13 @@ void node_snapshot_arrived(void *ctx, struct raft_message *m, const char *path,
         unlink(path);
         raft_message_release(m);
         snapshot_in_answer(rq, 500,
-                           n->stopping ? "this member is stopping\n"
+                           n->stopping ? "this member is shutting down\n"
                                        : "a snapshot is being installed\n");
         return;
     }
     if (!n->repair.lacks_store &&
         !raft_wants_snapshot(replica_raft(n->replica), m)) {
-        replica_step(n->replica, m); /* answers the sender */
+        replica_step(n->replica, m); /* responds to the sender */
         unlink(path);
         snapshot_in_answer(rq, 204, NULL);
         return;
@@ -394,7 +393,7 @@ int node_snapshot_finish(struct node *n, uint64_t snapshot_index)
     char *complete = snapshot_in_complete_path(n, snapshot_index);
     int err = 0;
     if (snapshot_index != 0 && access(complete, F_OK) == 0) {
-        log_info("finishing the install of a store snapshot",
+        log_info("completing the installation of a snapshot",
                  LOG_STR("path", complete), LOG_UINT("index", snapshot_index));
         err = snapshot_in_replace_store(n, snapshot_index);
     }

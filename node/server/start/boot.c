@@ -1,6 +1,6 @@
 /*
  * The steps of a start that open log and store, and create the replica. No data
- * is deleted here: inconsistent data is refused with a message that names its
+ * is deleted here: inconsistent data is rejected with a message that names its
  * path and the remedy.
  */
 #include <errno.h>
@@ -57,12 +57,11 @@ static int boot_check_self(const struct node *n, const struct members *ms,
     if (!address_urls_match(own->urls, own->count, self->peer_urls,
                             self->peer_url_count, address_url_resolves_alike)) {
         log_error("bootstrap failed",
-                  LOG_STR("error", "--initial-cluster has other URLs for this "
-                                   "member than --initial-advertise-peer-urls"),
+                  LOG_STR("error", "this member's URLs in --initial-cluster differ from --initial-advertise-peer-urls"),
                   LOG_STR("name", self->name),
                   LOG_STR("initial-cluster", n->config->initial_cluster),
                   LOG_STR("initial-advertise-peer-urls", own->text),
-                  LOG_STR("what-to-do", "make the two agree"));
+                  LOG_STR("what-to-do", "use the same URLs in both flags"));
         return ERR_INVALID;
     }
     return 0;
@@ -88,7 +87,7 @@ int boot_discover(struct node *n)
     if (c->discovery_v2[0]) {
         log_error(
             "bootstrap failed",
-            LOG_STR("error", "--discovery needs the v2 API, which cofre lacks"),
+            LOG_STR("error", "--discovery requires the v2 API, which cofre does not support"),
             LOG_STR("what-to-do", "use --initial-cluster, --discovery-srv or "
                                   "--discovery-endpoints instead"));
         return ERR_UNSUPPORTED;
@@ -106,7 +105,7 @@ int boot_discover(struct node *n)
 }
 
 /* Parses and checks --initial-cluster before anything is written, because the
- * log stores the members for good. */
+ * log stores the members permanently. */
 static int boot_read_initial_cluster(struct node *n,
                                      struct members *ret_members)
 {
@@ -135,13 +134,12 @@ static int boot_create_log_of(struct node *n, const struct members *ms,
 {
     const bool has_store = access(n->paths.store, F_OK) == 0;
     if (!has_store && errno != ENOENT) {
-        return boot_refuse("cannot look for the store", n->paths.store,
+        return boot_refuse("cannot check whether the store exists", n->paths.store,
                            strerror(errno));
     }
     if (has_store) {
-        return boot_refuse("the store is here but its log is not", n->paths.wal,
-                           "put the log back (is --wal-dir right?), or start "
-                           "with an empty data directory");
+        return boot_refuse("the store exists, but its write-ahead log is missing", n->paths.wal,
+                           "check --wal-dir and put the log back, or start with an empty data directory");
     }
     const struct member *self = boot_find_self(n, ms);
     bool joins = boot_is_joining(n);
@@ -156,7 +154,7 @@ static int boot_create_log_of(struct node *n, const struct members *ms,
         struct wal_identity who = {n->id, n->cluster_id};
         err = wal_create(&wc, &who, &n->wal);
         if (err) {
-            boot_refuse("cannot create the log", n->paths.wal,
+            boot_refuse("cannot create the write-ahead log", n->paths.wal,
                         wal_error_text());
         }
     }
@@ -194,8 +192,7 @@ int boot_create_log(struct node *n, const struct members *first_members,
  * can begin again as a host without data. */
 static int boot_drop_empty_log(struct node *n)
 {
-    log_warn("the first start was interrupted, and the list of hosts has "
-             "changed since; starting over",
+    log_warn("the first start was interrupted, and the host list has changed since then; starting over",
              LOG_STR("path", n->paths.wal));
     node_storage_close(n);
     int err = node_aside_move(n, false);
@@ -235,10 +232,9 @@ static int boot_write_first_entries_again(struct node *n, struct boot_log *log)
         return boot_drop_empty_log(n);
     }
     return err == 0 ? 0
-                    : boot_refuse("the first start of this member was cut off",
+                    : boot_refuse("the first start of this member was interrupted",
                                   n->paths.wal,
-                                  "start it with the flags of that start, or "
-                                  "with an empty data directory");
+                                  "start it with the same flags as before, or with an empty data directory");
 }
 
 static int boot_wait_for_lock(struct node *n, const struct wal_config *config,
@@ -249,10 +245,10 @@ static int boot_wait_for_lock(struct node *n, const struct wal_config *config,
     boot_log_replay(log, &replay);
     int err = wal_open(config, &replay, ret_who, &n->wal);
     /* The previous process may have been killed a moment ago, and hold the lock
-     * until the kernel has ended it. */
+     * until the kernel has terminated it. */
     for (int i = 0; err == ERR_BUSY && i < LOCK_WAIT_MS; i += LOCK_POLL_MS) {
         if (i == 0) {
-            log_warn("the log is in use by another process; waiting",
+            log_warn("the write-ahead log is in use by another process; waiting",
                      LOG_STR("path", n->paths.wal));
         }
         usleep(LOCK_POLL_MS * 1000);
@@ -271,8 +267,7 @@ static int boot_check_restored_log(struct node *n)
     int err =
         n->config->wal_dir[0] && n->state.restored_revision &&
                 !n->state.is_restore_compared && wal_exists(own) == 1
-            ? boot_refuse("the restored data have a log of their own, and "
-                          "--wal-dir has an older one",
+            ? boot_refuse("the restored data has its own write-ahead log, but --wal-dir contains an older one",
                           text,
                           "delete the older log and restore again with "
                           "--wal-dir, or start without --wal-dir")
@@ -287,9 +282,7 @@ static void boot_drop_recovery_request(const struct node *n)
 {
     char *path = mem_printf("%s/" CONTAINER_RECOVER, n->config->data_dir);
     if (unlink(path) == 0) {
-        log_warn("cofre-recover has had no effect, because cofre-start has not "
-                 "started this node; start it once with --force-new-cluster "
-                 "instead");
+        log_warn("cofre-recover had no effect, because this node was not started by cofre-start; start it once with --force-new-cluster instead");
     }
     free(path);
 }
@@ -309,7 +302,7 @@ int boot_open_log(struct node *n, struct boot_log *log)
     n->id = who.member_id;
     n->cluster_id = who.cluster_id;
     if (err == ERR_INVALID) { /* of wal_open(), so not logged yet */
-        return boot_refuse("cannot open the log", n->paths.wal,
+        return boot_refuse("cannot open the write-ahead log", n->paths.wal,
                            wal_error_text());
     }
     if (err == 0) {
@@ -341,10 +334,9 @@ int boot_open_store(struct node *n, bool had_log, struct boot_log *log)
         /* The log or the store may have the only copy of acknowledged writes.
          */
         return boot_refuse(
-            "the log is of another history or branch than the store",
+            "the write-ahead log and the store come from different cluster histories or branches",
             n->paths.wal,
-            "put back the directories that belong together; or empty both, and "
-            "the cluster replaces this member");
+            "put back the matching data and WAL directories; or empty both, and the cluster will replace this member");
     } else if (err == 0 && boot_log_has_gap(log, n)) {
         node_repair_restart(n, "it ends before the log begins");
     }

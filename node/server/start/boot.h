@@ -39,10 +39,10 @@ int boot_start_replica(struct node *n, struct boot_log *log,
                        boot_get_callbacks *get_callbacks);
 
 /* boot_folders.c */
-/* Renames the member's folders, so that the host has no data any more. Logs
+/* Renames the member's directories, so that the host has no data any more. Logs
  * `why` with the new path, or the error. */
 int boot_set_aside(struct node *n, const char *why);
-/* ERR_INVALID: the data directory has the files of an etcd. Logs the error. */
+/* ERR_INVALID: the data directory contains etcd's files. Logs the error. */
 int boot_check_not_etcd(const struct node *n);
 
 /* boot_replica.c */
@@ -71,14 +71,14 @@ int boot_check_lost(struct node *n, const struct members *ms);
 bool boot_lists_client_urls(struct slice json, uint64_t id);
 
 /* boot_ask.c */
-/* Runs the loop until loop_stop(). SIGTERM and SIGINT end the process. */
+/* Runs the loop until loop_stop(). SIGTERM and SIGINT terminate the process. */
 void boot_run_loop(struct node *n);
 struct boot_response {
-    int status; /* HTTP status; 0: no answer */
+    int status; /* HTTP status; 0: no response */
     uint64_t cluster_id;
     struct buf body; /* released by the caller, also on failure */
 };
-/* Sends an HTTP request to a peer URL and runs the loop until the answer.
+/* Sends an HTTP request to a peer URL and runs the loop until the response.
  * `json`: the body, or NULL. Errors of peer_fetch(); ERR_UNAVAILABLE: the
  * status is not 200. */
 int boot_fetch(struct node *n, const char *at, const char *method,
@@ -90,11 +90,11 @@ int boot_fetch(struct node *n, const char *at, const char *method,
  * starts the node again. */
 #define NODE_RESTORE "COFRE_RESTORE"
 #define NODE_RESTORE_PROGRAM "COFRE_RESTORE_PROGRAM"
-/* Returns when this host is a founder, or in the phase LIFECYCLE_ADDED. Logs
+/* Returns when this host is a bootstrap member, or in the phase LIFECYCLE_ADDED. Logs
  * errors. *ret_first_members stays empty, unless the cluster has begun with
- * another list than --initial-cluster. */
+ * a list other than --initial-cluster. */
 int boot_form(struct node *n, struct members *ret_first_members);
-/* For a host that has data: gives it a volume that is no founder. */
+/* For a host that has data: gives it a volume that is not a bootstrap member. */
 int boot_leave_founders(struct node *n);
 
 /* boot_join.c */

@@ -9,7 +9,7 @@
 
 enum { ASK_TIMEOUT_MS = 10000, ANSWER_BYTES_MAX = 1 << 20 };
 
-/* SIGTERM and SIGINT end a start that waits. It has nothing to close. */
+/* SIGTERM and SIGINT abort a start that is waiting. It has nothing to close. */
 void boot_run_loop(struct node *n)
 {
     loop_run(n->loop);

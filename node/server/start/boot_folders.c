@@ -1,5 +1,5 @@
-/* Data that a start cannot use: it sets the member's old data aside, and
- * refuses that of an etcd. */
+/* Data that a start cannot use: it moves the member's old data aside, and
+ * rejects etcd's data. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,15 +18,15 @@ static int boot_folders_rename(const char *path, const char *end)
     char *to = mem_printf("%s.%s", path, end);
     int number = rename(path, to) == 0 || errno == ENOENT ? 0 : errno;
     if (number) {
-        log_error("cannot set old data aside", LOG_STR("path", path),
+        log_error("cannot move the old data aside", LOG_STR("path", path),
                   LOG_STR("error", strerror(number)),
-                  LOG_STR("what-to-do", "move or delete the folder's files"));
+                  LOG_STR("what-to-do", "move or delete the files in the directory"));
     }
     free(to);
     return number ? ERR_IO : 0;
 }
 
-/* The member's folder is last, since it has the state that asks for this. */
+/* The member's directory is last, since it has the state that asks for this. */
 int boot_set_aside(struct node *n, const char *why)
 {
     char end[TEXT_STAMP_SIZE + 8] = "removed-";
@@ -57,9 +57,8 @@ int boot_check_not_etcd(const struct node *n)
     bool is_etcd = boot_folders_has(n, "/snap/db") ||
                    boot_folders_has(n, "/cofre.new") ||
                    (boot_folders_has(n, ".new") && !boot_folders_has(n, ""));
-    return is_etcd ? boot_refuse("this data directory belongs to an etcd",
+    return is_etcd ? boot_refuse("this is an etcd data directory",
                                  n->paths.member,
-                                 "start the default build of cofre once, which "
-                                 "converts it; this build cannot")
+                                 "this build cannot convert it; start the default build of cofre once to do so")
                    : 0;
 }

@@ -1,5 +1,5 @@
 /*
- * --force-new-cluster: the other members are lost for good, and this member
+ * --force-new-cluster: the other members are permanently lost, and this member
  * continues alone, with its ids and its whole log. Uncommitted entries are
  * kept, too: the log does not always have the newest commit index, so any of
  * them may have been committed and acknowledged. The removed members may have
@@ -210,9 +210,8 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
             members_is_removed(ms, n->id)
                 ? "this member has been permanently removed from "
                   "its cluster"
-                : "this member has not learned of its cluster yet",
-            "start another member with --force-new-cluster, or "
-            "restore a snapshot");
+                : "this member has no information about its cluster yet",
+            "start another member with --force-new-cluster, or restore from a snapshot");
     }
     int err = boot_force_begin_history(n, ms);
     for (uint64_t i = changed; err == 0 && i < log->count; i++) {
@@ -260,13 +259,13 @@ int boot_force_new(struct node *n, struct boot_log *log)
     struct raft_restore now;
     int err = boot_log_restore(log, n, &now);
     if (err) {
-        return boot_force_fail(n, "log and store do not fit together",
-                               "restore a snapshot");
+        return boot_force_fail(n, "the write-ahead log does not match the store",
+                               "restore from a snapshot");
     }
     if (log->hard.term < now.hard.term) {
         log->hard.term = now.hard.term;
     }
-    log_warn("forcing a new cluster with this member as the only one",
+    log_warn("forcing a new cluster with this member as its only member",
              LOG_ID("local-member-id", n->id),
              LOG_ID("cluster-id", n->cluster_id));
     uint64_t changed = boot_force_cancel_removals(n, log, now.hard.commit);

@@ -79,8 +79,7 @@ static int boot_join_fetch_members(struct node *n, const struct members *own,
         return boot_join_refuse(
             "cannot fetch cluster info from peer urls: could not "
             "retrieve cluster information from the given URLs",
-            "see that --initial-cluster names the running members, "
-            "and that they can be reached from here");
+            "check that --initial-cluster lists the running members, and that they are reachable from this host");
     }
     return 0;
 }
@@ -145,9 +144,7 @@ static int boot_join_refuse_mismatch(const struct members *theirs,
     }
     int err = boot_join_refuse(
         buf_text(&text),
-        "add this member to the cluster first, and give "
-        "--initial-cluster as that answered: every member with "
-        "exactly its peer URLs");
+        "add this member to the cluster first, and set --initial-cluster to the value that member add prints: every member with its exact peer URLs");
     buf_release(&text);
     return err;
 }
@@ -177,8 +174,7 @@ static int boot_join_match(struct node *n, const struct members *own,
                                 "bootstrapped",
                                 me->id);
         int err = boot_join_refuse(
-            what, "give the data directory back, or remove the "
-                  "member from the cluster and add it again");
+            what, "put the data directory back, or remove the member from the cluster and add it again");
         free(what);
         return err;
     }
@@ -196,7 +192,7 @@ int boot_check_learners(const struct node *n, int64_t count)
 
 /* ---- versions ---- */
 
-/* The minor cluster version in an answer to GET /version; -1: not decided,
+/* The minor cluster version in a response to GET /version; -1: not decided,
  * INT32_MAX: another major version. */
 static int boot_join_parse_minor(struct slice body)
 {
@@ -242,8 +238,7 @@ static int boot_join_check_versions(struct node *n, const struct members *ms)
             good += fits;
             bad += minor >= 0 && !fits;
             if (minor >= 0 && !fits) {
-                log_warn("the cluster version of a member is incompatible "
-                         "with this version",
+                log_warn("a member's cluster version is incompatible with this version",
                          LOG_STR("address", urls[i]),
                          LOG_SLICE("version", buf_slice(&q.body)));
             }
@@ -254,7 +249,7 @@ static int boot_join_check_versions(struct node *n, const struct members *ms)
     return bad || good == 0
                ? boot_join_refuse(
                      "incompatible with current running cluster",
-                     "start the version of cofre that goes with it")
+                     "run a version of cofre that is compatible with the cluster")
                : 0;
 }
 

@@ -16,7 +16,7 @@
 enum {
     ROUND_PAUSE_MS = 1000,
     LOG_INTERVAL_MS = 30000,
-    /* After this time, a request without an answer has no effect any more. It
+    /* After this time, a request without a response has no effect any more. It
        is longer than the timeout of a proposal. */
     SETTLED_MS = 15000,
     REASON_BYTES = 256,
@@ -26,8 +26,8 @@ struct replace_attempt {
     struct node *node;
     struct members all;  /* the members that get the requests */
     const char *waiting; /* log message while no request has succeeded */
-    enum lifecycle_phase before; /* entered again after a refusal */
-    bool is_uncertain;     /* a request without an answer may have succeeded */
+    enum lifecycle_phase before; /* entered again after a rejection */
+    bool is_uncertain;     /* a request without a response may have succeeded */
     uint64_t uncertain_ms; /* time of the last such request */
     struct member self;    /* the member to be replaced; borrows from `all` */
     char *json;            /* request body that describes `self` */
@@ -100,7 +100,7 @@ static void boot_replace_note_status(struct replace_attempt *a, int err,
 }
 
 /* A retry adds the member even if the cluster has removed it. So it is sent
- * only when an answer was lost, perhaps by an earlier start, since then that
+ * only when a response was lost, perhaps by an earlier start, since then that
  * request may have removed the member. Otherwise an operator has removed it. */
 static enum replace_result boot_replace_request(struct replace_attempt *a,
                                                 const struct member *whom)
@@ -197,12 +197,11 @@ enum replace_result boot_replace_round(struct replace_attempt *a)
 int boot_replace(struct node *n, const char *damage)
 {
     struct replace_attempt *a = boot_replace_begin(
-        n, "the log is damaged, and this member waits for its replacement");
+        n, "the write-ahead log is damaged; this member is waiting to be replaced");
     if (a == NULL) {
         return ERR_NOT_FOUND;
     }
-    log_error("the log is damaged, and with it this member's votes and "
-              "acknowledgements; requesting its replacement",
+    log_error("the write-ahead log is damaged, so this member's votes and acknowledgments are lost; asking the cluster to replace this member",
               LOG_STR("path", n->paths.wal), LOG_ID("local-member-id", n->id),
               LOG_STR("damage", damage));
     enum replace_result answer;
@@ -213,10 +212,8 @@ int boot_replace(struct node *n, const char *damage)
     if (answer == REMOVED) {
         node_state_enter(n, LIFECYCLE_REMOVED);
         return boot_refuse(
-            "the cluster has removed this member", n->config->data_dir,
-            "start with --initial-cluster-state=auto to join again, or move "
-            "the data away and add the member again; keep the data, which may "
-            "have writes that the cluster lacks");
+            "this member has been removed from the cluster", n->config->data_dir,
+            "start with --initial-cluster-state=auto to rejoin, or move the data elsewhere and add the member again; keep the data, which may contain writes that the cluster does not have");
     }
     return answer == REPLACED        ? 0
            : answer == NOT_SUPPORTED ? ERR_NOT_FOUND
@@ -238,7 +235,7 @@ int boot_replace_log(struct node *n)
     }
     err = wal_create(&config, &who, &n->wal);
     if (err) {
-        return boot_refuse("cannot create the log", n->paths.wal,
+        return boot_refuse("cannot create the write-ahead log", n->paths.wal,
                            wal_error_text());
     }
     n->state.store_differs = false;
@@ -247,8 +244,7 @@ int boot_replace_log(struct node *n)
     if (err || n->state.superseded_term) {
         return err;
     }
-    log_info("this member has a new id, and is a learner until it has caught "
-             "up; its former files, if there are any, were moved aside",
+    log_info("this member has a new ID and is a learner until it has caught up; its previous files, if any, were moved aside",
              LOG_STR("path", n->paths.wal), LOG_ID("local-member-id", n->id));
     return 0;
 }

@@ -1,5 +1,5 @@
 /*
- * The part of start and stop that needs no folder, flag or thread, so that the
+ * The part of start and stop that needs no directory, flag or thread, so that the
  * simulator runs it unchanged: writes the first entries of a new log, checks
  * that log and store belong together, creates the replica from both, and writes
  * the last hard state.
@@ -96,11 +96,9 @@ int boot_replica(struct node *n, struct boot_log *log,
     int err = boot_log_restore(log, n, &restore);
     if (err) {
         return boot_refuse(
-            "log and store do not fit together", n->paths.wal,
+            "the write-ahead log does not match the store", n->paths.wal,
             n->config->wal_dir[0]
-                ? "check that the disks of --data-dir and --wal-dir are "
-                  "mounted; if one is lost, empty both directories, and the "
-                  "cluster replaces this member"
+                ? "check that the disks for --data-dir and --wal-dir are mounted; if one is lost, empty both directories, and the cluster will replace this member"
                 : "restore this member from a snapshot, or remove it and add "
                   "it again with an empty data directory");
     }
@@ -119,7 +117,7 @@ int boot_replica(struct node *n, struct boot_log *log,
     n->raised_index = boot_log_raised_index(log, restore.applied);
     err = replica_new(config, &restore, callbacks, &n->replica);
     if (err) {
-        return boot_refuse("the log contradicts itself", n->paths.wal,
+        return boot_refuse("the write-ahead log is inconsistent", n->paths.wal,
                            "restore this member from a snapshot");
     }
     return 0;

@@ -1,7 +1,7 @@
 /*
  * --initial-cluster-state=auto: a host without data collects the reports of the
  * expected hosts, and does what formation_decide() returns, until it can start.
- * Meanwhile it answers the others on its peer URLs.
+ * In the meantime it responds to the others on its peer URLs.
  */
 #include "form.h"
 
@@ -95,7 +95,7 @@ static int form_begin(struct form *f)
     struct formation *s = &f->state;
     struct buf expects = BUF_INIT(WHY_MAX);
     /* Other parts of the state may be of data that an operator has deleted. The
-     * founders of another list of hosts would give two clusters one history. */
+     * bootstrap members of another list of hosts would give two clusters one history. */
     if (n->state.phase != LIFECYCLE_REQUESTED) {
         const struct lifecycle old = n->state;
         n->state = (struct lifecycle){.volume = old.volume,
@@ -223,7 +223,7 @@ struct form_request {
     struct form *form;
     struct formation_report *report;
     const struct member *host;
-    uint32_t *left; /* requests without an answer */
+    uint32_t *left; /* requests without a response */
     bool is_second; /* GET /members, since it does not know PEER_HOST_PATH */
 };
 
@@ -233,15 +233,15 @@ static const char *form_explain(int err)
 {
     switch (err) {
     case ERR_NOT_FOUND:
-        return "no such name";
+        return "host name not found";
     case ERR_UNAVAILABLE:
-        return "no name server answers";
+        return "no DNS server responded";
     case ERR_TLS:
-        return "no TLS connection: do both have certificates, and of one CA?";
+        return "TLS handshake failed; check that both hosts have certificates from the same CA";
     case ERR_UNSUPPORTED:
-        return "its URL is https://, and this host has no certificates";
+        return "its URL uses https://, but this host has no certificates";
     case ERR_PROTOCOL:
-        return "another program answers there";
+        return "another program is listening at that address";
     default:
         return NULL;
     }
@@ -277,7 +277,7 @@ static void form_answered(void *ctx, int err, int status,
         return;
     } else if (r->process == q->form->node->host.process) {
         formation_report_release(r);
-        r->why = "its name or address leads to this host itself";
+        r->why = "its name or address points to this host";
     }
     if (--*q->left == 0) {
         loop_stop(q->form->node->loop);
@@ -358,7 +358,7 @@ static int form_add(struct form *f, const struct formation_report *cluster)
     uint64_t id;
     if (!f->has_asked) {
         f->has_asked = true;
-        log_info("asks the cluster to add this host as a learner",
+        log_info("asking the cluster to add this host as a learner",
                  LOG_ID("cluster-id", cluster->members.cluster_id));
     }
     int err = form_add_member(n, &cluster->members, &id, &all, &why);
@@ -369,7 +369,7 @@ static int form_add(struct form *f, const struct formation_report *cluster)
         err = err ? err : replacement_note_added(n, &all, id);
         members_release(&all);
     } else {
-        form_log(f, mem_printf("the cluster has not added this host: %s",
+        form_log(f, mem_printf("the cluster did not add this host: %s",
                                buf_text(&why)));
         err = ERR_AGAIN;
     }
@@ -383,7 +383,7 @@ static int form_replace(struct form *f, const struct formation_decision *d)
     const struct members *ms = &d->cluster->members;
     struct buf list = BUF_INIT(WHY_MAX * MEMBERS_MAX);
     members_to_json(ms, &list);
-    /* The requests go to the URLs in the list, which may change meanwhile. */
+    /* The requests go to the URLs in the list, which may change in the meantime. */
     if (text_replace(&f->replacing_list, buf_detach_text(&list)) ||
         f->replacing == NULL) {
         int err = boot_make_folders(n);
@@ -394,21 +394,20 @@ static int form_replace(struct form *f, const struct formation_decision *d)
         n->id = d->old->id;
         n->cluster_id = ms->cluster_id;
         n->state.history = d->cluster->lineage.history;
-        log_warn("the data of this node are lost: has the cluster replace it",
+        log_warn("data directory is empty; asking the cluster to replace this member",
                  LOG_ID("lost-member-id", n->id),
                  LOG_ID("cluster-id", n->cluster_id));
         boot_replace_end(f->replacing);
         f->replacing = boot_replace_begin(
             n,
-            "the data of this node are lost, and it waits for its replacement");
+            "data directory is empty; this member is waiting to be replaced");
     }
     struct buf why = BUF_INIT(WHY_MAX);
     enum replace_result result =
         f->replacing ? boot_replace_round(f->replacing) : NOT_SUPPORTED;
     if (result == NOT_SUPPORTED &&
         form_remove_member(n, ms, d->old->id, &why) != 0) {
-        form_log(f, mem_printf("the cluster has not removed the lost member: "
-                               "%s",
+        form_log(f, mem_printf("the cluster did not remove the lost member: %s",
                                buf_text(&why)));
     }
     buf_release(&why);
@@ -419,14 +418,14 @@ static int form_replace(struct form *f, const struct formation_decision *d)
 static int form_found(struct form *f, const struct formation_decision *d)
 {
     struct node *n = f->node;
-    /* The report of a founder that has started; NULL: none has. */
+    /* The report of a bootstrap member that has started; NULL: none has. */
     const struct formation_report *cluster = d->cluster;
     for (uint32_t i = 0; d->first_members && i < d->first_members->count; i++) {
         members_put(f->first_members, &d->first_members->list[i]);
         f->first_members->cluster_id = d->first_members->cluster_id;
     }
-    log_info(cluster ? "starts as one of the first members"
-                     : "forms a new cluster",
+    log_info(cluster ? "starting as one of the initial members"
+                     : "bootstrapping a new cluster",
              LOG_STR("initial-cluster", n->config->initial_cluster));
     n->state.history =
         cluster ? cluster->lineage.history
@@ -447,7 +446,7 @@ static int form_restore(struct form *f)
         restart_as(program);
     }
     log_error("cannot restore the backup",
-              LOG_STR("error", "start this node by cofre-start"),
+              LOG_STR("error", "start this node with cofre-start"),
               LOG_STR("backup", getenv(NODE_RESTORE)));
     return ERR_INVALID;
 }
@@ -510,7 +509,7 @@ int boot_form(struct node *n, struct members *ret_first_members)
 }
 
 /* With its data this host is a member. If it loses log and store, it must not
- * be one of the founders again. */
+ * be one of the bootstrap members again. */
 int boot_leave_founders(struct node *n)
 {
     struct lifecycle *s = &n->state;

@@ -32,7 +32,7 @@ static const char *root_password_hash(struct buf *text, uint32_t cost,
     }
     const char *password = buf_text(text);
     if (text->size == 0 || strcspn(password, "\r\n") != text->size) {
-        return "the file must have exactly one line, with the password";
+        return "the file must contain exactly one line, with the password";
     }
     return auth_hash_password(password, cost, ret_hash) == 0
                ? NULL
@@ -55,7 +55,7 @@ void node_root_password_start(struct node *n)
                : root_password_hash(&text, (uint32_t)n->config->bcrypt_cost,
                                     r.hash);
     if (why) {
-        log_error("the password of root is not reset", LOG_STR("path", r.path),
+        log_error("the root password was not reset", LOG_STR("path", r.path),
                   LOG_STR("error", why));
         r.phase = RESET_OVER;
     }
@@ -78,12 +78,12 @@ static void root_password_report(const struct node_root_password *r)
         return;
     }
     if (err || !slice_eq_str(hash, r->hash)) {
-        log_error("the password of root is not reset", LOG_STR("path", r->path),
-                  LOG_STR("error", err ? "root logs in only with a certificate"
-                                       : "it has been changed again"));
+        log_error("the root password was not reset", LOG_STR("path", r->path),
+                  LOG_STR("error", err ? "root can authenticate only with a certificate"
+                                       : "the password has been changed again in the meantime"));
         return;
     }
-    log_warn("reset the password of root", LOG_STR("path", r->path));
+    log_warn("the root password has been reset", LOG_STR("path", r->path));
     const struct api_change change = {
         .name = method,
         .who = {.user = slice_str(AUTH_ROOT), .address = slice_str(r->path)},
@@ -104,7 +104,7 @@ static void root_password_on_applied(struct replica_proposal *p, int err)
         return;
     }
     if (unlink(r->path) != 0 || file_sync_name(r->path) != 0) {
-        log_error("cannot delete the file; each start will reset the password",
+        log_error("cannot delete the file; the password will be reset on every start",
                   LOG_STR("path", r->path), LOG_STR("error", strerror(errno)));
     }
     root_password_report(r);

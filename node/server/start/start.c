@@ -50,11 +50,11 @@ static int start_look(struct start *s)
     struct node *n = s->node;
     int has_log = wal_exists(n->paths.wal);
     n->state = (struct lifecycle){0};
-    /* First, because its error names the folder's owner. */
+    /* First, because its error names the directory's owner. */
     int err = has_log ? boot_make_folders(n) : 0;
     if (err == 0 && has_log < 0) {
         err =
-            boot_refuse("cannot open the log", n->paths.wal, wal_error_text());
+            boot_refuse("cannot open the write-ahead log", n->paths.wal, wal_error_text());
     }
     s->facts = (struct lifecycle_facts){
         .is_automatic = boot_is_automatic(n),
@@ -89,12 +89,8 @@ static int start_set_aside(struct start *s)
     err = err ? err : node_aside_keep_replaced(n);
     err = err ? err
               : boot_set_aside(n, n->state.phase == LIFECYCLE_REMOVED
-                                      ? "the cluster has removed this node; "
-                                        "its old data are kept "
-                                        "aside"
-                                      : "this node gives up its own cluster to "
-                                        "join that of another "
-                                        "host; its data are kept aside");
+                                      ? "this node was removed from the cluster; its old data has been moved aside"
+                                      : "this node is leaving its own cluster to join another host's cluster; its data has been moved aside");
     if (err == 0 && s->facts.is_store_open) {
         start_again();
     }
@@ -113,7 +109,7 @@ static int start_create_log(struct start *s)
     const char *backup = getenv(NODE_RESTORE);
     if (backup && backup[0] && !s->facts.is_automatic &&
         !s->facts.has_store_file) {
-        log_warn("starting without the backup in " NODE_RESTORE,
+        log_warn("starting without restoring the backup in " NODE_RESTORE,
                  LOG_STR("backup", backup),
                  LOG_STR("what-to-do",
                          "to restore it, start the nodes with "
@@ -145,7 +141,7 @@ static int start_open_log(struct start *s)
     if (err == 0 || is_damaged || err == ERR_INVALID /* already logged */) {
         return is_damaged ? 0 : err;
     }
-    return boot_refuse("cannot open the log", n->paths.wal, wal_error_text());
+    return boot_refuse("cannot open the write-ahead log", n->paths.wal, wal_error_text());
 }
 
 static int start_replace(struct start *s)
@@ -154,7 +150,7 @@ static int start_replace(struct start *s)
     int err = boot_replace(
         n, s->facts.log == LIFECYCLE_LOG_DAMAGED
                ? wal_error_text()
-               : "it lacks entries that this member has acknowledged");
+               : "it is missing entries that this member has acknowledged");
     s->facts.is_irreplaceable = err == ERR_NOT_FOUND;
     return err == ERR_NOT_FOUND ? 0 : err;
 }
@@ -195,8 +191,7 @@ static int start_open_store(struct start *s)
 
 static int start_mark_outdated(struct node *n)
 {
-    log_error("the log ends before the store: it is an older copy, or the disk "
-              "has lost writes",
+    log_error("the write-ahead log is behind the store: it is an older copy, or the disk has lost writes",
               LOG_STR("path", n->paths.wal),
               LOG_UINT("store-index", mvcc_durable_index(n->store.mvcc)));
     int err = node_state_enter(n, LIFECYCLE_OUTDATED);
@@ -220,7 +215,7 @@ static int start_force(struct start *s)
 static int start_resume(struct node *n)
 {
     if (n->state.phase == LIFECYCLE_YIELDING) {
-        log_warn("this node has data by now, and keeps them",
+        log_warn("this node has received data in the meantime; keeping it",
                  LOG_STR("path", n->paths.member));
     }
     bool is_learner = n->state.phase == LIFECYCLE_ADDED || n->state.is_promoted;
@@ -232,18 +227,17 @@ static int start_refuse_log(const struct start *s)
 {
     const struct node *n = s->node;
     if (s->facts.log == LIFECYCLE_LOG_DAMAGED) {
-        return boot_refuse("cannot open the log", n->paths.wal,
+        return boot_refuse("cannot open the write-ahead log", n->paths.wal,
                            wal_error_text());
     }
     if (s->facts.log == LIFECYCLE_LOG_SHORT) {
         return boot_refuse(
-            "the log ends before the store, so it has lost acknowledged writes",
+            "the write-ahead log is behind the store, so it has lost acknowledged writes",
             n->paths.wal,
-            "put the whole log back, or restore a backup; or start once with "
-            "--force-new-cluster, which continues with the store alone");
+            "put the complete log back, or restore from a backup; or start once with --force-new-cluster to continue from the store alone");
     }
     return boot_refuse(
-        "this data directory is older than what its member has acknowledged",
+        "this data directory is missing writes that its member has acknowledged",
         n->paths.wal,
         "remove the member from the cluster, and add it again with an empty "
         "data directory");
@@ -285,9 +279,7 @@ static int start_execute(struct start *s, enum lifecycle_step step)
             "the member has been permanently removed from the cluster, which "
             "has continued without it",
             n->paths.member,
-            "start with --initial-cluster-state=auto to join again, or move "
-            "the data away and add the member again; to continue with this "
-            "data instead, start once with --force-new-cluster");
+            "start with --initial-cluster-state=auto to rejoin, or move the data elsewhere and add the member again; to continue with this data instead, start once with --force-new-cluster");
     case LIFECYCLE_REFUSE_LOG:
         break;
     }
@@ -302,7 +294,7 @@ int node_boot(struct node *n, boot_get_callbacks *get_callbacks)
     err = err ? err : start_look(&s);
     while (err == 0 && n->replica == NULL) {
         enum lifecycle_step step = lifecycle_decide(&n->state, &s.facts);
-        log_debug("the next step of the start",
+        log_debug("next startup step",
                   LOG_STR("step", step_names[step]),
                   LOG_STR("phase", lifecycle_phase_name(n->state.phase)));
         err = start_execute(&s, step);

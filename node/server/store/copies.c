@@ -36,7 +36,7 @@ static void copies_written(void *ctx)
     struct node_copy *o = ctx;
     o->is_busy = false;
     if (o->failure) {
-        log_warn("cannot write a file that the repair of a store needs",
+        log_warn("cannot write a file that is needed to repair the store",
                  LOG_STR("path", o->path),
                  LOG_STR("error", strerror(o->failure)));
     }

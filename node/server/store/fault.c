@@ -2,7 +2,7 @@
  * Signals caused by damage in the store. LMDB maps its file into memory, so a
  * page that the disk cannot read, or that is beyond the end of a truncated
  * file, raises SIGBUS. A page with invalid contents can crash LMDB when it
- * changes the page. The handler then sets the store aside, and restarts the
+ * changes the page. The handler then moves the store aside, and restarts the
  * process.
  */
 #include <errno.h>
@@ -35,7 +35,7 @@ static void repair_fault_on_signal(int number, siginfo_t *info, void *context)
         node_fault_set_aside() == 0) {
         restart_with(offset);
     }
-    signal(number, SIG_DFL); /* the instruction repeats, and ends the process */
+    signal(number, SIG_DFL); /* the instruction repeats, and kills the process */
 }
 
 void node_fault_handle(const struct node *n, bool has_source)

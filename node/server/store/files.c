@@ -20,14 +20,13 @@ void node_repair_restart(struct node *n, const char *what)
     }
     int number = node_fault_set_aside();
     if (number && number != ENOENT) {
-        log_error("cannot set the damaged store aside",
+        log_error("cannot move the damaged store aside",
                   LOG_STR("path", n->paths.store),
                   LOG_STR("error", strerror(number)));
         return;
     }
     file_sync_folder(n->paths.member);
-    log_error("the store is damaged; it was set aside, and this member "
-              "restarts without it",
+    log_error("the store is damaged and was moved aside; restarting this member without it",
               LOG_STR("path", n->paths.store), LOG_STR("damage", what),
               LOG_STR("set-aside-as", n->paths.damaged));
     log_flush(LOG_FLUSH_MS);
@@ -54,13 +53,12 @@ static void boot_on_storage_failure(void *ctx, int err, const char *text)
         free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
     }
     log_error(
-        "storage failed; this member exits before it acknowledges anything "
-        "that is not durable",
+        "storage failure; exiting to avoid acknowledging writes that are not durable",
         LOG_ERR(free_bytes < DISK_FULL_BYTES ? ERR_NO_SPACE : err),
         LOG_STR("cause", text), LOG_UINT("disk-free-bytes", free_bytes),
         LOG_STR("what-to-do", free_bytes < DISK_FULL_BYTES
-                                  ? "make room on the disk, then start again"
-                                  : "check the disk, then start again"));
+                                  ? "free up disk space, then restart the node"
+                                  : "check the disk, then restart the node"));
     log_flush(LOG_FLUSH_MS);
     _exit(1);
 }

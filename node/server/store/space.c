@@ -57,15 +57,14 @@ static void space_on_defragmented(void *ctx, int err)
     }
     kvdb_get_stats(n->store.db, &now);
     if (err == ERR_NO_SPACE) {
-        log_warn("free space of the store stays in its file, because the disk "
-                 "has no room for a smaller copy",
+        log_warn("cannot reclaim free space from the store file: not enough disk space for a defragmented copy",
                  LOG_UINT("bytes", now.file_bytes),
                  LOG_UINT("bytes-of-the-copy", now.used_bytes));
     } else if (err) {
-        log_warn("could not give free space of the store back to the disk",
+        log_warn("could not reclaim free space from the store file",
                  LOG_ERR(err));
     } else {
-        log_info("gave free space of the store back to the disk",
+        log_info("reclaimed free space from the store file",
                  LOG_UINT("bytes-before", n->space->file_bytes),
                  LOG_UINT("bytes-now", now.file_bytes));
     }
@@ -128,7 +127,7 @@ static void space_put_bytes(char to[BYTES_TEXT_MAX], uint64_t bytes)
 static void space_on_first_defragmented(void *ctx, int err)
 {
     if (err) {
-        log_warn("could not defragment at the start", LOG_ERR(err));
+        log_warn("could not defragment at startup", LOG_ERR(err));
     }
 }
 

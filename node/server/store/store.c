@@ -29,7 +29,7 @@ static int store_read_member(void *ctx, struct slice key, struct slice value)
     struct member m;
     if (member_from_json(value, &m, NULL) != 0) {
         return kvdb_note_damage(value.data,
-                                "the row of a member cannot be parsed");
+                                "cannot parse a member record in the store");
     }
     members_put(&n->members, &m);
     member_release(&m);
@@ -177,7 +177,7 @@ static void store_wait_for_log(void *ctx)
 }
 
 /* The store has the ids of its member and cluster, which the log has, too:
- * folders that were mixed up are refused. */
+ * directories that were mixed up are rejected. */
 static int store_check_identity(struct node *n)
 {
     static const char key[] = "identity";
@@ -188,9 +188,8 @@ static int store_check_identity(struct node *n)
     int err = kvdb_get(n->store.db, KVDB_STATE, slice_str(key), &stored);
     if (err == 0 && !slice_eq(stored, slice_of(own, sizeof own))) {
         return boot_refuse(
-            "the store belongs to another member or cluster than "
-            "the log beside it",
-            n->paths.store, "put back the folders that belong together");
+            "the store and the write-ahead log belong to different members or clusters",
+            n->paths.store, "put back the matching data and WAL directories");
     }
     if (err != 0) {
         kvdb_stage_put(n->store.db, KVDB_STATE, slice_str(key),
@@ -224,9 +223,7 @@ int node_store_open(struct node *n)
     }
     store_align_log_format(n);
     if (!kvdb_is_packed(n->store.db)) {
-        log_info("the store keeps the uncompressed format of an earlier "
-                 "version; the next defragmentation by command converts it, "
-                 "after which that version cannot open it");
+        log_info("the store still uses the uncompressed format of an earlier version; the next manual defragmentation will convert it, after which that version cannot open it");
     }
     struct mvcc_config mc = {.db = n->store.db, .now_ms = node_time_slice_ms};
     err = mvcc_open(&mc, &n->store.mvcc);
@@ -286,10 +283,10 @@ int node_store_rename(const struct node *n, const char *from, const char *to)
 {
     int err = kvdb_replace(from, to);
     if (err) {
-        log_error("cannot rename a file of the store",
+        log_error("cannot rename a store file",
                   LOG_STR("error", kvdb_error_text()));
     } else if (file_sync_folder(n->paths.member) != 0) {
-        log_error("cannot sync the folder of the store",
+        log_error("cannot sync the store's directory",
                   LOG_STR("path", n->paths.member),
                   LOG_STR("error", strerror(errno)));
         err = ERR_IO;
@@ -334,7 +331,7 @@ static void store_flushed(void *ctx, int err)
     n->store.flushing = false;
     n->store.flush_wait = (struct store_flush_wait){0};
     if (err || n->stopping) {
-        return; /* the store closes; a failed commit ends the process */
+        return; /* the store closes; a failed commit makes the process exit */
     }
     uint64_t index = HAS_BUG(LOG_RELEASED_EARLY)
                          ? mvcc_applied_index(n->store.mvcc)
@@ -434,7 +431,7 @@ static bool store_waits_for_flush(struct node *n)
 }
 
 /* The member that admits a write bounds its own pending ones, but a follower
- * may get the writes of many members and of a long time at once. */
+ * may get the writes of many members and of a long period together. */
 bool node_store_has_room(struct node *n, bool begins_pass)
 {
     struct store *s = &n->store;

@@ -86,7 +86,7 @@ static void report_encode_backups_again(void *ctx)
 
 static const struct notes_kind backups_kind = {
     .file = "backups",
-    .name = "the times of backups",
+    .name = "the backup timestamps",
     .bytes_max = BACKUPS_BYTES_MAX,
     .decode = report_decode_backups,
     .encode = report_encode_backups,
@@ -321,7 +321,7 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     const char *separate = node_neighbours_trouble(n);
     separate = separate ? separate : node_history_trouble(n);
     if (unready == NULL && !n->has_joined) {
-        unready = "it has not caught up since it has joined";
+        unready = "it has not caught up since it joined";
     }
     Pbf__Report *r = arena_alloc(arena, sizeof *r);
     pbf__report__init(r);
@@ -361,7 +361,7 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     r->uses_witness = now->uses_witness;
     r->lacks_witness_vote = r->witness_id != 0;
     r->witness_error = arena_strdup(
-        arena, r->witness_id ? "this build of cofre lacks --witness" : "");
+        arena, r->witness_id ? "this build of cofre does not support --witness" : "");
     report_put_backups(
         &records->backups, r,
         arena_alloc(arena, SURVEY_BACKUPS_MAX * sizeof *r->backups));

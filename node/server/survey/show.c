@@ -71,7 +71,7 @@ static struct findings_shown findings_show_take(struct findings_state *s,
     return (struct findings_shown){kind, key, now_ms, NULL};
 }
 
-/* True: the findings are other ones than at the last survey. */
+/* True: the findings differ from those at the last survey. */
 static bool findings_show_log_changes(struct node *n,
                                       const Pbf__ListResponse *list,
                                       uint64_t now_ms)
@@ -95,19 +95,19 @@ static bool findings_show_log_changes(struct node *n,
             enum log_level level = finding_rows[kind].severity == FINDING_INFO
                                        ? LOG_LEVEL_INFO
                                        : LOG_LEVEL_WARN;
-            LOG_AT(level, NULL, "a finding has begun",
+            LOG_AT(level, NULL, "new health finding",
                    LOG_STR("finding", f->name), LOG_STR("cause", f->cause),
                    LOG_STR("consequence", f->consequence),
                    LOG_STR("what-to-do", f->remedy));
         } else if (list->n_members) {
-            log_info("the fault tolerance of the cluster",
+            log_info("cluster fault tolerance",
                      LOG_STR("summary", list->summary));
         }
     }
     for (size_t i = 0; i < s->shown_count; i++) {
         const struct findings_shown *gone = &s->shown[i];
         if (gone->logged && gone->kind != FINDING_KINDS) {
-            log_info("a finding has ended",
+            log_info("health finding resolved",
                      LOG_STR("finding", finding_rows[gone->kind].name),
                      LOG_STR("cause", gone->logged));
         }
@@ -206,12 +206,10 @@ void node_findings_metrics(struct node *n, struct buf *out)
         counts[finding_kind_of(list->findings[i])]++;
     }
     metric_gauge(out, "cofre_tolerated_failures",
-                 "Voters that may fail now without stopping writes; -1: the "
-                 "cluster accepts no writes.",
+                 "Number of voters that can currently fail without stopping writes; -1 if the cluster cannot accept writes.",
                  list->tolerated_failures);
     metric_head(out, "gauge", "cofre_findings",
-                "Findings of each kind that `cofrectl endpoint health "
-                "--cluster` lists.");
+                "Number of findings of each kind, as listed by `cofrectl endpoint health --cluster`.");
     for (int kind = 0; kind < FINDING_KINDS; kind++) {
         const struct finding_row *row = &finding_rows[kind];
         buf_printf(out, "cofre_findings{finding=\"%s\",severity=\"%s\"} %u\n",

@@ -9,7 +9,7 @@
 #include "server/member/node.h"
 #include "survey.h"
 
-/* The program of another member, by the first request that it has answered. */
+/* The program of another member, by the first request that it has responded to. */
 enum survey_program {
     SURVEY_UNKNOWN,
     SURVEY_REPORTS, /* cofre 0.2 or later */
@@ -27,10 +27,10 @@ struct survey_peer {
     enum survey_program program;    /* kept while the member is down */
     bool is_identified;             /* `program` is that of this connection */
     bool knows_limits;              /* valid as long as `program` is */
-    bool has_failed;                /* the last request has got no answer */
+    bool has_failed;                /* the last request got no response */
     Pbf__Report *report;            /* NULL: none on this connection */
     struct peer_exchange *exchange; /* NULL: no request is under way */
-    enum survey_program probe;      /* the program that would answer it */
+    enum survey_program probe;      /* the program that would serve it */
     uint64_t asked_ms;
     /* node_survey.refresh at the beginning of the last request, and of the last
      * one that has ended. */

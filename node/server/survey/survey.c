@@ -1,6 +1,6 @@
 /*
  * Requests the report of each connected member: every ten seconds, every second
- * after a change, and at once when a client asks. Reports do not travel in
+ * after a change, and immediately when a client asks. Reports do not travel in
  * heartbeats, because they are needed most while there is no leader.
  */
 #include <stdlib.h>
@@ -24,7 +24,7 @@ enum {
 };
 
 /* The requests that identify a program, in the order in which they are tried.
- * The first release of cofre has the paths of an etcd, but only the HTTP server
+ * The first release of cofre has the same paths as etcd, but only the HTTP server
  * of Go redirects a path with two slashes. */
 static const char *const probes[] = {
     [SURVEY_REPORTS] = NODE_REPORT_PATH,
@@ -260,15 +260,13 @@ int node_survey_check_users(void *ctx, bool adds, struct buf *ret_why)
             err = node_history_id(n) ? err : ERR_AGAIN;
         } else if (p->program == SURVEY_WITHOUT_USERS) {
             buf_printf(ret_why,
-                       "%s runs a version of cofre without users, which this "
-                       "request would end; upgrade it first",
+                       "%s runs a version of cofre that does not support authentication and would exit on this request; upgrade it first",
                        m->name);
             return ERR_UNSUPPORTED;
         } else if (p->program == SURVEY_UNKNOWN && adds && m->name[0] &&
                    node_history_id(n) == 0) {
             buf_printf(ret_why,
-                       "%s does not answer, and may run a version of cofre "
-                       "without users; start or remove it first",
+                       "%s is not responding, and may be running a version of cofre that does not support authentication; start or remove it first",
                        m->name);
             return ERR_UNSUPPORTED;
         }
@@ -276,7 +274,7 @@ int node_survey_check_users(void *ctx, bool adds, struct buf *ret_why)
     return err;
 }
 
-/* A member that has not answered since this one started is trusted only if the
+/* A member that has not responded since this one started is trusted only if the
  * cluster has had limits before. */
 int node_survey_check_limits(void *ctx, struct buf *ret_why)
 {
@@ -297,16 +295,14 @@ int node_survey_check_limits(void *ctx, struct buf *ret_why)
             continue;
         } else if (p->program != SURVEY_UNKNOWN) {
             buf_printf(ret_why,
-                       "cofre: the member %s runs %s, which has no limits for "
-                       "tenants; %s it first",
+                       "cofre: member %s runs %s, which does not support tenant limits; %s it first",
                        name,
-                       p->program == SURVEY_ETCD ? "etcd" : "an older cofre",
+                       p->program == SURVEY_ETCD ? "etcd" : "an older version of cofre",
                        p->program == SURVEY_ETCD ? "replace" : "upgrade");
             return ERR_UNSUPPORTED;
         } else if (limits_revision(apply_limits(n->store.apply)) == 0) {
             buf_printf(ret_why,
-                       "cofre: the member %s does not answer, and may have no "
-                       "limits for tenants; start or remove it first",
+                       "cofre: member %s is not responding, and may not support tenant limits; start or remove it first",
                        name);
             return ERR_UNSUPPORTED;
         }

@@ -1,7 +1,7 @@
 /*
  * Alarms, which are activated and deactivated by entries. The key of their rows
  * is the encoded AlarmMember, as in an etcd snapshot. While NOSPACE is active,
- * requests that would grow the store are refused; with CORRUPT, all changes of
+ * requests that would grow the store are rejected; with CORRUPT, all changes of
  * keys are.
  */
 #include <stdlib.h>

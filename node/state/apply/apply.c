@@ -117,7 +117,7 @@ bool apply_over_quota(const struct apply *a, uint64_t cost)
 
 enum {
     ENTRY_V2 = 2
-}; /* field of entries of old etcds, see v2entry_convert() */
+}; /* field of entries from old etcd versions, see v2entry_convert() */
 
 struct entry {
     uint32_t kind; /* field number of the operation; 0: none */
@@ -220,7 +220,7 @@ static int downgrade_set(struct apply *a, struct slice message)
     return 0;
 }
 
-/* While there is a CORRUPT alarm, all entries that change keys are refused. */
+/* While there is a CORRUPT alarm, all entries that change keys are rejected. */
 static bool is_refused_by_corrupt_alarm(const struct apply *a, uint32_t kind)
 {
     return a->corrupt_count && kind <= ENTRY_LEASE_REVOKE;

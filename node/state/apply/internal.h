@@ -66,7 +66,7 @@ int apply_range_add(const struct proto_range *r, const struct mvcc_kv *kv,
 int apply_continue_after(struct buf *from, struct slice key);
 
 /* order.c */
-/* True when the response is in another order than by ascending key. */
+/* True when the response is not in ascending key order. */
 bool apply_range_is_sorted(const struct proto_range *r);
 /* Executes a step of a sorted Range: sets `kvs` and `more`, and counts. */
 int apply_range_sorted(struct mvcc *m, struct apply_range_job *job,

@@ -1,7 +1,7 @@
 /*
  * Applies a Txn in three phases. The first one evaluates all comparisons, also
  * of nested Txns, before anything is written, and so chooses the branches. The
- * second one checks the operations of these branches, which may refuse the
+ * second one checks the operations of these branches, which may reject the
  * whole Txn. The third one executes them. Recursion is limited by
  * APPLY_TXN_DEPTH_MAX, which is checked on the encoded message before it is
  * unpacked.

@@ -5,7 +5,7 @@
  *
  * Rows have the format of an etcd snapshot. All are in memory, and are staged
  * in kvdb with the entry that changed them. Each change increments the revision
- * of auth. A request that was authenticated at an older revision is refused,
+ * of auth. A request that was authenticated at an older revision is rejected,
  * and the client retries it.
  *
  * Pure: the time is an argument. Loop thread only, unless noted otherwise.

@@ -179,7 +179,7 @@ static size_t escape_size(struct slice s, bool *ret_is_half)
 }
 
 /* Replaces invalid Unicode by U+FFFD, as Go does. Otherwise jansson would
- * refuse the whole object, even if only an unused claim is invalid. */
+ * reject the whole object, even if only an unused claim is invalid. */
 static void replace_bad_unicode(struct slice json, struct buf *to)
 {
     while (json.size) {
@@ -220,7 +220,7 @@ static json_t *read_json(struct slice part)
 }
 
 /* Verifies the signature. The algorithm is the configured one; a token whose
- * header has another one is refused (RFC 8725 section 3.1). */
+ * header has another one is rejected (RFC 8725 section 3.1). */
 static bool is_signed(const struct jwt *j, struct slice token,
                       const struct slice parts[3])
 {

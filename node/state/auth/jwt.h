@@ -1,7 +1,7 @@
 /*
  * Signed tokens (JWT, RFC 7519). Their claims are the user's name, the revision
  * of auth at login, and the expiry. Every member that has the key can verify
- * them, also after a restart.
+ * them, even after a restart.
  */
 #ifndef AUTH_JWT_H
 #define AUTH_JWT_H

@@ -57,9 +57,9 @@ static const char *wanted_kind(const struct method *m, EVP_PKEY *key)
         return EVP_PKEY_is_a(key, "EC") &&
                        ((size_t)EVP_PKEY_get_bits(key) + 7) / 8 == m->half
                    ? NULL
-               : m->half == 32 ? "a key on the curve P-256"
-               : m->half == 48 ? "a key on the curve P-384"
-                               : "a key on the curve P-521";
+               : m->half == 32 ? "a P-256 key"
+               : m->half == 48 ? "a P-384 key"
+                               : "a P-521 key";
     default:
         return EVP_PKEY_is_a(key, "ED25519") ? NULL : "an Ed25519 key";
     }
@@ -79,7 +79,7 @@ static int check_kind(const struct method *m, EVP_PKEY *key, const char *path,
 static int read_secret(struct jwt_key *k, const char *path, struct buf *why)
 {
     if (!auth_jwt_key_is_given(path)) {
-        buf_append_str(why, "missing key data: priv-key=FILE is not given");
+        buf_append_str(why, "missing key data: priv-key=FILE is not set");
         return ERR_INVALID;
     }
     int err = pem_read_bytes(path, &k->secret, why);
@@ -108,12 +108,11 @@ static int auth_jwt_key_read_pair(struct jwt_key *k, const struct jwt_config *c,
             err ? err : check_kind(k->method, public, c->public_key_file, why);
     }
     if (err == 0 && k->key == NULL && public == NULL) {
-        buf_append_str(why, "missing key data: neither pub-key=FILE nor "
-                            "priv-key=FILE is given");
+        buf_append_str(why, "missing key data: neither pub-key=FILE nor priv-key=FILE is set");
         err = ERR_INVALID;
     } else if (err == 0 && k->key && public &&
                EVP_PKEY_eq(k->key, public) != 1) {
-        buf_printf(why, "%s and %s do not belong together", c->public_key_file,
+        buf_printf(why, "%s and %s are not a matching key pair", c->public_key_file,
                    c->private_key_file);
         err = ERR_INVALID;
     }
@@ -136,8 +135,7 @@ int jwt_key_new(const struct jwt_config *config, struct jwt_key **ret_key,
     }
     if (m == NULL) {
         buf_printf(why,
-                   "sign-method=%s: it has to be one of RS256, PS256 or ES256 "
-                   "(or with 384 or 512), EdDSA, HS256 (384, 512)",
+                   "sign-method=%s: must be RS256, PS256, ES256 or HS256 (each also with 384 or 512), or EdDSA",
                    config->method ? config->method : "");
         return ERR_INVALID;
     }

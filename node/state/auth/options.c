@@ -22,7 +22,7 @@ static int read_option(struct jwt_config *c, char *option, uint32_t *seen,
     char *equals = strchr(option, '=');
     int64_t ttl_ns;
     if (equals == NULL || strchr(equals + 1, '=')) {
-        buf_printf(why, "%s is not NAME=VALUE", option);
+        buf_printf(why, "%s is not of the form NAME=VALUE", option);
         return ERR_INVALID;
     }
     *equals = '\0';
@@ -31,9 +31,9 @@ static int read_option(struct jwt_config *c, char *option, uint32_t *seen,
         i++;
     }
     if (i == 4) {
-        log_warn("unknown option of --auth-token", LOG_STR("option", option));
+        log_warn("unknown --auth-token option", LOG_STR("option", option));
     } else if (*seen & 1u << i) {
-        buf_printf(why, "%s is given twice", option);
+        buf_printf(why, "%s is specified more than once", option);
         return ERR_INVALID;
     }
     *seen |= 1u << i;
@@ -41,7 +41,7 @@ static int read_option(struct jwt_config *c, char *option, uint32_t *seen,
         *texts[i] = equals + 1;
     } else if (i == 3 && equals[1]) {
         if (text_parse_duration(equals + 1, &ttl_ns) != 0 || ttl_ns < 0) {
-            buf_printf(why, "ttl=%s is no duration such as 5m", equals + 1);
+            buf_printf(why, "ttl=%s is not a valid duration, such as 5m", equals + 1);
             return ERR_INVALID;
         }
         c->ttl_s = (uint64_t)ttl_ns / 1000000000;
@@ -67,7 +67,7 @@ int auth_tokens_parse(const char *text, struct auth_tokens *ret_tokens,
     } else if (err == 0 && *kind == '\0') {
         t.kind = AUTH_NONE;
     } else if (err == 0 && strcmp(kind, "simple") != 0) {
-        buf_printf(why, "%s is neither simple nor jwt", kind);
+        buf_printf(why, "unknown token type %s; must be simple or jwt", kind);
         err = ERR_INVALID;
     }
     free(copy);

@@ -2,7 +2,7 @@
  * The limits of tenants, as root has set them by entries: quotas of prefixes,
  * and shares and counts of users. This module keeps the accounts of quota/ up
  * to date with the store and the roles, and counts the leases of each user. It
- * refuses nothing, so that an entry has the same effect as in etcd: api checks
+ * rejects nothing, so that an entry has the same effect as in etcd: api checks
  * requests before it proposes them.
  *
  * The rows are in the table "meta", and so in snapshots and backups, but in no
@@ -17,7 +17,7 @@
  *
  * Numbers have 8 bytes, big endian. A cluster in which no limit was ever set
  * has none of these rows. Programs that change keys and do not know the rows,
- * such as an etcd or `backup fetch --at`, leave a lower cofreUse/counted; then
+ * such as etcd or `backup fetch --at`, leave a lower cofreUse/counted; then
  * all prefixes are counted again. So does cofre 0.3, whose counts can be wrong,
  * and which has the same number in cofreUse/revision.
  *

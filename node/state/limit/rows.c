@@ -49,7 +49,7 @@ static int limit_load_rule(void *ctx, struct slice key, struct slice value)
     int err = r && !r->remove && limits_check(r) == NULL
                   ? 0
                   : kvdb_note_damage(value.data,
-                                     "the row of a limit cannot be parsed");
+                                     "cannot parse a limit record in the store");
     if (err == 0) {
         limit_rules_merge(l, r);
     }

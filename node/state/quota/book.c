@@ -93,7 +93,7 @@ struct quota_account *quota_get(const struct quota_book *b, struct slice prefix)
     return a && a->prefix.size == prefix.size ? a : NULL;
 }
 
-/* Gives the accounts below `prefix`, from position `at` on, another parent. */
+/* Gives the accounts under `prefix`, from position `at` on, another parent. */
 static void quota_move_children(struct quota_book *b, size_t at,
                                 struct slice prefix,
                                 const struct quota_account *from,

@@ -1,6 +1,6 @@
 /*
  * The accounting of quotas: an account for each limited prefix, with the bytes
- * and keys below it. Prefixes may be nested; a key then counts for each of
+ * and keys under it. Prefixes may be nested; a key then counts for each of
  * them. The size of a key is that of its name and its value.
  *
  * On the path of a Put: api checks and reserves the growth -> the entry is
@@ -124,7 +124,7 @@ void quota_change(struct quota_book *b, struct quota_account *a,
 /* Counts an existing key: the first one at or after a->uncounted. */
 void quota_count_key(struct quota_account *a, struct slice key,
                      size_t value_size);
-/* There is no further key below the prefix. */
+/* There is no further key under the prefix. */
 void quota_count_end(struct quota_book *b, struct quota_account *a);
 
 enum quota_verdict { QUOTA_FITS, QUOTA_OVER_BYTES, QUOTA_OVER_KEYS };
@@ -141,7 +141,7 @@ static inline bool quota_has_room(const struct quota_account *a,
            a->used.keys + a->reserved.keys + growth.keys <
                a->limit.keys - (a->limit.keys >> 3);
 }
-/* Keeps the account in memory until quota_release(), also if it is removed. */
+/* Keeps the account in memory until quota_release(), even if it is removed. */
 void quota_reserve(struct quota_account *a, const struct quota_claim *c);
 void quota_release(struct quota_account *a, const struct quota_claim *c);
 

@@ -202,7 +202,7 @@ struct watch_offload *watch_offload_new(struct watch_stream *s,
  * cancelled, or the stream is full. */
 bool watch_offload_step(struct watch_offload *a);
 /* Returns the watchers to the hub, and frees `a`. The stream may have been
- * freed meanwhile. */
+ * freed in the meantime. */
 void watch_offload_end(struct watch_offload *a);
 
 #endif
