@@ -26,7 +26,7 @@ open_key() { # FOLDER/KEY
 
 shows_key() { # FOLDER/KEY
     is "$1" "$(js 'return document.querySelector("section.card h2").textContent')" || return 1
-    page_has "Changed at revision"
+    page_has "Modified at revision"
 }
 
 has_bytes() { # KEY TEXT, with escapes

@@ -290,7 +290,7 @@ def go_back(model, client, at, words):
     done = cofrectl("undo", "--prefix", "app/", "--at", at, "--yes", "-w", "json", *words)
     assert done.returncode == 0, f"{at} {words}: {done.stderr}"
     revision = json.loads(done.stdout)["revision"]
-    doubt = re.search(r"Revisions \d+ to (\d+) may have come", done.stderr)
+    doubt = re.search(r"Revisions \d+ to (\d+) may have been written", done.stderr)
     lives = live_leases(client)
     expected = {k: [value, lease if lease in lives else 0]
                 for k, (value, lease) in model.state(revision).items()}
@@ -335,7 +335,7 @@ def check_history(model, oldest):
 def check(folder, seed, repository, count):
     model, client, drawn = Model(folder), Client(), random.Random(seed)
     refusal = cofrectl("undo", "--prefix", "app/", "--at", "1").stderr
-    oldest = re.search(r"oldest state that can be had is revision (\d+)", refusal)
+    oldest = re.search(r"oldest available state is revision (\d+)", refusal)
     assert oldest, refusal
     oldest = int(oldest.group(1))
     changes = check_history(model, oldest)

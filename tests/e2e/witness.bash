@@ -20,7 +20,7 @@ writes() { # member key
 }
 
 waits_for_other() { # member
-    grep -q 'this member cannot lead.*cofre-recover continues here' "$DIR/$1.log"
+    grep -q 'this member cannot become the leader.*run cofre-recover on this host' "$DIR/$1.log"
 }
 
 other() { # member

@@ -63,7 +63,7 @@ restore_as() { # RELEASE FILE
     restore_as cofre-three ""
     ready cofre-three
     has_writes cofre-three-0 "$BATS_FILE_TMPDIR/before"
-    has "$(kube logs cofre-three-0 -c cofre)" "the restore job has restored revision"
+    has "$(kube logs cofre-three-0 -c cofre)" "the restore job restored revision"
 }
 
 @test "the nodes are defragmented under writes" {

@@ -104,7 +104,7 @@ has_ready() { # COUNT
     wait_for 60 has_ready 2
     run chart upgrade cofre --set replicas=1
     [ "$status" != 0 ]
-    has "$output" "replicas=1 would take the majority away: 2 of 3 pods are ready"
+    has "$output" "replicas=1 could cause a loss of quorum: only 2 of 3 pods are ready"
     is 3 "$(kube get statefulset cofre -o 'jsonpath={.spec.replicas}')"
     # An upgrade with the present number restores the pods' command.
     chart upgrade cofre --set replicas=3

@@ -74,7 +74,7 @@ class Calls(unittest.TestCase):
             ):
                 with self.assertRaisesRegex(TypeError, "str or bytes"):
                     call()
-        with self.assertRaisesRegex(TypeError, r"not int: write str\(2379\)"):
+        with self.assertRaisesRegex(TypeError, r"not int; use str\(2379\)"):
             c.put("types", 2379)
         self.assertEqual([v for v, _ in c.get_prefix("types")], [b"kept"])
 

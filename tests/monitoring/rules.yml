@@ -91,10 +91,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: pods, namespace: n, cofre_cluster: two }
             exp_annotations:
-              summary: "two has no leader: nothing can be written"
+              summary: "two has no leader and cannot accept writes"
               description: >-
-                No majority of the members reaches each other. Start those that are
-                down, and check the network between them.
+                Quorum is lost. Start the members that are down, and check the network
+                between the members.
   - name: one of three does not see the leader
     interval: 1m
     input_series:
@@ -210,8 +210,8 @@ tests:
             exp_annotations:
               summary: "b is slow; cause: disk, 430ms"
               description: >-
-                The time is that of a sync of its log (disk), of a pause of its
-                process (stall), or of a round trip from the leader (network).
+                The value is the member's WAL fsync latency (disk), the length of a process
+                pause (stall), or the round-trip time from the leader (network).
   - name: a quota that is nearly full
     interval: 1m
     input_series:
@@ -228,9 +228,9 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: cofre, instance: a }
             exp_annotations:
-              summary: The store of a has 95% of its quota
+              summary: The store on a is using 95% of its quota
               description: >-
-                At 100 % the cluster refuses writes. Compact the history
+                At 100%, the cluster rejects writes. Compact old revisions
                 (`--auto-compaction-retention`), run `cofrectl defrag --cluster`, or
                 raise `--quota-backend-bytes`.
   - name: no quota

@@ -209,12 +209,12 @@ KV/Put /b/last" "$(jq -r '"\(.method) \(.keys[0].key)"' "$AUDIT")"
     for ((i = 0; i < 60; i++)); do
         ctl put "full/$i/$(printf '%0200d' 0)" x
     done
-    wait_for 10 grep -q "the audit log cannot be written.*No space left" "$DIR/1.log"
+    wait_for 10 grep -q "cannot write the audit log.*No space left" "$DIR/1.log"
     ctl put full/more x
     rm "$DIR/disk/ballast"
     told '.keys[0].key == "full/more"'
     is 61 "$(count true)"
-    wait_for 10 grep -q "the audit log is written again" "$DIR/1.log"
+    wait_for 10 grep -q "resumed writing the audit log" "$DIR/1.log"
     curl -s "$(node_url 1)/metrics" >metrics
     grep -qx 'cofre_audit_log_lines_total 61' metrics
     grep -qx 'cofre_audit_log_lost_lines_total 0' metrics
@@ -274,7 +274,7 @@ ends() {
     node_start 1 --audit-log "$DIR/pipe"
     wait_for 10 node_healthy 1
     ctl put a 1
-    wait_for 10 grep -q "the audit log cannot be written.*nobody reads the pipe" "$DIR/1.log"
+    wait_for 10 grep -q "cannot write the audit log.*the pipe has no reader" "$DIR/1.log"
     has "$(head -n 1 "$DIR/pipe")" '"method":"KV/Put"'
     node_stop 1
     # To standard output, while the node's log has another output.

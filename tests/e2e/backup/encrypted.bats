@@ -81,7 +81,7 @@ has_state() { # VALUE
     ctl put app/password third
     background service "$COFRECTL" --endpoints="$(endpoints)" backup save "$TO" \
         --every 1h --follow --keep 3 --prove --encrypt-to "$PUBLIC"
-    wait_for 30 grep "The changes after revision" "$DIR/service.log"
+    wait_for 30 grep "Backing up changes after revision" "$DIR/service.log"
     ctl put app/password fourth
     wait_for 30 has_state fourth
     kill "$(<"$DIR/service.pid")"
@@ -124,24 +124,24 @@ has_state() { # VALUE
     ctl backup save "$TO" --compress --encrypt-to "$PUBLIC"
     file=$(echo "$TO"/*.age)
     "$COFRECTL" backup keygen "$DIR/other.key"
-    refuses "is encrypted: name the file with its private key" backup fetch "$TO" "$DIR/out"
-    refuses "encrypted to another key" backup fetch "$TO" "$DIR/out" --identity "$DIR/other.key"
-    refuses "encrypted to another key" \
+    refuses "is encrypted; specify the private key file" backup fetch "$TO" "$DIR/out"
+    refuses "encrypted to a key that does not match" backup fetch "$TO" "$DIR/out" --identity "$DIR/other.key"
+    refuses "encrypted to a key that does not match" \
         snapshot restore "$TO" --data-dir "$DIR/out" --identity "$DIR/other.key"
     head -c -70000 "$file" >"$DIR/cut"
-    refuses "$DIR/cut is damaged: its encrypted content was changed or truncated" \
+    refuses "$DIR/cut is damaged: its encrypted content has been modified or truncated" \
         snapshot restore "$DIR/cut" --data-dir "$DIR/out" --identity "$KEY"
     printf changed | dd of="$file" bs=1 seek=100000 conv=notrunc
     refuses "is damaged: its SHA-256" backup fetch "$TO" "$DIR/out" --identity "$KEY"
     sha256sum "$file" >"$file.sha256"
-    refuses "content was changed" backup fetch "$TO" "$DIR/out" --identity "$KEY"
+    refuses "content has been modified" backup fetch "$TO" "$DIR/out" --identity "$KEY"
 
     refuses "this is a private key" backup save "$TO" --encrypt-to "$KEY"
-    refuses "no valid public key" backup save "$TO" --encrypt-to "${PUBLIC%?}"
+    refuses "invalid public key" backup save "$TO" --encrypt-to "${PUBLIC%?}"
     refuses "No such file" backup save "$TO" --encrypt-to "$DIR/none"
     echo "$PUBLIC" >"$DIR/public"
     refuses "this is a public key" backup prove "$TO" --identity "$DIR/public"
-    refuses "takes the name of a file" backup prove "$TO" --identity "$(tail -n 1 "$KEY")"
+    refuses "requires a file name" backup prove "$TO" --identity "$(tail -n 1 "$KEY")"
     refuses "File exists" backup keygen "$KEY"
 }
 

@@ -96,7 +96,7 @@ is_same_backup() { # FILE
 follow() { # FLAG...
     background service "$COFRECTL" --endpoints="$(endpoints)" \
         --command-timeout=2s backup save "$TO" --every 1h --follow "$@"
-    wait_for 30 grep "The changes after revision" "$DIR/service.log"
+    wait_for 30 grep "Backing up changes after revision" "$DIR/service.log"
 }
 
 newest_revision() {
@@ -118,8 +118,8 @@ reaches() { # revision
     wait_for 30 reaches "$(newest_revision)"
     bytes=$(awk '/^PUT .*changes-/ { sum += $3 } END { print sum }' "$DIR/requests")
     [ "$bytes" -lt 15000000 ]
-    run ! grep "do not follow" "$DIR/service.log"
-    is 1 "$(grep -c "the key may not delete there" "$DIR/service.log")"
+    run ! grep "continuous backup is interrupted" "$DIR/service.log"
+    is 1 "$(grep -c "the credentials do not allow deleting objects" "$DIR/service.log")"
 }
 
 # Number of files of changes that the follower has joined.
@@ -169,8 +169,8 @@ fetch_held() { # WHAT FILE FLAG...
     start=${old%Z-*}
     mv "$old" "${start:0:-1}$(((${start: -1} + 1) % 10))${old#"$start"}"
     rm "$DIR/hold.list"
-    wait_for 30 grep "The changes after revision 2" "$DIR/service.log"
-    run ! grep "A whole backup is needed" "$DIR/service.log"
+    wait_for 30 grep "Backing up changes after revision 2" "$DIR/service.log"
+    run ! grep "A full backup is needed" "$DIR/service.log"
 }
 
 @test "the newest backup is removed after it was listed" {
@@ -278,7 +278,7 @@ save_slowly() {
     wait_for 30 reaches 2
     requests_are 1 '^PUT .*changes-.* 400'
     AWS_ROLE_ARN=arn:other run -1 ctl backup list "$TO"
-    has "$output" "no key for the role arn:other: the server answers 403 AccessDenied"
+    has "$output" "cannot get credentials for the role arn:other: the server returned 403 AccessDenied"
     AWS_WEB_IDENTITY_TOKEN_FILE=$DIR/none run -1 ctl backup list "$TO"
     has "$output" "$DIR/none: No such file"
 }
@@ -294,7 +294,7 @@ save_slowly() {
     done
     mock_rules listing=stuck
     run -1 "$COFRECTL" backup list s3://bucket/v1
-    has "$output" "cut the list of backups short"
+    has "$output" "truncated the list of backups"
 }
 
 @test "a locked backup does not keep the other expired ones" {
@@ -355,7 +355,7 @@ has_status() { # URL STATUS
     mock_rules put_s=3600
     ctl put a 1
     wait_for 90 has_status "http://127.0.0.1:$port/health" 503
-    has "$(curl -s "http://127.0.0.1:$port/health")" "does not respond"
+    has "$(curl -s "http://127.0.0.1:$port/health")" "is not responding"
 }
 
 @test "EKS Pod Identity with a rotated token, the store's region, and server-side encryption" {

@@ -78,7 +78,7 @@ end_service() {
     ctl user add root:r00t
     ctl auth enable
     run -1 ctl backup save "$TO"
-    has "$output" "no backup: 127.0.0.1:"
+    has "$output" "backup failed: 127.0.0.1:"
     is_count 0
     export ETCDCTL_USER=root:r00t
     ctl backup save "$TO" --prove
@@ -146,8 +146,8 @@ make_clock_ahead() { # HOURS
     service --every 1s --keep 3 --metrics-port "$port"
     wait_for 20 is_at_least 2
     node_kill 1
-    wait_for 20 grep -q 'Error: no backup: 127.0.0.1' "$DIR/service.log"
-    grep -q 'Trying again at 2' "$DIR/service.log"
+    wait_for 20 grep -q 'Error: backup failed: 127.0.0.1' "$DIR/service.log"
+    grep -q 'Retrying at 2' "$DIR/service.log"
     node_start 1
     ctl --command-timeout=20s put /a 2
     wait_for 20 grep -q 'revision 3' "$DIR/service.log"
@@ -164,7 +164,7 @@ make_clock_ahead() { # HOURS
     local before
     before=$(backups)
     service --every 1h
-    wait_for 20 grep -q 'young enough; next one at 2' "$DIR/service.log"
+    wait_for 20 grep -q 'recent enough; next backup at 2' "$DIR/service.log"
     end_service
     is "$before" "$(backups)"
 }
@@ -177,7 +177,7 @@ make_clock_ahead() { # HOURS
     ctl user add root:secret
     ctl auth enable
     service --every 1h --metrics-port "$port"
-    wait_for 20 grep -q 'no backup is possible yet: .*user name is empty' "$DIR/service.log"
+    wait_for 20 grep -q 'cannot take a backup yet: .*user name is empty' "$DIR/service.log"
     run ! curl -fs "http://127.0.0.1:$port/health"
     ctl --user root:secret auth disable
     wait_for 20 curl -fs "http://127.0.0.1:$port/health"
@@ -196,8 +196,8 @@ make_clock_ahead() { # HOURS
     mkdir "$DIR/alone"
     cp "$COFRECTL" "$DIR/alone/cofrectl"
     run -1 env PATH="$DIR/alone" "$DIR/alone/cofrectl" backup prove "$TO"
-    has "$output" "${file##*/} is not proved: "
-    has "$output" "cofre is neither beside cofrectl nor in PATH"
+    has "$output" "${file##*/} could not be verified: "
+    has "$output" "cannot find the cofre executable next to cofrectl or in PATH"
     truncate -s -5000 "$file"
     run -1 ctl backup prove "$TO"
     has "$output" "$file is damaged: its SHA-256 is"
@@ -208,16 +208,16 @@ make_clock_ahead() { # HOURS
     sum=$(sha256sum <"$file")
     echo "${sum%% *}  ${file##*/}" >"$file.sha256"
     run -1 ctl backup prove "$TO"
-    has "$output" "$file is broken: "
+    has "$output" "$file is damaged: "
     cp "$DIR/good" "$file"
     rm "$file.sha256"
     run -1 ctl backup prove "$TO"
     has "$output" "${file##*/}.sha256: No such file"
     echo nonsense >"$file.sha256"
     run -1 ctl backup fetch "$file" "$DIR/out"
-    has "$output" "holds no SHA-256"
+    has "$output" "does not contain a SHA-256"
     run -1 ctl backup prove "$ROOT/README.md"
-    has "$output" "README.md is broken"
+    has "$output" "README.md is damaged"
     is "" "$(find "$DIR" -name '.cofre*')"
 }
 
@@ -234,18 +234,18 @@ make_clock_ahead() { # HOURS
     run -3 ctl backup save "$ROOT/README.md"
     has "$output" "README.md: Not a directory"
     run -3 ctl backup save gs://bucket
-    has "$output" "backups go to a folder or to s3://bucket/prefix"
+    has "$output" "the backup location must be a directory or s3://bucket/prefix"
     run -1 ctl backup list "$DIR/none"
     has "$output" "$DIR/none: No such file or directory"
     mkdir "$DIR/empty"
     mkfifo "$DIR/pipe"
     run -3 ctl backup fetch "$to" "$DIR/pipe"
-    has "$output" "$DIR/pipe is neither a file nor a folder"
+    has "$output" "$DIR/pipe is neither a file nor a directory"
     [ -p "$DIR/pipe" ]
     run -1 ctl backup fetch "$DIR/empty" "$DIR/out"
-    has "$output" "$DIR/empty holds no backup"
+    has "$output" "$DIR/empty contains no backup"
     run -128 ctl backup save "$to" --every 10ms
-    has "$output" "--every must be at least a second"
+    has "$output" "--every must be at least one second"
     run -128 ctl backup save "$to" --keep -1
     run -128 ctl backup save "$to" --metrics-port 1234
 }

@@ -52,7 +52,7 @@ hash_of() { # file
     begin 3
     ctl put old 1
     follow
-    wait_for 20 grep "The changes after revision" "$DIR/service.log"
+    wait_for 20 grep "Backing up changes after revision" "$DIR/service.log"
     writer_start
     writes_beyond 0 || writes_go_on
     ctl txn --interactive=false <<'EOF'
@@ -91,7 +91,7 @@ EOF
 @test "the changes are read from another member if one does not answer" {
     begin 3
     follow --command-timeout=1h --keepalive-time=1h
-    wait_for 20 grep "The changes after revision" "$DIR/service.log"
+    wait_for 20 grep "Backing up changes after revision" "$DIR/service.log"
     node_signal 1 STOP
     wait_for 30 ctl_on 2 put a 1
     wait_for 30 reaches 2
@@ -101,7 +101,7 @@ EOF
     local before
     begin 1
     follow --keep-for 1d
-    wait_for 20 grep "The changes after revision" "$DIR/service.log"
+    wait_for 20 grep "Backing up changes after revision" "$DIR/service.log"
     ctl put app/a 1
     ctl put app/b 2
     # A restored state is the one at the beginning of a second.
@@ -128,7 +128,7 @@ EOF
 @test "what was compacted before it came is a gap: a whole backup, and it says so" {
     begin 1
     follow
-    wait_for 20 grep "The changes after revision" "$DIR/service.log"
+    wait_for 20 grep "Backing up changes after revision" "$DIR/service.log"
     ctl put a 1
     wait_for 30 reaches 2
     end_follow TERM
@@ -137,13 +137,13 @@ EOF
     ctl compact 4
     ctl put a 4
     follow
-    wait_for 30 grep "changes are compacted that the backups do not have" \
+    wait_for 30 grep "changes were compacted before they could be backed up" \
         "$DIR/service.log"
     ctl put a 5
     wait_for 30 reaches 6
     reaches 2
     run -1 reaches 3
-    has "$output" "each second from"
+    has "$output" "any point in time from"
     has "$output" ", and from "
     has "$output" "(revisions 0 to 2)"
 }
@@ -152,7 +152,7 @@ EOF
     local i
     begin 1
     follow
-    wait_for 20 grep "The changes after revision" "$DIR/service.log"
+    wait_for 20 grep "Backing up changes after revision" "$DIR/service.log"
     for i in 1 2 3 4; do ctl put a "old $i"; done
     wait_for 30 reaches 5
     end_follow TERM
@@ -161,7 +161,7 @@ EOF
     cluster_start
     for i in 1 2 3 4 5; do ctl put a "new $i"; done
     follow
-    wait_for 30 grep "another cluster's" "$DIR/service.log"
+    wait_for 30 grep "belong to a different cluster" "$DIR/service.log"
     ctl put a last
     wait_for 30 reaches 7
     has "$(strings "$DIR/reached.db")" last
@@ -172,21 +172,21 @@ EOF
     begin 1
     for i in 1 2 3 4; do ctl put a "old $i"; done
     follow
-    wait_for 20 grep "The changes after revision 5" "$DIR/service.log"
+    wait_for 20 grep "Backing up changes after revision 5" "$DIR/service.log"
     end_follow KILL
     node_kill 1
     rm -rf "$DIR/1.data"
     cluster_start
     for i in 1 2 3 4 5 6; do ctl put a "new $i"; done
     follow
-    wait_for 30 grep "another cluster's" "$DIR/service.log"
+    wait_for 30 grep "belong to a different cluster" "$DIR/service.log"
 }
 
 @test "the cluster that was restored from the backups goes on with them" {
     begin 1
     ctl put a 1
     follow
-    wait_for 20 grep "The changes after revision" "$DIR/service.log"
+    wait_for 20 grep "Backing up changes after revision" "$DIR/service.log"
     ctl put a 2
     wait_for 30 reaches 3
     end_follow TERM
@@ -199,7 +199,7 @@ EOF
     node_start 1
     wait_for 15 node_healthy 1
     follow
-    wait_for 30 grep "The changes after revision 1000000003" "$DIR/service.log"
+    wait_for 30 grep "Backing up changes after revision 1000000003" "$DIR/service.log"
     ctl put a 3
     wait_for 30 reaches 1000000004
     reaches 3
@@ -212,18 +212,18 @@ EOF
     s3_start
     TO=s3://bucket/cofre
     follow --keep 3
-    wait_for 30 grep "The changes after revision" "$DIR/service.log"
+    wait_for 30 grep "Backing up changes after revision" "$DIR/service.log"
     ctl put a 1
     wait_for 30 reaches 2
     kill -STOP "$(<"$DIR/s3.pid")"
     ctl put a 2
     kill -KILL "$(<"$DIR/s3.pid")"
-    wait_for 60 grep "Error: the changes do not follow" "$DIR/service.log"
+    wait_for 60 grep "Error: continuous backup is interrupted" "$DIR/service.log"
     ctl put a 3
     s3_again
     ctl put a 4
     wait_for 60 reaches 5
-    wait_for 10 grep "The changes follow again" "$DIR/service.log"
+    wait_for 10 grep "Continuous backup has resumed" "$DIR/service.log"
     is "$(hash_at 4)" "$(ctl backup fetch "$TO" "$DIR/4.db" --at 4 >&2
         hash_of "$DIR/4.db")"
     has "$(ctl backup list "$TO")" ", each second until 20"
@@ -234,7 +234,7 @@ EOF
     COFRE=$ETCD begin 1
     ctl put app/a 1
     follow
-    wait_for 20 grep "The changes after revision" "$DIR/service.log"
+    wait_for 20 grep "Backing up changes after revision" "$DIR/service.log"
     ctl del app/a
     ctl put app/b 1
     wait_for 30 reaches 4
@@ -248,7 +248,7 @@ EOF
     [ -n "${ETCD:-}" ] || skip "no etcd"
     COFRE=$ETCD begin 1
     follow
-    wait_for 20 grep "The changes after revision" "$DIR/service.log"
+    wait_for 20 grep "Backing up changes after revision" "$DIR/service.log"
     # Each line has the seconds before and after a put, and its revision.
     end=$((EPOCHSECONDS + 8))
     while [ "$EPOCHSECONDS" -lt "$end" ]; do
@@ -276,16 +276,16 @@ EOF
     mount -t tmpfs -o size=1m,mode=700 tmpfs "$TO"
     echo "$TO" >"$DIR/full"
     follow
-    wait_for 20 grep "The changes after revision" "$DIR/service.log"
+    wait_for 20 grep "Backing up changes after revision" "$DIR/service.log"
     ctl put a 1
     wait_for 30 reaches 2
     dd if=/dev/zero of="$TO/other" bs=4k || true
     ctl put a "$(head -c 8000 /dev/urandom | base64 -w0)"
-    wait_for 30 grep "do not follow: .*No space left" "$DIR/service.log"
+    wait_for 30 grep "continuous backup is interrupted: .*No space left" "$DIR/service.log"
     reaches 2
     rm "$TO/other"
     wait_for 30 reaches 3
-    grep "The changes follow again" "$DIR/service.log"
+    grep "Continuous backup has resumed" "$DIR/service.log"
 }
 
 @test "bad input: one line says what is wrong, or what can be had" {
@@ -298,9 +298,9 @@ EOF
     ctl put a 1
     ctl backup save "$TO"
     run -1 ctl backup fetch "$TO" "$DIR/x.db" --at 10m
-    has "$output" "only whole backups are there"
+    has "$output" "it contains only full backups"
     run -128 ctl backup fetch "$TO" "$DIR/x.db" --at noon
-    has "$output" "names no state"
+    has "$output" "is not a valid point in time"
     run -128 ctl backup fetch "$(find "$TO" -name '*.db')" "$DIR/x.db" --at 1
     [ ! -e "$DIR/x.db" ]
     reaches 2

@@ -17,7 +17,7 @@ teardown() {
 follow() { # FLAG...
     background service "$COFRECTL" --endpoints="$(endpoints)" \
         --command-timeout=2s backup save "$TO" --every 1h --follow "$@"
-    wait_for 30 grep "The changes after revision" "$DIR/service.log"
+    wait_for 30 grep "Backing up changes after revision" "$DIR/service.log"
 }
 
 lose() {
@@ -106,12 +106,12 @@ replace_under_follower() {
     is 2 "$(ctl backup list "$TO" | wc -l)"
     old=$(nth_history 1) new=$(nth_history 2)
     run -1 ctl backup fetch "$TO" "$DIR/state.db"
-    has "$output" "name one of them: $TO/$old (until 20"
+    has "$output" "specify one of them: $TO/$old (until 20"
     has "$output" "revision 2) or $TO/$new (until 20"
     run -0 ctl undo --prefix old/ --at 2 --from "$TO/$old"
     has "$output" "--from $TO/$old --yes"
     run -1 ctl backup remove "$TO"
-    has "$output" "a history of backup list"
+    has "$output" 'a history shown by "backup list"'
     run -1 ctl backup remove "$TO/history-9n000000"
     ctl backup remove "$TO/$old"
     ends_at 3 "$TO"
@@ -192,7 +192,7 @@ revert_volume() {
     revert_volume
     ctl backup save "$TO"
     run -1 ctl backup fetch "$TO" "$DIR/state.db"
-    has "$output" "name one of them"
+    has "$output" "specify one of them"
 }
 
 @test "a restored cluster keeps its history after more elections than a member remembers" {
@@ -245,7 +245,7 @@ put_and_delete() {
     follow
     wait_for 30 ends_at 4 "$TO"
     run ! nth_history 2
-    grep 'changes are compacted that the backups do not have' "$DIR/service.log"
+    grep 'changes were compacted before they could be backed up' "$DIR/service.log"
 }
 
 recover() {
@@ -266,7 +266,7 @@ recover() {
     await_history_id
     recover new/1
     run -1 ctl backup fetch "$TO" "$DIR/state.db"
-    has "$output" "name one of them"
+    has "$output" "specify one of them"
 }
 
 @test "the bump for a named backup is above all revisions of its directory" {
@@ -302,7 +302,7 @@ health_is() { # PORT STATUS
     ends_at 56 "$TO"
     rm "$TO"/changes-*-25-48.gz
     run -0 ends_at 24 "$TO/history-0"
-    has "$output" "Warning: revisions 25 to 56 are lost"
+    has "$output" "Warning: revisions 25 to 56 cannot be restored"
 }
 
 @test "encrypted changes are not joined with those after a reverted volume" {

@@ -16,7 +16,7 @@ teardown() {
 follow() { # FLAG...
     background service "$COFRECTL" --endpoints="$(endpoints)" \
         backup save "$TO" --every 1h --follow "$@"
-    wait_for 30 grep "The changes after revision" "$DIR/service.log"
+    wait_for 30 grep "Backing up changes after revision" "$DIR/service.log"
 }
 
 end_follow() {
@@ -144,7 +144,7 @@ edit_changes() {
     # This removes the last change of revision 3, so that no number is missing.
     edit_changes 's/c\x03\x01\x00.\x0a\x04lost.{9}//s'
     run -1 ctl backup prove "$TO"
-    has "$output" "is broken: at revision 3 the cluster had the hash"
+    has "$output" "is damaged: at revision 3 the cluster's hash was"
 
     cp "$DIR"/good/* "$TO"
     file=$(find "$TO" -name '*.db')
@@ -153,14 +153,14 @@ edit_changes() {
     sum=$(sha256sum <"$file")
     echo "${sum%% *}  ${file##*/}" >"$file.sha256"
     run -1 ctl backup prove "$TO"
-    has "$output" "is broken: at revision 3 the cluster had the hash"
+    has "$output" "is damaged: at revision 3 the cluster's hash was"
     run -1 ctl backup prove "$file"
-    has "$output" "is broken: at revision 2 the cluster had the hash"
+    has "$output" "is damaged: at revision 2 the cluster's hash was"
 
     # Backups of cofre 0.3 have no observation.
     rm "$file.observed"
     run -0 ctl backup prove "$file"
-    has "$output" "Not compared with the cluster: no hash"
+    has "$output" "Not compared with the cluster: the cluster's hash was not recorded"
 }
 
 # Replaces the backup and its checksum, and keeps the observation.
@@ -180,7 +180,7 @@ replace_backup_from() { # DIRECTORY
     is_compared 2 1
     replace_backup_from "$DIR/earlier"
     run -1 ctl backup prove "$TO"
-    has "$output" "is broken: it lacks 1 of the 1 leases"
+    has "$output" "is damaged: it is missing 1 of the 1 leases"
 }
 
 @test "prove fails if a file of changes is missing" {
@@ -194,7 +194,7 @@ replace_backup_from() { # DIRECTORY
     end_follow
     rm "$TO"/changes-*Z-3-3-*
     run -1 ctl backup prove "$TO"
-    has "$output" "a file of changes after revision 2 is missing"
+    has "$output" "a change file after revision 2 is missing"
 }
 
 @test "prove does not change the directory under the follower" {
@@ -241,7 +241,7 @@ has_ttl() { # SECONDS
     ctl backup save "$DIR/other"
     replace_backup_from "$DIR/other"
     run -1 ctl backup prove "$TO"
-    has "$output" "is broken: it is compacted to revision 3"
+    has "$output" "is damaged: it is compacted to revision 3"
 }
 
 @test "a key has its lease although the ID was used before the last backup" {
@@ -272,7 +272,7 @@ has_ttl() { # SECONDS
     follow
     wait_for 30 ctl backup fetch "$TO" "$DIR/last.db" --at 2
     mv "$TO" "$TO.away" && touch "$TO"
-    wait_for 30 grep 'the changes do not follow' "$DIR/service.log"
+    wait_for 30 grep 'continuous backup is interrupted' "$DIR/service.log"
     ctl put a 2
     sleep 2
     at=$EPOCHSECONDS
@@ -300,7 +300,7 @@ has_last_state() { # KEY
     rm "$TO"/*.db*
     ctl put second 1
     wait_for 60 has_last_state second
-    grep 'files that the last changes need are missing' "$DIR/service.log"
+    grep 'files needed to restore the latest changes are missing' "$DIR/service.log"
     rm "$TO"/*.sha256
     ctl put third 1
     wait_for 60 has_last_state third
@@ -310,7 +310,7 @@ has_last_state() { # KEY
     rm "$TO"/*-u2.db*
     wait_for 60 has_last_state fourth
     run ! ctl backup fetch "$TO" "$TO"
-    has "$output" "holds backups"
+    has "$output" "contains backups"
 }
 
 count_calls() { # METHOD
@@ -337,9 +337,9 @@ count_calls() { # METHOD
     cluster_start
     follow --every 3s --command-timeout 300ms
     node_kill 1
-    wait_for 30 grep 'Trying again' "$DIR/service.log"
+    wait_for 30 grep 'Retrying' "$DIR/service.log"
     sleep 6
-    is 1 "$(grep -c 'Trying again' "$DIR/service.log")"
+    is 1 "$(grep -c 'Retrying' "$DIR/service.log")"
     node_start 1
     wait_for 30 ctl put later 1
     wait_for 30 has_last_state later

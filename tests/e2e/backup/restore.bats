@@ -52,7 +52,7 @@ revision() { # NUMBER
     run on 2 watch /old --rev 2
     has "$output" "compacted"
     is OK "$(on 3 put /new 3)"
-    has "$(cat "$DIR/2.log" "$DIR/3.log")" "waits for"
+    has "$(cat "$DIR/2.log" "$DIR/3.log")" "waiting for"
 }
 
 @test "nodes with data ignore the setting" {
@@ -74,8 +74,8 @@ revision() { # NUMBER
     start 1 COFRE_HOSTS="$(all 3)" COFRE_RESTORE="$DIR/backup.db"
     start 2 COFRE_HOSTS="$(all 3)" COFRE_RESTORE="$DIR/backup.db"
     start 3 COFRE_HOSTS="$(all 3)"
-    wait_for 30 grep "another list of nodes, token or COFRE_RESTORE" "$DIR/1.log"
-    wait_for 30 grep "another list of nodes, token or COFRE_RESTORE" "$DIR/3.log"
+    wait_for 30 grep "a different node list, token or COFRE_RESTORE" "$DIR/1.log"
+    wait_for 30 grep "a different node list, token or COFRE_RESTORE" "$DIR/3.log"
     run on 3 --command-timeout=2s put /apart 1
     [ "$status" != 0 ]
     host_end 3
@@ -140,7 +140,7 @@ ended() { # NUMBER
     wait_for 30 on 1 put /then 1
     background follow ip netns exec "$TAG-1" "$COFRECTL" --endpoints="$NET.1:2379" \
         backup save "$DIR/backups" --every 1h --follow
-    wait_for 30 grep "The changes after" "$DIR/follow.log"
+    wait_for 30 grep "Backing up changes after" "$DIR/follow.log"
     on 1 put /then 2
     sleep 1.1
     before=$(date -u +%FT%TZ)
@@ -182,8 +182,8 @@ ended() { # NUMBER
     host_end 1
     rm -rf "$DIR/1"
     start 1 HostIP="$NET.1" COFRE_RESTORE="$DIR/backups"
-    wait_for 30 grep "name one of them: .*history-1n.* or .*history-2n" "$DIR/1.log"
+    wait_for 30 grep "specify one of them: .*history-1n.* or .*history-2n" "$DIR/1.log"
     "$COFRECTL" backup remove "$(grep -o "$DIR/backups/history-2n[0-9a-f]*" "$DIR/1.log")"
     wait_for 30 value 1 /then 3
-    grep "has restored revision 4 (20" "$DIR/1.log"
+    grep "restored revision 4 (20" "$DIR/1.log"
 }

@@ -83,9 +83,9 @@ put_12_mb() {
     run -1 ctl --command-timeout 1s backup save "$TO" --stream
     is 1 "$(ctl backup list "$TO" | wc -l)"
     run ctl backup save "$DIR/folder" --stream
-    has "$output" "--stream is for S3"
+    has "$output" "--stream applies only to S3"
     run ctl backup save "$TO" --stream --prove
-    has "$output" "--prove needs the whole backup"
+    has "$output" "--prove needs the entire backup"
 }
 
 @test "a bucket with versioning: --keep reports what it frees" {
@@ -100,11 +100,11 @@ put_12_mb() {
     }
     ctl backup save "$TO" --keep 1
     run -0 ctl backup save "$TO" --keep 1
-    [[ $output != *"old versions"* ]]
+    [[ $output != *"versioning enabled"* ]]
     put_setting versioning "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
     ctl put /a 1
     run -0 ctl backup save "$TO" --keep 1
-    is 1 "$(grep -c "keeps old versions" <<<"$output")"
+    is 1 "$(grep -c "has versioning enabled" <<<"$output")"
     is 1 "$(ctl backup list "$TO" | wc -l)"
 }
 
@@ -154,9 +154,9 @@ put_12_mb() {
     HOME=$DIR AWS_PROFILE=wrong run -1 ctl backup list "$TO"
     has "$output" SignatureDoesNotMatch
     HOME=$DIR AWS_PROFILE=none run -1 ctl backup list "$TO"
-    has "$output" "$DIR/.aws/credentials: there is no profile [none]"
+    has "$output" "$DIR/.aws/credentials: profile [none] not found"
     HOME=$DIR/none run -1 ctl backup list "$TO"
-    has "$output" "or write ~/.aws/credentials"
+    has "$output" "or create ~/.aws/credentials"
 }
 
 @test "errors name the cause and contain no secret" {
@@ -165,25 +165,25 @@ put_12_mb() {
     ctl put /a 1
     run -1 ctl backup save s3://nobucket/x
     has "$output" "NoSuchBucket"
-    has "$output" "make the bucket first"
+    has "$output" "create the bucket first"
     run -1 env AWS_SECRET_ACCESS_KEY=wrong/one "$COFRECTL" backup list "$TO"
     has "$output" "(check AWS_SECRET_ACCESS_KEY)"
     [[ $output != *wrong/one* ]]
     run -1 env AWS_ACCESS_KEY_ID=nobody "$COFRECTL" backup list "$TO"
     has "$output" "access key ID"
     run -1 env AWS_ACCESS_KEY_ID=$'a\nHost: b' "$COFRECTL" backup list "$TO"
-    has "$output" "has a blank or a line end in it"
+    has "$output" "contains a space, a line break"
     run -1 env AWS_REGION=eu/central "$COFRECTL" backup list "$TO"
-    has "$output" "which is no region"
+    has "$output" "which is not a valid region"
     run -1 env AWS_SECRET_ACCESS_KEY= "$COFRECTL" backup list "$TO"
-    has "$output" "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+    has "$output" "set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
     run -1 env AWS_ENDPOINT_URL=127.0.0.1:9 "$COFRECTL" backup list "$TO"
-    has "$output" "it begins with https:// or http://"
+    has "$output" "it must start with https:// or http://"
     nobody=http://127.0.0.1:$(free_port)
     run -1 env AWS_ENDPOINT_URL="$nobody" "$COFRECTL" backup list "$TO"
     has "$output" "$nobody: "
     run -1 "$COFRECTL" backup list s3:/bucket
-    has "$output" "write s3://bucket or s3://bucket/prefix"
+    has "$output" "expected s3://bucket or s3://bucket/prefix"
     # A key from a file with Windows line ends has a \r at its end.
     AWS_SECRET_ACCESS_KEY="$AWS_SECRET_ACCESS_KEY"$'\r' \
         ctl backup save "$TO"
@@ -196,8 +196,8 @@ put_12_mb() {
     kill -KILL "$(<"$DIR/s3.pid")"
     background service "$COFRECTL" --endpoints="$(endpoints)" \
         backup save "$TO" --every 1s
-    wait_for 20 grep -q 'Trying again at 2' "$DIR/service.log"
-    grep -q "Error: no backup: s3://bucket: $AWS_ENDPOINT_URL: " \
+    wait_for 20 grep -q 'Retrying at 2' "$DIR/service.log"
+    grep -q "Error: backup failed: s3://bucket: $AWS_ENDPOINT_URL: " \
         "$DIR/service.log"
     run ! grep -F "$AWS_SECRET_ACCESS_KEY" "$DIR/service.log" \
         "/proc/$(<"$DIR/service.pid")/cmdline"

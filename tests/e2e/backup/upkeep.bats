@@ -119,7 +119,7 @@ empty_store() { # FILE [COMMAND, while it is full]
     cluster_start
     local store=$DIR/1.data/member/store.mdb
     empty_store "$store"
-    wait_for 60 grep -q 'gave free space of the store back to the disk' "$DIR/1.log"
+    wait_for 60 grep -q 'reclaimed free space from the store file' "$DIR/1.log"
     [ "$(stat -c %s "$store")" -lt 20000000 ]
     is kept "$(ctl get small --print-value-only)"
 }
@@ -140,14 +140,14 @@ leave_little() {
     node_start 1 --wal-dir "$DIR/1.wal" --data-dir "$ROOM/data"
     wait_for 15 node_healthy 1
     empty_store "$store" leave_little
-    wait_for 60 grep -q 'free space of the store stays in its file' "$DIR/1.log"
+    wait_for 60 grep -q 'cannot reclaim free space from the store file: not enough disk space' "$DIR/1.log"
     run -1 ctl defrag
     has "$output" "Failed to defragment etcd member"
     is kept "$(ctl get small --print-value-only)"
     is_larger "$store" 150000000
     rm "$ROOM/full"
-    wait_for 60 grep -q 'gave free space of the store back to the disk' "$DIR/1.log"
-    told=$(grep -c 'free space of the store stays in its file' "$DIR/1.log")
+    wait_for 60 grep -q 'reclaimed free space from the store file' "$DIR/1.log"
+    told=$(grep -c 'cannot reclaim free space from the store file: not enough disk space' "$DIR/1.log")
     is 1 "$told"
     is kept "$(ctl get small --print-value-only)"
 }

@@ -61,7 +61,7 @@ names() {
     parent events main
     run render_parent
     [ "$status" != 0 ]
-    has "$output" "would both be called t-cofre"
+    has "$output" "would both be named t-cofre"
     has "$output" events.nameOverride=events
     run render_parent --set main.nameOverride=main
     [ "$status" = 0 ]

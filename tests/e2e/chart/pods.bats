@@ -210,8 +210,8 @@ was_asked() { # COUNT
     api_says t-cofre '{"kind":"Status"}' "403 Forbidden"
     run docker exec --user 65534 "$TAG-0" cofre-stop t-cofre 9
     is 0 "$status"
-    has "$output" "stays a member of its cluster: the API server does not say"
-    has "$output" "answers 403"
+    has "$output" "not leaving the cluster: cannot get the replica count from the API server"
+    has "$output" "returned HTTP status 403"
 }
 
 users_are_on() {
@@ -322,7 +322,7 @@ is_backed_up() { # TEXT
         HAS_CLAIM=1 run_pods 0 1 2
         wait_for 90 has_voters 3
         is "$round" "$(in_pod 2 etcdctl get --prefix /round/ | grep -c written)"
-        has "$(docker logs "$TAG-0" 2>&1)" "the restore job has restored revision"
+        has "$(docker logs "$TAG-0" 2>&1)" "the restore job restored revision"
     done
     users_are_on
 }

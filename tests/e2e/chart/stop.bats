@@ -31,17 +31,17 @@ refuses() { # TEXT STATEFULSET
     is 5 "$(replicas 5)"
     # The API server omits a number that is 0.
     is 0 "$(replicas none)"
-    refuses "answers what is no Scale" other
+    refuses "did not return a Scale object" other
 }
 
 @test "replicas: invalid and untrusted answers are refused" {
     local nobody
     nobody=$(free_port)
     KUBERNETES_SERVICE_PORT=$nobody refuses "127.0.0.1:$nobody" 5
-    KUBERNETES_SERVICE_HOST='' refuses "in a pod of Kubernetes only" 5
+    KUBERNETES_SERVICE_HOST='' refuses "only in a Kubernetes pod" 5
     run "$COFRECTL" replicas 5 --credentials "$BATS_TEST_TMPDIR"
     [ "$status" != 0 ]
-    has "$output" "token of its service account"
+    has "$output" "its service account token"
     cp "$BATS_FILE_TMPDIR"/credentials/* "$BATS_TEST_TMPDIR"
     "$COFRECTL" cert ca --dir "$BATS_TEST_TMPDIR/other"
     cp "$BATS_TEST_TMPDIR/other/ca.pem" "$BATS_TEST_TMPDIR/ca.crt"

@@ -149,11 +149,11 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
 }
 
 @test "TLS: settings without effect are refused" {
-    refuses "needs auth.client.existingSecret" auth.client.secureTransport=true
+    refuses "requires auth.client.existingSecret" auth.client.secureTransport=true
     refuses "set auth.peer.secureTransport" auth.peer.existingSecret=x
-    refuses "enableAuthentication needs auth.peer.secureTransport" \
+    refuses "enableAuthentication requires auth.peer.secureTransport" \
         auth.peer.enableAuthentication=true
-    refuses "needs auth.client.secureTransport and a CA" \
+    refuses "requires auth.client.secureTransport and a CA" \
         auth.client.enableAuthentication=true,auth.client.secureTransport=true,auth.client.useAutoTLS=true
     refuses certFilename auth.client.certFilename=a/b
 }

@@ -104,11 +104,11 @@ synonyms() {
     is "$(render | md5sum)" "$(render --set \
         auth.token.enabled=false,auth.token.type=jwt,auth.rbac.allowNoneAuthentication=true |
         md5sum)"
-    refuses "needs auth.rbac.create" auth.rbac.allowNoneAuthentication=false
+    refuses "requires auth.rbac.create" auth.rbac.allowNoneAuthentication=false
 }
 
 @test "two names of a value with different numbers are refused" {
-    refuses "replicaCount=5 and replicas=3 are two names of one value" \
+    refuses "replicaCount=5 and replicas=3 are two names for the same value" \
         replicaCount=5,replicas=3
     has "$(render --set replicaCount=5,replicas=5)" "replicas: 5"
 }
@@ -120,7 +120,7 @@ synonyms() {
     # One error lists all refused values.
     run render "${all[@]/#/--set=}"
     [ "$status" != 0 ]
-    sed -n 's/^\(Error.*: \)\?\(.*\) is not a value of this chart: .*/\2/p' \
+    sed -n 's/^\(Error.*: \)\?\(.*\) is not supported by this chart: .*/\2/p' \
         <<<"$output" >"$BATS_TEST_TMPDIR/refused"
     [ "$(wc -l <"$BATS_TEST_TMPDIR/refused")" -gt 50 ]
     mapfile -t taken < <(printf '%s\n' "${all[@]}" | awk '
@@ -138,7 +138,7 @@ synonyms() {
                 [ "$status" = 0 ] || has "$output" "has no effect: "
             done
     done
-    refuses "is an image of etcd" image.repository=bitnamilegacy/etcd
+    refuses "is an etcd image" image.repository=bitnamilegacy/etcd
 }
 
 @test "values of Bitnami's chart that equal this chart's behaviour" {
@@ -233,16 +233,16 @@ teardown() {
 }
 
 @test "settings that contradict each other are refused" {
-    refuses "needs auth.rbac.existingSecret" auth.rbac.create=true
+    refuses "requires auth.rbac.existingSecret" auth.rbac.create=true
     refuses "set auth.rbac.create" auth.rbac.existingSecret=s
-    refuses "both give root's password" \
+    refuses "both specify the root password" \
         auth.rbac.create=true,auth.rbac.existingSecret=s,auth.rbac.rootPassword=p
-    refuses "needs auth.token.privateKey.existingSecret" auth.token.type=jwt
-    refuses "needs startFromSnapshot.existingClaim" \
+    refuses "requires auth.token.privateKey.existingSecret" auth.token.type=jwt
+    refuses "requires startFromSnapshot.existingClaim" \
         startFromSnapshot.enabled=true,startFromSnapshot.snapshotFilename=f
-    refuses "leave startFromSnapshot.existingClaim out" \
+    refuses "remove startFromSnapshot.existingClaim" \
         startFromSnapshot.enabled=true,startFromSnapshot.snapshotFilename=s3://b,startFromSnapshot.existingClaim=c
-    refuses "are two places" backup.to=s3://b,backup.existingClaim=c
+    refuses "both specify a backup destination" backup.to=s3://b,backup.existingClaim=c
 }
 
 @test "a copy of Bitnami's values counts as unset, except the missing password" {
@@ -266,8 +266,8 @@ defrag: { enabled: false, cronjob: { resourcesPreset: nano, restartPolicy: OnFai
 pdb: { create: true, minAvailable: 51%, maxUnavailable: "" }
 YAML
     run render -f "$BATS_TEST_TMPDIR/copy.yaml"
-    has "$output" "auth.rbac.create needs auth.rbac.existingSecret"
-    run ! grep "is not a value" <<<"$output"
+    has "$output" "auth.rbac.create requires auth.rbac.existingSecret"
+    run ! grep "is not supported by this chart" <<<"$output"
     is "$(render --set auth.rbac.create=true,auth.rbac.existingSecret=s | md5sum)" \
         "$(render -f "$BATS_TEST_TMPDIR/copy.yaml" --set auth.rbac.existingSecret=s | md5sum)"
 }
@@ -285,5 +285,5 @@ YAML
         has "$(render)" "$name: 10001"
         run ! grep "$name:" <<<"$(render --api-versions security.openshift.io/v1)"
     done
-    refuses "needs auth.rbac.create" ingress.enabled=true,ingress.hostname=h
+    refuses "requires auth.rbac.create" ingress.enabled=true,ingress.hostname=h
 }

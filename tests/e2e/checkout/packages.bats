@@ -26,7 +26,7 @@ APT
     PATH=$PWD/bin:$PATH run "$ROOT/deploy/deps.sh" test
     echo "$output"
     [ "$status" = 0 ]
-    [[ $output == *"another program refreshes the package lists"* ]]
+    [[ $output == *"waiting for another process to finish updating the package lists"* ]]
     [ "$(grep -c update calls)" = 2 ]
     [[ $(tail -n 1 calls) == *install* ]]
 }
@@ -45,7 +45,7 @@ APT
     echo 2 >newer-libssl-dev
     run "$ROOT/deploy/deps.sh" outdated
     is 1 "$status"
-    has "$output" "cofre is linked with libssl-dev 1.0-1; 1.0-2 corrects faults"
+    has "$output" "cofre is linked with libssl-dev 1.0-1, but 1.0-2 is available with bug fixes"
     has "$output" "apt-get install --only-upgrade libssl-dev && make"
 }
 

@@ -133,7 +133,7 @@ SH
     fi
     chown -R 1000:1000 "$src"
     AS=1000:1000 OFFLINE=1 run ! in_root trixie 'make SYSTEM_LIBS=1'
-    has "$output" "does not find these libraries: libmicrohttpd>=1.0.0 libcurl."
+    has "$output" "cannot find these libraries: libmicrohttpd>=1.0.0 libcurl."
     in_root trixie 'apt-get install -y --no-install-recommends libmicrohttpd-dev libcurl4-openssl-dev' >/dev/null
     export AS=1000:1000 OFFLINE=1
     in_root trixie 'CFLAGS="-O0 -DOWN_FLAG" make -j2 V=1 SYSTEM_LIBS=1 CC=cc CPPFLAGS=-DOWN_MACRO \

@@ -33,7 +33,7 @@ endpoints() {
     "$ROOT/deploy/up.sh" up
     is "$pid" "$(<"$DIR/1.pid")"
     COFRE_LOCAL=$DIR/second run -1 "$ROOT/deploy/up.sh" up
-    has "$output" "port $COFRE_PORT1 is in use"
+    has "$output" "port $COFRE_PORT1 is already in use"
     COFRE_LOCAL=$DIR/. "$ROOT/deploy/up.sh" down
     # The process has ended, but its new parent may not have waited for it yet.
     [ ! -e "/proc/$pid/status" ] || has "$(grep State "/proc/$pid/status" ||
@@ -54,9 +54,9 @@ endpoints() {
     chmod +x "$BATS_TEST_TMPDIR/bin/docker"
     PATH=$BATS_TEST_TMPDIR/bin:$PATH run "$ROOT/deploy/up.sh" up
     is 0 "$status"
-    has "$output" "No Docker engine"
+    has "$output" "Docker with Compose is not available; starting"
     PATH=$BATS_TEST_TMPDIR/bin:$PATH "$ROOT/deploy/up.sh" clean-data
     [ ! -e "$DIR" ]
     PATH=$BATS_TEST_TMPDIR/bin:$PATH run -1 "$ROOT/deploy/up.sh" clean-data
-    has "$output" "Docker does not respond"
+    has "$output" "Docker is not responding"
 }

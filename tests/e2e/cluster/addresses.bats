@@ -182,12 +182,12 @@ start_all_on_second_urls() {
     node_stop 3
     rm "$DIR/3.data/member/store.mdb"
     start_on_second_url 3
-    wait_for 40 grep -q 'the store is mended' "$DIR/3.log"
+    wait_for 40 grep -q 'the store has been repaired' "$DIR/3.log"
     wait_for 30 has_value 3 a 1
     node_stop 3
     printf '\xa5' | dd of="$(echo "$DIR"/3.data/member/wal/*.wal | cut -d' ' -f1)" bs=1 seek=17 conv=notrunc status=none
     start_on_second_url 3
-    wait_for 60 grep -q 'the replacement of this member is complete' "$DIR/3.log"
+    wait_for 60 grep -q 'this member has been replaced successfully' "$DIR/3.log"
 }
 
 @test "while only the second peer URLs work, a member that has lost its data does not bootstrap again" {

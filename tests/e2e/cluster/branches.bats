@@ -39,7 +39,7 @@ diverge() { # [COMMAND...]
     wait_for 60 has_value 3 later 1
     is "$id" "$(id_of 3)"
     same_contents 1 3
-    wait_for 30 grep -q "holds writes that the cluster lacks.*\"revisions 3 to $LAST" "$DIR/3.log"
+    wait_for 30 grep -q "contains writes that the cluster does not have.*\"revisions 3 to $LAST" "$DIR/3.log"
     wait_for 30 reports 1 "revisions 3 to $LAST"
     old=$(echo "$DIR"/3.data/member.removed-*)
     is paid "$(keys_set_aside 3)"
@@ -55,11 +55,11 @@ diverge() { # [COMMAND...]
     dd if=/dev/urandom of="$(echo "$DIR"/3.data/member/wal/*.wal)" bs=64 count=1 seek=4 conv=notrunc
     node_start 3
     # The comparison is due two seconds after the replacement, and must survive a restart.
-    wait_for 60 grep -q 'has a new id' "$DIR/3.log"
+    wait_for 60 grep -q 'has a new ID' "$DIR/3.log"
     node_kill 3
     node_start 3
     wait_for 60 has_value 3 later 1
-    wait_for 30 grep -q "holds writes that the cluster lacks.*\"revisions 3 to $LAST" "$DIR/3.log"
+    wait_for 30 grep -q "contains writes that the cluster does not have.*\"revisions 3 to $LAST" "$DIR/3.log"
     is paid "$(keys_set_aside 3 store)"
 }
 
@@ -83,7 +83,7 @@ diverge() { # [COMMAND...]
     for _ in {1..20}; do wait_for 30 ctl_on 1 put later 1; done
     rm "$DIR/3.data/member/store.mdb"
     node_start 3
-    wait_for 60 grep -q 'holds writes that the cluster lacks' "$DIR/3.log"
+    wait_for 60 grep -q 'contains writes that the cluster does not have' "$DIR/3.log"
     same_contents 1 3
 }
 
@@ -127,7 +127,7 @@ diverge() { # [COMMAND...]
     rm -r "$DIR/wal"
     node_start 3 --wal-dir "$DIR/wal"
     wait_for 60 node_dead 3
-    grep -q 'the store is here but its log is not' "$DIR/3.log"
+    grep -q 'the store exists, but its write-ahead log is missing' "$DIR/3.log"
     rm -r "$DIR/3.data"
     node_start 3 --wal-dir "$DIR/wal"
     wait_for 60 has_value 3 a 1
@@ -148,13 +148,13 @@ diverge() { # [COMMAND...]
     mv "$DIR/old.wal" "$DIR/3.data/member/wal"
     node_start 3
     wait_for 60 node_dead 3
-    grep -q 'the log is of another history or branch' "$DIR/3.log"
+    grep -q 'the write-ahead log and the store come from different cluster histories or branches' "$DIR/3.log"
 }
 
 @test "a lost change of users is reported, although it made no revision" {
     diverge ctl_on 3 role add lost
     node_start 3
-    wait_for 60 grep -q 'holds writes that the cluster lacks.*"possibly changes to users' "$DIR/3.log"
+    wait_for 60 grep -q 'contains writes that the cluster does not have.*"possibly changes to users' "$DIR/3.log"
 }
 
 @test "a start that has moved only a part of the data aside is completed by the next one" {
@@ -168,7 +168,7 @@ diverge() { # [COMMAND...]
     wait_for 60 node_dead 3
     rmdir "$DIR"/3.data/member.removed-*/store.mdb
     node_start 3
-    wait_for 60 grep -q "holds writes that the cluster lacks.*\"revisions 3 to $LAST" "$DIR/3.log"
+    wait_for 60 grep -q "contains writes that the cluster does not have.*\"revisions 3 to $LAST" "$DIR/3.log"
 }
 
 remove_first() {
@@ -226,7 +226,7 @@ start_learner_m2() {
     node_kill 1
     node_start 2
     node_start 3
-    wait_for 60 grep -q 'lacks entries that this member has committed' "$DIR/2.log" "$DIR/3.log"
+    wait_for 60 grep -q '\(peer\|snapshot\) is missing entries that this member has committed' "$DIR/2.log" "$DIR/3.log"
     run ! ctl_on 2 put both 1 --command-timeout=1s
     node_start 1
     wait_for 60 has_value 3 later 1
@@ -249,8 +249,8 @@ start_learner_m2() {
     node_start 3 --initial-cluster-state auto
     wait_for 40 node_dead 3
     node_start 3 --initial-cluster-state auto
-    wait_for 60 grep -q 'has all writes\|former data holds' "$DIR/3.log"
-    run ! grep -q 'former data holds writes' "$DIR/3.log"
+    wait_for 60 grep -q 'has every write\|previous data contains' "$DIR/3.log"
+    run ! grep -q 'previous data contains writes' "$DIR/3.log"
 }
 
 @test "a member that is removed and joins again reports no missing writes" {
@@ -260,7 +260,7 @@ start_learner_m2() {
     wait_for 60 ctl_on 1 member remove "$(id_of 3)"
     wait_for 60 node_dead 3
     node_start 3
-    wait_for 60 grep -q 'the cluster has all writes that this member.s former data' "$DIR/3.log"
+    wait_for 60 grep -q 'the cluster has every write that is recorded as committed in this member.s previous data' "$DIR/3.log"
 }
 
 @test "the ID of an event is rejected after a revert has given its revision to another write" {

@@ -42,17 +42,17 @@ resolve() { # MEMBER NAME
     cluster_start
     wait_for 20 health_has "3 voters, 3 healthy: survives the failure of any one"
     node_kill 3
-    wait_for 20 health_has "warning member_down: m3 has not answered for"
+    wait_for 20 health_has "warning member_down: m3 has not responded for"
     wait_for 20 health_has "3 voters, 2 healthy: survives no failure"
     wait_for 20 grep -q '"finding":"member_down".*member remove' "$DIR/1.log"
     # The time is that of the cluster, not that of the first request.
     list 2 | jq -e '.members[] | select(.name == "m3") | (.silent_s | tonumber) >= 3'
-    has "$(curl -s "$(node_url 2)/readyz?verbose")" "[!]member_down: m3 has not answered"
+    has "$(curl -s "$(node_url 2)/readyz?verbose")" "[!]member_down: m3 has not responded"
     curl -s "$(node_url 2)/metrics" | grep -x 'cofre_findings{finding="member_down",severity="warning"} 1'
     # A member that only lacks a peer has no error in its status.
     ctl_on 2 endpoint status -w json | jq -e '.[0].Status.errors == null'
     wait_for 20 resolve 1 member_down
-    wait_for 20 grep -q 'a finding has ended.*member_down' "$DIR/1.log"
+    wait_for 20 grep -q 'health finding resolved.*member_down' "$DIR/1.log"
     finds 1 no_witness
 
     node_kill 2
@@ -120,7 +120,7 @@ resolve() { # MEMBER NAME
     mkdir "$point"
     node_start 1 --witness "$point/cofre"
     wait_for 30 make_leader 1
-    wait_for 30 finds 2 witness_unavailable "another member has it; is the share mounted"
+    wait_for 30 finds 2 witness_unavailable "another member can read it; check that the shared directory is mounted"
     run ! grep 'switched to witness 0' "$DIR/2.log"
     rm -r "$point"
     ln -s "$nas" "$point"
@@ -143,7 +143,7 @@ resolve() { # MEMBER NAME
     lacks 1 backup_old
 
     head -c 100000 /dev/urandom | base64 -w0 >"$DIR/value"
-    fills() { ctl_on 1 put large <"$DIR/value"; finds 1 quota "of its quota of 4.0 MB"; }
+    fills() { ctl_on 1 put large <"$DIR/value"; finds 1 quota "of its 4.0 MB quota"; }
     WAIT_PAUSE_S=0 wait_for 30 fills
     wait_for 20 finds 1 not_compacted
     # A follower may be defragmented before it has compacted.

@@ -49,13 +49,13 @@ exit_status() { # member
     mv "$DIR/3.old" "$DIR/3.data"
     node_start 3
     wait_for 30 grep -q 'both clusters have data' "$DIR/3.log"
-    wait_for 30 grep -q 'data of another history' "$DIR/1.log" "$DIR/2.log"
+    wait_for 30 grep -q 'data from a different cluster history' "$DIR/1.log" "$DIR/2.log"
     wait_for 30 is_owner 1 new
     is 6 "$(count_on 2)"
     run ! ctl_on 3 get owner --command-timeout=2s
     is old "$(ctl_on 3 get owner --consistency=s --print-value-only)"
     is "$old" "$(history_of 3)"
-    has "$(ctl_on 3 endpoint status -w json)" "forms a separate cluster"
+    has "$(ctl_on 3 endpoint status -w json)" "belongs to a separate cluster"
 }
 
 is_owner() { # member value
@@ -101,7 +101,7 @@ is_owner() { # member value
     wait_for 15 node_dead 1
     exit_status 1
     is 1 "$STATUS"
-    grep -q 'the log ends before the store.*--force-new-cluster' "$DIR/1.log"
+    grep -q 'the write-ahead log is behind the store.*--force-new-cluster' "$DIR/1.log"
     node_start 1 --force-new-cluster
     wait_for 15 node_healthy 1
     is 40 "$(count_on 1)"
@@ -120,7 +120,7 @@ is_owner() { # member value
     rm -r "$DIR/2.data/member/wal"
     mv "$DIR/wal" "$DIR/2.data/member/wal"
     node_start 2
-    wait_for 60 grep -q 'the replacement of this member is complete' "$DIR/2.log"
+    wait_for 60 grep -q 'this member has been replaced successfully' "$DIR/2.log"
     is 40 "$(count_on 2)"
 }
 
@@ -157,7 +157,7 @@ is_owner() { # member value
     cp "$data/member/state" "$DIR/state"
     truncate -s 20 "$data/member/state"
     node_start 1
-    wait_for 15 grep -q 'the state of the data directory is damaged' "$DIR/1.log"
+    wait_for 15 grep -q 'the state file of the data directory is damaged' "$DIR/1.log"
     wait_for 15 node_dead 1
     cp "$DIR/state" "$data/member/state"
     touch "$data/member/removed"
@@ -191,8 +191,8 @@ is_owner() { # member value
     rm -r "$DIR/2.data"
     mv "$DIR/earlier" "$DIR/2.data"
     node_start 2
-    wait_for 30 grep -q 'another history' "$DIR/2.log"
+    wait_for 30 grep -q 'different \(cluster \)\?history' "$DIR/2.log"
     node_start 3
     wait_for 30 ctl_on 3 put later 1 --command-timeout=2s
-    run ! grep 'its cluster has no data' "$DIR/3.log"
+    run ! grep 'its own cluster has no data' "$DIR/3.log"
 }

@@ -33,7 +33,7 @@ write_without_third() { # [FLAG...]
     run ! grep -q 'elected leader' "$DIR/1.log" "$DIR/2.log"
     node_start 1
     wait_for 60 has_value 1 recovery2 1
-    wait_for 30 grep -q 'holds writes that the cluster lacks.*"revisions 3 to' "$DIR/1.log"
+    wait_for 30 grep -q 'contains writes that the cluster does not have.*"revisions 3 to' "$DIR/1.log"
 }
 
 @test "a member that a recovery has left behind reports a write that only its log has" {
@@ -45,7 +45,7 @@ write_without_third() { # [FLAG...]
     node_start 1
     wait_for 20 node_dead 1
     node_start 1
-    wait_for 60 grep -q 'holds writes that the cluster lacks' "$DIR/1.log"
+    wait_for 60 grep -q 'contains writes that the cluster does not have' "$DIR/1.log"
 }
 
 @test "members that a recovery has left behind stop, although the recovered host has moved" {

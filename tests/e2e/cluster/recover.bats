@@ -56,9 +56,9 @@ lists_only() { # NAME...
     wait_for 60 ctl put a 1
     export ETCD_DATA_DIR=$DIR/3.data
     run ! ctl_on 1 host recover --join --yes
-    has "$output" "set ETCDCTL_ENDPOINTS to its own client URL"
+    has "$output" "set ETCDCTL_ENDPOINTS to that node's client URL"
     run ! ctl_on 1 host leave
-    has "$output" "set ETCDCTL_ENDPOINTS to its own client URL"
+    has "$output" "set ETCDCTL_ENDPOINTS to that node's client URL"
     wait_for 60 ctl host leave
     wait_for 30 lists_only m1 m2
 }
@@ -90,7 +90,7 @@ lists_only() { # NAME...
     ETCD_DATA_DIR=$DIR/1.data background leave "$COFRECTL" --endpoints "$(node_url 1)" host leave
     wait_for 30 test -e "$DIR/1.data/leaving"
     wait_for 60 ctl_on 1 member remove "$(id_of 2)"
-    wait_for 60 grep -q 'only node of its cluster' "$DIR/leave.log"
+    wait_for 60 grep -q 'only node in its cluster' "$DIR/leave.log"
     [ ! -e "$DIR/1.data/leaving" ]
 }
 
@@ -100,7 +100,7 @@ lists_only() { # NAME...
     node_stop 1
     touch "$DIR/1.data/recover"
     node_start 1
-    wait_for 30 grep -q 'cofre-recover has had no effect' "$DIR/1.log"
+    wait_for 30 grep -q 'cofre-recover had no effect' "$DIR/1.log"
     [ ! -e "$DIR/1.data/recover" ]
 }
 
@@ -117,7 +117,7 @@ lists_only() { # NAME...
     wait_for 30 ctl move-leader "$(id_of 2)"
     node_kill 2
     wait_for 30 recover_on 1
-    has "$(recover_on 3 2>&1 || true)" "this node is a learner: run this on m1"
+    has "$(recover_on 3 2>&1 || true)" "this node is a learner; run this command on m1"
     node_kill 1
     recover_on 3
 }
@@ -131,7 +131,7 @@ lists_only() { # NAME...
     COFRE=$ETCD node_start 2
     for i in 3 4; do node_start "$i"; done
     for i in 1 2 3 4; do wait_for 30 node_healthy "$i"; done
-    has "$(ETCD_DATA_DIR=$DIR/1.data ctl_on 2 host leave 2>&1)" "set ETCDCTL_ENDPOINTS to its own client URL"
+    has "$(ETCD_DATA_DIR=$DIR/1.data ctl_on 2 host leave 2>&1)" "set ETCDCTL_ENDPOINTS to that node's client URL"
     for i in 3 4; do node_kill "$i"; done
     is_refused() { has "$(recover_on 1 2>&1)" "m2 is running and may have more writes"; }
     wait_for 30 is_refused
@@ -162,7 +162,7 @@ lists_only() { # NAME...
     for i in 2 3; do rm -r "$DIR/$i.data" && node_start "$i"; done
     wait_for 60 reports 1 '3 voters, 3 healthy'
     curl -fsS -X POST "$(peer_url 1)/cofre/differs"
-    wait_for 60 grep -q 'the store is mended' "$DIR/1.log"
+    wait_for 60 grep -q 'the store has been repaired' "$DIR/1.log"
     is 1 "$(grep -c 'forcing a new cluster' "$DIR/1.log")"
 }
 
@@ -191,7 +191,7 @@ lists_only() { # NAME...
     revert_volume 1
     node_start 1
     wait_for 60 node_dead 1
-    grep -q 'the log is of another history or branch' "$DIR/1.log"
+    grep -q 'the write-ahead log and the store come from different cluster histories or branches' "$DIR/1.log"
 }
 
 @test "a node whose log has its own uncommitted removal can be recovered, with the later entries" {
@@ -250,7 +250,7 @@ lists_only() { # NAME...
     rm "$DIR/4.data/member/store.mdb"
     for i in 4 5; do start_as_kit "$i"; done
     says() { has "$(recover_on "$1" 2>&1)" "$2"; }
-    wait_for 60 says 4 "this node has lost its store: run this on m5"
+    wait_for 60 says 4 "this node has lost its store; run this command on m5"
     wait_for 60 says 5 "m4 has a longer log, but no store"
 }
 

@@ -28,7 +28,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     # With only the old member, the first one would elect that.
     node_start 1
     node_start 3
-    wait_for 30 grep -q 'data of another history' "$DIR/1.log"
+    wait_for 30 grep -q 'data from a different cluster history' "$DIR/1.log"
     node_start 2
     wait_for 30 ctl_on 1 put new 1
     is '' "$(value_on 1 owner)"
@@ -51,7 +51,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     for i in 1 2; do restore_with "$ETCDUTL" "$i" && node_start "$i"; done
     wait_for 30 ctl_on 1 put later 1
     node_start 3
-    wait_for 60 grep -q 'holds writes that the cluster lacks.*revisions 3 to 3' "$DIR/3.log"
+    wait_for 60 grep -q 'contains writes that the cluster does not have.*revisions 3 to 3' "$DIR/3.log"
 }
 
 @test "a member that etcdutl has restored from an earlier snapshot than the others reports no loss" {
@@ -69,8 +69,8 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     for i in 1 2; do restore_with "$ETCDUTL" "$i" "${bump[@]}" && node_start "$i"; done
     wait_for 30 ctl_on 1 put later 1
     node_start 3
-    wait_for 60 grep -q 'has all writes\|former data holds' "$DIR/3.log"
-    run ! grep 'former data holds writes' "$DIR/3.log"
+    wait_for 60 grep -q 'has every write\|previous data contains' "$DIR/3.log"
+    run ! grep 'previous data contains writes' "$DIR/3.log"
 }
 
 @test "snapshots of one revision with different roles are not taken for the same" {
@@ -127,7 +127,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     node_start 3
     wait_for 60 has_value 3 b 1
     same_contents 1 3
-    run ! grep -q 'holds writes that the cluster lacks' "$DIR/3.log"
+    run ! grep -q 'contains writes that the cluster does not have' "$DIR/3.log"
 }
 
 @test "a host that is restored alone is reported, although the cluster began with it" {

@@ -129,14 +129,14 @@ tolerates() { # NUMBER FAILURES
     node_start 2 --leader-priority 0
     node_start 3 --leader-priority 0
     wait_for 20 logs_have 'all voters have --leader-priority=0'
-    wait_for 20 logs_have 'a member has set --heartbeat-interval.*"name":"m1"'
+    wait_for 20 logs_have 'a member has --heartbeat-interval.*"name":"m1"'
     ctl put key value
     for i in $(members); do
         metrics_have "$i" '^cofre_election_timeout_seconds 1$'
-        [ "$(grep -c 'all voters have\|a member has set' "$DIR/$i.log")" -le 2 ]
+        [ "$(grep -c 'all voters have\|a member has --heartbeat-interval' "$DIR/$i.log")" -le 2 ]
     done
     node_stop 3
     node_start 3 --leader-priority 1001
-    wait_for 10 grep 'leader-priority is out of bounds' "$DIR/3.log"
+    wait_for 10 grep 'leader-priority is out of range' "$DIR/3.log"
     wait_for 15 node_healthy 3
 }

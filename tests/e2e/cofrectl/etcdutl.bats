@@ -45,7 +45,7 @@ is_on_disk() {
     wait_for 20 is_on_disk
     hash=$(hash_of_member)
     run -1 "$UTL" --timeout 200ms defrag --data-dir "$DIR/1.data"
-    has "$output" "Failed to defragment etcd data[$DIR/1.data] (a member runs there)"
+    has "$output" "Failed to defragment etcd data[$DIR/1.data] (the data directory is in use by a running member)"
     node_stop 1
     before=$(size)
     cp "$DIR/1.data/member/store.mdb" "$BATS_TEST_TMPDIR/copy"
@@ -88,9 +88,9 @@ said() {
     mkdir -p "$DIR/etcd/member/snap"
     echo x >"$DIR/etcd/member/snap/db"
     run -1 "$UTL" defrag --data-dir "$DIR/etcd"
-    has "$output" "this is an etcd's data directory"
+    has "$output" "this is an etcd data directory"
     run -1 "$UTL" hashkv "$DIR/etcd"
-    has "$output" "is a folder, not a file"
+    has "$output" "is a directory, not a file"
     run -1 "$UTL" snapshot status "$DIR/1.data/member/store.mdb"
     has "$output" "is a member's store, not a snapshot"
 }

@@ -32,7 +32,7 @@ teardown() {
         eval "words=($task)"
         run "$COFRECTL" "${words[@]}" </dev/null
         echo "$task: $output"
-        has "$(tr -s "\n " " " <<<"$output (status $status)")" "$expected"
+        has "$(tr -s "\n " " " <<<"$output (status $status)")" "${expected//\$DIR/"$DIR"}"
     done <"$ROOT/tests/e2e/everyday.txt"
 }
 
@@ -120,21 +120,21 @@ time.sleep(600)'
 
 @test "a transaction refuses flags that it would ignore" {
     run "$COFRECTL" txn <<<$'\nput a 1 --ttl 5s\n\n'
-    has "$output" "a transaction takes --lease, not --ttl"
+    has "$output" "--ttl is not supported in a transaction; use --lease"
     run "$COFRECTL" txn <<<$'\nget a --at 5s\n\n'
-    has "$output" "neither --at nor --raw"
+    has "$output" "--at and --raw are not supported"
 }
 
 @test "an exported prefix is imported byte for byte, in another cluster as well" {
     head -c 3000 /dev/urandom | "$COFRECTL" put 'bytes/a b'
     printf 'one\r\n  two\n\n' | "$COFRECTL" put bytes/lines
     "$COFRECTL" put bytes/session 1 --ttl 60s
-    has "$("$COFRECTL" export bytes/ 2>&1 >/dev/null)" "1 key is left out"
+    has "$("$COFRECTL" export bytes/ 2>&1 >/dev/null)" "1 key was skipped"
     "$COFRECTL" export bytes/ --relative 2>/dev/null | "$COFRECTL" import - --to copy/
     "$COFRECTL" get copy/lines --raw | cmp - <(printf 'one\r\n  two\n\n')
     cmp <("$COFRECTL" get 'copy/a b' --raw) <("$COFRECTL" get 'bytes/a b' --raw)
     run ! "$COFRECTL" export bytes/ -w json
-    has "$output" '"bytes/a b" or its value is not UTF-8'
+    has "$output" '"bytes/a b" or its value is not valid UTF-8'
     printf 'a\302\205b\177\n"\360\237\224\221' | "$COFRECTL" put text/odd
     "$COFRECTL" export text/ --relative -w json | "$COFRECTL" import - --to json/
     is "0 new, 0 changed, 0 deleted" "$("$COFRECTL" diff text/ json/)"
@@ -143,11 +143,11 @@ time.sleep(600)'
 @test "an edit is refused if the key has changed meanwhile, and the text is kept" {
     "$COFRECTL" put shared 1
     EDITOR="$COFRECTL put shared 2 >/dev/null; echo mine >" run "$COFRECTL" edit shared
-    has "$output" "has been changed meanwhile"
+    has "$output" "was modified by another client"
     is mine "$(cat "${output##* }")"
     rm "${output##* }"
     EDITOR=false run "$COFRECTL" edit shared
-    has "$output" "so nothing is changed"
+    has "$output" "so nothing was changed"
 }
 
 @test "an import deletes nothing after a failed or relative export, and can be undone" {
@@ -156,11 +156,11 @@ time.sleep(600)'
     run -3 "$COFRECTL" import - --delete-others keep/ </dev/null
     has "$output" "the input is empty"
     run -3 "$COFRECTL" import - --delete-others keep/ < <("$COFRECTL" export keep/ --relative)
-    has "$output" 'the file has no key below "keep/"'
+    has "$output" 'the file has no keys under "keep/"'
     run -0 "$COFRECTL" import - --delete-others keep/ --dry-run <<<'keep/a: 1'
     has "$output" '- keep/b: "2"'
     run -0 "$COFRECTL" import - --delete-others keep/ <<<'keep/a: 5'
-    has "$output" "To take it back: "
+    has "$output" "To undo this import, run: "
     eval "\"\$COFRECTL\" ${lines[-1]#*cofrectl } --yes"
     is "keep/a 1 keep/b 2" "$("$COFRECTL" get --prefix keep/ | xargs)"
     run -0 "$COFRECTL" import - --delete-others keep/ <<<'{"keep/a": 6, "beside": 1}'
@@ -171,7 +171,7 @@ time.sleep(600)'
     head -c 100000 /dev/zero | tr '\0' x | "$COFRECTL" put partial/a
     printf '\377' | "$COFRECTL" put partial/b
     run -1 "$COFRECTL" export partial/ -w json
-    is "@ the export has failed here" "${lines[-1]}"
+    is "@ the export failed here" "${lines[-1]}"
 }
 
 @test "an import leaves keys with a lease and hooks alone" {
@@ -179,11 +179,11 @@ time.sleep(600)'
     "$COFRECTL" put cofre/service here --ttl 1h
     "$COFRECTL" hook add quiet/ "http://$(endpoints)/changes"
     is 'cofre/setting: "1"' "$("$COFRECTL" export cofre/ 2>"$DIR/notes")"
-    has "$(<"$DIR/notes")" "keys of hooks are left out"
+    has "$(<"$DIR/notes")" "Webhook keys were skipped"
     is "0 new, 0 changed, 0 deleted" \
         "$("$COFRECTL" import - --delete-others cofre/ <<<'cofre/setting: 1')"
     run -1 "$COFRECTL" import - <<<'cofre/service: there'
-    has "$output" '"cofre/service" has a lease'
+    has "$output" 'Skipping "cofre/service" because it is attached to a lease'
     is here "$("$COFRECTL" get cofre/service --raw)"
     has "$("$COFRECTL" export cofre/hooks/)" cofre/hooks/quiet
     "$COFRECTL" hook remove quiet
@@ -278,10 +278,10 @@ time.sleep(600)'
     "$COFRECTL" context use near
     is OK "$("$COFRECTL" put a 1)"
     sed -i 's/^\( *password:\).*#b"$/\1 #b/' "$file"
-    has "$("$COFRECTL" put a 1 2>&1)" '"contexts/far/password" is empty, because # begins a comment'
+    has "$("$COFRECTL" put a 1 2>&1)" '"contexts/far/password" is empty because # starts a comment'
     chmod 640 "$file"
     run -3 "$COFRECTL" get a
-    has "$output" "other users have access"
+    has "$output" "other users can access"
     rm "$file"
 }
 
@@ -319,7 +319,7 @@ time.sleep(600)'
     deleted=$("$COFRECTL" del brief/a -w json | jq .header.revision)
     run -1 "$COFRECTL" undo --prefix brief/ --at "$deleted"
     has "$output" "\"brief/a\" was deleted at revision $deleted"
-    has "$output" "--at $((deleted - 1)) restores it"
+    has "$output" "use --at $((deleted - 1)) to restore it"
     "$COFRECTL" undo --prefix brief/ --at $((deleted - 1)) --yes
     is 1 "$("$COFRECTL" get brief/a --print-value-only)"
 }

@@ -27,13 +27,13 @@ holds() { # lock: a command holds it until $OUT/go is there
 # lost WHY: checks the message while the command runs, and the exit status.
 lost() {
     local status=0
-    wait_for 15 grep -q "Warning: the lock is lost ($1)" "$OUT/said"
+    wait_for 15 grep -q "Warning: the lock was lost ($1)" "$OUT/said"
     kill -0 "$HOLDER"
     touch "$OUT/go"
     wait "$HOLDER" || status=$?
     is 120 "$status"
     has "$(<"$OUT/said")" \
-        "Error: the lock was lost while the command ran ($1)"
+        "Error: the lock was lost while the command was running ($1)"
 }
 
 @test "the lock's key is deleted while the command runs" {

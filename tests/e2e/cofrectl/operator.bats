@@ -22,8 +22,8 @@ teardown() {
     ctl snapshot save one.db
     run -1 ctl backup fetch backups key --identity key
     run -1 ctl snapshot save key
-    has "$output" "has a private key"
-    has "$(ctl backup fetch backups part.db --identity key --prefix /app/ 2>&1)" 'no key under "/app/"'
+    has "$output" "contains a private key"
+    has "$(ctl backup fetch backups part.db --identity key --prefix /app/ 2>&1)" 'no keys under "/app/"'
     run ! grep Warning <(ctl backup fetch backups part.db --identity key --prefix app/ 2>&1)
     run -1 "$COFRECTL" backup keygen -
     run -3 ctl backup save plain --encrypt-to ""
@@ -39,7 +39,7 @@ teardown() {
     run -1 ctl snapshot save member/store.mdb
     has "$output" "is a member's store"
     run -128 ctl snapshot restore wide --at 1h
-    has "$output" "not one backup"
+    has "$output" "not a single backup"
     run -128 ctl backup fetch backups - --identity key
     live=$(ctl get app/ --prefix -w json | jq -c '[.kvs, .count, .header.revision]')
     ctl put app/a later
@@ -145,7 +145,7 @@ names_readyz() {
     ctl member update "$(ctl member list | cut -d, -f1)" --peer-urls "$(peer_url 1)"
     wait_for 30 grep -q 'updated member' "$DIR/1.log"
     run -1 ctl endpoint log-level debug:nothing
-    has "$output" '"nothing" is no component'
+    has "$output" 'unknown log component "nothing"'
     is '"debug:raft"' "$(curl -s -d '{}' "$(node_url 1)/v3/node/log-level" | jq .level)"
 }
 
@@ -159,10 +159,10 @@ names_readyz() {
     wait_for 60 has_lines 3 "^127.* is healthy" ctl endpoint health --cluster
     run -1 ctl_on 1 --command-timeout 2s endpoint status --cluster
     has "$output" "127.0.0.1:$(<"$DIR/2.client"), "
-    has "$output" "the name in http://m3.invalid:2379 does not resolve here"
+    has "$output" "the host name in http://m3.invalid:2379 cannot be resolved from here"
     # A port that no member is published at may be a tunnel.
     run -1 ctl_on 3 --command-timeout 2s endpoint status --cluster
-    has "$output" "the name in http://m2.invalid:2379 does not resolve here"
+    has "$output" "the host name in http://m2.invalid:2379 cannot be resolved from here"
 }
 
 @test "--cluster fails while no member has started" {

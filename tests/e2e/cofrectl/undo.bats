@@ -108,12 +108,12 @@ second_is_over() {
         --at "$(TZ=XYZ-5 date -d "$at" '+%Y-%m-%d %H:%M:%S')")" "1 changed"
     is good "$(ctl get app/a --print-value-only)"
     ctl compaction "$(revision)"
-    refused "the oldest state that can be had is revision $(revision)" \
+    refused "the oldest available state is revision $(revision)" \
         ctl undo app/a --at "$at"
-    refused "the oldest state that can be had is revision $(revision)" \
+    refused "the oldest available state is revision $(revision)" \
         ctl undo app/a --at 2
-    refused "--from restores it from their folder" ctl undo app/a --at "$at"
-    refused "--from restores it from their folder" ctl undo app/a --at 2
+    refused "use --from with the backup directory" ctl undo app/a --at "$at"
+    refused "use --from with the backup directory" ctl undo app/a --at 2
 }
 
 @test "the history of a key, and of a prefix" {
@@ -130,7 +130,7 @@ $((MARK + 2))  \"app/wrong\" = \"oops\"" "$short"
     has "$(ctl history app/gone -w json)" '"type":"delete","key":"YXBwL2dvbmU="}]'
     ctl compaction "$((MARK + 1))"
     has "$(ctl history app/wrong)" '= "3"'
-    refused "nothing has changed there" ctl history nothing
+    refused "no changes since revision" ctl history nothing
     refused "has been compacted" ctl history app/wrong --since 2
 }
 
@@ -178,7 +178,7 @@ says_bounds() { # member
     wait_for 5 second_is_over "$(date +%s)"
     node_start 3
     wait_for 10 node_healthy 3
-    refused "knows the times of revisions from" ctl_on 3 undo a --at 1h
+    refused "has revision timestamps only since" ctl_on 3 undo a --at 1h
 }
 
 @test "a damaged file of timestamps is replaced by an empty one, with a line in the log" {
@@ -192,28 +192,28 @@ says_bounds() { # member
     printf x | dd of="$times" bs=1 seek=9 conv=notrunc 2>/dev/null
     node_start 1
     wait_for 10 node_healthy 1
-    has "$(cat "$DIR/1.log")" "the times of revisions are damaged"
-    refused "knows the times of revisions from" ctl undo a --at 1h
+    has "$(cat "$DIR/1.log")" "the revision timestamps are damaged"
+    refused "has revision timestamps only since" ctl undo a --at 1h
     ctl put a 2
     has "$(ctl undo a --at "$(($(revision) - 1))")" "1 changes"
     node_stop 1
     node_start 1
     wait_for 10 node_healthy 1
-    is 1 "$(grep -c "the times of revisions are damaged" "$DIR/1.log")"
+    is 1 "$(grep -c "the revision timestamps are damaged" "$DIR/1.log")"
 }
 
 @test "bad input: one line says what can be had instead" {
     cluster_init 1
     cluster_start
     make_mistakes
-    refused "in the future; the newest is revision $(revision)" \
+    refused "in the future; the latest is revision $(revision)" \
         ctl undo --prefix app/ --at 999
-    refused "in the future; the server has" \
+    refused "in the future; the server's time is" \
         ctl undo --prefix app/ --at 2199-01-01T00:00:00Z
-    refused "there is no such key" ctl undo --prefix nothing/ --at "$MARK"
-    refused "names no state" ctl undo --prefix app/ --at someday
-    refused "--at is missing" ctl undo --prefix app/
-    refused "undo needs a key" ctl undo --at 5
+    refused "the key does not exist now and did not exist" ctl undo --prefix nothing/ --at "$MARK"
+    refused "is not a valid point in time" ctl undo --prefix app/ --at someday
+    refused "--at is required" ctl undo --prefix app/
+    refused "undo requires a key" ctl undo --at 5
 }
 
 @test "users need the rights that reading and writing take" {
@@ -242,7 +242,7 @@ says_bounds() { # member
     ctl del --prefix app/
     ctl lease revoke "$short"
     has "$(ctl undo --prefix app/ --at "$mark" --yes)" \
-        "1 key had a lease that has ended, and has none now"
+        "1 key had a lease that no longer exists, and now has no lease"
     is 2 "$(count_keys app/)"
     ctl lease revoke "$long"
     is app/short "$(ctl get --prefix app/ --keys-only | grep .)"
@@ -277,7 +277,7 @@ write_beside() { # FIRST STEP
     touch stop
     wait "${writers[@]}"
     is 1 "$status"
-    has "$output" "left alone, because others have changed"
+    has "$output" "skipped because other clients have modified"
     ctl get --prefix big/ | paste -d' ' - - >all
     sort -n mine.* | xargs printf 'big/%05d mine\n' >expected
     grep ' mine$' all >found
@@ -287,7 +287,7 @@ write_beside() { # FIRST STEP
     # Selects a single key.
     key=$(head -n 1 expected | cut -d' ' -f1)
     run -1 ctl undo "$key" --at "$mark" --seen "$seen" --yes
-    has "$output" $'0 gone.\n1 left alone'
+    has "$output" $'0 gone.\n1 skipped'
     run -1 ctl undo "$key" --at "$mark" --seen "$seen" --yes -w json
     has "$output" '"written":false'
     has "$(ctl undo "$key" --at "$mark" --seen "$seen" --yes --force "$key")" \
@@ -317,8 +317,8 @@ some_are_back() {
     code=0
     wait "$undo" || code=$?
     is 1 "$code"
-    has "$(cat said)" "of 20000 keys are written"
-    has "$(cat said)" "This goes on:"
+    has "$(cat said)" "of 20000 keys were written"
+    has "$(cat said)" "To continue, run:"
     node_start 1
     wait_for 10 node_healthy 1
     [ "$(count_keys big/)" -lt 20000 ]
@@ -338,18 +338,18 @@ some_are_back() {
     is 2 "${#lines[@]}"
     # This proxy supports only etcd's services, as an older member does.
     PROXY=$old/cofre proxy_start p
-    refused "no endpoint has recorded the times of revisions" \
+    refused "no endpoint has recorded revision timestamps" \
         through p undo --prefix app/ --at 10m
     [[ $output != *"unknown service"* ]]
     run -0 through p history app/wrong
     is 3 "${#lines[@]}"
-    has "${lines[0]}" "Times are missing, because no endpoint has recorded them"
+    has "${lines[0]}" "Timestamps are unavailable because no endpoint has recorded them"
     run -0 through p undo --prefix app/ --at "$MARK"
-    has "${lines[0]}" "Times are missing"
+    has "${lines[0]}" "Timestamps are unavailable"
     # An age names the state at the beginning of a second.
     wait_for 5 second_is_over "$(($(date +%s) + 1))"
     run -0 "$COFRECTL" --endpoints="$(address p),$(endpoints)" undo --prefix app/ --at 0s
-    is "Nothing to do: all is as at revision $(revision)." "$output"
+    is "Nothing to do: the keys already match revision $(revision)." "$output"
     run -0 "$COFRECTL" --endpoints="$(address p),$(endpoints)" history app/wrong
     is 2 "${#lines[@]}"
     has "${lines[0]}" "  $(date +%Y-)"
@@ -368,11 +368,11 @@ some_are_back() {
     is '3  "app/gone" = "2"
 6  "app/gone" deleted' "$(ctl history app/gone)"
     is 6 "$(ctl history --prefix app/ | wc -l)"
-    refused "nothing has changed there" ctl history nothing
+    refused "no changes since revision" ctl history nothing
     has "$(ctl undo --prefix app/ --at "$MARK")" "1 key comes back, 1 changes, 1 goes"
     # A compacted deletion is the newest revision.
     ctl del other/key
     ctl compaction "$(revision)"
     is '7  "app/wrong" = "oops"' "$(ctl history app/wrong)"
-    refused "nothing has changed there" ctl history --prefix other/
+    refused "no changes since revision" ctl history --prefix other/
 }

@@ -110,7 +110,7 @@ is_notified() {
     has "$output" "cofre grpc-proxy start"
     node_start 1 --discovery http://127.0.0.1:1/token
     wait_for 30 node_dead 1
-    has "$(<"$DIR/1.log")" "--discovery needs the v2 API"
+    has "$(<"$DIR/1.log")" "--discovery requires the v2 API"
     cluster_start
     node_stop 1
     cluster_start --discovery http://127.0.0.1:1/token --proxy off --logger capnslog \

@@ -65,7 +65,7 @@ restores() { # FILE
         ctl defrag
         "$COFRECTL" snapshot hashkv "$DIR/1.data/member/store.mdb"
     )
-    has "$(<"$DIR/1.log")" "the address space is too small for the quota"
+    has "$(<"$DIR/1.log")" "the address space limit is too low for the quota"
     node_stop 1
     ulimit -v $((4 << 20))
     cluster_start --quota-backend-bytes 2GiB
@@ -99,8 +99,8 @@ send_lines() { # TEXT
 @test "clients and commands of the v2 API are told what to use" {
     cluster_init 1
     cluster_start
-    has "$(curl -s "$(node_url 1)/v2/machines")" "configure the client for the v3 API"
-    wait_for 30 grep -q "does not serve etcd's v2 API" "$DIR/1.log"
+    has "$(curl -s "$(node_url 1)/v2/machines")" "configure the client to use the v3 API"
+    wait_for 30 grep -q "does not support the etcd v2 API" "$DIR/1.log"
     run -1 ./etcdctl set /a 1
     has "$output" "use put"
     run -1 ./etcdctl --ca-file=ca.pem member list

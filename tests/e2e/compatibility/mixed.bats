@@ -169,7 +169,7 @@ three_etcds_and_a_cofre() {
 }
 
 is_mended() { # member
-    grep -q '"the store is mended' "$DIR/$1.log"
+    grep -q '"the store has been repaired' "$DIR/$1.log"
 }
 
 # Etcds do not support the request for a snapshot.
@@ -197,7 +197,7 @@ is_mended() { # member
     run ! ctl_on 1 role add "$name"
     run ! ctl_on 1 user add "$name:password"
     is "" "$(ctl_on 2 role list && ctl_on 2 user list)"
-    has "$output" "may have 511 bytes"
+    has "$output" "cannot be longer than 511 bytes"
     ctl_on 1 role add "${name:1}"
 }
 
@@ -333,7 +333,7 @@ move_to() { # program numbers...
     member_add 4
     run_member 4 --initial-cluster-state existing
     wait_for 20 node_dead 4
-    has "$(cat "$DIR/4.log")" "this cluster has members of an etcd before 3.5"
+    has "$(cat "$DIR/4.log")" "this cluster has members running etcd older than 3.5"
     for i in 1 2 3; do
         ctl_on "$i" put "/after/$i" here
         is here "$(ctl_on "$i" get "/after/$i" --print-value-only)"

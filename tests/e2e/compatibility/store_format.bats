@@ -41,7 +41,7 @@ restart_as() { # member PROGRAM
     need_release
     PROGRAM=$old/cofre start_cluster 3 --snapshot-count 10 --snapshot-catchup-entries 5
     restart_as 3 "$COFRE"
-    has "$(cat "$DIR/3.log")" "the next defragmentation"
+    has "$(cat "$DIR/3.log")" "the next manual defragmentation"
     node_stop 3
     rm "$DIR/3.data/member/store.mdb"
     put_all a/ 10 "$(text)"

@@ -75,7 +75,7 @@ teardown() {
     done
     refuses_users() {
         run ctl_on 1 "$@"
-        has "$output" "m3 runs a version of cofre without users"
+        has "$output" "m3 runs a version of cofre that does not support authentication"
     }
     wait_for 20 refuses_users user add ann:secret
     wait_for 20 refuses_users auth status

@@ -39,14 +39,17 @@ ends_in_order() {
     writer_stop
     nothing_lost
     members_agree
-    run ! grep -E 'another history|other entries|lacks entries that this' "$DIR"/[0-9].log
+    # The first pattern has the wording of the old release.
+    run ! grep -E -e 'another history|other entries|lacks entries that this' \
+        -e 'different (cluster )?histor|different entries|entries conflict|is missing entries that this' \
+        "$DIR"/[0-9].log
 }
 
 follow_with() { # COFRECTL
     : >"$DIR/job.log"
     background job "$1" --endpoints="$(endpoints)" backup save "$DIR/backups" --every 1h --follow \
         --encrypt-to "$DIR/public"
-    wait_for 30 grep "The changes after revision" "$DIR/job.log"
+    wait_for 30 grep -E "(The|Backing up) changes after revision" "$DIR/job.log"
 }
 
 backups_have() { # COFRECTL KEY

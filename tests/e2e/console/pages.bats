@@ -62,7 +62,7 @@ teardown() {
     press Show
     wait_for 20 rows_are 3
     is '#keys/?lion' "$(js 'return location.hash')"
-    has "$(page_text)" "keys read"
+    has "$(page_text)" "keys scanned"
     fill_in contains "no such name"
     press Show
     wait_for 20 page_has "Nothing here."
@@ -72,11 +72,11 @@ teardown() {
     first_row() { has "$(js 'return document.querySelector("td").parentElement.innerText')" "$1"; }
     wait_for 20 page_has "100,00"
     wait_for 10 first_row $'zoo/ …\t4\t3.0 kB'
-    press "Single keys"
+    press "Individual keys"
     wait_for 20 first_row $'zoo/hippo\t1\t3.0 kB'
     keep_picture sizes
     press "zoo/hippo"
-    wait_for 10 page_has "Changed at revision"
+    wait_for 10 page_has "Modified at revision"
 }
 
 @test "keys and values are escaped as text" {
@@ -131,7 +131,7 @@ teardown() {
     press "Deleted keys"
     wait_for 10 page_has past/color
     press past/color
-    wait_for 10 page_has "There is no key past/color."
+    wait_for 10 page_has "The key past/color does not exist."
     wait_for 10 page_has deleted
     page_has "$(date +%Y)"
     page_has "127.0.0.1 · revision"
@@ -142,10 +142,10 @@ teardown() {
     wait_for 10 is_changed
     keep_picture history
     press "Restore this value"
-    page_has "Gives past/color the value of revision"
+    page_has "This restores past/color to its value at revision"
     ctl put past/color green --lease "$lease"
-    press Write
-    wait_for 10 page_has "The key has been changed meanwhile"
+    press Save
+    wait_for 10 page_has "The key has changed since you opened it"
     is green "$(ctl get past/color --print-value-only)"
     press Cancel
     open_key past/color
@@ -154,7 +154,7 @@ teardown() {
     open_change 2
     wait_for 10 page_has "Restore this value"
     press "Restore this value"
-    press Write
+    press Save
     has_value() { [ "$(ctl get past/color --print-value-only)" = "$1" ]; }
     wait_for 10 has_value $'red\nblue'
     has "$(ctl lease timetolive "$lease" --keys)" "[past/color]"
@@ -194,16 +194,16 @@ teardown() {
     wait_for 10 press "New key"
     fill_in key port
     fill_in value 5432
-    press Write
+    press Save
     wait_for 10 shows_key tidy/db/port
-    press "Replace by a file"
+    press "Replace with file"
     choose_file any
-    press Write
+    press Save
     wait_for 10 has_bytes tidy/db/port '\000\377\r'
     wait_for 10 page_has "binary, 3 B"
     press Upload
     choose_file ca.der
-    press Write
+    press Save
     wait_for 10 shows_key tidy/db/ca.der
     has_bytes tidy/db/ca.der '\000\377\r'
     press "Delete folder"
@@ -240,42 +240,42 @@ teardown() {
     lease=$(ctl lease grant 900 | cut -d' ' -f2)
     ctl put edit/color red --lease "$lease"
     open_key edit/color
-    press Change
+    press Edit
     fill_in value blue
-    press Write
+    press Save
     wait_for 10 has_bytes edit/color blue
     has "$(ctl lease timetolive "$lease" --keys)" "[edit/color]"
 
     open_key edit/color
-    press Change
+    press Edit
     fill_in value mine
     ctl put edit/color theirs --lease "$lease"
-    press Write
-    wait_for 10 page_has "The key has been changed meanwhile"
+    press Save
+    wait_for 10 page_has "The key has changed since you opened it"
     has_bytes edit/color theirs
     press Cancel
     press Delete
     wait_for 10 page_has "Delete the key edit/color?"
     js '[...document.querySelectorAll("dialog button")][0].click()' >/dev/null
-    wait_for 10 page_has "The key has been changed meanwhile"
+    wait_for 10 page_has "The key has changed since you opened it"
     has_bytes edit/color theirs
     press Cancel
 
     press "New key"
     fill_in key edit/color
     fill_in value mine
-    press Write
-    wait_for 10 page_has "There is a key edit/color already"
+    press Save
+    wait_for 10 page_has "The key edit/color already exists"
     has_bytes edit/color theirs
     fill_in key edit/shape
-    press Write
+    press Save
     wait_for 10 has_bytes edit/shape mine
 
     open_key edit/color
     press Delete
     wait_for 10 page_has "Delete the key edit/color?"
     js '[...document.querySelectorAll("dialog button")][0].click()' >/dev/null
-    wait_for 10 page_has "There is no key edit/color."
+    wait_for 10 page_has "The key edit/color does not exist."
     is "" "$(ctl get edit/color)"
 }
 
@@ -292,40 +292,40 @@ teardown() {
     printf 'a\001' | ctl put exact/binary
     for key in "${!values[@]}"; do
         open_key "exact/$key"
-        press Change
-        press Write
+        press Edit
+        press Save
         has_version() { [ "$(ctl get "$1" -w json | jq '.kvs[0].version')" = "$2" ]; }
         wait_for 10 has_version "exact/$key" 2
         has_bytes "exact/$key" "${values[$key]}"
     done
     open_key exact/dos
-    press Change
+    press Edit
     fill_in value $'a\nnew\n'
-    press Write
+    press Save
     wait_for 10 has_bytes exact/dos 'a\r\nnew\r\n'
     for key in mixed binary; do
         open_key "exact/$key"
-        run ! press Change
+        run ! press Edit
     done
 }
 
 @test "the editor reports invalid JSON, and formats it without changing numbers" {
     ctl put json/config '{"port":1,"port":2,"id":12345678901234567890,"none":{},"text":"a{,\"}"}'
     open_key json/config
-    press Change
+    press Edit
     page_has "Valid JSON"
     fill_in value '{"port":1,}'
-    page_has "Not valid JSON: "
+    page_has "Invalid JSON: "
     is true "$(js 'return [...document.querySelectorAll("dialog button")].find((b) => b.textContent === "Format").disabled')"
     fill_in value '{"port":1,"port":2,"id":12345678901234567890,"none":{},"text":"a{,\"}"}'
     press Format
-    press Write
+    press Save
     wait_for 10 has_bytes json/config \
         '{\n  "port": 1,\n  "port": 2,\n  "id": 12345678901234567890,\n  "none": {},\n  "text": "a{,\\"}"\n}'
     # Other texts are no faulty JSON.
     ctl put json/word red
     open_key json/word
-    press Change
+    press Edit
     run ! page_has "alid JSON"
 }
 
@@ -356,7 +356,7 @@ teardown() {
         ctl put "w/$i" "$i" >/dev/null
         case $i in
         20) press Pause ;;
-        40) press "Continue" ;;
+        40) press Resume ;;
         esac
     done
     wait_for 10 page_has "w/60 = 60"
@@ -371,19 +371,19 @@ teardown() {
     ctl put secret s3cret
     add_people
     open_console keys
-    wait_for 10 page_has "log in to see more"
+    wait_for 10 page_has "Log in to see more"
     fill_in user ann
     fill_in password wrong
     press "Log in"
-    wait_for 10 page_has "The user or the password is wrong."
+    wait_for 10 page_has "Incorrect user name or password."
     fill_in password ann-canary
     press "Log in"
-    wait_for 10 page_has "You may read:"
-    run ! page_has "do not permit"
+    wait_for 10 page_has "You have read access to:"
+    run ! page_has "do not have permission"
     press "New key"
     fill_in key elsewhere
-    press Write
-    wait_for 10 page_has "Your roles do not permit this."
+    press Save
+    wait_for 10 page_has "You do not have permission to do this."
     press Cancel
     press app/
     wait_for 10 page_has "Nothing here."
@@ -395,7 +395,7 @@ teardown() {
     press "New key"
     fill_in value 1
     fill_in key color
-    press Write
+    press Save
     wait_for 10 shows_key app/color
     is "$(printf 'app/color\n1')" "$(as_ann get app/color)"
     # The login survives a reload. Nothing is stored beyond the tab's lifetime.
@@ -412,22 +412,22 @@ teardown() {
     as_root put shared/motd hello
     as_root role grant-permission app read shared/ --prefix
     press "Log out: ann"
-    wait_for 10 page_has "log in to see more"
+    wait_for 10 page_has "Log in to see more"
     fill_in user ann
     fill_in password ann-canary
     press "Log in"
     wait_for 10 page_has "Log out: ann"
     open_key shared/motd
-    for name in Change Delete "New key" Upload "Delete folder"; do run ! press "$name"; done
+    for name in Edit Delete "New key" Upload "Delete folder"; do run ! press "$name"; done
     press Cluster
-    wait_for 10 page_has "of the quota of"
+    wait_for 10 eval 'page_text | grep -E "of the [0-9.,]+.[kMG]B quota"'
     for name in Compact Defragment; do run ! press "$name"; done
     press Watch
     wait_for 10 press Start
-    wait_for 10 page_has "Your roles do not permit this."
+    wait_for 10 page_has "You do not have permission to do this."
     run ! page_has "rpc error"
     press "Log out: ann"
-    wait_for 10 page_has "log in to see more"
+    wait_for 10 page_has "Log in to see more"
     is 0 "$(js 'return sessionStorage.length')"
 }
 
@@ -506,7 +506,7 @@ teardown() {
     type_key Tab "" 9
     wait_for 5 focused b
     type_key Enter '\r' 13
-    wait_for 10 page_has "Changed at revision"
+    wait_for 10 page_has "Modified at revision"
     wait_for 5 focused "$(js 'return document.querySelector("section.card").textContent')"
     type_key Escape "" 27
     wait_for 5 focused b

@@ -34,7 +34,7 @@ have_one_color() { # FINDING
     cluster_start
     browser_start
     open_console cluster
-    wait_for 20 page_has "3 of 3 members healthy. The cluster survives 1 failure."
+    wait_for 20 page_has "3 of 3 members healthy. The cluster can tolerate 1 failure."
     local i lead third
     lead=$(leader) third=$(id_of 3)
     is "m${lead}Leader" "$(text_of '.title:has(.badge)')"
@@ -57,12 +57,12 @@ have_one_color() { # FINDING
     wait_for 10 page_has "127.0.0.1 · revision"
     open_console cluster
 
-    has "$(card_of member_unready 'repair: { percent: 40 }')" "damaged store with a copy: 40 %"
+    has "$(card_of member_unready 'repair: { percent: 40 }')" "damaged store with a copy: 40%"
     has "$(card_of witness_unavailable 'witness_error: "no response"')" "m1 cannot use the witness: no response"
     has "$(card_of waits_for_newer 'newer: { members: "m2", entries: "7" }')" \
-        "m1 waits for m2, which has newer data since an unknown time or earlier: at least 7 entries"
+        "m1 is waiting for m2, which has had newer data since an unknown time or earlier (at least 7 entries)"
     has "$(card_of quota 'store: { used_bytes: "790", limit_bytes: "1000", growth_bytes_per_hour: "30" }')" \
-        "79 % of its quota of 1.0 kB; at 30 B an hour it is full in 7 h"
+        "79% of its 1.0 kB quota; at 30 B per hour, it will be full in 7 h"
     # Older members send no fields, and later ones have other findings.
     for i in member_unready witness_unavailable waits_for_newer quota of_a_later_version; do
         is "Warning A <b>So. Do. " "$(card_of "$i" "")"
@@ -74,13 +74,13 @@ have_one_color() { # FINDING
     node_signal 2 CONT
     wait_for 20 page_has "m2 stalled for "
     node_kill 3
-    wait_for 30 page_has "2 of 3 members healthy. The cluster stops if a member fails."
+    wait_for 30 page_has "2 of 3 members healthy. The cluster will become unavailable if a member fails."
     # A new visitor sees for how long, and how to find and to remove the member.
     wait_for 30 grep -q '"finding":"member_down".*m3' "$DIR/1.log"
     open_page about:blank
     open_console cluster
     wait_for 30 page_has "cofrectl member remove $third"
-    is 1 "$(page_text | grep -c "m3 has not answered for")"
+    is 1 "$(page_text | grep -c "m3 has not responded for")"
     [[ $(text_of .failed) =~ ^m3DownLast\ contact([3-9]|[0-9]{2,}|2\ min).*$third.*$(peer_url 3) ]]
     have_one_color member_down
     is true "$(js 'const top = (selector) => document.querySelector(selector).offsetTop;
@@ -92,8 +92,8 @@ have_one_color() { # FINDING
     wait_for 20 grep -q '"finding":"no_majority"' "$DIR/1.log"
     open_page about:blank
     open_console cluster
-    run ! page_has "This node has not answered"
-    wait_for 5 page_has "Quorum is lost: m2, m3 do not respond"
+    run ! page_has "This node has not responded"
+    wait_for 5 page_has "Quorum is lost: m2, m3 are not responding"
     is "No leader" "$(text_of ".verdict strong")"
     is "" "$(text_of .leader)"
     have_one_color no_majority
@@ -103,6 +103,6 @@ have_one_color() { # FINDING
     node_start 3
     wait_for 30 page_has "3 of 3 members healthy"
     node_kill 1
-    wait_for 40 page_has "This node has not answered for"
+    wait_for 40 page_has "This node has not responded for"
     is "" "$(text_of "[data-member]")"
 }

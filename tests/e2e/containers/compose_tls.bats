@@ -85,7 +85,7 @@ peer_port() { # CERTIFICATE
     done
     files ca.pem root.pem root.key
     is OK "$(outside --cacert ca.pem put /first 1)"
-    refused "certificate is refused" get /first
+    refused "certificate was rejected" get /first
     # A client's certificate is not accepted between members.
     run peer_port root
     [ "$status" != 0 ]
@@ -110,7 +110,7 @@ peer_port() { # CERTIFICATE
     start
     files ca.pem root.pem root.key node.pem
     is "$before" "$(cat ca.pem root.pem node.pem)"
-    refused "asks for a certificate" --cacert ca.pem get /first
+    refused "requires a client certificate" --cacert ca.pem get /first
     is 1 "$(outside --cacert ca.pem --cert root.pem --key root.key \
         get /first --print-value-only)"
 }
@@ -144,7 +144,7 @@ served() { # FILE: what etcd shows its clients
     compose down -t 5
     docker volume rm "${TAG}_ca"
     start
-    refused "certificate is refused" --cacert ca.pem get /first
+    refused "certificate was rejected" --cacert ca.pem get /first
     files ca.pem
     is 1 "$(outside --cacert ca.pem get /first --print-value-only)"
     compose down -v -t 5

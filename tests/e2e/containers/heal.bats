@@ -72,8 +72,8 @@ endpoints() {
 
 @test "a cluster is formed only when all nodes are present" {
     up cofre1 cofre2
-    wait_for 30 says 1 "waits for cofre3"
-    wait_for 30 says 2 "waits for cofre3"
+    wait_for 30 says 1 "waiting for cofre3"
+    wait_for 30 says 2 "waiting for cofre3"
     run on 1 --command-timeout=3s put /early 1
     [ "$status" != 0 ]
     up
@@ -98,7 +98,7 @@ endpoints() {
         up
         wait_for 90 value "$i" /kept 1
         wait_for 60 voters 3
-        has "$(compose logs "cofre$i")" "the data of this node are lost"
+        has "$(compose logs "cofre$i")" "data directory is empty"
     done
     write_end ctl
     is OK "$(on 1 put /all 3)"
@@ -135,7 +135,7 @@ endpoints() {
     local id
     id=$(on 1 member list | awk -F, '/ cofre2,/ { print $1 }')
     wait_for 30 on 1 member remove "$id"
-    wait_for 30 says 2 "the cluster has removed this node"
+    wait_for 30 says 2 "this node was removed from the cluster"
     wait_for 90 voters 3
     wait_for 30 value 2 /all 3
     docker exec "$(container_of cofre2)" sh -c \
@@ -189,7 +189,7 @@ listed() { # URL
     local before
     before=$(on 1 member list)
     extra 6 other cofre5
-    wait_for 30 grep -q "the cluster knows cofre5 at http://cofre5:2380" \
+    wait_for 30 grep -q "the cluster already has a member named cofre5 at http://cofre5:2380" \
         <(docker logs -f "$TAG-cofre6" 2>&1)
     is "$before" "$(on 1 member list)"
     docker rm -fv "$TAG-cofre6"
@@ -199,7 +199,7 @@ listed() { # URL
     compose down -t 5
     docker volume rm "${TAG}_data1" "${TAG}_data2" "${TAG}_data3"
     up
-    wait_for 60 says 1 "waits for a majority of the cluster of a host that calls"
+    wait_for 60 says 1 "waiting for quorum in the cluster of a connecting host"
     run on 2 --command-timeout=3s put /second 1
     [ "$status" != 0 ]
     docker rm -fv "$TAG-cofre4" "$TAG-cofre5"
@@ -228,7 +228,7 @@ YML
     lose 1
     lose 2
     up
-    wait_for 30 says 1 "waits for a majority of the cluster of cofre3"
+    wait_for 30 says 1 "waiting for quorum in the cluster of cofre3"
     run on 3 --command-timeout=3s put /alone 1
     [ "$status" != 0 ]
     has "$(compose exec -T cofre3 cofre-recover)" "Lost: cofre1 cofre2"
@@ -263,7 +263,7 @@ YML
 @test "missing and unreadable settings are reported by name" {
     run docker run --rm --network none "$COFRE_IMAGE" cofre-start
     is 1 "$status"
-    has "$output" "set COFRE_HOSTS to the hosts of the cluster, or ETCD_NAME"
+    has "$output" "ETCD_NAME is not set: set it, or list the cluster's hosts in COFRE_HOSTS"
     run docker run --rm --network none -e ETCD_NAME=a -e ETCD_DATA_DIR=/x \
         -e ETCD_INITIAL_ADVERTISE_PEER_URLS=http://a:2380 \
         -e ETCD_ADVERTISE_CLIENT_URLS=http://a:2379 \

@@ -111,7 +111,7 @@ secure_answers() {
     new_cert server ca serverAuth DNS:localhost,IP:127.0.0.1
     chmod 600 server.key server.pem
     secure_answers
-    has "$(docker logs "$NAME" 2>&1)" "read changed certificate files again"
+    has "$(docker logs "$NAME" 2>&1)" "reloaded changed certificate files"
 }
 
 @test "logs, a socket and a configuration file in directories of root, even after a restart in place" {
@@ -144,7 +144,7 @@ YAML
     chown 0 "$DATA/logs/etcd.log"
     run -1 docker run --rm --name "$NAME" --cap-drop DAC_OVERRIDE "${mounts[@]}" "$COFRE_IMAGE" \
         etcd --log-outputs stderr,/logs/etcd.log --enable-log-rotation
-    has "$output" '"msg":"the user of this image cannot rotate or reopen the log","path":"/logs/etcd.log"'
+    has "$output" "\"msg\":\"the image's user cannot rotate or reopen the log file\",\"path\":\"/logs/etcd.log\""
 }
 
 @test "the data of an etcd that ran as a user of its own stays that user's" {
@@ -176,7 +176,7 @@ YAML
     start --cap-drop DAC_OVERRIDE -v "$DATA/data:/data" -v "$DATA/conf:/conf" -e COFRE_RESTORE=/none \
         "$COFRE_IMAGE" etcd --config-file /conf/etcd.yml
     has "$(node_user)" "Uid: 10001 "
-    has "$(docker logs "$NAME" 2>&1)" "starting without the backup in COFRE_RESTORE"
+    has "$(docker logs "$NAME" 2>&1)" "starting without restoring the backup in COFRE_RESTORE"
     again
     chown -R 1001 "$DATA/data"
     chmod 700 "$DATA/data"
@@ -280,5 +280,5 @@ has_only_the_node() {
     start --user 10001:10001 -v "$DATA:/backup" "$COFRE_IMAGE"
     run docker exec "$NAME" etcdctl snapshot save /backup/image
     [ "$status" != 0 ]
-    has "$output" "user 10001 needs the right to write in that folder"
+    has "$output" "user 10001 needs write permission for that directory"
 }

@@ -51,9 +51,9 @@ said() { # TEXT
     said ', proved'
     # Also by hand, in a container whose root file system is read-only.
     compose --profile backup exec -T backup cofrectl backup prove /backups
-    wait_for 30 said 'The changes after'
+    wait_for 30 said 'Backing up changes after'
     compose --profile backup restart backup
-    wait_for 60 said 'The newest backup is young enough'
+    wait_for 60 said 'The latest backup is recent enough'
     is "$list" "$(backup_list)"
     # The service ends with status 0.
     compose --profile backup stop backup
@@ -101,7 +101,7 @@ is_backed_up() { # TEXT
         by_manual "Restore after a total loss"
         wait_for 60 has_lines "$round" written \
             compose exec -T cofre3 etcdctl get --prefix /round/
-        has "$(compose logs 2>&1)" "has restored revision "
+        has "$(compose logs 2>&1)" "restored revision "
         wait_for 60 said '.db.zst.age: revision .*, proved'
     done
     # cofre2 joins as a learner, and learners do not answer this.

@@ -116,7 +116,7 @@ says() { # NUMBER TEXT
     docker stop -t 1 "$TAG-3"
     run on 5 cofre-leave
     [ "$status" != 0 ]
-    has "$output" "the cluster refuses it: "
+    has "$output" "the cluster rejected the removal: "
     has_voters 3
     is OK "$(on 5 etcdctl put /still 1)"
 }

@@ -136,7 +136,7 @@ has_second() { # CONTAINER
     is "" "$(any get /first)"
     # Only one replica forms the cluster, so the others do not report its list of nodes.
     compose logs >"$BATS_TEST_TMPDIR/log" 2>&1
-    run ! grep "another list of nodes" "$BATS_TEST_TMPDIR/log"
+    run ! grep "a different node list" "$BATS_TEST_TMPDIR/log"
 }
 
 @test "two of five are left: the one with the longer log continues" {
@@ -155,8 +155,8 @@ has_second() { # CONTAINER
     wait_for 30 on 4 sh -c 'cofrectl endpoint log | grep false$'
     run on 4 cofre-recover --yes
     [ "$status" != 0 ]
-    has "$output" "has more of what was written: run this there"
-    has "$(on 3 cofre-recover)" "2 of 5 voters answer"
+    has "$output" "has more recent data; run this command on that node"
+    has "$(on 3 cofre-recover)" "2 of 5 voting members are responding"
     on 3 cofre-recover --yes
     wait_for 60 value 3 /late 3
     # Node 4 had data of the old cluster. The other nodes lose theirs and join again.

@@ -85,7 +85,7 @@ ctl() {
     docker restart -t 5 "$NAME"
     wait_for 15 ctl get x
     is 2 "$(ctl get /kept --print-value-only)"
-    has "$(docker logs "$NAME" 2>&1)" "move them to /etcd-data"
+    has "$(docker logs "$NAME" 2>&1)" "move it to /etcd-data"
 }
 
 @test "what files for Bitnami's image call in it" {

@@ -89,7 +89,7 @@ sleep() {
     is 2 "$(sort -u images | wc -l)"
     is "$(tail -n 1 images)" "$(containers '{{.Image}}' | sort -u)"
     step "Lose everything, and restore"
-    has "$output" "has restored revision"
+    has "$output" "restored revision"
     has "$output" $'app/color\nblue\napp/last\nwritten'
     run ! grep backup.key <(containers '{{json .}}')
     is large "$(build/cofrectl --cacert ca.pem --user ann:s3cret get app/size --raw)"
@@ -108,16 +108,16 @@ rejects() { # LINE of .env, TEXT
     printf '%s\r\n' 'export BACKUP_KEEP="48" # the default' ETCD_LOG_LEVEL=warn COFRE_TOKEN=7 \
         'PASSWORD=r00t' "ETCDCTL_USER=root:\${PASSWORD}" >>.env
     deploy/check_env.sh docker compose
-    rejects ETCD_LOG_LEVLE=debug "ETCD_LOG_LEVLE has no effect: no compose file uses this name"
+    rejects ETCD_LOG_LEVLE=debug "ETCD_LOG_LEVLE has no effect: no Compose file uses this variable"
     rejects BACKUP_EVERY=6h "add backup to COMPOSE_PROFILES"
-    rejects HostIP=192.0.2.1 "it is for hostip.yml"
+    rejects HostIP=192.0.2.1 "it applies only to hostip.yml"
     printf '%s\n' COMPOSE_PROFILES=backup BACKUP_EVERY=6h >>.env
     deploy/check_env.sh docker compose
     rejects BACKUP_EVERY= "the first BACKUP_EVERY has no effect"
-    rejects COMPOSE_PROFILES=backups "there is no profile backups"
+    rejects COMPOSE_PROFILES=backups "there is no profile named backups"
     rejects COMPOSE_PROFILES=monitoring "the first COMPOSE_PROFILES has no effect"
     rejects BACKUP-KEEP=3 "BACKUP-KEEP has no effect"
-    rejects "COMPOSE_PROFILES='backup monitoring'" "list them with commas"
+    rejects "COMPOSE_PROFILES='backup monitoring'" "Separate profile names with commas"
     rejects COMPOSE_PORFILES=backup "COMPOSE_PORFILES has no effect"
     rejects ETCD_AUTO_COMPACTION_MODE=revision "set ETCD_AUTO_COMPACTION_RETENTION"
     echo ETCD_HEARTBEAT_INTERVAL=50 >>.env
@@ -136,7 +136,7 @@ rejects() { # LINE of .env, TEXT
     printf '%s\n' COMPOSE_FILE=deploy/cofre-scale/compose.yml COFRE_REPLICAS=5 >.env
     is 5 "$(docker compose config --format json | jq .services.cofre.deploy.replicas)"
     run ! make up
-    has "$output" "COMPOSE_FILE names another cluster"
+    has "$output" "COMPOSE_FILE selects a different cluster"
     COFRE_UP=compose run -1 deploy/up.sh down
     COFRE_UP=compose run -1 deploy/up.sh clean-data
 }
@@ -157,11 +157,11 @@ rejects() { # LINE of .env, TEXT
     echo '#!/bin/sh' >deploy/image.sh
     docker compose up -d --wait cofre1 cofre2 cofre3
     COFRE_UP_WAIT=5 run ! make up
-    has "$output" "no backups are made"
+    has "$output" "backups are not being taken"
     BACKUP_TO=backups run -1 docker compose run --rm -T backup
     has "$output" "would be deleted with the container"
     BACKUP_TO=/var/lib/cofre/nas run docker compose run --rm -T -v "$PWD/data1:/var/lib/cofre/nas" backup
-    has "$output" "there is no key"
+    has "$output" "no key found"
     COFRE_UP=compose run -1 deploy/up.sh clean-data
     has "$output" "$PWD/data2"
     docker volume inspect "${TAG}_nightly"

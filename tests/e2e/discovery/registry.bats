@@ -34,7 +34,7 @@ says() { # NUMBER TEXT
 
 @test "as many nodes as the store says form a cluster" {
     registered 1
-    wait_for 20 says 1 "waits for 2 of 3 nodes"
+    wait_for 20 says 1 "waiting for 2 of 3 nodes"
     registered 2
     registered 3
     wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
@@ -43,7 +43,7 @@ says() { # NUMBER TEXT
 
 @test "an additional node is refused" {
     registered 4
-    wait_for 20 says 4 "has its 3 nodes"
+    wait_for 20 says 4 "already has 3 nodes"
     wait_for 10 eval '! kill -0 "$(<"$DIR/4.pid")"'
     rm "$DIR/4.pid"
 }

@@ -398,7 +398,7 @@ resolve to the gateway listen addr (127.0.0.1:$port)" \
     proxy_start gateway --discovery-srv tls.test \
         --trusted-ca-file "$DIR/stranger.pem"
     has "$(<gateway.log)" "failed to validate discovered endpoints"
-    has "$(<gateway.log)" "certificate is refused"
+    has "$(<gateway.log)" "certificate was rejected"
     node_kill gateway
     run -1 "$COFRE" gateway start --listen-addr "127.0.0.1:$(<port)" \
         --discovery-srv tls.test --trusted-ca-file /nowhere.pem
@@ -465,7 +465,7 @@ found_start() { # MEMBER [FLAG...]
     dns_start "--srv-host=_etcd-server._tcp.c.test,m2.test,1"
     found_start 1
     wait_for 10 node_dead 1
-    grep -q "this member is not among the SRV records" "$DIR/1.log"
+    grep -q "this member is not listed in the SRV records" "$DIR/1.log"
     grep -q "0=http://m2.test:1" "$DIR/1.log"
     found_start 2 --discovery-srv none.test
     wait_for 10 node_dead 2

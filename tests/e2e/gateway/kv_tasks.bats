@@ -195,7 +195,7 @@ teardown() {
     is "a/ b/ c 200" "$(kv "${url%proxied}many/")"
     is "1 200" "$(kv -X POST "$url-count?increment")"
     has "$(kv -X POST "$url-lock?lock&ttl=60s")" " 200"
-    has "$(kv "$url?at=1h")" "known to members, not to a proxy 400"
+    has "$(kv "$url?at=1h")" "a proxy does not record the times of changes; send this request to a member 400"
 }
 
 @test "users and passwords are those of the cluster" {

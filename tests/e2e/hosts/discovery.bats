@@ -60,9 +60,9 @@ teardown_file() {
     in_ns 3 ip addr del "$NET.33/24" dev eth0
     in_ns 3 ip addr add "$NET.3/24" dev eth0
     start 3 COFRE_HOSTS="$(all 3)"
-    wait_for 30 grep -q "$NET.33:2380 does not answer.*cofrectl member remove" "$DIR/3.log"
+    wait_for 30 grep -q "$NET.33:2380 is not responding.*cofrectl member remove" "$DIR/3.log"
     # shellcheck disable=SC2046 # words
-    wait_for 30 on 1 $(grep "$NET.33:2380 does" "$DIR/3.log" | grep -o -m1 'member remove [0-9a-f]*')
+    wait_for 30 on 1 $(grep "$NET.33:2380 is not" "$DIR/3.log" | grep -o -m1 'member remove [0-9a-f]*')
     wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
     wait_for 10 value 3 /second 2
 }
@@ -85,7 +85,7 @@ refuses_with_data() { # TEXT SETTING=VALUE...
     host_end 4
     cd "$DIR/4"
     [ -e etcd.etcd/member/store.mdb ]
-    refuses_with_data "HostIP cannot be 192.0.2: not an address" HostIP=192.0.2
+    refuses_with_data "HostIP cannot be 192.0.2: not a valid IP address" HostIP=192.0.2
     refuses_with_data "HostIP cannot be 192.0.2.2:2379" HostIP=192.0.2.2:2379
     start 4 HostIP="$NET.4"
     wait_for 30 value 4 /x 1
@@ -94,31 +94,31 @@ refuses_with_data() { # TEXT SETTING=VALUE...
 
 @test "invalid settings are refused in one line" {
     local hosts=$NET.1,$NET.2,$NET.4
-    refuses "HostIP cannot be 127.0.0.1: only this machine" HostIP=127.0.0.1
-    refuses "HostIP cannot be ::1: only this machine" "HostIP=[::1]"
-    refuses "HostIP cannot be 0.0.0.0: it stands for all" HostIP=0.0.0.0
-    refuses "HostIP cannot be 169.254.7.7: it holds" HostIP=169.254.7.7
-    refuses "HostIP cannot be 10.0.0.300: not an address" HostIP=10.0.0.300
-    refuses "without / and what is around it" HostIP=http://10.0.0.1
+    refuses "HostIP cannot be 127.0.0.1: other hosts cannot reach a loopback address" HostIP=127.0.0.1
+    refuses "HostIP cannot be ::1: other hosts cannot reach a loopback address" "HostIP=[::1]"
+    refuses "HostIP cannot be 0.0.0.0: it is a wildcard address" HostIP=0.0.0.0
+    refuses "HostIP cannot be 169.254.7.7: it is a link-local address" HostIP=169.254.7.7
+    refuses "HostIP cannot be 10.0.0.300: not a valid IP address" HostIP=10.0.0.300
+    refuses "without a scheme, path or prefix length" HostIP=http://10.0.0.1
     refuses "HostIP=$NET.3 is not in COFRE_HOSTS" \
         HostIP=$NET.3 COFRE_HOSTS="$hosts"
     refuses "neither the name nor an address of this host" \
         COFRE_HOSTS="$NET.1,$NET.2,$NET.3"
-    refuses "COFRE_HOSTS has $NET.2 twice" COFRE_HOSTS="$hosts,$NET.2"
-    refuses "COFRE_HOSTS has x twice" \
+    refuses "COFRE_HOSTS contains $NET.2 more than once" COFRE_HOSTS="$hosts,$NET.2"
+    refuses "COFRE_HOSTS contains x more than once" \
         COFRE_HOSTS="x=$NET.1,x=$NET.2,$NET.4"
-    refuses "names 4 hosts: use 3 or 5" COFRE_HOSTS="$(all 4)"
-    refuses "cannot be localhost: only this machine" \
+    refuses "contains 4 hosts: use 3 or 5" COFRE_HOSTS="$(all 4)"
+    refuses "cannot be localhost: other hosts cannot reach a loopback address" \
         COFRE_HOSTS="localhost,$NET.1,$NET.4"
-    refuses "99999 is no port" COFRE_HOSTS="$NET.4:99999"
+    refuses "99999 is not a valid port" COFRE_HOSTS="$NET.4:99999"
     refuses "not both" COFRE_HOSTS="$hosts" ETCD_INITIAL_CLUSTER=a=http://a:1
-    refuses "write other=$NET.4 there, on every host" \
+    refuses "change its entry to other=$NET.4 on every host" \
         COFRE_HOSTS="$hosts" ETCD_NAME=other
 }
 
 @test "messages have the format of the node's log" {
     jq -es 'all(.level and .ts and .caller and .msg)' "$DIR"/[123].log
-    refuses 'HostIP cannot be a\"b\\c: not a host name' 'HostIP=a"b\c'
+    refuses 'HostIP cannot be a\"b\\c: not a valid host name' 'HostIP=a"b\c'
     is fatal "$(jq -r .level <<<"$output")"
     refuses "$(printf '\tfatal\tinit/start.sh:0\tcofre-start: HostIP cannot be ::')" \
         HostIP=:: ETCD_LOG_FORMAT=console
@@ -149,8 +149,8 @@ refuses_with_data() { # TEXT SETTING=VALUE...
         ETCD_NAME=n4 ETCD_INITIAL_ADVERTISE_PEER_URLS="http://$NET.4:2380" \
         ETCD_ADVERTISE_CLIENT_URLS="http://$NET.4:2379" ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380
     in_ns 4 ip addr add "$NET.44/24" dev eth0
-    wait_for 30 grep -q "web (another program answers there)" "$DIR/4.log"
-    wait_for 30 grep -q "twin (its name or address leads to this host itself)" "$DIR/4.log"
+    wait_for 30 grep -q "web (another program is listening at that address)" "$DIR/4.log"
+    wait_for 30 grep -q "twin (its name or address points to this host)" "$DIR/4.log"
     host_end 4
     host_end other
 }
@@ -176,7 +176,7 @@ dns_start() { # DNSMASQ-ARG...
     done
     dns_start
     for i in 5 6 7; do start "$i" ETCD_DISCOVERY_SRV=test; done
-    wait_for 20 grep -q "waits for SRV records of _etcd-server._tcp.test" \
+    wait_for 20 grep -q "waiting for SRV records for _etcd-server._tcp.test" \
         "$DIR/5.log"
     host_end dns
     dns_start --srv-host=_etcd-server._tcp.test,h5.test,2380 \

@@ -71,14 +71,14 @@ lookup() { # WORD...
         "--srv _none._tcp.test"; do
         # shellcheck disable=SC2086 # words
         is " 3" "$(lookup $name)"
-        has "$(cat "$DIR/error")" "Error: there is no such name: ${name#--srv }"
+        has "$(cat "$DIR/error")" "Error: name not found: ${name#--srv }"
     done
     is " 2" "$(lookup --command-timeout=300ms no.silent)"
-    has "$(cat "$DIR/error")" "no name server has answered about no.silent in 300ms"
+    has "$(cat "$DIR/error")" "no name server responded to the query for no.silent within 300ms"
     is " 2" "$(lookup --command-timeout=300ms --srv _a._tcp.silent)"
     # dnsmasq refuses queries for which it has no upstream server.
     is " 2" "$(lookup refused.example)"
-    has "$(cat "$DIR/error")" "no name server knows whether there is refused.example"
+    has "$(cat "$DIR/error")" "no name server could resolve refused.example"
 }
 
 @test "a late answer is accepted" {

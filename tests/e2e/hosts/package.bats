@@ -230,7 +230,7 @@ is_backed_up() { # KEY TEXT
         wait_for 30 value 1 "round/$round" "written-$round"
     done
     value 1 round/1 written-1
-    says 1 "has restored" | grep -E 'revision [0-9]{10,} \(20'
+    says 1 "restored revision" | grep -E 'revision [0-9]{10,} \(20'
     remove_all 1
     run ! inside 1 systemctl is-active cofre-backup
 }

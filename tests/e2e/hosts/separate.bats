@@ -81,8 +81,8 @@ restart_together() {
     restart_together
     wait_for 30 grep "both clusters have data" "$DIR/1.log"
     wait_for 30 grep "both clusters have data" "$DIR/3.log"
-    has "$(in_ns 1 curl -s "localhost:2379/readyz?verbose")" "forms a separate cluster"
-    has "$(on 1 endpoint status -w json)" "forms a separate cluster"
+    has "$(in_ns 1 curl -s "localhost:2379/readyz?verbose")" "belongs to a separate cluster"
+    has "$(on 1 endpoint status -w json)" "belongs to a separate cluster"
     wait_for 10 value 1 /one 1
     wait_for 10 value 3 /three 3
     has "$(recover 3 --join)" "Nothing has been changed"
@@ -111,7 +111,7 @@ restart_together() {
     start 3 COFRE_HOSTS="$(all 3)"
     wait_for 30 grep "both clusters have data" "$DIR/3.log"
     on 3 snapshot save "$DIR/without-leader.db"
-    has "$(recover 3 --join --yes)" "The data are saved"
+    has "$(recover 3 --join --yes)" "The data has been saved"
     wait_for 60 value 3 /new 1
     wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
 
@@ -121,7 +121,7 @@ restart_together() {
     rm -r "$data"/member.removed-*
     dd if=/dev/urandom of="$(echo "$data"/member/wal/*.wal)" bs=64 count=1 seek=4 conv=notrunc
     start 3 COFRE_HOSTS="$(all 3)"
-    wait_for 30 grep "waits for its replacement" "$DIR/3.log"
+    wait_for 30 grep "is waiting to be replaced" "$DIR/3.log"
     has "$(recover 3 --join --yes)" "No snapshot was saved"
     start 2 COFRE_HOSTS="$(all 3)"
     wait_for 60 value 3 /new 1

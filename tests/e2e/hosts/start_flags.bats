@@ -184,9 +184,9 @@ ETCD_DATA_DIR=$BATS_TEST_TMPDIR/data
     has "$output" 'ETCD_NAME=::ffff:192.0.2.2'
     run -1 env -i PATH="$BIN:$PATH" COFRE_LIBRARY="$ROOT/deploy/init" HostIP=fd97::2 \
         COFRE_HOSTS=fd97::1,fd97::2,fd97:0::2 cofre-start
-    has "$output" "COFRE_HOSTS has fd97::2 twice"
+    has "$output" "COFRE_HOSTS contains fd97::2 more than once"
     for hosts in 192.0.2.2,192.0.2.002 a=192.0.2.2:2380,b=192.0.2.2:02380; do
         run -1 env -i PATH="$BIN:$PATH" COFRE_LIBRARY="$ROOT/deploy/init" COFRE_HOSTS="$hosts" cofre-start
-        has "$output" "COFRE_HOSTS has 192.0.2.2 twice"
+        has "$output" "COFRE_HOSTS contains 192.0.2.2 more than once"
     done
 }

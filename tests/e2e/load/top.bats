@@ -106,7 +106,7 @@ watches_are() {
 @test "without --note-load top reports why it is empty" {
     cluster_init 1 --note-load=false
     cluster_start
-    refused "it runs with --note-load=false" ctl top
+    refused "the server is running with --note-load=false" ctl top
 }
 
 @test "top names the members that answered and those that did not, and counts each one once" {
@@ -118,7 +118,7 @@ watches_are() {
     ctl put a b
     run -0 "$COFRECTL" --endpoints="$(address p),$(endpoints)" top --once
     has "${lines[0]}" "$(endpoints), 1 of 2 members, last"
-    has "${lines[0]}" "; $(address p): it is an etcd"
+    has "${lines[0]}" "; $(address p): the server is etcd"
     run -0 ctl top --cluster --once
     has "${lines[0]}" "$url, last"
     is 1 "$(ctl top --cluster -w json | jq '.members | length')"
@@ -179,7 +179,7 @@ widest() {
     is 0 "$status"
     has "$output" "KIND OF REQUEST"
     [[ $output != *$'\x1b'* ]]
-    refused "--sort takes work, requests, events, in or out" ctl top --sort size
+    refused "--sort must be work, requests, events, in or out" ctl top --sort size
 }
 
 # ---- slow requests

@@ -37,6 +37,11 @@ make_leader() { # MEMBER
     is_leader "$1"
 }
 
+lacks_feature() { # FLAG COMMAND...
+    refused "$1 requires the " "${@:2}"
+    has "$output" "feature, which is not included in this build"
+}
+
 # bats test_tags=first
 @test "the minimal node serves etcd's API, and rejects the settings of features by name" {
     local flag
@@ -48,13 +53,13 @@ make_leader() { # MEMBER
     is 404 "$(curl -s -o /dev/null -w '%{http_code}' "$(node_url 1)/kv/a")"
     for flag in audit-log="$DIR/audit" witness="$DIR" discovery-srv=example.invalid \
         enable-grpc-gateway=true; do
-        refused "--${flag%%=*} needs the feature" timeout 60 "$MINIMAL" --data-dir "$DIR/x" "--$flag"
+        lacks_feature "--${flag%%=*}" timeout 60 "$MINIMAL" --data-dir "$DIR/x" "--$flag"
     done
-    refused '--audit-log needs the feature' \
+    lacks_feature --audit-log \
         env ETCD_AUDIT_LOG="$DIR/audit" timeout 60 "$MINIMAL" --data-dir "$DIR/x"
     echo "audit-log: $DIR/audit" >"$DIR/config.yml"
-    refused '--audit-log needs the feature' timeout 60 "$MINIMAL" --config-file "$DIR/config.yml"
-    refused "is none of" timeout 60 "$COFRE" --data-dir "$DIR/x" --webhook-targets "any, none"
+    lacks_feature --audit-log timeout 60 "$MINIMAL" --config-file "$DIR/config.yml"
+    refused "is invalid; valid values are" timeout 60 "$COFRE" --data-dir "$DIR/x" --webhook-targets "any, none"
     [ ! -e "$DIR/x" ]
 }
 
@@ -86,7 +91,7 @@ make_leader() { # MEMBER
 @test "a minimal member warns of shares, which it does not enforce" {
     start_mixed
     ctl_on 2 limit set --user ann --share 10%
-    wait_for 15 grep -q 'shares of users, which this build of cofre does not enforce' "$DIR/1.log"
+    wait_for 15 grep -q 'per-user share limits, which this build of cofre does not enforce' "$DIR/1.log"
     is 0 "$(grep -c 'does not enforce' "$DIR/2.log")"
 }
 
@@ -113,7 +118,7 @@ make_leader() { # MEMBER
     node_stop 1
     is 0 "$(grep -c 'configure a feature' "$DIR/1.log")"
     COFRE=$MINIMAL cluster_start
-    wait_for 60 grep -q 'cofre/hooks/ configure a feature that this build of cofre lacks' "$DIR/1.log"
+    wait_for 60 grep -q 'cofre/hooks/ configure a feature that is not included in this build of cofre' "$DIR/1.log"
 }
 
 @test "a minimal node deletes the recorded clients; a copy named member.new stops no build" {

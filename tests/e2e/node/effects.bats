@@ -141,7 +141,7 @@ discover() {
     ctl_on 1 auth enable
     discover --discovery-endpoints "$url" --discovery-cacert other.pem \
         --discovery-user root --discovery-password secret
-    wait_for 15 grep -q "the other side's certificate is refused" 2.log
+    wait_for 15 grep -q "the remote certificate was rejected" 2.log
     node_kill 2
     discover --discovery-endpoints "$url" --discovery-cacert ca.pem \
         --discovery-user root --discovery-password secret

@@ -52,7 +52,7 @@ start_good() { # more arguments: the node runs and answers
     local cores
     cores=$(nproc)
     start_good --io-threads 2000
-    has "$(<"$DIR/1.log")" '"msg":"there are fewer processors than --io-threads","io-threads":2000,'
+    has "$(<"$DIR/1.log")" '"msg":"--io-threads exceeds the number of CPUs","io-threads":2000,'
     "$COFRECTL" --endpoints "$C" put a b
     is b "$("$COFRECTL" --endpoints "$C" get a --print-value-only)"
     if [ "$cores" -gt 1 ]; then
@@ -99,7 +99,7 @@ in_group() {
     node_stop 1
     truncate -s 1G "$D/member/store.mdb" # free pages at its end may be missing
     in_group memory.limit_in_bytes=512M memory.max=512M taskset -c 0 "$COFRE" "${GOOD[@]}"
-    has "$(<"$DIR/1.log")" 'so connections get threads of their own","io-threads":2'
+    has "$(<"$DIR/1.log")" 'serving connections on dedicated I/O threads","io-threads":2'
 }
 
 @test "--help prints the flags and ends with 0" {
@@ -111,8 +111,8 @@ in_group() {
     has "$output" "--listen-client-urls"
     # Each flag is listed once, and those without effect at the end.
     is "" "$(grep -o -- '^  --[a-z-]* ' <<<"$output" | sort | uniq -d)"
-    has "${output##*Flags of etcd that have no effect}" "--max-wals"
-    [[ ${output##*Flags of etcd that have no effect} != *--listen-client-urls* ]]
+    has "${output##*Unsupported etcd flags}" "--max-wals"
+    [[ ${output##*Unsupported etcd flags} != *--listen-client-urls* ]]
 }
 
 @test "an unknown flag is refused with 2" {

@@ -50,18 +50,18 @@ teardown() {
         is "" "$(grep '"level":"debug"' "$DIR/$i.log" | grep -v '"logger":"raft"')"
     done
     run -1 "$COFRE" --log-level=debug:rafts --data-dir "$DIR/none"
-    has "$output" "there are: admin api"
+    has "$output" "valid components are: admin api"
 }
 
 @test "--log-level: the steps of the start, and requests that are refused or fail" {
     cluster_init 2 --log-level=debug:server,peer,admin --initial-cluster-state=auto
     node_start 1
-    wait_for 15 grep -q "a request to another host has failed.*$(peer_url 2)" "$DIR/1.log"
+    wait_for 15 grep -q "request to another host failed.*$(peer_url 2)" "$DIR/1.log"
     node_start 2
     wait_for 15 node_healthy 1
     has "$(<"$DIR/1.log")" '"step":"open-store"'
     curl -s "$(peer_url 1)/raft/stream/message/1" -H 'X-Server-Version: 3.7.0' -H 'X-Etcd-Cluster-ID: 1'
-    wait_for 10 grep -q 'refused a request on the peer port.*cluster ID mismatch' "$DIR/1.log"
+    wait_for 10 grep -q 'rejected a request on the peer port.*cluster ID mismatch' "$DIR/1.log"
     curl -s -T /dev/null "$(node_url 1)/kv/a" -H 'Origin: http://other.example'
     wait_for 10 grep -q '"origin":"http://other.example"' "$DIR/1.log"
 }

@@ -110,7 +110,7 @@ ready_word() {
     for allowed in 2 5 8; do
         run start_as_user --nproc=$allowed
         is 1 "$status"
-        has "$(tail -n 1 "$DIR/1.log")" "allows this process too few threads"
+        has "$(tail -n 1 "$DIR/1.log")" "the thread limit for this process is too low"
     done
     start_as_user --nofile=1000 &
     echo $! >"$DIR/1.pid"

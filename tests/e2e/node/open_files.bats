@@ -64,7 +64,7 @@ release() {
     # A further client gets an error immediately.
     run curl -s --max-time 5 "$(node_url 1)/health"
     case $status in 52 | 56) ;; *) is "refused" "$status" ;; esac
-    has "$(<"$DIR/1.log")" "refused a connection: too many files are open"
+    has "$(<"$DIR/1.log")" "rejected a connection: too many open files"
     # The log needs more than one segment.
     head -c 1400000 /dev/zero | tr '\0' x >"$DIR/value"
     for i in $(seq 50); do ctl_on 2 put "/k$i" <"$DIR/value" >/dev/null; done

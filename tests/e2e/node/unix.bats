@@ -66,10 +66,10 @@ answers() { # ENDPOINT [CLIENT]
     has "$(curl -s --unix-socket "$short/m.sock" http://x/metrics)" \
         etcd_server_has_leader
     run answers "unixs://$short/c.sock"
-    has "$output" "its server does not speak TLS; use unix://"
+    has "$output" "the server does not speak TLS; use unix://"
     long=$(printf 'x%.0s' {1..108})
     run answers "unix:$long"
-    has "$output" "the path of the socket is too long"
+    has "$output" "the socket path is too long"
 
     refused() { # TEXT URL
         run timeout 60 "$COFRE" --name m2 --data-dir 2.data \
@@ -79,7 +79,7 @@ answers() { # ENDPOINT [CLIENT]
         [ "$status" != 0 ]
         has "$output" "$1"
     }
-    refused "the path of the socket is longer than 107 bytes" "unix://$long"
+    refused "socket path is longer than 107 bytes" "unix://$long"
     refused "must be provided for client url unixs://2.sock" unixs://2.sock
     refused "address already in use" "unix://$short/c.sock"
     refused "address already in use" unix://2.peer.sock

@@ -408,7 +408,7 @@ has_line() { # NAME LINE
         --experimental-serializable-ordering; do
         run "$COFRE" grpc-proxy start "$flag"
         is 1 "$status"
-        has "$output" "${flag%%=*} is not built into this version"
+        has "$output" "${flag%%=*} is not implemented in this version"
     done
     run "$COFRE" gateway start --retry-delay 5
     is 1 "$status"
@@ -428,7 +428,7 @@ missing unit in duration \"5\""
     is 'cannot parse "nonsense"' "$output"
     run "$COFRE" grpc-proxy start --endpoints ftp://127.0.0.1:2379
     is 1 "$status"
-    has "$output" "not host:port"
+    has "$output" "expected host:port"
 }
 
 @test "it ends by the signal, with clients on it" {

@@ -98,7 +98,7 @@ holds() { # member value
 }
 
 waits_for_a_word() {
-    cat "$DIR"/*.log | grep -q "one that could decide who is right does not answer"
+    cat "$DIR"/*.log | grep -q "a member that could break the tie is not responding"
 }
 
 @test "one against two gets their store, and writes go on" {
@@ -109,11 +109,11 @@ waits_for_a_word() {
     node_start 2 --corrupt-check-time=200ms
     wait_for 30 holds 3 one
     wait_for 15 node_healthy 3
-    has "$(cat "$DIR/3.log")" "it holds something else than"
+    has "$(cat "$DIR/3.log")" "its contents differ from"
     is "" "$(alarms)"
     ctl put key three
     wait_for 15 holds 3 three
-    wait_for 30 grep -q "the store is mended" "$DIR/3.log"
+    wait_for 30 grep -q "the store has been repaired" "$DIR/3.log"
     node_kill 3
     node_start 3
     wait_for 15 node_healthy 3

@@ -74,7 +74,7 @@ no_wrong_answer() { # MEMBER
 }
 
 mended() { # MEMBER COUNT
-    [ "$(grep -c '"the store is mended' "$DIR/$1.log")" -ge "$2" ]
+    [ "$(grep -c '"the store has been repaired' "$DIR/$1.log")" -ge "$2" ]
 }
 
 is_whole() { # MEMBER
@@ -289,7 +289,7 @@ put_another_page() { # STORE PAGE
     # Flags that list the other members would let this member request their store.
     node_start 3 --wal-dir "$DIR/wal" --initial-cluster "m3=$(peer_url 3)"
     wait_for 15 node_dead 3
-    grep -q 'log and store do not fit together.*empty both' "$DIR/3.log"
+    grep -q 'the write-ahead log does not match the store.*empty both' "$DIR/3.log"
     rm -r "$DIR/3.data" "$DIR/wal"
     node_start 3 --wal-dir "$DIR/wal"
     wait_for 60 serves_all 3
@@ -311,7 +311,7 @@ put_another_page() { # STORE PAGE
     restored 1
     flip_value 1 77
     run -1 ctl get /k/77
-    wait_for 10 grep -q "nothing by itself: there is no other member" "$DIR/1.log"
+    wait_for 10 grep -q "no automatic repair: no other member" "$DIR/1.log"
     is value-of-78-abcdefghijklmnopqrstuvwxyz "$(ctl get /k/78 --print-value-only)"
     node_stop 1
     truncate -s 20000 "$(store_of 1)"
@@ -331,7 +331,7 @@ put_another_page() { # STORE PAGE
     dd if=/dev/zero of="$store" bs=4096 seek=$((${at%%:*} / 4096)) count=1 \
         conv=notrunc status=none
     node_start 1
-    wait_for 10 grep -q "nothing by itself: there is no other member" "$DIR/1.log"
+    wait_for 10 grep -q "no automatic repair: no other member" "$DIR/1.log"
     run -1 ctl get /k/ --prefix
     is 1200 "$(ctl get /k/ --prefix --keys-only | grep -c /k/)"
     run -1 ctl get /k/600
@@ -350,7 +350,7 @@ put_another_page() { # STORE PAGE
     wait_for 30 ctl get /k/1
     run ! ctl put /k/1150 2
     wait_for 30 node_dead 1
-    grep -q 'cannot be applied to this store.*cofrectl store repair' "$DIR/1.log"
+    grep -q 'cannot apply a log entry to the store.*cofrectl store repair' "$DIR/1.log"
 }
 
 @test "no member has a store: each continues with the damaged one that it has kept" {

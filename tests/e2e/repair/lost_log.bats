@@ -24,7 +24,7 @@ voters() { # COUNT
 }
 
 has_place_again() { # MEMBER
-    grep -q '"the replacement of this member is complete' "$DIR/$1.log" && node_healthy "$1"
+    grep -q '"this member has been replaced successfully' "$DIR/$1.log" && node_healthy "$1"
 }
 
 last_index_of() { # MEMBER
@@ -68,7 +68,7 @@ fill() {
 }
 
 waits_for_a_place() { # MEMBER REASON
-    grep '"the log is damaged, and this member waits' "$DIR/$1.log" | grep -q "$2"
+    grep '"the write-ahead log is damaged; this member is waiting' "$DIR/$1.log" | grep -q "$2"
 }
 
 @test "repeated kills during the replacement, with authentication and an unreadable log header" {
@@ -107,8 +107,8 @@ waits_for_a_place() { # MEMBER REASON
         flip_log "$i"
         node_start "$i"
     done
-    wait_for 30 waits_for_a_place "$a" "no majority"
-    wait_for 30 waits_for_a_place "$b" "no majority"
+    wait_for 30 waits_for_a_place "$a" '\(lose\|not have\) quorum'
+    wait_for 30 waits_for_a_place "$b" '\(lose\|not have\) quorum'
     is 3 "$(curl -s "$(peer_url "$well")/members" | jq length)"
 }
 
@@ -130,7 +130,7 @@ damage_while_another_joins() {
 stays_out_when_removed() {
     ctl member remove "$id" >/dev/null
     wait_for 20 node_dead "$member"
-    has "$(cat "$DIR/$member.log")" "the cluster has removed this member"
+    has "$(cat "$DIR/$member.log")" "this member has been removed from the cluster"
     voters 2
 }
 
@@ -146,7 +146,7 @@ stays_out_when_removed() {
     flip_log 2
     before=$(last_index_of 1)
     node_start 2
-    wait_for 30 grep -q 'waits for its replacement.*no majority' "$DIR/2.log"
+    wait_for 30 grep -q 'is waiting to be replaced.*\(lose\|not have\) quorum' "$DIR/2.log"
     is "$before" "$(last_index_of 1)"
     node_start 3
     wait_for 60 has_place_again 2
@@ -187,7 +187,7 @@ stays_out_when_removed() {
 
 log_is_whole_again() {
     ctl put /again 1 >/dev/null
-    grep -q '"the log is whole again' "$DIR/1.log"
+    grep -q '"the write-ahead log has been repaired' "$DIR/1.log"
 }
 
 @test "a running single member finds a damaged log and continues without it" {
@@ -196,7 +196,7 @@ log_is_whole_again() {
     fill
     flip_log 1
     wait_for 40 log_is_whole_again
-    has "$(cat "$DIR/1.log")" "the log is damaged; this member goes on in a new segment"
+    has "$(cat "$DIR/1.log")" "the write-ahead log is damaged; this member is continuing in a new segment"
     has "$(curl -s "$(node_url 1)/metrics")" "cofre_store_damaged 0"
     # The metric causes an alert for a day.
     curl -s "$(node_url 1)/metrics" | grep -q '^cofre_store_mended_timestamp_seconds [1-9]'
@@ -224,7 +224,7 @@ log_is_whole_again() {
     mv "$DIR/copy" "$DIR/$member.data"
     node_start "$member"
     wait_for 40 has_place_again "$member"
-    has "$(cat "$DIR/$member.log")" "acknowledged entries that its log does not have"
+    has "$(cat "$DIR/$member.log")" "acknowledged entries that are missing from its log"
     wait_for 15 voters 3
     wait_for 15 same_contents 1 2
     wait_for 15 same_contents 1 3

@@ -44,10 +44,10 @@ all_have() { # KEYS
     restore 3 "$DIR/3.db"
     local i
     for i in 1 2 3; do node_start "$i"; done
-    wait_for 30 grep -q "or from another snapshot" "$DIR/2.log"
+    wait_for 30 grep -q "or from a different snapshot" "$DIR/2.log"
     wait_for 30 all_have 6
     wait_for 30 ctl --command-timeout=2s put after 1
-    run ! grep -q "holds writes that the cluster lacks" "$DIR"/[123].log
+    run ! grep -q "contains writes that the cluster does not have" "$DIR"/[123].log
 }
 
 @test "the first host of a second restore keeps its data while the first restore runs" {
@@ -60,7 +60,7 @@ all_have() { # KEYS
         rm -r "${DIR:?}/$i.data" "$DIR/$i.log"
         restore "$i" "$DIR/1.db"
         node_start "$i"
-        wait_for 30 grep -q "data of another history" "$DIR/$i.log"
+        wait_for 30 grep -q "data from a different cluster history" "$DIR/$i.log"
     done
     wait_for 30 ctl_on 1 put after 1
     is 2 "$(ctl_on 1 get key --prefix --keys-only | grep -c key)"
@@ -71,9 +71,9 @@ all_have() { # KEYS
     local i
     for i in 1 2 3; do restore "$i" "$DIR/$i.db"; done
     for i in 1 2 3; do node_start "$i"; done
-    wait_for 30 grep -q "restore all members from one snapshot" "$DIR/1.log"
+    wait_for 30 grep -q "restore all members from the same snapshot" "$DIR/1.log"
     run ! ctl --command-timeout=2s put after 1
-    has "$(ctl_on 1 endpoint status -w json)" "forms a separate cluster"
+    has "$(ctl_on 1 endpoint status -w json)" "belongs to a separate cluster"
 }
 
 @test "a restored store and an older log in --wal-dir: both are named, and nothing is applied" {
@@ -103,7 +103,7 @@ all_have() { # KEYS
     node_stop 1
     rm -r "$DIR/1.data"
     node_start 1
-    wait_for 20 grep -q "belong to another cluster" "$DIR/1.log"
+    wait_for 20 grep -q "belong to a different cluster" "$DIR/1.log"
     node_alive 1
     for i in 2 3; do
         node_stop "$i"

@@ -30,7 +30,7 @@ sums() {
     ctl put b 1
     ctl user add ann:p
     run -1 check "$DIR/1.data"
-    has "$output" "a member runs there"
+    has "$output" "in use by a running member"
     node_kill 1
     run -0 check "$DIR/1.data"
     has "$output" " later entries come from the log"
@@ -42,7 +42,7 @@ sums() {
     has "$output" "A start would work."
     mv "$DIR/1.data/member/wal" "$DIR/log"
     run -1 check "$DIR/1.data"
-    has "$output" "no log: name its folder with --wal-dir"
+    has "$output" "no log; specify the log directory with --wal-dir"
     is 3 "$(check "$DIR/1.data" --wal-dir "$DIR/log" -w json | jq .revision)"
     run -1 check "$DIR/nowhere"
     has "$output" "$DIR/nowhere/member: No such file or directory"
@@ -53,7 +53,7 @@ sums() {
     for sample in "$ROOT"/tests/formats/etcd-*.tar.xz; do
         tar -C "$DIR" -xJf "$sample"
         run -0 check "$DIR/data"
-        has "$output" "An etcd 3."
+        has "$output" "was created by etcd 3."
         has "$output" "as the same member"
         rm -r "$DIR/data"
         count=$((count + 1))
@@ -76,7 +76,7 @@ sums() {
             has "$output" "revision 98, 52 keys"
             is "$hash" "$("$COFRECTL" snapshot hashkv "$store")"
         else
-            has "$output" "a start would fail: "
+            has "$output" "the member would fail to start: "
             found=$((found + 1))
         fi
         cp "$DIR/store" "$store"
@@ -100,7 +100,7 @@ sums() {
     ctl put whole "$(printf 'ä\n1')"
     ctl user add ann:p
     run -1 "$COFRECTL" store repair "$DIR/1.data"
-    has "$output" "a member runs there"
+    has "$output" "in use by a running member"
     node_stop 1
     for key in gone twice third; do
         at=$(grep -abo "secret-of-$key" "$store" | head -n 1)
@@ -110,14 +110,14 @@ sums() {
     run "$COFRECTL" store repair "$DIR/1.data/" --to "$DIR/new/"
     echo "$output"
     is 0 "$status"
-    is "lost: revision 2 of the key \"gone\"; the key is gone
-lost: revision 4 of the key \"twice\"; it has its older value of revision 3 again
-lost: revision 5 of the key \"third\"; its value of today is there
+    is "lost: revision 2 of the key \"gone\"; the key no longer exists
+lost: revision 4 of the key \"twice\"; it reverts to its value at revision 3
+lost: revision 5 of the key \"third\"; its current value is intact
 3 records are lost; $DIR/new has the others. Start the member on it.
-Its revisions are higher than before, so that clients read everything anew." "$output"
+Its revisions have been bumped, so that clients will read all keys again." "$output"
     is "$sums" "$(sums "$DIR/1.data")"
     run -128 "$COFRECTL" store repair "$DIR/1.data" --to "$DIR/new"
-    has "$output" "is there already"
+    has "$output" "already exists"
     run -0 "$COFRECTL" store check "$DIR/new"
     revision=$(sed -n 's/.*revision \([0-9]*\), 3 keys.*/\1/p' <<<"$output")
     [ "$revision" -gt 1000000000 ]
@@ -161,12 +161,12 @@ Its revisions are higher than before, so that clients read everything anew." "$o
     rm -r "$DIR/1.data"
     mv "$DIR/1.data.repaired" "$DIR/1.data"
     cluster_start
-    (($(grep -c "the key is gone" "$DIR/report") > 50))
+    (($(grep -c "the key no longer exists" "$DIR/report") > 50))
     is "$(seq -f key-%g 100 999)" "$({
         ctl get key- --prefix --keys-only
-        grep "the key is gone" "$DIR/report"
+        grep "the key no longer exists" "$DIR/report"
     } | grep -o 'key-[0-9]*' | sort)"
-    is "$(ctl get deleted --keys-only | grep -c deleted)" "$(grep -c '"deleted"; it has its older value' "$DIR/report")"
+    is "$(ctl get deleted --keys-only | grep -c deleted)" "$(grep -c '"deleted"; it reverts to its value' "$DIR/report")"
 }
 
 # LMDB's page header has the end of the row pointers at offset 12, and flags at 10; 2 is a leaf.
@@ -189,8 +189,8 @@ with open(sys.argv[1], "r+b") as f:
             f.write(struct.pack("<H", word(page + 12) - 2))
 END
     run -0 "$COFRECTL" store repair "$DIR/1.data"
-    has "$output" '"key-999"; the key is gone'
-    has "$output" "Its revisions are higher than before"
+    has "$output" '"key-999"; the key no longer exists'
+    has "$output" "Its revisions have been bumped"
     cp -R "$DIR/1.data" "$DIR/damaged"
     cluster_start --store-scrub-period 0
     run ! ctl snapshot save "$DIR/saved.db"

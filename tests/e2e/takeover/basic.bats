@@ -184,7 +184,7 @@ has_cluster_version() {
     is "" "$(sort "$DIR/acked" | comm -13 <(sort seen) - | head -n 3)"
     members_agree
     for i in 1 2 3; do
-        has "$(cat "$DIR/$i.log")" "took over the data directory of an etcd"
+        has "$(cat "$DIR/$i.log")" "took over the etcd data directory"
     done
     rm "$DIR/stop"
     ctl del /w/ --prefix
@@ -248,25 +248,25 @@ refuses() { # REASON FLAG...
     free_port >"$DIR/1.peer"
     kill -STOP "$pid" # it would write to the files
     find "$DIR/1.data" -type f -exec md5sum {} + | sort >sums
-    refuses "an etcd runs on this data directory"
+    refuses "etcd is still running on this data directory"
     kill -KILL "$pid"
     refuses "start without --take-over=refuse" --take-over refuse
-    refuses "--take-over=maybe is none of: allow, refuse" --take-over maybe
-    refuses "there is no log of an etcd in $PWD/wal" --wal-dir "$PWD/wal"
+    refuses "--take-over=maybe is invalid; valid values are: allow, refuse" --take-over maybe
+    refuses "no etcd write-ahead log found in $PWD/wal" --wal-dir "$PWD/wal"
     cp -a "$DIR/1.data" whole
     # A damaged record of the store, one of the log, and an incomplete copy.
     local log
     log=$(echo "$DIR"/1.data/member/wal/*0.wal)
     printf x | dd of="$log" bs=1 seek=300 conv=notrunc 2>/dev/null
     find "$DIR/1.data" -type f -exec md5sum {} + | sort >sums
-    refuses "a damaged record at offset"
+    refuses ": damaged record at offset"
     cp whole/member/wal/*0.wal "$log"
     truncate -s 8192 "$DIR/1.data/member/snap/db"
     find "$DIR/1.data" -type f -exec md5sum {} + | sort >sums
-    refuses "cannot take over the data directory of an etcd"
+    refuses "cannot take over the etcd data directory"
     rm "$DIR/1.data/member/snap/db"
     find "$DIR/1.data" -type f -exec md5sum {} + | sort >sums
-    refuses "an etcd's log is here, and its store is not"
+    refuses "found an etcd write-ahead log, but its store is missing"
 }
 
 @test "the files of cofre are not overwritten, and not read as etcd's" {
@@ -278,10 +278,10 @@ refuses() { # REASON FLAG...
     node_stop 1
     echo "$COFRE" >"$DIR/1.as"
     find "$DIR/1.data" -type f -exec md5sum {} + | sort >sums
-    refuses "there is a store of cofre" --wal-dir "$PWD/wal"
+    refuses "found both a cofre store" --wal-dir "$PWD/wal"
     mv "$DIR/1.data/member/store.mdb" .
     find "$DIR/1.data" -type f -exec md5sum {} + | sort >sums
-    refuses "is not a file of etcd's log" --wal-dir "$PWD/wal"
+    refuses "is not an etcd write-ahead log file" --wal-dir "$PWD/wal"
     mv store.mdb "$DIR/1.data/member"
     rm "$DIR/1.data/member/snap/db"
     start_as "$COFRE" 1 --wal-dir "$PWD/wal"

@@ -118,14 +118,14 @@ from 127.0.0.5  "b\n" = "2\n"' 1 $'b\n'
     printf x | dd of="$(callers_file 1)" bs=1 seek=12 conv=notrunc 2>/dev/null
     node_start 1
     wait_for 10 node_healthy 1
-    has "$(cat "$DIR/1.log")" "the callers of changes are damaged"
+    has "$(cat "$DIR/1.log")" "the records of who made each change are damaged"
     ctl put a 2
     wait_for 10 says '"a" = "1"
 from 127.0.0.1  "a" = "2"' 1 a
     node_stop 1
     node_start 1
     wait_for 10 node_healthy 1
-    is 1 "$(grep -c "the callers of changes are damaged" "$DIR/1.log")"
+    is 1 "$(grep -c "the records of who made each change are damaged" "$DIR/1.log")"
     wait_for 10 says '"a" = "1"
 from 127.0.0.1  "a" = "2"' 1 a
 }

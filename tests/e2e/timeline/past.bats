@@ -41,8 +41,8 @@ model_goes_on() {
 
 # Whether the newest message of the service says that changes are saved.
 follows() {
-    grep "do not follow\|follow again\|The changes after" "$DIR/service.log" |
-        tail -n 1 | grep -v "do not follow"
+    grep "backup is interrupted\|backup has resumed\|Backing up changes after" "$DIR/service.log" |
+        tail -n 1 | grep -v "backup is interrupted"
 }
 
 is_stuck() {
@@ -94,7 +94,7 @@ newest_changes_are_there() {
     S3_SEED=$SEED mock_start busy=0.1 faulty=0.1
     TO=s3://bucket/cofre
     follow
-    wait_for 30 grep "The changes after revision" "$DIR/service.log"
+    wait_for 30 grep "Backing up changes after revision" "$DIR/service.log"
     is 1 "$(grep -c ^Saved "$DIR/service.log")"
     write_past
     wait_for 10 test -e "$DIR/model"

@@ -68,7 +68,7 @@ anonymous_is_below() { # kB
     for pid in "${silent[@]}"; do wait "$pid"; done
     wait_for 10 sockets_are $((before + 2))
     is_served
-    grep -q "the TLS handshake took too long" 1.log
+    grep -q "the TLS handshake timed out" 1.log
 }
 
 @test "many stalled handshakes do not lock out other clients" {
@@ -77,7 +77,7 @@ anonymous_is_below() { # kB
     wait_for 8 grep -q silent many.log
     is_served
     node_alive many
-    grep -q "it fell silent in the TLS handshake" 1.log
+    grep -q "the client stalled during the TLS handshake" 1.log
     # Their memory, about 45 kB each, is returned to the system.
     wait_for 30 anonymous_is_below 10000
 }

@@ -55,11 +55,11 @@ fails() { # STATUS TEXT ARG...
 
 @test "nothing is replaced without --force" {
     local before
-    fails 128 "there is no CA in ." node n1
+    fails 128 "no CA found in ." node n1
     cert ca
     before=$(cat ca.key)
     fails 128 "ca.pem exists" ca
-    fails 128 "ca.pem is the CA's own file" client ca --force
+    fails 128 "ca.pem is reserved for the CA" client ca --force
     cert client root
     rm root.pem
     fails 128 "root.key exists" client root
@@ -72,14 +72,14 @@ fails() { # STATUS TEXT ARG...
 
 @test "invalid arguments are refused, and nothing is written" {
     cert ca
-    fails 3 '"a b" is neither a host name nor an address' node n1 "a b"
-    fails 3 "written without scheme and port" node n1 https://n1:2379
+    fails 3 '"a b" is not a valid host name or IP address' node n1 "a b"
+    fails 3 "do not include a scheme or port" node n1 https://n1:2379
     fails 3 "string too long" client "$(printf 'x%.0s' {1..70})"
-    fails 128 "cannot be the name of a file" client ../root
+    fails 128 "cannot be used as a file name" client ../root
     fails 128 "--days must be a positive number" client root --days 0
-    fails 3 "a certificate is made for 1 to" client root --days 9999999
-    fails 1 "cert client needs one name" client
-    fails 3 "is not the key of the certificate" client root --ca-key \
+    fails 3 "certificate validity must be from 1 to" client root --days 9999999
+    fails 1 "cert client requires one name" client
+    fails 3 "does not match the certificate in" client root --ca-key \
         <(openssl genpkey -algorithm ed25519)
     is "ca.key ca.pem" "$(echo *)"
 }
@@ -105,9 +105,9 @@ fails() { # STATUS TEXT ARG...
     is "$(openssl pkey -in old.key -pubout)" \
         "$(openssl x509 -in old.pem -noout -pubkey)"
     has "$(cert show old.pem)" "RSA, 2048 bits, in old.key"
-    fails 128 "is a CA: with a new key" renew --new-key ca.pem
+    fails 128 "is a CA, and a new key" renew --new-key ca.pem
     new_ca stranger
-    fails 3 "old.pem was signed by another CA" renew --ca stranger.pem old.pem
+    fails 3 "old.pem was signed by a different CA" renew --ca stranger.pem old.pem
 }
 
 @test "show describes the certificates and ends with 1 if one is invalid" {
@@ -117,20 +117,20 @@ fails() { # STATUS TEXT ARG...
     new_cert old ca clientAuth DNS:x -days -1
     run cert show n1.pem ca.pem
     is 0 "$status"
-    has "$output" "belongs to  CN=n1"
+    has "$output" "subject     CN=n1"
     has "$output" "host names  n1, localhost, 127.0.0.1, ::1"
-    has "$output" "is for      servers and clients"
+    has "$output" "usage       servers and clients"
     has "$output" "signed by   CN=cofre CA"
     has "$output" " days left"
     has "$output" "EC P-256, in n1.key"
     has "$output" "signature   made by the CA in ca.pem"
-    fails 1 "n1.pem was signed by another CA" show n1.pem stranger.pem
+    fails 1 "n1.pem was signed by a different CA" show n1.pem stranger.pem
     fails 1 "old.pem has expired" show old.pem
-    fails 1 "old.key belongs to none" show n1.pem old.key
+    fails 1 "old.key does not match any" show n1.pem old.key
     cp old.key n1.key
-    fails 1 "n1.key is not the key of the certificate beside it" show n1.pem
+    fails 1 "n1.key does not match the certificate next to it" show n1.pem
     fails 3 "open nowhere.pem: no such file" show nowhere.pem
-    fails 1 "cert show needs a file" show
+    fails 1 "cert show requires a file" show
 }
 
 @test "a node and its clients accept new and renewed certificates" {
@@ -153,7 +153,7 @@ fails() { # STATUS TEXT ARG...
         is "$(printf 'a\n1')" "$("$c" --endpoints "$url" --cacert ca/ca.pem \
             --cert root.pem --key root.key get a)"
     done
-    has "$(cat "$DIR/1.log")" "read changed certificate files again"
+    has "$(cat "$DIR/1.log")" "reloaded changed certificate files"
 }
 
 keeper() { # NAME...: the script of the image, in folders of this test

@@ -74,7 +74,7 @@ tells() {
     has "$(web "$URL/metrics")" etcd_server_has_leader
     run curl -fsS --max-time 60 "http://${URL#https://}/health"
     [ "$status" != 0 ]
-    has "$(cat "$DIR/1.log")" "the other side does not speak TLS"
+    has "$(cat "$DIR/1.log")" "the remote side does not speak TLS"
     # Several megabytes, and a stream that stays open for a while.
     head -c 900000 /dev/urandom | base64 -w0 >"$DIR/large"
     ours --cacert ca.pem put large <"$DIR/large"
@@ -140,8 +140,8 @@ tells() {
 
 @test "clients report why they reject a server's certificate" {
     secure
-    tells "certificate is refused: unable to get local issuer"
-    tells "the other side's certificate is refused" --cacert stranger.pem
+    tells "certificate was rejected: unable to get local issuer"
+    tells "the remote certificate was rejected" --cacert stranger.pem
     is "" "$(ours --insecure-transport=false --insecure-skip-tls-verify get a)"
     node_stop 1
     secure --cert-file elsewhere.pem --key-file elsewhere.key
@@ -151,10 +151,10 @@ tells() {
 @test "a client ends at once if no attempt can succeed" {
     secure
     run "$COFRECTL" --command-timeout 1h --endpoints "${URL/https/http}" get a
-    is "Error: cannot reach ${URL/https/http}: its server speaks TLS; use https://" \
+    is "Error: cannot reach ${URL/https/http}: the server requires TLS; use https://" \
         "$output"
     run "$COFRECTL" --command-timeout 1h --endpoints "$URL" get a
-    has "$output" "Error: cannot reach $URL: the other side's certificate is refused"
+    has "$output" "Error: cannot reach $URL: the remote certificate was rejected"
 }
 
 # public_ca_at PLACE COMMAND...: runs the command on a machine with its public
@@ -208,7 +208,7 @@ public_ca_at() {
         run ours --command-timeout 2s --cacert ca.pem --cert $who.pem --key $who.key get a
         [ "$status" != 0 ]
     done
-    tells "the other side asks for a certificate" --cacert ca.pem
+    tells "the remote side requires a client certificate" --cacert ca.pem
     has "$(cat "$DIR/1.log")" "peer did not return a certificate"
     has "$(cat "$DIR/1.log")" "certificate has expired"
 }
@@ -249,7 +249,7 @@ watched_change() {
     wait_for 5 watched_change
     echo "half a fi" >"$DIR/now.key"
     has "$(web "$URL/health")" true
-    wait_for 5 grep -q "the old ones stay in force" "$DIR/1.log"
+    wait_for 5 grep -q "continuing with the previous ones" "$DIR/1.log"
     cp rsa.key "$DIR/now.key"
     cp rsa.pem "$DIR/now.pem"
     wait_for 5 served_by rsaEncryption
@@ -281,9 +281,9 @@ ends_in_days() { # DAYS CERTIFICATE
     secure --cert-file soon.pem --key-file soon.key \
         --peer-cert-file later.pem --peer-key-file later.key \
         --peer-client-cert-file soon.pem --peer-client-key-file soon.key
-    wait_for 10 grep -q 'ends soon.*"--cert-file"' "$DIR/1.log"
-    wait_for 10 grep -q 'ends soon.*"--peer-client-cert-file"' "$DIR/1.log"
-    is "" "$(grep 'ends soon.*"--peer-cert-file"' "$DIR/1.log")"
+    wait_for 10 grep -q 'expires soon.*"--cert-file"' "$DIR/1.log"
+    wait_for 10 grep -q 'expires soon.*"--peer-client-cert-file"' "$DIR/1.log"
+    is "" "$(grep 'expires soon.*"--peer-cert-file"' "$DIR/1.log")"
     node_stop 1
     mkdir -p "$own"
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
@@ -291,7 +291,7 @@ ends_in_days() { # DAYS CERTIFICATE
         2>/dev/null
     secure --cert-file= --key-file= --auto-tls
     ends_in_days 300 "$own/cert.pem"
-    is "" "$(grep "ends soon" "$DIR/1.log")"
+    is "" "$(grep "expires soon" "$DIR/1.log")"
 }
 
 @test "files that cannot be used end the start, with file and reason" {
@@ -307,13 +307,13 @@ ends_in_days() { # DAYS CERTIFICATE
     refused "open nowhere.pem: no such file or directory" \
         --cert-file nowhere.pem --key-file server.key
     refused "open $DIR: Is a directory" --cert-file "$DIR" --key-file server.key
-    refused "$DIR/empty: no certificate in it" \
+    refused "$DIR/empty: no certificate found" \
         --cert-file "$DIR/empty" --key-file server.key
-    refused "client.key is not the key of the certificate in server.pem" \
+    refused "the key in client.key does not match the certificate in server.pem" \
         --cert-file server.pem --key-file client.key
-    refused "the key has a password" \
+    refused "the key is password-protected" \
         --cert-file server.pem --key-file "$DIR/locked.key"
-    refused "$DIR/empty: no certificate in it" --cert-file server.pem \
+    refused "$DIR/empty: no certificate found" --cert-file server.pem \
         --key-file server.key --trusted-ca-file "$DIR/empty"
     refused 'unexpected TLS cipher suite \"X\"' --cert-file server.pem \
         --key-file server.key --cipher-suites X

@@ -70,7 +70,7 @@ mirror_stop() {
     # It waits for a destination that it cannot reach, and prints the reason.
     mirror wrong --dest-cacert from/ca.pem --dest-cert to/root.pem \
         --dest-key to/root.key
-    wait_for 30 grep "the other side's certificate is refused" wrong.log
+    wait_for 30 grep "the remote certificate was rejected" wrong.log
     mirror_stop
     mirror right --dest-cacert to/ca.pem --dest-cert to/root.pem \
         --dest-key to/root.key

@@ -54,14 +54,14 @@ third_is_refused() { # CERTIFICATE REASON FLAG...
     wait_for 15 log_has 1 "$reason"
     has "$(grep -F "$reason" "$DIR/1.log")" \
         "rejected connection on peer endpoint"
-    [ "$cert" != elsewhere ] || wait_for 30 log_has 3 "lacks the address from which this member connects"
+    [ "$cert" != elsewhere ] || wait_for 30 log_has 3 "does not include the address that this member connects from"
     is "" "$(curl -sf --max-time 1 "$(node_url 3)/health" | grep true)"
     cluster_stop
 }
 
 @test "a member needs a certificate for the address that it comes from" {
     third_is_refused elsewhere \
-        "it connects from 127.0.0.1, and the certificate is for elsewhere.invalid, 192.0.2.7"
+        "the connection comes from 127.0.0.1, but the certificate is for elsewhere.invalid, 192.0.2.7"
 }
 
 @test "a member's certificate must not be revoked, and has to be on the list" {

@@ -42,13 +42,13 @@ is_told() { # URL TEXT
     logs 1 '"error":"the client uses TLS, but this port does not'
     wait_for 60 is_told "$(url http 2.client)" "use https://"
     logs 2 "does not speak TLS"
-    wait_for 60 is_told "$(url http 1.peer)" "is this its address for clients?"
+    wait_for 60 is_told "$(url http 1.peer)" "check that this is its client address"
     logs 1 "this port does not serve gRPC"
-    wait_for 60 is_told "$(url https 2.peer)" "is this the right port?"
+    wait_for 60 is_told "$(url https 2.peer)" "no application protocol in common; check the port"
     has "$(curl -s "$(url http 2.client)/health")" "use https://"
     has "$(curl -s "$(url http 1.peer)/health")" "this is a peer port"
     logs 1 "this is a peer port"
-    logs 2 "is this the right port?"
+    logs 2 "no application protocol in common; check the port"
 }
 
 member_is_told() { # URL TEXT

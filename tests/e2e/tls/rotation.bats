@@ -95,7 +95,7 @@ all_hear() { # CLIENT that may write
 
     node_alive hold
     run ! grep lost hold.log
-    is 1 "$(grep -c "the old ones stay in force" 1.log)"
+    is 1 "$(grep -c "continuing with the previous ones" 1.log)"
 }
 
 served_by_rsa() {

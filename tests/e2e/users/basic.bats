@@ -122,7 +122,7 @@ Write: no
     # Over JSON, only a token names a user.
     has "$(curl -s --cacert ca.pem --cert ann.pem --key ann.key \
         "https://127.0.0.1:$port/v3/kv/range" -d '{"key":"YXBwL2E="}')" \
-        "user name is empty; send the token of /v3/auth/authenticate"
+        "user name is empty; send the token from /v3/auth/authenticate"
     # A login takes precedence over the certificate.
     with ann --user root:r00t-canary put elsewhere 1
     refused "permission denied" with ann auth disable
@@ -133,7 +133,7 @@ Write: no
 @test "an invalid --auth-token is refused with the reason" {
     local row
     echo x >short
-    for row in "smple|smple is neither simple nor jwt" \
+    for row in "smple|unknown token type smple; must be simple or jwt" \
         "jwt|sign-method" \
         "jwt,sign-method=RS256,pub-key=missing.pem|missing.pem" \
         "jwt,sign-method=HS999,priv-key=short|HS999"; do

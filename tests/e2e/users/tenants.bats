@@ -43,10 +43,10 @@ status_of_put() { # MEMBER KEY VALUE
     wait_for 15 ctl_on 1 put /a/big "$(text 794)"
     for i in 1 2; do
         wait_for 10 uses "$i" /a/ "900 2"
-        refused 'the quota of "/a/" is exceeded: its limit is 1000 bytes, 900 are used, and the write adds 101' \
+        refused 'the quota of "/a/" is exceeded: its limit is 1000 bytes, 900 are in use, and the write adds 101' \
             ctl_on "$i" put /a/new "$(text 95)"
         is 507 "$(status_of_put "$i" %2Fa/new "$(text 95)")"
-        has "$(<answer)" "900 are used"
+        has "$(<answer)" "900 are in use"
     done
     refused "its limit is 1000 bytes" ctl_on 1 txn <<<"
 put /b/x 1
@@ -61,14 +61,14 @@ put /a/new $(text 194)
 
 ")" SUCCESS
     uses 1 /a/ "1000 2"
-    wait_for 15 finds "1 prefix uses 80 % of the quota"
+    wait_for 15 finds "1 prefix uses 80% of the quota"
     has "$(curl -s "$(node_url 1)/metrics")" 'cofre_prefix_quota_used_ratio{prefix="/a/"} 1'
     has "$(ctl_on 1 top --once)" "/a/"
 
     # Below the present use, everything but growth goes on.
     ctl_on 1 quota set /a/ --bytes 500
     ctl_on 1 put /a/big "$(text 700)"
-    refused "its limit is 500 bytes, 906 are used" ctl_on 1 put /a/big "$(text 701)"
+    refused "its limit is 500 bytes, 906 are in use" ctl_on 1 put /a/big "$(text 701)"
     ctl_on 1 put /b/other "$(text 5000)"
     ctl_on 1 compaction "$(ctl_on 1 get x -w json | jq .header.revision)"
     is "" "$(ctl_on 1 alarm list)"
@@ -76,7 +76,7 @@ put /a/new $(text 194)
     lease=$(ctl_on 1 lease grant 100 | awk '{ print $2 }')
     ctl_on 1 put /a/1 "" --lease "$lease"
     ctl_on 1 put /a/2 ""
-    refused "its limit is 3 keys, 3 are used" ctl_on 1 put /a/3 ""
+    refused "its limit is 3 keys, 3 are in use" ctl_on 1 put /a/3 ""
     ctl_on 1 lease revoke "$lease"
 
     # Nested prefixes count twice, and the inner quota cannot raise the outer one.
@@ -95,7 +95,7 @@ put /a/new $(text 194)
 
     ctl_on 1 snapshot save saved.db
     ctl quota remove /a/
-    refused "there is no such quota" ctl quota remove /a/
+    refused "quota or limit not found" ctl quota remove /a/
     ctl put /a/n2 "$(text 400)"
     cluster_stop
     cluster_init 1
@@ -111,12 +111,12 @@ put /a/new $(text 194)
     cluster_init 1
     cluster_start
     for size in 0 -5 1,5GB 4OOMB 100.000 "" 10%; do
-        refused "it takes a size above 0" ctl quota set /a/ --bytes="$size"
+        refused "expected a size greater than 0" ctl quota set /a/ --bytes="$size"
     done
     refused "too large" ctl quota set /a/ --bytes 99999999TB
-    refused "needs --bytes or --keys" ctl quota set /a/
-    refused "takes one prefix" ctl quota set /a/ --each-role --keys 1
-    refused "the prefix is empty" ctl quota set "" --keys 1
+    refused "requires --bytes or --keys" ctl quota set /a/
+    refused "requires one prefix" ctl quota set /a/ --each-role --keys 1
+    refused "the prefix must not be empty" ctl quota set "" --keys 1
     refused "400 bytes" ctl quota set "$(text 401)" --keys 1
     refused "a cap from 1% to 100%" ctl limit set --user ann --share 10
     has "$(curl -s -d '{"prefix":"L2Ev","max_keys":-1}' "$(node_url 1)/v3/limits/set")" '"code":3'
@@ -186,9 +186,9 @@ quota_is_refused() { # TEXT
     COFRE=$ETCD node_start 2
     node_start 1
     wait_for 20 node_healthy 1
-    wait_for 15 quota_is_refused "the member m2 runs etcd"
-    refused "the member m2 runs etcd" ctl_on 1 limit set --user ann --watches 1
-    refused "the endpoint has no limits for tenants" ctl_on 2 quota list
+    wait_for 15 quota_is_refused "cofre: member m2 runs etcd"
+    refused "cofre: member m2 runs etcd" ctl_on 1 limit set --user ann --watches 1
+    refused "the endpoint does not support tenant limits" ctl_on 2 quota list
 }
 
 @test "an etcd member joins a cluster that has had limits" {
@@ -219,7 +219,7 @@ quota_is_refused() { # TEXT
     text 1000000 >value
     for i in $(seq 40); do ctl put "/a/$i" <value; done >/dev/null
     list() { curl -s -d "{\"key\":\"L2Ev\",\"range_end\":\"L2Ew\",\"limit\":$1}" "$(node_url 1)/v3/kv/range"; }
-    has "$(list 0)" "read in pages, or use gRPC"
+    has "$(list 0)" "paginate, or use gRPC"
     is 20 "$(list 20 | jq '.kvs | length')"
 }
 

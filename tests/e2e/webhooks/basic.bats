@@ -60,19 +60,19 @@ state_has() { # TEXT
     echo 503 >"$DIR/status"
     ctl hook add --name late late/ "$(target late)"
     ctl put late/a 1
-    wait_for 15 state_has '^late .* 1 change behind; fails since .*: the target answered 503$'
+    wait_for 15 state_has '^late .* 1 change behind; failing since .*: the target returned 503$'
     ctl put late/b 2
     rm "$DIR/status"
     wait_for 30 has_event late ' late/b 2$'
     wait_for 15 state_has '^late .* up to date$'
-    has "$(cat "$DIR"/[123].log)" 'changes cannot be posted to the target of a webhook'
+    has "$(cat "$DIR"/[123].log)" 'cannot post changes to the webhook target'
     touch "$DIR/silent"
     ctl put late/c 3
     wait_for 10 ctl put late/d 4
     rm "$DIR/silent"
     wait_for 30 has_event late ' late/d 4$'
     ctl hook remove late
-    refused 'there is no hook "late"' ctl hook remove late
+    refused 'hook "late" does not exist' ctl hook remove late
 }
 
 @test "a hook is changed in place, and its backlog is split for a target with a limit" {
@@ -80,11 +80,11 @@ state_has() { # TEXT
     is 0 "$status"
     is "" "$(grep RoleDelete <<<"$output")"
     seq -f "moved/%03g: $(printf 'x%.0s' {1..1000})" 300 | ctl import - >/dev/null
-    wait_for 15 state_has '^moved .* 300 changes behind; .* 308, a redirect to another path; "hook set --url"'
+    wait_for 15 state_has '^moved .* 300 changes behind; .* 308, a redirect to another path; change the URL with "hook set --url"'
     echo 'Bearer a, b: canary' >"$DIR/authorization"
     echo c2VjcmV0LWNhbmFyeQ== >"$DIR/secret"
-    refused 'only the node sets' ctl hook set moved --header 'Host: other'
-    refused 'there is no hook "none"' ctl hook set none --sign
+    refused 'can be set only by the node' ctl hook set moved --header 'Host: other'
+    refused 'hook "none" does not exist' ctl hook set none --sign
     ctl hook set moved --header 'X-Other: 1' --header "Authorization: $(<"$DIR/authorization")"
     ctl hook set moved --secret - <"$DIR/secret"
     ctl hook set moved --url "$(target here)"

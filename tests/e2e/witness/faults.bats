@@ -43,7 +43,7 @@ revert_machine() { # member
     node_start 1
     wait_for 30 ctl_on 1 put owner second
     node_start 2
-    wait_for 60 grep -q 'holds writes that the cluster lacks' "$DIR/2.log"
+    wait_for 60 grep -q 'contains writes that the cluster does not have' "$DIR/2.log"
     wait_for 30 same_contents 1 2
     is second "$(ctl_on 2 get owner --print-value-only)"
     # The chart gives this variable to every process of a pod.
@@ -114,7 +114,7 @@ revert_machine() { # member
     wait_for 30 grep -q 'revoked the witness' "$DIR/1.log"
     node_kill 1
     node_start 2
-    wait_for 30 grep -q 'has no vote of the witness.*a forced recovery has revoked it' "$DIR/2.log"
+    wait_for 30 grep -q 'did not obtain a vote from the witness.*it was revoked by a forced recovery' "$DIR/2.log"
     run ! writes 2 b
 }
 
@@ -125,10 +125,10 @@ revert_machine() { # member
     node_kill 2
     rm -r "${SHARE:?}"/*
     node_start 1 --force-new-cluster
-    wait_for 30 grep -q 'had no state of the witness' "$DIR/1.log"
+    wait_for 30 grep -q 'had no witness state' "$DIR/1.log"
     node_kill 1
     node_start 2
-    wait_for 30 grep -q 'has no vote of the witness.*a forced recovery has revoked it' "$DIR/2.log"
+    wait_for 30 grep -q 'did not obtain a vote from the witness.*it was revoked by a forced recovery' "$DIR/2.log"
 }
 
 @test "writes go on while the follower's disk hangs; a removal that times out has no effect" {
@@ -210,7 +210,7 @@ is_removal_held() { # member id
     wait_for 30 node_healthy 1
     wait_for 30 ctl move-leader "$(id_of 1)"
     node_kill 2
-    wait_for 30 grep -q 'has no record of the witness' "$DIR/1.log"
+    wait_for 30 grep -q 'did not obtain a record from the witness' "$DIR/1.log"
     wait_for 30 grep -q 'stepped down to follower' "$DIR/1.log"
 }
 

@@ -106,7 +106,7 @@ writes_somewhere() { # KEY VALUE
     rm -r "$DIR/2"
     : >"$DIR/1.log"
     start_host 1 2
-    wait_for 30 grep -q 'this member cannot lead' "$DIR/1.log"
+    wait_for 30 grep -q 'this member cannot become the leader' "$DIR/1.log"
     kit_command 1 recover --yes
     wait_for 30 is_deserted 1
     start_host 1 2

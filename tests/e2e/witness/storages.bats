@@ -41,7 +41,7 @@ term_of() { # member
 # Both members are in a term that began after the last record of the witness.
 is_complete() { # leader follower
     local counted
-    counted=$(grep -o 'commits with the witness at term [0-9]*' "$DIR/$1.log" | tail -n1)
+    counted=$(grep -o 'is committing with the witness at term [0-9]*' "$DIR/$1.log" | tail -n1)
     [ "$(term_of "$1")" -gt "${counted##* }" ] && [ "$(term_of "$2")" -gt "${counted##* }" ]
 }
 
@@ -57,7 +57,7 @@ is_complete() { # leader follower
     node_start "$down"
     wait_for 30 waits_for_other "$down"
     ctl_on "$down" endpoint status -w json |
-        grep -E "wait for m$up, which has newer data since 20[0-9T:-]+Z or earlier, at least [1-9]"
+        grep -E "wait for m$up, which has had newer data since 20[0-9T:-]+Z or earlier \(at least [1-9]"
     curl -s "$(node_url "$down")/v3/findings/list" -d '{}' | jq -e --arg up "m$up" \
         '.findings[0].newer | .members == $up and .since_s != null and .entries != null'
     run ! writes "$down" d
@@ -82,7 +82,7 @@ is_complete() { # leader follower
     rm -r "$share"
     mv "$share.copy" "$share"
     node_start "$down"
-    wait_for 30 grep -q 'has no vote of the witness.*its state is missing' "$DIR/$down.log"
+    wait_for 30 grep -q 'did not obtain a vote from the witness.*its state is missing' "$DIR/$down.log"
     grep -q 'restored from an older copy' "$DIR/$down.log"
     run ! writes "$down" b
     node_start "$up"
@@ -185,7 +185,7 @@ is_complete() { # leader follower
     mock_rules ignore=If-Match
     node_kill 1
     node_start 1
-    wait_for 30 grep -q 'not available.*ignores the header If-Match' "$DIR/1.log"
+    wait_for 30 grep -q 'witness is \(unavailable\|not available\).*ignores the header If-Match' "$DIR/1.log"
     run ! has_witness 1
     mock_rules
     wait_for 90 has_witness 1
@@ -200,8 +200,8 @@ is_complete() { # leader follower
     node_start 1 --witness "$BATS_TEST_TMPDIR/share"
     wait_for 30 node_healthy 1
     wait_for 30 ctl move-leader "$(id_of 1)"
-    wait_for 30 grep -q 'm2 is an etcd.*does not support it' "$DIR/1.log"
-    wait_for 30 health_has "an etcd"
+    wait_for 30 grep -q 'm2 does not support a witness: it runs etcd' "$DIR/1.log"
+    wait_for 30 health_has "it runs etcd"
     run ! has_witness 1
 }
 
@@ -232,6 +232,6 @@ is_complete() { # leader follower
     local i
     cluster_init 2
     for i in 1 2; do node_start "$i" --witness "$(node_url 1)/witness"; done
-    wait_for 60 health_has "a key of this cluster itself"
+    wait_for 60 health_has "it is stored in this cluster"
     health_has "survives no failure"
 }

@@ -248,15 +248,15 @@ static void options(void **state)
         {"jwt,sign-method=HS256,priv-key=secret,ttl=1h,more=1", NULL},
         {"jwt,sign-method=RS256,pub-key=rsa.pub", NULL},
         {"jwt,sign-method=RS256,pub-key=rsa.pub,priv-key=rsa.key,ttl=", NULL},
-        {"Simple", "Simple is neither simple nor jwt"},
+        {"Simple", "unknown token type Simple; must be simple or jwt"},
         {"jwt", "sign-method"},
-        {"simple,x", "x is not NAME=VALUE"},
+        {"simple,x", "x is not of the form NAME=VALUE"},
         {"jwt,sign-method=HS255,priv-key=secret", "HS255"},
         {"jwt,sign-method=RS256,pub-key=missing", "missing"},
         {"jwt,sign-method=RS256,pub-key=ec.pub", "ec.pub"},
         {"jwt,sign-method=ES256,priv-key=secret", "secret"},
         {"jwt,sign-method=HS256,priv-key=secret,ttl=soon", "ttl=soon"},
-        {"jwt,sign-method=HS256,sign-method=HS256", "twice"},
+        {"jwt,sign-method=HS256,sign-method=HS256", "more than once"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct auth_tokens t = {0};

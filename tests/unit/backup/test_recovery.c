@@ -94,8 +94,8 @@ static void any_second(void **state)
         const struct model *one = &past[draw((int)past_count)];
         has_state(&(struct at){AT_REVISION, one->revision}, one);
     }
-    is_refused(&(struct at){AT_TIME, START_S - 1}, "each second from");
-    is_refused(&(struct at){AT_TIME, m.now_s + 1}, "each second from");
+    is_refused(&(struct at){AT_TIME, START_S - 1}, "any point in time from");
+    is_refused(&(struct at){AT_TIME, m.now_s + 1}, "any point in time from");
     is_refused(&(struct at){AT_REVISION, m.revision + 1}, "revisions 1 to");
     change_writer_release(&p);
 }
@@ -229,7 +229,7 @@ static void file_that_lacks_a_revision(void **state)
     change(&m, &p);
     store(&p, &m, &times);
     assert_int_equal(fetch_last(), ERR_CORRUPT);
-    assert_non_null(strstr(buf_text(&why), "--at 11 gives the last state"));
+    assert_non_null(strstr(buf_text(&why), "Use --at 11 to get the last state"));
     change_writer_release(&p);
 }
 
@@ -389,7 +389,7 @@ static void thinned(void **state)
     }
     thin(1, 0, m.now_s);
     assert_int_equal(backup_count(), 1);
-    is_refused(&(struct at){AT_TIME, START_S + 10}, "each second from");
+    is_refused(&(struct at){AT_TIME, START_S + 10}, "any point in time from");
     change_writer_release(&p);
 }
 

@@ -234,10 +234,10 @@ static void errors_of_providers(void **state)
         const char *text;
     } rows[] = {
         /* Amazon S3 */
-        {{404, FAILURE("NoSuchBucket", "")}, ERR_REFUSED, "make the bucket"},
-        {{403, FAILURE("AccessDenied", "")}, ERR_DENIED, "the key needs"},
+        {{404, FAILURE("NoSuchBucket", "")}, ERR_REFUSED, "create the bucket"},
+        {{403, FAILURE("AccessDenied", "")}, ERR_DENIED, "the access key needs"},
         {{403, FAILURE("InvalidPayer", "")}, ERR_REFUSED, "provider"},
-        {{400, FAILURE("InvalidPart", "")}, ERR_REFUSED, "repeat the backup"},
+        {{400, FAILURE("InvalidPart", "")}, ERR_REFUSED, "run the backup again"},
         {{400, FAILURE("KeyTooLongError", "")}, ERR_REFUSED, "s3:// URL"},
         {{400, FAILURE("KMS.DisabledException", "")}, ERR_REFUSED, "KMS_KEY"},
         {{307, FAILURE("Redirect", "")}, ERR_REFUSED, "AWS_REGION"},
@@ -272,8 +272,8 @@ static void errors_of_providers(void **state)
         {{400, ""}, ERR_REFUSED, "no S3 error code"},
         {{403, "<html></html>"}, ERR_DENIED, "no S3 error code"},
         {{413, "<html></html>"}, ERR_REFUSED, "smaller COFRE_S3_PART_MIB"},
-        {{404, FAILURE("XAdminUserNotFound", "")}, ERR_REFUSED, "the key"},
-        {{507, ""}, ERR_REFUSED, "the store is full"},
+        {{404, FAILURE("XAdminUserNotFound", "")}, ERR_REFUSED, "the access key"},
+        {{507, ""}, ERR_REFUSED, "the object store is full"},
         {{403, FAILURE("Unknown", "")}, ERR_DENIED, "permissions"},
     };
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
@@ -381,7 +381,7 @@ static void parts(void **state)
     etag = "";
     replies = (const struct reply[]){begun, {0}};
     assert_int_equal(put_in_parts(&why), ERR_REFUSED);
-    assert_non_null(strstr(buf_text(&why), "no ETag"));
+    assert_non_null(strstr(buf_text(&why), "did not return an ETag"));
     assert_non_null(strstr(requests, "DELETE"));
     /* The store has no multipart uploads. */
     replies = (const struct reply[]){{501, ""}, {0}};

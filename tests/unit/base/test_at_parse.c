@@ -70,10 +70,10 @@ static void days_on_which_clocks_change(void **state)
     tzset();
     check_refusal("2026-12-24", "no time of day");
     check("2026-03-29 01:59", AT_TIME, 1774745940);
-    check_refusal("2026-03-29 02:30", "never was");
+    check_refusal("2026-03-29 02:30", "does not exist");
     check("2026-03-29 03:00", AT_TIME, 1774746000);
     check("2026-07-01 12:00", AT_TIME, 1782900000);
-    check_refusal("2026-10-25 02:30", "came twice");
+    check_refusal("2026-10-25 02:30", "is ambiguous");
     check("2026-10-25 02:30 CEST", AT_TIME, 1792888200);
     check("2026-10-25 02:30 CET", AT_TIME, 1792891800);
     check("2026-10-25 02:30 +01:00", AT_TIME, 1792891800);
@@ -122,7 +122,7 @@ static void bad_ones(void **state)
         struct at at = {AT_AGE, -7};
         const char *reason;
         assert_int_equal(at_parse(texts[i], NOW, &at, &reason), ERR_INVALID);
-        assert_non_null(strstr(reason, "names no state"));
+        assert_non_null(strstr(reason, "is not a valid point in time"));
         assert_int_equal(at.number, -7);
     }
 }

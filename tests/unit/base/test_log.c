@@ -14,7 +14,7 @@ static void components_have_a_level_of_their_own(void **state)
     struct buf why = BUF_INIT(4096), level = BUF_INIT(256);
     assert_int_equal(log_set_level("debug:raft, storage", &why), 0);
     assert_int_equal(log_set_level("warn:raft,rafts", &why), ERR_INVALID);
-    assert_non_null(strstr(buf_text(&why), "\"rafts\" is no component"));
+    assert_non_null(strstr(buf_text(&why), "unknown log component \"rafts\""));
     assert_int_equal(log_set_level("debug:ra", &why), ERR_INVALID);
     assert_int_equal(log_set_level("loud", &why), ERR_INVALID);
     log_get_level(&level);

@@ -196,42 +196,42 @@ static const char *const files[][3] = {
      "a/x=1;a/y/p=1;b/x=2;b/z=2;c/x=1;c/y/q=3;c/z=2;"},
     {"-", "a: # nothing\nb: #also nothing\n  c: 1\n", "a=;b/c=1;"},
     {"-", "a: 1\npw: !Passw0rd\n",
-     "!line 2: in YAML, ! begins a tag; put the value in quotes"},
+     "!line 2: in YAML, ! starts a tag; put the value in quotes"},
     {"-", "pw: !secret db\n", "!in quotes"},
     {"-", "pw: ! db\n", "!in quotes"},
     {"-", "a: 1\npw: &Passw0rd\nb: 2\n",
      "a=1;b=2;pw=;line 2: \"pw\" has an unused anchor"},
     {"-", "pw: &Pass w0rd\n", "pw=w0rd;use quotes"},
     {"-", "&k a: &v b\n*v : *k\n", "a=b;b=a;"},
-    {"-", "a: &a [1]\n*a : 2\n", "!line 2: a key must be text"},
+    {"-", "a: &a [1]\n*a : 2\n", "!line 2: a key must be a string"},
     {"-", "db:\n  <<: {port: 80, o: {x: 1}}\n  o: 2\n", "db/o=2;db/port=80;"},
     {"-", "<<: [{a: 1}, {}, {<<: {a: 2, b: 2}}]\n", "a=1;b=2;"},
     {"-", "a: &a\n  <<: &m {x: &x 1, y: 2}\n  x: 3\nb: *a\nc: *m\nd: *x\n",
      "a/x=3;a/y=2;b/x=3;b/y=2;c/x=1;c/y=2;d=1;"},
-    {"-", "<<: {a: 1, a: 2}\n", "!twice"},
-    {"-", "a: {<<: 1}\n", "!<< takes"},
+    {"-", "<<: {a: 1, a: 2}\n", "!duplicate key"},
+    {"-", "a: {<<: 1}\n", "!<< accepts"},
     {"-", "a: !!set {x}\nb: !!omap [y: 1]\n", "a/x=;b/0/y=1;is empty"},
     {"-", "pw: *Passw0rd\n", "!in quotes"},
-    {"-", "pw: {Passw0rd}\n", "pw/Passw0rd=;{ begins a mapping"},
+    {"-", "pw: {Passw0rd}\n", "pw/Passw0rd=;{ starts a mapping"},
     {"-", "pw: @Passw0rd\n", "!in quotes"},
-    {"-", "pw: {{ secret }}\n", "!in quotes"},
+    {"-", "pw: {{ secret }}\n", "!quote keys and values"},
     {"-", "é: 1\ncôr:  #ff0000\n",
-     "côr=;é=1;line 2: \"côr\" is empty, because # begins a comment"},
-    {"-", "a: &a {b: *a}\n", "!has no anchor"},
+     "côr=;é=1;line 2: \"côr\" is empty because # starts a comment"},
+    {"-", "a: &a {b: *a}\n", "!has no matching anchor"},
     {"-", "a:\n\tb: 1\n",
      "!line 2: found character that cannot start any token in column 1; indent "
      "with spaces"},
     {"-", "a/b: 1\na:\n  b: 2\n",
-     "!line 3: the key \"a/b\" is there twice, also in line 1"},
+     "!line 3: duplicate key \"a/b\", also defined on line 1"},
     {"-", "- a\n", "!not a list"},
-    {"-", "just text\n", "!read as yaml; --format takes yaml, json, env"},
-    {"-", "a: 1\nb: 'x\nc: 2\n", "!begins in line 2"},
+    {"-", "just text\n", "!parsed as yaml; --format accepts yaml, json, env"},
+    {"-", "a: 1\nb: 'x\nc: 2\n", "!starts on line 2"},
     {"-", "a: !!binary \"***\"\n", "!base64"},
     {"-", "a: 1\nb: 2\nc: caf\xe9\n",
-     "!line 3, column 7: this byte is not UTF-8"},
+     "!line 3, column 7: invalid UTF-8 byte"},
     {"-", "a: 1\nb: é\001\n", "!line 2, column 5: control characters"},
-    {"-", "a: 1\nb: |\n  tex\n@ the export has failed here\n", "!line 4"},
-    {"-", "a:\n\u00a0b: 1\n", "a=;\u00a0b=1;no-break"},
+    {"-", "a: 1\nb: |\n  tex\n@ the export failed here\n", "!line 4"},
+    {"-", "a:\n\u00a0b: 1\n", "a=;\u00a0b=1;non-breaking"},
     /* empty input */
     {"-", "", "!the input is empty"},
     {"a.env", "\n# nothing\n", "!the input is empty"},
@@ -248,14 +248,14 @@ static const char *const files[][3] = {
     {"-", "{\"header\": {\"cluster_id\": \"1\"}, \"kvs\": \"2\"}",
      "header/cluster_id=1;kvs=2;"},
     {"-", "{\n  \"a\": 5432 // the port\n}\n",
-     "!line 2, column 13: expected ',' or '}'; JSON has no comments"},
-    {"a.json", "// settings\n{}", "!JSON has no comments"},
-    {"-", "{\"a\": 1,\n}", "!line 2, column 1: JSON has no comma after"},
-    {"-", "{\"a\": [1,]}", "!column 10: JSON has no comma after"},
+     "!line 2, column 13: expected ',' or '}'; JSON does not allow comments"},
+    {"a.json", "// settings\n{}", "!JSON does not allow comments"},
+    {"-", "{\"a\": 1,\n}", "!line 2, column 1: JSON does not allow a trailing comma"},
+    {"-", "{\"a\": [1,]}", "!column 10: JSON does not allow a trailing comma"},
     {"-", "{\n\"a\": \"C:\\dir\"}", "!line 2, column 10: invalid escape"},
-    {"-", "{\"a\": 1", "!the input ends"},
+    {"-", "{\"a\": 1", "!reached the end of the input"},
     {"-", "{\"a\": 1}\n{\"b\": 2}", "!line 2, column 1: expected the end"},
-    {"-", "{\"a\": 1,\n\"a\": 2}", "!line 2: the key \"a\" is there twice"},
+    {"-", "{\"a\": 1,\n\"a\": 2}", "!line 2: duplicate key \"a\""},
     /* Consul */
     {"kv.json",
      "[\n\t{\n\t\t\"key\": \"a/\",\n\t\t\"flags\": 0,\n\t\t\"value\": "
@@ -272,7 +272,7 @@ static const char *const files[][3] = {
      HEADER
      ",\"kvs\":[{\"key\":\"YQ==\",\"version\":1,\"value\":\"aGk=\"},{\"key\":"
      "\"Yg==\"},{\"key\":\"Yw==\",\"lease\":7587}],\"count\":3}\n",
-     "a=hi;b=;\"c\" is left out"},
+     "a=hi;b=;\"c\" is skipped"},
     {"-",
      "{\"header\":{\"cluster_id\":\"1\"},\"kvs\":[{\"key\":\"YQ==\",\"value\":"
      "\"aGk=\"}],\"count\":\"1\"}",
@@ -292,19 +292,18 @@ static const char *const files[][3] = {
     {".env", "# c\n\n  export A = b c  # note\nB=#x#y\nC=\nE=a=b",
      "A=b c;B=#x#y;C=;E=a=b;"},
     {"x/.env.local", "A='$x \\n\"'\nB=\"a\\n\\\"\\$b\\d #\" # c\nC=\"1\n2\"\n",
-     "A=$x \\n\";B=a\n\"$b\\d #;C=1\n2;line 2: \"B\" is read as in Docker "
-     "Compose"},
+     "A=$x \\n\";B=a\n\"$b\\d #;C=1\n2;line 2: \"B\" is parsed as in Docker Compose"},
     {"a.env", "J={\"a\": \"b#c\"}\nexport=1\n",
      "J={\"a\": \"b#c\"};export=1;a shell would"},
     {".env", "A=1\nURL=http://${HOST}/\n",
-     "A=1;URL=http://${HOST}/;line 2: \"URL\" is stored as it is written"},
-    {".env", "A=1\nB='x\nC=2\n", "!line 2, column 3: this quote is not closed"},
-    {".env", "A=\"x\"y\n", "!text follows"},
+     "A=1;URL=http://${HOST}/;line 2: \"URL\" is stored literally"},
+    {".env", "A=1\nB='x\nC=2\n", "!line 2, column 3: unterminated quote"},
+    {".env", "A=\"x\"y\n", "!unexpected text after"},
     {".env", "COLOR = #f00\n", "COLOR=#f00;"},
     {".env", "A=\"1\n\"\nB C\n", "!line 3: expected NAME=VALUE"},
     {".env", "A=3\nB=1\nA=2\nA=1\n",
-     "A=1;B=1;line 4: \"A\" is set again, which replaces the value of line 3"},
-    {".env", "A='1' A=2\n", "!twice"},
+     "A=1;B=1;line 4: \"A\" is set again, overriding the value on line 3"},
+    {".env", "A='1' A=2\n", "!duplicate key"},
     {".env", "A='1' B=\"\\\\\\$\"\nC: x=y\nD:2\n", "A=1;B=\\$;C=x=y;D=2;"},
     {".env", "A=1\nexport B\n", "A=1;line 2: \"B\" has no ="},
     {".env", "A=pa$$\n", "A=pa$$;$ is not expanded"},
@@ -332,13 +331,13 @@ static const char *const files[][3] = {
     {"a.properties",
      "a\\ b\\:=1, \\\n    2\\\\\nc=\\u00e9\\ud83d\\ude00\\t\"\nd=\\",
      "a b:=1, 2\\;c=é😀\t\";d=;"},
-    {"a.properties", "a=C:\\dir\n", "a=C:dir;loses a backslash"},
+    {"a.properties", "a=C:\\dir\n", "a=C:dir;has a backslash that is dropped"},
     {"a.properties", "a=\"1\"\n", "a=\"1\";keeps its quotes"},
-    {"a.properties", "a=1 \n", "a=1 ;ends with a blank"},
-    {"a.properties", "a=\\\n 1\nb=C:\\users\n", "!line 3: \\u needs"},
-    {"a.properties", "a=\\ud83d\n", "!\\u needs"},
+    {"a.properties", "a=1 \n", "a=1 ;ends with whitespace"},
+    {"a.properties", "a=\\\n 1\nb=C:\\users\n", "!line 3: \\u must be followed by"},
+    {"a.properties", "a=\\ud83d\n", "!\\u must be followed by"},
     {"a.properties", "a=1\nb=S\xe3o\n",
-     "!line 2, column 4: this byte is not UTF-8"},
+     "!line 2, column 4: invalid UTF-8 byte"},
     {"a.properties", "a=2\na:1\n", "a=1;line 2: \"a\" is set again"},
     {"a.properties", "a=1\n\\\n# c\n", "a=1;"},
     /* text from web pages */
@@ -350,19 +349,18 @@ static const char *const files[][3] = {
     {"a.properties", "a=1\n  ```\n", "!line 2: this is a Markdown"},
     {"-", "A=1\n```\n", "!line 2: this is a Markdown"},
     {"-", "a: |\n  ```\n", "a=```\n;"},
-    {"-", "a:\u00a01\nb: 2\n", "!line 1 has a no-break space"},
-    {"-", "a: 1\nb:\u00a02\nc: 3\n", "!line 2 has a no-break space"},
-    {"-", "a:\n  b:\u00a02\n", "a=b:\u00a02;no-break space after a colon"},
-    {"-", "{\"a\":\u00a01}", "!line 1 has a no-break space"},
-    {".env", "A\u00a0=\u00a01\u00a0\n", "A=1;no-break"},
-    {"a.properties", "a=\u00a01\n", "a=\u00a01;no-break"},
+    {"-", "a:\u00a01\nb: 2\n", "!line 1 has a non-breaking space"},
+    {"-", "a: 1\nb:\u00a02\nc: 3\n", "!line 2 has a non-breaking space"},
+    {"-", "a:\n  b:\u00a02\n", "a=b:\u00a02;non-breaking space after a colon"},
+    {"-", "{\"a\":\u00a01}", "!line 1 has a non-breaking space"},
+    {".env", "A\u00a0=\u00a01\u00a0\n", "A=1;non-breaking"},
+    {"a.properties", "a=\u00a01\n", "a=\u00a01;non-breaking"},
     /* NAME=VALUE without an extension */
     {"-", "A=1\nA=2\n", "A=2;is set again"},
     {"-", "A=1\nURL=http://h:1/\n", "A=1;URL=http://h:1/;"},
     {"-", "export A='1'\n", "A=1;"},
     {"-", "A=1\nB=\"2\"\n",
-     "!line 2: the file has another meaning as .env than as .properties; "
-     "choose --format env or --format properties"},
+     "!line 2: the file parses differently as .env and as .properties; specify --format env or --format properties"},
 };
 
 /* Each file in each encoding, with each kind of line end. */
@@ -388,12 +386,12 @@ static void limits(void **state)
     for (int i = 0; i <= PAIRS_DEPTH_MAX + 1; i++) {
         buf_append_str(&text, "{\"a\":");
     }
-    check_file("a.json", buf_slice(&text), "!more than 64 levels");
+    check_file("a.json", buf_slice(&text), "!deeper than 64 levels");
     buf_append_str(&text, " 1");
     for (int i = 0; i <= PAIRS_DEPTH_MAX + 1; i++) {
         buf_append_byte(&text, '}');
     }
-    check_file("a.yaml", buf_slice(&text), "!more than 64 levels");
+    check_file("a.yaml", buf_slice(&text), "!deeper than 64 levels");
     text.size = 0;
     for (int i = 0; i <= PAIRS_DEPTH_MAX + 1; i++) {
         buf_append_str(&text, "{<<: ");
@@ -402,13 +400,13 @@ static void limits(void **state)
     for (int i = 0; i <= PAIRS_DEPTH_MAX + 1; i++) {
         buf_append_byte(&text, '}');
     }
-    check_file("a.yaml", buf_slice(&text), "!more than 64 levels");
+    check_file("a.yaml", buf_slice(&text), "!deeper than 64 levels");
     text.size = 0;
     buf_printf(&text, "k0: &k0 %01000d\n", 0);
     for (int i = 0; i < 40; i++) {
         buf_printf(&text, "k%d: &k%d [*k%d, *k%d]\n", i + 1, i + 1, i, i);
     }
-    check_file("-", buf_slice(&text), "!times as large as the file");
+    check_file("-", buf_slice(&text), "!times the size of the file");
     buf_release(&text);
 }
 

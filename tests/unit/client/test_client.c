@@ -346,7 +346,7 @@ static void test_wrong_scheme(void **state)
     char url[64], text[160];
     snprintf(url, sizeof url, "https://%s", endpoint);
     snprintf(text, sizeof text,
-             "cannot reach %s: its server does not speak TLS; use http://",
+             "cannot reach %s: the server does not speak TLS; use http://",
              url);
     struct cofre *c = open_client(url, NULL, &failures);
     cofre_set_call_timeout(c, 0);

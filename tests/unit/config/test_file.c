@@ -84,7 +84,7 @@ static void long_values(void **state)
         buf_append_str(&yaml, ", *a");
     }
     buf_append_str(&yaml, "]\n");
-    refuse(buf_text(&yaml), "the list of cors is too long");
+    refuse(buf_text(&yaml), "the cors list is too long");
     buf_release(&yaml);
     free(name);
 }
@@ -119,12 +119,12 @@ static void lists_and_maps_are_no_values(void **state)
             is_list = is_list || strcmp(f->name, list_flags[k]) == 0;
         }
         snprintf(text, sizeof text, "map: &map {a: b}\n%s: *map\n", f->name);
-        snprintf(reason, sizeof reason, "%s is a map, not a value", f->name);
+        snprintf(reason, sizeof reason, "%s is a map, but must be a single value", f->name);
         refuse(text, reason);
         for (size_t k = 0; k < sizeof lists / sizeof *lists; k++) {
             snprintf(text, sizeof text, "list: &list [a, b]\n%s: %s\n", f->name,
                      lists[k]);
-            snprintf(reason, sizeof reason, "%s is a list, not a value",
+            snprintf(reason, sizeof reason, "%s is a list, but must be a single value",
                      f->name);
             if (!is_list) {
                 refuse(text, reason);
@@ -192,7 +192,7 @@ static void numbers_in_every_spelling(void **state)
     refuse("quota-backend-bytes: 1e30\n", "invalid value \"1e30\"");
     refuse("quota-backend-bytes: .inf\n", "invalid value \".inf\"");
     refuse("snapshot-count: -1\n", "invalid value \"-1\"");
-    refuse("corrupt-check-time: 5s\n", "whole nanoseconds");
+    refuse("corrupt-check-time: 5s\n", "integers, in nanoseconds");
 }
 
 static void nothing_leaves_the_default(void **state)
@@ -250,7 +250,7 @@ static void sections_down_to_the_last_key(void **state)
     take("discovery-config:\n  secure:\n    cacert: /ca.pem\n");
     assert_string_equal(config_text(&c, "discovery-cacert"), "/ca.pem");
     refuse("client-transport-security: 5\n", "is not a map");
-    refuse("name: {a: b}\n", "name is a map, not a value");
+    refuse("name: {a: b}\n", "name is a map, but must be a single value");
     refuse("a: &a\n  <<: *a\n<<: *a\n", "");
 }
 
@@ -309,11 +309,11 @@ static void a_file_in_every_encoding(void **state)
     refuse("name: caf\xe9\n", "save the file as UTF-8");
     take("");
     take("# nothing\n");
-    refuse("name:\u00a0a\n", "no-break spaces");
-    refuse("\tname: a\n", "a tab: YAML is indented with blanks");
+    refuse("name:\u00a0a\n", "non-breaking spaces");
+    refuse("\tname: a\n", "found a tab; YAML must be indented with spaces");
     refuse("socket-options:\n\treuse-port: true\n", "line 2");
     refuse("socket-options:\n\treuse-port: true\n",
-           "a tab: YAML is indented with blanks");
+           "found a tab; YAML must be indented with spaces");
 }
 
 /* A broken file is refused, and has no other effect. */
@@ -345,7 +345,7 @@ static void brackets(void **state)
         memset(yaml + 6, '[', (size_t)depth);
         memset(yaml + 6 + depth, ']', (size_t)depth);
         yaml[6 + 2 * depth] = 0;
-        refuse(yaml, depth > 1000 ? "more than 1000 open brackets" : "name");
+        refuse(yaml, depth > 1000 ? "brackets are nested more than 1000 levels deep" : "name");
     }
 }
 

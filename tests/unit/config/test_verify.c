@@ -122,8 +122,7 @@ static void the_whole_is_checked_in_order(void **state)
     set("heartbeat-interval", "100");
     set("election-timeout", "1000");
     set("name", "a,b");
-    check_verify("--name \"a,b\" must have no comma and no \"=\": "
-                 "--initial-cluster is a list of name=url");
+    check_verify("--name \"a,b\" must not contain a comma or \"=\", because --initial-cluster is a list of name=url pairs");
     set("log-format", "xml");
     check_verify("unknown log format: xml, supported values json, console");
 }
@@ -249,7 +248,7 @@ static void a_bad_file_says_where(void **state)
 {
     check_file("a: [1,\n", ERR_INVALID,
                "error converting YAML to JSON: yaml: line ");
-    check_file("- a\n", ERR_INVALID, "not a map");
+    check_file("- a\n", ERR_INVALID, "expected a map");
     check_file("heartbeat-interval: fast\n", ERR_INVALID, "heartbeat-interval");
     check_file("listen-peer-urls: nowhere\n", ERR_INVALID,
                "unexpected error setting up listen-peer-urls: URL scheme");

@@ -145,7 +145,7 @@ static void a_member_is_down(void **state)
     /* This member has restarted since. */
     c.contacts[0][2].silent_s = 2;
     expect("3 voters, 2 healthy: survives no failure", "member_down ");
-    assert_string_equal(FIRST->cause, "m3 has not answered for 3 min");
+    assert_string_equal(FIRST->cause, "m3 has not responded for 3 min");
     assert_true(text_ends_with(FIRST->remedy, "run: cofrectl member remove 3"));
     assert_int_equal(c.result->members[2]->silent_s, 185);
     c.contacts[0][2].is_unlisted = true;
@@ -161,8 +161,7 @@ static void there_is_no_leader(void **state)
     stop(2, 9);
     /* The leader has not stepped down yet. */
     expect("3 voters, 1 healthy: accepts no writes", "no_majority ");
-    assert_string_equal(FIRST->cause, "a majority of the voters does not "
-                                      "answer: m2 for 5 s, m3 for 9 s");
+    assert_string_equal(FIRST->cause, "quorum is lost: no response from m2 for 5 s, m3 for 9 s");
     assert_int_equal(c.result->tolerated_failures, -1);
     c.reports[0].plaintext_urls = text("http://m1:2380");
     expect(NULL, "tls_missing ");
@@ -197,7 +196,7 @@ static void a_link_is_cut_or_a_member_is_not_ready(void **state)
     expect("3 voters, 2 healthy: survives no failure", "link_down ");
     begin(3, false);
     c.reports[1].unready = text("mending");
-    c.reports[2].separate_host = text("m9 forms a separate cluster");
+    c.reports[2].separate_host = text("m9 belongs to a separate cluster");
     c.members[0].slow_cause = "m1: fsync takes 430 ms";
     expect("3 voters, 2 healthy: survives no failure",
            "separate_cluster member_unready member_slow ");
@@ -212,7 +211,7 @@ static void a_link_is_cut_or_a_member_is_not_ready(void **state)
 static void a_member_that_runs_twice_is_no_spare_vote(void **state)
 {
     begin(3, false);
-    c.reports[2].separate_host = text("m9 forms a separate cluster");
+    c.reports[2].separate_host = text("m9 belongs to a separate cluster");
     expect("3 voters, 3 healthy: survives the failure of any one",
            "separate_cluster ");
     c.reports[2].has_copy = true;
@@ -261,7 +260,7 @@ static void single_voter_lacks_only_its_witness(void **state)
     c.reports[0].witness_id = 77;
     c.reports[0].leader = 0;
     expect(NULL, "no_majority ");
-    assert_non_null(strstr(FIRST->cause, "does not answer: the witness"));
+    assert_non_null(strstr(FIRST->cause, "no response from the witness"));
 }
 
 static void a_witness_counts_only_when_it_would_vote(void **state)
@@ -330,8 +329,7 @@ static void a_store_or_a_disk_fills(void **state)
     c.stores[1].growth_bytes_per_hour = 30 * MB;
     expect(NULL, "quota ");
     assert_string_equal(FIRST->cause,
-                        "the store of m2 has 79 % of its quota of 1.0 GB; at "
-                        "30 MB an hour it is full in 7 h");
+                        "the store on m2 is at 79% of its 1.0 GB quota; at 30 MB per hour, it will be full in 7 h");
     assert_int_equal(FIRST->store->used_bytes, 790 * MB);
     c.stores[2].used_bytes = 1001 * MB;
     c.reports[0].has_no_space_alarm = c.reports[0].has_corrupt_alarm = true;
@@ -348,7 +346,7 @@ static void a_store_or_a_disk_fills(void **state)
     c.stores[0].used_bytes = 400 * MB;
     expect(NULL, "disk ");
     assert_string_equal(FIRST->cause,
-                        "the disk of m1 has 500 MB of 10 GB free");
+                        "the disk on m1 has 500 MB of 10 GB free");
 }
 
 static void nothing_compacts(void **state)
@@ -376,7 +374,7 @@ static void tenants_are_near_their_limits(void **state)
     begin(3, false);
     c.reports[0].nearly_full_prefixes = c.reports[1].nearly_full_prefixes = 2;
     expect(NULL, "prefix_quota ");
-    assert_non_null(strstr(FIRST->cause, "2 prefixes use 80 %"));
+    assert_non_null(strstr(FIRST->cause, "2 prefixes use 80%"));
     begin(3, false);
     c.reports[2].delayed_clients = 1;
     expect(NULL, "client_delayed ");
@@ -400,7 +398,7 @@ static void backups_have_stopped(void **state)
     expect(NULL, "");
     set_backups(4, 3 * HOUR, HOUR);
     expect(NULL, "backup_old ");
-    assert_string_equal(FIRST->cause, "the last full backup was made 3 h ago");
+    assert_string_equal(FIRST->cause, "the last full backup was taken 3 h ago");
     c.reports[0].revision = 50; /* nothing was written since */
     expect(NULL, "");
     begin(1, false);
@@ -424,7 +422,7 @@ static void certificates_settings_versions_and_access(void **state)
                  "open_access ");
     assert_string_equal(
         FIRST->cause,
-        "the certificate of --cert-file on m2 expires in 12 days");
+        "the --cert-file certificate on m2 expires in 12 days");
     assert_string_equal(
         c.result->findings[2]->cause,
         "--max-txn-ops differs: m1 has 128, m2 has 256, m3 has 128");
@@ -437,7 +435,7 @@ static void names_stay_text(void **state)
     stop(2, 1);
     expect(NULL, "member_down ");
     assert_string_equal(FIRST->cause,
-                        "{1}?[+]ok?[2J??\xc3\xa9 has not answered for 1 s");
+                        "{1}?[+]ok?[2J??\xc3\xa9 has not responded for 1 s");
 }
 
 /* The model: whether some of the `alive` members that are all connected to each

@@ -149,7 +149,7 @@ static const struct {
     {"none | all wait without data", all_wait, FORMATION_FOUND, ""},
     {"none | formed their cluster with it, and it has never run", never_ran,
      FORMATION_FOUND, ""},
-    {"none | list another first member at its URL", other_founder_at_its_url,
+    {"none | list another initial member at its URL", other_founder_at_its_url,
      FORMATION_REPLACE, ""},
     {"none | list it at its URL", at_its_url, FORMATION_REPLACE, ""},
     {"none | list its name at another URL", at_another_url, FORMATION_WAIT,
@@ -158,11 +158,11 @@ static const struct {
      FORMATION_ADD, ""},
     {"none | do not list it", others_are_members, FORMATION_ADD, ""},
     {"none | have data, but no majority", without_majority, FORMATION_WAIT,
-     "waits for a majority of the cluster of a"},
+     "waiting for quorum in the cluster of a"},
     {"none | have data of two clusters", two_clusters, FORMATION_WAIT,
-     "a and c have data of separate clusters"},
+     "a and c have data from separate clusters"},
     {"none | anything else", one_is_missing, FORMATION_WAIT,
-     "waits for c (no such name)"},
+     "waiting for c (no such name)"},
 };
 
 static void without_data(void **state)
@@ -235,15 +235,14 @@ static void founders(void **state)
         assert_int_equal(s.f.founders.count, 0);
     }
     s.f.called_ms = 5000;
-    decide(&s, 5001, "a member calls that has data");
-    decide(&s, 64999, "a member calls that has data");
+    decide(&s, 5001, "contacted by a member that has data");
+    decide(&s, 64999, "contacted by a member that has data");
     assert_int_equal(s.f.founders.count, 0);
     decide(&s, 65000, "");
     assert_int_equal(s.f.founders.count, HOSTS);
     s.reports[1].expects = other_list;
     decide(&s, 65001,
-           "these have another list of nodes, token or "
-           "COFRE_RESTORE: b (token: a=a:1 b=b:1)");
+           "these hosts have a different node list, token or COFRE_RESTORE setting: b (token: a=a:1 b=b:1)");
     end(&s);
 }
 
@@ -273,12 +272,12 @@ static void newest_backup_restores(void **state)
         {{6, 7, 5}, {40, 50, 30}, ""},
         {{7, 7, 7}, {40, 50, 50}, ""},
         {{6, 7, 0}, {40, 0, 0}, ""},
-        {{7, 7, 7}, {50, 50, 50}, "waits for a to restore revision 7"},
-        {{0, 7, 8}, {0, 50, 60}, "waits for c to restore revision 8"},
+        {{7, 7, 7}, {50, 50, 50}, "waiting for a to restore revision 7"},
+        {{0, 7, 8}, {0, 50, 60}, "waiting for c to restore revision 8"},
         {{0, 0, 0}, {0, 0, 0}, "no host has a backup"},
         {{0, 7, 2},
          {0, 50, 60},
-         "backups of b end at revision 7, and those of c later, at revision 2"},
+         "backups on b end at revision 7, but those on c are more recent and end at revision 2"},
     };
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
         struct situation s;
@@ -294,9 +293,9 @@ static void restore_needs_all_reports(void **state)
     struct situation s;
     begin_restore(&s, (int64_t[]){0, 7, 0}, (int64_t[]){0, 50, 0});
     s.reports[2].backup.state = FORMATION_BACKUP_UNREAD;
-    assert_int_equal(decide(&s, 3, "waits for c to read"), FORMATION_WAIT);
+    assert_int_equal(decide(&s, 3, "waiting for c to read"), FORMATION_WAIT);
     s.reports[2].state = FORMATION_SILENT;
-    assert_int_equal(decide(&s, 4, "waits for c"), FORMATION_WAIT);
+    assert_int_equal(decide(&s, 4, "waiting for c"), FORMATION_WAIT);
     end(&s);
 }
 
@@ -305,7 +304,7 @@ static void first_host_restores_with_older_versions(void **state)
     struct situation s;
     begin_restore(&s, (int64_t[]){5, 7, 0}, (int64_t[]){40, 50, 0});
     s.reports[2].backup.state = FORMATION_BACKUP_UNREPORTED;
-    assert_int_equal(decide(&s, 3, "waits for the first host to restore"),
+    assert_int_equal(decide(&s, 3, "waiting for the first host to restore"),
                      FORMATION_WAIT);
     s.f.self = &s.expected.list[0];
     assert_int_equal(decide(&s, 4, ""), FORMATION_RESTORE);
@@ -320,7 +319,7 @@ static const struct {
     bool own_was_written, other_was_written;
     enum formation_relation relation;
 } pairs[] = {
-    {"present | run with a copy of them", 9, 11, 11, true, true,
+    {"present | run with a copy of its data", 9, 11, 11, true, true,
      FORMATION_COPY},
     {"present | form a separate cluster, and one of the two has no keys, "
      "users or limits",

@@ -272,21 +272,21 @@ static void test_malformed_urls_are_refused_with_the_reason(void **state)
         {"HTTPS://h:8443/a?b", NULL},
         {"http://[::1]:80/", NULL},
         {"http://h:/", NULL},
-        {"", "does not begin with"},
-        {"h/path", "does not begin with"},
-        {"ftp://h/", "does not begin with"},
+        {"", "does not start with"},
+        {"h/path", "does not start with"},
+        {"ftp://h/", "does not start with"},
         {"http:///path", "no host"},
         {"http://:80/", "no host"},
         {"http://h:0/", "port"},
         {"http://h:65536/", "port"},
         {"http://h:x/", "port"},
         {"http://[::1/", "bracket"},
-        {"http://[::1]80/", "between host and port"},
+        {"http://[::1]80/", "between the host and the port"},
         {"http://me:word@h/", "user name"},
         {"http://b\xc3\xbc"
          "cher.example/",
          "xn--"},
-        {"http://a b/", "not allowed"},
+        {"http://a b/", "invalid character"},
         {"http://h/a\r\nX: y", "control character"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -304,7 +304,7 @@ static void test_malformed_urls_are_refused_with_the_reason(void **state)
     free(url);
     const struct httpclient_request r = request_to("nonsense");
     await(&r);
-    expect_cause(ERR_INVALID, "does not begin with");
+    expect_cause(ERR_INVALID, "does not start with");
 }
 
 static bool allows_none(void *ctx, const struct sockaddr *address)
@@ -419,7 +419,7 @@ static void test_a_refusal_of_the_proxy_is_no_response(void **state)
                         "Host: target.test:443\r\n"
                         "Proxy-Authorization: Basic YW5uOnBAc3M=\r\n\r\n");
     assert_int_equal(status, 0);
-    expect_cause(ERR_REFUSED, "connection refused with the status 407");
+    expect_cause(ERR_REFUSED, "connection refused with status 407");
     r.url = "https://0xc0.0.2.1/";
     await(&r);
     expect_cause(ERR_DENIED, "192.0.2.1");

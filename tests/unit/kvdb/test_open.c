@@ -97,7 +97,7 @@ static void newer_format(void **state)
         const char *text;
     } rows[] = {
         {"cofre-kv 5", ERR_UNSUPPORTED, "newer version of cofre"},
-        {"another", ERR_CORRUPT, "not a store of cofre"},
+        {"another", ERR_CORRUPT, "not a cofre store"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct kvdb *db = NULL;

@@ -494,7 +494,7 @@ static void test_snapshots_at_once(void **state)
     }
     post("/raft/snapshot", "\0\0", 2, 100);
     expect_text("HTTP/1.1 503 ");
-    expect_text("too many snapshots at once\n");
+    expect_text("too many concurrent snapshots\n");
     wait_for(is_closed);
     raw_end();
     for (uint32_t i = 0; i < PEER_SNAPSHOTS_IN_MAX; i++) {

@@ -386,23 +386,22 @@ static void test_bad_senders(void **state)
     uint8_t length[8];
     put_be64(length, PEER_SNAPSHOT_HEAD_BYTES_MAX + 1);
     post(length, 8, 400,
-         "failed to decode raft message (larger than its limit)\n");
+         "failed to decode raft message (the message exceeds the size limit)\n");
     put_be64(length, PEER_SNAPSHOT_HEAD_BYTES_MAX);
     post(length, 8, 400, "failed to decode raft message (unexpected EOF)\n");
     memset(length, 0xff, 8);
     post(length, 8, 400,
-         "failed to decode raft message (larger than its limit)\n");
+         "failed to decode raft message (the message exceeds the size limit)\n");
     post("\0\0\0\0\0\0\0\1\x0f", 9, 400,
          "failed to decode raft message (protocol error)\n");
     post("\0\0\0\0\0\0\0\6\x08\3\x10\x0b\x18\x0aimage", 19, 400,
          "wrong raft message type\n");
     post("\0\0\0\0\0\0\0\6\x08\7\x10\x0b\x18\x0aimage", 19, 400,
-         "failed to decode raft message (no snapshot in it)\n");
+         "failed to decode raft message (the message contains no snapshot)\n");
     post(SNAP_TO("\x0c") "image", 27, 500,
-         "failed to process raft message (wrong receiver or removed "
-         "sender)\n");
+         "failed to process raft message (wrong recipient, or the sender has been removed)\n");
     post(SNAP_TO("\x0b"), 22, 500,
-         "failed to save KV snapshot (it is empty)\n");
+         "failed to save KV snapshot (the snapshot is empty)\n");
     wait_for(no_files);
     assert_int_equal(b.peers->snapshots_in, 0);
 }
@@ -451,13 +450,13 @@ static void test_flipped_bits(void **state)
         size_t size = hashed(body, 100);
         body[at] ^= 1u << at % 8;
         post_to(body, size, "sha256", 500,
-                "failed to save KV snapshot (it does not match its hash)\n");
+                "failed to save KV snapshot (snapshot hash mismatch)\n");
     }
     hashed(body, 100);
     post_to(body, sizeof body - 1, "sha256", 500,
-            "failed to save KV snapshot (it does not match its hash)\n");
+            "failed to save KV snapshot (snapshot hash mismatch)\n");
     post_to(body, SNAP_SIZE + SNAPSHOT_HASH_SIZE, "sha256", 500,
-            "failed to save KV snapshot (it is empty)\n");
+            "failed to save KV snapshot (the snapshot is empty)\n");
     wait_for(no_files);
 }
 

@@ -181,9 +181,9 @@ static void write_locked_key(const EVP_CIPHER *cipher, bool is_old_form)
 static void what_cannot_be_used_says_why(void **state)
 {
     write_text("", 0);
-    refuses("file holds neither a certificate nor a private key");
+    refuses("file contains neither a certificate nor a private key");
     write_locked_key(EVP_aes_128_cbc(), false);
-    refuses("has a password");
+    refuses("is password-protected");
     write_locked_key(EVP_aes_128_cbc(), true);
     refuses("openssl pkey -in file -out NEW");
     char *pem = pem_of(leaf->cert);

@@ -147,7 +147,7 @@ static void refuses_with_a_reason(void **state)
                      ERR_INVALID);
     assert_true(slice_starts(
         buf_slice(&why),
-        slice_str("\"no host\" is neither a host name nor an address")));
+        slice_str("\"no host\" is not a valid host name or IP address")));
     assert_int_equal(pki_self_signed("bad", hosts, 1, 0, false, &why),
                      ERR_INVALID);
     assert_int_equal(pki_self_signed("bad", hosts, 1, UINT32_MAX, false, &why),
@@ -157,7 +157,7 @@ static void refuses_with_a_reason(void **state)
     close(open("file", O_CREAT | O_WRONLY, 0600));
     char text[1024];
     assert_int_equal(make("file", false, text), ERR_IO);
-    assert_string_equal(text, "cannot make the folder file: Not a directory");
+    assert_string_equal(text, "cannot create the directory file: Not a directory");
 }
 
 static void test_a_pair_that_ends_gets_more_time(void **state)

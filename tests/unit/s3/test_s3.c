@@ -85,7 +85,7 @@ static void profiles(void **state)
     assert_string_equal(place.base, "https://b.s3.eu-west-1.amazonaws.com");
     static const char *const wrong[][2] = {
         {"half", "aws_access_key_id is missing"},
-        {"none", "there is no profile [none]"},
+        {"none", "profile [none] not found"},
         {"sso", "uses sso_session"}};
     for (size_t i = 0; i < 3; i++) {
         setenv("AWS_PROFILE", wrong[i][0], 1);
@@ -146,7 +146,7 @@ static void a_token_needs_tls_on_other_hosts(void **state)
     for (size_t i = 0; i < 3; i++) {
         setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", urls[i], 1);
         assert_int_equal(configure("[default]\n", ""), ERR_INVALID);
-        assert_non_null(strstr(buf_text(&why), "needs https://"));
+        assert_non_null(strstr(buf_text(&why), "must use https://"));
     }
 }
 

@@ -211,7 +211,7 @@ static void test_pages(void **state)
     twist_none();
     leaf = find_page(SNAPSHOT_PAGE_LEAF, 3);
     put_le16(leaf + 8, SNAPSHOT_PAGE_META);
-    expect(ERR_CORRUPT, "kind");
+    expect(ERR_CORRUPT, "wrong type");
 
     twist_none();
     leaf = find_page(SNAPSHOT_PAGE_LEAF, 3);
@@ -221,7 +221,7 @@ static void test_pages(void **state)
     twist_none();
     leaf = find_page(SNAPSHOT_PAGE_LEAF, 3);
     put_le32(leaf + 16 + 4, 0xfffffff0); /* pos */
-    expect(ERR_CORRUPT, "inside");
+    expect(ERR_CORRUPT, "extends beyond its page");
 
     twist_none();
     leaf = find_page(SNAPSHOT_PAGE_LEAF, 3);
@@ -241,7 +241,7 @@ static void test_pages(void **state)
     twist_none(); /* "large" would be truncated to "l" */
     assert_true(snapshot_element_decode(page, &head, 3, &a));
     root[a.key.data - root + 1] = 0;
-    expect(ERR_CORRUPT, "zero byte");
+    expect(ERR_CORRUPT, "null byte");
 }
 
 /* A bucket that claims the page with the list of buckets is refused each time

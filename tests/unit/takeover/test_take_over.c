@@ -284,7 +284,7 @@ static void has_a_gap(void **state)
     close_log(21);
     write_snapshot_of(20);
     make_store(SNAP "db", 2);
-    refuse("0000000000000014.snap.db is not there");
+    refuse("0000000000000014.snap.db is missing");
     make_store(SNAP "0000000000000014.snap.db", 20);
     struct restore_taken taken = take();
     assert_int_equal(taken.index, 20);
@@ -298,10 +298,10 @@ static void lacks_entries(void **state)
     add_change(9, RAFT_CONF_ADD_NODE, 0xb);
     close_log(9);
     make_store(SNAP "db", 2);
-    refuse("the log lacks entries before 9");
+    refuse("log entries before 9 are missing");
     add_snapshot(8); /* its file is missing */
     close_log(9);
-    refuse("0000000000000008.snap.db is not there");
+    refuse("0000000000000008.snap.db is missing");
 }
 
 /* ---- where its files are ---- */
@@ -354,7 +354,7 @@ static void log_in_wal_dir(void **state)
     check_shell("mv data/member/wal disk/log");
     struct restore_taken taken;
     assert_int_equal(restore_take_over(&etcd, &taken), ERR_NOT_FOUND);
-    assert_non_null(strstr(restore_error_text(), "name that with --wal-dir"));
+    assert_non_null(strstr(restore_error_text(), "specify that with --wal-dir"));
     etcd.wal_dir = "disk/log";
     take();
     etcd.wal_dir = "";

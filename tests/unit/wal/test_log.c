@@ -415,7 +415,7 @@ static void test_callback_error(void **state)
                                       .ctx = &got};
     struct wal_identity found;
     assert_int_equal(wal_open(&f->config, &replay, &found, &w), ERR_MISMATCH);
-    assert_non_null(strstr(wal_error_text(), "refused"));
+    assert_non_null(strstr(wal_error_text(), "rejected"));
     assert_int_equal(open_noting(f, &got, &w), 0);
     assert_text(&got, &want);
     wal_close(w);

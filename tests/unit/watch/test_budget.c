@@ -98,7 +98,7 @@ static void too_many_previous_values_cancel_only_their_watcher(void **state)
     assert_int_equal(f.count, 2);
     expect("1@102 0 100");
     assert_non_null(
-        strstr(f.said[0], "0@102 canceled 0 0 cofre: the events of one"));
+        strstr(f.said[0], "0@102 canceled 0 0 cofre: the events of a single"));
     watch_check(f.hub);
 }
 
