@@ -1,6 +1,6 @@
 # make         build static, stripped build/cofre and build/cofrectl, with unstripped copies next to them
 # make FEATURES="gateway console"  build with only these features from node/features; FEATURES= builds the minimal node
-# make SYSTEM_LIBS=1  link dynamically against the system libraries that pkg-config finds; see docs/building.md
+# make SYSTEM_LIBS=1  link dynamically against the system libraries that pkg-config finds; see docs/guides/building.md
 # make deps    install or build missing dependencies (runs automatically when needed)
 # make package build Debian packages, a tarball and a Python wheel;  make install: install the binaries and the client library under PREFIX
 # make release build packages, tarballs and an image for amd64 and arm64, with checksums and a software bill of materials

@@ -3,7 +3,8 @@
 #   docker compose exec cofre1 etcdctl member list -w table
 # Clients on the host connect to 127.0.0.1:2379, :22379 and :32379.
 # Set COMPOSE_PROFILES=backup,monitoring in .env to also take backups and run Prometheus and
-# Grafana; see docs/backups.md and docs/monitoring.md. Add deploy/tls.yml to encrypt all traffic.
+# Grafana; see docs/guides/backups.md and docs/guides/monitoring.md.
+# Add deploy/tls.yml to encrypt all traffic.
 # .env.example lists all variables.
 
 x-node: &node

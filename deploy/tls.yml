@@ -5,7 +5,7 @@
 # To turn TLS off again, remove that line and run:
 #   ETCD_PEER_ALLOW_PLAINTEXT=true docker compose up -d --wait --remove-orphans
 # Certificates are generated on the first start and renewed automatically. Clients need the CA
-# certificate; see docs/tls.md. Paths are relative to compose.yml.
+# certificate; see docs/guides/tls.md. Paths are relative to compose.yml.
 
 x-environment: &environment
   ETCD_LISTEN_CLIENT_URLS: https://0.0.0.0:2379

@@ -219,7 +219,7 @@ lint_cppcheck() {
 lint_types() {
     mypy --no-error-summary --config-file client/python/mypy.ini \
         --cache-dir "$BUILD/mypy" client/python/cofre \
-        client/python/build_wheel.py deploy/release/wheel.py tests/bench/report.py
+        client/python/build_wheel.py deploy/release/wheel.py tests/bench/report.py tests/lib/links.py
 }
 
 # Rejects absolute paths that exist on a single machine only, since temporary folders are made by
@@ -243,7 +243,7 @@ lint_paths() {
 # of docs/ if they begin with it.
 lint_citations() {
     grep -E '^(node|client|tests)/' "$work/files" | grep -v '^tests/formats/' |
-        xargs grep -HnoE '(docs/)?[a-z][a-z-]*\.md\b( (section )?[0-9]+(\.[0-9]+)*)?' |
+        xargs grep -HnoE '(docs/([a-z]+/)?)?[a-z][a-z-]*\.md\b( (section )?[0-9]+(\.[0-9]+)*)?' |
         while IFS=: read -r file line citation; do
             page=${citation%% *}
             case $page in docs/*) ;; *) page=tests/spec/$page ;; esac

@@ -350,16 +350,20 @@ static int age_reader_header(struct age_reader *r)
     if (!r->has_file_key || has_passphrase) {
         buf_append_str(
             r->why,
-            has_passphrase    ? "it is encrypted with a passphrase; decrypt it with age -d first"
-            : is_post_quantum ? "it is encrypted to a post-quantum key; decrypt it with age -d first"
-                              : "it is encrypted to a key that does not match --identity");
+            has_passphrase ? "it is encrypted with a passphrase; decrypt it "
+                             "with age -d first"
+            : is_post_quantum
+                ? "it is encrypted to a post-quantum key; decrypt it with age "
+                  "-d first"
+                : "it is encrypted to a key that does not match --identity");
         return ERR_DENIED;
     }
     age_header_mac(r->file_key, slice_of(r->header.data, r->line_start + 3),
                    expected);
     r->has_header = CRYPTO_memcmp(mac, expected, MAC_SIZE) == 0;
-    return r->has_header ? 0
-                         : age_reader_refuse(r, "its age header has been modified");
+    return r->has_header
+               ? 0
+               : age_reader_refuse(r, "its age header has been modified");
 }
 
 /* Takes the bytes of the header's current line from `in`. */
@@ -384,7 +388,8 @@ static int age_reader_flush(struct age_reader *r, bool is_last)
     /* Only the chunk of an empty file may be empty. */
     if (r->size < TAG_SIZE + (size_t)(r->cipher.counter > 0) ||
         !age_cipher_run(&r->cipher, r->chunk, r->size - TAG_SIZE, is_last)) {
-        return age_reader_refuse(r, "its encrypted content has been modified or truncated");
+        return age_reader_refuse(
+            r, "its encrypted content has been modified or truncated");
     }
     struct slice plain = slice_of(r->chunk, r->size - TAG_SIZE);
     r->size = 0;
@@ -427,8 +432,9 @@ int age_reader_add(struct age_reader *r, struct slice bytes)
 
 int age_reader_end(struct age_reader *r)
 {
-    return r->cipher.ctx ? age_reader_flush(r, true)
-                         : age_reader_refuse(r, "it is truncated within its age header");
+    return r->cipher.ctx
+               ? age_reader_flush(r, true)
+               : age_reader_refuse(r, "it is truncated within its age header");
 }
 
 void age_reader_free(struct age_reader *r)

@@ -8,8 +8,8 @@
  *   --- MAC                HMAC-SHA-256 of the header, by the file key
  *   a nonce of 16 bytes, then chunks of 64 KiB with ChaCha20-Poly1305
  *
- * The format guarantees that a file is complete and unchanged. It does not prove
- * who made it: anyone who has a public key can write one.
+ * The format guarantees that a file is complete and unchanged. It does not
+ * prove who made it: anyone who has a public key can write one.
  *
  * Writers and readers pass their output to a sink as soon as a chunk is
  * complete. After an error `why` has one line of text, unless the sink failed.
@@ -43,9 +43,9 @@ struct age_keys {
 };
 
 /* Adds the keys of a file's content, which are separated by white space; "#"
- * begins a comment. ERR_INVALID, including when there is no key; ERR_UNSUPPORTED:
- * there are only private keys that cofre cannot use. `why` never quotes the
- * text, which may be a secret. */
+ * begins a comment. ERR_INVALID, including when there is no key;
+ * ERR_UNSUPPORTED: there are only private keys that cofre cannot use. `why`
+ * never quotes the text, which may be a secret. */
 int age_keys_parse(struct age_keys *keys, enum age_key_kind kind,
                    struct slice text, struct buf *why);
 void age_key_encode(const uint8_t key[AGE_KEY_SIZE], enum age_key_kind kind,

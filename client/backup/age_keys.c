@@ -168,22 +168,28 @@ static const char *age_keys_add(struct age_keys *keys, enum age_key_kind kind,
     }
     if (slice_starts(word, slice_str("AGE-SECRET-KEY-PQ-1")) ||
         (slice_starts(word, slice_str("age1pq1")) && word.size > 100)) {
-        return "post-quantum keys are not supported; generate a key pair with \"backup keygen\"";
+        return "post-quantum keys are not supported; generate a key pair with "
+               "\"backup keygen\"";
     }
     if (slice_starts(word, slice_str("ssh-")) ||
         slice_starts(word, slice_str("-----BEGIN")) ||
         slice_starts(word, slice_str("age-encryption.org")) ||
         slice_starts(word, slice_str("AGE-PLUGIN-"))) {
-        return "SSH keys, plugin keys and passphrase-protected keys are not supported; generate a key pair with \"backup keygen\"";
+        return "SSH keys, plugin keys and passphrase-protected keys are not "
+               "supported; generate a key pair with \"backup keygen\"";
     }
     if (kind == AGE_RECIPIENT) {
         return age_key_decode(word, AGE_IDENTITY, key)
-                   ? "this is a private key, but encryption requires the public key (age1...)"
-                   : "invalid public key (expected 62 characters starting with age1)";
+                   ? "this is a private key, but encryption requires the "
+                     "public key (age1...)"
+                   : "invalid public key (expected 62 characters starting with "
+                     "age1)";
     }
     return age_key_decode(word, AGE_RECIPIENT, key)
-               ? "this is a public key, but decryption requires the private key (AGE-SECRET-KEY-1...)"
-               : "invalid private key (expected 74 characters starting with AGE-SECRET-KEY-1)";
+               ? "this is a public key, but decryption requires the private "
+                 "key (AGE-SECRET-KEY-1...)"
+               : "invalid private key (expected 74 characters starting with "
+                 "AGE-SECRET-KEY-1)";
 }
 
 int age_keys_parse(struct age_keys *keys, enum age_key_kind kind,

@@ -9,16 +9,15 @@
 #include "grpc/grpc.h"
 
 enum {
-    SMALL_BYTES =
-        8
-        << 20, /* uncompressed size above which a change file is due immediately */
+    SMALL_BYTES = 8 << 20, /* uncompressed size above which a change file is due
+                              immediately */
     JOIN_S = 600, /* small change files are joined after this time, or above: */
     JOIN_BYTES = 2 << 20,  /* compressed size */
     JOIN_PLAIN = 64 << 20, /* uncompressed size */
     JOIN_COUNT = 2,        /* fewer small change files are not worth joining */
     EMPTY_INTERVAL_S = 30, /* between two empty change files */
-    REFUSAL_S = 24 * 3600, /* pause after the repository has rejected the removal of
-                              a change file */
+    REFUSAL_S = 24 * 3600, /* pause after the repository has rejected the
+                              removal of a change file */
     OBSERVATIONS_BYTES = 16 << 10, /* more are not repeated in the next file */
     PACKED_MAX = INT32_MAX,        /* compressed size of a change file */
 };

@@ -2,8 +2,8 @@
  * Collects the changes of a store and writes them to a repository in change
  * files (changes.h), one every few seconds. Every ten minutes, or earlier if
  * they are large, the small change files are replaced by a joined one. A
- * repository that does not allow removing change files keeps the small ones: it would
- * have each change twice.
+ * repository that does not allow removing change files keeps the small ones: it
+ * would have each change twice.
  */
 #ifndef CLIENT_BACKUP_CHANGE_WRITER_H
 #define CLIENT_BACKUP_CHANGE_WRITER_H
@@ -48,9 +48,9 @@ struct change_writer {
     struct housekeeping housekeeping; /* the caller runs it */
     /* the empty change file that the next file replaces; the name "": none */
     struct change_file empty_file;
-    time_t removes_from; /* the repository has rejected the removal of a change file;
-                            change files are joined and removed again from this
-                            time on */
+    time_t removes_from; /* the repository has rejected the removal of a change
+                            file; change files are joined and removed again from
+                            this time on */
     bool is_new;         /* a change file is due even without a change */
 };
 

@@ -301,7 +301,9 @@ int codec_decode_file(const struct age_keys *identities, const char *name,
     uint8_t *block = mem_alloc(BLOCK_SIZE);
     int err = 0;
     if (codec_begins_with(in_fd, AGE_ARMOR_MAGIC)) {
-        buf_append_str(&reason, "it is ASCII-armored (age -a); decrypt it with age -d first");
+        buf_append_str(
+            &reason,
+            "it is ASCII-armored (age -a); decrypt it with age -d first");
         err = ERR_DENIED;
     } else if (codec_begins_with(in_fd, AGE_MAGIC)) {
         age = age_reader_new(identities, (struct byte_sink){codec_unpack, &u},

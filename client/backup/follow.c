@@ -17,7 +17,8 @@ enum {
     UNSTORED_BYTES_MAX = CHANGES_PLAIN_MAX / 4,
 };
 
-static const char other_cluster[] = "the stored changes belong to a different cluster";
+static const char other_cluster[] =
+    "the stored changes belong to a different cluster";
 static const char compacted[] =
     "changes were compacted before they could be backed up";
 
@@ -124,7 +125,8 @@ static int follow_check_base(struct follow *f, int64_t base_revision,
     for (uint32_t i = 0; !err && i < state.lineage.count; i++) {
         const struct epoch *e = &state.lineage.epochs[i];
         if (e->id && e->revision == base_revision) {
-            f->backup_reason = "a leader election has taken place since the last change";
+            f->backup_reason =
+                "a leader election has taken place since the last change";
         }
     }
     return err;
@@ -400,7 +402,8 @@ static void follow_take_audit(struct follow *f)
     if (a.is_restorable) {
         f->users = a.users;
     } else {
-        follow_end_chain(f, "files needed to restore the latest changes are missing");
+        follow_end_chain(
+            f, "files needed to restore the latest changes are missing");
     }
 }
 

@@ -5,8 +5,8 @@
  * asks for a full backup, which starts a new chain. It also asks for one when
  * users, roles or limits have changed, since no watch reports those.
  *
- * One thread calls these functions; follow_thread.h runs them alongside the full
- * backups.
+ * One thread calls these functions; follow_thread.h runs them alongside the
+ * full backups.
  */
 #ifndef CLIENT_BACKUP_FOLLOW_H
 #define CLIENT_BACKUP_FOLLOW_H

@@ -87,11 +87,13 @@ static void follow_thread_report_progress(struct follow_thread *t)
 {
     const struct follow *f = &t->follow;
     if (t->is_failure_reported) {
-        printf("Continuous backup has resumed; changes are stored up to revision %" PRId64 "\n",
+        printf("Continuous backup has resumed; changes are stored up to "
+               "revision %" PRId64 "\n",
                f->writer.last);
     }
     if (!t->is_chain_reported) {
-        printf("Backing up changes after revision %" PRId64 " every few seconds\n",
+        printf("Backing up changes after revision %" PRId64
+               " every few seconds\n",
                f->start_revision);
     }
     fflush(stdout);
@@ -99,7 +101,9 @@ static void follow_thread_report_progress(struct follow_thread *t)
      * repository grows until its owner removes old files. */
     if (f->writer.removes_from && !t->is_refusal_reported) {
         fprintf(stderr,
-                "%s: the credentials do not allow deleting objects, so changes will be kept in many small files; add a lifecycle rule to remove old ones\n",
+                "%s: the credentials do not allow deleting objects, so changes "
+                "will be kept in many small files; add a lifecycle rule to "
+                "remove old ones\n",
                 repository_text(f->writer.repository));
         t->is_refusal_reported = true;
     }
@@ -144,9 +148,10 @@ static void *follow_thread_observe(void *ctx)
         buf_reset(&why, why.max);
         int err = observer_step(o, &why);
         if (err && !is_reported) {
-            fprintf(stderr,
-                    "Warning: cannot record the cluster's hash and leases: %s\n",
-                    buf_text(&why));
+            fprintf(
+                stderr,
+                "Warning: cannot record the cluster's hash and leases: %s\n",
+                buf_text(&why));
         }
         is_reported = err || (is_reported && o->hash_wait_s > 0);
     }

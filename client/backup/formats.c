@@ -29,7 +29,8 @@ const char *formats_describe(struct slice head)
         {0, "7z\xbc\xaf", "a 7z archive; extract the snapshot with 7z x"},
         {0, "\3757zXZ", "compressed with xz; decompress it with xz -d"},
         {0, "BZh", "compressed with bzip2; decompress it with bzip2 -d"},
-        {0, "\x04\x22\x4d\x18", "compressed with lz4; decompress it with lz4 -d"},
+        {0, "\x04\x22\x4d\x18",
+         "compressed with lz4; decompress it with lz4 -d"},
         {0, "Salted__", "encrypted with openssl enc; decrypt it first"},
         {0, "-----BEGIN PGP", "encrypted with gpg; decrypt it first"},
     };

@@ -158,8 +158,9 @@ static int http_explain(struct exchange *x, CURLcode code, const char *text)
     }
     if (x->error) {
         buf_printf(out, ": %s",
-                   x->system_error ? strerror(x->system_error)
-                                   : "the file was truncated during the upload");
+                   x->system_error
+                       ? strerror(x->system_error)
+                       : "the file was truncated during the upload");
         return x->system_error == ENOSPC ? ERR_NO_SPACE : ERR_IO;
     }
     buf_printf(out, ": %s", *text ? text : curl_easy_strerror(code));

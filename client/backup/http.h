@@ -26,8 +26,9 @@ struct http_notes {
 
 struct http_request {
     const char *method;
-    const char *url;            /* http:// or https:// */
-    const char *const *headers; /* "Name: value", terminated by NULL; NULL: none */
+    const char *url; /* http:// or https:// */
+    const char *const
+        *headers; /* "Name: value", terminated by NULL; NULL: none */
     struct slice body;
     FILE *body_file; /* not NULL: sends `body_size` bytes from the file's
                         current position instead of `body` */

@@ -148,8 +148,8 @@ static void leftovers_hurry(struct repository *d, bool is_hurried)
     }
 }
 
-/* Called when a signal terminates the process. The checksum remains, because the
- * server may still complete a request of another thread. */
+/* Called when a signal terminates the process. The checksum remains, because
+ * the server may still complete a request of another thread. */
 static void leftovers_on_signal(void *ctx)
 {
     struct leftovers_note *n = ctx;

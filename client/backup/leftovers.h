@@ -1,8 +1,8 @@
 /*
  * Leftovers of a backup whose storing was interrupted: its checksum, which is
  * stored first, and parts of an upload, which are billed although no list of
- * files shows them. They are removed after a failure; an upload is also removed after
- * SIGHUP, SIGINT or SIGTERM. After a crash the next command that stores a
+ * files shows them. They are removed after a failure; an upload is also removed
+ * after SIGHUP, SIGINT or SIGTERM. After a crash the next command that stores a
  * backup removes them.
  *
  * For an S3 repository a note in the scratch directory names the backup, and is

@@ -100,10 +100,11 @@ static enum MHD_Result metrics_answer(void *ctx, struct MHD_Connection *c,
         bool works =
             !fails[BACKUP_PART_FULL] && !fails[BACKUP_PART_CHANGES] && !hangs;
         pthread_mutex_unlock(&lock);
-        buf_append_str(&out,
-                       works   ? "ok\n"
-                       : hangs ? "the backup storage or the cluster is not responding\n"
-                               : "backups are failing; see the job's log for the cause\n");
+        buf_append_str(
+            &out,
+            works   ? "ok\n"
+            : hangs ? "the backup storage or the cluster is not responding\n"
+                    : "backups are failing; see the job's log for the cause\n");
         status = works ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
     } else {
         buf_append_str(&out, "metrics are at /metrics\n");

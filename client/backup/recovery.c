@@ -99,7 +99,9 @@ static void recovery_append_windows(const struct recovery_window *all,
                                     size_t count, struct buf *why)
 {
     if (count == 0) {
-        buf_append_str(why, "it contains only full backups (\"backup list\" shows their times); use \"backup save --follow\" to also save the changes between them");
+        buf_append_str(why, "it contains only full backups (\"backup list\" "
+                            "shows their times); use \"backup save --follow\" "
+                            "to also save the changes between them");
         return;
     }
     buf_append_str(why, "you can restore any point in time from ");
@@ -195,7 +197,8 @@ static int recovery_choose_history(const struct repository *d,
         *ret = *newest;
         return 0;
     }
-    buf_printf(why, "%s contains backups of several clusters; specify one of them:",
+    buf_printf(why,
+               "%s contains backups of several clusters; specify one of them:",
                repository_text(d));
     for (const struct recovery_point *p = all; p < all + count; p++) {
         if (!recovery_is_empty(p)) {
@@ -389,7 +392,8 @@ static int recovery_find_in(struct repository *d, struct repository_list *list,
         buf_printf(why, "%s contains no backup%s", repository_text(d),
                    d->has_selection ? " of this history" : "");
     } else if (count == 0) {
-        buf_printf(why, "%s does not contain the requested state; ", repository_text(d));
+        buf_printf(why, "%s does not contain the requested state; ",
+                   repository_text(d));
         recovery_append_windows(windows, window_count, why);
     } else {
         err = recovery_choose_history(d, candidates, count, ret, why);

@@ -246,8 +246,9 @@ static int recovery_fetch_collect(struct repository *d,
             }
         }
         if (!p) {
-            buf_printf(why, "%s contains no changes from revision %" PRId64 " onward",
-                       repository_text(d), g->after + 1);
+            buf_printf(
+                why, "%s contains no changes from revision %" PRId64 " onward",
+                repository_text(d), g->after + 1);
             err = ERR_NOT_FOUND;
             break;
         }
@@ -262,7 +263,8 @@ static int recovery_fetch_collect(struct repository *d,
                                           : err_text(err));
         }
         if (err == ERR_CORRUPT) {
-            buf_printf(why, ". Use --at %" PRId64 " to get the last state before it",
+            buf_printf(why,
+                       ". Use --at %" PRId64 " to get the last state before it",
                        g->after);
         }
     }
@@ -421,7 +423,7 @@ static bool recovery_fetch_keeps_lease(void *ctx, int64_t id)
 
 /* Removes from the backup in `fd` what the cluster had removed. */
 static int recovery_fetch_trim(struct collected_changes *g,
-                               int64_t compact_revision, const char *folder,
+                               int64_t compact_revision, const char *directory,
                                int fd)
 {
     char path[32];
@@ -431,7 +433,7 @@ static int recovery_fetch_trim(struct collected_changes *g,
                   : 0;
     if (!err &&
         (g->has_ended_leases || compact_revision > g->base.compact_revision)) {
-        err = restore_trim(path, folder, compact_revision,
+        err = restore_trim(path, directory, compact_revision,
                            recovery_fetch_keeps_lease, &g->observed, fd);
     }
     return err;
@@ -445,8 +447,8 @@ int recovery_fetch(struct repository *d, struct repository_list *list,
     if (!m->chain) {
         return repository_fetch(d, m->base.name, into, why);
     }
-    char *folder = scratch_folder_make(why);
-    if (!folder) {
+    char *directory = scratch_directory_make(why);
+    if (!directory) {
         return ERR_IO;
     }
     int err = scratch_unnamed_open(&base, scratch_place(), why);
@@ -462,7 +464,7 @@ int recovery_fetch(struct repository *d, struct repository_list *list,
      * name says: that of a stream is chosen before the snapshot is received. */
     err = err ? err
               : recovery_fetch_result(
-                    restore_status_read(base.path, folder, &g.base), why);
+                    restore_status_read(base.path, directory, &g.base), why);
     g.after = g.base.store_revision = MAX(g.base.store_revision, 1);
     g.to = MAX(g.to, 1);
     err = err ? err : recovery_fetch_collect(d, list, m, &g, why);
@@ -481,7 +483,8 @@ int recovery_fetch(struct repository *d, struct repository_list *list,
                                    : g.observed.compact_revision;
     err = err ? err
               : recovery_fetch_result(recovery_fetch_trim(&g, compact_revision,
-                                                          folder, fileno(into)),
+                                                          directory,
+                                                          fileno(into)),
                                       why);
     if (!err && options.ret_hashed) {
         *options.ret_hashed = g.observed;
@@ -490,6 +493,6 @@ int recovery_fetch(struct repository *d, struct repository_list *list,
     }
     free(g.leases);
     idmap_release(&g.used_leases);
-    scratch_remove(folder);
+    scratch_remove(directory);
     return err;
 }

@@ -71,17 +71,18 @@ int repository_open(const char *where, bool for_writing,
     void *ctx = NULL;
     if (!*where || (!is_s3 && strstr(where, "://"))) {
         buf_printf(why,
-                   "\"%s\": the backup location must be a directory or s3://bucket/prefix",
+                   "\"%s\": the backup location must be a directory or "
+                   "s3://bucket/prefix",
                    where);
         return ERR_INVALID;
     }
     int err = is_s3 ? repository_s3_open(where, &ctx, why)
-                    : repository_folder_open(where, for_writing, &ctx, why);
+                    : repository_directory_open(where, for_writing, &ctx, why);
     if (err) {
         return err;
     }
     struct repository *d = mem_zalloc(sizeof *d);
-    d->driver = is_s3 ? &repository_s3_driver : &repository_folder_driver;
+    d->driver = is_s3 ? &repository_s3_driver : &repository_directory_driver;
     d->ctx = ctx;
     d->text = mem_strdup(where);
     d->scratch = is_s3 ? scratch_place() : d->text;
@@ -350,8 +351,8 @@ static int store_sum(struct repository *d, const char *name, const char *sum,
 /* ---- store, fetch, remove ---- */
 
 /* Backups that are in the repository now were made before `b`. If their names
- * have later times, a clock was ahead: it also dated the files of a directory, and
- * so they get the last time before `b`. */
+ * have later times, a clock was ahead: it also dated the files of a directory,
+ * and so they get the last time before `b`. */
 static void repository_date_earlier(struct repository *d,
                                     const struct repository_backup *b)
 {
@@ -439,7 +440,8 @@ static int read_sum(struct repository *d, const char *name,
     int err = d->driver->get(d->ctx, sum_file, file, why);
     fclose(file);
     if (!err && strspn(text, "0123456789abcdef") != DIGITS) {
-        buf_printf(why, "%s/%s does not contain a SHA-256 checksum", d->text, sum_file);
+        buf_printf(why, "%s/%s does not contain a SHA-256 checksum", d->text,
+                   sum_file);
         err = ERR_CORRUPT;
     }
     if (!err) {
@@ -471,12 +473,14 @@ static int repository_fetch_stored(struct repository *d, const char *name,
         return err;
     }
     if (fflush(into) != 0 || repository_sum(into, real) != 0) {
-        buf_printf(why, "cannot verify the copy of %s: %s", name, strerror(errno));
+        buf_printf(why, "cannot verify the copy of %s: %s", name,
+                   strerror(errno));
         return ERR_IO;
     }
     if (strcmp(expected, real) != 0) {
         buf_printf(why,
-                   "%s/%s is damaged: its SHA-256 is %s, but %s.sha256 contains %s. Use an older backup",
+                   "%s/%s is damaged: its SHA-256 is %s, but %s.sha256 "
+                   "contains %s. Use an older backup",
                    d->text, name, real, name, expected);
         return ERR_CORRUPT;
     }

@@ -15,7 +15,7 @@
  * It has an observation, and is encoded like a change file.
  * The functions ignore all other files in a repository.
  *
- * repository.c calls one of two drivers, repository_folder.c and
+ * repository.c calls one of two drivers, repository_directory.c and
  * repository_s3.c. Functions return 0 or ERR_*; after an error `why` has one
  * line of text.
  */
@@ -198,9 +198,9 @@ struct repository {
 int repository_store_bytes(struct repository *d, const char *name,
                            struct slice bytes, struct buf *why);
 
-int repository_folder_open(const char *path, bool for_writing, void **ret_ctx,
-                           struct buf *why);
-extern const struct repository_driver repository_folder_driver;
+int repository_directory_open(const char *path, bool for_writing,
+                              void **ret_ctx, struct buf *why);
+extern const struct repository_driver repository_directory_driver;
 int repository_s3_open(const char *url, void **ret_ctx, struct buf *why);
 extern const struct repository_driver repository_s3_driver;
 

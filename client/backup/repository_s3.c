@@ -121,9 +121,11 @@ static int repository_s3_read_page(const struct s3 *s, struct slice answer,
     if (!xml.is_well_formed ||
         strncmp(xml.document[1].name, "List", strlen("List")) != 0 ||
         strcmp(xml.document[1].name, "ListAllMyBucketsResult") == 0) {
-        fault = "the response is not a complete XML object listing; check AWS_ENDPOINT_URL";
+        fault = "the response is not a complete XML object listing; check "
+                "AWS_ENDPOINT_URL";
     } else if (!repository_s3_advance(xml.document, at)) {
-        fault = "the S3 server truncated the list of backups and did not send the rest";
+        fault = "the S3 server truncated the list of backups and did not send "
+                "the rest";
     } else {
         repository_s3_add_objects(xml.document, add, to);
     }
@@ -146,7 +148,8 @@ static int repository_s3_list(void *ctx,
     do {
         if (page_count++ == PAGES_MAX) {
             buf_printf(why,
-                       "%s: too many other objects are stored alongside the backups; use a dedicated prefix for backups",
+                       "%s: too many other objects are stored alongside the "
+                       "backups; use a dedicated prefix for backups",
                        s->text);
             err = ERR_TOO_LARGE;
             break;
@@ -197,7 +200,8 @@ static void repository_s3_report_versioning(struct s3 *s,
         strcmp(buf_text(delete_marker), "true") == 0) {
         s->is_versioning_reported = true;
         fprintf(stderr,
-                "%s has versioning enabled, so deleted backups use space until a lifecycle rule on the bucket removes them\n",
+                "%s has versioning enabled, so deleted backups use space until "
+                "a lifecycle rule on the bucket removes them\n",
                 s->text);
     }
 }

@@ -114,9 +114,9 @@ void retention_choose(struct repository_list *list,
 }
 
 /* The oldest files go first, so that an interruption leaves later states whole.
- * A bucket may reject the deletion of a locked file, which must not prevent deleting the
- * others. There are many change files, and the recent ones come last, so the
- * first rejection ends their removal. */
+ * A bucket may reject the deletion of a locked file, which must not prevent
+ * deleting the others. There are many change files, and the recent ones come
+ * last, so the first rejection ends their removal. */
 int retention_remove(struct repository *d, const struct repository_list *list,
                      const struct retention_rule *rule, struct buf *why)
 {

@@ -51,15 +51,16 @@ void s3_close(struct s3 *s);
 #define S3_EMPTY_SHA256 \
     "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 /* Signs `r` and sends it to `path`, which it frees: path and query relative to
- * the bucket's URL. Retries while the server is busy or the connection fails, and
- * resumes a download where it was interrupted. `sum` is the body's SHA-256 in
- * hexadecimal, `md5` its MD5 in base64; `md5` NULL: there is no body.
+ * the bucket's URL. Retries while the server is busy or the connection fails,
+ * and resumes a download where it was interrupted. `sum` is the body's SHA-256
+ * in hexadecimal, `md5` its MD5 in base64; `md5` NULL: there is no body.
  * ERR_NOT_FOUND; ERR_DENIED: the key lacks the permission; ERR_UNSUPPORTED: the
  * server does not have this operation; ERR_REFUSED: another error of the
  * server. */
 int s3_send(struct s3 *s, struct http_request *r, char *path, const char *sum,
             const char *md5, struct buf *answer, struct buf *why);
-/* Returns an object's path relative to the bucket's URL; the caller frees it. */
+/* Returns an object's path relative to the bucket's URL; the caller frees it.
+ */
 char *s3_object_path(const struct s3 *s, const char *name);
 
 /* s3_upload.c: uploads are atomic, the object appears complete or not at all.

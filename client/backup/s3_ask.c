@@ -131,7 +131,8 @@ static int s3_attempt(struct s3 *s, struct http_request *r, const char *path,
     const char *headers[S3_SIGNED_HEADERS_MAX + 2] = {NULL};
     *ret_has_adapted = false;
     buf_reset(answer, answer->max);
-    /* A thread that terminates the process may abort an upload at the same time. */
+    /* A thread that terminates the process may abort an upload at the same
+     * time. */
     pthread_mutex_lock(&s->lock);
     if (s3_renew_key(s, r, answer) != 0) {
         pthread_mutex_unlock(&s->lock);

@@ -16,7 +16,8 @@ static int read_part_size(struct s3 *s, const char *text, struct buf *why)
     if (*text && (text_parse_u64(text, 10, &mib) != 0 || mib < MIB_MIN ||
                   mib > MIB_MAX)) {
         buf_printf(why,
-                   "invalid COFRE_S3_PART_MIB \"%s\": expected a number of MiB from %d to %d",
+                   "invalid COFRE_S3_PART_MIB \"%s\": expected a number of MiB "
+                   "from %d to %d",
                    text, MIB_MIN, MIB_MAX);
         return ERR_INVALID;
     }

@@ -154,7 +154,9 @@ static int s3_upload_send_part(struct upload *u, unsigned number, uint64_t size)
     int err = s3_upload_send_bytes(u, size, path, &etag);
     u->s->is_patient = false;
     if (err == 0 && etag.size == 0) {
-        buf_printf(u->why, "%s: the server did not return an ETag for an uploaded part", u->s->text);
+        buf_printf(u->why,
+                   "%s: the server did not return an ETag for an uploaded part",
+                   u->s->text);
         err = ERR_REFUSED;
     }
     if (err == 0) {
@@ -335,8 +337,8 @@ static int send_stream(struct upload *u, int fd, EVP_MD_CTX *all)
     for (unsigned number = 1; err == 0 && size == room; number++) {
         err = fill_part(u, fd, room, all, &size);
         if (err == 0 && number > STREAM_PARTS_MAX) {
-            buf_printf(u->why, "%s: the upload needs more than %d parts", u->s->text,
-                       STREAM_PARTS_MAX);
+            buf_printf(u->why, "%s: the upload needs more than %d parts",
+                       u->s->text, STREAM_PARTS_MAX);
             err = ERR_TOO_LARGE;
         }
         if (err == 0 && (size || number == 1)) {

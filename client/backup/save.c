@@ -64,7 +64,8 @@ static int save_label(struct save *s, int64_t bump_revision, struct buf *why)
          history_differs(&s->before.lineage.history, &now.lineage.history) ||
          lineage_compare(&s->before.lineage, &now.lineage).relation ==
              LINEAGE_DIVERGED)) {
-        buf_append_str(why, "the responding cluster is not the one on which the backup started");
+        buf_append_str(why, "the responding cluster is not the one on which "
+                            "the backup started");
         err = ERR_UNAVAILABLE;
     }
     err = err ? err
@@ -105,7 +106,8 @@ static void save_observe(struct save *s, int64_t compact_revision)
     }
     if (!err && compact_revision > MAX(o->compact_revision, 1) &&
         compact_revision != revision) {
-        buf_append_str(why, "the hash came from a member that is lagging behind");
+        buf_append_str(why,
+                       "the hash came from a member that is lagging behind");
         err = ERR_UNAVAILABLE;
     }
     err = err ? err : source_leases(s->source, revision, o, why);
@@ -250,11 +252,12 @@ static bool save_has_lagged(const struct save *s,
                              status->is_auth_enabled, status->limits_revision);
     if (status->store_revision < s->before.revision && s->before.revision > 1) {
         buf_printf(why,
-                   "the snapshot is at revision %" PRId64 ", but the cluster had reached %" PRId64,
+                   "the snapshot is at revision %" PRId64
+                   ", but the cluster had reached %" PRId64,
                    status->store_revision, s->before.revision);
     } else if (users < s->result->backup.users) {
-        buf_append_str(why,
-                       "the snapshot is missing a change to users, roles or limits");
+        buf_append_str(
+            why, "the snapshot is missing a change to users, roles or limits");
     } else {
         return false;
     }
@@ -268,12 +271,12 @@ static int save_verify(struct save *s, const char *path, const char *place,
 {
     struct save_result *r = s->result;
     struct restore_status status;
-    char *folder = scratch_folder_make_in(place, why);
-    if (!folder) {
+    char *directory = scratch_directory_make_in(place, why);
+    if (!directory) {
         return ERR_IO;
     }
-    int err = restore_status_read(path, folder, &status);
-    scratch_remove(folder);
+    int err = restore_status_read(path, directory, &status);
+    scratch_remove(directory);
     if (err) {
         buf_append_str(why, restore_error_text());
         return err;
@@ -311,8 +314,9 @@ static int save_receive_file(struct save *s, int fd, const char *path,
 /* The encoder works while the snapshot is received and verified. */
 static int save_encode_file(struct save *s, int out_fd, struct buf *why)
 {
-    const char *folder = repository_scratch(s->repository);
-    const char *place = s->options->codec.recipients ? scratch_place() : folder;
+    const char *directory = repository_scratch(s->repository);
+    const char *place =
+        s->options->codec.recipients ? scratch_place() : directory;
     struct scratch_unnamed plain;
     struct codec_thread encoder;
     int err = scratch_unnamed_open(&plain, place, why);
@@ -328,22 +332,23 @@ static int save_encode_file(struct save *s, int out_fd, struct buf *why)
         number = codec_thread_end(&encoder);
     }
     scratch_unnamed_close(&plain);
-    return err || !number ? err : save_fail(folder, number, why);
+    return err || !number ? err : save_fail(directory, number, why);
 }
 
 static int save_file(struct save *s, struct buf *why)
 {
-    const char *folder = repository_scratch(s->repository);
+    const char *directory = repository_scratch(s->repository);
     struct stat st = {0};
     int fd = -1;
-    char *path = scratch_file_make(folder, &fd, why);
+    char *path = scratch_file_make(directory, &fd, why);
     if (!path) {
         return ERR_IO;
     }
-    int err = save_is_encoded(s) ? save_encode_file(s, fd, why)
-                                 : save_receive_file(s, fd, path, folder, why);
+    int err = save_is_encoded(s)
+                  ? save_encode_file(s, fd, why)
+                  : save_receive_file(s, fd, path, directory, why);
     if (!err && (fsync(fd) != 0 || fstat(fd, &st) != 0)) {
-        err = save_fail(folder, errno, why);
+        err = save_fail(directory, errno, why);
     }
     close(fd);
     if (!err) {

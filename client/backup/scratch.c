@@ -60,13 +60,13 @@ static void remove_all(const char *path)
 
 /* A command holds a lock on its directories, and sets their sticky bit once it
  * has the lock. */
-static bool scratch_is_abandoned(int folder, const char *name,
+static bool scratch_is_abandoned(int directory, const char *name,
                                  const struct stat *st)
 {
     if (!S_ISDIR(st->st_mode) || !(st->st_mode & S_ISVTX)) {
         return st->st_mtime < time(NULL) - ABANDONED_S;
     }
-    int fd = openat(folder, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    int fd = openat(directory, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     bool is_unlocked = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0;
     if (fd >= 0) {
         close(fd);
@@ -75,17 +75,17 @@ static bool scratch_is_abandoned(int folder, const char *name,
 }
 
 /* Removes files that killed processes have left in the directory. */
-static void remove_abandoned(const char *folder)
+static void remove_abandoned(const char *directory)
 {
     struct dirent *e;
     struct stat st;
-    DIR *dir = opendir(folder);
+    DIR *dir = opendir(directory);
     while (dir && (e = readdir(dir))) {
         if (strncmp(e->d_name, NAME_PREFIX, strlen(NAME_PREFIX)) == 0 &&
             fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
             st.st_uid == geteuid() &&
             scratch_is_abandoned(dirfd(dir), e->d_name, &st)) {
-            char *path = mem_printf("%s/%s", folder, e->d_name);
+            char *path = mem_printf("%s/%s", directory, e->d_name);
             remove_all(path);
             free(path);
         }
@@ -224,16 +224,16 @@ void scratch_free_signals(void)
 
 const char *scratch_place(void)
 {
-    const char *folder = getenv("TMPDIR");
-    return folder && *folder ? folder : "/tmp";
+    const char *directory = getenv("TMPDIR");
+    return directory && *directory ? directory : "/tmp";
 }
 
 /* Absolute: the working directory may change before the file is removed. */
-static char *template_in(const char *folder, struct buf *why)
+static char *template_in(const char *directory, struct buf *why)
 {
-    char *whole = realpath(folder, NULL);
+    char *whole = realpath(directory, NULL);
     if (!whole) {
-        buf_printf(why, "%s: %s", folder, strerror(errno));
+        buf_printf(why, "%s: %s", directory, strerror(errno));
         return NULL;
     }
     remove_abandoned(whole);
@@ -265,9 +265,9 @@ static char *scratch_keep(char *path, bool is_made, struct buf *why)
     return path;
 }
 
-char *scratch_file_make(const char *folder, int *ret_fd, struct buf *why)
+char *scratch_file_make(const char *directory, int *ret_fd, struct buf *why)
 {
-    char *path = template_in(folder, why);
+    char *path = template_in(directory, why);
     if (path) {
         pthread_mutex_lock(&lock);
         *ret_fd = mkostemp(path, O_CLOEXEC);
@@ -277,14 +277,14 @@ char *scratch_file_make(const char *folder, int *ret_fd, struct buf *why)
     return path;
 }
 
-char *scratch_folder_make(struct buf *why)
+char *scratch_directory_make(struct buf *why)
 {
-    return scratch_folder_make_in(scratch_place(), why);
+    return scratch_directory_make_in(scratch_place(), why);
 }
 
-char *scratch_folder_make_in(const char *folder, struct buf *why)
+char *scratch_directory_make_in(const char *directory, struct buf *why)
 {
-    char *path = template_in(folder, why);
+    char *path = template_in(directory, why);
     if (path) {
         pthread_mutex_lock(&lock);
         path = scratch_keep(path, mkdtemp(path) != NULL, why);
@@ -313,11 +313,11 @@ void scratch_remove(char *path)
     free(path);
 }
 
-int scratch_unnamed_open(struct scratch_unnamed *u, const char *folder,
+int scratch_unnamed_open(struct scratch_unnamed *u, const char *directory,
                          struct buf *why)
 {
     int fd = -1;
-    char *path = scratch_file_make(folder, &fd, why);
+    char *path = scratch_file_make(directory, &fd, why);
     if (!path) {
         return ERR_IO;
     }

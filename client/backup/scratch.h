@@ -15,8 +15,8 @@
 #include "base/buf.h"
 
 /* Starts the thread that handles these signals; call it before any other thread
- * starts. `is_service`: SIGTERM is a normal shutdown with exit status 0. Further
- * calls do nothing. */
+ * starts. `is_service`: SIGTERM is a normal shutdown with exit status 0.
+ * Further calls do nothing. */
 void scratch_guard(bool is_service);
 
 /* Returns $TMPDIR, or /tmp if it is not set. */
@@ -26,9 +26,9 @@ const char *scratch_place(void);
  * scratch_place(), that only this user can read. Return its absolute path;
  * NULL: `why` has the reason. At most SCRATCH_MAX may exist at a time. */
 enum { SCRATCH_MAX = 8 };
-char *scratch_file_make(const char *folder, int *ret_fd, struct buf *why);
-char *scratch_folder_make(struct buf *why);
-char *scratch_folder_make_in(const char *folder, struct buf *why);
+char *scratch_file_make(const char *directory, int *ret_fd, struct buf *why);
+char *scratch_directory_make(struct buf *why);
+char *scratch_directory_make_in(const char *directory, struct buf *why);
 /* Removes the file or directory, if it still exists, and frees the path. */
 void scratch_remove(char *path);
 
@@ -39,7 +39,7 @@ struct scratch_unnamed {
     char path[32]; /* opens the file again, in this process */
 };
 /* ERR_IO: `why` has the reason. */
-int scratch_unnamed_open(struct scratch_unnamed *u, const char *folder,
+int scratch_unnamed_open(struct scratch_unnamed *u, const char *directory,
                          struct buf *why);
 void scratch_unnamed_close(struct scratch_unnamed *u);
 

@@ -332,7 +332,8 @@ static void source_stream_on_end(void *ctx, int code, const char *text)
     struct source_stream *w = ctx;
     if (!w->err) {
         w->err = ERR_UNAVAILABLE;
-        buf_printf(&w->reason, "the watch was terminated: %s", text ? text : "");
+        buf_printf(&w->reason, "the watch was terminated: %s",
+                   text ? text : "");
     }
     source_stream_wake(w);
 }
@@ -483,8 +484,10 @@ int source_watch(struct source *s, int64_t from_revision,
 {
     source_unwatch(s);
     if (source_has_namespace(s)) {
-        buf_append_str(why,
-                       "the endpoint is a proxy with --namespace, so its watch does not cover all keys in the backup; use the members' endpoints");
+        buf_append_str(
+            why,
+            "the endpoint is a proxy with --namespace, so its watch does not "
+            "cover all keys in the backup; use the members' endpoints");
         return ERR_UNAVAILABLE;
     }
     /* A watch may start at the compacted revision, but that may lack changes.

@@ -10,8 +10,8 @@
 #include "base/file.h"
 #include "cli.h"
 
-bool apart_run(void (*work)(const char *folder, void *result),
-               const char *folder, void *result, size_t size)
+bool apart_run(void (*work)(const char *directory, void *result),
+               const char *directory, void *result, size_t size)
 {
     int ends[2];
     if (pipe(ends) != 0) {
@@ -21,7 +21,7 @@ bool apart_run(void (*work)(const char *folder, void *result),
     pid_t child = fork();
     if (child == 0) {
         scratch_free_signals();
-        work(folder, result);
+        work(directory, result);
         fflush(stdout);
         _exit(file_write(ends[1], slice_of(result, size)) == 0 ? 0 : 1);
     }

@@ -9,7 +9,7 @@
 /* Calls `work` in a child process. It fills the `size` bytes of `result`, which
  * are copied to the parent, and may print. Call scratch_guard() before. False:
  * the child exited early. */
-bool apart_run(void (*work)(const char *folder, void *result),
-               const char *folder, void *result, size_t size);
+bool apart_run(void (*work)(const char *directory, void *result),
+               const char *directory, void *result, size_t size);
 
 #endif

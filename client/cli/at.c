@@ -44,7 +44,10 @@ void at_query_history(struct cli *x, struct revision_times *ret)
 void at_explain_missing_times(const struct revision_times *h)
 {
     if (h->times.count == 0) {
-        fprintf(stderr, "Timestamps are unavailable because no endpoint has recorded them. etcd, older versions of cofre and builds without the \"timeline\" feature do not record timestamps.\n");
+        fprintf(stderr,
+                "Timestamps are unavailable because no endpoint has recorded "
+                "them. etcd, older versions of cofre and builds without the "
+                "\"timeline\" feature do not record timestamps.\n");
     }
 }
 
@@ -91,11 +94,14 @@ _Noreturn void at_refuse_compacted(const struct revision_times *h,
 {
     if (h->compact_revision == 0) {
         cli_exit(CLI_EXIT_ERROR,
-                 "revision %" PRId64 " has been compacted; only later revisions, up to %" PRId64 ", may still be available",
+                 "revision %" PRId64
+                 " has been compacted; only later revisions, up to %" PRId64
+                 ", may still be available",
                  revision, h->revision);
     }
     cli_exit(CLI_EXIT_ERROR,
-             "the requested state has been compacted; the oldest available state is %s",
+             "the requested state has been compacted; the oldest available "
+             "state is %s",
              at_name_of(h, h->compact_revision));
 }
 
@@ -103,8 +109,11 @@ static int64_t at_revision_at(const struct revision_times *h, int64_t at_s)
 {
     struct times_state s;
     if (h->times.count == 0) {
-        cli_exit(CLI_EXIT_ERROR,
-                 "no endpoint has recorded revision timestamps (etcd, older versions of cofre and builds without the \"timeline\" feature do not record them); specify a revision instead of a time");
+        cli_exit(
+            CLI_EXIT_ERROR,
+            "no endpoint has recorded revision timestamps (etcd, older "
+            "versions of cofre and builds without the \"timeline\" feature do "
+            "not record them); specify a revision instead of a time");
     }
     if (at_s > h->now_s) {
         struct buf now = BUF_INIT(128);
@@ -126,7 +135,8 @@ static int64_t at_revision_at(const struct revision_times *h, int64_t at_s)
         }
         append_time(times_first_s(&h->times), &first);
         cli_exit(CLI_EXIT_ERROR,
-                 "this member has revision timestamps only since %s; for an earlier state, specify a revision (%" PRId64 " or later)",
+                 "this member has revision timestamps only since %s; for an "
+                 "earlier state, specify a revision (%" PRId64 " or later)",
                  buf_text(&first), oldest);
     }
     struct times_span later;
@@ -134,7 +144,8 @@ static int64_t at_revision_at(const struct revision_times *h, int64_t at_s)
         times_of(&h->times, s.revision + 1, &later) == 0 &&
         later.to_s - later.from_s >= CLOSE_S) {
         fprintf(stderr,
-                "Revisions %" PRId64 " to %" PRId64 " may have been written before or after that time; using %s.\n",
+                "Revisions %" PRId64 " to %" PRId64
+                " may have been written before or after that time; using %s.\n",
                 s.revision + 1, s.revision_latest, at_name_of(h, s.revision));
     }
     return s.revision;

@@ -22,8 +22,8 @@ void at_check(const char *text);
 void at_query_history(struct cli *x, struct revision_times *ret);
 /* Prints why the output has no times, if no endpoint has them. */
 void at_explain_missing_times(const struct revision_times *h);
-/* Returns the revision that `text` names. If its state cannot be read, exits the
- * process with the reason and the available revisions. */
+/* Returns the revision that `text` names. If its state cannot be read, exits
+ * the process with the reason and the available revisions. */
 int64_t at_revision(struct cli *x, const struct revision_times *h,
                     const char *text);
 /* As at_revision() for the value of --at, with a query of the times; 0: the

@@ -85,8 +85,8 @@ const struct cli_command cli_auth = {
     .children = (const struct cli_command *const[]){
         CLI_COMMAND(&cli_auth, "enable", NULL, "Enables authentication", NULL,
                     auth_run_enable),
-        CLI_COMMAND(&cli_auth, "disable", NULL, "Disables authentication",
-                    NULL, run_disable),
+        CLI_COMMAND(&cli_auth, "disable", NULL, "Disables authentication", NULL,
+                    run_disable),
         CLI_COMMAND(&cli_auth, "status", NULL,
                     "Shows whether authentication is enabled", NULL,
                     auth_run_status),

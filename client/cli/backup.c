@@ -81,7 +81,8 @@ static void backup_run_list(struct cli *x, int argc, char **argv)
     struct repository_list list;
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     if (argc != 1) {
-        cli_refuse_usage(x, "backup list requires one argument: a directory or s3://bucket/prefix");
+        cli_refuse_usage(x, "backup list requires one argument: a directory or "
+                            "s3://bucket/prefix");
     }
     cli_begin_local(x, CLI_SIMPLE | CLI_TABLE | CLI_JSON);
     struct backup_place place;
@@ -107,9 +108,9 @@ static void backup_run_remove(struct cli *x, int argc, char **argv)
     struct repository_list list;
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     if (argc != 1 || !strstr(argv[0], "/" RECOVERY_HISTORY_PREFIX)) {
-        cli_refuse_usage(
-            x,
-            "backup remove requires one argument: a directory or s3://bucket/prefix, followed by a slash and a history shown by \"backup list\"");
+        cli_refuse_usage(x, "backup remove requires one argument: a directory "
+                            "or s3://bucket/prefix, followed by a slash and a "
+                            "history shown by \"backup list\"");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     backup_place_open(x, argv[0], &place);

@@ -7,11 +7,11 @@
 #include "backup/scratch.h"
 #include "restore/restore.h"
 
-#define BACKUP_IDENTITY_FLAG                                               \
-    {                                                                      \
-        "identity", PFLAG_LINES, "",                                       \
+#define BACKUP_IDENTITY_FLAG                                          \
+    {                                                                 \
+        "identity", PFLAG_LINES, "",                                  \
             "private key file for encrypted backups (- for standard " \
-            "input); may be repeated"                                \
+            "input); may be repeated"                                 \
     }
 
 /* ---- backup_keys.c ---- */
@@ -22,8 +22,8 @@ const struct age_keys *backup_recipients(struct cli *x);
 const struct age_keys *backup_identities(struct cli *x);
 /* Whether a file has the private key of backups, or one in PEM format. */
 bool backup_has_private_key(const char *path, bool includes_pem);
-/* Exits the process if a file that is about to be replaced has a private key, or
- * belongs to a directory of backups. */
+/* Exits the process if a file that is about to be replaced has a private key,
+ * or belongs to a directory of backups. */
 void backup_protect_file(struct cli *x, const char *path);
 
 /* ---- backup_open.c: these exit the process on failure ---- */
@@ -40,7 +40,7 @@ struct backup_place {
 void backup_place_open(struct cli *x, const char *where,
                        struct backup_place *ret);
 /* The directory or URL in `where`, without such a name. */
-const char *backup_folder_of(struct cli *x, const char *where);
+const char *backup_directory_of(struct cli *x, const char *where);
 /* Parses --at; an age becomes a time. */
 struct at backup_read_at(const char *text);
 /* True if `where` is a regular file. */
@@ -63,10 +63,11 @@ void backup_copy(struct cli *x, const char *where, const char *at,
 /* Returns a path at which this process can read the plain content of `file`:
  * the file itself, or a temporary one in `folder`. `file` may be a pipe, or "-"
  * for standard input. Exits if it is an archive. */
-const char *backup_decode(struct cli *x, const char *file, const char *folder);
+const char *backup_decode(struct cli *x, const char *file,
+                          const char *directory);
 /* Creates a temporary file without a name, which lasts until it is closed or
  * the process exits. */
-void backup_open_unnamed(struct scratch_unnamed *u, const char *folder);
+void backup_open_unnamed(struct scratch_unnamed *u, const char *directory);
 
 /* ---- backup_range.c ---- */
 struct backup_range {

@@ -17,11 +17,11 @@
 #include "base/mem.h"
 #include "base/revision_clock.h"
 
-#define AT_FLAG                                               \
-    {                                                         \
-        "at", PFLAG_STRING, "",                               \
+#define AT_FLAG                                                  \
+    {                                                            \
+        "at", PFLAG_STRING, "",                                  \
             "restore to this point (requires backups made with " \
-            "--follow): " AT_HELP                              \
+            "--follow): " AT_HELP                                \
     }
 
 static const struct pflag fetch_flags[] = {
@@ -120,7 +120,8 @@ static void backup_fetch_check_target(const char *target)
         if (repository_list(d, &list, &why) == 0 && list.count &&
             !repository_lacks_sum(d, list.all[0].name)) {
             cli_exit(CLI_EXIT_BAD_ARGS,
-                     "%s contains backups; fetch into a different directory, or specify a file name",
+                     "%s contains backups; fetch into a different directory, "
+                     "or specify a file name",
                      target);
         }
         repository_list_release(&list);
@@ -136,18 +137,20 @@ static void run_fetch(struct cli *x, int argc, char **argv)
     int fd = -1;
     at_check(pflag_text(&x->flags, "at"));
     if (argc != 2) {
-        cli_refuse_usage(x, "backup fetch requires two arguments: the backup location and an output file");
+        cli_refuse_usage(x, "backup fetch requires two arguments: the backup "
+                            "location and an output file");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     if (strcmp(argv[1], "-") == 0) {
-        cli_exit(CLI_EXIT_BAD_ARGS,
-                 "backup fetch cannot write to standard output; specify a file");
+        cli_exit(
+            CLI_EXIT_BAD_ARGS,
+            "backup fetch cannot write to standard output; specify a file");
     }
     backup_protect_file(x, argv[1]);
     scratch_guard(false);
     backup_fetch_check_target(argv[1]);
     const char *path = backup_fetch_target(x, argv[1], "");
-    char *part = scratch_file_make(cli_folder_of(x, path), &fd, &why);
+    char *part = scratch_file_make(cli_directory_of(x, path), &fd, &why);
     if (!part) {
         backup_refuse(&why);
     }
@@ -223,8 +226,8 @@ static void backup_fetch_prove(struct cli *x, const char *name,
         bool is_undecided =
             err == ERR_IO || err == ERR_NO_SPACE || err == ERR_TIMEOUT;
         cli_exit(CLI_EXIT_ERROR, "%s %s: %.*s", name,
-                 is_undecided ? "could not be verified" : "is damaged", (int)why.size,
-                 (const char *)why.data);
+                 is_undecided ? "could not be verified" : "is damaged",
+                 (int)why.size, (const char *)why.data);
     }
     printf("Proved %s: a node started on it and has its revision %" PRId64 ", ",
            name, f.revision);
@@ -283,7 +286,8 @@ static void run_prove(struct cli *x, int argc, char **argv)
 {
     struct backup_state state;
     if (argc != 1) {
-        cli_refuse_usage(x, "backup prove requires one argument: a backup location, a backup in it, or a file");
+        cli_refuse_usage(x, "backup prove requires one argument: a backup "
+                            "location, a backup in it, or a file");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     scratch_guard(false);
@@ -298,7 +302,8 @@ static void run_prove(struct cli *x, int argc, char **argv)
     prove_copy(x, argv[0], "", &state);
     if (state.point.unreachable_revision) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%s: a change file after revision %" PRId64 " is missing; take a new backup",
+                 "%s: a change file after revision %" PRId64
+                 " is missing; take a new backup",
                  argv[0], state.point.revision);
     }
     prove_random_second(x, state.where);
@@ -315,7 +320,7 @@ static int64_t backup_highest_revision(struct cli *x, const char *where,
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     struct backup_place place;
     struct repository_list list;
-    backup_place_open(x, backup_folder_of(x, where), &place);
+    backup_place_open(x, backup_directory_of(x, where), &place);
     if (repository_list(place.repository, &list, &why) != 0) {
         backup_refuse(&why);
     }
@@ -343,7 +348,9 @@ static void backup_print_bump(struct cli *x, const char *where,
         target =
             MIN(highest, INT64_MAX - REVISIONS_LOST_MAX) + REVISIONS_LOST_MAX;
         fprintf(stderr,
-                "Warning: the backups go up to revision %" PRId64 ", which is ahead of this host's clock; if an earlier restore was never backed up, its clients may miss changes\n",
+                "Warning: the backups go up to revision %" PRId64
+                ", which is ahead of this host's clock; if an earlier restore "
+                "was never backed up, its clients may miss changes\n",
                 highest);
     }
     printf("%" PRId64 "\n", target - revision);
@@ -368,7 +375,7 @@ static void backup_run_restorable(struct cli *x, int argc, char **argv)
         }
         p.revision = status.store_revision;
     } else if (strncasecmp(argv[0], "s3:", 3) != 0 &&
-               access(backup_folder_of(x, argv[0]), F_OK) != 0 &&
+               access(backup_directory_of(x, argv[0]), F_OK) != 0 &&
                errno == ENOENT) {
         cli_exit(EXIT_ABSENT, "%s: %s", argv[0], strerror(ENOENT));
     } else {
@@ -409,8 +416,11 @@ static void backup_run_restorable(struct cli *x, int argc, char **argv)
 const struct cli_command cli_host_restorable = {
     .name = "restorable",
     .arguments = "[options] <file | directory | s3://bucket/prefix>",
-    .summary = "Prints the revision and time of the state that would be restored",
-    .details = "Prints the revision and Unix time of the state that would be restored. The exit status\nis 8 if there is none, and 7 if the choice among several histories is ambiguous.",
+    .summary =
+        "Prints the revision and time of the state that would be restored",
+    .details = "Prints the revision and Unix time of the state that would be "
+               "restored. The exit status\nis 8 if there is none, and 7 if the "
+               "choice among several histories is ambiguous.",
     .flags = restorable_flags,
     .parent = &cli_host,
     .run = backup_run_restorable,
@@ -418,10 +428,15 @@ const struct cli_command cli_host_restorable = {
 const struct cli_command cli_backup_fetch = {
     .name = "fetch",
     .arguments = "[options] <directory | s3://bucket/prefix>[/name] <file>",
-    .summary =
-        "Fetches the latest state, a named backup, or a point in time",
+    .summary = "Fetches the latest state, a named backup, or a point in time",
     .details =
-        "Writes the latest stored state, or the named backup, to a plain snapshot file and\nchecks it. If the backups were made with \"backup save --follow\", --at selects any\npoint in time, to the second. Append /history-NAME to choose one of the histories\nshown by \"backup list\".\n\n  backup fetch /backups newest.db\n  backup fetch /backups then.db --at 2026-12-24T14:05:30Z\n  backup fetch /backups team-a.db --prefix /team-a/",
+        "Writes the latest stored state, or the named backup, to a plain "
+        "snapshot file and\nchecks it. If the backups were made with \"backup "
+        "save --follow\", --at selects any\npoint in time, to the second. "
+        "Append /history-NAME to choose one of the histories\nshown by "
+        "\"backup list\".\n\n  backup fetch /backups newest.db\n  backup fetch "
+        "/backups then.db --at 2026-12-24T14:05:30Z\n  backup fetch /backups "
+        "team-a.db --prefix /team-a/",
     .flags = fetch_flags,
     .parent = &cli_backup,
     .run = run_fetch,
@@ -431,7 +446,14 @@ const struct cli_command cli_backup_prove = {
     .arguments = "<directory | s3://bucket/prefix>[/name] | <file>",
     .summary = "Verifies a backup by starting a node from it",
     .details =
-        "Verifies a backup. Restores the latest state, or the named backup, into a temporary\ndirectory and starts an isolated node from it. The node's revision, keys and hash are\ncompared with the backup, and the hash and leases with those that the cluster\nreported. The temporary data is then removed. The exit status is 0 if the backup is\nvalid. For backups made with --follow, a random point in time is verified as well.\n\nThe directory is created in TMPDIR, which needs space for the backup and for a store\nof the same size.",
+        "Verifies a backup. Restores the latest state, or the named backup, "
+        "into a temporary\ndirectory and starts an isolated node from it. The "
+        "node's revision, keys and hash are\ncompared with the backup, and the "
+        "hash and leases with those that the cluster\nreported. The temporary "
+        "data is then removed. The exit status is 0 if the backup is\nvalid. "
+        "For backups made with --follow, a random point in time is verified as "
+        "well.\n\nThe directory is created in TMPDIR, which needs space for "
+        "the backup and for a store\nof the same size.",
     .flags = prove_flags,
     .parent = &cli_backup,
     .run = run_prove,

@@ -76,7 +76,8 @@ const struct age_keys *backup_identities(struct cli *x)
     }
     if (backup_is_private_key(flag->text)) {
         cli_exit(CLI_EXIT_INVALID_INPUT,
-                 "--identity requires a file name, not the key itself, because other users can see the command line");
+                 "--identity requires a file name, not the key itself, because "
+                 "other users can see the command line");
     }
     char *list = keys.count ? NULL : arena_strdup(&x->flags.arena, flag->text);
     for (char *path; (path = strsep(&list, "\n")) != NULL;) {
@@ -125,7 +126,8 @@ void backup_protect_file(struct cli *x, const char *path)
                                                    : NULL;
     if (reason) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%s %s and will not be overwritten; specify a different file", path, reason);
+                 "%s %s and will not be overwritten; specify a different file",
+                 path, reason);
     }
 }
 
@@ -134,9 +136,8 @@ static void backup_run_keygen(struct cli *x, int argc, char **argv)
     uint8_t private_key[AGE_KEY_SIZE], public_key[AGE_KEY_SIZE];
     struct buf recipient = BUF_INIT(256), text = BUF_INIT(1024);
     if (argc != 1 || strcmp(argv[0], "-") == 0) {
-        cli_refuse_usage(
-            x,
-            "backup keygen requires one argument: a new file for the private key");
+        cli_refuse_usage(x, "backup keygen requires one argument: a new file "
+                            "for the private key");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
     age_key_generate(private_key, public_key);
@@ -164,7 +165,10 @@ const struct cli_command cli_backup_keygen = {
     .name = "keygen",
     .arguments = "<file>",
     .summary = "Generates a key pair for encrypted backups",
-    .details = "Writes a new private key to the file, for use with --identity, and prints the public\nkey, for use with \"backup save --encrypt-to\". Store the file separately from the\ncluster and its backups. The backups cannot be restored without it.",
+    .details = "Writes a new private key to the file, for use with --identity, "
+               "and prints the public\nkey, for use with \"backup save "
+               "--encrypt-to\". Store the file separately from the\ncluster "
+               "and its backups. The backups cannot be restored without it.",
     .parent = &cli_backup,
     .run = backup_run_keygen,
 };

@@ -23,10 +23,10 @@ struct at backup_read_at(const char *text)
     return at;
 }
 
-void backup_open_unnamed(struct scratch_unnamed *u, const char *folder)
+void backup_open_unnamed(struct scratch_unnamed *u, const char *directory)
 {
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
-    if (scratch_unnamed_open(u, folder, &why) != 0) {
+    if (scratch_unnamed_open(u, directory, &why) != 0) {
         backup_refuse(&why);
     }
 }
@@ -42,13 +42,13 @@ static bool backup_names_history(const char *where, uint64_t *ret)
            label_history_parse(name + size, ret) && access(where, F_OK) != 0;
 }
 
-const char *backup_folder_of(struct cli *x, const char *where)
+const char *backup_directory_of(struct cli *x, const char *where)
 {
     struct repository_backup b;
     uint64_t history;
     return repository_parse_name(basename(where), &b) ||
                    backup_names_history(where, &history)
-               ? cli_folder_of(x, where)
+               ? cli_directory_of(x, where)
                : where;
 }
 
@@ -65,7 +65,7 @@ void backup_place_open(struct cli *x, const char *where,
     uint64_t history;
     *ret = (struct backup_place){0};
     repository_parse_name(basename(where), &ret->backup);
-    if (repository_open(backup_folder_of(x, where), false, &ret->repository,
+    if (repository_open(backup_directory_of(x, where), false, &ret->repository,
                         &why) != 0) {
         backup_refuse(&why);
     }
@@ -80,7 +80,8 @@ void backup_place_open(struct cli *x, const char *where,
 static void backup_print_skipped(const char *why)
 {
     fprintf(stderr,
-            "Warning: %s. All keys are present, but leases without keys and the compact revision may be out of date.\n",
+            "Warning: %s. All keys are present, but leases without keys and "
+            "the compact revision may be out of date.\n",
             why);
 }
 
@@ -117,14 +118,16 @@ static int backup_copy_state(struct repository *d, const struct at *at,
 static void backup_print_doubts(const struct recovery_point *p)
 {
     if (p->revision_latest > p->revision) {
-        fprintf(
-            stderr,
-            "Revisions %" PRId64 " to %" PRId64 " may have been written before or after that time; they are not included.\n",
-            p->revision + 1, p->revision_latest);
+        fprintf(stderr,
+                "Revisions %" PRId64 " to %" PRId64
+                " may have been written before or after that time; they are "
+                "not included.\n",
+                p->revision + 1, p->revision_latest);
     }
     if (p->unreachable_revision) {
         fprintf(stderr,
-                "Warning: revisions %" PRId64 " to %" PRId64 " cannot be restored because a required file is missing.\n",
+                "Warning: revisions %" PRId64 " to %" PRId64
+                " cannot be restored because a required file is missing.\n",
                 p->revision + 1, p->unreachable_revision);
     }
 }
@@ -141,7 +144,8 @@ void backup_copy(struct cli *x, const char *where, const char *at,
     struct repository_backup unused;
     if (*at && (backup_is_file(where) ||
                 repository_parse_name(basename(where), &unused))) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--at requires a backup directory or s3://bucket/prefix, not a single backup");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--at requires a backup directory or "
+                                    "s3://bucket/prefix, not a single backup");
     }
     backup_place_open(x, where, &place);
     struct repository *d = place.repository;
@@ -190,7 +194,7 @@ void backup_copy(struct cli *x, const char *where, const char *at,
 
 /* Copies standard input or a pipe, because a snapshot is read more than once.
  * Returns the descriptor of the copy. */
-static int backup_copy_stream(const char *file, const char *folder,
+static int backup_copy_stream(const char *file, const char *directory,
                               struct scratch_unnamed *ret)
 {
     uint8_t block[64 << 10];
@@ -201,12 +205,13 @@ static int backup_copy_stream(const char *file, const char *folder,
                  "standard input is a terminal, not a snapshot");
     }
     scratch_guard(false);
-    backup_open_unnamed(ret, folder);
+    backup_open_unnamed(ret, directory);
     ssize_t size = -1;
     while (fd >= 0 && (size = read(fd, block, sizeof block)) > 0) {
         if (file_write(fileno(ret->file), slice_of(block, (size_t)size)) != 0) {
-            cli_exit(CLI_EXIT_IO, "cannot write a temporary file in %s (TMPDIR): %s", folder,
-                     strerror(errno));
+            cli_exit(CLI_EXIT_IO,
+                     "cannot write a temporary file in %s (TMPDIR): %s",
+                     directory, strerror(errno));
         }
     }
     if (size < 0) {
@@ -221,12 +226,13 @@ static bool backup_is_stream(const char *file)
     return stat(file, &st) == 0 ? S_ISFIFO(st.st_mode) : strcmp(file, "-") == 0;
 }
 
-const char *backup_decode(struct cli *x, const char *file, const char *folder)
+const char *backup_decode(struct cli *x, const char *file,
+                          const char *directory)
 {
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     struct scratch_unnamed copy = {0}, plain = {0};
     /* Those who read the path report why it cannot be opened. */
-    int fd = backup_is_stream(file) ? backup_copy_stream(file, folder, &copy)
+    int fd = backup_is_stream(file) ? backup_copy_stream(file, directory, &copy)
              : backup_is_file(file) ? open(file, O_RDONLY | O_CLOEXEC)
                                     : -1;
     if (fd < 0) {
@@ -234,7 +240,7 @@ const char *backup_decode(struct cli *x, const char *file, const char *folder)
     }
     if (codec_is_encoded(fd)) {
         scratch_guard(false);
-        backup_open_unnamed(&plain, folder);
+        backup_open_unnamed(&plain, directory);
         if (codec_decode_file(backup_identities(x), file, fd,
                               fileno(plain.file), &why) != 0) {
             backup_refuse(&why);

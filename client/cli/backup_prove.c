@@ -220,7 +220,8 @@ static int backup_prove_compare(struct cli *x,
     int err = 0;
     if (revision < f->revision) {
         buf_printf(why,
-                   "it is at revision %" PRId64 ", but the node started from it is at %" PRId64,
+                   "it is at revision %" PRId64
+                   ", but the node started from it is at %" PRId64,
                    f->revision, revision);
         return ERR_CORRUPT;
     }
@@ -231,13 +232,15 @@ static int backup_prove_compare(struct cli *x,
     }
     if (hash != f->hash) {
         buf_printf(why,
-                   "its hash is %" PRIx32 ", but the node started from it reports %" PRIx32,
+                   "its hash is %" PRIx32
+                   ", but the node started from it reports %" PRIx32,
                    f->hash, hash);
         return ERR_CORRUPT;
     }
     if (*ret_count >= 0 && *ret_count != f->key_count) {
         buf_printf(why,
-                   "it has %" PRId64 " keys, but the node started from it has %" PRId64,
+                   "it has %" PRId64
+                   " keys, but the node started from it has %" PRId64,
                    f->key_count, *ret_count);
         return ERR_CORRUPT;
     }
@@ -268,14 +271,14 @@ static int start_and_compare(struct cli *x, const struct backup_prove_place *p,
     return err;
 }
 
-static int read_facts(const char *path, const char *folder,
+static int read_facts(const char *path, const char *directory,
                       struct backup_facts *ret, struct buf *why)
 {
     struct restore_status status;
     struct restore_hash hash;
-    int err = restore_status_read(path, folder, &status);
+    int err = restore_status_read(path, directory, &status);
     if (!err) {
-        err = restore_hash_kv(path, folder, 0, &hash);
+        err = restore_hash_kv(path, directory, 0, &hash);
     }
     if (err) {
         buf_append_str(why, restore_error_text());
@@ -302,7 +305,7 @@ static void backup_prove_find_lease(void *ctx, const struct restore_lease *l)
 
 /* Compares the snapshot, which the node has been compared with, because leases
  * expire on the node, and a hash may need a compaction. */
-static int backup_prove_observed(const char *path, const char *folder,
+static int backup_prove_observed(const char *path, const char *directory,
                                  const struct observation *o,
                                  struct backup_facts *f, struct buf *why)
 {
@@ -310,12 +313,13 @@ static int backup_prove_observed(const char *path, const char *folder,
     struct restore_hash hash = {f->hash, f->revision, f->compact_revision};
     int err = 0;
     if (!o->has_hash) {
-        f->uncompared_reason = "the cluster's hash was not recorded with this backup";
+        f->uncompared_reason =
+            "the cluster's hash was not recorded with this backup";
         return 0;
     }
     if (o->revision != f->revision ||
         o->compact_revision != f->compact_revision) {
-        err = restore_hash_kv_compacted(path, folder, o->compact_revision,
+        err = restore_hash_kv_compacted(path, directory, o->compact_revision,
                                         o->revision, &hash);
     }
     bool is_further =
@@ -323,7 +327,8 @@ static int backup_prove_observed(const char *path, const char *folder,
         (!err && hash.compact_revision > MAX(o->compact_revision, 1));
     if (is_further && f->compact_revision != o->revision) {
         buf_printf(why,
-                   "it is compacted to revision %" PRId64 ", but the cluster was compacted only to %" PRId64,
+                   "it is compacted to revision %" PRId64
+                   ", but the cluster was compacted only to %" PRId64,
                    f->compact_revision, o->compact_revision);
         return ERR_CORRUPT;
     }
@@ -337,15 +342,19 @@ static int backup_prove_observed(const char *path, const char *folder,
     err =
         err ? err : restore_each_lease(path, backup_prove_find_lease, &leases);
     if (err) {
-        buf_printf(why, "cannot compare it with the cluster at revision %" PRId64 ": %s", o->revision,
-                   restore_error_text());
+        buf_printf(why,
+                   "cannot compare it with the cluster at revision %" PRId64
+                   ": %s",
+                   o->revision, restore_error_text());
     } else if (!is_further && hash.hash != o->hash) {
         buf_printf(why,
-                   "at revision %" PRId64 " the cluster's hash was %" PRIx32 ", but the backup's is %" PRIx32,
+                   "at revision %" PRId64 " the cluster's hash was %" PRIx32
+                   ", but the backup's is %" PRIx32,
                    o->revision, o->hash, hash.hash);
         err = ERR_CORRUPT;
     } else if (leases.found_count < o->lease_count) {
-        buf_printf(why, "it is missing %zu of the %zu leases that the cluster had",
+        buf_printf(why,
+                   "it is missing %zu of the %zu leases that the cluster had",
                    o->lease_count - leases.found_count, o->lease_count);
         err = ERR_CORRUPT;
     }
@@ -353,10 +362,10 @@ static int backup_prove_observed(const char *path, const char *folder,
 }
 
 static int backup_prove_on_node(struct cli *x, const char *path,
-                                const char *folder, struct backup_facts *f,
+                                const char *directory, struct backup_facts *f,
                                 struct buf *why)
 {
-    char *data_dir = mem_printf("%s/data", folder);
+    char *data_dir = mem_printf("%s/data", directory);
     const struct restore_options o = {.snapshot = path,
                                       .data_dir = data_dir,
                                       .name = "prove",
@@ -370,9 +379,9 @@ static int backup_prove_on_node(struct cli *x, const char *path,
         return err;
     }
     struct backup_prove_place p = {
-        .fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+        .fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     if (p.fd < 0) {
-        buf_printf(why, "%s: %s", folder, strerror(errno));
+        buf_printf(why, "%s: %s", directory, strerror(errno));
         return ERR_IO;
     }
     snprintf(p.client, sizeof p.client, "/proc/self/fd/%d/c", p.fd);
@@ -386,14 +395,15 @@ int backup_prove(struct cli *x, const char *path,
                  const struct observation *observed, struct backup_facts *ret,
                  struct buf *why)
 {
-    char *folder = scratch_folder_make(why);
-    if (!folder) {
+    char *directory = scratch_directory_make(why);
+    if (!directory) {
         return ERR_IO;
     }
     *ret = (struct backup_facts){0};
-    int err = read_facts(path, folder, ret, why);
-    err = err ? err : backup_prove_observed(path, folder, observed, ret, why);
-    err = err ? err : backup_prove_on_node(x, path, folder, ret, why);
-    scratch_remove(folder);
+    int err = read_facts(path, directory, ret, why);
+    err =
+        err ? err : backup_prove_observed(path, directory, observed, ret, why);
+    err = err ? err : backup_prove_on_node(x, path, directory, ret, why);
+    scratch_remove(directory);
     return err;
 }

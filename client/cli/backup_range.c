@@ -11,15 +11,15 @@ static int64_t backup_range_read_snapshot(const struct backup_range *r,
 {
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     int64_t revision = 0;
-    char *folder = scratch_folder_make(&why);
-    if (!folder) {
+    char *directory = scratch_directory_make(&why);
+    if (!directory) {
         backup_refuse(&why);
     }
-    if (restore_read_range(path, folder, r->first, r->end, r->visit, r->ctx,
+    if (restore_read_range(path, directory, r->first, r->end, r->visit, r->ctx,
                            &revision) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s", restore_error_text());
     }
-    scratch_remove(folder);
+    scratch_remove(directory);
     return revision;
 }
 
@@ -38,15 +38,17 @@ static int64_t backup_range_read_file(struct cli *x,
         cli_exit(CLI_EXIT_ERROR, "%s does not match its checksum", r->where);
     }
     if (err == ERR_NOT_FOUND) {
-        fprintf(stderr,
-                "Warning: %s has no checksum, so corruption may go undetected.\n",
-                r->where);
+        fprintf(
+            stderr,
+            "Warning: %s has no checksum, so corruption may go undetected.\n",
+            r->where);
     }
     int64_t revision = backup_range_read_snapshot(r, path);
     if (*r->at &&
         strcmp(r->at, arena_printf(&x->flags.arena, "%" PRId64, revision))) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "%s contains only the state at revision %" PRId64 "; omit --at",
+                 "%s contains only the state at revision %" PRId64
+                 "; omit --at",
                  r->where, revision);
     }
     return revision;

@@ -26,21 +26,27 @@ enum {
 static const struct pflag save_flags[] = {
     {"compress", PFLAG_BOOL, "false", "compress each backup with zstd"},
     {"encrypt-to", PFLAG_LIST, "",
-     "encrypt with age to these public keys (age1...), or to the keys in these files"},
+     "encrypt with age to these public keys (age1...), or to the keys in these "
+     "files"},
     {"every", PFLAG_DURATION, "0s",
-     "take a backup at this interval until SIGTERM (0: take one backup and exit)"},
+     "take a backup at this interval until SIGTERM (0: take one backup and "
+     "exit)"},
     {"follow", PFLAG_BOOL, "false",
-     "with --every: continuously save changes between backups, for point-in-time recovery"},
+     "with --every: continuously save changes between backups, for "
+     "point-in-time recovery"},
     {"keep", PFLAG_INT, "0",
      "number of backups to keep; older ones are removed (0: keep all)"},
     {"keep-for", PFLAG_STRING, "",
-     "instead of --keep: keep what is needed to restore any state in this period, such as 7d or 12h"},
+     "instead of --keep: keep what is needed to restore any state in this "
+     "period, such as 7d or 12h"},
     {"metrics-port", PFLAG_INT, "0",
-     "with --every: serve Prometheus /metrics and /health on this port (0: disabled)"},
+     "with --every: serve Prometheus /metrics and /health on this port (0: "
+     "disabled)"},
     {"prove", PFLAG_BOOL, "false",
      "verify each backup before accepting it, as \"backup prove\" does"},
     {"stream", PFLAG_BOOL, "false",
-     "for S3: upload the backup as it is received, so that it needs no space in TMPDIR"},
+     "for S3: upload the backup as it is received, so that it needs no space "
+     "in TMPDIR"},
     {NULL}};
 
 struct save_job {
@@ -82,7 +88,8 @@ static int backup_save_prove(void *ctx, const char *path,
 static void backup_save_on_stage(void *ctx, enum save_stage stage, int fd)
 {
     struct save_job *s = ctx;
-    /* The first backup may take long, and the job is healthy in the meantime. */
+    /* The first backup may take long, and the job is healthy in the meantime.
+     */
     backup_health_set(BACKUP_PART_FULL, !s->has_failed);
     cli_progress_end();
     cli_progress_begin(s->x,
@@ -256,8 +263,8 @@ _Noreturn static void save_at_intervals(struct save_job *s)
     int64_t wait = first_wait(s), retry_s = 0;
     bool awaits_cluster = false;
     if (wait > 0) {
-        backup_save_print_next("The latest backup is recent enough; next backup",
-                               wait);
+        backup_save_print_next(
+            "The latest backup is recent enough; next backup", wait);
         time_t due = time(NULL) + wait;
         /* The thread that follows the changes reports its own failures. */
         if (s->follow) {
@@ -299,8 +306,7 @@ _Noreturn static void save_at_intervals(struct save_job *s)
                 follow_thread_on_backup(s->follow, &r);
             }
             if (backup_save_remove_old(s, r.backup.name, &why) != 0) {
-                backup_save_print_error("cannot remove old backups: ",
-                                        &why);
+                backup_save_print_error("cannot remove old backups: ", &why);
             }
             retry_s = 0;
             wait = seconds_until_due(s, begin);
@@ -328,13 +334,16 @@ static void read_flags(struct save_job *s)
     s->every_s = every_ns / 1000000000;
     s->metrics.every_s = s->every_s;
     if (s->options.streams && s->options.prove) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--prove needs the entire backup in TMPDIR; omit --stream, or run \"backup prove\" separately");
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "--prove needs the entire backup in TMPDIR; omit --stream, or "
+                 "run \"backup prove\" separately");
     }
     if (s->retention.keep < 0) {
         cli_exit(CLI_EXIT_BAD_ARGS, "--keep must not be negative");
     }
     if (every_ns < 0 || (every_ns > 0 && s->every_s < 1)) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--every must be at least one second, for example 1h or 30m");
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "--every must be at least one second, for example 1h or 30m");
     }
     const char *keep_for = pflag_text(f, "keep-for");
     int64_t keep_ns = 0;
@@ -343,17 +352,20 @@ static void read_flags(struct save_job *s)
         if (!keep_for[strspn(keep_for, "0123456789.")] ||
             cli_parse_duration(keep_for, &keep_ns) != 0 || keep_ns < 1 ||
             s->retention.keep) {
-            cli_exit(CLI_EXIT_BAD_ARGS, "--keep-for requires a duration such as 7d or 12h, and cannot be combined with --keep");
+            cli_exit(CLI_EXIT_BAD_ARGS,
+                     "--keep-for requires a duration such as 7d or 12h, and "
+                     "cannot be combined with --keep");
         }
         s->retention.keep_s = cli_whole_seconds(keep_ns);
     }
     if (pflag_bool(f, "follow") && !s->every_s) {
-        cli_exit(CLI_EXIT_BAD_ARGS,
-                 "--follow requires --every, the interval between full backups (for example 1h)");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--follow requires --every, the interval "
+                                    "between full backups (for example 1h)");
     }
     if (port < 0 || port > PORT_MAX || (port && !s->every_s)) {
-        cli_exit(CLI_EXIT_BAD_ARGS,
-                 "--metrics-port must be between 1 and 65535, and requires --every");
+        cli_exit(
+            CLI_EXIT_BAD_ARGS,
+            "--metrics-port must be between 1 and 65535, and requires --every");
     }
 }
 
@@ -374,7 +386,8 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
     struct save_job s = {.x = x};
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     if (argc != 1) {
-        cli_refuse_usage(x, "backup save requires one argument: a directory or s3://bucket/prefix");
+        cli_refuse_usage(x, "backup save requires one argument: a directory or "
+                            "s3://bucket/prefix");
     }
     cli_begin(x, CLI_TEXT_ONLY);
     read_flags(&s);
@@ -382,7 +395,8 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
     scratch_guard(s.every_s > 0);
     s.repository = backup_save_open(&s, argv[0]);
     if (s.options.streams && !repository_takes_streams(s.repository)) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--stream applies only to S3; saving to a directory needs no space in TMPDIR");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--stream applies only to S3; saving to a "
+                                    "directory needs no space in TMPDIR");
     }
     int64_t port = pflag_int(&x->flags, "metrics-port");
     backup_metrics_set(&s.metrics);
@@ -398,7 +412,8 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
             backup_save_open(&s, argv[0]), backup_save_open(&s, argv[0]),
             backup_save_connect(x, all), backup_save_connect(x, all));
         if (!s.follow) {
-            cli_exit(CLI_EXIT_ERROR, "cannot start a thread: %s", strerror(errno));
+            cli_exit(CLI_EXIT_ERROR, "cannot start a thread: %s",
+                     strerror(errno));
         }
     }
     if (s.every_s) {
@@ -423,8 +438,15 @@ const struct cli_command cli_backup_save = {
     .name = "save",
     .arguments = "[options] <directory | s3://bucket/prefix>",
     .summary = "Saves a backup of the store, once or at regular intervals",
-    .details =
-        "Saves a backup of the store, along with its SHA-256 checksum. Use a separate directory\nor prefix for each cluster.\n\n  backup save /backups --every 1h --keep 48\n  backup save /backups --every 1h --follow --keep-for 7d\n  backup save s3://bucket/cofre --compress --encrypt-to age1...\n\nS3 is configured with the standard AWS environment variables: AWS_ACCESS_KEY_ID,\nAWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION, AWS_ENDPOINT_URL and\nAWS_CA_BUNDLE. If no access key is set, a web identity or ~/.aws/credentials is used.",
+    .details = "Saves a backup of the store, along with its SHA-256 checksum. "
+               "Use a separate directory\nor prefix for each cluster.\n\n  "
+               "backup save /backups --every 1h --keep 48\n  backup save "
+               "/backups --every 1h --follow --keep-for 7d\n  backup save "
+               "s3://bucket/cofre --compress --encrypt-to age1...\n\nS3 is "
+               "configured with the standard AWS environment variables: "
+               "AWS_ACCESS_KEY_ID,\nAWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, "
+               "AWS_REGION, AWS_ENDPOINT_URL and\nAWS_CA_BUNDLE. If no access "
+               "key is set, a web identity or ~/.aws/credentials is used.",
     .flags = save_flags,
     .parent = &cli_backup,
     .run = backup_save_run_save,

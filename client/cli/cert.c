@@ -77,7 +77,8 @@ struct pki_pair *cli_cert_ca(struct cli *x, const char *dir)
     }
     if (is_default && access(cert, F_OK) != 0) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "no CA found in %s; create one with \"%s cert ca\", or specify yours with --ca",
+                 "no CA found in %s; create one with \"%s cert ca\", or "
+                 "specify yours with --ca",
                  dir, x->program);
     }
     int err =
@@ -86,8 +87,10 @@ struct pki_pair *cli_cert_ca(struct cli *x, const char *dir)
         cli_cert_fail(err, &why);
     }
     if (!pki_is_ca(ca)) {
-        cli_exit(CLI_EXIT_INVALID_INPUT,
-                 "%s is not a CA, so certificates signed by it would not be trusted", cert);
+        cli_exit(
+            CLI_EXIT_INVALID_INPUT,
+            "%s is not a CA, so certificates signed by it would not be trusted",
+            cert);
     }
     buf_release(&why);
     return ca;
@@ -107,7 +110,9 @@ static struct files files_for(struct cli *x, const char *name)
     const char *dir = pflag_text(&x->flags, "dir");
     if (*name == 0 || *name == '.' || strchr(name, '/') || strchr(name, '*')) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "\"%s\" is not a valid name, because it cannot be used as a file name", name);
+                 "\"%s\" is not a valid name, because it cannot be used as a "
+                 "file name",
+                 name);
     }
     const char *before =
         strcmp(dir, ".") == 0 ? "" : arena_printf(a, "%s/", dir);
@@ -128,7 +133,8 @@ static void refuse_existing(struct cli *x, const struct files *f)
     }
     if (old && !pflag_bool(&x->flags, "force")) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "%s already exists; use \"cert renew\" to extend it, or --force to replace it",
+                 "%s already exists; use \"cert renew\" to extend it, or "
+                 "--force to replace it",
                  old);
     }
 }
@@ -140,7 +146,7 @@ static void cert_make(struct cli *x, const struct files *f,
     struct pki_pair *p = NULL;
     int err = pki_make(r, ca, &p, &why);
     if (err == 0) {
-        err = pki_make_folder(f->dir, &why);
+        err = pki_make_directory(f->dir, &why);
     }
     if (err == 0) {
         err = pki_save(p, f->cert, f->key, &why);
@@ -181,7 +187,8 @@ static void cert_make_signed(struct cli *x, const struct pki_request *r)
 {
     struct files f = files_for(x, r->common_name);
     if (strcmp(r->common_name, "ca") == 0) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "%s is reserved for the CA; choose a different name", f.cert);
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "%s is reserved for the CA; choose a different name", f.cert);
     }
     refuse_existing(x, &f);
     struct pki_pair *ca = cli_cert_ca(x, f.dir);
@@ -201,7 +208,8 @@ static uint32_t cert_read_hosts(struct cli *x, int argc, char **argv,
         struct slice one;
         while (endpoint_next(&list, &one)) {
             if (count == HOSTS_MAX - 3) {
-                cli_exit(CLI_EXIT_BAD_ARGS, "too many hosts (the maximum is %d)", count);
+                cli_exit(CLI_EXIT_BAD_ARGS,
+                         "too many hosts (the maximum is %d)", count);
             }
             ret_hosts[count++] = arena_printf(
                 &x->flags.arena, "%.*s", (int)one.size, (const char *)one.data);
@@ -246,10 +254,10 @@ static void run_client(struct cli *x, int argc, char **argv)
 
 /* ---- commands ---- */
 
-#define MAKE_FLAGS                                                   \
-    {"dir", PFLAG_STRING, ".", "directory for the certificate and key files"},               \
-    {                                                                \
-        "force", PFLAG_BOOL, "false", "overwrite existing files" \
+#define MAKE_FLAGS                                                             \
+    {"dir", PFLAG_STRING, ".", "directory for the certificate and key files"}, \
+    {                                                                          \
+        "force", PFLAG_BOOL, "false", "overwrite existing files"               \
     }
 
 static const struct pflag ca_flags[] = {
@@ -266,9 +274,12 @@ static const struct pflag signed_flags[] = {
 static const struct cli_command ca_command = {
     .name = "ca",
     .arguments = "[options]",
-    .summary = "Creates a CA: ca.pem, which nodes and clients trust, and ca.key",
-    .details =
-        "Creates a CA: ca.pem, which nodes and clients trust, and ca.key.\n\nAnyone who has ca.key can issue certificates that all nodes and clients accept.\nKeep it on a machine that does not run a node.",
+    .summary =
+        "Creates a CA: ca.pem, which nodes and clients trust, and ca.key",
+    .details = "Creates a CA: ca.pem, which nodes and clients trust, and "
+               "ca.key.\n\nAnyone who has ca.key can issue certificates that "
+               "all nodes and clients accept.\nKeep it on a machine that does "
+               "not run a node.",
     .flags = ca_flags,
     .parent = &cli_cert,
     .run = run_ca,
@@ -278,7 +289,11 @@ static const struct cli_command node_command = {
     .arguments = "[options] <name> [host...]",
     .summary = "Creates a node certificate for client and peer connections",
     .details =
-        "Creates NAME.pem and NAME.key for a node's client and peer connections.\n\nThe certificate is valid for the name, localhost and the listed hosts, which can\nbe host names, IP addresses, or *.NAME for all hosts in a domain.\n\n  cert node n1 n1.example.com 192.0.2.10\n  cert node cofre '*.cofre.default.svc'",
+        "Creates NAME.pem and NAME.key for a node's client and peer "
+        "connections.\n\nThe certificate is valid for the name, localhost and "
+        "the listed hosts, which can\nbe host names, IP addresses, or *.NAME "
+        "for all hosts in a domain.\n\n  cert node n1 n1.example.com "
+        "192.0.2.10\n  cert node cofre '*.cofre.default.svc'",
     .flags = signed_flags,
     .parent = &cli_cert,
     .run = run_node,
@@ -290,8 +305,7 @@ const struct cli_command cli_cert = {
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
         &ca_command, &node_command,
-        CLI_COMMAND(
-            &cli_cert, "client", "[options] <name>",
-            "Creates a client certificate for a user, such as root",
-            signed_flags, run_client),
+        CLI_COMMAND(&cli_cert, "client", "[options] <name>",
+                    "Creates a client certificate for a user, such as root",
+                    signed_flags, run_client),
         &cli_cert_renew, &cli_cert_show, NULL}};

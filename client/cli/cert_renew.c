@@ -24,8 +24,8 @@ static struct renewal begin_renewal(struct cli *x, const char *path)
         .new_key = pflag_bool(&x->flags, "new-key"),
     };
     if (!pki_has_cert(r.cert)) {
-        cli_exit(CLI_EXIT_INVALID_INPUT, "%s is a key; specify its certificate instead",
-                 path);
+        cli_exit(CLI_EXIT_INVALID_INPUT,
+                 "%s is a key; specify its certificate instead", path);
     }
     r.is_self_signed = pki_is_signed_by(r.cert, r.cert);
     r.has_key_inside = pki_has_key(r.cert);
@@ -38,7 +38,8 @@ static struct pki_pair *find_ca(struct cli *x, const struct renewal *r)
     struct pki_pair *ca = cli_cert_ca(x, dirname(path));
     if (!pki_is_signed_by(r->cert, ca)) {
         cli_exit(CLI_EXIT_INVALID_INPUT,
-                 "%s was signed by a different CA; specify that CA with --ca, or create a new certificate",
+                 "%s was signed by a different CA; specify that CA with --ca, "
+                 "or create a new certificate",
                  r->path);
     }
     return ca;
@@ -52,7 +53,8 @@ static void cert_renew_renew(struct cli *x, struct renewal *r)
         cli_cert_days(x, pki_is_ca(r->cert) ? CLI_CERT_CA_DAYS : CLI_CERT_DAYS);
     if (r->new_key && pki_is_ca(r->cert)) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "%s is a CA, and a new key would invalidate every certificate it has signed; use \"cert ca\" to create a new CA",
+                 "%s is a CA, and a new key would invalidate every certificate "
+                 "it has signed; use \"cert ca\" to create a new CA",
                  r->path);
     }
     int err;
@@ -92,9 +94,8 @@ static void run_renew(struct cli *x, int argc, char **argv)
     int64_t days = 0, ns = 0;
     if (text_parse_i64(time, 0, &days) != 0 &&
         cli_parse_duration(time, &ns) != 0) {
-        cli_exit(
-            CLI_EXIT_BAD_ARGS,
-            "--within must be a number of days, or a duration such as 30d or 12h");
+        cli_exit(CLI_EXIT_BAD_ARGS, "--within must be a number of days, or a "
+                                    "duration such as 30d or 12h");
     }
     for (int i = 0; i < argc; i++) {
         struct renewal r = begin_renewal(x, argv[i]);
@@ -116,18 +117,23 @@ static void run_renew(struct cli *x, int argc, char **argv)
 
 static const struct pflag renew_flags[] = {
     CLI_CERT_CA_FLAGS,
-    {"days", PFLAG_INT, "0", "validity period in days (0: 365, or 3650 for a CA)"},
-    {"new-key", PFLAG_BOOL, "false", "also generate a new key of the same type"},
+    {"days", PFLAG_INT, "0",
+     "validity period in days (0: 365, or 3650 for a CA)"},
+    {"new-key", PFLAG_BOOL, "false",
+     "also generate a new key of the same type"},
     {"within", PFLAG_STRING, "0",
-     "renew only certificates that expire within this many days, or within a duration such as 12h"},
+     "renew only certificates that expire within this many days, or within a "
+     "duration such as 12h"},
     {NULL}};
 
 const struct cli_command cli_cert_renew = {
     .name = "renew",
     .arguments = "[options] <certificate>...",
     .summary = "Renews certificates, keeping their names, usages and keys",
-    .details =
-        "Renews certificates, keeping their names, usages and keys.\n\nNodes use the new files for new connections. To renew certificates that expire\nwithin a month, run this daily:\n\n  cert renew --within 30 *.pem",
+    .details = "Renews certificates, keeping their names, usages and "
+               "keys.\n\nNodes use the new files for new connections. To renew "
+               "certificates that expire\nwithin a month, run this daily:\n\n  "
+               "cert renew --within 30 *.pem",
     .flags = renew_flags,
     .parent = &cli_cert,
     .run = run_renew,

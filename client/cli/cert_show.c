@@ -109,10 +109,12 @@ static void show_signature(struct shown *s, const struct entry *e)
         }
         buf_printf(&s->text, "  signature   made by the CA in %s", ca);
         if (!pki_names_ca(e->held, other->held)) {
-            buf_append_str(&s->text,
-                           ", but it refers to a DIFFERENT certificate of that CA");
+            buf_append_str(
+                &s->text,
+                ", but it refers to a DIFFERENT certificate of that CA");
             add_problem(s, e->path,
-                        "refers to a different certificate of its CA; many programs will reject it until it is renewed");
+                        "refers to a different certificate of its CA; many "
+                        "programs will reject it until it is renewed");
         }
         buf_append_byte(&s->text, '\n');
         return;
@@ -169,8 +171,11 @@ const struct cli_command cli_cert_show = {
     .name = "show",
     .arguments = "<file>...",
     .summary = "Shows certificate details and checks that the keys match",
-    .details =
-        "Shows certificate details and checks that the keys match.\n\nKeys are looked up among the given files and next to each certificate. Pass a\nCA as well to check that it signed the certificates. The exit status is 1 if a\ncertificate has expired, or if its key or CA does not match.",
+    .details = "Shows certificate details and checks that the keys "
+               "match.\n\nKeys are looked up among the given files and next to "
+               "each certificate. Pass a\nCA as well to check that it signed "
+               "the certificates. The exit status is 1 if a\ncertificate has "
+               "expired, or if its key or CA does not match.",
     .parent = &cli_cert,
     .run = run_show,
 };

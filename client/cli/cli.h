@@ -30,8 +30,8 @@ enum {
     CLI_EXIT_BAD_FEATURE = 4,
     CLI_EXIT_INTERRUPTED = 5,
     CLI_EXIT_IO = 6,
-    /* The cluster has responded, and a condition does not hold: a key exists, is
-     * missing, or has another value. */
+    /* The cluster has responded, and a condition does not hold: a key exists,
+     * is missing, or has another value. */
     CLI_EXIT_UNMET = 7,
     /* `lock` has lost the lock while its command ran. Otherwise it exits with
      * the status of that command, which is usually below 120. */
@@ -198,8 +198,8 @@ enum { CLI_TEXT_ONLY = 0 };
 void cli_begin(struct cli *x, unsigned formats);
 /* Like cli_begin(), for a command that needs no server. */
 void cli_begin_local(struct cli *x, unsigned formats);
-/* Opens x->client and logs in; exits the process on failure. `timed`: calls time
- * out after --command-timeout. */
+/* Opens x->client and logs in; exits the process on failure. `timed`: calls
+ * time out after --command-timeout. */
 struct cofre *cli_connect(struct cli *x, bool timed);
 /* Opens another client, which logs in at its first call. NULL: an endpoint is
  * invalid. */
@@ -310,12 +310,13 @@ void cli_field_kv(struct cli *x, const char *prefix, const Pb__KeyValue *kv);
 
 /* ---- print.c ---- */
 /* The directory part of a path, in the flags' arena. */
-const char *cli_folder_of(struct cli *x, const char *path);
+const char *cli_directory_of(struct cli *x, const char *path);
 /* Prints a message if the format is JSON or protobuf; otherwise returns false.
  */
 bool cli_print_raw(struct cli *x, const ProtobufCMessage *m);
 void cli_print_buf(struct buf *b); /* also releases the buffer */
-/* Appends text with control characters as \xNN, except line endings and tabs. */
+/* Appends text with control characters as \xNN, except line endings and tabs.
+ */
 void cli_put_escaped(struct buf *out, struct slice text);
 void cli_print_simple_kv(struct cli *x, const Pb__KeyValue *kv, bool keys,
                          bool values);

@@ -4,9 +4,9 @@
 #include "base/text.h"
 #include "cli.h"
 
-#define PHYSICAL_FLAG                                          \
-    {                                                          \
-        "physical", PFLAG_BOOL, "false",                       \
+#define PHYSICAL_FLAG                                                        \
+    {                                                                        \
+        "physical", PFLAG_BOOL, "false",                                     \
             "wait until old revisions are physically removed from the store" \
     }
 static const struct pflag compaction_flags[] = {PHYSICAL_FLAG, {NULL}};

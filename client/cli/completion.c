@@ -231,7 +231,9 @@ const struct cli_command cli_completion = {
     .name = "completion",
     .arguments = "[bash|zsh|fish]",
     .summary = "Prints a shell completion script",
-    .details = "Prints a shell completion script.\n\n  source <(cofrectl completion bash)\n  cofrectl completion fish | source\n\nThe packages install these scripts in the standard locations.\n",
+    .details = "Prints a shell completion script.\n\n  source <(cofrectl "
+               "completion bash)\n  cofrectl completion fish | source\n\nThe "
+               "packages install these scripts in the standard locations.\n",
     .group = "Utility commands",
     .parent = &cli_root,
     .run = cli_run_completion,

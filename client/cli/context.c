@@ -81,12 +81,12 @@ static const char *context_of_key(struct contexts *c, struct slice key)
 
 static struct contexts context_load(struct cli *x)
 {
-    const char *folder = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
+    const char *directory = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
     struct contexts c = {.arena = &x->flags.arena};
     struct buf text = BUF_INIT(FILE_BYTES_MAX);
     struct stat st;
-    if (folder && *folder) {
-        c.path = arena_printf(c.arena, "%s/cofre/contexts.yaml", folder);
+    if (directory && *directory) {
+        c.path = arena_printf(c.arena, "%s/cofre/contexts.yaml", directory);
     } else if (home && *home) {
         c.path = arena_printf(c.arena, "%s/.config/cofre/contexts.yaml", home);
     }
@@ -96,13 +96,13 @@ static struct contexts context_load(struct cli *x)
     }
     if (st.st_mode & (S_IRWXG | S_IRWXO)) {
         cli_exit(CLI_EXIT_INVALID_INPUT,
-                 "other users can access %s, which may contain passwords; run \"chmod 600\" on it",
+                 "other users can access %s, which may contain passwords; run "
+                 "\"chmod 600\" on it",
                  c.path);
     }
     int number = file_read(c.path, &text);
     if (number) {
-        cli_exit(CLI_EXIT_IO, "cannot read %s: %s", c.path,
-                 strerror(number));
+        cli_exit(CLI_EXIT_IO, "cannot read %s: %s", c.path, strerror(number));
     }
     if (pairs_read(&text, c.path, PAIRS_YAML, &c.file) != 0) {
         cli_exit(CLI_EXIT_INVALID_INPUT, "%s, %s", c.path, c.file.why);
@@ -171,12 +171,12 @@ static void context_save(struct cli *x, struct contexts *c)
     }
     pairs_writer_end(w);
     umask(S_IRWXG | S_IRWXO);
-    int number = file_make_folder(cli_folder_of(x, c->path), &is_made) != 0
-                     ? errno
-                     : file_put(c->path, buf_slice(&text));
+    int number =
+        file_make_directory(cli_directory_of(x, c->path), &is_made) != 0
+            ? errno
+            : file_put(c->path, buf_slice(&text));
     if (number) {
-        cli_exit(CLI_EXIT_IO, "cannot write %s: %s", c->path,
-                 strerror(number));
+        cli_exit(CLI_EXIT_IO, "cannot write %s: %s", c->path, strerror(number));
     }
     buf_release(&text);
     pairs_release(&c->file);
@@ -250,7 +250,8 @@ void cli_context_apply(struct cli *x)
 static void context_run_set(struct cli *x, int argc, char **argv)
 {
     if (argc != 1 || !*argv[0] || strchr(argv[0], '/')) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "context set requires one name, which must not contain /");
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "context set requires one name, which must not contain /");
     }
     struct contexts c = context_load(x);
     for (size_t i = 0; i < SETTINGS; i++) {
@@ -260,12 +261,13 @@ static void context_run_set(struct cli *x, int argc, char **argv)
         }
         /* Symbolic links stay, since renewed certificates replace them. */
         if (settings[i].is_path && *text && *text != '/') {
-            char *folder = get_current_dir_name();
-            if (!folder) {
-                cli_exit(CLI_EXIT_IO, "cannot determine the current directory: %m");
+            char *directory = get_current_dir_name();
+            if (!directory) {
+                cli_exit(CLI_EXIT_IO,
+                         "cannot determine the current directory: %m");
             }
-            text = arena_printf(c.arena, "%s/%s", folder, text);
-            free(folder);
+            text = arena_printf(c.arena, "%s/%s", directory, text);
+            free(directory);
         }
         context_put(&c, context_key(&c, argv[0], settings[i].name), text);
     }
@@ -289,11 +291,11 @@ static void context_run_use(struct cli *x, int argc, char **argv)
     }
     context_put(&c, CURRENT, argv[0]);
     context_save(x, &c);
-    printf("Now using %s%s\n", *argv[0] ? "context " : "no context",
-           argv[0]);
+    printf("Now using %s%s\n", *argv[0] ? "context " : "no context", argv[0]);
     const char *endpoints = cli_env_get("endpoints");
     if (*argv[0] && endpoints && *endpoints) {
-        fputs("In this shell, COFRECTL_ENDPOINTS or ETCDCTL_ENDPOINTS takes precedence.\n",
+        fputs("In this shell, COFRECTL_ENDPOINTS or ETCDCTL_ENDPOINTS takes "
+              "precedence.\n",
               stderr);
     }
 }
@@ -342,15 +344,21 @@ const struct cli_command cli_context = {
     .summary =
         "Manages named connection settings: endpoints, certificates, user",
     .details =
-        "Saves endpoints, certificates and a user under a name. Contexts are stored in\n~/.config/cofre/contexts.yaml, which must be readable only by its owner.\n\n  context set prod --endpoints https://192.0.2.1:2379 --cacert ca.pem --user ann\n  context use prod\n  --context prod get app/color\n\nThe current context is used unless a flag or an environment variable specifies\nendpoints.",
+        "Saves endpoints, certificates and a user under a name. Contexts are "
+        "stored in\n~/.config/cofre/contexts.yaml, which must be readable only "
+        "by its owner.\n\n  context set prod --endpoints "
+        "https://192.0.2.1:2379 --cacert ca.pem --user ann\n  context use "
+        "prod\n  --context prod get app/color\n\nThe current context is used "
+        "unless a flag or an environment variable specifies\nendpoints.",
     .group = "Utility commands",
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
-        CLI_COMMAND(&cli_context, "set", "<name> --endpoints <list> [options]",
-                    "Saves the given connection flags; an empty value removes a flag",
-                    NULL, context_run_set),
-        CLI_COMMAND(&cli_context, "use", "<name>",
-                    "Sets the current context", NULL, context_run_use),
+        CLI_COMMAND(
+            &cli_context, "set", "<name> --endpoints <list> [options]",
+            "Saves the given connection flags; an empty value removes a flag",
+            NULL, context_run_set),
+        CLI_COMMAND(&cli_context, "use", "<name>", "Sets the current context",
+                    NULL, context_run_use),
         CLI_COMMAND(&cli_context, "list", NULL,
                     "Lists the contexts; * marks the current one", NULL,
                     context_run_list),

@@ -6,7 +6,8 @@
 #include "cli.h"
 
 struct copy_lease {
-    int64_t id; /* the ID in the destination; 0: it no longer exists in the source */
+    int64_t id;    /* the ID in the destination; 0: it no longer exists in the
+                      source */
     int64_t ttl_s; /* the TTL that was granted */
     struct copy_lease *next_in_batch;
     bool is_in_batch;
@@ -22,7 +23,8 @@ struct copy_leases {
 };
 
 /* Returns the lease in the destination for a key of the current batch; 0: the
- * lease has expired or been revoked since the key was read, so the key is gone. */
+ * lease has expired or been revoked since the key was read, so the key is gone.
+ */
 int64_t copy_leases_use(struct copy_leases *l, int64_t source_id);
 /* Grants those leases of the batch again that have expired in the destination.
  * False: there is none. */

@@ -22,8 +22,8 @@
     {"dest-user", PFLAG_STRING, "", "name[:password] for the destination"}
 /* clang-format on */
 
-/* Opens a client; `config` has the endpoints, and may have a callback. Exits the
- * process if a flag is invalid. */
+/* Opens a client; `config` has the endpoints, and may have a callback. Exits
+ * the process if a flag is invalid. */
 struct cofre *destination_open(struct cli *x, struct cofre_config config);
 /* Exits the process unless a server responds within --command-timeout; on a
  * terminal immediately if all refuse the connection. The calls of `c` keep this

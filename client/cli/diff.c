@@ -14,7 +14,8 @@
 #include "scan.h"
 
 static const struct pflag diff_flags[] = {
-    {"at", PFLAG_STRING, "", "read the first prefix at an earlier point: " AT_HELP},
+    {"at", PFLAG_STRING, "",
+     "read the first prefix at an earlier point: " AT_HELP},
     {"dest", PFLAG_STRING, "",
      "read the second prefix from the cluster with these endpoints"},
     DESTINATION_FLAGS,
@@ -97,8 +98,9 @@ static void run_diff(struct cli *x, int argc, char **argv)
     const char *dest = pflag_text(&x->flags, "dest");
     at_check(at);
     if (argc < 1 || argc > 2 || (argc == 1 && !*at && !*dest)) {
-        cli_exit(CLI_EXIT_BAD_ARGS,
-                 "diff requires two prefixes, or one prefix with --at or --dest");
+        cli_exit(
+            CLI_EXIT_BAD_ARGS,
+            "diff requires two prefixes, or one prefix with --at or --dest");
     }
     cli_begin(x, CLI_SIMPLE);
     struct cli_scan first = {.x = x,

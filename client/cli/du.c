@@ -164,8 +164,10 @@ const struct cli_command cli_du = {
     .name = "du",
     .arguments = "[options] [prefix]",
     .summary = "Shows the prefixes that use the most space",
-    .details =
-        "Shows the prefixes whose keys and values use the most space, with their size and\nkey count. A prefix ends with / or : and includes all prefixes under it. Old\nrevisions are not counted.\n\n  du\n  du /registry/ --limit 5",
+    .details = "Shows the prefixes whose keys and values use the most space, "
+               "with their size and\nkey count. A prefix ends with / or : and "
+               "includes all prefixes under it. Old\nrevisions are not "
+               "counted.\n\n  du\n  du /registry/ --limit 5",
     .group = "Key-value commands",
     .flags = du_flags,
     .parent = &cli_root,

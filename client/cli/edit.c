@@ -37,16 +37,17 @@ static void edit_run_editor(struct cli *x, const char *path)
     if (child < 0 || waitpid(child, &status, 0) != child || status != 0) {
         unlink(path);
         cli_exit(CLI_EXIT_ERROR,
-                 "the editor \"%s\" failed, so nothing was changed; set EDITOR to use a different editor",
+                 "the editor \"%s\" failed, so nothing was changed; set EDITOR "
+                 "to use a different editor",
                  editor);
     }
 }
 
 static char *edit_write_file(struct cli *x, struct slice value)
 {
-    const char *folder = getenv("TMPDIR");
+    const char *directory = getenv("TMPDIR");
     char *path = arena_printf(&x->flags.arena, "%s/cofre-edit-XXXXXX",
-                              folder && *folder ? folder : "/tmp");
+                              directory && *directory ? directory : "/tmp");
     int fd = mkstemp(path);
     FILE *f = fd < 0 ? NULL : fdopen(fd, "w");
     if (f == NULL || fwrite(value.data, 1, value.size, f) != value.size ||
@@ -85,7 +86,8 @@ static void edit_commit(struct cli *x, const char *key, struct slice value,
     }
     if (!is_written) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%s was modified by another client, so it was not written; your changes are saved in %s",
+                 "%s was modified by another client, so it was not written; "
+                 "your changes are saved in %s",
                  key, path);
     }
     cofre_txn_free(t);
@@ -111,7 +113,9 @@ static void run_edit(struct cli *x, int argc, char **argv)
     struct slice before = slice_of(old.value.data, old.value.size);
     if (!text_is_utf8(before) ||
         (before.size && memchr(before.data, 0, before.size))) {
-        cli_exit(CLI_EXIT_ERROR, "the value is not text; use \"get --raw\" to save it to a file, and \"put\" to write it back");
+        cli_exit(CLI_EXIT_ERROR,
+                 "the value is not text; use \"get --raw\" to save it to a "
+                 "file, and \"put\" to write it back");
     }
     char *path = edit_write_file(x, before);
     edit_run_editor(x, path);
@@ -131,7 +135,9 @@ const struct cli_command cli_edit = {
     .name = "edit",
     .arguments = "<key>",
     .summary = "Edits a value in $EDITOR",
-    .details = "Opens the value in $VISUAL, $EDITOR or vi, and saves it unless another client has\nmodified the key in the meantime. If the key does not exist, it is created.",
+    .details = "Opens the value in $VISUAL, $EDITOR or vi, and saves it unless "
+               "another client has\nmodified the key in the meantime. If the "
+               "key does not exist, it is created.",
     .group = "Key-value commands",
     .parent = &cli_root,
     .run = run_edit,

@@ -21,7 +21,8 @@ static bool print_log(struct cli *x, const char *endpoint, struct buf *answer)
     double index = cli_metric(text, "cofre_raft_last_log_index");
     double has_leader = cli_metric(text, "etcd_server_has_leader");
     if (term < 0 || index < 0 || has_leader < 0) {
-        fprintf(stderr, "%s: does not report its last log position\n", endpoint);
+        fprintf(stderr, "%s: does not report its last log position\n",
+                endpoint);
         return false;
     }
     printf("%s, %" PRIu64 ", %" PRIu64 ", %s\n", endpoint, (uint64_t)term,
@@ -48,7 +49,10 @@ static void endpoint_log_run_log(struct cli *x, int argc, char **argv)
 const struct cli_command cli_endpoint_log = {
     .name = "log",
     .summary = "Prints the last Raft log position of the endpoints",
-    .details = "Prints a line for each endpoint: the endpoint, the term and index of its last\nlog entry, and whether it has a leader. After a loss of quorum, the member with\nthe highest term, and then the highest index, has the most acknowledged writes.",
+    .details = "Prints a line for each endpoint: the endpoint, the term and "
+               "index of its last\nlog entry, and whether it has a leader. "
+               "After a loss of quorum, the member with\nthe highest term, and "
+               "then the highest index, has the most acknowledged writes.",
     .flags = cli_cluster_flag,
     .parent = &cli_endpoint,
     .run = endpoint_log_run_log,

@@ -115,8 +115,10 @@ static void endpoint_node_run_log_level(struct cli *x, int argc, char **argv)
 const struct cli_command cli_endpoint_connections = {
     .name = "connections",
     .summary = "Lists the clients that are connected to the endpoints",
-    .details =
-        "Prints a line for each gRPC connection: the endpoint, the client's address, its\nuser, the name in its certificate, and the connection's age. HTTP/1 connections\nare not listed. If authentication is enabled, the root role is required.",
+    .details = "Prints a line for each gRPC connection: the endpoint, the "
+               "client's address, its\nuser, the name in its certificate, and "
+               "the connection's age. HTTP/1 connections\nare not listed. If "
+               "authentication is enabled, the root role is required.",
     .flags = cli_cluster_flag,
     .parent = &cli_endpoint,
     .run = endpoint_node_run_connections,
@@ -126,8 +128,10 @@ const struct cli_command cli_endpoint_log_level = {
     .name = "log-level",
     .arguments = "[level]",
     .summary = "Prints or changes the log level of the endpoints",
-    .details =
-        "Prints or changes the log level of the endpoints: debug, info, warn or error, or\ndebug:raft,peer for individual components. A restart resets the level to\n--log-level. If authentication is enabled, the root role is required.",
+    .details = "Prints or changes the log level of the endpoints: debug, info, "
+               "warn or error, or\ndebug:raft,peer for individual components. "
+               "A restart resets the level to\n--log-level. If authentication "
+               "is enabled, the root role is required.",
     .flags = cli_cluster_flag,
     .parent = &cli_endpoint,
     .run = endpoint_node_run_log_level,

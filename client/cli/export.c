@@ -12,8 +12,10 @@ enum { OUTPUT_BYTES = 64 << 10 }; /* bytes per write */
 
 static const struct pflag export_flags[] = {
     {"at", PFLAG_STRING, "", "export the state at an earlier point: " AT_HELP},
-    {"leased", PFLAG_BOOL, "false", "include keys that are attached to a lease"},
-    {"nested", PFLAG_BOOL, "false", "nest the output, with one level for each / in the keys"},
+    {"leased", PFLAG_BOOL, "false",
+     "include keys that are attached to a lease"},
+    {"nested", PFLAG_BOOL, "false",
+     "nest the output, with one level for each / in the keys"},
     {"relative", PFLAG_BOOL, "false", "print the keys without the prefix"},
     {NULL}};
 
@@ -53,7 +55,8 @@ static void export_add(void *ctx, const struct cofre_kv *kv)
     } else if (pairs_write(e->writer, slice_from(key, e->cut),
                            slice_of(kv->value.data, kv->value.size)) != 0) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%s or its value is not valid UTF-8, which JSON requires; use YAML, the default format, which supports arbitrary bytes",
+                 "%s or its value is not valid UTF-8, which JSON requires; use "
+                 "YAML, the default format, which supports arbitrary bytes",
                  cli_quoted(a, key));
     }
     if (e->out.size >= OUTPUT_BYTES) {
@@ -87,7 +90,8 @@ static void run_export(struct cli *x, int argc, char **argv)
     export_is_partial = false;
     if (e.leased) {
         fprintf(stderr,
-                "%" PRIu64 " %s skipped because %s with a lease; use --leased to include %s.\n",
+                "%" PRIu64 " %s skipped because %s with a lease; use --leased "
+                           "to include %s.\n",
                 e.leased, e.leased == 1 ? "key was" : "keys were",
                 e.leased == 1 ? "it expires" : "they expire",
                 e.leased == 1 ? "it" : "them");
@@ -103,8 +107,11 @@ const struct cli_command cli_export = {
     .name = "export",
     .arguments = "[options] <prefix>",
     .summary = "Exports keys and values as YAML, for review, git or import",
-    .details =
-        "Prints the keys with this prefix as sorted YAML, all from the same revision.\nKeys attached to a lease and webhook keys are skipped.\n\n  export app/ > app.yaml\n  export app/ --relative --nested > config.yaml\n  export app/ -w json > app.json\n  export app/ | cofrectl --endpoints other:2379 import -",
+    .details = "Prints the keys with this prefix as sorted YAML, all from the "
+               "same revision.\nKeys attached to a lease and webhook keys are "
+               "skipped.\n\n  export app/ > app.yaml\n  export app/ --relative "
+               "--nested > config.yaml\n  export app/ -w json > app.json\n  "
+               "export app/ | cofrectl --endpoints other:2379 import -",
     .group = "Key-value commands",
     .flags = export_flags,
     .parent = &cli_root,

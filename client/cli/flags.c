@@ -86,7 +86,8 @@ const char *cli_flags_parse(struct cli *x, int *argc, char **argv)
         if (v->given && v->flag->kind == PFLAG_BOOL && v->text[0] == '\0' &&
             !error && !x->command->allows_empty_switches) {
             error = arena_printf(&f->arena,
-                                 "invalid argument \"\" for \"--%s\" flag: expected true or false",
+                                 "invalid argument \"\" for \"--%s\" flag: "
+                                 "expected true or false",
                                  v->flag->name);
         }
         if (durations[i] && v->given && !error) {

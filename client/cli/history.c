@@ -3,9 +3,9 @@
  * prefix, with revision, time and caller. They are read by a watch that starts
  * at an old revision. The watch is complete when a progress notification has
  * the revision that was the newest at the start; a server ignores the request
- * for it while the watch lags, so it is repeated. Old etcd versions respond to it too
- * early. There the watch covers all keys, and is complete when it has delivered
- * the newest revision, which always has a change of some key.
+ * for it while the watch lags, so it is repeated. Old etcd versions respond to
+ * it too early. There the watch covers all keys, and is complete when it has
+ * delivered the newest revision, which always has a change of some key.
  *
  * Changes are printed in batches, because all members are queried for the
  * callers of each batch.
@@ -262,7 +262,8 @@ static bool read_changes(struct reading *r)
     }
     if (r->cancel_reason_text && r->compacted <= r->from) {
         cli_exit(CLI_EXIT_ERROR, "%s%s", r->cancel_reason_text,
-                 r->watches_all ? "; on etcd before 3.4.25 or 3.5.8, history requires permission to read all keys"
+                 r->watches_all ? "; on etcd before 3.4.25 or 3.5.8, history "
+                                  "requires permission to read all keys"
                                 : "");
     }
     return r->cancel_reason_text == NULL;
@@ -285,7 +286,8 @@ static void run_history(struct cli *x, int argc, char **argv)
     ProtobufCBinaryData first, end = {0};
     at_check(pflag_text(&x->flags, "since"));
     if (argc != 1) {
-        cli_refuse_usage(x, "history requires a key, or a prefix with --prefix");
+        cli_refuse_usage(x,
+                         "history requires a key, or a prefix with --prefix");
     }
     cli_begin(x, CLI_SIMPLE | CLI_JSON);
     cli_set_range(&x->flags, argv[0], NULL, &first, &end);
@@ -317,8 +319,7 @@ static void run_history(struct cli *x, int argc, char **argv)
     free(r.callers);
     times_release(&h.times);
     if (r.count == 0 && x->format != CLI_JSON) {
-        cli_exit(CLI_EXIT_ERROR,
-                 "no changes since revision %" PRId64,
+        cli_exit(CLI_EXIT_ERROR, "no changes since revision %" PRId64,
                  r.from - 1);
     }
 }
@@ -328,7 +329,11 @@ const struct cli_command cli_history = {
     .arguments = "[options] <key>",
     .summary = "Prints the past values of a key, with revisions and times",
     .details =
-        "Prints the past values of a key, or the changes to all keys with a prefix, with\ntheir revisions and times. The history goes back to the last compaction. If a\nmember recorded the user and address of the client that made a change, they are\nshown after the time.\n\n  history app/a\n  history --prefix app/ --since 10m",
+        "Prints the past values of a key, or the changes to all keys with a "
+        "prefix, with\ntheir revisions and times. The history goes back to the "
+        "last compaction. If a\nmember recorded the user and address of the "
+        "client that made a change, they are\nshown after the time.\n\n  "
+        "history app/a\n  history --prefix app/ --since 10m",
     .group = "Key-value commands",
     .flags = history_flags,
     .parent = &cli_root,

@@ -14,13 +14,15 @@
 enum { VALUE_BYTES_MAX = 64 << 10, SECRET_BYTES = 32 };
 
 static const struct pflag add_flags[] = {
-    {"name", PFLAG_STRING, "", "name of the hook (default: derived from the prefix)"},
+    {"name", PFLAG_STRING, "",
+     "name of the hook (default: derived from the prefix)"},
     {"secret", PFLAG_STRING, "",
      "sign each request with this secret (- to read it from standard input)"},
     {"sign", PFLAG_BOOL, "false",
      "generate and print a secret, and sign each request with it"},
     {"header", PFLAG_LINES, "",
-     "send the header \"Name: value\" with each request; may be repeated (- to read headers from standard input)"},
+     "send the header \"Name: value\" with each request; may be repeated (- to "
+     "read headers from standard input)"},
     {NULL}};
 
 static const struct pflag set_flags[] = {
@@ -74,7 +76,8 @@ static const char *hook_read_secret_flag(struct cli *x)
     const char *secret = pflag_text(&x->flags, "secret");
     if (pflag_bool(&x->flags, "sign")) {
         if (*secret) {
-            cli_exit(CLI_EXIT_BAD_ARGS, "--sign and --secret are mutually exclusive");
+            cli_exit(CLI_EXIT_BAD_ARGS,
+                     "--sign and --secret are mutually exclusive");
         }
         return hook_new_secret(x);
     }
@@ -137,7 +140,9 @@ static const char *hook_read_url(struct cli *x, const char *url,
                      : "");
     }
     if (!at && memchr(user, ':', strcspn(user, "/?#")) && strchr(user, '@')) {
-        fputs("Warning: if this URL contains a password, write / as %2F, ? as %3F and # as %23 in it; otherwise the password is parsed as a port and a path, and is not kept secret\n",
+        fputs("Warning: if this URL contains a password, write / as %2F, ? as "
+              "%3F and # as %23 in it; otherwise the password is parsed as a "
+              "port and a path, and is not kept secret\n",
               stderr);
     }
     return url;
@@ -151,7 +156,8 @@ static const char *hook_add_login(struct cli *x, const char *login,
     }
     if (strcasestr(arena_printf(&x->flags.arena, "\n%s", headers),
                    "\nAuthorization:")) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "a hook cannot have both a password in its URL and an Authorization header");
+        cli_exit(CLI_EXIT_BAD_ARGS, "a hook cannot have both a password in its "
+                                    "URL and an Authorization header");
     }
     const char *all = arena_printf(&x->flags.arena, "%s%s%s", login,
                                    *headers ? "\n" : "", headers);
@@ -240,7 +246,9 @@ static const char *hook_load_headers(struct cli *x, const char *key)
     if (end) {
         return end + 1;
     }
-    cli_exit(CLI_EXIT_ERROR, "the hook's headers are missing; specify --header, and also --url if the URL contained a password");
+    cli_exit(CLI_EXIT_ERROR,
+             "the hook's headers are missing; specify --header, and also --url "
+             "if the URL contained a password");
 }
 
 /* ---- the commands ---- */
@@ -260,7 +268,8 @@ static void hook_check_free(struct cli *x, const char *name, const char *key)
         struct slice other = slice_of(bytes.data, bytes.size);
         if (slice_eq_str(other, key)) {
             cli_exit(CLI_EXIT_ERROR,
-                     "hook \"%s\" already exists; change it with \"hook set\", or choose a different name with --name",
+                     "hook \"%s\" already exists; change it with \"hook set\", "
+                     "or choose a different name with --name",
                      name);
         }
         count += hooks_is_name(slice_from(other, sizeof HOOKS_PREFIX - 1));
@@ -302,7 +311,8 @@ static void hook_check_server(struct cli *x)
     if (cofre_call(x->client, RPC_PATH(Times, List), &request.base,
                    &pbt__times_response__descriptor,
                    NULL) == COFRE_UNIMPLEMENTED) {
-        cli_exit(CLI_EXIT_ERROR, "this server is etcd, which does not support webhooks");
+        cli_exit(CLI_EXIT_ERROR,
+                 "this server is etcd, which does not support webhooks");
     }
 }
 
@@ -317,7 +327,8 @@ static void run_hook_add(struct cli *x, int argc, char **argv)
     name = *name ? name : hook_name_of_prefix(x, argv[0]);
     if (!hooks_is_name(slice_str(name))) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "a hook name must consist of at most %d letters, digits, hyphens and underscores",
+                 "a hook name must consist of at most %d letters, digits, "
+                 "hyphens and underscores",
                  HOOKS_NAME_BYTES_MAX);
     }
     const char *key = hook_key(x, name);
@@ -384,7 +395,8 @@ static void run_hook_set(struct cli *x, int argc, char **argv)
          has_headers = pflag_given(f, "header");
     struct cofre_reply *reply;
     if (argc != 1 || !(has_secret || has_url || has_headers)) {
-        cli_refuse_usage(x, "hook set requires a hook name, and --url, --secret, --sign or --header");
+        cli_refuse_usage(x, "hook set requires a hook name, and --url, "
+                            "--secret, --sign or --header");
     }
     const char *login = NULL; /* the stored one is kept */
     const char *new_url =
@@ -399,8 +411,8 @@ static void run_hook_set(struct cli *x, int argc, char **argv)
     }
     if (cofre_reply_kv_count(reply) == 0 ||
         !hooks_is_name(slice_str(argv[0]))) {
-        cli_exit(CLI_EXIT_ERROR, "hook \"%s\" does not exist; see \"hook list\"",
-                 argv[0]);
+        cli_exit(CLI_EXIT_ERROR,
+                 "hook \"%s\" does not exist; see \"hook list\"", argv[0]);
     }
     struct cofre_kv kv = cofre_reply_kv(reply, 0);
     json_t *row =
@@ -453,8 +465,8 @@ static void run_hook_remove(struct cli *x, int argc, char **argv)
     }
     cofre_txn_free(t);
     if (!exists) {
-        cli_exit(CLI_EXIT_ERROR, "hook \"%s\" does not exist; see \"hook list\"",
-                 argv[0]);
+        cli_exit(CLI_EXIT_ERROR,
+                 "hook \"%s\" does not exist; see \"hook list\"", argv[0]);
     }
     hook_store_secret(x, key, "");
     hook_store_headers(x, key, "", "");
@@ -471,8 +483,11 @@ const struct cli_command cli_hook = {
             .name = "add",
             .arguments = "[options] <prefix> <url>",
             .summary = "Posts each change under a prefix to a URL",
-            .details =
-                "Posts each future change to a key with this prefix to a URL. The leader retries\neach request until the target responds with a 2xx status.\n\n  hook add app/ https://example.com/changes\n  hook add app/ https://example.com/changes --sign",
+            .details = "Posts each future change to a key with this prefix to "
+                       "a URL. The leader retries\neach request until the "
+                       "target responds with a 2xx status.\n\n  hook add app/ "
+                       "https://example.com/changes\n  hook add app/ "
+                       "https://example.com/changes --sign",
             .flags = add_flags,
             .parent = &cli_hook,
             .run = run_hook_add,
@@ -482,8 +497,11 @@ const struct cli_command cli_hook = {
             .name = "set",
             .arguments = "[options] <name>",
             .summary = "Changes the URL, the secret or the headers of a hook",
-            .details =
-                "Updates a hook. Changes that have not been delivered yet are kept.\n--header replaces all headers. An empty --header or --secret removes them.\n\n  hook set app --url https://example.com/moved\n  hook set app --header 'Authorization: Bearer TOKEN'",
+            .details = "Updates a hook. Changes that have not been delivered "
+                       "yet are kept.\n--header replaces all headers. An empty "
+                       "--header or --secret removes them.\n\n  hook set app "
+                       "--url https://example.com/moved\n  hook set app "
+                       "--header 'Authorization: Bearer TOKEN'",
             .flags = set_flags,
             .parent = &cli_hook,
             .run = run_hook_set,

@@ -1,7 +1,7 @@
 /*
  * host leave: removes the node of this host from its cluster permanently. The
- * kit has it as cofre-leave. The cluster rejects this if the remaining members would
- * have no quorum. The data of the node are kept.
+ * kit has it as cofre-leave. The cluster rejects this if the remaining members
+ * would have no quorum. The data of the node are kept.
  */
 #include "host.h"
 
@@ -50,8 +50,8 @@ static void host_find_process(struct cli *x, struct host_node *ret)
 {
     const char *wanted = getenv("ETCD_DATA_DIR");
     int count = 0;
-    DIR *folder = opendir("/proc");
-    for (struct dirent *e; folder && (e = readdir(folder)) != NULL;) {
+    DIR *directory = opendir("/proc");
+    for (struct dirent *e; directory && (e = readdir(directory)) != NULL;) {
         const char *data_dir = isdigit((unsigned char)e->d_name[0])
                                    ? host_data_dir_of(x, e->d_name)
                                    : NULL;
@@ -62,13 +62,19 @@ static void host_find_process(struct cli *x, struct host_node *ret)
             count++;
         }
     }
-    if (folder) {
-        closedir(folder);
+    if (directory) {
+        closedir(directory);
     }
     if (count != 1) {
-        cli_exit(CLI_EXIT_ERROR, "%s",
-                 count ? "several nodes are running on this host; set ETCD_DATA_DIR to the data directory of one of them"
-                       : "no running node on this host was started by cofre-start with --initial-cluster-state=auto. cofre-start uses that mode unless ETCD_CONFIG_FILE, ETCD_FORCE_NEW_CLUSTER or ETCD_INITIAL_CLUSTER_STATE=existing is set; remove that setting and restart the node");
+        cli_exit(
+            CLI_EXIT_ERROR, "%s",
+            count ? "several nodes are running on this host; set ETCD_DATA_DIR "
+                    "to the data directory of one of them"
+                  : "no running node on this host was started by cofre-start "
+                    "with --initial-cluster-state=auto. cofre-start uses that "
+                    "mode unless ETCD_CONFIG_FILE, ETCD_FORCE_NEW_CLUSTER or "
+                    "ETCD_INITIAL_CLUSTER_STATE=existing is set; remove that "
+                    "setting and restart the node");
     }
 }
 
@@ -116,7 +122,8 @@ void host_find_local(struct cli *x, struct host_node *ret)
         }
     }
     cli_exit(CLI_EXIT_BAD_ARGS,
-             "the node for %s is not responding at %s; set ETCDCTL_ENDPOINTS to that node's client URL",
+             "the node for %s is not responding at %s; set ETCDCTL_ENDPOINTS "
+             "to that node's client URL",
              ret->data_dir, pflag_text(&x->flags, "endpoints"));
 }
 
@@ -149,11 +156,11 @@ void host_put(struct cli *x, const struct host_node *h, const char *name,
               struct slice text)
 {
     const char *path = host_path(x, h, name);
-    struct stat folder;
+    struct stat directory;
     int number = file_put(path, text);
     if (number == 0 && geteuid() == 0 &&
-        (stat(h->data_dir, &folder) != 0 ||
-         lchown(path, folder.st_uid, folder.st_gid) != 0)) {
+        (stat(h->data_dir, &directory) != 0 ||
+         lchown(path, directory.st_uid, directory.st_gid) != 0)) {
         number = errno;
     }
     if (number) {
@@ -232,7 +239,8 @@ static void host_run_leave(struct cli *x, int argc, char **argv)
     struct host_node h;
     struct buf others = BUF_INIT(SIZE_MAX), container = BUF_INIT(SIZE_MAX);
     if (argc) {
-        cli_refuse_usage(x, "this command takes no arguments; it applies to the node running on this host");
+        cli_refuse_usage(x, "this command takes no arguments; it applies to "
+                            "the node running on this host");
     }
     cli_begin(x, CLI_TEXT_ONLY);
     const char *set = pflag_text(&x->flags, "statefulset");
@@ -257,7 +265,8 @@ static void host_run_leave(struct cli *x, int argc, char **argv)
     host_remove(x, &h, buf_text(&others));
     host_put(x, &h, CONTAINER_LEFT, buf_slice(&container));
     unlink(host_path(x, &h, CONTAINER_LEAVING));
-    puts("This node has left the cluster. You can now remove its container or disable its service.");
+    puts("This node has left the cluster. You can now remove its container or "
+         "disable its service.");
     buf_release(&others);
     buf_release(&container);
 }
@@ -272,7 +281,8 @@ static void host_run_has_left(struct cli *x, int argc, char **argv)
 
 static const struct pflag data_dir_flags[] = {
     {"other-volume", PFLAG_BOOL, "false",
-     "print only the directory on a volume mounted for another image, or an empty line if there is none"},
+     "print only the directory on a volume mounted for another image, or an "
+     "empty line if there is none"},
     {0}};
 
 static const struct pflag leave_flags[] = {
@@ -284,8 +294,10 @@ static const struct pflag leave_flags[] = {
 
 static const struct pflag recover_flags[] = {
     {"join", PFLAG_BOOL, "false",
-     "abandon this node's separate cluster and join the cluster of the other hosts"},
-    {"yes", PFLAG_BOOL, "false", "apply the change instead of only describing it"},
+     "abandon this node's separate cluster and join the cluster of the other "
+     "hosts"},
+    {"yes", PFLAG_BOOL, "false",
+     "apply the change instead of only describing it"},
     {0}};
 
 /* Help does not list commands without a group: the kit has cofre-leave and
@@ -299,12 +311,14 @@ const struct cli_command cli_host = {
         CLI_COMMAND(&cli_host, "leave", "[options]",
                     "Removes this host's node from its cluster", leave_flags,
                     host_run_leave),
-        CLI_COMMAND(&cli_host, "recover", "[options]",
-                    "Recovers the cluster from this host's node after quorum is lost",
-                    recover_flags, host_run_recover),
-        CLI_COMMAND(&cli_host, "has-left", "<data-dir>",
-                    "Exits with status 0 if the node was removed by `host leave`",
-                    NULL, host_run_has_left),
+        CLI_COMMAND(
+            &cli_host, "recover", "[options]",
+            "Recovers the cluster from this host's node after quorum is lost",
+            recover_flags, host_run_recover),
+        CLI_COMMAND(
+            &cli_host, "has-left", "<data-dir>",
+            "Exits with status 0 if the node was removed by `host leave`", NULL,
+            host_run_has_left),
         CLI_COMMAND(&cli_host, "data-dir", "[options]",
                     "Prints the default data directory for a node on this host",
                     data_dir_flags, host_run_data_dir),

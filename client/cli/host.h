@@ -18,8 +18,8 @@ void host_find_local(struct cli *x, struct host_node *ret);
 const char *host_path(struct cli *x, const struct host_node *h,
                       const char *name);
 /* Writes a file that cofre-start or the node reads at its next start. It gets
- * the owner of the data directory, because a service does not run as root. Exits
- * the process on an error. */
+ * the owner of the data directory, because a service does not run as root.
+ * Exits the process on an error. */
 void host_put(struct cli *x, const struct host_node *h, const char *name,
               struct slice text);
 
@@ -32,7 +32,8 @@ struct host_order {
 /* Whether the member remains after the reduction. */
 bool host_stays(const Pb__Member *m, const struct host_order *o);
 /* Exits the process with an error while a pod with a higher number is a member.
- * Removes this pod if it does not respond, because it cannot leave by itself. */
+ * Removes this pod if it does not respond, because it cannot leave by itself.
+ */
 void host_wait_for_turn(struct cli *x, const struct host_node *h,
                         const Pb__MemberListResponse *all,
                         const struct host_order *o);

@@ -1,8 +1,9 @@
 /*
- * host recover: recovers a cluster that has permanently lost quorum. The node of this host continues as a cluster of one member, which
- * the others join. With --join the node gives up the separate cluster that it
- * belongs to, and joins that of the other hosts. The kit has it as
- * cofre-recover. Without --yes it only prints what it would do.
+ * host recover: recovers a cluster that has permanently lost quorum. The node
+ * of this host continues as a cluster of one member, which the others join.
+ * With --join the node gives up the separate cluster that it belongs to, and
+ * joins that of the other hosts. The kit has it as cofre-recover. Without --yes
+ * it only prints what it would do.
  *
  * A login needs a leader, so the members are known from the data directory and
  * from their metrics.
@@ -121,7 +122,8 @@ static void recover_look(struct cli *x, struct host_node *h,
     h->id = recover_ask(x, own_url, &own);
     if (h->id == 0) {
         cli_exit(CLI_EXIT_BAD_CONNECTION,
-                 "the node on this host is not responding at %s, or does not serve /metrics there",
+                 "the node on this host is not responding at %s, or does not "
+                 "serve /metrics there",
                  own_url);
     }
     recover_read_members(x, h, &all);
@@ -194,8 +196,9 @@ static void recover_print_longer_logs(const struct recover_survey *s,
     for (size_t i = 0; i < s->count; i++) {
         const struct recover_member *m = &s->list[i];
         if (m->answers && recover_has_more(m, self)) {
-            printf("%s has a longer log, but %s. Its later writes will be lost.\n",
-                   m->name, m->lacks_store ? "has no store" : "is a learner");
+            printf(
+                "%s has a longer log, but %s. Its later writes will be lost.\n",
+                m->name, m->lacks_store ? "has no store" : "is a learner");
         }
     }
 }
@@ -214,8 +217,8 @@ static void recover_check(const struct recover_survey *s,
         /* A learner never campaigns, so it does not notice that its leader is
          * gone. */
         if (m->has_leader && m->is_voter) {
-            cli_exit(CLI_EXIT_ERROR,
-                     "the cluster has a leader and is working; there is nothing to recover");
+            cli_exit(CLI_EXIT_ERROR, "the cluster has a leader and is working; "
+                                     "there is nothing to recover");
         }
         voters += m->is_voter;
         alive += m->is_voter && (m->answers || m->hides_log);
@@ -229,30 +232,38 @@ static void recover_check(const struct recover_survey *s,
     /* A witness stays alongside an odd number of voters until all respond. */
     if (alive * 2 > voters + (self && self->has_witness)) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%zu of %zu voting members are responding, which is a quorum. Check whether a network or disk problem is preventing them from electing a leader. If their logs report that they have committed different entries, first run cofre-recover --join on the hosts whose data you want to discard",
+                 "%zu of %zu voting members are responding, which is a quorum. "
+                 "Check whether a network or disk problem is preventing them "
+                 "from electing a leader. If their logs report that they have "
+                 "committed different entries, first run cofre-recover --join "
+                 "on the hosts whose data you want to discard",
                  alive, voters);
     }
     if (self == NULL || !self->answers) {
-        cli_exit(
-            CLI_EXIT_ERROR,
-            "this node is not a member, or does not report its last log position");
+        cli_exit(CLI_EXIT_ERROR, "this node is not a member, or does not "
+                                 "report its last log position");
     } else if (unknown) {
         cli_exit(
             CLI_EXIT_ERROR,
-            "%s is running and may have more writes, but does not report its last log position. Start this version of cofre on its data directory and try again, or stop it to discard those writes",
+            "%s is running and may have more writes, but does not report its "
+            "last log position. Start this version of cofre on its data "
+            "directory and try again, or stop it to discard those writes",
             unknown->name);
     } else if (self->lacks_store) {
-        cli_exit(CLI_EXIT_ERROR, "this node has lost its store; run this command on %s",
+        cli_exit(CLI_EXIT_ERROR,
+                 "this node has lost its store; run this command on %s",
                  best ? best->name
                       : "a node that still has one, or restore a backup");
     } else if (best && !self->is_voter) {
-        cli_exit(CLI_EXIT_ERROR, "this node is a learner; run this command on %s",
-                 best->name);
+        cli_exit(CLI_EXIT_ERROR,
+                 "this node is a learner; run this command on %s", best->name);
     } else if (best && recover_has_more(best, self)) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%s has more recent data; run this command on that node", best->name);
+                 "%s has more recent data; run this command on that node",
+                 best->name);
     }
-    printf("%zu of %zu voting members are responding. Quorum is lost, so the cluster cannot accept writes.\n",
+    printf("%zu of %zu voting members are responding. Quorum is lost, so the "
+           "cluster cannot accept writes.\n",
            alive, voters);
     recover_print_longer_logs(s, self);
 }
@@ -317,7 +328,9 @@ static void recover_join(struct cli *x)
     host_find_local(x, &h);
     if (!pflag_bool(&x->flags, "yes")) {
         printf(
-            "This node will abandon its own cluster and join the cluster of the other hosts.\nIts data will be saved in %s first.\nNothing has been changed. To proceed, run: cofre-recover --join --yes\n",
+            "This node will abandon its own cluster and join the cluster of "
+            "the other hosts.\nIts data will be saved in %s first.\nNothing "
+            "has been changed. To proceed, run: cofre-recover --join --yes\n",
             h.data_dir);
         return;
     }
@@ -327,11 +340,13 @@ static void recover_join(struct cli *x)
     if (recover_save(x, backup)) {
         printf("The data has been saved to %s.\n", backup);
     } else {
-        printf("No snapshot was saved: %s\nThe node will keep its old files in %s/member.removed-<time>.\n",
+        printf("No snapshot was saved: %s\nThe node will keep its old files in "
+               "%s/member.removed-<time>.\n",
                cli_error_text(x->client, &x->flags.arena), h.data_dir);
     }
     recover_mark(x, &h, "yields", "by command\n");
-    puts("The node is restarting and will join the cluster of the other hosts.");
+    puts(
+        "The node is restarting and will join the cluster of the other hosts.");
 }
 
 void host_run_recover(struct cli *x, int argc, char **argv)
@@ -339,7 +354,8 @@ void host_run_recover(struct cli *x, int argc, char **argv)
     struct host_node h;
     struct recover_survey s;
     if (argc) {
-        cli_refuse_usage(x, "this command takes no arguments, only --join and --yes");
+        cli_refuse_usage(
+            x, "this command takes no arguments, only --join and --yes");
     }
     cli_begin(x, CLI_TEXT_ONLY);
     if (pflag_bool(&x->flags, "join")) {
@@ -351,12 +367,16 @@ void host_run_recover(struct cli *x, int argc, char **argv)
     recover_look_twice(x, &h, &s);
     recover_check(&s, &h);
     recover_print_names(&s, false, 0, "Lost: ", "\n");
-    printf("This node will continue as a single-member cluster, with everything in its log");
+    printf("This node will continue as a single-member cluster, with "
+           "everything in its log");
     recover_print_names(&s, true, h.id, "; ", " will join it");
-    printf(".\nWrites acknowledged only by the lost nodes will be lost. If enough of those nodes\ncan still be started, start them instead.\n");
+    printf(
+        ".\nWrites acknowledged only by the lost nodes will be lost. If enough "
+        "of those nodes\ncan still be started, start them instead.\n");
     if (pflag_bool(&x->flags, "yes")) {
         recover_mark(x, &h, CONTAINER_RECOVER, "");
-        puts("The node is restarting. Nodes without data will join automatically.");
+        puts("The node is restarting. Nodes without data will join "
+             "automatically.");
     } else {
         puts("Nothing has been changed. To proceed, run: cofre-recover --yes");
     }

@@ -4,8 +4,8 @@
  *
  * Compose files that were written for other etcd images mount the volume at the
  * data directory of that image. The node uses this directory if such a volume
- * exists, and if the current directory is only an anonymous volume, which Docker
- * deletes with the container.
+ * exists, and if the current directory is only an anonymous volume, which
+ * Docker deletes with the container.
  */
 #include <ctype.h>
 #include <glob.h>
@@ -31,15 +31,16 @@ static const char *const places[][2] = {
 
 /* Whether the directory on the host is that of a volume without a name:
  * .../ID/_data, with an ID of 64 hexadecimal digits. */
-static bool host_volume_is_anonymous(char *folder)
+static bool host_volume_is_anonymous(char *directory)
 {
     static const char end[] = "/_data";
-    size_t size = strlen(folder);
-    if (size > sizeof end && strcmp(folder + size - sizeof end + 1, end) == 0) {
-        folder[size - sizeof end + 1] = '\0';
+    size_t size = strlen(directory);
+    if (size > sizeof end &&
+        strcmp(directory + size - sizeof end + 1, end) == 0) {
+        directory[size - sizeof end + 1] = '\0';
     }
-    const char *name = strrchr(folder, '/');
-    name = name ? name + 1 : folder;
+    const char *name = strrchr(directory, '/');
+    name = name ? name + 1 : directory;
     return strspn(name, "0123456789abcdef") == VOLUME_ID_SIZE &&
            name[VOLUME_ID_SIZE] == '\0';
 }
@@ -56,7 +57,8 @@ static const char *host_volume_of_others(void)
         here[0] = '\0';
     }
     while (f && fgets(line, sizeof line, f)) {
-        /* Fields 4 to 6: the mounted directory, the mount point, the options. */
+        /* Fields 4 to 6: the mounted directory, the mount point, the options.
+         */
         if (sscanf(line, "%*s %*s %*s %4095s %4095s %4095s", from, at,
                    options) != 3) {
             continue;
@@ -82,23 +84,23 @@ void host_run_data_dir(struct cli *x, int argc, char **argv)
     static const char end[] = "/member";
     cli_begin_local(x, CLI_TEXT_ONLY);
     const char *name = getenv("ETCD_NAME");
-    const char *folder =
+    const char *directory =
         arena_printf(&x->flags.arena, "%s.etcd", name && *name ? name : "etcd");
     glob_t all = {0};
-    /* The only directory with data is used, because the node may have had another
-     * name. */
+    /* The only directory with data is used, because the node may have had
+     * another name. */
     bool has_data = glob("*.etcd/member", 0, NULL, &all) == 0;
     if (has_data && all.gl_pathc == 1) {
-        folder = arena_printf(&x->flags.arena, "%.*s",
-                              (int)(strlen(all.gl_pathv[0]) - sizeof end + 1),
-                              all.gl_pathv[0]);
+        directory = arena_printf(
+            &x->flags.arena, "%.*s",
+            (int)(strlen(all.gl_pathv[0]) - sizeof end + 1), all.gl_pathv[0]);
     }
     globfree(&all);
-    const char *member = arena_printf(&x->flags.arena, "%s%s", folder, end);
+    const char *member = arena_printf(&x->flags.arena, "%s%s", directory, end);
     const char *others = host_volume_of_others();
     if (pflag_bool(&x->flags, "other-volume") ||
         (*others && access(member, F_OK) != 0)) {
-        folder = others;
+        directory = others;
     }
-    puts(folder);
+    puts(directory);
 }

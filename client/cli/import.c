@@ -22,8 +22,10 @@ enum { BATCH_KEYS = 100 };
 
 static const struct pflag import_flags[] = {
     {"delete-others", PFLAG_STRING, "",
-     "also delete keys with this prefix that are not in the file, unless they are attached to a lease"},
-    {"dry-run", PFLAG_BOOL, "false", "print the old and new values without writing anything"},
+     "also delete keys with this prefix that are not in the file, unless they "
+     "are attached to a lease"},
+    {"dry-run", PFLAG_BOOL, "false",
+     "print the old and new values without writing anything"},
     {"format", PFLAG_STRING, "",
      PAIRS_FORMAT_NAMES "; detected from the file name and content by default"},
     {"to", PFLAG_STRING, "", "prefix to add to each key"},
@@ -91,10 +93,12 @@ static void import_place(struct import_run *m, const char *to)
     }
     if (!is_below) {
         cli_exit(CLI_EXIT_INVALID_INPUT,
-                 "the file has no keys under %s, so --delete-others would delete every key with that prefix; %s",
+                 "the file has no keys under %s, so --delete-others would "
+                 "delete every key with that prefix; %s",
                  cli_quoted(&m->file.arena, slice_str(m->others)),
-                 m->file.count ? "use --to to add a prefix to the file's keys"
-                               : "use \"del --prefix\" if that is what you want");
+                 m->file.count
+                     ? "use --to to add a prefix to the file's keys"
+                     : "use \"del --prefix\" if that is what you want");
     }
 }
 
@@ -244,7 +248,8 @@ static void import_report_others(const struct undo *u)
     }
     if (skipped) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%" PRIu64 " key(s) skipped (marked with !) because other clients modified them during the import",
+                 "%" PRIu64 " key(s) skipped (marked with !) because other "
+                            "clients modified them during the import",
                  skipped);
     }
 }
@@ -262,7 +267,8 @@ static void run_import(struct cli *x, int argc, char **argv)
                  "import requires one file, or - for standard input");
     }
     if (pflag_given(&x->flags, "delete-others") && !*m.others) {
-        fputs("--delete-others has an empty prefix, so nothing will be deleted.\n",
+        fputs("--delete-others has an empty prefix, so nothing will be "
+              "deleted.\n",
               stderr);
     }
     cli_begin(x, CLI_SIMPLE);
@@ -289,7 +295,8 @@ static void run_import(struct cli *x, int argc, char **argv)
     import_report_others(u);
     if (m.leased) {
         cli_exit(CLI_EXIT_ERROR,
-                 "%" PRIu64 " key(s) skipped because keys attached to a lease belong to the lease holder",
+                 "%" PRIu64 " key(s) skipped because keys attached to a lease "
+                            "belong to the lease holder",
                  m.leased);
     }
     pairs_release(&m.file);
@@ -302,7 +309,12 @@ const struct cli_command cli_import = {
     .arguments = "[options] <file>",
     .summary = "Imports keys and values from a configuration file",
     .details =
-        "Writes the keys in the file that are missing or have a different value. Supported\nformats are YAML and JSON (nested names are joined with /), .env, .properties, and\nthe output of \"consul kv export\" and \"etcdctl get -w json\", up to 1 GiB. Keys\nattached to a lease are not modified.\n\n  import app.yaml --dry-run\n  import app.yaml --delete-others app/\n  import .env --to app/",
+        "Writes the keys in the file that are missing or have a different "
+        "value. Supported\nformats are YAML and JSON (nested names are joined "
+        "with /), .env, .properties, and\nthe output of \"consul kv export\" "
+        "and \"etcdctl get -w json\", up to 1 GiB. Keys\nattached to a lease "
+        "are not modified.\n\n  import app.yaml --dry-run\n  import app.yaml "
+        "--delete-others app/\n  import .env --to app/",
     .group = "Key-value commands",
     .flags = import_flags,
     .parent = &cli_root,

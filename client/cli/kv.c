@@ -250,7 +250,8 @@ void cli_run_get(struct cli *x, int argc, char **argv)
                  "--count-only is only for `--write-out=fields`");
     }
     if (pflag_bool(&x->flags, "raw") && x->format != CLI_SIMPLE) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--raw cannot be combined with another output format");
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "--raw cannot be combined with another output format");
     }
     if (pflag_bool(&x->flags, "print-value-only") && x->format != CLI_SIMPLE) {
         cli_exit(CLI_EXIT_BAD_ARGS,
@@ -412,13 +413,15 @@ void cli_run_put(struct cli *x, int argc, char **argv)
     Pb__Compare condition;
     int64_t ttl_ns = pflag_int(&x->flags, "ttl");
     if (argc > 2 && !cli_emulates_etcd(x)) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "put accepts only one value; quote the value if it contains spaces");
+        cli_exit(CLI_EXIT_BAD_ARGS, "put accepts only one value; quote the "
+                                    "value if it contains spaces");
     }
     cli_put_request(&x->flags, argc, argv, true, &request);
     bool has_condition = kv_read_condition(x, request.key, &condition);
     if (ttl_ns < 0 || (ttl_ns && (request.lease || request.ignore_lease))) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "--ttl must be a positive duration, and cannot be combined with --lease or --ignore-lease");
+                 "--ttl must be a positive duration, and cannot be combined "
+                 "with --lease or --ignore-lease");
     }
     cli_begin(x, CLI_SIMPLE | CLI_FIELDS | CLI_JSON | CLI_PROTOBUF);
     cli_connect(x, true);

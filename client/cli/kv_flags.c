@@ -30,7 +30,8 @@
 const struct pflag cli_get_flags[] = {GET_FLAGS, {NULL}};
 const struct pflag cli_get_own_flags[] = {
     GET_FLAGS,
-    {"fail", PFLAG_BOOL, "false", "exit with status 7 if the key does not exist"},
+    {"fail", PFLAG_BOOL, "false",
+     "exit with status 7 if the key does not exist"},
     {"from", PFLAG_STRING, "",
      "read from a backup instead of the cluster: a file, a directory or "
      "s3://bucket/prefix"},

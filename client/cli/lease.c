@@ -427,6 +427,6 @@ const struct cli_command cli_lease = {
                     run_time_to_live),
         &lease_list,
         CLI_COMMAND(&cli_lease, "keep-alive", "[options] <leaseID>",
-                    "Keeps a lease alive by renewing it periodically", keep_alive_flags,
-                    run_keep_alive),
+                    "Keeps a lease alive by renewing it periodically",
+                    keep_alive_flags, run_keep_alive),
         NULL}};

@@ -12,17 +12,23 @@
 static const struct pflag quota_flags[] = {
     {"bytes", PFLAG_STRING, "",
      "maximum total size of keys and values, such as 400MB or 2GiB, or none"},
-    {"keys", PFLAG_STRING, "", "maximum number of keys, such as 100000, or none"},
+    {"keys", PFLAG_STRING, "",
+     "maximum number of keys, such as 100000, or none"},
     {"each-role", PFLAG_BOOL, "false",
-     "apply to each prefix that a role can write to, including roles created later"},
+     "apply to each prefix that a role can write to, including roles created "
+     "later"},
     {NULL}};
 /* `limit remove` has the last one only. */
 static const struct pflag limit_flags[] = {
     {"share", PFLAG_STRING, "",
-     "share of an overloaded member: a cap such as 10%, a weight such as 2x, or none"},
-    {"watches", PFLAG_STRING, "", "maximum number of watches on each member, or none"},
-    {"connections", PFLAG_STRING, "", "maximum number of connections to each member, or none"},
-    {"leases", PFLAG_STRING, "", "maximum number of leases in the cluster, or none"},
+     "share of an overloaded member: a cap such as 10%, a weight such as 2x, "
+     "or none"},
+    {"watches", PFLAG_STRING, "",
+     "maximum number of watches on each member, or none"},
+    {"connections", PFLAG_STRING, "",
+     "maximum number of connections to each member, or none"},
+    {"leases", PFLAG_STRING, "",
+     "maximum number of leases in the cluster, or none"},
     {"user", PFLAG_LINES, "",
      "the user to limit; to log in, add a second --user NAME:PASSWORD"},
     {NULL}};
@@ -35,7 +41,8 @@ struct cofre_reply *cli_limits_call(struct cli *x,
     int code = cli_try_call(x->client, request, &reply);
     if (code == COFRE_UNIMPLEMENTED) {
         cli_exit(CLI_EXIT_ERROR,
-                 "the endpoint does not support tenant limits: it is etcd, an older version of cofre, or a proxy");
+                 "the endpoint does not support tenant limits: it is etcd, an "
+                 "older version of cofre, or a proxy");
     }
     if (code != COFRE_OK) {
         cli_exit(code == COFRE_NOT_FOUND ? CLI_EXIT_UNMET : CLI_EXIT_ERROR,
@@ -91,7 +98,9 @@ static Pblim__SetRequest quota_read_subject(struct cli *x, int argc,
                          x->command->name);
     }
     if (argc && !*argv[0]) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "the prefix must not be empty; to limit the entire store, use --quota-backend-bytes");
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "the prefix must not be empty; to limit the entire store, use "
+                 "--quota-backend-bytes");
     }
     r.prefix = proto_binary(slice_str(argc ? argv[0] : ""));
     return r;
@@ -166,7 +175,8 @@ static void run_limit_set(struct cli *x, int argc, char **argv)
     if (has_share &&
         amount_parse_share(share, &r.share_percent, &r.share_weight) != 0) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "--share %s is not valid; expected a cap from 1%% to 100%%, a weight from 1x to 1000x, or none",
+                 "--share %s is not valid; expected a cap from 1%% to 100%%, a "
+                 "weight from 1x to 1000x, or none",
                  cli_quoted(&x->flags.arena, slice_str(share)));
     }
     r.max_watches = limit_read_amount(x, "watches");
@@ -174,7 +184,8 @@ static void run_limit_set(struct cli *x, int argc, char **argv)
     r.max_leases = limit_read_amount(x, "leases");
     if (!has_share && !r.max_watches && !r.max_connections && !r.max_leases) {
         cli_refuse_usage(
-            x, "limit set requires --share, --watches, --connections or --leases");
+            x,
+            "limit set requires --share, --watches, --connections or --leases");
     }
     limit_send(x, &r, "Limits");
 }
@@ -194,13 +205,17 @@ static const struct cli_command *const quota_commands[] = {
         .arguments = "[options] <prefix>",
         .summary = "Limits the size and number of keys under a prefix",
         .details =
-            "Limits the size and number of keys under a prefix. Writes that would exceed the\nquota are rejected; reads, deletes and writes that do not increase usage still\nsucceed. Limits that you do not specify are left unchanged.\n\n  quota set /team-a/ --bytes 400MB --keys 100000\n  quota set --each-role --bytes 400MB",
+            "Limits the size and number of keys under a prefix. Writes that "
+            "would exceed the\nquota are rejected; reads, deletes and writes "
+            "that do not increase usage still\nsucceed. Limits that you do not "
+            "specify are left unchanged.\n\n  quota set /team-a/ --bytes 400MB "
+            "--keys 100000\n  quota set --each-role --bytes 400MB",
         .flags = quota_flags,
         .parent = &cli_quota,
         .run = run_quota_set},
     CLI_COMMAND(&cli_quota, "remove", "[options] <prefix>",
-                "Removes the quota from a prefix, keeping its keys", quota_flags + 2,
-                run_quota_remove),
+                "Removes the quota from a prefix, keeping its keys",
+                quota_flags + 2, run_quota_remove),
     CLI_COMMAND(&cli_quota, "list", "[prefix]",
                 "Shows each prefix's usage, limits and growth in the last hour",
                 NULL, cli_run_quota_list),
@@ -219,9 +234,14 @@ static const struct cli_command *const limit_commands[] = {
     &(const struct cli_command){
         .name = "set",
         .arguments = "[options] --user <name>",
-        .summary = "Limits a user's server share, watches, connections and leases",
+        .summary =
+            "Limits a user's server share, watches, connections and leases",
         .details =
-            "Limits a user's share of the server, watches, connections and leases. In a cluster\nwithout users, limits apply to an IP address. Limits that you do not specify are\nleft unchanged.\n\n  limit set --user team-a --share 10% --watches 5000 --connections 500\n  --user root:PASSWORD limit set --user team-a --share 2x",
+            "Limits a user's share of the server, watches, connections and "
+            "leases. In a cluster\nwithout users, limits apply to an IP "
+            "address. Limits that you do not specify are\nleft unchanged.\n\n  "
+            "limit set --user team-a --share 10% --watches 5000 --connections "
+            "500\n  --user root:PASSWORD limit set --user team-a --share 2x",
         .flags = limit_flags,
         .parent = &cli_limit,
         .run = run_limit_set},

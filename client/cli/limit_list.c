@@ -139,7 +139,8 @@ void cli_run_quota_list(struct cli *x, int argc, char **argv)
 {
     Pblim__ListRequest request = PBLIM__LIST_REQUEST__INIT;
     if (argc > 1) {
-        cli_refuse_usage(x, "quota list accepts one prefix, or none for all prefixes");
+        cli_refuse_usage(
+            x, "quota list accepts one prefix, or none for all prefixes");
     }
     cli_begin(x, CLI_SIMPLE | CLI_JSON | CLI_TABLE);
     struct cofre_reply *reply = cli_limits_call(x, &request.base);

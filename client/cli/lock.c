@@ -110,7 +110,8 @@ static void lock_run_command(struct cli_session *s, char **words)
         cofre_run(s->x->client);
         if (lost == NULL && (lost = cli_session_check(s)) != NULL) {
             fprintf(stderr,
-                    "Warning: the lock was lost (%s), but the command is still running\n",
+                    "Warning: the lock was lost (%s), but the command is still "
+                    "running\n",
                     lost);
         }
     }
@@ -153,7 +154,8 @@ static void run_lock(struct cli *x, int argc, char **argv)
         int64_t wait_ns = pflag_int(&x->flags, "timeout");
         if (wait_ns < 0 || (wait_ns && pflag_bool(&x->flags, "try"))) {
             cli_exit(CLI_EXIT_BAD_ARGS,
-                     "--timeout must be a positive duration, and cannot be combined with --try");
+                     "--timeout must be a positive duration, and cannot be "
+                     "combined with --try");
         }
         s.is_limited =
             pflag_bool(&x->flags, "try") || pflag_given(&x->flags, "timeout");
@@ -293,7 +295,8 @@ static const struct pflag lock_own_flags[] = {
     {"timeout", PFLAG_DURATION, "0s",
      "give up after this long, with exit status 121"},
     {"try", PFLAG_BOOL, "false",
-     "give up immediately if another client holds the lock, with exit status 121"},
+     "give up immediately if another client holds the lock, with exit status "
+     "121"},
     {"ttl", PFLAG_DURATION, "10s",
      "time after which the lock is released if its holder fails"},
     {NULL}};
@@ -303,13 +306,18 @@ static const struct pflag lock_flags[] = {
      "seconds after which the lock is released if its holder fails"},
     {NULL}};
 static const struct pflag elect_flags[] = {
-    {"listen", PFLAG_BOOL, "false", "observe the leader without taking part in the election", 'l'}, {NULL}};
+    {"listen", PFLAG_BOOL, "false",
+     "observe the leader without taking part in the election", 'l'},
+    {NULL}};
 
 const struct cli_command cli_lock = {
     .name = "lock",
     .arguments = "<lockname> [exec-command arg1 arg2 ...]",
     .summary = "Holds a lock, or runs a command while holding it",
-    .details = "Holds a lock until interrupted, or runs a command while holding it. Exits with the\ncommand's status, or with 120 if the lock was lost while the command was running.\n\n  lock jobs/backup ./backup.sh\n  lock --list jobs/",
+    .details = "Holds a lock until interrupted, or runs a command while "
+               "holding it. Exits with the\ncommand's status, or with 120 if "
+               "the lock was lost while the command was running.\n\n  lock "
+               "jobs/backup ./backup.sh\n  lock --list jobs/",
     .group = "Concurrency commands",
     .flags = lock_flags,
     .own_flags = lock_own_flags,

@@ -41,7 +41,8 @@ static struct slice lock_name_of(struct slice key, int64_t lease)
     return slice_of(key.data, key.size - tail.size);
 }
 
-/* A key that was deleted in the meantime, or that the user may not read, is left out. */
+/* A key that was deleted in the meantime, or that the user may not read, is
+ * left out. */
 static void lock_list_add(struct lock_table *t, struct slice key,
                           struct slice name)
 {

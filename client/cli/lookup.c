@@ -24,7 +24,8 @@ enum {
 
 static const struct pflag lookup_flags[] = {
     {"canonical", PFLAG_BOOL, "false",
-     "print each argument without resolving it, with addresses in their shortest form"},
+     "print each argument without resolving it, with addresses in their "
+     "shortest form"},
     {"srv", PFLAG_BOOL, "false",
      "print host:port for each SRV record of the name"},
     {NULL}};
@@ -150,9 +151,10 @@ static void run_lookup(struct cli *x, int argc, char **argv)
     int64_t us = pflag_int(&x->flags, "command-timeout") / 1000;
     const struct itimerval once = {
         .it_value = {.tv_sec = us / 1000000, .tv_usec = us % 1000000}};
-    snprintf(timeout_text, sizeof timeout_text,
-             "Error: no name server responded to the query for %.255s within %s\n", argv[0],
-             pflag_text(&x->flags, "command-timeout"));
+    snprintf(
+        timeout_text, sizeof timeout_text,
+        "Error: no name server responded to the query for %.255s within %s\n",
+        argv[0], pflag_text(&x->flags, "command-timeout"));
     signal(SIGALRM, lookup_on_timeout);
     setitimer(ITIMER_REAL, &once, NULL);
     if (pflag_bool(&x->flags, "srv")) {
@@ -169,8 +171,10 @@ const struct cli_command cli_lookup = {
     .name = "lookup",
     .arguments = "[options] <name or address>",
     .summary = "Resolves a name to addresses, or an address to names",
-    .details =
-        "Resolves a name to addresses, or an address to names, the same way a node does:\nusing /etc/hosts and DNS.\n\nThe exit status is 3 if the name does not exist, and 2 if no name server\nresponds within --command-timeout.",
+    .details = "Resolves a name to addresses, or an address to names, the same "
+               "way a node does:\nusing /etc/hosts and DNS.\n\nThe exit status "
+               "is 3 if the name does not exist, and 2 if no name "
+               "server\nresponds within --command-timeout.",
     .group = "Utility commands",
     .flags = lookup_flags,
     .parent = &cli_root,

@@ -19,7 +19,8 @@ struct listing {
 static const char *ls_begin(struct cli *x, int argc, char **argv)
 {
     if (argc > 1) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "%s accepts one prefix, or none for all keys",
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "%s accepts one prefix, or none for all keys",
                  x->command->name);
     }
     cli_begin(x, CLI_SIMPLE);

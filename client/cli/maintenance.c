@@ -256,7 +256,8 @@ void cli_run_move_leader(struct cli *x, int argc, char **argv)
         }
     }
     if (leader == 0 && all) {
-        cli_exit(CLI_EXIT_ERROR, "the cluster has no leader; run `cofrectl endpoint health --cluster` to find out why");
+        cli_exit(CLI_EXIT_ERROR, "the cluster has no leader; run `cofrectl "
+                                 "endpoint health --cluster` to find out why");
     }
     if (endpoint == NULL) {
         maintenance_refuse_followers(x);
@@ -336,8 +337,8 @@ const struct cli_command cli_downgrade = {
     .parent = &cli_root,
     .children = (const struct cli_command *const[]){
         CLI_COMMAND(&cli_downgrade, "validate", "<TARGET_VERSION>",
-                    "Checks whether the cluster can be downgraded to a version", NULL,
-                    run_validate),
+                    "Checks whether the cluster can be downgraded to a version",
+                    NULL, run_validate),
         CLI_COMMAND(&cli_downgrade, "enable", "<TARGET_VERSION>",
                     "Starts a downgrade to a version", NULL,
                     maintenance_run_enable),

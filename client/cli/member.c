@@ -277,13 +277,13 @@ static const struct pflag list_flags[] = {
     {"consistency", PFLAG_STRING, "l", "linearizable (l) or serializable (s)"},
     {NULL}};
 static const struct pflag add_flags[] = {
-    {"learner", PFLAG_BOOL, "false", "add the member as a learner (non-voting member)"},
-    {"peer-urls", PFLAG_STRING, "",
-     "comma-separated peer URLs of the member"},
+    {"learner", PFLAG_BOOL, "false",
+     "add the member as a learner (non-voting member)"},
+    {"peer-urls", PFLAG_STRING, "", "comma-separated peer URLs of the member"},
     {NULL}};
-static const struct pflag update_flags[] = {{"peer-urls", PFLAG_STRING, "",
-                                             "comma-separated peer URLs of the member"},
-                                            {NULL}};
+static const struct pflag update_flags[] = {
+    {"peer-urls", PFLAG_STRING, "", "comma-separated peer URLs of the member"},
+    {NULL}};
 
 const struct cli_command cli_member = {
     .name = "member",

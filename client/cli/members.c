@@ -120,7 +120,9 @@ static void members_reach(struct cli *x, const struct members_access *s,
         struct buf url = BUF_INIT(SIZE_MAX);
         top_text(&url, slice_str(m->endpoints[0]), NAME_COLUMNS);
         fprintf(stderr,
-                "Warning: the host name in %s cannot be resolved from here. Add that member's address to --endpoints, or run this command inside the cluster's network.\n",
+                "Warning: the host name in %s cannot be resolved from here. "
+                "Add that member's address to --endpoints, or run this command "
+                "inside the cluster's network.\n",
                 buf_text(&url));
         buf_release(&url);
     }
@@ -204,7 +206,9 @@ static void members_connect(struct cli *x)
     int code = cofre_login(x->client);
     if (code == COFRE_DEADLINE_EXCEEDED && *pflag_text(&x->flags, "user") &&
         !cli_emulates_etcd(x)) {
-        fputs("Logging in requires a quorum. If quorum is lost, /readyz?verbose on the client port of a running member reports the cause and how to fix it.\n",
+        fputs("Logging in requires a quorum. If quorum is lost, "
+              "/readyz?verbose on the client port of a running member reports "
+              "the cause and how to fix it.\n",
               stderr);
     }
     if (code != COFRE_OK) {

@@ -17,8 +17,8 @@ struct cli_member {
  * endpoints are their client URLs. If those names resolve only inside the
  * cluster's network, as with containers, cofrectl uses the matching one of
  * --endpoints instead, or the port that the member is published at. A gRPC
- * proxy lists proxies instead of members, which terminates the process if the command
- * `needs_members`. */
+ * proxy lists proxies instead of members, which terminates the process if the
+ * command `needs_members`. */
 struct cli_member *cli_members(struct cli *x, bool needs_members,
                                size_t *ret_count);
 

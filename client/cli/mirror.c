@@ -295,7 +295,8 @@ static void run_copy(struct cli *x, int argc, char **argv)
 {
     static struct mirror m = {.command = "copy"};
     if (argc != 2) {
-        cli_refuse_usage(x, "copy requires a prefix (\"\" for all keys) and a destination");
+        cli_refuse_usage(
+            x, "copy requires a prefix (\"\" for all keys) and a destination");
     }
     mirror_open(&m, x, argv[0], argv[1]);
     /* Later failures are retried without limit, as make-mirror does. */
@@ -348,8 +349,11 @@ const struct cli_command cli_copy = {
     .name = "copy",
     .arguments = "[options] <prefix> <destination>",
     .summary = "Copies the keys with a prefix to another cluster",
-    .details =
-        "Copies the keys with this prefix, all from the same revision, to another cluster and\nexits. Other keys in the destination are kept. Leases are granted in the destination\nwith the same IDs and their full TTL.\n\n  copy app/ other:2379\n  copy app/ other:2379 --dest-prefix old/",
+    .details = "Copies the keys with this prefix, all from the same revision, "
+               "to another cluster and\nexits. Other keys in the destination "
+               "are kept. Leases are granted in the destination\nwith the same "
+               "IDs and their full TTL.\n\n  copy app/ other:2379\n  copy app/ "
+               "other:2379 --dest-prefix old/",
     .group = "Utility commands",
     .flags = copy_flags,
     .parent = &cli_root,

@@ -14,7 +14,8 @@ enum {
 }; /* A transaction is repeated if other clients change its keys. */
 
 static const struct pflag mv_flags[] = {
-    {"force", PFLAG_BOOL, "false", "overwrite existing keys at the destination"},
+    {"force", PFLAG_BOOL, "false",
+     "overwrite existing keys at the destination"},
     {"prefix", PFLAG_BOOL, "false", "move all keys with the source prefix"},
     {NULL}};
 
@@ -121,7 +122,8 @@ _Noreturn static void mv_fail(struct move *m, int status, const char *why)
 {
     if (m->moved) {
         cli_exit(status,
-                 "%s; %" PRIu64 " keys were moved; run the same command with --force to move the rest",
+                 "%s; %" PRIu64 " keys were moved; run the same command with "
+                                "--force to move the rest",
                  why, m->moved);
     }
     cli_exit(status, "%s", why);
@@ -181,7 +183,8 @@ static void mv_refuse_existing(struct move *m)
 static void mv_read_arguments(struct move *m, int argc, char **argv)
 {
     if (argc != 2 || !*argv[0] || !*argv[1]) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "mv requires the old name and the new name");
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "mv requires the old name and the new name");
     }
     m->from = argv[0];
     m->to = argv[1];
@@ -199,7 +202,8 @@ static void mv_read_arguments(struct move *m, int argc, char **argv)
     struct slice from = slice_str(m->from), to = slice_str(m->to);
     if (slice_eq(from, to) ||
         (m->is_prefix && (slice_starts(from, to) || slice_starts(to, from)))) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "the old and new names overlap; move the keys to a temporary name first");
+        cli_exit(CLI_EXIT_BAD_ARGS, "the old and new names overlap; move the "
+                                    "keys to a temporary name first");
     }
 }
 
@@ -230,7 +234,8 @@ static void run_mv(struct cli *x, int argc, char **argv)
         }
         tries = m.moved > before ? 0 : tries;
         if (tries == TRIES_MAX) {
-            mv_fail(&m, CLI_EXIT_UNMET, "other clients keep modifying the keys");
+            mv_fail(&m, CLI_EXIT_UNMET,
+                    "other clients keep modifying the keys");
         }
     }
     if (m.moved == 0) {
@@ -252,7 +257,11 @@ const struct cli_command cli_mv = {
     .name = "mv",
     .arguments = "[options] <key or folder/> <new name>",
     .summary = "Renames a key, or all keys with a prefix",
-    .details = "Renames a key, or all keys under a name that ends with /. Keys keep their leases.\nWith the default server limits, up to 126 keys and 1.5 MB are moved atomically;\nlarger moves use several transactions.\n\n  mv app/colour app/color\n  mv staging/ app/",
+    .details =
+        "Renames a key, or all keys under a name that ends with /. Keys keep "
+        "their leases.\nWith the default server limits, up to 126 keys and 1.5 "
+        "MB are moved atomically;\nlarger moves use several transactions.\n\n  "
+        "mv app/colour app/color\n  mv staging/ app/",
     .group = "Key-value commands",
     .flags = mv_flags,
     .parent = &cli_root,

@@ -14,7 +14,8 @@ static const struct pflag defrag_flags[] = {
 static const struct pflag migrate_flags[] = {
     {"data-dir", PFLAG_STRING, "",
      "data directory of a stopped member (required)"},
-    {"force", PFLAG_BOOL, "false", "has no effect, because there is only one storage version"},
+    {"force", PFLAG_BOOL, "false",
+     "has no effect, because there is only one storage version"},
     {"target-version", PFLAG_STRING, "",
      "target storage version, such as " ETCD_SERIES " (required)"},
     {NULL}};
@@ -46,13 +47,13 @@ void cli_defrag_offline(struct cli *x, uint64_t lock_wait_ms)
     struct restore_sizes sizes;
     cli_begin_local(x, CLI_TEXT_ONLY);
     const char *dir = pflag_text(&x->flags, "data-dir");
-    if (restore_use_folder(dir, lock_wait_ms, &sizes) != 0) {
+    if (restore_use_directory(dir, lock_wait_ms, &sizes) != 0) {
         cli_exit(CLI_EXIT_ERROR, "Failed to defragment etcd data[%s] (%s)", dir,
                  restore_error_text());
     }
     if (sizes.is_converted) {
         log_warn("the store now has format 4, which earlier versions of cofre "
-                 "cannot open; see \"Downgrading\" in docs/operating.md");
+                 "cannot open; see \"Downgrade\" in docs/guides/upgrading.md");
     }
     log_info("finished defragmenting directory", LOG_STR("path", dir),
              LOG_UINT("previous-db-size-bytes", sizes.before),
@@ -89,13 +90,15 @@ static void run_migrate(struct cli *x, int argc, char **argv)
     cli_begin_local(x, CLI_TEXT_ONLY);
     const char *version = pflag_text(&x->flags, "target-version");
     offline_read_version(version, &major, &minor);
-    if (restore_use_folder(pflag_text(&x->flags, "data-dir"), wait_ms(x),
-                           NULL) != 0) {
+    if (restore_use_directory(pflag_text(&x->flags, "data-dir"), wait_ms(x),
+                              NULL) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s", restore_error_text());
     }
     if (strcmp(version, ETCD_SERIES) != 0) {
         cli_exit(CLI_EXIT_ERROR,
-                 "cannot create migration plan: version \"%u.%u.0\" is not supported: cofre supports storage version " ETCD_SERIES " only",
+                 "cannot create migration plan: version \"%u.%u.0\" is not "
+                 "supported: cofre supports storage version " ETCD_SERIES
+                 " only",
                  major, minor);
     }
     log_info("storage version up-to-date",

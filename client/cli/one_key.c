@@ -32,7 +32,8 @@ static void run_ttl(struct cli *x, int argc, char **argv)
     int64_t left_s = 0;
     if (argc != 1) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "ttl requires one key; to change a key's TTL, use \"put KEY --ignore-value --ttl 30s\"");
+                 "ttl requires one key; to change a key's TTL, use \"put KEY "
+                 "--ignore-value --ttl 30s\"");
     }
     cli_begin(x, CLI_SIMPLE);
     /* Not keys_only, with which etcd 3.7 leaves out the lease. */
@@ -60,7 +61,9 @@ const struct cli_command cli_incr = {
     .name = "incr",
     .arguments = "<key> [number]",
     .summary = "Atomically increments a number and prints the result",
-    .details = "Atomically increments a number and prints the result. A missing key counts as 0.\nThe exit status is 7 if the value is not an integer.\n\n  incr visits\n  incr stock -- -3",
+    .details = "Atomically increments a number and prints the result. A "
+               "missing key counts as 0.\nThe exit status is 7 if the value is "
+               "not an integer.\n\n  incr visits\n  incr stock -- -3",
     .group = "Key-value commands",
     .parent = &cli_root,
     .run = run_incr,

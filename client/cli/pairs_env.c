@@ -213,9 +213,8 @@ static int pairs_env_quoted(struct env_reading *e)
         return 0;
     }
     return pairs_refuse_at(e->r, start,
-                           is_closed
-                               ? "unexpected text after the quoted value"
-                               : "unterminated quote");
+                           is_closed ? "unexpected text after the quoted value"
+                                     : "unterminated quote");
 }
 
 static void pairs_env_plain(struct env_reading *e)
@@ -255,19 +254,19 @@ static void pairs_env_note(struct env_reading *e, size_t line,
 {
     if (e->has_odd_space) {
         pairs_note(e->r, line, name,
-                   "has a non-breaking or other unusual space around its name or value, which is ignored");
+                   "has a non-breaking or other unusual space around its name "
+                   "or value, which is ignored");
     }
     if (e->differs_in_compose) {
         pairs_note(e->r, line, name,
                    "is parsed differently by Docker Compose; check its value");
     }
     if (e->has_variable) {
-        pairs_note(e->r, line, name,
-                   "is stored literally; $ is not expanded");
+        pairs_note(e->r, line, name, "is stored literally; $ is not expanded");
     } else if (e->differs_in_shell && !e->differs_in_compose) {
-        pairs_note(
-            e->r, line, name,
-            "is parsed as in Docker Compose; a shell would parse it differently");
+        pairs_note(e->r, line, name,
+                   "is parsed as in Docker Compose; a shell would parse it "
+                   "differently");
     }
 }
 

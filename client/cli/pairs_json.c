@@ -182,13 +182,14 @@ static int pairs_json_consul_record(struct json_reading *j, struct slice name)
     json_t *value = pairs_json_field(record, "value", "Value");
     json_t *flags = pairs_json_field(record, "flags", "Flags");
     int err;
-    /* "flags" distinguishes a record from a list of plain keys and values, some of
-     * which could be decoded as base64. */
+    /* "flags" distinguishes a record from a list of plain keys and values, some
+     * of which could be decoded as base64. */
     if (!json_is_string(key) || !value || (!flags && j->is_guessed) ||
         !pairs_json_base64(value, &bytes)) {
-        err =
-            pairs_refuse(j->r, line,
-                         "expected an object of keys and values, or a list in the format of \"consul kv export\", with \"key\", \"flags\" and a base64-encoded \"value\"");
+        err = pairs_refuse(j->r, line,
+                           "expected an object of keys and values, or a list "
+                           "in the format of \"consul kv export\", with "
+                           "\"key\", \"flags\" and a base64-encoded \"value\"");
     } else {
         err = pairs_add(j->r, line, pairs_json_text(key), buf_slice(&bytes));
     }
@@ -214,7 +215,8 @@ static int pairs_json_etcdctl_record(struct json_reading *j, struct slice name)
     int err = 0;
     if (!pairs_json_base64(json_object_get(record, "key"), &key) ||
         !pairs_json_base64(json_object_get(record, "value"), &bytes)) {
-        err = pairs_refuse(j->r, line, "\"key\" and \"value\" must be base64-encoded");
+        err = pairs_refuse(j->r, line,
+                           "\"key\" and \"value\" must be base64-encoded");
     } else if (json_number_value(lease) != 0 ||
                (json_is_string(lease) &&
                 !slice_eq_str(pairs_json_text(lease), "0"))) {
@@ -255,11 +257,14 @@ static int pairs_json_etcdctl(struct json_reading *j)
     if (err == 0 && j->is_guessed && j->is_incomplete) {
         return pairs_refuse(
             j->r, 1,
-            "this etcdctl output is incomplete, as when --limit is used; use --format etcdctl to import it anyway");
+            "this etcdctl output is incomplete, as when --limit is used; use "
+            "--format etcdctl to import it anyway");
     }
     if (err == 0 && j->is_guessed && j->record_count && !j->value_count) {
-        return pairs_refuse(j->r, 1,
-                            "this etcdctl output has no values, as when --keys-only is used; use --format etcdctl to import the keys with empty values");
+        return pairs_refuse(
+            j->r, 1,
+            "this etcdctl output has no values, as when --keys-only is used; "
+            "use --format etcdctl to import the keys with empty values");
     }
     return err;
 }

@@ -89,7 +89,8 @@ static bool pairs_properties_decode(struct slice *s, const char *ends,
         } else {
             buf_append_byte(out, c);
             if (!strchr(BLANKS "\\=:#!\"'", c)) {
-                *note = "has a backslash that is dropped, as in Java; write \\\\ for a literal backslash";
+                *note = "has a backslash that is dropped, as in Java; write "
+                        "\\\\ for a literal backslash";
             }
         }
         *s = slice_from(*s, size);
@@ -122,8 +123,10 @@ int pairs_parse_properties(struct pairs_reader *r)
             s = pairs_properties_skip_blanks(slice_from(s, 1));
         }
         if (!is_valid || !pairs_properties_decode(&s, "", &value, &note)) {
-            err = pairs_refuse(r, line,
-                               "\\u must be followed by the four hexadecimal digits of a character; write \\\\ for a literal backslash");
+            err = pairs_refuse(
+                r, line,
+                "\\u must be followed by the four hexadecimal digits of a "
+                "character; write \\\\ for a literal backslash");
             break;
         }
         if (value.size > 1 && memchr("\"'", value.data[0], 2) &&

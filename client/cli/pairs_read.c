@@ -95,7 +95,8 @@ int pairs_charge(struct pairs_reader *r, size_t line, size_t bytes)
 {
     if (bytes > r->bytes_left) {
         return pairs_refuse(r, line,
-                            "aliases or nesting expand the keys and values to more than %d times the size of the file",
+                            "aliases or nesting expand the keys and values to "
+                            "more than %d times the size of the file",
                             GROWTH_MAX);
     }
     r->bytes_left -= bytes;
@@ -188,7 +189,8 @@ static int pairs_decode(struct pairs_reader *r, struct buf *text)
             return pairs_refuse_at(
                 r, i,
                 c ? "invalid UTF-8 byte; save the file as UTF-8"
-                  : "found a zero byte, which suggests a binary file or UTF-16 without a byte order mark; save the file as UTF-8");
+                  : "found a zero byte, which suggests a binary file or UTF-16 "
+                    "without a byte order mark; save the file as UTF-8");
         }
     }
     return 0;
@@ -282,9 +284,10 @@ static int pairs_parse_env_or_properties(struct pairs_reader *r)
     bool is_same_error =
         err && other_err && r->refused_line == second.refused_line;
     if (!is_same_error && (same < longer->count || !err != !other_err)) {
-        err =
-            pairs_refuse(r, same < longer->count ? longer->list[same].line : 1,
-                         "the file parses differently as .env and as .properties; specify --format env or --format properties");
+        err = pairs_refuse(
+            r, same < longer->count ? longer->list[same].line : 1,
+            "the file parses differently as .env and as .properties; specify "
+            "--format env or --format properties");
     }
     pairs_release(&other);
     return err;
@@ -317,7 +320,8 @@ static void pairs_explain_pasted(struct pairs_reader *r)
             is_refused ? PAIRS_NO_BREAK_SPACE : ":" PAIRS_NO_BREAK_SPACE;
         if (memmem(line.data, line.size, space, strlen(space)) ||
             slice_starts(line, slice_str(PAIRS_NO_BREAK_SPACE))) {
-            cause = "has a non-breaking space (U+00A0); replace it with a regular space";
+            cause = "has a non-breaking space (U+00A0); replace it with a "
+                    "regular space";
             cause_line = n;
         }
     }
@@ -396,8 +400,7 @@ static int pairs_sort(struct pairs_reader *r)
                 r, next.line, "duplicate key %.500s, also defined on line %zu",
                 buf_text(&r->path), earlier);
         }
-        buf_printf(&r->path,
-                   "is set again, overriding the value on line %zu",
+        buf_printf(&r->path, "is set again, overriding the value on line %zu",
                    earlier);
         pairs_note(r, next.line, next.key, buf_text(&r->path));
         p->list[kept - 1] = next;
@@ -415,8 +418,9 @@ int pairs_read(struct buf *text, const char *path, enum pairs_format format,
     err = err ? err : pairs_sort(&r);
     if (err == 0 && ret->count == 0 && !r.has_content) {
         /* The command before a pipe has probably failed. */
-        err = pairs_refuse(&r, 1,
-                           "the input is empty; an export with no keys would contain {}");
+        err = pairs_refuse(
+            &r, 1,
+            "the input is empty; an export with no keys would contain {}");
     }
     if (r.note_count > NOTES_MAX) {
         buf_printf(&ret->notes, "and %zu more notes\n",

@@ -163,7 +163,9 @@ static const char *pairs_yaml_doubt(struct yaml_reading *y, bool is_in_braces)
         return e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
                        strstr((const char *)e->data.scalar.value,
                               ":" PAIRS_NO_BREAK_SPACE)
-                   ? "has a non-breaking space after a colon in its value; the text before a colon is a key only if a regular space follows"
+                   ? "has a non-breaking space after a colon in its value; the "
+                     "text before a colon is a key only if a regular space "
+                     "follows"
                    : NULL;
     }
     if (is_in_braces) {
@@ -224,9 +226,8 @@ static int pairs_yaml_find_anchor(struct yaml_reading *y, struct anchor *ret)
     json_t *index = json_object_get(y->anchor_indexes,
                                     (const char *)y->event.data.alias.anchor);
     if (index == NULL) {
-        return pairs_yaml_refuse(
-            y,
-            "in YAML, * starts an alias, and this alias has no matching anchor" QUOTE_IT);
+        return pairs_yaml_refuse(y, "in YAML, * starts an alias, and this "
+                                    "alias has no matching anchor" QUOTE_IT);
     }
     struct anchor *a =
         (struct anchor *)(void *)y->anchors.data + json_integer_value(index);
@@ -308,9 +309,10 @@ static int pairs_yaml_read_merges(struct yaml_reading *y, unsigned depth,
         }
         if (err == 0 && (a.type != YAML_MAPPING_START_EVENT ||
                          buf_append(merges, &a, sizeof a) != 0)) {
-            err = pairs_refuse(y->r, pairs_yaml_line(y),
-                               "<< accepts up to %d mappings or aliases of mappings",
-                               MERGES_MAX);
+            err = pairs_refuse(
+                y->r, pairs_yaml_line(y),
+                "<< accepts up to %d mappings or aliases of mappings",
+                MERGES_MAX);
         }
         if (err || !is_list) {
             break;
@@ -377,7 +379,8 @@ static int pairs_yaml_key(struct yaml_reading *y)
         return ERR_INVALID;
     }
     if (a.type != YAML_SCALAR_EVENT) {
-        return pairs_yaml_refuse(y, "a key must be a string; quote keys and values that start with {, [ or *");
+        return pairs_yaml_refuse(y, "a key must be a string; quote keys and "
+                                    "values that start with {, [ or *");
     }
     if (y->event.type == YAML_ALIAS_EVENT) {
         struct slice name = pairs_yaml_pair(y, &a, a.first).value;
@@ -520,16 +523,17 @@ static int pairs_yaml_documents(struct yaml_reading *y)
         } else if (type == YAML_SEQUENCE_START_EVENT ||
                    type == YAML_ALIAS_EVENT ||
                    (type == YAML_SCALAR_EVENT && y->event.data.scalar.length)) {
-            err = pairs_yaml_refuse(y, "expected \"key: value\", not a list or a single value");
+            err = pairs_yaml_refuse(
+                y, "expected \"key: value\", not a list or a single value");
         }
     }
     struct anchor a;
     for (size_t at = 0; err == 0 && at < y->anchors.size; at += sizeof a) {
         memcpy(&a, y->anchors.data + at, sizeof a);
         if (a.type == YAML_SCALAR_EVENT && !a.is_used) {
-            pairs_note(
-                y->r, a.line, pairs_yaml_pair(y, &a, a.first).key,
-                "has an unused anchor (& starts an anchor in YAML)" QUOTE_IF_MEANT);
+            pairs_note(y->r, a.line, pairs_yaml_pair(y, &a, a.first).key,
+                       "has an unused anchor (& starts an anchor in "
+                       "YAML)" QUOTE_IF_MEANT);
         }
     }
     return err;

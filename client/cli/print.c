@@ -9,7 +9,7 @@ void cli_print_buf(struct buf *b)
     buf_release(b);
 }
 
-const char *cli_folder_of(struct cli *x, const char *path)
+const char *cli_directory_of(struct cli *x, const char *path)
 {
     const char *slash = strrchr(path, '/');
     return slash == NULL   ? "."

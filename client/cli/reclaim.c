@@ -127,7 +127,8 @@ static bool reclaim_defragment(struct cli *x, const struct reclaim_member *m,
     struct reclaim_sizes before;
     if (m->client == NULL) {
         fprintf(stderr,
-                "%s: not defragmented: the member is not responding; add its address to --endpoints\n",
+                "%s: not defragmented: the member is not responding; add its "
+                "address to --endpoints\n",
                 m->name);
         return false;
     }
@@ -189,8 +190,8 @@ static void reclaim_run(struct cli *x, int argc, char **argv)
         } else if (now.quota > 0 &&
                    now.file / FULL_PERCENT >= now.quota / 100) {
             full = arena_printf(&x->flags.arena,
-                                "%s still uses %s of its %s quota",
-                                all[i].name, reclaim_bytes_text(x, now.file),
+                                "%s still uses %s of its %s quota", all[i].name,
+                                reclaim_bytes_text(x, now.file),
                                 reclaim_bytes_text(x, now.quota));
         }
         cofre_close(all[i].client);
@@ -198,7 +199,8 @@ static void reclaim_run(struct cli *x, int argc, char **argv)
     if (full) {
         cli_exit(
             CLI_EXIT_ERROR,
-            "%s; delete keys (`cofrectl du` shows the largest prefixes) or increase --quota-backend-bytes, then run this command again",
+            "%s; delete keys (`cofrectl du` shows the largest prefixes) or "
+            "increase --quota-backend-bytes, then run this command again",
             full);
     }
     reclaim_disarm(x);
@@ -212,8 +214,12 @@ const struct cli_command cli_reclaim = {
     .name = "reclaim",
     .summary =
         "Deletes all old revisions, frees their space and disarms NOSPACE",
-    .details =
-        "Recovers from \"database space exceeded\". Compacts to the current revision,\ndefragments every member, and disarms the NOSPACE alarm if the stores have free\nspace. Keys keep their current values. Earlier values are lost, and watchers that\nare behind must read the keys again. Learners reject defragmentation, which is\nreported but is not an error.",
+    .details = "Recovers from \"database space exceeded\". Compacts to the "
+               "current revision,\ndefragments every member, and disarms the "
+               "NOSPACE alarm if the stores have free\nspace. Keys keep their "
+               "current values. Earlier values are lost, and watchers "
+               "that\nare behind must read the keys again. Learners reject "
+               "defragmentation, which is\nreported but is not an error.",
     .group = "Cluster maintenance commands",
     .parent = &cli_root,
     .run = reclaim_run,

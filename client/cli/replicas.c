@@ -129,11 +129,13 @@ static void run_replicas(struct cli *x, int argc, char **argv)
                  (const char *)answer.data);
     }
     if (status != 200) {
-        cli_exit(CLI_EXIT_ERROR, "%s returned HTTP status %d", request.url, status);
+        cli_exit(CLI_EXIT_ERROR, "%s returned HTTP status %d", request.url,
+                 status);
     }
     long long replicas = parse_scale(&answer);
     if (replicas < 0) {
-        cli_exit(CLI_EXIT_ERROR, "%s did not return a Scale object", request.url);
+        cli_exit(CLI_EXIT_ERROR, "%s did not return a Scale object",
+                 request.url);
     }
     printf("%lld\n", replicas);
     buf_release(&answer);

@@ -251,9 +251,10 @@ const struct cli_command cli_role = {
                     role_run_list),
         CLI_COMMAND(&cli_role, "grant-permission",
                     "[options] <role name> <permission type> <key> [endkey]",
-                    "Grants a role permission to read or write keys", cli_range_flags,
-                    role_run_grant),
-        CLI_COMMAND(
-            &cli_role, "revoke-permission", "<role name> <key> [endkey]",
-            "Revokes a permission from a role", cli_range_flags, role_run_revoke),
+                    "Grants a role permission to read or write keys",
+                    cli_range_flags, role_run_grant),
+        CLI_COMMAND(&cli_role, "revoke-permission",
+                    "<role name> <key> [endkey]",
+                    "Revokes a permission from a role", cli_range_flags,
+                    role_run_revoke),
         &cli_role_explain, NULL}};

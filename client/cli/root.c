@@ -14,7 +14,8 @@ static const struct pflag defrag_flags[] = {
     {"cluster", PFLAG_BOOL, "false",
      "use all endpoints from the cluster's member list"},
     {"data-dir", PFLAG_STRING, "",
-     "defragment this data directory of a stopped member instead of the endpoints"},
+     "defragment this data directory of a stopped member instead of the "
+     "endpoints"},
     {NULL}};
 static const struct pflag txn_flags[] = {
     {"interactive", PFLAG_BOOL, "false", "prompt for input", 'i'}, {NULL}};
@@ -34,7 +35,10 @@ static const struct cli_command put = {
     .arguments =
         "[options] <key> <value> (<value> can also be given from stdin)",
     .summary = "Sets the value of a key",
-    .details = "Sets the value of a key.\n\nIf the value starts with '-', put '--' before it:\n  put -- <key> <value>\nIf the value is omitted, all of standard input is used as the value:\n  put <key> < file",
+    .details =
+        "Sets the value of a key.\n\nIf the value starts with '-', put '--' "
+        "before it:\n  put -- <key> <value>\nIf the value is omitted, all of "
+        "standard input is used as the value:\n  put <key> < file",
     .group = KEY_VALUE,
     .flags = cli_put_flags,
     .own_flags = cli_put_own_flags,
@@ -56,7 +60,10 @@ static const struct cli_command txn = {
     .arguments = "[options]",
     .summary = "Runs a transaction read from standard input",
     .details =
-        "Runs a transaction read from standard input. The input has three blocks, each\nterminated by an empty line: comparisons, success requests and failure requests.\n\n  mod(\"key1\") > \"0\"\n\n  put key1 \"overwrote-key1\"\n\n  put key1 \"created-key1\"\n",
+        "Runs a transaction read from standard input. The input has three "
+        "blocks, each\nterminated by an empty line: comparisons, success "
+        "requests and failure requests.\n\n  mod(\"key1\") > \"0\"\n\n  put "
+        "key1 \"overwrote-key1\"\n\n  put key1 \"created-key1\"\n",
     .group = KEY_VALUE,
     .flags = txn_flags,
     .parent = &cli_root,
@@ -85,7 +92,8 @@ static const struct cli_command move_leader = {
     .arguments = "<transferee-member-id>",
     .summary = "Transfers leadership to another member",
     .details =
-        "Transfers leadership to another member. cofrectl also accepts the member's name,\nand finds the current leader through any endpoint.",
+        "Transfers leadership to another member. cofrectl also accepts the "
+        "member's name,\nand finds the current leader through any endpoint.",
     .group = CLUSTER,
     .parent = &cli_root,
     .run = cli_run_move_leader,
@@ -345,7 +353,8 @@ void cli_root_run(struct cli *x, int argc, char **argv)
         print_help(x, c);
         if (c->parent && !pflag_bool(&x->flags, "help") &&
             !cli_emulates_etcd(x)) {
-            cli_exit(CLI_EXIT_ERROR, "%s requires a subcommand", root_path(x, c));
+            cli_exit(CLI_EXIT_ERROR, "%s requires a subcommand",
+                     root_path(x, c));
         }
         return;
     }

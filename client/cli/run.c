@@ -23,13 +23,15 @@ enum { SIGNALS = sizeof run_signals / sizeof *run_signals };
 
 static const struct pflag run_flags[] = {
     {"env", PFLAG_LINES, "",
-     "prefix whose keys become environment variables; if repeated, later ones take precedence"},
+     "prefix whose keys become environment variables; if repeated, later ones "
+     "take precedence"},
     {"register", PFLAG_LINES, "",
      "KEY=VALUE to keep in the store while the command runs; may be repeated"},
     {"restart", PFLAG_BOOL, "false",
      "restart the command when a variable changes"},
     {"signal", PFLAG_STRING, "",
-     "send this signal instead of restarting: HUP, INT, QUIT, TERM, USR1 or USR2"},
+     "send this signal instead of restarting: HUP, INT, QUIT, TERM, USR1 or "
+     "USR2"},
     {"ttl", PFLAG_DURATION, "10s",
      "time after which registered keys are deleted if this host fails"},
     {NULL}};
@@ -128,7 +130,8 @@ static void run_on_settled(void *ctx)
     const char *error = run_env_make(s->sources, s->source_count, &now);
     s->is_settling = false;
     if (error) {
-        fprintf(stderr, "Warning: %s; the command keeps its current environment\n",
+        fprintf(stderr,
+                "Warning: %s; the command keeps its current environment\n",
                 error);
     }
     if (error || run_env_equals(&now, &s->env)) {
@@ -185,7 +188,8 @@ static void run_read_env(struct supervisor *s, char **prefixes)
         if (isalnum((unsigned char)prefix[strlen(prefix) - 1])) {
             prefix = arena_printf(&x->flags.arena, "%s/", prefix);
         }
-        /* A call reports immediately why no server responds, and a view does not. */
+        /* A call reports immediately why no server responds, and a view does
+         * not. */
         cli_check_call(x, cofre_get(x->client, COFRE_STR(prefix), NULL, NULL));
         s->sources[i] = (struct run_source){
             prefix, cofre_view_new(x->client, COFRE_STR(prefix), run_on_news,
@@ -223,8 +227,9 @@ static int run_change_signal(struct cli *x)
     bool restarts = pflag_bool(&x->flags, "restart");
     if ((restarts && *name) ||
         ((restarts || *name) && !pflag_given(&x->flags, "env"))) {
-        cli_exit(CLI_EXIT_BAD_ARGS,
-                 "--restart and --signal require --env, and are mutually exclusive");
+        cli_exit(
+            CLI_EXIT_BAD_ARGS,
+            "--restart and --signal require --env, and are mutually exclusive");
     }
     if (!*name) {
         return restarts ? SIGTERM : 0;
@@ -252,9 +257,8 @@ static void run_supervise(struct cli *x, int argc, char **argv)
     }
     for (size_t i = 0; i < pair_count; i++) {
         if (!strchr(pairs[i], '=') || ttl_s <= 0) {
-            cli_exit(
-                CLI_EXIT_BAD_ARGS,
-                "--register requires KEY=VALUE on a single line, and a positive --ttl");
+            cli_exit(CLI_EXIT_BAD_ARGS, "--register requires KEY=VALUE on a "
+                                        "single line, and a positive --ttl");
         }
     }
     s.x = x;
@@ -293,7 +297,13 @@ const struct cli_command cli_run = {
     .arguments = "[options] -- <command> [arguments]",
     .summary = "Runs a command with keys as its environment, or registers it",
     .details =
-        "Runs a command and exits with its status. With --env app/, the key app/db/host\nbecomes the environment variable DB_HOST: letters are converted to uppercase, and\ncharacters other than letters and digits are replaced with _.\nA restart sends SIGTERM, followed by SIGKILL after 10 seconds.\n\n  run --env app/ -- ./server\n  run --env common/ --env app/ --restart -- ./server\n  run --register services/web/$HOSTNAME=192.0.2.1:80 -- ./server",
+        "Runs a command and exits with its status. With --env app/, the key "
+        "app/db/host\nbecomes the environment variable DB_HOST: letters are "
+        "converted to uppercase, and\ncharacters other than letters and digits "
+        "are replaced with _.\nA restart sends SIGTERM, followed by SIGKILL "
+        "after 10 seconds.\n\n  run --env app/ -- ./server\n  run --env "
+        "common/ --env app/ --restart -- ./server\n  run --register "
+        "services/web/$HOSTNAME=192.0.2.1:80 -- ./server",
     .group = "Key-value commands",
     .flags = run_flags,
     .parent = &cli_root,

@@ -36,12 +36,15 @@ static const char *run_env_convert(struct arena *a, struct cofre_kv kv,
     struct slice key = slice_of(kv.key.data, kv.key.size),
                  name = slice_from(key, skip);
     if (kv.value.size && memchr(kv.value.data, 0, kv.value.size)) {
-        return arena_printf(a, "%s contains a zero byte, which is not allowed in an environment variable",
+        return arena_printf(a,
+                            "%s contains a zero byte, which is not allowed in "
+                            "an environment variable",
                             cli_quoted(a, key));
     }
     if (name.size + kv.value.size + 2 > VARIABLE_BYTES_MAX) {
-        return arena_printf(a, "%s exceeds the 128 KiB limit for an environment variable",
-                            cli_quoted(a, key));
+        return arena_printf(
+            a, "%s exceeds the 128 KiB limit for an environment variable",
+            cli_quoted(a, key));
     }
     ret->key = key;
     ret->text =

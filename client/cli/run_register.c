@@ -31,7 +31,8 @@ static void run_register_fail(struct run_registration *r, int code,
     }
     if (r->is_registered) {
         fprintf(stderr,
-                "Warning: the registered keys were lost (%s) and will be registered again\n",
+                "Warning: the registered keys were lost (%s) and will be "
+                "registered again\n",
                 text);
     }
     r->is_registered = false;

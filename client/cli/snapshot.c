@@ -35,7 +35,9 @@ _Noreturn static void refuse_file(const char *path, int number)
 {
     if (number == EACCES) {
         cli_exit(CLI_EXIT_INTERRUPTED,
-                 "could not open %s (open %s: permission denied): user %u needs write permission for that directory; run chown %u on it, or run this command as its owner",
+                 "could not open %s (open %s: permission denied): user %u "
+                 "needs write permission for that directory; run chown %u on "
+                 "it, or run this command as its owner",
                  path, path, geteuid(), geteuid());
     }
     cli_exit(CLI_EXIT_INTERRUPTED, "could not open %s (open %s: %s)", path,
@@ -98,7 +100,8 @@ static int snapshot_open_stream(const char *path)
     }
     if (fd >= 0 && isatty(fd)) {
         cli_exit(CLI_EXIT_BAD_ARGS,
-                 "cannot write a snapshot to a terminal; redirect the output, and run docker exec or kubectl exec without -t");
+                 "cannot write a snapshot to a terminal; redirect the output, "
+                 "and run docker exec or kubectl exec without -t");
     }
     return fd;
 }
@@ -163,7 +166,7 @@ const struct cli_command cli_snapshot = {
     .children = (const struct cli_command *const[]){
         CLI_COMMAND(
             &cli_snapshot, "save", "<filename>",
-            "Saves a snapshot of one node to a file (- for standard output)", NULL,
-            snapshot_run_save),
+            "Saves a snapshot of one node to a file (- for standard output)",
+            NULL, snapshot_run_save),
         &cli_snapshot_status, &cli_snapshot_restore, &cli_snapshot_hashkv,
         NULL}};

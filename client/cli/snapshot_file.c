@@ -19,7 +19,8 @@ static const struct pflag restore_flags[] = {
     {"at", PFLAG_STRING, "",
      "restore to this point (requires backups made with --follow): " AT_HELP},
     {"bump-revision", PFLAG_INT, "0",
-     "increase the revision by this amount, so that it exceeds any revision that clients of the old cluster have seen (requires --mark-compacted)"},
+     "increase the revision by this amount, so that it exceeds any revision "
+     "that clients of the old cluster have seen (requires --mark-compacted)"},
     {"data-dir", PFLAG_STRING, "",
      "data directory to create (default: <name>.etcd)"},
     BACKUP_IDENTITY_FLAG,
@@ -48,10 +49,10 @@ static const struct pflag hashkv_flags[] = {
 static const struct pflag status_flags[] = {BACKUP_IDENTITY_FLAG, {NULL}};
 
 /* The directory for the temporary store that is made to read the file. */
-static const char *scratch_folder(struct cli *x, const char *file)
+static const char *scratch_directory(struct cli *x, const char *file)
 {
     const char *temporary = getenv("TMPDIR");
-    return temporary && *temporary ? temporary : cli_folder_of(x, file);
+    return temporary && *temporary ? temporary : cli_directory_of(x, file);
 }
 
 static void print_table(const char *const *cells, size_t columns)
@@ -113,7 +114,7 @@ static void snapshot_file_run_status(struct cli *x, int argc, char **argv)
     }
     cli_begin_local(x, LOCAL_FORMATS);
     if (restore_status_read(backup_decode(x, argv[0], scratch_place()),
-                            scratch_folder(x, argv[0]), &st) != 0) {
+                            scratch_directory(x, argv[0]), &st) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s", restore_error_text());
     }
     print_status(x, &st);
@@ -130,7 +131,7 @@ static void snapshot_file_run_hashkv(struct cli *x, int argc, char **argv)
     cli_begin_local(x, LOCAL_FORMATS);
     int64_t revision = pflag_int(&x->flags, "rev");
     if (restore_hash_kv(backup_decode(x, argv[0], scratch_place()),
-                        scratch_folder(x, argv[0]), revision, &h) != 0) {
+                        scratch_directory(x, argv[0]), revision, &h) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s", restore_error_text());
     }
     if (x->format == CLI_JSON) {
@@ -276,19 +277,20 @@ static void run_restore(struct cli *x, int argc, char **argv)
              LOG_STR("wal-dir", wal_dir), LOG_STR("data-dir", o.data_dir));
 }
 
-#define STATUS_COMMAND(above)                                             \
-    {                                                                     \
-        .name = "status", .arguments = "<filename>",                      \
-        .summary = "Shows information about a snapshot file", .parent = (above), \
-        .flags = status_flags, .run = snapshot_file_run_status,           \
+#define STATUS_COMMAND(above)                                 \
+    {                                                         \
+        .name = "status", .arguments = "<filename>",          \
+        .summary = "Shows information about a snapshot file", \
+        .parent = (above), .flags = status_flags,             \
+        .run = snapshot_file_run_status,                      \
     }
-#define RESTORE_COMMAND(above)                                             \
-    {                                                                      \
-        .name = "restore",                                                 \
+#define RESTORE_COMMAND(above)                                                \
+    {                                                                         \
+        .name = "restore",                                                    \
         .arguments = "<filename | directory | s3://bucket/prefix> [options]", \
-        .summary = "Restores a member of a new cluster from a snapshot "  \
-                   "file",                                                 \
-        .flags = restore_flags, .parent = (above), .run = run_restore,     \
+        .summary = "Restores a member of a new cluster from a snapshot "      \
+                   "file",                                                    \
+        .flags = restore_flags, .parent = (above), .run = run_restore,        \
     }
 #define HASHKV_COMMAND(above)                                            \
     {                                                                    \
@@ -354,7 +356,8 @@ static const struct cli_command utl_help = {
 };
 const struct cli_command cli_utl_root = {
     .name = "",
-    .summary = "Operates directly on etcd or cofre data files, without a server.",
+    .summary =
+        "Operates directly on etcd or cofre data files, without a server.",
     .children =
         (const struct cli_command *const[]){
             &utl_snapshot, &utl_hashkv, &cli_utl_defrag, &cli_utl_migrate,

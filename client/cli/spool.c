@@ -44,7 +44,8 @@ static void spool_add_piece(struct spool *s)
         number = errno;
     }
     if (number) {
-        cli_exit(CLI_EXIT_IO, "cannot write a temporary file in %s (TMPDIR): %s",
+        cli_exit(CLI_EXIT_IO,
+                 "cannot write a temporary file in %s (TMPDIR): %s",
                  scratch_place(), strerror(number));
     }
     s->mapped += PIECE_BYTES;

@@ -30,12 +30,12 @@ static void store_check_copy(const char *copy, void *result)
     snprintf(f->why, sizeof f->why, "%s", f->err ? restore_error_text() : "");
 }
 
-char *store_name_folder(struct cli *x, const char *why, const char *copy,
-                        const char *folder)
+char *store_name_directory(struct cli *x, const char *why, const char *copy,
+                           const char *directory)
 {
     const char *at = strstr(why, copy);
     return at ? arena_printf(&x->flags.arena, "%.*s%s%s", (int)(at - why), why,
-                             folder, at + strlen(copy))
+                             directory, at + strlen(copy))
               : arena_strdup(&x->flags.arena, why);
 }
 
@@ -70,11 +70,13 @@ static void store_print_text(const struct restore_check *c)
     putchar('\n');
     buf_release(&size);
     if (c->torn_bytes) {
-        printf("The last %" PRIu64 " bytes of the log are an incomplete write, which will be truncated at startup.\n",
+        printf("The last %" PRIu64 " bytes of the log are an incomplete write, "
+                                   "which will be truncated at startup.\n",
                c->torn_bytes);
     }
     if (c->is_etcd) {
-        printf("This data directory was created by etcd %s. cofre would start from it as the same member, and move etcd's files aside.\n",
+        printf("This data directory was created by etcd %s. cofre would start "
+               "from it as the same member, and move etcd's files aside.\n",
                c->version);
     } else {
         puts("A start would work.");
@@ -86,11 +88,12 @@ static void run_check(struct cli *x, int argc, char **argv)
     struct finding f = {0};
     struct buf why = BUF_INIT(1 << 16);
     if (argc != 1) {
-        cli_refuse_usage(x, "store check requires one argument: a data directory");
+        cli_refuse_usage(x,
+                         "store check requires one argument: a data directory");
     }
     cli_begin_local(x, CLI_SIMPLE | CLI_JSON);
     scratch_guard(false);
-    char *copy = scratch_folder_make(&why);
+    char *copy = scratch_directory_make(&why);
     if (!copy) {
         cli_exit(CLI_EXIT_ERROR, "%s", buf_text(&why));
     }
@@ -98,14 +101,15 @@ static void run_check(struct cli *x, int argc, char **argv)
         restore_copy_member(argv[0], pflag_text(&x->flags, "wal-dir"), copy);
     if (err) {
         cli_exit(CLI_EXIT_ERROR, "%s%s", restore_error_text(),
-                 err == ERR_NO_SPACE ? "; set TMPDIR to a different directory" : "");
+                 err == ERR_NO_SPACE ? "; set TMPDIR to a different directory"
+                                     : "");
     }
     bool is_answered = apart_run(store_check_copy, copy, &f, sizeof f);
-    const char *reason = store_name_folder(x, f.why, copy, argv[0]);
+    const char *reason = store_name_directory(x, f.why, copy, argv[0]);
     scratch_remove(copy);
     if (!is_answered) {
-        cli_exit(CLI_EXIT_ERROR,
-                 "the member would fail to start: the store is damaged, and reading it crashes the process");
+        cli_exit(CLI_EXIT_ERROR, "the member would fail to start: the store is "
+                                 "damaged, and reading it crashes the process");
     }
     if (f.err) {
         cli_exit(CLI_EXIT_ERROR, "the member would fail to start: %s", reason);
@@ -122,8 +126,10 @@ static const struct cli_command check = {
     .name = "check",
     .arguments = "[options] <data directory>",
     .summary = "Checks whether a stopped member could start from its data",
-    .details =
-        "Copies the data directory of a stopped member to TMPDIR, opens it as a node does at\nstartup, and reads every record. etcd data directories are also supported. The\noriginal is not modified. The exit status is 0 if the member could start.",
+    .details = "Copies the data directory of a stopped member to TMPDIR, opens "
+               "it as a node does at\nstartup, and reads every record. etcd "
+               "data directories are also supported. The\noriginal is not "
+               "modified. The exit status is 0 if the member could start.",
     .flags = check_flags,
     .parent = &cli_store,
     .run = run_check,

@@ -8,7 +8,7 @@ extern const struct cli_command store_repair;
 
 /* Replaces the path of the temporary copy in an error text by `folder`, the
  * directory that the user has given. In the flags' arena. */
-char *store_name_folder(struct cli *x, const char *why, const char *copy,
-                        const char *folder);
+char *store_name_directory(struct cli *x, const char *why, const char *copy,
+                           const char *directory);
 
 #endif

@@ -16,7 +16,8 @@
 
 static const struct pflag repair_flags[] = {
     {"to", PFLAG_STRING, "",
-     "new data directory (default: the original name with \".repaired\" appended)"},
+     "new data directory (default: the original name with \".repaired\" "
+     "appended)"},
     {"wal-dir", PFLAG_STRING, "",
      "directory of the write-ahead log, if it is not in the data directory"},
     {NULL}};
@@ -43,8 +44,7 @@ static void print_lost(void *ctx, const struct restore_lost *l)
     if (l->now > l->revision) {
         printf("; its current value is intact");
     } else if (l->now) {
-        printf("; it reverts to its value at revision %" PRId64,
-               l->now);
+        printf("; it reverts to its value at revision %" PRId64, l->now);
     } else if (l->key.size) {
         printf("; the key no longer exists");
     }
@@ -52,10 +52,10 @@ static void print_lost(void *ctx, const struct restore_lost *l)
     buf_release(&key);
 }
 
-static void store_repair_copy(const char *folder, void *result)
+static void store_repair_copy(const char *directory, void *result)
 {
     struct repaired *r = result;
-    r->err = restore_repair(folder, print_lost, &r->lost);
+    r->err = restore_repair(directory, print_lost, &r->lost);
     snprintf(r->why, sizeof r->why, "%s", r->err ? restore_error_text() : "");
 }
 
@@ -97,13 +97,13 @@ static void run_repair(struct cli *x, int argc, char **argv)
     struct repaired r = {0};
     struct buf why = BUF_INIT(1 << 16);
     if (argc != 1) {
-        cli_refuse_usage(x,
-                         "store repair requires one argument: a data directory");
+        cli_refuse_usage(
+            x, "store repair requires one argument: a data directory");
     }
     cli_begin_local(x, CLI_SIMPLE);
     const char *to = target_of(x, argv[0]);
     scratch_guard(false);
-    char *copy = scratch_folder_make_in(store_repair_parent(x, to), &why);
+    char *copy = scratch_directory_make_in(store_repair_parent(x, to), &why);
     if (!copy) {
         cli_exit(CLI_EXIT_ERROR, "%s", buf_text(&why));
     }
@@ -113,11 +113,13 @@ static void run_repair(struct cli *x, int argc, char **argv)
     }
     if (!apart_run(store_repair_copy, copy, &r, sizeof r)) {
         cli_exit(CLI_EXIT_ERROR,
-                 "the store's own pages are damaged, and reading them crashes the process; restore a backup");
+                 "the store's own pages are damaged, and reading them crashes "
+                 "the process; restore a backup");
     }
     if (r.err) {
-        cli_exit(CLI_EXIT_ERROR, "cannot repair the store: %s; restore a backup",
-                 store_name_folder(x, r.why, copy, argv[0]));
+        cli_exit(CLI_EXIT_ERROR,
+                 "cannot repair the store: %s; restore a backup",
+                 store_name_directory(x, r.why, copy, argv[0]));
     }
     if (rename(copy, to) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s: %s", to, strerror(errno));
@@ -127,7 +129,8 @@ static void run_repair(struct cli *x, int argc, char **argv)
            "it.\n",
            r.lost, r.lost == 1 ? " is" : "s are", to);
     if (r.lost) {
-        puts("Its revisions have been bumped, so that clients will read all keys again.");
+        puts("Its revisions have been bumped, so that clients will read all "
+             "keys again.");
     }
     buf_release(&why);
 }
@@ -135,9 +138,13 @@ static void run_repair(struct cli *x, int argc, char **argv)
 const struct cli_command store_repair = {
     .name = "repair",
     .arguments = "[options] <data directory>",
-    .summary = "Salvages the readable data in a damaged store and lists what is lost",
+    .summary =
+        "Salvages the readable data in a damaged store and lists what is lost",
     .details =
-        "Copies the data directory of a stopped member and rebuilds the store in the copy from\nevery record that has a valid checksum. The original directory is not modified.\nA member of a multi-node cluster does not need this: it gets a new store from its peers.",
+        "Copies the data directory of a stopped member and rebuilds the store "
+        "in the copy from\nevery record that has a valid checksum. The "
+        "original directory is not modified.\nA member of a multi-node cluster "
+        "does not need this: it gets a new store from its peers.",
     .flags = repair_flags,
     .parent = &cli_store,
     .run = run_repair,

@@ -68,7 +68,8 @@ static void run_top(struct cli *x, int argc, char **argv)
     }
     int64_t rows = pflag_int(&x->flags, "rows");
     if (rows < 1 || rows > ROWS_MAX) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "--rows must be between 1 and %d", ROWS_MAX);
+        cli_exit(CLI_EXIT_BAD_ARGS, "--rows must be between 1 and %d",
+                 ROWS_MAX);
     }
     struct top_style style = {
         .rows = (size_t)rows,
@@ -101,7 +102,13 @@ const struct cli_command cli_top = {
     .name = "top",
     .summary = "Shows which clients, prefixes and keys cause the most load",
     .details =
-        "Shows which clients, prefixes and keys cause the most load, updated every second.\nRates are per second, averaged over the last 5 to 10 seconds. WORK is thread time:\n100% is one CPU.\n\nPress w, r, e, i or o to sort by work, requests, events, bytes in or bytes out,\nTab to switch between tables on a small terminal, and q to quit.\n\nWith --once or -w json, or if the output is a pipe, the tables are printed once.\nIf authentication is enabled, only root can use this command.",
+        "Shows which clients, prefixes and keys cause the most load, updated "
+        "every second.\nRates are per second, averaged over the last 5 to 10 "
+        "seconds. WORK is thread time:\n100% is one CPU.\n\nPress w, r, e, i "
+        "or o to sort by work, requests, events, bytes in or bytes out,\nTab "
+        "to switch between tables on a small terminal, and q to quit.\n\nWith "
+        "--once or -w json, or if the output is a pipe, the tables are printed "
+        "once.\nIf authentication is enabled, only root can use this command.",
     .group = "Cluster maintenance commands",
     .flags = top_flags,
     .parent = &cli_root,

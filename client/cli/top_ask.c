@@ -262,7 +262,8 @@ void top_query(struct top *t)
         int code = cli_try_call(m->client, &request.base, &m->reply);
         if (code != COFRE_OK) {
             m->error = code == COFRE_UNIMPLEMENTED
-                           ? "the server is etcd, an older version of cofre, or a build without the \"load\" feature"
+                           ? "the server is etcd, an older version of cofre, "
+                             "or a build without the \"load\" feature"
                            : arena_strdup(&t->arena,
                                           cli_error_text(m->client, &t->arena));
             continue;
@@ -283,7 +284,8 @@ void top_query(struct top *t)
     if (!has_any) {
         cli_exit(CLI_EXIT_ERROR, "%s: %s",
                  t->member_count ? t->members[0].endpoint : "no endpoint",
-                 t->member_count ? t->members[0].error : "there is no member to query");
+                 t->member_count ? t->members[0].error
+                                 : "there is no member to query");
     }
     top_merge_members(t);
 }

@@ -67,7 +67,8 @@ static void read_compares(struct txn_input *in)
         }
         if (!in->emulates_etcd && cli_txn_compare_has_rest(&in->arena, line)) {
             cli_exit(CLI_EXIT_INVALID_INPUT,
-                     "unexpected text after the comparison; write one comparison per line: %s",
+                     "unexpected text after the comparison; write one "
+                     "comparison per line: %s",
                      line);
         }
         in->compares = txn_grow(in->compares, in->counts[0]);
@@ -90,13 +91,15 @@ static void read_ops(struct txn_input *in, size_t branch)
         }
         if (!in->emulates_etcd && !cli_split_is_exact(&in->arena, line)) {
             cli_exit(CLI_EXIT_INVALID_INPUT,
-                     "a quoted string is unterminated, or contains an invalid escape sequence or a zero byte: %s",
+                     "a quoted string is unterminated, or contains an invalid "
+                     "escape sequence or a zero byte: %s",
                      line);
         }
         if (!in->emulates_etcd && op->has_extra_words) {
-            cli_exit(CLI_EXIT_BAD_ARGS,
-                     "too many arguments; quote the value if it contains spaces: %s",
-                     line);
+            cli_exit(
+                CLI_EXIT_BAD_ARGS,
+                "too many arguments; quote the value if it contains spaces: %s",
+                line);
         }
         in->ops[branch] = txn_grow(in->ops[branch], *count);
         in->details[branch] = txn_grow(in->details[branch], *count);

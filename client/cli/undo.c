@@ -18,15 +18,19 @@ enum {
 static const struct pflag undo_flags[] = {
     {"at", PFLAG_STRING, "", "the state to restore: " AT_HELP},
     {"force", PFLAG_LIST, "",
-     "keys to restore even if other clients have modified them since the preview"},
+     "keys to restore even if other clients have modified them since the "
+     "preview"},
     {"from", PFLAG_STRING, "",
-     "read the state from backups: a file, or a directory or s3://bucket/prefix written by \"backup save --follow\""},
+     "read the state from backups: a file, or a directory or "
+     "s3://bucket/prefix written by \"backup save --follow\""},
     {"from-key", PFLAG_BOOL, "false", "restore the key and all keys after it"},
     BACKUP_IDENTITY_FLAG,
     {"prefix", PFLAG_BOOL, "false", "restore all keys with this prefix"},
     {"seen", PFLAG_INT, "0",
-     "revision of an earlier preview; keys that other clients have modified since then are skipped"},
-    {"yes", PFLAG_BOOL, "false", "apply the changes instead of previewing them"},
+     "revision of an earlier preview; keys that other clients have modified "
+     "since then are skipped"},
+    {"yes", PFLAG_BOOL, "false",
+     "apply the changes instead of previewing them"},
     {NULL}};
 
 /* ---- commands printed for the user ---- */
@@ -119,7 +123,8 @@ static void undo_print_skipped(const struct undo *u, uint64_t left)
     if (left == 0) {
         return;
     }
-    printf("%" PRIu64 " skipped because other clients have modified %s since; use --force KEY to restore a key anyway:\n",
+    printf("%" PRIu64 " skipped because other clients have modified %s since; "
+                      "use --force KEY to restore a key anyway:\n",
            left, left == 1 ? "it" : "them");
     uint64_t listed = 0;
     for (size_t i = 0; i < u->count && listed < LISTED_MAX; i++) {
@@ -158,11 +163,13 @@ static void print_preview(const struct undo *u, const struct revision_times *h)
            u->revision, when.size ? ", whose last change came " : "",
            buf_text(&when));
     if (t.lost_leases) {
-        printf("%" PRIu64 " %s had a lease that no longer exists, and will be restored without one.\n",
+        printf("%" PRIu64 " %s had a lease that no longer exists, and will be "
+                          "restored without one.\n",
                t.lost_leases, keys_word(t.lost_leases));
     }
     char *next = undo_make_command(u, u->revision, u->seen, true);
-    printf("Nothing has been written yet. To apply these changes, run:\n%s\n", next);
+    printf("Nothing has been written yet. To apply these changes, run:\n%s\n",
+           next);
     free(next);
     buf_release(&when);
 }
@@ -190,7 +197,8 @@ static void print_written(const struct undo *u)
     }
     puts(".");
     if (t.lost_leases) {
-        printf("%" PRIu64 " %s had a lease that no longer exists, and now %s no lease.\n",
+        printf("%" PRIu64
+               " %s had a lease that no longer exists, and now %s no lease.\n",
                t.lost_leases, keys_word(t.lost_leases),
                t.lost_leases == 1 ? "has" : "have");
     }
@@ -248,7 +256,8 @@ _Noreturn static void undo_fail(const struct undo *u)
     }
     fflush(stdout);
     cli_exit(CLI_EXIT_ERROR,
-             "%s; %" PRIu64 " of %zu keys were written%s, and the rest are unchanged. To continue, run:\n%s",
+             "%s; %" PRIu64 " of %zu keys were written%s, and the rest are "
+                            "unchanged. To continue, run:\n%s",
              u->error, t.states[UNDO_WRITTEN], u->count, buf_text(&unknown),
              rest);
 }
@@ -282,7 +291,8 @@ static void check_words(struct cli *x, int argc)
     bool is_open = pflag_bool(f, "prefix") || pflag_bool(f, "from-key");
     at_check(pflag_text(f, "at"));
     if (argc < 1 || argc > (is_open ? 1 : 2)) {
-        cli_refuse_usage(x, "undo requires a key, a key and a range end, or a prefix with --prefix");
+        cli_refuse_usage(x, "undo requires a key, a key and a range end, or a "
+                            "prefix with --prefix");
     }
     if (pflag_bool(f, "prefix") && pflag_bool(f, "from-key")) {
         cli_refuse_usage(x, "--prefix and --from-key are mutually exclusive");
@@ -332,9 +342,11 @@ static void run_undo(struct cli *x, int argc, char **argv)
     }
     undo_find_differences(&u, &h);
     if (u.total == 0) {
-        cli_exit(CLI_EXIT_ERROR,
-                 "the key does not exist now and did not exist at revision %" PRId64 "%s",
-                 u.revision, undo_describe_deleted(&u, &h));
+        cli_exit(
+            CLI_EXIT_ERROR,
+            "the key does not exist now and did not exist at revision %" PRId64
+            "%s",
+            u.revision, undo_describe_deleted(&u, &h));
     }
     mark_forced(&u);
     if (is_written && u.count) {
@@ -356,8 +368,8 @@ static void run_undo(struct cli *x, int argc, char **argv)
     }
     if (is_written && undo_has_skipped(&u)) {
         fflush(stdout);
-        cli_exit(CLI_EXIT_ERROR,
-                 "some keys were not restored because other clients have modified them");
+        cli_exit(CLI_EXIT_ERROR, "some keys were not restored because other "
+                                 "clients have modified them");
     }
     spool_release(&u.key_list);
     spool_release(&u.past_list);
@@ -371,7 +383,14 @@ const struct cli_command cli_undo = {
     .arguments = "[options] --at <time or revision> <key> [range_end]",
     .summary = "Restores keys to an earlier state",
     .details =
-        "Restores keys to the values they had at an earlier time or revision, and deletes keys\nthat did not exist then. Without --yes, it only shows what would change.\n\n  undo --prefix app/ --at 10m\n  undo --prefix app/ --at 10m --yes\n  undo --prefix app/ --at 2d --from s3://bucket/cofre --yes\n  undo --prefix /team-a/ --from team-a.db --yes\n\nKeys that other clients modify in the meantime are skipped. The history goes back to\nthe last compaction. etcd does not record times, so with etcd use a revision.",
+        "Restores keys to the values they had at an earlier time or revision, "
+        "and deletes keys\nthat did not exist then. Without --yes, it only "
+        "shows what would change.\n\n  undo --prefix app/ --at 10m\n  undo "
+        "--prefix app/ --at 10m --yes\n  undo --prefix app/ --at 2d --from "
+        "s3://bucket/cofre --yes\n  undo --prefix /team-a/ --from team-a.db "
+        "--yes\n\nKeys that other clients modify in the meantime are skipped. "
+        "The history goes back to\nthe last compaction. etcd does not record "
+        "times, so with etcd use a revision.",
     .group = "Key-value commands",
     .flags = undo_flags,
     .parent = &cli_root,

@@ -23,9 +23,10 @@ enum undo_state {
 /* A key whose state differs from the one to restore. */
 struct undo_key {
     struct slice key;
-    struct slice value;   /* the value to restore, unless UNDO_DELETE */
-    int64_t lease;        /* the lease to restore; 0: none, or it has expired */
-    int64_t lease_ttl_s;  /* not 0: a lease that no longer exists is granted again */
+    struct slice value; /* the value to restore, unless UNDO_DELETE */
+    int64_t lease;      /* the lease to restore; 0: none, or it has expired */
+    int64_t
+        lease_ttl_s; /* not 0: a lease that no longer exists is granted again */
     int64_t mod_revision; /* at the comparison; 0: the key did not exist */
     enum undo_kind kind;
     enum undo_state state;

@@ -41,7 +41,8 @@ void undo_refuse_compacted(const struct undo *u, const struct revision_times *h,
 {
     fflush(stdout);
     fprintf(stderr,
-            "This state may still be in a backup. To restore it, use --from with the backup directory or s3://bucket/prefix.\n");
+            "This state may still be in a backup. To restore it, use --from "
+            "with the backup directory or s3://bucket/prefix.\n");
     at_refuse_compacted(h, revision);
 }
 
@@ -270,10 +271,12 @@ const char *undo_describe_deleted(struct undo *u,
     at_time_text(h, d.revision, &time);
     const char *text =
         arena_printf(&u->arena,
-                     ". %s was deleted at revision %" PRId64 "%s%s; use --at %" PRId64 " to restore it%s",
+                     ". %s was deleted at revision %" PRId64
+                     "%s%s; use --at %" PRId64 " to restore it%s",
                      cli_quoted(&u->arena, d.key), d.revision,
                      time.size ? ", " : "", buf_text(&time), d.revision - 1,
-                     d.has_more ? ". More keys were deleted, possibly later; use \"history --prefix\" to list them"
+                     d.has_more ? ". More keys were deleted, possibly later; "
+                                  "use \"history --prefix\" to list them"
                                 : "");
     buf_release(&time);
     return text;

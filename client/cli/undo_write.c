@@ -43,7 +43,8 @@ struct writer {
     struct work *work;
     struct cofre *client;
     pthread_t thread;
-    bool was_alone; /* no other transaction ran concurrently with its last one */
+    bool
+        was_alone; /* no other transaction ran concurrently with its last one */
 };
 
 static atomic_bool is_interrupted;

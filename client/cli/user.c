@@ -191,7 +191,8 @@ static const struct pflag add_flags[] = {
      "create a user without a password, for certificate authentication only"},
     {NULL}};
 static const struct pflag get_flags[] = {
-    {"detail", PFLAG_BOOL, "false", "show the permissions of the user's roles"}, {NULL}};
+    {"detail", PFLAG_BOOL, "false", "show the permissions of the user's roles"},
+    {NULL}};
 static const struct pflag passwd_flags[] = {
     {"interactive", PFLAG_BOOL, "true",
      "prompt for the password; if false, read it from standard input"},

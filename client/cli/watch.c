@@ -87,8 +87,8 @@ static void check_status(char **command, int status, int exec_error)
     command_failed(command, why);
 }
 
-/* Runs a command and waits for it to exit. If exec fails, the child writes errno
- * to a pipe; if it succeeds, the pipe is closed by O_CLOEXEC. */
+/* Runs a command and waits for it to exit. If exec fails, the child writes
+ * errno to a pipe; if it succeeds, the pipe is closed by O_CLOEXEC. */
 static void watch_run_command(char **command, int64_t revision,
                               const struct cofre_event *e)
 {

@@ -19,8 +19,8 @@
  *   cofre_close(c);
  *
  * Every call returns COFRE_OK or the gRPC code of the failure; the code and
- * error text can be read until the next call on the handle. A `ret_` pointer may be NULL
- * if the result is not needed, except for cofre_open().
+ * error text can be read until the next call on the handle. A `ret_` pointer
+ * may be NULL if the result is not needed, except for cofre_open().
  *
  * `make install` installs this header, the library and cofre.pc:
  *   cc program.c $(pkg-config --cflags --libs cofre)
@@ -85,8 +85,8 @@ struct cofre_failure {
 struct cofre_config {
     const char *endpoints;    /* "host:port,http://host:port"; required */
     uint64_t dial_timeout_ms; /* 0: 2000 */
-    uint64_t
-        call_timeout_ms; /* timeout for a unary call, including retries; 0: none */
+    uint64_t call_timeout_ms; /* timeout for a unary call, including retries; 0:
+                                 none */
     /* If a connection with open calls receives nothing for keepalive_time_ms,
      * the client sends a PING (0: never; servers reject less than 10 s). If
      * nothing arrives within the timeout (0: 6 s), the connection is closed. */
@@ -96,8 +96,8 @@ struct cofre_config {
     const char *password;
     const char *token;        /* existing token; NULL: none */
     size_t request_bytes_max; /* 0: 2 MiB */
-    /* TLS for https:// endpoints. If any of these fields is set, endpoints without
-     * a scheme also use TLS. Files are in PEM format. */
+    /* TLS for https:// endpoints. If any of these fields is set, endpoints
+     * without a scheme also use TLS. Files are in PEM format. */
     const char *ca_file;   /* CA bundle; NULL: the system's CAs */
     const char *cert_file; /* client certificate; NULL: none */
     const char *key_file;
@@ -108,9 +108,9 @@ struct cofre_config {
 };
 
 /* Copies the configuration; connections are opened by the first call.
- * Returns COFRE_INVALID_ARGUMENT if there is no endpoint, an endpoint cannot be parsed,
- * or a TLS file cannot be used. In that case *ret_client is NULL and cofre_open_error()
- * returns the reason. */
+ * Returns COFRE_INVALID_ARGUMENT if there is no endpoint, an endpoint cannot be
+ * parsed, or a TLS file cannot be used. In that case *ret_client is NULL and
+ * cofre_open_error() returns the reason. */
 int cofre_open(const struct cofre_config *config, struct cofre **ret_client);
 /* Returns the reason why this thread's last cofre_open() failed. */
 const char *cofre_open_error(void);
@@ -123,7 +123,8 @@ int cofre_login(struct cofre *c);
 int cofre_error_code(const struct cofre *c);
 const char *cofre_error_text(const struct cofre *c);
 /* Returns why the latest attempt of a call or an object failed and is being
- * retried, for example because no server is reachable, or "" if it did not fail. */
+ * retried, for example because no server is reachable, or "" if it did not
+ * fail. */
 const char *cofre_retry_reason(const struct cofre *c);
 /* Returns the name of a status code, such as "Canceled" or "NotFound". */
 const char *cofre_code_name(int code);
@@ -161,7 +162,8 @@ struct cofre_header {
  * All memory that a reply points to is freed with the reply. */
 void cofre_reply_free(struct cofre_reply *r); /* accepts NULL */
 struct cofre_header cofre_reply_header(const struct cofre_reply *r);
-/* The key-value pairs returned by a get, or the previous pairs of a put or delete. */
+/* The key-value pairs returned by a get, or the previous pairs of a put or
+ * delete. */
 size_t cofre_reply_kv_count(const struct cofre_reply *r);
 struct cofre_kv cofre_reply_kv(const struct cofre_reply *r, size_t index);
 
@@ -282,7 +284,8 @@ struct ProtobufCMessageDescriptor;
 /* The argument of a watch's callback, valid during the callback. */
 struct cofre_watch_news {
     int64_t watch_id;
-    /* The ctx of the watch's options; NULL if this is about the whole stream. */
+    /* The ctx of the watch's options; NULL if this is about the whole stream.
+     */
     void *watch_ctx;
     struct cofre_header header;
     /* No events; everything up to header.revision has been received. */
@@ -316,13 +319,14 @@ cofre_watcher_new(struct cofre *c,
 struct cofre_event cofre_watch_event(const struct cofre_watch_news *n,
                                      size_t i);
 /* `on_end` is called with the ctx of the watcher when its stream has ended
- * permanently. If it is not set, cofre_run() or cofre_dispatch() returns the code. */
+ * permanently. If it is not set, cofre_run() or cofre_dispatch() returns the
+ * code. */
 void cofre_watcher_on_end(struct cofre_watcher *w,
                           void (*on_end)(void *ctx, int code,
                                          const char *text));
 /* Pauses the watcher while the program cannot process events. When resumed,
- * it receives all events that occurred during the pause; if they have been compacted, the
- * watch is canceled. */
+ * it receives all events that occurred during the pause; if they have been
+ * compacted, the watch is canceled. */
 void cofre_watcher_pause(struct cofre_watcher *w, bool paused);
 void cofre_watcher_free(struct cofre_watcher *w); /* accepts NULL */
 /* Adds a watch. With start_revision 0 it reports each change that is made after
@@ -366,11 +370,11 @@ void cofre_interrupt(struct cofre *c);
  * since calls on the parent's handle fail there.
  */
 
-/* Returns a file descriptor that becomes readable when cofre_dispatch() must be called,
- * including for timers and for calls that were just started. It stays the same until
- * cofre_close(), which closes it. Returns -1 if the process is out of file descriptors.
- * Once this function has been called, cofre_watch_add() does not wait for a
- * login. */
+/* Returns a file descriptor that becomes readable when cofre_dispatch() must be
+ * called, including for timers and for calls that were just started. It stays
+ * the same until cofre_close(), which closes it. Returns -1 if the process is
+ * out of file descriptors. Once this function has been called,
+ * cofre_watch_add() does not wait for a login. */
 int cofre_fd(struct cofre *c);
 /* Runs everything that is ready, without waiting. Returns COFRE_OK, or the code
  * of a watcher that has ended permanently and has no on_end. */
@@ -389,7 +393,8 @@ typedef void cofre_on_done(void *ctx, const struct cofre_result *r);
 /* Cancels the call: `on_done` will not run. The server may still execute the
  * call. Accepts NULL. */
 void cofre_cancel(struct cofre_task *t);
-/* Adds a reference, which needs one more cofre_reply_free(). Returns the reply. */
+/* Adds a reference, which needs one more cofre_reply_free(). Returns the reply.
+ */
 struct cofre_reply *cofre_reply_keep(struct cofre_reply *r);
 
 /* Each function is the asynchronous form of the one without _async. Its results
@@ -474,9 +479,9 @@ int cofre_lease_revoke(struct cofre *c, int64_t id);
 /* Renews the lease once. *ret_ttl_s is 0 if the lease does not exist. */
 int cofre_lease_keep_alive(struct cofre *c, int64_t id, int64_t *ret_ttl_s);
 /* Renews the lease over one stream, every third of its TTL, while cofre_run()
- * or any call runs. `ttl_s` is the current TTL of the lease, which applies until
- * the first response (0: unknown). `on_over` runs once, when the lease does not
- * exist (COFRE_NOT_FOUND), no server has responded within its TTL
+ * or any call runs. `ttl_s` is the current TTL of the lease, which applies
+ * until the first response (0: unknown). `on_over` runs once, when the lease
+ * does not exist (COFRE_NOT_FOUND), no server has responded within its TTL
  * (COFRE_DEADLINE_EXCEEDED), or renewal is not permitted; cofre_run() then
  * returns. The TTL starts when the library sends a renewal, so `on_over` runs
  * before the cluster expires the lease. Both callbacks may be NULL. */
@@ -542,9 +547,10 @@ struct cofre_snapshot {
     char version[32]; /* storage version of the cluster */
 };
 /* Writes a snapshot of the store to `fd` and verifies its SHA-256.
- * Returns COFRE_DATA_LOSS if the checksum is wrong or missing, and COFRE_UNKNOWN if `fd` cannot be
- * written. Does not call fsync(). The call timeout applies. `opened` may be
- * NULL; it runs when the client has logged in. */
+ * Returns COFRE_DATA_LOSS if the checksum is wrong or missing, and
+ * COFRE_UNKNOWN if `fd` cannot be written. Does not call fsync(). The call
+ * timeout applies. `opened` may be NULL; it runs when the client has logged in.
+ */
 int cofre_snapshot(struct cofre *c, int fd, void (*opened)(void *ctx),
                    void *ctx, struct cofre_snapshot *ret_snapshot);
 struct cofre_task *cofre_snapshot_async(struct cofre *c, int fd,
@@ -572,8 +578,8 @@ const struct ProtobufCMessage *cofre_reply_message(const struct cofre_reply *r);
 /* Starts any stream with one request. Sends `request`, and half-closes the
  * stream if `half_close`. `on_message` runs for each response, which is valid
  * during the callback, and returns false to stop. Returns the status code at
- * the end of the stream, or COFRE_OK if the callback stopped it. The call timeout applies if
- * `timed`. */
+ * the end of the stream, or COFRE_OK if the callback stopped it. The call
+ * timeout applies if `timed`. */
 int cofre_stream(struct cofre *c, const char *path,
                  const struct ProtobufCMessage *request, bool half_close,
                  bool timed, const struct ProtobufCMessageDescriptor *answer,

@@ -25,14 +25,14 @@ size_t cofre_current_endpoint(const struct cofre *c);
  * limit. A stream then fails. A unary call, which has to be idempotent, is sent
  * to the next endpoint with twice the limit. Watchers are not affected. */
 void cofre_set_silence_limit(struct cofre *c, uint64_t limit_ms);
-/* Allows later streams, such as a snapshot, to use a member that has no leader or
- * lags behind it. */
+/* Allows later streams, such as a snapshot, to use a member that has no leader
+ * or lags behind it. */
 void cofre_stream_without_leader(struct cofre *c);
 /* Makes calls fail as they do in etcd's client: not before their deadline, and
  * without the cause in the text. */
 void cofre_imitate_etcd(struct cofre *c);
-/* Makes calls fail as soon as all endpoints have refused a connection or have an
- * unknown name, if no server has responded yet. Without this function calls
+/* Makes calls fail as soon as all endpoints have refused a connection or have
+ * an unknown name, if no server has responded yet. Without this function calls
  * wait for the servers until their deadline. */
 void cofre_fail_when_refused(struct cofre *c);
 /* Makes the watcher end when it loses a stream that a server had accepted,

@@ -1,9 +1,9 @@
 /*
- * Higher-level building blocks: a watch that survives compactions, an in-memory view of a prefix,
- * leases, locks, elections, queues and counters. The rules of
- * cofre.h apply: callbacks run inside cofre_dispatch(), cofre_run() or a blocking
- * call, and all objects must be freed before cofre_close(). Each object
- * may be freed inside its own callback.
+ * Higher-level building blocks: a watch that survives compactions, an in-memory
+ * view of a prefix, leases, locks, elections, queues and counters. The rules of
+ * cofre.h apply: callbacks run inside cofre_dispatch(), cofre_run() or a
+ * blocking call, and all objects must be freed before cofre_close(). Each
+ * object may be freed inside its own callback.
  *
  * All objects keep working across server restarts and leader changes.
  */
@@ -39,8 +39,8 @@ struct cofre_news {
 /* Reports all keys with the prefix, and then each change, once and in order, in
  * complete revisions. With is_anew the events are puts of all existing keys;
  * keys without an event were deleted. `on_end` reports why there will be no
- * further changes, for example because the user is not allowed to read the keys; it may
- * be NULL. */
+ * further changes, for example because the user is not allowed to read the
+ * keys; it may be NULL. */
 struct cofre_follower;
 struct cofre_follower *
 cofre_follower_new(struct cofre *c, struct cofre_bytes prefix,
@@ -50,9 +50,9 @@ cofre_follower_new(struct cofre *c, struct cofre_bytes prefix,
 void cofre_follower_free(struct cofre_follower *f); /* accepts NULL */
 
 /* Like a follower, but also keeps the pairs in memory, always as they were at
- * one revision. The events are the differences, even with is_anew, and include the
- * previous pairs. The callbacks may be NULL. Results of the functions below are
- * valid until the event loop runs again. */
+ * one revision. The events are the differences, even with is_anew, and include
+ * the previous pairs. The callbacks may be NULL. Results of the functions below
+ * are valid until the event loop runs again. */
 struct cofre_view;
 struct cofre_view *
 cofre_view_new(struct cofre *c, struct cofre_bytes prefix,
@@ -82,9 +82,10 @@ int cofre_view_wait(struct cofre_view *v, int64_t revision,
 /* ---- automatically renewed leases ---- */
 
 /* `on_state` runs with COFRE_OK when the lease is granted, and once with
- * another code when it is lost. It runs before the cluster expires the lease, provided that
- * the program runs the loop in time. A program that does not run the loop for
- * a long time can call cofre_session_left_ms(). `on_state` may be NULL. */
+ * another code when it is lost. It runs before the cluster expires the lease,
+ * provided that the program runs the loop in time. A program that does not run
+ * the loop for a long time can call cofre_session_left_ms(). `on_state` may be
+ * NULL. */
 struct cofre_session;
 struct cofre_session *cofre_session_new(struct cofre *c, int64_t ttl_s,
                                         void (*on_state)(void *ctx, int code,
@@ -102,8 +103,8 @@ uint64_t cofre_session_left_ms(const struct cofre_session *s);
  *       cofre_lock_new(c, COFRE_STR("job"), COFRE_STR(""), 10, NULL, NULL);
  *   if (cofre_lock_wait(l, 0) == COFRE_OK) { ... }
  *   cofre_lock_free(l);
- * An election is a lock whose value identifies the leader. `cofrectl lock` and `elect`
- * and etcd's libraries use the same keys. */
+ * An election is a lock whose value identifies the leader. `cofrectl lock` and
+ * `elect` and etcd's libraries use the same keys. */
 enum cofre_lock_state {
     COFRE_LOCK_WAITING,
     COFRE_LOCK_HELD,
@@ -115,8 +116,9 @@ enum cofre_lock_state {
 struct cofre_lock;
 /* Waits in the queue for the lock, even through an outage that is longer than
  * the TTL; it then queues again. `ttl_s` is the time after which another client
- * gets the lock if this program exits without releasing it. `on_state` runs when
- * the state changes; `text` is the reason if the lock is lost. It may be NULL.
+ * gets the lock if this program exits without releasing it. `on_state` runs
+ * when the state changes; `text` is the reason if the lock is lost. It may be
+ * NULL.
  */
 struct cofre_lock *cofre_lock_new(struct cofre *c, struct cofre_bytes name,
                                   struct cofre_bytes value, int64_t ttl_s,
@@ -134,10 +136,11 @@ void cofre_lock_stop_waiting(struct cofre_lock *l);
 enum cofre_lock_state cofre_lock_state(const struct cofre_lock *l);
 /* Returns why the lock was lost. COFRE_ABORTED: its key was deleted.
  * COFRE_NOT_FOUND, COFRE_DEADLINE_EXCEEDED: its lease expired or was revoked.
- * Any other code: the cluster rejected the lock, for example with COFRE_PERMISSION_DENIED.
- * COFRE_OK: it is not lost. */
+ * Any other code: the cluster rejected the lock, for example with
+ * COFRE_PERMISSION_DENIED. COFRE_OK: it is not lost. */
 int cofre_lock_code(const struct cofre_lock *l);
-/* Returns how long no other client can acquire the lock, or 0 if it is not held. */
+/* Returns how long no other client can acquire the lock, or 0 if it is not
+ * held. */
 uint64_t cofre_lock_left_ms(const struct cofre_lock *l);
 /* The key of this holder, empty before it exists, and the revision at which it
  * was created. Each later holder has a larger revision, so a protected resource
@@ -155,8 +158,8 @@ int cofre_lock_wait(struct cofre_lock *l, uint64_t timeout_ms);
 /* Reads the key, calls `change` for the new value, and puts it. Retries if
  * another client has changed the key in the meantime. `old` is NULL if the key
  * does not exist. If `change` returns a code other than COFRE_OK, nothing is
- * written, and the call fails with that code. The key keeps its lease. The reply
- * has the new pair. */
+ * written, and the call fails with that code. The key keeps its lease. The
+ * reply has the new pair. */
 typedef int cofre_change(void *change_ctx, const struct cofre_kv *old,
                          struct cofre_bytes *ret_value);
 struct cofre_task *cofre_update_async(struct cofre *c, struct cofre_bytes key,
@@ -166,7 +169,8 @@ int cofre_update(struct cofre *c, struct cofre_bytes key, cofre_change *change,
                  void *change_ctx, struct cofre_reply **ret_reply);
 
 /* Adds to a number that is stored as decimal text; a missing key counts as 0.
- * Returns COFRE_FAILED_PRECONDITION if the value is not a number, and COFRE_OUT_OF_RANGE on overflow. */
+ * Returns COFRE_FAILED_PRECONDITION if the value is not a number, and
+ * COFRE_OUT_OF_RANGE on overflow. */
 struct cofre_task *cofre_add_async(struct cofre *c, struct cofre_bytes key,
                                    int64_t summand, cofre_on_done *on_done,
                                    void *ctx);
@@ -183,8 +187,8 @@ struct cofre_task *cofre_push_async(struct cofre *c, struct cofre_bytes name,
 int cofre_push(struct cofre *c, struct cofre_bytes name,
                struct cofre_bytes value);
 /* Removes the oldest element that is not taken; waits until there is one. The
- * reply has the element. It is lost if the program exits or the call fails while
- * the element is being removed. */
+ * reply has the element. It is lost if the program exits or the call fails
+ * while the element is being removed. */
 struct cofre_task *cofre_pop_async(struct cofre *c, struct cofre_bytes name,
                                    cofre_on_done *on_done, void *ctx);
 /* Removes an element like cofre_pop_async(), with a timeout (0: none).
@@ -193,9 +197,9 @@ int cofre_pop(struct cofre *c, struct cofre_bytes name, uint64_t timeout_ms,
               struct cofre_reply **ret_reply);
 
 /* Takes the oldest element for a worker, whose `lease` is for example that of a
- * cofre_session. Others cannot take it until cofre_finish(). If the lease expires
- * first, because the worker has failed, the element is returned to its place
- * in the queue. */
+ * cofre_session. Others cannot take it until cofre_finish(). If the lease
+ * expires first, because the worker has failed, the element is returned to its
+ * place in the queue. */
 struct cofre_task *cofre_take_async(struct cofre *c, struct cofre_bytes name,
                                     int64_t lease, cofre_on_done *on_done,
                                     void *ctx);
@@ -207,8 +211,8 @@ struct cofre_task *cofre_try_take_async(struct cofre *c,
                                         struct cofre_bytes name, int64_t lease,
                                         cofre_on_done *on_done, void *ctx);
 /* Removes a taken element, or returns it to the queue if the work is not done.
- * `key` is that of the element. Returns COFRE_ABORTED if the lease no longer exists,
- * so another worker may have the element. */
+ * `key` is that of the element. Returns COFRE_ABORTED if the lease no longer
+ * exists, so another worker may have the element. */
 struct cofre_task *cofre_finish_async(struct cofre *c, struct cofre_bytes name,
                                       struct cofre_bytes key, int64_t lease,
                                       bool is_done, cofre_on_done *on_done,

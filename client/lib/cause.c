@@ -44,11 +44,12 @@ static bool cause_is_absent(const char *text)
 static char *cause_reason(const char *text)
 {
     if (cause_is_closed(text)) {
-        return mem_strdup("the server closed the connection without responding; check that this is its client address");
+        return mem_strdup("the server closed the connection without "
+                          "responding; check that this is its client address");
     }
     if (cause_has(text, "REFUSED_STREAM")) {
-        return mem_strdup(
-            "the server is rejecting requests; check that this is its client address");
+        return mem_strdup("the server is rejecting requests; check that this "
+                          "is its client address");
     }
     const char *begin = text, *end = text + strlen(text);
     const char *address = strstr(text, dialing);

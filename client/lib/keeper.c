@@ -111,8 +111,8 @@ static void keeper_resume(struct cofre_keeper *k, int code, const char *text)
         keeper_end(k, code, text);
     } else if (!k->is_over) {
         keeper_use_next_endpoint(k);
-        /* A server that restarts refuses connections immediately while others are
-         * available: all endpoints are tried within RETRY_MS. */
+        /* A server that restarts refuses connections immediately while others
+         * are available: all endpoints are tried within RETRY_MS. */
         keeper_schedule(k, RETRY_MS / k->client->endpoint_count);
     }
 }

@@ -414,7 +414,8 @@ static void queue_on_ended(void *ctx, const struct cofre_result *r)
     free(e);
     if (is_late) {
         client_end(whole, COFRE_ABORTED,
-                   "the element is not claimed with this lease; another client may have taken it",
+                   "the element is not claimed with this lease; another client "
+                   "may have taken it",
                    NULL);
     } else {
         client_end(whole, r->code, r->text, r->reply);

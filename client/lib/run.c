@@ -29,12 +29,14 @@ bool client_refuses_to_wait(struct cofre *c)
 {
     if (client_is_forked(c)) {
         client_error(c, COFRE_FAILED_PRECONDITION,
-                     "the handle belongs to the process that opened it, and cannot be used in a child process after fork()");
+                     "the handle belongs to the process that opened it, and "
+                     "cannot be used in a child process after fork()");
         return true;
     }
     if (c->callback_depth > 0) {
         client_error(c, COFRE_FAILED_PRECONDITION,
-                     "a callback must not make a blocking call; use the _async version of the function");
+                     "a callback must not make a blocking call; use the _async "
+                     "version of the function");
         return true;
     }
     return false;

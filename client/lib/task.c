@@ -233,7 +233,8 @@ static bool task_retry_with_new_token(struct cofre_task *t)
     if (t->token_serial == c->token_serial) {
         client_drop_token(c);
     }
-    /* While users and roles are being changed, a new token may be outdated immediately, so the pauses grow. */
+    /* While users and roles are being changed, a new token may be outdated
+     * immediately, so the pauses grow. */
     task_start_timer(t, LOGIN, t->outdated_tokens++ * OUTDATED_TOKEN_PAUSE_MS);
     return true;
 }

@@ -41,7 +41,8 @@ static int restore_check_on_entry(void *ctx, uint64_t term, uint64_t index,
     if (index > s->last + 1) {
         s->has_gap = true;
         return restore_fail(
-            ERR_CORRUPT, "the log contains entry %llu directly after entry %llu",
+            ERR_CORRUPT,
+            "the log contains entry %llu directly after entry %llu",
             (unsigned long long)index, (unsigned long long)s->last);
     }
     s->last = index;
@@ -188,7 +189,8 @@ static int restore_check_read_all(const struct restore_store *s,
     err = err ? err : read_records(s, &count);
     err = err ? err : count == ret->key_count ? 0 : ERR_CORRUPT;
     err = err ? err : restore_check_scrub(s->mvcc);
-    return err ? restore_fail(err, "cannot read the store: %s", err_text(err)) : 0;
+    return err ? restore_fail(err, "cannot read the store: %s", err_text(err))
+               : 0;
 }
 
 static int restore_check_read_store(const char *path, struct restore_check *ret)
@@ -236,16 +238,19 @@ static int read_both(const char *log, const char *store,
     if (!has_log || !has_store) {
         return restore_fail(ERR_NOT_FOUND, "%s",
                             has_log     ? "found a log but no store"
-                            : has_store ? "found a store but no log; specify the log directory with --wal-dir"
+                            : has_store ? "found a store but no log; specify "
+                                          "the log directory with --wal-dir"
                                         : "found neither a log nor a store");
     }
     int err = restore_check_read_log(log, &seen, ret);
     err = err ? err : restore_check_read_store(store, ret);
     if (!err && ret->store_index < seen.base) {
-        err = restore_fail(ERR_CORRUPT,
-                           "the store ends at entry %llu, but the log starts after entry %llu; they are from different points in time",
-                           (unsigned long long)ret->store_index,
-                           (unsigned long long)seen.base);
+        err = restore_fail(
+            ERR_CORRUPT,
+            "the store ends at entry %llu, but the log starts after entry "
+            "%llu; they are from different points in time",
+            (unsigned long long)ret->store_index,
+            (unsigned long long)seen.base);
     }
     return err;
 }

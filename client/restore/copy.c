@@ -54,8 +54,8 @@ static int copy_data(int from, int to, off_t size)
     return ftruncate(to, size);
 }
 
-/* Whether a running member has locked the file: cofre locks wal/lock, etcd locks
- * snap/db. */
+/* Whether a running member has locked the file: cofre locks wal/lock, etcd
+ * locks snap/db. */
 static bool is_locked(int fd, const char *name)
 {
     return (strcmp(name, "lock") == 0 || strcmp(name, "db") == 0) &&
@@ -71,8 +71,9 @@ static int copy_file(const char *from, const char *to, const char *name)
     }
     if (is_locked(in, name)) {
         close(in);
-        return restore_fail(ERR_BUSY,
-                            "the data directory is in use by a running member; stop the member first, or check a copy of the directory");
+        return restore_fail(
+            ERR_BUSY, "the data directory is in use by a running member; stop "
+                      "the member first, or check a copy of the directory");
     }
     int out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     int err = out < 0 || copy_data(in, out, st.st_size) != 0
@@ -85,7 +86,7 @@ static int copy_file(const char *from, const char *to, const char *name)
     return err;
 }
 
-static int copy_folder(const char *from, const char *to, int depth)
+static int copy_directory(const char *from, const char *to, int depth)
 {
     struct dirent *e;
     struct stat st;
@@ -103,7 +104,7 @@ static int copy_folder(const char *from, const char *to, int depth)
         } else if (!is_above && S_ISREG(st.st_mode)) {
             err = copy_file(source, target, e->d_name);
         } else if (!is_above && S_ISDIR(st.st_mode) && depth < DEPTH_MAX) {
-            err = copy_folder(source, target, depth + 1);
+            err = copy_directory(source, target, depth + 1);
         }
         free(source);
         free(target);
@@ -115,14 +116,14 @@ static int copy_folder(const char *from, const char *to, int depth)
 }
 
 /* The disk space in bytes that the directory's files use. */
-static uint64_t disk_usage(const char *folder, int depth)
+static uint64_t disk_usage(const char *directory, int depth)
 {
     struct dirent *e;
     struct stat st;
     uint64_t sum = 0;
-    DIR *dir = opendir(folder);
+    DIR *dir = opendir(directory);
     while (dir && (e = readdir(dir))) {
-        char *path = mem_printf("%s/%s", folder, e->d_name);
+        char *path = mem_printf("%s/%s", directory, e->d_name);
         if (e->d_name[0] != '.' && stat(path, &st) == 0) {
             sum += S_ISDIR(st.st_mode) && depth < DEPTH_MAX
                        ? disk_usage(path, depth + 1)
@@ -146,10 +147,10 @@ int restore_copy_member(const char *data_dir, const char *wal_dir,
     int err = access(member, F_OK) == 0 ? 0 : restore_copy_fail(member);
     uint64_t needed =
         disk_usage(member, 0) + (has_own_log ? disk_usage(wal_dir, 0) : 0);
-    err = err ? err : restore_folder_check_room(to, needed);
-    err = err ? err : copy_folder(member, target, 0);
+    err = err ? err : restore_directory_check_room(to, needed);
+    err = err ? err : copy_directory(member, target, 0);
     if (!err && has_own_log) {
-        err = copy_folder(wal_dir, log, 0);
+        err = copy_directory(wal_dir, log, 0);
     }
     free(member);
     free(target);

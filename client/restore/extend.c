@@ -231,7 +231,8 @@ int restore_write(const char *snapshot, const struct snapshot_source *source,
     err = err ? err : write_hash(&o);
     snapshot_hash_free(o.hash);
     if (o.number) {
-        return restore_fail(err, "cannot write the backup: %s", strerror(o.number));
+        return restore_fail(err, "cannot write the backup: %s",
+                            strerror(o.number));
     }
     return err ? restore_fail_snapshot(err, snapshot) : 0;
 }

@@ -73,7 +73,8 @@ static int find_store(const char *data_dir, char **ret_path)
         path = NULL;
     } else if (access(etcd, F_OK) == 0) {
         err = restore_fail(ERR_UNSUPPORTED,
-                           "this is an etcd data directory; use the etcdutl from the same etcd release");
+                           "this is an etcd data directory; use the etcdutl "
+                           "from the same etcd release");
     } else {
         err = restore_fail(ERR_NOT_FOUND, "stat %s: no such file or directory",
                            path);
@@ -96,9 +97,11 @@ static int restore_offline_open_store(const char *path, uint64_t wait_ms,
         nanosleep(&pause, NULL);
         waited_ms += LOCK_POLL_MS;
     }
-    return err == ERR_BUSY ? restore_fail(err, "the data directory is in use by a running member")
-           : err           ? restore_fail(err, "%s", kvdb_error_text())
-                           : 0;
+    return err == ERR_BUSY
+               ? restore_fail(
+                     err, "the data directory is in use by a running member")
+           : err ? restore_fail(err, "%s", kvdb_error_text())
+                 : 0;
 }
 
 static void restore_offline_on_defragmented(void *ctx, int err)
@@ -125,8 +128,8 @@ static int defragment(struct kvdb *db, struct restore_sizes *ret_sizes)
     return err ? restore_fail(err, "%s", err_text(err)) : 0;
 }
 
-int restore_use_folder(const char *data_dir, uint64_t wait_ms,
-                       struct restore_sizes *ret_sizes)
+int restore_use_directory(const char *data_dir, uint64_t wait_ms,
+                          struct restore_sizes *ret_sizes)
 {
     struct kvdb *db = NULL;
     char *path = NULL;

@@ -15,7 +15,7 @@
 #include "snapshot/snapshot.h"
 
 struct scratch {
-    char *folder;
+    char *directory;
     char *path;
     struct restore_store store;
 };
@@ -23,10 +23,10 @@ struct scratch {
 static void scratch_close(struct scratch *s)
 {
     restore_store_close(&s->store);
-    if (s->folder) {
-        restore_folder_remove(s->folder);
+    if (s->directory) {
+        restore_directory_remove(s->directory);
     }
-    free(s->folder);
+    free(s->directory);
     free(s->path);
 }
 
@@ -36,21 +36,22 @@ static int scratch_begin(const char *snapshot, struct scratch *s)
     return err ? restore_fail_snapshot(err, snapshot) : 0;
 }
 
-static int scratch_open(const char *snapshot, const char *folder,
+static int scratch_open(const char *snapshot, const char *directory,
                         struct scratch *s)
 {
     const struct mvcc_restore how = {.index = 1, .term = 1};
     struct mvcc_restored restored;
-    *s = (struct scratch){.folder = mem_printf("%s/cofre-XXXXXX", folder)};
-    if (mkdtemp(s->folder) == NULL) {
+    *s =
+        (struct scratch){.directory = mem_printf("%s/cofre-XXXXXX", directory)};
+    if (mkdtemp(s->directory) == NULL) {
         int err =
             restore_fail(ERR_IO, "cannot create a temporary store in %s: %s",
-                         folder, strerror(errno));
-        free(s->folder);
-        s->folder = NULL;
+                         directory, strerror(errno));
+        free(s->directory);
+        s->directory = NULL;
         return err;
     }
-    s->path = mem_printf("%s/store.mdb", s->folder);
+    s->path = mem_printf("%s/store.mdb", s->directory);
     if (restore_is_store(snapshot)) {
         int err = restore_copy_store(snapshot, s->path);
         return err ? err : scratch_begin(snapshot, s);
@@ -249,7 +250,8 @@ static int restore_trim_store(const char *snapshot, struct restore_store *s,
     }
     err = ftruncate(fd, 0) == 0 && lseek(fd, 0, SEEK_SET) == 0
               ? restore_write(snapshot, mvcc_snapshot_source(trimmed), fd)
-              : restore_fail(ERR_IO, "cannot write the backup: %s", strerror(errno));
+              : restore_fail(ERR_IO, "cannot write the backup: %s",
+                             strerror(errno));
     mvcc_snapshot_close(trimmed);
     return err;
 }

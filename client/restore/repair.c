@@ -89,7 +89,8 @@ static int restore_repair_write_snapshot(struct mvcc_snapshot *snapshot,
     losses->is_complete = true;
     err = err ? err : snapshot_write(source, bytes, &sink);
     close(o.fd);
-    return err ? restore_fail(err, "cannot read the store: %s", err_text(err)) : 0;
+    return err ? restore_fail(err, "cannot read the store: %s", err_text(err))
+               : 0;
 }
 
 static int restore_repair_read_old(const char *path, const char *snapshot_path,
@@ -107,7 +108,8 @@ static int restore_repair_read_old(const char *path, const char *snapshot_path,
         losses->index = mvcc_snapshot_index(snapshot);
         losses->term = mvcc_snapshot_term(snapshot);
     } else {
-        err = restore_fail(ERR_CORRUPT, "cannot read the store: %s", err_text(ERR_CORRUPT));
+        err = restore_fail(ERR_CORRUPT, "cannot read the store: %s",
+                           err_text(ERR_CORRUPT));
     }
     mvcc_snapshot_close(snapshot);
     restore_store_close(&s);
@@ -216,12 +218,12 @@ static int report_losses(const char *old_path, const char *fresh_path,
 /* ---- the new store ---- */
 
 /* Syncs everything, because the caller may delete the old directory next. */
-static int sync_all(const char *folder)
+static int sync_all(const char *directory)
 {
-    int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int err = fd >= 0 && syncfs(fd) == 0
                   ? 0
-                  : restore_fail(ERR_IO, "%s: %s", folder, strerror(errno));
+                  : restore_fail(ERR_IO, "%s: %s", directory, strerror(errno));
     if (fd >= 0) {
         close(fd);
     }
@@ -243,7 +245,9 @@ static int make_repaired_store(const char *snapshot, const char *fresh,
     int err = losses->count
                   ? mvcc_restore(snapshot, fresh, &restore, &restored)
                   : mvcc_install(snapshot, fresh, NULL, &index, &term);
-    return err ? restore_fail(err, "cannot create the new store: %s", err_text(err)) : 0;
+    return err ? restore_fail(err, "cannot create the new store: %s",
+                              err_text(err))
+               : 0;
 }
 
 static int restore_repair_replace(const char *fresh, const char *store)

@@ -142,8 +142,8 @@ struct restore_sizes {
  * `wait_ms` is the time to wait for a member that still runs; 0: no limit.
  * ERR_NOT_FOUND, ERR_UNSUPPORTED (etcd data), ERR_BUSY, ERR_CORRUPT,
  * ERR_IO, ERR_NO_SPACE. */
-int restore_use_folder(const char *data_dir, uint64_t wait_ms,
-                       struct restore_sizes *ret_sizes);
+int restore_use_directory(const char *data_dir, uint64_t wait_ms,
+                          struct restore_sizes *ret_sizes);
 
 /* ---- extend.c: adds later changes to a backup ---- */
 struct restore_change {

@@ -99,7 +99,8 @@ static int restore_run_find_self(struct restore *r)
     }
     if (!restore_run_same_urls(self, o->advertise_peer_urls)) {
         return restore_fail(ERR_INVALID,
-                            "the URLs for %s in --initial-cluster do not match --initial-advertise-peer-urls=%s",
+                            "the URLs for %s in --initial-cluster do not match "
+                            "--initial-advertise-peer-urls=%s",
                             o->name, o->advertise_peer_urls);
     }
     r->own_id = self->id;
@@ -165,7 +166,8 @@ static int restore_run_explain(const struct restore *r, int err)
     unlink(r->store);
     if (stat(r->o->snapshot, &snapshot) == 0 &&
         (err == ERR_IO || err == ERR_NO_SPACE) &&
-        restore_folder_check_room(r->part, (uint64_t)snapshot.st_size) != 0) {
+        restore_directory_check_room(r->part, (uint64_t)snapshot.st_size) !=
+            0) {
         return ERR_NO_SPACE;
     }
     return restore_fail_snapshot(err, r->o->snapshot);
@@ -245,9 +247,9 @@ static int restore_run_make_log(struct restore *r)
 
 /* ---- the directories ---- */
 
-static int check_folders(const struct restore_options *o)
+static int check_directories(const struct restore_options *o)
 {
-    if (restore_folder_check_empty(o->data_dir, PART_NAME) != 0) {
+    if (restore_directory_check_empty(o->data_dir, PART_NAME) != 0) {
         return restore_fail(ERR_EXISTS,
                             "data-dir \"%s\" not empty or could not be read",
                             o->data_dir);
@@ -258,7 +260,7 @@ static int check_folders(const struct restore_options *o)
     return 0;
 }
 
-static int make_folders(struct restore *r)
+static int make_directories(struct restore *r)
 {
     const struct restore_options *o = r->o;
     bool made;
@@ -268,14 +270,14 @@ static int make_folders(struct restore *r)
     r->own_wal = has_wal_dir(o);
     r->wal_part = r->own_wal ? mem_printf("%s.part", o->wal_dir)
                              : mem_printf("%s/wal", r->part);
-    int err = restore_folder_make(o->data_dir, &r->made);
+    int err = restore_directory_make(o->data_dir, &r->made);
     if (err == 0) {
-        restore_folder_remove(r->part); /* left by an interrupted restore */
-        err = restore_folder_make(r->part, &made);
+        restore_directory_remove(r->part); /* left by an interrupted restore */
+        err = restore_directory_make(r->part, &made);
     }
     if (err == 0 && r->own_wal) {
-        restore_folder_remove(r->wal_part);
-        err = restore_folder_make(r->wal_part, &made);
+        restore_directory_remove(r->wal_part);
+        err = restore_directory_make(r->wal_part, &made);
     }
     return err;
 }
@@ -283,22 +285,22 @@ static int make_folders(struct restore *r)
 static int restore_run_put_in_place(struct restore *r)
 {
     const char *wal_dir = r->o->wal_dir;
-    int err = restore_folder_sync(r->part);
+    int err = restore_directory_sync(r->part);
     if (err == 0 && r->own_wal) {
         if (rename(r->wal_part, wal_dir) != 0) {
             return restore_fail(ERR_IO, "cannot rename %s to %s: %s",
                                 r->wal_part, wal_dir, strerror(errno));
         }
-        err = restore_folder_sync_above(wal_dir);
+        err = restore_directory_sync_above(wal_dir);
     }
     if (err == 0 && rename(r->part, r->member) != 0) {
         err = restore_fail(ERR_IO, "cannot rename %s to %s: %s", r->part,
                            r->member, strerror(errno));
     }
     if (err != 0 && r->own_wal) {
-        restore_folder_remove(wal_dir);
+        restore_directory_remove(wal_dir);
     }
-    return err ? err : restore_folder_sync(r->o->data_dir);
+    return err ? err : restore_directory_sync(r->o->data_dir);
 }
 
 static void remove_parts(struct restore *r)
@@ -306,9 +308,9 @@ static void remove_parts(struct restore *r)
     if (r->part == NULL) {
         return;
     }
-    restore_folder_remove(r->part);
+    restore_directory_remove(r->part);
     if (r->own_wal) {
-        restore_folder_remove(r->wal_part);
+        restore_directory_remove(r->wal_part);
     }
     if (r->made) {
         rmdir(r->o->data_dir);
@@ -334,13 +336,13 @@ int restore_run(const struct restore_options *options)
     struct restore r = {.o = options};
     int err = restore_run_find_self(&r);
     if (err == 0) {
-        err = check_folders(options);
+        err = check_directories(options);
     }
     if (err == 0) {
         err = check_snapshot(options);
     }
     if (err == 0) {
-        err = make_folders(&r);
+        err = make_directories(&r);
     }
     if (err == 0) {
         err = restore_run_make_store_of_any(&r);

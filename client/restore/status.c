@@ -182,9 +182,11 @@ int restore_status_read(const char *snapshot, const char *scratch,
                             (long long)file.st_size);
     }
     if (restore_is_store(snapshot)) {
-        return restore_fail(ERR_UNSUPPORTED,
-                            "%s is a member's store, not a snapshot; use \"hashkv\" to read it, or \"snapshot save\" to create a snapshot",
-                            snapshot);
+        return restore_fail(
+            ERR_UNSUPPORTED,
+            "%s is a member's store, not a snapshot; use \"hashkv\" to read "
+            "it, or \"snapshot save\" to create a snapshot",
+            snapshot);
     }
     struct snapshot_reader *r;
     struct restore_status st = {0};

@@ -1,4 +1,4 @@
-# Two nodes and a witness on one machine, for trying out the two-host setup in docs/clusters.md:
+# Two nodes and a witness on one machine, for trying out docs/guides/two-hosts.md:
 #   docker compose -f deploy/cofre-pair/compose.yml up -d --wait
 #   docker compose -f deploy/cofre-pair/compose.yml kill cofre1
 #   docker compose -f deploy/cofre-pair/compose.yml exec cofre2 etcdctl put greeting hello

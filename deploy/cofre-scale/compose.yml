@@ -8,7 +8,7 @@
 # the cluster:
 #   docker compose exec --index 5 cofre cofre-leave
 # The nodes share one volume, and each has its own directory on it. To take backups, set
-# COMPOSE_PROFILES=backup; see docs/backups.md.
+# COMPOSE_PROFILES=backup; see docs/guides/backups.md.
 # The project is named after this file's directory, cofre-scale. If you started a cluster with
 # deploy/compose/scale.yml, keep using that path so that the cluster keeps its volume.
 services:

@@ -9,7 +9,7 @@
 # of them.
 #   COFRE_HOSTS=192.0.2.10,192.0.2.11,192.0.2.12
 # A machine that starts later joins the cluster, even if it has lost its volume. The client port
-# must be the same on all machines. See docs/clusters.md.
+# must be the same on all machines. See docs/guides/compose.md.
 # A two-machine cluster also needs shared storage to survive the failure of either machine. For a
 # NAS mounted at /mnt/nas, with a directory named cofre that is writable by user 10001:
 #   WITNESS_VOLUME=/mnt/nas
@@ -19,7 +19,7 @@
 # Instead of COFRE_HOSTS, you can give each machine a name and the URLs of the others:
 #   NodeName=b
 #   OtherNodes=a=http://192.0.2.10:2380,c=http://192.0.2.12:2380
-# To take backups, set COMPOSE_PROFILES=backup on one machine. See docs/backups.md.
+# To take backups, set COMPOSE_PROFILES=backup on one machine. See docs/guides/backups.md.
 services:
   etcd:
     image: ${COFRE_IMAGE:-cofre:latest}

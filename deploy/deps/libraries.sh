@@ -4,7 +4,7 @@
 # Debian's static libmicrohttpd depends on GnuTLS. Therefore it is built here from Debian's
 # source package, without HTTPS.
 # It is the one of Debian's next release, because Debian 12 lacks its
-# corrections against ambiguous requests and writes out of bounds.
+# fixes for ambiguous requests and writes out of bounds.
 MHD_VERSION=1.0.10-1
 MHD_SUITES="forky sid"
 MHD_ORIG=libmicrohttpd_1.0.10.orig.tar.gz
@@ -33,20 +33,20 @@ checksum() {
     echo "$2  $1" | sha256sum -c --status -
 }
 
-download_source() { # folder package[=version]
+download_source() { # directory package[=version]
     (cd "$1" && APT_CONFIG=$1/apt/apt.conf apt-get -q source \
         --download-only "$2") >>"$1/apt/log" 2>&1
 }
 
 # For a mirror that lists a version before it has its files: fetches the newest one that it has,
-# and leaves a warning in folder/untested.
-download_older_source() { # folder package
+# and leaves a warning in directory/untested.
+download_older_source() { # directory package
     for older in $(APT_CONFIG=$1/apt/apt.conf apt-cache showsrc "$2" |
         sed -n 's/^Version: //p' | sort -rVu | sed 1d); do
         rm -f "$1/$2"_*
         download_source "$1" "$2=$older" || continue
-        echo "$2 $older lacks Debian's newest corrections, whose source package the mirror does" \
-            "not have. To try again, delete $cache and the build folder" >"$1/untested"
+        echo "$2 $older lacks Debian's newest fixes, whose source package the mirror does" \
+            "not have. To try again, delete $cache and the build directory" >"$1/untested"
         return
     done
     return 1
@@ -54,7 +54,7 @@ download_older_source() { # folder package
 
 # For a mirror without the releases in SUITES: fetches the version of this machine's release.
 # Debian 12 has none that cofre can use.
-download_own_source() { # folder package
+download_own_source() { # directory package
     [ "$debian" != 12 ] || return 1
     rm -rf "$1/apt" "$1/$2"_*
     (SUITES='' && private_apt "$1" deb-src)
@@ -62,10 +62,10 @@ download_own_source() { # folder package
 }
 
 # Fetches Debian's source package and unpacks it with Debian's patches into
-# folder/src. The original sources are pinned. Debian's patches are pinned only
+# directory/src. The original sources are pinned. Debian's patches are pinned only
 # where their SHA-256 is given; else apt fetches the current ones, with their
 # security fixes, and checks their signature.
-unpack_source() { # folder package version|'' original sha256 patches [sha256]
+unpack_source() { # directory package version|'' original sha256 patches [sha256]
     if [ -n "${COFRE_SOURCES:-}" ]; then
         # shellcheck disable=SC2086 # the last one may be a pattern
         cp "$COFRE_SOURCES/$4" "$COFRE_SOURCES"/$6 "$1"
@@ -84,7 +84,7 @@ unpack_source() { # folder package version|'' original sha256 patches [sha256]
             cat "$1/apt/log" >&2
             die "Debian's source package $2 $3 was not found in this" \
                 "machine's package sources. It is of Debian ${SUITES:-$debian}." \
-                "COFRE_SOURCES=<folder with $4 and $6> also does."
+                "COFRE_SOURCES=<directory with $4 and $6> also works."
         }
     fi
     if [ ! -f "$1/$4" ] || { [ -n "$5" ] && ! checksum "$1/$4" "$5"; }; then
@@ -107,12 +107,12 @@ unpack_source() { # folder package version|'' original sha256 patches [sha256]
 
 # Records the source of a library or program for deploy/release/origin.sh. Minimal systems have no
 # copyright files; only a release needs these and reports missing ones.
-note_origin() { # folder file "source version" copyright
+note_origin() { # directory file "source version" copyright
     mkdir -p "$1/origin"
     { echo "$3" && { [ ! -f "$4" ] || cat "$4"; }; } >"$1/origin/$2"
 }
 
-note_source() { # folder file unpacked-source
+note_source() { # directory file unpacked-source
     note_origin "$1" "$2" "$(sed -n \
         '1s/^\([^ ]*\) (\(.*\)).*/\1 \2/p' "$3/debian/changelog")" \
         "$3/debian/copyright"
@@ -147,7 +147,7 @@ CODE
     echo '#define MHD_RELEASES_UNUSED_PAGES 1' >>"$1/src/include/microhttpd.h"
 }
 
-build_mhd() { # folder for the results
+build_mhd() { # directory for the results
     work=$(mktemp -d)
     say "building libmicrohttpd $MHD_VERSION without HTTPS"
     SUITES=$MHD_SUITES
@@ -160,7 +160,7 @@ build_mhd() { # folder for the results
     else
         echo "libmicrohttpd $version is not the tested version: the mirror does not have" \
             "$MHD_VERSION. It is built unpatched, which limits HTTP/1.1 heads to 64 KiB." \
-            "COFRE_SOURCES may name a folder with $MHD_ORIG and $MHD_DEBIAN" >"$1/untested-mhd"
+            "COFRE_SOURCES may name a directory with $MHD_ORIG and $MHD_DEBIAN" >"$1/untested-mhd"
     fi
     # Debian's patch changes a Makefile.am, for which make would run automake.
     find "$work/src" -name Makefile.in -exec touch {} +
@@ -184,8 +184,8 @@ build_mhd() { # folder for the results
     rm -rf "$work"
 }
 
-# With CROSS the folder also gets the libraries of the target, which libcurl needs.
-build_curl() { # folder for the results
+# With CROSS the directory also gets the libraries of the target, which libcurl needs.
+build_curl() { # directory for the results
     [ -z "$CROSS" ] || fetch_cross_libraries "$1"
     work=$(mktemp -d)
     say "building libcurl $CURL_VERSION for HTTP and HTTPS alone"
@@ -222,7 +222,7 @@ build_curl() { # folder for the results
 }
 
 # Debian 12 has only the sources of llhttp.
-build_llhttp() { # folder for the results
+build_llhttp() { # directory for the results
     work=$(mktemp -d)
     say "building llhttp from the sources of Debian's node-llhttp"
     for file in /usr/share/llhttp/*.c; do
@@ -238,13 +238,13 @@ build_llhttp() { # folder for the results
     rm -rf "$work"
 }
 
-# Unpacks headers and static libraries from the target's Debian packages into the folder that
+# Unpacks headers and static libraries from the target's Debian packages into the directory that
 # compiler and linker search first, together with the OpenSSL that libcofre.so loads and with
 # busybox.
 # The cross compiler's own C library gets no security fixes, so programs are linked with the
-# one of these packages. That is in a separate folder, because configure scripts link dynamic
+# one of these packages. That is in a separate directory, because configure scripts link dynamic
 # programs.
-fetch_cross_libraries() { # folder for the results
+fetch_cross_libraries() { # directory for the results
     work=$(mktemp -d)
     arch=$(cross_arch)
     say "fetching libraries for $arch"
@@ -255,7 +255,7 @@ fetch_cross_libraries() { # folder for the results
     (cd "$work" && APT_CONFIG=$work/apt/apt.conf apt-get -q download \
         $CROSS_PACKAGES) >>"$work/apt/log" 2>&1 || {
         tail -5 "$work/apt/log" >&2
-        die "the libraries for $arch cannot be had here"
+        die "the libraries for $arch are not available"
     }
     mkdir "$1/bin" "$1/libc"
     for package in "$work"/*.deb; do

@@ -25,7 +25,7 @@ for library in $CLIENT_LIBRARIES $OTHER_LIBRARIES; do
     "$PKG_CONFIG" --exists "$(echo "$library" | sed 's/>=/ & /')" || missing="$missing $library"
 done
 [ -z "$missing" ] || die "$PKG_CONFIG cannot find these libraries:$missing." \
-    "See docs/building.md for the package names"
+    "See docs/guides/building.md for the package names"
 
 all=$(echo "$CLIENT_LIBRARIES $OTHER_LIBRARIES" | sed 's/>=[0-9.]*//g')
 mkdir -p "$BUILD/deps/lib" "$BUILD/deps/include"

@@ -21,7 +21,7 @@ entry() { # NUMBER
 switch_users_on() {
     until answer=$(cofre-users 2>&1); do
         # Authentication is already enabled, with a different password.
-        case $answer in *"users are on"*) break ;; esac
+        case $answer in *"authentication is enabled, and"*) break ;; esac
         sleep 1
     done
     say "$answer"

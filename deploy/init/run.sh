@@ -17,7 +17,7 @@ library=${COFRE_LIBRARY:-/usr/local/lib/cofre}
 # shellcheck source=deploy/init/discover.sh
 . "$library/discover.sh"
 
-choose_folder() {
+choose_directory() {
     folder=$(cofrectl host data-dir)
     case $folder in
     /*)
@@ -43,7 +43,7 @@ switch_users_on() { # PASSWORD
 
 mounted=/opt/bitnami/etcd/conf/etcd.yaml
 [ ! -f "$mounted" ] || export ETCD_CONFIG_FILE="${ETCD_CONFIG_FILE:-$mounted}"
-[ -n "${ETCD_DATA_DIR:-}${ETCD_CONFIG_FILE:-}" ] || choose_folder
+[ -n "${ETCD_DATA_DIR:-}${ETCD_CONFIG_FILE:-}" ] || choose_directory
 if [ -z "${ETCD_LISTEN_CLIENT_URLS:-}${ETCD_CONFIG_FILE:-}" ]; then
     clients=$(scheme)
     export ETCD_LISTEN_CLIENT_URLS="$clients://0.0.0.0:2379" \

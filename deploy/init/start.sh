@@ -1,7 +1,7 @@
 #!/bin/sh
 # Starts a node that bootstraps, joins or rejoins its cluster without manual steps. Installed in the
 # image as cofre-start. It determines the hosts in the cluster and then execs the node. With
-# --initial-cluster-state=auto, the node decides how to start; the last table in docs/failures.md
+# --initial-cluster-state=auto, the node decides how to start; docs/reference/discovery.md
 # lists the cases.
 #
 # The node's settings come from variables or flags: its name, data directory and URLs, and the

@@ -15,7 +15,7 @@ ends_s=$(($(date +%s) + wait_s))
 until status=$(cofrectl auth status 2>&1); do
     case $status in
     *"invalid user ID or password"*)
-        refuse "users are on, and this is not the password of root"
+        refuse "authentication is enabled, and the root password is wrong"
         ;;
     esac
     [ "$(date +%s)" -lt "$ends_s" ] || refuse "the cluster is not responding: $status"

@@ -112,12 +112,12 @@ void api_add_rpcs(struct api *a, const struct api_rpc *rpcs, void *state);
 void api_remove_hooks(struct api *a);
 /* Passes a change that was not made by a call to the hooks. */
 void api_report_change(struct api *a, const struct api_change *change);
-/* Call it after a snapshot has replaced the store: permissions are checked again,
- * and waiting calls continue. */
+/* Call it after a snapshot has replaced the store: permissions are checked
+ * again, and waiting calls continue. */
 void api_store_replaced(struct api *a);
 /* This member has caught up with its cluster at least once, so its store may
- * serve reads by itself. Until then serializable reads wait for a read index, and
- * watches are rejected. */
+ * serve reads by itself. Until then serializable reads wait for a read index,
+ * and watches are rejected. */
 void api_set_joined(struct api *a);
 const struct grpc_method *api_methods(struct api *a, uint32_t *ret_count);
 /* For grpc_server_config.intercept; ctx is the api. */

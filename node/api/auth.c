@@ -66,8 +66,9 @@ METHOD(revoke_permission, ENTRY_AUTH_ROLE_REVOKE_PERMISSION,
 static bool api_auth_check_name(struct grpc_call *call, struct slice name)
 {
     if (name.size > KVDB_KEY_SIZE_MAX) {
-        grpc_finish(call, GRPC_INVALID_ARGUMENT,
-                    "cofre: a user or role name cannot be longer than 511 bytes");
+        grpc_finish(
+            call, GRPC_INVALID_ARGUMENT,
+            "cofre: a user or role name cannot be longer than 511 bytes");
     }
     return name.size <= KVDB_KEY_SIZE_MAX;
 }

@@ -48,9 +48,11 @@ int api_charge(struct grpc_call *call, uint64_t bytes)
         struct buf *text = api_tenant_refusal(a, API_LIMIT_MEMORY);
         buf_append_str(text, "the in-flight requests of ");
         api_tenant_quote(text, t->name);
-        buf_printf(text,
-                   " use more than %" PRIu64 " bytes of memory; send fewer or smaller concurrent requests",
-                   max);
+        buf_printf(
+            text,
+            " use more than %" PRIu64
+            " bytes of memory; send fewer or smaller concurrent requests",
+            max);
         return API_OVER_LIMIT;
     }
     api_charge_add(call, bytes);

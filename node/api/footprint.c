@@ -176,8 +176,7 @@ int api_footprint_check(struct api *a, const struct quota_account *account,
     }
     struct buf *text = api_tenant_refusal(a, API_LIMIT_HISTORY);
     if (borrows) {
-        buf_append_str(text,
-                       "counting old revisions and per-key overhead, ");
+        buf_append_str(text, "counting old revisions and per-key overhead, ");
         api_tenant_quote(text, account->prefix);
         buf_printf(text,
                    " exceeds its quota of %" PRId64 " bytes, and the store is "
@@ -186,7 +185,9 @@ int api_footprint_check(struct api *a, const struct quota_account *account,
     } else {
         buf_append_str(text, "the store is nearly full, so ");
         api_tenant_quote(text, account->prefix);
-        buf_append_str(text, " cannot accept puts; delete keys, compact and defragment the store, or raise --quota-backend-bytes");
+        buf_append_str(text,
+                       " cannot accept puts; delete keys, compact and "
+                       "defragment the store, or raise --quota-backend-bytes");
     }
     return API_OVER_LIMIT;
 }
@@ -257,9 +258,10 @@ void api_footprint_tick(struct api *a, uint64_t now_ms)
         uint8_t message[1 + VARINT_SIZE_MAX];
         uint8_t *end =
             proto_u64(message, COMPACTION_REQUEST_REVISION, (uint64_t)revision);
-        log_warn("the store is filling up, and old revisions put a prefix over its quota; compacting all but the last five minutes of history",
-                 LOG_SLICE("prefix", cause->prefix),
-                 LOG_INT("revision", revision));
+        log_warn(
+            "the store is filling up, and old revisions put a prefix over its "
+            "quota; compacting all but the last five minutes of history",
+            LOG_SLICE("prefix", cause->prefix), LOG_INT("revision", revision));
         api_propose_detached(a, NULL, ENTRY_COMPACTION,
                              slice_of(message, (size_t)(end - message)));
     }

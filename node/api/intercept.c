@@ -25,8 +25,8 @@ static bool learner_serves(const struct api_rpc *rpc)
 
 /* Before this member has joined, its store may lack what the client has seen on
  * another member. Range and Txn then use a read index (api_can_read_locally())
- * and writes go through the log, but these methods would respond from the store.
- * Clients retry them on another member. */
+ * and writes go through the log, but these methods would respond from the
+ * store. Clients retry them on another member. */
 static bool needs_store(const struct grpc_method *m)
 {
     static const char *const paths[] = {

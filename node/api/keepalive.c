@@ -1,8 +1,8 @@
 /*
- * LeaseKeepAlive: a stream of lease ids, with responses in the same order. The leader
- * renews the lease; other members forward requests to the leader, several at a
- * time. A client with too many pending requests or unread responses is stopped
- * by flow control.
+ * LeaseKeepAlive: a stream of lease ids, with responses in the same order. The
+ * leader renews the lease; other members forward requests to the leader,
+ * several at a time. A client with too many pending requests or unread
+ * responses is stopped by flow control.
  *
  * A deposed leader that was stopped or partitioned may not know of its
  * successor, which will expire the lease on its own schedule. So each renewal

@@ -38,9 +38,9 @@ void api_read_in_slices(struct api *a, struct api_wait *w,
 }
 
 /* Runs a slice of the first job, which stays first for API_SLICES_IN_ROW
- * slices: alternating would hold every response's memory at the same time and finish them
- * all later. Then `others` jobs run before it does again. True: more slices
- * remain. */
+ * slices: alternating would hold every response's memory at the same time and
+ * finish them all later. Then `others` jobs run before it does again. True:
+ * more slices remain. */
 static bool run_first_slice(struct list *jobs, size_t others)
 {
     if (list_empty(jobs)) {

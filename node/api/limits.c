@@ -73,9 +73,10 @@ void api_limits_set(struct grpc_call *call, struct slice message)
         return;
     }
     /* A later version may know more limits, which must not be dropped. */
-    const char *fault = r->base.n_unknown_fields
-                            ? "the request contains a field that this member does not recognize"
-                            : limits_check(r);
+    const char *fault =
+        r->base.n_unknown_fields
+            ? "the request contains a field that this member does not recognize"
+            : limits_check(r);
     if (fault) {
         grpc_finish(call, GRPC_INVALID_ARGUMENT,
                     arena_printf(grpc_call_arena(call), "cofre: %s", fault));

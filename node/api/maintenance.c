@@ -202,7 +202,9 @@ void api_defragment(struct grpc_call *call, struct slice message)
         return;
     }
     if (!kvdb_is_packed(*api_of(call)->db)) {
-        log_warn("defragmentation converts the store to format 4, which earlier versions of cofre cannot open; see \"Downgrading\" in docs/operating.md");
+        log_warn("defragmentation converts the store to format 4, which "
+                 "earlier versions of cofre cannot open; see \"Downgrade\" in "
+                 "docs/guides/upgrading.md");
     }
     mvcc_defragment(*api_of(call)->mvcc, maintenance_defragmented,
                     grpc_call_ref(call));

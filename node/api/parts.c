@@ -1,6 +1,6 @@
 /*
- * Builds a long response in parts of equal size, so that the allocator can reuse
- * freed parts. Each is freed when it is sent.
+ * Builds a long response in parts of equal size, so that the allocator can
+ * reuse freed parts. Each is freed when it is sent.
  */
 #include <stdlib.h>
 

@@ -75,7 +75,9 @@ int api_session_find(struct api *a, struct slice prefix, int64_t max,
     free(end);
     if (err == 0 && mvcc_work(*a->mvcc) >= l.end_work) {
         buf_printf(api_tenant_refusal(a, API_LIMIT_WORK),
-                   "the keys under this lock or election name exceed %" PRIu64 " bytes (--max-write-work-bytes); use a name that no other keys share as a prefix, or compact the history",
+                   "the keys under this lock or election name exceed %" PRIu64
+                   " bytes (--max-write-work-bytes); use a name that no other "
+                   "keys share as a prefix, or compact the history",
                    limit);
         err = API_OVER_LIMIT;
     }

@@ -165,8 +165,8 @@ static bool api_read_fits_allowance(struct read_call *r)
     return false;
 }
 
-/* True: the call has its response, waits for memory, or an I/O thread has taken it
- * over. */
+/* True: the call has its response, waits for memory, or an I/O thread has taken
+ * it over. */
 static bool api_read_next_slice(struct read_call *r)
 {
     struct api *a = r->base.api;
@@ -298,8 +298,8 @@ static void api_read_serve(struct api_call *c)
         api_call_await(c, API_NEEDS_TIME, api_read_continue_rationed);
         return;
     }
-    /* A Range that has filled its short first slice gets a whole one immediately,
-     * unless other reads wait. */
+    /* A Range that has filled its short first slice gets a whole one
+     * immediately, unless other reads wait. */
     bool is_alone = list_empty(&a->reads);
     if (is_alone && r->txn == NULL && body->size >= APPLY_STEP_BYTES &&
         api_read_continue(&c->wait)) {

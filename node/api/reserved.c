@@ -129,7 +129,9 @@ void api_reserved_tick(struct api *a)
     const struct slice zero = slice_of("", 1);
     if (!a->ignores_reserved && reserved_is_deleted(a, zero, zero)) {
         a->ignores_reserved = true;
-        log_warn("the keys under " API_RESERVED_PREFIX " configure a feature that is not included in this build of cofre; they have no effect while this member is the leader",
+        log_warn("the keys under " API_RESERVED_PREFIX
+                 " configure a feature that is not included in this build of "
+                 "cofre; they have no effect while this member is the leader",
                  LOG_STR("what-to-do", "run the default build on this member"));
     }
 }

@@ -156,7 +156,8 @@ static void api_tenants_check_shares(struct api *a)
     limits_each_user(all->limits, api_tenant_find_share,
                      &all->has_warned_of_shares);
     if (all->has_warned_of_shares) {
-        log_warn("the cluster has per-user share limits, which this build of cofre does not enforce; all other limits are enforced",
+        log_warn("the cluster has per-user share limits, which this build of "
+                 "cofre does not enforce; all other limits are enforced",
                  LOG_STR("what-to-do", "run the default build on this member"));
     }
 }

@@ -165,8 +165,8 @@ bool api_tenant_admit(struct api *a, struct grpc_call *call, bool is_known);
 /* Counts a rejection, and returns the buffer for its text. */
 struct buf *api_tenant_refusal(struct api *a, enum api_limit_kind kind);
 /* A follower may not have applied the deletion that has made room. True: the
- * rejection `err` is withdrawn, and `again` is called after a linearizable read,
- * once for each call. */
+ * rejection `err` is withdrawn, and `again` is called after a linearizable
+ * read, once for each call. */
 bool api_tenant_confirms_refusal(struct api_call *c, int err,
                                  void (*again)(struct api_call *c));
 /* Appends a quoted prefix or name, shortened if it is long. */

@@ -88,7 +88,9 @@ static int api_write_check_lease(struct api *a, const struct api_tenant *t,
         return 0;
     }
     buf_printf(api_tenant_refusal(a, API_LIMIT_WORK),
-               "too many keys are attached to the lease: revoking it could change more than %" PRIu64 " bytes (--max-write-work-bytes); use another lease",
+               "too many keys are attached to the lease: revoking it could "
+               "change more than %" PRIu64
+               " bytes (--max-write-work-bytes); use another lease",
                limit);
     return API_OVER_LIMIT;
 }

@@ -154,9 +154,11 @@ static int find_local(const struct tm *asked, const char *zone, int64_t *ret_s,
         }
     }
     if (count == 0 && *zone == 0) {
-        *ret_reason = "does not exist: it was skipped when the clocks were set forward";
+        *ret_reason =
+            "does not exist: it was skipped when the clocks were set forward";
     } else if (count > 1) {
-        *ret_reason = "is ambiguous because the clocks were set back; add a UTC offset, such as +01:00";
+        *ret_reason = "is ambiguous because the clocks were set back; add a "
+                      "UTC offset, such as +01:00";
     }
     return count == 1 ? 0 : ERR_INVALID;
 }
@@ -231,7 +233,8 @@ static int parse_time(const char *text, int64_t now_s, int64_t *ret_s,
     struct tm day;
     const char *end = strptime(text, "%Y-%m-%d", &day);
     if (end && *end == 0) {
-        *ret_reason = "has no time of day; add one and use quotes: \"2026-12-24 14:05\"";
+        *ret_reason =
+            "has no time of day; add one and use quotes: \"2026-12-24 14:05\"";
     }
     return ERR_INVALID;
 }

@@ -9,9 +9,9 @@
 
 enum { FILE_BYTES_MAX = 1 << 20, PATH_BYTES_MAX = 4096 };
 
-/* Docker and Kubernetes mount /etc/hosts from a directory whose name contains the
- * id of the container or pod. Field 4 of mountinfo is that directory, field 5 the
- * mount point. */
+/* Docker and Kubernetes mount /etc/hosts from a directory whose name contains
+ * the id of the container or pod. Field 4 of mountinfo is that directory, field
+ * 5 the mount point. */
 void container_id(struct buf *out)
 {
     FILE *f = fopen("/proc/self/mountinfo", "re");

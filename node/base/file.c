@@ -1,6 +1,6 @@
 /*
- * Writes files, syncs directories, and ensures after a failed sync that reads come
- * from the disk; for the log and the store.
+ * Writes files, syncs directories, and ensures after a failed sync that reads
+ * come from the disk; for the log and the store.
  */
 #include "base/file.h"
 
@@ -107,7 +107,7 @@ int file_read(const char *path, struct buf *to)
     return number;
 }
 
-int file_sync_folder(const char *path)
+int file_sync_directory(const char *path)
 {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
@@ -122,10 +122,10 @@ int file_sync_folder(const char *path)
 
 int file_sync_name(const char *path)
 {
-    char *folder = file_folder_of(path);
-    int rc = file_sync_folder(folder);
+    char *directory = file_directory_of(path);
+    int rc = file_sync_directory(directory);
     int saved = errno;
-    free(folder);
+    free(directory);
     errno = saved;
     return rc;
 }
@@ -198,8 +198,8 @@ int file_drop_cache(int fd)
     return 0;
 }
 
-/* A failed sync in this function breaks no guarantee: the earlier process exited
- * before it could report these pages as durable. Only the content of the
+/* A failed sync in this function breaks no guarantee: the earlier process
+ * exited before it could report these pages as durable. Only the content of the
  * disk counts. */
 int file_settle(int fd, int (*sync)(int fd), int (*drop)(int fd))
 {

@@ -33,17 +33,19 @@ int file_read(const char *path, struct buf *to);
 /* The same for an open file or a pipe, from its position to its end. */
 int file_read_rest(int fd, struct buf *to);
 
-/* Creates a directory and its missing parents, for this user alone, and syncs their
- * directory entries. If `path` is a symbolic link to a missing directory, that one
- * is created. Returns 0 (*ret_made is false if the directory exists) or -1. */
-int file_make_folder(const char *path, bool *ret_made);
+/* Creates a directory and its missing parents, for this user alone, and syncs
+ * their directory entries. If `path` is a symbolic link to a missing directory,
+ * that one is created. Returns 0 (*ret_made is false if the directory exists)
+ * or -1. */
+int file_make_directory(const char *path, bool *ret_made);
 
-/* The directory that contains a file or directory. The caller frees the path. */
-char *file_folder_of(const char *path);
+/* The directory that contains a file or directory. The caller frees the path.
+ */
+char *file_directory_of(const char *path);
 
-/* Syncs a directory's entries: files that were created, renamed or removed in it.
- * 0 or -1. */
-int file_sync_folder(const char *path);
+/* Syncs a directory's entries: files that were created, renamed or removed in
+ * it. 0 or -1. */
+int file_sync_directory(const char *path);
 
 /* The same for the directory of the file at `path`. */
 int file_sync_name(const char *path);
@@ -60,7 +62,7 @@ int file_distrust(int fd);
 int file_settle(int fd, int (*sync)(int fd), int (*drop)(int fd));
 
 /* Advice to the operator after EBUSY. */
-#define FILE_SETTLE_HELP                                                     \
+#define FILE_SETTLE_HELP                                                \
     "stop other programs that have the file open, or unmount its file " \
     "system and mount it again"
 

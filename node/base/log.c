@@ -120,9 +120,10 @@ static int log_parse_components(char *list, const char **ret_named,
             return ERR_INVALID;
         }
         if ((ret_named[count++] = log_find_component(name)) == NULL) {
-            buf_printf(why,
-                       "unknown log component \"%.32s\"; valid components are: %s",
-                       name, log_components);
+            buf_printf(
+                why,
+                "unknown log component \"%.32s\"; valid components are: %s",
+                name, log_components);
             return ERR_INVALID;
         }
     }
@@ -321,9 +322,10 @@ void log_write(enum log_level level, const char *logger, const char *file,
 static void log_append_dropped_line(struct buf *line, uint64_t count)
 {
     const struct log_field dropped = LOG_UINT("dropped-lines", count);
-    log_format(line, LOG_LEVEL_WARN, NULL, __FILE__, __LINE__,
-               "log lines were dropped because this output could not accept them",
-               &dropped, 1);
+    log_format(
+        line, LOG_LEVEL_WARN, NULL, __FILE__, __LINE__,
+        "log lines were dropped because this output could not accept them",
+        &dropped, 1);
 }
 
 static void log_flush_at_exit(void)

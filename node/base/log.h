@@ -9,9 +9,9 @@
  * Thread-safe: a line is one write(2). After log_detach() it is made by another
  * thread, so that a blocked output does not stop the caller.
  *
- * A component is the module that a line comes from, by the directory of its source
- * file (raft, wal, mvcc ...), or the layer that has the module (consensus,
- * storage, proxy ...).
+ * A component is the module that a line comes from, by the directory of its
+ * source file (raft, wal, mvcc ...), or the layer that has the module
+ * (consensus, storage, proxy ...).
  */
 #ifndef BASE_LOG_H
 #define BASE_LOG_H

@@ -12,11 +12,11 @@ enum { GROUP_PATH_MAX = 4096 };
 
 /* Reads up to two numbers from a file of a control group, and returns how many.
  * A missing file, or "max", has none. */
-static int machine_read_numbers(const char *folder, const char *path,
+static int machine_read_numbers(const char *directory, const char *path,
                                 const char *name, int64_t ret[2])
 {
     char full[GROUP_PATH_MAX + 100];
-    snprintf(full, sizeof full, "%s%s/%s", folder, path, name);
+    snprintf(full, sizeof full, "%s%s/%s", directory, path, name);
     FILE *f = fopen(full, "re");
     int count = f ? fscanf(f, "%" SCNd64 " %" SCNd64, &ret[0], &ret[1]) : 0;
     if (f) {
@@ -31,10 +31,11 @@ static uint64_t machine_group_cpus(const char *path)
     int64_t quota_period_us[2] = {0, 0}; /* the two numbers of cpu.max */
     if (machine_read_numbers("/sys/fs/cgroup", path, "cpu.max",
                              quota_period_us) < 2) {
-        static const char folder[] = "/sys/fs/cgroup/cpu"; /* version 1 */
+        static const char directory[] = "/sys/fs/cgroup/cpu"; /* version 1 */
         int64_t period[2] = {0, 0};
-        machine_read_numbers(folder, path, "cpu.cfs_quota_us", quota_period_us);
-        machine_read_numbers(folder, path, "cpu.cfs_period_us", period);
+        machine_read_numbers(directory, path, "cpu.cfs_quota_us",
+                             quota_period_us);
+        machine_read_numbers(directory, path, "cpu.cfs_period_us", period);
         quota_period_us[1] = period[0];
     }
     bool has_quota = quota_period_us[0] > 0 && quota_period_us[1] > 0;

@@ -17,7 +17,7 @@ void mailbox_release(struct mailbox *m)
     pthread_mutex_destroy(&m->mutex);
 }
 
-void mailbox_post(struct mailbox *m, struct letter *l)
+void mailbox_post(struct mailbox *m, struct mail *l)
 {
     l->next = NULL;
     pthread_mutex_lock(&m->mutex);
@@ -34,23 +34,23 @@ void mailbox_post(struct mailbox *m, struct letter *l)
     }
 }
 
-static struct letter *mailbox_take_locked(struct mailbox *m)
+static struct mail *mailbox_take_locked(struct mailbox *m)
 {
-    struct letter *l = m->first;
+    struct mail *l = m->first;
     m->first = NULL;
     m->last = &m->first;
     return l;
 }
 
-struct letter *mailbox_take(struct mailbox *m)
+struct mail *mailbox_take(struct mailbox *m)
 {
     pthread_mutex_lock(&m->mutex);
-    struct letter *l = mailbox_take_locked(m);
+    struct mail *l = mailbox_take_locked(m);
     pthread_mutex_unlock(&m->mutex);
     return l;
 }
 
-struct letter *mailbox_wait(struct mailbox *m)
+struct mail *mailbox_wait(struct mailbox *m)
 {
     pthread_mutex_lock(&m->mutex);
     while (m->first == NULL && !m->closed) {
@@ -59,7 +59,7 @@ struct letter *mailbox_wait(struct mailbox *m)
         sem_wait(&m->filled);
         pthread_mutex_lock(&m->mutex);
     }
-    struct letter *l = mailbox_take_locked(m);
+    struct mail *l = mailbox_take_locked(m);
     pthread_mutex_unlock(&m->mutex);
     return l;
 }

@@ -11,8 +11,8 @@
 #include <semaphore.h>
 #include <stdbool.h>
 
-struct letter {
-    struct letter *next;
+struct mail {
+    struct mail *next;
 };
 
 struct mailbox {
@@ -21,8 +21,8 @@ struct mailbox {
      * for the mutex. */
     sem_t filled;
     bool is_awaited; /* the owner is waiting for `filled` */
-    struct letter *first;
-    struct letter **last;
+    struct mail *first;
+    struct mail **last;
     bool closed;
     void (*wake)(void *ctx); /* may be NULL; runs on the posting thread */
     void *wake_ctx;
@@ -32,13 +32,13 @@ void mailbox_init(struct mailbox *m, void (*wake)(void *ctx), void *ctx);
 void mailbox_release(struct mailbox *m);
 
 /* Posts a message, which belongs to the mailbox until it is taken. */
-void mailbox_post(struct mailbox *m, struct letter *l);
+void mailbox_post(struct mailbox *m, struct mail *l);
 
 /* Takes all messages, in the order of posting. NULL: none. */
-struct letter *mailbox_take(struct mailbox *m);
+struct mail *mailbox_take(struct mailbox *m);
 
 /* The same, but waits for a message. NULL: only after mailbox_close(). */
-struct letter *mailbox_wait(struct mailbox *m);
+struct mail *mailbox_wait(struct mailbox *m);
 
 void mailbox_close(struct mailbox *m);
 

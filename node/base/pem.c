@@ -212,8 +212,10 @@ int pem_read_key(const char *path, EVP_PKEY **ret_key, struct buf *why)
     }
     BIO_free(from);
     if (has_password) {
-        buf_printf(why, "%s: the key is password-protected; save it without a password",
-                   path);
+        buf_printf(
+            why,
+            "%s: the key is password-protected; save it without a password",
+            path);
         err = ERR_INVALID;
     } else if (key == NULL) {
         err = pem_refuse(path, "key", &text, why);

@@ -11,7 +11,9 @@
 void program_setup(void)
 {
     if (sandbox_allow_clone() != 0) {
-        log_warn("a seccomp filter of this container or service rejects the clone3 system call with EPERM, so threads may fail to start; update the container engine or systemd");
+        log_warn("a seccomp filter of this container or service rejects the "
+                 "clone3 system call with EPERM, so threads may fail to start; "
+                 "update the container engine or systemd");
     }
     /* Excludes all memory from core files; see core(5). Without /proc there are
      * no core files either. */

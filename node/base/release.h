@@ -1,8 +1,8 @@
 /*
  * Returns the disk space of a deleted file. A file system may take minutes to
  * free many gigabytes in the last close(), and block other use of the disk
- * in the meantime. So a thread truncates a large file piece by piece, and pauses
- * after each piece for as long as it took.
+ * in the meantime. So a thread truncates a large file piece by piece, and
+ * pauses after each piece for as long as it took.
  */
 #ifndef BASE_RELEASE_H
 #define BASE_RELEASE_H

@@ -97,12 +97,12 @@ static bool trust_is_hashed_name(const char *name)
     return strspn(name, "0123456789abcdef") == 8 && name[8] == '.';
 }
 
-static void trust_load_folder(X509_STORE *all, const char *folder)
+static void trust_load_directory(X509_STORE *all, const char *directory)
 {
-    DIR *d = opendir(folder);
+    DIR *d = opendir(directory);
     struct dirent *e;
     while (d && (e = readdir(d))) {
-        char *path = mem_printf("%s/%s", folder, e->d_name);
+        char *path = mem_printf("%s/%s", directory, e->d_name);
         struct stat st;
         if (!trust_is_hashed_name(e->d_name) && stat(path, &st) == 0 &&
             S_ISREG(st.st_mode)) {
@@ -116,17 +116,17 @@ static void trust_load_folder(X509_STORE *all, const char *folder)
 }
 
 /* Loads the CAs that an administrator has added under any name. */
-static void trust_load_folders(X509_STORE *all)
+static void trust_load_directories(X509_STORE *all)
 {
     const char *given = getenv("SSL_CERT_DIR");
-    char *folders = mem_strdup(
+    char *directories = mem_strdup(
         given && *given ? given : "/etc/ssl/certs:/etc/pki/tls/certs");
     char *rest = NULL;
-    for (char *at = strtok_r(folders, ":", &rest); at;
+    for (char *at = strtok_r(directories, ":", &rest); at;
          at = strtok_r(NULL, ":", &rest)) {
-        trust_load_folder(all, at);
+        trust_load_directory(all, at);
     }
-    free(folders);
+    free(directories);
 }
 
 /* Finds the issuer. Hashed names in directories are searched first: loading all
@@ -144,7 +144,7 @@ static int trust_find_issuer(X509 **ret_issuer, X509_STORE_CTX *store,
     if (file) {
         X509_STORE_load_file(all, file);
     }
-    trust_load_folders(all);
+    trust_load_directories(all);
     X509_STORE_set_ex_data(all, loaded_index, all);
     ERR_pop_to_mark();
     return X509_STORE_CTX_get1_issuer(ret_issuer, store, cert);

@@ -15,11 +15,11 @@ void trust_like_go(SSL_CTX *ctx);
 /* The file with the public CAs: $SSL_CERT_FILE, or that of the Linux
  * distribution. NULL: none. */
 const char *trust_public_file(void);
-/* The same under another root directory, without the variable. The returned path
- * does not include the root. */
+/* The same under another root directory, without the variable. The returned
+ * path does not include the root. */
 const char *trust_public_file_below(const char *root);
-/* Trusts the public CAs, and all certificates in the directories of $SSL_CERT_DIR,
- * by default those in /etc/ssl/certs and /etc/pki/tls/certs. */
+/* Trusts the public CAs, and all certificates in the directories of
+ * $SSL_CERT_DIR, by default those in /etc/ssl/certs and /etc/pki/tls/certs. */
 void trust_public(SSL_CTX *ctx);
 
 #endif

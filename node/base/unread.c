@@ -52,7 +52,9 @@ bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
 
 void unread_log_closed(const struct unread *u, const char *client, size_t bytes)
 {
-    log_warn("closing the connection of a client that reads its responses too slowly, because the total size of unread responses exceeds the limit",
-             LOG_STR("client", client), LOG_UINT("unread-bytes", bytes),
-             LOG_INT("limit", u->max));
+    log_warn(
+        "closing the connection of a client that reads its responses too "
+        "slowly, because the total size of unread responses exceeds the limit",
+        LOG_STR("client", client), LOG_UINT("unread-bytes", bytes),
+        LOG_INT("limit", u->max));
 }

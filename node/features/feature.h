@@ -166,7 +166,8 @@ int boot_refuse(const char *what, const char *path, const char *why);
 /* The data directory was written by another program, so the member has to
  * publish its attributes again. */
 void boot_note_conversion(struct node *n);
-/* These two run the loop. SIGTERM and SIGINT terminate the process while they run. */
+/* These two run the loop. SIGTERM and SIGINT terminate the process while they
+ * run. */
 void boot_pause(struct node *n, uint64_t ms);
 struct boot_client {
     const char *user; /* NAME or NAME:PASSWORD; "": none */

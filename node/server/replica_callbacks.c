@@ -73,19 +73,21 @@ static void replica_callbacks_apply_normal(struct node *n,
     int err = apply_entry(n->store.apply, e->index, e->term,
                           bytes_slice(e->data), p ? p->out : NULL);
     if (err == ERR_UNSUPPORTED) {
-        log_fatal("a log entry has a type that this version does not support; upgrade this member",
+        log_fatal("a log entry has a type that this version does not support; "
+                  "upgrade this member",
                   LOG_UINT("index", e->index), LOG_UINT("term", e->term));
     } else if (err) {
         if (err == ERR_CORRUPT) {
             node_repair_restart(n, "a log entry cannot be applied to it");
         }
         log_fatal(
-            "cannot apply a log entry to the store; continuing would make this member inconsistent with the others",
+            "cannot apply a log entry to the store; continuing would make this "
+            "member inconsistent with the others",
             LOG_UINT("index", e->index), LOG_UINT("term", e->term),
             LOG_ERR(err), LOG_STR("path", n->paths.store),
-            LOG_STR(
-                "what-to-do",
-                "check the disk. If the store is damaged, restore from a backup, or save the readable keys with: cofrectl store repair DATA-DIR"));
+            LOG_STR("what-to-do", "check the disk. If the store is damaged, "
+                                  "restore from a backup, or save the readable "
+                                  "keys with: cofrectl store repair DATA-DIR"));
     }
     api_follow_rights(n->api);
     watch_notify(n->store.watch);

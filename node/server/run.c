@@ -247,7 +247,8 @@ static int run_start(struct node *n)
     if (err) {
         return err;
     }
-    /* A signal that has arrived in the meantime stops the member in the first pass.
+    /* A signal that has arrived in the meantime stops the member in the first
+     * pass.
      */
     n->is_started = true;
     if (HAS_BUG(LIFE_SIGNAL_LOST)) {

@@ -42,7 +42,7 @@ N=${N:-100000}
 
 if [ "${1:-}" = report ]; then
     KILLS=${KILLS:-8} "$0" production real_more versions small_memory one connections api failover \
-        kubernetes kubernetes_loop sizes | tee "$BUILD/bench/report.txt"
+        kubernetes kubernetes_loop sizes tenants | tee "$BUILD/bench/report.txt"
     "$here/report.py" "$BUILD/bench/report.txt" "$top/docs/benchmarks.md" "$top/README.md"
     exit
 fi

@@ -51,10 +51,10 @@ void floor_peers_connect(int member, uint16_t leader_port, int epoll,
     sync_batch = sync;
     batch = malloc(BUFFER_BYTES);
     peer_count = self == 0 ? MEMBERS - 1 : 1;
-    floor_peers_check(
-        self == 0 ? bind(fd, (struct sockaddr *)&a, sizeof a) == 0 &&
-                        listen(fd, MEMBERS) == 0
-                  : connect(fd, (struct sockaddr *)&a, sizeof a) == 0);
+    floor_peers_check(self == 0
+                          ? bind(fd, (struct sockaddr *)&a, sizeof a) == 0 &&
+                                listen(fd, MEMBERS) == 0
+                          : connect(fd, (struct sockaddr *)&a, sizeof a) == 0);
     for (struct peer *p = peers; p < peers + peer_count; p++) {
         struct epoll_event event = {.events = EPOLLIN, .data.ptr = p};
         p->fd = self == 0 ? accept(fd, NULL, NULL) : fd;

@@ -84,13 +84,13 @@ static void namespace_of(uint64_t pod, char *to, size_t size)
 
 static void name(struct kube_write *w, uint64_t number)
 {
-    char folder[KUBE_KEY_BYTES_MAX / 2];
+    char directory[KUBE_KEY_BYTES_MAX / 2];
     if (w->kind == KUBE_POD) {
-        namespace_of(number, folder, sizeof folder);
+        namespace_of(number, directory, sizeof directory);
     } else {
-        snprintf(folder, sizeof folder, "%s", kube_prefixes[w->kind]);
+        snprintf(directory, sizeof directory, "%s", kube_prefixes[w->kind]);
     }
-    snprintf(w->key, sizeof w->key, "%s%s%010lu", folder,
+    snprintf(w->key, sizeof w->key, "%s%s%010lu", directory,
              w->kind == KUBE_LEASE ? "kube-node-lease/" : "",
              (unsigned long)number);
 }

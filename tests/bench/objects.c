@@ -3,7 +3,8 @@
  *   objects HOST:PORT PID fill PODS
  *   objects HOST:PORT PID list LABEL
  * With 20,000 pods, which `list` needs, each namespace has 1,000. They are
- * written in turns with those of the others, so that a list reads records from all over the store.
+ * written in turns with those of the others, so that a list reads records from
+ * all over the store.
  */
 #include <stdio.h>
 #include <string.h>

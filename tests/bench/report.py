@@ -53,12 +53,12 @@ def rounded(number: float) -> str:
 
 
 def real(run: Run) -> list[Row]:
-    rows = [["load", "a second", "CPU, us", "p99, ms", "memory, MiB", "limited by"]]
+    rows = [["Load", "Requests/s", "CPU, µs", "p99, ms", "Memory, MiB", "Bottleneck"]]
     for text, label in [
         ("put", " put on random keys"),
         ("linearizable get", " get on random keys"),
-        ("as many gets as puts; p99 of the gets", " get during as many puts"),
-        ("put while 100,000 leases are renewed every 10 s; the CPU includes their grants", " put while 100000 leases are renewed"),
+        ("half gets, half puts", " get during as many puts"),
+        ("put while 100,000 leases are granted and renewed", " put while 100000 leases are renewed"),
         ("put during a compaction, 16 at a time", " 16 puts at a time during a compaction"),
         ("one put at a time", " one put at a time"),
     ]:
@@ -70,14 +70,14 @@ def real(run: Run) -> list[Row]:
         ("cofre: put on 10,000 keys with up to 10 versions", "cofre put, up to 10 versions"),
         ("cofre: the same with 60 to 70 versions", "cofre put, 60 to 70 versions"),
         ("cofre: get of 4 KB, 64 at a time, store of 2 GiB in 200 MiB of memory", "cofre get, store of ten times the memory"),
-        ("cofre: put, likewise", "cofre put, store of ten times the memory"),
+        ("cofre: put of 4 KB, same store", "cofre put, store of ten times the memory"),
     ]:
         rows.append([text, *(run.one(start, at) for at in (RATE, CPU, P99, MIB)), run.rest(start).split()[-1]])
     return rows
 
 
 def hot(run: Run) -> list[Row]:
-    rows = [["request", "a second", "CPU, us", "baseline's CPU, us", "p99, ms"]]
+    rows = [["Request", "Requests/s", "CPU, µs", "Baseline CPU, µs", "p99, ms"]]
     for text, kind, baseline in [("put", "put", "write"), ("linearizable get", "get", "read")]:
         label = f" {kind} 16x32"
         rows.append([text, run.pair(label, RATE), run.pair(label, CPU), run.one(f"floor {baseline} 16x32", CPU), run.pair(label, P99)])
@@ -85,7 +85,7 @@ def hot(run: Run) -> list[Row]:
 
 
 def api(run: Run) -> list[Row]:
-    return [["request", "a second", "CPU, us", "p99, ms", "memory, MiB"]] + [
+    return [["Request", "Requests/s", "CPU, µs", "p99, ms", "Memory, MiB"]] + [
         [text, *(run.pair(label, at) for at in (RATE, CPU, P99, MIB))]
         for text, label in [
             ("range of 1,000 keys of 1 KiB", " range of 1000 keys of 1 KiB"),
@@ -93,9 +93,9 @@ def api(run: Run) -> list[Row]:
             ("count of 10,000 keys", " count of 10000 keys"),
             ("Txn: half compare and put, a quarter miss and get, a quarter only read", " txn, half of them writes"),
             ("lease keep-alive, 10,000 leases", " lease keep-alive"),
-            ("event for one of 1,000 watchers of a key, one put at a time", " watch event, 1000 watchers"),
-            ("the same, 16 puts at a time", " the same, 16 puts at a time"),
-            ("key of a RangeStream of 500,000 keys; p99 of whole streams", " key of a RangeStream of 500000"),
+            ("watch event, 1,000 watchers, one put at a time", " watch event, 1000 watchers"),
+            ("watch event, 16 puts at a time", " the same, 16 puts at a time"),
+            ("one key of a RangeStream of 500,000 (p99 per stream)", " key of a RangeStream of 500000"),
         ]
     ]
 
@@ -103,21 +103,21 @@ def api(run: Run) -> list[Row]:
 def connections(run: Run) -> list[Row]:
     number = run.one("cofre TLS connections at once: number")
     return [
-        ["what", "cofre", "etcd"],
+        ["Measurement", "cofre", "etcd"],
         ["idle connection with one watch, KiB", *run.both(" idle connection with a watch, http ")],
         ["the same with TLS, KiB", *run.both(" idle connection with a watch, https")],
         [f"{number} TLS connections at once: seconds until all are open", *run.both(" TLS connections at once: all are open after")],
-        ["the same: CPU for each, us", *run.both(" TLS connections at once: CPU for each")],
+        ["the same: CPU for each, µs", *run.both(" TLS connections at once: CPU for each")],
     ]
 
 
 def failures(run: Run) -> list[Row]:
     return [
-        ["what", "cofre", "etcd"],
+        ["Measurement", "cofre", "etcd"],
         ["restart after `kill -9` under load, a million keys, s", *run.both(" restart after kill -9 under load")],
-        ["three nodes: no write after `kill -9` of the leader, p50, ms", *run.both(": no write after kill -9", 1)],
-        ["the same, longest, ms", *run.both(": no write after kill -9", 3)],
-        ["three nodes: no write while leadership is transferred, p50, ms", *run.both(": no write in a move-leader", 1)],
+        ["write outage after `kill -9` of the leader, p50, ms", *run.both(": no write after kill -9", 1)],
+        ["write outage after `kill -9` of the leader, longest, ms", *run.both(": no write after kill -9", 3)],
+        ["write outage during a leadership transfer, p50, ms", *run.both(": no write in a move-leader", 1)],
     ]
 
 
@@ -126,11 +126,11 @@ def kubernetes(run: Run) -> list[Row]:
         return [text, *run.both(f" own disk: {label}", position)]
 
     return [
-        ["what", "cofre", "etcd"],
-        row("renewal of a machine's lease, p50, ms", "renewal of a machine's lease", 2),
-        row("renewal of a machine's lease, p99, ms", "renewal of a machine's lease", 3),
-        row("list of a namespace's pods in pages, p99, ms", "pods of a namespace, in pages", 3),
-        row("a change, until a watcher has it, p99, ms", "change, until a watcher has it", 2),
+        ["Measurement", "cofre", "etcd"],
+        row("node lease renewal, p50, ms", "renewal of a machine's lease", 2),
+        row("node lease renewal, p99, ms", "renewal of a machine's lease", 3),
+        row("paginated list of pods, p99, ms", "pods of a namespace, in pages", 3),
+        row("write to watch event, p99, ms", "change, until a watcher has it", 2),
         row("CPU, % of a core", "the server", 2),
         row("memory, MiB", "the server", 3),
     ]
@@ -142,7 +142,7 @@ def device(run: Run) -> list[Row]:
 
     causes = ["frames of the log", "sectors written again", "zeros ahead of the log", "new pages of the store", "pages of the store written again", "file system"]
     return [
-        ["MiB", "the machine's disk", "loop device"],
+        ["MiB", "Machine's disk", "Loop device"],
         row("**etcd**", "etcd", "bytes to the device"),
         row("**cofre**", "cofre", "bytes to the device"),
         *(row(cause, "cofre", cause) for cause in causes),
@@ -155,7 +155,7 @@ def sizes(run: Run) -> list[Row]:
         return [text, rounded(ours), rounded(theirs), f"{ours / theirs:.2f}"]
 
     return [
-        ["what", "cofre", "etcd", "ratio"],
+        ["Measurement", "cofre", "etcd", "Ratio"],
         row("80,000 Kubernetes objects, MiB", " store file, Kubernetes objects:"),
         *(
             row(f"{count:,} random values of {size:,} bytes, MiB", f" store file, {count} random values of {size} bytes:")
@@ -165,25 +165,45 @@ def sizes(run: Run) -> list[Row]:
     ]
 
 
-def headline(run: Run) -> list[Row]:
-    def requests(label: str) -> Row:
-        return [f"{run.one(server + label, CPU)} us, {run.one(server + label, RATE)} a second" for server in ("cofre", "etcd")]
+# The positions of the numbers in a row of production.sh.
+WRITES, CORES, MEDIAN, TAIL, OLDEST, MEMORY = range(6)
 
-    def with_unit(figures: Row, unit: str) -> Row:
-        return [f"{figure} {unit}" for figure in figures]
+
+def production(run: Run) -> list[Row]:
+    def row(rate: int) -> Row:
+        label = f" at {rate}/s:"
+        cores = [run.number(server + label, CORES) for server in ("cofre", "etcd")]
+        loaded = [run.pair(label, at) if rate else "" for at in (WRITES, MEDIAN, TAIL, OLDEST)]
+        cpu = [run.pair(label, CORES), f"{cores[0] / cores[1]:.2f}", run.one("baseline" + label, CORES)]
+        return [f"{rate:,}", loaded[0], *cpu, *loaded[1:], run.pair(label, MEMORY)]
+
+    head = ["Writes/s", "Completed", "CPU, cores", "Ratio", "Baseline CPU", "p50, ms", "p99, ms", "Oldest event, ms", "Memory, MiB"]
+    return [head, *map(row, (0, 100, 1000, 10000, 12000))]
+
+
+def tenants(run: Run) -> list[Row]:
+    return [["Server", "p50, ms", "p99, ms", "Memory, MiB"]] + [
+        [f"{server}, {text}", *(run.one(f"{server} {label}", at) for at in (1, 2, 5))]
+        for server in ("cofre", "etcd")
+        for text, label in [("without the greedy tenant", "alone"), ("with it", "beside greedy")]
+    ]
+
+
+def headline(run: Run) -> list[Row]:
+    def row(text: str, position: int, unit: str) -> Row:
+        return [text, *(f"{figure} {unit}" for figure in run.both(" at 1000/s:", position))]
 
     return [
-        ["", "cofre", "etcd 3.7"],
-        ["CPU of a durable put", *requests(" put on random keys")],
-        ["CPU of a linearizable get", *requests(" get on random keys")],
-        ["memory during these puts", *with_unit(run.both(" put on random keys", MIB), "MiB")],
-        ["restart after `kill -9` during these puts", *with_unit(run.both(" restart after kill -9 under load"), "s")],
-        ["three nodes: pause of writes after `kill -9` of the leader", *with_unit(run.both(": no write after kill -9", 1), "ms")],
+        ["Three nodes", "cofre", "etcd 3.7"],
+        row("CPU", CORES, "cores"),
+        row("Memory", MEMORY, "MiB"),
+        row("Write latency, median", MEDIAN, "ms"),
+        row("Write latency, 99th percentile", TAIL, "ms"),
     ]
 
 
 TABLES: dict[str, Callable[[Run], list[Row]]] = {
-    table.__name__: table for table in (real, hot, api, connections, failures, kubernetes, device, sizes, headline)
+    table.__name__: table for table in (production, tenants, real, hot, api, connections, failures, kubernetes, device, sizes, headline)
 }
 
 

@@ -227,7 +227,7 @@ trap 'end_children TERM "${lanes[@]}"; cleanup' EXIT
 # The rows need one leader. With adaptive timeouts a busy machine could cause an election.
 flags=(--watch-progress-notify-interval 200ms --election-timeout 1000)
 if [ $# = 0 ]; then
-    run table --coverage "$top/docs/api.md" "$here"/rows/*.rows \
+    run table --coverage "$top/docs/reference/api.md" "$here"/rows/*.rows \
         "$here"/rows/own/*.rows
     lane one cofre "$BUILD/cofre"
     lane three cofre "$BUILD/cofre"

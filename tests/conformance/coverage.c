@@ -35,7 +35,8 @@ static bool has_row(const struct rows *r, const struct method *m)
     return false;
 }
 
-/* Whether the line "| service | RPC, RPC: .. | |" of docs/api.md has the RPC.
+/* Whether the line "| service | RPC, RPC: .. | |" of docs/reference/api.md has
+ * the RPC.
  */
 static bool names(const char *line, const struct method *m)
 {
@@ -95,7 +96,8 @@ int coverage(const struct rows *r, const char *page)
             missing++;
         }
         if (!page_has(page, m)) {
-            printf("not ok %s is not in the table of docs/api.md\n", m->path);
+            printf("not ok %s is not in the table of docs/reference/api.md\n",
+                   m->path);
             missing++;
         }
     }

@@ -188,8 +188,8 @@ void run_row(struct side *s, const struct row *row, int role,
              struct count *count);
 
 /* ---- coverage.c ---- */
-/* Checks that each RPC has a row, also each in the table of docs/api.md. Prints
- * those without one, and returns their number. */
+/* Checks that each RPC has a row, also each in the table of
+ * docs/reference/api.md. Prints those without one, and returns their number. */
 int coverage(const struct rows *r, const char *page);
 
 #endif

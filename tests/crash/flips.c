@@ -64,15 +64,15 @@ struct files {
 
 /* ---- files ---- */
 
-static void read_files(const char *folder, struct files *ret)
+static void read_files(const char *directory, struct files *ret)
 {
-    DIR *dir = opendir(folder);
+    DIR *dir = opendir(directory);
     struct dirent *item;
     *ret = (struct files){0};
     while (dir && (item = readdir(dir)) != NULL) {
         char path[512];
         struct stat st;
-        snprintf(path, sizeof path, "%s/%s", folder, item->d_name);
+        snprintf(path, sizeof path, "%s/%s", directory, item->d_name);
         if (stat(path, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size == 0 ||
             strstr(item->d_name, "lock")) {
             continue;
@@ -85,12 +85,12 @@ static void read_files(const char *folder, struct files *ret)
     closedir(dir);
 }
 
-static void write_files(const char *folder, const struct files *files)
+static void write_files(const char *directory, const struct files *files)
 {
-    mkdir(folder, 0700);
+    mkdir(directory, 0700);
     for (int i = 0; i < files->count; i++) {
         char path[512];
-        snprintf(path, sizeof path, "%s/%s", folder, files->list[i].name);
+        snprintf(path, sizeof path, "%s/%s", directory, files->list[i].name);
         int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
         if (fd < 0 || file_write(fd, buf_slice(&files->list[i].bytes)) != 0) {
             perror(path);
@@ -233,10 +233,10 @@ static void storage_failed(void *ctx, int err, const char *text)
     _exit(FOUND);
 }
 
-static int open_store(const char *folder, struct kvdb **ret_db,
+static int open_store(const char *directory, struct kvdb **ret_db,
                       struct mvcc **ret_m)
 {
-    char *path = mem_printf("%s/store.mdb", folder);
+    char *path = mem_printf("%s/store.mdb", directory);
     const struct kvdb_config config = {
         .path = path,
         .no_fsync = true,
@@ -257,10 +257,10 @@ static void flushed(void *ctx, int err)
 }
 
 /* Without free pages, which nobody would miss. */
-static void pack_store(const char *folder)
+static void pack_store(const char *directory)
 {
-    char *path = mem_printf("%s/store.mdb", folder);
-    char *packed = mem_printf("%s/packed", folder);
+    char *path = mem_printf("%s/store.mdb", directory);
+    char *packed = mem_printf("%s/packed", directory);
     if (kvdb_copy(path, packed) != 0 || rename(packed, path) != 0) {
         fprintf(stderr, "flips: %s\n", kvdb_error_text());
         exit(2);
@@ -269,12 +269,12 @@ static void pack_store(const char *folder)
     free(packed);
 }
 
-static void make_store(const char *folder)
+static void make_store(const char *directory)
 {
     struct kvdb *db;
     struct mvcc *m;
-    mkdir(folder, 0700);
-    if (open_store(folder, &db, &m) != 0) {
+    mkdir(directory, 0700);
+    if (open_store(directory, &db, &m) != 0) {
         exit(2);
     }
     for (int i = 0; i < KEYS * TURNS; i++) {
@@ -301,7 +301,7 @@ static void make_store(const char *folder)
     }
     mvcc_close(m);
     kvdb_close(db);
-    pack_store(folder);
+    pack_store(directory);
 }
 
 static int read_again(struct mvcc *m)
@@ -316,12 +316,12 @@ static int read_again(struct mvcc *m)
     return err == ERR_NOT_FOUND ? 0 : err;
 }
 
-static enum outcome try_store(const char *folder, uint32_t right, bool ends)
+static enum outcome try_store(const char *directory, uint32_t right, bool ends)
 {
     struct kvdb *db;
     struct mvcc *m;
     uint32_t crc;
-    if (open_store(folder, &db, &m) != 0 || read_store(m, &crc) != 0) {
+    if (open_store(directory, &db, &m) != 0 || read_store(m, &crc) != 0) {
         return FOUND;
     }
     return crc == right ? RIGHT : read_again(m) ? FOUND_LATER : WRONG;
@@ -352,10 +352,10 @@ static int on_snapshot(void *ctx, uint64_t index, uint64_t term,
     return ERR_CORRUPT; /* none was written */
 }
 
-static struct wal_config log_config(const char *folder)
+static struct wal_config log_config(const char *directory)
 {
     return (struct wal_config){
-        .dir = folder,
+        .dir = directory,
         .segment_bytes = SEGMENT_BYTES,
         .no_fsync = true,
         .no_thread = true,
@@ -363,9 +363,9 @@ static struct wal_config log_config(const char *folder)
     };
 }
 
-static int read_log(const char *folder, struct reader *ret)
+static int read_log(const char *directory, struct reader *ret)
 {
-    const struct wal_config config = log_config(folder);
+    const struct wal_config config = log_config(directory);
     const struct wal_replay replay = {on_entry, on_hard_state, on_snapshot,
                                       ret};
     struct wal_identity who;
@@ -374,9 +374,9 @@ static int read_log(const char *folder, struct reader *ret)
     return wal_open(&config, &replay, &who, &w);
 }
 
-static void make_log(const char *folder)
+static void make_log(const char *directory)
 {
-    const struct wal_config config = log_config(folder);
+    const struct wal_config config = log_config(directory);
     const struct wal_identity who = {1, 2};
     struct wal *w;
     if (wal_create(&config, &who, &w) != 0) {
@@ -396,10 +396,10 @@ static void make_log(const char *folder)
     wal_close(w);
 }
 
-static enum outcome try_log(const char *folder, uint32_t right, bool ends)
+static enum outcome try_log(const char *directory, uint32_t right, bool ends)
 {
     struct reader r;
-    if (read_log(folder, &r) != 0) {
+    if (read_log(directory, &r) != 0) {
         return FOUND;
     }
     return r.crc == right ? RIGHT : ends && r.count < ENTRIES ? CUT_OFF : WRONG;
@@ -411,12 +411,12 @@ struct subject {
     const char *name;
     struct files files;
     uint32_t right;
-    enum outcome (*try)(const char *folder, uint32_t right, bool ends);
+    enum outcome (*try)(const char *directory, uint32_t right, bool ends);
 };
 
 /* True: as it should be. */
-static bool try_one(const struct subject *s, const char *folder, uint64_t seed,
-                    unsigned counts[OUTCOMES + 1])
+static bool try_one(const struct subject *s, const char *directory,
+                    uint64_t seed, unsigned counts[OUTCOMES + 1])
 {
     struct rng rng = {seed};
     char text[128];
@@ -427,7 +427,7 @@ static bool try_one(const struct subject *s, const char *folder, uint64_t seed,
         buf_append_slice(&files.list[i].bytes, whole);
     }
     bool ends = damage(&files, &rng, text);
-    write_files(folder, &files);
+    write_files(directory, &files);
     for (int i = 0; i < files.count; i++) {
         buf_release(&files.list[i].bytes);
     }
@@ -435,7 +435,7 @@ static bool try_one(const struct subject *s, const char *folder, uint64_t seed,
     pid_t pid = fork();
     if (pid == 0) {
         alarm(WAIT_S);
-        _exit(s->try(folder, s->right, ends));
+        _exit(s->try(directory, s->right, ends));
     }
     int status;
     waitpid(pid, &status, 0);
@@ -454,12 +454,12 @@ static bool try_one(const struct subject *s, const char *folder, uint64_t seed,
     return false;
 }
 
-static unsigned try_all(const struct subject *s, const char *folder,
+static unsigned try_all(const struct subject *s, const char *directory,
                         uint64_t count, uint64_t seed)
 {
     unsigned counts[OUTCOMES + 1] = {0}, failed = 0;
     for (uint64_t i = 0; i < count; i++) {
-        failed += !try_one(s, folder, seed + i, counts);
+        failed += !try_one(s, directory, seed + i, counts);
     }
     printf("%s: of %llu damages", s->name, (unsigned long long)count);
     for (int i = 0; i < OUTCOMES; i++) {

@@ -43,7 +43,7 @@ reports() { # member text
     has "$(findings_on "$1")" "$2"
 }
 
-# Lists the keys from revision 3 on that a member has set aside, by the steps of docs/failures.md.
+# Lists the keys from revision 3 on that a member has set aside, by the steps of docs/guides/diverged-clusters.md.
 # With `store`, they are read without the log.
 keys_set_aside() { # member [store]
     local port old=$DIR/old flags=(--force-new-cluster)
@@ -53,7 +53,7 @@ keys_set_aside() { # member [store]
         "$COFRECTL" snapshot restore "$old/member/store.mdb" --skip-hash-check --data-dir "$old.store" >&2
         old+=.store flags=()
     fi
-    grep -qF 'env -i "$(command -v cofre)" --data-dir old' "$ROOT/docs/failures.md" || return
+    grep -qF 'env -i "$(command -v cofre)" --data-dir old' "$ROOT/docs/guides/diverged-clusters.md" || return
     background reader env -i DIR="$DIR" "$COFRE" --data-dir "$old" "${flags[@]}" --webhook-targets none \
         --listen-client-urls "http://127.0.0.1:$port" --advertise-client-urls "http://127.0.0.1:$port" \
         --listen-peer-urls "http://127.0.0.1:$(free_port)" >&2

@@ -44,7 +44,7 @@ static void check_later(const char *dir, const struct etcd_log *log)
 
 static void run(struct slice input)
 {
-    const char *dir = fuzz_folder();
+    const char *dir = fuzz_directory();
     char path[400];
     struct etcd_log log;
     snprintf(path, sizeof path, "%s/" FILE_NAME, dir);

@@ -62,7 +62,7 @@ int fuzz_file(struct slice bytes, char ret_path[64]);
 
 /* Returns a folder, in memory if possible, the same one each time. Each call
  * empties it. */
-const char *fuzz_folder(void);
+const char *fuzz_directory(void);
 void fuzz_write(const char *path, struct slice bytes);
 /* Reads a whole file, which must be smaller than 1 MiB. */
 void fuzz_read(const char *path, struct buf *ret_bytes);

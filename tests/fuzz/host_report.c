@@ -13,7 +13,7 @@ static void run(struct slice input)
     struct formation_report r, again;
     if (formation_report_decode(input, &r) == 0) {
         CHECK(r.members.count <= MEMBERS_MAX &&
-              r.founders.count <= MEMBERS_MAX);
+              r.bootstrap_members.count <= MEMBERS_MAX);
         CHECK((r.state == FORMATION_WAITING) == (r.expects != NULL));
         formation_report_encode(&r, &first);
         CHECK(formation_report_decode(buf_slice(&first), &again) == 0);

@@ -13,7 +13,8 @@ static void run(struct slice input)
     struct buf first = BUF_INIT(TEXT_MAX), second = BUF_INIT(TEXT_MAX);
     struct lifecycle s, again;
     if (lifecycle_decode(input, &s) == 0) {
-        CHECK(s.phase < LIFECYCLE_PHASES && s.founders.count <= MEMBERS_MAX);
+        CHECK(s.phase < LIFECYCLE_PHASES &&
+              s.bootstrap_members.count <= MEMBERS_MAX);
         lifecycle_encode(&s, &first);
         CHECK(lifecycle_decode(buf_slice(&first), &again) == 0);
         lifecycle_encode(&again, &second);

@@ -52,7 +52,7 @@ static void check_saved(const struct pki_pair *p)
     struct buf why = BUF_INIT(TEXT_MAX);
     struct pki_pair *again;
     char path[300];
-    snprintf(path, sizeof path, "%s/pair", fuzz_folder());
+    snprintf(path, sizeof path, "%s/pair", fuzz_directory());
     describe(p, &first);
     if (pki_has_cert(p) &&
         pki_save(p, path, pki_has_key(p) ? path : NULL, &why) == 0) {
@@ -113,7 +113,7 @@ static void seeds(void)
     struct buf why = BUF_INIT(TEXT_MAX), file = BUF_INIT(2 << 20);
     struct pki_pair *pair;
     char path[300];
-    snprintf(path, sizeof path, "%s/pair", fuzz_folder());
+    snprintf(path, sizeof path, "%s/pair", fuzz_directory());
     CHECK(pki_make(&request, NULL, &pair, &why) == 0);
     CHECK(pki_save(pair, path, NULL, &why) == 0);
     fuzz_read(path, &file);

@@ -114,7 +114,7 @@ static void seeds(void)
     char path[300], value[300];
     struct kvdb *db;
     struct mvcc *m;
-    snprintf(path, sizeof path, "%s/store", fuzz_folder());
+    snprintf(path, sizeof path, "%s/store", fuzz_directory());
     CHECK(kvdb_open(&(struct kvdb_config){.path = path, .no_thread = true},
                     &db) == 0);
     CHECK(mvcc_open(&(struct mvcc_config){.db = db}, &m) == 0);

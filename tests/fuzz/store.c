@@ -122,7 +122,7 @@ static int install(const char *dir, struct slice snapshot, const char *name,
 
 static void run(struct slice input)
 {
-    const char *dir = fuzz_folder();
+    const char *dir = fuzz_directory();
     struct buf first = BUF_INIT(NOTES_MAX), second = BUF_INIT(NOTES_MAX);
     struct buf snapshot = BUF_INIT(NOTES_MAX);
     char path[300];
@@ -192,7 +192,7 @@ static void seeds(void)
 {
     struct buf snapshot = BUF_INIT(NOTES_MAX);
     char path[300];
-    snprintf(path, sizeof path, "%s/store", fuzz_folder());
+    snprintf(path, sizeof path, "%s/store", fuzz_directory());
     struct store s = open_store(path);
     fill(&s);
     write_snapshot(&s, &snapshot);

@@ -95,7 +95,7 @@ static void go_on(const char *dir, struct wal *w, struct buf *notes)
 
 static void run(struct slice input)
 {
-    const char *dir = fuzz_folder();
+    const char *dir = fuzz_directory();
     struct buf notes = BUF_INIT(NOTES_MAX), again = BUF_INIT(NOTES_MAX);
     struct wal *w = NULL;
     write_segment(dir, input);
@@ -183,7 +183,7 @@ static size_t repair(uint8_t *data, size_t size, size_t room)
 
 static void seed(const char *name, void (*fill)(struct wal *w))
 {
-    const char *dir = fuzz_folder();
+    const char *dir = fuzz_directory();
     const struct wal_config config = config_of(dir);
     const struct wal_identity identity = {0xa1, 0xc1};
     struct buf file = BUF_INIT(2 << 20);

@@ -1,5 +1,5 @@
 /*
- * Checks the promises of docs/tenants.md: a greedy tenant sends the most
+ * Checks the promises of docs/guides/tenants.md: a greedy tenant sends the most
  * expensive valid requests, and a quiet tenant must not notice.
  *
  * main.c runs episodes and checks the node after each. An episode (episodes.c)

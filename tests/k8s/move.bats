@@ -86,7 +86,7 @@ YAML
 
 # The commands of the manual, for this namespace, without the old chart.
 commands() {
-    sed -n '/^## Coming from Bitnami/,/^## /s/^    //p' "$ROOT"/docs/kube* |
+    sed -n '/^## Migrate from Bitnami/,/^## /s/^    //p' "$ROOT/docs/guides/kubernetes.md" |
         sed "s,^kubectl,kubectl -n $NS,; s,(kubectl,(kubectl -n $NS,
             s,^helm uninstall.*,kubectl -n $NS delete sts/etcd svc/etcd-headless secret/etcd --wait --cascade=foreground,
             s,^helm,$HELM -n $NS,; s,helm/cofre,$ROOT/helm/cofre,

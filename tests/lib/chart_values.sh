@@ -1,6 +1,6 @@
 #!/bin/sh
 # Generates the tables of the chart's values from helm/cofre/values.yaml. They follow
-# the heading "## Values" of a page in docs/. Also generates files/defaults.yaml, because
+# the heading "## Values" of docs/reference/chart.md. Also generates files/defaults.yaml, because
 # templates cannot read values.yaml.
 #   tests/lib/chart_values.sh          prints the tables
 #   tests/lib/chart_values.sh write    replaces the tables of the page, and that file
@@ -9,7 +9,7 @@
 # without a comment is shown in the row of the previous value that has one.
 set -eu
 here=$(cd "$(dirname "$0")/../.." && pwd)
-page=$(grep -lx '## Values' "$here"/docs/*)
+page=$here/docs/reference/chart.md
 
 tables() {
     awk '

@@ -133,7 +133,7 @@ static void aside_check_write(const struct host *h, uint32_t number)
         }
     }
     globfree(&dirs);
-    /* A snapshot does not tell of which branch it is (docs/failures.md). */
+    /* A snapshot does not tell of which branch it is (consensus/README.md). */
     if (is_kept && w->history->may_branch && world.has_restored) {
         return;
     }

@@ -257,12 +257,12 @@ static int disk_is_segment(const struct dirent *e)
 
 bool disk_damage_log(const struct host *h)
 {
-    char *folder = mem_printf("%s/member/wal", h->dir);
+    char *directory = mem_printf("%s/member/wal", h->dir);
     struct dirent **names;
     struct buf bytes = BUF_INIT(FILE_BYTES_MAX);
-    int count = scandir(folder, &names, disk_is_segment, alphasort);
+    int count = scandir(directory, &names, disk_is_segment, alphasort);
     char *path = count > 0
-                     ? mem_printf("%s/%s", folder,
+                     ? mem_printf("%s/%s", directory,
                                   names[life_pick((uint64_t)count)]->d_name)
                      : NULL;
     if (path == NULL || file_read(path, &bytes) != 0) {

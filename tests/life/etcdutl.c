@@ -164,7 +164,7 @@ static void etcdutl_put_file(const char *dir, const char *name,
 {
     char *path = mem_printf("%s/%s", dir, name);
     bool is_made;
-    if (file_make_folder(file_folder_of(path), &is_made) != 0 ||
+    if (file_make_directory(file_directory_of(path), &is_made) != 0 ||
         file_put(path, buf_slice(bytes)) != 0) {
         life_fail("cannot write %s", path);
     }

@@ -118,7 +118,8 @@ bool fault_STORE_DAMAGED(struct host *h)
     if (n == NULL) {
         return false;
     }
-    /* A member with an outdated address is not repaired (docs/failures.md). */
+    /* A member with an outdated address is not repaired (consensus/README.md).
+     */
     const struct member *self = members_find(&n->members, n->id);
     world.needs_operator |= self && !member_has_url(self, h->url);
     if (life_chance(50)) {
@@ -321,7 +322,8 @@ static void faults_aim_at_single_voter(void *ctx)
     }
 }
 
-/* docs/clusters.md forbids this while a host is down or disconnected. */
+/* docs/guides/two-hosts.md forbids this while a host is down or disconnected.
+ */
 static void faults_revert_share(void *ctx)
 {
     const struct node *first = host_node(&world.hosts[0]);

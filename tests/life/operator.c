@@ -149,7 +149,7 @@ void operator_back_up(struct host *h)
 /* Either as COFRE_RESTORE does it, on one host, or on each with the whole list.
  * The operator may overlook hosts. The second form is used once for each state:
  * a host that is left from a restore of the same snapshot with the same flags
- * is taken for a member (docs/failures.md). */
+ * is taken for a member (consensus/README.md). */
 bool operator_restore(bool is_by_etcd)
 {
     struct buf list = BUF_INIT(4096);
@@ -299,9 +299,9 @@ static void operator_act(void)
     }
 }
 
-/* After a move each host needs the new list (docs/failures.md). Members find
- * the others without it, but nobody connects to a removed one. Returns whether
- * such a host was restarted, which gives it the list. */
+/* After a move each host needs the new list (docs/reference/failures.md).
+ * Members find the others without it, but nobody connects to a removed one.
+ * Returns whether such a host was restarted, which gives it the list. */
 static bool operator_update_lists(void)
 {
     const struct host *leader = operator_find_leader();

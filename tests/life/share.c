@@ -1,4 +1,4 @@
-/* The NAS with the witness's folder, on which witness/folder.c works: its
+/* The NAS with the witness's directory, on which witness/directory.c works: its
  * latency and outages, and the behaviour of Linux's client for SMB. */
 #include <dirent.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /*
- * The founders of a run begin without data and start through
+ * The bootstrap_members of a run begin without data and start through
  * formation_decide(), as in server/start/form.c: they arrive late, crash
  * between two rounds, and do not reach each other while the network is cut. A
  * member that has started may therefore run, write and change the cluster for a
@@ -34,11 +34,11 @@ static void begin_host(struct sim *s, struct sim_member *m)
     struct sim_host *h = &m->host;
     h->process = rng_next(&s->hosts);
     h->state = (struct formation){
-        .expected = &s->founders,
-        .self = members_find(&s->founders, m->id),
+        .expected = &s->bootstrap_members,
+        .self = members_find(&s->bootstrap_members, m->id),
         .expects = (char *)(uintptr_t) "sim",
         .volume = h->volume,
-        .founders = h->stored,
+        .bootstrap_members = h->stored,
         .began_ms = s->now * CLOCK_FACTOR,
     };
 }
@@ -51,7 +51,7 @@ static struct formation_report report_of(struct sim *s,
     struct formation_report r = {
         .process = h->process,
         .volume = h->volume,
-        .founders = h->waits ? h->state.founders : h->stored,
+        .bootstrap_members = h->waits ? h->state.bootstrap_members : h->stored,
     };
     if (from == to || !sim_net_is_up(s, from->place, to->place) ||
         sim_chance(&s->hosts, s->is_calm ? 0 : s->weather.drop_permille)) {
@@ -76,29 +76,30 @@ static void run_round(struct sim *s, struct sim_member *m)
     struct formation_report reports[MEMBERS_MAX];
     struct formation_decision d;
     struct sim_host *h = &m->host;
-    for (uint32_t i = 0; i < s->founders.count; i++) {
-        reports[i] = report_of(s, m, host_of(s, &s->founders.list[i]));
+    for (uint32_t i = 0; i < s->bootstrap_members.count; i++) {
+        reports[i] = report_of(s, m, host_of(s, &s->bootstrap_members.list[i]));
     }
     formation_decide(&h->state, reports, s->now * CLOCK_FACTOR, &d);
     bool is_listed =
         d.cluster && members_find(&d.cluster->members, m->id) != NULL;
     if (!s->is_calm && sim_chance(&s->hosts, CRASH_PERMILLE)) {
-        /* before the founders are stored */
+        /* before the bootstrap_members are stored */
         begin_host(s, m);
     } else {
-        h->stored = h->state.founders;
-        /* A member that has never learned the founders cannot vouch for this
-         * one, which is then replaced. The simulator of tests/life does that.
+        h->stored = h->state.bootstrap_members;
+        /* A member that has never learned the bootstrap_members cannot vouch
+         * for this one, which is then replaced. The simulator of tests/life
+         * does that.
          */
-        h->waits =
-            d.action == FORMATION_WAIT ||
-            (d.action == FORMATION_REPLACE && d.cluster->founders.count == 0);
+        h->waits = d.action == FORMATION_WAIT ||
+                   (d.action == FORMATION_REPLACE &&
+                    d.cluster->bootstrap_members.count == 0);
     }
     if (h->waits) {
         /* continues in the next round */
-    } else if (d.action == FORMATION_FOUND) {
+    } else if (d.action == FORMATION_BOOTSTRAP) {
         sim_trace(s, "m%" PRIu32 " is a founder", m->place);
-        sim_member_bootstrap(s, m, &s->founders);
+        sim_member_bootstrap(s, m, &s->bootstrap_members);
     } else if (d.action == FORMATION_ADD && !is_listed) {
         /* The others have removed it. client.c adds members. */
         sim_trace(s, "m%" PRIu32 " was removed before it started", m->place);

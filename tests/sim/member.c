@@ -268,7 +268,7 @@ static int open_replica(struct sim *s, struct sim_member *m,
 static int boot(struct sim *s, struct sim_member *m)
 {
     struct node *n = &m->node;
-    const struct members *all = m->founders;
+    const struct members *all = m->bootstrap_members;
     struct boot_log log;
     bool has_store = access(n->paths.store, F_OK) == 0 && !m->was_repaired;
     boot_log_init(&log,
@@ -350,7 +350,7 @@ void sim_member_bootstrap(struct sim *s, struct sim_member *m,
                           const struct members *all)
 {
     m->exists = true;
-    m->founders = all;
+    m->bootstrap_members = all;
     start(s, m);
 }
 

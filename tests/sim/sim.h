@@ -82,7 +82,8 @@ struct peer_request { /* a received snapshot, and its sender */
 struct sim_host {
     bool waits;
     struct formation state;
-    struct formation_volumes stored; /* founders, as stored on the volume */
+    struct formation_volumes
+        stored; /* bootstrap_members, as stored on the volume */
     uint64_t volume;
     uint64_t process; /* 0: the host has not arrived yet */
     uint64_t due;     /* next round */
@@ -105,11 +106,12 @@ struct sim_member {
     uint64_t id;
     char *dir;
     char *url;
-    const struct members *founders; /* NULL: the member was added later */
-    struct members joined;          /* member list received when it was added */
-    struct node_feature feature;    /* the witness */
-    struct witness *witness;        /* NULL: the member does not run */
-    char witness_seen[512];         /* content of the witness's file */
+    const struct members
+        *bootstrap_members;      /* NULL: the member was added later */
+    struct members joined;       /* member list received when it was added */
+    struct node_feature feature; /* the witness */
+    struct witness *witness;     /* NULL: the member does not run */
+    char witness_seen[512];      /* content of the witness's file */
     bool exists;
     bool alive;
     bool is_leaving;             /* the member has applied its own removal */
@@ -325,7 +327,7 @@ struct sim {
     struct sim_member members[SIM_MEMBERS_MAX];
     uint32_t member_count;
     uint64_t cluster_id;
-    struct members founders;
+    struct members bootstrap_members;
     struct sim_member *running; /* the member whose code is running */
     jmp_buf process;            /* longjmp() target when its process ends */
     struct sim_mail *mail;
@@ -395,7 +397,7 @@ struct sim_member *sim_member_random(struct sim *s, struct rng *r);
 /* The member's monotonic clock. */
 uint64_t sim_member_now(const struct sim *s, const struct sim_member *m);
 
-/* form.c: the founders wait for each other and start */
+/* form.c: the bootstrap_members wait for each other and start */
 void sim_form_begin(struct sim *s);
 void sim_form_step(struct sim *s, struct sim_member *m);
 

@@ -384,7 +384,7 @@ static void bootstrap(struct sim *s)
         count = 3 + count % 3;
     }
     struct buf text = BUF_INIT(1 << 16);
-    struct members *all = &s->founders;
+    struct members *all = &s->bootstrap_members;
     const char *why = NULL;
     for (uint32_t i = 0; i < count; i++) {
         struct sim_member *m = sim_member_new(s);

@@ -148,9 +148,14 @@ static struct slice access_host_name(const char *host)
 static void access_refuse_host(struct admin_request *rq, struct slice host)
 {
     struct buf b = BUF_INIT(64 << 10);
-    buf_printf(&b,
-               "\netcd received your request, but the Host header was unrecognized.\n\nTo fix this, do one of the following:\n- Connect over TLS, which allows any host name.\n- Add the host name to the whitelist:\n  - e.g. etcd --host-whitelist \"%.*s\"\n\nThe whitelist protects against DNS rebinding attacks (CVE-2018-5702).\n\n",
-               (int)host.size, (const char *)host.data);
+    buf_printf(
+        &b,
+        "\netcd received your request, but the Host header was "
+        "unrecognized.\n\nTo fix this, do one of the following:\n- Connect "
+        "over TLS, which allows any host name.\n- Add the host name to the "
+        "whitelist:\n  - e.g. etcd --host-whitelist \"%.*s\"\n\nThe whitelist "
+        "protects against DNS rebinding attacks (CVE-2018-5702).\n\n",
+        (int)host.size, (const char *)host.data);
     static const char *const headers[] = {
         "Content-Type", ADMIN_TEXT, "X-Content-Type-Options", "nosniff", NULL};
     admin_reply(rq, 421, headers, buf_slice(&b));
@@ -311,7 +316,8 @@ void admin_access_answer(struct admin_request *rq)
                   LOG_STR("origin", origin ? origin : ""),
                   LOG_STR("host", rq->host));
         admin_reply(rq, 403, plain,
-                    slice_str("this request is not allowed from this origin; to allow it, add the origin to --cors\n"));
+                    slice_str("this request is not allowed from this origin; "
+                              "to allow it, add the origin to --cors\n"));
         break;
     case ADMIN_ACCESS_TOO_LARGE:
         admin_reply(rq, 413, plain, slice_str("the request is too large\n"));

@@ -87,8 +87,8 @@ struct admin_api {
     void (*body_end)(void *call);
     void (*pause)(void *call, bool is_paused);
     void (*cancel)(void *call); /* no callback follows */
-    /* Responds to the handshake of a websocket under `prefix`, with admin_upgrade()
-     * or admin_reply(). */
+    /* Responds to the handshake of a websocket under `prefix`, with
+     * admin_upgrade() or admin_reply(). */
     void (*upgrade)(void *ctx, struct admin_request *rq,
                     const struct admin_head *head, const char *path);
     void (*tick)(void *ctx); /* every UNREAD_CHECK_MS */
@@ -115,8 +115,8 @@ struct admin_callbacks {
     void (*version_json)(void *ctx, struct buf *out);
     void (*metrics)(void *ctx, struct buf *out);
     void (*vars_json)(void *ctx, struct buf *out); /* /debug/vars */
-    /* Further paths of the client port. True: it responds to the request once, now
-     * or later, but not after admin_free(). May be NULL. */
+    /* Further paths of the client port. True: it responds to the request once,
+     * now or later, but not after admin_free(). May be NULL. */
     bool (*serve)(void *ctx, struct admin_request *rq, const char *method,
                   const char *path);
     /* For programs other than a member, which have paths of their own: called
@@ -149,8 +149,8 @@ struct admin_config {
 int admin_new(const struct admin_config *config, struct admin **ret_admin);
 /* Responds to pending requests with 503. */
 void admin_free(struct admin *a);
-/* For `route` and `serve`: responds to a request and frees it. The body is copied,
- * the content type is not. */
+/* For `route` and `serve`: responds to a request and frees it. The body is
+ * copied, the content type is not. */
 void admin_answer(struct admin_request *rq, int status,
                   const char *content_type, struct slice body);
 /* The same with any headers (name, value ..., NULL). */

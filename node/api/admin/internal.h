@@ -48,11 +48,11 @@ struct admin_transport {
 
 enum admin_access {
     ADMIN_ACCESS_OK,
-    ADMIN_ACCESS_HOST,     /* the host is not in host_whitelist */
-    ADMIN_ACCESS_ORIGIN,   /* a page of another origin may not call the API */
-    ADMIN_ACCESS_OPTIONS,  /* a CORS preflight request, served for any path */
-    ADMIN_ACCESS_REDIRECT, /* redirect to the normalized path */
-    ADMIN_ACCESS_TOO_MANY, /* too many connections for this request */
+    ADMIN_ACCESS_HOST,      /* the host is not in host_whitelist */
+    ADMIN_ACCESS_ORIGIN,    /* a page of another origin may not call the API */
+    ADMIN_ACCESS_OPTIONS,   /* a CORS preflight request, served for any path */
+    ADMIN_ACCESS_REDIRECT,  /* redirect to the normalized path */
+    ADMIN_ACCESS_TOO_MANY,  /* too many connections for this request */
     ADMIN_ACCESS_TOO_LARGE, /* the announced body would be rejected */
 };
 

@@ -107,13 +107,16 @@ static void route_not_found(struct admin_request *rq)
 {
     const char *why = NULL;
     if (route_is_under(rq->path, "/v2")) {
-        why = "cofre does not support the etcd v2 API; configure the client to use the v3 API, for example with etcd3: in Patroni or ETCDCTL_API=3";
+        why = "cofre does not support the etcd v2 API; configure the client to "
+              "use the v3 API, for example with etcd3: in Patroni or "
+              "ETCDCTL_API=3";
     } else if (route_is_under(rq->path, "/raft") ||
                route_is_under(rq->path, "/members")) {
         why =
             "this is not a peer port; members must use each other's peer URLs";
     } else if (rq->head.is_metrics_only && route_is_under(rq->path, "/v3")) {
-        why = "this port serves only metrics and health checks; use one of the member's client URLs";
+        why = "this port serves only metrics and health checks; use one of the "
+              "member's client URLs";
     }
     if (why) {
         net_log_rejected(rq->admin->config.loop, NET_FOR_CLIENTS,

@@ -82,11 +82,11 @@ static int logfile_open_path(const struct logfile *f)
     mode_t mode = rotates ? FILE_MODE : UNROTATED_MODE;
     int fd = logfile_open_with_mode(f->path, mode);
     if (fd < 0 && errno == ENOENT && rotates) {
-        char *folder = file_folder_of(f->path);
-        if (file_make_folder(folder, &is_made) == 0) {
+        char *directory = file_directory_of(f->path);
+        if (file_make_directory(directory, &is_made) == 0) {
             fd = logfile_open_with_mode(f->path, mode);
         }
-        free(folder);
+        free(directory);
     }
     return fd;
 }

@@ -36,17 +36,17 @@ static int logfile_tidy_newest_first(const void *a, const void *b)
     return (int)x->is_compressed - (int)y->is_compressed;
 }
 
-static struct old_files logfile_list_old(const char *path, const char *folder,
-                                         bool local_time)
+static struct old_files logfile_list_old(const char *path,
+                                         const char *directory, bool local_time)
 {
     struct old_files list = {NULL, 0};
-    DIR *dir = opendir(folder);
+    DIR *dir = opendir(directory);
     const struct dirent *entry;
     while (dir && (entry = readdir(dir)) != NULL) {
         struct old_file one = {0};
         if (logfile_is_old(path, entry->d_name, local_time, &one.time_ms,
                            &one.is_compressed)) {
-            one.name = mem_printf("%s/%s", folder, entry->d_name);
+            one.name = mem_printf("%s/%s", directory, entry->d_name);
             list.items =
                 mem_realloc(list.items, (list.count + 1) * sizeof *list.items);
             list.items[list.count++] = one;
@@ -105,8 +105,9 @@ static void logfile_compress(const char *name, const atomic_bool *stop)
 void logfile_tidy(const char *path, const struct logfile_rules *rules,
                   int64_t now_ms, const atomic_bool *stop)
 {
-    char *folder = file_folder_of(path);
-    struct old_files list = logfile_list_old(path, folder, rules->local_time);
+    char *directory = file_directory_of(path);
+    struct old_files list =
+        logfile_list_old(path, directory, rules->local_time);
     uint64_t kept = 0;
     int64_t before = INT64_MIN;
     for (size_t i = 0; i < list.count; i++) {
@@ -124,5 +125,5 @@ void logfile_tidy(const char *path, const struct logfile_rules *rules,
         free(o->name);
     }
     free(list.items);
-    free(folder);
+    free(directory);
 }

@@ -40,7 +40,8 @@ static const char *pflag_command_find_refused(struct pflag_set *set)
         if (v->flag->use == PFLAG_REFUSED && v->given &&
             strcmp(v->text, v->flag->initial) != 0) {
             return arena_printf(&set->arena,
-                                "--%s is not implemented in this version of cofre; remove the flag",
+                                "--%s is not implemented in this version of "
+                                "cofre; remove the flag",
                                 v->flag->name);
         }
     }

@@ -26,8 +26,8 @@ enum pflag_kind {
 enum pflag_use {
     PFLAG_WORKS,
     PFLAG_WARNS, /* accepted without effect, with a warning */
-    /* Not implemented: any value but the initial one is rejected, so that nobody
-     * relies on it. */
+    /* Not implemented: any value but the initial one is rejected, so that
+     * nobody relies on it. */
     PFLAG_REFUSED,
 };
 

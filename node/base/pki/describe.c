@@ -201,8 +201,8 @@ void pki_describe(const struct pki_pair *p, struct buf *out)
         pki_describe_names(p, out);
     } else if (!pki_is_ca(p) &&
                X509_get_extended_key_usage(p->cert) & XKU_SSL_SERVER) {
-        buf_append_str(out,
-                       "\n  host names  NONE: clients will reject this server certificate");
+        buf_append_str(out, "\n  host names  NONE: clients will reject this "
+                            "server certificate");
     }
     buf_printf(out, "\n  usage       %s\n  signed by   ", pki_describe_uses(p));
     if (X509_self_signed(p->cert, 0) == 1) {

@@ -114,7 +114,8 @@ static int pki_make_set_time(X509 *cert, uint32_t days, const X509 *ca,
 {
     time_t now = time(NULL);
     if (days == 0 || days > DAYS_MAX) {
-        buf_printf(why, "certificate validity must be from 1 to %d days, not %u",
+        buf_printf(why,
+                   "certificate validity must be from 1 to %d days, not %u",
                    DAYS_MAX, days);
         return ERR_INVALID;
     }

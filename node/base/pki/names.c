@@ -73,7 +73,8 @@ int pki_add_host(GENERAL_NAMES *names, const char *host, struct buf *why)
     uint8_t address[16];
     if (!pki_names_read_address(host, address) && !pki_names_is_name(host)) {
         buf_printf(why,
-                   "\"%s\" is not a valid host name or IP address; do not include a scheme or port",
+                   "\"%s\" is not a valid host name or IP address; do not "
+                   "include a scheme or port",
                    host);
         return ERR_INVALID;
     }

@@ -17,8 +17,8 @@
 
 /* Makes DIR/cert.pem, self-signed, and DIR/key.pem. `hosts` are names or
  * addresses without ports. An existing pair is kept; if it expires within a
- * month, its certificate is renewed. Only one process may do this in a directory
- * at a time. ERR_INVALID (a host, the years), ERR_IO. */
+ * month, its certificate is renewed. Only one process may do this in a
+ * directory at a time. ERR_INVALID (a host, the years), ERR_IO. */
 int pki_self_signed(const char *dir, const char *const *hosts,
                     uint32_t host_count, uint32_t years, bool also_for_clients,
                     struct buf *why);
@@ -70,7 +70,7 @@ int pki_read_both(const char *cert_path, const char *key_path,
 int pki_save(const struct pki_pair *p, const char *cert_path,
              const char *key_path, struct buf *why);
 /* Creates a directory and its missing parents, for the owner alone. ERR_IO. */
-int pki_make_folder(const char *path, struct buf *why);
+int pki_make_directory(const char *path, struct buf *why);
 
 bool pki_has_cert(const struct pki_pair *p);
 bool pki_has_key(const struct pki_pair *p);

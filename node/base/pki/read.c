@@ -22,16 +22,18 @@ struct found {
     const char *other; /* name of a block of another type */
 };
 
-#define LOCKED \
-    "the key is password-protected; remove the password with: openssl pkey -in %s -out NEW"
-#define OTHER_P12                                                            \
+#define LOCKED                                                               \
+    "the key is password-protected; remove the password with: openssl pkey " \
+    "-in %s -out NEW"
+#define OTHER_P12                                                       \
     "this is a PKCS#12 archive; convert it with: openssl pkcs12 -in %s" \
     " -nodes -out NEW"
 #define OTHER_REQUEST \
     "%s is a certificate signing request; have a CA sign it first"
 #define OTHER_CRL "%s is a certificate revocation list"
-#define OTHER_PKCS7                                                           \
-    "this is a PKCS#7 archive; convert it with: openssl pkcs7 -print_certs -in" \
+#define OTHER_PKCS7                                                          \
+    "this is a PKCS#7 archive; convert it with: openssl pkcs7 -print_certs " \
+    "-in"                                                                    \
     " %s -out NEW"
 #define DAMAGED "%s contains a damaged block; copy the file again"
 #define NOTHING "%s contains neither a certificate nor a private key"
@@ -238,8 +240,8 @@ int pki_read_both(const char *cert_path, const char *key_path,
         buf_printf(why, "%s does not contain a private key", key_path);
         err = ERR_INVALID;
     } else if (err == 0 && !pki_is_key_of(key, cert)) {
-        buf_printf(why, "the key in %s does not match the certificate in %s", key_path,
-                   cert_path);
+        buf_printf(why, "the key in %s does not match the certificate in %s",
+                   key_path, cert_path);
         err = ERR_INVALID;
     }
     if (err) {

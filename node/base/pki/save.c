@@ -20,10 +20,10 @@ static int pki_save_fail(struct buf *why, const char *what, const char *path)
     return ERR_IO;
 }
 
-int pki_make_folder(const char *path, struct buf *why)
+int pki_make_directory(const char *path, struct buf *why)
 {
     bool is_made;
-    return file_make_folder(path, &is_made) == 0
+    return file_make_directory(path, &is_made) == 0
                ? 0
                : pki_save_fail(why, "create the directory", path);
 }

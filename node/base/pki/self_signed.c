@@ -17,9 +17,12 @@ static int pki_self_signed_remove_partial(const char *dir, const char *cert,
                                           const char *key, struct buf *why)
 {
     if ((unlink(cert) != 0 && errno != ENOENT) ||
-        (unlink(key) != 0 && errno != ENOENT) || file_sync_folder(dir) != 0) {
-        buf_printf(why, "cannot remove an incomplete certificate and key pair from %s: %s", dir,
-                   strerror(errno));
+        (unlink(key) != 0 && errno != ENOENT) ||
+        file_sync_directory(dir) != 0) {
+        buf_printf(
+            why,
+            "cannot remove an incomplete certificate and key pair from %s: %s",
+            dir, strerror(errno));
         return ERR_IO;
     }
     return 0;
@@ -60,7 +63,7 @@ int pki_self_signed(const char *dir, const char *const *hosts,
     int err = 0;
     if (access(cert, F_OK) != 0 || access(key, F_OK) != 0) {
         err = pki_make(&r, NULL, &p, why);
-        err = err ? err : pki_make_folder(dir, why);
+        err = err ? err : pki_make_directory(dir, why);
         err = err ? err : pki_self_signed_remove_partial(dir, cert, key, why);
         err = err ? err : pki_save(p, cert, key, why);
     } else {

@@ -217,13 +217,14 @@ static void findings_check_members(struct findings *f, bool has_majority)
             times = arena_printf(f->arena, "%s%s%s for %s", times, comma,
                                  m->name, span);
         } else if (silent_s && has_majority) {
-            findings_add(f,
-                         findings_is_unlisted(v, m) ? FINDING_MEMBER_UNLISTED
-                                                    : FINDING_MEMBER_DOWN,
-                         m, span,
-                         m->is_learner
-                             ? "this learner prevents other members from joining"
-                             : "it counts as a failed voter");
+            findings_add(
+                f,
+                findings_is_unlisted(v, m) ? FINDING_MEMBER_UNLISTED
+                                           : FINDING_MEMBER_DOWN,
+                m, span,
+                m->is_learner
+                    ? "this learner prevents other members from joining"
+                    : "it counts as a failed voter");
         }
     }
     if (!has_majority && v->own->plaintext_urls[0] == '\0') {

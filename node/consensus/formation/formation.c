@@ -22,8 +22,8 @@ enum {
        second at most. */
     ALONE_MS_MIN = 2000,
     ALONE_ROUNDS_MIN = 3,
-    /* After the first round in which a majority of the bootstrap members agree, the
-       others need one more to see this host's state. */
+    /* After the first round in which a majority of the bootstrap members agree,
+       the others need one more to see this host's state. */
     AGREED_MIN = 2,
 };
 
@@ -47,11 +47,12 @@ static bool formation_is_equal(const struct formation_volumes *a,
            memcmp(a->list, b->list, a->count * sizeof *a->list) == 0;
 }
 
-uint64_t history_id_of_founders(const struct formation_volumes *founders)
+uint64_t history_id_of_bootstrap_members(
+    const struct formation_volumes *bootstrap_members)
 {
     struct rng mixer = {0};
-    for (uint32_t i = 0; i < founders->count; i++) {
-        struct rng one = {founders->list[i]};
+    for (uint32_t i = 0; i < bootstrap_members->count; i++) {
+        struct rng one = {bootstrap_members->list[i]};
         mixer.state ^= rng_next(&one); /* independent of the order */
     }
     return rng_next(&mixer) | 1;
@@ -97,7 +98,7 @@ static bool formation_is_first(const struct formation *f,
 
 /* What the other hosts without data report. */
 struct formation_round {
-    struct buf missing;   /* " NAME (why)" for each host that has not responded */
+    struct buf missing; /* " NAME (why)" for each host that has not responded */
     struct buf differing; /* the same for hosts that expect another cluster */
     struct formation_volumes present; /* volumes of all hosts without data */
     const struct formation_volumes
@@ -112,8 +113,8 @@ static void formation_count_waiting(const struct formation *f,
 {
     round->present.list[round->present.count++] = r->volume;
     if ((round->heard == NULL || formation_is_first(f, host)) &&
-        formation_has_volume(&r->founders, f->volume)) {
-        round->heard = &r->founders;
+        formation_has_volume(&r->bootstrap_members, f->volume)) {
+        round->heard = &r->bootstrap_members;
     }
 }
 
@@ -154,13 +155,14 @@ static void formation_choose(struct formation *f,
                              uint64_t now_ms, struct buf *why)
 {
     bool is_alone = f->expected->count == 1;
-    if (formation_is_equal(&round->present, &f->founders) ||
+    if (formation_is_equal(&round->present, &f->bootstrap_members) ||
         f->rounds < (is_alone ? ALONE_ROUNDS_MIN : ROUNDS_MIN) ||
         now_ms - f->began_ms < (is_alone ? ALONE_MS_MIN : WAIT_MS_MIN)) {
         return;
     }
     if (formation_was_called(f, now_ms)) {
-        buf_append_str(why, "contacted by a member that has data from this cluster; not bootstrapping a new cluster");
+        buf_append_str(why, "contacted by a member that has data from this "
+                            "cluster; not bootstrapping a new cluster");
         return;
     }
     if (f->has_former_members) {
@@ -171,11 +173,12 @@ static void formation_choose(struct formation *f,
             "data directory to bootstrap a new cluster; then restart the node");
         return;
     }
-    f->founders = round->present;
+    f->bootstrap_members = round->present;
 }
 
-/* Whether a majority of the hosts are bootstrap members by the same list, and no bootstrap member
- * that responds has yet to learn it. The list determines the id of the history.
+/* Whether a majority of the hosts are bootstrap members by the same list, and
+ * no bootstrap member that responds has yet to learn it. The list determines
+ * the id of the history.
  */
 static bool formation_is_agreed(const struct formation *f,
                                 const struct formation_report *reports)
@@ -185,15 +188,15 @@ static bool formation_is_agreed(const struct formation *f,
         const struct formation_report *r = &reports[i];
         if (&f->expected->list[i] == f->self || r->state != FORMATION_WAITING ||
             strcmp(r->expects, f->expects) != 0 ||
-            !formation_has_volume(&f->founders, r->volume)) {
+            !formation_has_volume(&f->bootstrap_members, r->volume)) {
             continue;
         }
-        if (!formation_is_equal(&r->founders, &f->founders)) {
+        if (!formation_is_equal(&r->bootstrap_members, &f->bootstrap_members)) {
             return false;
         }
         agreeing++;
     }
-    return formation_has_volume(&f->founders, f->volume) &&
+    return formation_has_volume(&f->bootstrap_members, f->volume) &&
            agreeing * 2 > f->expected->count;
 }
 
@@ -226,8 +229,8 @@ static uint32_t formation_find_newest(const struct formation *f,
     return best;
 }
 
-/* Decides which bootstrap member restores. All hosts have responded in this round: one
- * that has not may be restoring. */
+/* Decides which bootstrap member restores. All hosts have responded in this
+ * round: one that has not may be restoring. */
 static enum formation_action
 formation_restore(const struct formation *f,
                   const struct formation_report *reports, struct buf *why)
@@ -260,10 +263,13 @@ formation_restore(const struct formation *f,
         const struct formation_backup *b = formation_backup_of(f, reports, i);
         /* Within one history a later state has no lower revision. */
         if (newest->time_s && b->revision && b->time_s > newest->time_s) {
-            buf_printf(why,
-                       "the backups on %s end at revision %" PRId64 ", but those on %s are more recent and end at revision %" PRId64 ", so they come from different clusters. Move the unwanted backups elsewhere and restart their host",
-                       hosts[best].name, newest->revision, hosts[i].name,
-                       b->revision);
+            buf_printf(
+                why,
+                "the backups on %s end at revision %" PRId64
+                ", but those on %s are more recent and end at revision %" PRId64
+                ", so they come from different clusters. Move the unwanted "
+                "backups elsewhere and restart their host",
+                hosts[best].name, newest->revision, hosts[i].name, b->revision);
             return FORMATION_WAIT;
         }
     }
@@ -284,27 +290,31 @@ formation_form(struct formation *f, const struct formation_report *reports,
                const struct formation_round *round, uint64_t now_ms,
                struct buf *why)
 {
-    const struct formation_volumes before = f->founders;
+    const struct formation_volumes before = f->bootstrap_members;
     if (round->differing.size) {
-        buf_append_str(why, "these hosts have a different node list, token or COFRE_RESTORE setting:");
+        buf_append_str(why, "these hosts have a different node list, token or "
+                            "COFRE_RESTORE setting:");
         buf_append_slice(why, buf_slice(&round->differing));
         buf_printf(why, "; this host has %s", f->expects);
     } else if (round->missing.size) {
-        buf_append_str(why, "this node has no data and found no running cluster; waiting for");
+        buf_append_str(
+            why,
+            "this node has no data and found no running cluster; waiting for");
         buf_append_slice(why, buf_slice(&round->missing));
     } else if (formation_is_first(f, f->self)) {
         formation_choose(f, round, now_ms, why);
     }
     if (!formation_is_first(f, f->self) && round->heard) {
-        f->founders = *round->heard;
+        f->bootstrap_members = *round->heard;
     }
-    f->agreed = formation_is_equal(&before, &f->founders) ? f->agreed : 0;
+    f->agreed =
+        formation_is_equal(&before, &f->bootstrap_members) ? f->agreed : 0;
     f->agreed = formation_is_agreed(f, reports) ? f->agreed + 1 : 0;
     if (f->agreed < AGREED_MIN) {
         return FORMATION_WAIT;
     }
     if (!f->restores) {
-        return FORMATION_FOUND;
+        return FORMATION_BOOTSTRAP;
     }
     return why->size ? FORMATION_WAIT : formation_restore(f, reports, why);
 }
@@ -339,7 +349,8 @@ formation_find_cluster(const struct formation *f,
             best ? formation_compare(best, r) : FORMATION_YIELDS;
         if (relation == FORMATION_CONFLICT) {
             buf_printf(why,
-                       "%s and %s have data from separate clusters; not joining either",
+                       "%s and %s have data from separate clusters; not "
+                       "joining either",
                        formation_name_of(f, reports, best),
                        formation_name_of(f, reports, r));
             return NULL;
@@ -405,38 +416,42 @@ formation_join(const struct formation *f,
 {
     const struct member *m =
         formation_find_self(f, reports, &d->cluster->members);
-    /* A bootstrap member is listed before it has run. The others may have started before
-     * it has learned that it is one. Its name has to match, because it may have
-     * the former address of another bootstrap member. */
+    /* A bootstrap member is listed before it has run. The others may have
+     * started before it has learned that it is one. Its name has to match,
+     * because it may have the former address of another bootstrap member. */
     if (m && !m->is_learner && strcmp(m->name, f->self->name) == 0 &&
         m->client_url_count == 0 &&
-        (formation_has_volume(&f->founders, f->volume) ||
-         formation_has_volume(&d->cluster->founders, f->volume))) {
+        (formation_has_volume(&f->bootstrap_members, f->volume) ||
+         formation_has_volume(&d->cluster->bootstrap_members, f->volume))) {
         if (d->cluster->members.cluster_id == f->expected->cluster_id) {
-            return FORMATION_FOUND;
+            return FORMATION_BOOTSTRAP;
         }
         /* The list of hosts has changed. The cluster still has the first one if
          * it has applied only the entries that add its first members. */
         if (!d->cluster->has_leader &&
             d->cluster->lineage.index == d->cluster->members.count &&
-            formation_has_volume(&d->cluster->founders, f->volume)) {
+            formation_has_volume(&d->cluster->bootstrap_members, f->volume)) {
             d->first_members = &d->cluster->members;
-            return FORMATION_FOUND;
+            return FORMATION_BOOTSTRAP;
         }
     }
     if (!d->cluster->has_leader) {
-        buf_printf(&d->why,
-                   "this node has no data; waiting for quorum in the cluster of %s",
-                   formation_name_of(f, reports, d->cluster));
+        buf_printf(
+            &d->why,
+            "this node has no data; waiting for quorum in the cluster of %s",
+            formation_name_of(f, reports, d->cluster));
         return FORMATION_WAIT;
     }
     if (m == NULL) {
         return FORMATION_ADD;
     }
     if (!formation_has_url(m, f->self)) {
-        buf_printf(&d->why,
-                   "this node has no data, and the cluster already has a member named %s at %s: give this node a unique name; or, if that member is permanently lost, run: cofrectl member remove %" PRIx64,
-                   f->self->name, m->peer_urls[0], m->id);
+        buf_printf(
+            &d->why,
+            "this node has no data, and the cluster already has a member named "
+            "%s at %s: give this node a unique name; or, if that member is "
+            "permanently lost, run: cofrectl member remove %" PRIx64,
+            f->self->name, m->peer_urls[0], m->id);
         return FORMATION_WAIT;
     }
     d->old = m;

@@ -1,22 +1,23 @@
 /*
  * Decides how a host without data begins: as one of the first members of a new
  * cluster, as a new member of a running one, or in place of a member whose data
- * it has lost; and which of two clusters that were formed separately joins the other.
- * The last table of docs/failures.md has all decisions.
+ * it has lost; and which of two clusters that were formed separately joins the
+ * other. docs/reference/discovery.md lists all decisions.
  *
  * Pure: server/start/form.c collects the reports of the other hosts, and
  * executes the decisions.
  *
  * A new cluster is formed only when all expected hosts report that they have no
- * data. The host whose name sorts first then chooses the bootstrap members (`founders`): the data
- * directories that exist at this time, by their random numbers. The others
- * learn the bootstrap members from each other. Only a bootstrap member starts a new cluster, so a
- * volume that is attached later, empty or with data, cannot lead to a second
- * one. The bootstrap members also determine the id of the cluster's history.
+ * data. The host whose name sorts first then chooses the bootstrap members
+ * (`bootstrap_members`): the data directories that exist at this time, by their
+ * random numbers. The others learn the bootstrap members from each other. Only
+ * a bootstrap member starts a new cluster, so a volume that is attached later,
+ * empty or with data, cannot lead to a second one. The bootstrap members also
+ * determine the id of the cluster's history.
  *
- * If the cluster begins with a backup, each bootstrap member then reads its backups and
- * reports the state that it can restore. The host with the newest state makes a
- * cluster of one member from it, and the others join.
+ * If the cluster begins with a backup, each bootstrap member then reads its
+ * backups and reports the state that it can restore. The host with the newest
+ * state makes a cluster of one member from it, and the others join.
  */
 #ifndef FORMATION_FORMATION_H
 #define FORMATION_FORMATION_H
@@ -41,7 +42,8 @@ void formation_volumes_encode(const struct formation_volumes *v,
                               struct buf *out);
 
 /* The id of the history that these volumes found; not 0. */
-uint64_t history_id_of_founders(const struct formation_volumes *founders);
+uint64_t history_id_of_bootstrap_members(
+    const struct formation_volumes *bootstrap_members);
 
 enum formation_backup_state {
     FORMATION_BACKUP_UNREPORTED, /* cofre 0.1: it expects the host whose name
@@ -64,9 +66,10 @@ struct formation_report {
                          or cannot be reached */
     uint64_t process; /* random number of the process; 0: not reported */
     uint64_t volume;  /* random number of the data directory; 0: not reported */
-    struct formation_volumes founders; /* the volumes that formed the cluster */
-    char *expects;                     /* WAITING: see formation_expect() */
-    struct formation_backup backup;    /* WAITING */
+    struct formation_volumes
+        bootstrap_members;          /* the volumes that formed the cluster */
+    char *expects;                  /* WAITING: see formation_expect() */
+    struct formation_backup backup; /* WAITING */
     /* MEMBER: */
     uint64_t member_id;     /* 0: not reported */
     struct members members; /* `cluster_id` and `removed` are set, too */
@@ -93,7 +96,7 @@ struct formation {
     bool restores; /* the new cluster begins with a backup */
     struct formation_backup backup;
     uint64_t volume;
-    struct formation_volumes founders; /* empty: not chosen yet */
+    struct formation_volumes bootstrap_members; /* empty: not chosen yet */
     uint64_t began_ms;
     uint32_t rounds;
     uint32_t agreed; /* consecutive rounds in which a majority of the hosts knew
@@ -115,7 +118,7 @@ void formation_expect(const struct members *expected, const char *token,
 
 enum formation_action {
     FORMATION_WAIT,
-    FORMATION_FOUND,        /* start as one of the first members */
+    FORMATION_BOOTSTRAP,    /* start as one of the first members */
     FORMATION_READ_BACKUPS, /* set formation.backup */
     FORMATION_RESTORE,      /* make a cluster of one member from the backup */
     FORMATION_ADD,          /* have the cluster add this host as a learner */
@@ -134,7 +137,8 @@ struct formation_decision {
 
 /* One round. `reports` has an element for each expected host, that of this host
  * is ignored. *ret borrows from `reports`; the caller releases ret->why. When
- * f->founders has changed, the caller stores it before the next report. */
+ * f->bootstrap_members has changed, the caller stores it before the next
+ * report. */
 void formation_decide(struct formation *f,
                       const struct formation_report *reports, uint64_t now_ms,
                       struct formation_decision *ret);

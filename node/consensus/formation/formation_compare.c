@@ -33,8 +33,8 @@ static bool formation_is_separate(const struct formation_report *a,
 }
 
 /* Whether `other` has a leader although it was left behind, or on a
- * different branch from the leader of `own`. It may know none of the hosts that could
- * tell it so. */
+ * different branch from the leader of `own`. It may know none of the hosts that
+ * could tell it so. */
 static bool formation_serves_apart(const struct formation_report *own,
                                    const struct formation_report *other)
 {

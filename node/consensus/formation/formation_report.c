@@ -26,7 +26,7 @@ void formation_report_encode(const struct formation_report *r, struct buf *out)
                "{\"process\":\"%" PRIx64 "\",\"volume\":\"%" PRIx64
                "\",\"founders\":[",
                r->process, r->volume);
-    formation_volumes_encode(&r->founders, out);
+    formation_volumes_encode(&r->bootstrap_members, out);
     buf_append_byte(out, ']');
     if (r->state == FORMATION_WAITING) {
         buf_append_str(out, ",\"expects\":");
@@ -75,14 +75,14 @@ static uint64_t formation_read_number(const json_t *text)
     return digits && text_parse_u64(digits, 16, &number) == 0 ? number : 0;
 }
 
-static int formation_read_founders(const json_t *root,
-                                   struct formation_report *r)
+static int formation_read_bootstrap_members(const json_t *root,
+                                            struct formation_report *r)
 {
-    const json_t *founders = json_object_get(root, "founders");
-    size_t count = json_array_size(founders);
+    const json_t *bootstrap_members = json_object_get(root, "founders");
+    size_t count = json_array_size(bootstrap_members);
     for (size_t i = 0; i < count && i < MEMBERS_MAX; i++) {
-        r->founders.list[r->founders.count++] =
-            formation_read_number(json_array_get(founders, i));
+        r->bootstrap_members.list[r->bootstrap_members.count++] =
+            formation_read_number(json_array_get(bootstrap_members, i));
     }
     return count > MEMBERS_MAX ? ERR_INVALID : 0;
 }
@@ -153,7 +153,7 @@ int formation_report_decode(struct slice json, struct formation_report *ret)
         ret->volume = formation_read_number(json_object_get(root, "volume"));
         const char *members =
             json_string_value(json_object_get(root, "members"));
-        err = formation_read_founders(root, ret);
+        err = formation_read_bootstrap_members(root, ret);
         err = err       ? err
               : members ? formation_read_member(root, members, ret)
                         : formation_read_waiting(root, ret);

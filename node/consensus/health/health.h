@@ -4,9 +4,10 @@
  * election timeout (timing.c), and which member should lead (leadership.c).
  *
  * Reports travel in heartbeats and their responses. A member that sends none,
- * such as an etcd member, keeps the cluster at the default timing and never gets the
- * leadership by a decision of this module. No member compares its clock with
- * that of another one. Raft's safety depends on none of these decisions.
+ * such as an etcd member, keeps the cluster at the default timing and never
+ * gets the leadership by a decision of this module. No member compares its
+ * clock with that of another one. Raft's safety depends on none of these
+ * decisions.
  *
  * Pure. Its only caller is `replica`, on the loop thread; all times are
  * monotonic.
@@ -66,7 +67,8 @@ enum health_reason {
 /* Why measurements or priorities have no effect. */
 enum health_obstacle {
     HEALTH_OBSTACLE_NONE,
-    HEALTH_OBSTACLE_NO_REPORTS,   /* a voter runs etcd or an older version of cofre */
+    HEALTH_OBSTACLE_NO_REPORTS,   /* a voter runs etcd or an older version of
+                                     cofre */
     HEALTH_OBSTACLE_FIXED_TIMING, /* another voter has configured timeouts */
     HEALTH_OBSTACLE_BAD_TIMING,   /* the leader's timeout is out of bounds */
     HEALTH_OBSTACLE_NO_PRIORITY,  /* all voters have priority 0 */
@@ -123,7 +125,8 @@ const struct health_status *health_status(const struct health *h);
 /* For how long the previous leader may still renew leases, since it has not
  * noticed the loss of its majority yet. At least an election timeout. */
 uint64_t health_overlap_ms(const struct health *h);
-/* The leader's raft_replicated_index(). False: the leader does not report it. */
+/* The leader's raft_replicated_index(). False: the leader does not report it.
+ */
 bool health_replicated_index(const struct health *h, uint64_t *ret_index);
 /* The measurements of a member, also of this one; NULL: no recent report. */
 const struct health_member *health_member(const struct health *h, uint64_t id);

@@ -79,7 +79,7 @@ enum lifecycle_step lifecycle_decide(const struct lifecycle *s,
                    : LIFECYCLE_BEGIN_LOG;
     }
     if (f->log == LIFECYCLE_LOG_ABSENT) {
-        return f->is_automatic && !has_data && !f->is_founder
+        return f->is_automatic && !has_data && !f->is_bootstrap_member
                    ? LIFECYCLE_FORM
                    : LIFECYCLE_CREATE_LOG;
     }

@@ -32,7 +32,8 @@ enum lifecycle_phase {
     LIFECYCLE_LEARNER,
     /* A forced recovery has a new history; the log may lack its entries. */
     LIFECYCLE_FORCING,
-    /* The host gives its cluster up, unless that is written to in the meantime. */
+    /* The host gives its cluster up, unless that is written to in the meantime.
+     */
     LIFECYCLE_YIELDING,
     /* The same by an operator's command, whatever the cluster has. */
     LIFECYCLE_ABANDONED,
@@ -47,9 +48,10 @@ struct lifecycle {
     enum lifecycle_phase phase;
     struct history history;
     uint64_t volume; /* random number of the data directory; 0: none yet */
-    struct formation_volumes founders;
+    struct formation_volumes bootstrap_members;
     /* ADDED: the new member. REQUESTED: the member to be replaced. Otherwise
-     * `cluster_id` is that of the list for which `founders` were chosen. */
+     * `cluster_id` is that of the list for which `bootstrap_members` were
+     * chosen. */
     uint64_t member_id, cluster_id;
     bool is_promoted; /* the member requests its promotion as a learner */
     /* REMOVED: the cluster may have continued without entries of this log. */
@@ -91,7 +93,7 @@ struct lifecycle_facts {
     enum lifecycle_log log;
     uint64_t log_member_id; /* of an open log */
     bool is_log_empty;
-    bool is_founder; /* result of LIFECYCLE_FORM */
+    bool is_bootstrap_member; /* result of LIFECYCLE_FORM */
     /* There is no other member, or none of them supports replacements. */
     bool is_irreplaceable;
     bool is_store_open;

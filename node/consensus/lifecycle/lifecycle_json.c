@@ -1,7 +1,7 @@
 /*
  * The file of the state. Ids are in hexadecimal, as in the log:
  *   {"format":1,"phase":"normal","history":"ID PARENT REVISION","volume":"ID",
- *    "founders":["ID",..],"member":"ID","cluster":"ID","promoted":false,
+ *    "bootstrap_members":["ID",..],"member":"ID","cluster":"ID","promoted":false,
  *    "restored":REVISION,"compared":false,"differs":false,"revokes":"ID",
  *    "superseded":"TERM","behind":false}
  * Absent fields are 0, and unknown ones are ignored; a change that older
@@ -48,7 +48,7 @@ void lifecycle_encode(const struct lifecycle *s, struct buf *out)
                "\"volume\":\"%" PRIx64 "\",\"founders\":[",
                LIFECYCLE_FORMAT, lifecycle_phase_name(s->phase), history,
                s->volume);
-    formation_volumes_encode(&s->founders, out);
+    formation_volumes_encode(&s->bootstrap_members, out);
     buf_printf(out,
                "],\"member\":\"%" PRIx64 "\",\"cluster\":\"%" PRIx64
                "\",\"promoted\":%s,\"restored\":%" PRId64
@@ -71,7 +71,7 @@ static bool lifecycle_read_fields(const json_t *root, struct lifecycle *s)
 {
     const char *phase = json_string_value(json_object_get(root, "phase"));
     const char *history = json_string_value(json_object_get(root, "history"));
-    const json_t *founders = json_object_get(root, "founders");
+    const json_t *bootstrap_members = json_object_get(root, "founders");
     while (phase && s->phase < LIFECYCLE_PHASES &&
            strcmp(phase, lifecycle_phase_name(s->phase)) != 0) {
         s->phase++;
@@ -86,10 +86,12 @@ static bool lifecycle_read_fields(const json_t *root, struct lifecycle *s)
                           &s->revoked_witness) &&
         lifecycle_read_id(json_object_get(root, "superseded"),
                           &s->superseded_term) &&
-        json_array_size(founders) <= MEMBERS_MAX;
-    for (size_t i = 0; is_valid && i < json_array_size(founders); i++) {
-        is_valid = lifecycle_read_id(json_array_get(founders, i),
-                                     &s->founders.list[s->founders.count++]);
+        json_array_size(bootstrap_members) <= MEMBERS_MAX;
+    for (size_t i = 0; is_valid && i < json_array_size(bootstrap_members);
+         i++) {
+        is_valid = lifecycle_read_id(
+            json_array_get(bootstrap_members, i),
+            &s->bootstrap_members.list[s->bootstrap_members.count++]);
     }
     s->is_promoted = json_is_true(json_object_get(root, "promoted"));
     s->is_left_behind = json_is_true(json_object_get(root, "behind"));

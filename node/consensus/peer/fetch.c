@@ -42,9 +42,8 @@ static void peer_fetch_finish(struct peer_exchange *x, int err)
     struct slice body = err ? slice_of(NULL, 0) : buf_slice(&x->body);
     const char *id = x->cluster_id ? x->cluster_id : "";
     if (err || status >= 400) {
-        log_debug("request to another host failed",
-                  LOG_STR("url", x->url), LOG_STR("path", x->path),
-                  LOG_INT("status", status),
+        log_debug("request to another host failed", LOG_STR("url", x->url),
+                  LOG_STR("path", x->path), LOG_INT("status", status),
                   LOG_STR("error", err ? err_text(err) : ""));
     }
     x->done(x->ctx, err, status, err ? "" : id, body);
@@ -156,7 +155,8 @@ const char *peer_explain_response(int status, struct slice body)
         return "its port expects TLS; use https://";
     }
     if (status == 400 && slice_starts(body, slice_str(NET_WRONG_SOURCE_TEXT))) {
-        return "it rejected this member's certificate, which does not include the address that this member connects from";
+        return "it rejected this member's certificate, which does not include "
+               "the address that this member connects from";
     }
     return status == 404 && slice_starts(body, slice_str("404 page not found"))
                ? "it is not a peer port; use the member's peer URL, not its "

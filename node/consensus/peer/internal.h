@@ -96,7 +96,7 @@ struct peer_instream {
     uint64_t due_ms;
     uint32_t backoff_ms;
     uint32_t url_at; /* number of the URL of `client` */
-    int status;      /* HTTP status of the last rejection, logged once; 0: none */
+    int status; /* HTTP status of the last rejection, logged once; 0: none */
 };
 
 void peer_instream_init(struct peer_instream *s, struct peer *p,
@@ -225,8 +225,8 @@ void peer_snapshot_out_orphan(struct peers *peers);
 
 struct peer_snapshot_in;
 
-/* Header field by which a cofre node announces that the snapshot's SHA-256 follows
- * the snapshot. etcd stores these bytes as part of the file, which the
+/* Header field by which a cofre node announces that the snapshot's SHA-256
+ * follows the snapshot. etcd stores these bytes as part of the file, which the
  * format allows. */
 #define PEER_HASH_FIELD "X-Cofre-Image-Hash"
 #define PEER_HASH_SHA256 "sha256"

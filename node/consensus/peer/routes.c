@@ -315,7 +315,8 @@ static bool routes_is_for_clients(const char *path)
 void peer_route_head(struct peer_server *s)
 {
     if (routes_is_for_clients(path_of(s))) {
-        static const char why[] = "404 page not found: this is a peer port; use one of the member's client URLs";
+        static const char why[] = "404 page not found: this is a peer port; "
+                                  "use one of the member's client URLs";
         s->route = ROUTE_NONE;
         net_log_rejected(conn_loop(s->conn), NET_FOR_PEERS,
                          conn_remote(s->conn), why);

@@ -362,7 +362,8 @@ void peer_snapshot_in_end(struct peer_snapshot_in *s)
         return;
     }
     if (s->snapshot_bytes <= (s->hash ? SNAPSHOT_HASH_SIZE : 0)) {
-        refuse_snapshot(s, 500, "failed to save KV snapshot", "the snapshot is empty");
+        refuse_snapshot(s, 500, "failed to save KV snapshot",
+                        "the snapshot is empty");
         return;
     }
     s->is_ended = true;

@@ -15,8 +15,8 @@ int raft_take_committed(struct raft *r, struct raft_message *m)
     const struct raft_conflict c = raft_epochs_compare(r, m);
     int err =
         raft_replication_is_sound(m) && !c.is_committed_here ? 0 : ERR_PROTOCOL;
-    /* If the commit index has advanced beyond m->index in the meantime, a leader is
-     * sending entries, and these are not needed. */
+    /* If the commit index has advanced beyond m->index in the meantime, a
+     * leader is sending entries, and these are not needed. */
     if (err == 0 && last > r->log.commit && m->index >= r->log.commit &&
         r->role != RAFT_LEADER && r->incoming.index == 0) {
         uint64_t term = m->term > r->term ? m->term : r->term;
@@ -31,7 +31,9 @@ int raft_take_committed(struct raft *r, struct raft_message *m)
         }
         err = follows ? raft_replication_merge(r, m, c.common) : ERR_NOT_FOUND;
         RAFT_DEBUG(r,
-                   "%" PRIx64 " received committed entries %" PRIu64 " to %" PRIu64 " from %" PRIx64 ", which is not the leader%s",
+                   "%" PRIx64 " received committed entries %" PRIu64
+                   " to %" PRIu64 " from %" PRIx64
+                   ", which is not the leader%s",
                    r->config.id, m->index + 1, last, m->from,
                    err ? ": they are not contiguous with the local log" : "");
         if (err == 0) {

@@ -346,8 +346,8 @@ void raft_election_tick(struct raft *r)
     }
     r->election_elapsed = 0;
     if (r->witness.answer_ticks) {
-        /* A new election would discard the witness's response. Members that have
-         * returned in the meantime may still decide this one. */
+        /* A new election would discard the witness's response. Members that
+         * have returned in the meantime may still decide this one. */
         request_votes(r, r->role == RAFT_PRE_CANDIDATE, false);
     } else if (r->leader || r->write_count == 0) {
         /* A member whose disk hangs would win each pre-vote, and its terms
@@ -390,10 +390,11 @@ static void note_vote(struct raft *r, const struct raft_message *m,
                       bool can_vote, bool granted)
 {
     const char *name = m->type == RAFT_MSG_PRE_VOTE ? "MsgPreVote" : "MsgVote";
-    const char *reason = granted    ? ""
-                         : can_vote ? ": its log is older"
-                         : r->vote  ? ": this member has already voted for another candidate"
-                                    : ": there is a leader";
+    const char *reason =
+        granted    ? ""
+        : can_vote ? ": its log is older"
+        : r->vote  ? ": this member has already voted for another candidate"
+                   : ": there is a leader";
     raft_note_debug(
         r,
         "%" PRIx64 " [logterm: %" PRIu64 ", index: %" PRIu64 ", vote: %" PRIx64

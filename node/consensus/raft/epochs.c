@@ -132,7 +132,8 @@ void raft_epochs_note_conflict(struct raft *r, const struct raft_message *m)
     r->conflict_count++;
     r->conflict_member = m->from;
     raft_note(r,
-              "%" PRIx64 " rejected %" PRIx64 ", whose log is missing entries that this member has committed",
+              "%" PRIx64 " rejected %" PRIx64
+              ", whose log is missing entries that this member has committed",
               r->config.id, m->from);
 }
 

@@ -161,8 +161,8 @@ bool raft_progress_is_stalled(const struct raft *r, const struct raft_peer *p)
     return r->stall_ticks != 0 && p->stalled_ticks >= r->stall_ticks;
 }
 
-/* Heartbeats are acknowledged without a write, so a member whose disk hangs still
- * responds. Without a witness the leader could do nothing about it. */
+/* Heartbeats are acknowledged without a write, so a member whose disk hangs
+ * still responds. Without a witness the leader could do nothing about it. */
 bool raft_progress_has_failed(const struct raft *r, const struct raft_peer *p)
 {
     return p->silent_ticks >= r->config.election_ticks ||

@@ -132,8 +132,8 @@ bool raft_message_is_remote(enum raft_message_type type);
  * The witness is a voter without a log and without a process: a few bytes on
  * storage that all members reach. Each member executes the witness's rules
  * itself: it reads the state, calls raft_witness_decide(), and replaces the
- * state if no other member has replaced it in the meantime. witness.c explains the
- * algorithm.
+ * state if no other member has replaced it in the meantime. witness.c explains
+ * the algorithm.
  */
 enum raft_witness_kind {
     RAFT_WITNESS_PRE_VOTE, /* never changes the state */
@@ -477,8 +477,8 @@ void raft_apply_witness(struct raft *r, uint64_t witness,
 enum raft_witness_answer
 raft_witness_decide(struct raft_witness_state *state,
                     const struct raft_witness_request *rq);
-/* Reports the response to a request; `term` is that of the state, or 0. Responses
- * to requests of an earlier term or election are ignored. */
+/* Reports the response to a request; `term` is that of the state, or 0.
+ * Responses to requests of an earlier term or election are ignored. */
 void raft_witness_answered(struct raft *r,
                            const struct raft_witness_request *rq,
                            enum raft_witness_answer answer, uint64_t term);
@@ -489,9 +489,9 @@ void raft_compact(struct raft *r, uint64_t index);
 
 /* The lowest index up to which some active follower has the log: it still needs
  * the entries after this index. Active means that it has responded within the
- * last one or two election timeouts. If these entries were dropped, a follower that has just installed a
- * snapshot would need another one. UINT64_MAX: there is no such follower, or
- * this member does not lead. */
+ * last one or two election timeouts. If these entries were dropped, a follower
+ * that has just installed a snapshot would need another one. UINT64_MAX: there
+ * is no such follower, or this member does not lead. */
 uint64_t raft_waited_for(const struct raft *r);
 /* On the leader, the index up to which every follower has confirmed the log in
  * this term. */

@@ -91,7 +91,8 @@ bool raft_has_ready(const struct raft *r)
     return r->flush || r->incoming_new || r->state_count > 0 ||
            r->out[r->filling].count > 0 ||
            r->out_persist[r->filling].count > 0 ||
-           l->persisting < raft_last_released(r) || appliable(r) > l->applying ||
+           l->persisting < raft_last_released(r) ||
+           appliable(r) > l->applying ||
            raft_ready_hard_state_differs(r, &r->ready_hard_state) ||
            raft_read_flushable(r) || r->witness.is_new;
 }

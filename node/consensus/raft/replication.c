@@ -474,7 +474,10 @@ void raft_replication_tick(struct raft *r)
             if (p->match < raft_log_last(&r->log) &&
                 ++p->stalled_ticks == r->config.election_ticks) {
                 RAFT_DEBUG(r,
-                           "%" PRIx64 " received no acknowledgment from %" PRIx64 " within an election timeout [match: %" PRIu64 ", silent ticks: %" PRIu32 "]",
+                           "%" PRIx64
+                           " received no acknowledgment from %" PRIx64
+                           " within an election timeout [match: %" PRIu64
+                           ", silent ticks: %" PRIu32 "]",
                            r->config.id, p->id, p->match, p->silent_ticks);
             }
         }

@@ -11,8 +11,8 @@ static bool is_from_leader(const struct raft_message *m)
            m->type == RAFT_MSG_SNAP;
 }
 
-/* Responses count only from members: a removed member must not raise the term of
- * the others. */
+/* Responses count only from members: a removed member must not raise the term
+ * of the others. */
 static bool is_answer(const struct raft_message *m)
 {
     return m->type == RAFT_MSG_APP_RESP || m->type == RAFT_MSG_VOTE_RESP ||
@@ -73,7 +73,9 @@ static bool check_message_term(struct raft *r, const struct raft_message *m)
     }
     if (ignored_for_lease(r, m)) {
         RAFT_DEBUG(r,
-                   "%" PRIx64 " [term: %" PRIu64 "] ignored a vote request from %" PRIx64 " at term %" PRIu64 ": heard from leader %" PRIx64 " %" PRIu32 " ticks ago",
+                   "%" PRIx64 " [term: %" PRIu64
+                   "] ignored a vote request from %" PRIx64 " at term %" PRIu64
+                   ": heard from leader %" PRIx64 " %" PRIu32 " ticks ago",
                    r->config.id, r->term, m->from, m->term, r->leader,
                    r->election_elapsed);
         return false;
@@ -187,7 +189,10 @@ int raft_step(struct raft *r, struct raft_message *m)
     }
     if (err == ERR_PROTOCOL) {
         RAFT_DEBUG(r,
-                   "%" PRIx64 " [term: %" PRIu64 ", commit: %" PRIu64 "] rejected a message of type %d from %" PRIx64 " [term: %" PRIu64 ", logterm: %" PRIu64 ", index: %" PRIu64 "], which violates the protocol",
+                   "%" PRIx64 " [term: %" PRIu64 ", commit: %" PRIu64
+                   "] rejected a message of type %d from %" PRIx64
+                   " [term: %" PRIu64 ", logterm: %" PRIu64 ", index: %" PRIu64
+                   "], which violates the protocol",
                    r->config.id, r->term, r->log.commit, (int)m->type, m->from,
                    m->term, m->log_term, m->index);
     }

@@ -188,9 +188,9 @@ static bool witness_same_vote(const struct raft_witness_request *a,
                   a->member_count * sizeof a->members[0]) == 0;
 }
 
-/* Requests the vote if it is the only one that is missing. A rejection because of
- * the log is final, so that a member that waits for another one causes no load
- * on the storage. */
+/* Requests the vote if it is the only one that is missing. A rejection because
+ * of the log is final, so that a member that waits for another one causes no
+ * load on the storage. */
 static void witness_request_vote(struct raft *r)
 {
     uint32_t granted, rejected;
@@ -367,7 +367,9 @@ static void witness_refused(struct raft *r,
         [RAFT_WITNESS_FAILED] = "its storage did not respond",
         [RAFT_WITNESS_REVOKED] = "it was revoked by a forced recovery",
     };
-    raft_note(r, "%" PRIx64 " did not obtain a %s from the witness at term %" PRIu64 ": %s",
+    raft_note(r,
+              "%" PRIx64
+              " did not obtain a %s from the witness at term %" PRIu64 ": %s",
               r->config.id, rq->kind == RAFT_WITNESS_RECORD ? "record" : "vote",
               rq->term, reasons[answer]);
     if (answer == RAFT_WITNESS_OLD_TERM && term > r->term) {
@@ -424,7 +426,8 @@ void raft_witness_answered(struct raft *r,
         return;
     }
     raft_note(r,
-              "%" PRIx64 " is committing with the witness at term %" PRIu64 ": %" PRIu32 " of %" PRIu32 " members are responding",
+              "%" PRIx64 " is committing with the witness at term %" PRIu64
+              ": %" PRIu32 " of %" PRIu32 " members are responding",
               r->config.id, r->term, rq->member_count, r->conf.voter_count);
     w->has_record = true;
     raft_replication_commit(r);

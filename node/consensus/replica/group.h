@@ -19,7 +19,7 @@ struct replica_group {
     uint32_t backoff_ms;
     uint64_t failed_ms;
 
-    uint64_t released_index, released_ms;          /* of the last round */
+    uint64_t released_index, released_ms;      /* of the last round */
     uint64_t seen_index, seen_commit, seen_ms; /* at the last call */
     struct replica_group_sample {
         uint64_t ms, entries, rounds;

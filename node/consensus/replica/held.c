@@ -70,8 +70,9 @@ void replica_held_step(struct replica *r, struct raft_message *m)
                      sizeof(struct held_proposal);
     if (r->stopping || r->held_bytes + bytes > HELD_BYTES_MAX) {
         replica_held_note(r, m,
-                          r->stopping ? "was dropped: this member is shutting down"
-                                      : "was dropped: too many proposals are waiting");
+                          r->stopping
+                              ? "was dropped: this member is shutting down"
+                              : "was dropped: too many proposals are waiting");
         raft_message_release(m);
         return;
     }

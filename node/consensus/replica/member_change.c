@@ -233,7 +233,8 @@ void member_change_apply(struct members *ms, const struct member_change *c)
     if (c->type == RAFT_CONF_REMOVE_NODE) {
         members_remove(ms, c->member.id);
         if (c->raise_revision) {
-            ms->witness = 0; /* it may know of entries that are permanently lost */
+            ms->witness =
+                0; /* it may know of entries that are permanently lost */
         }
         return;
     }

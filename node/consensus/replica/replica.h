@@ -94,8 +94,8 @@ void members_to_json(const struct members *ms, struct buf *out);
 /* Parses the above. ERR_INVALID: it is not an array of at most MEMBERS_MAX
  * members. */
 int members_from_json(struct slice json, struct members *ret_members);
-/* Reads the members from the JSON of a v2 store, which the Raft snapshots of etcd
- * up to 3.5 contain. *ret_has_keys: the store also has keys of the v2 API.
+/* Reads the members from the JSON of a v2 store, which the Raft snapshots of
+ * etcd up to 3.5 contain. *ret_has_keys: the store also has keys of the v2 API.
  * ERR_INVALID: it has no valid list of members. */
 int members_from_v2(struct slice json, struct members *ret_members,
                     bool *ret_has_keys);
@@ -111,8 +111,8 @@ struct member_change {
      * 0. */
     int64_t raise_revision;
     /* UPDATE_NODE that also replaces the witness. Its member is the proposer,
-     * unchanged: an etcd member, which ignores the witness, applies it without any
-     * effect. */
+     * unchanged: an etcd member, which ignores the witness, applies it without
+     * any effect. */
     bool sets_witness;
     uint64_t witness; /* 0: none */
     /* The same for the identity of the history, as history_encode() writes it;
@@ -195,8 +195,8 @@ struct replica_proposal {
 };
 
 struct replica_read {
-    /* 0: the store may be read now; ERR_TIMEOUT, including when there is no leader;
-     * ERR_LEADER_CHANGED; ERR_CLOSED: the member stops. */
+    /* 0: the store may be read now; ERR_TIMEOUT, including when there is no
+     * leader; ERR_LEADER_CHANGED; ERR_CLOSED: the member stops. */
     void (*done)(struct replica_read *rd, int err);
     /* Private to replica: */
     struct list link;

@@ -37,8 +37,8 @@ static void audit_put_gap(struct audit *a)
         buf_printf(&a->lines,
                    "{\"ts\":\"%s\",\"lost\":%llu,\"since\":\"%s\"}\n", a->now,
                    (unsigned long long)a->missing, a->missing_since);
-        log_warn("audit log lines were lost",
-                 LOG_STR("audit-log", a->place), LOG_UINT("lines", a->missing),
+        log_warn("audit log lines were lost", LOG_STR("audit-log", a->place),
+                 LOG_UINT("lines", a->missing),
                  LOG_STR("since", a->missing_since));
         a->missing = 0;
     }
@@ -49,9 +49,9 @@ static void audit_drop(struct audit *a)
     a->stats.lost++;
     if (a->missing++ == 0) {
         memcpy(a->missing_since, a->now, sizeof a->now);
-        log_warn(
-            "the audit log buffer is full; dropping lines until the log can be written",
-            LOG_STR("audit-log", a->place));
+        log_warn("the audit log buffer is full; dropping lines until the log "
+                 "can be written",
+                 LOG_STR("audit-log", a->place));
     }
 }
 

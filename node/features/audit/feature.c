@@ -67,11 +67,12 @@ static void audit_metrics(void *state, struct buf *out)
         struct audit_stats stats;
         audit_get_stats(s->audit, &stats);
         metric_counter(out, "cofre_audit_log_lines_total",
-                       "Total number of lines generated for the audit log.", (double)stats.lines);
-        metric_counter(
-            out, "cofre_audit_log_lost_lines_total",
-            "Total number of audit log lines that could not be written and were lost.",
-            (double)stats.lost);
+                       "Total number of lines generated for the audit log.",
+                       (double)stats.lines);
+        metric_counter(out, "cofre_audit_log_lost_lines_total",
+                       "Total number of audit log lines that could not be "
+                       "written and were lost.",
+                       (double)stats.lost);
     }
 }
 

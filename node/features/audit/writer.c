@@ -36,7 +36,8 @@ static void audit_writer_log_failure(struct audit_writer *w, int number)
 {
     if (!w->is_failing) {
         w->is_failing = true;
-        log_warn("cannot write the audit log; buffering lines in memory until the buffer is full",
+        log_warn("cannot write the audit log; buffering lines in memory until "
+                 "the buffer is full",
                  LOG_STR("audit-log", w->place),
                  LOG_STR("error", number == ENXIO || number == EPIPE
                                       ? "the pipe has no reader"

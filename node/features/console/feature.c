@@ -115,7 +115,8 @@ static void console_answer_status(struct node *n, struct admin_request *rq)
     const char *token = admin_header(rq, "Authorization");
     uint64_t id = 0;
     if (member == NULL || text_parse_u64(member, 10, &id) != 0) {
-        admin_answer(rq, 400, ADMIN_TEXT, slice_str("missing or invalid member parameter\n"));
+        admin_answer(rq, 400, ADMIN_TEXT,
+                     slice_str("missing or invalid member parameter\n"));
     } else if (auth_is_on(node_auth(n)) &&
                api_user_of_token(node_api(n), token ? token : "").size == 0) {
         console_answer_json(rq, 401, slice_of(NULL, 0));

@@ -114,8 +114,9 @@ static int registry_read_size(struct registry *g, uint64_t *ret_size)
 {
     Pb__RangeResponse *r = registry_read(g, "_config/size", false);
     if (r == NULL) {
-        return registry_wait(g, mem_printf("waiting for the discovery service: %s",
-                                           buf_text(&g->why)));
+        return registry_wait(g,
+                             mem_printf("waiting for the discovery service: %s",
+                                        buf_text(&g->why)));
     }
     char text[24] = "";
     if (r->n_kvs && r->kvs[0]->value.len < sizeof text) {
@@ -125,7 +126,8 @@ static int registry_read_size(struct registry *g, uint64_t *ret_size)
     return text_parse_u64(text, 10, ret_size) == 0 && *ret_size > 0 &&
                    *ret_size <= MEMBERS_MAX
                ? 0
-               : registry_fail(g, "discovery: the cluster size in _config/size is missing or invalid");
+               : registry_fail(g, "discovery: the cluster size in _config/size "
+                                  "is missing or invalid");
 }
 
 /* Sets the configuration's initial_cluster when all members have registered. */
@@ -148,7 +150,8 @@ static int registry_read_members(struct registry *g, uint64_t size)
     int err = 0;
     protobuf_c_message_free_unpacked(&r->base, NULL);
     if (!has_own && count >= size) {
-        char *why = mem_printf("discovery: the cluster for this token is full; it already has %" PRIu64 " nodes",
+        char *why = mem_printf("discovery: the cluster for this token is full; "
+                               "it already has %" PRIu64 " nodes",
                                size);
         err = registry_fail(g, why);
         free(why);
@@ -156,8 +159,10 @@ static int registry_read_members(struct registry *g, uint64_t size)
         registry_put_own(g);
         err = ERR_AGAIN;
     } else if (count < size) {
-        err = registry_wait(g, mem_printf("waiting for %" PRIu64 " of %" PRIu64 " nodes to register with this discovery token",
-                                          size - count, size));
+        err = registry_wait(
+            g, mem_printf("waiting for %" PRIu64 " of %" PRIu64
+                          " nodes to register with this discovery token",
+                          size - count, size));
     }
     if (err == 0) {
         free(g->config->initial_cluster);

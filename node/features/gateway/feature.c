@@ -33,8 +33,10 @@ static const char *moments_find(const struct times *times, int64_t at_s,
         return NULL;
     }
     *ret_revision = 1;
-    return times_was_empty(times, at_s) ? NULL
-                                        : "this member has no record of the changes at that time; use rev to specify a revision";
+    return times_was_empty(times, at_s)
+               ? NULL
+               : "this member has no record of the changes at that time; use "
+                 "rev to specify a revision";
 }
 
 static const char *moments_revision_at(void *node, const char *moment,

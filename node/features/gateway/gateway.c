@@ -32,7 +32,8 @@ static void gateway_error_json(struct buf *out, enum grpc_code code,
 {
     const char *help =
         strcmp(text, PROTO_USER_EMPTY_TEXT) == 0
-            ? "; send the token from /v3/auth/authenticate in the Authorization header, even if you use a client certificate"
+            ? "; send the token from /v3/auth/authenticate in the "
+              "Authorization header, even if you use a client certificate"
             : "";
     char *message = mem_printf("%s%s", text, help);
     buf_printf(out, "{\"code\":%d,\"message\":", code);

@@ -38,8 +38,8 @@ struct gateway_config {
     uint32_t message_bytes_max; /* gRPC's limit for a request */
     /* The times of revisions; NULL: this process does not record them. */
     const struct gateway_times *times;
-    /* The mark distinguishes a revision from the same one after a restore; 0: unknown.
-     * Both are NULL if this process has no store. */
+    /* The mark distinguishes a revision from the same one after a restore; 0:
+     * unknown. Both are NULL if this process has no store. */
     uint32_t (*mark)(void *ctx, int64_t revision);
     bool (*has_revision)(void *ctx, uint64_t mark, int64_t revision);
     /* The user of a token, borrowed; empty: none. NULL: this process knows no

@@ -210,7 +210,8 @@ static void key_find_moment(struct gateway_call *c)
     k->why = config->times
                  ? config->times->revision_at(config->ctx, k->request.at,
                                               &k->request.revision)
-                 : "a proxy does not record the times of changes; send this request to a member";
+                 : "a proxy does not record the times of changes; send this "
+                   "request to a member";
     k->status = k->why ? 400 : 0;
 }
 

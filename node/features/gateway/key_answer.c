@@ -242,7 +242,8 @@ void key_answer_value(struct gateway_call *c)
     bool is_text = text_is_utf8(value) && !memchr(value.data, 0, value.size);
     int status = verdict == KEY_PROCEED ? key_cut_range(c, &value) : 200;
     if (status == 416) {
-        key_refuse(c, status, "the requested range starts beyond the end of the value");
+        key_refuse(c, status,
+                   "the requested range starts beyond the end of the value");
         return;
     }
     key_answer(c, status, is_text ? KEY_TEXT : "application/octet-stream",

@@ -12,7 +12,8 @@
 enum {
     /* A list that is shorter is one response with a length. */
     PART_BYTES = 64 << 10,
-    /* Keys in a Range, for an etcd member behind a proxy that has no RangeStream. */
+    /* Keys in a Range, for an etcd member behind a proxy that has no
+       RangeStream. */
     PAGE_KEYS = 1000,
     PAGE_KEYS_WITH_VALUES = 16,
 };

@@ -150,8 +150,9 @@ static void key_login_on_first(struct gateway_call *c)
     struct slice all = buf_slice(&plain);
     const uint8_t *colon = all.size ? memchr(all.data, ':', all.size) : NULL;
     if (err || colon == NULL) {
-        key_refuse(c, 400,
-                   "Authorization: Basic requires NAME:PASSWORD encoded in base64");
+        key_refuse(
+            c, 400,
+            "Authorization: Basic requires NAME:PASSWORD encoded in base64");
     } else {
         size_t name = (size_t)(colon - all.data);
         struct buf *m = key_message(c);

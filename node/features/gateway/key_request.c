@@ -169,7 +169,8 @@ static const char *key_read_query(struct arena *arena, const char *query,
         const struct key_parameter *p = key_find_parameter(name, verb);
         if (size && p == NULL) {
             return arena_printf(arena,
-                                "%s does not accept the parameter \"%.*s\"; if the ? is part of the key, encode it as %%3F",
+                                "%s does not accept the parameter \"%.*s\"; if "
+                                "the ? is part of the key, encode it as %%3F",
                                 method, (int)name_size, query);
         }
         if (size && (strlen((const char *)value.data) != value.size ||
@@ -224,7 +225,8 @@ static int key_read_header_line(struct arena *arena, const char *name,
 {
     static const char basic[] = "Basic ";
     if (!key_read_condition(arena, name, value, &r->conditions)) {
-        *ret_why = "If-Match and If-None-Match must be * or ETags from earlier responses, such as \"17\"";
+        *ret_why = "If-Match and If-None-Match must be * or ETags from earlier "
+                   "responses, such as \"17\"";
         return 400;
     }
     if (strcasecmp(name, "last-event-id") == 0 && *value) {
@@ -250,7 +252,8 @@ static int key_read_header_line(struct arena *arena, const char *name,
     }
     if (is_write && strcasecmp(name, "content-encoding") == 0 &&
         strcasecmp(value, "identity") != 0) {
-        *ret_why = "values are stored as sent; send this one uncompressed, or omit Content-Encoding";
+        *ret_why = "values are stored as sent; send this one uncompressed, or "
+                   "omit Content-Encoding";
         return 415;
     }
     if (is_write && strcasecmp(name, "content-range") == 0) {
@@ -259,7 +262,8 @@ static int key_read_header_line(struct arena *arena, const char *name,
     }
     if (is_write && strcasecmp(name, "content-type") == 0 &&
         strncasecmp(value, "multipart/", 10) == 0) {
-        *ret_why = "form uploads are not supported; with curl, send the value using -T FILE or --data-binary @FILE";
+        *ret_why = "form uploads are not supported; with curl, send the value "
+                   "using -T FILE or --data-binary @FILE";
         return 415;
     }
     return 0;
@@ -294,7 +298,8 @@ static const char *key_check(const struct key_request *r)
     bool is_primitive = r->action == KEY_INCREMENT || r->action == KEY_LOCK ||
                         r->action == KEY_RENEW;
     if (r->is_folder && (r->action == KEY_WRITE || is_primitive)) {
-        return "the URL ends in a slash, so it does not name a key; if the slash is part of the key, encode it as %2F";
+        return "the URL ends in a slash, so it does not name a key; if the "
+               "slash is part of the key, encode it as %2F";
     }
     if (!r->is_folder && (r->is_recursive || r->has_values)) {
         return "recurse and values require a URL that ends in a slash";
@@ -304,16 +309,19 @@ static const char *key_check(const struct key_request *r)
     }
     if (key_has_conditions(&r->conditions) &&
         (is_primitive || (r->is_folder && r->action == KEY_DELETE))) {
-        return "conditions are supported only for reads, and for writing or deleting a single key";
+        return "conditions are supported only for reads, and for writing or "
+               "deleting a single key";
     }
     if (r->action == KEY_LOCK && r->ttl_s == 0) {
         return "a lock requires a TTL; add &ttl=60s";
     }
     if ((r->action == KEY_INCREMENT || r->action == KEY_RENEW) && r->ttl_s) {
-        return "increment and renew keep the key's TTL, so they cannot be combined with ttl";
+        return "increment and renew keep the key's TTL, so they cannot be "
+               "combined with ttl";
     }
     if ((r->revision || r->at) && r->action != KEY_READ) {
-        return "rev and at read past revisions, so they cannot be combined with wait";
+        return "rev and at read past revisions, so they cannot be combined "
+               "with wait";
     }
     if (r->revision && r->at) {
         return "rev and at are mutually exclusive";
@@ -329,14 +337,16 @@ int key_request_read(struct arena *arena, const char *method,
     *r = (struct key_request){.after.revision = -1};
     int verb = key_read_method(method, r);
     if (verb == 0) {
-        *ret_why = "use GET to read a key, PUT to write it, or DELETE to delete it";
+        *ret_why =
+            "use GET to read a key, PUT to write it, or DELETE to delete it";
         return 405;
     }
     target += sizeof GATEWAY_KEY_PREFIX - 1;
     size_t size = strcspn(target, "?");
     r->is_folder = size == 0 || target[size - 1] == '/';
     if (!key_decode(arena, slice_of(target, size), &r->name)) {
-        *ret_why = "the URL has a % that is not followed by two hex digits; encode a literal % as %25";
+        *ret_why = "the URL has a % that is not followed by two hex digits; "
+                   "encode a literal % as %25";
         return 400;
     }
     for (size_t i = 0; headers[i]; i += 2) {

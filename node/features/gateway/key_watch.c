@@ -70,7 +70,8 @@ static void key_watch_answer_change(struct gateway_call *c, struct slice events)
 static void key_watch_refuse_position(struct gateway_call *c)
 {
     key_refuse(c, 410,
-               "the changes after this revision are not available; read the keys again");
+               "the changes after this revision are not available; read the "
+               "keys again");
 }
 
 /* ---- follow ---- */

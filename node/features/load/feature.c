@@ -44,9 +44,10 @@ static void load_metrics(void *state, struct buf *out)
     } metrics[] = {
         {"cofre_prefix_requests",
          "Requests per second for the keys under a busy prefix."},
-        {"cofre_prefix_bytes", "Bytes received and sent per second for the keys under a busy prefix."},
-        {"cofre_prefix_work",
-         "Seconds of thread time spent per second on the keys under a busy prefix."},
+        {"cofre_prefix_bytes", "Bytes received and sent per second for the "
+                               "keys under a busy prefix."},
+        {"cofre_prefix_work", "Seconds of thread time spent per second on the "
+                              "keys under a busy prefix."},
     };
     if (s->load == NULL || auth_is_on(node_auth(n))) {
         return;

@@ -105,7 +105,8 @@ bool load_serve_requests(void *state, struct admin_request *rq,
         requests_write(&page);
     } else {
         buf_append_str(&page.out,
-                       "only root can view requests; send the token from /v3/auth/authenticate in the Authorization header\n");
+                       "only root can view requests; send the token from "
+                       "/v3/auth/authenticate in the Authorization header\n");
     }
     admin_reply(rq, is_allowed ? 200 : 403, headers, buf_slice(&page.out));
     buf_release(&page.out);

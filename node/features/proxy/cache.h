@@ -1,12 +1,12 @@
 /*
- * Responses to ranges, kept for serializable requests. Pure. A response is found
- * by the client's credentials and the whole request. The least used responses are
- * removed when there are too many or they are too large together.
+ * Responses to ranges, kept for serializable requests. Pure. A response is
+ * found by the client's credentials and the whole request. The least used
+ * responses are removed when there are too many or they are too large together.
  *
  * A write through this proxy removes the responses of the current revision that
  * it overlaps, before it is sent and when it completes; a response that was in
- * flight at the time is not kept. Writes that bypass this proxy and expired leases
- * are not noticed: serializable allows that.
+ * flight at the time is not kept. Writes that bypass this proxy and expired
+ * leases are not noticed: serializable allows that.
  */
 #ifndef PROXY_CACHE_H
 #define PROXY_CACHE_H
@@ -52,8 +52,8 @@ void cache_fill_begin(struct cache *c, struct cache_fill *f, struct slice token,
  * there is none. */
 void cache_fill_end(struct cache *c, struct cache_fill *f, struct slice answer,
                     int64_t revision);
-/* A write of this revision has completed. Responses of older revisions come from
- * members that lag. */
+/* A write of this revision has completed. Responses of older revisions come
+ * from members that lag. */
 void cache_written(struct cache *c, int64_t revision);
 
 /* Removes responses for the keys from `key` to `end` (as in a request: empty,

@@ -15,7 +15,8 @@ static const struct pflag flags[] = {
     {"endpoints", PFLAG_LIST, "127.0.0.1:2379",
      "comma-separated member endpoints, used in round-robin order"},
     {"advertise-client-url", PFLAG_STRING, "127.0.0.1:23790",
-     "address that MemberList returns instead of the members' addresses; if empty, it returns theirs"},
+     "address that MemberList returns instead of the members' addresses; if "
+     "empty, it returns theirs"},
     {"namespace", PFLAG_STRING, "", "prefix added to every key"},
     {"metrics-addr", PFLAG_STRING, "",
      "URL of a separate listener for metrics and health checks"},
@@ -39,9 +40,11 @@ static const struct pflag flags[] = {
      "maximum number of concurrent HTTP/2 streams per client connection"},
     {"debug", PFLAG_BOOL, "false", "enable debug-level logging"},
     {"endpoints-auto-sync-interval", PFLAG_DURATION, "0",
-     "interval for updating the endpoints from the member list; 0 disables updates"},
+     "interval for updating the endpoints from the member list; 0 disables "
+     "updates"},
     {"resolver-prefix", PFLAG_STRING, "",
-     "prefix under which proxies register so that they can list each other in MemberList"},
+     "prefix under which proxies register so that they can list each other in "
+     "MemberList"},
     {"resolver-ttl", PFLAG_INT, "0",
      "TTL of the registration's lease, in seconds"},
     {"discovery-srv", PFLAG_STRING, "",
@@ -50,7 +53,8 @@ static const struct pflag flags[] = {
     {"insecure-discovery", PFLAG_BOOL, "false",
      "also accept SRV records of endpoints without TLS"},
     {"cert", PFLAG_STRING, "",
-     "client certificate for connections to members; it must not have a Common Name"},
+     "client certificate for connections to members; it must not have a Common "
+     "Name"},
     {"key", PFLAG_STRING, "", "private key for --cert"},
     {"cacert", PFLAG_STRING, "", "CA certificate used to verify the members"},
     {"insecure-skip-tls-verify", PFLAG_BOOL, "false",
@@ -58,7 +62,8 @@ static const struct pflag flags[] = {
     {"cert-file", PFLAG_STRING, "", "server certificate of the listener"},
     {"key-file", PFLAG_STRING, "", "private key for --cert-file"},
     {"trusted-ca-file", PFLAG_STRING, "",
-     "CA certificate used to verify clients; if set, every client must present a certificate"},
+     "CA certificate used to verify clients; if set, every client must present "
+     "a certificate"},
     {"client-crl-file", PFLAG_STRING, "",
      "certificate revocation list for client certificates"},
     {"listen-cipher-suites", PFLAG_LIST, "",
@@ -76,7 +81,8 @@ static const struct pflag flags[] = {
     {"enable-pprof", PFLAG_BOOL, "false", "enable Go runtime profiling", 0,
      PFLAG_WARNS},
     {"experimental-serializable-ordering", PFLAG_BOOL, "false",
-     "ensure that serializable reads never return an older revision", 0, PFLAG_REFUSED},
+     "ensure that serializable reads never return an older revision", 0,
+     PFLAG_REFUSED},
     {"experimental-leasing-prefix", PFLAG_STRING, "",
      "leasing prefix for disconnected reads", 0, PFLAG_REFUSED},
     {"experimental-enable-grpc-logging", PFLAG_BOOL, "false",

@@ -263,7 +263,8 @@ static void version(struct page *g)
         proxy_http_fetch(g, &from, "/version", VERSION_MS, on_version);
         return;
     }
-    admin_answer(g->rq, 503, text_plain, slice_str("no member is responding\n"));
+    admin_answer(g->rq, 503, text_plain,
+                 slice_str("no member is responding\n"));
     page_free(g);
 }
 

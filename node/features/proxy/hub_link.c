@@ -119,8 +119,8 @@ static void hub_broadcast_drop(struct hub_broadcast *b)
  * now or when its create is acknowledged. */
 static void hub_broadcast_cancel(struct hub_broadcast *b)
 {
-    /* A pending broadcast is freed when its response arrives, since the responses come
-     * in the order of the creates. */
+    /* A pending broadcast is freed when its response arrives, since the
+     * responses come in the order of the creates. */
     if (b->id && !b->is_created) {
         return;
     }
@@ -154,9 +154,9 @@ void hub_subscribe(struct hub_watcher *w)
     struct hub_link *l = w->stream->link;
     struct hub_group *g = group_of(l, w->key, w->end);
     struct hub_broadcast *found = NULL;
-    /* Clients get their responses in order, so no watcher joins while another one of
-     * its stream waits for "created". Each of these has its own broadcast, and
-     * a burst of them must not be searched. */
+    /* Clients get their responses in order, so no watcher joins while another
+     * one of its stream waits for "created". Each of these has its own
+     * broadcast, and a burst of them must not be searched. */
     bool must_wait = w->stream->created_pending > !w->is_created_sent;
     list_each(it, safe, &g->broadcasts)
     {
@@ -262,7 +262,8 @@ static void end_link(struct hub_link *l, enum grpc_code code, const char *text)
 static void hub_link_lose(struct hub_link *l)
 {
     l->hub->config.ops.close(l->uplink);
-    end_link(l, GRPC_UNAVAILABLE, "the member requires the client to authenticate again");
+    end_link(l, GRPC_UNAVAILABLE,
+             "the member requires the client to authenticate again");
 }
 
 static bool proxy_hub_link_on_down(void *ctx, enum grpc_code code,

@@ -39,9 +39,15 @@ static void put_keeper(struct proxy *p, struct buf *out)
 {
     struct keeper_stats keeper;
     keeper_get_stats(p->keeper, &keeper);
-    buf_printf(out,
-               "# HELP cofre_proxy_keepalives_asked_total Lease keep-alives received from clients.\n# TYPE cofre_proxy_keepalives_asked_total counter\ncofre_proxy_keepalives_asked_total %" PRIu64 "\n# HELP cofre_proxy_keepalives_sent_total Lease keep-alives sent to members.\n# TYPE cofre_proxy_keepalives_sent_total counter\ncofre_proxy_keepalives_sent_total %" PRIu64 "\n",
-               keeper.received, keeper.sent);
+    buf_printf(
+        out,
+        "# HELP cofre_proxy_keepalives_asked_total Lease keep-alives received "
+        "from clients.\n# TYPE cofre_proxy_keepalives_asked_total "
+        "counter\ncofre_proxy_keepalives_asked_total %" PRIu64
+        "\n# HELP cofre_proxy_keepalives_sent_total Lease keep-alives sent to "
+        "members.\n# TYPE cofre_proxy_keepalives_sent_total "
+        "counter\ncofre_proxy_keepalives_sent_total %" PRIu64 "\n",
+        keeper.received, keeper.sent);
 }
 
 /* ---- RPCs ---- */

@@ -9,7 +9,8 @@
 #include "internal.h"
 #include "proto/proto.h"
 
-_Static_assert(GRPC_UNAUTHENTICATED + 1 == PROXY_CODES, "one counter per status code");
+_Static_assert(GRPC_UNAUTHENTICATED + 1 == PROXY_CODES,
+               "one counter per status code");
 
 /* ---- RPCs ---- */
 

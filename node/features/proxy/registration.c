@@ -161,8 +161,9 @@ static void registration_on_left(void *ctx, enum grpc_code code,
     struct registration *r = ctx;
     r->call = NULL;
     if (code != GRPC_OK) {
-        log_warn("could not revoke the registration; it will expire with its lease",
-                 LOG_STR("error", text));
+        log_warn(
+            "could not revoke the registration; it will expire with its lease",
+            LOG_STR("error", text));
     }
     r->left(r->left_ctx);
 }

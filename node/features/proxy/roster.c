@@ -22,7 +22,8 @@ struct roster {
     uint64_t pause_ms;
     struct upstream_call *load; /* NULL: no load in progress */
     struct buf request;
-    int err; /* result of decoding the response; ERR_NOT_FOUND: no response yet */
+    int err; /* result of decoding the response; ERR_NOT_FOUND: no response yet
+              */
     void *uplink;
     bool is_over; /* the watch has ended: ignore further messages */
 };
@@ -64,7 +65,8 @@ static void proxy_roster_on_watch(void *ctx, struct slice message)
     }
     int err = registry_watch(r->registry, message);
     if (err) {
-        log_warn("the watch on the registered proxies was closed", LOG_ERR(err));
+        log_warn("the watch on the registered proxies was closed",
+                 LOG_ERR(err));
         restart_later(r);
         return;
     }

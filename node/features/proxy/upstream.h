@@ -5,9 +5,9 @@
  *
  * The list of endpoints may change (upstream_set()). New calls use only the new
  * list. Calls at a removed endpoint stay there, since its member may still
- * respond. A bidirectional stream moves when its connection ends; its owner then
- * resumes it without a gap. The connection is closed when no call or stream
- * uses it.
+ * respond. A bidirectional stream moves when its connection ends; its owner
+ * then resumes it without a gap. The connection is closed when no call or
+ * stream uses it.
  */
 #ifndef PROXY_UPSTREAM_H
 #define PROXY_UPSTREAM_H
@@ -59,8 +59,8 @@ struct upstream_request {
     bool is_stream;     /* many responses, only as fast as the client reads */
 };
 
-/* Starts a call with a single request. The handler gets the responses and, once,
- * the status, always after this has returned. */
+/* Starts a call with a single request. The handler gets the responses and,
+ * once, the status, always after this has returned. */
 struct upstream_call *upstream_start(struct upstream *u,
                                      const struct upstream_request *request,
                                      const struct grpc_client_handler *h,

@@ -1,8 +1,8 @@
 /*
  * Fair shares of a saturated member. Each request costs time of the loop, of
  * the I/O threads and of the log. While only one client is active, or the
- * member has time to spare, every request is admitted immediately. Otherwise each
- * client gets a rate, and its requests above that rate wait here.
+ * member has time to spare, every request is admitted immediately. Otherwise
+ * each client gets a rate, and its requests above that rate wait here.
  *
  *   capacity  the cost of the admitted requests, divided by the part of the
  *             time in which the member was busy

@@ -409,10 +409,12 @@ static void sharing_metrics(void *state, struct buf *out)
 {
     const struct sharing *s = state;
     metric_gauge(out, "cofre_share_waiting_requests",
-                 "Number of requests that are currently delayed because their client exceeds its share.",
+                 "Number of requests that are currently delayed because their "
+                 "client exceeds its share.",
                  (double)s->fair.waiting_count);
     metric_counter(out, "cofre_share_delayed_requests_total",
-                   "Total number of requests that were delayed because their client exceeded its share.",
+                   "Total number of requests that were delayed because their "
+                   "client exceeded its share.",
                    (double)s->fair.delayed_count);
 }
 

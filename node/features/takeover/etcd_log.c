@@ -270,8 +270,8 @@ static int read_segment(struct reading *r, const struct segment *s)
                 r->crc = crc;
                 return 0;
             }
-            return restore_fail(
-                ERR_CORRUPT, "%s: damaged record at offset %zu", s->path, at);
+            return restore_fail(ERR_CORRUPT, "%s: damaged record at offset %zu",
+                                s->path, at);
         }
         at = from + size + pad;
     }
@@ -349,17 +349,22 @@ int etcd_log_read(const char *dir, uint64_t base, struct etcd_log *ret_log)
     struct reading r = {.log = ret_log, .base = base};
     *ret_log = (struct etcd_log){.base = {.index = base}};
     int count = scandir(dir, &files, is_segment, alphasort);
-    int err = count > 0 ? 0
-                        : restore_fail(ERR_NOT_FOUND,
-                                       "no etcd write-ahead log found in %s; if it is in another directory, specify that with --wal-dir",
-                                       dir);
+    int err =
+        count > 0
+            ? 0
+            : restore_fail(ERR_NOT_FOUND,
+                           "no etcd write-ahead log found in %s; if it is in "
+                           "another directory, specify that with --wal-dir",
+                           dir);
     for (int i = 0; i < count; i++) {
         char *path = mem_printf("%s/%s", dir, files[i]->d_name);
         /* cofre's segments have the same file names, and would be read as a
          * torn write. */
         if (i == 0 && !etcd_log_is_file(dir, files[i]->d_name)) {
             err = restore_fail(ERR_CORRUPT,
-                               "%s is not an etcd write-ahead log file; use the same --wal-dir as etcd did, if any, and move any earlier cofre log elsewhere",
+                               "%s is not an etcd write-ahead log file; use "
+                               "the same --wal-dir as etcd did, if any, and "
+                               "move any earlier cofre log elsewhere",
                                path);
         }
         err = err ? err : read_file(&r, path, i == count - 1);

@@ -160,9 +160,10 @@ int etcd_members_read(const char *snap_dir, const struct etcd_log *log,
     } else if (err) {
         err = err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
     } else {
-        err = restore_fail(ERR_CORRUPT,
-                           "log entry %llu is missing, and may contain a membership change",
-                           (unsigned long long)r.index + 1);
+        err = restore_fail(
+            ERR_CORRUPT,
+            "log entry %llu is missing, and may contain a membership change",
+            (unsigned long long)r.index + 1);
     }
     if (err) {
         members_release(&r.members);

@@ -25,7 +25,8 @@ static int takeover_convert(struct node *n, const struct restore_etcd *etcd)
              LOG_UINT("entries-behind", taken.entry_count),
              LOG_STR("its-files-are-in", taken.aside));
     if (taken.has_v2_keys) {
-        log_warn("the etcd data directory contains keys of the v2 API, which is not supported; they remain in etcd's files",
+        log_warn("the etcd data directory contains keys of the v2 API, which "
+                 "is not supported; they remain in etcd's files",
                  LOG_STR("its-files-are-in", taken.aside));
     }
     return 0;
@@ -48,8 +49,9 @@ static int takeover_open(void *state)
                        conversion */
         return restore_take_over(&etcd, &taken) == 0
                    ? 0
-                   : boot_refuse("cannot finish taking over the etcd data directory",
-                                 node_directory(n), restore_error_text());
+                   : boot_refuse(
+                         "cannot finish taking over the etcd data directory",
+                         node_directory(n), restore_error_text());
     }
     if (strcmp(config_text(c, "take-over"), "refuse") == 0) {
         return boot_refuse("this data directory belongs to an etcd member",

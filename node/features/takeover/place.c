@@ -103,8 +103,8 @@ void place_release(struct place *p)
 
 void place_abandon(struct place *p)
 {
-    restore_folder_remove(p->part_log);
-    restore_folder_remove(p->part);
+    restore_directory_remove(p->part_log);
+    restore_directory_remove(p->part);
 }
 
 int place_begin(struct place *p)
@@ -113,34 +113,36 @@ int place_begin(struct place *p)
     char *snap = mem_printf("%s/snap", p->member);
     int err = is_mount(snap)
                   ? restore_fail(ERR_UNSUPPORTED,
-                                 "%s is a mount point; mount its disk elsewhere and copy its files here",
+                                 "%s is a mount point; mount its disk "
+                                 "elsewhere and copy its files here",
                                  snap)
                   : 0;
     free(snap);
-    restore_folder_remove(p->new); /* a directory or, if moves_files, a file */
+    restore_directory_remove(
+        p->new); /* a directory or, if moves_files, a file */
     place_abandon(p);
-    return err ? err : restore_folder_make(p->part, &made);
+    return err ? err : restore_directory_make(p->part, &made);
 }
 
 /* ---- renaming directories ---- */
 
-static int rename_new_folder(struct place *p)
+static int rename_new_directory(struct place *p)
 {
     int err = restore_place_move(p->new, p->member);
-    return err ? err : restore_folder_sync(p->data_dir);
+    return err ? err : restore_directory_sync(p->data_dir);
 }
 
-static int replace_folders(struct place *p, const char *aside)
+static int replace_directories(struct place *p, const char *aside)
 {
     bool made;
-    char *folder = mem_printf("%s/%s", p->data_dir, aside);
+    char *directory = mem_printf("%s/%s", p->data_dir, aside);
     int err = restore_place_move(p->part, p->new);
-    err = err ? err : restore_folder_sync(p->data_dir);
-    err = err ? err : restore_folder_make(folder, &made);
-    err = err ? err : move_in(p->data_dir, folder, "member");
-    err = err ? err : restore_folder_sync(folder);
-    free(folder);
-    return err ? err : rename_new_folder(p);
+    err = err ? err : restore_directory_sync(p->data_dir);
+    err = err ? err : restore_directory_make(directory, &made);
+    err = err ? err : move_in(p->data_dir, directory, "member");
+    err = err ? err : restore_directory_sync(directory);
+    free(directory);
+    return err ? err : rename_new_directory(p);
 }
 
 /* ---- moving files ---- */
@@ -175,23 +177,23 @@ static int restore_place_move_all(const char *from, const char *to,
     if (count >= 0) {
         free(files);
     }
-    return err ? err : restore_folder_sync(to);
+    return err ? err : restore_directory_sync(to);
 }
 
-/* Moves etcd's files to a directory that has the structure of member/, except for
- * a log on its own disk. */
+/* Moves etcd's files to a directory that has the structure of member/, except
+ * for a log on its own disk. */
 static int set_files_aside(struct place *p, const char *aside)
 {
     bool made;
-    char *folder = mem_printf("%s/%s", p->member, aside);
+    char *directory = mem_printf("%s/%s", p->member, aside);
     char *log = p->is_log_outside ? mem_printf("%s/%s", p->log, aside)
-                                  : mem_printf("%s/wal", folder);
-    int err = restore_folder_make(folder, &made);
-    err = err ? err : restore_folder_make(log, &made);
-    err = err ? err : move_in(p->member, folder, "snap");
-    err = err ? err : restore_folder_sync(folder);
+                                  : mem_printf("%s/wal", directory);
+    int err = restore_directory_make(directory, &made);
+    err = err ? err : restore_directory_make(log, &made);
+    err = err ? err : move_in(p->member, directory, "snap");
+    err = err ? err : restore_directory_sync(directory);
     err = err ? err : restore_place_move_all(p->log, log, is_etcd_log_file);
-    free(folder);
+    free(directory);
     free(log);
     return err;
 }
@@ -203,11 +205,11 @@ static int replace_files(struct place *p, const char *aside)
         err = restore_place_move_all(p->part_log, p->log, is_not_dot);
     }
     err = err ? err : move_in(p->part, p->member, STORE);
-    err = err ? err : restore_folder_sync(p->member);
+    err = err ? err : restore_directory_sync(p->member);
     if (err == 0) {
         place_abandon(p); /* the temporary directories are empty now */
         unlink(p->new);
-        err = restore_folder_sync(p->member);
+        err = restore_directory_sync(p->member);
     }
     return err;
 }
@@ -226,20 +228,20 @@ static int mark_complete(struct place *p, const char *aside)
     if (fd >= 0) {
         close(fd);
     }
-    err = err ? err : restore_folder_sync(p->log);
+    err = err ? err : restore_directory_sync(p->log);
     err = err ? err : restore_place_move(part, p->new);
     free(part);
-    return err ? err : restore_folder_sync(p->member);
+    return err ? err : restore_directory_sync(p->member);
 }
 
 int place_replace(struct place *p, const char *aside)
 {
-    int err = restore_folder_sync(p->part);
+    int err = restore_directory_sync(p->part);
     if (err == 0 && p->moves_files) {
         err = mark_complete(p, aside);
         return err ? err : replace_files(p, aside);
     }
-    return err ? err : replace_folders(p, aside);
+    return err ? err : replace_directories(p, aside);
 }
 
 int place_finish(struct place *p)
@@ -247,7 +249,7 @@ int place_finish(struct place *p)
     char aside[NAME_BYTES] = "";
     if (!p->moves_files) {
         return !restore_place_exists(p->member) && restore_place_exists(p->new)
-                   ? rename_new_folder(p)
+                   ? rename_new_directory(p)
                    : 0;
     }
     int fd = open(p->new, O_RDONLY | O_CLOEXEC);

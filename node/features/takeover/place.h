@@ -27,7 +27,8 @@ struct place {
     const char *data_dir;
     char *member;
     char *log;
-    bool moves_files; /* files are moved, because directories cannot be renamed */
+    bool moves_files; /* files are moved, because directories cannot be renamed
+                       */
     bool is_log_outside; /* the log is outside the member's directory */
     char *part;          /* temporary directory for the store */
     char *part_log;      /* temporary directory for the log */

@@ -144,9 +144,10 @@ static int use_received_snapshot(struct taking *t,
     t->snapshot = mem_printf("%s/snap/%016llx.snap.db", t->place.member,
                              (unsigned long long)snapshot.index);
     if (!restore_take_over_exists(t->snapshot)) {
-        return restore_fail(ERR_CORRUPT,
-                            "the store is older than the start of the log, and %s is missing",
-                            t->snapshot);
+        return restore_fail(
+            ERR_CORRUPT,
+            "the store is older than the start of the log, and %s is missing",
+            t->snapshot);
     }
     int err = read_etcd_store(t);
     if (err == 0 && t->applied.index < snapshot.index) {
@@ -243,10 +244,10 @@ static int restore_take_over_check_room(const struct taking *t)
     const struct place *p = &t->place;
     uint64_t log_here = p->is_log_outside ? 0 : LOG_BYTES;
     int err =
-        restore_folder_check_room(p->member, t->snapshot_bytes + log_here);
+        restore_directory_check_room(p->member, t->snapshot_bytes + log_here);
     return err || !p->is_log_outside
                ? err
-               : restore_folder_check_room(p->log, LOG_BYTES);
+               : restore_directory_check_room(p->log, LOG_BYTES);
 }
 
 static int restore_take_over_make_store(struct taking *t)
@@ -306,7 +307,8 @@ static int restore_take_over_check_one_store(const struct taking *t)
         restore_take_over_exists(own)
             ? restore_fail(
                   ERR_EXISTS,
-                  "found both a cofre store (%s) and an etcd store (%s); move the one that you do not want out of the data directory",
+                  "found both a cofre store (%s) and an etcd store (%s); move "
+                  "the one that you do not want out of the data directory",
                   own, t->snapshot)
             : 0;
     free(own);
@@ -339,9 +341,10 @@ int restore_take_over(const struct restore_etcd *etcd,
                                                    : place_finish(&t.place);
     if (err == 0 && !restore_take_over_exists(t.snapshot) &&
         etcd_log_exists(t.place.log)) {
-        err = restore_fail(ERR_NOT_FOUND,
-                           "found an etcd write-ahead log, but its store is missing: %s",
-                           t.snapshot);
+        err = restore_fail(
+            ERR_NOT_FOUND,
+            "found an etcd write-ahead log, but its store is missing: %s",
+            t.snapshot);
     }
     if (t.lock >= 0) {
         close(t.lock);

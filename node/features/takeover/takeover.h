@@ -1,7 +1,8 @@
 /*
- * Converts the data directory of an etcd member. cofrectl shares the other functions,
- * with which it writes data directories from backups. All block the calling
- * thread and log nothing; restore_error_text() has the reason of a failure.
+ * Converts the data directory of an etcd member. cofrectl shares the other
+ * functions, with which it writes data directories from backups. All block the
+ * calling thread and log nothing; restore_error_text() has the reason of a
+ * failure.
  */
 #ifndef TAKEOVER_TAKEOVER_H
 #define TAKEOVER_TAKEOVER_H
@@ -53,18 +54,20 @@ int restore_begin_history(const char *member, const struct members *ms,
 int restore_map(const char *path, struct slice *ret_file);
 void restore_unmap(struct slice file);
 
-/* ---- folder.c ---- */
-/* Creates the directory and its missing parents. *ret_made: it did not exist. */
-int restore_folder_make(const char *path, bool *ret_made);
-/* ERR_EXISTS: the directory has an entry other than `but`. A missing directory counts
- * as empty. */
-int restore_folder_check_empty(const char *path, const char *but);
-/* ERR_NO_SPACE: the directory's disk has less than `needed` bytes free; ERR_IO. */
-int restore_folder_check_room(const char *path, uint64_t needed);
-int restore_folder_sync(const char *path);
+/* ---- directory.c ---- */
+/* Creates the directory and its missing parents. *ret_made: it did not exist.
+ */
+int restore_directory_make(const char *path, bool *ret_made);
+/* ERR_EXISTS: the directory has an entry other than `but`. A missing directory
+ * counts as empty. */
+int restore_directory_check_empty(const char *path, const char *but);
+/* ERR_NO_SPACE: the directory's disk has less than `needed` bytes free; ERR_IO.
+ */
+int restore_directory_check_room(const char *path, uint64_t needed);
+int restore_directory_sync(const char *path);
 /* Syncs the directory that contains `path`. */
-int restore_folder_sync_above(const char *path);
+int restore_directory_sync_above(const char *path);
 /* Deletes the directory with all its content, if it exists. */
-void restore_folder_remove(const char *path);
+void restore_directory_remove(const char *path);
 
 #endif

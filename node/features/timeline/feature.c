@@ -97,9 +97,9 @@ static void times_note(struct timeline *t, int64_t now_s, int64_t confirmed_s)
         times_forget(&t->times, mvcc_compact_revision(node_mvcc(t->node)));
     }
     if (confirmed_s && t->callers && callers_cut(t->callers, revision)) {
-        log_warn(
-            "the store has lost revisions; deleting the records of who made each change",
-            LOG_INT("revision", revision));
+        log_warn("the store has lost revisions; deleting the records of who "
+                 "made each change",
+                 LOG_INT("revision", revision));
     }
     if (revision > times_revision(&t->times)) {
         times_add(&t->times, revision, t->seen_s, now_s);

@@ -1,5 +1,5 @@
 /*
- * Encodes the bodies of POSTs, which docs/api.md documents:
+ * Encodes the bodies of POSTs, which docs/guides/webhooks.md documents:
  *
  *   {"hook":"app","events":[{"type":"put","key":"app/color","revision":17,
  *    "value":"blue"},{"type":"delete","key":"app/old","revision":18}]}

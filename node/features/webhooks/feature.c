@@ -1,7 +1,8 @@
 /*
  * Connects webhooks.h with the store, the HTTP client and Raft. Before each
- * POST the member confirms by a read index that it is still the leader, so that an old
- * leader does not post old changes after the new leader has posted newer ones.
+ * POST the member confirms by a read index that it is still the leader, so that
+ * an old leader does not post old changes after the new leader has posted newer
+ * ones.
  */
 #include <stdlib.h>
 #include <time.h>
@@ -78,11 +79,11 @@ static void hooks_on_response(void *ctx, const struct httpclient_response *r)
     struct hooks_transfer *t = ctx;
     struct hook *hook = t->hook;
     hooks_transfer_free(t);
-    char *cause =
-        mem_printf("%s%s", r->cause,
-                   r->err == ERR_DENIED
-                       ? " by this node; set --webhook-targets=any to allow them"
-                       : "");
+    char *cause = mem_printf(
+        "%s%s", r->cause,
+        r->err == ERR_DENIED
+            ? " by this node; set --webhook-targets=any to allow them"
+            : "");
     const struct hooks_result result = {
         .status = r->status,
         .cause = cause,
@@ -201,7 +202,8 @@ static void hooks_on_catch_up(void *ctx)
 static void hooks_on_report(void *ctx, const char *name, const char *error)
 {
     if (error) {
-        log_warn("cannot post changes to the webhook target; retrying until it accepts them",
+        log_warn("cannot post changes to the webhook target; retrying until it "
+                 "accepts them",
                  LOG_STR("hook", name), LOG_STR("error", error));
     } else {
         log_info("the webhook target is accepting changes again",
@@ -211,7 +213,8 @@ static void hooks_on_report(void *ctx, const char *name, const char *error)
 
 static void hooks_on_omitted(void *ctx, const char *name, int64_t revision)
 {
-    log_warn("the webhook target rejected a value as too large; the change was posted without the value",
+    log_warn("the webhook target rejected a value as too large; the change was "
+             "posted without the value",
              LOG_STR("hook", name), LOG_INT("revision", revision));
 }
 
@@ -302,7 +305,8 @@ static void webhooks_metrics(void *state, struct buf *out)
         const char *kind, *name, *help;
     } metrics[] = {
         {"gauge", HOOKS_METRIC,
-         "Number of revisions since the last one delivered to the webhook's target."},
+         "Number of revisions since the last one delivered to the webhook's "
+         "target."},
         {"gauge", "cofre_hook_failing",
          "1 if the last POST to the webhook's target failed."},
         {"counter", "cofre_hook_posts_total",

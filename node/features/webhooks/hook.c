@@ -136,7 +136,8 @@ static char *hook_explain(const struct hooks_result *r)
         const char *host = strstr(to, "://");
         int size = host ? (int)(host + 3 + strcspn(host + 3, "/?#") - to) : 0;
         char *text =
-            mem_printf("the target returned %d, a redirect to %.*s%s; change the URL with \"hook set --url\"",
+            mem_printf("the target returned %d, a redirect to %.*s%s; change "
+                       "the URL with \"hook set --url\"",
                        r->status, size, to, host ? "" : "another path");
         free(to);
         return text;
@@ -335,7 +336,8 @@ static void hook_save_progress(struct hook *h)
 void hook_run(struct hook *h)
 {
     const char *fault =
-        h->is_surplus ? "the limit of 64 active hooks has been reached; this hook will start when an older one is removed"
+        h->is_surplus ? "the limit of 64 active hooks has been reached; this "
+                        "hook will start when an older one is removed"
                       : h->row.fault;
     if (fault) {
         if (!h->error || strcmp(h->error, fault) != 0) {

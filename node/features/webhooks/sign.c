@@ -113,7 +113,8 @@ static const char *hook_fill_headers(const struct hook *h, struct arena *arena,
         const char *url = strsep(&lines, "\n");
         if (!lines || strcmp(url, h->row.url) != 0 ||
             hooks_check_headers(lines)) {
-            return "the headers for this URL are missing; set them with \"hook set --header\"";
+            return "the headers for this URL are missing; set them with \"hook "
+                   "set --header\"";
         }
         for (size_t i = 0; lines; i++) {
             post->headers[i] = strsep(&lines, "\n");
@@ -126,7 +127,8 @@ static const char *hook_fill_headers(const struct hook *h, struct arena *arena,
                                        h->all->unix_s));
     if (h->row.is_signed) {
         if (!hook_read_role(h, "", arena, &secret)) {
-            return "the signing secret is missing; set it with \"hook set --secret\"";
+            return "the signing secret is missing; set it with \"hook set "
+                   "--secret\"";
         }
         hook_add_header(post, hook_sign(h, id, secret, arena));
     }

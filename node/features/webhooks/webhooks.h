@@ -91,7 +91,8 @@ struct hooks_callbacks {
     /* The secret in this role, valid during the call that asks. False: there is
      * none. */
     bool (*secret)(void *ctx, struct slice role, struct slice *ret_secret);
-    /* Distinguishes a revision from the same one after a restore; 0: unknown. */
+    /* Distinguishes a revision from the same one after a restore; 0: unknown.
+     */
     uint32_t (*mark)(void *ctx, int64_t revision);
     /* Requests a call of hooks_run() soon, but not from inside. */
     void (*wake)(void *ctx);

@@ -110,13 +110,15 @@ static const char *witness_trouble(const struct witness_member *w)
 {
     const struct node *n = w->node;
     if (w->storage == NULL) {
-        return node_members(n)->witness ? "--witness is not set on this member" : NULL;
+        return node_members(n)->witness ? "--witness is not set on this member"
+                                        : NULL;
     }
     if (node_members(n)->witness == 0 && !witness_is_needed(w)) {
         return NULL;
     }
     if (witness_is_in_own_store(w)) {
-        return "it is stored in this cluster, so it fails when the cluster does; set --witness to another cluster";
+        return "it is stored in this cluster, so it fails when the cluster "
+               "does; set --witness to another cluster";
     }
     if (!w->is_reachable) {
         const char *error = witness_error(w->storage);
@@ -128,18 +130,23 @@ static const char *witness_trouble(const struct witness_member *w)
                    : w->creation_error;
     }
     if (w->is_recovered) {
-        return "another member has continued alone after a forced recovery; this member will join it when they reconnect";
+        return "another member has continued alone after a forced recovery; "
+               "this member will join it when they reconnect";
     }
     if (w->is_elsewhere) {
-        return "its state is missing on this member, but another member can read it; check that the shared directory is mounted on this host";
+        return "its state is missing on this member, but another member can "
+               "read it; check that the shared directory is mounted on this "
+               "host";
     }
     if (witness_is_taken(w)) {
         return "another cluster, or this one before a recovery, has stored its "
                "witness there; give each cluster its own --witness";
     }
     return witness_is_revoked(w->storage)
-               ? "its storage was restored from an older copy; it will be replaced when all members are running"
-               : "its state is missing; check that all members use the same storage, and that no other cluster uses it";
+               ? "its storage was restored from an older copy; it will be "
+                 "replaced when all members are running"
+               : "its state is missing; check that all members use the same "
+                 "storage, and that no other cluster uses it";
 }
 
 /* Logs each cause of trouble once, and its end. */
@@ -147,7 +154,8 @@ static void witness_log(struct witness_member *w)
 {
     const char *trouble = witness_trouble(w);
     if (trouble && (w->reported == NULL || strcmp(trouble, w->reported) != 0)) {
-        log_warn("the witness is unavailable; if a member fails now, the cluster will stop accepting writes",
+        log_warn("the witness is unavailable; if a member fails now, the "
+                 "cluster will stop accepting writes",
                  LOG_STR("witness", w->place), LOG_STR("error", trouble));
     } else if (trouble == NULL && w->reported) {
         log_info("the witness is available again",
@@ -190,7 +198,8 @@ static char *witness_describe_newer(const Pbf__NewerData *newer,
     }
     return arena_printf(
         arena,
-        "%s, which has had newer data since %s or earlier (at least %" PRIu64 " entries)",
+        "%s, which has had newer data since %s or earlier (at least %" PRIu64
+        " entries)",
         newer->members, since, newer->entries);
 }
 
@@ -257,9 +266,12 @@ static void witness_on_answered(void *ctx,
         arena_init(&arena);
         const char *newer =
             witness_describe_newer(witness_newer_data(w, &arena), &arena);
-        log_warn("this member cannot become the leader", LOG_STR("waits-for", newer),
-                 LOG_STR("what-to-do",
-                         "start that member; if it is permanently lost, run cofre-recover on this host to continue without those writes"));
+        log_warn(
+            "this member cannot become the leader", LOG_STR("waits-for", newer),
+            LOG_STR(
+                "what-to-do",
+                "start that member; if it is permanently lost, run "
+                "cofre-recover on this host to continue without those writes"));
         arena_release(&arena);
     } else if (answer == RAFT_WITNESS_GRANTED && is_record) {
         w->record = *rq;
@@ -313,7 +325,8 @@ static void witness_metrics(void *state, struct buf *out)
                      node_members(n)->witness && witness_trouble(w) == NULL &&
                          witness_would_vote(w));
         metric_gauge(out, "cofre_witness_in_use",
-                     "Whether this leader is using the witness to commit because a member is not responding.",
+                     "Whether this leader is using the witness to commit "
+                     "because a member is not responding.",
                      replica_status(node_replica(n))->uses_witness);
     }
 }
@@ -328,17 +341,20 @@ static void witness_on_revoked(void *ctx, int err, bool was_missing)
     if (err) {
         const char *error = witness_error(w->storage);
         witness_schedule_retry(&w->revocation);
-        log_warn("cannot revoke the witness yet; do not start the removed members, because they could use it to elect a leader",
+        log_warn("cannot revoke the witness yet; do not start the removed "
+                 "members, because they could use it to elect a leader",
                  LOG_STR("witness", w->place),
                  LOG_STR("error", error ? error : "no response"));
         return;
     }
     if (was_missing) {
-        log_warn("the storage had no witness state to revoke; do not start the removed members unless they use the same storage",
+        log_warn("the storage had no witness state to revoke; do not start the "
+                 "removed members unless they use the same storage",
                  LOG_STR("witness", w->place));
     } else {
-        log_info("revoked the witness that the cluster used before the recovery",
-                 LOG_ID("witness-id", node_former_witness(n)));
+        log_info(
+            "revoked the witness that the cluster used before the recovery",
+            LOG_ID("witness-id", node_former_witness(n)));
     }
     node_forget_former_witness(n);
 }
@@ -356,8 +372,8 @@ static void witness_on_checked(void *ctx, int err,
 static void witness_check_storage(struct witness_member *w, uint64_t now_ms)
 {
     struct node *n = w->node;
-    /* A new witness is checked immediately, which shows a member whose storage is
-     * not that of the leader. */
+    /* A new witness is checked immediately, which shows a member whose storage
+     * is not that of the leader. */
     if (w->checked_id != node_members(n)->witness) {
         w->checked_id = node_members(n)->witness;
         w->check = (struct witness_schedule){0};
@@ -438,7 +454,9 @@ static int witness_feature_start(void *state)
     w->is_reachable = true;
     if (place[0] == '\0') {
         if (node_former_witness(n)) {
-            log_warn("cannot revoke the witness without --witness; do not start the removed members, because they could use it to elect a leader");
+            log_warn(
+                "cannot revoke the witness without --witness; do not start the "
+                "removed members, because they could use it to elect a leader");
         }
         return 0;
     }
@@ -542,11 +560,14 @@ static void witness_end_search(struct witness_member *w,
 static void witness_continue_verifying(struct witness_member *w)
 {
     static const char *const causes[] = {
-        [WITNESS_VERIFY_COPY] = "uses a copy of the storage; all members must use the same storage",
+        [WITNESS_VERIFY_COPY] =
+            "uses a copy of the storage; all members must use the same storage",
         [WITNESS_VERIFY_MISSING] =
-            "reports that its state is missing; check that all members use the same storage, and that no other cluster uses it",
+            "reports that its state is missing; check that all members use the "
+            "same storage, and that no other cluster uses it",
         [WITNESS_VERIFY_UNSUPPORTED] =
-            "does not support a witness: it runs etcd, an older version of cofre or a build without --witness",
+            "does not support a witness: it runs etcd, an older version of "
+            "cofre or a build without --witness",
     };
     struct node *n = w->node;
     uint64_t id;
@@ -594,7 +615,8 @@ static void witness_on_created(void *ctx, uint64_t id, int err)
     }
     witness_schedule_retry(&w->creation);
     if (err == ERR_REFUSED) {
-        log_warn("the storage contains the witness of an earlier or different cluster; it will be replaced",
+        log_warn("the storage contains the witness of an earlier or different "
+                 "cluster; it will be replaced",
                  LOG_STR("witness", w->place));
     } else {
         const char *error = witness_error(w->storage);
@@ -629,10 +651,10 @@ static bool witness_state_is_foreign(const struct node *n,
            s->commit_index > now->last_index || relation == LINEAGE_DIVERGED;
 }
 
-/* Whether this member is the leader, all voters respond, and the stored state would
- * deny some of them their votes, however much they catch up. A record whose
- * response was lost excludes a voter, too: the leader does not know of it, and
- * so never begins the new term that would end it. */
+/* Whether this member is the leader, all voters respond, and the stored state
+ * would deny some of them their votes, however much they catch up. A record
+ * whose response was lost excludes a voter, too: the leader does not know of
+ * it, and so never begins the new term that would end it. */
 static bool witness_is_obsolete(const struct witness_member *w)
 {
     const struct node *n = w->node;
@@ -655,7 +677,8 @@ static void witness_upkeep(struct witness_member *w, uint64_t now_ms)
     if (!node_voters_respond(n) || w->is_proposing ||
         raft_conf_change_pending(replica_raft(node_replica(n)))) {
         if (is_wanted != (node_members(n)->witness != 0) && !w->is_proposing) {
-            log_debug("the witness will be added or removed when all voters respond and no other change is pending");
+            log_debug("the witness will be added or removed when all voters "
+                      "respond and no other change is pending");
         }
         return;
     }

@@ -17,8 +17,8 @@ struct witness_storage_done {
     /* 0; ERR_IO: `why` is the reason. `bytes` is empty if nothing is stored. */
     void (*read)(void *ctx, int err, struct slice bytes,
                  const struct witness_version *version, const char *why);
-    /* 0; ERR_EXISTS: another version has been stored in the meantime; ERR_IO: the
-     * replacement may or may not have taken effect. */
+    /* 0; ERR_EXISTS: another version has been stored in the meantime; ERR_IO:
+     * the replacement may or may not have taken effect. */
     void (*replaced)(void *ctx, int err, const char *why);
     void *ctx;
 };
@@ -43,10 +43,11 @@ struct witness_storage {
 int witness_storage_open(struct loop *loop, const char *place,
                          const struct witness_storage_done *done,
                          struct witness_storage **ret_storage, char **ret_why);
-/* folder.c */
-int witness_folder_open(struct loop *loop, const char *path,
-                        const struct witness_storage_done *done,
-                        struct witness_storage **ret_storage, char **ret_why);
+/* directory.c */
+int witness_directory_open(struct loop *loop, const char *path,
+                           const struct witness_storage_done *done,
+                           struct witness_storage **ret_storage,
+                           char **ret_why);
 
 /* s3.c: an object; `url` is s3://BUCKET/NAME */
 int witness_s3_open(struct loop *loop, const char *url,

@@ -226,8 +226,8 @@ int witness_key_open(struct loop *loop, const char *url,
     struct buf name = BUF_INIT(HTTPCLIENT_URL_BYTES_MAX);
     struct buf key = BUF_INIT(HTTPCLIENT_URL_BYTES_MAX * 2);
     if (path[0] == '\0' || path[1] == '\0') {
-        *ret_why =
-            mem_strdup("the URL does not include a key; add one, such as /cofre/witness");
+        *ret_why = mem_strdup(
+            "the URL does not include a key; add one, such as /cofre/witness");
         return ERR_INVALID;
     }
     const char *server = at ? at + 1 : host;

@@ -301,7 +301,8 @@ static void witness_s3_on_probed(struct witness_s3 *s,
         witness_s3_probe(s);
     } else if (witness_s3_status(r) / 100 == 2) {
         s->etags = ETAGS_UNTRIED;
-        buf_printf(&s->why, "%s ignores the header %.*s, which a witness requires",
+        buf_printf(&s->why,
+                   "%s ignores the header %.*s, which a witness requires",
                    s->host, (int)strcspn(s->condition, ":"), s->condition);
         s->done.replaced(s->done.ctx, ERR_UNSUPPORTED, buf_text(&s->why));
     } else {
@@ -309,8 +310,8 @@ static void witness_s3_on_probed(struct witness_s3 *s,
     }
 }
 
-/* If the rejected version is still the newest, the server wants the ETag without
- * quotes. That form is then verified as well. */
+/* If the rejected version is still the newest, the server wants the ETag
+ * without quotes. That form is then verified as well. */
 static void witness_s3_on_compared(struct witness_s3 *s,
                                    const struct httpclient_response *r)
 {

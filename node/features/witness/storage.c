@@ -10,7 +10,7 @@ int witness_storage_open(struct loop *loop, const char *place,
                          struct witness_storage **ret_storage, char **ret_why)
 {
     if (place[0] == '/') {
-        return witness_folder_open(loop, place, done, ret_storage, ret_why);
+        return witness_directory_open(loop, place, done, ret_storage, ret_why);
     }
     if (strncasecmp(place, "s3://", 5) == 0) {
         return witness_s3_open(loop, place, done, ret_storage, ret_why);
@@ -19,6 +19,7 @@ int witness_storage_open(struct loop *loop, const char *place,
         strncasecmp(place, "https://", 8) == 0) {
         return witness_key_open(loop, place, done, ret_storage, ret_why);
     }
-    *ret_why = mem_strdup("expected an absolute directory path, s3://bucket/name or https://host:2379/key");
+    *ret_why = mem_strdup("expected an absolute directory path, "
+                          "s3://bucket/name or https://host:2379/key");
     return ERR_INVALID;
 }

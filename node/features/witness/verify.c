@@ -67,7 +67,8 @@ static void witness_verify_on_answer(void *ctx, int err, int status,
     struct witness_verify *v = &w->verify;
     bool is_outdated = v->is_outdated;
     v->is_requesting = v->is_outdated = false;
-    log_debug("asked a voter whether it can read this leader's nonce from the witness",
+    log_debug("asked a voter whether it can read this leader's nonce from the "
+              "witness",
               LOG_ID("member-id", v->member_id), LOG_INT("status", status));
     if (is_outdated) {
         return;

@@ -367,7 +367,8 @@ static void witness_decide(struct witness *w,
 }
 
 /* Reads again, since a replacement by another member or one whose response was
- * lost may have changed the state. A repeated request gets the same response. */
+ * lost may have changed the state. A repeated request gets the same response.
+ */
 static void witness_retry(struct witness *w)
 {
     if (++w->attempts < WITNESS_ATTEMPTS_MAX) {
@@ -435,10 +436,10 @@ static void witness_on_replaced(void *ctx, int err, const char *why)
         witness_finish(w, 0, RAFT_WITNESS_GRANTED, &stored);
         return;
     }
-    witness_note_error(w,
-                       err == ERR_EXISTS
-                           ? "the storage rejects every conditional write as outdated"
-                           : why);
+    witness_note_error(
+        w, err == ERR_EXISTS
+               ? "the storage rejects every conditional write as outdated"
+               : why);
     if (err == ERR_UNSUPPORTED) {
         w->is_unsafe = true;
         witness_finish(w, err, RAFT_WITNESS_FAILED, NULL);

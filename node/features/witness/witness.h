@@ -70,8 +70,8 @@ void witness_close(struct witness *w);
 void witness_ask(struct witness *w, const struct raft_witness_request *rq);
 /* Stores the first state of a new witness, in place of any other. A state with
  * a higher term is replaced only by a second call with the same `term`. It may
- * be that of a later leader; if the caller is still the leader afterwards, it is one
- * that an earlier cluster has left. */
+ * be that of a later leader; if the caller is still the leader afterwards, it
+ * is one that an earlier cluster has left. */
 void witness_create(struct witness *w, const struct witness_stamp *stamp,
                     uint64_t term);
 /* Reads the state, and writes it back if it is that of the witness `id`, which
@@ -85,8 +85,8 @@ void witness_stamp(struct witness *w, const struct witness_stamp *stamp);
  * is written back. A read may be served from a cache, a replacement cannot;
  * so the state that is reported with another nonce is really the newest. */
 void witness_find_nonce(struct witness *w, uint64_t id, uint64_t nonce);
-/* Replaces the state of the witness `id`, or a missing one, by one that responds
- * to its requests with RAFT_WITNESS_REVOKED. */
+/* Replaces the state of the witness `id`, or a missing one, by one that
+ * responds to its requests with RAFT_WITNESS_REVOKED. */
 void witness_revoke(struct witness *w, uint64_t id);
 /* Ends a request after its timeout. To be called every heartbeat interval. */
 void witness_tick(struct witness *w, uint64_t now_ms);

@@ -75,8 +75,8 @@ static int aside_rename(const char *from_dir, const char *from_name,
 {
     char *from = mem_printf("%s/%s", from_dir, from_name);
     char *to = mem_printf("%s/%s", to_dir, to_name);
-    int err = (rename(from, to) == 0 && file_sync_folder(to_dir) == 0 &&
-               file_sync_folder(from_dir) == 0) ||
+    int err = (rename(from, to) == 0 && file_sync_directory(to_dir) == 0 &&
+               file_sync_directory(from_dir) == 0) ||
                       errno == ENOENT
                   ? 0
                   : aside_fail(from, errno);
@@ -156,7 +156,7 @@ static int aside_move_log(const struct node *n)
     DIR *dir = opendir(n->paths.wal);
     for (struct dirent *it; dir && err == 0 && (it = readdir(dir));) {
         if (strstr(it->d_name, ".wal")) {
-            err = file_make_folder(to, &is_made) == 0
+            err = file_make_directory(to, &is_made) == 0
                       ? aside_rename(n->paths.wal, it->d_name, to, it->d_name)
                       : aside_fail(to, errno);
         }
@@ -205,7 +205,8 @@ static int aside_keep(struct node *n, const char *record_name)
     }
     text_stamp(r.time_s, name + strlen(name));
     char *to = mem_printf("%s.%s", member, name);
-    int err = file_make_folder(to, &is_made) == 0 ? 0 : aside_fail(to, errno);
+    int err =
+        file_make_directory(to, &is_made) == 0 ? 0 : aside_fail(to, errno);
     err = err                     ? err
           : n->config->wal_dir[0] ? aside_rename(wal, "damaged", wal, name)
                                   : aside_rename(wal, "damaged", to, "wal");
@@ -287,17 +288,22 @@ static bool aside_compare(struct node *n, const char *dir)
     }
     if (missing) {
         log_error(
-            "this member's previous data contains writes that the cluster does not have",
+            "this member's previous data contains writes that the cluster does "
+            "not have",
             LOG_STR("path", dir), LOG_STR("writes", missing),
-            LOG_STR("what-to-do",
-                    "copy the keys that you need, as described in docs/failures.md, then delete the directory"));
+            LOG_STR(
+                "what-to-do",
+                "copy the keys that you need, as described in "
+                "docs/guides/diverged-clusters.md, then delete the directory"));
     } else if (c.relation == LINEAGE_UNKNOWN || r.lineage.count == 0 ||
                r.lineage.epochs[r.lineage.count - 1].id == 0) {
         /* Entries without an epoch id were compared only by their terms. */
-        log_warn("cannot determine whether this member's previous data contains writes that the cluster does not have",
+        log_warn("cannot determine whether this member's previous data "
+                 "contains writes that the cluster does not have",
                  LOG_STR("path", dir));
     } else {
-        log_info("the cluster has every write that is recorded as committed in this member's previous data",
+        log_info("the cluster has every write that is recorded as committed in "
+                 "this member's previous data",
                  LOG_STR("path", dir));
     }
     aside_unlink(dir, FORMER);

@@ -34,8 +34,8 @@ int node_aside_keep_replaced(struct node *n);
 /* Moves the log to wal/damaged/ and the store to store.damaged.mdb. `keeps`:
  * they move on to a directory member.removed-TIME, whatever they hold. */
 int node_aside_move(struct node *n, bool keeps);
-/* Reads the member list of data that was moved aside. The list is empty if there
- * is no such data, or if this host has caught up with a cluster since. */
+/* Reads the member list of data that was moved aside. The list is empty if
+ * there is no such data, or if this host has caught up with a cluster since. */
 void node_aside_read_members(const struct node *n, struct members *ret);
 
 /* Every NODE_UPKEEP_INTERVAL_MS: compares the records when the member has

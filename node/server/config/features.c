@@ -72,7 +72,8 @@ int config_check_word(const struct config *c, const char *flag,
             return 0;
         }
     }
-    buf_printf(why, "--%s=%s is invalid; valid values are: %s", flag, value, words);
+    buf_printf(why, "--%s=%s is invalid; valid values are: %s", flag, value,
+               words);
     return ERR_INVALID;
 }
 
@@ -89,7 +90,9 @@ int config_check_features(struct config *c, struct buf *why)
     for (const struct flag *f = flag_table; f < flag_table + flag_count; f++) {
         if (f->use == FLAG_OMITTED && !config_has_default(c, f)) {
             buf_printf(why,
-                       "--%s requires the \"%s\" feature, which is not included in this build of cofre; remove the setting or use the default build",
+                       "--%s requires the \"%s\" feature, which is not "
+                       "included in this build of cofre; remove the setting or "
+                       "use the default build",
                        f->name, f->feature);
             return ERR_UNSUPPORTED;
         }

@@ -118,15 +118,15 @@ static char *config_file_join_list(yaml_document_t *doc,
         const yaml_node_t *item = yaml_document_get_node(doc, *it);
         if (item->type != YAML_SCALAR_NODE || config_file_is_null(item)) {
             buf_printf(why,
-                       "error unmarshaling JSON: an item in the %s list is not a string",
+                       "error unmarshaling JSON: an item in the %s list is not "
+                       "a string",
                        key);
             buf_release(&b);
             return NULL;
         }
         if (buf_printf(&b, "%s%s", b.size ? "," : "",
                        config_file_scalar(item))) {
-            buf_printf(why,
-                       "error unmarshaling JSON: the %s list is too long",
+            buf_printf(why, "error unmarshaling JSON: the %s list is too long",
                        key);
             buf_release(&b);
             return NULL;
@@ -150,8 +150,9 @@ static char *config_file_value_text(yaml_document_t *doc, const yaml_node_t *n,
     if (n->type == YAML_SEQUENCE_NODE && config_file_takes_list(f)) {
         return config_file_join_list(doc, n, key, why);
     }
-    buf_printf(why, "error unmarshaling JSON: %s is a %s, but must be a single value", key,
-               n->type == YAML_SEQUENCE_NODE ? "list" : "map");
+    buf_printf(
+        why, "error unmarshaling JSON: %s is a %s, but must be a single value",
+        key, n->type == YAML_SEQUENCE_NODE ? "list" : "map");
     return NULL;
 }
 
@@ -166,13 +167,14 @@ static int config_file_set_one(struct config *c, const struct flag *f,
         buf_printf(why, "unexpected error setting up %s: %.*s", key,
                    (int)reason.size, (const char *)reason.data);
     } else if (err) {
-        buf_printf(why,
-                   "error unmarshaling JSON: invalid value \"%s\" for %s: "
-                   "%.*s%s",
-                   value, key, (int)reason.size, (const char *)reason.data,
-                   f->type == FLAG_DURATION
-                       ? " (durations in this file are integers, in nanoseconds)"
-                       : "");
+        buf_printf(
+            why,
+            "error unmarshaling JSON: invalid value \"%s\" for %s: "
+            "%.*s%s",
+            value, key, (int)reason.size, (const char *)reason.data,
+            f->type == FLAG_DURATION
+                ? " (durations in this file are integers, in nanoseconds)"
+                : "");
     }
     free(text);
     buf_release(&reason);
@@ -316,7 +318,8 @@ static void config_file_explain_no_break_spaces(struct slice text,
                                                 struct buf *why)
 {
     if (text.size && memmem(text.data, text.size, "\u00a0", 2)) {
-        buf_append_str(why, " (the file contains non-breaking spaces; replace them with regular spaces)");
+        buf_append_str(why, " (the file contains non-breaking spaces; replace "
+                            "them with regular spaces)");
     }
 }
 
@@ -334,7 +337,8 @@ static void config_file_explain(const yaml_parser_t *parser, struct slice text,
     buf_printf(why, "line %zu: %s", line + 1,
                parser->problem ? parser->problem : "unreadable");
     if (begins_with_tab(text, line)) {
-        buf_append_str(why, " (found a tab; YAML must be indented with spaces)");
+        buf_append_str(why,
+                       " (found a tab; YAML must be indented with spaces)");
     }
     config_file_explain_no_break_spaces(text, why);
 }
@@ -352,7 +356,8 @@ static int config_file_read_document(struct config *c, yaml_parser_t *parser,
     if (root && root->type == YAML_MAPPING_NODE) {
         err = config_file_read_map(c, &doc, root, NULL, 0, why);
     } else if (root && !config_file_is_null(root)) {
-        buf_append_str(why, "error unmarshaling JSON: expected a map of keys and values");
+        buf_append_str(
+            why, "error unmarshaling JSON: expected a map of keys and values");
         config_file_explain_no_break_spaces(text, why);
         err = ERR_INVALID;
     }
@@ -409,7 +414,8 @@ int config_read_file(struct config *c, const char *path, struct buf *why)
              "flags and environment variables will be ignored if provided",
              LOG_STR("path", path));
     if (config_file_is_nested_deeply(buf_slice(&text))) {
-        buf_printf(why, "brackets are nested more than %d levels deep", BRACKETS_MAX);
+        buf_printf(why, "brackets are nested more than %d levels deep",
+                   BRACKETS_MAX);
         buf_release(&text);
         return ERR_INVALID;
     }

@@ -80,10 +80,10 @@ static int flag_set_size(int64_t *to, const char *value, uint64_t zero,
     }
     int err = amount_parse_size(value, &bytes);
     if (err || bytes == AMOUNT_NO_LIMIT) {
-        buf_append_str(
-            why, err == ERR_TOO_LARGE
-                     ? "value out of range"
-                     : "parse error: expected a number of bytes, or a size such as 8GiB");
+        buf_append_str(why, err == ERR_TOO_LARGE
+                                ? "value out of range"
+                                : "parse error: expected a number of bytes, or "
+                                  "a size such as 8GiB");
         return ERR_INVALID;
     }
     *to = bytes;

@@ -192,7 +192,9 @@ int config_gates_verify(const struct config *c, struct buf *why)
         return ERR_INVALID;
     }
     if (checkpoints && !keeps) {
-        log_warn("in cofre, the LeaseCheckpoint feature gate persists checkpoints across restarts even without LeaseCheckpointPersist");
+        log_warn(
+            "in cofre, the LeaseCheckpoint feature gate persists checkpoints "
+            "across restarts even without LeaseCheckpointPersist");
     }
     for (size_t i = 0; i < GATE_COUNT; i++) {
         if ((c->gates & gates[i].bit) && gates[i].use == NO_EFFECT) {

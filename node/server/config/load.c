@@ -293,7 +293,8 @@ enum config_action config_load(int argc, char **argv, struct config *c,
         buf_printf(&why, "\"%s\" is not a valid flag", word);
         for (const struct config_feature *f = config_features; f->name; f++) {
             if (!f->is_built) {
-                buf_append_str(&why, " or a command in this build, which omits some features; see --version");
+                buf_append_str(&why, " or a command in this build, which omits "
+                                     "some features; see --version");
                 break;
             }
         }

@@ -86,7 +86,8 @@ void config_secure_defaults(struct config *c)
         if (c->advertise_client_urls.is_default) {
             config_tls_secure_url(&c->advertise_client_urls);
         }
-        log_warn("TLS is configured, so the default client URL uses TLS; to listen without TLS, set --listen-client-urls",
+        log_warn("TLS is configured, so the default client URL uses TLS; to "
+                 "listen without TLS, set --listen-client-urls",
                  LOG_STR("client-url", c->listen_client_urls.urls[0]));
     }
     if (c->listen_peer_urls.is_default &&
@@ -98,7 +99,8 @@ void config_secure_defaults(struct config *c)
             !c->initial_cluster[0]) {
             config_tls_secure_url(&c->initial_advertise_peer_urls);
         }
-        log_warn("TLS is configured, so the default peer URL uses TLS; to listen without TLS, set --listen-peer-urls",
+        log_warn("TLS is configured, so the default peer URL uses TLS; to "
+                 "listen without TLS, set --listen-peer-urls",
                  LOG_STR("peer-url", c->listen_peer_urls.urls[0]));
     }
 }
@@ -124,7 +126,8 @@ static void config_tls_warn_plain(const struct config_tls *t, const char *url,
     }
     if (config_tls_is_configured(t) && !config_tls_has_certificate(t) &&
         !t->auto_tls && !t->client_cert_auth) {
-        log_warn("URL scheme does not use TLS; ignoring all TLS settings for this URL",
+        log_warn("URL scheme does not use TLS; ignoring all TLS settings for "
+                 "this URL",
                  LOG_STR(key, url));
     }
 }

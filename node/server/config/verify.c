@@ -114,11 +114,12 @@ static void config_verify_address_space(const struct config *c)
     struct rlimit limit;
     if (getrlimit(RLIMIT_AS, &limit) == 0 &&
         limit.rlim_cur / 3 < config_quota_bytes(c)) {
-        log_warn(
-            "the address space limit is too low for the quota; the node may exit before the store reaches its quota",
-            LOG_UINT("limit-bytes", limit.rlim_cur),
-            LOG_STR("what-to-do", "raise ulimit -v to four times "
-                                  "--quota-backend-bytes, or lower the quota"));
+        log_warn("the address space limit is too low for the quota; the node "
+                 "may exit before the store reaches its quota",
+                 LOG_UINT("limit-bytes", limit.rlim_cur),
+                 LOG_STR("what-to-do",
+                         "raise ulimit -v to four times "
+                         "--quota-backend-bytes, or lower the quota"));
     }
 }
 
@@ -130,9 +131,11 @@ int config_verify(struct config *c, struct buf *why)
     c->gates |= c->old_gates & ~c->named_gates;
     if (strcmp(c->v2_proxy, "on") == 0 ||
         strcmp(c->v2_proxy, "readonly") == 0) {
-        buf_printf(why,
-                   "--proxy=%s requires the v2 API, which cofre does not support; use `cofre grpc-proxy start` or `cofre gateway start`",
-                   c->v2_proxy);
+        buf_printf(
+            why,
+            "--proxy=%s requires the v2 API, which cofre does not support; use "
+            "`cofre grpc-proxy start` or `cofre gateway start`",
+            c->v2_proxy);
         return ERR_UNSUPPORTED;
     }
     int err = config_verify_check_log(c, why);
@@ -195,7 +198,8 @@ int config_verify(struct config *c, struct buf *why)
     err = err ? err : config_check_features(c, why);
     if (err == 0 && !c->initial_cluster[0] && strpbrk(c->name, ",=")) {
         buf_printf(why,
-                   "--name \"%s\" must not contain a comma or \"=\", because --initial-cluster is a list of name=url pairs",
+                   "--name \"%s\" must not contain a comma or \"=\", because "
+                   "--initial-cluster is a list of name=url pairs",
                    c->name);
         err = ERR_INVALID;
     }

@@ -197,12 +197,16 @@ enum peer_history node_history_compare(void *ctx, uint64_t from,
         return PEER_HISTORY_LEFT_BEHIND;
     }
     if (history_note_foreign(n, from, true)) {
-        log_error("a peer has data from a different cluster history (it was bootstrapped, restored or recovered separately); rejecting its messages",
+        log_error("a peer has data from a different cluster history (it was "
+                  "bootstrapped, restored or recovered separately); rejecting "
+                  "its messages",
                   LOG_ID("remote-peer-id", from),
                   LOG_ID("its-history-id", other.id),
                   LOG_ID("history-id", node_history_id(n)),
                   LOG_STR("what-to-do",
-                          "restore all members from the same snapshot; or choose the data to keep, and on the other hosts run cofre-recover --join or move the data elsewhere"));
+                          "restore all members from the same snapshot; or "
+                          "choose the data to keep, and on the other hosts run "
+                          "cofre-recover --join or move the data elsewhere"));
     }
     return PEER_HISTORY_OTHER;
 }
@@ -216,10 +220,15 @@ static void history_check_conflicts(struct node *n)
     h->conflict_count = now->conflict_count;
     if (is_new && now->leader == 0 &&
         history_note_foreign(n, now->conflict_member, false)) {
-        log_error("a peer is missing entries that this member has committed, so one of the two is running on an older copy of its data; they cannot form a quorum together",
+        log_error("a peer is missing entries that this member has committed, "
+                  "so one of the two is running on an older copy of its data; "
+                  "they cannot form a quorum together",
                   LOG_ID("remote-peer-id", now->conflict_member),
                   LOG_STR("what-to-do",
-                          "start the other members; if there is still no leader, run cofre-recover --join on the hosts whose data you want to discard, and then cofre-recover on the host whose data you want to keep"));
+                          "start the other members; if there is still no "
+                          "leader, run cofre-recover --join on the hosts whose "
+                          "data you want to discard, and then cofre-recover on "
+                          "the host whose data you want to keep"));
     }
 }
 
@@ -234,7 +243,8 @@ const char *node_history_trouble(struct node *n)
     }
     snprintf(h->trouble, sizeof h->trouble,
              h->is_other_history
-                 ? "%s belongs to a separate cluster: its data has a different history"
+                 ? "%s belongs to a separate cluster: its data has a different "
+                   "history"
                  : "%s and this member have committed different entries",
              m->name[0] ? m->name : m->peer_urls[0]);
     return h->trouble;
@@ -254,8 +264,8 @@ static void history_adopt(struct node *n, struct history h)
         log_fatal("cannot save the cluster's history ID");
     }
     node_history_stage(n);
-    log_info("recorded the cluster's history ID",
-             LOG_ID("history-id", h.id), LOG_ID("parent-id", h.parent));
+    log_info("recorded the cluster's history ID", LOG_ID("history-id", h.id),
+             LOG_ID("parent-id", h.parent));
 }
 
 /* The parent, which a restore has set, stays. */

@@ -5,8 +5,8 @@
  * Members send their history with each connection and request, and reject those
  * of another one. A member gets its id in one of these ways, and keeps it in
  * its state:
- *   - Bootstrap members with --initial-cluster-state=auto derive it from their volumes,
- *     and the members of a restore from their snapshot.
+ *   - Bootstrap members with --initial-cluster-state=auto derive it from their
+ * volumes, and the members of a restore from their snapshot.
  *   - A forced recovery, and the only member of a cluster, draw it.
  *   - Otherwise a leader proposes one, once it knows that there is none.
  *   - A member without one adopts that of a member with which it replicates.

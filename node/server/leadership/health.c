@@ -59,13 +59,15 @@ static void node_health_log_obstacles(struct node *n,
 {
     static const char *const texts[HEALTH_OBSTACLES] = {
         [HEALTH_OBSTACLE_NO_REPORTS] =
-            "a member runs etcd or an older version of cofre and reports no latency measurements; using the default timeouts",
+            "a member runs etcd or an older version of cofre and reports no "
+            "latency measurements; using the default timeouts",
         [HEALTH_OBSTACLE_FIXED_TIMING] =
-            "a member has --heartbeat-interval, --election-timeout or --pre-vote=false set; the other members use the default timeouts",
-        [HEALTH_OBSTACLE_BAD_TIMING] =
-            "the leader's election timeout is out of range; using the default timeouts",
-        [HEALTH_OBSTACLE_NO_PRIORITY] =
-            "all voters have --leader-priority=0; any of them can become the leader",
+            "a member has --heartbeat-interval, --election-timeout or "
+            "--pre-vote=false set; the other members use the default timeouts",
+        [HEALTH_OBSTACLE_BAD_TIMING] = "the leader's election timeout is out "
+                                       "of range; using the default timeouts",
+        [HEALTH_OBSTACLE_NO_PRIORITY] = "all voters have --leader-priority=0; "
+                                        "any of them can become the leader",
     };
     for (int i = 0; i < HEALTH_OBSTACLES; i++) {
         if (now->obstacles & ~n->health.obstacles & 1u << i) {

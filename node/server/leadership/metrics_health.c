@@ -14,13 +14,12 @@ static const struct {
 } figures[] = {
 #define FIGURE(field) offsetof(struct health_member, field)
     {"cofre_member_fsync_seconds",
-     "Current fsync latency of the member's write-ahead log.", FIGURE(fsync_now_us),
-     1e6},
+     "Current fsync latency of the member's write-ahead log.",
+     FIGURE(fsync_now_us), 1e6},
     {"cofre_member_fsync_median_seconds",
-     "Median fsync latency in the last minute.", FIGURE(fsync_median_us),
-     1e6},
-    {"cofre_member_fsync_worst_seconds", "Highest fsync latency in the last minute.",
-     FIGURE(fsync_worst_us), 1e6},
+     "Median fsync latency in the last minute.", FIGURE(fsync_median_us), 1e6},
+    {"cofre_member_fsync_worst_seconds",
+     "Highest fsync latency in the last minute.", FIGURE(fsync_worst_us), 1e6},
     {"cofre_member_stall_worst_seconds",
      "Longest stall of the member's event loop in the last minute.",
      FIGURE(stall_worst_ms), 1e3},
@@ -57,7 +56,8 @@ static void metrics_health_put_slow(const struct health *h,
         [HEALTH_CAUSE_NETWORK] = "network",
     };
     metric_head(out, "gauge", name,
-                "Duration of the fsync, stall or round trip that marks a member as slow, or 0 if it is not slow for this cause.");
+                "Duration of the fsync, stall or round trip that marks a "
+                "member as slow, or 0 if it is not slow for this cause.");
     for (uint32_t i = 0; i < ms->count; i++) {
         uint64_t us;
         enum health_cause cause = health_cause(h, ms->list[i].id, &us);
@@ -74,13 +74,15 @@ void node_metrics_health(struct node *n, struct buf *out)
     const struct health_status *now = health_status(h);
     const struct members *ms = node_known_members(n);
     metric_gauge(out, "cofre_heartbeat_interval_seconds",
-                 "Heartbeat interval currently in effect.", now->heartbeat_ms / 1e3);
+                 "Heartbeat interval currently in effect.",
+                 now->heartbeat_ms / 1e3);
     metric_gauge(out, "cofre_election_timeout_seconds",
-                 "Election timeout currently in effect.", now->election_ms / 1e3);
-    metric_counter(
-        out, "cofre_leadership_transfers_total",
-        "Number of leadership transfers that this member started because of a slow disk or leader priority.",
-        (double)now->transfer_count);
+                 "Election timeout currently in effect.",
+                 now->election_ms / 1e3);
+    metric_counter(out, "cofre_leadership_transfers_total",
+                   "Number of leadership transfers that this member started "
+                   "because of a slow disk or leader priority.",
+                   (double)now->transfer_count);
     for (size_t f = 0; f < sizeof figures / sizeof *figures; f++) {
         metric_head(out, "gauge", figures[f].name, figures[f].help);
         for (uint32_t i = 0; i < ms->count; i++) {

@@ -145,7 +145,8 @@ void node_stop(struct node *n)
         .ctx = n};
     if (replica_status(n->replica)->role != RAFT_LEADER ||
         !stop_transfer_next(s)) {
-        log_info("skipped leadership transfer; local server is not leader or has no eligible transferee",
+        log_info("skipped leadership transfer; local server is not leader or "
+                 "has no eligible transferee",
                  LOG_ID("local-member-id", n->id));
         free(s);
         node_stop_clients(n);

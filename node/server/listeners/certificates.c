@@ -72,9 +72,9 @@ static void certificates_release_own(struct tls_config *files)
 static void certificates_log_error(const struct node *n, const char *flags,
                                    const struct buf *why)
 {
-    log_error("cannot use the TLS certificates", LOG_SLICE("error", buf_slice(why)),
-              LOG_STR("flags", flags), LOG_STR("name", n->config->name),
-              LOG_UINT("user-id", geteuid()));
+    log_error("cannot use the TLS certificates",
+              LOG_SLICE("error", buf_slice(why)), LOG_STR("flags", flags),
+              LOG_STR("name", n->config->name), LOG_UINT("user-id", geteuid()));
 }
 
 static bool certificates_has_certificate(const struct config_tls *t)
@@ -204,9 +204,12 @@ static void certificates_warn_expiry(const struct node_certificate *it)
     if (left_s >= WARNING_DAYS * (int64_t)DAY_S) {
         return;
     }
-    log_warn(left_s > 0 ? "a certificate expires soon" : "a certificate has expired",
-             LOG_STR("flag", it->flag), LOG_INT("days-left", left_s / DAY_S),
-             LOG_STR("what-to-do", "replace the certificate file; it is reloaded without a restart"));
+    log_warn(
+        left_s > 0 ? "a certificate expires soon" : "a certificate has expired",
+        LOG_STR("flag", it->flag), LOG_INT("days-left", left_s / DAY_S),
+        LOG_STR(
+            "what-to-do",
+            "replace the certificate file; it is reloaded without a restart"));
 }
 
 /* Renews self-signed certificates that expire soon. */
@@ -260,7 +263,8 @@ void node_metrics_certificates(struct node *n, struct buf *out)
 {
     if (n->certificates.client || n->certificates.peer) {
         metric_head(out, "gauge", "cofre_certificate_expiry_timestamp_seconds",
-                    "Expiry time of the member's certificate, in seconds since the Unix epoch.");
+                    "Expiry time of the member's certificate, in seconds since "
+                    "the Unix epoch.");
         certificates_put_expiry(out, n->certificates.client, "client");
         certificates_put_expiry(out, n->certificates.peer, "peer");
     }

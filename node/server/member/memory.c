@@ -1,10 +1,10 @@
 /*
  * Returns freed memory to the system when the member is idle, on a thread of
  * the pool. Under load the heap keeps it: returning memory and requesting it
- * again for each response costs more than the response itself. Allocations block
- * while memory is returned (4 ms for 50 MiB, measured), so under load this is
- * done every BUSY_TICKS_MAX intervals only, and not while a member with ample
- * memory divides its time among tenants.
+ * again for each response costs more than the response itself. Allocations
+ * block while memory is returned (4 ms for 50 MiB, measured), so under load
+ * this is done every BUSY_TICKS_MAX intervals only, and not while a member with
+ * ample memory divides its time among tenants.
  */
 #include "resources.h"
 #include "server/member/node.h"

@@ -1,4 +1,5 @@
-/* The running member, and the functions of this directory that all others need. */
+/* The running member, and the functions of this directory that all others need.
+ */
 #ifndef SERVER_NODE_H
 #define SERVER_NODE_H
 
@@ -77,7 +78,8 @@ struct node {
      * or of the installed snapshot. */
     uint64_t conf_index;
     /* Last entry that raised the revision, see boot_force.c. Members that join
-     * get a snapshot instead of it, because an etcd member would not raise its own. */
+     * get a snapshot instead of it, because an etcd member would not raise its
+     * own. */
     uint64_t raised_index;
     struct members joined; /* from peers, until the log names members */
     bool has_joined;       /* see node_check_joined() */
@@ -103,13 +105,14 @@ struct node {
     struct pass_hook pass;
     struct timer *tick;
     struct timer *group_timer; /* see replica_callbacks.pass_after */
-    bool is_started; /* a signal stops the member in order */
+    bool is_started;           /* a signal stops the member in order */
     bool stopping;
     bool restarts; /* the process executes itself again after the stop */
     int exit_status;
     int signal;
 
-    /* The state of the other directories: private behind a pointer, or in parts.h.
+    /* The state of the other directories: private behind a pointer, or in
+     * parts.h.
      */
     struct node_aside *aside; /* NULL: before the start */
     struct node_certificates certificates;
@@ -151,8 +154,8 @@ void node_members_json(void *ctx, struct buf *out);
 void node_seed_request_ids(struct node *n);
 uint64_t node_next_request_id(struct node *n);
 
-/* folders.c */
+/* directories.c */
 void boot_name_paths(struct node *n);
-int boot_make_folders(struct node *n); /* logs the error */
+int boot_make_directories(struct node *n); /* logs the error */
 
 #endif

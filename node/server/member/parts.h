@@ -1,5 +1,5 @@
-/* The state of other directories that struct node embeds. It is defined here, so
- * that no header of this directory depends on theirs. */
+/* The state of other directories that struct node embeds. It is defined here,
+ * so that no header of this directory depends on theirs. */
 #ifndef SERVER_PARTS_H
 #define SERVER_PARTS_H
 

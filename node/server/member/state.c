@@ -14,8 +14,8 @@ enum { STATE_BYTES_MAX = 64 << 10 };
 
 int node_state_save(const struct node *n)
 {
-    bool has_folder = access(n->paths.member, F_OK) == 0;
-    const char *path = has_folder ? n->paths.state : n->paths.early_state;
+    bool has_directory = access(n->paths.member, F_OK) == 0;
+    const char *path = has_directory ? n->paths.state : n->paths.early_state;
     struct buf json = BUF_INIT(STATE_BYTES_MAX);
     lifecycle_encode(&n->state, &json);
     int number = file_put(path, buf_slice(&json));
@@ -25,7 +25,7 @@ int node_state_save(const struct node *n)
                   LOG_STR("error", strerror(number)));
         return ERR_IO;
     }
-    if (has_folder) {
+    if (has_directory) {
         unlink(n->paths.early_state);
     }
     return 0;
@@ -58,11 +58,13 @@ int node_state_load(struct node *n)
     int err = number ? 0 : lifecycle_decode(buf_slice(&json), &n->state);
     buf_release(&json);
     if (number && number != ENOENT && number != ENOTDIR) {
-        /* The error from creating the directories names a missing permission. */
-        err = boot_make_folders(n);
+        /* The error from creating the directories names a missing permission.
+         */
+        err = boot_make_directories(n);
         return err ? err
-                   : boot_refuse("cannot read the state file of the data directory",
-                                 path, strerror(number));
+                   : boot_refuse(
+                         "cannot read the state file of the data directory",
+                         path, strerror(number));
     }
     if (err == ERR_UNSUPPORTED) {
         return boot_refuse("this file was written by a newer version of cofre",
@@ -71,7 +73,8 @@ int node_state_load(struct node *n)
     if (err) {
         return boot_refuse(
             "the state file of the data directory is damaged", path,
-            "if other members have the data, move the directory that contains this file elsewhere; otherwise, delete the file");
+            "if other members have the data, move the directory that contains "
+            "this file elsewhere; otherwise, delete the file");
     }
     if (node_markers_read(n) && (err = node_state_save(n)) == 0) {
         node_markers_delete(n);

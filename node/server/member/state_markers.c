@@ -17,13 +17,14 @@ static void markers_read_formation(struct lifecycle *s, const char *text)
     struct formation_report r;
     if (formation_report_decode(slice_str(text), &r) == 0) {
         s->volume = r.volume;
-        s->founders = r.founders;
+        s->bootstrap_members = r.bootstrap_members;
         formation_report_release(&r);
     }
 }
 
-/* The expected cluster, the id of the volume, and those of the bootstrap members,
- * separated by commas. The ids are not numbers, so the volume gets a new one. */
+/* The expected cluster, the id of the volume, and those of the bootstrap
+ * members, separated by commas. The ids are not numbers, so the volume gets a
+ * new one. */
 static void markers_read_forming(struct lifecycle *s, const char *text)
 {
     char *copy = mem_strdup(text), *rest = copy;
@@ -31,7 +32,7 @@ static void markers_read_forming(struct lifecycle *s, const char *text)
     const char *volume = strsep(&rest, " ");
     if (volume && rest && strstr(rest, volume)) {
         s->volume = node_random();
-        s->founders = (struct formation_volumes){{s->volume}, 1};
+        s->bootstrap_members = (struct formation_volumes){{s->volume}, 1};
     }
     free(copy);
 }
@@ -119,8 +120,8 @@ bool node_markers_read(struct node *n)
 }
 
 /* In the order of the table, so that the markers that a crash leaves still give
- * the same phase. The directories are synced, since a marker that came back would
- * undo later changes of the state. */
+ * the same phase. The directories are synced, since a marker that came back
+ * would undo later changes of the state. */
 void node_markers_delete(const struct node *n)
 {
     for (size_t i = 0; i < sizeof markers / sizeof *markers; i++) {

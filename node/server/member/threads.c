@@ -32,7 +32,8 @@ static uint32_t threads_io_count(const struct node *n)
     uint64_t cores = uv_available_parallelism(), most = machine_cpu_limit();
     cores = most < cores ? most : cores;
     if (c->io_threads == 0 && cores <= 2 && threads_store_exceeds_memory(n)) {
-        log_info("the store is larger than half of memory; serving connections on dedicated I/O threads",
+        log_info("the store is larger than half of memory; serving connections "
+                 "on dedicated I/O threads",
                  LOG_UINT("io-threads", 2));
         return 2;
     }
@@ -64,7 +65,8 @@ bool node_has_threads(struct node *n)
         return false;
     }
     if (got < all) {
-        log_warn("the thread limit for this process is so low that it may exit later; " RAISE_LIMIT,
+        log_warn("the thread limit for this process is so low that it may exit "
+                 "later; " RAISE_LIMIT,
                  LOG_UINT("allowed", got + 1), LOG_UINT("needed", all + 1));
     }
     return true;

@@ -1,9 +1,10 @@
 /*
  * The cluster version is the lowest version (major and minor) of all members.
  * The leader requests /version from each member at the start of its term and
- * every few seconds, until the cluster has the leader's own version. It sets the cluster version through Raft when there is
- * none yet, or when it can be raised; it is never lowered. While a member does
- * not respond, the first version is 3.0, and a later one stays.
+ * every few seconds, until the cluster has the leader's own version. It sets
+ * the cluster version through Raft when there is none yet, or when it can be
+ * raised; it is never lowered. While a member does not respond, the first
+ * version is 3.0, and a later one stays.
  */
 #include <inttypes.h>
 #include <jansson.h>

@@ -75,7 +75,8 @@ void node_committed_answer(struct node *n, struct slice body,
         peer_answer_text(rq, 204, "");
         break;
     case ERR_AGAIN:
-        peer_answer_text(rq, 409, "the entries are not contiguous with this member's log\n");
+        peer_answer_text(
+            rq, 409, "the entries are not contiguous with this member's log\n");
         break;
     case ERR_REMOVED:
         peer_answer_text(rq, 410, "the sender was removed from the cluster\n");

@@ -157,8 +157,8 @@ static void conf_change(struct node *n, const struct member_change *c)
     }
 }
 
-/* An invalid entry makes the process exit, because other members may have been able
- * to apply it. */
+/* An invalid entry makes the process exit, because other members may have been
+ * able to apply it. */
 int node_conf_decode(const struct raft_entry *e, struct member_change *ret)
 {
     int err = e->type == RAFT_ENTRY_CONF_CHANGE

@@ -4,8 +4,8 @@
  * cluster_version.c decides on. When both are applied here, the member is ready
  * to serve.
  *
- * An etcd 3.4 member crashes when it applies one of these entries. So unless the
- * cluster version excludes such members, their versions are queried first.
+ * An etcd 3.4 member crashes when it applies one of these entries. So unless
+ * the cluster version excludes such members, their versions are queried first.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -260,7 +260,9 @@ void node_publish_checked(struct node *n, struct version_number least)
     }
     p->is_checking = false;
     if (version_is_less(least, first_supported)) {
-        log_fatal("this cluster has members running etcd older than 3.5, which would crash on this member's first log entry; stop all members, then start them all with cofre",
+        log_fatal("this cluster has members running etcd older than 3.5, which "
+                  "would crash on this member's first log entry; stop all "
+                  "members, then start them all with cofre",
                   LOG_ID("local-member-id", n->id),
                   LOG_UINT("lowest-major", least.major),
                   LOG_UINT("lowest-minor", least.minor));

@@ -40,9 +40,9 @@ void node_version_query(struct node *n);
 /* "3.7.1" -> major and minor; ERR_INVALID. NULL is invalid. */
 int version_parse(const char *text, struct version_number *ret);
 bool version_is_less(struct version_number a, struct version_number b);
-/* `least`: the lowest version among the members that responded; `all_known`: all
- * have responded; `current`: the cluster version, NULL: none yet. True: set it
- * to *ret. */
+/* `least`: the lowest version among the members that responded; `all_known`:
+ * all have responded; `current`: the cluster version, NULL: none yet. True: set
+ * it to *ret. */
 bool version_decide(struct version_number least, bool all_known,
                     const char *current, struct version_number *ret);
 

@@ -100,7 +100,9 @@ void node_witness_metrics(struct node *n, struct buf *out)
 void node_witness_start(struct node *n)
 {
     if (n->state.revoked_witness && !node_witness_is_built(n)) {
-        log_warn("cannot revoke the witness, because this build of cofre does not support --witness; do not start the removed members, which could use it to elect a leader");
+        log_warn("cannot revoke the witness, because this build of cofre does "
+                 "not support --witness; do not start the removed members, "
+                 "which could use it to elect a leader");
     }
 }
 
@@ -117,7 +119,8 @@ void node_witness_tick(struct node *n)
     n->witness_removal.done = node_witness_on_removed;
     n->is_removing_witness = node_propose_witness(n, 0, &n->witness_removal);
     if (n->is_removing_witness) {
-        log_warn("removing the witness from the cluster, because this build of cofre does not support --witness",
+        log_warn("removing the witness from the cluster, because this build of "
+                 "cofre does not support --witness",
                  LOG_ID("witness-id", n->members.witness));
     }
 }

@@ -258,7 +258,8 @@ void node_measure_tick(struct node *n)
     struct node_measures *m = n->metrics.measures;
     uint64_t now = loop_now_ms(n->loop);
     uint64_t interval = health_status(replica_health(n->replica))->heartbeat_ms;
-    /* An interval below the configured one does not make a delay count as a failure. */
+    /* An interval below the configured one does not make a delay count as a
+     * failure. */
     if (interval < n->config->heartbeat_interval_ms) {
         interval = n->config->heartbeat_interval_ms;
     }

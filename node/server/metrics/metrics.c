@@ -77,7 +77,8 @@ static void metrics_put_store(struct node *n, struct buf *out)
     metric_gauge(out, "cofre_store_file_bytes",
                  "Size of the store's file on disk.", (double)db.file_bytes);
     metric_gauge(out, "cofre_store_compression_enabled",
-                 "Whether the store is compressed; 0 while it uses the format of an earlier version, until defragmentation converts it.",
+                 "Whether the store is compressed; 0 while it uses the format "
+                 "of an earlier version, until defragmentation converts it.",
                  kvdb_is_packed(n->store.db));
     metric_counter(out, "etcd_mvcc_put_total", "Puts.", (double)kv.put_total);
     metric_counter(out, "etcd_mvcc_delete_total",
@@ -120,25 +121,29 @@ static void metrics_put_store(struct node *n, struct buf *out)
     metric_counter(out, "etcd_debugging_mvcc_db_compaction_keys_total",
                    "Revisions removed by compaction.",
                    (double)kv.compacted_total);
-    metric_gauge(out, "cofre_delta_bytes",
-                 "Size of the applied changes that have not been written to LMDB yet.",
-                 (double)mvcc_delta_bytes(n->store.mvcc));
-    metric_counter(out, "cofre_requests_refused_total",
-                   "Number of requests rejected with a 'too many requests' error.",
-                   (double)api_refused_count(n->api));
+    metric_gauge(
+        out, "cofre_delta_bytes",
+        "Size of the applied changes that have not been written to LMDB yet.",
+        (double)mvcc_delta_bytes(n->store.mvcc));
+    metric_counter(
+        out, "cofre_requests_refused_total",
+        "Number of requests rejected with a 'too many requests' error.",
+        (double)api_refused_count(n->api));
     metric_gauge(out, "cofre_unread_response_bytes",
                  "Memory used by responses that clients have not read yet.",
                  (double)atomic_load(&n->unread.used));
-    metric_counter(out, "cofre_log_lines_dropped_total",
-                   "Number of log lines dropped because an output did not accept them.",
-                   (double)log_dropped());
+    metric_counter(
+        out, "cofre_log_lines_dropped_total",
+        "Number of log lines dropped because an output did not accept them.",
+        (double)log_dropped());
     metric_gauge(out, "cofre_raft_last_log_term",
                  "Term of the last entry of the Raft log.",
                  (double)replica_status(n->replica)->last_term);
     metric_gauge(out, "cofre_raft_last_log_index",
                  "Index of the last entry of the Raft log.",
                  (double)replica_status(n->replica)->last_index);
-    metric_gauge(out, "cofre_raft_log_bytes", "Size of the Raft log entries held in memory.",
+    metric_gauge(out, "cofre_raft_log_bytes",
+                 "Size of the Raft log entries held in memory.",
                  (double)raft_log_bytes(replica_raft(n->replica)));
 }
 
@@ -156,7 +161,8 @@ static void put_disk(struct node *n, struct buf *out)
                     "etcd_disk_backend_commit_duration_seconds",
                     "Time of a commit to LMDB.", out);
     metric_counter(out, "cofre_wal_fsync_total",
-                   "Number of fdatasync calls on the write-ahead log.", (double)wal.fsync_count);
+                   "Number of fdatasync calls on the write-ahead log.",
+                   (double)wal.fsync_count);
     metric_gauge(out, "etcd_disk_wal_write_bytes_total",
                  "Bytes written to the log.", (double)wal.bytes_written);
 }

@@ -14,9 +14,9 @@ static void metrics_limits_prefixes(const struct quota_book *b, struct buf *out)
     struct quota_account **list =
         mem_dup(b->accounts, b->count * sizeof(struct quota_account *));
     size_t count = quota_select_fullest(list, b->count, PREFIXES);
-    metric_head(
-        out, "gauge", "cofre_prefix_quota_used_ratio",
-        "Fraction of its quota that a prefix uses, for the ten fullest prefixes.");
+    metric_head(out, "gauge", "cofre_prefix_quota_used_ratio",
+                "Fraction of its quota that a prefix uses, for the ten fullest "
+                "prefixes.");
     for (size_t i = 0; i < count; i++) {
         buf_append_str(out, "cofre_prefix_quota_used_ratio{prefix=\"");
         metric_label(out, list[i]->prefix);
@@ -30,8 +30,8 @@ void node_metrics_limits(struct node *n, struct buf *out)
     const struct quota_book *b = limits_book(apply_limits(n->store.apply));
     struct api_limit_stats s;
     api_get_limit_stats(n->api, &s);
-    metric_gauge(out, "cofre_prefix_quotas", "Number of prefixes that have a quota.",
-                 (double)b->count);
+    metric_gauge(out, "cofre_prefix_quotas",
+                 "Number of prefixes that have a quota.", (double)b->count);
     metric_gauge(out, "cofre_prefix_quotas_nearly_full",
                  "Number of prefixes that use 80% of their quota or more.",
                  s.nearly_full_count);
@@ -48,6 +48,7 @@ void node_metrics_limits(struct node *n, struct buf *out)
                    api_limit_names[i], (unsigned long long)s.refused_counts[i]);
     }
     metric_gauge(out, "cofre_loop_pass_work_max_bytes",
-                 "Maximum work done on the store in one event loop iteration: bytes read or written, plus 256 for each key.",
+                 "Maximum work done on the store in one event loop iteration: "
+                 "bytes read or written, plus 256 for each key.",
                  (double)s.pass_work_max);
 }

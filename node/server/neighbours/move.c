@@ -35,7 +35,8 @@ static void move_propose_urls(struct node *n)
     char *urls[CONFIG_URLS_MAX];
     memcpy(urls, own->urls, own->count * sizeof *urls);
     qsort(urls, own->count, sizeof *urls, text_order);
-    log_info("this member's address has changed; updating its peer URLs in the member list",
+    log_info("this member's address has changed; updating its peer URLs in the "
+             "member list",
              LOG_ID("local-member-id", n->id),
              LOG_STR("from", self->peer_urls[0]), LOG_STR("to", own->text));
     api_set_urls(n->api, n->id, urls, own->count, move_on_changed, n);
@@ -77,11 +78,12 @@ static void move_on_old_url(void *ctx, int err, int status,
             n->host.move.is_refused = true;
             if (move_may_log(n)) {
                 log_error(
-                    "another process is running as this member at its previous address",
+                    "another process is running as this member at its previous "
+                    "address",
                     LOG_ID("local-member-id", n->id),
                     LOG_ID("cluster-id", n->cluster_id),
-                    LOG_STR("what-to-do",
-                            "stop one of the two, delete its data directory, and restart it"));
+                    LOG_STR("what-to-do", "stop one of the two, delete its "
+                                          "data directory, and restart it"));
             }
         }
         formation_report_release(&r);
@@ -158,7 +160,8 @@ static bool move_is_url_taken(struct node *n)
         urls != other->peer_urls) {
         move_release_url(n);
     } else if (other && move_may_log(n)) {
-        char *command = mem_printf("if that member's data is permanently lost, run: cofrectl member remove %" PRIx64,
+        char *command = mem_printf("if that member's data is permanently lost, "
+                                   "run: cofrectl member remove %" PRIx64,
                                    other->id);
         log_error("this member is running at another member's peer URL",
                   LOG_ID("local-member-id", n->id),

@@ -83,7 +83,7 @@ static struct formation_report neighbours_own_report(struct node *n)
         .state = FORMATION_MEMBER,
         .process = n->host.process,
         .volume = n->state.volume,
-        .founders = n->state.founders,
+        .bootstrap_members = n->state.bootstrap_members,
         .member_id = n->id,
         .lineage = *node_lineage(n),
         .members = *node_known_members(n),
@@ -117,28 +117,30 @@ static void neighbours_log_conflict(const struct neighbour *o,
         strftime(changed, sizeof changed, "%Y-%m-%dT%H:%M:%SZ",
                  gmtime_r(&at, &t));
     }
-    log_error("an expected host belongs to a separate cluster, and both "
-              "clusters have data",
-              LOG_STR("host", o->host->name),
-              LOG_ID("its-cluster-id", r->members.cluster_id),
-              LOG_ID("its-history-id", r->lineage.history.id),
-              LOG_INT("its-revision", r->lineage.revision),
-              LOG_STR("its-last-change", changed),
-              LOG_ID("cluster-id", n->cluster_id),
-              LOG_ID("history-id", node_history_id(n)),
-              LOG_INT("revision", mvcc_revision(n->store.mvcc)),
-              LOG_INT("last-common-revision",
-                      lineage_compare(node_lineage(n), &r->lineage).revision),
-              LOG_STR("what-to-do",
-                      "choose the cluster to keep; on each host of the other cluster, run: cofre-recover --join"));
+    log_error(
+        "an expected host belongs to a separate cluster, and both "
+        "clusters have data",
+        LOG_STR("host", o->host->name),
+        LOG_ID("its-cluster-id", r->members.cluster_id),
+        LOG_ID("its-history-id", r->lineage.history.id),
+        LOG_INT("its-revision", r->lineage.revision),
+        LOG_STR("its-last-change", changed),
+        LOG_ID("cluster-id", n->cluster_id),
+        LOG_ID("history-id", node_history_id(n)),
+        LOG_INT("revision", mvcc_revision(n->store.mvcc)),
+        LOG_INT("last-common-revision",
+                lineage_compare(node_lineage(n), &r->lineage).revision),
+        LOG_STR("what-to-do", "choose the cluster to keep; on each host of the "
+                              "other cluster, run: cofre-recover --join"));
 }
 
 static void neighbours_give_way(struct neighbour *o)
 {
     struct node *n = o->node;
-    log_warn("this node was bootstrapped separately from an expected host, and its own cluster has no data; restarting to join that host's cluster",
-             LOG_STR("host", o->host->name),
-             LOG_ID("cluster-id", n->cluster_id));
+    log_warn(
+        "this node was bootstrapped separately from an expected host, and its "
+        "own cluster has no data; restarting to join that host's cluster",
+        LOG_STR("host", o->host->name), LOG_ID("cluster-id", n->cluster_id));
     if (node_state_enter(n, LIFECYCLE_YIELDING) == 0) {
         n->restarts = true;
         node_stop(n);
@@ -151,11 +153,12 @@ const char *node_neighbours_trouble(struct node *n)
     for (uint32_t i = 0; all && i < all->expected.count; i++) {
         enum formation_relation relation = all->list[i].relation;
         if (relation == FORMATION_CONFLICT || relation == FORMATION_COPY) {
-            snprintf(all->trouble, sizeof all->trouble,
-                     relation == FORMATION_COPY
-                         ? "%s is running with a copy of this node's data"
-                         : "%s belongs to a separate cluster that also has data",
-                     all->list[i].host->name);
+            snprintf(
+                all->trouble, sizeof all->trouble,
+                relation == FORMATION_COPY
+                    ? "%s is running with a copy of this node's data"
+                    : "%s belongs to a separate cluster that also has data",
+                all->list[i].host->name);
             return all->trouble;
         }
     }
@@ -210,12 +213,13 @@ static void neighbours_compare(struct neighbour *o,
                 now - o->logged_ms >= LOG_INTERVAL_MS)) {
         o->logged_ms = now;
         if (o->relation == FORMATION_COPY) {
-            log_error("an expected host is running with a copy of this node's data",
-                      LOG_STR("host", o->host->name),
-                      LOG_ID("local-member-id", o->node->id),
-                      LOG_ID("cluster-id", o->node->cluster_id),
-                      LOG_STR("what-to-do",
-                              "stop one of the two, delete its data directory, and restart it"));
+            log_error(
+                "an expected host is running with a copy of this node's data",
+                LOG_STR("host", o->host->name),
+                LOG_ID("local-member-id", o->node->id),
+                LOG_ID("cluster-id", o->node->cluster_id),
+                LOG_STR("what-to-do", "stop one of the two, delete its data "
+                                      "directory, and restart it"));
         } else {
             neighbours_log_conflict(o, r);
         }
@@ -292,9 +296,9 @@ static void neighbours_locate(struct node *n)
         *found = (struct node_found){id, o->host->peer_urls[0]};
         has_changed = true;
         if (id) {
-            log_info("found a member at an address that is not in the member list",
-                     LOG_ID("remote-peer-id", id),
-                     LOG_STR("peer-url", found->url));
+            log_info(
+                "found a member at an address that is not in the member list",
+                LOG_ID("remote-peer-id", id), LOG_STR("peer-url", found->url));
         }
     }
     if (has_changed) {
@@ -409,7 +413,8 @@ void node_neighbours_start(struct node *n)
     if (c->initial_cluster[0] &&
         members_parse(c->initial_cluster, c->initial_cluster_token,
                       &all->expected, &why) != 0) {
-        log_warn("cannot parse --initial-cluster; not checking for hosts that were bootstrapped separately",
+        log_warn("cannot parse --initial-cluster; not checking for hosts that "
+                 "were bootstrapped separately",
                  LOG_STR("error", why),
                  LOG_STR("initial-cluster", c->initial_cluster));
     }

@@ -28,7 +28,7 @@
 #include "logfile/logfile.h"
 
 enum {
-    OPEN_FOLDERS_MAX = 16,
+    OPEN_DIRECTORIES_MAX = 16,
     GROUPS_MAX = 256,
     IMAGE_USER = 10001, /* COFRE_USER in the Dockerfile */
     CAPS_TO_CHANGE = 1 << CAP_SETUID | 1 << CAP_SETGID,
@@ -92,7 +92,7 @@ static void user_follow_data(const char *data_dir, bool needs_image_user)
     bool is_closed = access(path, F_OK) != 0 && errno == EACCES;
     bool is_done = user_follow(path) || (needs_image_user && !is_closed);
     while (!is_done) {
-        char *parent = file_folder_of(path);
+        char *parent = file_directory_of(path);
         is_done = user_follow(parent) || access(parent, F_OK) == 0 ||
                   strcmp(parent, path) == 0;
         free(path);
@@ -114,15 +114,16 @@ static int user_chown_entry(const char *path, const struct stat *st, int kind,
 }
 
 /* Creates the directory and its missing parents, and gives them to the user. */
-static int user_make_folder(const char *path)
+static int user_make_directory(const char *path)
 {
     struct stat st;
     bool is_made;
     if (user_stat(path, &st) != 0) {
-        char *parent = file_folder_of(path);
-        int number = access(parent, F_OK) == 0 ? 0 : user_make_folder(parent);
+        char *parent = file_directory_of(path);
+        int number =
+            access(parent, F_OK) == 0 ? 0 : user_make_directory(parent);
         free(parent);
-        if (number || file_make_folder(path, &is_made) != 0 ||
+        if (number || file_make_directory(path, &is_made) != 0 ||
             user_stat(path, &st) != 0) {
             return number ? number : errno;
         }
@@ -134,37 +135,38 @@ static int user_make_folder(const char *path)
 }
 
 /* Whether `below` is a directory, reached by no link of the user. */
-static bool user_is_folder(const char *folder, const char *below)
+static bool user_is_directory(const char *directory, const char *below)
 {
     struct stat st;
-    bool is_folder = true;
-    for (const char *end = below; is_folder; end = strchrnul(end + 1, '/')) {
-        char *path = mem_printf("%s%.*s", folder, (int)(end - below), below);
-        is_folder = user_stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+    bool is_directory = true;
+    for (const char *end = below; is_directory; end = strchrnul(end + 1, '/')) {
+        char *path = mem_printf("%s%.*s", directory, (int)(end - below), below);
+        is_directory = user_stat(path, &st) == 0 && S_ISDIR(st.st_mode);
         free(path);
         if (*end == '\0') {
             break;
         }
     }
-    return is_folder;
+    return is_directory;
 }
 
 /* Gives the user everything under `below`, which may be a link to another disk.
  * Other files in the directory keep their owner. */
-static int user_chown_tree(const char *folder, const char *below)
+static int user_chown_tree(const char *directory, const char *below)
 {
-    char *path = mem_printf("%s%s/.", folder, below);
-    int number = user_is_folder(folder, below)
-                     ? nftw(path, user_chown_entry, OPEN_FOLDERS_MAX, FTW_PHYS)
-                     : 0;
+    char *path = mem_printf("%s%s/.", directory, below);
+    int number =
+        user_is_directory(directory, below)
+            ? nftw(path, user_chown_entry, OPEN_DIRECTORIES_MAX, FTW_PHYS)
+            : 0;
     free(path);
     return number < 0 ? errno : number;
 }
 
 /* A parent directory, such as /root, may be closed to the user. */
-static int user_check_reach(const char *folder, const char *below)
+static int user_check_reach(const char *directory, const char *below)
 {
-    char *path = mem_printf("%s%s/.", folder, below);
+    char *path = mem_printf("%s%s/.", directory, below);
     struct stat st;
     gid_t groups[GROUPS_MAX];
     int count = getgroups(GROUPS_MAX, groups);
@@ -181,17 +183,18 @@ static int user_check_reach(const char *folder, const char *below)
     return number;
 }
 
-static int user_hand_over(const char *folder, const char *const *trees)
+static int user_hand_over(const char *directory, const char *const *trees)
 {
-    int number = user_make_folder(folder);
+    int number = user_make_directory(directory);
     for (; number == 0 && *trees; trees++) {
-        number = user_chown_tree(folder, *trees);
-        number = number ? number : user_check_reach(folder, *trees);
+        number = user_chown_tree(directory, *trees);
+        number = number ? number : user_check_reach(directory, *trees);
     }
     if (number) {
         /* Some network file systems reject chown(2), and serve only root. */
-        log_warn("cannot change the owner of the directory to the image's user; continuing as root",
-                 LOG_STR("path", folder), LOG_UINT("user-id", owner.uid),
+        log_warn("cannot change the owner of the directory to the image's "
+                 "user; continuing as root",
+                 LOG_STR("path", directory), LOG_UINT("user-id", owner.uid),
                  LOG_STR("error", strerror(number)));
     }
     return number;
@@ -219,7 +222,8 @@ static void user_set_capabilities(uint32_t caps)
     for (unsigned long cap = 0; caps >> cap; cap++) {
         if (caps >> cap & 1 &&
             prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, cap, 0, 0) != 0) {
-            log_warn("the node will lose access to files owned by root when it restarts itself",
+            log_warn("the node will lose access to files owned by root when it "
+                     "restarts itself",
                      LOG_STR("error", strerror(errno)));
             return;
         }
@@ -261,7 +265,8 @@ static void user_check_logs(void)
         log_fatal("the image's user cannot rotate or reopen the log file",
                   LOG_STR("path", path), LOG_UINT("user-id", owner.uid),
                   LOG_STR("what-to-do",
-                          "make this user the owner of the log directory, or give the container the DAC_OVERRIDE capability"));
+                          "make this user the owner of the log directory, or "
+                          "give the container the DAC_OVERRIDE capability"));
     }
 }
 

@@ -51,7 +51,8 @@ static void corruption_raise_alarms(struct node *n, const uint64_t *ids,
                                     uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        log_error("the members' data is inconsistent; raising the CORRUPT alarm. Replace the member that has the wrong data",
+        log_error("the members' data is inconsistent; raising the CORRUPT "
+                  "alarm. Replace the member that has the wrong data",
                   LOG_ID("local-member-id", n->id),
                   LOG_ID("member-id", ids[i]));
         api_raise_corrupt(n->api, ids[i]);
@@ -114,7 +115,8 @@ static void corruption_request_repair(struct node *n, uint64_t id)
     }
     struct repair_request *v = mem_alloc(sizeof *v);
     *v = (struct repair_request){n, id};
-    log_warn("a member's data differs from the majority's; asking it to repair its store",
+    log_warn("a member's data differs from the majority's; asking it to repair "
+             "its store",
              LOG_ID("local-member-id", n->id), LOG_ID("member-id", id));
     node_fetch(n, &url, "POST", NODE_DIFFERS_PATH, NULL,
                (struct slice){NULL, 0}, REPAIR_REQUEST_TIMEOUT_MS,
@@ -138,8 +140,8 @@ static void corruption_settle(struct node *n, const uint64_t *wrong,
 }
 
 /* Whether to repeat the check soon instead of raising an alarm: members differ
- * without a majority, and the hash of a member that has not responded could make
- * one. */
+ * without a majority, and the hash of a member that has not responded could
+ * make one. */
 static bool corruption_should_retry(struct node *n, bool is_undecided,
                                     const struct peer_hashes *others,
                                     uint64_t *since_ms)
@@ -155,7 +157,8 @@ static bool corruption_should_retry(struct node *n, bool is_undecided,
     }
     if (*since_ms == 0) {
         *since_ms = now;
-        log_warn("the members' data is inconsistent, and a member that could break the tie is not responding; waiting for it",
+        log_warn("the members' data is inconsistent, and a member that could "
+                 "break the tie is not responding; waiting for it",
                  LOG_ID("local-member-id", n->id));
     }
     return now < *since_ms + WAIT_MS;

@@ -70,7 +70,8 @@ void node_corruption_start(struct node *n);
 void node_corruption_stop(struct node *n);
 void node_corruption_free(struct node *n);
 /* Compares this member with the others before it serves. `done` may run
- * immediately; ERR_CORRUPT: another member has a different hash of the same data. */
+ * immediately; ERR_CORRUPT: another member has a different hash of the same
+ * data. */
 void node_corruption_first(struct node *n,
                            void (*done)(struct node *n, int err));
 

@@ -81,7 +81,8 @@ void node_repair_choose(struct node *n, struct boot_log *log)
     node_fault_handle(n, repair_has_source(n, &n->joined));
     uint64_t offset;
     if (restart_reason(&offset)) {
-        log_error("the process stopped on an unreadable page in the store; the store was moved aside",
+        log_error("the process stopped on an unreadable page in the store; the "
+                  "store was moved aside",
                   LOG_STR("path", n->paths.store), LOG_UINT("offset", offset),
                   LOG_STR("set-aside-as", n->paths.damaged));
     }
@@ -95,7 +96,8 @@ void node_repair_choose(struct node *n, struct boot_log *log)
         /* The file also marks that a repair is under way; it may be missing
          * because an operator has deleted the damaged store. */
         m->has_damaged_file = file_mark(n->paths.damaged) == 0;
-        log_warn("the store is missing; rebuilding it from the write-ahead log, which contains every entry",
+        log_warn("the store is missing; rebuilding it from the write-ahead "
+                 "log, which contains every entry",
                  LOG_STR("path", n->paths.store),
                  LOG_UINT("entries", log->count - log->first));
     } else if (repair_has_peers(n, &n->joined)) {
@@ -103,7 +105,9 @@ void node_repair_choose(struct node *n, struct boot_log *log)
         boot_log_without_store(log);
         m->has_damaged_file = file_mark(n->paths.damaged) == 0;
         m->log_base = log->store_least;
-        log_warn("the store is missing; this member keeps its log and its vote, and will serve clients once it has received a snapshot from another member",
+        log_warn("the store is missing; this member keeps its log and its "
+                 "vote, and will serve clients once it has received a snapshot "
+                 "from another member",
                  LOG_STR("path", n->paths.store),
                  LOG_ID("local-member-id", n->id));
     } else {
@@ -155,22 +159,26 @@ void node_repair_check(struct node *n)
     if (!node_fault_has_source()) {
         repair_log_damage(
             n, d,
-            "no automatic repair: no other member can send a snapshot; save the readable keys and restore from a backup");
+            "no automatic repair: no other member can send a snapshot; save "
+            "the readable keys and restore from a backup");
         return;
     }
     if (!repair_others_have_quorum(n)) {
         repair_log_damage(n, d,
-                          "this member will repair its store as soon as a majority of the other members is connected");
+                          "this member will repair its store as soon as a "
+                          "majority of the other members is connected");
         return;
     }
     int number = node_fault_set_aside();
     if (number) {
-        repair_log_damage(n, d, "no automatic repair: the file cannot be renamed");
+        repair_log_damage(n, d,
+                          "no automatic repair: the file cannot be renamed");
         return;
     }
-    repair_log_damage(
-        n, d, "the file has been moved aside, and this member will restart without it");
-    file_sync_folder(n->paths.member);
+    repair_log_damage(n, d,
+                      "the file has been moved aside, and this member will "
+                      "restart without it");
+    file_sync_directory(n->paths.member);
     n->restarts = true;
     node_stop(n);
 }
@@ -220,7 +228,9 @@ void node_repair_diverged(struct node *n)
     n->state.store_differs = true;
     if (node_state_save(n) == 0) {
         n->repair.log_is_complete = false;
-        kvdb_note_damage(NULL, "its contents differ from those of a majority of the members");
+        kvdb_note_damage(
+            NULL,
+            "its contents differ from those of a majority of the members");
     }
 }
 
@@ -239,10 +249,12 @@ void node_repair_keep_damaged(struct node *n)
 void node_metrics_repair(struct node *n, struct buf *out)
 {
     metric_gauge(out, "cofre_store_damaged",
-                 "Whether the store or the write-ahead log is damaged and has not been repaired yet.",
+                 "Whether the store or the write-ahead log is damaged and has "
+                 "not been repaired yet.",
                  n->repair.lacks_store || kvdb_damage() != NULL ||
                      n->repair.log_is_damaged);
     metric_gauge(out, "cofre_store_mended_timestamp_seconds",
-                 "Time of the last repair, in seconds since the Unix epoch; 0 if there has been none since startup.",
+                 "Time of the last repair, in seconds since the Unix epoch; 0 "
+                 "if there has been none since startup.",
                  (double)n->repair.repaired_s);
 }

@@ -98,7 +98,9 @@ static void repair_snapshot_provoke(struct node *n,
     if (count < voters / 2 + 1) {
         return;
     }
-    log_info("the other members send a snapshot only to a follower that is far behind; requesting a leadership transfer and rejecting entries to trigger one",
+    log_info("the other members send a snapshot only to a follower that is far "
+             "behind; requesting a leadership transfer and rejecting entries "
+             "to trigger one",
              LOG_ID("local-member-id", n->id));
     m->rejects_until_ms = m->next_request_ms;
     replica_transfer(n->replica, list[0]->id);
@@ -221,7 +223,8 @@ static void repair_snapshot_log_waiting(struct node *n, uint32_t connected)
     uint64_t now = loop_now_ms(n->loop);
     if (now >= m->next_log_ms) {
         m->next_log_ms = now + LOG_INTERVAL_MS;
-        log_warn("this member has no store; waiting for a snapshot from another member",
+        log_warn("this member has no store; waiting for a snapshot from "
+                 "another member",
                  LOG_ID("local-member-id", n->id),
                  LOG_UINT("members-connected", connected),
                  LOG_UINT("members", n->joined.count));
@@ -296,7 +299,8 @@ const char *node_repair_state(struct node *n)
         return PROTO_REPAIR_PREFIX ": received a snapshot from another member";
     }
     if (!node_repair_receives_snapshot(n, NULL)) {
-        return PROTO_REPAIR_PREFIX ": waiting for a snapshot from another member";
+        return PROTO_REPAIR_PREFIX
+            ": waiting for a snapshot from another member";
     }
     if (m->expected_bytes == 0) {
         return PROTO_REPAIR_PREFIX ": receiving a snapshot from another member";

@@ -15,8 +15,7 @@
 #include "server/peers/forward.h"
 #include "server/process/restart.h"
 
-#define NO_MAJORITY \
-    "the other members would lose quorum without this one\n"
+#define NO_MAJORITY "the other members would lose quorum without this one\n"
 
 enum { VOTE_PAUSE_MS = 1000 };
 
@@ -40,7 +39,8 @@ static void replace_on_replaced(void *ctx, int err, uint64_t id)
 {
     struct replace_request *h = ctx;
     if (err == 0) {
-        log_warn("replaced a member whose log is damaged: removed it and added a learner with the same URLs",
+        log_warn("replaced a member whose log is damaged: removed it and added "
+                 "a learner with the same URLs",
                  LOG_ID("removed-member-id", h->old_id),
                  LOG_ID("added-member-id", id));
         replace_answer_members(h->node, h->rq);
@@ -97,8 +97,9 @@ static void replace_member(struct node *n, const struct member *old,
     const struct members *ms = &n->members;
     const struct member *known = members_find(ms, old->id);
     if (n->stopping || n->repair.lacks_store || old->id == n->id) {
-        peer_answer_text(rq, REPLACE_UNAVAILABLE,
-                         "this member cannot replace another member right now\n");
+        peer_answer_text(
+            rq, REPLACE_UNAVAILABLE,
+            "this member cannot replace another member right now\n");
     } else if (!replica_has_leader(n->replica)) {
         peer_answer_text(
             rq, REPLACE_UNAVAILABLE,
@@ -154,7 +155,10 @@ void node_replace_answer(struct node *n, bool is_retry, struct slice body,
 void node_replace_superseded(struct node *n, uint64_t by, uint64_t term,
                              const struct members *ms)
 {
-    log_error("this member's committed entries conflict with the cluster's, because the cluster continued from an older copy of a data directory or from a different snapshot; moving this member's data aside and requesting the cluster's data",
+    log_error("this member's committed entries conflict with the cluster's, "
+              "because the cluster continued from an older copy of a data "
+              "directory or from a different snapshot; moving this member's "
+              "data aside and requesting the cluster's data",
               LOG_ID("local-member-id", n->id), LOG_ID("remote-peer-id", by),
               LOG_INT("revision", node_lineage(n)->revision),
               LOG_STR("path", n->paths.member));
@@ -187,7 +191,8 @@ void node_replace_check(struct node *n)
         return;
     }
     log_error(
-        "this member has acknowledged entries that are missing from its log: the data directory is an older copy, or the disk has lost writes",
+        "this member has acknowledged entries that are missing from its log: "
+        "the data directory is an older copy, or the disk has lost writes",
         LOG_ID("local-member-id", n->id),
         LOG_UINT("last-index", now->last_index),
         LOG_UINT("acknowledged-index", now->lost_index),
@@ -223,11 +228,11 @@ void node_replace_request_promotion(struct node *n)
         if (!node_aside_is_compared(n)) {
             return;
         }
-        log_info(node_aside_delete_log(n)
-                     ? "this member has been replaced successfully; deleted its damaged log"
-                     : "this member has joined the cluster",
-                 LOG_STR("path", n->paths.wal),
-                 LOG_ID("local-member-id", n->id));
+        log_info(
+            node_aside_delete_log(n) ? "this member has been replaced "
+                                       "successfully; deleted its damaged log"
+                                     : "this member has joined the cluster",
+            LOG_STR("path", n->paths.wal), LOG_ID("local-member-id", n->id));
         n->state.is_promoted = false;
         node_state_enter(n, LIFECYCLE_NORMAL);
     } else if (is_promoted && replica_has_leader(n->replica) &&

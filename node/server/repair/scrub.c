@@ -70,7 +70,9 @@ static void scrub_renew_log(struct node_scrub *s)
 {
     struct node *n = s->node;
     if (!n->repair.log_is_damaged) {
-        log_error("the write-ahead log is damaged; this member is continuing in a new segment, and will delete the damaged one once its entries are in the store",
+        log_error("the write-ahead log is damaged; this member is continuing "
+                  "in a new segment, and will delete the damaged one once its "
+                  "entries are in the store",
                   LOG_STR("path", n->paths.wal),
                   LOG_STR("damage", s->log_error));
         n->repair.log_is_damaged = true;
@@ -90,7 +92,8 @@ static void scrub_log_checked(void *ctx)
     if (s->err == ERR_CORRUPT) {
         scrub_renew_log(s);
     } else if (s->err) {
-        log_warn("cannot verify the write-ahead log", LOG_STR("error", s->log_error));
+        log_warn("cannot verify the write-ahead log",
+                 LOG_STR("error", s->log_error));
     } else if (n->repair.log_is_damaged) {
         n->repair.log_is_damaged = false;
         n->repair.repaired_s = time(NULL);

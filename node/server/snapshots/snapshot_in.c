@@ -36,8 +36,9 @@
 
 struct node_install {
     struct node *node;
-    struct raft_message message;  /* empty after Raft has taken it */
-    struct peer_request *request; /* the sender's request, still awaiting its response */
+    struct raft_message message; /* empty after Raft has taken it */
+    struct peer_request
+        *request; /* the sender's request, still awaiting its response */
     /* path of the received file, which is deleted after reading */
     char *snapshot;
     char *refusal;           /* why the snapshot cannot be installed */
@@ -218,11 +219,13 @@ static void snapshot_in_repair_store(struct node_install *in)
     /* A leader decides which of two branches survives. */
     bool is_other_branch = common < replica_status(n->replica)->commit;
     if (in->index < n->repair.log_base || is_other_branch) {
-        log_warn(is_other_branch
-                     ? "the received snapshot is missing entries that this member has committed"
-                     : "the received snapshot ends before this member's log begins",
-                 LOG_ID("from", in->message.from), LOG_UINT("index", in->index),
-                 LOG_UINT("log-begins-after", n->repair.log_base));
+        log_warn(
+            is_other_branch
+                ? "the received snapshot is missing entries that this member "
+                  "has committed"
+                : "the received snapshot ends before this member's log begins",
+            LOG_ID("from", in->message.from), LOG_UINT("index", in->index),
+            LOG_UINT("log-begins-after", n->repair.log_base));
         snapshot_in_delete_complete(n, in->index);
         snapshot_in_answer(in->request, 500,
                            "the snapshot does not match the log\n");
@@ -249,8 +252,8 @@ static void snapshot_in_filled(void *ctx)
     struct node *n = in->node;
     if (in->err) {
         log_error(
-            "cannot install a snapshot received from a peer",
-            LOG_ERR(in->err), LOG_STR("cause", in->refusal ? in->refusal : ""),
+            "cannot install a snapshot received from a peer", LOG_ERR(in->err),
+            LOG_STR("cause", in->refusal ? in->refusal : ""),
             LOG_ID("from", in->message.from), LOG_STR("path", in->snapshot),
             LOG_UINT("index", in->snapshot_index));
         snapshot_in_answer(in->request, 500,
@@ -371,9 +374,9 @@ void node_snapshot_install(struct node *n,
 /* Interrupted installations leave files as large as stores. */
 static void snapshot_in_delete_leftovers(const struct node *n)
 {
-    DIR *folder = opendir(n->paths.member);
+    DIR *directory = opendir(n->paths.member);
     struct dirent *it;
-    while (folder && (it = readdir(folder)) != NULL) {
+    while (directory && (it = readdir(directory)) != NULL) {
         if (strncmp(it->d_name, COMPLETE_PREFIX, strlen(COMPLETE_PREFIX)) ==
             0) {
             char *path = mem_printf("%s/%s", n->paths.member, it->d_name);
@@ -381,8 +384,8 @@ static void snapshot_in_delete_leftovers(const struct node *n)
             free(path);
         }
     }
-    if (folder) {
-        closedir(folder);
+    if (directory) {
+        closedir(directory);
     }
 }
 

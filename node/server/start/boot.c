@@ -57,7 +57,8 @@ static int boot_check_self(const struct node *n, const struct members *ms,
     if (!address_urls_match(own->urls, own->count, self->peer_urls,
                             self->peer_url_count, address_url_resolves_alike)) {
         log_error("bootstrap failed",
-                  LOG_STR("error", "this member's URLs in --initial-cluster differ from --initial-advertise-peer-urls"),
+                  LOG_STR("error", "this member's URLs in --initial-cluster "
+                                   "differ from --initial-advertise-peer-urls"),
                   LOG_STR("name", self->name),
                   LOG_STR("initial-cluster", n->config->initial_cluster),
                   LOG_STR("initial-advertise-peer-urls", own->text),
@@ -85,11 +86,12 @@ int boot_discover(struct node *n)
 {
     const struct config *c = n->config;
     if (c->discovery_v2[0]) {
-        log_error(
-            "bootstrap failed",
-            LOG_STR("error", "--discovery requires the v2 API, which cofre does not support"),
-            LOG_STR("what-to-do", "use --initial-cluster, --discovery-srv or "
-                                  "--discovery-endpoints instead"));
+        log_error("bootstrap failed",
+                  LOG_STR("error", "--discovery requires the v2 API, which "
+                                   "cofre does not support"),
+                  LOG_STR("what-to-do",
+                          "use --initial-cluster, --discovery-srv or "
+                          "--discovery-endpoints instead"));
         return ERR_UNSUPPORTED;
     }
     NODE_EACH_FEATURE(f, n, find_members) {
@@ -134,12 +136,15 @@ static int boot_create_log_of(struct node *n, const struct members *ms,
 {
     const bool has_store = access(n->paths.store, F_OK) == 0;
     if (!has_store && errno != ENOENT) {
-        return boot_refuse("cannot check whether the store exists", n->paths.store,
-                           strerror(errno));
+        return boot_refuse("cannot check whether the store exists",
+                           n->paths.store, strerror(errno));
     }
     if (has_store) {
-        return boot_refuse("the store exists, but its write-ahead log is missing", n->paths.wal,
-                           "check --wal-dir and put the log back, or start with an empty data directory");
+        return boot_refuse(
+            "the store exists, but its write-ahead log is missing",
+            n->paths.wal,
+            "check --wal-dir and put the log back, or start with an empty data "
+            "directory");
     }
     const struct member *self = boot_find_self(n, ms);
     bool joins = boot_is_joining(n);
@@ -177,7 +182,7 @@ int boot_create_log(struct node *n, const struct members *first_members,
              LOG_STR("data-dir", n->config->data_dir),
              LOG_STR("dir-type", "empty"));
     node_log_settings(n, false);
-    err = boot_make_folders(n);
+    err = boot_make_directories(n);
     if (err == 0) {
         err = boot_create_log_of(n, first_members->count ? first_members : &ms,
                                  log);
@@ -192,7 +197,8 @@ int boot_create_log(struct node *n, const struct members *first_members,
  * can begin again as a host without data. */
 static int boot_drop_empty_log(struct node *n)
 {
-    log_warn("the first start was interrupted, and the host list has changed since then; starting over",
+    log_warn("the first start was interrupted, and the host list has changed "
+             "since then; starting over",
              LOG_STR("path", n->paths.wal));
     node_storage_close(n);
     int err = node_aside_move(n, false);
@@ -231,10 +237,12 @@ static int boot_write_first_entries_again(struct node *n, struct boot_log *log)
         access(n->paths.store, F_OK) != 0) {
         return boot_drop_empty_log(n);
     }
-    return err == 0 ? 0
-                    : boot_refuse("the first start of this member was interrupted",
-                                  n->paths.wal,
-                                  "start it with the same flags as before, or with an empty data directory");
+    return err == 0
+               ? 0
+               : boot_refuse("the first start of this member was interrupted",
+                             n->paths.wal,
+                             "start it with the same flags as before, or with "
+                             "an empty data directory");
 }
 
 static int boot_wait_for_lock(struct node *n, const struct wal_config *config,
@@ -248,8 +256,9 @@ static int boot_wait_for_lock(struct node *n, const struct wal_config *config,
      * until the kernel has terminated it. */
     for (int i = 0; err == ERR_BUSY && i < LOCK_WAIT_MS; i += LOCK_POLL_MS) {
         if (i == 0) {
-            log_warn("the write-ahead log is in use by another process; waiting",
-                     LOG_STR("path", n->paths.wal));
+            log_warn(
+                "the write-ahead log is in use by another process; waiting",
+                LOG_STR("path", n->paths.wal));
         }
         usleep(LOCK_POLL_MS * 1000);
         err = wal_open(config, &replay, ret_who, &n->wal);
@@ -264,14 +273,14 @@ static int boot_check_restored_log(struct node *n)
 {
     char *own = mem_printf("%s/wal", n->paths.member);
     char *text = mem_printf("%s and %s", own, n->paths.wal);
-    int err =
-        n->config->wal_dir[0] && n->state.restored_revision &&
-                !n->state.is_restore_compared && wal_exists(own) == 1
-            ? boot_refuse("the restored data has its own write-ahead log, but --wal-dir contains an older one",
-                          text,
-                          "delete the older log and restore again with "
-                          "--wal-dir, or start without --wal-dir")
-            : 0;
+    int err = n->config->wal_dir[0] && n->state.restored_revision &&
+                      !n->state.is_restore_compared && wal_exists(own) == 1
+                  ? boot_refuse("the restored data has its own write-ahead "
+                                "log, but --wal-dir contains an older one",
+                                text,
+                                "delete the older log and restore again with "
+                                "--wal-dir, or start without --wal-dir")
+                  : 0;
     free(own);
     free(text);
     return err;
@@ -282,7 +291,9 @@ static void boot_drop_recovery_request(const struct node *n)
 {
     char *path = mem_printf("%s/" CONTAINER_RECOVER, n->config->data_dir);
     if (unlink(path) == 0) {
-        log_warn("cofre-recover had no effect, because this node was not started by cofre-start; start it once with --force-new-cluster instead");
+        log_warn(
+            "cofre-recover had no effect, because this node was not started by "
+            "cofre-start; start it once with --force-new-cluster instead");
     }
     free(path);
 }
@@ -334,9 +345,11 @@ int boot_open_store(struct node *n, bool had_log, struct boot_log *log)
         /* The log or the store may have the only copy of acknowledged writes.
          */
         return boot_refuse(
-            "the write-ahead log and the store come from different cluster histories or branches",
+            "the write-ahead log and the store come from different cluster "
+            "histories or branches",
             n->paths.wal,
-            "put back the matching data and WAL directories; or empty both, and the cluster will replace this member");
+            "put back the matching data and WAL directories; or empty both, "
+            "and the cluster will replace this member");
     } else if (err == 0 && boot_log_has_gap(log, n)) {
         node_repair_restart(n, "it ends before the log begins");
     }

@@ -38,7 +38,7 @@ int boot_open_store(struct node *n, bool had_log, struct boot_log *log);
 int boot_start_replica(struct node *n, struct boot_log *log,
                        boot_get_callbacks *get_callbacks);
 
-/* boot_folders.c */
+/* boot_directories.c */
 /* Renames the member's directories, so that the host has no data any more. Logs
  * `why` with the new path, or the error. */
 int boot_set_aside(struct node *n, const char *why);
@@ -90,12 +90,13 @@ int boot_fetch(struct node *n, const char *at, const char *method,
  * starts the node again. */
 #define NODE_RESTORE "COFRE_RESTORE"
 #define NODE_RESTORE_PROGRAM "COFRE_RESTORE_PROGRAM"
-/* Returns when this host is a bootstrap member, or in the phase LIFECYCLE_ADDED. Logs
- * errors. *ret_first_members stays empty, unless the cluster has begun with
- * a list other than --initial-cluster. */
+/* Returns when this host is a bootstrap member, or in the phase
+ * LIFECYCLE_ADDED. Logs errors. *ret_first_members stays empty, unless the
+ * cluster has begun with a list other than --initial-cluster. */
 int boot_form(struct node *n, struct members *ret_first_members);
-/* For a host that has data: gives it a volume that is not a bootstrap member. */
-int boot_leave_founders(struct node *n);
+/* For a host that has data: gives it a volume that is not a bootstrap member.
+ */
+int boot_leave_bootstrap_members(struct node *n);
 
 /* boot_join.c */
 /* Gets from the other members the ids of the cluster and of this member, which

@@ -211,7 +211,8 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
                 ? "this member has been permanently removed from "
                   "its cluster"
                 : "this member has no information about its cluster yet",
-            "start another member with --force-new-cluster, or restore from a snapshot");
+            "start another member with --force-new-cluster, or restore from a "
+            "snapshot");
     }
     int err = boot_force_begin_history(n, ms);
     for (uint64_t i = changed; err == 0 && i < log->count; i++) {
@@ -259,7 +260,8 @@ int boot_force_new(struct node *n, struct boot_log *log)
     struct raft_restore now;
     int err = boot_log_restore(log, n, &now);
     if (err) {
-        return boot_force_fail(n, "the write-ahead log does not match the store",
+        return boot_force_fail(n,
+                               "the write-ahead log does not match the store",
                                "restore from a snapshot");
     }
     if (log->hard.term < now.hard.term) {

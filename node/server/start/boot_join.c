@@ -79,7 +79,8 @@ static int boot_join_fetch_members(struct node *n, const struct members *own,
         return boot_join_refuse(
             "cannot fetch cluster info from peer urls: could not "
             "retrieve cluster information from the given URLs",
-            "check that --initial-cluster lists the running members, and that they are reachable from this host");
+            "check that --initial-cluster lists the running members, and that "
+            "they are reachable from this host");
     }
     return 0;
 }
@@ -142,9 +143,10 @@ static int boot_join_refuse_mismatch(const struct members *theirs,
     } else {
         buf_append_str(&text, ": member count is unequal");
     }
-    int err = boot_join_refuse(
-        buf_text(&text),
-        "add this member to the cluster first, and set --initial-cluster to the value that member add prints: every member with its exact peer URLs");
+    int err = boot_join_refuse(buf_text(&text),
+                               "add this member to the cluster first, and set "
+                               "--initial-cluster to the value that member add "
+                               "prints: every member with its exact peer URLs");
     buf_release(&text);
     return err;
 }
@@ -173,8 +175,9 @@ static int boot_join_match(struct node *n, const struct members *own,
         char *what = mem_printf("member %" PRIx64 " has already been "
                                 "bootstrapped",
                                 me->id);
-        int err = boot_join_refuse(
-            what, "put the data directory back, or remove the member from the cluster and add it again");
+        int err =
+            boot_join_refuse(what, "put the data directory back, or remove the "
+                                   "member from the cluster and add it again");
         free(what);
         return err;
     }
@@ -238,7 +241,8 @@ static int boot_join_check_versions(struct node *n, const struct members *ms)
             good += fits;
             bad += minor >= 0 && !fits;
             if (minor >= 0 && !fits) {
-                log_warn("a member's cluster version is incompatible with this version",
+                log_warn("a member's cluster version is incompatible with this "
+                         "version",
                          LOG_STR("address", urls[i]),
                          LOG_SLICE("version", buf_slice(&q.body)));
             }
@@ -247,9 +251,9 @@ static int boot_join_check_versions(struct node *n, const struct members *ms)
     }
     free(urls);
     return bad || good == 0
-               ? boot_join_refuse(
-                     "incompatible with current running cluster",
-                     "run a version of cofre that is compatible with the cluster")
+               ? boot_join_refuse("incompatible with current running cluster",
+                                  "run a version of cofre that is compatible "
+                                  "with the cluster")
                : 0;
 }
 

@@ -56,11 +56,13 @@ int boot_check_lost(struct node *n, const struct members *ms)
         boot_run_loop(n);
     }
     if (a.has_run) {
-        log_error("bootstrap failed",
-                  LOG_STR("error", "this member has already been bootstrapped, but its data is missing"),
-                  LOG_ID("member-id", n->id), LOG_STR("path", n->paths.wal),
-                  LOG_STR("what-to-do",
-                          "put the data directory back, or remove the member from the cluster and add it again"));
+        log_error(
+            "bootstrap failed",
+            LOG_STR("error", "this member has already been bootstrapped, but "
+                             "its data is missing"),
+            LOG_ID("member-id", n->id), LOG_STR("path", n->paths.wal),
+            LOG_STR("what-to-do", "put the data directory back, or remove the "
+                                  "member from the cluster and add it again"));
         return ERR_EXISTS;
     }
     return 0;

@@ -196,14 +196,17 @@ enum replace_result boot_replace_round(struct replace_attempt *a)
 
 int boot_replace(struct node *n, const char *damage)
 {
-    struct replace_attempt *a = boot_replace_begin(
-        n, "the write-ahead log is damaged; this member is waiting to be replaced");
+    struct replace_attempt *a =
+        boot_replace_begin(n, "the write-ahead log is damaged; this member is "
+                              "waiting to be replaced");
     if (a == NULL) {
         return ERR_NOT_FOUND;
     }
-    log_error("the write-ahead log is damaged, so this member's votes and acknowledgments are lost; asking the cluster to replace this member",
-              LOG_STR("path", n->paths.wal), LOG_ID("local-member-id", n->id),
-              LOG_STR("damage", damage));
+    log_error(
+        "the write-ahead log is damaged, so this member's votes and "
+        "acknowledgments are lost; asking the cluster to replace this member",
+        LOG_STR("path", n->paths.wal), LOG_ID("local-member-id", n->id),
+        LOG_STR("damage", damage));
     enum replace_result answer;
     while ((answer = boot_replace_round(a)) == RETRY) {
         boot_pause(n, ROUND_PAUSE_MS);
@@ -212,8 +215,11 @@ int boot_replace(struct node *n, const char *damage)
     if (answer == REMOVED) {
         node_state_enter(n, LIFECYCLE_REMOVED);
         return boot_refuse(
-            "this member has been removed from the cluster", n->config->data_dir,
-            "start with --initial-cluster-state=auto to rejoin, or move the data elsewhere and add the member again; keep the data, which may contain writes that the cluster does not have");
+            "this member has been removed from the cluster",
+            n->config->data_dir,
+            "start with --initial-cluster-state=auto to rejoin, or move the "
+            "data elsewhere and add the member again; keep the data, which may "
+            "contain writes that the cluster does not have");
     }
     return answer == REPLACED        ? 0
            : answer == NOT_SUPPORTED ? ERR_NOT_FOUND
@@ -244,7 +250,8 @@ int boot_replace_log(struct node *n)
     if (err || n->state.superseded_term) {
         return err;
     }
-    log_info("this member has a new ID and is a learner until it has caught up; its previous files, if any, were moved aside",
+    log_info("this member has a new ID and is a learner until it has caught "
+             "up; its previous files, if any, were moved aside",
              LOG_STR("path", n->paths.wal), LOG_ID("local-member-id", n->id));
     return 0;
 }

@@ -1,8 +1,8 @@
 /*
- * The part of start and stop that needs no directory, flag or thread, so that the
- * simulator runs it unchanged: writes the first entries of a new log, checks
- * that log and store belong together, creates the replica from both, and writes
- * the last hard state.
+ * The part of start and stop that needs no directory, flag or thread, so that
+ * the simulator runs it unchanged: writes the first entries of a new log,
+ * checks that log and store belong together, creates the replica from both, and
+ * writes the last hard state.
  */
 #include "base/bug.h"
 #include "base/endian.h"
@@ -98,7 +98,9 @@ int boot_replica(struct node *n, struct boot_log *log,
         return boot_refuse(
             "the write-ahead log does not match the store", n->paths.wal,
             n->config->wal_dir[0]
-                ? "check that the disks for --data-dir and --wal-dir are mounted; if one is lost, empty both directories, and the cluster will replace this member"
+                ? "check that the disks for --data-dir and --wal-dir are "
+                  "mounted; if one is lost, empty both directories, and the "
+                  "cluster will replace this member"
                 : "restore this member from a snapshot, or remove it and add "
                   "it again with an empty data directory");
     }

@@ -89,23 +89,24 @@ static int form_begin(struct form *f)
                   LOG_STR("initial-cluster", c->initial_cluster));
         return ERR_INVALID;
     }
-    if (file_make_folder(c->data_dir, &is_made) != 0) {
-        return boot_make_folders(n); /* logs the missing permission */
+    if (file_make_directory(c->data_dir, &is_made) != 0) {
+        return boot_make_directories(n); /* logs the missing permission */
     }
     struct formation *s = &f->state;
     struct buf expects = BUF_INIT(WHY_MAX);
     /* Other parts of the state may be of data that an operator has deleted. The
-     * bootstrap members of another list of hosts would give two clusters one history. */
+     * bootstrap members of another list of hosts would give two clusters one
+     * history. */
     if (n->state.phase != LIFECYCLE_REQUESTED) {
         const struct lifecycle old = n->state;
         n->state = (struct lifecycle){.volume = old.volume,
                                       .cluster_id = f->expected.cluster_id};
         if (old.cluster_id == 0 || old.cluster_id == f->expected.cluster_id) {
-            n->state.founders = old.founders;
+            n->state.bootstrap_members = old.bootstrap_members;
         }
     }
     n->state.volume = n->state.volume ? n->state.volume : node_random();
-    s->founders = n->state.founders;
+    s->bootstrap_members = n->state.bootstrap_members;
     s->volume = n->state.volume;
     s->expected = &f->expected;
     for (uint32_t i = 0; i < f->expected.count; i++) {
@@ -162,7 +163,7 @@ static void form_on_request(void *ctx, const char *method, const char *path,
         .process = f->node->host.process,
         .volume = f->state.volume,
         .expects = f->state.expects,
-        .founders = f->state.founders,
+        .bootstrap_members = f->state.bootstrap_members,
         .backup = f->state.backup,
     };
     formation_report_encode(&r, &json);
@@ -237,7 +238,8 @@ static const char *form_explain(int err)
     case ERR_UNAVAILABLE:
         return "no DNS server responded";
     case ERR_TLS:
-        return "TLS handshake failed; check that both hosts have certificates from the same CA";
+        return "TLS handshake failed; check that both hosts have certificates "
+               "from the same CA";
     case ERR_UNSUPPORTED:
         return "its URL uses https://, but this host has no certificates";
     case ERR_PROTOCOL:
@@ -365,7 +367,7 @@ static int form_add(struct form *f, const struct formation_report *cluster)
     if (err == 0) {
         n->state.history = cluster->lineage.history;
         n->state.is_promoted = true;
-        err = boot_make_folders(n);
+        err = boot_make_directories(n);
         err = err ? err : replacement_note_added(n, &all, id);
         members_release(&all);
     } else {
@@ -383,10 +385,11 @@ static int form_replace(struct form *f, const struct formation_decision *d)
     const struct members *ms = &d->cluster->members;
     struct buf list = BUF_INIT(WHY_MAX * MEMBERS_MAX);
     members_to_json(ms, &list);
-    /* The requests go to the URLs in the list, which may change in the meantime. */
+    /* The requests go to the URLs in the list, which may change in the
+     * meantime. */
     if (text_replace(&f->replacing_list, buf_detach_text(&list)) ||
         f->replacing == NULL) {
-        int err = boot_make_folders(n);
+        int err = boot_make_directories(n);
         err = err ? err : replacement_write_members(n, ms);
         if (err) {
             return err;
@@ -394,7 +397,8 @@ static int form_replace(struct form *f, const struct formation_decision *d)
         n->id = d->old->id;
         n->cluster_id = ms->cluster_id;
         n->state.history = d->cluster->lineage.history;
-        log_warn("data directory is empty; asking the cluster to replace this member",
+        log_warn("data directory is empty; asking the cluster to replace this "
+                 "member",
                  LOG_ID("lost-member-id", n->id),
                  LOG_ID("cluster-id", n->cluster_id));
         boot_replace_end(f->replacing);
@@ -427,11 +431,12 @@ static int form_found(struct form *f, const struct formation_decision *d)
     log_info(cluster ? "starting as one of the initial members"
                      : "bootstrapping a new cluster",
              LOG_STR("initial-cluster", n->config->initial_cluster));
-    n->state.history =
-        cluster ? cluster->lineage.history
-                : (struct history){history_id_of_founders(&n->state.founders)};
+    n->state.history = cluster
+                           ? cluster->lineage.history
+                           : (struct history){history_id_of_bootstrap_members(
+                                 &n->state.bootstrap_members)};
     n->state.is_promoted = false;
-    int err = boot_make_folders(n);
+    int err = boot_make_directories(n);
     return err ? err : node_state_enter(n, LIFECYCLE_NORMAL);
 }
 
@@ -455,12 +460,12 @@ static int form_restore(struct form *f)
 static int form_step(struct form *f)
 {
     struct formation_decision d;
-    struct formation_volumes before = f->state.founders;
+    struct formation_volumes before = f->state.bootstrap_members;
     int err = 0;
     form_collect(f);
     formation_decide(&f->state, f->reports, loop_clock_ms(f->node->loop), &d);
-    if (memcmp(&before, &f->state.founders, sizeof before) != 0) {
-        f->node->state.founders = f->state.founders;
+    if (memcmp(&before, &f->state.bootstrap_members, sizeof before) != 0) {
+        f->node->state.bootstrap_members = f->state.bootstrap_members;
         err = node_state_save(f->node);
     }
     if (d.why.size) {
@@ -471,7 +476,7 @@ static int form_step(struct form *f)
         case FORMATION_WAIT:
             err = ERR_AGAIN;
             break;
-        case FORMATION_FOUND:
+        case FORMATION_BOOTSTRAP:
             err = form_found(f, &d);
             break;
         case FORMATION_READ_BACKUPS:
@@ -510,12 +515,12 @@ int boot_form(struct node *n, struct members *ret_first_members)
 
 /* With its data this host is a member. If it loses log and store, it must not
  * be one of the bootstrap members again. */
-int boot_leave_founders(struct node *n)
+int boot_leave_bootstrap_members(struct node *n)
 {
     struct lifecycle *s = &n->state;
     bool needs_volume = s->volume == 0;
-    for (uint32_t i = 0; i < s->founders.count; i++) {
-        needs_volume |= s->founders.list[i] == s->volume;
+    for (uint32_t i = 0; i < s->bootstrap_members.count; i++) {
+        needs_volume |= s->bootstrap_members.list[i] == s->volume;
     }
     if (!needs_volume) {
         return 0;

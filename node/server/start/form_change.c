@@ -58,16 +58,19 @@ static void form_append_remedy(const struct member *voter,
         : strcmp(text, PROTO_TOO_MANY_LEARNERS_TEXT) == 0 ? learner
                                                           : NULL;
     if (strcmp(text, PROTO_USER_EMPTY_TEXT) == 0) {
-        buf_append_str(why, "; authentication is enabled: set ETCDCTL_USER=root:PASSWORD");
+        buf_append_str(
+            why, "; authentication is enabled: set ETCDCTL_USER=root:PASSWORD");
     } else if (absent) {
         buf_printf(why,
-                   "; the member at %s is not responding: start it; or, if it is permanently lost, go to another host and run: cofrectl member remove %" PRIx64,
+                   "; the member at %s is not responding: start it; or, if it "
+                   "is permanently lost, go to another host and run: cofrectl "
+                   "member remove %" PRIx64,
                    absent->peer_urls[0], absent->id);
     }
 }
 
-/* NULL: `why` has the rejection of a member, or, if none has responded, the last
- * error of a connection. */
+/* NULL: `why` has the rejection of a member, or, if none has responded, the
+ * last error of a connection. */
 static ProtobufCMessage *form_call_any(struct node *n, const struct members *to,
                                        const char *path,
                                        const ProtobufCMessage *request,

@@ -78,9 +78,12 @@ static void root_password_report(const struct node_root_password *r)
         return;
     }
     if (err || !slice_eq_str(hash, r->hash)) {
-        log_error("the root password was not reset", LOG_STR("path", r->path),
-                  LOG_STR("error", err ? "root can authenticate only with a certificate"
-                                       : "the password has been changed again in the meantime"));
+        log_error(
+            "the root password was not reset", LOG_STR("path", r->path),
+            LOG_STR(
+                "error",
+                err ? "root can authenticate only with a certificate"
+                    : "the password has been changed again in the meantime"));
         return;
     }
     log_warn("the root password has been reset", LOG_STR("path", r->path));
@@ -104,8 +107,9 @@ static void root_password_on_applied(struct replica_proposal *p, int err)
         return;
     }
     if (unlink(r->path) != 0 || file_sync_name(r->path) != 0) {
-        log_error("cannot delete the file; the password will be reset on every start",
-                  LOG_STR("path", r->path), LOG_STR("error", strerror(errno)));
+        log_error(
+            "cannot delete the file; the password will be reset on every start",
+            LOG_STR("path", r->path), LOG_STR("error", strerror(errno)));
     }
     root_password_report(r);
 }

@@ -51,10 +51,10 @@ static int start_look(struct start *s)
     int has_log = wal_exists(n->paths.wal);
     n->state = (struct lifecycle){0};
     /* First, because its error names the directory's owner. */
-    int err = has_log ? boot_make_folders(n) : 0;
+    int err = has_log ? boot_make_directories(n) : 0;
     if (err == 0 && has_log < 0) {
-        err =
-            boot_refuse("cannot open the write-ahead log", n->paths.wal, wal_error_text());
+        err = boot_refuse("cannot open the write-ahead log", n->paths.wal,
+                          wal_error_text());
     }
     s->facts = (struct lifecycle_facts){
         .is_automatic = boot_is_automatic(n),
@@ -87,10 +87,15 @@ static int start_set_aside(struct start *s)
     int err =
         n->state.phase == LIFECYCLE_REMOVED ? node_aside_record_store(n) : 0;
     err = err ? err : node_aside_keep_replaced(n);
-    err = err ? err
-              : boot_set_aside(n, n->state.phase == LIFECYCLE_REMOVED
-                                      ? "this node was removed from the cluster; its old data has been moved aside"
-                                      : "this node is leaving its own cluster to join another host's cluster; its data has been moved aside");
+    err =
+        err ? err
+            : boot_set_aside(
+                  n,
+                  n->state.phase == LIFECYCLE_REMOVED
+                      ? "this node was removed from the cluster; its old data "
+                        "has been moved aside"
+                      : "this node is leaving its own cluster to join another "
+                        "host's cluster; its data has been moved aside");
     if (err == 0 && s->facts.is_store_open) {
         start_again();
     }
@@ -100,7 +105,7 @@ static int start_set_aside(struct start *s)
 static int start_form(struct start *s)
 {
     int err = boot_form(s->node, &s->first_members);
-    s->facts.is_founder = s->node->state.phase != LIFECYCLE_ADDED;
+    s->facts.is_bootstrap_member = s->node->state.phase != LIFECYCLE_ADDED;
     return err;
 }
 
@@ -116,7 +121,7 @@ static int start_create_log(struct start *s)
                          "cofre-start on empty data directories"));
     }
     struct node *n = s->node;
-    if (!s->facts.is_founder && !s->facts.has_store_file) {
+    if (!s->facts.is_bootstrap_member && !s->facts.has_store_file) {
         /* The state may be that of data which an operator has deleted. */
         n->state = (struct lifecycle){0};
         unlink(n->paths.state);
@@ -141,7 +146,8 @@ static int start_open_log(struct start *s)
     if (err == 0 || is_damaged || err == ERR_INVALID /* already logged */) {
         return is_damaged ? 0 : err;
     }
-    return boot_refuse("cannot open the write-ahead log", n->paths.wal, wal_error_text());
+    return boot_refuse("cannot open the write-ahead log", n->paths.wal,
+                       wal_error_text());
 }
 
 static int start_replace(struct start *s)
@@ -163,7 +169,7 @@ static int start_begin_log(struct start *s)
     boot_log_clear(&s->log);
     if (s->facts.is_automatic) {
         /* Hosts that were cloned while they waited have the same number.
-         * boot_leave_founders() draws a new one. */
+         * boot_leave_bootstrap_members() draws a new one. */
         s->node->state.volume = 0;
     }
     s->had_log = true;
@@ -191,7 +197,8 @@ static int start_open_store(struct start *s)
 
 static int start_mark_outdated(struct node *n)
 {
-    log_error("the write-ahead log is behind the store: it is an older copy, or the disk has lost writes",
+    log_error("the write-ahead log is behind the store: it is an older copy, "
+              "or the disk has lost writes",
               LOG_STR("path", n->paths.wal),
               LOG_UINT("store-index", mvcc_durable_index(n->store.mvcc)));
     int err = node_state_enter(n, LIFECYCLE_OUTDATED);
@@ -232,12 +239,15 @@ static int start_refuse_log(const struct start *s)
     }
     if (s->facts.log == LIFECYCLE_LOG_SHORT) {
         return boot_refuse(
-            "the write-ahead log is behind the store, so it has lost acknowledged writes",
+            "the write-ahead log is behind the store, so it has lost "
+            "acknowledged writes",
             n->paths.wal,
-            "put the complete log back, or restore from a backup; or start once with --force-new-cluster to continue from the store alone");
+            "put the complete log back, or restore from a backup; or start "
+            "once with --force-new-cluster to continue from the store alone");
     }
     return boot_refuse(
-        "this data directory is missing writes that its member has acknowledged",
+        "this data directory is missing writes that its member has "
+        "acknowledged",
         n->paths.wal,
         "remove the member from the cluster, and add it again with an empty "
         "data directory");
@@ -272,14 +282,16 @@ static int start_execute(struct start *s, enum lifecycle_step step)
                             : "starting local member",
                  LOG_ID("local-member-id", n->id),
                  LOG_ID("cluster-id", n->cluster_id));
-        int err = s->facts.is_automatic ? boot_leave_founders(n) : 0;
+        int err = s->facts.is_automatic ? boot_leave_bootstrap_members(n) : 0;
         return err ? err : boot_start_replica(n, &s->log, s->get_callbacks);
     case LIFECYCLE_REFUSE_LEFT_BEHIND:
         return boot_refuse(
             "the member has been permanently removed from the cluster, which "
             "has continued without it",
             n->paths.member,
-            "start with --initial-cluster-state=auto to rejoin, or move the data elsewhere and add the member again; to continue with this data instead, start once with --force-new-cluster");
+            "start with --initial-cluster-state=auto to rejoin, or move the "
+            "data elsewhere and add the member again; to continue with this "
+            "data instead, start once with --force-new-cluster");
     case LIFECYCLE_REFUSE_LOG:
         break;
     }
@@ -294,8 +306,7 @@ int node_boot(struct node *n, boot_get_callbacks *get_callbacks)
     err = err ? err : start_look(&s);
     while (err == 0 && n->replica == NULL) {
         enum lifecycle_step step = lifecycle_decide(&n->state, &s.facts);
-        log_debug("next startup step",
-                  LOG_STR("step", step_names[step]),
+        log_debug("next startup step", LOG_STR("step", step_names[step]),
                   LOG_STR("phase", lifecycle_phase_name(n->state.phase)));
         err = start_execute(&s, step);
     }

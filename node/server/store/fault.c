@@ -35,7 +35,8 @@ static void repair_fault_on_signal(int number, siginfo_t *info, void *context)
         node_fault_set_aside() == 0) {
         restart_with(offset);
     }
-    signal(number, SIG_DFL); /* the instruction repeats, and kills the process */
+    signal(number,
+           SIG_DFL); /* the instruction repeats, and kills the process */
 }
 
 void node_fault_handle(const struct node *n, bool has_source)

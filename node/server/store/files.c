@@ -25,8 +25,9 @@ void node_repair_restart(struct node *n, const char *what)
                   LOG_STR("error", strerror(number)));
         return;
     }
-    file_sync_folder(n->paths.member);
-    log_error("the store is damaged and was moved aside; restarting this member without it",
+    file_sync_directory(n->paths.member);
+    log_error("the store is damaged and was moved aside; restarting this "
+              "member without it",
               LOG_STR("path", n->paths.store), LOG_STR("damage", what),
               LOG_STR("set-aside-as", n->paths.damaged));
     log_flush(LOG_FLUSH_MS);
@@ -53,7 +54,8 @@ static void boot_on_storage_failure(void *ctx, int err, const char *text)
         free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
     }
     log_error(
-        "storage failure; exiting to avoid acknowledging writes that are not durable",
+        "storage failure; exiting to avoid acknowledging writes that are not "
+        "durable",
         LOG_ERR(free_bytes < DISK_FULL_BYTES ? ERR_NO_SPACE : err),
         LOG_STR("cause", text), LOG_UINT("disk-free-bytes", free_bytes),
         LOG_STR("what-to-do", free_bytes < DISK_FULL_BYTES

@@ -57,7 +57,8 @@ static void space_on_defragmented(void *ctx, int err)
     }
     kvdb_get_stats(n->store.db, &now);
     if (err == ERR_NO_SPACE) {
-        log_warn("cannot reclaim free space from the store file: not enough disk space for a defragmented copy",
+        log_warn("cannot reclaim free space from the store file: not enough "
+                 "disk space for a defragmented copy",
                  LOG_UINT("bytes", now.file_bytes),
                  LOG_UINT("bytes-of-the-copy", now.used_bytes));
     } else if (err) {

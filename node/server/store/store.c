@@ -187,9 +187,10 @@ static int store_check_identity(struct node *n)
     put_be64(own + 8, n->cluster_id);
     int err = kvdb_get(n->store.db, KVDB_STATE, slice_str(key), &stored);
     if (err == 0 && !slice_eq(stored, slice_of(own, sizeof own))) {
-        return boot_refuse(
-            "the store and the write-ahead log belong to different members or clusters",
-            n->paths.store, "put back the matching data and WAL directories");
+        return boot_refuse("the store and the write-ahead log belong to "
+                           "different members or clusters",
+                           n->paths.store,
+                           "put back the matching data and WAL directories");
     }
     if (err != 0) {
         kvdb_stage_put(n->store.db, KVDB_STATE, slice_str(key),
@@ -223,7 +224,9 @@ int node_store_open(struct node *n)
     }
     store_align_log_format(n);
     if (!kvdb_is_packed(n->store.db)) {
-        log_info("the store still uses the uncompressed format of an earlier version; the next manual defragmentation will convert it, after which that version cannot open it");
+        log_info("the store still uses the uncompressed format of an earlier "
+                 "version; the next manual defragmentation will convert it, "
+                 "after which that version cannot open it");
     }
     struct mvcc_config mc = {.db = n->store.db, .now_ms = node_time_slice_ms};
     err = mvcc_open(&mc, &n->store.mvcc);
@@ -285,7 +288,7 @@ int node_store_rename(const struct node *n, const char *from, const char *to)
     if (err) {
         log_error("cannot rename a store file",
                   LOG_STR("error", kvdb_error_text()));
-    } else if (file_sync_folder(n->paths.member) != 0) {
+    } else if (file_sync_directory(n->paths.member) != 0) {
         log_error("cannot sync the store's directory",
                   LOG_STR("path", n->paths.member),
                   LOG_STR("error", strerror(errno)));

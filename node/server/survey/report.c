@@ -361,7 +361,8 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     r->uses_witness = now->uses_witness;
     r->lacks_witness_vote = r->witness_id != 0;
     r->witness_error = arena_strdup(
-        arena, r->witness_id ? "this build of cofre does not support --witness" : "");
+        arena,
+        r->witness_id ? "this build of cofre does not support --witness" : "");
     report_put_backups(
         &records->backups, r,
         arena_alloc(arena, SURVEY_BACKUPS_MAX * sizeof *r->backups));

@@ -206,10 +206,12 @@ void node_findings_metrics(struct node *n, struct buf *out)
         counts[finding_kind_of(list->findings[i])]++;
     }
     metric_gauge(out, "cofre_tolerated_failures",
-                 "Number of voters that can currently fail without stopping writes; -1 if the cluster cannot accept writes.",
+                 "Number of voters that can currently fail without stopping "
+                 "writes; -1 if the cluster cannot accept writes.",
                  list->tolerated_failures);
     metric_head(out, "gauge", "cofre_findings",
-                "Number of findings of each kind, as listed by `cofrectl endpoint health --cluster`.");
+                "Number of findings of each kind, as listed by `cofrectl "
+                "endpoint health --cluster`.");
     for (int kind = 0; kind < FINDING_KINDS; kind++) {
         const struct finding_row *row = &finding_rows[kind];
         buf_printf(out, "cofre_findings{finding=\"%s\",severity=\"%s\"} %u\n",

@@ -9,7 +9,8 @@
 #include "server/member/node.h"
 #include "survey.h"
 
-/* The program of another member, by the first request that it has responded to. */
+/* The program of another member, by the first request that it has responded to.
+ */
 enum survey_program {
     SURVEY_UNKNOWN,
     SURVEY_REPORTS, /* cofre 0.2 or later */

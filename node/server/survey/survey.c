@@ -24,8 +24,8 @@ enum {
 };
 
 /* The requests that identify a program, in the order in which they are tried.
- * The first release of cofre has the same paths as etcd, but only the HTTP server
- * of Go redirects a path with two slashes. */
+ * The first release of cofre has the same paths as etcd, but only the HTTP
+ * server of Go redirects a path with two slashes. */
 static const char *const probes[] = {
     [SURVEY_REPORTS] = NODE_REPORT_PATH,
     [SURVEY_COFRE_0_1] = NODE_STATUS_PATH,
@@ -260,13 +260,17 @@ int node_survey_check_users(void *ctx, bool adds, struct buf *ret_why)
             err = node_history_id(n) ? err : ERR_AGAIN;
         } else if (p->program == SURVEY_WITHOUT_USERS) {
             buf_printf(ret_why,
-                       "%s runs a version of cofre that does not support authentication and would exit on this request; upgrade it first",
+                       "%s runs a version of cofre that does not support "
+                       "authentication and would exit on this request; upgrade "
+                       "it first",
                        m->name);
             return ERR_UNSUPPORTED;
         } else if (p->program == SURVEY_UNKNOWN && adds && m->name[0] &&
                    node_history_id(n) == 0) {
             buf_printf(ret_why,
-                       "%s is not responding, and may be running a version of cofre that does not support authentication; start or remove it first",
+                       "%s is not responding, and may be running a version of "
+                       "cofre that does not support authentication; start or "
+                       "remove it first",
                        m->name);
             return ERR_UNSUPPORTED;
         }
@@ -295,14 +299,17 @@ int node_survey_check_limits(void *ctx, struct buf *ret_why)
             continue;
         } else if (p->program != SURVEY_UNKNOWN) {
             buf_printf(ret_why,
-                       "cofre: member %s runs %s, which does not support tenant limits; %s it first",
+                       "cofre: member %s runs %s, which does not support "
+                       "tenant limits; %s it first",
                        name,
-                       p->program == SURVEY_ETCD ? "etcd" : "an older version of cofre",
+                       p->program == SURVEY_ETCD ? "etcd"
+                                                 : "an older version of cofre",
                        p->program == SURVEY_ETCD ? "replace" : "upgrade");
             return ERR_UNSUPPORTED;
         } else if (limits_revision(apply_limits(n->store.apply)) == 0) {
             buf_printf(ret_why,
-                       "cofre: member %s is not responding, and may not support tenant limits; start or remove it first",
+                       "cofre: member %s is not responding, and may not "
+                       "support tenant limits; start or remove it first",
                        name);
             return ERR_UNSUPPORTED;
         }

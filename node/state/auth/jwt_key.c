@@ -108,12 +108,14 @@ static int auth_jwt_key_read_pair(struct jwt_key *k, const struct jwt_config *c,
             err ? err : check_kind(k->method, public, c->public_key_file, why);
     }
     if (err == 0 && k->key == NULL && public == NULL) {
-        buf_append_str(why, "missing key data: neither pub-key=FILE nor priv-key=FILE is set");
+        buf_append_str(
+            why,
+            "missing key data: neither pub-key=FILE nor priv-key=FILE is set");
         err = ERR_INVALID;
     } else if (err == 0 && k->key && public &&
                EVP_PKEY_eq(k->key, public) != 1) {
-        buf_printf(why, "%s and %s are not a matching key pair", c->public_key_file,
-                   c->private_key_file);
+        buf_printf(why, "%s and %s are not a matching key pair",
+                   c->public_key_file, c->private_key_file);
         err = ERR_INVALID;
     }
     if (err == 0 && k->key == NULL) {
@@ -135,7 +137,8 @@ int jwt_key_new(const struct jwt_config *config, struct jwt_key **ret_key,
     }
     if (m == NULL) {
         buf_printf(why,
-                   "sign-method=%s: must be RS256, PS256, ES256 or HS256 (each also with 384 or 512), or EdDSA",
+                   "sign-method=%s: must be RS256, PS256, ES256 or HS256 (each "
+                   "also with 384 or 512), or EdDSA",
                    config->method ? config->method : "");
         return ERR_INVALID;
     }

@@ -41,7 +41,8 @@ static int read_option(struct jwt_config *c, char *option, uint32_t *seen,
         *texts[i] = equals + 1;
     } else if (i == 3 && equals[1]) {
         if (text_parse_duration(equals + 1, &ttl_ns) != 0 || ttl_ns < 0) {
-            buf_printf(why, "ttl=%s is not a valid duration, such as 5m", equals + 1);
+            buf_printf(why, "ttl=%s is not a valid duration, such as 5m",
+                       equals + 1);
             return ERR_INVALID;
         }
         c->ttl_s = (uint64_t)ttl_ns / 1000000000;

@@ -48,8 +48,8 @@ static int limit_load_rule(void *ctx, struct slice key, struct slice value)
         pblim__set_request__unpack(NULL, value.size, value.data);
     int err = r && !r->remove && limits_check(r) == NULL
                   ? 0
-                  : kvdb_note_damage(value.data,
-                                     "cannot parse a limit record in the store");
+                  : kvdb_note_damage(
+                        value.data, "cannot parse a limit record in the store");
     if (err == 0) {
         limit_rules_merge(l, r);
     }

@@ -93,23 +93,27 @@ const char *limits_check(const Pblim__SetRequest *r)
     int64_t of_user = r->share_percent | r->share_weight | r->max_watches |
                       r->max_connections | r->max_leases;
     if ((r->prefix.len > 0) + (r->each_role != 0) + (r->user.len > 0) != 1) {
-        return "a limit must apply to exactly one of: a prefix, each role, or a user";
+        return "a limit must apply to exactly one of: a prefix, each role, or "
+               "a user";
     }
     if (r->prefix.len + r->user.len > LIMIT_NAME_SIZE_MAX) {
-        return "the prefix or user name of a limit cannot be longer than 400 bytes";
+        return "the prefix or user name of a limit cannot be longer than 400 "
+               "bytes";
     }
     if (of_space < 0 || of_user < 0) {
         return "a limit cannot be negative";
     }
     if (r->user.len ? of_space : of_user) {
-        return "byte and key limits apply only to prefixes; all other limits apply only to users";
+        return "byte and key limits apply only to prefixes; all other limits "
+               "apply only to users";
     }
     if ((r->remove != 0) == (of_space || of_user)) {
         return "a request must either set a limit or remove all limits";
     }
     if (r->share_percent > 100 || r->share_weight > LIMIT_WEIGHT_MAX ||
         (r->share_percent && r->share_weight)) {
-        return "a share must be either a percentage from 1 to 100 or a weight from 1 to 1000";
+        return "a share must be either a percentage from 1 to 100 or a weight "
+               "from 1 to 1000";
     }
     return NULL;
 }

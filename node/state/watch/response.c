@@ -17,7 +17,8 @@ enum {
 };
 
 static const char TOO_LARGE[] =
-    "cofre: the events of a single revision need too much memory; watch without prev_kv, or change fewer keys per request";
+    "cofre: the events of a single revision need too much memory; watch "
+    "without prev_kv, or change fewer keys per request";
 
 static struct bytes *watch_response_alloc(struct watch_hub *h, size_t size)
 {

@@ -60,8 +60,8 @@ static void use_new_file(struct kvdb *db, struct kvdb *to)
  * is the errno of the second one, or 0. */
 static int rename_both(const char *from, const char *to, int *ret_rc)
 {
-    int folder;
-    int err = kvdb_folder_lock(to, &folder);
+    int directory;
+    int err = kvdb_directory_lock(to, &directory);
     if (err != 0) {
         return err;
     }
@@ -74,7 +74,7 @@ static int rename_both(const char *from, const char *to, int *ret_rc)
     }
     free(new_lock);
     free(lock);
-    kvdb_folder_unlock(folder);
+    kvdb_directory_unlock(directory);
     return err;
 }
 
@@ -94,8 +94,7 @@ static int replace_store_file(struct kvdb *db, struct kvdb *to)
     }
     int err = kvdb_err(rc);
     if (err) {
-        kvdb_store_fail(db, err, "cannot replace",
-                        mdb_strerror(rc));
+        kvdb_store_fail(db, err, "cannot replace", mdb_strerror(rc));
     }
     use_new_file(db, to);
     return err;

@@ -69,8 +69,8 @@ struct kvdb {
 
     /* store thread */
     pthread_t thread;
-    struct letter *first; /* queue of jobs */
-    struct letter **last;
+    struct mail *first; /* queue of jobs */
+    struct mail **last;
     bool failed;
     struct kvdb_twin *twin; /* new file of a running defragmentation, or NULL */
     struct kvdb_retired {
@@ -112,7 +112,8 @@ void kvdb_close_files(struct kvdb *db);
 /* Tells damage.c the address of the store's map. */
 void kvdb_find_map(struct kvdb *db, MDB_txn *reader);
 
-/* compare.c: as memcmp(), and a key sorts before those that it is a prefix of. */
+/* compare.c: as memcmp(), and a key sorts before those that it is a prefix of.
+ */
 int kvdb_compare_keys(const MDB_val *wanted, const MDB_val *stored);
 /* The same without prefetching, for a table of blocks, which has few pages of
  * keys. */
@@ -188,8 +189,8 @@ void kvdb_close_retired_soon(struct kvdb *db);
 
 /* share.c: locks the directory of the store at `path`, see there. ERR_BUSY,
  * ERR_IO. */
-int kvdb_folder_lock(const char *path, int *ret_fd);
-void kvdb_folder_unlock(int fd);
+int kvdb_directory_lock(const char *path, int *ret_fd);
+void kvdb_directory_unlock(int fd);
 
 /* read_txn.c: gives later references a new read transaction, after the loop's
  * was renewed. */

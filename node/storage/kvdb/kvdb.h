@@ -200,7 +200,7 @@ int kvdb_table_clear(MDB_txn *txn, MDB_dbi table);
 
 /* ---- jobs of the store thread, one after the other ---- */
 struct kvdb_job {
-    struct letter letter; /* private to kvdb */
+    struct mail mail; /* private to kvdb */
     /* Runs one step of the job on the store thread, in a write transaction.
      *
      * 0             the job is done; the transaction is committed and synced
@@ -282,8 +282,9 @@ void kvdb_defragment(struct kvdb *db, void (*done)(void *ctx, int err),
 /* As kvdb_defragment(), but with low priority. After a slice it calls `pause`
  * on the loop, with the duration of the slice, and waits for
  * kvdb_defragment_next(). There is no pause until it has copied twice as many
- * bytes as were appended to the store in the meantime, or the copy of a growing store
- * would never end. A call of kvdb_defragment() ends it with ERR_CANCELED. */
+ * bytes as were appended to the store in the meantime, or the copy of a growing
+ * store would never end. A call of kvdb_defragment() ends it with ERR_CANCELED.
+ */
 void kvdb_defragment_slowly(struct kvdb *db,
                             void (*pause)(void *ctx, uint64_t busy_ns),
                             void (*done)(void *ctx, int err), void *ctx);
@@ -317,8 +318,9 @@ bool kvdb_find_place(const void *address, uint64_t *ret_offset);
 bool kvdb_is_in_place(const void *row);
 
 /* Calls `read`, in which a failed assertion of LMDB, caused by a damaged page,
- * returns ERR_CORRUPT instead of terminating the process. `read` must not write to
- * the store. longjmp() may leave it, so the caller has to close the cursors. */
+ * returns ERR_CORRUPT instead of terminating the process. `read` must not write
+ * to the store. longjmp() may leave it, so the caller has to close the cursors.
+ */
 int kvdb_try(int (*read)(void *ctx), void *ctx);
 
 /* ---- store.c ---- */

@@ -155,7 +155,8 @@ static int settle_file(struct kvdb *db)
     return file_settle(db->lock_fd, fdatasync, file_drop_cache) == 0
                ? 0
                : kvdb_fail(ERR_IO,
-                           "%s: cannot reread the file from disk after a failed sync: %m; " FILE_SETTLE_HELP,
+                           "%s: cannot reread the file from disk after a "
+                           "failed sync: %m; " FILE_SETTLE_HELP,
                            db->path);
 }
 
@@ -244,8 +245,8 @@ static int open_env(struct kvdb *db, bool no_fsync)
     if (no_fsync) {
         flags |= MDB_NOSYNC;
     }
-    int folder;
-    int err = kvdb_folder_lock(db->path, &folder);
+    int directory;
+    int err = kvdb_directory_lock(db->path, &directory);
     if (err != 0) {
         return err;
     }
@@ -258,12 +259,11 @@ static int open_env(struct kvdb *db, bool no_fsync)
         db->map_bytes /= 2;
         rc = open_env_once(db, flags, db->map_bytes);
     }
-    kvdb_folder_unlock(folder);
+    kvdb_directory_unlock(directory);
     if (rc != 0) {
         return kvdb_fail(
             kvdb_err(rc), "%s: %s%s", db->path, mdb_strerror(rc),
-            rc == ENOMEM ? "; raise the address space limit (ulimit -v)"
-                         : "");
+            rc == ENOMEM ? "; raise the address space limit (ulimit -v)" : "");
     }
     return 0;
 }
@@ -415,7 +415,8 @@ static int open_tables(struct kvdb *db)
     }
     if (db->is_newer) {
         return kvdb_fail(ERR_UNSUPPORTED,
-                         "%s: the store was written by a newer version of cofre; start that version instead",
+                         "%s: the store was written by a newer version of "
+                         "cofre; start that version instead",
                          db->path);
     }
     if (rc == MDB_INVALID || rc == MDB_VERSION_MISMATCH) {

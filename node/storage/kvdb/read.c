@@ -23,7 +23,8 @@ static int kvdb_read_check_place(MDB_val key)
 {
     return kvdb_is_in_place(key.mv_data)
                ? 0
-               : kvdb_note_damage(key.mv_data, "a page is in the wrong location");
+               : kvdb_note_damage(key.mv_data,
+                                  "a page is in the wrong location");
 }
 
 struct rows {

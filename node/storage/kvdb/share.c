@@ -29,7 +29,7 @@ enum { WAIT_MS = 10000, POLL_MS = 5 };
 /* Waits for the lock, which is only held for a moment. A file system without
  * locks on directories, as some network file systems are, is no error: LMDB's
  * shared memory does not work there either, so no other process reads. */
-int kvdb_folder_lock(const char *path, int *ret_fd)
+int kvdb_directory_lock(const char *path, int *ret_fd)
 {
     const struct timespec pause = {.tv_nsec = POLL_MS * 1000000};
     char *copy = mem_strdup(path);
@@ -44,9 +44,9 @@ int kvdb_folder_lock(const char *path, int *ret_fd)
         }
         if (ms >= WAIT_MS) {
             close(fd);
-            return kvdb_fail(ERR_BUSY,
-                             "%s: another process holds a lock on its directory",
-                             path);
+            return kvdb_fail(
+                ERR_BUSY, "%s: another process holds a lock on its directory",
+                path);
         }
         nanosleep(&pause, NULL);
     }
@@ -54,15 +54,15 @@ int kvdb_folder_lock(const char *path, int *ret_fd)
     return 0;
 }
 
-void kvdb_folder_unlock(int fd)
+void kvdb_directory_unlock(int fd)
 {
     close(fd);
 }
 
 int kvdb_replace(const char *from, const char *path)
 {
-    int folder;
-    int err = kvdb_folder_lock(path, &folder);
+    int directory;
+    int err = kvdb_directory_lock(path, &directory);
     if (err == 0) {
         char *lock = mem_printf("%s-lock", path);
         err = rename(from, path) == 0 ? 0 : kvdb_err(errno);
@@ -72,7 +72,7 @@ int kvdb_replace(const char *from, const char *path)
             unlink(lock); /* it lists readers of the old store */
         }
         free(lock);
-        kvdb_folder_unlock(folder);
+        kvdb_directory_unlock(directory);
     }
     return err;
 }
@@ -84,7 +84,9 @@ static int fail_reader(const char *path, int rc)
     /* LMDB identifies readers by their process ids. */
     return rc == EAGAIN
                ? kvdb_fail(ERR_BUSY,
-                           "%s: the member that uses this store has the same process ID in another container; run the command in that container, or stop the member",
+                           "%s: the member that uses this store has the same "
+                           "process ID in another container; run the command "
+                           "in that container, or stop the member",
                            path)
                : kvdb_fail(kvdb_err(rc), "%s: %s", path, mdb_strerror(rc));
 }
@@ -104,8 +106,8 @@ static void chown_lock_file(const char *path, const char *lock)
  * that replaces the file keeps the old one only for open transactions. */
 static int open_for_reading(const char *path, MDB_env *env, MDB_txn **ret_txn)
 {
-    int folder;
-    int err = kvdb_folder_lock(path, &folder);
+    int directory;
+    int err = kvdb_directory_lock(path, &directory);
     if (err != 0) {
         return err;
     }
@@ -122,7 +124,7 @@ static int open_for_reading(const char *path, MDB_env *env, MDB_txn **ret_txn)
     if (rc == 0) {
         rc = mdb_txn_begin(env, NULL, MDB_RDONLY, ret_txn);
     }
-    kvdb_folder_unlock(folder);
+    kvdb_directory_unlock(directory);
     return rc ? fail_reader(path, rc) : 0;
 }
 

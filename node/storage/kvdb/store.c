@@ -113,12 +113,12 @@ static int step_read(struct kvdb *db, struct kvdb_job *job)
     return err;
 }
 
-static struct kvdb_job *job_of(struct letter *l)
+static struct kvdb_job *job_of(struct mail *l)
 {
-    return container_of(l, struct kvdb_job, letter);
+    return container_of(l, struct kvdb_job, mail);
 }
 
-static void enqueue(struct kvdb *db, struct letter *l)
+static void enqueue(struct kvdb *db, struct mail *l)
 {
     l->next = NULL;
     *db->last = l;
@@ -131,15 +131,15 @@ static void enqueue(struct kvdb *db, struct letter *l)
  * Jobs that have not run yet go before it. */
 static void requeue(struct kvdb *db, struct kvdb_job *job)
 {
-    struct letter **at = &db->first;
+    struct mail **at = &db->first;
     job->is_long = !job->staged;
     while (*at && (job->is_long || !job_of(*at)->is_long)) {
         at = &(*at)->next;
     }
-    job->letter.next = *at;
-    *at = &job->letter;
-    if (job->letter.next == NULL) {
-        db->last = &job->letter.next;
+    job->mail.next = *at;
+    *at = &job->mail;
+    if (job->mail.next == NULL) {
+        db->last = &job->mail.next;
     }
 }
 
@@ -154,7 +154,7 @@ static void dequeue(struct kvdb *db)
 static void finish_job(struct kvdb *db, struct kvdb_job *job, int err)
 {
     job->err = err;
-    mailbox_post(&db->outbox, &job->letter);
+    mailbox_post(&db->outbox, &job->mail);
 }
 
 /* Moves new jobs from the inbox to the queue, and waits for one if the queue is
@@ -162,10 +162,10 @@ static void finish_job(struct kvdb *db, struct kvdb_job *job, int err)
  * left. */
 static bool receive_jobs(struct kvdb *db)
 {
-    struct letter *l = db->first || db->no_thread ? mailbox_take(&db->inbox)
-                                                  : mailbox_wait(&db->inbox);
+    struct mail *l = db->first || db->no_thread ? mailbox_take(&db->inbox)
+                                                : mailbox_wait(&db->inbox);
     while (l) {
-        struct letter *next = l->next;
+        struct mail *next = l->next;
         enqueue(db, l);
         l = next;
     }
@@ -237,7 +237,7 @@ int kvdb_store_start(struct kvdb *db)
     return 0;
 }
 
-static void kvdb_store_finish_all(struct kvdb *db, struct letter *l)
+static void kvdb_store_finish_all(struct kvdb *db, struct mail *l)
 {
     while (l) {
         struct kvdb_job *job = job_of(l);
@@ -264,9 +264,9 @@ void kvdb_store_stop(struct kvdb *db)
     }
     /* `done` may submit new jobs, which are canceled, too. */
     for (;;) {
-        struct letter *l = mailbox_take(&db->outbox);
+        struct mail *l = mailbox_take(&db->outbox);
         if (l == NULL && (l = mailbox_take(&db->inbox)) != NULL) {
-            for (struct letter *it = l; it; it = it->next) {
+            for (struct mail *it = l; it; it = it->next) {
                 job_of(it)->err = ERR_CANCELED;
             }
         }
@@ -285,13 +285,13 @@ void kvdb_submit(struct kvdb *db, struct kvdb_job *job)
     job->err = 0;
     job->is_long = job->has_begun = false;
     db->job_count++;
-    mailbox_post(&db->inbox, &job->letter);
+    mailbox_post(&db->inbox, &job->mail);
 }
 
 /* `letters` has the finished jobs. The caller takes them from the outbox before
  * the read transaction is renewed, so that it sees what they have committed. It
  * may also see steps of unfinished jobs. */
-static void renew_and_finish(struct kvdb *db, struct letter *letters)
+static void renew_and_finish(struct kvdb *db, struct mail *letters)
 {
     uint64_t commit_count = atomic_load(&db->commit_count);
     MDB_txn *reader = atomic_exchange(&db->next_reader, NULL);

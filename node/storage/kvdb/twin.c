@@ -8,9 +8,9 @@
  * (change.c).
  *
  * The table of revisions is by far the largest. It is copied first, and at the
- * end the rows that were appended in the meantime. So changes of the index, which are
- * at random positions, are written twice only while the index and the small
- * tables are copied.
+ * end the rows that were appended in the meantime. So changes of the index,
+ * which are at random positions, are written twice only while the index and the
+ * small tables are copied.
  */
 #include <errno.h>
 #include <stdlib.h>

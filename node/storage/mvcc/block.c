@@ -42,7 +42,8 @@ int mvcc_block_open(MDB_val key, MDB_val value, struct mvcc_block *ret_block)
             mvcc_block_entry_at(&b, b.count) > value.mv_size) {
             return kvdb_note_damage(
                 p,
-                "the block of records up to revision %" PRId64 " has an invalid header",
+                "the block of records up to revision %" PRId64
+                " has an invalid header",
                 b.last.main);
         }
     }
@@ -300,9 +301,9 @@ int mvcc_records_check_count(struct mvcc_records *r)
                       &stat);
     }
     return rc == 0 && r->row_count != stat.ms_entries
-               ? kvdb_note_damage(NULL,
-                                  "the record table has %zu rows instead of %zu",
-                                  r->row_count, stat.ms_entries)
+               ? kvdb_note_damage(
+                     NULL, "the record table has %zu rows instead of %zu",
+                     r->row_count, stat.ms_entries)
                : kvdb_err(rc);
 }
 
@@ -339,7 +340,8 @@ int mvcc_records_find(struct mvcc_records *r, struct mvcc_rev rev)
     }
     return err == ERR_NOT_FOUND || (err == 0 && mvcc_rev_cmp(r->rev, rev) != 0)
                ? kvdb_note_damage(NULL,
-                                  "the index refers to revision %" PRId64 ", whose record is missing",
+                                  "the index refers to revision %" PRId64
+                                  ", whose record is missing",
                                   rev.main)
                : err;
 }

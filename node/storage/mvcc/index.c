@@ -47,7 +47,8 @@ static int add_to_bucket(struct mvcc_index *x, MDB_val row)
     int rc = mdb_get(x->txn, x->long_key, &row, &whole);
     if (rc == MDB_NOTFOUND) {
         return kvdb_note_damage(
-            row.mv_data, "a key in the index is missing from the list of long keys");
+            row.mv_data,
+            "a key in the index is missing from the list of long keys");
     }
     if (rc != 0) {
         return kvdb_err(rc);
@@ -167,8 +168,7 @@ static int check_neighbour(MDB_val row, MDB_val data, bool is_in_order)
     struct mvcc_version v;
     struct mvcc_pack pack;
     if (!is_in_order || !kvdb_is_in_place(row.mv_data)) {
-        return kvdb_note_damage(row.mv_data,
-                                "the index keys are out of order");
+        return kvdb_note_damage(row.mv_data, "the index keys are out of order");
     }
     return mvcc_is_pack(data)
                ? mvcc_pack_open(row, data, &pack)
@@ -248,7 +248,8 @@ static int seek_row(struct mvcc_index *x, MDB_val row, MDB_cursor_op op)
         return kvdb_err(rc);
     }
     if (!is_near(row.mv_data, x->place) && !kvdb_is_in_place(row.mv_data)) {
-        return kvdb_note_damage(row.mv_data, "an index page is in the wrong location");
+        return kvdb_note_damage(row.mv_data,
+                                "an index page is in the wrong location");
     }
     x->place = row.mv_data;
     x->row = row;

@@ -92,8 +92,7 @@ static int mvcc_index_writer_open_span(struct mvcc_index_writer *w)
     int order =
         has_row ? slice_cmp(mvcc_index_writer_key(w), kvdb_slice(k)) : -1;
     if (order > 0 || k.mv_size > KVDB_KEY_SIZE_MAX) {
-        return kvdb_note_damage(k.mv_data,
-                                "the index keys are out of order");
+        return kvdb_note_damage(k.mv_data, "the index keys are out of order");
     }
     if (order == 0 && !is_pack) {
         return 0;
@@ -338,8 +337,7 @@ int mvcc_index_writer_repack(struct mvcc_index_writer *w, struct buf *position)
         return err;
     }
     if (slice_cmp(after, kvdb_slice(k)) >= 0 || k.mv_size > KVDB_KEY_SIZE_MAX) {
-        return kvdb_note_damage(k.mv_data,
-                                "the index keys are out of order");
+        return kvdb_note_damage(k.mv_data, "the index keys are out of order");
     }
     position->size = 0;
     buf_append_slice(position, kvdb_slice(k));

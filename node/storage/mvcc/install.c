@@ -105,7 +105,8 @@ static int refuse_name(const struct install *in, struct slice name)
     struct buf start = BUF_INIT(sizeof refusal);
     text_quote(&start, slice_of(name.data, NAME_SHOWN_BYTES));
     snprintf(refusal, sizeof refusal,
-             "the %s name that starts with %s is %zu bytes long, but the maximum is %d; replace it with a shorter name",
+             "the %s name that starts with %s is %zu bytes long, but the "
+             "maximum is %d; replace it with a shorter name",
              kind, buf_text(&start), name.size, KVDB_KEY_SIZE_MAX);
     buf_release(&start);
     return ERR_UNSUPPORTED;

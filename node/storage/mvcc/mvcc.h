@@ -276,9 +276,9 @@ void mvcc_flush_records(struct mvcc *m, void (*done)(void *ctx, int err),
 /* Whether the last flush has left rows of the index in memory. Versions before
  * 0.3 reject such a store; mvcc_flush() ends this state. */
 bool mvcc_index_lags(const struct mvcc *m);
-/* Rejects reads before `revision` from now on and deletes the old records in the
- * background, in small batches, after a flush. `done` (may be NULL) runs when
- * all are deleted. Call it inside a transaction (before mvcc_end()).
+/* Rejects reads before `revision` from now on and deletes the old records in
+ * the background, in small batches, after a flush. `done` (may be NULL) runs
+ * when all are deleted. Call it inside a transaction (before mvcc_end()).
  * ERR_COMPACTED (<= the last compaction), ERR_FUTURE. */
 int mvcc_compact(struct mvcc *m, int64_t revision,
                  void (*done)(void *ctx, int err), void *ctx);

@@ -178,8 +178,7 @@ static int mvcc_pack_write(struct mvcc_pack_writer *w, uint32_t first,
         mvcc_pages_note(&w->pages, w->cursor);
     }
     return err == ERR_EXISTS
-               ? kvdb_note_damage(NULL,
-                                  "the index keys are out of order")
+               ? kvdb_note_damage(NULL, "the index keys are out of order")
                : err;
 }
 

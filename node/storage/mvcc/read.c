@@ -79,7 +79,8 @@ int mvcc_load(struct mvcc *m, struct mvcc_records *records, struct slice key,
     err = err ? err : mvcc_records_read(records, &stored);
     if (err == 0 && !slice_eq(stored.kv.key, key)) {
         return kvdb_note_damage(stored.kv.encoded.data,
-                                "the index and the record of revision %" PRId64 " have different keys",
+                                "the index and the record of revision %" PRId64
+                                " have different keys",
                                 v->main);
     }
     if (err == 0 && expanded == NULL) {

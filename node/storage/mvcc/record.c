@@ -208,14 +208,13 @@ int mvcc_version_decode(struct slice row, struct slice from,
                         struct mvcc_version *ret_version)
 {
     if (from.size != MVCC_VERSION_SIZE) {
-        return kvdb_note_damage(from.data,
-                                "an index row has the wrong size");
+        return kvdb_note_damage(from.data, "an index row has the wrong size");
     }
     uint64_t field = get_be64(from.data + CHECK_AT);
     uint64_t check = field >> MVCC_VERSION_BITS;
     if (check && check != version_check(row, from.data)) {
-        return kvdb_note_damage(
-            from.data, "an index row does not match its checksum");
+        return kvdb_note_damage(from.data,
+                                "an index row does not match its checksum");
     }
     uint32_t sub = get_be32(from.data + 8);
     *ret_version = (struct mvcc_version){

@@ -57,7 +57,8 @@ static int seal_some(struct seal *s, MDB_cursor *cursor)
                 return ERR_AGAIN;
             }
         }
-        bool sealed = false; /* a conversion may have made packs in the meantime */
+        bool sealed =
+            false; /* a conversion may have made packs in the meantime */
         int err = mvcc_is_pack(data) ? 0 : seal_row(cursor, key, data, &sealed);
         if (err != 0) {
             return err;

@@ -16,11 +16,11 @@ void wal_batch_free(struct wal_batch *b)
     free(b);
 }
 
-void wal_batches_free(struct letter *first)
+void wal_batches_free(struct mail *first)
 {
     while (first) {
-        struct letter *next = first->next;
-        wal_batch_free(container_of(first, struct wal_batch, letter));
+        struct mail *next = first->next;
+        wal_batch_free(container_of(first, struct wal_batch, mail));
         first = next;
     }
 }
@@ -32,8 +32,8 @@ static struct wal_batch *batch_get(struct wal *w)
     }
     struct wal_batch *b;
     if (w->spare) {
-        b = container_of(w->spare, struct wal_batch, letter);
-        w->spare = b->letter.next;
+        b = container_of(w->spare, struct wal_batch, mail);
+        w->spare = b->mail.next;
         atomic_fetch_sub(&w->spare_count, 1);
     } else {
         b = mem_zalloc(sizeof *b);
@@ -59,7 +59,7 @@ void wal_post(struct wal *w)
     b->number = w->submitted;
     b->state_after = w->state;
     atomic_store(&w->posted, b->number);
-    mailbox_post(&w->inbox, &b->letter);
+    mailbox_post(&w->inbox, &b->mail);
 }
 
 static void wal_batch_add(struct wal *w, const struct wal_record *record)
@@ -148,7 +148,7 @@ void wal_rotate(struct wal *w)
     wal_post(w); /* the open batch belongs to the old segment */
     struct wal_batch *b = mem_zalloc(sizeof *b);
     b->rotates = true;
-    mailbox_post(&w->inbox, &b->letter);
+    mailbox_post(&w->inbox, &b->mail);
 }
 
 void wal_release(struct wal *w, uint64_t index)
@@ -156,5 +156,5 @@ void wal_release(struct wal *w, uint64_t index)
     struct wal_batch *b = mem_zalloc(sizeof *b);
     b->releases = true;
     b->release_index = index;
-    mailbox_post(&w->inbox, &b->letter);
+    mailbox_post(&w->inbox, &b->mail);
 }

@@ -92,8 +92,8 @@ int wal_direct_append(struct wal_direct *d, int fd, uint64_t file_bytes,
         size += iov[i].iov_len;
     }
     d->mean_bytes = (d->mean_bytes * (MEAN_FRAMES - 1) + size) / MEAN_FRAMES;
-    /* A change to the page cache makes the kernel read the last block, so switching
-     * back needs a clearly smaller mean. */
+    /* A change to the page cache makes the kernel read the last block, so
+     * switching back needs a clearly smaller mean. */
     uint64_t mean_max = WAL_DIRECT_MEAN_BYTES_MAX * (d->is_on ? 2 : 1);
     bool is_direct = d->sector_bytes && d->mean_bytes <= mean_max &&
                      size <= WAL_DIRECT_FRAME_BYTES_MAX &&

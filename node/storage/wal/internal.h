@@ -25,7 +25,7 @@ enum {
 
 /* A message to the writer thread: records, wal_release() or wal_rotate(). */
 struct wal_batch {
-    struct letter letter;
+    struct mail mail;
     struct buf records;
     struct wal_state state_before; /* state before the first record */
     struct wal_state state_after;  /* state after the last record */
@@ -69,7 +69,7 @@ struct wal {
 
     /* Loop thread. */
     struct wal_batch *building;
-    struct letter *spare;
+    struct mail *spare;
     struct wal_state state;
     uint64_t submitted;
 
@@ -111,10 +111,10 @@ void wal_writer_use_segment(struct wal *w);
 /* The writer thread's body. */
 void *wal_writer_main(void *w);
 /* Writes these batches, then deletes and prepares segments as needed. */
-void wal_writer_run(struct wal *w, struct letter *first);
+void wal_writer_run(struct wal *w, struct mail *first);
 
 void wal_batch_free(struct wal_batch *b);
-void wal_batches_free(struct letter *first);
+void wal_batches_free(struct mail *first);
 
 /* Loop thread: sends the open batch, if there is one, to the writer thread. */
 void wal_post(struct wal *w);

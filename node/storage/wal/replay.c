@@ -186,7 +186,8 @@ static int wal_replay_frame(struct replayer *r, uint64_t at,
         }
         if (err < 0) {
             return wal_fail(err,
-                            "the record at offset %" PRIu64 " of %s/%s was rejected: %s",
+                            "the record at offset %" PRIu64
+                            " of %s/%s was rejected: %s",
                             wal_replay_offset(f, at, done), r->w->dir, r->name,
                             err_text(err));
         }
@@ -272,9 +273,10 @@ static int truncate_torn_frame(struct replayer *r, uint64_t at, uint64_t bytes)
     struct wal_cursor *c = &r->cursor;
     if (ftruncate(c->fd, (off_t)at) < 0 ||
         (!r->w->config.no_fsync && wal_io_sync(c->fd) < 0)) {
-        return wal_fail(wal_io_error(errno),
-                        "cannot truncate the torn write at the end of %s/%s: %s",
-                        r->w->dir, r->name, strerror(errno));
+        return wal_fail(
+            wal_io_error(errno),
+            "cannot truncate the torn write at the end of %s/%s: %s", r->w->dir,
+            r->name, strerror(errno));
     }
     /* A full disk is no error here: the writer continues in a new segment, or
      * reports that it cannot create one. */
@@ -323,7 +325,8 @@ static int settle_segment(const struct replayer *r, int fd)
 {
     int err = r->w->config.no_fsync ? 0 : wal_io_settle(fd);
     return err < 0 ? wal_fail(err,
-                              "cannot reread %s/%s from disk after a failed sync: %s; " FILE_SETTLE_HELP,
+                              "cannot reread %s/%s from disk after a failed "
+                              "sync: %s; " FILE_SETTLE_HELP,
                               r->w->dir, r->name, strerror(errno))
                    : 0;
 }
@@ -368,12 +371,14 @@ static int wal_replay_read_header(struct replayer *r,
     }
     int err = wal_header_decode(slice_of(p, size), ret_header, ret_size);
     if (err == ERR_UNSUPPORTED) {
-        return wal_fail(
-            err, "%s/%s was written by a newer version of cofre; start that version instead",
-            r->w->dir, r->name);
+        return wal_fail(err,
+                        "%s/%s was written by a newer version of cofre; start "
+                        "that version instead",
+                        r->w->dir, r->name);
     }
     if (err < 0) {
-        return corrupt(r, 0, "the file does not start with a cofre log header", "");
+        return corrupt(r, 0, "the file does not start with a cofre log header",
+                       "");
     }
     return 0;
 }
@@ -421,9 +426,8 @@ static int check_header(struct replayer *r, const struct wal_header *h,
     }
     if (h->frame_number != r->frame_number ||
         h->state.chain != r->state.chain) {
-        return corrupt(r, 0,
-                       "records are missing at the end of the previous segment",
-                       "");
+        return corrupt(
+            r, 0, "records are missing at the end of the previous segment", "");
     }
     return 0;
 }

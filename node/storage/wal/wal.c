@@ -72,7 +72,7 @@ void wal_run(struct wal *w)
 {
     assert(w->config.no_thread);
     wal_post(w);
-    struct letter *first = mailbox_take(&w->inbox);
+    struct mail *first = mailbox_take(&w->inbox);
     if (first) {
         wal_writer_run(w, first);
     }
@@ -143,7 +143,8 @@ static int open_directory(struct wal *w)
     w->dir_fd = open(w->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (w->dir_fd < 0) {
         return errno == ENOENT
-                   ? wal_fail(ERR_NOT_FOUND, "no write-ahead log found in %s", w->dir)
+                   ? wal_fail(ERR_NOT_FOUND, "no write-ahead log found in %s",
+                              w->dir)
                    : wal_fail_errno(ERR_IO, "open the log directory", w->dir);
     }
     return 0;
@@ -172,9 +173,10 @@ static int lock_directory(struct wal *w)
 static int make_directory(const struct wal *w)
 {
     bool is_made;
-    return file_make_folder(w->dir, &is_made) == 0
+    return file_make_directory(w->dir, &is_made) == 0
                ? 0
-               : wal_fail_errno(path_error(), "create the log directory", w->dir);
+               : wal_fail_errno(path_error(), "create the log directory",
+                                w->dir);
 }
 
 static int create_first_segment(struct wal *w)
@@ -223,7 +225,8 @@ static int wal_create_log(struct wal *w)
         return err;
     }
     if (w->writer.segments.count) {
-        return wal_fail(ERR_EXISTS, "a write-ahead log already exists in %s", w->dir);
+        return wal_fail(ERR_EXISTS, "a write-ahead log already exists in %s",
+                        w->dir);
     }
     err = create_first_segment(w);
     return err < 0 ? err : wal_start(w);
@@ -252,7 +255,8 @@ static int wal_open_log(struct wal *w, const struct wal_replay *replay)
     }
     err = list_segments(w);
     if (err == 0 && w->writer.segments.count == 0) {
-        return wal_fail(ERR_NOT_FOUND, "no write-ahead log found in %s", w->dir);
+        return wal_fail(ERR_NOT_FOUND, "no write-ahead log found in %s",
+                        w->dir);
     }
     if (err == 0) {
         err = lock_directory(w);

@@ -56,10 +56,13 @@ static void wal_writer_fail(struct wal *w, int err, const char *what)
     wal_segment_name(name, &s->items[s->count - 1]);
     char *text =
         err == ERR_NO_SPACE
-            ? mem_printf("disk full: %s in the log directory %s failed at segment %s: %s; free up space on that disk and restart the node; no acknowledged write is lost",
+            ? mem_printf("disk full: %s in the log directory %s failed at "
+                         "segment %s: %s; free up space on that disk and "
+                         "restart the node; no acknowledged write is lost",
                          what, w->dir, name, strerror(errno))
             : mem_printf(
-                  "%s in the log directory %s failed at segment %s: %s; the disk may be failing: check it before you restart the node",
+                  "%s in the log directory %s failed at segment %s: %s; the "
+                  "disk may be failing: check it before you restart the node",
                   what, w->dir, name, strerror(errno));
     distrust(w->writer.fd);
     distrust(w->writer.next_fd);
@@ -322,7 +325,7 @@ static void wal_writer_recycle(struct wal *w, struct wal_batch *b)
     buf_reset(&b->conf, 0);
     if (atomic_load(&w->spare_count) < WAL_SPARE_BATCHES_MAX) {
         atomic_fetch_add(&w->spare_count, 1);
-        mailbox_post(&w->returned, &b->letter);
+        mailbox_post(&w->returned, &b->mail);
     } else {
         wal_batch_free(b);
     }
@@ -389,11 +392,11 @@ static void wal_writer_add_batch(struct wal *w, struct group *g,
     wal_writer_recycle(w, b);
 }
 
-static void wal_writer_write_batches(struct wal *w, struct letter *first)
+static void wal_writer_write_batches(struct wal *w, struct mail *first)
 {
     struct group g = {.count = 0};
     while (first) {
-        struct wal_batch *b = container_of(first, struct wal_batch, letter);
+        struct wal_batch *b = container_of(first, struct wal_batch, mail);
         first = first->next;
         if (b->releases) {
             if (w->writer.release_index < b->release_index) {
@@ -418,7 +421,7 @@ static void wal_writer_write_batches(struct wal *w, struct letter *first)
     wal_writer_flush(w, &g);
 }
 
-void wal_writer_run(struct wal *w, struct letter *first)
+void wal_writer_run(struct wal *w, struct mail *first)
 {
     wal_writer_write_batches(w, first);
     if (!w->writer.failed) {
@@ -450,7 +453,7 @@ static void wal_writer_delay(struct wal *w, uint64_t last_index)
 void *wal_writer_main(void *ctx)
 {
     struct wal *w = ctx;
-    struct letter *first;
+    struct mail *first;
     while ((first = mailbox_wait(&w->inbox)) != NULL) {
         uint64_t last_index = w->writer.state.last_index;
         wal_writer_run(w, first);

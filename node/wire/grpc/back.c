@@ -1,6 +1,7 @@
 /*
  * The server thread's side of calls whose connections are on I/O threads:
- * passes their messages to the methods, and collects the responses. See relay.h.
+ * passes their messages to the methods, and collects the responses. See
+ * relay.h.
  */
 #include "base/endian.h"
 #include "grpc/relay.h"

@@ -355,7 +355,7 @@ static void grpc_front_take_batch(struct relay_batch *answers)
 
 void grpc_front_take(struct grpc_front *f)
 {
-    struct letter *l = mailbox_take(&f->answers);
+    struct mail *l = mailbox_take(&f->answers);
     while (l) {
         struct relay_batch *b = (struct relay_batch *)l;
         l = l->next;
@@ -400,7 +400,7 @@ static void grpc_front_post(struct pass_hook *h)
         b->is_drained = f->is_drained;
         b->wants_answer =
             f->is_ahead || grpc_front_backlog(f) > RELAY_REQUESTS_MAX / 2;
-        mailbox_post(&f->owner->relay->requests, &b->letter);
+        mailbox_post(&f->owner->relay->requests, &b->mail);
     }
 }
 

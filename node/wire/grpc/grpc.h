@@ -57,9 +57,9 @@ struct grpc_method {
     void (*on_message)(struct grpc_call *call, struct slice message);
     /* Only for streams: the client has half-closed. NULL: ignored. */
     void (*on_half_close)(struct grpc_call *call);
-    /* The call has ended (responded, reset, deadline exceeded, connection lost):
-     * releases what grpc_call_ctx() holds. Called exactly once if on_message
-     * has run or the stream has begun. NULL: nothing to release. */
+    /* The call has ended (responded, reset, deadline exceeded, connection
+     * lost): releases what grpc_call_ctx() holds. Called exactly once if
+     * on_message has run or the stream has begun. NULL: nothing to release. */
     void (*on_end)(struct grpc_call *call);
     void *user;
 };
@@ -264,8 +264,8 @@ void grpc_send(struct grpc_call *c, const ProtobufCMessage *message);
 void grpc_send_bytes(struct grpc_call *c, struct slice head,
                      struct bytes *tail);
 /* The same with several tails, in order; each is released when it is sent. For
- * long responses: allocating and freeing one large buffer for every response would
- * take a third of the CPU time of a 1 MiB Range. */
+ * long responses: allocating and freeing one large buffer for every response
+ * would take a third of the CPU time of a 1 MiB Range. */
 void grpc_send_parts(struct grpc_call *c, struct slice head,
                      struct bytes *const *parts, size_t count);
 /* Ends the call with a status. `text` is copied; NULL: none. A unary call that
@@ -295,12 +295,12 @@ void grpc_call_on_drain(struct grpc_call *c, size_t low,
 /* Index of the I/O thread that has the call's connection; -1: the server's own
  * thread. */
 int grpc_call_thread(const struct grpc_call *c);
-/* Has the I/O thread respond to a unary call. There `work` gets the call's struct
- * on that thread, must send and finish, and is called again, between other
- * work, until it returns true. If the client has closed the call in the meantime, it
- * is not alive, and `work` only releases its resources. `ctx` may be in the
- * call's arena. If `work` yields, `given_back` runs on the server's thread
- * while the call is alive. */
+/* Has the I/O thread respond to a unary call. There `work` gets the call's
+ * struct on that thread, must send and finish, and is called again, between
+ * other work, until it returns true. If the client has closed the call in the
+ * meantime, it is not alive, and `work` only releases its resources. `ctx` may
+ * be in the call's arena. If `work` yields, `given_back` runs on the server's
+ * thread while the call is alive. */
 void grpc_call_hand_over(struct grpc_call *c,
                          bool (*work)(struct grpc_call *c, void *ctx),
                          void (*given_back)(struct grpc_call *c), void *ctx);
@@ -366,7 +366,7 @@ struct grpc_channel *grpc_channel_new_local(struct loop *l,
 uint32_t grpc_local_bytes_max(const struct grpc_server *server);
 #define GRPC_LOCAL_TOO_LARGE_TEXT                                              \
     "cofre: an HTTP response is limited to 1/16 of the node's memory, or 1/8 " \
-    "as JSON; paginate, or use gRPC. If the request was a write, it has " \
+    "as JSON; paginate, or use gRPC. If the request was a write, it has "      \
     "been applied"
 /* Uses TLS for future connections. */
 void grpc_channel_use_tls(struct grpc_channel *ch, struct tls *t);

@@ -117,8 +117,8 @@ struct grpc_call {
     bool was_handed_over;
     uint8_t code; /* status, once finished */
     bool has_message;
-    /* The server's thread has the only message, and its owner is responsible for the
-     * memory. */
+    /* The server's thread has the only message, and its owner is responsible
+     * for the memory. */
     bool is_delivered;
     uint32_t refs;
     void *ctx;
@@ -143,8 +143,9 @@ struct grpc_conn {
     struct h2_conn *h2;
     struct list link;
     struct timer *keepalive;
-    struct timer *ping_timer; /* acknowledges a held PING; NULL: none was held yet */
-    uint64_t read_ms;      /* when bytes were last received */
+    struct timer
+        *ping_timer;  /* acknowledges a held PING; NULL: none was held yet */
+    uint64_t read_ms; /* when bytes were last received */
     uint64_t ping_seen_ms; /* when the peer's last PING was received */
     uint32_t sent_at_ping; /* number of frames sent by then */
     struct grpc_peer *peer;

@@ -68,7 +68,7 @@ struct relay_answer {
 };
 
 struct relay_batch {
-    struct letter letter; /* first */
+    struct mail mail; /* first */
     struct grpc_front *front;
     struct buf items;      /* relay_request or relay_answer */
     struct buf bytes;      /* messages of streams */

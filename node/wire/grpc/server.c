@@ -1,6 +1,6 @@
 /*
- * The server's connections: reads them, acknowledges PINGs, and closes them after
- * floods, errors and grpc_server_stop().
+ * The server's connections: reads them, acknowledges PINGs, and closes them
+ * after floods, errors and grpc_server_stop().
  */
 #include <stdlib.h>
 

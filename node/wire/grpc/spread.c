@@ -7,7 +7,7 @@
 static void grpc_spread_take_requests(void *ctx)
 {
     struct grpc_relay *r = ctx;
-    struct letter *l = mailbox_take(&r->requests);
+    struct mail *l = mailbox_take(&r->requests);
     while (l) {
         struct relay_batch *b = (struct relay_batch *)l;
         l = l->next;
@@ -29,7 +29,7 @@ static void grpc_spread_post_answers(struct pass_hook *h)
         if (f->replies) {
             struct relay_batch *b = f->replies;
             f->replies = NULL;
-            mailbox_post(&f->answers, &b->letter);
+            mailbox_post(&f->answers, &b->mail);
         }
     }
 }

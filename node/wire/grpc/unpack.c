@@ -28,11 +28,11 @@ ProtobufCAllocator grpc_arena_allocator(struct arena *a)
 /* ---- what may be parsed ---- */
 
 /*
- * A request enters the log unchanged, and each member, including an etcd member, must
- * decode it to the same message. protobuf-c accepts bytes that Go's decoder
- * rejects or reads differently, and its strings end at the first zero, so this
- * check rejects such requests. It also limits the nesting, because protobuf-c
- * recurses.
+ * A request enters the log unchanged, and each member, including an etcd
+ * member, must decode it to the same message. protobuf-c accepts bytes that
+ * Go's decoder rejects or reads differently, and its strings end at the first
+ * zero, so this check rejects such requests. It also limits the nesting,
+ * because protobuf-c recurses.
  */
 enum verdict { VALID, MALFORMED, NOT_UTF8 };
 

@@ -16,7 +16,8 @@ struct h2_conn {
     struct unread *unread;     /* NULL: not counted */
     struct unread_conn own_unread;
     uint64_t output_bytes; /* DATA that was sent, ever */
-    uint64_t output_at_ping; /* the same when a held PING was last acknowledged */
+    uint64_t
+        output_at_ping; /* the same when a held PING was last acknowledged */
     uint32_t stream_count;
     uint32_t early_count; /* streams with is_early */
     uint32_t sent_count;  /* see h2_conn_sent_count() */
@@ -31,8 +32,8 @@ int h2_memory_new_server(struct h2_conn *c, struct h2_memory *m,
                          const nghttp2_session_callbacks *callbacks,
                          const nghttp2_option *options);
 
-/* ping.c: acknowledges a PING, now or later. Returns nghttp2's error code, which
- * means a flood. */
+/* ping.c: acknowledges a PING, now or later. Returns nghttp2's error code,
+ * which means a flood. */
 int h2_ping_receive(struct h2_conn *c, const uint8_t data[8]);
 /* Acknowledges a held PING if enough has been sent. True: the ACK is queued. */
 bool h2_ping_check(struct h2_conn *c);

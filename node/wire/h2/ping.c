@@ -1,8 +1,8 @@
 /*
- * Acknowledges PINGs. gRPC's Go client measures the bandwidth with one after every
- * DATA frame, unless the previous one is still unacknowledged. That wakes the
- * server again for each response and each watch event. The client enlarges its
- * window only if two thirds of it arrive before the ACK, so while less is
+ * Acknowledges PINGs. gRPC's Go client measures the bandwidth with one after
+ * every DATA frame, unless the previous one is still unacknowledged. That wakes
+ * the server again for each response and each watch event. The client enlarges
+ * its window only if two thirds of it arrive before the ACK, so while less is
  * being sent a server can delay the ACK without slowing any transfer.
  */
 #include "h2/internal.h"

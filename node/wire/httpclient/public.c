@@ -1,5 +1,5 @@
-/* Distinguishes public addresses from those of special purpose (RFC 6890 and the
- * registries of IANA that it established). */
+/* Distinguishes public addresses from those of special purpose (RFC 6890 and
+ * the registries of IANA that it established). */
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <string.h>

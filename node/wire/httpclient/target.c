@@ -70,10 +70,11 @@ static const char *httpclient_parse_host(const char *text, size_t size,
     uint16_t usual = t->is_tls ? 443 : 80;
     t->address.port = usual;
     if (port_size > 1) {
-        const char *why = *end != ':'
-                              ? "the URL has unexpected text between the host and the port"
-                              : httpclient_parse_port(end + 1, port_size - 1,
-                                                      &t->address.port);
+        const char *why =
+            *end != ':'
+                ? "the URL has unexpected text between the host and the port"
+                : httpclient_parse_port(end + 1, port_size - 1,
+                                        &t->address.port);
         if (why) {
             return why;
         }
@@ -87,7 +88,8 @@ static const char *httpclient_parse_host(const char *text, size_t size,
     for (size_t i = 0; i < host_size; i++) {
         uint8_t b = (uint8_t)text[i];
         if (b >= 0x80) {
-            return "the URL's host name is not ASCII; use its Punycode form (xn--...)";
+            return "the URL's host name is not ASCII; use its Punycode form "
+                   "(xn--...)";
         }
         if (!isalnum(b) && !strchr(is_v6 ? "[]:.%" : "-._", b)) {
             return "the URL's host name contains an invalid character";

@@ -29,8 +29,8 @@ void net_files_raise(void)
     rlim_t before = r.rlim_cur;
     r.rlim_cur = r.rlim_max;
     if (setrlimit(RLIMIT_NOFILE, &r) != 0) {
-        log_warn("cannot raise the open file limit",
-                 LOG_UINT("limit", before), LOG_STR("error", strerror(errno)));
+        log_warn("cannot raise the open file limit", LOG_UINT("limit", before),
+                 LOG_STR("error", strerror(errno)));
     }
 }
 

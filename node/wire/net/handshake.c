@@ -347,9 +347,9 @@ void net_handshakes_make_room(struct loop *l)
 {
     struct handshake *h = net_handshake_longest_silent(l);
     if (l->handshake_count >= TLS_HANDSHAKES_MAX && h) {
-        net_handshake_report(
-            h, NULL,
-            "the client stalled during the TLS handshake while too many handshakes were pending");
+        net_handshake_report(h, NULL,
+                             "the client stalled during the TLS handshake "
+                             "while too many handshakes were pending");
     }
 }
 

@@ -91,8 +91,8 @@ void net_calls_free(struct net_calls *calls);
  * directly.
  *
  * Draining: sends the remaining output. Lingering: our side is shut down and
- * incoming bytes are dropped, so that the kernel does not respond to them with a
- * reset that would overtake our last bytes.
+ * incoming bytes are dropped, so that the kernel does not respond to them with
+ * a reset that would overtake our last bytes.
  *
  * An open connection whose socket has failed (`is_broken`) is read to its end
  * first, because the bytes that arrived before a reset are valid. Its output is

@@ -96,7 +96,8 @@ static void net_listener_refuse(struct listener *li, int fd)
                  LOG_UINT("refused", li->refused),
                  LOG_UINT("limit", net_files_max()),
                  LOG_STR("what-to-do",
-                         "raise the hard limit on open files (ulimit -Hn, or LimitNOFILE in systemd), or close connections"));
+                         "raise the hard limit on open files (ulimit -Hn, or "
+                         "LimitNOFILE in systemd), or close connections"));
         li->refused = 0;
     }
 }

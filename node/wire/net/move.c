@@ -15,7 +15,7 @@ struct net_calls {
 };
 
 struct call {
-    struct letter letter; /* first, for the mailbox */
+    struct mail mail; /* first, for the mailbox */
     void (*run)(void *ctx);
     void *ctx;
 };
@@ -28,7 +28,7 @@ static void net_move_wake(void *ctx)
 static void net_move_run_calls(void *ctx)
 {
     struct net_calls *calls = ctx;
-    struct letter *l = mailbox_take(&calls->box);
+    struct mail *l = mailbox_take(&calls->box);
     while (l) {
         struct call *call = (struct call *)l;
         l = l->next;
@@ -57,7 +57,7 @@ void loop_call(struct loop *l, void (*run)(void *ctx), void *ctx)
 {
     struct call *call = mem_alloc(sizeof *call);
     *call = (struct call){.run = run, .ctx = ctx};
-    mailbox_post(&l->calls->box, &call->letter);
+    mailbox_post(&l->calls->box, &call->mail);
 }
 
 /* ---- connections ---- */

@@ -61,9 +61,9 @@ void loop_stop_on_signals(struct loop *l, struct loop_signals *s);
 struct waker;
 void loop_catch_signals(struct waker *w);
 int loop_caught_signal(void); /* its number; 0: none has arrived */
-/* From now on SIGTERM and SIGINT terminate the process immediately, even process 1 of a
- * container; one that was caught or blocked before does so now. `blocks`: they
- * are blocked instead, so that they stay pending during execv().
+/* From now on SIGTERM and SIGINT terminate the process immediately, even
+ * process 1 of a container; one that was caught or blocked before does so now.
+ * `blocks`: they are blocked instead, so that they stay pending during execv().
  * Async-signal-safe. */
 void loop_end_at_signals(bool blocks);
 /* For the end of main: terminates the process with the signal itself, so that a

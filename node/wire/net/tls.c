@@ -97,7 +97,8 @@ static void tls_reload_changed(struct tls *t)
         log_info("reloaded changed certificate files",
                  LOG_STR("cert-file", t->config.cert_file));
     } else {
-        log_warn("cannot use the changed certificate files; continuing with the previous ones",
+        log_warn("cannot use the changed certificate files; continuing with "
+                 "the previous ones",
                  LOG_SLICE("error", buf_slice(&why)));
     }
     buf_release(&why);

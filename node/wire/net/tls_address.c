@@ -307,7 +307,8 @@ void address_check_explain(int fd, X509 *cert, struct buf *why)
     struct peer_address from;
     tls_address_of_peer(fd, &from);
     buf_printf(why,
-               "the remote certificate was rejected: the connection comes from %s, but the certificate is for ",
+               "the remote certificate was rejected: the connection comes from "
+               "%s, but the certificate is for ",
                from.text);
     tls_append_names(cert, why);
 }

@@ -9,10 +9,11 @@
 
 /* ---- between the session and the socket ---- */
 
-/* The BIO's write function. OpenSSL's own lets SIGPIPE terminate the process when the
- * peer has closed. And after a failed write a session cannot be read any more,
- * although bytes that the peer sent before it closed are still in the socket.
- * So the error is kept here, and the session sees a successful write. */
+/* The BIO's write function. OpenSSL's own lets SIGPIPE terminate the process
+ * when the peer has closed. And after a failed write a session cannot be read
+ * any more, although bytes that the peer sent before it closed are still in the
+ * socket. So the error is kept here, and the session sees a successful write.
+ */
 static int tls_conn_bio_write(BIO *b, const char *data, int size)
 {
     int fd = (int)(intptr_t)BIO_get_data(b);

@@ -241,8 +241,8 @@ static int tls_context_use_pair(SSL_CTX *ctx, const char *cert, const char *key,
         err = pem_read_key(key, &own_key, why);
     }
     if (err == 0 && (own = tls_context_take_own(chain, own_key)) == NULL) {
-        buf_printf(why, "the key in %s does not match the certificate in %s", key,
-                   cert);
+        buf_printf(why, "the key in %s does not match the certificate in %s",
+                   key, cert);
         err = ERR_INVALID;
     }
     if (err == 0 && refuses_common_name) {

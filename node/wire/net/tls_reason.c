@@ -32,7 +32,8 @@ static void net_tls_reason_append_time(const char *what, const ASN1_TIME *t,
     tls_reason_time_text(t, then, sizeof then);
     tls_reason_time_text(clock, now, sizeof now);
     ASN1_TIME_free(clock);
-    buf_printf(why, " (%s %s, and the current time on this host is %s)", what, then, now);
+    buf_printf(why, " (%s %s, and the current time on this host is %s)", what,
+               then, now);
 }
 
 static void tls_reason_append_name(const GENERAL_NAME *name, struct buf *out)
@@ -88,10 +89,12 @@ void tls_explain(SSL *ssl, X509_STORE_CTX *store, struct buf *why)
                X509_verify_cert_error_string(number));
     switch (number) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
-        net_tls_reason_append_time("it expired at", X509_get0_notAfter(cert), why);
+        net_tls_reason_append_time("it expired at", X509_get0_notAfter(cert),
+                                   why);
         break;
     case X509_V_ERR_CERT_NOT_YET_VALID:
-        net_tls_reason_append_time("it is valid from", X509_get0_notBefore(cert), why);
+        net_tls_reason_append_time("it is valid from",
+                                   X509_get0_notBefore(cert), why);
         break;
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
@@ -141,7 +144,8 @@ static void tls_reason_append_alert(int alert, struct buf *why)
     const char *text = SSL_alert_desc_string_long(alert);
     switch (alert) {
     case TLS13_AD_CERTIFICATE_REQUIRED:
-        buf_append_str(why, "the remote side requires a client certificate, but none was provided");
+        buf_append_str(why, "the remote side requires a client certificate, "
+                            "but none was provided");
         break;
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
@@ -149,12 +153,12 @@ static void tls_reason_append_alert(int alert, struct buf *why)
     case SSL_AD_CERTIFICATE_EXPIRED:
     case SSL_AD_CERTIFICATE_UNKNOWN:
     case SSL_AD_UNKNOWN_CA:
-        buf_printf(why, "the remote side rejected our certificate: %s",
-                   text);
+        buf_printf(why, "the remote side rejected our certificate: %s", text);
         break;
     case SSL_AD_NO_APPLICATION_PROTOCOL:
         buf_append_str(
-            why, "no application protocol in common; check the port, because peer, client and metrics URLs are not interchangeable");
+            why, "no application protocol in common; check the port, because "
+                 "peer, client and metrics URLs are not interchangeable");
         break;
     default:
         buf_printf(why, "the remote side aborted the handshake: %s", text);
@@ -169,14 +173,16 @@ void tls_reason(int result, struct buf *why)
         const char *more =
             result == SSL_ERROR_SYSCALL && errno ? strerror(errno) : "";
         buf_printf(why,
-                   "the remote side hung up during the handshake%s%s; check that it uses TLS",
+                   "the remote side hung up during the handshake%s%s; check "
+                   "that it uses TLS",
                    *more ? ": " : "", more);
     } else if (ERR_GET_LIB(code) == ERR_LIB_SSL &&
                reason > SSL_AD_REASON_OFFSET) {
         tls_reason_append_alert(reason - SSL_AD_REASON_OFFSET, why);
     } else if (reason == SSL_R_HTTP_REQUEST ||
                reason == SSL_R_WRONG_VERSION_NUMBER) {
-        buf_append_str(why, "the remote side does not speak TLS (try http:// instead of https://)");
+        buf_append_str(why, "the remote side does not speak TLS (try http:// "
+                            "instead of https://)");
     } else if (reason == SSL_R_NO_APPLICATION_PROTOCOL) {
         tls_reason_append_alert(SSL_AD_NO_APPLICATION_PROTOCOL, why);
     } else {

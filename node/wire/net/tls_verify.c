@@ -65,7 +65,8 @@ static bool tls_verify_is_revoked(const struct tls_rules *r, X509 *cert,
             BIGNUM *n = ASN1_INTEGER_to_BN(X509_get0_serialNumber(cert), NULL);
             char *text = BN_bn2hex(n);
             buf_printf(why,
-                       "the remote certificate was rejected: certificate revoked (serial %s)",
+                       "the remote certificate was rejected: certificate "
+                       "revoked (serial %s)",
                        text);
             OPENSSL_free(text);
             BN_free(n);

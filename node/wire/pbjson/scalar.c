@@ -216,6 +216,7 @@ int pbjson_scalar(struct pbjson_reader *r, const ProtobufCFieldDescriptor *f,
     case PROTOBUF_C_TYPE_BYTES:
         return pbjson_scalar_put_text(r, f, t, keep_zero);
     default:
-        return pbjson_fail(r, t, "the type of field %s has no JSON representation", f->name);
+        return pbjson_fail(
+            r, t, "the type of field %s has no JSON representation", f->name);
     }
 }

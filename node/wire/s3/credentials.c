@@ -66,7 +66,8 @@ static int s3_find_web_identity(struct s3_credentials *c,
         c, file, s3_place_variable("AWS_ROLE_ARN", NULL),
         s3_place_variable("AWS_ROLE_SESSION_NAME", NULL), p, sts_url);
     if (err) {
-        buf_append_str(why, "AWS_WEB_IDENTITY_TOKEN_FILE requires AWS_ROLE_ARN");
+        buf_append_str(why,
+                       "AWS_WEB_IDENTITY_TOKEN_FILE requires AWS_ROLE_ARN");
     }
     return err;
 }
@@ -119,7 +120,9 @@ static int s3_find_in_profile(struct s3_credentials *c,
     for (size_t i = 0; i < sizeof unsupported / sizeof *unsupported; i++) {
         if (s3_has_setting(p, unsupported[i])) {
             buf_printf(why,
-                       "the profile [%s] uses %s, which is not supported; set the variables printed by `aws configure export-credentials --format env`",
+                       "the profile [%s] uses %s, which is not supported; set "
+                       "the variables printed by `aws configure "
+                       "export-credentials --format env`",
                        p->name, unsupported[i]);
             return ERR_INVALID;
         }
@@ -163,8 +166,9 @@ static int s3_find_container(struct s3_credentials *c, struct buf *why)
         return ERR_NOT_FOUND;
     }
     if (!s3_is_container_url(c->request.url)) {
-        buf_append_str(why,
-                       "AWS_CONTAINER_CREDENTIALS_FULL_URI must use https://, unless it points to a loopback, ECS or EKS Pod Identity address");
+        buf_append_str(
+            why, "AWS_CONTAINER_CREDENTIALS_FULL_URI must use https://, unless "
+                 "it points to a loopback, ECS or EKS Pod Identity address");
         return ERR_INVALID;
     }
     return 0;
@@ -279,7 +283,8 @@ static int s3_prepare_request(struct s3_credentials *c, struct buf *why)
         buf_append_str(form, "&WebIdentityToken=");
         s3_append_encoded(form, token, false);
     } else if (token && strpbrk(token, "\r\n")) {
-        buf_append_str(why, "the container's authorization token contains a line break");
+        buf_append_str(
+            why, "the container's authorization token contains a line break");
         err = ERR_INVALID;
     } else if (token) {
         free(c->request.header);
@@ -318,9 +323,12 @@ int s3_credentials_take(struct s3_credentials *c, time_t now, int status,
     struct s3_key key;
     int err = ERR_DENIED;
     if (is_container) {
-        buf_append_str(&reason, "cannot get credentials from the container's credential provider (EKS Pod Identity or ECS): ");
+        buf_append_str(&reason,
+                       "cannot get credentials from the container's credential "
+                       "provider (EKS Pod Identity or ECS): ");
     } else {
-        buf_printf(&reason, "cannot get credentials for the role %s: ", c->role);
+        buf_printf(&reason,
+                   "cannot get credentials for the role %s: ", c->role);
     }
     if (status == 200) {
         err = is_container ? s3_key_parse_container(body, &key, &reason)

@@ -11,8 +11,10 @@ static const char remedy_account[] = "contact the storage provider";
 static const char remedy_space[] =
     "the object store is full: raise its quota, or keep fewer backups";
 static const char remedy_lock[] =
-    "the bucket locks its objects: set --keep-for to longer than the retention period";
-static const char remedy_part_size[] = "set COFRE_S3_PART_MIB to a different value";
+    "the bucket locks its objects: set --keep-for to longer than the retention "
+    "period";
+static const char remedy_part_size[] =
+    "set COFRE_S3_PART_MIB to a different value";
 static const char remedy_later[] = "try again later";
 static const char remedy_identity[] =
     "put a valid token in AWS_WEB_IDENTITY_TOKEN_FILE";
@@ -27,7 +29,9 @@ static const struct s3_remedy {
 } remedies[] = {
     {"AccessDenied", "raise the account's cap", false, "cap exceeded"},
     {"AccessDenied",
-     "the access key needs list, read, write and delete permissions for this location; if the bucket policy requires server-side encryption, set COFRE_S3_SSE",
+     "the access key needs list, read, write and delete permissions for this "
+     "location; if the bucket policy requires server-side encryption, set "
+     "COFRE_S3_SSE",
      true},
     {"AccountProblem", remedy_account},
     {"AllAccessDisabled", remedy_account},
@@ -42,10 +46,12 @@ static const struct s3_remedy {
     {"InvalidEncryptionAlgorithmError", "check COFRE_S3_SSE"},
     {"InvalidObjectState",
      "the object is archived: restore it with the provider's tools first"},
-    {"InvalidPart", "the object store has lost a part of the upload: run the backup again"},
+    {"InvalidPart",
+     "the object store has lost a part of the upload: run the backup again"},
     {"InvalidPayer", remedy_account},
     {"InvalidRegion", remedy_region},
-    {"InvalidRegionName", "check AWS_REGION, which must be auto for Cloudflare R2"},
+    {"InvalidRegionName",
+     "check AWS_REGION, which must be auto for Cloudflare R2"},
     {"InvalidRequest", remedy_lock, true, "WORM protected"},
     {"InvalidSecurity", "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"},
     {"InvalidToken", remedy_token},
@@ -132,7 +138,8 @@ static const char *s3_error_default_remedy(int status, const struct s3_error *e)
     } else if (status == 401 || status == 403) {
         return "check the access key and its permissions";
     }
-    return "check the s3:// URL, AWS_ENDPOINT_URL, the access key and the COFRE_S3_* variables";
+    return "check the s3:// URL, AWS_ENDPOINT_URL, the access key and the "
+           "COFRE_S3_* variables";
 }
 
 /* A server's text must stay one line of text in a terminal. */

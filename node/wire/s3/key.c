@@ -32,11 +32,12 @@ static int s3_key_make(const char *const texts[PART_COUNT],
         for (size_t k = 0; i != SECRET && k < parts[i].size; k++) {
             is_plain &= parts[i].data[k] > ' ' && parts[i].data[k] < 0x7f;
         }
-        const char *fault = !is_plain ? "contains a space, a line break or another invalid character"
-                            : parts[i].size > VALUE_MAX
-                                ? "is longer than 16 KiB"
-                            : i != TOKEN && parts[i].size == 0 ? "is missing"
-                                                               : NULL;
+        const char *fault =
+            !is_plain
+                ? "contains a space, a line break or another invalid character"
+            : parts[i].size > VALUE_MAX        ? "is longer than 16 KiB"
+            : i != TOKEN && parts[i].size == 0 ? "is missing"
+                                               : NULL;
         if (fault) {
             buf_printf(why, "%s %s", names[i], fault);
             return ERR_INVALID;
@@ -64,7 +65,8 @@ int s3_key_from_variables(struct s3_key *ret, struct buf *why)
                                      getenv(names[TOKEN])};
     if (s3_key_is_set(texts[ID]) != s3_key_is_set(texts[SECRET])) {
         buf_append_str(
-            why, "set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither");
+            why,
+            "set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither");
         return ERR_INVALID;
     }
     return s3_key_is_set(texts[ID]) ? s3_key_make(texts, names, ret, why)

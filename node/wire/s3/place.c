@@ -13,8 +13,8 @@
 
 enum {
     SETTING_MAX = 1024,
-    /* A larger difference of the clocks may be why a request is rejected. Amazon
-       allows 15 minutes, other servers 5. */
+    /* A larger difference of the clocks may be why a request is rejected.
+       Amazon allows 15 minutes, other servers 5. */
     SKEW_S_MIN = 120,
 };
 
@@ -157,36 +157,42 @@ static int s3_place_check(const char *url, const char *bucket,
 {
     const char *host = strstr(url, "://"), *at = strchr(url, '@');
     if (host && at && memchr(host + 1, ':', strcspn(host + 3, "/") + 2)) {
-        buf_append_str(why, "the bucket URL must not contain credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead");
+        buf_append_str(why,
+                       "the bucket URL must not contain credentials; set "
+                       "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead");
     } else if (strncasecmp(url, "s3://", 5) != 0 || !*bucket ||
                strlen(url) > SETTING_MAX) {
-        buf_printf(why, "\"%s\": expected s3://bucket or s3://bucket/prefix", url);
+        buf_printf(why, "\"%s\": expected s3://bucket or s3://bucket/prefix",
+                   url);
     } else if (!*endpoint && strspn(bucket, "abcdefghijklmnopqrstuvwxyz"
                                             "0123456789.-") != strlen(bucket)) {
         buf_printf(why,
-                   "\"%s\" is not a valid Amazon S3 bucket name; use only lowercase letters, digits, dots and hyphens",
+                   "\"%s\" is not a valid Amazon S3 bucket name; use only "
+                   "lowercase letters, digits, dots and hyphens",
                    bucket);
     } else if (*endpoint && strncmp(endpoint, "http://", 7) != 0 &&
                strncmp(endpoint, "https://", 8) != 0) {
-        buf_printf(
-            why,
-            "AWS_ENDPOINT_URL, or the profile's endpoint_url, is \"%s\", but it must start with https:// or http://",
-            endpoint);
+        buf_printf(why,
+                   "AWS_ENDPOINT_URL, or the profile's endpoint_url, is "
+                   "\"%s\", but it must start with https:// or http://",
+                   endpoint);
     } else if (*style && strcasecmp(style, "path") != 0 &&
                strcasecmp(style, "host") != 0) {
         buf_printf(why,
-                   "COFRE_S3_STYLE is \"%s\", but it must be path (bucket in the URL path) or host (bucket in the host name)",
+                   "COFRE_S3_STYLE is \"%s\", but it must be path (bucket in "
+                   "the URL path) or host (bucket in the host name)",
                    style);
     } else if (!s3_place_is_plain(endpoint)) {
         buf_printf(why, "AWS_ENDPOINT_URL is not a valid URL");
     } else if (!s3_place_is_region(region)) {
-        buf_printf(
-            why,
-            "AWS_REGION, or the profile's region, is \"%s\", which is not a valid region",
-            region);
+        buf_printf(why,
+                   "AWS_REGION, or the profile's region, is \"%s\", which is "
+                   "not a valid region",
+                   region);
     } else if (!*endpoint && s3_place_needs_endpoint(region)) {
         buf_printf(why,
-                   "the region %s has its own domain; set AWS_ENDPOINT_URL to its S3 endpoint",
+                   "the region %s has its own domain; set AWS_ENDPOINT_URL to "
+                   "its S3 endpoint",
                    region);
     } else {
         return 0;
@@ -248,7 +254,9 @@ static int s3_place_find_credentials(struct s3_place *p, const char *url,
     int err = s3_credentials_find(profile, sts_url, &p->credentials, why);
     if (err == ERR_NOT_FOUND) {
         buf_printf(why,
-                   "%s: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN, or create ~/.aws/credentials",
+                   "%s: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or "
+                   "AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN, or create "
+                   "~/.aws/credentials",
                    url);
     }
     free(sts_url);

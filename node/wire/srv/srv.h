@@ -47,9 +47,9 @@ struct srv_domain {
 
 /* Finds the records of both services: those with TLS first, then by priority
  * and, within a priority, at random by weight. It is enough if one service has
- * a response. If none has, *ret_list is not touched, `why` gets both reasons (up
- * to 1 KiB), and the second service's error is returned: ERR_NOT_FOUND (no such
- * name, no record), ERR_TIMEOUT, ERR_REFUSED (no name server was reached),
+ * a response. If none has, *ret_list is not touched, `why` gets both reasons
+ * (up to 1 KiB), and the second service's error is returned: ERR_NOT_FOUND (no
+ * such name, no record), ERR_TIMEOUT, ERR_REFUSED (no name server was reached),
  * ERR_UNAVAILABLE (the name server cannot or will not respond), ERR_CORRUPT,
  * ERR_INVALID (a target is not a host name). ERR_TOO_LARGE, also when the other
  * service has a response: more than SRV_RECORDS_MAX records. */

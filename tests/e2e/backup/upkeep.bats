@@ -13,7 +13,6 @@ teardown() {
 # ---- the manual
 
 one_node() {
-    MANUAL=$ROOT/docs/backups
     cluster_init 1
     cluster_start
     ctl put /a 1
@@ -28,13 +27,13 @@ one_node() {
 # Prints the commands below a heading, which are the indented lines.
 commands() { # HEADING
     awk -v heading="$1" '/^#/ { is_here = $0 ~ "^#+ " heading "$" }
-        is_here && /^    / { print substr($0, 5) }' "$MANUAL".md
+        is_here && /^    / { print substr($0, 5) }' "$ROOT"/docs/guides/{backups,restore}.md
 }
 
 @test "backups" {
     one_node
     ctl put app/color blue
-    commands 'One backup' >run
+    commands 'Make a single backup' >run
     is 5 "$(wc -l <run)"
     run -0 bash -e run
     has "$output" "Saved backups/cofre-"
@@ -47,7 +46,7 @@ commands() { # HEADING
     one_node
     need_s3
     s3_start
-    commands 'In an S3 store' | grep -v '^export' >run
+    commands 'Store backups in S3' | grep -v '^export' >run
     is 1 "$(wc -l <run)"
     run -0 bash -e run
     has "$output" "Saved s3://bucket/cofre/cofre-"
@@ -57,7 +56,7 @@ commands() { # HEADING
     local port
     one_node
     cofrectl backup save backups
-    commands 'Restore into a new cluster' >run
+    commands 'Restore manually' >run
     # The last line starts the node at the default ports, which may be in use, so it is not
     # run.
     is "cofre --name n1 --data-dir n1.data" "$(tail -n 1 run)"

@@ -24,11 +24,11 @@
 }
 
 # Rows about nodes with data that do not depend on a decision are tested in containers/heal.bats.
-@test "the decisions in docs/failures.md are those of the node" {
+@test "the decisions in docs/reference/discovery.md are those of the node" {
     cd "$BATS_TEST_DIRNAME/../../.."
     local documented tested
-    documented=$(sed -n 's/^| \(none\|present\) | \([^|]*\) | .*/\1 | \2/p' docs/failures.md |
-        grep -v '^present | \(do not answer\|list it\|have removed\)' | sort)
+    documented=$(sed -n 's/^| \(none\|present\) | \([^|]*\) | .*/\1 | \2/p' docs/reference/discovery.md |
+        grep -v '^present | \(do not respond\|list it\|have removed\)' | sort)
     tested=$(tr -d '\n' <tests/unit/formation/test_decide.c | sed 's/" *"//g' |
         grep -oE '"(none|present) \| [^"]*"' | tr -d '"' | sort -u)
     [ "$(wc -l <<<"$documented")" -gt 10 ]

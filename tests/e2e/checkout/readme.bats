@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# README.md and its translation show the same commands, whose files exist.
+# README.md and its translation show the same commands, and the files and links of all pages exist.
 # bats file_tags=first
 
 # Prints the lines of code without their comments.
@@ -28,7 +28,7 @@ commands_anywhere() { # FILE
 # Without --wait the next command may fail, because the cluster has no leader yet.
 @test "each command that starts containers waits until the cluster serves" {
     cd "$BATS_TEST_DIRNAME/../../.."
-    local files=(README.md docs/{README.pt-BR,clusters,monitoring,operating,tls}.md compose.yml
+    local files=(README.md docs/*.md docs/*/*.md compose.yml
         deploy/*.yml deploy/*/*.yml)
     [ "$(cat "${files[@]}" | grep -c 'up -d --wait')" -gt 15 ]
     run grep -F 'up -d' <(cat "${files[@]}" | sed 's/up -d --wait//g')
@@ -47,7 +47,12 @@ commands_anywhere() { # FILE
             echo "$file does not exist"
             return 1
         }
-    done < <(grep -ohE '\b(deploy|helm)/[A-Za-z0-9/_.-]*[A-Za-z0-9]' README.md docs/*.md ARCHITECTURE.md |
+    done < <(grep -ohE '\b(deploy|helm)/[A-Za-z0-9/_.-]*[A-Za-z0-9]' README.md docs/*.md docs/*/*.md ARCHITECTURE.md |
         sort -u)
     [ "$count" -gt 10 ]
+}
+
+@test "all links between pages lead to a file and a heading, and the index lists every page" {
+    cd "$BATS_TEST_DIRNAME/../../.."
+    python3 tests/lib/links.py README.md ARCHITECTURE.md docs node client tests
 }

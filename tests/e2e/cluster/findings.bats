@@ -181,7 +181,7 @@ resolve() { # MEMBER NAME
     cluster_init 1
     cluster_start
     is "$(curl -s "$(node_url 1)/metrics" | sed -n 's/^cofre_findings{finding="\(.*\)",severity="\(.*\)".*/\1 \2/p')" \
-        "$(sed -n 's/^| `\([a-z_]*\)` | \(critical\|warning\|info\) |.*/\1 \2/p' "$ROOT/docs/monitoring.md")"
+        "$(sed -n 's/^| `\([a-z_]*\)` | \(critical\|warning\|info\) |.*/\1 \2/p' "$ROOT/docs/reference/findings.md")"
 }
 
 @test "the verdict is not that of another cluster at a listed address" {

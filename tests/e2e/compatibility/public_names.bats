@@ -26,10 +26,10 @@ descriptions() {
 }
 
 page() {
-    echo "# The metrics of cofre's own"
-    echo "Nodes have them at \`/metrics\`, beside those of etcd; \`cofre_backup_*\` are those of \`cofrectl backup save --metrics-port\`, \`cofre_proxy_*\` those of a gRPC proxy at \`/proxy/metrics\`."
-    echo "The table is generated from the programs."
-    printf '\n| metric | type | meaning |\n|---|---|---|\n'
+    echo "# Metrics"
+    echo "Nodes serve these metrics at \`/metrics\`, in addition to etcd's. The backup job serves \`cofre_backup_*\` on its \`--metrics-port\`, and the gRPC proxy serves \`cofre_proxy_*\` at \`/proxy/metrics\`."
+    echo "This table is generated from the programs."
+    printf '\n| Metric | Type | Meaning |\n|---|---|---|\n'
     awk -F '\t' '/^cofre_/ && !seen[$1]++ { print "| `" $1 "` | " $2 " | " $3 " |" }' "$DIR/metrics"
 }
 
@@ -52,15 +52,23 @@ page() {
     awk '{ print "metric", $1, $2 }' "$DIR/metrics" | sort -u - "$DIR/names" >"$DIR/present"
     if [ -n "${RECORD:-}" ]; then
         sort -uo "$RECORDED" "$RECORDED" "$DIR/present"
-        page >"$ROOT/docs/metrics.md"
+        page >"$ROOT/docs/reference/metrics.md"
     fi
     diff --old-line-format='gone: %L' --new-line-format='not recorded: %L' --unchanged-line-format= \
         "$RECORDED" "$DIR/present"
-    page | diff "$ROOT/docs/metrics.md" -
+    page | diff "$ROOT/docs/reference/metrics.md" -
 }
 
 # bats test_tags=first
 @test "the manual's reference of flags is that of the programs" {
-    [ -z "${RECORD:-}" ] || "$ROOT/tests/lib/flag_reference.sh" >"$ROOT/docs/flags.md"
-    "$ROOT/tests/lib/flag_reference.sh" | diff "$ROOT/docs/flags.md" -
+    [ -z "${RECORD:-}" ] || "$ROOT/tests/lib/flag_reference.sh" >"$ROOT/docs/reference/flags.md"
+    "$ROOT/tests/lib/flag_reference.sh" | diff "$ROOT/docs/reference/flags.md" -
+}
+
+# bats test_tags=first
+@test "the manual's reference of commands is that of cofrectl" {
+    local page=$ROOT/docs/reference/commands.md
+    [ -z "${RECORD:-}" ] || "$ROOT/tests/lib/command_reference.sh" >"$page"
+    "$ROOT/tests/lib/command_reference.sh" | diff "$page" -
+    [ "$(grep -c '^| `' "$page")" -gt 80 ]
 }

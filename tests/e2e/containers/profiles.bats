@@ -72,11 +72,11 @@ has_failed_checks() { # SERVICE COUNT
     compose --profile backup up -d --no-build --wait
 }
 
-# Runs the commands of a section of the manual, with this test's image and volumes.
-by_manual() { # HEADING
+# Runs the commands of a guide for Docker Compose, with this test's image and volumes.
+by_manual() { # GUIDE
     local commands
-    commands=$(awk -v heading="$1" '/^#/ { is_here = $0 == "## " heading }
-        is_here && /^    .*(docker|\.env)/' "$ROOT/docs/backups.md" |
+    commands=$(awk '/^#/ { is_here = $0 == "## With Docker Compose" }
+        is_here && /^    .*(docker|\.env)/' "$ROOT/docs/guides/$1.md" |
         sed "s,\.env,$DIR/env,; s,docker compose,compose --env-file $DIR/env,; /compose.* down/s/^/without_anonymous_volumes /
             s/ up / up --no-build /; s/cofre_data/${TAG}_data/g")
     [ -n "$commands" ]
@@ -93,12 +93,12 @@ is_backed_up() { # TEXT
     local round key=$BATS_TEST_TMPDIR/backup.key
     export BACKUP_COMPRESS=true BACKUP_ENCRYPT_TO COFRE_RESTORE_IDENTITY
     BACKUP_ENCRYPT_TO=$("$COFRECTL" backup keygen "$key")
-    by_manual "Make backups"
+    by_manual backups
     COFRE_RESTORE_IDENTITY=$(<"$key")
     for round in 1 2; do
         compose exec -T cofre1 etcdctl put "/round/$round" "written-$round"
         wait_for 30 is_backed_up "written-$round"
-        by_manual "Restore after a total loss"
+        by_manual restore
         wait_for 60 has_lines "$round" written \
             compose exec -T cofre3 etcdctl get --prefix /round/
         has "$(compose logs 2>&1)" "restored revision "

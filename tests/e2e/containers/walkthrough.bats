@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# docs/walkthrough.md, and the settings in .env, in a copy of the kit.
+# docs/getting-started.md, and the settings in .env, in a copy of the kit.
 load ../helper
 load ../docker
 
@@ -43,7 +43,7 @@ teardown() {
 step() { # HEADING
     local commands
     commands=$(awk -v heading="## $1" '/^## / { is_in = $0 == heading } is_in && sub(/^    /, "")' \
-        "$ROOT/docs/walkthrough.md")
+        "$ROOT/docs/getting-started.md")
     [ -n "$commands" ]
     echo "$1" >>steps
     eval "$commands" >said 2>&1 3>&-
@@ -93,7 +93,7 @@ sleep() {
     has "$output" $'app/color\nblue\napp/last\nwritten'
     run ! grep backup.key <(containers '{{json .}}')
     is large "$(build/cofrectl --cacert ca.pem --user ann:s3cret get app/size --raw)"
-    is "$(sed -n 's/^## //p' "$ROOT/docs/walkthrough.md")" "$(<steps)"
+    is "$(sed -n 's/^## //p' "$ROOT/docs/getting-started.md")" "$(<steps)"
 }
 
 rejects() { # LINE of .env, TEXT

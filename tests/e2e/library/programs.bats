@@ -127,19 +127,23 @@ make_packages() {
     [ "$status" = 0 ]
 }
 
-# Each example of a page becomes a file, with the address of the test's node in it.
-# Without PAGE these are the README, whose first program stores the greeting that the
-# others read, and the page about the library.
-examples() { # LANGUAGE SUFFIX [PAGE]
-    local pages=("$ROOT/docs/${3:-library}.md")
-    [ $# = 3 ] || pages=("$ROOT/README.md" "${pages[@]}")
-    awk -v begin="\`\`\`$1" -v suffix="$2" -v to="$DIR/${3:-example}" '
+# Each example of the guide and of client/examples becomes a file, with the address of the
+# test's node in it. The guide's first program stores the greeting that the others read.
+examples() { # LANGUAGE SUFFIX
+    local file
+    awk -v begin="\`\`\`$1" -v suffix="$2" -v to="$DIR/example" '
         $0 == begin { file = to (++n) suffix; next }
         /^```/ { file = "" }
-        file { print >file }' "${pages[@]}"
+        file { print >file }' "$ROOT/docs/guides/library.md"
+    for file in "$ROOT"/client/examples/*"$2"; do
+        [ ! -f "$file" ] || cp "$file" "$DIR/examples-${file##*/}"
+    done
+    use_test_node "$DIR"/example*"$2"
+}
+
+use_test_node() { # FILE...
     sed -i "s/localhost:2379/127.0.0.1:$(<"$DIR/1.client")/
-        s/\"localhost\", 2379/\"127.0.0.1\", $(<"$DIR/1.client")/" \
-        "$DIR/${3:-example}"*"$2"
+        s/\"localhost\", 2379/\"127.0.0.1\", $(<"$DIR/1.client")/" "$@"
 }
 
 @test "the examples in C work as documented" {
@@ -270,10 +274,10 @@ PROGRAM
     include=$(realpath "$(command -v node)")
     include=${include%/bin/*}/include/node
     [ -f "$include/node_api.h" ] || skip "no headers of Node"
-    examples c .c bindings
-    examples js .js bindings
-    compile_there cofre.node "$DIR/bindings1.c" -shared -fPIC -I"$include"
-    is hello "$(timeout 20 node "$DIR/bindings1.js")"
+    cp "$ROOT"/client/examples/node/* "$DIR"
+    use_test_node "$DIR/hello.js"
+    compile_there cofre.node "$DIR/addon.c" -shared -fPIC -I"$include"
+    is hello "$(timeout 20 node "$DIR/hello.js")"
 }
 
 # Where no libcofre is installed, and no compiler; with TLS, since OpenSSL is inside.

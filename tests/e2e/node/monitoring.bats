@@ -69,9 +69,9 @@ targets() {
 }
 
 @test "the manual has all rules" {
-    local page=$ROOT/docs/monitoring
+    local page=$ROOT/docs/reference/findings.md
     is "$(sed -n 's/.*- alert: //p' "$FILES/rules.yml" | sort)" \
-        "$(sed -n 's/^| `\(Cofre[A-Za-z]*\)`.*/\1/p' "$page".md | sort)"
+        "$(sed -n 's/^| `\(Cofre[A-Za-z]*\)`.*/\1/p' "$page" | sort)"
 }
 
 # Prints the configuration of compose.yml, adapted to the nodes and backups of this test.

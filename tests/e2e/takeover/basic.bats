@@ -57,13 +57,13 @@ on_host() { # MEMBER COMMAND ARG...
     esac
 }
 
-# Runs the commands that follow a paragraph of docs/operating.md.
+# Runs the commands under a heading of docs/guides/roll-back-to-etcd.md.
 roll_back() { # BEGINNING MEMBER
     local commands command
     mapfile -t commands < <(
-        awk -v start="**$1" 'index($0, start) == 1 { found = 1 }
+        awk -v start="## $1" 'index($0, start) == 1 { found = 1 }
             found && /^    / { print; printed = 1; next }
-            printed { exit }' "$ROOT/docs/operating.md" |
+            printed { exit }' "$ROOT/docs/guides/roll-back-to-etcd.md" |
             sed -e ':join' -e '/\\$/ { N; s/\\\n//; b join }' \
                 -e "s|m1|m$2|g; s|http://10.0.0.1:2380|$(peer_url "$2")|g" \
                 -e "s|/var/lib/etcd|$DIR/$2.data|g"
@@ -105,7 +105,7 @@ roll_back() { # BEGINNING MEMBER
     node_kill 1
     start_as "$COFRE" 1
     ctl put later 1
-    roll_back "A single node" 1
+    roll_back "From a snapshot" 1
     is 1 "$(ctl get later --print-value-only)"
 }
 
@@ -189,7 +189,7 @@ has_cluster_version() {
     rm "$DIR/stop"
     ctl del /w/ --prefix
     writer_start
-    for i in 1 2 3; do roll_back "A cluster of three" "$i"; done
+    for i in 1 2 3; do roll_back "Without downtime" "$i"; done
     writes_go_on
     writer_stop
     nothing_lost

@@ -47,11 +47,11 @@ session() {
 }
 
 # bats test_tags=first
-@test "what the README types for users and roles works in an empty cluster" {
+@test "the guide's commands for users and roles work in an empty cluster" {
     cluster_init 1 --bcrypt-cost 4
     cluster_start
-    sed -n '/^## Users and roles/,/^## /s/^    //p' "$ROOT/README.md" |
-        sed "s|build/cofrectl|'$COFRECTL'|" >typed.sh
+    sed -n '1,/^## /s/^    //p' "$ROOT/docs/guides/users.md" |
+        sed "s|^cofrectl|'$COFRECTL'|" >typed.sh
     ETCDCTL_ENDPOINTS=$(endpoints) bash -ex typed.sh >typed.out 2>typed.err ||
         cat typed.err
     has "$(cat typed.out)" "Authentication Enabled"

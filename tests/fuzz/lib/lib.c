@@ -116,7 +116,7 @@ int fuzz_file(struct slice bytes, char ret_path[64])
 
 /* ---- files ---- */
 
-static char folder[200];
+static char directory[200];
 
 static int remove_one(const char *path, const struct stat *st, int kind,
                       struct FTW *at)
@@ -124,31 +124,31 @@ static int remove_one(const char *path, const struct stat *st, int kind,
     return at->level ? remove(path) : 0;
 }
 
-static void empty_folder(void)
+static void empty_directory(void)
 {
-    nftw(folder, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+    nftw(directory, remove_one, 8, FTW_DEPTH | FTW_PHYS);
 }
 
-static void remove_folder(void)
+static void remove_directory(void)
 {
-    empty_folder();
-    rmdir(folder);
+    empty_directory();
+    rmdir(directory);
 }
 
 /* fuzz.sh sets TMPDIR, and removes the files that an aborted run leaves
  * there. */
-const char *fuzz_folder(void)
+const char *fuzz_directory(void)
 {
-    if (folder[0]) {
-        empty_folder();
-        return folder;
+    if (directory[0]) {
+        empty_directory();
+        return directory;
     }
     const char *place = getenv("TMPDIR");
-    snprintf(folder, sizeof folder, "%s/fuzz.XXXXXX",
+    snprintf(directory, sizeof directory, "%s/fuzz.XXXXXX",
              place ? place : "/dev/shm");
-    CHECK(mkdtemp(folder));
-    atexit(remove_folder);
-    return folder;
+    CHECK(mkdtemp(directory));
+    atexit(remove_directory);
+    return directory;
 }
 
 void fuzz_write(const char *path, struct slice bytes)

@@ -48,9 +48,9 @@ static void writes_in_flight_count_until_they_end(void **state)
     set_quota("a", 1000);
     begin_put(&first, "a1", 598);
     begin_put(&second, "a2", 399);
-    expect(
-        &second, GRPC_RESOURCE_EXHAUSTED,
-        "cofre: the quota of \"a\" is exceeded: its limit is 1000 bytes, 600 are in use, and the write adds 401");
+    expect(&second, GRPC_RESOURCE_EXHAUSTED,
+           "cofre: the quota of \"a\" is exceeded: its limit is 1000 bytes, "
+           "600 are in use, and the write adds 401");
     call_end(&second);
     fail_proposals(ERR_DROPPED);
     call_end(&first);

@@ -15,16 +15,16 @@
 
 static struct loop *loop;
 static struct audit *audit;
-static char folder[] = "audit.XXXXXX", path[64];
+static char directory[] = "audit.XXXXXX", path[64];
 static uint64_t noted;
 
 static int begin(void **state)
 {
     log_setup(LOG_LEVEL_FATAL, LOG_JSON, STDERR_FILENO);
     signal(SIGPIPE, SIG_IGN);
-    strcpy(folder, "audit.XXXXXX");
-    assert_non_null(mkdtemp(folder));
-    snprintf(path, sizeof path, "%s/log", folder);
+    strcpy(directory, "audit.XXXXXX");
+    assert_non_null(mkdtemp(directory));
+    snprintf(path, sizeof path, "%s/log", directory);
     assert_int_equal(loop_new(&loop), 0);
     noted = 0;
     return 0;
@@ -34,7 +34,7 @@ static int end(void **state)
 {
     loop_free(loop);
     unlink(path);
-    return rmdir(folder);
+    return rmdir(directory);
 }
 
 static int open_audit(const char *place)
@@ -139,8 +139,8 @@ static void a_pipe_without_a_reader(void **state)
 
 static void places_that_cannot_be(void **state)
 {
-    assert_int_equal(open_audit(folder), EISDIR);
-    char *below = mem_printf("%s/log/x", folder);
+    assert_int_equal(open_audit(directory), EISDIR);
+    char *below = mem_printf("%s/log/x", directory);
     int fd = open(path, O_WRONLY | O_CREAT, 0600);
     close(fd);
     assert_int_equal(open_audit(below), ENOTDIR);

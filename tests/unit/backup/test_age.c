@@ -73,7 +73,8 @@ static void headers(void **state)
     static const struct {
         const char *text, *why;
     } all[] = {
-        {HEADER("-> X25519 " NINE "A\n" ZEROS "A\n"), "does not match --identity"},
+        {HEADER("-> X25519 " NINE "A\n" ZEROS "A\n"),
+         "does not match --identity"},
         {HEADER("-> unknown a b\n\n"), "does not match --identity"},
         {HEADER("-> scrypt a 18\n" ZEROS "A\n"), "passphrase"},
         {HEADER(""), "malformed"},

@@ -80,14 +80,14 @@ static int job_put(void *ctx, const char *name, const char *path,
                    struct buf *to)
 {
     return job_survives("put", name)
-               ? repository_folder_driver.put(ctx, name, path, to)
+               ? repository_directory_driver.put(ctx, name, path, to)
                : ERR_IO;
 }
 
 static int job_remove(void *ctx, const char *name, struct buf *to)
 {
     return job_survives("remove", name)
-               ? repository_folder_driver.remove(ctx, name, to)
+               ? repository_directory_driver.remove(ctx, name, to)
                : ERR_IO;
 }
 
@@ -106,7 +106,7 @@ static int job_list(void *ctx,
         buf_release(&ignored);
         run.is_saving = true;
     }
-    return repository_folder_driver.list(ctx, add, list, to);
+    return repository_directory_driver.list(ctx, add, list, to);
 }
 
 static void job_start(void)
@@ -114,7 +114,7 @@ static void job_start(void)
     assert_int_equal(repository_open("backups", true, &run.repository, &why),
                      0);
     repository_set_keys(run.repository, run.options.codec.recipients, NULL);
-    run.driver = repository_folder_driver;
+    run.driver = repository_directory_driver;
     run.driver.list = job_list;
     run.driver.put = job_put;
     run.driver.remove = job_remove;

@@ -229,7 +229,8 @@ static void file_that_lacks_a_revision(void **state)
     change(&m, &p);
     store(&p, &m, &times);
     assert_int_equal(fetch_last(), ERR_CORRUPT);
-    assert_non_null(strstr(buf_text(&why), "Use --at 11 to get the last state"));
+    assert_non_null(
+        strstr(buf_text(&why), "Use --at 11 to get the last state"));
     change_writer_release(&p);
 }
 

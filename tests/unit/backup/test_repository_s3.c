@@ -235,9 +235,13 @@ static void errors_of_providers(void **state)
     } rows[] = {
         /* Amazon S3 */
         {{404, FAILURE("NoSuchBucket", "")}, ERR_REFUSED, "create the bucket"},
-        {{403, FAILURE("AccessDenied", "")}, ERR_DENIED, "the access key needs"},
+        {{403, FAILURE("AccessDenied", "")},
+         ERR_DENIED,
+         "the access key needs"},
         {{403, FAILURE("InvalidPayer", "")}, ERR_REFUSED, "provider"},
-        {{400, FAILURE("InvalidPart", "")}, ERR_REFUSED, "run the backup again"},
+        {{400, FAILURE("InvalidPart", "")},
+         ERR_REFUSED,
+         "run the backup again"},
         {{400, FAILURE("KeyTooLongError", "")}, ERR_REFUSED, "s3:// URL"},
         {{400, FAILURE("KMS.DisabledException", "")}, ERR_REFUSED, "KMS_KEY"},
         {{307, FAILURE("Redirect", "")}, ERR_REFUSED, "AWS_REGION"},
@@ -272,7 +276,9 @@ static void errors_of_providers(void **state)
         {{400, ""}, ERR_REFUSED, "no S3 error code"},
         {{403, "<html></html>"}, ERR_DENIED, "no S3 error code"},
         {{413, "<html></html>"}, ERR_REFUSED, "smaller COFRE_S3_PART_MIB"},
-        {{404, FAILURE("XAdminUserNotFound", "")}, ERR_REFUSED, "the access key"},
+        {{404, FAILURE("XAdminUserNotFound", "")},
+         ERR_REFUSED,
+         "the access key"},
         {{507, ""}, ERR_REFUSED, "the object store is full"},
         {{403, FAILURE("Unknown", "")}, ERR_DENIED, "permissions"},
     };

@@ -150,7 +150,7 @@ static void crc32c_of_any_length(void **state)
 }
 
 struct note {
-    struct letter letter;
+    struct mail mail;
     int number;
 };
 
@@ -161,7 +161,7 @@ static void *post_all(void *ctx)
     for (int i = 0; i < LETTERS; i++) {
         struct note *n = mem_zalloc(sizeof *n);
         n->number = i;
-        mailbox_post(ctx, &n->letter);
+        mailbox_post(ctx, &n->mail);
     }
     return NULL;
 }
@@ -176,10 +176,10 @@ static void mailbox_loses_and_reorders_nothing(void **state)
     }
     long sum = 0;
     for (int seen = 0; seen < LETTERS * POSTERS;) {
-        struct letter *l = mailbox_wait(&m);
+        struct mail *l = mailbox_wait(&m);
         assert_non_null(l);
         while (l) {
-            struct note *n = container_of(l, struct note, letter);
+            struct note *n = container_of(l, struct note, mail);
             l = l->next;
             sum += n->number;
             free(n);

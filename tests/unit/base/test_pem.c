@@ -85,8 +85,8 @@ static void what_is_wrong_is_named(void **state)
     assert_int_equal(read_certs("empty", 0, why), ERR_INVALID);
     assert_string_equal(why, "empty: no certificate found: the file is empty");
     assert_int_equal(read_certs("a.key", 0, why), ERR_INVALID);
-    assert_string_equal(why,
-                        "a.key: no certificate found: the file contains a private key");
+    assert_string_equal(
+        why, "a.key: no certificate found: the file contains a private key");
     assert_int_equal(read_certs("half.pem", 0, why), ERR_INVALID);
     assert_int_equal(read_certs("text", 0, why), ERR_INVALID);
     assert_int_equal(read_certs("nowhere", 0, why), ERR_INVALID);
@@ -94,10 +94,11 @@ static void what_is_wrong_is_named(void **state)
     assert_int_equal(read_certs(".", 0, why), ERR_INVALID);
     assert_string_equal(why, "open .: Is a directory");
     assert_int_equal(read_key("a.pem", why), ERR_INVALID);
-    assert_string_equal(why, "a.pem: no key found: the file contains a certificate");
+    assert_string_equal(why,
+                        "a.pem: no key found: the file contains a certificate");
     assert_int_equal(read_key("locked.key", why), ERR_INVALID);
-    assert_string_equal(
-        why, "locked.key: the key is password-protected; save it without a password");
+    assert_string_equal(why, "locked.key: the key is password-protected; save "
+                             "it without a password");
 }
 
 /* A damaged file is read or refused, without a crash. */

@@ -156,7 +156,7 @@ static void test_public_cas_are_found_in_each_distribution(void **state)
 }
 
 /* An administrator may copy a CA into the folder under any name. */
-static void test_a_ca_in_the_folder_needs_no_hashed_name(void **state)
+static void test_a_ca_in_the_directory_needs_no_hashed_name(void **state)
 {
     shell("rm -rf folder && mkdir folder && echo text >folder/README && "
           "cp old.pem 'folder/our own ca.crt'");
@@ -186,7 +186,7 @@ int main(void)
         cmocka_unit_test(test_the_ca_that_has_signed_is_found),
         cmocka_unit_test(test_a_ca_may_have_another_number),
         cmocka_unit_test(test_the_search_among_many_of_one_name_ends),
-        cmocka_unit_test(test_a_ca_in_the_folder_needs_no_hashed_name),
+        cmocka_unit_test(test_a_ca_in_the_directory_needs_no_hashed_name),
         cmocka_unit_test(test_public_cas_are_found_in_each_distribution),
     };
     return cmocka_run_group_tests(tests, set_up, NULL);

@@ -26,9 +26,9 @@ static void test_host_commands_stay_here(void **state)
     const char *above = getenv("TMPDIR");
     char *home = mem_printf("%s/context-XXXXXX", above ? above : P_tmpdir);
     assert_non_null(mkdtemp(home));
-    char *folder = mem_printf("%s/cofre", home);
-    char *path = mem_printf("%s/contexts.yaml", folder);
-    assert_int_equal(mkdir(folder, 0700), 0);
+    char *directory = mem_printf("%s/cofre", home);
+    char *path = mem_printf("%s/contexts.yaml", directory);
+    assert_int_equal(mkdir(directory, 0700), 0);
     assert_int_equal(
         file_put(path,
                  slice_str(
@@ -40,9 +40,9 @@ static void test_host_commands_stay_here(void **state)
     for (size_t i = 0; cli_host.children[i]; i++) {
         check_endpoints(cli_host.children[i], "127.0.0.1:2379");
     }
-    assert_int_equal(unlink(path) | rmdir(folder) | rmdir(home), 0);
+    assert_int_equal(unlink(path) | rmdir(directory) | rmdir(home), 0);
     free(path);
-    free(folder);
+    free(directory);
     free(home);
 }
 

@@ -227,8 +227,7 @@ static const char *const files[][3] = {
     {"-", "just text\n", "!parsed as yaml; --format accepts yaml, json, env"},
     {"-", "a: 1\nb: 'x\nc: 2\n", "!starts on line 2"},
     {"-", "a: !!binary \"***\"\n", "!base64"},
-    {"-", "a: 1\nb: 2\nc: caf\xe9\n",
-     "!line 3, column 7: invalid UTF-8 byte"},
+    {"-", "a: 1\nb: 2\nc: caf\xe9\n", "!line 3, column 7: invalid UTF-8 byte"},
     {"-", "a: 1\nb: é\001\n", "!line 2, column 5: control characters"},
     {"-", "a: 1\nb: |\n  tex\n@ the export failed here\n", "!line 4"},
     {"-", "a:\n\u00a0b: 1\n", "a=;\u00a0b=1;non-breaking"},
@@ -250,7 +249,8 @@ static const char *const files[][3] = {
     {"-", "{\n  \"a\": 5432 // the port\n}\n",
      "!line 2, column 13: expected ',' or '}'; JSON does not allow comments"},
     {"a.json", "// settings\n{}", "!JSON does not allow comments"},
-    {"-", "{\"a\": 1,\n}", "!line 2, column 1: JSON does not allow a trailing comma"},
+    {"-", "{\"a\": 1,\n}",
+     "!line 2, column 1: JSON does not allow a trailing comma"},
     {"-", "{\"a\": [1,]}", "!column 10: JSON does not allow a trailing comma"},
     {"-", "{\n\"a\": \"C:\\dir\"}", "!line 2, column 10: invalid escape"},
     {"-", "{\"a\": 1", "!reached the end of the input"},
@@ -292,7 +292,8 @@ static const char *const files[][3] = {
     {".env", "# c\n\n  export A = b c  # note\nB=#x#y\nC=\nE=a=b",
      "A=b c;B=#x#y;C=;E=a=b;"},
     {"x/.env.local", "A='$x \\n\"'\nB=\"a\\n\\\"\\$b\\d #\" # c\nC=\"1\n2\"\n",
-     "A=$x \\n\";B=a\n\"$b\\d #;C=1\n2;line 2: \"B\" is parsed as in Docker Compose"},
+     "A=$x \\n\";B=a\n\"$b\\d #;C=1\n2;line 2: \"B\" is parsed as in Docker "
+     "Compose"},
     {"a.env", "J={\"a\": \"b#c\"}\nexport=1\n",
      "J={\"a\": \"b#c\"};export=1;a shell would"},
     {".env", "A=1\nURL=http://${HOST}/\n",
@@ -334,7 +335,8 @@ static const char *const files[][3] = {
     {"a.properties", "a=C:\\dir\n", "a=C:dir;has a backslash that is dropped"},
     {"a.properties", "a=\"1\"\n", "a=\"1\";keeps its quotes"},
     {"a.properties", "a=1 \n", "a=1 ;ends with whitespace"},
-    {"a.properties", "a=\\\n 1\nb=C:\\users\n", "!line 3: \\u must be followed by"},
+    {"a.properties", "a=\\\n 1\nb=C:\\users\n",
+     "!line 3: \\u must be followed by"},
     {"a.properties", "a=\\ud83d\n", "!\\u must be followed by"},
     {"a.properties", "a=1\nb=S\xe3o\n",
      "!line 2, column 4: invalid UTF-8 byte"},
@@ -360,7 +362,8 @@ static const char *const files[][3] = {
     {"-", "A=1\nURL=http://h:1/\n", "A=1;URL=http://h:1/;"},
     {"-", "export A='1'\n", "A=1;"},
     {"-", "A=1\nB=\"2\"\n",
-     "!line 2: the file parses differently as .env and as .properties; specify --format env or --format properties"},
+     "!line 2: the file parses differently as .env and as .properties; specify "
+     "--format env or --format properties"},
 };
 
 /* Each file in each encoding, with each kind of line end. */

@@ -68,7 +68,8 @@ static void test_compare_errors(void **state)
         {"mod(\"a\") > \"x\"",
          "invalid txn compare request: mod(\"a\") > \"x\""},
         {"lease(\"a\") = \"x\"",
-         "invalid txn compare request: lease(\"a\") = \"x\" (lease IDs are hexadecimal, as printed by `lease list`)"},
+         "invalid txn compare request: lease(\"a\") = \"x\" (lease IDs are "
+         "hexadecimal, as printed by `lease list`)"},
         {"mod(\"a\") >= \"1\"", "invalid txn compare request: mod(\"a\") >= "
                                 "\"1\" (unknown operator >=)"},
         {"mod(a) > \"1\"",

@@ -119,13 +119,14 @@ static void lists_and_maps_are_no_values(void **state)
             is_list = is_list || strcmp(f->name, list_flags[k]) == 0;
         }
         snprintf(text, sizeof text, "map: &map {a: b}\n%s: *map\n", f->name);
-        snprintf(reason, sizeof reason, "%s is a map, but must be a single value", f->name);
+        snprintf(reason, sizeof reason,
+                 "%s is a map, but must be a single value", f->name);
         refuse(text, reason);
         for (size_t k = 0; k < sizeof lists / sizeof *lists; k++) {
             snprintf(text, sizeof text, "list: &list [a, b]\n%s: %s\n", f->name,
                      lists[k]);
-            snprintf(reason, sizeof reason, "%s is a list, but must be a single value",
-                     f->name);
+            snprintf(reason, sizeof reason,
+                     "%s is a list, but must be a single value", f->name);
             if (!is_list) {
                 refuse(text, reason);
             }
@@ -345,7 +346,9 @@ static void brackets(void **state)
         memset(yaml + 6, '[', (size_t)depth);
         memset(yaml + 6 + depth, ']', (size_t)depth);
         yaml[6 + 2 * depth] = 0;
-        refuse(yaml, depth > 1000 ? "brackets are nested more than 1000 levels deep" : "name");
+        refuse(yaml, depth > 1000
+                         ? "brackets are nested more than 1000 levels deep"
+                         : "name");
     }
 }
 

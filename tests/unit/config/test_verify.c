@@ -122,7 +122,8 @@ static void the_whole_is_checked_in_order(void **state)
     set("heartbeat-interval", "100");
     set("election-timeout", "1000");
     set("name", "a,b");
-    check_verify("--name \"a,b\" must not contain a comma or \"=\", because --initial-cluster is a list of name=url pairs");
+    check_verify("--name \"a,b\" must not contain a comma or \"=\", because "
+                 "--initial-cluster is a list of name=url pairs");
     set("log-format", "xml");
     check_verify("unknown log format: xml, supported values json, console");
 }

@@ -161,7 +161,9 @@ static void there_is_no_leader(void **state)
     stop(2, 9);
     /* The leader has not stepped down yet. */
     expect("3 voters, 1 healthy: accepts no writes", "no_majority ");
-    assert_string_equal(FIRST->cause, "quorum is lost: no response from m2 for 5 s, m3 for 9 s");
+    assert_string_equal(
+        FIRST->cause,
+        "quorum is lost: no response from m2 for 5 s, m3 for 9 s");
     assert_int_equal(c.result->tolerated_failures, -1);
     c.reports[0].plaintext_urls = text("http://m1:2380");
     expect(NULL, "tls_missing ");
@@ -329,7 +331,8 @@ static void a_store_or_a_disk_fills(void **state)
     c.stores[1].growth_bytes_per_hour = 30 * MB;
     expect(NULL, "quota ");
     assert_string_equal(FIRST->cause,
-                        "the store on m2 is at 79% of its 1.0 GB quota; at 30 MB per hour, it will be full in 7 h");
+                        "the store on m2 is at 79% of its 1.0 GB quota; at 30 "
+                        "MB per hour, it will be full in 7 h");
     assert_int_equal(FIRST->store->used_bytes, 790 * MB);
     c.stores[2].used_bytes = 1001 * MB;
     c.reports[0].has_no_space_alarm = c.reports[0].has_corrupt_alarm = true;
@@ -420,9 +423,8 @@ static void certificates_settings_versions_and_access(void **state)
     c.reports[1].open_url = c.reports[2].open_url = text("http://0.0.0.0:2379");
     expect(NULL, "certificate certificate settings_differ versions_differ "
                  "open_access ");
-    assert_string_equal(
-        FIRST->cause,
-        "the --cert-file certificate on m2 expires in 12 days");
+    assert_string_equal(FIRST->cause,
+                        "the --cert-file certificate on m2 expires in 12 days");
     assert_string_equal(
         c.result->findings[2]->cause,
         "--max-txn-ops differs: m1 has 128, m2 has 256, m3 has 128");

@@ -1,5 +1,6 @@
-/* Each decision once. The first two columns of the table in docs/failures.md
- * are the texts of `rows`; tests/e2e/checkout/architecture.bats compares them.
+/* Each decision once. The first two columns of the table in
+ * docs/reference/discovery.md are the texts of `rows`;
+ * tests/e2e/checkout/architecture.bats compares them.
  */
 #include <stdlib.h>
 
@@ -58,7 +59,7 @@ static void begin(struct situation *s)
                                                   .process = i + 1,
                                                   .volume = i + 1,
                                                   .expects = expects};
-        s->reports[i].founders =
+        s->reports[i].bootstrap_members =
             (struct formation_volumes){.list = {1, 2, 3}, .count = HOSTS};
     }
     s->f = (struct formation){.expected = &s->expected,
@@ -91,12 +92,13 @@ static void all_wait(struct situation *s)
 static void never_ran(struct situation *s)
 {
     others_are_members(s);
-    s->f.founders = (struct formation_volumes){.list = {2}, .count = 1};
+    s->f.bootstrap_members =
+        (struct formation_volumes){.list = {2}, .count = 1};
     put(&s->reports[0].members, 12, "b", "http://b:1", false);
 }
 
 /* The hosts have exchanged their addresses since the first one has started. */
-static void other_founder_at_its_url(struct situation *s)
+static void other_bootstrap_member_at_its_url(struct situation *s)
 {
     never_ran(s);
     put(&s->reports[0].members, 12, "a", "http://b:1", false);
@@ -136,7 +138,7 @@ static void two_clusters(struct situation *s)
 
 static void one_is_missing(struct situation *s)
 {
-    s->reports[0].founders.count = 0;
+    s->reports[0].bootstrap_members.count = 0;
     s->reports[2] = (struct formation_report){.why = "no such name"};
 }
 
@@ -146,11 +148,11 @@ static const struct {
     enum formation_action action;
     const char *why; /* part of the reason */
 } rows[] = {
-    {"none | all wait without data", all_wait, FORMATION_FOUND, ""},
+    {"none | all wait without data", all_wait, FORMATION_BOOTSTRAP, ""},
     {"none | formed their cluster with it, and it has never run", never_ran,
-     FORMATION_FOUND, ""},
-    {"none | list another initial member at its URL", other_founder_at_its_url,
-     FORMATION_REPLACE, ""},
+     FORMATION_BOOTSTRAP, ""},
+    {"none | list another initial member at its URL",
+     other_bootstrap_member_at_its_url, FORMATION_REPLACE, ""},
     {"none | list it at its URL", at_its_url, FORMATION_REPLACE, ""},
     {"none | list its name at another URL", at_another_url, FORMATION_WAIT,
      "cofrectl member remove c"},
@@ -186,7 +188,7 @@ static void without_data(void **state)
 }
 
 /* Host a has bootstrapped with b, and has moved before b could start. */
-static void founder_adopts_the_first_list(void **state)
+static void bootstrap_member_adopts_the_first_list(void **state)
 {
     struct situation s;
     struct formation_decision d;
@@ -195,13 +197,14 @@ static void founder_adopts_the_first_list(void **state)
     struct formation_report *a = &s.reports[0];
     put(&a->members, 12, "b", "http://b:1", false);
     a->members.cluster_id = 8;
-    a->founders = (struct formation_volumes){.list = {1, 2, 3}, .count = HOSTS};
+    a->bootstrap_members =
+        (struct formation_volumes){.list = {1, 2, 3}, .count = HOSTS};
     for (a->lineage.index = HOSTS; a->lineage.index <= HOSTS + 1;
          a->lineage.index++) {
         bool is_first_list = a->lineage.index == HOSTS;
         formation_decide(&s.f, s.reports, 1, &d);
         assert_int_equal(d.action,
-                         is_first_list ? FORMATION_FOUND : FORMATION_WAIT);
+                         is_first_list ? FORMATION_BOOTSTRAP : FORMATION_WAIT);
         assert_ptr_equal(d.first_members, is_first_list ? &a->members : NULL);
         buf_release(&d.why);
     }
@@ -218,9 +221,9 @@ static enum formation_action decide(struct situation *s, uint64_t now_ms,
     return d.action;
 }
 
-/* The first host chooses the founders after five seconds, and not while a
- * member of the cluster connects. */
-static void founders(void **state)
+/* The first host chooses the bootstrap_members after five seconds, and not
+ * while a member of the cluster connects. */
+static void bootstrap_members(void **state)
 {
     struct situation s;
     begin(&s);
@@ -228,25 +231,26 @@ static void founders(void **state)
     s.f.volume = 1;
     s.f.began_ms = 1;
     for (int i = 0; i < HOSTS; i++) {
-        s.reports[i].founders.count = 0;
+        s.reports[i].bootstrap_members.count = 0;
     }
     for (uint64_t t = 1; t <= 4501; t += 500) {
         assert_int_equal(decide(&s, t, ""), FORMATION_WAIT);
-        assert_int_equal(s.f.founders.count, 0);
+        assert_int_equal(s.f.bootstrap_members.count, 0);
     }
     s.f.called_ms = 5000;
     decide(&s, 5001, "contacted by a member that has data");
     decide(&s, 64999, "contacted by a member that has data");
-    assert_int_equal(s.f.founders.count, 0);
+    assert_int_equal(s.f.bootstrap_members.count, 0);
     decide(&s, 65000, "");
-    assert_int_equal(s.f.founders.count, HOSTS);
+    assert_int_equal(s.f.bootstrap_members.count, HOSTS);
     s.reports[1].expects = other_list;
     decide(&s, 65001,
-           "these hosts have a different node list, token or COFRE_RESTORE setting: b (token: a=a:1 b=b:1)");
+           "these hosts have a different node list, token or COFRE_RESTORE "
+           "setting: b (token: a=a:1 b=b:1)");
     end(&s);
 }
 
-/* Host b has read its backups, and the founders agree. */
+/* Host b has read its backups, and the bootstrap_members agree. */
 static void begin_restore(struct situation *s, const int64_t revisions[HOSTS],
                           const int64_t times_s[HOSTS])
 {
@@ -277,7 +281,8 @@ static void newest_backup_restores(void **state)
         {{0, 0, 0}, {0, 0, 0}, "no host has a backup"},
         {{0, 7, 2},
          {0, 50, 60},
-         "backups on b end at revision 7, but those on c are more recent and end at revision 2"},
+         "backups on b end at revision 7, but those on c are more recent and "
+         "end at revision 2"},
     };
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
         struct situation s;
@@ -359,14 +364,15 @@ static void reports_as_json(void **state)
     struct formation_report r = member_report(UINT64_MAX), read;
     struct buf json = BUF_INIT(SIZE_MAX);
     r.lineage.revision = 7;
-    r.founders = (struct formation_volumes){.list = {UINT64_MAX}, .count = 1};
+    r.bootstrap_members =
+        (struct formation_volumes){.list = {UINT64_MAX}, .count = 1};
     formation_report_encode(&r, &json);
     assert_int_equal(formation_report_decode(buf_slice(&json), &read), 0);
     assert_int_equal(read.state, FORMATION_MEMBER);
     assert_true(read.member_id == UINT64_MAX && read.volume == UINT64_MAX);
     assert_true(read.has_leader && !read.was_written);
     assert_int_equal(read.lineage.revision, 7);
-    assert_true(read.founders.list[0] == UINT64_MAX);
+    assert_true(read.bootstrap_members.list[0] == UINT64_MAX);
     assert_int_equal(read.members.count, 2);
     assert_string_equal(read.members.list[1].name, "c");
     formation_report_release(&read);
@@ -396,8 +402,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(without_data),
-        cmocka_unit_test(founders),
-        cmocka_unit_test(founder_adopts_the_first_list),
+        cmocka_unit_test(bootstrap_members),
+        cmocka_unit_test(bootstrap_member_adopts_the_first_list),
         cmocka_unit_test(newest_backup_restores),
         cmocka_unit_test(restore_needs_all_reports),
         cmocka_unit_test(first_host_restores_with_older_versions),

@@ -26,7 +26,7 @@ enum {
 
 struct cluster {
     struct members members;
-    struct formation_volumes founders;
+    struct formation_volumes bootstrap_members;
     const char *expects;
     bool was_written;
     uint64_t started[HOSTS]; /* volume of each founder */
@@ -41,7 +41,7 @@ struct host {
     uint64_t member_id;
     uint64_t volume, process;
     struct formation f; /* while it runs without data */
-    struct formation_volumes stored_founders;
+    struct formation_volumes stored_bootstrap_members;
     const struct host *caller;
     char why[200]; /* reason of the last decision */
 };
@@ -143,8 +143,8 @@ static bool is_stored(const struct world *w, int cluster)
     return false;
 }
 
-/* The ids and the first entries derive from the list of hosts, so founders that
- * have the same list start the same cluster. */
+/* The ids and the first entries derive from the list of hosts, so
+ * bootstrap_members that have the same list start the same cluster. */
 static int cluster_of_list(struct world *w, const struct host *h)
 {
     int c = 0;
@@ -157,12 +157,12 @@ static int cluster_of_list(struct world *w, const struct host *h)
 
 static void found(struct world *w, struct host *h)
 {
-    const struct formation_volumes *founders = &h->f.founders;
+    const struct formation_volumes *bootstrap_members = &h->f.bootstrap_members;
     int c = cluster_of_list(w, h);
     if (c == w->cluster_count) {
         assert_in_range(c, 0, CLUSTERS - 1);
         w->cluster_count++;
-        w->clusters[c].founders = *founders;
+        w->clusters[c].bootstrap_members = *bootstrap_members;
         w->clusters[c].expects = h->f.expects;
         w->clusters[c].members.cluster_id = 100 + (uint64_t)c;
         for (uint32_t i = 0; i < h->f.expected->count; i++) {
@@ -207,13 +207,13 @@ static struct formation_report report_of(struct world *w, const struct host *h)
     if (h->data < 0) {
         r.state = FORMATION_WAITING;
         r.expects = h->f.expects;
-        r.founders = h->f.founders;
+        r.bootstrap_members = h->f.bootstrap_members;
     } else {
         r.state = FORMATION_MEMBER;
         r.member_id = h->member_id;
         r.members = w->clusters[h->data].members;
         r.has_leader = has_leader(w, h->data);
-        r.founders = w->clusters[h->data].founders;
+        r.bootstrap_members = w->clusters[h->data].bootstrap_members;
         r.was_written = w->clusters[h->data].was_written;
     }
     return r;
@@ -229,7 +229,7 @@ static void start(struct world *w, struct host *h)
     }
     if (h->volume == 0) {
         h->volume = rng_next(&w->rng);
-        h->stored_founders = (struct formation_volumes){0};
+        h->stored_bootstrap_members = (struct formation_volumes){0};
     }
     bool is_first = h->number <= w->first_count;
     const struct members *expected =
@@ -240,7 +240,7 @@ static void start(struct world *w, struct host *h)
         .self = members_find(expected, h->number),
         .expects = is_first ? of_first : of_all,
         .volume = h->volume,
-        .founders = h->stored_founders,
+        .bootstrap_members = h->stored_bootstrap_members,
         .began_ms = w->now_ms,
     };
 }
@@ -261,14 +261,14 @@ static void step_without_data(struct world *w, struct host *h)
         100 + (uint64_t)cluster_of_list(w, h);
     formation_decide(&h->f, reports, w->now_ms, &d);
     snprintf(h->why, sizeof h->why, "%s", buf_text(&d.why));
-    h->stored_founders = h->f.founders;
-    if (d.action == FORMATION_FOUND) {
+    h->stored_bootstrap_members = h->f.bootstrap_members;
+    if (d.action == FORMATION_BOOTSTRAP) {
         found(w, h);
     } else if (d.action == FORMATION_ADD || d.action == FORMATION_REPLACE) {
         join(w, h, (int)d.cluster->members.cluster_id - 100);
     }
     if (h->data >= 0) {
-        h->stored_founders = (struct formation_volumes){0};
+        h->stored_bootstrap_members = (struct formation_volumes){0};
         h->volume = rng_next(&w->rng);
     }
     buf_release(&d.why);
@@ -455,7 +455,8 @@ static void describe(const struct world *w)
         const struct host *h = &w->hosts[i];
         printf("host %u of %u/%u: cluster %d, member %llu; %u founders; %s\n",
                i, w->first_count, w->host_count, h->data,
-               (unsigned long long)h->member_id, h->f.founders.count, h->why);
+               (unsigned long long)h->member_id, h->f.bootstrap_members.count,
+               h->why);
     }
     for (int c = 0; c < w->cluster_count; c++) {
         printf("cluster %d%s:", c, w->clusters[c].was_written ? " (data)" : "");

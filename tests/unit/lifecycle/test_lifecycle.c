@@ -10,7 +10,7 @@ static struct lifecycle_facts facts_of(uint32_t number)
     return (struct lifecycle_facts){.is_automatic = number & 1,
                                     .forces = number & 2,
                                     .has_store_file = number & 4,
-                                    .is_founder = number & 8,
+                                    .is_bootstrap_member = number & 8,
                                     .is_irreplaceable = number & 16,
                                     .is_store_open = number & 32,
                                     .was_written = number & 64,

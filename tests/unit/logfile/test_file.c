@@ -14,18 +14,18 @@
 #include "base/mem.h"
 #include "logfile/internal.h"
 
-static char folder[] = "file.XXXXXX";
+static char directory[] = "file.XXXXXX";
 static char path[64], pattern[64];
 static struct logfile *file;
 
 static void begin(uint64_t bytes_max)
 {
-    strcpy(folder, "file.XXXXXX");
-    assert_non_null(mkdtemp(folder));
-    snprintf(path, sizeof path, "%s/a/b.log", folder);
-    snprintf(pattern, sizeof pattern, "%s/a/b-*.log", folder);
+    strcpy(directory, "file.XXXXXX");
+    assert_non_null(mkdtemp(directory));
+    snprintf(path, sizeof path, "%s/a/b.log", directory);
+    snprintf(pattern, sizeof pattern, "%s/a/b-*.log", directory);
     if (bytes_max == 0) {
-        char *parent = mem_printf("%s/a", folder);
+        char *parent = mem_printf("%s/a", directory);
         assert_int_equal(mkdir(parent, 0700), 0);
         free(parent);
     }
@@ -35,7 +35,7 @@ static void begin(uint64_t bytes_max)
 
 static void end(void)
 {
-    char *command = mem_printf("rm -r '%s'", folder);
+    char *command = mem_printf("rm -r '%s'", directory);
     logfile_free(file);
     assert_int_equal(system(command), 0);
     free(command);
@@ -100,7 +100,7 @@ static void keeps_mode_and_goes_on_after_a_start(void **state)
 static void renamed_and_hung_up(void **state)
 {
     begin(0);
-    char *other = mem_printf("%s/other", folder);
+    char *other = mem_printf("%s/other", directory);
     put("one\n");
     assert_int_equal(rename(path, other), 0);
     put("two\n");
@@ -170,7 +170,7 @@ static void places_that_take_nothing(void **state)
     assert_int_equal(logfile_write(file, slice_str("x\n")), 0);
     assert_int_equal(errno, ENOSPC);
     logfile_free(file);
-    file = logfile_new(folder, &(struct logfile_rules){.bytes_max = 1});
+    file = logfile_new(directory, &(struct logfile_rules){.bytes_max = 1});
     assert_int_equal(logfile_open(file), EISDIR);
     logfile_free(file);
     unlink(path);

@@ -12,7 +12,7 @@
 static const int64_t day_ms = INT64_C(86400000);
 /* 2006-01-02T15:04:05.007Z */
 static const int64_t then_ms = INT64_C(1136214245007);
-static char folder[] = "tidy.XXXXXX";
+static char directory[] = "tidy.XXXXXX";
 
 static void check_name(const char *path, const char *old)
 {
@@ -60,7 +60,7 @@ static void names(void **state)
 
 static void make(int64_t time_ms, const char *end)
 {
-    char *path = mem_printf("%s/app.log", folder);
+    char *path = mem_printf("%s/app.log", directory);
     char *old = logfile_old_name(path, time_ms, false);
     char *name = mem_printf("%s%s", old, end);
     int fd = open(name, O_WRONLY | O_CREAT, 0640);
@@ -73,7 +73,7 @@ static void make(int64_t time_ms, const char *end)
 
 static int count(const char *end)
 {
-    DIR *dir = opendir(folder);
+    DIR *dir = opendir(directory);
     const struct dirent *e;
     int n = 0;
     while ((e = readdir(dir)) != NULL) {
@@ -88,7 +88,7 @@ static int count(const char *end)
 static void tidy(struct logfile_rules rules)
 {
     static const atomic_bool never;
-    char *path = mem_printf("%s/app.log", folder);
+    char *path = mem_printf("%s/app.log", directory);
     rules.bytes_max = 1;
     logfile_tidy(path, &rules, then_ms, &never);
     free(path);
@@ -96,7 +96,7 @@ static void tidy(struct logfile_rules rules)
 
 static void the_newest_stay(void **state)
 {
-    assert_non_null(mkdtemp(folder));
+    assert_non_null(mkdtemp(directory));
     for (int i = 0; i < 6; i++) {
         make(then_ms - i * day_ms, "");
     }
@@ -118,7 +118,7 @@ static void the_newest_stay(void **state)
 
 static void what_is_compressed_is_whole(void **state)
 {
-    char *path = mem_printf("%s/app.log", folder), text[32] = "";
+    char *path = mem_printf("%s/app.log", directory), text[32] = "";
     char *old = logfile_old_name(path, then_ms, false);
     char *name = mem_printf("%s.gz", old);
     struct stat st;
@@ -131,7 +131,7 @@ static void what_is_compressed_is_whole(void **state)
     free(name);
     free(old);
     free(path);
-    char *command = mem_printf("rm -r '%s'", folder);
+    char *command = mem_printf("rm -r '%s'", directory);
     assert_int_equal(system(command), 0);
     free(command);
 }

@@ -241,7 +241,7 @@ static void test_source_is_not_as_measured(void **state)
     wait_for(no_files);
 }
 
-static void test_missing_folder(void **state)
+static void test_missing_directory(void **state)
 {
     struct store s = {.records = 1000};
     b.peers->config.snapshot_dir =
@@ -385,13 +385,15 @@ static void test_bad_senders(void **state)
     post("\0\0\0", 3, 400, "failed to decode raft message (unexpected EOF)\n");
     uint8_t length[8];
     put_be64(length, PEER_SNAPSHOT_HEAD_BYTES_MAX + 1);
-    post(length, 8, 400,
-         "failed to decode raft message (the message exceeds the size limit)\n");
+    post(
+        length, 8, 400,
+        "failed to decode raft message (the message exceeds the size limit)\n");
     put_be64(length, PEER_SNAPSHOT_HEAD_BYTES_MAX);
     post(length, 8, 400, "failed to decode raft message (unexpected EOF)\n");
     memset(length, 0xff, 8);
-    post(length, 8, 400,
-         "failed to decode raft message (the message exceeds the size limit)\n");
+    post(
+        length, 8, 400,
+        "failed to decode raft message (the message exceeds the size limit)\n");
     post("\0\0\0\0\0\0\0\1\x0f", 9, 400,
          "failed to decode raft message (protocol error)\n");
     post("\0\0\0\0\0\0\0\6\x08\3\x10\x0b\x18\x0aimage", 19, 400,
@@ -399,7 +401,8 @@ static void test_bad_senders(void **state)
     post("\0\0\0\0\0\0\0\6\x08\7\x10\x0b\x18\x0aimage", 19, 400,
          "failed to decode raft message (the message contains no snapshot)\n");
     post(SNAP_TO("\x0c") "image", 27, 500,
-         "failed to process raft message (wrong recipient, or the sender has been removed)\n");
+         "failed to process raft message (wrong recipient, or the sender has "
+         "been removed)\n");
     post(SNAP_TO("\x0b"), 22, 500,
          "failed to save KV snapshot (the snapshot is empty)\n");
     wait_for(no_files);
@@ -479,7 +482,7 @@ int main(void)
         pair_test(test_unknown_peer),
         pair_test(test_source_fails),
         pair_test(test_source_is_not_as_measured),
-        pair_test(test_missing_folder),
+        pair_test(test_missing_directory),
         pair_test(test_disk_without_room),
         pair_test(test_receiver_ends_midway),
         pair_test(test_sender_ends_midway),

@@ -159,8 +159,8 @@ static void nothing_outlives_its_ca(void **state)
     struct buf why = BUF_INIT(1024);
     X509_gmtime_adj(X509_getm_notAfter(ca->cert), -1);
     assert_int_equal(pki_make(&r, ca, &p, &why), ERR_INVALID);
-    assert_true(
-        slice_eq_str(buf_slice(&why), "the CA certificate has expired; renew it first"));
+    assert_true(slice_eq_str(buf_slice(&why),
+                             "the CA certificate has expired; renew it first"));
     buf_release(&why);
     pki_free(ca);
 }

@@ -157,7 +157,8 @@ static void refuses_with_a_reason(void **state)
     close(open("file", O_CREAT | O_WRONLY, 0600));
     char text[1024];
     assert_int_equal(make("file", false, text), ERR_IO);
-    assert_string_equal(text, "cannot create the directory file: Not a directory");
+    assert_string_equal(text,
+                        "cannot create the directory file: Not a directory");
 }
 
 static void test_a_pair_that_ends_gets_more_time(void **state)

@@ -213,8 +213,8 @@ static void test_parse(void **state)
     reads_as("https://a:1", false, "https://a:1");
     assert_int_equal(upstream_new(&config, "a:1,ftp://h:1", &u, &why),
                      ERR_INVALID);
-    assert_true(
-        slice_eq_str(buf_slice(&why), "endpoint \"ftp://h:1\": expected host:port"));
+    assert_true(slice_eq_str(buf_slice(&why),
+                             "endpoint \"ftp://h:1\": expected host:port"));
     assert_int_equal(upstream_new(&config, "h", &u, &why), ERR_INVALID);
     assert_int_equal(upstream_new(&config, ",", &u, &why), ERR_INVALID);
     buf_release(&why);

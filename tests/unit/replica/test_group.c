@@ -1,4 +1,5 @@
-/* The leader's group commit, on a model in which each round takes a fixed time. */
+/* The leader's group commit, on a model in which each round takes a fixed time.
+ */
 #include "../test.h"
 
 #include "base/rng.h"
@@ -54,8 +55,8 @@ static struct result run(struct model *m, struct load load, uint64_t seconds)
         }
         m->last += rng_below(&m->rng, 1000000) < load.rate * STEP_US;
         step_clients(m, load.clients);
-        uint32_t wait_ms = replica_group_step(&m->group, m->now_us / 1000,
-                                              m->last, m->commit);
+        uint32_t wait_ms =
+            replica_group_step(&m->group, m->now_us / 1000, m->last, m->commit);
         r.held_steps += wait_ms > 0;
         r.longest_wait_ms =
             wait_ms > r.longest_wait_ms ? wait_ms : r.longest_wait_ms;

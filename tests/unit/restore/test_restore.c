@@ -356,8 +356,9 @@ static void test_long_role(void **state)
     };
     make_snapshot(SNAPSHOT, rows, sizeof rows / sizeof *rows);
     assert_int_equal(restore_run(&o), ERR_UNSUPPORTED);
-    assert_non_null(strstr(restore_error_text(),
-                           "the role name that starts with \"team \\\"north\\\"xxx"));
+    assert_non_null(
+        strstr(restore_error_text(),
+               "the role name that starts with \"team \\\"north\\\"xxx"));
     assert_non_null(strstr(restore_error_text(), "is 512 bytes long"));
 }
 

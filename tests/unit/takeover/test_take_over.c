@@ -354,7 +354,8 @@ static void log_in_wal_dir(void **state)
     check_shell("mv data/member/wal disk/log");
     struct restore_taken taken;
     assert_int_equal(restore_take_over(&etcd, &taken), ERR_NOT_FOUND);
-    assert_non_null(strstr(restore_error_text(), "specify that with --wal-dir"));
+    assert_non_null(
+        strstr(restore_error_text(), "specify that with --wal-dir"));
     etcd.wal_dir = "disk/log";
     take();
     etcd.wal_dir = "";

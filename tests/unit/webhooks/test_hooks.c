@@ -111,7 +111,8 @@ test_progress_is_written_rarely_and_a_new_leader_continues_there(void **state)
     run_after(HOOKS_SAVE_STATE_MS);
     assert_int_equal(f.saves, 2);
     apply_save(HOOKS_PREFIX "app" HOOKS_PROGRESS,
-               "{\"revision\":3,\"error\":\"the target returned 500\",\"since\":1700000000}");
+               "{\"revision\":3,\"error\":\"the target returned "
+               "500\",\"since\":1700000000}");
 }
 
 static void apply_each_save(void)
@@ -330,7 +331,8 @@ static void test_a_changed_hook_keeps_its_changes(void **state)
     answer_with(0, &(struct hooks_result){
                        .status = 308, .location = "https://u:p@new/secret"});
     assert_string_equal(f.reports,
-                        "app: the target returned 308, a redirect to https://new; change the URL with \"hook set --url\"");
+                        "app: the target returned 308, a redirect to "
+                        "https://new; change the URL with \"hook set --url\"");
     put(HOOKS_PREFIX "app", "{\"prefix\":\"app/\",\"url\":\"https://new/\"}");
     expect(0, "{\"hook\":\"app\",\"events\":[" PUT("app/a", "3", "1") "]}");
     assert_string_equal(f.posts[0].url, "https://new/");
@@ -452,7 +454,8 @@ static void test_a_hook_beyond_the_limit_waits_and_stops_no_other(void **state)
     int count = 0;
     hooks_each(f.hooks, count_hook, &count);
     assert_int_equal(count, HOOKS_MAX);
-    assert_non_null(strstr(f.reports, "000: the limit of 64 active hooks has been reached"));
+    assert_non_null(strstr(
+        f.reports, "000: the limit of 64 active hooks has been reached"));
     put("new", "1");
     put("old", "1");
     expect(0, "{\"hook\":\"064\",\"events\":[" PUT("old", "68", "1") "]}");

@@ -27,9 +27,11 @@ static const struct pflag flags[] = {
      "DNS domain whose SRV records list the endpoints; overrides --endpoints"},
     {"discovery-srv-name", PFLAG_STRING, "", "suffix of the SRV service name"},
     {"insecure-discovery", PFLAG_BOOL, "false",
-     "also accept SRV records of endpoints without TLS, and do not validate the endpoints first"},
+     "also accept SRV records of endpoints without TLS, and do not validate "
+     "the endpoints first"},
     {"trusted-ca-file", PFLAG_STRING, "",
-     "accept only SRV records whose servers have a certificate signed by this CA"},
+     "accept only SRV records whose servers have a certificate signed by this "
+     "CA"},
     {NULL}};
 
 static const struct pflag_command command = {
