@@ -9,7 +9,7 @@ cat <<'TEXT'
 These tables are generated from `cofre --help`. Every flag can also be set as an environment variable, such as `ETCD_DATA_DIR` for `--data-dir`.
 With `--config-file`, all other flags and variables are ignored.
 TEXT
-"$COFRE" --help | sed '1,/^--data-dir is/d' | awk -v quote="'" '
+"$COFRE" --help | sed '1,/^environment variable:/d' | awk -v quote="'" '
     /^[A-Z].*:$/ { sub(/:$/, ""); printf "\n## %s\n| Flag | Default | Meaning |\n|---|---|---|\n", $0 }
     /^  --/ {
         name = $1

@@ -46,7 +46,7 @@ commands() { # HEADING
     one_node
     need_s3
     s3_start
-    commands 'Store backups in S3' | grep -v '^export' >run
+    commands 'Use S3 from the command line' | grep -v '^export' >run
     is 1 "$(wc -l <run)"
     run -0 bash -e run
     has "$output" "Saved s3://bucket/cofre/cofre-"

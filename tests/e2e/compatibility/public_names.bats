@@ -63,6 +63,7 @@ page() {
 @test "the manual's reference of flags is that of the programs" {
     [ -z "${RECORD:-}" ] || "$ROOT/tests/lib/flag_reference.sh" >"$ROOT/docs/reference/flags.md"
     "$ROOT/tests/lib/flag_reference.sh" | diff "$ROOT/docs/reference/flags.md" -
+    [ "$(grep -c '^| `--' "$ROOT/docs/reference/flags.md")" -gt "$("$COFRE" --help | grep -c '^  --')" ]
 }
 
 # bats test_tags=first
