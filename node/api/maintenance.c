@@ -196,18 +196,32 @@ static void maintenance_defragmented(void *ctx, int err)
     grpc_call_unref(call);
 }
 
+static void maintenance_defragment(struct api_call *c)
+{
+    if (!kvdb_is_packed(*c->api->db)) {
+        log_warn("defragmentation converts the store to format 4, which "
+                 "earlier versions of cofre cannot open; see \"Downgrade\" in "
+                 "docs/guides/upgrading.md");
+    }
+    mvcc_defragment(*c->api->mvcc, maintenance_defragmented,
+                    grpc_call_ref(c->call));
+}
+
+/* A follower first catches up, so that values which were deleted and compacted
+ * before the call do not reach the new file. A member that has lost its leader
+ * cannot, but must still be able to free disk space. */
 void api_defragment(struct grpc_call *call, struct slice message)
 {
     if (!grpc_unpack(call, &pb__defragment_request__descriptor, message)) {
         return;
     }
-    if (!kvdb_is_packed(*api_of(call)->db)) {
-        log_warn("defragmentation converts the store to format 4, which "
-                 "earlier versions of cofre cannot open; see \"Downgrade\" in "
-                 "docs/guides/upgrading.md");
+    struct api_call *c = api_call_new(call);
+    const struct raft_status *now = replica_status(c->api->config.replica);
+    if (now->role != RAFT_LEADER && (now->leader || !c->api->has_joined)) {
+        api_read(c, maintenance_defragment);
+    } else {
+        maintenance_defragment(c);
     }
-    mvcc_defragment(*api_of(call)->mvcc, maintenance_defragmented,
-                    grpc_call_ref(call));
 }
 
 /* ---- MoveLeader ---- */

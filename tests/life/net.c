@@ -251,7 +251,7 @@ uint32_t __wrap_peer_get_stats(const struct peers *peers,
 
 /* ---- messages ---- */
 
-struct mail {
+struct packet_in_flight {
     struct identity from; /* process NULL: it is sent on a stream */
     struct process *sender;
     struct raft_message message;
@@ -259,7 +259,7 @@ struct mail {
 
 static void net_on_message(void *ctx)
 {
-    struct mail *m = ctx;
+    struct packet_in_flight *m = ctx;
     struct peers *peers = world.running->peers;
     if (m->from.process ? net_check_sender(&m->from, m->message.to) == 200
                         : peers && peers->config.callbacks.message) {
@@ -292,7 +292,7 @@ void __wrap_peer_send(struct peers *peers, struct raft_message *messages,
             raft_message_release(&messages[i]);
             continue;
         }
-        struct mail *m = mem_zalloc(sizeof *m);
+        struct packet_in_flight *m = mem_zalloc(sizeof *m);
         m->sender = peers->process;
         m->message = messages[i];
         for (uint32_t k = 0; k < m->message.entry_count; k++) {

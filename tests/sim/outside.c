@@ -67,6 +67,12 @@ void loop_call(struct loop *l, void (*run)(void *ctx), void *ctx)
     run(ctx);
 }
 
+/* Only used for a pass when a group of entries is due; the member's next step
+ * comes soon enough. */
+void timer_start(struct timer *t, uint64_t after_ms, uint64_t repeat_ms)
+{
+}
+
 static struct sim_task *take_task(struct sim *s, struct sim_task **at)
 {
     struct sim_task *t = *at;

@@ -13,6 +13,7 @@ enum {
     INTERVAL_MS_MAX = 3,
     GROUP_ENTRIES_MAX = 64, /* a larger group saves hardly more */
     QUIET_MS = 100,         /* after such a pause the load may be another one */
+    LONE_ROUNDS_MAX = 8,    /* so many rounds of one entry end the interval */
     BACKOFF_MS_MIN = 500,
     BACKOFF_MS_MAX = 10000,
 };
@@ -36,6 +37,7 @@ static void replica_group_decide(struct replica_group *g, uint64_t now_ms)
     g->interval_ms = is_independent && now_ms >= g->failed_ms + g->backoff_ms
                          ? (uint32_t)MIN(ms, INTERVAL_MS_MAX)
                          : 0;
+    g->lone_rounds = 0;
     g->sample = (struct replica_group_sample){0};
 }
 
@@ -64,11 +66,16 @@ uint32_t replica_group_step(struct replica_group *g, uint64_t now_ms,
     if (now_ms < due_ms && last_index - g->released_index < GROUP_ENTRIES_MAX) {
         return (uint32_t)(due_ms - now_ms);
     }
+    g->lone_rounds =
+        last_index == g->released_index + 1 ? g->lone_rounds + 1 : 0;
     g->released_index = last_index;
     g->released_ms = now_ms;
     s->rounds++;
     if (s->entries >= replica_group_sample_entries) {
         replica_group_decide(g, now_ms);
+    }
+    if (g->lone_rounds >= LONE_ROUNDS_MAX) {
+        g->interval_ms = 0;
     }
     return 0;
 }

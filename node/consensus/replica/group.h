@@ -18,6 +18,7 @@ struct replica_group {
     /* After an interval has failed, none is tried for this long. */
     uint32_t backoff_ms;
     uint64_t failed_ms;
+    uint32_t lone_rounds; /* consecutive rounds with a single entry */
 
     uint64_t released_index, released_ms;      /* of the last round */
     uint64_t seen_index, seen_commit, seen_ms; /* at the last call */

@@ -107,10 +107,14 @@ static uint64_t kvdb_size_of_index(const struct kvdb *db, uint64_t used_bytes)
     return used_bytes;
 }
 
-static uint64_t kvdb_size_counted(uint64_t bytes, uint64_t index,
-                                  uint64_t exempt)
+/* Updates leave gaps in blocks and free pages between them, for some sizes of
+ * values more than in etcd. So in the packed format a third of the file is
+ * allowed for these. The records themselves count through their plain size. */
+static uint64_t kvdb_size_counted(const struct kvdb *db, uint64_t bytes,
+                                  uint64_t index, uint64_t exempt)
 {
-    bytes = MAX(bytes - index, bytes / FILE_PER_SIZE_MAX);
+    uint64_t gaps = kvdb_is_packed(db) ? (bytes - index) / 3 : 0;
+    bytes = MAX(bytes - index - gaps, bytes / FILE_PER_SIZE_MAX);
     return bytes - MIN(exempt, bytes);
 }
 
@@ -128,10 +132,10 @@ static void kvdb_size_compute(struct kvdb *db)
         kvdb_size_of_index(db, s->used_bytes - MIN(empty, s->used_bytes));
     /* Rewriting the index frees up to as many pages as it has. */
     uint64_t freed = MIN(file - s->used_bytes, index);
-    s->size_bytes =
-        MAX(kvdb_size_counted(file, index + freed, exempt), row.plain_bytes);
-    s->size_in_use_bytes =
-        MAX(kvdb_size_counted(s->used_bytes, index, exempt), row.plain_bytes);
+    s->size_bytes = MAX(kvdb_size_counted(db, file, index + freed, exempt),
+                        row.plain_bytes);
+    s->size_in_use_bytes = MAX(
+        kvdb_size_counted(db, s->used_bytes, index, exempt), row.plain_bytes);
     s->filled_bytes =
         MAX(s->size_bytes - MIN(empty, s->size_bytes), row.plain_bytes);
 }

@@ -201,6 +201,10 @@ void mvcc_compress(struct mvcc_compressor *c, struct mvcc_stored *s)
     buf_reserve(&c->frame, most);
     size_t size =
         ZSTD_compress2(c->zstd, c->frame.data, most, value.data, value.size);
+    if (!ZSTD_isError(size) && !mvcc_compress_gains(value.size, size)) {
+        size = ZSTD_compressCCtx(c->zstd, c->frame.data, most, value.data,
+                                 value.size, MVCC_COMPRESS_LEVEL_SECOND);
+    }
     if (ZSTD_isError(size)) {
         mem_check(NULL); /* only an allocation can fail */
     }

@@ -27,6 +27,8 @@ enum {
     /* A negative level omits the Huffman coding of literals. Kubernetes objects
      * get a seventh larger, and lists of them a seventh faster. */
     MVCC_COMPRESS_LEVEL = -1,
+    /* For values that the first level does not shrink, such as base64. */
+    MVCC_COMPRESS_LEVEL_SECOND = 1,
     MVCC_GAIN_DIVISOR = 8, /* a gain below this part is not worth the CPU */
     MVCC_DICTIONARY_SIZE_MAX = 110 << 10,
     MVCC_DICTIONARIES_MAX = 16, /* between two defragmentations */

@@ -212,3 +212,25 @@ sent_at_least() { # member count
     [ "$(anonymous_kb "$lead")" -lt 400000 ]
     [ "$(store_bytes "$lead")" -lt $((before + (100 << 20))) ]
 }
+
+@test "a follower that lags erases a deleted value when it is defragmented" {
+    local lead member secret=k3Jq9xWm2Zp7 store defrag i
+    cluster_init 3
+    cluster_start
+    lead=$(leader) member=$(a_follower)
+    store=$DIR/$member.data/member/store.mdb
+    ctl_on "$member" put /secret "$secret"
+    ctl_on "$member" endpoint hashkv # flushes
+    grep -qa "$secret" "$store"
+    head -c 500000 /dev/urandom >"$DIR/value"
+    kill -STOP "$(<"$DIR/$member.pid")"
+    for i in {1..30}; do ctl_on "$lead" put /big <"$DIR/value" >/dev/null; done
+    ctl_on "$lead" del /secret
+    ctl_on "$lead" put /later 1
+    ctl_on "$lead" compaction --current --physical
+    wait_for 60 ctl_on "$member" --dial-timeout 60s --command-timeout 60s defrag 3>&- &
+    defrag=$!
+    kill -CONT "$(<"$DIR/$member.pid")"
+    wait "$defrag"
+    run ! grep -qa "$secret" "$store"
+}

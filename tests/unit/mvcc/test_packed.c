@@ -421,6 +421,50 @@ static void compactions_leave_few_free_pages(void **state)
     fixture_close(&f);
 }
 
+/* etcd 3.7 takes about 2,480 bytes for each of these keys. */
+static void updates_do_not_use_up_the_quota(void **state)
+{
+    enum { COUNT = 4000, ROUND = COUNT / 20 };
+    struct fixture f;
+    struct rng rng = {1};
+    char key[32];
+    fixture_new_stepped(&f);
+    for (uint64_t n = 0; n < COUNT + 40 * ROUND; n++) {
+        snprintf(key, sizeof key, "k%d",
+                 (int)(n < COUNT ? n : rng_below(&rng, COUNT)));
+        put(&f, slice_str(key), noise_of(n, 1700 + rng_below(&rng, 200)));
+        if (n >= COUNT && n % ROUND == 0) {
+            assert_int_equal(fixture_compact(&f, mvcc_revision(f.m)), 0);
+        }
+    }
+    assert_true(stats_of(&f).file_bytes > COUNT * 2480);
+    assert_in_range(stats_of(&f).size_bytes, COUNT * 1700, COUNT * 2480);
+    fixture_close(&f);
+}
+
+/* Only an entropy coder shrinks certificates, hashes and other encoded bytes.
+ */
+static void hexadecimal_values_are_compressed(void **state)
+{
+    enum { COUNT = 200, SIZE = 8000 };
+    struct fixture f;
+    struct rng rng = {1};
+    struct mvcc_kv kv;
+    char text[SIZE];
+    fixture_new_stepped(&f);
+    for (int n = 0; n < COUNT; n++) {
+        for (size_t i = 0; i < sizeof text; i++) {
+            text[i] = "0123456789abcdef"[rng_below(&rng, 16)];
+        }
+        put(&f, key_of(n), slice_of(text, sizeof text));
+    }
+    assert_int_equal(fixture_flush(&f), 0);
+    assert_true(stats_of(&f).file_bytes < COUNT * SIZE * 3 / 4);
+    assert_int_equal(mvcc_get(f.m, key_of(COUNT - 1), &kv), 0);
+    assert_true(slice_eq(kv.value, slice_of(text, sizeof text)));
+    fixture_close(&f);
+}
+
 static void put_texts(struct fixture *f, int first, int count)
 {
     for (int i = first; i < first + count; i++) {
@@ -648,6 +692,8 @@ int main(void)
         cmocka_unit_test(size_of_a_large_value_is_found_without_reading_it),
         cmocka_unit_test(pages_are_nearly_full),
         cmocka_unit_test(compactions_leave_few_free_pages),
+        cmocka_unit_test(updates_do_not_use_up_the_quota),
+        cmocka_unit_test(hexadecimal_values_are_compressed),
         cmocka_unit_test(quota_counts_uncompressed_records),
         cmocka_unit_test(quota_does_not_count_the_index),
         cmocka_unit_test(leased_keys_are_indexed_in_few_commits),
