@@ -30,7 +30,7 @@ kubernetes_causes() { # LABEL SECTOR-BYTES DEVICE LOG FRAMES STORE GROWTH SYNCS
     ((again < $4 - $5)) || again=$(($4 - $5))
     figure_row "$1: frames of the log" "$5" $mib MiB
     figure_row "$1: sectors written again" "$again" $mib MiB
-    figure_row "$1: zeros ahead of the log" $(($4 - $5 - again)) $mib MiB
+    figure_row "$1: preallocation of the log" $(($4 - $5 - again)) $mib MiB
     figure_row "$1: new pages of the store" "$7" $mib MiB
     figure_row "$1: pages of the store written again" $(($6 - $7)) $mib MiB
     figure_row "$1: file system" $(($3 - $4 - $6)) $mib MiB

@@ -140,7 +140,7 @@ def device(run: Run) -> list[Row]:
     def row(text: str, server: str, label: str) -> Row:
         return [text, *(f"{run.number(f'{server} {disk}: {label}'):,.0f}" for disk in ("own disk", "loop device"))]
 
-    causes = ["frames of the log", "sectors written again", "zeros ahead of the log", "new pages of the store", "pages of the store written again", "file system"]
+    causes = ["frames of the log", "sectors written again", "preallocation of the log", "new pages of the store", "pages of the store written again", "file system"]
     return [
         ["MiB", "Machine's disk", "Loop device"],
         row("**etcd**", "etcd", "bytes to the device"),
