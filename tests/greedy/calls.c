@@ -40,7 +40,8 @@ struct question {
 static void question_ended(void *ctx, enum grpc_code code, const char *why)
 {
     struct question *q = ctx;
-    if (code != GRPC_OK) {
+    if (code != GRPC_OK &&
+        !(code == GRPC_RESOURCE_EXHAUSTED && q->user->may_be_refused)) {
         greedy_fail("%s of %s failed with %s: %s", q->path,
                     q->user == &root             ? "root"
                     : q->user->loop == root.loop ? "the greedy tenant"
@@ -217,6 +218,7 @@ void volley_start(struct volley *v, struct rng *r)
     for (uint64_t i = 0; i < v->connection_count; i++) {
         /* Only a channel that is connected can be paused. */
         struct user u = greedy;
+        u.may_be_refused = true;
         v->channels[i] = u.channel = channel_to_node(greedy.loop);
         user_ask(&u, "/etcdserverpb.Maintenance/Status", &empty);
     }

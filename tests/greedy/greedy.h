@@ -46,6 +46,7 @@ struct user {
     struct loop *loop;
     struct grpc_channel *channel;
     char token[256];
+    bool may_be_refused; /* its other calls may be using all of its memory */
 };
 extern struct user root, greedy;
 
