@@ -91,7 +91,7 @@ static void run_export(struct cli *x, int argc, char **argv)
     if (e.leased) {
         fprintf(stderr,
                 "%" PRIu64 " %s skipped because %s with a lease; use --leased "
-                           "to include %s.\n",
+                "to include %s.\n",
                 e.leased, e.leased == 1 ? "key was" : "keys were",
                 e.leased == 1 ? "it expires" : "they expire",
                 e.leased == 1 ? "it" : "them");

@@ -249,7 +249,7 @@ static void import_report_others(const struct undo *u)
     if (skipped) {
         cli_exit(CLI_EXIT_ERROR,
                  "%" PRIu64 " key(s) skipped (marked with !) because other "
-                            "clients modified them during the import",
+                 "clients modified them during the import",
                  skipped);
     }
 }
@@ -296,7 +296,7 @@ static void run_import(struct cli *x, int argc, char **argv)
     if (m.leased) {
         cli_exit(CLI_EXIT_ERROR,
                  "%" PRIu64 " key(s) skipped because keys attached to a lease "
-                            "belong to the lease holder",
+                 "belong to the lease holder",
                  m.leased);
     }
     pairs_release(&m.file);

@@ -123,7 +123,7 @@ _Noreturn static void mv_fail(struct move *m, int status, const char *why)
     if (m->moved) {
         cli_exit(status,
                  "%s; %" PRIu64 " keys were moved; run the same command with "
-                                "--force to move the rest",
+                 "--force to move the rest",
                  why, m->moved);
     }
     cli_exit(status, "%s", why);

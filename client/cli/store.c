@@ -71,7 +71,7 @@ static void store_print_text(const struct restore_check *c)
     buf_release(&size);
     if (c->torn_bytes) {
         printf("The last %" PRIu64 " bytes of the log are an incomplete write, "
-                                   "which will be truncated at startup.\n",
+               "which will be truncated at startup.\n",
                c->torn_bytes);
     }
     if (c->is_etcd) {

@@ -124,7 +124,7 @@ static void undo_print_skipped(const struct undo *u, uint64_t left)
         return;
     }
     printf("%" PRIu64 " skipped because other clients have modified %s since; "
-                      "use --force KEY to restore a key anyway:\n",
+           "use --force KEY to restore a key anyway:\n",
            left, left == 1 ? "it" : "them");
     uint64_t listed = 0;
     for (size_t i = 0; i < u->count && listed < LISTED_MAX; i++) {
@@ -164,7 +164,7 @@ static void print_preview(const struct undo *u, const struct revision_times *h)
            buf_text(&when));
     if (t.lost_leases) {
         printf("%" PRIu64 " %s had a lease that no longer exists, and will be "
-                          "restored without one.\n",
+               "restored without one.\n",
                t.lost_leases, keys_word(t.lost_leases));
     }
     char *next = undo_make_command(u, u->revision, u->seen, true);
@@ -257,7 +257,7 @@ _Noreturn static void undo_fail(const struct undo *u)
     fflush(stdout);
     cli_exit(CLI_EXIT_ERROR,
              "%s; %" PRIu64 " of %zu keys were written%s, and the rest are "
-                            "unchanged. To continue, run:\n%s",
+             "unchanged. To continue, run:\n%s",
              u->error, t.states[UNDO_WRITTEN], u->count, buf_text(&unknown),
              rest);
 }

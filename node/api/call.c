@@ -1,4 +1,5 @@
 /* Shared by unary calls: propose, read, wait, respond. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "internal.h"
@@ -6,6 +7,7 @@
 
 void *api_call_new_sized(struct grpc_call *call, size_t size)
 {
+    assert(grpc_call_method(call)->on_end); /* which unlinks the call */
     struct api_call *c = arena_zalloc(grpc_call_arena(call), size);
     c->api = api_of(call);
     c->call = call;

@@ -46,7 +46,8 @@ static int64_t api_footprint_of_store(const struct api *a)
     uint64_t delta = mvcc_delta_bytes(*a->mvcc),
              most = a->config.quota_bytes / 4;
     most = most < SMALL_DELTA_BYTES ? most : SMALL_DELTA_BYTES;
-    return (int64_t)(api_store_bytes(a) + (delta < most ? delta : most));
+    uint64_t flushed = api_store_bytes(a) - mvcc_delta_plain_bytes(*a->mvcc);
+    return (int64_t)(flushed + delta + (delta < most ? delta : most));
 }
 
 /* A tenant may borrow twice what is free of three quarters of the store: half

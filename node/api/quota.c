@@ -52,7 +52,7 @@ uint64_t api_store_bytes(const struct api *a)
         most = 0;
     }
     return stats.filled_bytes - (free_bytes < most ? free_bytes : most) +
-           mvcc_delta_bytes(*a->mvcc);
+           mvcc_delta_plain_bytes(*a->mvcc);
 }
 
 uint64_t api_measure_store(struct api *a)

@@ -64,13 +64,13 @@ static void peer_other_cluster(void *ctx, uint64_t id)
         n->was_accepted = true; /* ends this check */
         return;
     }
-    log_error(
-        "the peers and this data directory belong to different clusters",
-        LOG_ID("cluster-id", n->cluster_id),
-        LOG_STR("path", n->config->data_dir),
-        LOG_STR("what-to-do", "start this member with the data directory that "
-                              "belongs to this cluster, or with the URLs of "
-                              "the cluster that the data belongs to"));
+    log_error("the peers and this data directory belong to different clusters",
+              LOG_ID("cluster-id", n->cluster_id),
+              LOG_STR("path", n->config->data_dir),
+              LOG_STR("what-to-do",
+                      "start this member with the data directory that "
+                      "belongs to this cluster, or with the URLs of "
+                      "the cluster that the data belongs to"));
     n->exit_status = 1;
     n->stopping = true;
     loop_stop(n->loop);

@@ -2,7 +2,6 @@
 #include "group.h"
 
 #include <stdbool.h>
-#include <sys/param.h>
 
 #include "replica.h"
 
@@ -31,12 +30,16 @@ static void replica_group_decide(struct replica_group *g, uint64_t now_ms)
         g->backoff_ms /= 2;
     } else if (g->interval_ms) {
         g->failed_ms = now_ms;
-        g->backoff_ms = MIN(2 * g->backoff_ms + BACKOFF_MS_MIN, BACKOFF_MS_MAX);
+        g->backoff_ms = 2 * g->backoff_ms + BACKOFF_MS_MIN;
+        if (g->backoff_ms > BACKOFF_MS_MAX) {
+            g->backoff_ms = BACKOFF_MS_MAX;
+        }
     }
     uint64_t ms = (INTERVAL_ROUNDS * s->busy_ms + s->rounds / 2) / s->rounds;
-    g->interval_ms = is_independent && now_ms >= g->failed_ms + g->backoff_ms
-                         ? (uint32_t)MIN(ms, INTERVAL_MS_MAX)
-                         : 0;
+    if (!is_independent || now_ms < g->failed_ms + g->backoff_ms) {
+        ms = 0;
+    }
+    g->interval_ms = ms < INTERVAL_MS_MAX ? (uint32_t)ms : INTERVAL_MS_MAX;
     g->lone_rounds = 0;
     g->sample = (struct replica_group_sample){0};
 }

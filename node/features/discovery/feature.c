@@ -66,10 +66,10 @@ static int discovery_find_members(void *state, struct config *c)
     struct buf why = BUF_INIT(WHY_MAX), list = BUF_INIT(SIZE_MAX);
     int err = srv_find(&d, &found, &why);
     if (err) {
-        log_error(
-            "discovery failed", LOG_STR("error", buf_text(&why)),
-            LOG_STR("what-to-do", "add SRV records for the etcd-server service "
-                                  "to the domain, or set --initial-cluster"));
+        log_error("discovery failed", LOG_STR("error", buf_text(&why)),
+                  LOG_STR("what-to-do",
+                          "add SRV records for the etcd-server service "
+                          "to the domain, or set --initial-cluster"));
     } else if (!discovery_list_members(c, &found, &list)) {
         log_error(
             "discovery failed",

@@ -117,21 +117,21 @@ static void neighbours_log_conflict(const struct neighbour *o,
         strftime(changed, sizeof changed, "%Y-%m-%dT%H:%M:%SZ",
                  gmtime_r(&at, &t));
     }
-    log_error(
-        "an expected host belongs to a separate cluster, and both "
-        "clusters have data",
-        LOG_STR("host", o->host->name),
-        LOG_ID("its-cluster-id", r->members.cluster_id),
-        LOG_ID("its-history-id", r->lineage.history.id),
-        LOG_INT("its-revision", r->lineage.revision),
-        LOG_STR("its-last-change", changed),
-        LOG_ID("cluster-id", n->cluster_id),
-        LOG_ID("history-id", node_history_id(n)),
-        LOG_INT("revision", mvcc_revision(n->store.mvcc)),
-        LOG_INT("last-common-revision",
-                lineage_compare(node_lineage(n), &r->lineage).revision),
-        LOG_STR("what-to-do", "choose the cluster to keep; on each host of the "
-                              "other cluster, run: cofre-recover --join"));
+    log_error("an expected host belongs to a separate cluster, and both "
+              "clusters have data",
+              LOG_STR("host", o->host->name),
+              LOG_ID("its-cluster-id", r->members.cluster_id),
+              LOG_ID("its-history-id", r->lineage.history.id),
+              LOG_INT("its-revision", r->lineage.revision),
+              LOG_STR("its-last-change", changed),
+              LOG_ID("cluster-id", n->cluster_id),
+              LOG_ID("history-id", node_history_id(n)),
+              LOG_INT("revision", mvcc_revision(n->store.mvcc)),
+              LOG_INT("last-common-revision",
+                      lineage_compare(node_lineage(n), &r->lineage).revision),
+              LOG_STR("what-to-do",
+                      "choose the cluster to keep; on each host of the "
+                      "other cluster, run: cofre-recover --join"));
 }
 
 static void neighbours_give_way(struct neighbour *o)

@@ -356,7 +356,8 @@ static void store_flushed(void *ctx, int err)
               LOG_UINT("bytes-since-then", mvcc_delta_bytes(n->store.mvcc)),
               LOG_UINT("log-released-to", n->store.wal_released));
     apply_set_store_bytes(n->store.apply,
-                          stats.filled_bytes + mvcc_delta_bytes(n->store.mvcc));
+                          stats.filled_bytes +
+                              mvcc_delta_plain_bytes(n->store.mvcc));
 }
 
 void node_store_flush(struct node *n)

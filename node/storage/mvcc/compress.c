@@ -9,9 +9,6 @@
 #include "base/mem.h"
 #include "base/varint.h"
 
-/* An etcd snapshot adds a key and the head of bbolt's element to a record. */
-enum { SNAPSHOT_OVERHEAD = MVCC_SNAPSHOT_REV_SIZE + 16 };
-
 /* Encodes `kv` into `to` with a value of `size` bytes, which the caller then
  * writes to the returned address. */
 static uint8_t *mvcc_replace_value(struct mvcc_kv *kv, size_t size,
@@ -115,7 +112,7 @@ size_t mvcc_value_size_of(const struct mvcc_stored *s)
 
 size_t mvcc_plain_bytes(const struct mvcc_stored *s)
 {
-    size_t size = SNAPSHOT_OVERHEAD + s->kv.encoded.size;
+    size_t size = MVCC_SNAPSHOT_OVERHEAD + s->kv.encoded.size;
     if (s->is_compressed) {
         size_t plain = mvcc_value_size_of(s), stored = s->kv.value.size;
         size += plain + varint_size(plain) - stored - varint_size(stored);
@@ -127,7 +124,7 @@ struct mvcc_kv mvcc_expand_sizes(const struct mvcc_stored *s)
 {
     struct mvcc_kv kv = s->kv;
     kv.value = slice_of(NULL, mvcc_value_size_of(s));
-    kv.encoded = slice_of(NULL, mvcc_plain_bytes(s) - SNAPSHOT_OVERHEAD);
+    kv.encoded = slice_of(NULL, mvcc_plain_bytes(s) - MVCC_SNAPSHOT_OVERHEAD);
     return kv;
 }
 

@@ -130,6 +130,7 @@ struct mvcc_rec *mvcc_delta_append(struct mvcc_delta *d,
     }
     d->bytes += sizeof *slot + sizeof(struct bytes) + rec->record->size +
                 ALLOC_OVERHEAD;
+    d->plain_bytes += MVCC_SNAPSHOT_OVERHEAD + rec->record->size;
     d->revision = rec->main;
     return slot;
 }

@@ -258,7 +258,9 @@ uint64_t mvcc_durable_term(const struct mvcc *m);
 /* Applied index and term that the last mvcc_end() passed. */
 uint64_t mvcc_applied_index(const struct mvcc *m);
 uint64_t mvcc_applied_term(const struct mvcc *m);
+/* Unflushed changes: the memory that they use, and their size for the quota. */
 uint64_t mvcc_delta_bytes(const struct mvcc *m);
+uint64_t mvcc_delta_plain_bytes(const struct mvcc *m);
 /* True when the delta is large enough for a flush and no flush runs.
  * `old_bytes`, the size that it had some seconds ago, raises the limit up to
  * twice its value: under load a second delta fills during the flush, and a

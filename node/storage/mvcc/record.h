@@ -39,6 +39,8 @@ enum {
     MVCC_VERSION_PUT_SIZE_MAX = 5 * VARINT_SIZE_MAX,
     MVCC_LEASE_KEY_SIZE = 24,
     MVCC_SNAPSHOT_REV_SIZE = 17,
+    /* An etcd snapshot adds a key and bbolt's element header to a record. */
+    MVCC_SNAPSHOT_OVERHEAD = MVCC_SNAPSHOT_REV_SIZE + 16,
     MVCC_SNAPSHOT_TOMBSTONE_SIZE = 18,
 };
 

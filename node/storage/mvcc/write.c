@@ -268,6 +268,11 @@ uint64_t mvcc_applied_term(const struct mvcc *m)
     return m->applied_term;
 }
 
+uint64_t mvcc_delta_plain_bytes(const struct mvcc *m)
+{
+    return m->active->plain_bytes + (m->frozen ? m->frozen->plain_bytes : 0);
+}
+
 uint64_t mvcc_delta_bytes(const struct mvcc *m)
 {
     return m->active->bytes + (m->frozen ? m->frozen->bytes : 0);

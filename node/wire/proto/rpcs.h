@@ -58,7 +58,7 @@
     X(Maintenance, Alarm,                UNARY,         USER,    WRITES, PATH("maintenance/alarm", pb, alarm),                      CALL(alarm_rpc),              ONCE(forward))      \
     X(Maintenance, HashKV,               UNARY,         ADMIN,   READS,  PATH("maintenance/hashkv", pb, hash_kv),                   CALL(hash_kv),                ONCE(forward))      \
     X(Maintenance, Hash,                 UNARY,         ADMIN,   READS,  PATH("maintenance/hash", pb, hash),                        AT_ONCE(hash),                ONCE(forward))      \
-    X(Maintenance, Defragment,           UNARY,         ADMIN,   ACTS,   PATH("maintenance/defragment", pb, defragment),            AT_ONCE(defragment),          ONCE(forward))      \
+    X(Maintenance, Defragment,           UNARY,         ADMIN,   ACTS,   PATH("maintenance/defragment", pb, defragment),            CALL(defragment),             ONCE(forward))      \
     X(Maintenance, Downgrade,            UNARY,         ADMIN,   WRITES, PATH("maintenance/downgrade", pb, downgrade),              CALL(downgrade),              ONCE(forward))      \
     X(Maintenance, MoveLeader,           UNARY,         ADMIN,   ACTS,   PATH("maintenance/transfer-leadership", pb, move_leader),  CALL(move_leader),            ONCE(forward))      \
     X(Maintenance, Snapshot,             SERVER_STREAM, ADMIN,   ACTS,   PATH("maintenance/snapshot", pb, snapshot),                STREAM(snapshot),             ONCE(forward))      \

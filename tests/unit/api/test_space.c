@@ -314,6 +314,19 @@ static void an_outer_quota_of_keys_hides_no_inner_quota(void **state)
     assert_int_equal(fake.api->tenants.footprints.unused, 1000);
 }
 
+static void unflushed_keys_count_no_more_than_flushed_ones(void **state)
+{
+    char key[40];
+    for (int i = 0; i < 5000; i++) {
+        snprintf(key, sizeof key, "%036d", i);
+        assert_int_equal(write_ops(put(key, "12345678"), NULL), GRPC_OK);
+    }
+    uint64_t unflushed = api_store_bytes(fake.api);
+    store_flush(&fake.store);
+    uint64_t flushed = api_store_bytes(fake.api);
+    assert_in_range(unflushed, flushed / 2, flushed);
+}
+
 static void with_a_quota_free_pages_do_not_count(void **state)
 {
     enum { QUOTA = 16 << 20 };
@@ -495,6 +508,7 @@ int main(void)
         TEST(with_a_quota_a_full_store_raises_no_alarm),
         TEST(with_a_quota_a_large_file_fails_no_applied_write),
         TEST(an_outer_quota_of_keys_hides_no_inner_quota),
+        TEST(unflushed_keys_count_no_more_than_flushed_ones),
         TEST(with_a_quota_free_pages_do_not_count),
         TEST(several_churning_prefixes_leave_room_for_a_quota),
         TEST(a_pending_txn_reserves_only_its_largest_branch),
