@@ -61,8 +61,10 @@ int boot_check_lost(struct node *n, const struct members *ms)
             LOG_STR("error", "this member has already been bootstrapped, but "
                              "its data is missing"),
             LOG_ID("member-id", n->id), LOG_STR("path", n->paths.wal),
-            LOG_STR("what-to-do", "put the data directory back, or remove the "
-                                  "member from the cluster and add it again"));
+            LOG_STR(
+                "what-to-do",
+                "restore the data directory, or start with "
+                "--initial-cluster-state auto to have the member replaced"));
         return ERR_EXISTS;
     }
     return 0;
