@@ -138,7 +138,7 @@ resolve() { # MEMBER NAME
     printf '\xc2\x01\x04\x08\x01\x10\x01' >"$DIR/3.data/member/backups"
     node_start 3 --max-txn-ops 256 --peer-cert-file "$DIR/node.pem" --peer-key-file "$DIR/node.key"
     wait_for 20 finds 1 settings_differ "m3 has 256"
-    wait_for 20 finds 1 certificate "--peer-cert-file on m3 expires in 8 days"
+    wait_for 20 finds 1 certificate "--peer-cert-file certificate on m3 expires in 8 days"
     lacks 1 open_access
     lacks 1 backup_old
 

@@ -17,6 +17,7 @@ struct model {
     struct replica_group group;
     struct rng rng;
     uint64_t now_us, last, released, commit;
+    uint64_t timer_us; /* UINT64_MAX: not running */
     struct round {
         uint64_t index, end_us;
     } rounds[ROUNDS_MAX];
@@ -28,7 +29,7 @@ struct model {
 };
 
 struct result {
-    uint64_t entries, rounds, held_steps;
+    uint64_t entries, rounds, held_passes;
     uint32_t longest_wait_ms;
 };
 
@@ -49,15 +50,21 @@ static struct result run(struct model *m, struct load load, uint64_t seconds)
     struct result r = {0};
     uint64_t first = m->last, end_us = m->now_us + seconds * 1000000;
     for (; m->now_us < end_us; m->now_us += STEP_US) {
+        uint64_t before = m->last + m->commit;
         while (m->ended < m->begun &&
                m->rounds[m->ended % ROUNDS_MAX].end_us <= m->now_us) {
             m->commit = m->rounds[m->ended++ % ROUNDS_MAX].index;
         }
         m->last += rng_below(&m->rng, 1000000) < load.rate * STEP_US;
         step_clients(m, load.clients);
+        /* The leader has a pass only when something wakes it. */
+        if (m->last + m->commit == before && m->now_us < m->timer_us) {
+            continue;
+        }
         uint32_t wait_ms =
             replica_group_step(&m->group, m->now_us / 1000, m->last, m->commit);
-        r.held_steps += wait_ms > 0;
+        m->timer_us = wait_ms ? m->now_us + wait_ms * 1000 : UINT64_MAX;
+        r.held_passes += wait_ms > 0;
         r.longest_wait_ms =
             wait_ms > r.longest_wait_ms ? wait_ms : r.longest_wait_ms;
         if (wait_ms == 0 && m->released < m->last) {
@@ -91,17 +98,16 @@ static void a_lone_client_never_waits(void **state)
     for (uint64_t round_us = 50; round_us < 30000; round_us *= 2) {
         struct result r = run_new((struct load){round_us, .clients = 1}, 1);
         assert_true(r.entries > 1000);
-        assert_int_equal(r.held_steps, 0);
+        assert_int_equal(r.held_passes, 0);
     }
 }
 
 static void a_lone_client_stops_waiting_after_other_load(void **state)
 {
     struct model m = {.rng = {1}, .now_us = 1000000};
-    assert_true(run(&m, (struct load){600, 1000}, 2).held_steps > 0);
-    /* Each of 20 writes would wait for up to 3 ms. */
-    assert_in_range(run(&m, (struct load){600, .clients = 1}, 10).held_steps, 1,
-                    20 * 3000 / STEP_US);
+    assert_true(run(&m, (struct load){600, 1000}, 2).held_passes > 0);
+    assert_in_range(run(&m, (struct load){600, .clients = 1}, 10).held_passes,
+                    1, 20);
 }
 
 static void waiting_clients_keep_their_throughput(void **state)
