@@ -251,7 +251,7 @@ lists_only() { # NAME...
     for i in 4 5; do start_as_kit "$i"; done
     says() { has "$(recover_on "$1" 2>&1)" "$2"; }
     wait_for 60 says 4 "this node has lost its store; run this command on m5"
-    wait_for 60 says 5 "m4 has a longer log, but no store"
+    wait_for 60 says 5 "m4 has a longer log, but has no store"
 }
 
 @test "two of three voters can be recovered when a witness that is left over is lost" {

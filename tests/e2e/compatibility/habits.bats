@@ -144,10 +144,10 @@ root_works() { # PASSWORD
     run ! grep -r 'new secret' "$DIR"
 }
 
-fill() { # PREFIX, or one key if it does not end with /
+fill() { # PREFIX VALUE-BYTES; a prefix that does not end with / is one key
     local i
     for i in $(seq 100); do
-        run ctl put "${1/%\//\/$i}" < <(head -c 500000 /dev/urandom)
+        run ctl put "${1/%\//\/$i}" < <(head -c "$2" /dev/urandom)
         [[ $output != *"space exceeded"* ]] || break
     done
     wait_for 30 has_alarm
@@ -160,14 +160,14 @@ has_alarm() {
 @test "reclaim makes a full cluster accept writes again, unless the keys fill it" {
     cluster_init 3 --quota-backend-bytes 8MB
     cluster_start
-    fill key
+    fill key 500000
     wait_for 30 bash -c "'$COFRECTL' --endpoints $(node_url 1) endpoint health --cluster 2>&1 | grep 'cofrectl reclaim'"
     run -0 ctl_on 2 --command-timeout 30s reclaim
     has "$output" "Disarmed"
     is 3 "$(grep -c '^m[123]: ' <<<"$output")"
     ctl put a 1
     is 500001 "$(ctl get key --print-value-only | wc -c)"
-    fill keys/
+    fill keys/ 200000
     run -1 ctl --command-timeout 30s reclaim
     has "$output" "delete keys"
     has_alarm
