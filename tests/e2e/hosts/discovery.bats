@@ -26,7 +26,7 @@ teardown_file() {
     for i in 1 2 3; do start "$i" COFRE_HOSTS="$(all 3)"; done
     wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
     value 3 /first 1
-    has "$(cat "$DIR/2.log")" "this host is $NET.2, of $NET.1 $NET.2 $NET.3"
+    has "$(cat "$DIR/2.log")" "this host is $NET.2; cluster hosts: $NET.1 $NET.2 $NET.3"
     wait_for 10 grep -q "has joined the cluster" "$DIR/2.log"
     run ! grep damaged "$DIR/2.log"
 }
