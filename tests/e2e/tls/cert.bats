@@ -58,11 +58,11 @@ fails() { # STATUS TEXT ARG...
     fails 128 "no CA found in ." node n1
     cert ca
     before=$(cat ca.key)
-    fails 128 "ca.pem exists" ca
+    fails 128 "ca.pem already exists" ca
     fails 128 "ca.pem is reserved for the CA" client ca --force
     cert client root
     rm root.pem
-    fails 128 "root.key exists" client root
+    fails 128 "root.key already exists" client root
     cert client root --force
     is "$before" "$(cat ca.key)"
     cert ca --force
