@@ -148,7 +148,7 @@ static const struct {
     enum formation_action action;
     const char *why; /* part of the reason */
 } rows[] = {
-    {"none | all wait without data", all_wait, FORMATION_BOOTSTRAP, ""},
+    {"none | are all waiting, with no data", all_wait, FORMATION_BOOTSTRAP, ""},
     {"none | formed their cluster with it, and it has never run", never_ran,
      FORMATION_BOOTSTRAP, ""},
     {"none | list another initial member at its URL",
@@ -161,7 +161,7 @@ static const struct {
     {"none | do not list it", others_are_members, FORMATION_ADD, ""},
     {"none | have data, but no majority", without_majority, FORMATION_WAIT,
      "waiting for quorum in the cluster of a"},
-    {"none | have data of two clusters", two_clusters, FORMATION_WAIT,
+    {"none | have data from two clusters", two_clusters, FORMATION_WAIT,
      "a and c have data from separate clusters"},
     {"none | anything else", one_is_missing, FORMATION_WAIT,
      "waiting for c (no such name)"},
