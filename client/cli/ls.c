@@ -117,7 +117,7 @@ static void run_tree(struct cli *x, int argc, char **argv)
 const struct cli_command cli_ls = {
     .name = "ls",
     .arguments = "[prefix]",
-    .summary = "Lists the keys and folders directly under a prefix",
+    .summary = "Lists the keys and directories directly under a prefix",
     .group = "Key-value commands",
     .parent = &cli_root,
     .run = run_ls,

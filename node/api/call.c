@@ -7,7 +7,8 @@
 
 void *api_call_new_sized(struct grpc_call *call, size_t size)
 {
-    assert(grpc_call_method(call)->on_end); /* which unlinks the call */
+    /* The method's on_end callback removes the call from api->calls. */
+    assert(grpc_call_method(call)->on_end);
     struct api_call *c = arena_zalloc(grpc_call_arena(call), size);
     c->api = api_of(call);
     c->call = call;

@@ -30,7 +30,7 @@ static int self, peer_count;
 static void (*sync_batch)(const uint8_t *data, size_t size);
 static struct head appended, committed;
 static bool has_new_commit;
-static uint8_t *batch; /* of `appended.size` bytes */
+static uint8_t *batch; /* The batch holds `appended.size` bytes. */
 
 static void floor_peers_check(bool is_ok)
 {

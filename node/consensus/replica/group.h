@@ -20,8 +20,10 @@ struct replica_group {
     uint64_t failed_ms;
     uint32_t lone_rounds; /* consecutive rounds with a single entry */
 
-    uint64_t released_index, released_ms;      /* of the last round */
-    uint64_t seen_index, seen_commit, seen_ms; /* at the last call */
+    /* The last round ended at this index, and was released at this time. */
+    uint64_t released_index, released_ms;
+    /* These are the arguments of the previous replica_group_step(). */
+    uint64_t seen_index, seen_commit, seen_ms;
     struct replica_group_sample {
         uint64_t ms, entries, rounds;
         uint64_t busy_ms, busy_entries; /* while a round was uncommitted */

@@ -36,8 +36,8 @@ struct mvcc_delta {
     struct mvcc_rec **chunks;
     size_t rec_count;
     size_t chunk_capacity;
-    uint64_t bytes;       /* of memory */
-    uint64_t plain_bytes; /* in a snapshot */
+    uint64_t bytes;       /* The delta uses this much memory. */
+    uint64_t plain_bytes; /* The records have this size in a snapshot. */
     uint64_t index;       /* Raft index of the last closed transaction */
     uint64_t term;
     int64_t revision;

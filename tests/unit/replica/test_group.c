@@ -10,7 +10,7 @@ enum { STEP_US = 50, ROUNDS_MAX = 1024, THINK_US = 200, CLIENTS_MAX = 64 };
 struct load {
     uint64_t round_us;
     uint64_t rate; /* independent requests per second */
-    int clients;   /* that each wait for their response */
+    int clients;   /* Each of these clients waits for its response. */
 };
 
 struct model {
@@ -23,7 +23,8 @@ struct model {
     } rounds[ROUNDS_MAX];
     uint64_t begun, ended;
     struct client {
-        uint64_t index; /* of its pending entry; 0: none */
+        /* The client waits for the entry at this index, unless it is 0. */
+        uint64_t index;
         uint64_t due_us;
     } clients[CLIENTS_MAX];
 };
