@@ -86,8 +86,10 @@ uint64_t machine_memory_bytes(void)
     uint64_t group = machine_lowest_limit(machine_group_memory);
     struct rlimit data;
     bytes = group < bytes ? group : bytes;
-    return getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur < bytes
-               ? data.rlim_cur
+    /* `ulimit -d` counts address space. One live block keeps the heap at its
+     * largest size, and large blocks are mapped in addition to that. */
+    return getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur / 2 < bytes
+               ? data.rlim_cur / 2
                : bytes;
 }
 

@@ -8,7 +8,7 @@
 #include <sys/types.h>
 
 /* Bytes of memory: the least of the machine's, of the limits of all control
- * groups, and of `ulimit -d`. */
+ * groups, and of half of `ulimit -d`. */
 uint64_t machine_memory_bytes(void);
 /* Bytes of a page of memory: 4 KiB, on some ARM machines 16 or 64 KiB. */
 size_t machine_page_bytes(void);

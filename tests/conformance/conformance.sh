@@ -176,7 +176,7 @@ secure() { # N
 unread() {
     trap 'stop_servers; exit 1' TERM
     passed=0 failed=0
-    ulimit -S -d 1000000
+    ulimit -S -d 2000000
     start cofre "$BUILD/cofre" 1 --io-threads "$1"
     ulimit -S -d unlimited
     echo "-- cofre, unread responses with --io-threads $1"

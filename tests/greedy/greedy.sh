@@ -18,15 +18,13 @@ ctl() { "$BUILD/cofrectl" --endpoints "$urls" --command-timeout 300s "$@" >/dev/
 
 set_up() { # THREADS
     local name
-    ulimit -S -d 524288
+    # The node uses half of this limit; memory.c checks what is resident.
+    ulimit -S -d 1048576
     # The election timeout prolongs the node's timeout for requests, which a busy
     # machine must not reach.
     start cofre "$BUILD/cofre" 1 --io-threads "$1" --quota-backend-bytes $((1 << 30)) \
         --bcrypt-cost 4 --auth-token-ttl 86400 --election-timeout 50000
     ulimit -S -d "$(ulimit -H -d)"
-    # The node has derived its limits by now. With I/O threads it has several heaps, whose
-    # address space `ulimit -d` counts even after it is freed; memory.c checks what is resident.
-    (($1 == 1)) || prlimit --pid "${started[0]}" --data="$(prlimit --data --raw --noheadings -o HARD):"
     for name in root quiet greedy; do
         ctl user add "$name:$name"
         ctl role add "$name"

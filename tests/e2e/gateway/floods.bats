@@ -5,7 +5,7 @@ load ../helper
 setup() {
     cluster_init 1
     TLS_PORT=$(free_port)
-    ulimit -S -d 524288
+    ulimit -S -d 1048576
     cluster_start --listen-client-urls "$(node_url 1),https://127.0.0.1:$TLS_PORT" --auto-tls
     # The node has derived its limits. Without the ulimit, which also counts freed memory, its
     # peak shows what it really uses.

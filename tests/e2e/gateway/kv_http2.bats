@@ -15,7 +15,7 @@ works_with_threads() { # COUNT
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node \
         -addext subjectAltName=IP:127.0.0.1 -keyout "$DIR/key.pem" -out "$DIR/cert.pem"
     export CURL_CA_BUNDLE=$DIR/cert.pem
-    ulimit -S -d 1048576
+    ulimit -S -d 2097152
     ETCD_IO_THREADS=$1 cluster_start --listen-client-urls "$(node_url 1),$url" \
         --cert-file "$DIR/cert.pem" --key-file "$DIR/key.pem"
     is 2 "$(curl -s -o /dev/null -w '%{http_version}' "$url/version")"
