@@ -170,14 +170,15 @@ static void lease_answer_ttl(const struct ttl_call *t)
 static int lease_authorize_answer(const struct api_call *c,
                                   const Pb__LeaseTimeToLiveResponse *r)
 {
-    int err = 0;
-    if (api_authorize_admin(c->api, c->call) == 0) {
-        return 0;
+    const struct auth *auth = c->api->tenants.auth;
+    struct auth_caller who;
+    int err = r->n_keys ? api_get_caller(c->api, c->call, &who) : 0;
+    if (err || r->n_keys == 0 || auth_check_admin(auth, &who) == 0) {
+        return err;
     }
     for (size_t i = 0; i < r->n_keys && err == 0; i++) {
-        err = api_authorize_keys(c->api, c->call, AUTH_READ,
-                                 slice_of(r->keys[i].data, r->keys[i].len),
-                                 (struct slice){NULL, 0});
+        err = auth_check_keys(auth, &who, AUTH_READ, proto_slice(r->keys[i]),
+                              (struct slice){NULL, 0});
     }
     return err;
 }
@@ -299,9 +300,10 @@ static void lease_serve_list(struct api_call *c)
     api_body_begin(body);
     int64_t *ids;
     size_t count = lease_list(a->config.lessor, &ids);
-    int err = 0;
+    struct auth_caller who;
+    int err = count ? api_get_caller(a, call, &who) : 0;
     for (size_t i = 0; i < count && err == 0; i++) {
-        err = api_authorize_lease(a, call, ids[i], AUTH_READ);
+        err = apply_check_lease(a->config.apply, &who, ids[i], AUTH_READ);
     }
     for (size_t i = 0; i < count && err == 0; i++) {
         uint8_t status[1 + VARINT_SIZE_MAX];

@@ -4,18 +4,6 @@
 
 static const struct slice one_key = {NULL, 0};
 
-struct lease_rights {
-    const struct auth *auth;
-    const struct auth_caller *who;
-    enum auth_right right;
-};
-
-static int apply_rights_check_leased(void *ctx, struct slice key)
-{
-    const struct lease_rights *r = ctx;
-    return auth_check_keys(r->auth, r->who, r->right, key, one_key);
-}
-
 /* A user who attaches a key to a lease can revoke the lease, which deletes its
  * other keys, or keep them alive. So the user must be allowed to write them. */
 int apply_check_lease(struct apply *a, const struct auth_caller *who,
@@ -24,14 +12,16 @@ int apply_check_lease(struct apply *a, const struct auth_caller *who,
     if (!auth_is_on(a->auth) || auth_check_admin(a->auth, who) == 0) {
         return 0;
     }
-    struct lease_rights r = {a->auth, who, right};
-    const struct lease_checker by = {
-        .name = who->user,
-        .rules = 2 * auth_revision(a->auth) + (right == AUTH_WRITE),
-        .check = apply_rights_check_leased,
-        .ctx = &r,
-    };
-    return lease_check_keys(a->lessor, lease, &by);
+    /* One key decides for all others in the same range of the permissions. */
+    struct slice from = slice_str(""), key;
+    while (from.data && lease_seek_key(a->lessor, lease, from, &key)) {
+        int err = auth_check_keys(a->auth, who, right, key, one_key);
+        if (err) {
+            return err;
+        }
+        from = auth_permitted_end(a->auth, who, right, key);
+    }
+    return 0;
 }
 
 static int check_put(struct apply *a, const struct auth_caller *who,

@@ -77,6 +77,11 @@ int auth_check_admin(const struct auth *a, const struct auth_caller *who);
  * revision of auth has changed since authentication; ERR_DENIED. */
 int auth_check_keys(const struct auth *a, const struct auth_caller *who,
                     enum auth_right right, struct slice key, struct slice end);
+/* For a key that auth_check_keys() has permitted to a user who is not root: the
+ * end of the permitted range around it. No data: the range has no end. */
+struct slice auth_permitted_end(const struct auth *a,
+                                const struct auth_caller *who,
+                                enum auth_right right, struct slice key);
 
 /* Returns the range_end of a prefix; `to` holds prefix.size bytes. */
 struct slice auth_prefix_end(struct slice prefix, uint8_t *to);

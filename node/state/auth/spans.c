@@ -127,3 +127,11 @@ bool auth_covers(const struct auth *a, struct auth_user *u,
     return end.size == 0 || s->to.data == NULL ||
            (!auth_spans_is_open(end) && slice_cmp(end, s->to) <= 0);
 }
+
+struct slice auth_permitted_end(const struct auth *a,
+                                const struct auth_caller *who,
+                                enum auth_right right, struct slice key)
+{
+    return auth_spans_find(&auth_user_find(a, who->user)->spans[right], key)
+        ->to;
+}

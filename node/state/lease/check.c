@@ -1,23 +1,22 @@
 /* Invariants of the lessor, which hold between any two calls. */
 #include <assert.h>
+#include <stdlib.h>
 
 #include "internal.h"
 
-/* The table of keys and the leases' lists have the same keys, each only once.
+/* The table of keys and the leases' trees have the same keys, each only once.
  */
 static void check_keys(const struct lessor *l, const struct lease *lease)
 {
-    size_t count = 0;
-    list_each(it, safe, &lease->keys)
-    {
+    struct slice *keys;
+    size_t count;
+    lease_keys(l, lease->id, &keys, &count);
+    for (size_t i = 0; i < count; i++) {
         const struct lease_key *k =
-            container_of(it, struct lease_key, in_lease);
-        struct slice key = slice_of(k->data, k->size);
-        assert(k->lease == lease);
-        assert(lease_find_key(l, key, table_hash(key)) == k);
-        count++;
+            lease_find_key(l, keys[i], table_hash(keys[i]));
+        assert(k && k->data == keys[i].data && k->lease == lease);
     }
-    assert(count == lease->key_count);
+    free(keys);
 }
 
 /* When primary, the lease is in the heap, at a valid position. */

@@ -3,20 +3,10 @@
 #define LEASE_INTERNAL_H
 
 #include "base/idmap.h"
-#include "base/list.h"
 #include "base/table.h"
 #include "lease.h"
 
 enum { LEASE_NO_SLOT = -1 };
-
-/* The result of a recent lease_check_keys(). */
-struct lease_checked {
-    struct lease_checked *older;
-    const struct list *last; /* the keys up to this one have passed */
-    uint64_t rules;
-    size_t name_size;
-    uint8_t name[];
-};
 
 struct lease {
     int64_t id;
@@ -25,15 +15,13 @@ struct lease {
     uint64_t expiry_ms;  /* only when primary */
     uint64_t due_ms;     /* lease_expired() returns it then: expiry or retry */
     ptrdiff_t slot;      /* index in the heap, or LEASE_NO_SLOT */
-    struct list keys;
+    void *keys;          /* a tree of struct lease_key, for tsearch() */
     size_t key_count;
     uint64_t key_bytes;
-    struct lease_checked *checked; /* NULL: none */
 };
 
 struct lease_key {
     struct table_link link; /* in lessor.keys */
-    struct list in_lease;
     struct lease *lease;
     uint32_t size;
     uint8_t data[];

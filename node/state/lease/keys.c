@@ -1,5 +1,6 @@
 /* Stores which keys are attached to which lease. */
 #include <assert.h>
+#include <search.h>
 #include <stdlib.h>
 
 #include "base/bug.h"
@@ -19,22 +20,22 @@ struct lease_key *lease_find_key(const struct lessor *l, struct slice key,
     return NULL;
 }
 
+static struct slice lease_key_of(const struct lease_key *k)
+{
+    return slice_of(k->data, k->size);
+}
+
+static int lease_compare_keys(const void *a, const void *b)
+{
+    return slice_cmp(lease_key_of(a), lease_key_of(b));
+}
+
 static void lease_unlink_key(struct lease_key *k)
 {
     struct lease *lease = k->lease;
-    for (struct lease_checked *c = lease->checked; c; c = c->older) {
-        c->last = c->last == &k->in_lease ? k->in_lease.prev : c->last;
-    }
-    list_remove(&k->in_lease);
+    tdelete(k, &lease->keys, lease_compare_keys);
     lease->key_count--;
     lease->key_bytes -= k->size;
-}
-
-static void drop_key(struct lessor *l, struct lease_key *k)
-{
-    table_remove(&l->keys, &k->link);
-    lease_unlink_key(k);
-    free(k);
 }
 
 int lease_attach(struct lessor *l, int64_t id, struct slice key)
@@ -46,6 +47,9 @@ int lease_attach(struct lessor *l, int64_t id, struct slice key)
     uint64_t hash = table_hash(key);
     struct lease_key *k =
         HAS_BUG(LEASE_SHARES_KEY) ? NULL : lease_find_key(l, key, hash);
+    if (k && k->lease == lease) {
+        return 0;
+    }
     if (k) {
         lease_unlink_key(k);
     } else {
@@ -57,7 +61,7 @@ int lease_attach(struct lessor *l, int64_t id, struct slice key)
         table_add(&l->keys, &k->link, hash);
     }
     k->lease = lease;
-    list_append(&lease->keys, &k->in_lease);
+    mem_check(tsearch(k, &lease->keys, lease_compare_keys));
     lease->key_count++;
     lease->key_bytes += k->size;
     return 0;
@@ -72,85 +76,64 @@ void lease_detach(struct lessor *l, int64_t id, struct slice key)
 {
     struct lease_key *k = lease_find_key(l, key, table_hash(key));
     if (k && k->lease->id == id) {
-        drop_key(l, k);
+        table_remove(&l->keys, &k->link);
+        lease_unlink_key(k);
+        free(k);
+    }
+}
+
+static void lease_forget_key(const void *node, VISIT visit, void *table)
+{
+    if (visit == postorder || visit == leaf) {
+        table_remove(table, &(*(struct lease_key *const *)node)->link);
     }
 }
 
 void lease_drop_keys(struct lessor *l, struct lease *lease)
 {
-    list_each(it, next, &lease->keys)
-    {
-        drop_key(l, container_of(it, struct lease_key, in_lease));
-    }
-    assert(lease->key_count == 0);
-    while (lease->checked) {
-        struct lease_checked *c = lease->checked;
-        lease->checked = c->older;
-        free(c);
-    }
+    twalk_r(lease->keys, lease_forget_key, &l->keys);
+    tdestroy(lease->keys, free);
+    lease->keys = NULL;
+    lease->key_count = lease->key_bytes = 0;
 }
 
-/* Finds or adds the record of this checker, and makes it the newest. NULL: the
- * lease has too few keys for that to pay. */
-static struct lease_checked *lease_checked_by(struct lease *lease,
-                                              const struct lease_checker *by)
+struct lease_seek {
+    struct slice from;
+    const struct lease_key **found;
+};
+
+/* The last key that is not before `from` on a search path is its successor. */
+static int lease_compare_sought(const void *sought, const void *key)
 {
-    enum { FEW_KEYS = 16, RECORDS_MAX = 8 };
-    if (lease->key_count <= FEW_KEYS) {
-        return NULL;
+    const struct lease_seek *s = sought;
+    int order = slice_cmp(s->from, lease_key_of(key));
+    if (order <= 0) {
+        *s->found = key;
     }
-    struct lease_checked **link = &lease->checked, *c;
-    for (int i = 1; (c = *link) != NULL; i++, link = &c->older) {
-        bool is_same = c->rules == by->rules &&
-                       slice_eq(slice_of(c->name, c->name_size), by->name);
-        if (is_same || i == RECORDS_MAX) {
-            *link = c->older;
-            if (!is_same) {
-                free(c);
-                c = NULL;
-            }
-            break;
-        }
-    }
-    if (c == NULL) {
-        c = mem_alloc(sizeof *c + by->name.size);
-        *c = (struct lease_checked){NULL, &lease->keys, by->rules,
-                                    by->name.size};
-        if (by->name.size) {
-            memcpy(c->name, by->name.data, by->name.size);
-        }
-    }
-    c->older = lease->checked;
-    lease->checked = c;
-    return c;
+    return order;
 }
 
-int lease_check_keys(struct lessor *l, int64_t id,
-                     const struct lease_checker *by)
+bool lease_seek_key(const struct lessor *l, int64_t id, struct slice from,
+                    struct slice *ret_key)
 {
-    struct lease *lease = lease_find(l, id);
-    if (lease == NULL || lease->key_count == 0) {
-        return 0;
+    const struct lease *lease = lease_find(l, id);
+    const struct lease_key *found = NULL;
+    if (lease) {
+        tfind(&(struct lease_seek){from, &found}, &lease->keys,
+              lease_compare_sought);
     }
-    struct lease_checked *checked = lease_checked_by(lease, by);
-    const struct list *last = checked ? checked->last : &lease->keys;
-    last = last->next == &lease->keys ? last->prev : last;
-    int err = 0;
-    while (err == 0 && last->next != &lease->keys) {
-        const struct lease_key *k =
-            container_of(last->next, struct lease_key, in_lease);
-        err = by->check(by->ctx, slice_of(k->data, k->size));
-        last = err ? last : last->next;
+    if (found) {
+        *ret_key = lease_key_of(found);
     }
-    if (checked) {
-        checked->last = last;
-    }
-    return err;
+    return found != NULL;
 }
 
-static int compare_slices(const void *a, const void *b)
+static void lease_collect_key(const void *node, VISIT visit, void *ctx)
 {
-    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
+    struct slice **next = ctx;
+    if (visit == postorder || visit == leaf) {
+        *(*next)++ = lease_key_of(*(struct lease_key *const *)node);
+    }
 }
 
 int lease_keys(const struct lessor *l, int64_t id, struct slice **ret_keys,
@@ -161,16 +144,11 @@ int lease_keys(const struct lessor *l, int64_t id, struct slice **ret_keys,
         return ERR_LEASE_NOT_FOUND;
     }
     struct slice *keys = mem_alloc((lease->key_count + 1) * sizeof *keys);
-    size_t count = 0;
-    list_each(it, next, &lease->keys)
-    {
-        struct lease_key *k = container_of(it, struct lease_key, in_lease);
-        keys[count++] = slice_of(k->data, k->size);
-    }
-    assert(count == lease->key_count);
-    qsort(keys, count, sizeof *keys, compare_slices);
+    struct slice *next = keys;
+    twalk_r(lease->keys, lease_collect_key, &next);
+    assert(next == keys + lease->key_count);
     *ret_keys = keys;
-    *ret_count = count;
+    *ret_count = lease->key_count;
     return 0;
 }
 

@@ -52,7 +52,6 @@ static struct lease *lease_insert(struct lessor *l, int64_t id, int64_t ttl_s,
     lease->ttl_s = ttl_s < l->config.ttl_min_s ? l->config.ttl_min_s : ttl_s;
     lease->remaining_s = remaining_s;
     lease->slot = LEASE_NO_SLOT;
-    list_init(&lease->keys);
     idmap_put(&l->leases, (uint64_t)id, lease);
     return lease;
 }

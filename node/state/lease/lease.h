@@ -75,19 +75,10 @@ void lease_detach(struct lessor *l, int64_t id, struct slice key);
  * ERR_LEASE_NOT_FOUND. */
 int lease_keys(const struct lessor *l, int64_t id, struct slice **ret_keys,
                size_t *ret_count);
-/* `name` and `rules` together must determine the result of `check` for a key,
- * unless it fails for all keys. */
-struct lease_checker {
-    struct slice name;
-    uint64_t rules;
-    int (*check)(void *ctx, struct slice key);
-    void *ctx;
-};
-/* Returns the first error of the check for an attached key; 0 also if there is
- * no such lease. Keys that have passed a recent call with the same checker
- * are skipped, but at least one key is checked. */
-int lease_check_keys(struct lessor *l, int64_t id,
-                     const struct lease_checker *by);
+/* Finds the first attached key that is not before `from`. False: there is none,
+ * or no such lease. The key is valid as those of lease_keys() are. */
+bool lease_seek_key(const struct lessor *l, int64_t id, struct slice from,
+                    struct slice *ret_key);
 /* The size of the attached keys, plus `each` for each of them; 0 if there is no
  * such lease. */
 uint64_t lease_key_bytes(const struct lessor *l, int64_t id, uint64_t each);

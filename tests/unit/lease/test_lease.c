@@ -311,25 +311,12 @@ static void heap_model(void **state)
     lease_free(l);
 }
 
-static struct {
-    uint64_t denied; /* one bit for each key */
-    int count;
-} checks;
-
-static int check_key(void *ctx, struct slice key)
-{
-    checks.count++;
-    return ctx && checks.denied >> key.data[0] & 1 ? ERR_DENIED : 0;
-}
-
-static void checked_keys_are_skipped_and_the_result_is_the_same(void **state)
+static void seeking_finds_the_next_attached_key(void **state)
 {
     enum { KEYS = 64, STEPS = 50000 };
     struct lessor *l = fresh();
     struct rng r = {test_env_number("SEED", 1)};
-    struct lease_checker by = {.name = slice_str("a"), .check = check_key};
     uint64_t attached[3] = {0}; /* for each lease; 0 stands for none */
-    int denials = 0;
     grant(l, 1, 10, 0);
     grant(l, 2, 10, 0);
     for (int i = 0; i < STEPS; i++) {
@@ -343,20 +330,16 @@ static void checked_keys_are_skipped_and_the_result_is_the_same(void **state)
         }
         attached[id] |= UINT64_C(1) << key;
         lease_attach(l, id, slice_of(&key, 1));
-        if (rng_below(&r, 100) == 0) {
-            checks.denied = rng_below(&r, 2) << rng_below(&r, KEYS);
-            by.rules++;
+        uint8_t from = (uint8_t)rng_below(&r, KEYS);
+        uint64_t later = attached[1] >> from;
+        struct slice found;
+        assert_int_equal(lease_seek_key(l, 1, slice_of(&from, 1), &found),
+                         later != 0);
+        if (later) {
+            assert_int_equal(found.data[0], from + __builtin_ctzll(later));
         }
-        by.name = slice_str(i % 2 ? "a" : "b");
-        by.ctx = i % 2 ? &checks : NULL; /* "b" may access all keys */
-        int before = checks.count, err = lease_check_keys(l, 1, &by);
-        assert_int_equal(err,
-                         i % 2 && attached[1] & checks.denied ? ERR_DENIED : 0);
-        assert_true(checks.count > before || attached[1] == 0);
-        denials += err != 0;
     }
-    assert_in_range(denials, STEPS / 20, STEPS / 2);
-    assert_in_range(checks.count, STEPS / 2, 3 * STEPS);
+    lease_check(l);
     lease_free(l);
 }
 
@@ -373,7 +356,7 @@ int main(void)
         cmocka_unit_test(keys_move_and_go),
         cmocka_unit_test(promotion_spreads),
         cmocka_unit_test(heap_model),
-        cmocka_unit_test(checked_keys_are_skipped_and_the_result_is_the_same),
+        cmocka_unit_test(seeking_finds_the_next_attached_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
