@@ -33,10 +33,7 @@ struct bytes *api_body_detach(struct buf *body)
     if (capacity - size > size / 4) {
         data = mem_realloc(data, size);
     }
-    struct bytes *b = (struct bytes *)(void *)data;
-    atomic_init(&b->refs, 1);
-    b->size = (uint32_t)(size - API_BODY_ROOM);
-    return b;
+    return bytes_init(data, (uint32_t)(size - API_BODY_ROOM));
 }
 
 void api_parts_take(struct api_parts *p, struct bytes *part)

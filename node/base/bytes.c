@@ -9,10 +9,7 @@
 struct bytes *bytes_new(size_t size)
 {
     assert(size <= UINT32_MAX);
-    struct bytes *b = mem_alloc(sizeof *b + size);
-    atomic_init(&b->refs, 1);
-    b->size = (uint32_t)size;
-    return b;
+    return bytes_init(mem_alloc(sizeof(struct bytes) + size), (uint32_t)size);
 }
 
 struct bytes *bytes_copy(struct slice s)

@@ -14,8 +14,18 @@ struct bytes {
     atomic_uint refs;
     /* Bytes; sizes from the network are limited far below 4 GiB. */
     uint32_t size;
+    atomic_uint queues; /* references in output queues; see unread_share() */
     uint8_t data[];
 };
+
+static inline struct bytes *bytes_init(void *memory, uint32_t size)
+{
+    struct bytes *b = memory;
+    atomic_init(&b->refs, 1);
+    atomic_init(&b->queues, 0);
+    b->size = size;
+    return b;
+}
 
 /* Returns one reference. The content is uninitialised; write it before the
  * bytes are shared. */

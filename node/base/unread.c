@@ -1,6 +1,8 @@
 /* The limit for unread responses. */
 #include "unread.h"
 
+#include <stdlib.h>
+
 #include "log.h"
 #include "machine.h"
 
@@ -12,8 +14,10 @@ void unread_init(struct unread *u)
 void unread_report(struct unread *u, struct unread_conn *c)
 {
     int64_t more = (int64_t)c->bytes - (int64_t)c->reported;
-    bool is_small = more < UNREAD_REPORT_BYTES && more > -UNREAD_REPORT_BYTES;
-    if (u == NULL || more == 0 || (is_small && (c->bytes || !c->reported))) {
+    int64_t own = (int64_t)(c->bytes - c->shared) - (int64_t)c->reported_own;
+    bool is_small =
+        llabs(more) < UNREAD_REPORT_BYTES && llabs(own) < UNREAD_REPORT_BYTES;
+    if (u == NULL || (is_small && (c->bytes || !c->reported))) {
         return;
     }
     if (c->reported == 0) {
@@ -21,8 +25,10 @@ void unread_report(struct unread *u, struct unread_conn *c)
     } else if (c->bytes == 0) {
         atomic_fetch_sub(&u->holders, 1);
     }
-    atomic_fetch_add(&u->used, more);
+    atomic_fetch_add(&u->used, own);
+    atomic_fetch_add(&u->queued, more);
     c->reported = c->bytes;
+    c->reported_own = c->bytes - c->shared;
 }
 
 bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
@@ -40,14 +46,14 @@ bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
     c->read_before_slow = is_slow ? c->read_before_slow : read;
     c->slow = is_slow ? c->slow + 1 : 0;
     c->critical = c->reported && unread_is_critical(u) ? c->critical + 1 : 0;
-    int64_t sum = (int64_t)c->reported * holders, used = atomic_load(&u->used);
+    int64_t sum = (int64_t)c->reported * holders, all = atomic_load(&u->queued);
     /* At the first check without progress, the response may just have come. */
     if (c->critical && c->stalled > 1) {
-        return 2 * sum >= used;
+        return 2 * sum >= all;
     }
-    return sum >= used && (c->stalled >= UNREAD_CHECKS_MAX ||
-                           c->critical > UNREAD_CHECKS_MAX ||
-                           c->slow >= UNREAD_SLOW_CHECKS_MAX);
+    return sum >= all && (c->stalled >= UNREAD_CHECKS_MAX ||
+                          c->critical > UNREAD_CHECKS_MAX ||
+                          c->slow >= UNREAD_SLOW_CHECKS_MAX);
 }
 
 void unread_log_closed(const struct unread *u, const char *client, size_t bytes)

@@ -18,6 +18,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "bytes.h"
+
 enum {
     /* A connection reports changes from this size on. */
     UNREAD_REPORT_BYTES = 16 << 10,
@@ -35,10 +37,12 @@ enum {
 };
 
 struct unread {
-    int64_t max;                   /* bytes; 0: no limit */
-    atomic_int_least64_t used;     /* bytes in output queues */
-    atomic_int_least64_t begun;    /* bytes of reads that are not complete */
-    atomic_int_least64_t others;   /* bytes that are not responses */
+    int64_t max;                 /* bytes; 0: no limit */
+    atomic_int_least64_t used;   /* bytes that only one output queue has */
+    atomic_int_least64_t shared; /* bytes that were passed to unread_share() */
+    atomic_int_least64_t queued; /* the sum of all unread_conn.bytes */
+    atomic_int_least64_t begun;  /* bytes of reads that are not complete */
+    atomic_int_least64_t others; /* bytes that are not responses */
     atomic_uint_least32_t holders; /* connections with unread output */
     atomic_uint_least32_t waits;   /* counts unread_note_wait() */
 };
@@ -46,17 +50,23 @@ struct unread {
 /* Sets the limit to an eighth of the memory of this process. */
 void unread_init(struct unread *u);
 
+/* The memory of all unread responses. */
+static inline int64_t unread_total(const struct unread *u)
+{
+    return atomic_load(&u->used) + atomic_load(&u->shared);
+}
+
 /* Whether a read may continue. `u` may be NULL here and below. */
 static inline bool unread_has_room(const struct unread *u)
 {
-    return u == NULL || u->max == 0 || atomic_load(&u->used) <= u->max;
+    return u == NULL || u->max == 0 || unread_total(u) <= u->max;
 }
 
 /* Whether another read may begin. */
 static inline bool unread_may_begin(const struct unread *u)
 {
     return u == NULL || u->max == 0 ||
-           atomic_load(&u->used) + atomic_load(&u->begun) <= u->max;
+           unread_total(u) + atomic_load(&u->begun) <= u->max;
 }
 
 /* Bytes that are left until the total is half a limit above the ceiling, which
@@ -66,7 +76,7 @@ static inline int64_t unread_spare(const struct unread *u)
     return u == NULL || u->max == 0
                ? INT64_MAX
                : UNREAD_CEILING_FACTOR * u->max + u->max / 2 -
-                     atomic_load(&u->others) - atomic_load(&u->used) -
+                     atomic_load(&u->others) - unread_total(u) -
                      atomic_load(&u->begun);
 }
 
@@ -96,13 +106,13 @@ static inline int64_t unread_left(const struct unread *u)
     int64_t least = u->max / 2 * 3, most = UNREAD_CEILING_FACTOR * u->max;
     int64_t ceiling = most + u->max / 2 - atomic_load(&u->others);
     ceiling = ceiling > most ? most : ceiling < least ? least : ceiling;
-    return ceiling - atomic_load(&u->used) - atomic_load(&u->begun);
+    return ceiling - unread_total(u) - atomic_load(&u->begun);
 }
 
 /* Whether the responses take more than twice their limit. */
 static inline bool unread_is_tight(const struct unread *u)
 {
-    return u && u->max && atomic_load(&u->used) > 2 * u->max;
+    return u && u->max && unread_total(u) > 2 * u->max;
 }
 
 /* Adds what a read holds that is not complete; at its end with a minus sign. */
@@ -118,6 +128,22 @@ static inline void unread_count_used(struct unread *u, int64_t bytes)
 {
     if (u && bytes) {
         atomic_fetch_add(&u->used, bytes);
+    }
+}
+
+/* Call when `b` enters an output queue. It counts once until it has left all
+ * queues, because the slowest reader keeps all of it in memory. */
+static inline void unread_share(struct unread *u, struct bytes *b)
+{
+    if (u && atomic_fetch_add(&b->queues, 1) == 0) {
+        atomic_fetch_add(&u->shared, b->size);
+    }
+}
+
+static inline void unread_unshare(struct unread *u, struct bytes *b)
+{
+    if (u && atomic_fetch_sub(&b->queues, 1) == 1) {
+        atomic_fetch_sub(&u->shared, b->size);
     }
 }
 
@@ -140,7 +166,8 @@ static inline void unread_note_wait(struct unread *u)
 /* The unread output of one connection. */
 struct unread_conn {
     size_t bytes;
-    size_t reported;
+    size_t shared; /* the part of `bytes` that unread_share() has counted */
+    size_t reported, reported_own;
     /* For unread_is_stalled(): */
     uint64_t read_before, read_before_slow;
     uint32_t stalled, slow, critical, waits_before;

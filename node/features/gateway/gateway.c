@@ -361,10 +361,17 @@ static bool gateway_may_last(void *g, const struct admin_head *head,
         return gateway_key_may_last(head->method, path, head->headers);
     }
     const struct api_rpc *route = gateway_route_find(g, path);
-    return route &&
-           (route->method.kind != GRPC_UNARY ||
-            strcmp(route->method.path, RPC_PATH(Lock, Lock)) == 0 ||
-            strcmp(route->method.path, RPC_PATH(Election, Campaign)) == 0);
+    if (route == NULL) {
+        return false;
+    }
+    const char *rpc = route->method.path;
+    if (route->method.kind != GRPC_UNARY) {
+        /* Clients send one renewal per request, and lose the lease without it.
+         */
+        return strcmp(rpc, RPC_PATH(Lease, LeaseKeepAlive)) != 0;
+    }
+    return strcmp(rpc, RPC_PATH(Lock, Lock)) == 0 ||
+           strcmp(rpc, RPC_PATH(Election, Campaign)) == 0;
 }
 
 /* Keeps the buffer from growing beyond a body whose length is known. */

@@ -9,7 +9,8 @@
 #include "base/mem.h"
 
 enum {
-    ALLOC_OVERHEAD = 16, /* estimate of the allocator's bytes for a record */
+    /* An estimate of a record's struct bytes and the allocator's header. */
+    RECORD_OVERHEAD = 24,
 };
 
 struct mvcc_delta *mvcc_delta_new(void)
@@ -128,8 +129,7 @@ struct mvcc_rec *mvcc_delta_append(struct mvcc_delta *d,
         d->bytes += d->tree.bytes;
         d->is_path_cached = false;
     }
-    d->bytes += sizeof *slot + sizeof(struct bytes) + rec->record->size +
-                ALLOC_OVERHEAD;
+    d->bytes += sizeof *slot + rec->record->size + RECORD_OVERHEAD;
     d->plain_bytes += MVCC_SNAPSHOT_OVERHEAD + rec->record->size;
     d->revision = rec->main;
     return slot;

@@ -42,12 +42,8 @@ void grpc_back_write(struct grpc_call *c, struct h2_chunk *chunk)
         a->first = chunk;
     }
     a->last = chunk;
-    uint32_t memory = h2_chunk_memory(chunk);
-    if (memory >= UNREAD_REPORT_BYTES) {
-        chunk->unread = memory; /* until the front has the response */
-        unread_count_used(c->server->config.unread, memory);
-    }
-    c->sent_bytes += chunk->size + (chunk->tail ? chunk->tail->size : 0);
+    unread_count_used(c->server->config.unread, grpc_relayed_bytes(chunk));
+    c->sent_bytes += h2_chunk_bytes(chunk);
 }
 
 /* Ends the call at the end of the pass, since the method may use it until it

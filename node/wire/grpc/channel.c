@@ -284,6 +284,9 @@ void grpc_channel_free(struct grpc_channel *ch)
     if (k) {
         conn_close(k->conn, false);
     }
+    if (ch->state) {
+        ch->state->release(ch->state);
+    }
     tls_unref(ch->tls);
     free(ch);
 }

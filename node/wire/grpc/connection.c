@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "grpc/local.h"
 #include "grpc/relay.h"
 
 /* ---- peers ---- */
@@ -75,7 +76,11 @@ void grpc_call_each_conn(const struct grpc_call *c,
 struct grpc_conn_state **grpc_call_conn_state(const struct grpc_call *c)
 {
     struct grpc_peer *p = grpc_call_peer(c);
-    return p ? &p->state : NULL;
+    if (p) {
+        return &p->state;
+    }
+    return c->front == NULL && c->local ? grpc_local_conn_state(c->local)
+                                        : NULL;
 }
 
 void grpc_call_close_conn(struct grpc_call *c)

@@ -307,8 +307,7 @@ static void grpc_front_take_answer(struct relay_answer *a)
         grpc_call_count_partial(c);
     }
     for (struct h2_chunk *k = a->first; k; k = k->next) {
-        unread_count_used(c->server->config.unread, -(int64_t)k->unread);
-        k->unread = 0;
+        unread_count_used(c->server->config.unread, -grpc_relayed_bytes(k));
     }
     if (grpc_call_alive(c)) {
         grpc_reply_chunks(c, a->first);

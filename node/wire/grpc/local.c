@@ -34,9 +34,9 @@ struct grpc_local {
 
 static void grpc_local_report(struct grpc_local *l)
 {
-    size_t before = l->unread.reported;
+    size_t before = l->unread.reported_own;
     unread_report(l->server->config.unread, &l->unread);
-    l->server->local_bytes += (int64_t)l->unread.reported - (int64_t)before;
+    l->server->local_bytes += (int64_t)l->unread.reported_own - (int64_t)before;
 }
 
 void grpc_local_wake(struct grpc_local *l)
@@ -91,25 +91,24 @@ void grpc_local_open(struct grpc_client_call *client, const char *path,
 
 /* ---- the server's side ---- */
 
+struct grpc_conn_state **grpc_local_conn_state(const struct grpc_local *l)
+{
+    return l->client->channel ? &l->client->channel->state : NULL;
+}
+
 uint32_t grpc_call_response_bytes_max(const struct grpc_call *c)
 {
     bool is_local = c->front == NULL && c->local;
     return is_local ? grpc_local_bytes_max(c->server) : INT32_MAX;
 }
 
-static size_t grpc_local_chunk_bytes(const struct h2_chunk *chunk)
-{
-    return chunk->size + (chunk->tail ? chunk->tail->size : 0);
-}
-
 void grpc_local_write(struct grpc_local *l, struct h2_chunk *chunk)
 {
     chunk->next = NULL;
-    chunk->unread = h2_chunk_memory(chunk);
     *l->last = chunk;
     l->last = &chunk->next;
-    l->queued += grpc_local_chunk_bytes(chunk);
-    l->unread.bytes += chunk->unread;
+    l->queued += h2_chunk_bytes(chunk);
+    h2_chunk_count(chunk, &l->unread);
     grpc_local_report(l);
     grpc_unread_watch(l->server);
     grpc_local_wake(l);
@@ -143,7 +142,7 @@ static void grpc_local_close(struct grpc_local *l)
     grpc_call_settle(c, is_late ? GRPC_DEADLINE_EXCEEDED : GRPC_CANCELED);
     grpc_call_end(c);
     h2_chunks_free(l->first, NULL);
-    l->unread.bytes = 0;
+    l->unread.bytes = l->unread.shared = 0;
     grpc_local_report(l);
     list_remove(&l->link);
     list_remove(&l->ready_link);
@@ -205,7 +204,7 @@ static bool grpc_local_may_copy(struct grpc_local *l,
     enum { SMALL_BYTES = 1 << 10, PASS_BYTES = 8 << 20 };
     struct grpc_server *s = l->server;
     const struct unread *u = s->config.unread;
-    size_t bytes = grpc_local_chunk_bytes(chunk);
+    size_t bytes = h2_chunk_bytes(chunk);
     if (bytes <= SMALL_BYTES || grpc_call_is_unary(l->call)) {
         return true;
     }
@@ -230,9 +229,9 @@ static void grpc_local_pass_responses(struct grpc_local *l)
         struct h2_chunk *chunk = l->first;
         l->first = chunk->next;
         l->last = l->first ? l->last : &l->first;
-        l->queued -= grpc_local_chunk_bytes(chunk);
-        l->delivered += grpc_local_chunk_bytes(chunk);
-        l->unread.bytes -= chunk->unread;
+        l->queued -= h2_chunk_bytes(chunk);
+        l->delivered += h2_chunk_bytes(chunk);
+        h2_chunk_uncount(chunk, &l->unread);
         if (chunk->size) {
             grpc_client_data(&client->stream,
                              slice_of(chunk->data, chunk->size));

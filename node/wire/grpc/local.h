@@ -11,6 +11,8 @@ void grpc_local_open(struct grpc_client_call *client, const char *path,
  * next pass of the loop. */
 void grpc_local_wake(struct grpc_local *l);
 
+/* A local channel counts as a connection. NULL: the call has ended. */
+struct grpc_conn_state **grpc_local_conn_state(const struct grpc_local *l);
 /* Queues a part of a response, and takes it over. */
 void grpc_local_write(struct grpc_local *l, struct h2_chunk *chunk);
 /* Queues the status of a call that is settled. `text` may be NULL. */

@@ -189,12 +189,14 @@ void grpc_send_parts(struct grpc_call *c, struct slice head,
     if (head.size) {
         memcpy(chunk->data + GRPC_PREFIX_BYTES, head.data, head.size);
     }
-    chunk->tail = bytes_ref(count ? parts[0] : NULL);
+    if (count) {
+        h2_chunk_set_tail(chunk, parts[0], c->server->config.unread);
+    }
     grpc_reply_write_chunk(c, chunk, size);
     for (size_t i = 1; i < count; i++) {
         struct h2_chunk *more =
             h2_chunk_new(grpc_call_is_unary(c) ? &c->arena : NULL, 0);
-        more->tail = bytes_ref(parts[i]);
+        h2_chunk_set_tail(more, parts[i], c->server->config.unread);
         grpc_reply_put_chunk(c, more);
     }
 }

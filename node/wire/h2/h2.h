@@ -42,10 +42,10 @@ struct h2_conn;
 /* A piece of output: `size` bytes here, then `tail`. */
 struct h2_chunk {
     struct h2_chunk *next;
-    struct bytes *tail; /* may be NULL */
+    struct bytes *tail;    /* may be NULL */
+    struct unread *unread; /* where the tail is counted; may be NULL */
     uint32_t size;
-    uint32_t unread; /* bytes counted in h2_conn_unread() */
-    bool is_heap;    /* freed after it is sent; false: in an arena */
+    bool is_heap; /* freed after it is sent; false: in an arena */
     uint8_t data[];
 };
 
@@ -53,9 +53,31 @@ struct h2_chunk {
  * heap. */
 struct h2_chunk *h2_chunk_new(struct arena *a, size_t size);
 void h2_chunk_free(struct h2_chunk *c);
-/* The memory of the chunk. Several queues may share a tail, which counts once
- * in all of them together; the caller may hold another reference. */
-uint32_t h2_chunk_memory(const struct h2_chunk *c);
+/* Takes a reference to `tail`, and counts it in `u`, which may be NULL. */
+void h2_chunk_set_tail(struct h2_chunk *c, struct bytes *tail,
+                       struct unread *u);
+
+/* The bytes to be sent. */
+static inline size_t h2_chunk_bytes(const struct h2_chunk *c)
+{
+    return c->size + (c->tail ? c->tail->size : 0);
+}
+
+/* Adds the chunk to the unread output of a connection. */
+static inline void h2_chunk_count(const struct h2_chunk *c,
+                                  struct unread_conn *to)
+{
+    to->bytes += sizeof *c + h2_chunk_bytes(c);
+    to->shared += h2_chunk_bytes(c) - c->size;
+}
+
+static inline void h2_chunk_uncount(const struct h2_chunk *c,
+                                    struct unread_conn *from)
+{
+    from->bytes -= sizeof *c + h2_chunk_bytes(c);
+    from->shared -= h2_chunk_bytes(c) - c->size;
+}
+
 /* Frees the chunks before `end`; NULL: all. */
 void h2_chunks_free(struct h2_chunk *first, const struct h2_chunk *end);
 

@@ -50,7 +50,9 @@ void h2_stream_drop_output(struct h2_stream *st);
 static inline void h2_conn_count_sent(struct h2_conn *c,
                                       const struct h2_chunk *k)
 {
-    c->own_unread.bytes -= k->unread;
+    if (c->unread) {
+        h2_chunk_uncount(k, &c->own_unread);
+    }
 }
 
 static inline void h2_conn_notify(struct h2_conn *c)

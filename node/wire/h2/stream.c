@@ -19,8 +19,16 @@ struct h2_chunk *h2_chunk_new(struct arena *a, size_t size)
     return c;
 }
 
+void h2_chunk_set_tail(struct h2_chunk *c, struct bytes *tail, struct unread *u)
+{
+    c->tail = bytes_ref(tail);
+    c->unread = u;
+    unread_share(u, tail);
+}
+
 void h2_chunk_free(struct h2_chunk *c)
 {
+    unread_unshare(c->unread, c->tail);
     bytes_unref(c->tail);
     if (c->is_heap) {
         free(c);
@@ -43,28 +51,11 @@ void h2_stream_init(struct h2_stream *st)
     list_init(&st->drain_link);
 }
 
-static size_t chunk_bytes(const struct h2_chunk *c)
-{
-    return c->size + (c->tail ? c->tail->size : 0);
-}
-
-uint32_t h2_chunk_memory(const struct h2_chunk *c)
-{
-    size_t bytes = sizeof *c + c->size;
-    if (c->tail) {
-        unsigned refs =
-            atomic_load_explicit(&c->tail->refs, memory_order_relaxed);
-        bytes += c->tail->size / (refs > 2 ? refs - 1 : 1);
-    }
-    return bytes < UINT32_MAX ? (uint32_t)bytes : UINT32_MAX;
-}
-
 static void h2_stream_count_unread(const struct h2_stream *st,
-                                   struct h2_chunk *c)
+                                   const struct h2_chunk *c)
 {
-    c->unread = h2_chunk_memory(c);
-    st->conn->own_unread.bytes += c->unread;
-    if (c->unread >= UNREAD_REPORT_BYTES) {
+    h2_chunk_count(c, &st->conn->own_unread);
+    if (h2_chunk_bytes(c) >= UNREAD_REPORT_BYTES) {
         unread_report(st->conn->unread, &st->conn->own_unread);
     }
 }
@@ -126,7 +117,7 @@ static size_t h2_stream_take(struct h2_stream *st, struct buf *out, size_t size)
     }
     buf_append_slice(out, part);
     st->taken += part.size;
-    if (st->taken == chunk_bytes(c)) {
+    if (st->taken == h2_chunk_bytes(c)) {
         st->first = c->next;
         st->last = st->first ? st->last : &st->first;
         st->taken = 0;
@@ -253,7 +244,7 @@ void h2_stream_write(struct h2_stream *st, struct h2_chunk *c)
     }
     *st->last = c;
     st->last = &c->next;
-    st->queued += chunk_bytes(c);
+    st->queued += h2_chunk_bytes(c);
     if (st->conn && st->conn->unread) {
         h2_stream_count_unread(st, c);
     }

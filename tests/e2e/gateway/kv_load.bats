@@ -70,6 +70,7 @@ peak_kib() {
         ((kib <= 32 * $(getconf PAGESIZE) / 4096))
         is " 204" "$(kv -d 2 "$url")"
         is "too many connections 503" "$(kv "$url?wait")"
+        has "$(curl -s -d '{"ID": 1}' "$(node_url 1)/v3/lease/keepalive")" '"result"'
         rm "$DIR/held"
     done
 }

@@ -421,6 +421,46 @@ static void shared_answers_do_not_wait_for_their_own_memory(void **state)
     buf_release(&a.got);
 }
 
+static struct bytes *shared_answer;
+
+static void send_shared(struct grpc_call *c, struct slice message)
+{
+    grpc_send_bytes(c, slice_of("1", 1), shared_answer);
+    grpc_finish(c, GRPC_OK, NULL);
+}
+
+static void a_shared_answer_counts_until_its_last_reader_has_it(void **state)
+{
+    enum { READERS = 4, SIZE = 1 << 20 };
+    static struct unread unread = {.max = 64 * SIZE};
+    struct fixture *f = *state;
+    struct grpc_channel *channels[READERS];
+    struct answer answers[READERS];
+    if (io_threads) {
+        return; /* they must not see the limit change */
+    }
+    f->server->config.unread = &unread;
+    custom = send_shared;
+    shared_answer = bytes_new(SIZE);
+    memset(shared_answer->data, 0, SIZE);
+    for (int i = 0; i < READERS; i++) {
+        answers[i] = fresh(f);
+        channels[i] = grpc_channel_new_local(f->loop, f->server);
+        grpc_channel_pause(channels[i], true);
+        ask(channels[i], "/t.T/CustomStream", &answers[i], "");
+    }
+    WAIT_FOR(f, shared_answer->refs == 1 + READERS);
+    for (int i = 0; i < READERS; i++) {
+        assert_in_range(unread_total(&unread), SIZE, SIZE + 1000);
+        grpc_channel_pause(channels[i], false);
+        WAIT_FOR(f, answers[i].statuses);
+        grpc_channel_free(channels[i]);
+        buf_release(&answers[i].got);
+    }
+    assert_int_equal(unread_total(&unread), 0);
+    bytes_unref(shared_answer);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -438,6 +478,7 @@ int main(void)
         TEST(silence_is_noticed),
         TEST(long_deadlines),
         TEST(shared_answers_do_not_wait_for_their_own_memory),
+        TEST(a_shared_answer_counts_until_its_last_reader_has_it),
     };
     return RUN_GROUP(tests);
 }

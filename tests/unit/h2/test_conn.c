@@ -186,7 +186,9 @@ static void answer(struct stream *st, size_t head, struct bytes *tail, bool end)
 {
     struct h2_chunk *k = h2_chunk_new(NULL, head);
     memset(k->data, 'h', head);
-    k->tail = bytes_ref(tail);
+    if (tail) {
+        h2_chunk_set_tail(k, tail, &unread);
+    }
     if (!st->h2.is_responded) {
         h2_stream_respond(&st->h2, response, 1, false);
     }
