@@ -215,17 +215,12 @@ static int api_call_prepare(struct api *a, struct replica_proposal *p,
                             const struct grpc_call *call)
 {
     struct auth_caller who = {0};
-    const struct raft_status *s = replica_status(a->config.replica);
-    /* One tenant can cause a pause, which must not fail the others. */
-    if (s->commit > s->applied + API_BACKLOG_MAX && !s->is_apply_paused) {
-        return API_TOO_MANY_REQUESTS;
-    }
     /* A login may carry an expired token, which is ignored. */
     bool has_token = call && field != ENTRY_AUTHENTICATE;
     int err = has_token ? api_get_caller(a, call, &who) : 0;
     err = err ? err : api_check_reserved(a, &who, field, message);
-    if (err == 0 && field == ENTRY_LEASE_GRANT && who.user.size) {
-        err = api_tenant_check_lease(a, who.user);
+    if (err == 0 && field == ENTRY_LEASE_GRANT && call) {
+        err = api_tenant_check_lease(a, call, &who);
     }
     if (err) {
         return err;

@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "internal.h"
 
-enum { SMALL_DELTA_BYTES = 16 << 20, CHURNERS = 5 };
+enum { SMALL_DELTA_BYTES = 16 << 20, CHURN_FACTOR = 5 };
 
 static int64_t api_footprint_history(const struct api *a,
                                      const struct quota_account *account)
@@ -61,6 +61,15 @@ static bool api_footprint_is_lent(const struct api *a, int64_t borrowed,
            borrowed <= (15 * sixteenth - store) / 8;
 }
 
+/* The part of the borrowed bytes that a compaction would return. */
+static int64_t api_footprint_churn(const struct api *a,
+                                   const struct quota_account *account,
+                                   int64_t borrowed)
+{
+    int64_t history = api_footprint_history(a, account);
+    return borrowed < 0 ? 0 : history < borrowed ? history : borrowed;
+}
+
 static bool api_footprint_is_outermost(const struct quota_account *account)
 {
     const struct quota_account *outer = account->parent;
@@ -86,6 +95,7 @@ static void api_footprint_sum(struct api *a)
             int64_t unused = account->limit.bytes - bytes;
             all->bytes += bytes;
             all->overhead += api_footprint_overhead(account, &none);
+            all->churn += api_footprint_churn(a, account, -unused);
             all->unused += unused < 0 ? 0 : unused < most ? unused : most;
         }
     }
@@ -130,11 +140,14 @@ static bool api_footprint_borrows_too_much(struct api *a,
     int64_t store = api_footprint_of_store(a) + account->reserved.bytes +
                     account->reserved_key_space;
     /* A prefix that borrows stops well before the others do, and leaves room
-     * for quotas that are not used up, whose pages may be half empty. Several
-     * prefixes may churn, so history leaves more room than keys do. */
-    int64_t history = api_footprint_history(a, account);
-    int64_t left =
-        borrowed + CHURNERS * (history < borrowed ? history : borrowed);
+     * for quotas that are not used up, whose pages may be half empty. History
+     * leaves more room than keys do, and the history of all prefixes counts
+     * together, but none of it for more than this prefix's. */
+    int64_t own = api_footprint_churn(a, account, borrowed);
+    int64_t churn = a->tenants.footprints.churn;
+    int64_t equal = own * (int64_t)a->tenants.book->count;
+    churn = churn < own ? own : churn < equal ? churn : equal;
+    int64_t left = borrowed + CHURN_FACTOR * churn;
     int64_t promised = 2 * a->tenants.footprints.unused;
     int64_t margin = (int64_t)(a->config.quota_bytes / 16) + borrowed / 8 +
                      (promised < left ? promised : left) + write->key_space;
@@ -166,12 +179,19 @@ int api_footprint_check(struct api *a, const struct quota_account *account,
         return 0;
     }
     bool borrows = api_footprint_borrows_too_much(a, account, write);
+    struct api_footprints *all = &a->tenants.footprints;
+    if (borrows && all->is_estimate) {
+        api_footprint_sum(a);
+        borrows = api_footprint_borrows_too_much(a, account, write);
+    }
     if (!borrows && !api_footprint_fills_store(a, account, write)) {
-        struct api_footprints *all = &a->tenants.footprints;
         int64_t overhead =
             write->worst.keys * QUOTA_REVISION_BYTES + write->key_space;
         all->bytes += write->worst.bytes + overhead;
         all->overhead += overhead;
+        if (api_footprint_of(a, account, write) > account->limit.bytes) {
+            all->churn += write->worst.bytes + overhead;
+        }
         all->is_estimate = true;
         return 0;
     }

@@ -17,7 +17,6 @@
 
 enum {
     API_HEADER_BYTES_MAX = 48,
-    API_BACKLOG_MAX = 5000, /* entries committed but not yet applied */
     /* Longest wait until a lease or token is applied. */
     API_APPLIED_WAIT_MS = 1000,
     API_REVOKES_MAX = 16,       /* expired leases revoked at a time */

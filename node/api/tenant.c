@@ -342,16 +342,20 @@ struct api_tenant_name api_tenant_name_of(const struct grpc_call *call)
 
 /* ---- leases ---- */
 
-int api_tenant_check_lease(struct api *a, struct slice user)
+int api_tenant_check_lease(struct api *a, const struct grpc_call *call,
+                           struct auth_caller *who)
 {
+    bool is_user = auth_is_on(a->tenants.auth);
+    struct slice user = is_user ? who->user : grpc_call_address(call);
     const struct limit_user *u = limits_of_user(a->tenants.limits, user);
-    const struct api_tenant *t = api_tenant_find(a, user, true);
-    if (u == NULL ||
-        auth_check_admin(a->tenants.auth,
-                         &(struct auth_caller){.user = user}) == 0) {
+    const struct api_tenant *t = api_tenant_find(a, user, is_user);
+    if (u == NULL || (is_user && auth_check_admin(a->tenants.auth, who) == 0)) {
         return 0;
     }
-    int64_t limit = api_tenant_limits(a, user, true).leases;
+    int64_t limit = api_tenant_limits(a, user, is_user).leases;
+    if (limit) {
+        who->user = user;
+    }
     int64_t count = u->lease_count + (t ? t->writes.lease_count : 0);
     return limit && count >= limit
                ? api_tenant_refuse(a, API_LIMIT_LEASES, user, limit)

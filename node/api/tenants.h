@@ -118,6 +118,7 @@ struct api_passes {
 struct api_footprints {
     int64_t bytes, overhead;
     int64_t unused;   /* the bytes that the quotas have left */
+    int64_t churn;    /* the bytes that are borrowed for old revisions */
     bool is_estimate; /* the worst cases of later writes have been added */
 };
 
@@ -171,8 +172,10 @@ bool api_tenant_confirms_refusal(struct api_call *c, int err,
                                  void (*again)(struct api_call *c));
 /* Appends a quoted prefix or name, shortened if it is long. */
 void api_tenant_quote(struct buf *out, struct slice name);
-/* These return 0 or API_OVER_LIMIT. */
-int api_tenant_check_lease(struct api *a, struct slice user);
+/* These return 0 or API_OVER_LIMIT. A lease belongs to the user in its entry,
+ * so an address with a limit becomes the user of `who`. */
+int api_tenant_check_lease(struct api *a, const struct grpc_call *call,
+                           struct auth_caller *who);
 int api_tenant_check_watch(struct api_stream *s);
 /* Call after each request of a stream of watches, and at its end. */
 void api_tenant_count_watches(struct api_stream *s);

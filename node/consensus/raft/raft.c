@@ -216,7 +216,6 @@ void raft_get_status(const struct raft *r, struct raft_status *ret_status)
     ret_status->role = r->role;
     ret_status->transferee = r->transferee;
     ret_status->is_learner = raft_is_learner(r);
-    ret_status->is_apply_paused = r->is_apply_paused;
     ret_status->lost_index = r->lost_index;
     ret_status->conflict_count = r->conflict_count;
     ret_status->conflict_member = r->conflict_member;

@@ -306,7 +306,6 @@ struct raft_status {
     enum raft_role role;
     uint64_t transferee; /* target of a leadership transfer; 0: none */
     bool is_learner;
-    bool is_apply_paused; /* see raft_pause_apply() */
     /* This member has acknowledged entries up to this index, and its log ends
      * before: it was replaced by an older copy, or a disk has lost synced
      * writes. The member must not vote or acknowledge any more. 0: none. */

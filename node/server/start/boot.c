@@ -12,6 +12,7 @@
 #include "base/container.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/machine.h"
 #include "boot.h"
 #include "server/aside/aside.h"
 #include "server/listeners/certificates.h"
@@ -362,6 +363,12 @@ int boot_start_replica(struct node *n, struct boot_log *log,
     struct replica_config rc;
     struct replica_callbacks callbacks;
     boot_replica_config(n, node_random(), &rc);
+    /* With little memory, a lagging follower receives a snapshot sooner. */
+    uint64_t affordable = machine_memory_bytes() / 8;
+    if (affordable < rc.raft.log_bytes_waited_max) {
+        rc.raft.log_bytes_waited_max =
+            affordable > NODE_LOG_BYTES_MAX ? affordable : NODE_LOG_BYTES_MAX;
+    }
     get_callbacks(n, &callbacks);
     if (!n->repair.lacks_store) {
         node_measure_callbacks(n, &callbacks);

@@ -139,7 +139,7 @@ ann_has() { # FIELD COUNT
     as_root quota set secret/ --keys 1
     as_root put secret/1 1
     as_root limit set --user bob --watches 7
-    as_root limit set --user ann --share 10% --watches 1 --connections 2 --leases 1
+    as_root limit set --user ann --share 10% --watches 1 --connections 50 --leases 1
     is app/ "$(as_ann quota list -w json | jq -r '.quotas[].prefix')"
     is "ann 10" "$(as_ann limit list -w json | jq -r '.users[] | "\(.name) \(.share_percent)"')"
     refused "permission denied" as_ann put secret/2 2
@@ -169,11 +169,47 @@ ann_has() { # FIELD COUNT
         --endpoints="$(endpoints)" --user ann:ann-canary watch app/2
     as_root limit set --user ann --connections 1
     refused '"ann" has reached its limit of 1 connections' as_ann get app/1
+    has "$(curl -s -H "Authorization: $token" "$(node_url 1)/kv/app/1")" "limit of 1 connections"
     kill "$(<"$DIR/first.pid")"
     wait_for 10 ann_has watches 0
     wait_for 10 as_ann get app/1
     as_root limit remove --user ann
     ann_has max_watches 100000
+}
+
+@test "without authentication, the limits of an address cover leases and HTTP requests" {
+    local lease
+    cluster_init 1
+    cluster_start
+    ctl limit set --user 127.0.0.1 --leases 1
+    lease=$(ctl lease grant 100 | awk '{ print $2 }')
+    refused '"127.0.0.1" has reached its limit of 1 leases' ctl lease grant 100
+    ctl lease revoke "$lease"
+    ctl lease grant 100
+
+    background stream curl -sN --max-time 300 -H 'Accept: text/event-stream' "$(node_url 1)/kv/a/"
+    wait_for 30 grep -q '^id: ' "$DIR/stream.log"
+    ctl limit set --user 127.0.0.1 --connections 1
+    refused 'has reached its limit of 1 connections' ctl get a
+    kill "$(<"$DIR/stream.pid")"
+    wait_for 30 ctl get a
+}
+
+@test "a lease is usable only with permission for its keys in all ranges" {
+    local lease key
+    cluster_init 1
+    cluster_start
+    add_people
+    as_root role grant-permission app readwrite b
+    as_root role grant-permission app readwrite d --from-key
+    lease=$(as_ann lease grant 1000 | awk '{ print $2 }')
+    for key in app/1 app/2 b d z; do as_ann put "$key" 1 --lease "$lease"; done
+    for key in a app0 b0 c; do
+        as_ann lease keep-alive --once "$lease"
+        as_root put "$key" 1 --lease "$lease"
+        refused "permission denied" as_ann lease keep-alive --once "$lease"
+        as_root del "$key"
+    done
 }
 
 quota_is_refused() { # TEXT
@@ -214,7 +250,7 @@ quota_is_refused() { # TEXT
 @test "over HTTP a response that would exhaust the memory is rejected" {
     local i
     cluster_init 1
-    (ulimit -S -d 524288 && node_start 1)
+    (ulimit -S -d 1048576 && node_start 1)
     wait_for 15 node_healthy 1
     text 1000000 >value
     for i in $(seq 40); do ctl put "/a/$i" <value; done >/dev/null
@@ -393,7 +429,7 @@ put ${1}1 $(text 500)
 @test "an event stream says that a revision is too large" {
     local i puts=()
     cluster_init 1
-    ulimit -S -d 524288
+    ulimit -S -d 1048576
     cluster_start
     # Each byte takes six in JSON.
     for i in $(seq 12); do

@@ -64,18 +64,13 @@ static void put_at_the_limit(void **state)
     }
 }
 
-static void too_much_is_not_applied_yet(void **state)
+/* The backlog may consist of another tenant's writes. */
+static void a_backlog_rejects_no_write(void **state)
 {
     struct grpc_call c;
     Pb__PutRequest p = PB__PUT_REQUEST__INIT;
     p.key = data_of("k");
     fake.status.commit = fake.status.applied + 5001;
-    call_init(&c, "/etcdserverpb.KV/Put");
-    call_pb(&c, &p);
-    expect(&c, 2, "etcdserver: too many requests");
-    assert_true(list_empty(&fake.proposals));
-    call_end(&c);
-    fake.status.is_apply_paused = true;
     call_init(&c, "/etcdserverpb.KV/Put");
     call_pb(&c, &p);
     assert_false(c.finished);
@@ -343,7 +338,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(put_entry_is_canonical),
         TEST(put_at_the_limit),
-        TEST(too_much_is_not_applied_yet),
+        TEST(a_backlog_rejects_no_write),
         TEST(proposal_failures),
         TEST(read_index_fails),
         TEST(range_in_slices),

@@ -347,28 +347,47 @@ static void with_a_quota_free_pages_do_not_count(void **state)
     assert_int_equal(write_ops(put("a1", ""), NULL), GRPC_OK);
 }
 
-static void several_churning_prefixes_leave_room_for_a_quota(void **state)
+static void many_churning_prefixes_leave_room_for_a_quota(void **state)
 {
     enum { QUOTA = 64 << 20, VALUE_BYTES = 3000 };
-    static const char *const churners[] = {"a", "b", "c", "d"};
+    enum { CHURNERS = 60 };
+    const uint64_t all = (UINT64_C(1) << CHURNERS) - 1;
+    const char *churners[CHURNERS];
     fake.api->config.quota_bytes = QUOTA;
     fake.api->config.request_bytes_max = 10000;
     const struct quota_account *quiet = limit_prefix("q", QUOTA / 4);
-    for (int i = 0; i < 4; i++) {
-        limit_prefix(churners[i], 100000);
+    for (int i = 0; i < CHURNERS; i++) {
+        churners[i] = arena_printf(&tx_arena, "c%02d", i);
+        limit_prefix(churners[i], 10000);
     }
-    for (unsigned i = 0, full = 0; quiet->used.bytes < QUOTA / 40 * 9; i++) {
-        const char *key =
-            full == 0xf ? arena_printf(&tx_arena, "q%08u", i) : churners[i % 4];
+    for (uint64_t i = 0, full = 0; quiet->used.bytes < QUOTA / 40 * 9; i++) {
+        const char *key = full == all ? arena_printf(&tx_arena, "q%08lu", i)
+                                      : churners[i % CHURNERS];
         if (write_ops(put(key, sized(VALUE_BYTES)), NULL) != GRPC_OK) {
-            assert_int_not_equal(full, 0xf);
-            full |= 1U << i % 4;
+            assert_int_not_equal(full, all);
+            full |= UINT64_C(1) << i % CHURNERS;
         }
         if (i % 200 == 0) {
             store_flush(&fake.store);
             tick(1);
         }
     }
+}
+
+/* Keys that are put through another member would multiply their work. */
+static void tenants_of_a_cluster_cannot_overlap_many_ranges(void **state)
+{
+    fake.api->config.request_bytes_max = 1 << 20;
+    fake.api->config.txn_ops_max = 16;
+    Pb__RequestOp *op = get("a", "b", 0);
+    for (int depth = 0; depth < 6; depth++) {
+        op = nested(either(true, op, NULL, op));
+    }
+    assert_int_equal(write_ops(put("x", ""), op), GRPC_OK);
+    limit_prefix("a", 1000);
+    assert_int_equal(write_ops(put("x", ""), op), GRPC_RESOURCE_EXHAUSTED);
+    fake.members.count = 1;
+    assert_int_equal(write_ops(put("x", ""), op), GRPC_OK);
 }
 
 static void a_pending_txn_reserves_only_its_largest_branch(void **state)
@@ -427,6 +446,12 @@ static void enable_users(void)
     assert_int_equal(ask("/etcdserverpb.Auth/AuthEnable", &enable), GRPC_OK);
 }
 
+static int check_lease(const char *user)
+{
+    struct auth_caller who = {.user = slice_str(user)};
+    return api_tenant_check_lease(fake.api, NULL, &who);
+}
+
 static void leases_cannot_fill_the_store(void **state)
 {
     enum { QUOTA = 2 << 20 };
@@ -438,7 +463,7 @@ static void leases_cannot_fill_the_store(void **state)
     unlimited.max_leases = QUOTA_NONE;
     assert_int_equal(ask("/cofre.Limits/Set", &unlimited), GRPC_OK);
     enable_users();
-    while (api_tenant_check_lease(fake.api, slice_str("ann")) == 0) {
+    while (check_lease("ann") == 0) {
         grant_to("ann", ++count, 60);
         assert_true(count < QUOTA / 100);
     }
@@ -446,7 +471,7 @@ static void leases_cannot_fill_the_store(void **state)
     assert_true(count > 2000);
     assert_in_range(api_store_bytes(fake.api), 0, QUOTA / 4 * 3);
     grant_to("bob", ++count, 60);
-    assert_int_equal(api_tenant_check_lease(fake.api, slice_str("bob")), 0);
+    assert_int_equal(check_lease("bob"), 0);
 }
 
 static void with_limits_the_default_counts_follow_the_memory(void **state)
@@ -510,7 +535,8 @@ int main(void)
         TEST(an_outer_quota_of_keys_hides_no_inner_quota),
         TEST(unflushed_keys_count_no_more_than_flushed_ones),
         TEST(with_a_quota_free_pages_do_not_count),
-        TEST(several_churning_prefixes_leave_room_for_a_quota),
+        TEST(many_churning_prefixes_leave_room_for_a_quota),
+        TEST(tenants_of_a_cluster_cannot_overlap_many_ranges),
         TEST(a_pending_txn_reserves_only_its_largest_branch),
         TEST(the_check_of_a_full_quota_reads_no_values),
         TEST(leases_cannot_fill_the_store),
