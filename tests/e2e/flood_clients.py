@@ -4,12 +4,14 @@
     flood_clients.py events PORT COUNT COMMAND...
     flood_clients.py heads PORT COUNT
     flood_clients.py waits PORT COUNT COMMAND...
+    flood_clients.py repeats PORT COUNT METHOD TARGET
 
 pings sends 1 MB of pings on each websocket, and reads nothing.
 events opens event streams for /kv/a/, runs the command, and reads until each stream has had an
 event or is closed. It prints the number of streams with an event.
 heads begins HTTP/2 requests with long URLs over TLS, and never sends their bodies.
 waits waits for a key with requests that have large bodies, and then runs the command.
+repeats sends one request on each connection, and prints the status of each response.
 """
 import contextlib
 import resource
@@ -101,5 +103,12 @@ def waits(port, count, *command):
         connection.close()
 
 
+def repeats(port, count, method, target):
+    request = f"{method} {target} HTTP/1.1\r\nHost: h\r\nContent-Length: 0\r\n\r\n"
+    for connection in [connect(port, request) for _ in range(int(count))]:
+        print(connection.recv(4096).split()[1].decode())
+
+
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-{"pings": pings, "events": events, "heads": heads, "waits": waits}[sys.argv[1]](*sys.argv[2:])
+KINDS = {"pings": pings, "events": events, "heads": heads, "waits": waits, "repeats": repeats}
+KINDS[sys.argv[1]](*sys.argv[2:])

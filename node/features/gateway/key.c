@@ -40,6 +40,11 @@ void key_call(struct gateway_call *c, const struct key_step *step)
     static const struct grpc_client_handler handler = {key_on_message,
                                                        key_on_status};
     struct gateway *g = c->gateway;
+    /* The call may wait for long, and no limit counts this buffer. */
+    if (c->answer.size == 0) {
+        buf_release(&c->answer);
+    }
+    buf_trim(&c->answer);
     c->key->step = step;
     c->rpc = grpc_client_start(c->channel, step->rpc, c->metadata.list,
                                c->deadline_ms, &handler, c);

@@ -173,6 +173,7 @@ struct gateway_key {
 
     /* key_list.c */
     struct buf next; /* the first key that is not listed yet */
+    uint8_t *end;    /* what key_folder_end() returns; NULL at first */
     bool has_more;   /* keys follow those of the last response */
     bool has_folder; /* `next` is past a folder, whose keys are skipped */
     uint64_t names;  /* number of listed names */

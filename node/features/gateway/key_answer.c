@@ -119,6 +119,7 @@ void key_refuse(struct gateway_call *c, int status, const char *text)
     }
     proto_add_u64(key_message(c), LEASE_REVOKE_REQUEST_ID, (uint64_t)k->lease);
     k->lease = 0;
+    c->answer.size = 0;
     key_call(c, &revoke);
 }
 
@@ -133,7 +134,6 @@ static int key_status_of(enum grpc_code code, const char *text)
     if (strcmp(text, PROTO_COMPACTED_TEXT) == 0) {
         return 410;
     }
-    /* The store is full. */
     return code == GRPC_RESOURCE_EXHAUSTED ? 507 : gateway_http_status(code);
 }
 

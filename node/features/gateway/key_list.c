@@ -33,9 +33,11 @@ struct slice key_folder_end(struct gateway_call *c)
     if (name.size == 0) {
         return slice_of("", 1);
     }
-    uint8_t *to = arena_dup(&c->metadata.arena, name.data, name.size);
-    to[name.size - 1]++;
-    return slice_of(to, name.size);
+    if (c->key->end == NULL) {
+        c->key->end = arena_dup(&c->metadata.arena, name.data, name.size);
+        c->key->end[name.size - 1]++;
+    }
+    return slice_of(c->key->end, name.size);
 }
 
 /* ---- the names ---- */

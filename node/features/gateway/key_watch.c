@@ -230,9 +230,10 @@ static void key_watch_canceled(struct gateway_call *c, struct slice reason)
                      (const char *)reason.data);
     const char *desc = strstr(text, mark);
     enum grpc_code code =
-        strstr(text, "code = PermissionDenied")  ? GRPC_PERMISSION_DENIED
-        : strstr(text, "code = Unauthenticated") ? GRPC_UNAUTHENTICATED
-                                                 : GRPC_INVALID_ARGUMENT;
+        strstr(text, "code = PermissionDenied")    ? GRPC_PERMISSION_DENIED
+        : strstr(text, "code = Unauthenticated")   ? GRPC_UNAUTHENTICATED
+        : strstr(text, "code = ResourceExhausted") ? GRPC_RESOURCE_EXHAUSTED
+                                                   : GRPC_INVALID_ARGUMENT;
     key_fail(c, code, desc ? desc + sizeof mark - 1 : text);
 }
 

@@ -58,3 +58,27 @@ put_escapes() { # KEY BYTES
     flood waits "$(<"$DIR/1.client")" 200 curl -sf -T "$DIR/value" "$(node_url 1)/kv/b"
     peak_is_below 120
 }
+
+@test "renewals that wait behind expiring leases keep no values" {
+    local port lease
+    port=$(<"$DIR/1.client")
+    head -c 1400000 /dev/urandom | ctl put a
+    # The leader revokes 1,000 leases per second, so a queue forms.
+    curl -s --parallel -d '{"TTL": 3}' "$(node_url 1)/v3/lease/grant?[1-10000]" >/dev/null 2>&1
+    lease=$(ctl lease grant 3 | awk '{ print $2 }')
+    # On a busy machine the lease may have expired, which only weakens the test.
+    ctl put a --ignore-value --lease "$lease" || true
+    sleep 3
+    flood repeats "$port" 400 POST "/kv/a?renew" >/dev/null
+    peak_is_below 400
+}
+
+@test "a list of many subdirectories does not copy its name for each" {
+    local name i
+    name=$(head -c 30000 /dev/zero | tr '\0' x)
+    for i in $(seq 600); do echo "url = $(node_url 1)/kv/$name/$i/k"; done |
+        curl -sf -d 1 --config -
+    is 600 "$(curl -sf "$(node_url 1)/kv/$name/" | wc -l)"
+    flood repeats "$(<"$DIR/1.client")" 200 GET "/kv/$name/" >/dev/null
+    peak_is_below 400
+}
