@@ -31,7 +31,7 @@ struct api_callbacks {
                               void (*done)(void *done_ctx, int err,
                                            int64_t ttl),
                               void *done_ctx);
-    void (*forward_timetolive)(void *ctx, int64_t lease, bool keys,
+    void (*forward_timetolive)(void *ctx, int64_t lease,
                                void (*done)(void *done_ctx, int err,
                                             Pb__LeaseTimeToLiveResponse *r),
                                void *done_ctx);

@@ -106,22 +106,13 @@ struct ttl_call {
     int64_t id;
     bool keys;
     uint64_t deadline_ms;
-    int64_t forwarded_bytes; /* counted as unread until the leader responds */
+    struct lease_info info; /* the leader's */
 };
 
-enum {
-    /* The memory and the work for listing a lease or a key, besides the key. */
-    ROW_BYTES = 64,
-    /* A forwarded response is received, decoded and encoded again. */
-    FORWARDED_COPIES = 3,
-};
+/* The memory and the work for listing a lease or a key, besides the key. */
+enum { ROW_BYTES = 64 };
 
-static uint64_t lease_response_bytes(const struct ttl_call *t)
-{
-    return t->keys
-               ? lease_key_bytes(t->base.api->config.lessor, t->id, ROW_BYTES)
-               : 0;
-}
+static const struct lease_info lease_missing = {.remaining_s = -1};
 
 static int lease_encode_keys(struct api *a, int64_t id, struct buf *body)
 {
@@ -139,6 +130,14 @@ static int lease_encode_keys(struct api *a, int64_t id, struct buf *body)
     return err;
 }
 
+static bool lease_take_room(struct ttl_call *t,
+                            void (*retry)(struct api_call *c))
+{
+    const struct lessor *l = t->base.api->config.lessor;
+    uint64_t bytes = t->keys ? lease_key_bytes(l, t->id, ROW_BYTES) : 0;
+    return api_call_take_room(&t->base, bytes, retry);
+}
+
 static void lease_answer_ttl(const struct ttl_call *t)
 {
     const struct api_call *c = &t->base;
@@ -146,16 +145,14 @@ static void lease_answer_ttl(const struct ttl_call *t)
     struct buf *body = &a->scratch;
     api_body_begin(body);
     int64_t id = t->id;
-    struct lease_info info = {.ttl_s = 0, .remaining_s = -1};
-    int found = lease_get(a->config.lessor, id, api_now_ms(a), &info);
     int err = proto_add_u64(body, LEASE_TIME_TO_LIVE_RESPONSE_ID, (uint64_t)id);
     err = err ? err
               : proto_add_u64(body, LEASE_TIME_TO_LIVE_RESPONSE_TTL,
-                              (uint64_t)info.remaining_s);
+                              (uint64_t)t->info.remaining_s);
     err = err ? err
               : proto_add_u64(body, LEASE_TIME_TO_LIVE_RESPONSE_GRANTED_TTL,
-                              (uint64_t)info.ttl_s);
-    if (err == 0 && found == 0 && t->keys) {
+                              (uint64_t)t->info.ttl_s);
+    if (err == 0 && t->info.ttl_s && t->keys) {
         err = api_authorize_lease(a, c->call, id, AUTH_READ);
         err = err ? err : lease_encode_keys(a, id, body);
     }
@@ -166,49 +163,37 @@ static void lease_answer_ttl(const struct ttl_call *t)
     }
 }
 
-/* The leader has responded without checking the client's permissions. */
-static int lease_authorize_answer(const struct api_call *c,
-                                  const Pb__LeaseTimeToLiveResponse *r)
+static void lease_answer_with_own_keys(struct api_call *c)
 {
-    const struct auth *auth = c->api->tenants.auth;
-    struct auth_caller who;
-    int err = r->n_keys ? api_get_caller(c->api, c->call, &who) : 0;
-    if (err || r->n_keys == 0 || auth_check_admin(auth, &who) == 0) {
-        return err;
+    struct ttl_call *t = container_of(c, struct ttl_call, base);
+    if (!lease_exists(c->api->config.lessor, t->id)) {
+        t->info = lease_missing;
     }
-    for (size_t i = 0; i < r->n_keys && err == 0; i++) {
-        err = auth_check_keys(auth, &who, AUTH_READ, proto_slice(r->keys[i]),
-                              (struct slice){NULL, 0});
+    if (lease_take_room(t, lease_answer_with_own_keys)) {
+        lease_answer_ttl(t);
     }
-    return err;
 }
 
+/* Only the times come from the leader. A follower lists the keys itself, since
+ * it could not know beforehand how much memory the leader's list takes. */
 static void api_lease_forwarded(void *ctx, int err,
                                 Pb__LeaseTimeToLiveResponse *r)
 {
     struct api_call *c = ctx;
     struct grpc_call *call = c->call;
-    Pb__LeaseTimeToLiveResponse expired = PB__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
-    const struct ttl_call *t = container_of(c, struct ttl_call, base);
-    unread_count_read(c->api->config.unread, -t->forwarded_bytes);
+    struct ttl_call *t = container_of(c, struct ttl_call, base);
     api_slot_release(c->api, API_NEEDS_FORWARD);
-    if (err == ERR_LEASE_NOT_FOUND) { /* etcd's response */
-        expired.id = t->id;
-        expired.ttl = -1;
-        r = &expired;
-        err = 0;
-    }
+    t->info = err ? lease_missing
+                  : (struct lease_info){.ttl_s = r->grantedttl,
+                                        .remaining_s = r->ttl};
     if (!grpc_call_alive(call)) {
         /* the client has gone */
-    } else if (err || (err = lease_authorize_answer(c, r)) != 0) {
+    } else if (err && err != ERR_LEASE_NOT_FOUND) {
         api_fail(call, err);
+    } else if (t->keys && t->info.ttl_s) {
+        api_read(c, lease_answer_with_own_keys);
     } else {
-        Pb__ResponseHeader header;
-        api_header_pb(c->api, mvcc_revision(*c->api->mvcc), &header);
-        Pb__ResponseHeader *theirs = r->header;
-        r->header = &header;
-        grpc_reply(call, &r->base);
-        r->header = theirs;
+        lease_answer_ttl(t);
     }
     grpc_call_unref(call);
 }
@@ -233,16 +218,13 @@ static void lease_forward_ttl(struct api_call *c)
 {
     struct ttl_call *t = container_of(c, struct ttl_call, base);
     struct api *a = c->api;
-    uint64_t bytes = lease_response_bytes(t);
     if (api_is_leader(a)) { /* elected while the call waited */
         api_call_await(c, API_NEEDS_TIME, lease_serve_ttl);
-    } else if (api_call_take_room(c, bytes, lease_serve_ttl)) {
-        t->forwarded_bytes = FORWARDED_COPIES * (int64_t)bytes;
-        unread_count_read(a->config.unread, t->forwarded_bytes);
+    } else {
         api_slot_take(a, API_NEEDS_FORWARD);
         grpc_call_ref(c->call);
         a->config.callbacks.forward_timetolive(a->config.callbacks.ctx, t->id,
-                                               t->keys, api_lease_forwarded, c);
+                                               api_lease_forwarded, c);
     }
 }
 
@@ -255,8 +237,9 @@ static void lease_serve_ttl(struct api_call *c)
         api_wait_for(a, &c->wait, lease_poll_ttl);
     } else if (!lease_is_primary(a->config.lessor)) {
         api_call_await_slot(c, API_NEEDS_FORWARD, lease_forward_ttl);
-    } else if (api_call_take_room(c, lease_response_bytes(t),
-                                  lease_serve_ttl)) {
+    } else if (lease_take_room(t, lease_serve_ttl)) {
+        t->info = lease_missing;
+        lease_get(a->config.lessor, t->id, api_now_ms(a), &t->info);
         lease_answer_ttl(t);
     }
 }

@@ -159,11 +159,6 @@ int __wrap_peer_fetch_field(struct peer_exchange *x, const char *name,
     return 0;
 }
 
-REPLACES(peer_fetch_allow);
-void __wrap_peer_fetch_allow(struct peer_exchange *x, size_t body_bytes_max)
-{
-}
-
 REPLACES(peer_fetch_cancel);
 void __wrap_peer_fetch_cancel(struct peer_exchange *x)
 {

@@ -170,8 +170,3 @@ void peer_fetch_cancel(struct peer_exchange *x)
         free_exchange(x);
     }
 }
-
-void peer_fetch_allow(struct peer_exchange *x, size_t body_bytes_max)
-{
-    x->body.max = body_bytes_max;
-}

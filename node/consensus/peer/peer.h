@@ -177,10 +177,6 @@ const char *peer_explain_response(int status, struct slice body);
 int peer_fetch_field(struct peer_exchange *x, const char *name,
                      const char *value);
 
-/* Raises the limit for the response's body, which is 16 MiB. Must be called
- * before the loop runs again. */
-void peer_fetch_allow(struct peer_exchange *x, size_t body_bytes_max);
-
 /* True while a stream from this peer is attached, or when the newest connection
  * to or from it succeeded. */
 bool peer_is_active(struct peers *peers, uint64_t id);

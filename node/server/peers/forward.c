@@ -159,8 +159,6 @@ static void forward_attempt(void *ctx)
     struct peer_exchange *x = node_fetch(
         n, &url, "POST", f->path, f->body ? "application/protobuf" : NULL,
         bytes_slice(f->body), left, forward_answered, f);
-    /* The keys of a lease are limited only by --max-write-work-bytes. */
-    peer_fetch_allow(x, INT32_MAX);
     if (f->token) {
         peer_fetch_field(x, "Authorization", f->token);
     }
@@ -194,7 +192,7 @@ void node_forward_keepalive(void *ctx, int64_t lease,
     forward_attempt(f);
 }
 
-void node_forward_timetolive(void *ctx, int64_t lease, bool keys,
+void node_forward_timetolive(void *ctx, int64_t lease,
                              void (*done)(void *done_ctx, int err,
                                           Pb__LeaseTimeToLiveResponse *r),
                              void *done_ctx)
@@ -202,7 +200,6 @@ void node_forward_timetolive(void *ctx, int64_t lease, bool keys,
     Pb__LeaseTimeToLiveRequest ttl = PB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
     Pb__LeaseInternalRequest request = PB__LEASE_INTERNAL_REQUEST__INIT;
     ttl.id = lease;
-    ttl.keys = keys;
     request.leasetimetoliverequest = &ttl;
     struct forward *f = forward_new(ctx, "/leases/internal", &request.base);
     f->timetolive = done;

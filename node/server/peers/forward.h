@@ -15,7 +15,7 @@ void node_forward_promote(void *ctx, uint64_t member, const char *token,
 void node_forward_keepalive(void *ctx, int64_t lease,
                             void (*done)(void *done_ctx, int err, int64_t ttl),
                             void *done_ctx);
-void node_forward_timetolive(void *ctx, int64_t lease, bool keys,
+void node_forward_timetolive(void *ctx, int64_t lease,
                              void (*done)(void *done_ctx, int err,
                                           Pb__LeaseTimeToLiveResponse *r),
                              void *done_ctx);

@@ -430,7 +430,7 @@ static struct {
     void (*on_ttl)(void *ctx, int err, Pb__LeaseTimeToLiveResponse *r);
 } passed;
 
-static void pass_ttl(void *ctx, int64_t lease, bool keys,
+static void pass_ttl(void *ctx, int64_t lease,
                      void (*done)(void *, int, Pb__LeaseTimeToLiveResponse *),
                      void *done_ctx)
 {
@@ -467,6 +467,32 @@ static void forwarded_times_to_live_take_turns(void **state)
         api_slot_take(fake.api, API_NEEDS_FORWARD);
     }
     check_passed_requests("/etcdserverpb.Lease/LeaseTimeToLive", &q);
+}
+
+/* The leader's list could be far larger than a lagging follower expects. */
+static void a_follower_lists_the_keys_of_a_lease_itself(void **state)
+{
+    struct grpc_call c;
+    int64_t ttl_s;
+    Pb__LeaseTimeToLiveRequest q = PB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    Pb__LeaseTimeToLiveResponse r = PB__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
+    lease_demote(fake.lessor);
+    fake.status.role = RAFT_FOLLOWER;
+    fake.api->config.callbacks.forward_timetolive = pass_ttl;
+    q.id = r.id = 7;
+    q.keys = true;
+    r.ttl = r.grantedttl = 60;
+    passed.count = 0;
+    call_init(&c, "/etcdserverpb.Lease/LeaseTimeToLive");
+    call_pb(&c, &q);
+    passed.on_ttl(passed.contexts[0], 0, &r);
+    assert_false(c.finished);
+    assert_int_equal(lease_grant(fake.lessor, 7, 60, 0, &ttl_s), 0);
+    assert_int_equal(lease_attach(fake.lessor, 7, slice_str("attached")), 0);
+    confirm_reads(0);
+    expect(&c, GRPC_OK, "");
+    assert_non_null(memmem(c.sent.data, c.sent.size, "attached", 8));
+    call_end(&c);
 }
 
 static void change_auth(const char *path, const void *request)
@@ -522,6 +548,7 @@ int main(void)
         TEST(forwarded_renewals_take_turns),
         TEST(unanswered_renewals_are_limited_for_each_tenant),
         TEST(forwarded_times_to_live_take_turns),
+        TEST(a_follower_lists_the_keys_of_a_lease_itself),
         TEST(short_of_memory_streams_with_unread_responses_are_held),
         TEST(a_client_that_reads_is_served_during_a_shortage),
         TEST(sorted_ranges_and_streams_are_served_during_a_shortage),
