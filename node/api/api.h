@@ -144,7 +144,7 @@ struct api_limit_stats {
     uint64_t refused_counts[API_LIMIT_KINDS];
     uint64_t pass_work_max; /* the most work in a pass of the loop */
 };
-void api_get_limit_stats(const struct api *a, struct api_limit_stats *ret);
+void api_get_limit_stats(struct api *a, struct api_limit_stats *ret);
 
 /* For grpc_server_config.on_handled, at the end of every call. */
 void api_ended(struct api *a, struct grpc_call *call, enum grpc_code code);

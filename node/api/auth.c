@@ -324,6 +324,21 @@ static void propose_token(struct password_job *s)
 
 /* No password contains a zero byte; as a C string it would be compared only up
  * to there. */
+/* Logins are charged to their address, which other tenants may share. */
+static bool api_auth_has_many_logins(const struct api *a,
+                                     const struct api_tenant *t)
+{
+    enum { WAITING_MAX = 1000 };
+    const struct list *waits = &t->queues[API_NEEDS_HASHER].waits;
+    int count = 0;
+    for (const struct list *it = waits->next; it != waits; it = it->next) {
+        if (++count == WAITING_MAX) {
+            return limits_exist(a->tenants.limits);
+        }
+    }
+    return false;
+}
+
 static void api_auth_compare(struct api_call *c)
 {
     struct login *l = container_of(c, struct login, job.base);
@@ -340,7 +355,12 @@ static void api_auth_compare(struct api_call *c)
                                (const char *)hash.data);
     l->job.done = propose_token;
     /* Logins take turns by user, since many users may share an address. */
-    api_auth_start(&l->job, api_tenant_get(c->api, l->job.name, true));
+    struct api_tenant *t = api_tenant_get(c->api, l->job.name, true);
+    if (api_auth_has_many_logins(c->api, t)) {
+        api_fail(c->call, API_TOO_MANY_REQUESTS);
+    } else {
+        api_auth_start(&l->job, t);
+    }
 }
 
 void api_auth_authenticate(struct grpc_call *call, struct slice message)

@@ -7,7 +7,8 @@
 #include "internal.h"
 
 enum {
-    CALL_BYTES = 2 << 10, /* the structs of an idle call */
+    STREAM_BYTES = 2 << 10, /* the structs of an idle stream */
+    UNARY_BYTES = 6 << 10,  /* those, and a whole block of the arena */
     /* Calls up to this size may exceed the limit by half, so that large calls
      * of a tenant do not stop its small ones. */
     SMALL_CALL_BYTES = 16 << 10,
@@ -79,7 +80,9 @@ int api_charge_begin(struct grpc_call *call, struct api_tenant *t)
 {
     grpc_call_charge(call)->account = t;
     t->call_count++;
-    return api_charge(call, CALL_BYTES + grpc_call_arena(call)->used +
+    bool is_unary = grpc_call_method(call)->kind == GRPC_UNARY;
+    return api_charge(call, (is_unary ? UNARY_BYTES : STREAM_BYTES) +
+                                grpc_call_arena(call)->used +
                                 grpc_call_message(call).size);
 }
 

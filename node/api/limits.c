@@ -266,15 +266,22 @@ void api_limits_list(struct grpc_call *call, struct slice message)
 
 /* ---- for metrics and reports ---- */
 
-void api_get_limit_stats(const struct api *a, struct api_limit_stats *ret)
+/* Any user can ask for a report, so the quotas are scanned only once a pass. */
+void api_get_limit_stats(struct api *a, struct api_limit_stats *ret)
 {
-    const struct api_tenants *all = &a->tenants;
-    *ret = (struct api_limit_stats){.pass_work_max = a->passes.work_max};
+    struct api_tenants *all = &a->tenants;
+    struct api_limit_stats *s = &all->stats;
+    if (!all->has_stats) {
+        all->has_stats = true;
+        *s = (struct api_limit_stats){0};
+        for (size_t i = 0; i < all->book->count; i++) {
+            double fullness = quota_fullness(all->book->accounts[i]);
+            s->nearly_full_count += fullness >= QUOTA_WARNING_PERCENT / 100.0;
+            s->fullest = fullness > s->fullest ? fullness : s->fullest;
+        }
+    }
+    *ret = *s;
+    ret->pass_work_max = a->passes.work_max;
     memcpy(ret->refused_counts, all->refused_counts,
            sizeof ret->refused_counts);
-    for (size_t i = 0; i < all->book->count; i++) {
-        double fullness = quota_fullness(all->book->accounts[i]);
-        ret->nearly_full_count += fullness >= QUOTA_WARNING_PERCENT / 100.0;
-        ret->fullest = fullness > ret->fullest ? fullness : ret->fullest;
-    }
 }

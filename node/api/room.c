@@ -165,6 +165,7 @@ void api_room_end_pass(struct pass_hook *h)
         p->work_max = work - p->began;
     }
     p->began = p->reads_began = work;
+    a->tenants.has_stats = false;
     watch_renew(a->config.watch);
     if (a->config.unread) {
         api_room_report(a, &watches);

@@ -127,6 +127,8 @@ struct api_tenants {
     struct limits *limits;
     struct quota_book *book;
     struct api_footprints footprints;
+    struct api_limit_stats stats;
+    bool has_stats; /* `stats` was computed in this pass of the loop */
     struct table by_name;
     struct list all;
     uint64_t limits_revision; /* at the last check for shares */

@@ -131,23 +131,36 @@ bool node_findings_tick(struct node *n, const struct survey_view *view)
 
 /* ---- gRPC ---- */
 
+/* Computing the findings takes about as long as reading so many bytes. */
+enum { ANSWER_WORK = 16 << 10 };
+
 struct findings_call {
     struct grpc_call *call;
     uint64_t refresh;
 };
 
+static void findings_answer(struct api_call *c)
+{
+    const struct findings_call *q = api_call_data(c);
+    struct arena arena; /* the call's would stay until the response is read */
+    if (!api_call_take_room(c, ANSWER_WORK, findings_answer)) {
+        return;
+    }
+    arena_init(&arena);
+    Pbf__ListResponse *r = findings_now(api_rpc_state(q->call), &arena);
+    r->header = api_new_header(q->call);
+    grpc_reply(q->call, &r->base);
+    arena_release(&arena);
+}
+
 static bool findings_poll(struct api_call *c)
 {
     const struct findings_call *q = api_call_data(c);
-    struct node *n = api_rpc_state(q->call);
-    struct arena *arena = grpc_call_arena(q->call);
-    const struct survey_view *view = node_survey_view(n, q->refresh, arena);
-    if (view) {
-        Pbf__ListResponse *r = findings_of_view(n, view, arena);
-        r->header = api_new_header(q->call);
-        grpc_reply(q->call, &r->base);
+    bool is_ready = node_survey_has(api_rpc_state(q->call), q->refresh);
+    if (is_ready) {
+        api_call_take_turn(c, findings_answer);
     }
-    return view != NULL;
+    return is_ready;
 }
 
 static void findings_list(struct grpc_call *call, struct slice message)

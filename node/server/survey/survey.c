@@ -225,8 +225,7 @@ uint64_t node_survey_refresh(struct node *n)
     return ++n->survey->refresh;
 }
 
-const struct survey_view *node_survey_view(struct node *n, uint64_t refresh,
-                                           struct arena *arena)
+bool node_survey_has(struct node *n, uint64_t refresh)
 {
     uint64_t now_ms = loop_now_ms(n->loop);
     survey_update_peers(n, now_ms);
@@ -234,10 +233,16 @@ const struct survey_view *node_survey_view(struct node *n, uint64_t refresh,
     for (uint32_t i = 0; i < n->survey->peer_count && !n->stopping; i++) {
         const struct survey_peer *p = n->survey->peers[i];
         if (survey_is_reachable(p) && p->answered_refresh < refresh) {
-            return NULL;
+            return false;
         }
     }
-    return survey_make_view(n, arena);
+    return true;
+}
+
+const struct survey_view *node_survey_view(struct node *n, uint64_t refresh,
+                                           struct arena *arena)
+{
+    return node_survey_has(n, refresh) ? survey_make_view(n, arena) : NULL;
 }
 
 /* A cluster gets the ID of its history when all members are cofre 0.2 or later.

@@ -19,8 +19,10 @@ int node_survey_check_users(void *node, bool adds, struct buf *ret_why);
 int node_survey_check_limits(void *node, struct buf *ret_why);
 /* Makes the present reports of the other members outdated. */
 uint64_t node_survey_refresh(struct node *n);
-/* The view, in `arena`. `refresh` is a result of the function above, or 0 for
- * the present reports. NULL: the new ones have not arrived yet. */
+/* Whether the reports have arrived that node_survey_refresh() has asked for. */
+bool node_survey_has(struct node *n, uint64_t refresh);
+/* The view, in `arena`. `refresh` is a result of node_survey_refresh(), or 0
+ * for the present reports. NULL: the new ones have not arrived yet. */
 const struct survey_view *node_survey_view(struct node *n, uint64_t refresh,
                                            struct arena *arena);
 
