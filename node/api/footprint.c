@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "internal.h"
 
-enum { SMALL_DELTA_BYTES = 16 << 20, CHURN_FACTOR = 5 };
+enum { SMALL_DELTA_BYTES = 16 << 20 };
 
 static int64_t api_footprint_history(const struct api *a,
                                      const struct quota_account *account)
@@ -128,6 +128,21 @@ static bool api_footprint_can_delete(struct api *a, int64_t store,
     return api_footprint_after_deletion(a, store) <= most;
 }
 
+/* The room that a borrower leaves for quotas that are not used up, whose pages
+ * may be half empty. Quotas may be overcommitted, so it grows with the borrowed
+ * bytes. `own` of these are for history or leases, of which all borrowers have
+ * `all`. They count together, but none for more than this borrower. */
+static int64_t api_footprint_kept(const struct api *a, int64_t borrowed,
+                                  int64_t own, int64_t all)
+{
+    enum { FACTOR = 5 };
+    int64_t equal = own * (int64_t)a->tenants.book->count;
+    int64_t together = all < own ? own : all < equal ? all : equal;
+    int64_t kept = borrowed + FACTOR * together;
+    int64_t promised = 2 * a->tenants.footprints.unused;
+    return promised < kept ? promised : kept;
+}
+
 static bool api_footprint_borrows_too_much(struct api *a,
                                            const struct quota_account *account,
                                            const struct quota_claim *write)
@@ -139,18 +154,12 @@ static bool api_footprint_borrows_too_much(struct api *a,
     }
     int64_t store = api_footprint_of_store(a) + account->reserved.bytes +
                     account->reserved_key_space;
-    /* A prefix that borrows stops well before the others do, and leaves room
-     * for quotas that are not used up, whose pages may be half empty. History
-     * leaves more room than keys do, and the history of all prefixes counts
-     * together, but none of it for more than this prefix's. */
-    int64_t own = api_footprint_churn(a, account, borrowed);
-    int64_t churn = a->tenants.footprints.churn;
-    int64_t equal = own * (int64_t)a->tenants.book->count;
-    churn = churn < own ? own : churn < equal ? churn : equal;
-    int64_t left = borrowed + CHURN_FACTOR * churn;
-    int64_t promised = 2 * a->tenants.footprints.unused;
+    /* A prefix that borrows stops well before the others do. */
+    int64_t kept = api_footprint_kept(a, borrowed,
+                                      api_footprint_churn(a, account, borrowed),
+                                      a->tenants.footprints.churn);
     int64_t margin = (int64_t)(a->config.quota_bytes / 16) + borrowed / 8 +
-                     (promised < left ? promised : left) + write->key_space;
+                     kept + write->key_space;
     return !api_footprint_is_lent(a, borrowed, store) ||
            !api_footprint_can_delete(a, store, margin);
 }
@@ -226,8 +235,10 @@ int api_footprint_check_leases(struct api *a, struct slice user, int64_t count)
     /* Leases also borrow, because no quota counts them. */
     int64_t borrowed = count * (int64_t)(LEASE_BYTES + user.size);
     int64_t store = api_footprint_of_store(a);
+    int64_t all = (int64_t)lease_count(a->config.lessor) * LEASE_BYTES;
     int64_t margin = (int64_t)(a->config.quota_bytes / 16) +
-                     a->tenants.footprints.overhead / 2;
+                     a->tenants.footprints.overhead / 2 +
+                     api_footprint_kept(a, borrowed, borrowed, all);
     store = store > borrowed ? store : borrowed;
     if (api_footprint_is_lent(a, borrowed, store) &&
         api_footprint_can_delete(a, store, margin)) {

@@ -363,6 +363,25 @@ static uint64_t run_unknown_fields(struct rng *r)
     return succeeded;
 }
 
+static void encode_nothing(struct buf *b, struct rng *r, uint64_t index)
+{
+}
+
+/* Empty requests are the cheapest way to open many calls. */
+static uint64_t run_reports(struct rng *r)
+{
+    static const char *const paths[] = {"/cofre.Findings/List",
+                                        "/cofre.Limits/List",
+                                        "/cofre.Times/List",
+                                        "/etcdserverpb.Maintenance/Status",
+                                        "/etcdserverpb.Cluster/MemberList",
+                                        LEASE "LeaseLeases"};
+    struct volley v = {paths[rng_below(r, sizeof paths / sizeof *paths)],
+                       encode_nothing, .count = 60000};
+    v.reader = PICK(r, READS_PROMPTLY, READS_SLOWLY, READS_NOTHING);
+    return fire(r, crowd(r, v, 1));
+}
+
 const struct kind kinds[] = {
     {"tiny-keys", run_fills, TINY_KEYS, 5},
     {"long-keys", run_fills, LONG_KEYS, 5},
@@ -391,6 +410,7 @@ const struct kind kinds[] = {
     {"large-key-watches", run_key_watches, LARGE_VALUES, 1},
     {"tall-txns", run_tall_txns, TINY_KEYS, 1},
     {"combined", run_combined, ANY_SHAPE, 1},
+    {"reports", run_reports, ORDINARY_KEYS, 1},
 };
 const size_t kind_count = sizeof kinds / sizeof *kinds;
 

@@ -325,6 +325,11 @@ void admin_access_answer(struct admin_request *rq)
     case ADMIN_ACCESS_REDIRECT:
         admin_reply(rq, 307, place, slice_str(""));
         break;
+    case ADMIN_ACCESS_LONG_HEAD:
+        admin_reply(rq, 503, plain,
+                    slice_str("too many open requests have long URLs or "
+                              "headers\n"));
+        break;
     case ADMIN_ACCESS_TOO_MANY:
         admin_reply(rq, 503, plain, slice_str("too many connections\n"));
         break;

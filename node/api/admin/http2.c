@@ -223,7 +223,8 @@ static void http2_take_head(struct http2_page *p, struct http2_note *n)
     if (a == NULL) {
         return;
     }
-    bool is_spare = a->http2_count >= a->connections_max;
+    bool is_spare = a->http2_count + admin_port_connections(a->client) >=
+                    a->connections_max;
     if (is_spare && a->http2_spare_count == ADMIN_SPARE_MAX) {
         struct http2_page *oldest =
             container_of(a->http2_spares.next, struct http2_page, in_spares);

@@ -24,7 +24,9 @@ struct admin {
     struct admin_port *metrics; /* NULL: there is none */
     struct list requests;       /* a request is listed until it ends */
     struct list exchanges;      /* exchange.c */
-    uint32_t connections_max;   /* the limit for each port */
+    /* The limit for each port. Requests over HTTP/2 count for `client`. */
+    uint32_t connections_max;
+    uint64_t long_head_bytes; /* the sum over all requests */
     uint32_t http2_count;     /* open requests over HTTP/2, within the limit */
     struct list http2_spares; /* those beyond the limit, oldest first */
     uint32_t http2_spare_count;
@@ -53,6 +55,7 @@ enum admin_access {
     ADMIN_ACCESS_OPTIONS,   /* a CORS preflight request, served for any path */
     ADMIN_ACCESS_REDIRECT,  /* redirect to the normalized path */
     ADMIN_ACCESS_TOO_MANY,  /* too many connections for this request */
+    ADMIN_ACCESS_LONG_HEAD, /* too many requests have long heads */
     ADMIN_ACCESS_TOO_LARGE, /* the announced body would be rejected */
 };
 
@@ -67,11 +70,12 @@ struct admin_request {
     char *host;   /* empty: none */
     char *origin; /* one that --cors names; NULL: none */
     enum admin_access access;
-    char *location;    /* ADMIN_ACCESS_REDIRECT redirects to this URL */
-    bool is_api;       /* its path is one of admin_config.api */
-    bool is_raw;       /* the path has the API's raw_prefix */
-    bool is_websocket; /* see upgrade.c */
-    bool is_routed;    /* admin_answer() will be called */
+    char *location;         /* ADMIN_ACCESS_REDIRECT redirects to this URL */
+    size_t long_head_bytes; /* 0: the head is short, or not for the API */
+    bool is_api;            /* its path is one of admin_config.api */
+    bool is_raw;            /* the path has the API's raw_prefix */
+    bool is_websocket;      /* see upgrade.c */
+    bool is_routed;         /* admin_answer() will be called */
 
     void *call; /* NULL: not for the API, or ended */
     /* The API's head, until the body follows; NULL: none. */
@@ -130,5 +134,8 @@ void admin_route(struct admin_request *rq);
 /* checks.c: /health, /livez, /readyz and their sub-paths. True if the path is
  * one of them. */
 bool admin_checks_route(struct admin_request *rq);
+
+/* port.c: the connections within the limit. NULL has none. */
+uint32_t admin_port_connections(const struct admin_port *port);
 
 #endif

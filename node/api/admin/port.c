@@ -66,7 +66,9 @@ void admin_daemon_wake(struct admin_daemon *d)
 
 static bool admin_port_has_room(const struct admin_port *port)
 {
-    return port->connections < port->admin->connections_max &&
+    const struct admin *a = port->admin;
+    uint32_t http2 = port->is_metrics_only ? 0 : a->http2_count;
+    return port->connections + http2 < a->connections_max &&
            port->files < port->files_max;
 }
 
@@ -83,7 +85,9 @@ static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,
     struct admin_link *link = *context;
     int step = is_new ? 1 : -1;
     link->daemon->connections += step;
-    unread_count_others(port->admin->config.unread, step * ADMIN_HEAD_BYTES);
+    /* The buffers of TLS take about as much as the head. */
+    unread_count_others(port->admin->config.unread,
+                        step * (link->is_tls ? 2 : 1) * ADMIN_HEAD_BYTES);
     if (link->is_spare) {
         port->spares += step;
         list_remove(&link->in_spares);
@@ -203,6 +207,11 @@ void admin_port_add(struct admin_port *port, struct admin_link *link,
 }
 
 /* ---- the port ---- */
+
+uint32_t admin_port_connections(const struct admin_port *port)
+{
+    return port ? port->connections : 0;
+}
 
 int admin_port_open(struct admin *a, bool is_metrics_only,
                     struct admin_port **ret_port)

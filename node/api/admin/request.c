@@ -50,8 +50,37 @@ const char **admin_headers_copy(const char *const *list)
     return copy;
 }
 
+static void admin_request_count_head(struct admin_request *rq, size_t bytes)
+{
+    enum { COPIES = 3 };
+    int64_t more = (int64_t)bytes - (int64_t)rq->long_head_bytes;
+    rq->long_head_bytes = bytes;
+    rq->admin->long_head_bytes += (uint64_t)more;
+    unread_count_others(rq->admin->config.unread, COPIES * more);
+}
+
+/* The API keeps several copies of a head, so long ones have a common limit. */
+static void admin_request_check_head(struct admin_request *rq)
+{
+    enum { SHORT_BYTES_MAX = 4 << 10, MEMORY_DIVISOR = 16 };
+    const struct admin *a = rq->admin;
+    size_t bytes = strlen(rq->head.target);
+    for (const char *const *h = rq->head.headers; *h; h++) {
+        bytes += strlen(*h) + sizeof *h;
+    }
+    if (bytes <= SHORT_BYTES_MAX) {
+        return;
+    }
+    if (a->long_head_bytes > a->config.memory_bytes / MEMORY_DIVISOR) {
+        rq->access = ADMIN_ACCESS_LONG_HEAD;
+    } else {
+        admin_request_count_head(rq, bytes);
+    }
+}
+
 static void admin_request_free(struct admin_request *rq)
 {
+    admin_request_count_head(rq, 0);
     if (rq->call) {
         rq->admin->config.api->cancel(rq->call);
     }
@@ -171,6 +200,9 @@ struct admin_request *admin_request_new(struct admin *a,
     rq->ctx = ctx;
     list_append(&a->requests, &rq->link);
     admin_access_check(rq);
+    if (rq->access == ADMIN_ACCESS_OK && rq->is_api) {
+        admin_request_check_head(rq);
+    }
     if (rq->access == ADMIN_ACCESS_OK && rq->is_api && !rq->is_websocket) {
         rq->call = a->config.api->start(a->config.api->ctx, head, rq->path,
                                         &handler, rq);

@@ -92,6 +92,13 @@ static struct grpc_partial *grpc_partial_find_victim(struct grpc_server *s,
     return NULL;
 }
 
+static void grpc_partial_reject(struct grpc_server *s, struct grpc_partial *p)
+{
+    void (*evict)(struct grpc_partial *) = p->evict;
+    grpc_server_count_partial(s, p, 0, NULL);
+    evict(p);
+}
+
 void grpc_partial_evict(void *server)
 {
     struct grpc_server *s = server;
@@ -101,9 +108,7 @@ void grpc_partial_evict(void *server)
     s->waits_before = waits;
     for (struct grpc_partial *p;
          (p = grpc_partial_find_victim(s, has_waited));) {
-        void (*evict)(struct grpc_partial *) = p->evict;
-        grpc_server_count_partial(s, p, 0, NULL);
-        evict(p);
+        grpc_partial_reject(s, p);
     }
     s->checks_stale = grpc_partial_exceeds_grant(s);
     if (s->checks_stale) {
@@ -145,6 +150,13 @@ bool grpc_call_count_partial(struct grpc_call *c)
 
 void grpc_call_await_message(struct grpc_call *c)
 {
+    struct grpc_server *s = c->server;
+    /* One pass can read enough heads to use up the reserve. No other request
+     * is in the middle of a callback here, so the oldest can go immediately. */
+    while (grpc_partial_is_crowded(s) && !list_empty(&s->partials)) {
+        grpc_partial_reject(
+            s, container_of(s->partials.next, struct grpc_partial, link));
+    }
     c->is_awaited = true;
     if (!grpc_call_count_partial(c)) {
         grpc_receive_refuse(c);

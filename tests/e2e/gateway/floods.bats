@@ -82,3 +82,14 @@ put_escapes() { # KEY BYTES
     flood repeats "$(<"$DIR/1.client")" 200 GET "/kv/$name/" >/dev/null
     peak_is_below 400
 }
+
+@test "requests with long URLs have a common limit, which short ones pass" {
+    local target
+    target=/kv/$(head -c 30000 /dev/zero | tr '\0' x)
+    background waiters python3 "$ROOT/tests/e2e/flood_clients.py" repeats "$(<"$DIR/1.client")" 1200 GET "$target?wait"
+    is_refused() { has "$(curl -s "$(node_url 1)$target")" "long URLs"; }
+    wait_for 60 is_refused
+    curl -sf -d 1 "$(node_url 1)/kv/short"
+    kill "$(<"$DIR/waiters.pid")"
+    wait_for 60 curl -sf -d 1 "$(node_url 1)$target"
+}

@@ -474,6 +474,32 @@ static void leases_cannot_fill_the_store(void **state)
     assert_int_equal(check_lease("bob"), 0);
 }
 
+static void the_leases_of_many_users_leave_room_for_a_quota(void **state)
+{
+    enum { QUOTA = 16 << 20, USERS = 12 };
+    const char *users[USERS];
+    int64_t count = 0;
+    fake.api->config.quota_bytes = QUOTA;
+    const struct quota_account *quiet = limit_prefix("q", QUOTA / 4);
+    for (int i = 0; i < USERS; i++) {
+        users[i] = arena_printf(&tx_arena, "u%02d", i);
+        limit_prefix(users[i], 1000);
+    }
+    enable_users();
+    for (int i = 0; i < USERS; i++) {
+        tick(1);
+        while (check_lease(users[i]) == 0) {
+            grant_to(users[i], ++count, 60);
+            if (count % 1000 == 0) {
+                store_flush(&fake.store);
+            }
+        }
+    }
+    store_flush(&fake.store);
+    const struct quota_claim all = {.worst = {QUOTA / 5, 1}};
+    assert_int_equal(api_footprint_check(fake.api, quiet, &all), 0);
+}
+
 static void with_limits_the_default_counts_follow_the_memory(void **state)
 {
     fake.api->config.memory_bytes = 512 << 20;
@@ -540,6 +566,7 @@ int main(void)
         TEST(a_pending_txn_reserves_only_its_largest_branch),
         TEST(the_check_of_a_full_quota_reads_no_values),
         TEST(leases_cannot_fill_the_store),
+        TEST(the_leases_of_many_users_leave_room_for_a_quota),
         TEST(with_limits_the_default_counts_follow_the_memory),
         TEST(owners_of_expired_leases_take_turns),
     };

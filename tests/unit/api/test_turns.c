@@ -504,12 +504,11 @@ static void change_auth(const char *path, const void *request)
     call_end(&c);
 }
 
-static void logins_take_turns_by_user_and_end_with_their_calls(void **state)
+static void enable_root_and_quiet(void)
 {
     Pb__AuthUserAddRequest user = PB__AUTH_USER_ADD_REQUEST__INIT;
     Pb__AuthUserGrantRoleRequest grant = PB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
     Pb__AuthEnableRequest enable = PB__AUTH_ENABLE_REQUEST__INIT;
-    Pb__AuthenticateRequest login = PB__AUTHENTICATE_REQUEST__INIT;
     char root[] = "root", quiet[] = "quiet";
     fake.api->config.bcrypt_cost = 4;
     user.name = user.password = quiet;
@@ -518,6 +517,37 @@ static void logins_take_turns_by_user_and_end_with_their_calls(void **state)
     change_auth("/etcdserverpb.Auth/UserAdd", &user);
     change_auth("/etcdserverpb.Auth/UserGrantRole", &grant);
     change_auth("/etcdserverpb.Auth/AuthEnable", &enable);
+}
+
+/* Their memory is charged to the address, which other users may share. */
+static void among_tenants_the_waiting_logins_of_a_user_are_limited(void **state)
+{
+    enum { COUNT = 1002 };
+    static struct grpc_call logins[COUNT];
+    Pb__AuthenticateRequest login = PB__AUTHENTICATE_REQUEST__INIT;
+    Pblim__SetRequest quota = PBLIM__SET_REQUEST__INIT;
+    char root[] = "root", quiet[] = "quiet";
+    unread.max = 64 << 20;
+    quota.prefix = data_of("q");
+    quota.max_keys = 1;
+    change_auth("/cofre.Limits/Set", &quota);
+    enable_root_and_quiet();
+    for (int i = 0; i < COUNT; i++) {
+        login.name = login.password = i < COUNT - 1 ? root : quiet;
+        send_from(&logins[i], "a", "/etcdserverpb.Auth/Authenticate", &login);
+    }
+    confirm_reads(0);
+    for (int i = 0; i < COUNT; i++) {
+        assert_int_equal(logins[i].finished, i == COUNT - 2);
+        call_end(&logins[i]);
+    }
+}
+
+static void logins_take_turns_by_user_and_end_with_their_calls(void **state)
+{
+    Pb__AuthenticateRequest login = PB__AUTHENTICATE_REQUEST__INIT;
+    char root[] = "root", quiet[] = "quiet";
+    enable_root_and_quiet();
     for (int i = 0; i < CALLS; i++) {
         login.name = login.password = i < CALLS - 1 ? root : quiet;
         send_from(&calls[i], "a", "/etcdserverpb.Auth/Authenticate", &login);
@@ -557,6 +587,7 @@ int main(void)
         TEST(short_of_memory_an_observer_has_to_read_first),
         TEST(txns_with_many_operations_are_decoded_in_turns),
         TEST(logins_take_turns_by_user_and_end_with_their_calls),
+        TEST(among_tenants_the_waiting_logins_of_a_user_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
