@@ -111,6 +111,9 @@ void api_release_peers(struct api *a);
 int api_charge(struct grpc_call *call, uint64_t bytes);
 /* A response header with the current revision, in the call's memory. */
 Pb__ResponseHeader *api_new_header(struct grpc_call *call);
+/* grpc_call_resume() for a call that was held before its method ran. It fails
+ * if the calls that were decoded since have used up its tenant's memory. */
+void api_resume(struct grpc_call *call);
 /* grpc_reply() for a message that was built in the call's memory, which is
  * charged until the client has read it. */
 void api_reply(struct grpc_call *call, const ProtobufCMessage *message);

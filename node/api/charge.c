@@ -65,6 +65,16 @@ void api_grown(struct grpc_call *call)
     api_charge_add(call, grpc_call_arena(call)->used);
 }
 
+void api_resume(struct grpc_call *call)
+{
+    if (grpc_call_alive(call) && api_charged_tenant(call) &&
+        grpc_call_method(call)->kind != GRPC_BIDI_STREAM &&
+        api_charge(call, 0) != 0) {
+        api_fail(call, API_OVER_LIMIT);
+    }
+    grpc_call_resume(call);
+}
+
 void api_reply(struct grpc_call *call, const ProtobufCMessage *message)
 {
     uint64_t used = grpc_call_arena(call)->used;

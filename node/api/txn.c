@@ -50,6 +50,10 @@ static void api_txn_serve(struct grpc_call *call, struct slice message,
         api_fail(call, API_TOO_MANY_OPS);
         return;
     }
+    if (has_waited && api_charge(call, 0) != 0) {
+        api_fail(call, API_OVER_LIMIT);
+        return;
+    }
     size_t used_before = grpc_call_arena(call)->used;
     const Pb__TxnRequest *txn =
         grpc_unpack(call, &pb__txn_request__descriptor, message);
@@ -58,8 +62,10 @@ static void api_txn_serve(struct grpc_call *call, struct slice message,
     }
     size_t decoded = grpc_call_arena(call)->used - used_before;
     api_room_spend(a, DECODED_BYTE_WORK * decoded);
-    int err = has_waited ? api_charge(call, decoded) : 0;
-    err = err ? err : api_check_quota(a, apply_cost_txn(txn));
+    if (has_waited) {
+        api_grown(call);
+    }
+    int err = api_check_quota(a, apply_cost_txn(txn));
     err = err ? err : api_check_txn(txn, a->config.txn_ops_max);
     err = err ? err : api_check_overlap(txn->success, txn->n_success);
     err = err ? err : api_check_overlap(txn->failure, txn->n_failure);

@@ -281,7 +281,7 @@ static bool api_who_poll_held(struct api_wait *w)
     if (err) {
         api_refuse(q->api, call, err);
     } else if (is_there) {
-        grpc_call_resume(call);
+        api_resume(call);
     }
     grpc_call_unref(call);
     return true;

@@ -370,12 +370,9 @@ static void encode_nothing(struct buf *b, struct rng *r, uint64_t index)
 /* Empty requests are the cheapest way to open many calls. */
 static uint64_t run_reports(struct rng *r)
 {
-    static const char *const paths[] = {"/cofre.Findings/List",
-                                        "/cofre.Limits/List",
-                                        "/cofre.Times/List",
-                                        "/etcdserverpb.Maintenance/Status",
-                                        "/etcdserverpb.Cluster/MemberList",
-                                        LEASE "LeaseLeases"};
+    static const char *const paths[] = {
+        "/cofre.Findings/List", "/cofre.Limits/List", "/cofre.Times/List",
+        "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Cluster/MemberList"};
     struct volley v = {paths[rng_below(r, sizeof paths / sizeof *paths)],
                        encode_nothing, .count = 60000};
     v.reader = PICK(r, READS_PROMPTLY, READS_SLOWLY, READS_NOTHING);

@@ -176,7 +176,7 @@ static void sharing_run(void *ctx, struct fair_waiter *w)
     struct sharing_call *d = container_of(w, struct sharing_call, waiter);
     struct grpc_call *call = d->refuse_ms ? d->call : grpc_call_ref(d->call);
     sharing_open(d);
-    grpc_call_resume(call);
+    api_resume(call);
     grpc_call_unref(call);
 }
 

@@ -12,6 +12,7 @@
 enum {
     HISTORY_CHANGES_MAX = 100,
     CHANGE_BYTES = 160, /* the memory of a change with a typical caller */
+    LOOKED_UP_BYTES_MAX = 4 << 20,
     ANSWER_BYTES_MAX = 4 << 20,
     ANSWER_TIMEOUT_MS = 1000,
 };
@@ -59,6 +60,9 @@ static int key_history_read(const struct timeline *t, struct arena *arena,
     int64_t limit = rq->limit > 0 && rq->limit < HISTORY_CHANGES_MAX
                         ? rq->limit
                         : HISTORY_CHANGES_MAX;
+    /* Each look-up hashes or compares the whole key. */
+    int64_t affordable = 1 + (int64_t)(LOOKED_UP_BYTES_MAX / (key.size + 1));
+    limit = limit < affordable ? limit : affordable;
     int64_t at = mvcc_revision(node_mvcc(t->node));
     if (rq->before_revision > 0 && rq->before_revision <= at) {
         at = rq->before_revision - 1;

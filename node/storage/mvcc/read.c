@@ -219,6 +219,7 @@ int mvcc_change_at(struct mvcc *m, struct slice key, int64_t revision,
     if (err || key.size == 0) {
         return err ? err : ERR_KEY_NOT_FOUND;
     }
+    m->work += MVCC_ROW_WORK + key.size;
     struct mvcc_version v;
     struct mvcc_rec *rec = find_rec(m, key, revision);
     if (rec) {
