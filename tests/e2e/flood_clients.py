@@ -3,6 +3,8 @@
     flood_clients.py pings PORT COUNT
     flood_clients.py events PORT COUNT COMMAND...
     flood_clients.py heads PORT COUNT
+    flood_clients.py pages PORT COUNT TARGET
+    flood_clients.py unread PORT COUNT TARGET
     flood_clients.py waits PORT COUNT COMMAND...
     flood_clients.py repeats PORT COUNT METHOD TARGET
 
@@ -10,6 +12,8 @@ pings sends 1 MB of pings on each websocket, and reads nothing.
 events opens event streams for /kv/a/, runs the command, and reads until each stream has had an
 event or is closed. It prints the number of streams with an event.
 heads begins HTTP/2 requests with long URLs over TLS, and never sends their bodies.
+pages sends GET requests over HTTP/2 and TLS, and grants no window for their responses.
+unread sends 12 GET requests on each HTTP/1.1 connection over TLS, and reads one byte.
 waits waits for a key with requests that have large bodies, and then runs the command.
 repeats sends one request on each connection, and prints the status of each response.
 """
@@ -69,30 +73,67 @@ def events(port, count, *command):
     print(served)
 
 
-def heads(port, count):
-    def frame(kind, flags, stream, data):
-        return len(data).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + data
+def frame(kind, flags, stream, data):
+    return len(data).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + data
 
+
+def tls_context(protocol):
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+    tls.set_alpn_protocols([protocol])
+    return tls
+
+
+def connect_http2(port, settings):
+    connection = tls_context("h2").wrap_socket(socket.create_connection(("127.0.0.1", int(port)), HANG_SECONDS))
+    connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, settings))
+    return connection
+
+
+def ping(connection):
+    """The node has read all requests when it answers. False: it has closed the connection."""
+    connection.sendall(frame(6, 0, 0, b"finished"))
+    received = b""
+    while b"finished" not in received:
+        data = connection.recv(1 << 16)
+        if not data:
+            return False
+        received = received[-8:] + data
+    return True
+
+
+def heads(port, count):
     # HPACK: PUT, https, an authority, and a path of 127 + 250 * 128 bytes.
     path = b"/kv/".ljust(127 + 250 * 128, b"k")
     head = b"\x02\x03PUT\x87\x01\x01h\x04\x7f\x80\xfa\x01" + path
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
-    tls.set_alpn_protocols(["h2"])
     connections = []
     for _ in range(int(count) // 100):
-        connection = tls.wrap_socket(socket.create_connection(("127.0.0.1", int(port)), HANG_SECONDS))
+        connection = connect_http2(port, b"")
         connections.append(connection)
-        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, b""))
         for stream in range(1, 200, 2):
             connection.sendall(frame(1, 0, stream, head[:16384]) + frame(9, 4, stream, head[16384:]))
-        # The node has read all requests when it answers this PING.
-        connection.sendall(frame(6, 0, 0, b"finished"))
-        received = b""
-        while b"finished" not in received:
-            data = connection.recv(1 << 16)
-            assert data, "the node has closed the connection"
-            received += data
+        assert ping(connection), "the node has closed the connection"
+
+
+def pages(port, count, target):
+    # HPACK: GET, https, an authority, the path, and a header of 127 + 26 * 128 bytes.
+    head = b"\x82\x87\x01\x01h\x04" + bytes([len(target)]) + target.encode()
+    head += b"\0\x01x\x7f\x80\x1a" + b"x" * (127 + 26 * 128)
+    connection = connect_http2(port, b"\0\x04\0\0\0\0")
+    with contextlib.suppress(ConnectionError, ssl.SSLEOFError):
+        for first in range(1, 2 * int(count), 2000):
+            connection.sendall(b"".join(frame(1, 5, stream, head) for stream in range(first, first + 2000, 2)))
+            if not ping(connection):
+                break
+
+
+def unread(port, count, target):
+    tls, connections = tls_context("http/1.1"), []
+    for _ in range(int(count)):
+        connections.append(tls.wrap_socket(connect(port, "")))
+        with contextlib.suppress(ConnectionError, ssl.SSLEOFError):
+            connections[-1].sendall(f"GET {target} HTTP/1.1\r\nHost: h\r\n\r\n".encode() * 12)
+            connections[-1].recv(1)
 
 
 def waits(port, count, *command):
@@ -110,5 +151,5 @@ def repeats(port, count, method, target):
 
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-KINDS = {"pings": pings, "events": events, "heads": heads, "waits": waits, "repeats": repeats}
+KINDS = {kind.__name__: kind for kind in (pings, events, heads, pages, unread, waits, repeats)}
 KINDS[sys.argv[1]](*sys.argv[2:])

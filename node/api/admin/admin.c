@@ -8,14 +8,20 @@
 
 enum { HANGUP_POLL_MS = 500 };
 
+uint32_t admin_connections_max(uint64_t memory_bytes)
+{
+    uint64_t places = memory_bytes / ADMIN_MEMORY_PER_CONNECTION;
+    return places < ADMIN_CONNECTIONS_MAX ? (uint32_t)places
+                                          : ADMIN_CONNECTIONS_MAX;
+}
+
 int admin_new(const struct admin_config *config, struct admin **ret_admin)
 {
     struct admin *a = mem_zalloc(sizeof *a);
     a->config = *config;
-    uint64_t places = config->memory_bytes / ADMIN_MEMORY_PER_CONNECTION;
-    a->connections_max = places < ADMIN_CONNECTIONS_MAX ? (uint32_t)places
-                                                        : ADMIN_CONNECTIONS_MAX;
+    a->connections_max = admin_connections_max(config->memory_bytes);
     a->callbacks = config->callbacks;
+    buf_init(&a->metrics_text, ADMIN_BODY_MAX);
     list_init(&a->requests);
     list_init(&a->exchanges);
     list_init(&a->http2_spares);
@@ -48,6 +54,7 @@ void admin_free(struct admin *a)
     }
     admin_port_close(a->client);
     admin_port_close(a->metrics);
+    buf_release(&a->metrics_text);
     free(a);
 }
 
@@ -68,6 +75,7 @@ bool admin_is_busy(const struct admin *a)
 
 void admin_tick(struct admin *a, uint64_t now_ms)
 {
+    buf_release(&a->metrics_text);
     if (now_ms - a->hangup_poll_ms >= HANGUP_POLL_MS) {
         a->hangup_poll_ms = now_ms;
         admin_exchange_find_hangups(a);

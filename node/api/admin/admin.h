@@ -204,6 +204,8 @@ struct admin_http2 {
     struct grpc_pages handler; /* grpc_server_config.pages points here */
     struct loop *loop;
     struct admin *const *admin;
+    atomic_uint stream_count; /* also those whose response is not read yet */
+    uint32_t streams_max;
 };
 /* *admin is NULL while there is none. */
 void admin_http2_init(struct admin_http2 *server, struct loop *l,

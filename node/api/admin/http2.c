@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "base/http_date.h"
+#include "base/machine.h"
 #include "base/mem.h"
 #include "h2/h2.h"
 #include "internal.h"
@@ -20,12 +21,15 @@
 /* Bytes of a request's body after which the client is paused until admin's loop
  * has taken them. */
 enum { UPLOAD_BYTES = 1 << 20 };
+/* A connection may have so many streams even if others use up the limit. */
+enum { FEW_STREAMS = 4 };
 
 struct http2_page {
     atomic_uint refs; /* the stream's, the request's, and one for each note */
     struct admin_http2 *server;
     struct loop *stream_loop;
-    /* The method, the target and the client's address; then the headers. */
+    /* The method, the target and the client's address; then the headers. NULL:
+     * the request was rejected on the stream's loop. */
     const char **texts;
     bool is_head;
 
@@ -76,16 +80,6 @@ static void http2_post(struct loop *to, struct http2_note note)
 {
     atomic_fetch_add(&note.page->refs, 1);
     loop_call(to, http2_run_note, mem_dup(&note, sizeof note));
-}
-
-static struct h2_chunk *http2_chunk_of(struct slice data)
-{
-    if (data.size == 0) {
-        return NULL;
-    }
-    struct h2_chunk *chunk = h2_chunk_new(NULL, data.size);
-    memcpy(chunk->data, data.data, data.size);
-    return chunk;
 }
 
 /* ---- the response, on the stream's loop ---- */
@@ -153,6 +147,20 @@ static void http2_resume_upload(struct http2_page *p, struct http2_note *n)
 
 /* ---- on admin's loop ---- */
 
+/* The data counts as unread while it is on its way to the stream's loop. */
+static struct h2_chunk *http2_response_of(const struct http2_page *p,
+                                          struct slice data)
+{
+    if (data.size == 0) {
+        return NULL;
+    }
+    struct h2_chunk *chunk = h2_chunk_new(NULL, 0);
+    struct bytes *copy = bytes_copy(data);
+    h2_chunk_set_tail(chunk, copy, p->admin->config.unread);
+    bytes_unref(copy);
+    return chunk;
+}
+
 static void http2_respond(void *ctx, int status, const char *const *headers,
                           const struct slice *body)
 {
@@ -175,7 +183,7 @@ static void http2_respond(void *ctx, int status, const char *const *headers,
     }
     http2_post(p->stream_loop,
                (struct http2_note){p, http2_send,
-                                   body ? http2_chunk_of(*body) : NULL,
+                                   body ? http2_response_of(p, *body) : NULL,
                                    admin_headers_copy(all), body != NULL});
 }
 
@@ -183,7 +191,7 @@ static void http2_write(void *ctx, struct slice data)
 {
     struct http2_page *p = ctx;
     http2_post(p->stream_loop,
-               (struct http2_note){p, http2_send, http2_chunk_of(data)});
+               (struct http2_note){p, http2_send, http2_response_of(p, data)});
     p->written += data.size;
     if (p->written > admin_out_high(p->admin->config.unread)) {
         p->written = 0;
@@ -352,6 +360,12 @@ static void *http2_on_begin(void *ctx, struct loop *l, struct h2_stream *st,
     p->stream_loop = l;
     p->stream = st;
     p->is_head = slice_eq_str(rq->method, "HEAD");
+    if (atomic_fetch_add(&p->server->stream_count, 1) >=
+            p->server->streams_max &&
+        h2_conn_stream_count(st->conn) > FEW_STREAMS) {
+        h2_stream_reset(st, NGHTTP2_REFUSED_STREAM);
+        return p;
+    }
     p->texts = http2_read_head(rq);
     if (p->texts) {
         if (http2_expects_continue(p->texts + TEXT_HEADERS)) {
@@ -368,11 +382,12 @@ static void *http2_on_begin(void *ctx, struct loop *l, struct h2_stream *st,
 static void http2_on_data(void *page, struct slice data)
 {
     struct http2_page *p = page;
-    if (data.size == 0 || p->stream->is_ended) {
+    if (data.size == 0 || p->texts == NULL || p->stream->is_ended) {
         return;
     }
-    http2_post(p->server->loop,
-               (struct http2_note){p, http2_take_body, http2_chunk_of(data)});
+    struct h2_chunk *chunk = h2_chunk_new(NULL, data.size);
+    memcpy(chunk->data, data.data, data.size);
+    http2_post(p->server->loop, (struct http2_note){p, http2_take_body, chunk});
     p->uploaded += data.size;
     if (p->uploaded > UPLOAD_BYTES) {
         p->uploaded = 0;
@@ -385,7 +400,9 @@ static void http2_on_data(void *page, struct slice data)
 static void http2_on_end(void *page)
 {
     struct http2_page *p = page;
-    http2_post(p->server->loop, (struct http2_note){p, http2_take_end});
+    if (p->texts) {
+        http2_post(p->server->loop, (struct http2_note){p, http2_take_end});
+    }
 }
 
 static void http2_on_drain(void *page)
@@ -402,7 +419,10 @@ static void http2_on_close(void *page)
 {
     struct http2_page *p = page;
     p->stream = NULL;
-    http2_post(p->server->loop, (struct http2_note){p, http2_take_close});
+    atomic_fetch_sub(&p->server->stream_count, 1);
+    if (p->texts) {
+        http2_post(p->server->loop, (struct http2_note){p, http2_take_close});
+    }
     http2_unref(p);
 }
 
@@ -417,4 +437,6 @@ void admin_http2_init(struct admin_http2 *server, struct loop *l,
                                                .ctx = server},
                                    .loop = l,
                                    .admin = admin};
+    server->streams_max =
+        admin_connections_max(machine_memory_bytes()) + 2 * ADMIN_SPARE_MAX;
 }

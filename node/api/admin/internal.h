@@ -33,6 +33,10 @@ struct admin {
     struct admin_stats stats;
     uint64_t hangup_poll_ms;
     uint64_t unread_poll_ms;
+    struct buf metrics_text; /* the last response, until the next tick */
+    uint64_t metrics_ms;
+    uint32_t metrics_count; /* earlier requests at that time */
+    uint64_t next_page_ms;  /* while memory is short; see admin_answer() */
     bool is_stopping;
 };
 
@@ -135,6 +139,8 @@ void admin_route(struct admin_request *rq);
  * one of them. */
 bool admin_checks_route(struct admin_request *rq);
 
+/* admin.c */
+uint32_t admin_connections_max(uint64_t memory_bytes);
 /* port.c: the connections within the limit. NULL has none. */
 uint32_t admin_port_connections(const struct admin_port *port);
 

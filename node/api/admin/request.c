@@ -139,9 +139,28 @@ void admin_reply(struct admin_request *rq, int status,
     admin_request_finish(rq, true);
 }
 
+/* Pages need no login, and may never be read. When responses have used up their
+ * memory, a few large ones still pass, so that monitoring continues. */
+static bool admin_page_has_room(struct admin *a, size_t size)
+{
+    enum { SMALL_BYTES = 4 << 10, PAUSE_MS = 100 };
+    if (size <= SMALL_BYTES || unread_left(a->config.unread) > 0) {
+        return true;
+    }
+    uint64_t now_ms = loop_now_ms(a->config.loop);
+    bool is_due = now_ms >= a->next_page_ms;
+    a->next_page_ms = is_due ? now_ms + PAUSE_MS : a->next_page_ms;
+    return is_due;
+}
+
 void admin_answer(struct admin_request *rq, int status,
                   const char *content_type, struct slice body)
 {
+    if (!admin_page_has_room(rq->admin, body.size)) {
+        status = 503;
+        content_type = ADMIN_TEXT;
+        body = slice_str("too many responses are unread; try again\n");
+    }
     const char *headers[7] = {"Content-Type", content_type};
     size_t n = 2;
     if (rq->no_sniff || (rq->admin->callbacks.route && status >= 400)) {

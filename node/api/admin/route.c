@@ -50,15 +50,23 @@ static void answer_version(struct admin_request *rq)
     buf_release(&b);
 }
 
+/* One pass of the loop may have thousands of requests. All but the first few
+ * get the same text. */
 static void answer_metrics(struct admin_request *rq)
 {
-    struct buf b = BUF_INIT(ADMIN_BODY_MAX);
-    rq->admin->callbacks.metrics(rq->admin->callbacks.ctx, &b);
+    enum { FRESH_MAX = 8 };
+    struct admin *a = rq->admin;
+    uint64_t now_ms = loop_now_ms(a->config.loop);
+    a->metrics_count = now_ms == a->metrics_ms ? a->metrics_count + 1 : 0;
+    a->metrics_ms = now_ms;
+    if (a->metrics_count < FRESH_MAX || a->metrics_text.size == 0) {
+        a->metrics_text.size = 0;
+        a->callbacks.metrics(a->callbacks.ctx, &a->metrics_text);
+    }
     admin_answer(rq, 200,
                  "text/plain; version=0.0.4; charset=utf-8; "
                  "escaping=underscores",
-                 buf_slice(&b));
-    buf_release(&b);
+                 buf_slice(&a->metrics_text));
 }
 
 static void answer_vars(struct admin_request *rq)

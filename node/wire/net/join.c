@@ -10,18 +10,55 @@
 
 #include "net/internal.h"
 
-enum { JOIN_BYTES_HIGH = 256 << 10 };
+enum {
+    JOIN_BYTES_HIGH = 256 << 10,
+    /* Limits what a socket pair holds, which no limit can count. */
+    PAIR_BYTES = 32 << 10,
+};
 
 struct side {
     struct side *other;
     struct conn *conn; /* NULL: closed */
     struct buf out;    /* bytes to send to `conn` */
     bool is_paused;
+    /* Only for a client of conn_decrypt(): */
+    struct unread *limit;
+    struct unread_conn unread;
+    struct timer *timer; /* runs while `unread` has bytes */
+    uint64_t queued;     /* all bytes that were ever added to `out` */
 };
 
 struct join {
     struct side sides[2];
 };
+
+static size_t net_join_unsent(const struct side *s)
+{
+    return s->conn ? s->out.size + conn_backlog(s->conn) : 0;
+}
+
+static void net_join_count_unread(struct side *s)
+{
+    bool was_counted = s->unread.bytes != 0;
+    s->unread.bytes = net_join_unsent(s);
+    unread_report(s->limit, &s->unread);
+    if (s->unread.bytes == 0) {
+        timer_stop(s->timer);
+    } else if (!was_counted) {
+        timer_start(s->timer, UNREAD_CHECK_MS, UNREAD_CHECK_MS);
+    }
+}
+
+static void net_join_check_unread(void *ctx)
+{
+    struct side *s = ctx;
+    net_join_count_unread(s);
+    if (!unread_has_room(s->limit) &&
+        unread_is_stalled(s->limit, &s->unread, s->queued - s->unread.bytes)) {
+        unread_log_closed(s->limit, conn_remote(s->conn), s->unread.bytes);
+        conn_close(s->conn, false);
+    }
+}
 
 static void net_join_on_data(void *ctx, struct slice data)
 {
@@ -31,7 +68,12 @@ static void net_join_on_data(void *ctx, struct slice data)
     }
     buf_append_slice(&to->out, data);
     conn_want_flush(to->conn);
-    if (to->out.size + conn_backlog(to->conn) > JOIN_BYTES_HIGH) {
+    to->queued += data.size;
+    if (to->limit) {
+        net_join_count_unread(to);
+    }
+    if (net_join_unsent(to) >
+        (unread_has_room(to->limit) ? JOIN_BYTES_HIGH : 0)) {
         s->is_paused = true;
         conn_pause(s->conn, true);
     }
@@ -61,6 +103,10 @@ static void net_join_on_closed(void *ctx, int err)
     struct side *s = ctx, *other = s->other;
     s->conn = NULL;
     buf_release(&s->out);
+    if (s->limit) {
+        net_join_count_unread(s);
+        timer_free(s->timer);
+    }
     if (other->conn) {
         conn_want_flush(other->conn);
     } else {
@@ -69,7 +115,7 @@ static void net_join_on_closed(void *ctx, int err)
     }
 }
 
-void conn_join(struct conn *a, struct conn *b)
+static struct join *net_join_new(struct conn *a, struct conn *b)
 {
     static const struct conn_handler handler = {.on_data = net_join_on_data,
                                                 .on_flush = net_join_on_flush,
@@ -84,9 +130,15 @@ void conn_join(struct conn *a, struct conn *b)
     }
     conn_set_handler(a, &handler, &p->sides[0]);
     conn_set_handler(b, &handler, &p->sides[1]);
+    return p;
 }
 
-struct conn *conn_decrypt(struct conn *c)
+void conn_join(struct conn *a, struct conn *b)
+{
+    net_join_new(a, b);
+}
+
+struct conn *conn_decrypt(struct conn *c, struct unread *u)
 {
     int fds[2];
     if (!conn_is_tls(c)) {
@@ -104,7 +156,12 @@ struct conn *conn_decrypt(struct conn *c)
         conn_close(c, false);
         return NULL;
     }
-    conn_join(c, inner);
+    struct side *client = &net_join_new(c, inner)->sides[0];
+    if (u) {
+        client->limit = u;
+        client->timer = timer_new(c->loop, net_join_check_unread, client);
+    }
+    setsockopt(fds[1], SOL_SOCKET, SO_SNDBUF, &(int){PAIR_BYTES}, sizeof(int));
     struct conn *plain = net_conn_new(c->loop, fds[1]);
     if (plain == NULL) {
         close(fds[1]); /* The end of file closes the joined connections. */

@@ -22,6 +22,7 @@
 
 #include "base/buf.h"
 #include "base/list.h"
+#include "base/unread.h"
 
 struct loop;
 
@@ -177,8 +178,9 @@ struct conn *conn_adopt(struct loop *l, int fd);
 int conn_detach_fd(struct conn *c);
 /* Returns a connection without TLS that carries the plain bytes of `c`: `c`
  * itself, or one end of a socket pair. NULL: out of file descriptors; `c` is
- * closed. */
-struct conn *conn_decrypt(struct conn *c);
+ * closed. Output that the client has not read counts in `u`, which may be
+ * NULL. */
+struct conn *conn_decrypt(struct conn *c, struct unread *u);
 /* Moves a connection to another loop, whose thread then calls `arrived`. If
  * that is the connection's own loop, `arrived` runs immediately. Only on the
  * thread of the connection's loop and before any on_data. `arrived` is not

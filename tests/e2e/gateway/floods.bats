@@ -93,3 +93,16 @@ put_escapes() { # KEY BYTES
     kill "$(<"$DIR/waiters.pid")"
     wait_for 60 curl -sf -d 1 "$(node_url 1)$target"
 }
+
+@test "HTTP/2 requests whose responses are not read" {
+    flood pages "$TLS_PORT" 60000 /version
+    peak_is_below 200
+    flood pages "$TLS_PORT" 10000 /metrics
+    peak_is_below 400
+}
+
+@test "HTTP/1.1 clients with TLS that do not read" {
+    head -c 65000 /dev/urandom | ctl put a
+    flood unread "$TLS_PORT" 1200 /kv/a
+    peak_is_below 350
+}

@@ -92,7 +92,6 @@ static void only_the_work_of_the_greedy_client_waits(void **state)
 
     /* Calls that are released together grow when they are decoded. */
     static struct unread unread = {.max = 1 << 20};
-    fake.api->config.unread = &unread;
     while (!is_held(put_path, "10.0.0.1")) {
     }
     struct grpc_call grows;
@@ -100,6 +99,7 @@ static void only_the_work_of_the_greedy_client_waits(void **state)
     assert_true(intercept(&waits, put_path, "10.0.0.1"));
     arena_alloc(&grows.arena, 2 << 20);
     api_grown(&grows);
+    fake.api->config.unread = &unread;
     pass(100);
     assert_int_equal(waits.code, GRPC_RESOURCE_EXHAUSTED);
     call_end(&grows);

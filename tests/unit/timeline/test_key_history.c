@@ -92,6 +92,20 @@ static void changes_across_deletions(void **state)
     }
 }
 
+static void a_long_key_has_short_pages_that_count_as_work(void **state)
+{
+    static char key[1500000];
+    struct grpc_call c;
+    memset(key, 'k', sizeof key - 1);
+    for (int i = 0; i < 5; i++) {
+        change(key, "1", ":a");
+    }
+    uint64_t work = mvcc_work(fake.store.mvcc);
+    ask_alone(&c, key, 0, 0);
+    check(&c, "6:a 5:a 4:a +");
+    assert_true(mvcc_work(fake.store.mvcc) - work > 3 * sizeof key);
+}
+
 /* What a compaction keeps is listed, whether or not it has deleted the rest. */
 static void compacted_changes(void **state)
 {
@@ -185,6 +199,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         FEATURE_TEST(changes_across_deletions),
         FEATURE_TEST(compacted_changes),
+        FEATURE_TEST(a_long_key_has_short_pages_that_count_as_work),
         FEATURE_TEST(callers_from_other_members),
         FEATURE_TEST(queries_take_turns),
     };
