@@ -19,11 +19,11 @@ struct observer {
     struct replica_read read;
     bool reading;
     struct watch_stream *watch;
-    bool any;  /* the whole prefix is watched, until the first put */
-    bool over; /* the current watch is finished */
-    /* The key to watch next, in `next_events`; NULL: search for the leader. */
-    struct slice next;
-    struct bytes *next_events;
+    bool any;        /* the whole prefix is watched, until the first put */
+    bool over;       /* the current watch is finished */
+    struct buf next; /* the key to watch next; empty: search for the leader */
+    size_t next_charged;
+    bool is_next_too_large;
     int64_t next_revision;
     struct api_wait wake;
 };
@@ -72,8 +72,19 @@ static struct event api_observe_decode(struct slice message)
     return e;
 }
 
-static void api_observe_take_event(struct observer *o, struct bytes *events,
-                                   const struct event *e)
+/* The call is charged for the longest key that it has kept. */
+static void api_observe_keep_key(struct observer *o, struct slice key)
+{
+    size_t more = key.size > o->next_charged ? key.size - o->next_charged : 0;
+    o->is_next_too_large = more && api_charge(o->stream->call, more) != 0;
+    if (!o->is_next_too_large) {
+        o->next_charged += more;
+        o->next = (struct buf)BUF_INIT(key.size);
+        buf_append_slice(&o->next, key);
+    }
+}
+
+static void api_observe_take_event(struct observer *o, const struct event *e)
 {
     if (!e->deleted) {
         send_kv(o, e->mod_revision, e->kv);
@@ -81,8 +92,7 @@ static void api_observe_take_event(struct observer *o, struct bytes *events,
     if (o->any && !e->deleted) {
         o->over = true;
         o->next_revision = e->mod_revision + 1;
-        o->next = e->key;
-        o->next_events = bytes_ref(events);
+        api_observe_keep_key(o, e->key);
     } else if (!o->any && e->deleted) {
         o->over = true;
     }
@@ -107,7 +117,7 @@ static bool api_observe_emit(void *ctx, const struct watch_response *r)
     while (!o->over && proto_next(&rest, &f) > 0) {
         if (f.number == WATCH_RESPONSE_EVENTS && f.wire == PROTO_BYTES) {
             struct event e = api_observe_decode(f.bytes);
-            api_observe_take_event(o, r->events, &e);
+            api_observe_take_event(o, &e);
         }
     }
     o->over = o->over || r->canceled;
@@ -179,16 +189,18 @@ static bool api_observe_go_on(struct api_wait *w)
 {
     struct observer *o = container_of(w, struct observer, wake);
     api_observe_stop_watching(o);
-    if (o->next_events == NULL) {
+    struct buf key = o->next;
+    o->next = (struct buf){0};
+    if (o->is_next_too_large) {
+        api_fail(o->stream->call, API_WATCH_KEYS_TOO_LARGE);
+    } else if (key.size == 0) {
         api_observe_look(o);
-        return true;
+    } else {
+        struct watch_create one = {.key = buf_slice(&key),
+                                   .start_revision = o->next_revision};
+        api_observe_watch(o, &one, false);
     }
-    struct bytes *events = o->next_events;
-    o->next_events = NULL;
-    struct watch_create one = {.key = o->next,
-                               .start_revision = o->next_revision};
-    api_observe_watch(o, &one, false);
-    bytes_unref(events);
+    buf_release(&key);
     return true;
 }
 
@@ -256,7 +268,7 @@ void api_observe_end(struct grpc_call *call)
             replica_read_cancel(stream->api->config.replica, &o->read);
         }
         api_observe_stop_watching(o);
-        bytes_unref(o->next_events);
+        buf_release(&o->next);
         stream->state = NULL;
         free(o);
     }

@@ -61,6 +61,7 @@ static int api_read_choose_branch(struct read_call *r, struct mvcc *m)
     if (err || !r->compares.done) {
         return err;
     }
+    buf_release(&r->compares.from);
     bool holds = r->compares.holds;
     Pb__RequestOp **ops = holds ? r->txn->success : r->txn->failure;
     size_t count = holds ? r->txn->n_success : r->txn->n_failure;
@@ -152,8 +153,9 @@ static bool api_read_fits_allowance(struct read_call *r)
     struct api_ranges *ranges = &r->ranges;
     const struct apply_range_job *job =
         ranges->at < ranges->count ? &ranges->jobs[ranges->at] : NULL;
-    uint64_t bytes = ranges->parts.size + ranges->body->size +
-                     (job ? apply_range_held_bytes(job) : 0);
+    uint64_t bytes = !r->has_jobs ? r->compares.from.capacity
+                                  : ranges->parts.size + ranges->body->size +
+                                        (job ? apply_range_held_bytes(job) : 0);
     if (job && job->is_store_pinned ? api_room_take_alone(r->base.call, bytes)
                                     : api_room_take(r->base.call, bytes)) {
         return true;
@@ -183,8 +185,7 @@ static bool api_read_next_slice(struct read_call *r)
     if (r->has_jobs) {
         err = api_read_on_loop(a, call, ranges);
     }
-    if (err == 0 && r->is_rationed && r->has_jobs &&
-        !api_read_fits_allowance(r)) {
+    if (err == 0 && r->is_rationed && !api_read_fits_allowance(r)) {
         return true;
     }
     if (err == ERR_COMPACTED &&
@@ -200,7 +201,9 @@ static bool api_read_next_slice(struct read_call *r)
         err = API_HTTP_RESPONSE_TOO_LARGE;
     }
     if (err == 0 && (!r->has_jobs || ranges->at < ranges->count)) {
-        err = r->has_jobs ? api_ranges_count(ranges) : 0;
+        err = r->has_jobs
+                  ? api_ranges_count(ranges)
+                  : api_parts_count(&ranges->parts, r->compares.from.capacity);
         if (err == 0) {
             return false;
         }

@@ -94,8 +94,9 @@ void api_session_begin(struct api_session *s, int64_t lease,
 }
 
 /* ---- transactions ---- */
-void api_session_txn(struct api_session *s, const Pb__TxnRequest *txn,
-                     uint64_t cost, void (*proceed)(struct api_call *c))
+static void api_session_write(struct api_session *s, const Pb__TxnRequest *txn,
+                              uint64_t cost,
+                              void (*applied)(struct api_call *c))
 {
     struct api_call *c = &s->base;
     int err = api_check_quota(c->api, cost);
@@ -111,10 +112,16 @@ void api_session_txn(struct api_session *s, const Pb__TxnRequest *txn,
     protobuf_c_message_pack(&txn->base, data);
     struct apply_write w = {.message = slice_of(data, size)};
     w.txn = grpc_unpack(c->call, &pb__txn_request__descriptor, w.message);
-    s->proceed = proceed;
     if (w.txn) {
-        api_write(c, &w, api_session_applied);
+        api_write(c, &w, applied);
     }
+}
+
+void api_session_txn(struct api_session *s, const Pb__TxnRequest *txn,
+                     uint64_t cost, void (*proceed)(struct api_call *c))
+{
+    s->proceed = proceed;
+    api_session_write(s, txn, cost, api_session_applied);
 }
 
 /* Returns the last field of the message with this number; all zeros: none. */
@@ -171,6 +178,12 @@ static void session_key_existed(struct api_session *s)
         !slice_eq(s->value, session_find_field(kv, KEY_VALUE_VALUE).bytes);
 }
 
+static void session_go_on(struct api_call *c)
+{
+    api_session_of(c)->next(api_session_of(c));
+}
+
+/* The response may have a large value, so it is freed before the call waits. */
 static void session_entered(struct api_call *c)
 {
     struct api_session *s = api_session_of(c);
@@ -179,7 +192,7 @@ static void session_entered(struct api_call *c)
         session_key_existed(s);
     }
     buf_release(&c->out.body);
-    s->next(s);
+    api_call_await(c, API_NEEDS_TIME, session_go_on);
 }
 
 void api_session_enter(struct api_session *s,
@@ -213,5 +226,6 @@ void api_session_enter(struct api_session *s,
     txn.success = (Pb__RequestOp *[]){&then};
     txn.failure = (Pb__RequestOp *[]){&other};
     txn.n_compare = txn.n_success = txn.n_failure = 1;
-    api_session_txn(s, &txn, apply_cost_put(s->key, s->value), session_entered);
+    api_session_write(s, &txn, apply_cost_put(s->key, s->value),
+                      session_entered);
 }

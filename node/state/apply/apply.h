@@ -174,7 +174,7 @@ int apply_range_begin(struct mvcc *m, const struct proto_range *range,
  * ERR_CORRUPT; ERR_IO. */
 int apply_range_step(struct mvcc *m, struct apply_range_job *job,
                      struct buf *body);
-/* The memory that a sorted Range holds between two steps. */
+/* The memory that a Range holds between two steps. */
 size_t apply_range_held_bytes(const struct apply_range_job *job);
 void apply_range_end(struct apply_range_job *job);
 /* Executes a whole Range. */

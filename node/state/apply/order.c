@@ -332,7 +332,7 @@ static int apply_order_send(struct mvcc *m, struct apply_range_job *job,
 
 size_t apply_range_held_bytes(const struct apply_range_job *job)
 {
-    return job->order ? job->order->bytes : 0;
+    return job->from.capacity + (job->order ? job->order->bytes : 0);
 }
 
 void apply_order_free(struct apply_order *o)

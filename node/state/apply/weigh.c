@@ -63,7 +63,9 @@ static void weigh_add(struct weigh_walk *w, struct apply_span span)
 static void weigh_add_put(struct weigh_walk *w, const struct proto_put *put)
 {
     uint32_t copies = put->ignore_value ? KEPT_VALUE_COPIES : put->prev_kv;
-    uint64_t lease_work = apply_revocation_work(w->apply, put->lease);
+    /* A lease without keys counts too, since pending puts may attach some. */
+    uint64_t lease_work =
+        apply_revocation_work(w->apply, put->lease) + (put->lease != 0);
     if (lease_work > w->shape.lease_work) {
         w->shape.lease_work = lease_work;
     }

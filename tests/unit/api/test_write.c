@@ -179,6 +179,26 @@ static void leases_stay_small_enough_to_be_revoked(void **state)
     assert_int_equal(lease_count(fake.lessor), 0);
 }
 
+static void pending_puts_count_for_a_lease_without_keys(void **state)
+{
+    enum { LIMIT = 100000, COUNT = LIMIT / ROW * 3 / 4 };
+    static struct grpc_call calls[COUNT];
+    int64_t ttl_s;
+    fake.api->config.write_work_max = LIMIT;
+    assert_int_equal(lease_grant(fake.lessor, 1, 10, fake.now_ms, &ttl_s), 0);
+    for (int i = 0; i < COUNT; i++) {
+        Pb__RequestOp *op = put(arena_printf(&tx_arena, "%d", i), "");
+        op->request_put->lease = 1;
+        SEND(&calls[i], "a", op);
+    }
+    apply_all_writes();
+    assert_in_range(apply_revocation_work(fake.api->config.apply, 1), LIMIT / 2,
+                    LIMIT);
+    for (int i = 0; i < COUNT; i++) {
+        call_end(&calls[i]);
+    }
+}
+
 static Pb__RequestOp *random_op(struct rng *r, int place)
 {
     /* Puts and deletions of one Txn must not overlap. */
@@ -500,6 +520,7 @@ int main(void)
         TEST(too_much_work_is_rejected_before_it_is_proposed),
         TEST(heavy_writes_take_turns_and_light_ones_pass),
         TEST(leases_stay_small_enough_to_be_revoked),
+        TEST(pending_puts_count_for_a_lease_without_keys),
         TEST(the_reservation_covers_the_work),
         TEST(short_of_memory_long_reads_with_small_responses_end),
         TEST(short_of_memory_only_the_heaviest_writes_wait),
