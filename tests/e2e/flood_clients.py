@@ -5,6 +5,7 @@
     flood_clients.py heads PORT COUNT
     flood_clients.py pages PORT COUNT TARGET
     flood_clients.py unread PORT COUNT TARGET
+    flood_clients.py uploads PORT COUNT
     flood_clients.py waits PORT COUNT COMMAND...
     flood_clients.py repeats PORT COUNT METHOD TARGET
 
@@ -14,6 +15,7 @@ event or is closed. It prints the number of streams with an event.
 heads begins HTTP/2 requests with long URLs over TLS, and never sends their bodies.
 pages sends GET requests over HTTP/2 and TLS, and grants no window for their responses.
 unread sends 12 GET requests on each HTTP/1.1 connection over TLS, and reads one byte.
+uploads leaves bodies unfinished, and checks that an idle websocket still works afterwards.
 waits waits for a key with requests that have large bodies, and then runs the command.
 repeats sends one request on each connection, and prints the status of each response.
 """
@@ -26,6 +28,10 @@ import subprocess
 import sys
 
 HANG_SECONDS = 120
+WEBSOCKET = (
+    "GET /v3/watch HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+    "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+)
 
 
 def connect(port, request):
@@ -40,11 +46,7 @@ def connect(port, request):
 
 
 def pings(port, count):
-    request = (
-        "GET /v3/watch HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
-        "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
-    )
-    connections = [connect(port, request) for _ in range(int(count))]
+    connections = [connect(port, WEBSOCKET) for _ in range(int(count))]
     for connection in connections:
         assert connection.recv(4096).startswith(b"HTTP/1.1 101")
         connection.sendall((b"\x89\xfd\0\0\0\0" + b"p" * 125) * 8000)
@@ -136,6 +138,23 @@ def unread(port, count, target):
             connections[-1].recv(1)
 
 
+def uploads(port, count):
+    def watch():
+        message = b'{"create_request": {"key": "YQ=="}}'
+        websocket.sendall(bytes([0x81, 0x80 | len(message), 0, 0, 0, 0]) + message)
+        response = websocket.recv(4096)
+        assert b'"created":true' in response, response
+
+    websocket = connect(port, WEBSOCKET)
+    assert websocket.recv(4096).startswith(b"HTTP/1.1 101")
+    watch()
+    request = "POST /v3/kv/put HTTP/1.1\r\nHost: h\r\nContent-Length: 60000\r\n\r\n" + " " * 59000
+    connections = [connect(port, request) for _ in range(int(count))]
+    connections[-1].sendall(b" " * 1000)
+    connections[-1].recv(1)
+    watch()
+
+
 def waits(port, count, *command):
     request = "GET /kv/a?wait HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\n" + "x" * 1000000
     connections = [connect(port, request) for _ in range(int(count))]
@@ -151,5 +170,5 @@ def repeats(port, count, method, target):
 
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-KINDS = {kind.__name__: kind for kind in (pings, events, heads, pages, unread, waits, repeats)}
+KINDS = {kind.__name__: kind for kind in (pings, events, heads, pages, unread, uploads, waits, repeats)}
 KINDS[sys.argv[1]](*sys.argv[2:])

@@ -236,9 +236,20 @@ static void gateway_refuse_body(struct grpc_partial *p)
     }
 }
 
+/* White space after the last message of a stream begins no other. */
+static bool gateway_has_no_message(const struct gateway_call *c)
+{
+    size_t at = 0;
+    while (gateway_takes_many(c) && at < c->body.size &&
+           memchr(" \t\r\n", c->body.data[at], 4)) {
+        at++;
+    }
+    return at == c->body.size;
+}
+
 static void gateway_count_body(struct gateway_call *c)
 {
-    if (c->body.size == 0) {
+    if (gateway_has_no_message(c)) {
         gateway_drop_body(c);
     } else if (!grpc_server_count_partial(c->gateway->config.server,
                                           &c->partial, c->body.capacity,
@@ -280,10 +291,13 @@ void gateway_body(struct gateway_call *c, struct slice data)
 
 void gateway_body_end(struct gateway_call *c)
 {
-    /* A complete JSON body only waits for its turn, and is not evicted. */
+    /* A complete JSON body only waits for its turn. It can still be evicted if
+     * it may be using the reserve for small requests. */
     if (c->partial.bytes && !c->key) {
+        bool is_small = c->body.size <= GRPC_PARTIAL_SMALL_BYTES;
         grpc_server_count_partial(c->gateway->config.server, &c->partial,
-                                  c->body.size, NULL);
+                                  c->body.size,
+                                  is_small ? gateway_refuse_body : NULL);
     }
     c->has_body_ended = true;
     if (c->key) {

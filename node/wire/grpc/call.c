@@ -52,6 +52,7 @@ static void grpc_call_recycle(struct grpc_call *c)
     buf_release(&c->reader.body);
     buf_release(&c->inflated);
     buf_release(&c->held);
+    s->head_bytes -= c->head_bytes;
     c->head_bytes = 0;
     c->is_awaited = false;
     grpc_call_count_partial(c);

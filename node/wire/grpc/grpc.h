@@ -180,6 +180,8 @@ struct grpc_partial {
 bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
                                size_t bytes,
                                void (*evict)(struct grpc_partial *p));
+/* Requests up to this size may use a reserve. */
+enum { GRPC_PARTIAL_SMALL_BYTES = 64 << 10 };
 #define GRPC_PARTIAL_TEXT "grpc: too many bytes of incomplete messages"
 
 /* The part of the time since the last call in which the busiest of the server's

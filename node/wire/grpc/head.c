@@ -209,10 +209,15 @@ static void grpc_head_count(struct grpc_call *c)
     if (c->arena.used <= GRPC_LONG_HEAD_BYTES) {
         return;
     }
+    struct grpc_server *s = c->server;
+    s->head_bytes -= c->head_bytes;
     c->head_bytes = (c->arena.used - GRPC_LONG_HEAD_BYTES) *
                     (grpc_head_may_be_page(c) ? PAGE_COPIES : 1);
     grpc_call_count_partial(c);
-    if (c->server->partial_bytes > c->server->partial_bytes_max) {
+    s->head_bytes += c->head_bytes;
+    /* Heads cannot be evicted, so they leave half of the limit to messages. */
+    if (s->partial_bytes > s->partial_bytes_max ||
+        s->head_bytes > s->partial_bytes_max / 2) {
         h2_stream_reset(&c->stream, NGHTTP2_ENHANCE_YOUR_CALM);
     }
 }

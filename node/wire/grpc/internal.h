@@ -175,6 +175,7 @@ struct grpc_server {
     struct list waiting_locals; /* see grpc_local_may_copy() */
     size_t copied_bytes;
     struct timer *local_timer;
+    size_t head_bytes;   /* the sum over all calls */
     int64_t local_bytes; /* the part of unread.used that local calls hold */
     struct grpc_call *free_calls;
     uint32_t free_call_count;

@@ -7,7 +7,6 @@
 #include "grpc/internal.h"
 
 enum {
-    SMALL_BYTES = 64 << 10,
     /* For example a call whose message follows in the same packet. */
     TINY_BYTES = 16 << 10,
     STALE_MS = 2000,
@@ -59,11 +58,13 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
             s->config.unread ? atomic_load(&s->config.unread->waits) : 0;
         timer_start(s->eviction_timer, STALE_CHECK_MS, 0);
     }
-    if (more > 0 && bytes > SMALL_BYTES && grpc_partial_exceeds_grant(s) &&
-        unread_is_full(s->config.unread)) {
+    if (more > 0 && bytes > GRPC_PARTIAL_SMALL_BYTES &&
+        grpc_partial_exceeds_grant(s) && unread_is_full(s->config.unread)) {
         return false;
     }
-    size_t sixteenths = bytes <= TINY_BYTES ? 4 : bytes <= SMALL_BYTES ? 3 : 0;
+    size_t sixteenths = bytes <= TINY_BYTES                 ? 4
+                        : bytes <= GRPC_PARTIAL_SMALL_BYTES ? 3
+                                                            : 0;
     return s->partial_bytes <= grpc_partial_limit(s, sixteenths);
 }
 
@@ -85,7 +86,7 @@ static struct grpc_partial *grpc_partial_find_victim(struct grpc_server *s,
         if (!is_crowded && !is_stale) {
             break;
         }
-        if (is_crowded || p->bytes > SMALL_BYTES) {
+        if (is_crowded || p->bytes > GRPC_PARTIAL_SMALL_BYTES) {
             return p;
         }
     }

@@ -106,3 +106,7 @@ put_escapes() { # KEY BYTES
     flood unread "$TLS_PORT" 1200 /kv/a
     peak_is_below 350
 }
+
+@test "unfinished uploads do not end an idle websocket" {
+    flood uploads "$(<"$DIR/1.client")" 3500
+}

@@ -383,6 +383,28 @@ static void a_read_ends_when_its_client_cannot_receive_it(void **state)
                 KEYS * (ROW + VALUE_BYTES) / 2);
 }
 
+static void the_position_of_a_read_counts_as_its_memory(void **state)
+{
+    static char key[1 << 20];
+    struct grpc_call c;
+    fake.api->config.request_bytes_max = 2 * sizeof key;
+    memset(key, 'k', sizeof key - 1);
+    for (key[1] = 'a'; key[1] < 'f'; key[1]++) {
+        SEND(&c, "a", put(key, ""));
+        apply_all_writes();
+        expect_and_end(&c, GRPC_OK);
+    }
+    struct apply_range_job job;
+    struct buf body = BUF_INIT(SIZE_MAX);
+    const struct proto_range range = {.key = slice_str("k"),
+                                      .end = slice_str("l")};
+    assert_int_equal(apply_range_begin(fake.store.mvcc, &range, &job), 0);
+    assert_int_equal(apply_range_step(fake.store.mvcc, &job, &body), 0);
+    assert_true(apply_range_held_bytes(&job) >= sizeof key - 1);
+    apply_range_end(&job);
+    buf_release(&body);
+}
+
 static void a_limit_may_select_the_largest_values(void **state)
 {
     enum { LARGE = 10, LARGE_BYTES = 100000 };
@@ -525,6 +547,7 @@ int main(void)
         TEST(short_of_memory_long_reads_with_small_responses_end),
         TEST(short_of_memory_only_the_heaviest_writes_wait),
         TEST(heavy_revocations_wait_and_are_not_rejected),
+        TEST(the_position_of_a_read_counts_as_its_memory),
         TEST(a_limit_may_select_the_largest_values),
         TEST(sorting_long_keys_counts_as_work),
         TEST(long_keys_at_the_end_of_a_range_count),
