@@ -67,6 +67,28 @@ static void lock_begin(struct grpc_call *c, const char *name, int64_t lease)
     settle();
 }
 
+static void a_lock_keeps_no_value_while_it_waits_for_its_turn(void **state)
+{
+    struct grpc_call first, again;
+    Pbl__LockRequest q = PBL__LOCK_REQUEST__INIT;
+    grant(1);
+    lock_begin(&first, "l", 1);
+    q.name = data_of("l");
+    q.lease = 1;
+    call_init(&again, "/v3lockpb.Lock/Lock");
+    call_pb(&again, &q);
+    while (list_empty(&fake.proposals)) {
+        api_later_fire(fake.api);
+    }
+    commit();
+    assert_false(again.finished);
+    assert_int_equal(api_call_of(&again)->out.body.capacity, 0);
+    settle();
+    expect(&again, GRPC_OK, "");
+    call_end(&first);
+    call_end(&again);
+}
+
 static void the_log_fails(void **state)
 {
     Pbl__LockRequest q = PBL__LOCK_REQUEST__INIT;
@@ -246,6 +268,23 @@ static void observing_a_long_key_needs_room_for_it(void **state)
     call_end(&o);
 }
 
+static void an_observer_is_charged_for_the_key_that_it_keeps(void **state)
+{
+    static char key[100000] = "e/";
+    struct grpc_call o;
+    observe(&o);
+    settle();
+    mvcc_begin(fake.store.mvcc);
+    mvcc_put(fake.store.mvcc, slice_of(key, sizeof key), slice_str(""), 0,
+             NULL);
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    watch_notify(fake.hub);
+    assert_true(o.charge.bytes > sizeof key);
+    settle();
+    assert_false(o.finished);
+    call_end(&o);
+}
+
 static void observing_fails(void **state)
 {
     struct grpc_call o;
@@ -261,6 +300,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_log_fails),
+        TEST(a_lock_keeps_no_value_while_it_waits_for_its_turn),
         TEST(the_read_after_the_wait_fails),
         TEST(a_candidate_without_a_key_never_leads),
         TEST(a_name_with_too_many_keys_is_rejected),
@@ -268,6 +308,7 @@ int main(void)
         TEST(observing_a_burst),
         TEST(observing_a_long_key_needs_room_for_it),
         TEST(observing_fails),
+        TEST(an_observer_is_charged_for_the_key_that_it_keeps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
