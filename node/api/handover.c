@@ -111,6 +111,7 @@ static struct mvcc_view *api_handover_new_view(struct api *a,
         .span_count = r->count,
         .revision = r->jobs[0].range.revision,
         .thread = (uint32_t)grpc_call_thread(call),
+        .unread = a->config.unread,
     };
     bool is_worthwhile = !r->is_txn;
     for (size_t i = 0; i < r->count; i++) {

@@ -22,24 +22,33 @@ void api_resume_watches(struct api *a)
 void api_run_in_slices(struct api *a, struct api_wait *w,
                        bool (*slice)(struct api_wait *w))
 {
+    w->owner = NULL;
     w->poll = slice;
     list_append(&a->slices, &w->link);
     api_later(a);
 }
 
-void api_read_in_slices(struct api *a, struct api_wait *w,
+void api_read_in_slices(struct grpc_call *call, struct api_wait *w,
                         bool (*slice)(struct api_wait *w),
                         bool (*ration)(struct api_wait *w))
 {
+    struct api *a = api_of(call);
+    w->owner = api_charged_tenant(call);
     w->poll = slice;
     w->ration = ration;
     list_append(&a->reads, &w->link);
     api_later(a);
 }
 
+static const void *api_later_owner_of(struct list *link)
+{
+    return container_of(link, struct api_wait, link)->owner;
+}
+
 /* Runs a slice of the first job, which stays first for API_SLICES_IN_ROW
  * slices: alternating would hold every response's memory at the same time and
- * finish them all later. Then `others` jobs run before it does again. True:
+ * finish them all later. Then `others` jobs run before it does again, and
+ * tenants take turns. True:
  * more slices remain. */
 static bool run_first_slice(struct list *jobs, size_t others)
 {
@@ -49,10 +58,16 @@ static bool run_first_slice(struct list *jobs, size_t others)
     struct list *first = jobs->next;
     struct api_wait *w = container_of(first, struct api_wait, link);
     list_remove(first);
+    const void *owner = w->owner;
+    bool stays = false;
     if (!w->poll(w)) {
-        bool stays = ++w->slice_count < API_SLICES_IN_ROW;
-        w->slice_count = stays ? w->slice_count : 0;
+        bool has_slices = ++w->slice_count < API_SLICES_IN_ROW;
+        w->slice_count = has_slices ? w->slice_count : 0;
+        stays = has_slices || others == 0;
         list_insert(jobs, stays ? 0 : others, first);
+    }
+    if (owner && !stays) {
+        list_turn(jobs, owner, api_later_owner_of);
     }
     return !list_empty(jobs);
 }

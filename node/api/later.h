@@ -15,6 +15,7 @@ struct api_wait {
     struct list link;
     bool (*poll)(struct api_wait *w);   /* true: finished, remove it */
     bool (*ration)(struct api_wait *w); /* see api_read_in_slices() */
+    const void *owner;    /* the tenant of a read; NULL for other jobs */
     uint32_t slice_count; /* slices run since the job came first in the queue */
 };
 
@@ -27,7 +28,7 @@ void api_run_in_slices(struct api *a, struct api_wait *w,
 /* The same for a job that reads keys for a response. It pauses while unread
  * responses exceed their limit, unless `ration` returns true: it has then moved
  * the job to the turns of its tenant. */
-void api_read_in_slices(struct api *a, struct api_wait *w,
+void api_read_in_slices(struct grpc_call *call, struct api_wait *w,
                         bool (*slice)(struct api_wait *w),
                         bool (*ration)(struct api_wait *w));
 

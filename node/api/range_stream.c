@@ -271,6 +271,7 @@ static struct mvcc_view *range_stream_new_view(struct range_stream *s,
         .revision = s->job.range.revision,
         .thread = thread,
         .resume_key = s->is_sorted ? NULL : &s->until,
+        .unread = s->api->config.unread,
     };
     arena_reset(&s->view_arena);
     s->until.size = 0;
@@ -403,7 +404,7 @@ static bool api_range_stream_ration(struct api_wait *w)
 static void api_range_stream_schedule(struct range_stream *s)
 {
     if (!api_range_stream_ration(&s->wait)) {
-        api_read_in_slices(s->api, &s->wait, api_range_stream_run,
+        api_read_in_slices(s->call, &s->wait, api_range_stream_run,
                            api_range_stream_ration);
     }
 }

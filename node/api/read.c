@@ -107,6 +107,7 @@ int api_view_on_loop(struct api *a, struct grpc_call *call,
         .span_count = 1,
         .revision = job->range.revision,
         .thread = KVDB_THREAD_LOOP,
+        .unread = a->config.unread,
     };
     int err = mvcc_check_revision(*a->mvcc, of.revision);
     if (err == 0) {
@@ -311,7 +312,7 @@ static void api_read_serve(struct api_call *c)
     if (!is_alone) {
         buf_trim(body);
     }
-    api_read_in_slices(a, &c->wait, api_read_continue, api_read_ration);
+    api_read_in_slices(c->call, &c->wait, api_read_continue, api_read_ration);
 }
 
 static void api_read_begin(struct api_call *c)

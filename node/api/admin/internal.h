@@ -74,12 +74,12 @@ struct admin_request {
     char *host;   /* empty: none */
     char *origin; /* one that --cors names; NULL: none */
     enum admin_access access;
-    char *location;         /* ADMIN_ACCESS_REDIRECT redirects to this URL */
-    size_t long_head_bytes; /* 0: the head is short, or not for the API */
-    bool is_api;            /* its path is one of admin_config.api */
-    bool is_raw;            /* the path has the API's raw_prefix */
-    bool is_websocket;      /* see upgrade.c */
-    bool is_routed;         /* admin_answer() will be called */
+    char *location;          /* ADMIN_ACCESS_REDIRECT redirects to this URL */
+    int64_t long_head_bytes; /* 0: the head is short, or not for the API */
+    bool is_api;             /* its path is one of admin_config.api */
+    bool is_raw;             /* the path has the API's raw_prefix */
+    bool is_websocket;       /* see upgrade.c */
+    bool is_routed;          /* admin_answer() will be called */
 
     void *call; /* NULL: not for the API, or ended */
     /* The API's head, until the body follows; NULL: none. */
@@ -139,6 +139,8 @@ void admin_route(struct admin_request *rq);
  * one of them. */
 bool admin_checks_route(struct admin_request *rq);
 
+/* request.c: with a minus sign when the head is freed. */
+void admin_count_long_head(struct admin *a, int64_t bytes);
 /* admin.c */
 uint32_t admin_connections_max(uint64_t memory_bytes);
 /* port.c: the connections within the limit. NULL has none. */

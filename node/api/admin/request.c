@@ -50,13 +50,11 @@ const char **admin_headers_copy(const char *const *list)
     return copy;
 }
 
-static void admin_request_count_head(struct admin_request *rq, size_t bytes)
+void admin_count_long_head(struct admin *a, int64_t bytes)
 {
     enum { COPIES = 3 };
-    int64_t more = (int64_t)bytes - (int64_t)rq->long_head_bytes;
-    rq->long_head_bytes = bytes;
-    rq->admin->long_head_bytes += (uint64_t)more;
-    unread_count_others(rq->admin->config.unread, COPIES * more);
+    a->long_head_bytes += (uint64_t)bytes;
+    unread_count_others(a->config.unread, COPIES * bytes);
 }
 
 /* The API keeps several copies of a head, so long ones have a common limit. */
@@ -74,13 +72,14 @@ static void admin_request_check_head(struct admin_request *rq)
     if (a->long_head_bytes > a->config.memory_bytes / MEMORY_DIVISOR) {
         rq->access = ADMIN_ACCESS_LONG_HEAD;
     } else {
-        admin_request_count_head(rq, bytes);
+        rq->long_head_bytes = (int64_t)bytes;
+        admin_count_long_head(rq->admin, rq->long_head_bytes);
     }
 }
 
 static void admin_request_free(struct admin_request *rq)
 {
-    admin_request_count_head(rq, 0);
+    admin_count_long_head(rq->admin, -rq->long_head_bytes);
     if (rq->call) {
         rq->admin->config.api->cancel(rq->call);
     }

@@ -3,43 +3,52 @@
 #include "base/text.h"
 #include "internal.h"
 
-/* Decodes the parameter after `at`, a "?" or an "&". *ret_value NULL: it has no
- * value. */
-static const char *route_decode_parameter(struct admin_request *rq,
-                                          const char *at, char **ret_value)
+/* Decodes the parameter after `at`, a "?" or an "&", into `item`.
+ * *ret_value NULL: it has no value. */
+static const char *route_decode_parameter(struct buf *item, const char *at,
+                                          char **ret_value)
 {
-    struct buf item = BUF_INIT(SIZE_MAX);
-    text_percent_decode(&item, slice_of(at + 1, strcspn(at + 1, "&")));
-    *ret_value = arena_strdup(&rq->arena, buf_text(&item));
-    buf_release(&item);
+    item->size = 0;
+    text_percent_decode(item, slice_of(at + 1, strcspn(at + 1, "&")));
+    buf_text(item);
+    *ret_value = (char *)item->data;
     return strsep(ret_value, "=");
 }
 
 const char *admin_parameter(struct admin_request *rq, const char *name)
 {
-    const char *at = strchr(rq->head.target, '?'), *found = NULL;
-    for (char *value; at; at = strchr(at + 1, '&')) {
-        if (strcmp(route_decode_parameter(rq, at, &value), name) == 0) {
-            found = value;
+    const char *at = strchr(rq->head.target, '?'), *last = NULL;
+    struct buf item = BUF_INIT(SIZE_MAX);
+    char *value = NULL;
+    for (; at; at = strchr(at + 1, '&')) {
+        if (strcmp(route_decode_parameter(&item, at, &value), name) == 0) {
+            last = at;
         }
     }
+    if (last) {
+        route_decode_parameter(&item, last, &value);
+    }
+    const char *found = last && value ? arena_strdup(&rq->arena, value) : NULL;
+    buf_release(&item);
     return found;
 }
 
 static void route_read_query(struct admin_request *rq)
 {
     const char *at = strchr(rq->head.target, '?');
+    struct buf item = BUF_INIT(SIZE_MAX);
     for (char *value; at; at = strchr(at + 1, '&')) {
-        const char *name = route_decode_parameter(rq, at, &value);
+        const char *name = route_decode_parameter(&item, at, &value);
         if (strcmp(name, "verbose") == 0) {
             rq->verbose = true;
         } else if (strcmp(name, "serializable") == 0) {
             rq->serializable = value && strcmp(value, "true") == 0;
         } else if (strcmp(name, "exclude") == 0 && value &&
                    rq->exclude_count < ADMIN_EXCLUDES_MAX) {
-            rq->excludes[rq->exclude_count++] = value;
+            rq->excludes[rq->exclude_count++] = arena_strdup(&rq->arena, value);
         }
     }
+    buf_release(&item);
 }
 
 static void answer_version(struct admin_request *rq)

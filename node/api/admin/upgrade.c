@@ -16,6 +16,7 @@ struct admin_upgrade {
     struct MHD_UpgradeResponseHandle *handle; /* NULL: not upgraded yet */
     void (*begin)(void *ctx, struct conn *c, struct slice early);
     void *ctx;
+    int64_t long_head_bytes; /* the new owner keeps copies of the head */
 };
 
 void admin_upgrade_end(struct admin_upgrade *u)
@@ -24,6 +25,7 @@ void admin_upgrade_end(struct admin_upgrade *u)
         MHD_upgrade_action(u->handle, MHD_UPGRADE_ACTION_CLOSE);
         admin_daemon_wake(u->daemon);
     }
+    admin_count_long_head(u->admin, -u->long_head_bytes);
     free(u);
 }
 
@@ -61,7 +63,11 @@ admin_upgrade(struct admin_request *rq, const char *const *headers,
               void *ctx)
 {
     struct admin_upgrade *u = mem_alloc(sizeof *u);
-    *u = (struct admin_upgrade){.admin = rq->admin, .begin = begin, .ctx = ctx};
+    *u = (struct admin_upgrade){.admin = rq->admin,
+                                .begin = begin,
+                                .ctx = ctx,
+                                .long_head_bytes = rq->long_head_bytes};
+    admin_count_long_head(u->admin, u->long_head_bytes);
     struct MHD_Response *r =
         MHD_create_response_for_upgrade(admin_upgrade_begin, u);
     for (; r && *headers; headers += 2) {

@@ -236,20 +236,26 @@ static void gateway_refuse_body(struct grpc_partial *p)
     }
 }
 
-/* White space after the last message of a stream begins no other. */
-static bool gateway_has_no_message(const struct gateway_call *c)
+/* White space between the messages of a stream is no incomplete message. */
+static void gateway_skip_space(struct gateway_call *c)
 {
     size_t at = 0;
-    while (gateway_takes_many(c) && at < c->body.size &&
-           memchr(" \t\r\n", c->body.data[at], 4)) {
+    while (at < c->body.size && memchr(" \t\r\n", c->body.data[at], 4)) {
         at++;
     }
-    return at == c->body.size;
+    if (at) {
+        buf_consume(&c->body, at);
+        free(c->scanner);
+        c->scanner = NULL;
+    }
 }
 
 static void gateway_count_body(struct gateway_call *c)
 {
-    if (gateway_has_no_message(c)) {
+    if (gateway_takes_many(c)) {
+        gateway_skip_space(c);
+    }
+    if (c->body.size == 0) {
         gateway_drop_body(c);
     } else if (!grpc_server_count_partial(c->gateway->config.server,
                                           &c->partial, c->body.capacity,

@@ -16,6 +16,10 @@ enum { READS = 1, PUTS = 2, POSTS = 4, DELETES = 8 };
 static bool key_decode(struct arena *arena, struct slice text,
                        struct slice *ret)
 {
+    if (text.size == 0) { /* a query may have thousands of these */
+        *ret = slice_str("");
+        return true;
+    }
     uint8_t *to = arena_alloc(arena, text.size + 1), *end = to;
     for (size_t i = 0; i < text.size; i++) {
         uint8_t byte = text.data[i];

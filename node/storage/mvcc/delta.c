@@ -36,6 +36,9 @@ void mvcc_delta_unref(struct mvcc_delta *d)
         atomic_fetch_sub_explicit(&d->refs, 1, memory_order_acq_rel) > 1) {
         return;
     }
+    if (d->is_counted) {
+        unread_count_read(d->unread, -(int64_t)d->bytes);
+    }
     for (size_t i = 0; i < d->rec_count; i++) {
         bytes_unref(mvcc_delta_rec(d, i)->record);
     }

@@ -7,6 +7,7 @@
 #ifndef MVCC_DELTA_H
 #define MVCC_DELTA_H
 
+#include "base/unread.h"
 #include "record.h"
 #include "tree.h"
 
@@ -41,6 +42,9 @@ struct mvcc_delta {
     uint64_t index;       /* Raft index of the last closed transaction */
     uint64_t term;
     int64_t revision;
+    /* Where a view wants the delta counted if it keeps it after its flush. */
+    struct unread *unread;
+    bool is_counted;
 
     /* The path of the last search and its key, because a put follows the
      * mvcc_stat() of its key. */
@@ -51,7 +55,7 @@ struct mvcc_delta {
 };
 
 struct mvcc_delta *mvcc_delta_new(void);
-/* Adds a reference to a frozen delta, for a view. NULL is fine. */
+/* Adds a reference for a view. NULL is fine. */
 struct mvcc_delta *mvcc_delta_ref(struct mvcc_delta *d);
 /* Releases a reference; the last one frees it, on any thread. */
 void mvcc_delta_unref(struct mvcc_delta *d);

@@ -232,6 +232,10 @@ static void discard_done(struct kvdb_job *job, int err)
  * free() would delay the loop. */
 void mvcc_delta_discard(struct mvcc *m, struct mvcc_delta *delta)
 {
+    if (delta && atomic_load(&delta->refs) > 1) {
+        delta->is_counted = true;
+        unread_count_read(delta->unread, (int64_t)delta->bytes);
+    }
     struct discard *d = mem_zalloc(sizeof *d);
     d->delta = delta;
     d->job = (struct kvdb_job){

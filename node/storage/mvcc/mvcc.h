@@ -25,6 +25,7 @@
 #include "base/buf.h"
 #include "base/bytes.h"
 #include "base/slice.h"
+#include "base/unread.h"
 #include "kvdb/kvdb.h"
 #include "snapshot/snapshot.h"
 
@@ -163,6 +164,8 @@ struct mvcc_view_config {
      * copy small. This buffer then gets the key at which the next view has to
      * begin; it stays empty if the view is complete. */
     struct buf *resume_key;
+    /* Counts flushed changes that only views still keep; may be NULL. */
+    struct unread *unread;
 };
 struct mvcc_view;
 /* Whether the delta has a version of the key at the revision, so that no page

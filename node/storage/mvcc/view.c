@@ -20,6 +20,7 @@ enum {
 struct mvcc_view {
     struct mvcc m; /* has only the fields that reads use */
     struct kvdb_read_txn *reader;
+    struct mvcc_delta *copied; /* has the records of m.active; NULL: none */
 };
 
 static bool mvcc_view_is_behind(const struct mvcc_span *span, struct slice key)
@@ -96,6 +97,7 @@ static struct mvcc_view *mvcc_view_begin(struct mvcc *m, struct arena *arena,
     }
     struct mvcc_view *v = arena_alloc(arena, sizeof *v);
     v->reader = reader;
+    v->copied = NULL;
     v->m = (struct mvcc){
         .view_txn = reader->txn,
         .now_ms = m->now_ms,
@@ -120,6 +122,15 @@ struct mvcc_view *mvcc_view_of_history(struct mvcc *m, struct arena *arena,
     return v;
 }
 
+static struct mvcc_delta *mvcc_view_keep(struct mvcc_delta *d,
+                                         const struct mvcc_view_config *config)
+{
+    if (d && config->unread) {
+        d->unread = config->unread;
+    }
+    return mvcc_delta_ref(d);
+}
+
 struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
                                 const struct mvcc_view_config *config)
 {
@@ -131,8 +142,13 @@ struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
     if (!is_one && copy == NULL) {
         return NULL;
     }
-    return mvcc_view_begin(m, arena, config->thread, copy,
-                           is_one ? NULL : mvcc_delta_ref(m->frozen));
+    struct mvcc_view *v =
+        mvcc_view_begin(m, arena, config->thread, copy,
+                        is_one ? NULL : mvcc_view_keep(m->frozen, config));
+    if (v && copy && copy->rec_count) {
+        v->copied = mvcc_view_keep(m->active, config);
+    }
+    return v;
 }
 
 uint64_t mvcc_view_bytes(const struct mvcc_view *v)
@@ -172,6 +188,7 @@ void mvcc_view_free(struct mvcc_view *v)
         free(v->m.bucket.entries);
         mvcc_delta_unref(v->m.active);
         mvcc_delta_unref(v->m.frozen);
+        mvcc_delta_unref(v->copied);
         mvcc_pending_unref(v->m.pending);
         kvdb_read_txn_unref(v->reader);
     }

@@ -173,6 +173,7 @@ struct job {
     struct grpc_call *call;
     bool (*run)(struct grpc_call *c, void *ctx);
     void *ctx;
+    const void *owner;
     uint32_t slice_count;
     bool is_offloaded;
     size_t queued; /* bytes added to an offloaded stream */
@@ -213,6 +214,7 @@ static void grpc_front_start_job(const struct relay_answer *a)
     struct job first = {.call = a->call,
                         .run = a->work,
                         .ctx = a->work_ctx,
+                        .owner = a->owner,
                         .is_offloaded = a->is_offloaded};
     struct unread *unread = f->server->config.unread;
     if ((unread_may_begin(unread) || !grpc_call_alive(a->call)) &&
@@ -233,18 +235,26 @@ static void grpc_front_free_job(struct job *w)
     free(w);
 }
 
+static const void *grpc_front_owner_of(struct list *link)
+{
+    return container_of(link, struct job, link)->owner;
+}
+
 /* Runs a slice of the first job. Short of memory, it stays first, so that only
  * one response grows. */
 static void grpc_front_run_first_job(struct grpc_front *f)
 {
     struct job *w = container_of(f->jobs.next, struct job, link);
+    const void *owner = w->owner;
     if (grpc_front_run_job(w)) {
         grpc_front_free_job(w);
+        list_turn(&f->jobs, owner, grpc_front_owner_of);
     } else if (++w->slice_count >= WORK_SLICES_IN_ROW &&
                unread_may_begin(f->server->config.unread)) {
         w->slice_count = 0;
         list_remove(&w->link);
         list_insert(&f->jobs, WORK_OPEN_MAX - 1, &w->link);
+        list_turn(&f->jobs, owner, grpc_front_owner_of);
     }
 }
 

@@ -59,6 +59,7 @@ struct relay_answer {
     /* Work of grpc_call_hand_over() or grpc_call_offload(); NULL: none. */
     bool (*work)(struct grpc_call *c, void *ctx);
     void *work_ctx;
+    const void *owner; /* grpc_charge.account, only to be compared */
     uint8_t code;
     enum relay_flow flow;
     bool is_offloaded; /* by grpc_call_offload(): send RELAY_RETURNED */

@@ -299,6 +299,46 @@ static void views_of_unflushed_keys_count_as_memory_and_work(void **state)
     assert_int_equal(unread.begun, 0);
 }
 
+static void flushed_changes_count_while_a_view_keeps_them(void **state)
+{
+    struct grpc_call c;
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    q.key = data_of("e/");
+    q.range_end = data_of("e0");
+    q.serializable = q.count_only = true;
+    call_init(&c, "/etcdserverpb.KV/Range");
+    c.thread = 1;
+    call_pb(&c, &q);
+    assert_in_range(unread.begun, 0, 1000);
+    store_flush(&fake.store);
+    assert_true(unread.begun > VALUE_BYTES);
+    while (!c.work(&c, c.work_ctx)) {
+    }
+    call_end(&c);
+    kvdb_drain(fake.store.db);
+    assert_int_equal(unread.begun, 0);
+}
+
+static void long_reads_of_tenants_take_turns(void **state)
+{
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    put_small_keys("s/", 2 * APPLY_STEP_COUNTS + 100);
+    q.key = data_of("s/");
+    q.range_end = data_of("s0");
+    q.serializable = q.count_only = true;
+    for (int i = 0; i < CALLS; i++) {
+        api_room_renew(fake.api);
+        send_from(&calls[i], i < CALLS - 1 ? "a" : "b",
+                  "/etcdserverpb.KV/Range", &q);
+    }
+    while (!calls[CALLS - 1].finished) {
+        api_room_renew(fake.api);
+        api_later_fire(fake.api);
+    }
+    assert_in_range(count_finished(GRPC_OK), 1, CALLS / 2);
+    end_calls();
+}
+
 static void put_leader(void)
 {
     struct grpc_call c;
@@ -584,6 +624,8 @@ int main(void)
         TEST(sorted_ranges_and_streams_are_served_during_a_shortage),
         TEST(small_reads_that_have_begun_go_on_during_a_shortage),
         TEST(views_of_unflushed_keys_count_as_memory_and_work),
+        TEST(long_reads_of_tenants_take_turns),
+        TEST(flushed_changes_count_while_a_view_keeps_them),
         TEST(short_of_memory_an_observer_has_to_read_first),
         TEST(txns_with_many_operations_are_decoded_in_turns),
         TEST(logins_take_turns_by_user_and_end_with_their_calls),

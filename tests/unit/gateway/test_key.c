@@ -212,11 +212,29 @@ static void preconditions(void **state)
     assert_int_equal(key_evaluate(&since, false, 17, 0), KEY_FAILED);
 }
 
+static void empty_parameters_take_no_memory(void **state)
+{
+    static const char *const no_headers[] = {NULL};
+    char target[1000] = "/kv/a?";
+    struct arena arena;
+    struct key_request r;
+    const char *why;
+    memset(target + strlen(target), '&', 900);
+    arena_init(&arena);
+    assert_int_equal(
+        key_request_read(&arena, "GET", target, no_headers, &r, &why), 0);
+    assert_in_range(arena.used, 0, 100);
+    arena_release(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(heads), cmocka_unit_test(lifetimes_are_rounded_up),
-        cmocka_unit_test(names_as_text), cmocka_unit_test(ranges),
-        cmocka_unit_test(preconditions)};
+        cmocka_unit_test(heads),
+        cmocka_unit_test(lifetimes_are_rounded_up),
+        cmocka_unit_test(names_as_text),
+        cmocka_unit_test(ranges),
+        cmocka_unit_test(preconditions),
+        cmocka_unit_test(empty_parameters_take_no_memory)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

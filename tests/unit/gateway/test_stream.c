@@ -217,11 +217,32 @@ static void many_small_messages_are_converted_in_turns(void **state)
     done(&a);
 }
 
+static void white_space_before_a_request_is_not_kept(void **state)
+{
+    struct answer a;
+    begin(&a, "POST", "/v3/watch", no_headers);
+    gateway_body(a.call, slice_str(" \n"));
+    assert_int_equal(a.call->partial.bytes, 0);
+    gateway_body(a.call, slice_str("   {"));
+    assert_int_equal(a.call->body.size, 1);
+    gateway_body(a.call, slice_str("\"create_request\":{}}"));
+    while (a.body.size == 0) {
+        turn();
+    }
+    assert_int_equal(a.status, 200);
+    grpc_finish(fixture->held, GRPC_OK, NULL);
+    while (a.ends == 0) {
+        turn();
+    }
+    done(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(watch),
         T(a_long_request_byte_by_byte),
+        T(white_space_before_a_request_is_not_kept),
         T(answer_ends_with_last_watch),
         T(answer_ends_with_body),
         T(cancel_stream),
