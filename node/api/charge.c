@@ -8,7 +8,7 @@
 
 enum {
     STREAM_BYTES = 2 << 10, /* the structs of an idle stream */
-    UNARY_BYTES = 6 << 10,  /* those, and a whole block of the arena */
+    UNARY_BYTES = 6 << 10,  /* a unary call also takes a whole arena block */
     /* Calls up to this size may exceed the limit by half, so that large calls
      * of a tenant do not stop its small ones. */
     SMALL_CALL_BYTES = 16 << 10,

@@ -106,7 +106,7 @@ struct ttl_call {
     int64_t id;
     bool keys;
     uint64_t deadline_ms;
-    struct lease_info info; /* the leader's */
+    struct lease_info info; /* as the leader has it */
 };
 
 /* The memory and the work for listing a lease or a key, besides the key. */

@@ -139,11 +139,11 @@ void admin_route(struct admin_request *rq);
  * one of them. */
 bool admin_checks_route(struct admin_request *rq);
 
-/* request.c: with a minus sign when the head is freed. */
+/* request.c: `bytes` is negative when the head is freed. */
 void admin_count_long_head(struct admin *a, int64_t bytes);
 /* admin.c */
 uint32_t admin_connections_max(uint64_t memory_bytes);
-/* port.c: the connections within the limit. NULL has none. */
+/* port.c: counts the connections within the limit; 0 if `port` is NULL. */
 uint32_t admin_port_connections(const struct admin_port *port);
 
 #endif

@@ -236,7 +236,8 @@ static void gateway_refuse_body(struct grpc_partial *p)
     }
 }
 
-/* White space between the messages of a stream is no incomplete message. */
+/* White space between the messages of a stream must not count as an incomplete
+ * message. */
 static void gateway_skip_space(struct gateway_call *c)
 {
     size_t at = 0;

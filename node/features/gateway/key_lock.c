@@ -48,7 +48,7 @@ static void key_renew_lease_of_key(struct gateway_call *c)
     } else if (c->key->lease_of_key == 0) {
         key_refuse(c, 409, "the key has no TTL");
     } else {
-        c->answer.size = 0; /* the value came only with the lease */
+        c->answer.size = 0; /* only the lease was needed */
         key_renewal_message(c, c->key->lease_of_key);
         key_call(c, &step);
     }

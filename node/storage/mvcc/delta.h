@@ -42,7 +42,7 @@ struct mvcc_delta {
     uint64_t index;       /* Raft index of the last closed transaction */
     uint64_t term;
     int64_t revision;
-    /* Where a view wants the delta counted if it keeps it after its flush. */
+    /* The delta is counted here if a view still keeps it after its flush. */
     struct unread *unread;
     bool is_counted;
 

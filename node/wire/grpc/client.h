@@ -30,8 +30,8 @@ struct grpc_channel {
     struct net_address address;
     struct grpc_server *local; /* NULL: connects to `address` */
     bool is_paused;            /* with `local`: responses are not handed over */
-    struct grpc_conn_state
-        *state; /* with `local`: see grpc_call_conn_state() */
+    /* With `local`, grpc_call_conn_state() points here. */
+    struct grpc_conn_state *state;
     uint64_t dial_timeout_ms;
     uint64_t keepalive_ms; /* 0: no keepalive */
     uint64_t keepalive_timeout_ms;

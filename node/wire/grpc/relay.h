@@ -192,7 +192,7 @@ void grpc_spread_free(struct grpc_server *s);
 /* Call it when the front's last call is gone. */
 void grpc_front_release(struct grpc_front *f);
 
-/* What a chunk counts as unread until the front has it. */
+/* A chunk counts as so many unread bytes until the front has it. */
 static inline int64_t grpc_relayed_bytes(const struct h2_chunk *k)
 {
     return k->size >= UNREAD_REPORT_BYTES ? k->size : 0;
