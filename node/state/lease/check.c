@@ -1,22 +1,34 @@
 /* Invariants of the lessor, which hold between any two calls. */
 #include <assert.h>
-#include <stdlib.h>
+#include <search.h>
 
 #include "internal.h"
+
+struct check_walk {
+    const struct lessor *lessor;
+    const struct lease *lease;
+    size_t count;
+};
+
+static void check_key(const void *node, VISIT visit, void *ctx)
+{
+    struct check_walk *w = ctx;
+    if (visit == postorder || visit == leaf) {
+        const struct lease_key *k = *(struct lease_key *const *)node;
+        struct slice key = slice_of(k->data, k->size);
+        assert(k->lease == w->lease);
+        assert(lease_find_key(w->lessor, key, table_hash(key)) == k);
+        w->count++;
+    }
+}
 
 /* The table of keys and the leases' trees have the same keys, each only once.
  */
 static void check_keys(const struct lessor *l, const struct lease *lease)
 {
-    struct slice *keys;
-    size_t count;
-    lease_keys(l, lease->id, &keys, &count);
-    for (size_t i = 0; i < count; i++) {
-        const struct lease_key *k =
-            lease_find_key(l, keys[i], table_hash(keys[i]));
-        assert(k && k->data == keys[i].data && k->lease == lease);
-    }
-    free(keys);
+    struct check_walk w = {.lessor = l, .lease = lease};
+    twalk_r(lease->keys, check_key, &w);
+    assert(w.count == lease->key_count);
 }
 
 /* When primary, the lease is in the heap, at a valid position. */
