@@ -66,6 +66,7 @@ struct api_tenant {
          * is the sum of apply_shape.added, and `largest` is its highest value
          * since no write was pending. */
         uint64_t work, added, largest;
+        uint64_t leased;              /* the sum of apply_shape.leased */
         struct list queue, in_queued; /* the link in api_writes.tenants */
         int64_t lease_count;          /* proposed grants */
     } writes;
@@ -85,7 +86,7 @@ struct api_tenant_stream {
 /* What a proposal has reserved: its work, and its growth in each account. */
 struct api_reserved {
     struct api_tenant *tenant; /* NULL: nothing is reserved */
-    uint64_t work, added;
+    uint64_t work, added, leased;
     int64_t space; /* the most bytes that it adds to the store under quotas */
     bool is_lease;
     uint32_t count;

@@ -62,6 +62,7 @@ void api_write_release(struct api *a, struct api_reserved *r)
         r->tenant = NULL;
         t->writes.work -= r->work;
         t->writes.added -= r->added;
+        t->writes.leased -= r->leased;
         t->writes.lease_count -= r->is_lease;
         t->writes.largest = t->writes.work ? t->writes.largest : 0;
         a->writes.work -= r->work;
@@ -83,8 +84,8 @@ static int api_write_check_lease(struct api *a, const struct api_tenant *t,
                                  const struct apply_shape *shape)
 {
     uint64_t limit = a->config.write_work_max;
-    if (shape->lease_work == 0 ||
-        shape->lease_work + 2 * (t->writes.added + shape->added) <= limit) {
+    if (shape->leased == 0 ||
+        shape->lease_work + t->writes.leased + shape->leased <= limit) {
         return 0;
     }
     buf_printf(api_tenant_refusal(a, API_LIMIT_WORK),
@@ -145,8 +146,10 @@ static void api_write_propose(struct api_call *c, struct api_tenant *t,
     c->reserved.is_lease = false;
     c->reserved.work = work;
     c->reserved.added = added;
+    c->reserved.leased = shape->leased;
     t->writes.work += work;
     t->writes.added += added;
+    t->writes.leased += shape->leased;
     t->writes.largest = added > t->writes.largest ? added : t->writes.largest;
     a->writes.work += work;
     api_propose(c,

@@ -249,6 +249,8 @@ struct apply_shape {
     bool needs_weighing;
     /* The most work of revoking a lease that the write attaches a key to. */
     uint64_t lease_work;
+    /* The work that the write's puts add to revoking their leases. */
+    uint64_t leased;
 };
 struct apply_shape apply_shape_of(const struct apply *a,
                                   const struct apply_write *w);

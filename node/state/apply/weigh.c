@@ -63,12 +63,11 @@ static void weigh_add(struct weigh_walk *w, struct apply_span span)
 static void weigh_add_put(struct weigh_walk *w, const struct proto_put *put)
 {
     uint32_t copies = put->ignore_value ? KEPT_VALUE_COPIES : put->prev_kv;
-    /* A lease without keys counts too, since pending puts may attach some. */
-    uint64_t lease_work =
-        apply_revocation_work(w->apply, put->lease) + (put->lease != 0);
+    uint64_t lease_work = apply_revocation_work(w->apply, put->lease);
     if (lease_work > w->shape.lease_work) {
         w->shape.lease_work = lease_work;
     }
+    w->shape.leased += put->lease ? 2 * (MVCC_ROW_WORK + put->key.size) : 0;
     w->shape.added += MVCC_ROW_WORK + 2 * put->key.size + put->value.size;
     weigh_add(w, (struct apply_span){.key = put->key,
                                      .value_copies = copies,

@@ -199,6 +199,24 @@ static void pending_puts_count_for_a_lease_without_keys(void **state)
     }
 }
 
+static void pending_puts_without_a_lease_count_for_none(void **state)
+{
+    enum { LIMIT = 100000, COUNT = LIMIT / ROW * 3 / 4 };
+    static struct grpc_call calls[COUNT + 1];
+    int64_t ttl_s;
+    fake.api->config.write_work_max = LIMIT;
+    assert_int_equal(lease_grant(fake.lessor, 1, 10, fake.now_ms, &ttl_s), 0);
+    for (int i = 0; i <= COUNT; i++) {
+        Pb__RequestOp *op = put(arena_printf(&tx_arena, "%d", i), "");
+        op->request_put->lease = i % 10 == 0;
+        SEND(&calls[i], "a", op);
+    }
+    apply_all_writes();
+    for (int i = 0; i <= COUNT; i++) {
+        expect_and_end(&calls[i], GRPC_OK);
+    }
+}
+
 static Pb__RequestOp *random_op(struct rng *r, int place)
 {
     /* Puts and deletions of one Txn must not overlap. */
@@ -543,6 +561,7 @@ int main(void)
         TEST(heavy_writes_take_turns_and_light_ones_pass),
         TEST(leases_stay_small_enough_to_be_revoked),
         TEST(pending_puts_count_for_a_lease_without_keys),
+        TEST(pending_puts_without_a_lease_count_for_none),
         TEST(the_reservation_covers_the_work),
         TEST(short_of_memory_long_reads_with_small_responses_end),
         TEST(short_of_memory_only_the_heaviest_writes_wait),
