@@ -108,15 +108,14 @@ run_file() {
 
 # run_group FIRST_PORT COUNT: runs files of the queue, with a separate range of ports.
 run_group() {
-    local file start
+    local file TIMEFORMAT='%0R s (processor: %0U s user, %0S s system)'
     export PORTS_FIRST=$1 PORTS_COUNT=$2
     while file=$(next_file); do
-        start=$SECONDS
-        run_file "$file" >"$work/group-$1"
+        { time run_file "$file" >"$work/group-$1" 2>&1; } 2>"$work/time-$1"
         (
             flock 9
             {
-                echo "# ${file##*e2e/}: $((SECONDS - start)) s"
+                echo "# ${file##*e2e/}: $(<"$work/time-$1")"
                 cat "$work/group-$1"
             } | tee -a "$work/log"
         ) 9>"$work/output"
