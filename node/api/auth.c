@@ -322,8 +322,6 @@ static void propose_token(struct password_job *s)
     buf_release(&entry);
 }
 
-/* No password contains a zero byte; as a C string it would be compared only up
- * to there. */
 /* Logins are charged to their address, which other tenants may share. */
 static bool api_auth_has_many_logins(const struct api *a,
                                      const struct api_tenant *t)
@@ -339,6 +337,8 @@ static bool api_auth_has_many_logins(const struct api *a,
     return false;
 }
 
+/* No password contains a zero byte; as a C string it would be compared only up
+ * to there. */
 static void api_auth_compare(struct api_call *c)
 {
     struct login *l = container_of(c, struct login, job.base);

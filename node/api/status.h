@@ -72,7 +72,7 @@
       "too long")                                                              \
     X(CORRUPT, DATA_LOSS, "etcdserver: corrupt cluster")                       \
     X(NO_LEADER_DEADLINE, DEADLINE_EXCEEDED, "context deadline exceeded")      \
-    X(TOO_MANY_REQUESTS, UNKNOWN, "etcdserver: too many requests")             \
+    X(TOO_MANY_REQUESTS, UNKNOWN, PROTO_TOO_MANY_REQUESTS_TEXT)                \
     X(DROPPED, UNKNOWN, "raft proposal dropped")                               \
     X(NOT_PRIMARY, UNKNOWN, "not a primary lessor")                            \
     X(UNKNOWN_SERVICE, NOT_FOUND, "unknown service")                           \

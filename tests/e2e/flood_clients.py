@@ -6,6 +6,7 @@
     flood_clients.py pages PORT COUNT TARGET
     flood_clients.py unread PORT COUNT TARGET
     flood_clients.py uploads PORT COUNT
+    flood_clients.py logins PORT COUNT
     flood_clients.py waits PORT COUNT COMMAND...
     flood_clients.py repeats PORT COUNT METHOD TARGET
 
@@ -16,9 +17,11 @@ heads begins HTTP/2 requests with long URLs over TLS, and never sends their bodi
 pages sends GET requests over HTTP/2 and TLS, and grants no window for their responses.
 unread sends 12 GET requests on each HTTP/1.1 connection over TLS, and reads one byte.
 uploads leaves bodies unfinished, and checks that an idle websocket still works afterwards.
+logins sends wrong passwords for root, and prints the first status other than 401.
 waits waits for a key with requests that have large bodies, and then runs the command.
 repeats sends one request on each connection, and prints the status of each response.
 """
+import base64
 import contextlib
 import resource
 import selectors
@@ -155,6 +158,23 @@ def uploads(port, count):
     watch()
 
 
+def logins(port, count):
+    selector = selectors.DefaultSelector()
+    for number in range(int(count)):
+        credentials = base64.b64encode(f"root:wrong{number}".encode()).decode()
+        request = f"GET /kv/a HTTP/1.1\r\nHost: h\r\nAuthorization: Basic {credentials}\r\n\r\n"
+        selector.register(connect(port, request), selectors.EVENT_READ)
+    while selector.get_map():
+        ready = selector.select(HANG_SECONDS)
+        assert ready, "the logins hang"
+        for key, _ in ready:
+            selector.unregister(key.fileobj)
+            status = key.fileobj.recv(4096).split()[1].decode()
+            if status != "401":
+                print(status)
+                return
+
+
 def waits(port, count, *command):
     request = "GET /kv/a?wait HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\n" + "x" * 1000000
     connections = [connect(port, request) for _ in range(int(count))]
@@ -170,5 +190,5 @@ def repeats(port, count, method, target):
 
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-KINDS = {kind.__name__: kind for kind in (pings, events, heads, pages, unread, uploads, waits, repeats)}
+KINDS = {kind.__name__: kind for kind in (pings, events, heads, pages, unread, uploads, logins, waits, repeats)}
 KINDS[sys.argv[1]](*sys.argv[2:])

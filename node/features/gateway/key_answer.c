@@ -134,6 +134,9 @@ static int key_status_of(enum grpc_code code, const char *text)
     if (strcmp(text, PROTO_COMPACTED_TEXT) == 0) {
         return 410;
     }
+    if (strcmp(text, PROTO_TOO_MANY_REQUESTS_TEXT) == 0) {
+        return 429;
+    }
     return code == GRPC_RESOURCE_EXHAUSTED ? 507 : gateway_http_status(code);
 }
 

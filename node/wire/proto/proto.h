@@ -186,6 +186,7 @@ bool proto_is_learner_text(const char *text);
 #define PROTO_TOO_MANY_LEARNERS_TEXT \
     "etcdserver: too many learner members in cluster"
 #define PROTO_TOO_MANY_OPS_TEXT "etcdserver: too many operations in txn request"
+#define PROTO_TOO_MANY_REQUESTS_TEXT "etcdserver: too many requests"
 #define PROTO_UNHEALTHY_TEXT "etcdserver: unhealthy cluster"
 #define PROTO_USER_EMPTY_TEXT "etcdserver: user name is empty"
 /* The beginning of the error by which a member reports that it waits for the

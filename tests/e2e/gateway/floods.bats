@@ -110,3 +110,10 @@ put_escapes() { # KEY BYTES
 @test "unfinished uploads do not end an idle websocket" {
     flood uploads "$(<"$DIR/1.client")" 3500
 }
+
+@test "too many waiting logins of one user are rejected with 429" {
+    ctl limit set --user a --watches 1
+    ctl user add root:secret
+    ctl auth enable
+    is 429 "$(flood logins "$(<"$DIR/1.client")" 2000)"
+}
