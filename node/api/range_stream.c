@@ -216,6 +216,27 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
 }
 
 /* ---- the loop ---- */
+static void range_stream_release(struct range_stream *s)
+{
+    if (s->has_job) {
+        apply_range_end(&s->job);
+    }
+    mvcc_view_free(s->view);
+    s->has_job = false;
+    s->view = NULL;
+    arena_release(&s->view_arena);
+    buf_release(&s->until);
+    api_parts_release(&s->parts);
+    buf_release(&s->body);
+    buf_release(&s->sorted);
+}
+
+static void range_stream_free(struct range_stream *s)
+{
+    range_stream_release(s);
+    free(s);
+}
+
 static void api_range_stream_finish(struct range_stream *s)
 {
     struct api *a = s->api;
@@ -228,6 +249,8 @@ static void api_range_stream_finish(struct range_stream *s)
         err = range_stream_send(
             s, s->call, slice_of(header, api_header(a, s->revision, header)));
     }
+    /* The call stays open until its client has read the last message. */
+    range_stream_release(s);
     if (err) {
         api_fail(s->call, err);
     } else {
@@ -280,20 +303,6 @@ static struct mvcc_view *range_stream_new_view(struct range_stream *s,
                : NULL;
 }
 
-static void range_stream_free(struct range_stream *s)
-{
-    if (s->has_job) {
-        apply_range_end(&s->job);
-    }
-    mvcc_view_free(s->view);
-    arena_release(&s->view_arena);
-    buf_release(&s->until);
-    api_parts_release(&s->parts);
-    buf_release(&s->body);
-    buf_release(&s->sorted);
-    free(s);
-}
-
 static void api_range_stream_returned(struct grpc_call *call, void *ctx)
 {
     struct range_stream *s = ctx;
@@ -338,7 +347,7 @@ static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
     struct api *a = s->api;
     bool is_held = s->is_sorted && !s->is_read && s->job.is_store_pinned;
     if (is_held && s->view == NULL) {
-        s->err = api_view_on_loop(a, s->call, &s->job, &s->view);
+        s->err = api_view_on_loop(a, &s->job, &s->view);
         if (s->err) {
             return STEP_LAST;
         }

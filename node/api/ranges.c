@@ -3,6 +3,8 @@
  * TxnResponse{header, succeeded, ResponseOp{RangeResponse{header, kvs ...,
  * more, count}} ...}
  */
+#include <stdlib.h>
+
 #include "base/clock.h"
 #include "internal.h"
 #include "proto/proto.h"
@@ -104,12 +106,13 @@ int api_ranges_read_slice(struct api_ranges *r, struct mvcc *m)
                                        r->has_succeeded)
                        : 0;
     int64_t seen = 0;
+    uint64_t end_work = mvcc_work(m) + API_SLICE_BYTES + APPLY_STEP_WORK;
     size_t end_bytes =
         r->body->size + (is_first ? APPLY_STEP_BYTES : API_SLICE_BYTES);
     uint64_t end_ms = clock_rough_ms() + API_SLICE_MS;
     while (err == 0 && r->at < r->count && !r->is_long &&
            seen < APPLY_STEP_KEYS && r->body->size < end_bytes &&
-           clock_rough_ms() <= end_ms) {
+           mvcc_work(m) < end_work && clock_rough_ms() <= end_ms) {
         const struct apply_range_job *job = &r->jobs[r->at];
         err = api_ranges_step(r, m);
         seen += job->seen;
@@ -121,6 +124,7 @@ int api_ranges_count(struct api_ranges *r)
 {
     return api_parts_count(
         &r->parts, r->body->size + apply_range_held_bytes(&r->jobs[r->at]) +
+                       (r->is_txn ? r->count * sizeof *r->jobs : 0) +
                        mvcc_view_bytes(r->view));
 }
 
@@ -137,6 +141,10 @@ void api_ranges_release(struct api_ranges *r)
     }
     mvcc_view_free(r->view);
     api_parts_release(&r->parts);
+    if (r->is_txn) {
+        free(r->jobs);
+    }
+    r->jobs = NULL;
     r->view = NULL;
     r->at = r->count = 0;
     r->has_begun = r->is_long = false;

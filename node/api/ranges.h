@@ -11,7 +11,8 @@
 struct api_meter;
 
 struct api_ranges {
-    /* The jobs from `at` to `count` have begun and not ended. */
+    /* The jobs from `at` to `count` have begun and not ended. Those of a Txn
+     * are on the heap. */
     struct apply_range_job *jobs;
     size_t count, at;
     int64_t revision; /* the revision for the response header */
@@ -59,8 +60,7 @@ void api_txn_read(struct grpc_call *call, const Pb__TxnRequest *txn,
 /* A view of the store, in the call's memory, for a sorted Range that the loop
  * reads in several slices. *ret_view NULL: no view is available, so read
  * everything in one slice. ERR_COMPACTED. */
-int api_view_on_loop(struct api *a, struct grpc_call *call,
-                     const struct apply_range_job *job,
+int api_view_on_loop(struct api *a, const struct apply_range_job *job,
                      struct mvcc_view **ret_view);
 
 #endif

@@ -7,6 +7,7 @@
  * view copies the delta, and keeps LMDB from reusing pages for as long as the
  * read waits for slow clients.
  */
+#include "base/mem.h"
 #include "internal.h"
 #include "proto/proto.h"
 
@@ -66,8 +67,7 @@ static int api_read_choose_branch(struct read_call *r, struct mvcc *m)
     Pb__RequestOp **ops = holds ? r->txn->success : r->txn->failure;
     size_t count = holds ? r->txn->n_success : r->txn->n_failure;
     ranges->has_succeeded = holds;
-    ranges->jobs = arena_alloc(grpc_call_arena(r->base.call),
-                               count * sizeof *ranges->jobs);
+    ranges->jobs = count ? mem_alloc(count * sizeof *ranges->jobs) : NULL;
     for (size_t i = 0; i < count && err == 0; i++) {
         struct proto_range range;
         apply_range_of(ops[i]->request_range, &range);
@@ -97,8 +97,7 @@ static int api_read_begin_jobs(struct read_call *r)
     return err;
 }
 
-int api_view_on_loop(struct api *a, struct grpc_call *call,
-                     const struct apply_range_job *job,
+int api_view_on_loop(struct api *a, const struct apply_range_job *job,
                      struct mvcc_view **ret_view)
 {
     const struct mvcc_span span = {job->range.key, job->range.end};
@@ -111,20 +110,19 @@ int api_view_on_loop(struct api *a, struct grpc_call *call,
     };
     int err = mvcc_check_revision(*a->mvcc, of.revision);
     if (err == 0) {
-        *ret_view = mvcc_view_new(*a->mvcc, grpc_call_arena(call), &of);
+        *ret_view = mvcc_view_new(*a->mvcc, NULL, &of);
     }
     return err;
 }
 
 /* The store may not change under a sorted range, so without a view the whole
  * range is read in one step. */
-static int api_read_on_loop(struct api *a, struct grpc_call *call,
-                            struct api_ranges *r)
+static int api_read_on_loop(struct api *a, struct api_ranges *r)
 {
     r->parts.is_paced = a->pressure == API_CROWDED;
     bool is_sorted = r->is_long && r->jobs[r->at].is_store_pinned;
     int err = is_sorted && r->view == NULL
-                  ? api_view_on_loop(a, call, &r->jobs[r->at], &r->view)
+                  ? api_view_on_loop(a, &r->jobs[r->at], &r->view)
                   : 0;
     struct mvcc *m = r->view ? mvcc_view_store(r->view) : *a->mvcc;
     do {
@@ -168,6 +166,27 @@ static bool api_read_fits_allowance(struct read_call *r)
     return false;
 }
 
+/* A call stays open until its client has read the response, so the read gives
+ * up its memory here. Finishing the call may free `r`. */
+static void api_read_finish(struct read_call *r, int err)
+{
+    struct api *a = r->base.api;
+    struct grpc_call *call = r->base.call;
+    int64_t revision = r->ranges.revision;
+    struct api_parts parts = r->ranges.parts;
+    struct buf own = r->base.out.body;
+    struct buf *body = r->ranges.body == &a->scratch ? &a->scratch : &own;
+    r->ranges.parts = (struct api_parts){.unread = parts.unread};
+    buf_init(&r->base.out.body, own.max);
+    api_read_release(&r->base);
+    err = err ? err : api_parts_respond(&parts, body, a, call, revision);
+    if (err) {
+        api_fail(call, err);
+    }
+    api_parts_release(&parts);
+    buf_release(&own);
+}
+
 /* True: the call has its response, waits for memory, or an I/O thread has taken
  * it over. */
 static bool api_read_next_slice(struct read_call *r)
@@ -184,7 +203,7 @@ static bool api_read_next_slice(struct read_call *r)
         }
     }
     if (r->has_jobs) {
-        err = api_read_on_loop(a, call, ranges);
+        err = api_read_on_loop(a, ranges);
     }
     if (err == 0 && r->is_rationed && !api_read_fits_allowance(r)) {
         return true;
@@ -208,14 +227,13 @@ static bool api_read_next_slice(struct read_call *r)
         if (err == 0) {
             return false;
         }
-    } else if (err == 0) {
-        err = r->auth_revision == api_auth_revision(a)
-                  ? api_parts_respond(&ranges->parts, ranges->body, a, call,
-                                      ranges->revision)
-                  : ERR_OLD_RIGHTS;
+    } else if (err == 0 && r->auth_revision != api_auth_revision(a)) {
+        err = ERR_OLD_RIGHTS;
     }
-    if (err) {
-        api_fail(call, err);
+    if (err == 0 && r->txn == NULL && ranges->body == &a->scratch) {
+        api_respond_body(a, call, ranges->revision, ranges->body);
+    } else {
+        api_read_finish(r, err);
     }
     return true;
 }

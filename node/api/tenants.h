@@ -66,7 +66,8 @@ struct api_tenant {
          * is the sum of apply_shape.added, and `largest` is its highest value
          * since no write was pending. */
         uint64_t work, added, largest;
-        uint64_t leased;              /* the sum of apply_shape.leased */
+        uint64_t lag_work; /* admitted since the flush began to lag */
+        uint64_t leased;   /* the sum of apply_shape.leased */
         struct list queue, in_queued; /* the link in api_writes.tenants */
         int64_t lease_count;          /* proposed grants */
     } writes;
@@ -101,6 +102,7 @@ struct api_writes {
     uint64_t work;
     int64_t space;
     struct list tenants; /* tenants whose queue is not empty */
+    bool flush_lags;     /* the unflushed changes have reached their limit */
     bool is_running;     /* `job` is scheduled */
     struct api_wait job;
 };
@@ -198,6 +200,7 @@ void api_write_reserve_lease(struct api_call *c);
 void api_write_release(struct api *a, struct api_reserved *r);
 /* Lets the writes that wait try again. */
 void api_write_wake(struct api *a);
+void api_write_set_flush_lags(struct api *a, bool lags);
 
 /* ---- charge.c ---- */
 /* Charges a tenant for a new call until it is released. API_OVER_LIMIT. */

@@ -7,6 +7,10 @@
  * the store is not read. Any other write waits in its tenant's queue, where it
  * is weighed in slices. The later writes of the tenant wait behind it, so only
  * its earlier ones can add to the work, and these are known.
+ *
+ * Applied writes stay in memory until the store flushes them, and a leader
+ * cannot stop applying. So while the flush lags, each tenant may write only a
+ * little more.
  */
 #include <inttypes.h>
 
@@ -50,6 +54,18 @@ void api_write_wake(struct api *a)
         all->is_running = true;
         api_run_in_slices(a, &all->job, api_write_run);
     }
+}
+
+void api_write_set_flush_lags(struct api *a, bool lags)
+{
+    if (a->writes.flush_lags && !lags) {
+        list_each(it, safe, &a->tenants.all)
+        {
+            container_of(it, struct api_tenant, in_all)->writes.lag_work = 0;
+        }
+        api_write_wake(a);
+    }
+    a->writes.flush_lags = lags;
 }
 
 void api_write_release(struct api *a, struct api_reserved *r)
@@ -182,6 +198,13 @@ static enum write_progress api_write_reject(struct api_queued_write *q, int err)
     return WRITE_LEFT;
 }
 
+static enum write_progress api_write_wait(struct api_queued_write *q)
+{
+    return api_now_ms(q->call->api) < q->refuse_ms
+               ? WRITE_WAITS
+               : api_write_reject(q, API_TOO_MANY_REQUESTS);
+}
+
 static int api_write_explain_limit(struct api *a)
 {
     buf_printf(api_tenant_refusal(a, API_LIMIT_WORK),
@@ -258,6 +281,10 @@ static enum write_progress api_write_step(struct api_queued_write *q)
             g); /* All earlier writes are applied, so weigh again. */
         return WRITE_WEIGHS;
     }
+    if (a->writes.flush_lags &&
+        t->writes.lag_work + work > limit / LIGHT_DIVISOR) {
+        return api_write_wait(q);
+    }
     bool has_memory = api_write_has_memory(a, work + g->bytes);
     bool fits = t->writes.work + work <= limit / LIGHT_DIVISOR ||
                 (work <= limit &&
@@ -267,10 +294,9 @@ static enum write_progress api_write_step(struct api_queued_write *q)
         if (fits || !has_memory) {
             unread_note_wait(a->config.unread);
         }
-        return api_now_ms(a) < q->refuse_ms
-                   ? WRITE_WAITS
-                   : api_write_reject(q, API_TOO_MANY_REQUESTS);
+        return api_write_wait(q);
     }
+    t->writes.lag_work += a->writes.flush_lags ? work : 0;
     api_write_dequeue(c);
     /* The leases may have gained keys while the write was queued. */
     const struct apply_shape shape = apply_shape_of(a->config.apply, &q->write);
@@ -357,6 +383,7 @@ void api_write(struct api_call *c, const struct apply_write *w,
     uint64_t worst =
         shape.work + (uint64_t)shape.value_count * a->config.request_bytes_max;
     if (!shape.needs_weighing && list_empty(&t->writes.queue) &&
+        !a->writes.flush_lags &&
         a->writes.work + worst <=
             a->config.write_work_max / UNWEIGHED_DIVISOR &&
         (shape.value_count == 0 || unread_may_begin(a->config.unread))) {

@@ -328,6 +328,13 @@ static void store_record_flush(struct node *n, uint64_t index, uint64_t term)
     wal_snapshot(n->wal, index, term, slice_of(mark, id ? sizeof mark : 1));
 }
 
+/* At this size of the delta, heavy writes wait for a flush. */
+static bool store_delta_is_full(const struct node *n)
+{
+    return n->unread.max &&
+           mvcc_delta_bytes(n->store.mvcc) >= (uint64_t)n->unread.max;
+}
+
 static void store_flushed(void *ctx, int err)
 {
     struct node *n = ctx;
@@ -358,6 +365,9 @@ static void store_flushed(void *ctx, int err)
     apply_set_store_bytes(n->store.apply,
                           stats.filled_bytes +
                               mvcc_delta_plain_bytes(n->store.mvcc));
+    if (store_delta_is_full(n)) {
+        node_store_flush(n);
+    }
 }
 
 void node_store_flush(struct node *n)
@@ -398,6 +408,7 @@ void node_flush_end_batch(struct node *n)
     uint64_t count = n->config->snapshot_count;
     if (flush_rule_end_batch(&n->store.flush_rule, store_clock_ms(n)) ||
         mvcc_wants_flush(n->store.mvcc, n->store.flush_rule.old_bytes) ||
+        store_delta_is_full(n) ||
         (count != CONFIG_SNAPSHOT_COUNT &&
          mvcc_applied_index(n->store.mvcc) -
                  mvcc_durable_index(n->store.mvcc) >=

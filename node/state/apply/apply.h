@@ -163,6 +163,7 @@ enum {
     APPLY_STEP_KEYS = 2000,       /* most keys that a step reads */
     APPLY_STEP_COUNTS = 20000,    /* most keys, if it only counts them */
     APPLY_STEP_BYTES = 112 << 10, /* a step ends after adding this many bytes */
+    APPLY_STEP_WORK = APPLY_STEP_KEYS * MVCC_ROW_WORK,
 };
 /* Begins a Range. After an error, ERR_COMPACTED or ERR_FUTURE,
  * apply_range_end() must not be called. */

@@ -156,6 +156,8 @@ int apply_compare_step(struct mvcc *m, const Pb__TxnRequest *txn,
                        struct apply_compare_job *job)
 {
     struct compare_run run = {.m = m, .job = job};
+    /* A range without keys also takes work, but calls no callback. */
+    uint64_t end_work = mvcc_work(m) + 4 * APPLY_STEP_WORK;
     mvcc_time_slice_begin(m);
     while (job->holds && job->at < txn->n_compare) {
         run.compare = txn->compare[job->at];
@@ -165,7 +167,7 @@ int apply_compare_step(struct mvcc *m, const Pb__TxnRequest *txn,
             return err;
         }
         apply_compare_end_one(&run);
-        if (run.cut) {
+        if (run.cut || mvcc_work(m) >= end_work) {
             return 0;
         }
     }

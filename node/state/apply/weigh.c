@@ -277,10 +277,8 @@ void apply_weigh_begin(const struct apply *a, const struct apply_write *w,
 
 int apply_weigh_step(struct mvcc *m, struct apply_weighing *g)
 {
-    struct weigh_step s = {.m = m,
-                           .weighing = g,
-                           .end_work =
-                               mvcc_work(m) + APPLY_STEP_KEYS * MVCC_ROW_WORK};
+    struct weigh_step s = {
+        .m = m, .weighing = g, .end_work = mvcc_work(m) + APPLY_STEP_WORK};
     mvcc_time_slice_begin(m);
     while (g->at < g->count && !s.is_cut && mvcc_work(m) < s.end_work) {
         struct apply_span *span = s.span = &g->spans[g->at];

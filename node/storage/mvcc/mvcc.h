@@ -171,9 +171,9 @@ struct mvcc_view;
 /* Whether the delta has a version of the key at the revision, so that no page
  * has to be read. */
 bool mvcc_in_delta(struct mvcc *m, struct slice key, int64_t revision);
-/* Allocates the view in the arena. NULL if the loop has to read the ranges
- * itself: a single key that is in the delta, more than 50,000 changes in the
- * delta, or no read transaction for the thread. */
+/* Allocates the view in the arena, or without one on the heap. NULL if the loop
+ * has to read the ranges itself: a single key that is in the delta, more than
+ * 50,000 changes in the delta, or no read transaction for the thread. */
 struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
                                 const struct mvcc_view_config *config);
 /* A view for mvcc_history() and mvcc_get_at(). It has only what is in LMDB;

@@ -21,6 +21,7 @@ struct mvcc_view {
     struct mvcc m; /* has only the fields that reads use */
     struct kvdb_read_txn *reader;
     struct mvcc_delta *copied; /* has the records of m.active; NULL: none */
+    bool is_on_heap;
 };
 
 static bool mvcc_view_is_behind(const struct mvcc_span *span, struct slice key)
@@ -95,7 +96,9 @@ static struct mvcc_view *mvcc_view_begin(struct mvcc *m, struct arena *arena,
         mvcc_delta_unref(frozen);
         return NULL;
     }
-    struct mvcc_view *v = arena_alloc(arena, sizeof *v);
+    struct mvcc_view *v =
+        arena ? arena_alloc(arena, sizeof *v) : mem_alloc(sizeof *v);
+    v->is_on_heap = arena == NULL;
     v->reader = reader;
     v->copied = NULL;
     v->m = (struct mvcc){
@@ -191,5 +194,8 @@ void mvcc_view_free(struct mvcc_view *v)
         mvcc_delta_unref(v->copied);
         mvcc_pending_unref(v->m.pending);
         kvdb_read_txn_unref(v->reader);
+        if (v->is_on_heap) {
+            free(v);
+        }
     }
 }

@@ -122,6 +122,13 @@ static void grpc_receive_inflate(struct grpc_call *c, struct slice message)
     buf_release(&c->inflated);
     c->inflated.max = is_rationed ? ordinary : max;
     int err = grpc_gzip_unpack(message, &c->inflated, &why);
+    /* An open call is charged only for the size of its message. */
+    buf_release(&c->reader.body);
+    if (c->inflated.size) {
+        buf_trim(&c->inflated);
+    } else {
+        buf_release(&c->inflated);
+    }
     s->swollen_bytes +=
         c->inflated.size > ordinary ? c->inflated.size - ordinary : 0;
     if (err == ERR_TOO_LARGE && is_rationed) {

@@ -480,6 +480,64 @@ static void sorting_long_keys_counts_as_work(void **state)
     expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
 }
 
+static void comparisons_of_empty_ranges_run_in_slices(void **state)
+{
+    enum { LONG_KEYS = 1000, COUNT = 40 };
+    struct grpc_call c;
+    Pb__Compare *compares[COUNT];
+    put_two_long_buckets(LONG_KEYS);
+    store_flush(&fake.store);
+    for (int i = 0; i < COUNT; i++) {
+        compares[i] = cmp_to(cmp(VERSION, long_key("xy"[i % 2], "a"), EQ, 0),
+                             long_key("xy"[i % 2], "b"));
+    }
+    Pb__TxnRequest txn = PB__TXN_REQUEST__INIT;
+    txn.compare = compares;
+    txn.n_compare = COUNT;
+    fake.api->config.txn_ops_max = COUNT;
+    fake.api->config.request_bytes_max = 1 << 20;
+    call_init(&c, "/etcdserverpb.KV/Txn");
+    uint64_t before = mvcc_work(fake.store.mvcc);
+    call_pb(&c, &txn);
+    for (int i = 0; !c.finished; i++) {
+        assert_true(i < 1000);
+        api_later_fire(fake.api);
+        assert_in_range(mvcc_work(fake.store.mvcc) - before, 0,
+                        COUNT / 2 * LONG_KEYS * (ROW + 500));
+        before = mvcc_work(fake.store.mvcc);
+    }
+    expect_and_end(&c, GRPC_OK);
+}
+
+static void heavy_writers_wait_for_a_lagging_flush(void **state)
+{
+    enum { LIMIT = 4 << 20, SIZE = 2000 };
+    struct grpc_call heavy, light;
+    const char *value = arena_printf(&tx_arena, "%*d", SIZE, 1);
+    fake.api->config.write_work_max = LIMIT;
+    fake.api->config.request_bytes_max = 2 * SIZE;
+    unread.max = (int64_t)mvcc_delta_bytes(fake.store.mvcc);
+    api_room_end_pass(&fake.api->passes.hook);
+    for (int i = 0;; i++) {
+        assert_in_range(i, 0, LIMIT / 64 / SIZE);
+        SEND(&heavy, "a", put("a", value));
+        apply_all_writes();
+        if (!heavy.finished) {
+            break;
+        }
+        expect_and_end(&heavy, GRPC_OK);
+    }
+    SEND(&light, "b", put("b", value));
+    apply_all_writes();
+    expect_and_end(&light, GRPC_OK);
+    assert_false(heavy.finished);
+
+    store_flush(&fake.store);
+    api_room_end_pass(&fake.api->passes.hook);
+    apply_all_writes();
+    expect_and_end(&heavy, GRPC_OK);
+}
+
 /* The short keys take more than one step of the weighing. */
 static void long_keys_at_the_end_of_a_range_count(void **state)
 {
@@ -569,6 +627,8 @@ int main(void)
         TEST(the_position_of_a_read_counts_as_its_memory),
         TEST(a_limit_may_select_the_largest_values),
         TEST(sorting_long_keys_counts_as_work),
+        TEST(comparisons_of_empty_ranges_run_in_slices),
+        TEST(heavy_writers_wait_for_a_lagging_flush),
         TEST(long_keys_at_the_end_of_a_range_count),
         TEST(a_txn_sorts_long_keys_once),
         TEST(passing_newer_versions_counts_as_work),

@@ -416,6 +416,41 @@ static void only_small_responses_are_compressed(void **state)
     }
 }
 
+static void expect_only_the_message(struct grpc_call *c, struct slice m)
+{
+    assert_int_equal(c->reader.body.capacity + c->inflated.capacity, m.size);
+    grpc_send_bytes(c, m, NULL);
+    grpc_finish(c, GRPC_OK, NULL);
+}
+
+static void a_call_keeps_only_the_inflated_message(void **state)
+{
+    const char *const headers[] = {":method",       "POST",  ":scheme",
+                                   "http",          ":path", "/t.T/Custom",
+                                   ":authority",    "x",     TYPE,
+                                   "grpc-encoding", "gzip",  NULL};
+    static uint8_t text[40000], packed[2 * sizeof text];
+    static const size_t sizes[] = {0, 10, sizeof text};
+    struct fixture *f = *state;
+    custom = expect_only_the_message;
+    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+        struct exchange x;
+        z_stream z = {.next_in = text,
+                      .avail_in = (uInt)sizes[i],
+                      .next_out = packed,
+                      .avail_out = sizeof packed};
+        deflateInit2(&z, Z_NO_COMPRESSION, Z_DEFLATED, 15 + 16, 8,
+                     Z_DEFAULT_STRATEGY);
+        assert_int_equal(deflate(&z, Z_FINISH), Z_STREAM_END);
+        deflateEnd(&z);
+        begin_with(f, &x, headers);
+        message(&x, 1, packed, z.total_out);
+        done(&x);
+        run(f);
+        expect(&x, 200, 0, "");
+    }
+}
+
 /* The requests are small enough to arrive in one pass of the loop. */
 static void highly_compressed_requests_are_rationed(void **state)
 {
@@ -527,6 +562,7 @@ int main(void)
         TEST(small_messages_have_a_reserve),
         TEST(calls_without_a_message_count_as_unfinished),
         TEST(old_unfinished_messages_give_up_the_reserve),
+        TEST(a_call_keeps_only_the_inflated_message),
         TEST(highly_compressed_requests_are_rationed),
         TEST(complete_messages_no_longer_count),
         TEST(long_heads_are_bounded),
