@@ -499,6 +499,7 @@ static void comparisons_of_empty_ranges_run_in_slices(void **state)
     call_init(&c, "/etcdserverpb.KV/Txn");
     uint64_t before = mvcc_work(fake.store.mvcc);
     call_pb(&c, &txn);
+    assert_false(c.finished);
     for (int i = 0; !c.finished; i++) {
         assert_true(i < 1000);
         api_later_fire(fake.api);
