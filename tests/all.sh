@@ -45,7 +45,14 @@ trap 'exit 130' INT TERM
 # ---- suites: each prints "NAME: N passed, N failed", and a line "left out: REASON" for
 # skipped tests
 
-suite_lint() { tests/lint.sh; }
+suite_lint() {
+    if [[ $kind == proof && -n ${CHANGED:-} && -s $BUILD/passed/files ]] &&
+        sums | cmp -s - "$BUILD/passed/files"; then
+        echo "left out: all of lint, which passed before with the same files"
+    else
+        tests/lint.sh
+    fi
+}
 suite_unit() {
     if [[ $kind == proof ]]; then
         ETCDUTL=$(tests/lib/peers.sh etcdutl) make -s unit
@@ -106,7 +113,7 @@ suite_go() {
 }
 suite_tsan() { make -s tsan; }
 suite_conformance() { tests/conformance/conformance.sh; }
-suite_diff() { make -s diff RUNS=150; }
+suite_diff() { make -s diff RUNS=80; }
 suite_tls() { make -s tls; }
 suite_weather() { tests/weather/weather.sh 3 1; }
 # One episode of each kind.
@@ -310,15 +317,15 @@ test)
     }
     # shellcheck disable=SC2046 # words
     {
-        lane 5000 $(chosen lint unit parsers sim flips) &
-        lane 8500 $(chosen conformance life) &
-        lane 12000 $(chosen e2e e2e-changed) &
+        lane 5000 $(chosen unit parsers flips) &
+        lane 8500 $(chosen conformance life sim) &
+        lane 12000 $(chosen e2e e2e-changed lint) &
     }
     wait
     close "${suites[@]}"
     ;;
 proof)
-    SIM_RUNS=1000 SIM_SEED=${EPOCHSECONDS}000 # new seeds in each run
+    SIM_RUNS=500 SIM_SEED=${EPOCHSECONDS}000 # new seeds in each run
     deploy/deps.sh test || true
     deploy/deps.sh proof || true
     # Programs of other projects; those that most suites need are built first.

@@ -35,13 +35,18 @@ build() { # name module version package
     }
     work=$(mktemp -d) || return 1
     echo "peers: building $1 $3" >&2
+    # Compiling without inlining takes a quarter less time, but benchmarks use these servers.
+    case $2 in
+    "$ETCD"/* | k8s.io/*) flags=-dwarf=false ;;
+    *) flags='-dwarf=false -l' ;;
+    esac
     (
         cd "$work" &&
             go mod init "peer/$1" &&
             { [ "$2" != k8s.io/kubernetes ] || replace_staging "$3"; } &&
             go get "$2@$3" &&
             GOGC=400 GOFLAGS='-mod=mod -buildvcs=false' CGO_ENABLED=0 \
-                go build -trimpath -gcflags=all=-dwarf=false \
+                go build -trimpath -gcflags="all=$flags" \
                     -ldflags '-s -w' -o "$work/out" "$4" &&
             rm -f "$cache/.$1-"* &&
             mv "$work/out" "$cache/$1" &&
