@@ -66,8 +66,8 @@ struct api_tenant {
          * is the sum of apply_shape.added, and `largest` is its highest value
          * since no write was pending. */
         uint64_t work, added, largest;
-        uint64_t lag_work; /* admitted since the flush began to lag */
-        uint64_t leased;   /* the sum of apply_shape.leased */
+        uint64_t lag_work;            /* admitted during the lagging flush */
+        uint64_t leased;              /* the sum of apply_shape.leased */
         struct list queue, in_queued; /* the link in api_writes.tenants */
         int64_t lease_count;          /* proposed grants */
     } writes;
@@ -101,9 +101,10 @@ struct api_writes {
     /* These two are sums of api_reserved over all tenants. */
     uint64_t work;
     int64_t space;
-    struct list tenants; /* tenants whose queue is not empty */
-    bool flush_lags;     /* the unflushed changes have reached their limit */
-    bool is_running;     /* `job` is scheduled */
+    struct list tenants;    /* tenants whose queue is not empty */
+    uint64_t flushed_index; /* the store's durable index after the last pass */
+    bool flush_lags;        /* the unflushed changes have reached their limit */
+    bool is_running;        /* `job` is scheduled */
     struct api_wait job;
 };
 

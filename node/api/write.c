@@ -10,7 +10,7 @@
  *
  * Applied writes stay in memory until the store flushes them, and a leader
  * cannot stop applying. So while the flush lags, each tenant may write only a
- * little more.
+ * little during each flush.
  */
 #include <inttypes.h>
 
@@ -58,7 +58,8 @@ void api_write_wake(struct api *a)
 
 void api_write_set_flush_lags(struct api *a, bool lags)
 {
-    if (a->writes.flush_lags && !lags) {
+    uint64_t flushed = *a->mvcc ? mvcc_durable_index(*a->mvcc) : 0;
+    if (a->writes.flush_lags && (!lags || flushed != a->writes.flushed_index)) {
         list_each(it, safe, &a->tenants.all)
         {
             container_of(it, struct api_tenant, in_all)->writes.lag_work = 0;
@@ -66,6 +67,7 @@ void api_write_set_flush_lags(struct api *a, bool lags)
         api_write_wake(a);
     }
     a->writes.flush_lags = lags;
+    a->writes.flushed_index = flushed;
 }
 
 void api_write_release(struct api *a, struct api_reserved *r)

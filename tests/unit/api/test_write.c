@@ -533,7 +533,13 @@ static void heavy_writers_wait_for_a_lagging_flush(void **state)
     expect_and_end(&light, GRPC_OK);
     assert_false(heavy.finished);
 
+    /* Writes through other members can fill the delta again immediately. */
     store_flush(&fake.store);
+    while (mvcc_delta_bytes(fake.store.mvcc) < (uint64_t)unread.max) {
+        mvcc_begin(fake.store.mvcc);
+        mvcc_put(fake.store.mvcc, slice_str("c"), slice_str(value), 0, NULL);
+        mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    }
     api_room_end_pass(&fake.api->passes.hook);
     apply_all_writes();
     expect_and_end(&heavy, GRPC_OK);
