@@ -158,6 +158,7 @@ has_alarm() {
 }
 
 @test "reclaim makes a full cluster accept writes again, unless the keys fill it" {
+    local round
     cluster_init 3 --quota-backend-bytes 8MB
     cluster_start
     fill key 500000
@@ -167,8 +168,13 @@ has_alarm() {
     is 3 "$(grep -c '^m[123]: ' <<<"$output")"
     ctl put a 1
     is 500001 "$(ctl get key --print-value-only | wc -c)"
-    fill keys/ 200000
-    run -1 ctl --command-timeout 30s reclaim
+    # Depending on when the store flushes, free pages raise the alarm before the keys fill it.
+    for round in $(seq 10); do
+        fill "keys/$round/" 200000
+        run ctl --command-timeout 30s reclaim
+        ((status == 0)) || break
+    done
+    is 1 "$status"
     has "$output" "delete keys"
     has_alarm
     ctl del --prefix keys/
