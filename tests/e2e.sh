@@ -8,7 +8,8 @@
 # FIRST=1 runs only the tests with the tag "first", the most common uses, and builds no other
 # programs. CHANGED=1 skips files that have passed with the same programs, SYSTEMS=0 the files
 # checkout/{systems,release}.bats. FREE_PORTS names files to which other suites write their range of ports
-# when they end; each allows one more parallel group of tests.
+# when they end; each allows one more parallel group of tests. SLOWEST=0 skips three files that
+# would take CI too close to its limit of an hour.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")/.." && pwd)
@@ -163,6 +164,12 @@ if [[ $# == 0 && ${SYSTEMS:-1} == 0 ]]; then
     set -- "${files[@]}"
 fi
 [[ $# -gt 0 ]] || set -- "$here"/tests/e2e/*/*.bats
+if [[ $# -gt 1 && ${SLOWEST:-1} == 0 ]]; then
+    slowest='cluster/branches|containers/walkthrough|hosts/package'
+    echo "left out: ${slowest//|/, }, which \`make proof\` runs"
+    mapfile -t files < <(printf '%s\n' "$@" | grep -vE "/($slowest)\.bats")
+    set -- "${files[@]}"
+fi
 if [[ $# == 1 ]]; then
     run_file "$1" | tee "$work/log"
 else
