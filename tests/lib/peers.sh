@@ -35,7 +35,8 @@ build() { # name module version package
     }
     work=$(mktemp -d) || return 1
     echo "peers: building $1 $3" >&2
-    # Compiling without inlining takes a quarter less time, but benchmarks use these servers.
+    # Compiling without inlining takes a quarter less time, but etcd and Kubernetes
+    # stay optimized for the benchmarks.
     case $2 in
     "$ETCD"/* | k8s.io/*) flags=-dwarf=false ;;
     *) flags='-dwarf=false -l' ;;

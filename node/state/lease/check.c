@@ -10,7 +10,7 @@ struct check_walk {
     size_t count;
 };
 
-static void check_key(const void *node, VISIT visit, void *ctx)
+static void check_leased_key(const void *node, VISIT visit, void *ctx)
 {
     struct check_walk *w = ctx;
     if (visit == postorder || visit == leaf) {
@@ -27,7 +27,7 @@ static void check_key(const void *node, VISIT visit, void *ctx)
 static void check_keys(const struct lessor *l, const struct lease *lease)
 {
     struct check_walk w = {.lessor = l, .lease = lease};
-    twalk_r(lease->keys, check_key, &w);
+    twalk_r(lease->keys, check_leased_key, &w);
     assert(w.count == lease->key_count);
 }
 

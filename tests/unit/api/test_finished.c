@@ -10,7 +10,7 @@ enum {
     KEPT_BYTES_MAX = 32 << 10, /* the call's arena, with a decoded Txn */
 };
 
-/* AddressSanitizer defines this, but gcc has no header for it. */
+/* AddressSanitizer defines this function, but gcc has no header for it. */
 size_t __sanitizer_get_current_allocated_bytes(void);
 
 static struct unread unread;
@@ -49,8 +49,8 @@ static Pb__RangeRequest all_keys(void)
     return q;
 }
 
-static void run_and_check(struct grpc_call *c, const void *request,
-                          enum grpc_code code)
+static void expect_little_kept(struct grpc_call *c, const void *request,
+                               enum grpc_code code)
 {
     assert_true(api_intercept(fake.api, c));
     call_pb(c, request);
@@ -73,7 +73,7 @@ static void a_failed_range(void **state)
     Pb__RangeRequest q = all_keys();
     call_init(&c, "/etcdserverpb.KV/Range");
     c.response_bytes_max = 1000;
-    run_and_check(&c, &q, GRPC_RESOURCE_EXHAUSTED);
+    expect_little_kept(&c, &q, GRPC_RESOURCE_EXHAUSTED);
 }
 
 static void a_long_range_with_a_short_response(void **state)
@@ -83,7 +83,7 @@ static void a_long_range_with_a_short_response(void **state)
     q.min_mod_revision = INT32_MAX;
     assert_int_equal(buf_reserve(&fake.api->scratch, 4 * KEPT_BYTES_MAX), 0);
     call_init(&c, "/etcdserverpb.KV/Range");
-    run_and_check(&c, &q, GRPC_OK);
+    expect_little_kept(&c, &q, GRPC_OK);
 }
 
 static void a_sorted_stream(void **state)
@@ -92,7 +92,7 @@ static void a_sorted_stream(void **state)
     Pb__RangeRequest q = all_keys();
     q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__MOD;
     call_init(&c, "/etcdserverpb.KV/RangeStream");
-    run_and_check(&c, &q, GRPC_OK);
+    expect_little_kept(&c, &q, GRPC_OK);
 }
 
 static void a_txn_of_sorted_ranges(void **state)
@@ -110,7 +110,7 @@ static void a_txn_of_sorted_ranges(void **state)
     txn.success = ops;
     txn.n_success = COUNT;
     call_init(&c, "/etcdserverpb.KV/Txn");
-    run_and_check(&c, &txn, GRPC_OK);
+    expect_little_kept(&c, &txn, GRPC_OK);
 }
 
 int main(void)

@@ -395,18 +395,18 @@ static void send_large_and_small(struct grpc_call *c, struct slice m)
     grpc_finish(c, GRPC_OK, NULL);
 }
 
+static const char *const gzip_headers[] = {
+    ":method",    "POST", ":scheme", "http",          ":path", "/t.T/Custom",
+    ":authority", "x",    TYPE,      "grpc-encoding", "gzip",  NULL};
+
 /* Compressing a large response would occupy the thread for too long. */
 static void only_small_responses_are_compressed(void **state)
 {
-    const char *const headers[] = {":method",       "POST",  ":scheme",
-                                   "http",          ":path", "/t.T/Custom",
-                                   ":authority",    "x",     TYPE,
-                                   "grpc-encoding", "gzip",  NULL};
     struct fixture *f = *state;
     custom = send_large_and_small;
     for (size_t is_large = 0; is_large < 2; is_large++) {
         struct exchange x;
-        begin_with(f, &x, headers);
+        begin_with(f, &x, gzip_headers);
         message(&x, 0, "x", is_large);
         done(&x);
         run(f);
@@ -425,10 +425,6 @@ static void expect_only_the_message(struct grpc_call *c, struct slice m)
 
 static void a_call_keeps_only_the_inflated_message(void **state)
 {
-    const char *const headers[] = {":method",       "POST",  ":scheme",
-                                   "http",          ":path", "/t.T/Custom",
-                                   ":authority",    "x",     TYPE,
-                                   "grpc-encoding", "gzip",  NULL};
     static uint8_t text[40000], packed[2 * sizeof text];
     static const size_t sizes[] = {0, 10, sizeof text};
     struct fixture *f = *state;
@@ -443,7 +439,7 @@ static void a_call_keeps_only_the_inflated_message(void **state)
                      Z_DEFAULT_STRATEGY);
         assert_int_equal(deflate(&z, Z_FINISH), Z_STREAM_END);
         deflateEnd(&z);
-        begin_with(f, &x, headers);
+        begin_with(f, &x, gzip_headers);
         message(&x, 1, packed, z.total_out);
         done(&x);
         run(f);
