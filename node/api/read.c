@@ -20,6 +20,9 @@ struct read_call {
      * allowance.
      */
     bool is_rationed;
+    /* Each offer to an I/O thread uses the call's memory, so a read that begins
+     * again stays on the loop. */
+    bool was_offered;
     const Pb__TxnRequest *txn; /* NULL: the call is a Range */
     union {
         struct apply_compare_job compares;
@@ -197,9 +200,11 @@ static bool api_read_next_slice(struct read_call *r)
     int err = 0;
     if (!r->has_jobs) {
         err = api_read_begin_jobs(r);
-        if (r->has_jobs && !r->is_rationed &&
-            api_hand_over(a, call, ranges, api_read_again)) {
-            return true;
+        if (r->has_jobs && !r->is_rationed && !r->was_offered) {
+            r->was_offered = true;
+            if (api_hand_over(a, call, ranges, api_read_again)) {
+                return true;
+            }
         }
     }
     if (r->has_jobs) {

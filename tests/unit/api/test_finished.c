@@ -113,6 +113,29 @@ static void a_txn_of_sorted_ranges(void **state)
     expect_little_kept(&c, &txn, GRPC_OK);
 }
 
+static void a_range_that_its_thread_keeps_giving_back(void **state)
+{
+    struct grpc_call c;
+    Pb__RangeRequest q = all_keys();
+    call_init(&c, "/etcdserverpb.KV/Range");
+    c.thread = 1;
+    c.must_yield = true;
+    assert_true(api_intercept(fake.api, &c));
+    call_pb(&c, &q);
+    assert_non_null(c.work);
+    for (int i = 0; i < 100 && !c.finished; i++) {
+        if (c.work) {
+            assert_true(c.work(&c, c.work_ctx));
+            c.work = NULL;
+            c.resume(&c);
+        }
+        api_later_fire(fake.api);
+    }
+    assert_in_range(c.arena.used, 0, KEPT_BYTES_MAX);
+    expect(&c, GRPC_OK, "");
+    call_end(&c);
+}
+
 int main(void)
 {
 #define TEST(name) \
@@ -122,6 +145,7 @@ int main(void)
         TEST(a_long_range_with_a_short_response),
         TEST(a_sorted_stream),
         TEST(a_txn_of_sorted_ranges),
+        TEST(a_range_that_its_thread_keeps_giving_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

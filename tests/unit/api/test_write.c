@@ -480,34 +480,56 @@ static void sorting_long_keys_counts_as_work(void **state)
     expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
 }
 
-static void comparisons_of_empty_ranges_run_in_slices(void **state)
+enum { EMPTY_RANGES = 40 };
+
+/* Each of the Txn's ranges has to sort one of two long buckets. */
+static void expect_empty_ranges_in_slices(const Pb__TxnRequest *txn)
 {
-    enum { LONG_KEYS = 1000, COUNT = 40 };
+    enum { LONG_KEYS = 1000 };
     struct grpc_call c;
-    Pb__Compare *compares[COUNT];
     put_two_long_buckets(LONG_KEYS);
     store_flush(&fake.store);
-    for (int i = 0; i < COUNT; i++) {
-        compares[i] = cmp_to(cmp(VERSION, long_key("xy"[i % 2], "a"), EQ, 0),
-                             long_key("xy"[i % 2], "b"));
-    }
-    Pb__TxnRequest txn = PB__TXN_REQUEST__INIT;
-    txn.compare = compares;
-    txn.n_compare = COUNT;
-    fake.api->config.txn_ops_max = COUNT;
+    fake.api->config.txn_ops_max = EMPTY_RANGES;
     fake.api->config.request_bytes_max = 1 << 20;
     call_init(&c, "/etcdserverpb.KV/Txn");
     uint64_t before = mvcc_work(fake.store.mvcc);
-    call_pb(&c, &txn);
+    call_pb(&c, txn);
     assert_false(c.finished);
     for (int i = 0; !c.finished; i++) {
         assert_true(i < 1000);
         api_later_fire(fake.api);
         assert_in_range(mvcc_work(fake.store.mvcc) - before, 0,
-                        COUNT / 2 * LONG_KEYS * (ROW + 500));
+                        EMPTY_RANGES / 2 * LONG_KEYS * (ROW + 500));
         before = mvcc_work(fake.store.mvcc);
     }
     expect_and_end(&c, GRPC_OK);
+}
+
+static void comparisons_of_empty_ranges_run_in_slices(void **state)
+{
+    Pb__Compare *compares[EMPTY_RANGES];
+    for (int i = 0; i < EMPTY_RANGES; i++) {
+        compares[i] = cmp_to(cmp(VERSION, long_key("xy"[i % 2], "a"), EQ, 0),
+                             long_key("xy"[i % 2], "b"));
+    }
+    Pb__TxnRequest txn = PB__TXN_REQUEST__INIT;
+    txn.compare = compares;
+    txn.n_compare = EMPTY_RANGES;
+    expect_empty_ranges_in_slices(&txn);
+}
+
+static void reads_of_empty_ranges_run_in_slices(void **state)
+{
+    Pb__RequestOp *reads[EMPTY_RANGES];
+    for (int i = 0; i < EMPTY_RANGES; i++) {
+        reads[i] =
+            get(long_key("xy"[i % 2], "a"), long_key("xy"[i % 2], "b"), 0);
+        reads[i]->request_range->serializable = true;
+    }
+    Pb__TxnRequest txn = PB__TXN_REQUEST__INIT;
+    txn.success = reads;
+    txn.n_success = EMPTY_RANGES;
+    expect_empty_ranges_in_slices(&txn);
 }
 
 static void heavy_writers_wait_for_a_lagging_flush(void **state)
@@ -635,6 +657,7 @@ int main(void)
         TEST(a_limit_may_select_the_largest_values),
         TEST(sorting_long_keys_counts_as_work),
         TEST(comparisons_of_empty_ranges_run_in_slices),
+        TEST(reads_of_empty_ranges_run_in_slices),
         TEST(heavy_writers_wait_for_a_lagging_flush),
         TEST(long_keys_at_the_end_of_a_range_count),
         TEST(a_txn_sorts_long_keys_once),
