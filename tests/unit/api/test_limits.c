@@ -316,8 +316,6 @@ static void a_start_reads_the_use_unless_it_is_outdated(void **state)
     assert_int_equal(account_of("a")->used.bytes, 160);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_new, world_free)
-
 static void pending_puts_that_keep_their_value_count_as_history(void **state)
 {
     enum { CALLS = 1000 };
@@ -342,8 +340,23 @@ static void pending_puts_that_keep_their_value_count_as_history(void **state)
     free(calls);
 }
 
+/* A scan for each report would let any user stall a node with many quotas. */
+static void reports_scan_the_quotas_once_in_a_pass(void **state)
+{
+    struct api_limit_stats stats;
+    set_quota("a", 100);
+    api_get_limit_stats(fake.api, &stats);
+    assert_int_equal(put("a1", 88), GRPC_OK);
+    api_get_limit_stats(fake.api, &stats);
+    assert_int_equal(stats.nearly_full_count, 0);
+    api_room_end_pass(&fake.api->passes.hook);
+    api_get_limit_stats(fake.api, &stats);
+    assert_int_equal(stats.nearly_full_count, 1);
+}
+
 int main(void)
 {
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_new, world_free)
     const struct CMUnitTest tests[] = {
         TEST(writes_in_flight_count_until_they_end),
         TEST(concurrent_puts_through_one_member_stay_below_it),
@@ -353,6 +366,7 @@ int main(void)
         TEST(each_branch_of_a_txn_has_to_fit),
         TEST(a_key_in_a_loop_cannot_fill_the_store),
         TEST(pending_puts_that_keep_their_value_count_as_history),
+        TEST(reports_scan_the_quotas_once_in_a_pass),
         TEST(a_quiet_prefix_borrows_while_a_churning_one_is_stopped),
         TEST(quotas_below_that_of_the_store_raise_no_alarm),
         TEST(a_watch_that_the_server_cancels_stops_counting),
