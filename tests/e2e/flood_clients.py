@@ -6,6 +6,7 @@
     flood_clients.py pages PORT COUNT TARGET
     flood_clients.py unread PORT COUNT TARGET
     flood_clients.py uploads PORT COUNT
+    flood_clients.py upgrades PORT COUNT
     flood_clients.py logins PORT COUNT
     flood_clients.py waits PORT COUNT COMMAND...
     flood_clients.py repeats PORT COUNT METHOD TARGET
@@ -18,6 +19,7 @@ pages sends GET requests over HTTP/2 and TLS, and grants no window for their res
 unread sends 12 GET requests on each HTTP/1.1 connection over TLS, and reads one byte.
 uploads leaves bodies unfinished, and checks that an idle websocket still works afterwards.
 logins sends wrong passwords for root, and prints the first status other than 401.
+upgrades opens websockets with long URLs, and prints how many were accepted.
 waits waits for a key with requests that have large bodies, and then runs the command.
 repeats sends one request on each connection, and prints the status of each response.
 """
@@ -175,6 +177,16 @@ def logins(port, count):
                 return
 
 
+def upgrades(port, count):
+    request = WEBSOCKET.replace("/v3/watch", "/v3/watch?" + "x" * 30000)
+    accepted = []
+    for _ in range(int(count)):
+        connection = connect(port, request)
+        if connection.recv(4096).startswith(b"HTTP/1.1 101"):
+            accepted.append(connection)
+    print(len(accepted))
+
+
 def waits(port, count, *command):
     request = "GET /kv/a?wait HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\n" + "x" * 1000000
     connections = [connect(port, request) for _ in range(int(count))]
@@ -190,5 +202,5 @@ def repeats(port, count, method, target):
 
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-KINDS = {kind.__name__: kind for kind in (pings, events, heads, pages, unread, uploads, logins, waits, repeats)}
-KINDS[sys.argv[1]](*sys.argv[2:])
+KINDS = (pings, events, heads, pages, unread, uploads, upgrades, logins, waits, repeats)
+{kind.__name__: kind for kind in KINDS}[sys.argv[1]](*sys.argv[2:])

@@ -94,6 +94,13 @@ put_escapes() { # KEY BYTES
     wait_for 60 curl -sf -d 1 "$(node_url 1)$target"
 }
 
+@test "websockets with long URLs count toward that limit while they are open" {
+    local accepted
+    accepted=$(flood upgrades "$(<"$DIR/1.client")" 1300)
+    ((accepted > 1000 && accepted < 1200))
+    wait_for 60 curl -sf -d 1 "$(node_url 1)/kv/$(head -c 30000 /dev/zero | tr '\0' x)"
+}
+
 @test "HTTP/2 requests whose responses are not read" {
     flood pages "$TLS_PORT" 60000 /version
     peak_is_below 200

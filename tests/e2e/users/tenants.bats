@@ -471,3 +471,20 @@ put ${1}1 $(text 500)
     curl -s "$(node_url "$slow")/metrics" |
         awk '$1 == "cofre_loop_pass_work_max_bytes" { most = $2 } END { exit !(most > 0 && most < 150e6) }'
 }
+
+@test "a leader with 512 MiB keeps at most 64 MiB of log for a lagging follower" {
+    local first bytes
+    cluster_init 3
+    ulimit -S -d 1048576
+    # The leader waits for a silent follower for at least one election timeout.
+    cluster_start --election-timeout 5000
+    ulimit -S -d "$(ulimit -H -d)"
+    first=$(leader)
+    node_signal $((first % 3 + 1)) STOP
+    head -c 1400000 /dev/urandom >"$DIR/value"
+    curl -sf -T "$DIR/value" "$(node_url "$first")/kv/a[1-70]"
+    bytes=$(curl -sf "$(node_url "$first")/metrics" | awk '$1 == "cofre_raft_log_bytes" { printf "%d", $2 }')
+    node_signal $((first % 3 + 1)) CONT
+    echo "log: $bytes bytes"
+    ((bytes > 0 && bytes <= 66 << 20))
+}
