@@ -1,10 +1,10 @@
 /*
- * Passes requests about keys and leases to fair.c, and holds those that have to
- * wait. A held call keeps its stream open, so a client with a bounded number of
- * calls sends no more; a held stream of watches is stopped by flow control.
- * Renewals of leases, health checks, Status, logins and all calls of root are
- * never held. While no limit is set, no request is held, because a client's
- * small lists would wait behind its large ones.
+ * Passes requests that use the store or the log to fair.c, and holds those that
+ * have to wait. A held call keeps its stream open, so a client with a bounded
+ * number of calls sends no more; a held stream of watches is stopped by flow
+ * control. Renewals of leases, health checks, Status, logins and all calls of
+ * root are never held. While no limit is set, no request is held, because a
+ * client's small lists would wait behind its large ones.
  */
 #include <stdlib.h>
 
@@ -40,6 +40,10 @@ static const struct {
     {"Keys/", FAIR_RANGE},
     {"Times/", FAIR_RANGE},
     {"Limits/List", FAIR_READ},
+    {"Auth/Authenticate", LANE_NONE},
+    /* These go through the log, even if they only read. */
+    {"Auth/", FAIR_WRITE},
+    {"Maintenance/Alarm", FAIR_WRITE},
     {"", LANE_NONE},
 };
 
