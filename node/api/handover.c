@@ -51,10 +51,11 @@ void api_handover_worked(struct api_meter *m, uint64_t since_ns)
     }
 }
 
-/* A read that may fit into an allowance is given up; the loop repeats it. */
-static bool api_handover_yield(struct api_handover *w)
+/* Gives up a read whose view has expired, or that may fit into an allowance;
+ * the loop repeats it. */
+static bool api_handover_yield(struct api_handover *w, enum grpc_yield yield)
 {
-    if (!api_ranges_are_small(&w->ranges)) {
+    if (yield == GRPC_MAY_RETURN && !api_ranges_are_small(&w->ranges)) {
         return false;
     }
     api_ranges_release(&w->ranges);
@@ -69,7 +70,7 @@ static bool api_handover_work(struct grpc_call *call, void *ctx)
     struct api_handover *w = ctx;
     struct api_ranges *r = &w->ranges;
     if (grpc_call_must_yield(call) && grpc_call_alive(call)) {
-        return api_handover_yield(w);
+        return api_handover_yield(w, grpc_call_must_yield(call));
     }
     struct api_meter *m = grpc_call_alive(call) ? w->meter : NULL;
     uint64_t since_ns = m ? clock_now_ns() : 0;

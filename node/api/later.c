@@ -72,8 +72,17 @@ static bool run_first_slice(struct list *jobs, size_t others)
     return !list_empty(jobs);
 }
 
-static void api_later_ration_reads(struct api *a)
+bool api_view_has_expired(const struct api *a, const struct api_wait *w)
 {
+    return w->view_ms && unread_view_has_expired(a->config.unread,
+                                                 api_now_ms(a) - w->view_ms);
+}
+
+/* Lets the reads that would have to wait continue within their allowances: all
+ * if there is no room, or those of other tenants if only the first may grow. */
+static void api_later_ration_reads(struct api *a, bool has_room)
+{
+    const void *first = api_later_owner_of(a->reads.next);
     struct list all;
     list_init(&all);
     list_move_all(&all, &a->reads);
@@ -81,7 +90,10 @@ static void api_later_ration_reads(struct api *a)
     {
         struct api_wait *w = container_of(it, struct api_wait, link);
         list_remove(it);
-        if (!w->ration(w)) {
+        bool has_left = api_view_has_expired(a, w)
+                            ? w->poll(w)
+                            : (!has_room || w->owner != first) && w->ration(w);
+        if (!has_left) {
             list_append(&a->reads, it);
         }
     }
@@ -106,8 +118,8 @@ void api_later_fire(void *ctx)
         more |= run_first_slice(&a->reads, others) && !is_paced;
         a->next_slice_ms = is_paced ? api_clock_ms(a) + 1 : 0;
     }
-    if (!has_room) {
-        api_later_ration_reads(a);
+    if (!list_empty(&a->reads) && !unread_may_begin(a->config.unread)) {
+        api_later_ration_reads(a, has_room);
     }
     int err;
     /* After an error of the store, watchers stay where they are until the next

@@ -16,6 +16,7 @@ struct api_wait {
     bool (*poll)(struct api_wait *w);   /* true: finished, remove it */
     bool (*ration)(struct api_wait *w); /* see api_read_in_slices() */
     const void *owner;    /* the tenant of a read; NULL for other jobs */
+    uint64_t view_ms;     /* when the read took its view; 0: it has none */
     uint32_t slice_count; /* slices run since the job came first in the queue */
 };
 
@@ -31,5 +32,9 @@ void api_run_in_slices(struct api *a, struct api_wait *w,
 void api_read_in_slices(struct grpc_call *call, struct api_wait *w,
                         bool (*slice)(struct api_wait *w),
                         bool (*ration)(struct api_wait *w));
+
+/* If true, the read must fail in its next slice, which it then gets even while
+ * memory is short. */
+bool api_view_has_expired(const struct api *a, const struct api_wait *w);
 
 #endif

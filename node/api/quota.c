@@ -5,7 +5,7 @@
  *
  * Both would let one tenant stop all others until an operator steps in. So
  * while any prefix has a quota, free pages do not count, and the request only
- * fails.
+ * fails. Long reads then must not keep many of those pages from being reused.
  */
 #include "internal.h"
 
@@ -70,6 +70,12 @@ void api_quota_tick(struct api *a)
         a->growing_until_ms = api_now_ms(a) + GROWING_MS;
     }
     a->file_bytes = stats.file_bytes;
+    if (a->config.unread) {
+        atomic_store(&a->config.unread->views_expire,
+                     api_quota_has_tenants(a) && a->config.quota_bytes &&
+                         stats.file_bytes - stats.used_bytes >
+                             a->config.quota_bytes / 4);
+    }
     api_measure_store(a);
     if (a->has_exceeded_quota) {
         a->has_exceeded_quota = false;

@@ -196,11 +196,13 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
     struct range_stream *s = ctx;
     uint64_t since_ns = s->meter ? clock_now_ns() : 0;
     bool yields = grpc_call_must_yield(call) && grpc_call_alive(call);
-    if (yields && s->is_sorted && !s->is_read) {
-        return false; /* the sorted keys are valid only in this view */
+    /* The sorted keys are valid only in this view. */
+    bool needs_view = s->is_sorted && !s->is_read;
+    if (yields && needs_view && grpc_call_must_yield(call) == GRPC_MAY_RETURN) {
+        return false;
     }
-    s->step = yields ? STEP_WAIT : STEP_LAST;
-    s->err = yields ? 0 : ERR_CLOSED;
+    s->err = !yields ? ERR_CLOSED : needs_view ? API_SORT_TOO_SLOW : 0;
+    s->step = s->err ? STEP_LAST : STEP_WAIT;
     if (grpc_call_alive(call) && !yields) {
         s->step = api_range_stream_step(
             s, call, s->view ? mvcc_view_store(s->view) : NULL);
@@ -347,10 +349,12 @@ static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
     struct api *a = s->api;
     bool is_held = s->is_sorted && !s->is_read && s->job.is_store_pinned;
     if (is_held && s->view == NULL) {
-        s->err = api_view_on_loop(a, &s->job, &s->view);
-        if (s->err) {
-            return STEP_LAST;
-        }
+        s->err = api_view_on_loop(a, &s->job, &s->wait, &s->view);
+    } else if (api_view_has_expired(a, &s->wait)) {
+        s->err = API_SORT_TOO_SLOW;
+    }
+    if (s->err) {
+        return STEP_LAST;
     }
     struct mvcc *m = s->view ? mvcc_view_store(s->view) : *a->mvcc;
     enum range_stream_step step;
@@ -360,6 +364,7 @@ static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
     if (s->is_read || step == STEP_LAST) {
         mvcc_view_free(s->view);
         s->view = NULL;
+        s->wait.view_ms = 0;
     }
     return step;
 }

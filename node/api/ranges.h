@@ -9,6 +9,7 @@
 #include "parts.h"
 
 struct api_meter;
+struct api_wait;
 
 struct api_ranges {
     /* The jobs from `at` to `count` have begun and not ended. Those of a Txn
@@ -57,10 +58,10 @@ void api_handover_worked(struct api_meter *m, uint64_t since_ns);
 /* Serves a read-only Txn; `txn` lives as long as the call. */
 void api_txn_read(struct grpc_call *call, const Pb__TxnRequest *txn,
                   bool is_serializable);
-/* A view of the store, in the call's memory, for a sorted Range that the loop
- * reads in several slices. *ret_view NULL: no view is available, so read
- * everything in one slice. ERR_COMPACTED. */
+/* A view of the store for a sorted Range that the loop reads in several slices;
+ * sets w->view_ms. *ret_view NULL: no view is available, so read everything in
+ * one slice. ERR_COMPACTED. */
 int api_view_on_loop(struct api *a, const struct apply_range_job *job,
-                     struct mvcc_view **ret_view);
+                     struct api_wait *w, struct mvcc_view **ret_view);
 
 #endif

@@ -39,6 +39,7 @@ static void api_read_release(struct api_call *c)
 {
     struct read_call *r = container_of(c, struct read_call, base);
     api_ranges_release(&r->ranges);
+    c->wait.view_ms = 0;
     if (r->txn) {
         apply_compare_end(&r->compares);
     }
@@ -101,7 +102,7 @@ static int api_read_begin_jobs(struct read_call *r)
 }
 
 int api_view_on_loop(struct api *a, const struct apply_range_job *job,
-                     struct mvcc_view **ret_view)
+                     struct api_wait *w, struct mvcc_view **ret_view)
 {
     const struct mvcc_span span = {job->range.key, job->range.end};
     const struct mvcc_view_config of = {
@@ -114,18 +115,23 @@ int api_view_on_loop(struct api *a, const struct apply_range_job *job,
     int err = mvcc_check_revision(*a->mvcc, of.revision);
     if (err == 0) {
         *ret_view = mvcc_view_new(*a->mvcc, NULL, &of);
+        w->view_ms = *ret_view ? api_now_ms(a) : 0;
     }
     return err;
 }
 
 /* The store may not change under a sorted range, so without a view the whole
  * range is read in one step. */
-static int api_read_on_loop(struct api *a, struct api_ranges *r)
+static int api_read_on_loop(struct api *a, struct api_ranges *r,
+                            struct api_wait *w)
 {
+    if (api_view_has_expired(a, w)) {
+        return API_SORT_TOO_SLOW;
+    }
     r->parts.is_paced = a->pressure == API_CROWDED;
     bool is_sorted = r->is_long && r->jobs[r->at].is_store_pinned;
     int err = is_sorted && r->view == NULL
-                  ? api_view_on_loop(a, &r->jobs[r->at], &r->view)
+                  ? api_view_on_loop(a, &r->jobs[r->at], w, &r->view)
                   : 0;
     struct mvcc *m = r->view ? mvcc_view_store(r->view) : *a->mvcc;
     do {
@@ -134,6 +140,7 @@ static int api_read_on_loop(struct api *a, struct api_ranges *r)
     if (r->view && !r->is_long) {
         mvcc_view_free(r->view);
         r->view = NULL;
+        w->view_ms = 0;
     }
     return err;
 }
@@ -208,7 +215,7 @@ static bool api_read_next_slice(struct read_call *r)
         }
     }
     if (r->has_jobs) {
-        err = api_read_on_loop(a, ranges);
+        err = api_read_on_loop(a, ranges, &r->base.wait);
     }
     if (err == 0 && r->is_rationed && !api_read_fits_allowance(r)) {
         return true;

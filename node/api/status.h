@@ -37,6 +37,9 @@
       "2 GiB, and all responses together to half of the node's memory; use "   \
       "pagination. If the request was a write, it has been applied")           \
     X(HTTP_RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED, GRPC_LOCAL_TOO_LARGE_TEXT)  \
+    X(SORT_TOO_SLOW, RESOURCE_EXHAUSTED,                                       \
+      "cofre: a sorted range may take at most 5 seconds while the store has "  \
+      "many free pages; retry, or sort fewer keys")                            \
     X(WATCH_KEYS_TOO_LARGE, RESOURCE_EXHAUSTED,                                \
       "cofre: watches on keys over 1 KiB already use 1/16 of the node's "      \
       "memory")                                                                \

@@ -34,6 +34,7 @@ enum {
     UNREAD_SLOW_DIVISOR = 12,
     UNREAD_SLOW_CHECKS_MAX = 20,
     UNREAD_CEILING_FACTOR = 4, /* the ceiling as a multiple of the limit */
+    UNREAD_VIEW_MS = 5000,     /* see `views_expire` */
 };
 
 struct unread {
@@ -45,6 +46,9 @@ struct unread {
     atomic_int_least64_t others; /* bytes that are not responses */
     atomic_uint_least32_t holders; /* connections with unread output */
     atomic_uint_least32_t waits;   /* counts unread_note_wait() */
+    /* A read with a view keeps the store from reusing freed pages. While this
+     * is true, such reads must give up their views after UNREAD_VIEW_MS. */
+    atomic_bool views_expire;
 };
 
 /* Sets the limit to an eighth of the memory of this process. */
@@ -113,6 +117,12 @@ static inline int64_t unread_left(const struct unread *u)
 static inline bool unread_is_tight(const struct unread *u)
 {
     return u && u->max && unread_total(u) > 2 * u->max;
+}
+
+static inline bool unread_view_has_expired(const struct unread *u,
+                                           uint64_t age_ms)
+{
+    return u && age_ms >= UNREAD_VIEW_MS && atomic_load(&u->views_expire);
 }
 
 /* Adds what a read holds that is not complete; at its end with a minus sign. */

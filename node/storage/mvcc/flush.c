@@ -92,8 +92,12 @@ static void flush_done(struct kvdb_job *job, int err)
     assert(state.revision >= m->durable.revision &&
            state.revision <= m->revision);
     m->durable = state;
-    mvcc_pending_unref(m->pending);
-    m->pending = pending;
+    if (pending == m->pending) {
+        mvcc_pending_unref(pending);
+    } else {
+        mvcc_pending_retire(m->pending);
+        m->pending = pending;
+    }
     if (m->last_delta == m->frozen) {
         m->last_count = 0;
     }

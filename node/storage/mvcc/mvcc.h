@@ -164,7 +164,8 @@ struct mvcc_view_config {
      * copy small. This buffer then gets the key at which the next view has to
      * begin; it stays empty if the view is complete. */
     struct buf *resume_key;
-    /* Counts flushed changes that only views still keep; may be NULL. */
+    /* Counts the flushed changes and replaced pending indexes that only views
+     * still keep; may be NULL. */
     struct unread *unread;
 };
 struct mvcc_view;

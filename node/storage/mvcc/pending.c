@@ -32,6 +32,9 @@ struct mvcc_pending {
     uint32_t *slots;
     struct place *places; /* one for each row, and one for the end */
     uint8_t *rows;
+    /* Only the loop writes these; see mvcc_pending_retire(). */
+    struct unread *unread;
+    bool is_counted;
 };
 
 #define NUMBER_MASK 0xfffffu
@@ -48,11 +51,30 @@ void mvcc_pending_unref(struct mvcc_pending *p)
 {
     if (p &&
         atomic_fetch_sub_explicit(&p->refs, 1, memory_order_acq_rel) == 1) {
+        if (p->is_counted) {
+            unread_count_read(p->unread, -(int64_t)mvcc_pending_bytes(p));
+        }
         free(p->slots);
         free(p->places);
         free(p->rows);
         free(p);
     }
+}
+
+void mvcc_pending_count_in(struct mvcc_pending *p, struct unread *unread)
+{
+    if (p && unread) {
+        p->unread = unread;
+    }
+}
+
+void mvcc_pending_retire(struct mvcc_pending *p)
+{
+    if (p) {
+        p->is_counted = true;
+        unread_count_read(p->unread, (int64_t)mvcc_pending_bytes(p));
+    }
+    mvcc_pending_unref(p);
 }
 
 uint32_t mvcc_pending_count(const struct mvcc_pending *p)

@@ -148,6 +148,7 @@ struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
     struct mvcc_view *v =
         mvcc_view_begin(m, arena, config->thread, copy,
                         is_one ? NULL : mvcc_view_keep(m->frozen, config));
+    mvcc_pending_count_in(m->pending, config->unread);
     if (v && copy && copy->rec_count) {
         v->copied = mvcc_view_keep(m->active, config);
     }

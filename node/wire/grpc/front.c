@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/thread.h"
 #include "grpc/relay.h"
@@ -174,6 +175,7 @@ struct job {
     bool (*run)(struct grpc_call *c, void *ctx);
     void *ctx;
     const void *owner;
+    uint64_t queued_ms;
     uint32_t slice_count;
     bool is_offloaded;
     size_t queued; /* bytes added to an offloaded stream */
@@ -222,6 +224,7 @@ static void grpc_front_start_job(const struct relay_answer *a)
         return; /* the usual case */
     }
     struct job *w = mem_dup(&first, sizeof first);
+    w->queued_ms = clock_rough_ms();
     grpc_call_ref(w->call);
     list_init(&w->link);
     list_append(&f->jobs, &w->link);
@@ -258,28 +261,45 @@ static void grpc_front_run_first_job(struct grpc_front *f)
     }
 }
 
-bool grpc_call_must_yield(const struct grpc_call *c)
+enum grpc_yield grpc_call_must_yield(const struct grpc_call *c)
 {
     return c->must_yield;
 }
 
-/* Only the server's thread knows the tenants, which keep some room while memory
- * is short. So it gets back the jobs that can start again or resume there. */
-static void grpc_front_give_jobs_back(struct grpc_front *f)
+static void grpc_front_yield_job(struct job *w, enum grpc_yield yield)
 {
+    struct grpc_call *c = w->call;
+    c->must_yield = (uint8_t)yield;
+    bool has_ended = grpc_front_run_job(w);
+    c->must_yield = GRPC_RUN;
+    if (has_ended && !w->is_offloaded && grpc_call_alive(c)) {
+        c->was_handed_over = false;
+        grpc_front_on_drained(c);
+    }
+    if (has_ended) {
+        grpc_front_free_job(w);
+    }
+}
+
+/* Only the server's thread knows the tenants, which keep some room while memory
+ * is short. So it gets back the jobs that would have to wait here: all of them
+ * if there is no room, or those of other tenants if only the first may grow. */
+static void grpc_front_give_jobs_back(struct grpc_front *f, bool has_room)
+{
+    const struct unread *u = f->server->config.unread;
+    const void *first = grpc_front_owner_of(f->jobs.next);
+    bool is_short = !unread_may_begin(u);
+    if (!is_short && !unread_view_has_expired(u, UINT64_MAX)) {
+        return;
+    }
+    uint64_t now_ms = clock_rough_ms();
     list_each(it, next, &f->jobs)
     {
         struct job *w = container_of(it, struct job, link);
-        struct grpc_call *c = w->call;
-        c->must_yield = true;
-        bool has_ended = grpc_front_run_job(w);
-        c->must_yield = false;
-        if (has_ended && !w->is_offloaded && grpc_call_alive(c)) {
-            c->was_handed_over = false;
-            grpc_front_on_drained(c);
-        }
-        if (has_ended) {
-            grpc_front_free_job(w);
+        if (unread_view_has_expired(u, now_ms - w->queued_ms)) {
+            grpc_front_yield_job(w, GRPC_MUST_RETURN);
+        } else if (!has_room || (is_short && w->owner != first)) {
+            grpc_front_yield_job(w, GRPC_MAY_RETURN);
         }
     }
 }
@@ -292,7 +312,9 @@ static void grpc_front_on_later(void *ctx)
         grpc_front_run_first_job(f);
     } else {
         unread_note_wait(f->server->config.unread);
-        grpc_front_give_jobs_back(f);
+    }
+    if (!list_empty(&f->jobs)) {
+        grpc_front_give_jobs_back(f, has_room);
     }
     if (!list_empty(&f->jobs)) {
         timer_start(f->later, has_room ? 0 : UNREAD_RETRY_MS, 0);

@@ -306,10 +306,15 @@ int grpc_call_thread(const struct grpc_call *c);
 void grpc_call_hand_over(struct grpc_call *c,
                          bool (*work)(struct grpc_call *c, void *ctx),
                          void (*given_back)(struct grpc_call *c), void *ctx);
-/* For `work`: memory is short, so it must neither read nor send. It may release
- * its resources and return true, to let the server's thread go on with the
- * call. */
-bool grpc_call_must_yield(const struct grpc_call *c);
+/* For `work`. Unless the result is GRPC_RUN, it must neither read nor send. To
+ * let the server's thread go on with the call, it releases its resources and
+ * returns true. */
+enum grpc_yield {
+    GRPC_RUN,
+    GRPC_MAY_RETURN,  /* memory is short */
+    GRPC_MUST_RETURN, /* see unread_view_has_expired() */
+};
+enum grpc_yield grpc_call_must_yield(const struct grpc_call *c);
 /* Has the I/O thread send messages of a stream. `work` is called there as
  * above, but does not finish the call. When it has returned true, `returned`
  * runs on the server's thread, even after on_end; until then nothing else may

@@ -112,7 +112,7 @@ struct grpc_call {
     /* For the server's thread: the stream is closed; the call has ended, and is
      * kept until then. */
     bool is_closed, awaits_close;
-    bool must_yield; /* see grpc_call_must_yield() */
+    uint8_t must_yield; /* enum grpc_yield */
     /* Served by its I/O thread; see grpc_call_hand_over(). */
     bool was_handed_over;
     uint8_t code; /* status, once finished */

@@ -41,7 +41,7 @@ struct grpc_call {
     /* from grpc_call_hand_over() or grpc_call_offload() */
     bool (*work)(struct grpc_call *c, void *ctx);
     void *work_ctx;
-    bool must_yield;
+    enum grpc_yield must_yield;
     /* NULL: from grpc_call_hand_over() */
     void (*returned)(struct grpc_call *c, void *ctx);
 };
@@ -260,7 +260,7 @@ void grpc_call_hand_over(struct grpc_call *c,
     c->work_ctx = ctx;
     c->resume = given_back;
 }
-bool grpc_call_must_yield(const struct grpc_call *c)
+enum grpc_yield grpc_call_must_yield(const struct grpc_call *c)
 {
     return c->must_yield;
 }

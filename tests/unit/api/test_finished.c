@@ -119,7 +119,7 @@ static void a_range_that_its_thread_keeps_giving_back(void **state)
     Pb__RangeRequest q = all_keys();
     call_init(&c, "/etcdserverpb.KV/Range");
     c.thread = 1;
-    c.must_yield = true;
+    c.must_yield = GRPC_MAY_RETURN;
     assert_true(api_intercept(fake.api, &c));
     call_pb(&c, &q);
     assert_non_null(c.work);

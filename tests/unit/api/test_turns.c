@@ -252,7 +252,7 @@ static void check_begun_read(const char *path, int thread)
     assert_false(c.finished);
     unread.used = unread.max + 1;
     if (thread) {
-        c.must_yield = true;
+        c.must_yield = GRPC_MAY_RETURN;
         assert_true(c.work(&c, c.work_ctx));
         c.work = NULL;
         c.returned ? c.returned(&c, c.work_ctx) : c.resume(&c);
@@ -317,6 +317,119 @@ static void flushed_changes_count_while_a_view_keeps_them(void **state)
     call_end(&c);
     kvdb_drain(fake.store.db);
     assert_int_equal(unread.begun, 0);
+}
+
+static Pb__RangeRequest small_keys(void)
+{
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    q.key = data_of("s/");
+    q.range_end = data_of("s0");
+    q.serializable = true;
+    return q;
+}
+
+static void flush_records(void)
+{
+    int done = 0;
+    mvcc_flush_records(fake.store.mvcc, store_flushed, &done);
+    store_wait(&fake.store, &done);
+}
+
+static void a_replaced_pending_index_counts_while_a_view_keeps_it(void **state)
+{
+    enum { KEYS = 5000 };
+    struct grpc_call c;
+    Pb__RangeRequest q = small_keys();
+    put_small_keys("s/", KEYS);
+    flush_records();
+    q.count_only = true;
+    call_init(&c, "/etcdserverpb.KV/Range");
+    c.thread = 1;
+    call_pb(&c, &q);
+    assert_int_equal(unread.begun, 0);
+    put_small_keys("t/", 1);
+    flush_records();
+    assert_true(unread.begun > KEYS * 10);
+    while (!c.work(&c, c.work_ctx)) {
+    }
+    call_end(&c);
+    assert_int_equal(unread.begun, 0);
+}
+
+static void a_large_read_does_not_hold_up_another_tenant(void **state)
+{
+    struct grpc_call large, small;
+    Pb__RangeRequest q = small_keys();
+    put_small_keys("s/", 20 * APPLY_STEP_KEYS);
+    send_from(&large, "a", "/etcdserverpb.KV/Range", &q);
+    q.range_end = data_of("s/13");
+    send_from(&small, "b", "/etcdserverpb.KV/Range", &q);
+    assert_false(small.finished);
+    unread.begun += unread.max;
+    while (!small.finished && !large.finished) {
+        api_later_fire(fake.api);
+    }
+    unread.begun -= unread.max;
+    assert_false(large.finished);
+    assert_int_equal(small.code, GRPC_OK);
+    call_end(&large);
+    call_end(&small);
+}
+
+static void check_expired_sort(const char *path, int64_t used)
+{
+    struct grpc_call c;
+    Pb__RangeRequest q = small_keys();
+    q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__MOD;
+    unread.used = 0;
+    send_from(&c, "a", path, &q);
+    api_later_fire(fake.api);
+    tick(UNREAD_VIEW_MS);
+    api_later_fire(fake.api);
+    assert_false(c.finished);
+    unread.views_expire = true;
+    unread.used = used;
+    api_later_fire(fake.api);
+    assert_int_equal(c.code, GRPC_RESOURCE_EXHAUSTED);
+    assert_non_null(strstr(c.text, "sorted range"));
+    call_end(&c);
+    unread.views_expire = false;
+}
+
+static void a_sorted_range_fails_when_its_view_expires(void **state)
+{
+    put_small_keys("s/", 20 * APPLY_STEP_KEYS);
+    tick(1);
+    for (int i = 0; i < 2; i++) {
+        check_expired_sort("/etcdserverpb.KV/Range", i * 2 * unread.max);
+        check_expired_sort("/etcdserverpb.KV/RangeStream", i * 2 * unread.max);
+    }
+}
+
+static void the_loop_repeats_a_large_read_whose_view_expires(void **state)
+{
+    struct grpc_call c;
+    Pb__RangeRequest q = small_keys();
+    unread.max = 64 << 20;
+    put_small_keys("s/", 200 * APPLY_STEP_KEYS);
+    store_flush(&fake.store);
+    call_init(&c, "/etcdserverpb.KV/Range");
+    c.thread = 1;
+    c.discards = true;
+    call_pb(&c, &q);
+    while (unread.begun <= API_RESPONSE_BYTES_MIN) {
+        assert_false(c.work(&c, c.work_ctx));
+    }
+    c.must_yield = GRPC_MAY_RETURN;
+    assert_false(c.work(&c, c.work_ctx));
+    c.must_yield = GRPC_MUST_RETURN;
+    assert_true(c.work(&c, c.work_ctx));
+    c.resume(&c);
+    for (int pass = 0; pass < 1000 && !c.finished; pass++) {
+        api_later_fire(fake.api);
+    }
+    assert_true(c.finished && c.code == GRPC_OK);
+    call_end(&c);
 }
 
 static void long_reads_of_tenants_take_turns(void **state)
@@ -626,6 +739,10 @@ int main(void)
         TEST(views_of_unflushed_keys_count_as_memory_and_work),
         TEST(long_reads_of_tenants_take_turns),
         TEST(flushed_changes_count_while_a_view_keeps_them),
+        TEST(a_replaced_pending_index_counts_while_a_view_keeps_it),
+        TEST(a_large_read_does_not_hold_up_another_tenant),
+        TEST(a_sorted_range_fails_when_its_view_expires),
+        TEST(the_loop_repeats_a_large_read_whose_view_expires),
         TEST(short_of_memory_an_observer_has_to_read_first),
         TEST(txns_with_many_operations_are_decoded_in_turns),
         TEST(logins_take_turns_by_user_and_end_with_their_calls),

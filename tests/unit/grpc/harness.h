@@ -57,6 +57,7 @@ static struct fixture *fixture;
 
 /* I/O threads of the server; each group of tests runs without and with them. */
 static uint32_t io_threads;
+static struct unread *server_unread; /* NULL: no limit */
 
 /* ---- the methods ---- */
 
@@ -349,6 +350,7 @@ static int set_up(void **state)
     config.message_bytes_max = MESSAGE_MAX;
     config.intercept = intercept;
     config.on_handled = on_handled;
+    config.unread = server_unread;
     fixture = f;
     assert_int_equal(loop_new(&f->loop), 0);
     f->server = grpc_server_new(f->loop, &config);

@@ -1,0 +1,77 @@
+/* When an I/O thread gives a call back to the server's thread. */
+#include "harness.h"
+
+static struct unread unread = {.max = 1 << 20};
+static char tenants[2];
+
+/* Never completes. `ctx` is the least urgent request to which it yields. */
+static bool endless_work(struct grpc_call *c, void *ctx)
+{
+    return !grpc_call_alive(c) ||
+           grpc_call_must_yield(c) >= *(const enum grpc_yield *)ctx;
+}
+
+static void given_back(struct grpc_call *c)
+{
+    grpc_finish(c, GRPC_NOT_FOUND, "given back");
+}
+
+/* The message is the tenant's number and the enum grpc_yield. */
+static void hand_over(struct grpc_call *c, struct slice m)
+{
+    enum grpc_yield *least = arena_alloc(grpc_call_arena(c), sizeof *least);
+    *least = m.data[1];
+    grpc_call_charge(c)->account = &tenants[m.data[0]];
+    grpc_call_hand_over(c, endless_work, given_back, least);
+    grpc_call_charge(c)->account = NULL;
+}
+
+static void start_job(struct fixture *f, struct exchange *x, uint8_t tenant,
+                      enum grpc_yield least)
+{
+    custom = hand_over;
+    begin(f, x, "/t.T/Custom");
+    message(x, 0, (const uint8_t[]){tenant, (uint8_t)least}, 2);
+    done(x);
+}
+
+static void other_tenants_do_not_wait_for_the_only_job_that_runs(void **state)
+{
+    struct fixture *f = *state;
+    struct exchange first, same, other;
+    unread.begun = unread.max + 1;
+    start_job(f, &first, 0, GRPC_MAY_RETURN);
+    start_job(f, &same, 0, GRPC_MAY_RETURN);
+    start_job(f, &other, 1, GRPC_MAY_RETURN);
+    WAIT_FOR(f, other.closed);
+    spin(f);
+    assert_false(first.closed || same.closed);
+    unread.used += unread.max + 1;
+    run(f);
+    unread.used -= unread.max + 1;
+    unread.begun = 0;
+    expect(&first, 200, GRPC_NOT_FOUND, "given back");
+    expect(&other, 200, GRPC_NOT_FOUND, "given back");
+}
+
+static void a_job_must_return_when_its_view_expires(void **state)
+{
+    struct fixture *f = *state;
+    struct exchange x;
+    unread.views_expire = true;
+    start_job(f, &x, 0, GRPC_MUST_RETURN);
+    run(f);
+    unread.views_expire = false;
+    expect(&x, 200, GRPC_NOT_FOUND, "given back");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(other_tenants_do_not_wait_for_the_only_job_that_runs),
+        TEST(a_job_must_return_when_its_view_expires),
+    };
+    io_threads = 1;
+    server_unread = &unread;
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
