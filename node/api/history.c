@@ -76,11 +76,12 @@ static bool api_history_offload(struct api_wait *w)
     struct api_stream *s = h->stream;
     struct api *a = s->api;
     uint32_t thread = (uint32_t)grpc_call_thread(s->call);
-    if (h->offload || !unread_has_room(a->config.unread)) {
+    if (h->offload) {
         return true;
     }
     arena_reset(&h->arena);
-    h->view = mvcc_view_of_history(*a->mvcc, &h->arena, thread);
+    h->view =
+        mvcc_view_of_history(*a->mvcc, &h->arena, thread, a->config.unread);
     if (h->view) {
         h->offload = watch_offload_new(s->state, mvcc_view_peek(h->view),
                                        BEHIND_MIN, api_history_emit, h);

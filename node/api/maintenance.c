@@ -125,10 +125,16 @@ void api_alarm_rpc(struct grpc_call *call, struct slice message)
     int err = alarm_check_request(call, numbers);
     if (err) {
         api_fail(call, err);
-    } else {
-        api_propose(api_call_new(call), ENTRY_ALARM, message,
-                    api_respond_applied);
+        return;
     }
+    /* Health checks list the alarms, so no share limits this call. Unknown
+     * fields must therefore stay out of the log. */
+    uint8_t known[ALARM_REQUEST_ALARM * (1 + VARINT_SIZE_MAX)], *end = known;
+    for (uint32_t number = 1; number <= ALARM_REQUEST_ALARM; number++) {
+        end = proto_u64(end, number, numbers[number]);
+    }
+    api_propose(api_call_new(call), ENTRY_ALARM,
+                slice_of(known, (size_t)(end - known)), api_respond_applied);
 }
 
 /* ---- HashKV ---- */

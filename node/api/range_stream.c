@@ -4,7 +4,7 @@
  * more and count are in the last message. The range is read in slices, and only
  * as fast as the client takes them, so memory holds one message and what the
  * connection has queued. Only a range sorted by a target other than the key is
- * read completely first, as by Range.
+ * read completely first, by the loop.
  *
  * If the client's connection has an I/O thread, that thread reads and sends all
  * messages but the last, in rounds. For each round the loop gives it a view of
@@ -196,13 +196,8 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
     struct range_stream *s = ctx;
     uint64_t since_ns = s->meter ? clock_now_ns() : 0;
     bool yields = grpc_call_must_yield(call) && grpc_call_alive(call);
-    /* The sorted keys are valid only in this view. */
-    bool needs_view = s->is_sorted && !s->is_read;
-    if (yields && needs_view && grpc_call_must_yield(call) == GRPC_MAY_RETURN) {
-        return false;
-    }
-    s->err = !yields ? ERR_CLOSED : needs_view ? API_SORT_TOO_SLOW : 0;
-    s->step = s->err ? STEP_LAST : STEP_WAIT;
+    s->step = yields ? STEP_WAIT : STEP_LAST;
+    s->err = yields ? 0 : ERR_CLOSED;
     if (grpc_call_alive(call) && !yields) {
         s->step = api_range_stream_step(
             s, call, s->view ? mvcc_view_store(s->view) : NULL);
@@ -295,7 +290,7 @@ static struct mvcc_view *range_stream_new_view(struct range_stream *s,
         .span_count = 1,
         .revision = s->job.range.revision,
         .thread = thread,
-        .resume_key = s->is_sorted ? NULL : &s->until,
+        .resume_key = &s->until,
         .unread = s->api->config.unread,
     };
     arena_reset(&s->view_arena);
@@ -323,13 +318,13 @@ static void api_range_stream_returned(struct grpc_call *call, void *ctx)
 static bool api_range_stream_offload(struct range_stream *s)
 {
     int thread = grpc_call_thread(s->call);
-    if (thread < 0 || s->view || s->is_rationed) {
+    /* Until a sorted range has been read, it could not give up its view. */
+    if (thread < 0 || s->is_rationed || (s->is_sorted && !s->is_read)) {
         return false;
     }
     if (!s->is_read) {
         s->view = range_stream_new_view(s, (uint32_t)thread);
         s->job.until = s->view ? buf_slice(&s->until) : (struct slice){NULL, 0};
-        s->job.is_store_pinned |= s->view != NULL;
         if (s->view == NULL) {
             return false;
         }

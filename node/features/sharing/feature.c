@@ -41,9 +41,7 @@ static const struct {
     {"Times/", FAIR_RANGE},
     {"Limits/List", FAIR_READ},
     {"Auth/Authenticate", LANE_NONE},
-    /* These go through the log, even if they only read. */
-    {"Auth/", FAIR_WRITE},
-    {"Maintenance/Alarm", FAIR_WRITE},
+    {"Auth/", FAIR_WRITE}, /* even reads go through the log */
     {"", LANE_NONE},
 };
 

@@ -71,7 +71,7 @@ static void look_ahead_start(struct node_prefetcher *l)
     l->queued = l->keys;
     l->queued.size = 0;
     l->keys = keys;
-    l->view = mvcc_view_of_history(n->store.mvcc, &l->arena, thread);
+    l->view = mvcc_view_of_history(n->store.mvcc, &l->arena, thread, NULL);
     if (l->view) {
         l->is_busy = true;
         loop_offload(n->loop, look_ahead_work, look_ahead_done, l);

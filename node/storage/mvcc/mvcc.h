@@ -174,14 +174,15 @@ struct mvcc_view;
 bool mvcc_in_delta(struct mvcc *m, struct slice key, int64_t revision);
 /* Allocates the view in the arena, or without one on the heap. NULL if the loop
  * has to read the ranges itself: a single key that is in the delta, more than
- * 50,000 changes in the delta, or no read transaction for the thread. */
+ * 50,000 changes in the delta, no read transaction for the thread, or a view
+ * for another thread while memory is short. */
 struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
                                 const struct mvcc_view_config *config);
 /* A view for mvcc_history() and mvcc_get_at(). It has only what is in LMDB;
  * mvcc_revision() of the view is its last revision. NULL if there is no read
- * transaction for the thread. */
+ * transaction for the thread, or memory is short. `unread` may be NULL. */
 struct mvcc_view *mvcc_view_of_history(struct mvcc *m, struct arena *arena,
-                                       uint32_t thread);
+                                       uint32_t thread, struct unread *unread);
 /* On the reading thread: the store to pass to mvcc_range() and other reads. */
 struct mvcc *mvcc_view_store(struct mvcc_view *v);
 /* The memory of the view's copies of unflushed changes. NULL is fine. */

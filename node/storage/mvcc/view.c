@@ -86,7 +86,7 @@ static struct mvcc_delta *copy_active(struct mvcc *m,
 
 /* Takes over the references to the deltas. */
 static struct mvcc_view *mvcc_view_begin(struct mvcc *m, struct arena *arena,
-                                         uint32_t thread,
+                                         uint32_t thread, struct unread *unread,
                                          struct mvcc_delta *active,
                                          struct mvcc_delta *frozen)
 {
@@ -98,6 +98,7 @@ static struct mvcc_view *mvcc_view_begin(struct mvcc *m, struct arena *arena,
     }
     struct mvcc_view *v =
         arena ? arena_alloc(arena, sizeof *v) : mem_alloc(sizeof *v);
+    mvcc_pending_count_in(m->pending, unread);
     v->is_on_heap = arena == NULL;
     v->reader = reader;
     v->copied = NULL;
@@ -115,10 +116,13 @@ static struct mvcc_view *mvcc_view_begin(struct mvcc *m, struct arena *arena,
 }
 
 struct mvcc_view *mvcc_view_of_history(struct mvcc *m, struct arena *arena,
-                                       uint32_t thread)
+                                       uint32_t thread, struct unread *unread)
 {
+    if (!unread_may_begin(unread)) {
+        return NULL;
+    }
     struct mvcc_view *v =
-        mvcc_view_begin(m, arena, thread, mvcc_delta_new(), NULL);
+        mvcc_view_begin(m, arena, thread, unread, mvcc_delta_new(), NULL);
     if (v) {
         v->m.revision = mvcc_first_in_delta(m) - 1;
     }
@@ -137,6 +141,10 @@ static struct mvcc_delta *mvcc_view_keep(struct mvcc_delta *d,
 struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
                                 const struct mvcc_view_config *config)
 {
+    if (config->thread != KVDB_THREAD_LOOP &&
+        !unread_may_begin(config->unread)) {
+        return NULL;
+    }
     bool is_one = config->span_count == 1 && config->spans->end.size == 0;
     if (is_one && mvcc_in_delta(m, config->spans->key, config->revision)) {
         return NULL; /* the loop responds without reading a page */
@@ -146,9 +154,8 @@ struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
         return NULL;
     }
     struct mvcc_view *v =
-        mvcc_view_begin(m, arena, config->thread, copy,
+        mvcc_view_begin(m, arena, config->thread, config->unread, copy,
                         is_one ? NULL : mvcc_view_keep(m->frozen, config));
-    mvcc_pending_count_in(m->pending, config->unread);
     if (v && copy && copy->rec_count) {
         v->copied = mvcc_view_keep(m->active, config);
     }

@@ -259,7 +259,12 @@ static void offloaded_and_gone(void **state)
     for (int i = 0; i < 2; i++) {
         q.sort_target = i ? PB__RANGE_REQUEST__SORT_TARGET__VALUE : 0;
         begin(&c, &q);
-        assert_non_null(c.work);
+        /* The loop reads a sorted range, and the I/O thread only sends it. */
+        assert_int_equal(c.work == NULL, i);
+        for (int pass = 0; c.work == NULL; pass++) {
+            assert_true(pass < 100);
+            api_later_fire(fake.api);
+        }
         c.over = true;
         c.method->on_end(&c);
         run_work(&c);

@@ -376,6 +376,50 @@ static void a_large_read_does_not_hold_up_another_tenant(void **state)
     call_end(&small);
 }
 
+static void short_of_memory_streams_take_no_views(void **state)
+{
+    Pb__RangeRequest q = small_keys();
+    put_small_keys("s/", 100);
+    for (int i = 0; i < CALLS; i++) {
+        call_init(&calls[i], "/etcdserverpb.KV/RangeStream");
+        calls[i].thread = 1;
+        calls[i].queued = API_STREAM_QUEUE_BYTES + 1;
+        assert_true(api_intercept(fake.api, &calls[i]));
+        call_pb(&calls[i], &q);
+        api_later_fire(fake.api);
+        while (!calls[i].work(&calls[i], calls[i].work_ctx)) {
+        }
+        calls[i].work = NULL;
+        calls[i].returned(&calls[i], calls[i].work_ctx);
+    }
+    unread.begun += unread.max;
+    for (int i = 0; i < CALLS; i++) {
+        calls[i].queued = 0;
+        calls[i].resume(&calls[i]);
+    }
+    for (int pass = 0; count_finished(GRPC_OK) < CALLS; pass++) {
+        assert_true(pass < 10 * CALLS);
+        api_later_fire(fake.api);
+    }
+    unread.begun -= unread.max;
+    end_calls();
+}
+
+static void unknown_fields_of_an_alarm_stay_out_of_the_log(void **state)
+{
+    struct grpc_call c;
+    struct buf request = BUF_INIT(2000);
+    proto_add_bytes(&request, 9, slice_of(zeros, 1000));
+    call_init(&c, "/etcdserverpb.Maintenance/Alarm");
+    call_message(&c, buf_slice(&request));
+    const struct api_call *call = grpc_call_ctx(&c);
+    assert_in_range(call->proposal.data->size, 1, 100);
+    commit_all();
+    expect(&c, GRPC_OK, "");
+    call_end(&c);
+    buf_release(&request);
+}
+
 static void check_expired_sort(const char *path, int64_t used)
 {
     struct grpc_call c;
@@ -741,6 +785,8 @@ int main(void)
         TEST(flushed_changes_count_while_a_view_keeps_them),
         TEST(a_replaced_pending_index_counts_while_a_view_keeps_it),
         TEST(a_large_read_does_not_hold_up_another_tenant),
+        TEST(short_of_memory_streams_take_no_views),
+        TEST(unknown_fields_of_an_alarm_stay_out_of_the_log),
         TEST(a_sorted_range_fails_when_its_view_expires),
         TEST(the_loop_repeats_a_large_read_whose_view_expires),
         TEST(short_of_memory_an_observer_has_to_read_first),

@@ -87,7 +87,7 @@ static void only_the_work_of_the_greedy_client_waits(void **state)
     assert_false(is_held("/grpc.health.v1.Health/Check", "10.0.0.1"));
     assert_false(is_held("/etcdserverpb.Auth/Authenticate", "10.0.0.1"));
     assert_true(is_held("/etcdserverpb.Auth/RoleGet", "10.0.0.1"));
-    assert_true(is_held("/etcdserverpb.Maintenance/Alarm", "10.0.0.1"));
+    assert_false(is_held("/etcdserverpb.Maintenance/Alarm", "10.0.0.1"));
     assert_true(intercept(&waits, put_path, "10.0.0.1"));
     pass(10);
     assert_false(waits.is_held || waits.finished);

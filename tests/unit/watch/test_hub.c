@@ -310,7 +310,8 @@ static void few_are_offloaded_and_many_stay_together(void **state)
     }
     store_flush(&f.store);
     create((struct watch_create){.key = S("a"), .start_revision = 2});
-    struct mvcc_view *view = mvcc_view_of_history(f.store.mvcc, &arena, 0);
+    struct mvcc_view *view =
+        mvcc_view_of_history(f.store.mvcc, &arena, 0, NULL);
     for (int i = 0; i <= OTHERS; i++) {
         struct watch_offload *offload =
             watch_offload_new(f.stream, mvcc_view_store(view), 1, emit, NULL);

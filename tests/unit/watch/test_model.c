@@ -355,7 +355,8 @@ static void catch_up_offload(struct model_stream *s)
     int before = world.told;
     if (s->offload == NULL) {
         uint32_t thread = (uint32_t)(s - streams);
-        s->view = mvcc_view_of_history(world.store.mvcc, &s->arena, thread);
+        s->view =
+            mvcc_view_of_history(world.store.mvcc, &s->arena, thread, NULL);
         s->offload =
             watch_offload_new(s->stream, mvcc_view_store(s->view),
                               1 + (int64_t)rng_below(&world.rng, 20), emit, s);
