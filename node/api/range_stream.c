@@ -35,6 +35,7 @@ struct range_stream {
     int64_t revision;       /* in the response header */
     bool is_rationed;       /* limited by the tenant's allowance */
     bool is_offloaded;      /* an I/O thread owns the fields below */
+    int64_t paused_bytes;   /* see range_stream_set_paused() */
     bool is_gone;           /* the call ended while is_offloaded */
 
     struct proto_range range;
@@ -213,8 +214,19 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
 }
 
 /* ---- the loop ---- */
+/* While a stream waits for its client, its memory counts as an unread response,
+ * because only those cause a stalled connection to be closed. */
+static void range_stream_set_paused(struct range_stream *s, bool is_paused)
+{
+    int64_t bytes = is_paused ? (int64_t)s->parts.unread_bytes : 0;
+    unread_count_used(s->parts.unread, bytes - s->paused_bytes);
+    unread_count_read(s->parts.unread, s->paused_bytes - bytes);
+    s->paused_bytes = bytes;
+}
+
 static void range_stream_release(struct range_stream *s)
 {
+    range_stream_set_paused(s, false);
     if (s->has_job) {
         apply_range_end(&s->job);
     }
@@ -262,6 +274,7 @@ static void api_range_stream_drained(struct grpc_call *call)
     struct api_stream *stream = grpc_call_ctx(call);
     struct range_stream *s = stream->state;
     if (s && grpc_call_alive(call)) {
+        range_stream_set_paused(s, false);
         api_range_stream_schedule(s);
     }
 }
@@ -272,6 +285,7 @@ static bool range_stream_wait_for_client(struct range_stream *s)
     if (!range_stream_is_ahead(s, s->call)) {
         return false;
     }
+    range_stream_set_paused(s, true);
     grpc_call_on_drain(s->call, API_STREAM_QUEUE_BYTES / 4,
                        api_range_stream_drained);
     return true;

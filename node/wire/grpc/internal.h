@@ -196,8 +196,8 @@ struct grpc_server {
     struct timer *wheel_timer;
     uint64_t wheel_armed_ms; /* 0: not armed */
     struct timer *stop_timer;
-    struct timer *unread_timer; /* runs while `is_short` */
-    bool is_short;              /* there is no room for responses */
+    struct timer *unread_timer; /* runs while `is_checking` */
+    bool is_checking;
     void (*drained)(void *ctx);
     void *drained_ctx;
     bool is_stopping;

@@ -4,19 +4,24 @@
  */
 #include "grpc/local.h"
 
+/* Another thread may exceed the limit later, so the checks continue for as long
+ * as any response is unread. */
 void grpc_unread_watch(struct grpc_server *s)
 {
-    if (!s->is_short && !unread_has_room(s->config.unread)) {
-        s->is_short = true;
-        timer_start(s->unread_timer, UNREAD_CHECK_MS, 0);
+    if (!s->is_checking && s->config.unread) {
+        s->is_checking = true;
+        timer_start(s->unread_timer, UNREAD_CHECK_MS, UNREAD_CHECK_MS);
     }
 }
 
 void grpc_unread_check(void *server)
 {
     struct grpc_server *s = server;
-    s->is_short = !unread_has_room(s->config.unread);
-    if (!s->is_short) {
+    if (s->config.unread == NULL || unread_total(s->config.unread) == 0) {
+        s->is_checking = false;
+        timer_stop(s->unread_timer);
+    }
+    if (unread_has_room(s->config.unread)) {
         return;
     }
     list_each(it, safe, &s->conns)
@@ -29,5 +34,4 @@ void grpc_unread_check(void *server)
         }
     }
     grpc_local_close_stalled(s);
-    timer_start(s->unread_timer, UNREAD_CHECK_MS, 0);
 }

@@ -405,6 +405,24 @@ static void short_of_memory_streams_take_no_views(void **state)
     end_calls();
 }
 
+static void a_stream_that_waits_for_its_client_counts_as_unread(void **state)
+{
+    struct grpc_call c;
+    Pb__RangeRequest q = small_keys();
+    put_small_keys("s/", 100);
+    call_init(&c, "/etcdserverpb.KV/RangeStream");
+    c.queued = API_STREAM_QUEUE_BYTES + 1;
+    assert_true(api_intercept(fake.api, &c));
+    call_pb(&c, &q);
+    api_later_fire(fake.api);
+    assert_non_null(c.resume);
+    assert_int_equal(unread.begun, 0);
+    assert_true(unread.used > 0);
+    call_end(&c);
+    assert_int_equal(unread.used, 0);
+    assert_int_equal(unread.begun, 0);
+}
+
 static void unknown_fields_of_an_alarm_stay_out_of_the_log(void **state)
 {
     struct grpc_call c;
@@ -786,6 +804,7 @@ int main(void)
         TEST(a_replaced_pending_index_counts_while_a_view_keeps_it),
         TEST(a_large_read_does_not_hold_up_another_tenant),
         TEST(short_of_memory_streams_take_no_views),
+        TEST(a_stream_that_waits_for_its_client_counts_as_unread),
         TEST(unknown_fields_of_an_alarm_stay_out_of_the_log),
         TEST(a_sorted_range_fails_when_its_view_expires),
         TEST(the_loop_repeats_a_large_read_whose_view_expires),

@@ -1,7 +1,7 @@
-/* When an I/O thread gives a call back to the server's thread. */
+/* What an I/O thread does when memory is short or views expire. */
 #include "harness.h"
 
-static struct unread unread = {.max = 1 << 20};
+static struct unread unread = {.max = 16 << 20};
 static char tenants[2];
 
 /* Never completes. `ctx` is the least urgent request to which it yields. */
@@ -65,11 +65,32 @@ static void a_job_must_return_when_its_view_expires(void **state)
     expect(&x, 200, GRPC_NOT_FOUND, "given back");
 }
 
+static void
+a_stalled_client_is_closed_when_others_exceed_the_limit(void **state)
+{
+    struct fixture *f = *state;
+    struct exchange x;
+    spin(f);
+    conn_pause(f->conn, true);
+    begin(f, &x, "/t.T/Flood");
+    message(&x, 0, "m", 1);
+    done(&x);
+    WAIT_FOR(f, f->held);
+    spin(f);
+    unread.used += unread.max;
+    WAIT_FOR(f, f->ended);
+    unread.used -= unread.max;
+    conn_pause(f->conn, false);
+    WAIT_FOR(f, f->lost);
+    buf_release(&x.body);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(other_tenants_do_not_wait_for_the_only_job_that_runs),
         TEST(a_job_must_return_when_its_view_expires),
+        TEST(a_stalled_client_is_closed_when_others_exceed_the_limit),
     };
     io_threads = 1;
     server_unread = &unread;
