@@ -78,10 +78,16 @@ bool api_view_has_expired(const struct api *a, const struct api_wait *w)
                                                  api_now_ms(a) - w->view_ms);
 }
 
-/* Lets the reads that would have to wait continue within their allowances: all
- * if there is no room, or those of other tenants if only the first may grow. */
-static void api_later_ration_reads(struct api *a, bool has_room)
+/* Ends the reads whose views have expired. Lets those that would have to wait
+ * continue within their allowances: all if there is no room, or those of other
+ * tenants if only the first may grow. */
+static void api_later_check_reads(struct api *a, bool has_room)
 {
+    bool is_short = !unread_may_begin(a->config.unread);
+    if (list_empty(&a->reads) ||
+        !(is_short || unread_views_expire(a->config.unread))) {
+        return;
+    }
     const void *first = api_later_owner_of(a->reads.next);
     struct list all;
     list_init(&all);
@@ -90,9 +96,9 @@ static void api_later_ration_reads(struct api *a, bool has_room)
     {
         struct api_wait *w = container_of(it, struct api_wait, link);
         list_remove(it);
-        bool has_left = api_view_has_expired(a, w)
-                            ? w->poll(w)
-                            : (!has_room || w->owner != first) && w->ration(w);
+        bool must_wait = !has_room || (is_short && w->owner != first);
+        bool has_left =
+            api_view_has_expired(a, w) ? w->poll(w) : must_wait && w->ration(w);
         if (!has_left) {
             list_append(&a->reads, it);
         }
@@ -118,9 +124,7 @@ void api_later_fire(void *ctx)
         more |= run_first_slice(&a->reads, others) && !is_paced;
         a->next_slice_ms = is_paced ? api_clock_ms(a) + 1 : 0;
     }
-    if (!list_empty(&a->reads) && !unread_may_begin(a->config.unread)) {
-        api_later_ration_reads(a, has_room);
-    }
+    api_later_check_reads(a, has_room);
     int err;
     /* After an error of the store, watchers stay where they are until the next
      * tick; the store reports the error itself. */

@@ -33,8 +33,8 @@ void api_read_in_slices(struct grpc_call *call, struct api_wait *w,
                         bool (*slice)(struct api_wait *w),
                         bool (*ration)(struct api_wait *w));
 
-/* If true, the read must fail in its next slice, which it then gets even while
- * memory is short. */
+/* If true, the read must fail in its next slice, which it then gets without
+ * waiting for its turn or for memory. */
 bool api_view_has_expired(const struct api *a, const struct api_wait *w);
 
 #endif

@@ -18,6 +18,8 @@
 #include "internal.h"
 #include "proto/proto.h"
 
+enum { CHARGE_BYTES_MIN = 1 << 10 };
+
 enum range_stream_step {
     STEP_MORE,
     STEP_WAIT, /* for the client to read, or for a new view of the store */
@@ -36,6 +38,7 @@ struct range_stream {
     bool is_rationed;       /* limited by the tenant's allowance */
     bool is_offloaded;      /* an I/O thread owns the fields below */
     int64_t paused_bytes;   /* see range_stream_set_paused() */
+    size_t charged_bytes;   /* see range_stream_charge() */
     bool is_gone;           /* the call ended while is_offloaded */
 
     struct proto_range range;
@@ -151,6 +154,7 @@ static int range_stream_read(struct range_stream *s, struct mvcc *m,
 static int range_stream_count(struct range_stream *s)
 {
     return api_parts_count(&s->parts, s->body.size + s->sorted.size +
+                                          s->until.capacity +
                                           apply_range_held_bytes(&s->job) +
                                           mvcc_view_bytes(s->view));
 }
@@ -222,6 +226,18 @@ static void range_stream_set_paused(struct range_stream *s, bool is_paused)
     unread_count_used(s->parts.unread, bytes - s->paused_bytes);
     unread_count_read(s->parts.unread, s->paused_bytes - bytes);
     s->paused_bytes = bytes;
+}
+
+/* Any number of streams may be between two messages, so a long key at which one
+ * continues is charged to its tenant. False: s->err is set. */
+static bool range_stream_charge(struct range_stream *s)
+{
+    size_t bytes = s->job.from.capacity;
+    if (bytes > s->charged_bytes + CHARGE_BYTES_MIN) {
+        s->err = api_charge(s->call, bytes - s->charged_bytes);
+        s->charged_bytes = bytes;
+    }
+    return s->err == 0;
 }
 
 static void range_stream_release(struct range_stream *s)
@@ -308,7 +324,6 @@ static struct mvcc_view *range_stream_new_view(struct range_stream *s,
         .unread = s->api->config.unread,
     };
     arena_reset(&s->view_arena);
-    s->until.size = 0;
     return mvcc_check_revision(m, of.revision) == 0
                ? mvcc_view_new(m, &s->view_arena, &of)
                : NULL;
@@ -319,10 +334,11 @@ static void api_range_stream_returned(struct grpc_call *call, void *ctx)
     struct range_stream *s = ctx;
     s->is_offloaded = false;
     s->job.until = (struct slice){NULL, 0}; /* the end of the freed view */
+    buf_release(&s->until);
     range_stream_count(s);
     if (s->is_gone) {
         range_stream_free(s);
-    } else if (s->step == STEP_LAST) {
+    } else if (s->step == STEP_LAST || !range_stream_charge(s)) {
         api_range_stream_finish(s);
     } else if (!range_stream_wait_for_client(s)) {
         api_range_stream_schedule(s);
@@ -340,6 +356,7 @@ static bool api_range_stream_offload(struct range_stream *s)
         s->view = range_stream_new_view(s, (uint32_t)thread);
         s->job.until = s->view ? buf_slice(&s->until) : (struct slice){NULL, 0};
         if (s->view == NULL) {
+            buf_release(&s->until);
             return false;
         }
     }
@@ -384,6 +401,7 @@ static bool api_range_stream_next_slice(struct range_stream *s)
         return true;
     }
     enum range_stream_step step = range_stream_step_on_loop(s);
+    step = step == STEP_LAST || range_stream_charge(s) ? step : STEP_LAST;
     if (step == STEP_LAST) {
         api_range_stream_finish(s);
     }

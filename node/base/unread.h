@@ -119,10 +119,15 @@ static inline bool unread_is_tight(const struct unread *u)
     return u && u->max && unread_total(u) > 2 * u->max;
 }
 
+static inline bool unread_views_expire(const struct unread *u)
+{
+    return u && atomic_load(&u->views_expire);
+}
+
 static inline bool unread_view_has_expired(const struct unread *u,
                                            uint64_t age_ms)
 {
-    return u && age_ms >= UNREAD_VIEW_MS && atomic_load(&u->views_expire);
+    return age_ms >= UNREAD_VIEW_MS && unread_views_expire(u);
 }
 
 /* Adds what a read holds that is not complete; at its end with a minus sign. */

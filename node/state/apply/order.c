@@ -378,6 +378,12 @@ int apply_range_sorted(struct mvcc *m, struct apply_range_job *job,
         job->from.size = 0;
         job->count = 0;
         body->size = before;
+        /* The read may now wait, and only the size counts as its memory. */
+        if (before) {
+            buf_trim(body);
+        } else {
+            buf_release(body);
+        }
         apply_order_drop(job);
     }
     if (*ret_done) {

@@ -185,7 +185,8 @@ struct mvcc_view *mvcc_view_of_history(struct mvcc *m, struct arena *arena,
                                        uint32_t thread, struct unread *unread);
 /* On the reading thread: the store to pass to mvcc_range() and other reads. */
 struct mvcc *mvcc_view_store(struct mvcc_view *v);
-/* The memory of the view's copies of unflushed changes. NULL is fine. */
+/* The memory of the view's copies of unflushed changes, and of the buffers of
+ * its reads. NULL is fine. */
 uint64_t mvcc_view_bytes(const struct mvcc_view *v);
 /* On the loop thread: the same store, of which only the revisions may be read,
  * by mvcc_revision() and mvcc_compact_revision(). */

@@ -164,7 +164,14 @@ struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
 
 uint64_t mvcc_view_bytes(const struct mvcc_view *v)
 {
-    return v && v->m.active ? v->m.active->rec_count * COPY_BYTES : 0;
+    if (v == NULL) {
+        return 0;
+    }
+    const struct mvcc *m = &v->m;
+    return (m->active ? m->active->rec_count * COPY_BYTES : 0) +
+           m->expanded.capacity +
+           (m->bucket.capacity + m->point.bucket.capacity) *
+               sizeof *m->bucket.entries;
 }
 
 struct mvcc *mvcc_view_peek(struct mvcc_view *v)

@@ -289,7 +289,7 @@ static void grpc_front_give_jobs_back(struct grpc_front *f, bool has_room)
     const struct unread *u = f->server->config.unread;
     const void *first = grpc_front_owner_of(f->jobs.next);
     bool is_short = !unread_may_begin(u);
-    if (!is_short && !unread_view_has_expired(u, UINT64_MAX)) {
+    if (!is_short && !unread_views_expire(u)) {
         return;
     }
     uint64_t now_ms = clock_rough_ms();

@@ -458,6 +458,31 @@ static void check_expired_sort(const char *path, int64_t used)
     unread.views_expire = false;
 }
 
+/* Only the first few reads take turns, so a later one may wait for long. */
+static void a_view_expires_while_its_read_is_queued(void **state)
+{
+    struct grpc_call c;
+    Pb__RangeRequest q = small_keys();
+    put_small_keys("s/", 20 * APPLY_STEP_KEYS);
+    tick(1);
+    q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__MOD;
+    send_from(&c, "a", "/etcdserverpb.KV/Range", &q);
+    api_later_fire(fake.api);
+    q = small_keys();
+    send_from(&calls[0], "a", "/etcdserverpb.KV/Range", &q);
+    struct list *sorted = fake.api->reads.next;
+    list_remove(sorted);
+    list_append(&fake.api->reads, sorted);
+    tick(UNREAD_VIEW_MS);
+    unread.max = 1 << 30;
+    unread.views_expire = true;
+    api_later_fire(fake.api);
+    assert_int_equal(c.code, GRPC_RESOURCE_EXHAUSTED);
+    assert_false(calls[0].finished);
+    call_end(&c);
+    call_end(&calls[0]);
+}
+
 static void a_sorted_range_fails_when_its_view_expires(void **state)
 {
     put_small_keys("s/", 20 * APPLY_STEP_KEYS);
@@ -806,6 +831,7 @@ int main(void)
         TEST(short_of_memory_streams_take_no_views),
         TEST(a_stream_that_waits_for_its_client_counts_as_unread),
         TEST(unknown_fields_of_an_alarm_stay_out_of_the_log),
+        TEST(a_view_expires_while_its_read_is_queued),
         TEST(a_sorted_range_fails_when_its_view_expires),
         TEST(the_loop_repeats_a_large_read_whose_view_expires),
         TEST(short_of_memory_an_observer_has_to_read_first),
