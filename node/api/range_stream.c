@@ -75,6 +75,7 @@ static size_t range_stream_message_size(const struct range_stream *s)
 /* A message ends at its number of keys, or at twice its target size. */
 static void range_stream_begin_message(struct range_stream *s)
 {
+    buf_release(&s->body); /* only its size counts while the stream waits */
     api_body_begin(&s->body);
     if (!range_stream_is_one_message(s)) {
         s->job.pause_sent = s->job.sent + s->message_keys;

@@ -75,8 +75,11 @@ static struct mvcc_delta *copy_active(struct mvcc *m,
     struct mvcc_delta *copy = mvcc_delta_new();
     bool is_newer = m->active->rec_count == 0 ||
                     mvcc_delta_rec(m->active, 0)->main > config->revision;
+    /* Each span may examine the whole delta and copy nothing. */
+    uint64_t end_work = m->work + 2 * COPIES_MAX * COPY_BYTES;
     for (size_t i = 0; !is_newer && i < config->span_count; i++) {
-        if (!copy_span(m, config, &config->spans[i], copy)) {
+        if (m->work > end_work ||
+            !copy_span(m, config, &config->spans[i], copy)) {
             mvcc_delta_unref(copy);
             return NULL;
         }

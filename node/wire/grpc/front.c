@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/err.h"
 #include "base/thread.h"
 #include "grpc/relay.h"
@@ -123,7 +122,7 @@ static void grpc_front_on_end(struct grpc_call *c)
     }
 }
 
-static void grpc_front_on_drained(struct grpc_call *c)
+void grpc_front_on_drained(struct grpc_call *c)
 {
     grpc_front_pass_on(c, RELAY_DRAINED, nothing);
 }
@@ -160,172 +159,16 @@ static void grpc_front_resume_reading(struct grpc_front *f)
     }
 }
 
-/* ---- jobs: work that was handed over ---- */
-
-enum {
-    WORK_SLICES_IN_ROW = 8, /* slices before the next job runs */
-    /* Jobs that take turns. All others have run one slice at most, because an
-     * unfinished response holds memory. */
-    WORK_OPEN_MAX = 8,
-};
-
-struct job {
-    struct list link;
-    struct grpc_call *call;
-    bool (*run)(struct grpc_call *c, void *ctx);
-    void *ctx;
-    const void *owner;
-    uint64_t queued_ms;
-    uint32_t slice_count;
-    bool is_offloaded;
-    size_t queued; /* bytes added to an offloaded stream */
-};
-
-static void grpc_front_return_call(const struct job *w)
+void grpc_front_return_call(struct grpc_call *c, size_t queued)
 {
-    struct grpc_call *c = grpc_call_ref(w->call);
     const struct relay_request r = {
-        .call = c,
+        .call = grpc_call_ref(c),
         .kind = RELAY_RETURNED,
         .at = c->handed_over_count,
-        .size = (uint32_t)w->queued,
+        .size = (uint32_t)queued,
     };
     c->handed_over_bytes = c->handed_over_count = 0;
     grpc_front_add(grpc_front_batch(grpc_front_of(c)), &r);
-}
-
-/* Runs a slice of a job. True: the job is complete. */
-static bool grpc_front_run_job(struct job *w)
-{
-    struct grpc_call *c = w->call;
-    size_t before = c->stream.queued;
-    c->was_handed_over = true;
-    bool has_ended = w->run(c, w->ctx);
-    c->was_handed_over = !w->is_offloaded; /* other messages are counted by the
-                                              server's thread */
-    w->queued += c->stream.queued - before;
-    if (has_ended && w->is_offloaded) {
-        grpc_front_return_call(w);
-    }
-    return has_ended;
-}
-
-static void grpc_front_start_job(const struct relay_answer *a)
-{
-    struct grpc_front *f = grpc_front_of(a->call);
-    struct job first = {.call = a->call,
-                        .run = a->work,
-                        .ctx = a->work_ctx,
-                        .owner = a->owner,
-                        .is_offloaded = a->is_offloaded};
-    struct unread *unread = f->server->config.unread;
-    if ((unread_may_begin(unread) || !grpc_call_alive(a->call)) &&
-        grpc_front_run_job(&first)) {
-        return; /* the usual case */
-    }
-    struct job *w = mem_dup(&first, sizeof first);
-    w->queued_ms = clock_rough_ms();
-    grpc_call_ref(w->call);
-    list_init(&w->link);
-    list_append(&f->jobs, &w->link);
-    timer_start(f->later, 0, 0);
-}
-
-static void grpc_front_free_job(struct job *w)
-{
-    list_remove(&w->link);
-    grpc_call_unref(w->call);
-    free(w);
-}
-
-static const void *grpc_front_owner_of(struct list *link)
-{
-    return container_of(link, struct job, link)->owner;
-}
-
-/* Runs a slice of the first job. Short of memory, it stays first, so that only
- * one response grows. */
-static void grpc_front_run_first_job(struct grpc_front *f)
-{
-    struct job *w = container_of(f->jobs.next, struct job, link);
-    const void *owner = w->owner;
-    if (grpc_front_run_job(w)) {
-        grpc_front_free_job(w);
-        list_turn(&f->jobs, owner, grpc_front_owner_of);
-    } else if (++w->slice_count >= WORK_SLICES_IN_ROW &&
-               unread_may_begin(f->server->config.unread)) {
-        w->slice_count = 0;
-        list_remove(&w->link);
-        list_insert(&f->jobs, WORK_OPEN_MAX - 1, &w->link);
-        list_turn(&f->jobs, owner, grpc_front_owner_of);
-    }
-}
-
-enum grpc_yield grpc_call_must_yield(const struct grpc_call *c)
-{
-    return c->must_yield;
-}
-
-static void grpc_front_yield_job(struct job *w, enum grpc_yield yield)
-{
-    struct grpc_call *c = w->call;
-    c->must_yield = (uint8_t)yield;
-    bool has_ended = grpc_front_run_job(w);
-    c->must_yield = GRPC_RUN;
-    if (has_ended && !w->is_offloaded && grpc_call_alive(c)) {
-        c->was_handed_over = false;
-        grpc_front_on_drained(c);
-    }
-    if (has_ended) {
-        grpc_front_free_job(w);
-    }
-}
-
-/* Only the server's thread knows the tenants, which keep some room while memory
- * is short. So it gets back the jobs that would have to wait here: all of them
- * if there is no room, or those of other tenants if only the first may grow. */
-static void grpc_front_give_jobs_back(struct grpc_front *f, bool has_room)
-{
-    const struct unread *u = f->server->config.unread;
-    const void *first = grpc_front_owner_of(f->jobs.next);
-    bool is_short = !unread_may_begin(u);
-    if (!is_short && !unread_views_expire(u)) {
-        return;
-    }
-    uint64_t now_ms = clock_rough_ms();
-    list_each(it, next, &f->jobs)
-    {
-        struct job *w = container_of(it, struct job, link);
-        if (unread_view_has_expired(u, now_ms - w->queued_ms)) {
-            grpc_front_yield_job(w, GRPC_MUST_RETURN);
-        } else if (!has_room || (is_short && w->owner != first)) {
-            grpc_front_yield_job(w, GRPC_MAY_RETURN);
-        }
-    }
-}
-
-static void grpc_front_on_later(void *ctx)
-{
-    struct grpc_front *f = ctx;
-    bool has_room = unread_has_room(f->server->config.unread);
-    if (has_room) {
-        grpc_front_run_first_job(f);
-    } else {
-        unread_note_wait(f->server->config.unread);
-    }
-    if (!list_empty(&f->jobs)) {
-        grpc_front_give_jobs_back(f, has_room);
-    }
-    if (!list_empty(&f->jobs)) {
-        timer_start(f->later, has_room ? 0 : UNREAD_RETRY_MS, 0);
-    }
-}
-
-void grpc_front_end_offloads(struct grpc_front *f)
-{
-    while (!list_empty(&f->jobs)) {
-        grpc_front_run_first_job(f);
-    }
 }
 
 /* ---- responses ---- */
@@ -366,7 +209,7 @@ static void grpc_front_take_answer(struct relay_answer *a)
         grpc_finish(c, a->code, a->text);
     }
     if (a->work) {
-        grpc_front_start_job(a);
+        grpc_jobs_start(a);
     }
     c->is_released |= a->releases > 0;
     for (; a->releases; a->releases--) {
@@ -387,6 +230,7 @@ static void grpc_front_take_batch(struct relay_batch *answers)
 void grpc_front_take(struct grpc_front *f)
 {
     struct mail *l = mailbox_take(&f->answers);
+    grpc_jobs_begin_burst(f);
     while (l) {
         struct relay_batch *b = (struct relay_batch *)l;
         l = l->next;
@@ -478,8 +322,9 @@ int grpc_front_start(struct grpc_front *f, struct grpc_server *owner,
     f->server->front = f;
     f->server->partial_bytes_max /= count;
     f->waker = waker_new(f->loop, grpc_front_on_answers, f);
-    f->later = timer_new(f->loop, grpc_front_on_later, f);
+    f->later = timer_new(f->loop, grpc_jobs_on_later, f);
     list_init(&f->jobs);
+    list_init(&f->new_jobs);
     mailbox_init(&f->answers, grpc_front_wake, f);
     f->hook.run = grpc_front_post;
     loop_add_hook(f->loop, &f->hook);

@@ -105,6 +105,8 @@ struct grpc_front {
     struct waker *waker;
     struct mailbox answers;
     struct relay_batch *out; /* requests of this pass; NULL: none */
+    struct list new_jobs;    /* those that wait for their first slice */
+    uint64_t burst_end_ms;   /* until then, first slices need not wait */
     struct list jobs;        /* from grpc_call_hand_over(); first runs */
     /* Runs the next slice of `jobs` after the sockets. */
     struct timer *later;
@@ -152,11 +154,20 @@ void grpc_front_check(struct grpc_conn *gc);
 int grpc_front_start(struct grpc_front *f, struct grpc_server *owner,
                      uint32_t count);
 void grpc_front_take(struct grpc_front *f); /* takes the responses */
-/* Completes all jobs of the front, whose calls are not alive any more. */
-void grpc_front_end_offloads(struct grpc_front *f);
+void grpc_front_on_drained(struct grpc_call *c);
+/* Ends grpc_call_offload(), which has added `queued` bytes to the stream. */
+void grpc_front_return_call(struct grpc_call *c, size_t queued);
 /* Returns the IP address in "10.0.0.1:4711" or "[fe80::1]:4711"; empty for a
  * Unix socket's path. */
 struct slice grpc_address_in(struct slice remote);
+
+/* ---- jobs.c: on the front's thread ---- */
+/* Precedes a series of grpc_jobs_start(), which share a limited time. */
+void grpc_jobs_begin_burst(struct grpc_front *f);
+void grpc_jobs_start(const struct relay_answer *a);
+void grpc_jobs_on_later(void *front);
+/* Completes all jobs of the front, whose calls are not alive any more. */
+void grpc_jobs_end(struct grpc_front *f);
 
 /* ---- connection.c ---- */
 /* Set and release gc->peer, on the connection's thread. */

@@ -118,7 +118,7 @@ static void grpc_spread_run_remaining(struct grpc_relay *r,
         }
         grpc_spread_post_answers(&r->hook);
         grpc_front_take(f);
-        grpc_front_end_offloads(f);
+        grpc_jobs_end(f);
     }
 }
 

@@ -328,6 +328,30 @@ static Pb__RangeRequest small_keys(void)
     return q;
 }
 
+static void a_view_of_many_ranges_examines_few_keys(void **state)
+{
+    enum { KEYS = 40000, RANGES = 100 };
+    struct grpc_call c;
+    Pb__RangeRequest q = small_keys();
+    Pb__RequestOp op = PB__REQUEST_OP__INIT, *ops[RANGES];
+    Pb__TxnRequest txn = PB__TXN_REQUEST__INIT;
+    q.revision = mvcc_revision(fake.store.mvcc);
+    put_small_keys("s/", KEYS);
+    op.request_case = PB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    op.request_range = &q;
+    for (int i = 0; i < RANGES; i++) {
+        ops[i] = &op;
+    }
+    txn.success = ops;
+    txn.n_success = fake.api->config.txn_ops_max = RANGES;
+    uint64_t work = mvcc_work(fake.store.mvcc);
+    call_init(&c, "/etcdserverpb.KV/Txn");
+    c.thread = 1;
+    call_pb(&c, &txn);
+    assert_in_range(mvcc_work(fake.store.mvcc) - work, 1, 32 << 20);
+    call_end(&c);
+}
+
 static void flush_records(void)
 {
     int done = 0;
@@ -832,6 +856,7 @@ int main(void)
         TEST(a_stream_that_waits_for_its_client_counts_as_unread),
         TEST(unknown_fields_of_an_alarm_stay_out_of_the_log),
         TEST(a_view_expires_while_its_read_is_queued),
+        TEST(a_view_of_many_ranges_examines_few_keys),
         TEST(a_sorted_range_fails_when_its_view_expires),
         TEST(the_loop_repeats_a_large_read_whose_view_expires),
         TEST(short_of_memory_an_observer_has_to_read_first),

@@ -8,7 +8,7 @@ enum {
     LARGE_BYTES = 1 << 20,
     SMALL_KEYS = APPLY_STEP_KEYS * 3,
     SLICES_MAX = 8,
-    UNCOUNTED_BYTES_MAX = 256 << 10,
+    UNCOUNTED_BYTES_MAX = 64 << 10,
 };
 
 /* AddressSanitizer defines this function, but gcc has no header for it. */
@@ -40,7 +40,8 @@ static void put_long_key(const char *start)
 }
 
 /* The prefix a has large values, b has a long key among short ones, and c has a
- * long key after many that are not flushed. */
+ * long key after many that are not flushed. Under d, a stream's first message
+ * ends together with a step. */
 static int waiting_set_up(void **state)
 {
     arena_init(&tx_arena);
@@ -53,6 +54,10 @@ static int waiting_set_up(void **state)
     put_row(slice_str("a2"), LARGE_BYTES);
     put_rows('b', SMALL_KEYS);
     put_long_key("b0009");
+    for (int i = 0; i <= API_STREAM_FIRST_KEYS; i++) {
+        put_row(slice_str(arena_printf(&tx_arena, "d%02d", i)),
+                APPLY_STEP_BYTES / API_STREAM_FIRST_KEYS + 1);
+    }
     store_flush(&fake.store);
     put_rows('c', 2000);
     put_long_key("c9999");
@@ -116,8 +121,8 @@ static void check_waits(const char *path, const void *request)
 
 static void ranges_and_streams_count_what_they_keep(void **state)
 {
-    static const char *const bounds[] = {"a", "b", "c", "d"};
-    for (int i = 0; i < 3 * 3; i++) {
+    static const char *const bounds[] = {"a", "b", "c", "d", "e"};
+    for (int i = 0; i < 4 * 3; i++) {
         Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
         q.key = data_of(bounds[i / 3]);
         q.range_end = data_of(bounds[i / 3 + 1]);

@@ -85,11 +85,56 @@ a_stalled_client_is_closed_when_others_exceed_the_limit(void **state)
     buf_release(&x.body);
 }
 
+enum { BURST = 300 };
+static atomic_int slice_count, slices_before_other;
+
+static bool slow_work(struct grpc_call *c, void *ctx)
+{
+    if (ctx == &tenants[0]) {
+        slice_count++;
+        usleep(2000);
+    } else {
+        slices_before_other = slice_count;
+    }
+    grpc_finish(c, GRPC_NOT_FOUND, "done");
+    return true;
+}
+
+/* All calls are handed over together, the other tenant's last. */
+static void hand_over_slow_work(struct grpc_call *c, struct slice m)
+{
+    static struct grpc_call *calls[BURST + 1];
+    static int count;
+    calls[count++] = c;
+    for (int i = 0; count == BURST + 1 && i < count; i++) {
+        char *tenant = &tenants[i == BURST];
+        grpc_call_charge(calls[i])->account = tenant;
+        grpc_call_hand_over(calls[i], slow_work, given_back, tenant);
+        grpc_call_charge(calls[i])->account = NULL;
+    }
+}
+
+static void another_tenant_passes_a_burst_of_first_slices(void **state)
+{
+    struct fixture *f = *state;
+    static struct exchange x[BURST + 1];
+    custom = hand_over_slow_work;
+    for (int i = 0; i <= BURST; i++) {
+        begin(f, &x[i], "/t.T/Custom");
+        message(&x[i], 0, "m", 1);
+        done(&x[i]);
+    }
+    run(f);
+    assert_int_equal(slice_count, BURST);
+    assert_in_range(slices_before_other, 0, BURST - 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(other_tenants_do_not_wait_for_the_only_job_that_runs),
         TEST(a_job_must_return_when_its_view_expires),
+        TEST(another_tenant_passes_a_burst_of_first_slices),
         TEST(a_stalled_client_is_closed_when_others_exceed_the_limit),
     };
     io_threads = 1;
