@@ -26,14 +26,14 @@ static uint64_t api_room_work_with(const struct api *a,
            a->passes.spent;
 }
 
-static uint64_t api_room_work(const struct api *a)
+uint64_t api_room_work(const struct api *a)
 {
     struct watch_stats watches;
     watch_get_stats(a->config.watch, &watches);
     return api_room_work_with(a, &watches);
 }
 
-static uint64_t api_room_work_since(const struct api *a, uint64_t before)
+uint64_t api_room_work_since(const struct api *a, uint64_t before)
 {
     uint64_t work = api_room_work(a);
     return work >= before ? work - before : 0; /* a new store begins at 0 */

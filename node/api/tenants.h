@@ -48,6 +48,7 @@ struct api_queue {
 struct api_turns {
     struct list queues[API_NEEDS];
     uint32_t slot_counts[API_NEEDS]; /* slots that are in use */
+    uint64_t work; /* done in the current turn of API_NEEDS_TIME */
 };
 
 struct api_tenant {
@@ -243,6 +244,9 @@ void api_call_await_slot(struct api_call *c, enum api_need need,
 void api_room_spend(struct api *a, uint64_t work);
 /* Whether this pass of the loop has time for another read. */
 bool api_room_in_pass(const struct api *a);
+/* All work so far, and the part of it since an earlier result. */
+uint64_t api_room_work(const struct api *a);
+uint64_t api_room_work_since(const struct api *a, uint64_t before);
 /* Whether the call may get a response of this size now. It then counts for the
  * tenant, in place of the call's earlier size. */
 bool api_room_take(struct grpc_call *call, uint64_t bytes);

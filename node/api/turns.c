@@ -2,13 +2,16 @@
  * Calls that cannot go on now, because the pass of the loop has done enough
  * work, memory is short, or another limit of enum api_need is reached. Each
  * tenant has its own queues, and the tenants take turns, so a call waits for
- * one call of each other tenant at most.
+ * one turn of each other tenant at most. That is one call, or among those that
+ * need time, several light ones.
  */
 #include "internal.h"
 
 enum {
-    /* The least work of a turn, which bounds their number in a pass. */
-    TURN_WORK = 4 << 10,
+    /* The least work of a call, which bounds their number in a pass. */
+    CALL_WORK = 4 << 10,
+    /* A tenant keeps its turn until it has done this much work. */
+    TURN_WORK = 1 << 20,
     /* Reads that begin in one pass after they have waited for memory. */
     MEMORY_TURNS_MAX = 16,
 };
@@ -68,6 +71,17 @@ void api_turn_await_as(struct api *a, struct api_tenant *t, enum api_need need,
     api_later(a);
 }
 
+static void api_turn_extend(struct api *a, struct api_queue *q, uint64_t work)
+{
+    a->turns.work += work;
+    if (a->turns.work < TURN_WORK && !list_empty(&q->waits)) {
+        list_remove(&q->link);
+        list_insert(&a->turns.queues[API_NEEDS_TIME], 0, &q->link);
+    } else {
+        a->turns.work = 0;
+    }
+}
+
 bool api_turn_give(struct api *a, enum api_need need)
 {
     struct list *queues = &a->turns.queues[need];
@@ -83,8 +97,12 @@ bool api_turn_give(struct api *a, enum api_need need)
         if (!list_empty(&q->waits)) {
             list_append(queues, &q->link);
         }
-        api_room_spend(a, TURN_WORK);
+        uint64_t before = api_room_work(a);
+        api_room_spend(a, CALL_WORK);
         w->poll(w);
+        if (need == API_NEEDS_TIME) {
+            api_turn_extend(a, q, api_room_work_since(a, before));
+        }
         return true;
     }
     return false;

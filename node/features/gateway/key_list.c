@@ -16,6 +16,7 @@ enum {
        RangeStream. */
     PAGE_KEYS = 1000,
     PAGE_KEYS_WITH_VALUES = 16,
+    NAME_KEEP_BYTES = 4 << 10,
 };
 
 /* The first of all keys is "\0". */
@@ -45,7 +46,8 @@ struct slice key_folder_end(struct gateway_call *c)
 static void key_list_begin_next(struct gateway_key *k, struct slice key,
                                 uint8_t last)
 {
-    k->next.size = 0;
+    /* A long name is charged to the tenant only while the list is there. */
+    buf_reset(&k->next, NAME_KEEP_BYTES);
     buf_append_slice(&k->next, key);
     buf_append_byte(&k->next, last);
 }

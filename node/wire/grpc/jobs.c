@@ -107,9 +107,9 @@ static void grpc_jobs_begin_new(struct grpc_front *f)
             list_remove(&w->link);
             list_append(&f->jobs, &w->link);
         }
-        /* Finding the next tenant takes a scan, so short slices share one. */
+        /* A turn lasts until the clock ticks, so it has many short slices. */
         if (clock_rough_ms() != now_ms) {
-            list_turn(&f->new_jobs, owner, grpc_job_owner_of);
+            list_turn_all(&f->new_jobs, owner, grpc_job_owner_of);
         }
     }
 }

@@ -212,6 +212,7 @@ static bool grpc_local_may_copy(struct grpc_local *l,
         (u == NULL || unread_left(u) > u->max ||
          atomic_load(&u->used) - s->local_bytes < u->max / 2)) {
         s->copied_bytes += bytes;
+        s->last_copier = l->call->charge.account;
         return true;
     }
     list_remove(&l->ready_link);
@@ -250,6 +251,12 @@ static void grpc_local_pass_responses(struct grpc_local *l)
     }
 }
 
+static const void *grpc_local_owner_of(struct list *link)
+{
+    return container_of(link, struct grpc_local, ready_link)
+        ->call->charge.account;
+}
+
 static void grpc_local_run(struct grpc_local *l)
 {
     if (l->client->channel) {
@@ -270,6 +277,7 @@ void grpc_local_on_timer(void *server)
     struct grpc_server *s = server;
     struct list now;
     list_init(&now);
+    list_turn_all(&s->waiting_locals, s->last_copier, grpc_local_owner_of);
     list_move_all(&now, &s->waiting_locals);
     list_move_all(&now, &s->ready_locals);
     s->copied_bytes = 0;

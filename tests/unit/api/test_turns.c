@@ -352,6 +352,36 @@ static void a_view_of_many_ranges_examines_few_keys(void **state)
     call_end(&c);
 }
 
+static bool spend_a_pass(struct api_wait *w)
+{
+    api_room_spend(fake.api, API_PASS_WORK_MAX);
+    return true;
+}
+
+static bool spend_nothing(struct api_wait *w)
+{
+    return true;
+}
+
+static void a_turn_has_room_for_many_small_reads(void **state)
+{
+    struct api_wait heavy[3], light[CALLS];
+    struct api_tenant *a = api_tenant_get(fake.api, slice_str("a"), false);
+    struct api_tenant *b = api_tenant_get(fake.api, slice_str("b"), false);
+    for (int i = 0; i < 3 + CALLS; i++) {
+        struct api_wait *w = i < 3 ? &heavy[i] : &light[i - 3];
+        list_init(&w->link);
+        api_turn_await_as(fake.api, i < 3 ? a : b, API_NEEDS_TIME, w,
+                          i < 3 ? spend_a_pass : spend_nothing);
+    }
+    for (int i = 0; i < 1 + CALLS; i++) {
+        assert_true(api_turn_give(fake.api, API_NEEDS_TIME));
+    }
+    assert_true(list_empty(&light[CALLS - 1].link));
+    assert_false(list_empty(&heavy[1].link));
+    api_turns_give(fake.api);
+}
+
 static void flush_records(void)
 {
     int done = 0;
@@ -857,6 +887,7 @@ int main(void)
         TEST(unknown_fields_of_an_alarm_stay_out_of_the_log),
         TEST(a_view_expires_while_its_read_is_queued),
         TEST(a_view_of_many_ranges_examines_few_keys),
+        TEST(a_turn_has_room_for_many_small_reads),
         TEST(a_sorted_range_fails_when_its_view_expires),
         TEST(the_loop_repeats_a_large_read_whose_view_expires),
         TEST(short_of_memory_an_observer_has_to_read_first),

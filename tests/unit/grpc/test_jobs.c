@@ -85,7 +85,7 @@ a_stalled_client_is_closed_when_others_exceed_the_limit(void **state)
     buf_release(&x.body);
 }
 
-enum { BURST = 300 };
+enum { BURST = 300, OTHERS = 300 };
 static atomic_int slice_count, slices_before_other;
 
 static bool slow_work(struct grpc_call *c, void *ctx)
@@ -100,14 +100,15 @@ static bool slow_work(struct grpc_call *c, void *ctx)
     return true;
 }
 
-/* All calls are handed over together, the other tenant's last. */
+/* All calls are handed over together, the other tenant's last. Those take no
+ * time. */
 static void hand_over_slow_work(struct grpc_call *c, struct slice m)
 {
-    static struct grpc_call *calls[BURST + 1];
+    static struct grpc_call *calls[BURST + OTHERS];
     static int count;
     calls[count++] = c;
-    for (int i = 0; count == BURST + 1 && i < count; i++) {
-        char *tenant = &tenants[i == BURST];
+    for (int i = 0; count == BURST + OTHERS && i < count; i++) {
+        char *tenant = &tenants[i >= BURST];
         grpc_call_charge(calls[i])->account = tenant;
         grpc_call_hand_over(calls[i], slow_work, given_back, tenant);
         grpc_call_charge(calls[i])->account = NULL;
@@ -117,9 +118,9 @@ static void hand_over_slow_work(struct grpc_call *c, struct slice m)
 static void another_tenant_passes_a_burst_of_first_slices(void **state)
 {
     struct fixture *f = *state;
-    static struct exchange x[BURST + 1];
+    static struct exchange x[BURST + OTHERS];
     custom = hand_over_slow_work;
-    for (int i = 0; i <= BURST; i++) {
+    for (int i = 0; i < BURST + OTHERS; i++) {
         begin(f, &x[i], "/t.T/Custom");
         message(&x[i], 0, "m", 1);
         done(&x[i]);
