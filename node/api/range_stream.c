@@ -35,10 +35,10 @@ struct range_stream {
     struct api_meter *meter;
     uint64_t auth_revision; /* at the start */
     int64_t revision;       /* in the response header */
-    bool is_rationed;       /* limited by the tenant's allowance */
-    bool is_offloaded;      /* an I/O thread owns the fields below */
     int64_t paused_bytes;   /* see range_stream_set_paused() */
     size_t charged_bytes;   /* see range_stream_charge() */
+    bool is_rationed;       /* limited by the tenant's allowance */
+    bool is_offloaded;      /* an I/O thread owns the fields below */
     bool is_gone;           /* the call ended while is_offloaded */
 
     struct proto_range range;
@@ -75,7 +75,7 @@ static size_t range_stream_message_size(const struct range_stream *s)
 /* A message ends at its number of keys, or at twice its target size. */
 static void range_stream_begin_message(struct range_stream *s)
 {
-    buf_release(&s->body); /* only its size counts while the stream waits */
+    buf_release(&s->body); /* no limit counts unused capacity */
     api_body_begin(&s->body);
     if (!range_stream_is_one_message(s)) {
         s->job.pause_sent = s->job.sent + s->message_keys;
@@ -220,7 +220,7 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
 
 /* ---- the loop ---- */
 /* While a stream waits for its client, its memory counts as an unread response,
- * because only those cause a stalled connection to be closed. */
+ * because only unread responses cause a stalled connection to be closed. */
 static void range_stream_set_paused(struct range_stream *s, bool is_paused)
 {
     int64_t bytes = is_paused ? (int64_t)s->parts.unread_bytes : 0;
@@ -229,8 +229,8 @@ static void range_stream_set_paused(struct range_stream *s, bool is_paused)
     s->paused_bytes = bytes;
 }
 
-/* Any number of streams may be between two messages, so a long key at which one
- * continues is charged to its tenant. False: s->err is set. */
+/* Any number of streams may be between two messages, so the key at which a
+ * stream continues is charged to its tenant. False: s->err is set. */
 static bool range_stream_charge(struct range_stream *s)
 {
     size_t bytes = s->job.from.capacity;
@@ -349,7 +349,7 @@ static void api_range_stream_returned(struct grpc_call *call, void *ctx)
 static bool api_range_stream_offload(struct range_stream *s)
 {
     int thread = grpc_call_thread(s->call);
-    /* Until a sorted range has been read, it could not give up its view. */
+    /* A sorted range cannot give up its view until all its keys are read. */
     if (thread < 0 || s->is_rationed || (s->is_sorted && !s->is_read)) {
         return false;
     }
@@ -402,12 +402,11 @@ static bool api_range_stream_next_slice(struct range_stream *s)
         return true;
     }
     enum range_stream_step step = range_stream_step_on_loop(s);
-    step = step == STEP_LAST || range_stream_charge(s) ? step : STEP_LAST;
-    if (step == STEP_LAST) {
+    if (step == STEP_LAST || !range_stream_charge(s)) {
         api_range_stream_finish(s);
+        return true;
     }
-    return step == STEP_LAST ||
-           (step == STEP_WAIT && range_stream_wait_for_client(s));
+    return step == STEP_WAIT && range_stream_wait_for_client(s);
 }
 
 static bool api_range_stream_run(struct api_wait *w)

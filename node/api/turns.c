@@ -2,8 +2,8 @@
  * Calls that cannot go on now, because the pass of the loop has done enough
  * work, memory is short, or another limit of enum api_need is reached. Each
  * tenant has its own queues, and the tenants take turns, so a call waits for
- * one turn of each other tenant at most. That is one call, or among those that
- * need time, several light ones.
+ * one turn of each other tenant at most. A turn is one call, but a turn of
+ * API_NEEDS_TIME may include several light calls.
  */
 #include "internal.h"
 

@@ -46,7 +46,7 @@ struct slice key_folder_end(struct gateway_call *c)
 static void key_list_begin_next(struct gateway_key *k, struct slice key,
                                 uint8_t last)
 {
-    /* A long name is charged to the tenant only while the list is there. */
+    /* Once the list has passed a long name, no limit counts its buffer. */
     buf_reset(&k->next, NAME_KEEP_BYTES);
     buf_append_slice(&k->next, key);
     buf_append_byte(&k->next, last);

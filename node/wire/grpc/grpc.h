@@ -306,8 +306,8 @@ int grpc_call_thread(const struct grpc_call *c);
 void grpc_call_hand_over(struct grpc_call *c,
                          bool (*work)(struct grpc_call *c, void *ctx),
                          void (*given_back)(struct grpc_call *c), void *ctx);
-/* For `work`. Unless the result is GRPC_RUN, it must neither read nor send. To
- * let the server's thread go on with the call, it releases its resources and
+/* Unless the result is GRPC_RUN, `work` must neither read nor send. To let the
+ * server's thread continue the call, `work` releases its resources and
  * returns true. */
 enum grpc_yield {
     GRPC_RUN,

@@ -1,6 +1,7 @@
 /*
  * Work that the server's thread has handed to an I/O thread. Most jobs end in
- * their first slice, so that runs as soon as possible. The others take turns.
+ * their first slice, so that slice runs as soon as possible. Longer jobs take
+ * turns.
  */
 #include <stdlib.h>
 

@@ -105,7 +105,7 @@ struct grpc_front {
     struct waker *waker;
     struct mailbox answers;
     struct relay_batch *out; /* requests of this pass; NULL: none */
-    struct list new_jobs;    /* those that wait for their first slice */
+    struct list new_jobs;    /* jobs that wait for their first slice */
     uint64_t burst_end_ms;   /* until then, first slices need not wait */
     struct list jobs;        /* from grpc_call_hand_over(); first runs */
     /* Runs the next slice of `jobs` after the sockets. */

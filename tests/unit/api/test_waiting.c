@@ -70,7 +70,7 @@ static int waiting_tear_down(void **state)
     return world_free(state);
 }
 
-static void run_slice(struct grpc_call *c)
+static void waiting_run_slice(struct grpc_call *c)
 {
     if (c->work == NULL) {
         api_later_fire(fake.api);
@@ -92,13 +92,13 @@ static void check_after(int slices, const char *path, const void *request,
     assert_true(api_intercept(fake.api, &c));
     call_pb(&c, request);
     for (int i = 0; i < slices; i++) {
-        run_slice(&c);
+        waiting_run_slice(&c);
     }
     int64_t counted = unread.begun + unread.used + (int64_t)c.charge.bytes;
     size_t before = __sanitizer_get_current_allocated_bytes();
     c.over = true;
     while (c.work) {
-        run_slice(&c);
+        waiting_run_slice(&c);
     }
     call_end(&c);
     int64_t kept =

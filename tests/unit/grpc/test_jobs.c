@@ -100,8 +100,8 @@ static bool slow_work(struct grpc_call *c, void *ctx)
     return true;
 }
 
-/* All calls are handed over together, the other tenant's last. Those take no
- * time. */
+/* All calls are handed over together, with the second tenant's calls last.
+ * Only the first tenant's calls take time. */
 static void hand_over_slow_work(struct grpc_call *c, struct slice m)
 {
     static struct grpc_call *calls[BURST + OTHERS];
