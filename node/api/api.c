@@ -187,6 +187,7 @@ void api_tick(struct api *a, uint64_t now_ms)
     api_checkpoint_leases(a);
     api_auto_compact(a);
     api_tenants_tick(a, now_ms);
+    api_turns_wake_proposals(a);
     watch_tick(a->config.watch, now_ms);
     if (watch_wants_catch_up(a->config.watch)) {
         api_later(a);
@@ -197,6 +198,7 @@ void api_applied(struct api *a)
 {
     api_room_renew(a);
     api_space_count(a);
+    api_turns_wake_proposals(a);
     if (!list_empty(&a->waits) || watch_wants_catch_up(a->config.watch)) {
         api_later(a);
     }

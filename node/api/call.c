@@ -15,6 +15,7 @@ void *api_call_new_sized(struct grpc_call *call, size_t size)
     c->began_ms = api_now_ms(c->api);
     list_append(&c->api->calls, &c->link);
     list_init(&c->wait.link);
+    list_init(&c->deferral.link);
     apply_out_init(&c->out);
     grpc_call_set_ctx(call, c);
     return c;
@@ -59,6 +60,7 @@ struct detached_proposal {
     struct api *api;
     struct replica_proposal proposal;
     /* Only for entries caused by a client's call: */
+    struct api_wait deferral;
     struct apply_out out;
     struct api_entry entry;
     const char *name;        /* the RPC's name */
@@ -71,6 +73,7 @@ struct detached_proposal {
 static void free_detached(struct detached_proposal *o)
 {
     list_remove(&o->link);
+    list_remove(&o->deferral.link);
     apply_out_release(&o->out);
     api_entry_release(&o->entry);
     free(o->names);
@@ -100,6 +103,7 @@ static struct detached_proposal *detached_new(struct api *a,
 {
     struct detached_proposal *o = mem_zalloc(sizeof *o);
     o->api = a;
+    list_init(&o->deferral.link);
     apply_out_init(&o->out);
     if (call) {
         o->name = api_rpc_of(a, call)->name;
@@ -151,6 +155,7 @@ void api_call_end(struct grpc_call *call)
     c->waiting = API_IDLE;
     list_remove(&c->link);
     list_remove(&c->wait.link);
+    list_remove(&c->deferral.link);
     if (c->release) {
         c->release(c);
     }
@@ -266,6 +271,7 @@ static void api_call_proposal_done(struct replica_proposal *p, int err)
     c->waiting = API_IDLE;
     c->ready_ms = api_now_ms(a);
     c->index = err ? 0 : a->applying;
+    list_remove(&c->deferral.link);
     api_write_release(a, &c->reserved);
     if (err == 0) {
         struct api_change change = {.name = api_rpc_of(a, c->call)->name,
@@ -283,6 +289,8 @@ static void api_call_proposal_done(struct replica_proposal *p, int err)
         /* The request timeout has passed while the proposal waited for a
          * leader. */
         err = API_NO_LEADER_DEADLINE;
+    } else if (err == ERR_AGAIN) {
+        err = API_TOO_MANY_REQUESTS;
     }
     if (err == 0 && !c->handles_apply_errors) {
         err = c->out.err;
@@ -294,6 +302,12 @@ static void api_call_proposal_done(struct replica_proposal *p, int err)
     }
     a->applied_entry = (struct slice){NULL, 0};
     api_work_end(a, is_work);
+}
+
+static bool api_call_admit(struct api_wait *w)
+{
+    struct api_call *c = container_of(w, struct api_call, deferral);
+    return api_turn_admit(c->api, &c->proposal);
 }
 
 void api_propose(struct api_call *c, uint32_t field, struct slice message,
@@ -315,7 +329,7 @@ void api_propose(struct api_call *c, uint32_t field, struct slice message,
     c->waiting = API_PROPOSED;
     c->proposed_bytes = (uint32_t)message.size;
     c->requested_ms = api_now_ms(c->api);
-    replica_propose(c->api->config.replica, &c->proposal);
+    api_turn_propose(c->call, &c->proposal, &c->deferral, api_call_admit);
 }
 
 int api_propose_own(struct api *a, struct replica_proposal *p, uint32_t field,
@@ -339,8 +353,15 @@ int api_propose_leading(struct api *a, struct replica_proposal *p,
     return err ? err : replica_propose_leading(a->config.replica, p);
 }
 
-void api_propose_detached(struct api *a, const struct grpc_call *call,
-                          uint32_t field, struct slice message)
+static bool detached_admit(struct api_wait *w)
+{
+    struct detached_proposal *o =
+        container_of(w, struct detached_proposal, deferral);
+    return api_turn_admit(o->api, &o->proposal);
+}
+
+void api_propose_detached(struct api *a, struct grpc_call *call, uint32_t field,
+                          struct slice message)
 {
     struct detached_proposal *o = detached_new(a, call);
     struct replica_proposal *p = &o->proposal;
@@ -353,8 +374,10 @@ void api_propose_detached(struct api *a, const struct grpc_call *call,
     if (call) {
         api_entry_keep(a, call, &o->entry, field, message.size, p->data,
                        &o->out);
+        api_turn_propose(call, p, &o->deferral, detached_admit);
+    } else {
+        replica_propose(a->config.replica, p);
     }
-    replica_propose(a->config.replica, p);
 }
 
 void api_propose_txn(struct api *a, struct slice txn)

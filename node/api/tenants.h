@@ -31,6 +31,7 @@ enum api_need {
     API_NEEDS_MEMORY,
     /* The tenant must read its responses, or the shortage must end. */
     API_NEEDS_ALLOWANCE,
+    API_NEEDS_WINDOW,     /* see replica_window_is_open() */
     API_NEEDS_REVOCATION, /* an expired lease waits, and expire.c gives the
                              turns */
     /* The rest are slots, of which a member has a fixed number. */
@@ -48,7 +49,7 @@ struct api_queue {
 struct api_turns {
     struct list queues[API_NEEDS];
     uint32_t slot_counts[API_NEEDS]; /* slots that are in use */
-    uint64_t work; /* done in the current turn of API_NEEDS_TIME */
+    uint64_t work[API_NEEDS];        /* done in the current turn */
 };
 
 struct api_tenant {
@@ -224,6 +225,14 @@ void api_turn_await_as(struct api *a, struct api_tenant *t, enum api_need need,
                        struct api_wait *w, bool (*begin)(struct api_wait *w));
 /* Calls `begin` of the next tenant's first waiter. False: none waits. */
 bool api_turn_give(struct api *a, enum api_need need);
+/* Proposes an entry for a client, or defers it until its tenant's turn. Then
+ * `admit` is called with `w`, and must call api_turn_admit(). The caller
+ * removes `w` from its list when the proposal ends. */
+void api_turn_propose(struct grpc_call *call, struct replica_proposal *p,
+                      struct api_wait *w, bool (*admit)(struct api_wait *w));
+bool api_turn_admit(struct api *a, struct replica_proposal *p);
+/* Call when the window may have opened. */
+void api_turns_wake_proposals(struct api *a);
 /* Whether a slot may be taken now, without waiting for a turn. */
 bool api_slot_is_free(const struct api *a, enum api_need need);
 /* Takes a slot that is free, or for which the caller has got its turn. */

@@ -3,7 +3,7 @@
  * work, memory is short, or another limit of enum api_need is reached. Each
  * tenant has its own queues, and the tenants take turns, so a call waits for
  * one turn of each other tenant at most. A turn is one call, but a turn of
- * API_NEEDS_TIME may include several light calls.
+ * API_NEEDS_TIME or API_NEEDS_WINDOW may include several light calls.
  */
 #include "internal.h"
 
@@ -71,14 +71,15 @@ void api_turn_await_as(struct api *a, struct api_tenant *t, enum api_need need,
     api_later(a);
 }
 
-static void api_turn_extend(struct api *a, struct api_queue *q, uint64_t work)
+static void api_turn_extend(struct api *a, enum api_need need,
+                            struct api_queue *q, uint64_t work)
 {
-    a->turns.work += work;
-    if (a->turns.work < TURN_WORK && !list_empty(&q->waits)) {
+    a->turns.work[need] += work;
+    if (a->turns.work[need] < TURN_WORK && !list_empty(&q->waits)) {
         list_remove(&q->link);
-        list_insert(&a->turns.queues[API_NEEDS_TIME], 0, &q->link);
+        list_insert(&a->turns.queues[need], 0, &q->link);
     } else {
-        a->turns.work = 0;
+        a->turns.work[need] = 0;
     }
 }
 
@@ -100,8 +101,8 @@ bool api_turn_give(struct api *a, enum api_need need)
         uint64_t before = api_room_work(a);
         api_room_spend(a, CALL_WORK);
         w->poll(w);
-        if (need == API_NEEDS_TIME) {
-            api_turn_extend(a, q, api_room_work_since(a, before));
+        if (need == API_NEEDS_TIME || need == API_NEEDS_WINDOW) {
+            api_turn_extend(a, need, q, api_room_work_since(a, before));
         }
         return true;
     }
@@ -147,12 +148,43 @@ bool api_turns_give(struct api *a)
          i++) {
     }
     api_turns_give_allowances(a);
+    while (replica_window_is_open(a->config.replica) &&
+           api_turn_give(a, API_NEEDS_WINDOW)) {
+    }
     for (enum api_need need = API_NEEDS_HASHER; need < API_NEEDS; need++) {
         while (a->turns.slot_counts[need] < slots_max[need] &&
                api_turn_give(a, need)) {
         }
     }
     return !list_empty(&a->turns.queues[API_NEEDS_TIME]);
+}
+
+/* ---- proposals ---- */
+
+void api_turn_propose(struct grpc_call *call, struct replica_proposal *p,
+                      struct api_wait *w, bool (*admit)(struct api_wait *w))
+{
+    struct api *a = api_of(call);
+    p->is_deferred = !list_empty(&a->turns.queues[API_NEEDS_WINDOW]) ||
+                     !replica_window_is_open(a->config.replica);
+    if (p->is_deferred) {
+        api_turn_await(call, API_NEEDS_WINDOW, w, admit);
+    }
+    replica_propose(a->config.replica, p);
+}
+
+bool api_turn_admit(struct api *a, struct replica_proposal *p)
+{
+    api_room_spend(a, p->data->size);
+    replica_propose_admit(a->config.replica, p);
+    return true;
+}
+
+void api_turns_wake_proposals(struct api *a)
+{
+    if (!list_empty(&a->turns.queues[API_NEEDS_WINDOW])) {
+        api_later(a);
+    }
 }
 
 /* ---- slots ---- */

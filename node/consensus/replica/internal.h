@@ -56,6 +56,7 @@ struct replica {
 
     struct idmap by_id;    /* pending proposals by request id */
     struct list proposals; /* the same, oldest first, so by deadline */
+    uint64_t window_count, window_bytes; /* of those that are not deferred */
     /* See held.c; oldest first. */
     struct list held_proposals; /* wait for a leader */
     struct list held_changes;   /* wait for replica_change_waits() */

@@ -179,15 +179,19 @@ struct replica_proposal {
     /* An idempotent conf change. It is proposed again when an etcd leader
      * may have replaced it by an empty entry. */
     bool repeats;
+    /* The proposal waits for replica_propose_admit(), or for its deadline. */
+    bool is_deferred;
     /* Called once, but not after replica_propose_cancel(). 0: the entry was
      * applied and `out` is filled; ERR_NO_LEADER: there was no leader until the
-     * deadline, so nothing was proposed; ERR_TIMEOUT: the entry may or may not
+     * deadline, so nothing was proposed; ERR_AGAIN: the same, because it was
+     * still deferred; ERR_TIMEOUT: the entry may or may not
      * take effect; ERR_CLOSED: the member stops. */
     void (*done)(struct replica_proposal *p, int err);
     /* Private to replica: */
     struct list link;
     uint64_t deadline_ms;
     uint64_t started_ms;
+    uint32_t size;     /* of the entry, even after `data` is released */
     bool proposed;     /* Raft has accepted the entry */
     bool is_forwarded; /* to the leader; only set for conf changes */
     bool is_successor; /* see replica_propose_leave() */
@@ -275,6 +279,11 @@ void replica_installed(struct replica *r,
  * no leader, the proposal is queued until its deadline. A normal entry that a
  * failed leader has lost is proposed again. */
 void replica_propose(struct replica *r, struct replica_proposal *p);
+/* Whether the pending proposals, other than deferred ones, leave room for one
+ * more. Beyond this window, the queue to the leader or the leader's log could
+ * overflow, and proposals would be lost without notice. */
+bool replica_window_is_open(const struct replica *r);
+void replica_propose_admit(struct replica *r, struct replica_proposal *p);
 /* Proposes an entry that only the current leader may propose, such as revoking
  * an expired lease: if it were queued for the next leader, it could revoke a
  * lease that has been renewed there. ERR_NOT_LEADER: nothing was proposed and

@@ -27,7 +27,22 @@ void replica_propose(struct replica *r, struct replica_proposal *p)
 {
     /* a proposal would append to the log whose entries are being applied */
     assert_false(fake.applying);
-    list_append(&fake.proposals, &p->link);
+    list_append(p->is_deferred ? &fake.deferred : &fake.proposals, &p->link);
+}
+bool replica_window_is_open(const struct replica *r)
+{
+    size_t count = 0;
+    for (const struct list *it = fake.proposals.next;
+         count < fake.window && it != &fake.proposals; it = it->next) {
+        count++;
+    }
+    return fake.window == 0 || count < fake.window;
+}
+void replica_propose_admit(struct replica *r, struct replica_proposal *p)
+{
+    p->is_deferred = false;
+    list_remove(&p->link);
+    replica_propose(r, p);
 }
 int replica_propose_leading(struct replica *r, struct replica_proposal *p)
 {
@@ -46,6 +61,10 @@ void replica_propose_cancel(struct replica *r, struct replica_proposal *p)
 bool replica_propose_leave(struct replica *r, struct replica_proposal *p,
                            struct replica_proposal *successor)
 {
+    if (p->is_deferred) {
+        replica_propose_cancel(r, p);
+        return false;
+    }
     successor->id = p->id;
     successor->data = p->data;
     list_append(&p->link, &successor->link);

@@ -61,7 +61,8 @@ static struct {
     uint64_t next_id;
     uint64_t index;
     uint64_t now_ms;
-    struct list proposals;
+    struct list proposals, deferred;
+    size_t window; /* the most proposals at a time; 0: no limit */
     struct list reads;
     bool applying;
     struct raft_progress progress[8];
@@ -430,6 +431,7 @@ static inline int world_new(void **state)
     static char *urls[] = {(char *)(uintptr_t) "http://x:1"};
     memset(&fake, 0, sizeof fake);
     list_init(&fake.proposals);
+    list_init(&fake.deferred);
     list_init(&fake.reads);
     for (int i = 0; i < 2; i++) {
         list[i] = (struct member){.id = (uint64_t)(7 + i),

@@ -860,6 +860,41 @@ static void logins_take_turns_by_user_and_end_with_their_calls(void **state)
     end_calls();
 }
 
+/* The first tenant's calls are large, and it abandons some of them. */
+static void proposals_beyond_the_window_take_turns(void **state)
+{
+    enum { WINDOW = 8, OTHERS = 5, ABANDONED = 20 };
+    Pb__PutRequest small = PB__PUT_REQUEST__INIT, large = small;
+    small.key = large.key = data_of("k");
+    large.value = (ProtobufCBinaryData){VALUE_BYTES / 4, zeros};
+    unread.max *= 8;
+    fake.window = WINDOW;
+    fake.api->config.request_bytes_max = VALUE_BYTES;
+    int64_t revision = mvcc_revision(fake.store.mvcc);
+    for (int i = 0; i < CALLS; i++) {
+        bool is_other = i >= CALLS - OTHERS;
+        send_from(&calls[i], is_other ? "b" : "a", "/etcdserverpb.KV/Put",
+                  is_other ? &small : &large);
+        if (i < ABANDONED) {
+            call_end(&calls[i]);
+            call_init(&calls[i], "/etcdserverpb.KV/Put");
+        }
+    }
+    commit();
+    assert_int_equal(mvcc_revision(fake.store.mvcc), revision + WINDOW);
+    for (int i = 0; i < 2; i++) {
+        api_later_fire(fake.api);
+        commit();
+    }
+    assert_true(calls[CALLS - 1].finished);
+    assert_false(calls[CALLS / 2].finished);
+    commit_all();
+    assert_int_equal(count_finished(GRPC_OK), CALLS - ABANDONED);
+    assert_int_equal(mvcc_revision(fake.store.mvcc),
+                     revision + WINDOW + CALLS - ABANDONED);
+    end_calls();
+}
+
 int main(void)
 {
 #define TEST(name) \
@@ -869,6 +904,7 @@ int main(void)
         TEST(the_keys_of_a_lease_wait_for_memory_in_turns),
         TEST(lists_of_leases_wait_for_memory_in_turns),
         TEST(open_calls_are_limited_for_each_tenant),
+        TEST(proposals_beyond_the_window_take_turns),
         TEST(forwarded_renewals_take_turns),
         TEST(unanswered_renewals_are_limited_for_each_tenant),
         TEST(forwarded_times_to_live_take_turns),

@@ -142,6 +142,80 @@ static void one_that_waited_is_proposed_to_the_new_leader(void **state)
     finish();
 }
 
+static void follow_other(void)
+{
+    start(2);
+    pass();
+    struct raft_message m = from_leader(RAFT_MSG_HEARTBEAT);
+    replica_step(rig.r, &m);
+    pass();
+}
+
+static void
+the_window_closes_before_the_queue_to_the_leader_is_full(void **state)
+{
+    static struct asked a[4096];
+    size_t count = 0;
+    lead_alone();
+    for (; replica_window_is_open(rig.r); count++) {
+        assert_true(count < 4000);
+        ask(&a[count], 100 + count);
+    }
+    assert_true(count > 1000);
+    pass();
+    sync_log();
+    assert_true(replica_window_is_open(rig.r));
+    finish();
+}
+
+static void
+an_abandoned_entry_stays_in_the_window_until_its_term_ends(void **state)
+{
+    struct asked a, successor = {.base = {.done = asked_done}};
+    follow_other();
+    a = (struct asked){.base = {.id = 81, .data = bytes_new(32 << 20)}};
+    replica_propose(rig.r, &a.base);
+    assert_true(replica_propose_leave(rig.r, &a.base, &successor.base));
+    pass();
+    assert_false(replica_window_is_open(rig.r));
+
+    struct raft_message m = from_leader(RAFT_MSG_APP);
+    m.term = 6;
+    m.commit = m.entry_count = 1;
+    m.entries = mem_zalloc(sizeof *m.entries);
+    m.entries[0] = (struct raft_entry){.term = 6, .index = 1};
+    replica_step(rig.r, &m);
+    pass();
+    sync_log();
+    assert_int_equal(successor.err, ERR_TIMEOUT);
+    assert_true(replica_window_is_open(rig.r));
+    finish();
+}
+
+static void
+a_deferred_proposal_waits_for_admission_or_its_deadline(void **state)
+{
+    struct asked a[2];
+    lead_alone();
+    for (uint64_t i = 0; i < 2; i++) {
+        ask_init(&a[i], 90 + i);
+        a[i].base.is_deferred = true;
+        replica_propose(rig.r, &a[i].base);
+    }
+    tick(1);
+    sync_log();
+    assert_int_equal(a[0].calls + a[1].calls, 0);
+    replica_propose_admit(rig.r, &a[1].base);
+    pass();
+    sync_log();
+    assert_int_equal(a[1].calls, 1);
+    assert_int_equal(a[1].err, 0);
+    tick(TIMEOUT_MS / TICK_MS);
+    assert_int_equal(a[0].err, ERR_AGAIN);
+    assert_true(replica_window_is_open(rig.r));
+    finish();
+}
+
 /* These proposals fail without a leader, are not forwarded, and are not
  * retried. */
 static void what_only_a_leader_may_say_waits_for_no_other(void **state)
@@ -163,11 +237,7 @@ static void what_only_a_leader_may_say_waits_for_no_other(void **state)
     assert_int_equal(b.calls, 1);
     assert_int_equal(b.err, 0);
     finish();
-    start(2);
-    pass();
-    struct raft_message m = from_leader(RAFT_MSG_HEARTBEAT);
-    replica_step(rig.r, &m);
-    pass();
+    follow_other();
     assert_int_equal(replica_status(rig.r)->leader, OTHER);
     ask_init(&b, 85);
     assert_int_equal(replica_propose_leading(rig.r, &b.base), ERR_NOT_LEADER);
@@ -333,6 +403,12 @@ int main(void)
         cmocka_unit_test(without_a_leader_nobody_hears_of_it),
         cmocka_unit_test(without_a_leader_it_waits_and_then_says_so),
         cmocka_unit_test(one_that_waited_is_proposed_to_the_new_leader),
+        cmocka_unit_test(
+            the_window_closes_before_the_queue_to_the_leader_is_full),
+        cmocka_unit_test(
+            an_abandoned_entry_stays_in_the_window_until_its_term_ends),
+        cmocka_unit_test(
+            a_deferred_proposal_waits_for_admission_or_its_deadline),
         cmocka_unit_test(what_only_a_leader_may_say_waits_for_no_other),
         cmocka_unit_test(a_read_waits_until_it_is_applied),
         cmocka_unit_test(a_read_that_fails_may_ask_again),
