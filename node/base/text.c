@@ -38,7 +38,7 @@ size_t text_utf8_size(struct slice s)
 bool text_is_utf8(struct slice s)
 {
     while (s.size) {
-        size_t n = text_utf8_size(s);
+        size_t n = s.data[0] < 0x80 ? 1 : text_utf8_size(s);
         if (n == 0) {
             return false;
         }

@@ -227,7 +227,7 @@ void grpc_back_take(struct relay_batch *requests)
         const uint8_t *data = is_here ? requests->bytes.data + r->at : r->data;
         grpc_back_take_request(r, slice_of(data, r->size));
     }
-    f->handled_count += requests->items.size / sizeof *r;
+    f->handled_count += requests->request_count;
     if (requests->wants_answer) {
         replies_of(f); /* makes a batch, which may stay empty */
     }

@@ -46,7 +46,10 @@ static struct relay_batch *grpc_front_batch(struct grpc_front *f)
 static void grpc_front_add(struct relay_batch *b, const struct relay_request *r)
 {
     buf_append(&b->items, r, sizeof *r);
-    b->front->request_count++;
+    uint32_t count =
+        1 + (r->kind == RELAY_MESSAGE ? r->size / RELAY_REQUEST_BYTES : 0);
+    b->request_count += count;
+    b->front->request_count += count;
 }
 
 static void grpc_front_pass_on(struct grpc_call *c, enum relay_kind kind,

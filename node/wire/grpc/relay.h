@@ -22,6 +22,8 @@ enum {
     /* A front stops reading while more than this many of its requests wait for
      * the server's thread. */
     RELAY_REQUESTS_MAX = 4096,
+    /* A message counts as one more request for each so many bytes. */
+    RELAY_REQUEST_BYTES = 4 << 10,
 };
 
 enum relay_kind {
@@ -71,10 +73,11 @@ struct relay_answer {
 struct relay_batch {
     struct mail mail; /* first */
     struct grpc_front *front;
-    struct buf items;      /* relay_request or relay_answer */
-    struct buf bytes;      /* messages of streams */
-    uint32_t closed_count; /* connections of the front that have closed */
-    bool is_drained;       /* the front has stopped */
+    struct buf items;       /* relay_request or relay_answer */
+    struct buf bytes;       /* messages of streams */
+    uint32_t request_count; /* see RELAY_REQUEST_BYTES */
+    uint32_t closed_count;  /* connections of the front that have closed */
+    bool is_drained;        /* the front has stopped */
     /* The front needs a batch, even an empty one, to resume reading. */
     bool wants_answer;
 };

@@ -1,0 +1,83 @@
+/* An I/O thread does not run far ahead of the server's thread. */
+#include <pthread.h>
+
+#include "harness.h"
+
+enum { MESSAGES = 64, REQUEST_BYTES = 1 << 20, STALL_US = 500000 };
+
+static atomic_bool has_finished;
+static int count, in_pass, most_in_pass;
+static struct timer *next_pass;
+
+static void reset_count(void *ctx)
+{
+    in_pass = 0;
+}
+
+static void count_request(struct grpc_call *c, struct slice m)
+{
+    if (count++ == 0) {
+        usleep(STALL_US);
+    }
+    in_pass++;
+    most_in_pass = in_pass > most_in_pass ? in_pass : most_in_pass;
+    timer_start(next_pass, 0, 0);
+}
+
+static void sender_on_message(void *ctx, struct slice message)
+{
+}
+
+static void sender_on_status(void *ctx, enum grpc_code code, const char *text)
+{
+    has_finished = true;
+    loop_stop(ctx);
+}
+
+/* The sender has its own thread, so it continues while the server stalls. */
+static void *sender_run(void *address)
+{
+    static const struct grpc_client_handler handler = {sender_on_message,
+                                                       sender_on_status};
+    static const uint8_t request[REQUEST_BYTES];
+    struct loop *l;
+    loop_new(&l);
+    struct grpc_channel *ch = grpc_channel_new(l, address, HANG_MS);
+    struct grpc_client_call *c =
+        grpc_client_start(ch, "/t.T/CustomStream", NULL, HANG_MS, &handler, l);
+    for (int i = 0; i < MESSAGES; i++) {
+        grpc_client_send_bytes(c, slice_of(request, sizeof request));
+    }
+    grpc_client_half_close(c);
+    loop_run(l);
+    grpc_channel_free(ch);
+    loop_free(l);
+    return NULL;
+}
+
+static void one_pass_receives_few_large_requests(void **state)
+{
+    struct fixture *f = *state;
+    struct net_address a = {.host = "127.0.0.1",
+                            .port = listener_port(f->listener)};
+    pthread_t sender;
+    custom = count_request;
+    next_pass = timer_new(f->loop, reset_count, NULL);
+    assert_int_equal(pthread_create(&sender, NULL, sender_run, &a), 0);
+    while (!has_finished) {
+        spin(f);
+    }
+    pthread_join(sender, NULL);
+    timer_free(next_pass);
+    assert_int_equal(count, MESSAGES);
+    assert_in_range(most_in_pass, 1, MESSAGES * 3 / 4);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(one_pass_receives_few_large_requests),
+    };
+    io_threads = 1;
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
