@@ -182,7 +182,8 @@ static void volley_send(struct volley *v)
             v->channels[at], v->path, metadata, deadline_ms, &handler, v);
         for (uint64_t i = 0; i == 0 || i < v->watch_count; i++) {
             b.size = 0;
-            v->encode(&b, &v->rng, index);
+            struct rng same = v->options;
+            v->encode(&b, v->is_uniform ? &same : &v->rng, index);
             grpc_client_send_bytes(c, buf_slice(&b));
         }
         if (!v->watch_count) {
@@ -211,7 +212,7 @@ static void volley_tick(void *ctx)
 void volley_start(struct volley *v, struct rng *r)
 {
     struct buf empty = BUF_INIT(0);
-    v->rng.state = rng_next(r);
+    v->rng.state = v->options.state = rng_next(r);
     v->window = v->window ? v->window : v->count;
     v->connection_count += v->connection_count == 0;
     v->channels = mem_alloc(v->connection_count * sizeof *v->channels);

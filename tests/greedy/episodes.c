@@ -4,15 +4,7 @@
 
 #include "greedy.h"
 
-enum {
-    SENT_BYTES_MAX = 200 << 20, /* bounds the generator's own memory */
-    UPLOADS_MAX = 250,
-};
-
-static uint64_t at_most(uint64_t n, uint64_t max)
-{
-    return n < max ? n : max;
-}
+enum { UPLOADS_MAX = 250 };
 
 static uint64_t fire(struct rng *r, struct volley v)
 {
@@ -28,11 +20,6 @@ static struct volley crowd(struct rng *r, struct volley v, uint64_t bytes)
     v.connection_count = v.reader ? PICK(r, 2, 16, 200) : PICK(r, 1, 8, 200);
     v.connection_count = at_most(v.connection_count, v.count);
     return v;
-}
-
-static uint64_t span_bytes(void)
-{
-    return 2 * (data.shared_bytes + data.tail_bytes) + 100;
 }
 
 /* A volley of one of the methods that read or write much. */
@@ -408,6 +395,7 @@ const struct kind kinds[] = {
     {"tall-txns", run_tall_txns, TINY_KEYS, 1},
     {"combined", run_combined, ANY_SHAPE, 1},
     {"reports", run_reports, ORDINARY_KEYS, 1},
+    {"mixes", mix_run, ANY_SHAPE, 1},
 };
 const size_t kind_count = sizeof kinds / sizeof *kinds;
 

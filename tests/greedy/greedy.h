@@ -4,7 +4,8 @@
  *
  * main.c runs episodes and checks the node after each. An episode (episodes.c)
  * writes a data set and sends volleys of calls (calls.c), whose messages come
- * from requests.c. The quiet tenant (quiet.c) has its own thread and loop.
+ * from requests.c. A mix (mixes.c) is an episode that sustains several loads at
+ * once. The quiet tenant (quiet.c) has its own thread and loop.
  */
 #ifndef GREEDY_H
 #define GREEDY_H
@@ -33,7 +34,13 @@ enum {
     REQUEST_BYTES_MAX = 1500000,
     /* The name of an election is in a Txn three times. */
     ELECTION_BYTES_MAX = REQUEST_BYTES_MAX / 3,
+    SENT_BYTES_MAX = 200 << 20, /* bounds the generator's own memory */
 };
+
+static inline uint64_t at_most(uint64_t n, uint64_t max)
+{
+    return n < max ? n : max;
+}
 
 /* ---- main.c ---- */
 extern struct url node_url;
@@ -85,8 +92,9 @@ struct volley {
     uint64_t watch_count;      /* requests on each stream; 0: unary calls */
     enum reader reader;
     bool is_patient; /* waits for all calls, however long they take */
+    bool is_uniform; /* all calls have the same random options */
     /* The rest is private. */
-    struct rng rng;
+    struct rng rng, options;
     struct grpc_channel **channels;
     struct timer *timer;
     uint64_t sent, ended, answered, succeeded, ticks;
@@ -120,7 +128,13 @@ void op_end(struct buf *b, struct marks m);
 void add_key(struct buf *b, uint32_t field, uint64_t index);
 /* The number of keys that encode_fill() puts. */
 uint64_t keys_per_fill(void);
+/* An upper bound for the two keys of a range. */
+uint64_t span_bytes(void);
 /* Encoders for volleys. */
+void encode_long_key(struct buf *b, struct rng *r, uint64_t index);
+void encode_scan(struct buf *b, struct rng *r, uint64_t index);
+void encode_stream_scan(struct buf *b, struct rng *r, uint64_t index);
+void encode_scanning_txn(struct buf *b, struct rng *r, uint64_t index);
 void encode_fill(struct buf *b, struct rng *r, uint64_t index);
 void encode_rewrite(struct buf *b, struct rng *r, uint64_t index);
 void encode_put(struct buf *b, struct rng *r, uint64_t index);
@@ -155,6 +169,10 @@ extern const size_t kind_count;
 /* Writes a data set and runs the episode. Returns the number of successes. */
 uint64_t episode_run(const struct kind *k, uint64_t seed, struct rng *r);
 
+/* ---- mixes.c ---- */
+/* Returns the number of successful writes. */
+uint64_t mix_run(struct rng *r);
+
 /* ---- memory.c ---- */
 /* Fails the run as soon as the process exceeds 512 MiB. */
 void memory_watch(const char *process_id);
@@ -166,5 +184,9 @@ void quiet_start(void);
 /* Waits for a whole round of the quiet tenant's requests and their events.
  * Returns the revision that its watch has reached. */
 uint64_t quiet_await_round(void);
+/* While the quiet tenant rests, no share slows down the greedy one. */
+void quiet_set_resting(bool rests);
+/* A revision that the quiet tenant no longer needs. */
+uint64_t quiet_revision(void);
 
 #endif

@@ -1,5 +1,6 @@
 /* The quiet tenant: the small requests of a Kubernetes and a lock, one after
- * the other. Each must succeed. It has its own thread, so that it reads its
+ * the other, and sometimes many reads at once. Each must succeed, and each read
+ * must return the latest write. It has its own thread, so that it reads its
  * responses while the generator is busy. */
 #include <pthread.h>
 #include <stdatomic.h>
@@ -7,10 +8,18 @@
 
 #include "greedy.h"
 
-enum { KEYS = 50, VALUE_BYTES = 1000, PAUSE_US = 5000, TTL_S = 3600 };
+enum {
+    KEYS = 50,
+    VALUE_BYTES = 1000,
+    PAUSE_US = 5000,
+    TTL_S = 3600,
+    BURST_READS = 200,
+    ROUNDS_PER_BURST = 8
+};
 
 static struct user quiet;
 static atomic_ulong round_count, written_revision, watched_revision;
+static atomic_bool must_rest, is_resting;
 
 static void quiet_on_events(void *ctx, struct slice message)
 {
@@ -98,6 +107,72 @@ static void quiet_lock(uint64_t lease)
     user_ask(&quiet, "/v3lockpb.Lock/Unlock", &b);
 }
 
+/* The newest key in the response must be the one that was written last. */
+static void quiet_check_range(struct slice response)
+{
+    uint64_t newest = 0;
+    for (struct proto_field f; proto_next(&response, &f) > 0;) {
+        if (f.number == RANGE_RESPONSE_KVS) {
+            uint64_t mod = field_of(f.bytes, KEY_VALUE_MOD_REVISION).value;
+            newest = mod > newest ? mod : newest;
+        }
+    }
+    if (newest != written_revision) {
+        greedy_fail("the quiet tenant wrote revision %lu, but read %lu",
+                    (uint64_t)written_revision, newest);
+    }
+}
+
+static void quiet_on_read(void *ctx, struct slice response)
+{
+    quiet_check_range(response);
+}
+
+static void quiet_on_read_end(void *ctx, enum grpc_code code, const char *why)
+{
+    int *open_count = ctx;
+    if (code != GRPC_OK) {
+        greedy_fail("a read in the quiet tenant's burst failed with %s: %s",
+                    grpc_code_name(code), why);
+    }
+    if (--*open_count == 0) {
+        loop_stop(quiet.loop);
+    }
+}
+
+static void quiet_burst(struct slice key)
+{
+    static const struct grpc_client_handler handler = {quiet_on_read,
+                                                       quiet_on_read_end};
+    const char *metadata[] = {"token", quiet.token, NULL};
+    struct buf b = BUF_INIT(SIZE_MAX);
+    int open_count = BURST_READS;
+    for (int i = 0; i < BURST_READS; i++) {
+        b.size = 0;
+        if (i % 10 == 0) {
+            quiet_add_prefix(&b);
+        } else {
+            proto_add_bytes(&b, RANGE_REQUEST_KEY, key);
+        }
+        struct grpc_client_call *c =
+            grpc_client_start(quiet.channel, KV "Range", metadata, DEADLINE_MS,
+                              &handler, &open_count);
+        grpc_client_send_bytes(c, buf_slice(&b));
+        grpc_client_half_close(c);
+    }
+    buf_release(&b);
+    loop_run(quiet.loop);
+}
+
+static void quiet_list_over_http(void)
+{
+    struct buf text = BUF_INIT(8192);
+    if (!http_finish(http_ask(&quiet, "/kv/" QUIET_PREFIX, ""), &text)) {
+        greedy_fail("the quiet tenant's HTTP list failed: %s", buf_text(&text));
+    }
+    buf_release(&text);
+}
+
 static void *quiet_run(void *ctx)
 {
     struct buf b = BUF_INIT(SIZE_MAX);
@@ -109,16 +184,23 @@ static void *quiet_run(void *ctx)
     uint64_t lease = field_of(granted, LEASE_GRANT_RESPONSE_ID).value;
     quiet_watch(revision_of(granted) + 1);
     for (;; round_count++) {
-        usleep(PAUSE_US);
+        do {
+            is_resting = must_rest;
+            usleep(PAUSE_US);
+        } while (is_resting);
         char name[] = QUIET_PREFIX "A";
         name[sizeof name - 2] += round_count % KEYS;
         struct slice key = slice_str(name);
         quiet_add_put(&b, key, lease);
         quiet_swap(key, revision_of(user_ask(&quiet, KV "Put", &b)));
         proto_add_bytes(&b, RANGE_REQUEST_KEY, key);
-        user_ask(&quiet, KV "Range", &b);
+        quiet_check_range(user_ask(&quiet, KV "Range", &b));
         quiet_add_prefix(&b);
-        user_ask(&quiet, KV "Range", &b);
+        quiet_check_range(user_ask(&quiet, KV "Range", &b));
+        if (round_count % ROUNDS_PER_BURST == 0) {
+            quiet_burst(key);
+            quiet_list_over_http();
+        }
         quiet_add_prefix(&b);
         user_ask(&quiet, KV "RangeStream", &b);
         quiet_lock(lease);
@@ -155,4 +237,20 @@ uint64_t quiet_await_round(void)
         usleep(1000);
     }
     return revision;
+}
+
+void quiet_set_resting(bool rests)
+{
+    for (must_rest = rests; is_resting != rests;) {
+        usleep(1000);
+    }
+}
+
+uint64_t quiet_revision(void)
+{
+    struct buf b = BUF_INIT(0);
+    /* A watch that has no events to read is not affected by compactions. */
+    return is_resting ? revision_of(user_ask(
+                            &root, "/etcdserverpb.Maintenance/Status", &b))
+                      : watched_revision;
 }

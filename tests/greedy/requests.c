@@ -33,14 +33,19 @@ static void add_value(struct buf *b, uint64_t index)
     }
 }
 
-void add_key(struct buf *b, uint32_t field, uint64_t index)
+static void add_key_text(struct buf *b, uint64_t index)
 {
-    size_t mark;
-    proto_begin(b, field, &mark);
     buf_printf(b, GREEDY_PREFIX "%lu/", (unsigned long)data.id);
     add_padding(b, data.shared_bytes);
     buf_printf(b, "%07lu", (unsigned long)index);
     add_padding(b, data.tail_bytes);
+}
+
+void add_key(struct buf *b, uint32_t field, uint64_t index)
+{
+    size_t mark;
+    proto_begin(b, field, &mark);
+    add_key_text(b, index);
     proto_end(b, mark);
 }
 
@@ -48,6 +53,11 @@ void add_key(struct buf *b, uint32_t field, uint64_t index)
 static uint64_t key_bytes(void)
 {
     return data.shared_bytes + data.tail_bytes + 64;
+}
+
+uint64_t span_bytes(void)
+{
+    return 2 * (data.shared_bytes + data.tail_bytes) + 100;
 }
 
 /* Adds a range of about count / 2^shift keys. With 0 it is the whole prefix, or
@@ -111,6 +121,12 @@ static void add_order(struct buf *b, struct rng *r)
         proto_add_u64(b, RANGE_REQUEST_SORT_ORDER, 1 + rng_below(r, 2));
         proto_add_u64(b, RANGE_REQUEST_SORT_TARGET, rng_below(r, 5));
     }
+}
+
+/* With a filter that matches no key, much work yields a small response. */
+static void add_filter(struct buf *b, struct rng *r)
+{
+    proto_add_u64(b, RANGE_REQUEST_MAX_MOD_REVISION, PICK(r, 0, 0, 1));
 }
 
 struct marks op_begin(struct buf *b, uint32_t branch, uint32_t request)
@@ -293,10 +309,49 @@ void encode_range(struct buf *b, struct rng *r, uint64_t index)
     add_order(b, r);
 }
 
-/* RangeStream supports no other order than that of the keys. */
 void encode_stream(struct buf *b, struct rng *r, uint64_t index)
 {
     add_range(b, r, draw_shift(r));
+}
+
+/* A scan covers the whole prefix. Its request is short, so thousands of them
+ * fit into a tenant's memory. */
+void encode_scan(struct buf *b, struct rng *r, uint64_t index)
+{
+    add_range(b, r, 0);
+    add_order(b, r);
+    add_filter(b, r);
+}
+
+/* RangeStream accepts a sort target, but neither a sort order nor a filter. */
+void encode_stream_scan(struct buf *b, struct rng *r, uint64_t index)
+{
+    add_range(b, r, 0);
+    proto_add_u64(b, RANGE_REQUEST_SORT_TARGET, PICK(r, 0, 0, 0, 3, 4));
+}
+
+/* Its response is small, so no limit on memory ends it. */
+void encode_scanning_txn(struct buf *b, struct rng *r, uint64_t index)
+{
+    uint32_t field =
+        PICK(r, RANGE_REQUEST_COUNT_ONLY, RANGE_REQUEST_MAX_MOD_REVISION);
+    for (uint64_t n = PICK(r, 2, 16, OPS_MAX); n > 0; n--) {
+        struct marks m =
+            op_begin(b, TXN_REQUEST_SUCCESS, REQUEST_OP_REQUEST_RANGE);
+        add_span(b, r, 0, KEY, RANGE_END);
+        proto_add_u64(b, field, 1);
+        op_end(b, m);
+    }
+}
+
+/* Puts a key of 1 MB among the data set, where no range expects it. */
+void encode_long_key(struct buf *b, struct rng *r, uint64_t index)
+{
+    size_t mark;
+    proto_begin(b, PUT_REQUEST_KEY, &mark);
+    add_key_text(b, at_most(index * 9, data.count - 1));
+    add_padding(b, 1000000);
+    proto_end(b, mark);
 }
 
 void encode_delete(struct buf *b, struct rng *r, uint64_t index)
