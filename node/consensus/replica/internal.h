@@ -35,6 +35,13 @@ struct read_batch {
     uint64_t index;        /* the read index; 0: no response yet */
 };
 
+/* See window.c. */
+struct replica_window {
+    struct list proposals; /* in the order in which they entered */
+    uint64_t count, bytes;
+    uint64_t entered_ms; /* when the last one entered */
+};
+
 struct replica {
     struct raft *raft;
     struct health *health;
@@ -56,7 +63,7 @@ struct replica {
 
     struct idmap by_id;    /* pending proposals by request id */
     struct list proposals; /* the same, oldest first, so by deadline */
-    uint64_t window_count, window_bytes; /* of those that are not deferred */
+    struct replica_window window;
     /* See held.c; oldest first. */
     struct list held_proposals; /* wait for a leader */
     struct list held_changes;   /* wait for replica_change_waits() */
@@ -85,6 +92,15 @@ struct replica_proposal *replica_proposals_take(struct replica *r,
 void replica_proposals_term_applied(struct replica *r, uint64_t term);
 void replica_proposals_close(struct replica *r);
 void replica_proposals_snapshot_installed(struct replica *r);
+
+/* window.c */
+void replica_window_enter(struct replica *r, struct replica_proposal *p);
+/* Does nothing if the proposal is not in the window. */
+void replica_window_leave(struct replica *r, struct replica_proposal *p);
+void replica_window_replace(struct replica_proposal *p,
+                            struct replica_proposal *successor);
+void replica_window_advance(struct replica *r,
+                            const struct replica_proposal *applied);
 
 /* change_gate.c */
 /* Whether this leader cannot accept the conf change `data` yet. */

@@ -8,26 +8,6 @@
 #include "base/err.h"
 #include "internal.h"
 
-enum {
-    /* The stream to the leader queues 4,096 messages or 64 MiB, and the leader
-     * accepts 128 MiB of uncommitted entries from all members. */
-    WINDOW_COUNT_MAX = 3072,
-    WINDOW_BYTES_MAX = 32 << 20,
-};
-
-bool replica_window_is_open(const struct replica *r)
-{
-    return r->window_count < WINDOW_COUNT_MAX &&
-           r->window_bytes < WINDOW_BYTES_MAX;
-}
-
-static void proposal_enter_window(struct replica *r,
-                                  const struct replica_proposal *p)
-{
-    r->window_count++;
-    r->window_bytes += p->size;
-}
-
 static struct replica_proposal *proposal_of(struct list *link)
 {
     return container_of(link, struct replica_proposal, link);
@@ -37,10 +17,7 @@ static void remove_proposal(struct replica *r, struct replica_proposal *p)
 {
     list_remove(&p->link);
     idmap_take(&r->by_id, p->id);
-    if (!p->is_deferred) {
-        r->window_count--;
-        r->window_bytes -= p->size;
-    }
+    replica_window_leave(r, p);
     bytes_unref(p->data);
     p->data = NULL;
 }
@@ -91,11 +68,11 @@ static void replica_proposals_add(struct replica *r, struct replica_proposal *p)
     p->started_ms = r->now_ms;
     p->deadline_ms = r->now_ms + r->config.request_timeout_ms;
     p->proposed = false;
-    p->size = p->data ? (uint32_t)p->data->size : 0;
+    list_init(&p->in_window);
     list_append(&r->proposals, &p->link);
     idmap_put(&r->by_id, p->id, p);
     if (!p->is_deferred) {
-        proposal_enter_window(r, p);
+        replica_window_enter(r, p);
     }
 }
 
@@ -112,7 +89,7 @@ void replica_propose(struct replica *r, struct replica_proposal *p)
 void replica_propose_admit(struct replica *r, struct replica_proposal *p)
 {
     p->is_deferred = false;
-    proposal_enter_window(r, p);
+    replica_window_enter(r, p);
     try_propose(r, p);
 }
 
@@ -149,14 +126,13 @@ bool replica_propose_leave(struct replica *r, struct replica_proposal *p,
     successor->id = p->id;
     successor->type = p->type;
     successor->term = p->term;
-    successor->size = p->size;
     successor->started_ms = p->started_ms;
     successor->deadline_ms = p->deadline_ms;
     successor->proposed = successor->is_successor = true;
     list_append(&p->link, &successor->link); /* keeps the order by deadline */
+    replica_window_replace(p, successor);
     remove_proposal(r, p);
     idmap_put(&r->by_id, successor->id, successor);
-    proposal_enter_window(r, successor);
     return true;
 }
 
@@ -176,8 +152,7 @@ void replica_requeue(struct replica *r, struct raft_message *m)
 
 /* A normal entry is appended in the term of its proposal or not at all (see
  * raft_propose()), and terms never decrease in the log. So the pending entries
- * of earlier terms are lost, and repeating them cannot apply one twice. Those
- * whose clients have left end now, which makes room in the window. */
+ * of earlier terms are lost, and repeating them cannot apply one twice. */
 void replica_proposals_term_applied(struct replica *r, uint64_t term)
 {
     list_each(link, next, &r->proposals)
@@ -185,8 +160,6 @@ void replica_proposals_term_applied(struct replica *r, uint64_t term)
         struct replica_proposal *p = proposal_of(link);
         if (proposal_is_repeatable(p) && p->proposed && p->term < term) {
             try_propose(r, p);
-        } else if (p->is_successor && p->term < term) {
-            finish_proposal(r, p, ERR_TIMEOUT);
         }
     }
 }
@@ -294,6 +267,7 @@ struct replica_proposal *replica_proposals_take(struct replica *r,
         e->cookie ? e->cookie : r->callbacks.request_id(r->callbacks.ctx, e);
     struct replica_proposal *p = idmap_get(&r->by_id, id);
     if (p) {
+        replica_window_advance(r, p);
         remove_proposal(r, p);
     }
     return p;

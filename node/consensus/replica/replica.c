@@ -26,6 +26,7 @@ int replica_new(const struct replica_config *config,
     r->health = health_new(&config->health, r->raft, (uint32_t)config->tick_ms,
                            config->raft.election_ticks);
     list_init(&r->proposals);
+    list_init(&r->window.proposals);
     list_init(&r->batches);
     list_init(&r->new_reads);
     list_init(&r->persists);

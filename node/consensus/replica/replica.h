@@ -188,7 +188,7 @@ struct replica_proposal {
      * take effect; ERR_CLOSED: the member stops. */
     void (*done)(struct replica_proposal *p, int err);
     /* Private to replica: */
-    struct list link;
+    struct list link, in_window;
     uint64_t deadline_ms;
     uint64_t started_ms;
     uint32_t size;     /* of the entry, even after `data` is released */

@@ -168,26 +168,30 @@ the_window_closes_before_the_queue_to_the_leader_is_full(void **state)
     finish();
 }
 
-static void
-an_abandoned_entry_stays_in_the_window_until_its_term_ends(void **state)
+static void a_probe_opens_a_window_that_is_full_of_lost_entries(void **state)
 {
-    struct asked a, successor = {.base = {.done = asked_done}};
+    struct asked lost, probe, successor = {.base = {.done = asked_done}};
     follow_other();
-    a = (struct asked){.base = {.id = 81, .data = bytes_new(32 << 20)}};
-    replica_propose(rig.r, &a.base);
-    assert_true(replica_propose_leave(rig.r, &a.base, &successor.base));
-    pass();
+    lost = (struct asked){.base = {.id = 81, .data = bytes_new(32 << 20)}};
+    replica_propose(rig.r, &lost.base);
+    assert_true(replica_propose_leave(rig.r, &lost.base, &successor.base));
+    tick(1);
+    assert_false(replica_window_is_open(rig.r));
+    tick(4);
+    assert_true(replica_window_is_open(rig.r));
+    ask(&probe, 82);
     assert_false(replica_window_is_open(rig.r));
 
     struct raft_message m = from_leader(RAFT_MSG_APP);
-    m.term = 6;
     m.commit = m.entry_count = 1;
     m.entries = mem_zalloc(sizeof *m.entries);
-    m.entries[0] = (struct raft_entry){.term = 6, .index = 1};
+    m.entries[0] = (struct raft_entry){
+        .term = 5, .index = 1, .data = bytes_ref(probe.base.data)};
     replica_step(rig.r, &m);
     pass();
     sync_log();
-    assert_int_equal(successor.err, ERR_TIMEOUT);
+    assert_int_equal(probe.calls, 1);
+    assert_int_equal(successor.calls, 0);
     assert_true(replica_window_is_open(rig.r));
     finish();
 }
@@ -405,8 +409,7 @@ int main(void)
         cmocka_unit_test(one_that_waited_is_proposed_to_the_new_leader),
         cmocka_unit_test(
             the_window_closes_before_the_queue_to_the_leader_is_full),
-        cmocka_unit_test(
-            an_abandoned_entry_stays_in_the_window_until_its_term_ends),
+        cmocka_unit_test(a_probe_opens_a_window_that_is_full_of_lost_entries),
         cmocka_unit_test(
             a_deferred_proposal_waits_for_admission_or_its_deadline),
         cmocka_unit_test(what_only_a_leader_may_say_waits_for_no_other),

@@ -1,0 +1,63 @@
+/*
+ * The window: the proposals of this member that are on their way into the log.
+ * It closes before they would overflow the stream to the leader, which queues
+ * 4,096 messages or 64 MiB, or the leader's 128 MiB of uncommitted entries.
+ *
+ * Nothing reports that a proposal was lost, so a closed window still admits a
+ * probe now and then. When an entry is applied, all earlier ones leave the
+ * window too.
+ */
+#include "internal.h"
+
+enum {
+    WINDOW_COUNT_MAX = 3072,
+    WINDOW_BYTES_MAX = 32 << 20,
+    WINDOW_PROBE_MS = 500,
+};
+
+bool replica_window_is_open(const struct replica *r)
+{
+    const struct replica_window *w = &r->window;
+    return (w->count < WINDOW_COUNT_MAX && w->bytes < WINDOW_BYTES_MAX) ||
+           r->now_ms >= w->entered_ms + WINDOW_PROBE_MS;
+}
+
+void replica_window_enter(struct replica *r, struct replica_proposal *p)
+{
+    struct replica_window *w = &r->window;
+    p->size = p->data ? (uint32_t)p->data->size : 0;
+    list_append(&w->proposals, &p->in_window);
+    w->count++;
+    w->bytes += p->size;
+    w->entered_ms = r->now_ms;
+}
+
+void replica_window_leave(struct replica *r, struct replica_proposal *p)
+{
+    if (!list_empty(&p->in_window)) {
+        list_remove(&p->in_window);
+        r->window.count--;
+        r->window.bytes -= p->size;
+    }
+}
+
+void replica_window_replace(struct replica_proposal *p,
+                            struct replica_proposal *successor)
+{
+    successor->size = p->size;
+    list_init(&successor->in_window);
+    if (!list_empty(&p->in_window)) {
+        list_append(&p->in_window, &successor->in_window);
+        list_remove(&p->in_window);
+    }
+}
+
+void replica_window_advance(struct replica *r,
+                            const struct replica_proposal *applied)
+{
+    while (!list_empty(&applied->in_window)) {
+        replica_window_leave(r,
+                             container_of(r->window.proposals.next,
+                                          struct replica_proposal, in_window));
+    }
+}
