@@ -60,7 +60,6 @@ struct detached_proposal {
     struct api *api;
     struct replica_proposal proposal;
     /* Only for entries caused by a client's call: */
-    struct api_wait deferral;
     struct apply_out out;
     struct api_entry entry;
     const char *name;        /* the RPC's name */
@@ -73,7 +72,6 @@ struct detached_proposal {
 static void free_detached(struct detached_proposal *o)
 {
     list_remove(&o->link);
-    list_remove(&o->deferral.link);
     apply_out_release(&o->out);
     api_entry_release(&o->entry);
     free(o->names);
@@ -103,7 +101,6 @@ static struct detached_proposal *detached_new(struct api *a,
 {
     struct detached_proposal *o = mem_zalloc(sizeof *o);
     o->api = a;
-    list_init(&o->deferral.link);
     apply_out_init(&o->out);
     if (call) {
         o->name = api_rpc_of(a, call)->name;
@@ -304,12 +301,6 @@ static void api_call_proposal_done(struct replica_proposal *p, int err)
     api_work_end(a, is_work);
 }
 
-static bool api_call_admit(struct api_wait *w)
-{
-    struct api_call *c = container_of(w, struct api_call, deferral);
-    return api_turn_admit(c->api, &c->proposal);
-}
-
 void api_propose(struct api_call *c, uint32_t field, struct slice message,
                  void (*proceed)(struct api_call *c))
 {
@@ -329,7 +320,7 @@ void api_propose(struct api_call *c, uint32_t field, struct slice message,
     c->waiting = API_PROPOSED;
     c->proposed_bytes = (uint32_t)message.size;
     c->requested_ms = api_now_ms(c->api);
-    api_turn_propose(c->call, &c->proposal, &c->deferral, api_call_admit);
+    api_call_propose_in_turn(c);
 }
 
 int api_propose_own(struct api *a, struct replica_proposal *p, uint32_t field,
@@ -353,15 +344,8 @@ int api_propose_leading(struct api *a, struct replica_proposal *p,
     return err ? err : replica_propose_leading(a->config.replica, p);
 }
 
-static bool detached_admit(struct api_wait *w)
-{
-    struct detached_proposal *o =
-        container_of(w, struct detached_proposal, deferral);
-    return api_turn_admit(o->api, &o->proposal);
-}
-
-void api_propose_detached(struct api *a, struct grpc_call *call, uint32_t field,
-                          struct slice message)
+void api_propose_detached(struct api *a, const struct grpc_call *call,
+                          uint32_t field, struct slice message)
 {
     struct detached_proposal *o = detached_new(a, call);
     struct replica_proposal *p = &o->proposal;
@@ -374,10 +358,10 @@ void api_propose_detached(struct api *a, struct grpc_call *call, uint32_t field,
     if (call) {
         api_entry_keep(a, call, &o->entry, field, message.size, p->data,
                        &o->out);
-        api_turn_propose(call, p, &o->deferral, detached_admit);
-    } else {
-        replica_propose(a->config.replica, p);
     }
+    /* It must not wait for a turn: the later a canceled Lock's key is deleted,
+     * the likelier it is that a retry on another member has adopted the key. */
+    replica_propose(a->config.replica, p);
 }
 
 void api_propose_txn(struct api *a, struct slice txn)

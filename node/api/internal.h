@@ -204,7 +204,7 @@ struct api_call {
     /* proceed() is also called when apply returned an error. */
     bool handles_apply_errors;
     struct replica_proposal proposal;
-    struct api_wait deferral; /* see api_turn_propose() */
+    struct api_wait deferral; /* see api_call_propose_in_turn() */
     struct replica_read read;
     struct apply_out out;
     uint32_t proposed_bytes;
@@ -310,8 +310,8 @@ int api_propose_leading(struct api *a, struct replica_proposal *p,
                         void (*done)(struct replica_proposal *p, int err));
 /* Like api_propose_own(), but the result is not reported. `call`: the client's
  * call that caused the entry, for the hooks; NULL: none. */
-void api_propose_detached(struct api *a, struct grpc_call *call, uint32_t field,
-                          struct slice message);
+void api_propose_detached(struct api *a, const struct grpc_call *call,
+                          uint32_t field, struct slice message);
 void api_propose_detached_stop(struct api *a);
 bool api_is_leader(const struct api *a);
 

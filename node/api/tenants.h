@@ -225,12 +225,9 @@ void api_turn_await_as(struct api *a, struct api_tenant *t, enum api_need need,
                        struct api_wait *w, bool (*begin)(struct api_wait *w));
 /* Calls `begin` of the next tenant's first waiter. False: none waits. */
 bool api_turn_give(struct api *a, enum api_need need);
-/* Proposes an entry for a client, or defers it until its tenant's turn. Then
- * `admit` is called with `w`, and must call api_turn_admit(). The caller
- * removes `w` from its list when the proposal ends. */
-void api_turn_propose(struct grpc_call *call, struct replica_proposal *p,
-                      struct api_wait *w, bool (*admit)(struct api_wait *w));
-bool api_turn_admit(struct api *a, struct replica_proposal *p);
+/* Passes c->proposal to the replica, deferred until the tenant's turn if the
+ * window is closed. */
+void api_call_propose_in_turn(struct api_call *c);
 /* Call when the window may have opened. */
 void api_turns_wake_proposals(struct api *a);
 /* Whether a slot may be taken now, without waiting for a turn. */

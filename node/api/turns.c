@@ -161,23 +161,23 @@ bool api_turns_give(struct api *a)
 
 /* ---- proposals ---- */
 
-void api_turn_propose(struct grpc_call *call, struct replica_proposal *p,
-                      struct api_wait *w, bool (*admit)(struct api_wait *w))
+static bool api_turn_admit(struct api_wait *w)
 {
-    struct api *a = api_of(call);
-    p->is_deferred = !list_empty(&a->turns.queues[API_NEEDS_WINDOW]) ||
-                     !replica_window_is_open(a->config.replica);
-    if (p->is_deferred) {
-        api_turn_await(call, API_NEEDS_WINDOW, w, admit);
-    }
-    replica_propose(a->config.replica, p);
+    struct api_call *c = container_of(w, struct api_call, deferral);
+    api_room_spend(c->api, c->proposal.data->size);
+    replica_propose_admit(c->api->config.replica, &c->proposal);
+    return true;
 }
 
-bool api_turn_admit(struct api *a, struct replica_proposal *p)
+void api_call_propose_in_turn(struct api_call *c)
 {
-    api_room_spend(a, p->data->size);
-    replica_propose_admit(a->config.replica, p);
-    return true;
+    struct api *a = c->api;
+    c->proposal.is_deferred = !list_empty(&a->turns.queues[API_NEEDS_WINDOW]) ||
+                              !replica_window_is_open(a->config.replica);
+    if (c->proposal.is_deferred) {
+        api_turn_await(c->call, API_NEEDS_WINDOW, &c->deferral, api_turn_admit);
+    }
+    replica_propose(a->config.replica, &c->proposal);
 }
 
 void api_turns_wake_proposals(struct api *a)

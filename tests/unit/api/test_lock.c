@@ -125,6 +125,29 @@ static void the_read_after_the_wait_fails(void **state)
     assert_int_equal(stats.stream_count, 0);
 }
 
+static void a_canceled_lock_leaves_before_deferred_writes(void **state)
+{
+    struct grpc_call holder, waiter, puts[2];
+    Pb__PutRequest put = PB__PUT_REQUEST__INIT;
+    put.key = data_of("k");
+    grant(1);
+    grant(2);
+    lock_begin(&holder, "r", 1);
+    lock_begin(&waiter, "r", 2);
+    fake.window = 1;
+    for (int i = 0; i < 2; i++) {
+        call_init(&puts[i], "/etcdserverpb.KV/Put");
+        call_pb(&puts[i], &put);
+    }
+    call_end(&waiter);
+    commit();
+    assert_false(has_key("r/2"));
+    assert_false(puts[1].finished);
+    call_end(&holder);
+    call_end(&puts[0]);
+    call_end(&puts[1]);
+}
+
 /* Entries are applied between the creation of the key and the search for an
  * older one. */
 static void the_queue_changes_before_the_first_search(void **state)
@@ -302,6 +325,7 @@ int main(void)
         TEST(the_log_fails),
         TEST(a_lock_keeps_no_value_while_it_waits_for_its_turn),
         TEST(the_read_after_the_wait_fails),
+        TEST(a_canceled_lock_leaves_before_deferred_writes),
         TEST(a_candidate_without_a_key_never_leads),
         TEST(a_name_with_too_many_keys_is_rejected),
         TEST(the_queue_changes_before_the_first_search),
