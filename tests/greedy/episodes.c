@@ -285,6 +285,18 @@ static uint64_t run_key_watches(struct rng *r)
     return volley_finish(&v);
 }
 
+/* Nearly as many connections as a user may have receive the same events. */
+static uint64_t run_fan_out(struct rng *r)
+{
+    struct volley v = {WATCH, encode_crowded_watch, .count = 1950,
+                       .connection_count = 1950, .watch_count = 1};
+    v.reader = PICK(r, READS_SLOWLY, READS_NOTHING, READS_NOTHING);
+    volley_start(&v, r);
+    fire_method(r, RANGE, READS_PROMPTLY, 1);
+    fire(r, (struct volley){KV "Put", encode_put, .count = 10, .window = 1});
+    return volley_finish(&v);
+}
+
 static uint64_t run_tall_txns(struct rng *r)
 {
     struct volley v = {KV "Txn", encode_tall_txn, .count = PICK(r, 4, 16)};
@@ -395,6 +407,7 @@ const struct kind kinds[] = {
     {"tall-txns", run_tall_txns, TINY_KEYS, 1},
     {"combined", run_combined, ANY_SHAPE, 1},
     {"reports", run_reports, ORDINARY_KEYS, 1},
+    {"fan-out", run_fan_out, LARGE_VALUES, 1},
     {"mixes", mix_run, ANY_SHAPE, 1},
 };
 const size_t kind_count = sizeof kinds / sizeof *kinds;

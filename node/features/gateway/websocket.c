@@ -228,8 +228,8 @@ static void websocket_on_data(void *ctx, struct slice data)
 static bool websocket_on_flush(void *ctx, struct buf *out)
 {
     struct websocket *ws = ctx;
-    size_t size =
-        ws->out.size < NET_FLUSH_BYTES ? ws->out.size : NET_FLUSH_BYTES;
+    size_t most = conn_flush_bytes(ws->conn);
+    size_t size = ws->out.size < most ? ws->out.size : most;
     buf_append(out, ws->out.data, size);
     buf_consume(&ws->out, size);
     ws->sent_bytes += size;

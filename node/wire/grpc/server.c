@@ -138,7 +138,7 @@ static void grpc_server_on_data(void *ctx, struct slice data)
 static bool grpc_server_on_flush(void *ctx, struct buf *out)
 {
     struct grpc_conn *gc = ctx;
-    bool more = h2_conn_send(gc->h2, out, NET_FLUSH_BYTES);
+    bool more = h2_conn_send(gc->h2, out, conn_flush_bytes(gc->conn));
     if (gc->is_paused &&
         h2_conn_frame_count(gc->h2) < GRPC_UNREAD_FRAMES_MAX / 2) {
         gc->is_paused = false;

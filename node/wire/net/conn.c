@@ -13,6 +13,21 @@
 #include "base/err.h"
 #include "net/internal.h"
 
+enum {
+    /* Flushes are small while the loop's backlogs, or its output in this pass,
+     * total this much. */
+    BACKLOGS_BYTES_HIGH = 8 << 20,
+    PASS_BYTES_HIGH = 16 << 20,
+    SMALL_FLUSH_BYTES = 8 << 10,
+};
+
+static void conn_release_backlog(struct conn *c)
+{
+    c->loop->backlog_bytes -= c->backlog.size;
+    buf_release(&c->backlog);
+    c->sent = 0;
+}
+
 /* ---- state ---- */
 
 static void on_poll(uv_poll_t *h, int status, int events);
@@ -118,8 +133,7 @@ static void conn_enter_broken(struct conn *c, int err)
     c->err = err;
     c->events = 0;
     uv_poll_stop(c->poll);
-    buf_release(&c->backlog);
-    c->sent = 0;
+    conn_release_backlog(c);
     c->wants_flush = false;
     list_remove(&c->dirty_link);
     conn_want_flush(c);
@@ -136,7 +150,7 @@ static void net_conn_free(struct conn *c)
     list_remove(&c->dirty_link);
     list_remove(&c->leave_link);
     list_remove(&c->closed_link);
-    buf_release(&c->backlog);
+    conn_release_backlog(c);
     free(c->queue);
     free(c->local);
     free(c);
@@ -271,8 +285,7 @@ static void conn_send_backlog(struct conn *c)
     }
     c->sent += (size_t)n;
     if (c->sent == b->size) {
-        buf_release(b);
-        c->sent = 0;
+        conn_release_backlog(c);
     }
     if (c->state == CONN_DRAINING) {
         conn_extend_drain(c);
@@ -293,10 +306,20 @@ static void send_out(struct conn *c, const struct buf *out)
     struct slice rest = slice_from(buf_slice(out), (size_t)n);
     if (rest.size) {
         buf_append_slice(&c->backlog, rest);
+        c->loop->backlog_bytes += c->backlog.size;
         c->sent = 0;
         /* A flush that on_flush has asked for waits for the backlog too. */
         list_remove(&c->dirty_link);
     }
+}
+
+size_t conn_flush_bytes(const struct conn *c)
+{
+    const struct loop *l = c->loop;
+    return l->backlog_bytes < BACKLOGS_BYTES_HIGH &&
+                   l->flushed_bytes < PASS_BYTES_HIGH
+               ? NET_FLUSH_BYTES
+               : SMALL_FLUSH_BYTES;
 }
 
 static void net_conn_flush(struct conn *c)
@@ -305,13 +328,20 @@ static void net_conn_flush(struct conn *c)
     bool more = false;
     assert(c->backlog.size == 0); /* new output would overtake it */
     c->wants_flush = false;
-    if (c->handler && c->handler->on_flush) {
+    /* Small flushes repeat, so that full sockets do not slow down others. */
+    size_t left = NET_FLUSH_BYTES / conn_flush_bytes(c);
+    while (left-- > 0 && c->handler && c->handler->on_flush) {
         out->size = 0;
         more = c->handler->on_flush(c->ctx, out);
         if (out->size && c->state != CONN_CLOSED && !c->is_broken) {
             send_out(c, out);
         }
+        c->loop->flushed_bytes += out->size;
         buf_reset(out, 2 * NET_FLUSH_BYTES);
+        if (!more || c->loop->flushed_bytes >= PASS_BYTES_HIGH ||
+            c->backlog.size || c->is_broken || c->state != CONN_OPEN) {
+            break;
+        }
     }
     if (c->state == CONN_CLOSED) {
         return;

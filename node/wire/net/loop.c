@@ -115,7 +115,7 @@ static void net_loop_on_prepare(uv_prepare_t *h)
     struct loop *l = h->data;
     bool again = net_loop_run_pass(l);
     l->is_crowded = !list_empty(&l->dirty) || !list_empty(&l->soon);
-    l->read_bytes = 0;
+    l->read_bytes = l->flushed_bytes = 0;
     again |= l->is_crowded || !list_empty(&l->closed);
     if (again || !net_wakers_sleep(l)) {
         uv_idle_start(&l->idle, net_loop_on_idle);

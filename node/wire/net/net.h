@@ -132,7 +132,7 @@ struct conn_handler {
      * Then it sets another handler, detaches, closes, or returns; in the last
      * case it is called again when more bytes have arrived. */
     void (*on_readable)(void *ctx);
-    /* Appends output to `out` (up to about NET_FLUSH_BYTES). Called when the
+    /* Appends output to `out` (about conn_flush_bytes()). Called when the
      * connection wants to flush and the socket takes bytes. Returns true when
      * there is more output; then it is called again. */
     bool (*on_flush)(void *ctx, struct buf *out);
@@ -160,6 +160,10 @@ void conn_pause(struct conn *c, bool paused);
 /* How long the bytes that on_data gets have waited in the socket. 0 unless the
  * handler has `has_requests` and the socket has not been empty for a second. */
 uint64_t conn_waited_ms(const struct conn *c);
+/* The bytes that on_flush should append. What the socket does not take is
+ * copied, so this is less than NET_FLUSH_BYTES while many sockets are full, and
+ * after much output in one pass. */
+size_t conn_flush_bytes(const struct conn *c);
 /* Bytes of output that the socket has not taken yet. */
 size_t conn_backlog(const struct conn *c);
 /* The peer's address: "10.0.0.1:4711" */

@@ -181,6 +181,45 @@ static void run_for(struct fixture *f, uint64_t ms)
 
 /* Over a slow connection, sending the output takes longer than a silent peer is
  * tolerated. */
+static bool flush_endlessly(void *ctx, struct buf *out)
+{
+    static const uint8_t zeros[NET_FLUSH_BYTES];
+    buf_append(out, zeros, conn_flush_bytes(ctx));
+    return true;
+}
+
+static void many_full_sockets_keep_little_output(void **state)
+{
+    enum { COUNT = 300 };
+    static const struct conn_handler h = {.on_flush = flush_endlessly};
+    struct fixture *f = *state;
+    struct conn *conns[COUNT];
+    int fds[COUNT][2], room = 4096;
+    for (int i = 0; i < COUNT; i++) {
+        assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds[i]), 0);
+        setsockopt(fds[i][0], SOL_SOCKET, SO_SNDBUF, &room, sizeof room);
+        conns[i] = conn_adopt(f->loop, fds[i][0]);
+        conn_set_handler(conns[i], &h, conns[i]);
+        conn_want_flush(conns[i]);
+    }
+    size_t total = 0;
+    for (int i = 0; i < COUNT; i++) {
+        while (conn_backlog(conns[i]) == 0) {
+            uv_run(loop_uv(f->loop), UV_RUN_NOWAIT);
+        }
+        total += conn_backlog(conns[i]);
+    }
+    assert_in_range(total, 1, 12 << 20);
+    for (int i = 0; i < COUNT; i++) {
+        close(fds[i][1]);
+        conn_set_handler(conns[i], NULL, NULL);
+        conn_close(conns[i], false);
+    }
+    struct conn *other = conn_adopt(f->loop, socket(AF_UNIX, SOCK_STREAM, 0));
+    run_for(f, 1);
+    assert_int_equal(conn_flush_bytes(other), NET_FLUSH_BYTES);
+}
+
 static void drains_to_a_slow_reader(void **state)
 {
     enum { PAUSE_MS = 500, PIECE_SIZE = 2 << 20 };
@@ -366,6 +405,7 @@ int main(void)
         TEST(output_does_not_overtake_the_backlog),
         TEST(knows_how_long_requests_wait),
         TEST(drains_before_it_closes),
+        TEST(many_full_sockets_keep_little_output),
         TEST(drains_to_a_slow_reader),
         TEST(closes_others_in_the_same_pass),
         TEST(tells_why_a_dial_failed),
