@@ -16,9 +16,8 @@
 
 enum {
     PEER_TICK_MS = 100,
-    PEER_STREAM_MESSAGES_MAX = 4096, /* queued in one stream */
-    PEER_STREAM_BYTES_MAX = 64 << 20,
-    PEER_POSTS_MAX = 4, /* concurrent POST /raft to one peer */
+    PEER_STREAM_BYTES_MAX = 64 << 20, /* queued in one stream */
+    PEER_POSTS_MAX = 4,               /* concurrent POST /raft to one peer */
     PEER_POST_QUEUE_MAX = 64,
     PEER_POST_QUEUE_BYTES_MAX = 64 << 20,
     PEER_POST_IDLE_MS = 4000, /* less than the 5 s after which peers close */

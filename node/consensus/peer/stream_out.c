@@ -55,9 +55,9 @@ static void peer_stream_out_grow(struct peer_outstream *s)
 
 bool peer_outstream_send(struct peer_outstream *s, struct raft_message *m)
 {
-    size_t size = peer_frame_size_max(m);
-    if (s->count == PEER_STREAM_MESSAGES_MAX ||
-        s->bytes + size > PEER_STREAM_BYTES_MAX) {
+    /* The ring may have twice as many slots as messages. */
+    size_t size = peer_frame_size_max(m) + 2 * sizeof *s->ring;
+    if (s->bytes + size > PEER_STREAM_BYTES_MAX) {
         return false;
     }
     if (s->count == s->capacity) {

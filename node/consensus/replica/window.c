@@ -1,7 +1,8 @@
 /*
  * The window: the proposals of this member that are on their way into the log.
- * It closes before they would overflow the stream to the leader, which queues
- * 4,096 messages or 64 MiB, or the leader's 128 MiB of uncommitted entries.
+ * It closes before they would overflow the 64 MiB of the stream to the leader,
+ * the leader's 128 MiB of uncommitted entries, or an etcd leader's queue of
+ * 4,096.
  *
  * Nothing reports that a proposal was lost, so a closed window still admits a
  * probe now and then. When an entry is applied, all earlier ones leave the

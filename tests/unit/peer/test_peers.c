@@ -201,27 +201,24 @@ static bool told_unreachable(void)
     return a.unreachable > 0;
 }
 
-/* One message below, at and above the limit of the queue, without a pass of the
- * loop in between. */
+/* Messages are queued without a pass of the loop in between. A member that
+ * loses many Lock clients at once sends a proposal for each. */
 static void test_stream_queue_limit(void **state)
 {
+    enum { BURST = 30000, TOO_MANY = PEER_STREAM_BYTES_MAX / 128 };
     pair_attach();
-    for (int i = 0; i < PEER_STREAM_MESSAGES_MAX; i++) {
+    for (int i = 0; i < BURST; i++) {
         struct raft_message m = to_b(RAFT_MSG_VOTE_RESP);
         peer_send(a.peers, &m, 1);
     }
-    came_within(never, 50);
+    wanted_b = BURST;
+    wait_for(all_came);
     assert_int_equal(a.unreachable, 0);
-    assert_int_equal(b.got_count, PEER_STREAM_MESSAGES_MAX);
-    for (int i = 0; i <= PEER_STREAM_MESSAGES_MAX; i++) {
+    for (int i = 0; i < TOO_MANY; i++) {
         struct raft_message m = to_b(RAFT_MSG_VOTE_RESP);
         peer_send(a.peers, &m, 1);
     }
     wait_for(told_unreachable);
-    wanted_b = 2 * PEER_STREAM_MESSAGES_MAX;
-    wait_for(all_came);
-    came_within(never, 50);
-    assert_int_equal(b.got_count, wanted_b);
     wanted_b = 0;
 }
 
@@ -260,19 +257,20 @@ static struct raft_message sized(struct bytes *data)
  * larger does not fit. */
 static void test_stream_bytes_limit(void **state)
 {
+    enum { SLOT_BYTES = 2 * sizeof(struct peer_queued) };
     pair_attach();
     struct bytes *eighth = bytes_new(PEER_STREAM_BYTES_MAX / 8);
     memset(eighth->data, 0, eighth->size);
     size_t room = PEER_STREAM_BYTES_MAX;
     for (int i = 0; i < 7; i++) {
         struct raft_message m = sized(eighth);
-        room -= peer_frame_size_max(&m);
+        room -= peer_frame_size_max(&m) + SLOT_BYTES;
         peer_send(a.peers, &m, 1);
     }
     const struct peer_outstream *s = peers_find(a.peers, b.id)->out[1];
     assert_int_equal(s->bytes, PEER_STREAM_BYTES_MAX - room);
     struct raft_message m = sized(eighth);
-    size_t around = peer_frame_size_max(&m) - eighth->size;
+    size_t around = peer_frame_size_max(&m) + SLOT_BYTES - eighth->size;
     raft_message_release(&m);
     bytes_unref(eighth);
     for (int more = 1; more >= 0; more--) {
