@@ -31,4 +31,7 @@ __attribute__((constructor)) static inline void print_at_once(void)
     setvbuf(stdout, NULL, _IOLBF, 0);
 }
 
+/* AddressSanitizer defines this function, but gcc has no header for it. */
+size_t __sanitizer_get_current_allocated_bytes(void);
+
 #endif

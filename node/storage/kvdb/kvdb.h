@@ -148,6 +148,7 @@ enum {
     KVDB_THREAD_LOOP = 65,  /* the loop, for reads that outlast kvdb_poll() */
     KVDB_THREAD_AHEAD = 66, /* 66 to 68: look-ups before entries are applied */
     KVDB_THREADS_MAX = 69,
+    KVDB_READERS_MAX = 256, /* LMDB's slots for read transactions */
 };
 struct kvdb_read_txn {
     MDB_txn *txn;
@@ -157,7 +158,8 @@ struct kvdb_read_txn {
 };
 /* Loop thread. The transaction sees at least what the loop's own sees.
  * References for one thread share it until kvdb_poll() has seen a commit. NULL:
- * the number is too high, or LMDB has no reader slot left. */
+ * the number is too high, or no reader slot is left. I/O threads leave a
+ * quarter of the slots to others. */
 struct kvdb_read_txn *kvdb_read_txn_ref(struct kvdb *db, uint32_t thread);
 void kvdb_read_txn_unref(
     struct kvdb_read_txn *l); /* any thread; NULL is fine */

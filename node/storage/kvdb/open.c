@@ -229,7 +229,7 @@ static int open_env_once(struct kvdb *db, unsigned flags, size_t map_bytes)
     mdb_env_set_assert(db->env, on_assert);
     if ((rc = mdb_env_set_mapsize(db->env, map_bytes)) == 0 &&
         (rc = mdb_env_set_maxdbs(db->env, KVDB_TABLE_COUNT)) == 0 &&
-        (rc = mdb_env_set_maxreaders(db->env, 256)) == 0) {
+        (rc = mdb_env_set_maxreaders(db->env, KVDB_READERS_MAX)) == 0) {
         rc = mdb_env_open(db->env, db->path, flags, 0600);
     }
     if (rc != 0) {

@@ -5,6 +5,9 @@
 #include "base/mem.h"
 #include "internal.h"
 
+/* For all stores of the process, because a transaction can outlive its kvdb. */
+static atomic_uint open_count;
+
 struct kvdb_read_txn *kvdb_read_txn_ref(struct kvdb *db, uint32_t thread)
 {
     if (thread >= KVDB_THREADS_MAX) {
@@ -13,9 +16,12 @@ struct kvdb_read_txn *kvdb_read_txn_ref(struct kvdb *db, uint32_t thread)
     struct kvdb_read_txn *l = db->read_txns[thread];
     if (l == NULL) {
         MDB_txn *txn;
-        if (mdb_txn_begin(mdb_txn_env(db->reader), NULL, MDB_RDONLY, &txn)) {
+        bool is_io_thread = thread < KVDB_THREAD_SCRUB;
+        if ((is_io_thread && open_count >= KVDB_READERS_MAX / 4 * 3) ||
+            mdb_txn_begin(mdb_txn_env(db->reader), NULL, MDB_RDONLY, &txn)) {
             return NULL;
         }
+        open_count++;
         l = mem_alloc(sizeof *l);
         l->txn = txn;
         l->cursor = NULL;
@@ -35,6 +41,7 @@ void kvdb_read_txn_unref(struct kvdb_read_txn *l)
             mdb_cursor_close(l->cursor);
         }
         mdb_txn_abort(l->txn);
+        open_count--;
         free(l);
         kvdb_sweep();
     }

@@ -61,9 +61,10 @@ struct mvcc {
     uint64_t work, sorting_work; /* see mvcc_work() */
     uint64_t skipped;            /* see mvcc_skipping_work() */
     uint64_t (*now_ms)(void);
-    uint64_t slice_start_ms; /* start of the time slice */
-    uint64_t slice_bytes;    /* bytes read since the clock was last read */
-    bool is_slice_late;      /* the time slice is used up */
+    uint64_t slice_start_ms;   /* start of the time slice */
+    uint64_t slice_start_work; /* mvcc_work() at that time */
+    uint64_t slice_bytes;      /* bytes read since the clock was last read */
+    bool is_slice_late;        /* the time slice is used up */
     /* The previous slice ended by time, so pages probably come from the disk,
      * and reads ask the kernel for the next ones (kvdb_read_ahead()). */
     bool reads_ahead;

@@ -91,7 +91,8 @@ int64_t mvcc_compact_revision(const struct mvcc *m); /* -1: none yet */
  */
 void mvcc_time_slice_begin(struct mvcc *m);
 /* To be called after each key; `bytes` is the size of its value, or 0 if that
- * was not read. True if the time slice is used up. */
+ * was not read. True if the time slice is used up, or has done 16 MiB of work.
+ */
 bool mvcc_time_slice_is_over(struct mvcc *m, size_t bytes);
 
 /* The work that this thread has done on the store since it was opened: the

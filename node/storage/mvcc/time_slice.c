@@ -8,11 +8,14 @@ enum {
      */
     CLOCK_BYTES = 1024,
     KEY_BYTES = 16,
+    /* Long keys are much work, even if they take little time. */
+    SLICE_WORK_MAX = 16 << 20,
 };
 
 void mvcc_time_slice_begin(struct mvcc *m)
 {
     m->slice_start_ms = m->now_ms ? m->now_ms() : 0;
+    m->slice_start_work = mvcc_work(m);
     m->slice_bytes = 0;
     m->reads_ahead = m->is_slice_late;
     m->is_slice_late = false;
@@ -20,6 +23,9 @@ void mvcc_time_slice_begin(struct mvcc *m)
 
 bool mvcc_time_slice_is_over(struct mvcc *m, size_t bytes)
 {
+    if (mvcc_work(m) - m->slice_start_work >= SLICE_WORK_MAX) {
+        return true;
+    }
     m->slice_bytes += KEY_BYTES + bytes;
     if (m->slice_bytes < CLOCK_BYTES || !m->now_ms) {
         return false;

@@ -10,9 +10,6 @@ enum {
     KEPT_BYTES_MAX = 32 << 10, /* the call's arena, with a decoded Txn */
 };
 
-/* AddressSanitizer defines this function, but gcc has no header for it. */
-size_t __sanitizer_get_current_allocated_bytes(void);
-
 static struct unread unread;
 
 static int finished_set_up(void **state)

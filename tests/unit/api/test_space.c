@@ -327,6 +327,32 @@ static void unflushed_keys_count_no_more_than_flushed_ones(void **state)
     assert_in_range(unflushed, flushed / 2, flushed);
 }
 
+static bool views_expire_at(uint64_t quota_bytes)
+{
+    struct unread unread = {0};
+    fake.api->config.quota_bytes = quota_bytes;
+    fake.api->config.unread = &unread;
+    api_quota_tick(fake.api);
+    fake.api->config.unread = NULL;
+    return unread.views_expire;
+}
+
+static void with_a_quota_many_free_pages_make_views_expire(void **state)
+{
+    struct kvdb_stats stats;
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(write_ops(put("other", ""), NULL), GRPC_OK);
+        store_flush(&fake.store);
+    }
+    kvdb_get_stats(fake.store.db, &stats);
+    uint64_t free_bytes = stats.file_bytes - stats.used_bytes;
+    assert_false(views_expire_at(free_bytes * 3));
+    fake.api->config.quota_bytes = 1 << 20;
+    limit_prefix("a", 1000);
+    assert_true(views_expire_at(free_bytes * 3));
+    assert_false(views_expire_at(free_bytes * 5));
+}
+
 static void with_a_quota_free_pages_do_not_count(void **state)
 {
     enum { QUOTA = 16 << 20 };
@@ -560,6 +586,7 @@ int main(void)
         TEST(with_a_quota_a_large_file_fails_no_applied_write),
         TEST(an_outer_quota_of_keys_hides_no_inner_quota),
         TEST(unflushed_keys_count_no_more_than_flushed_ones),
+        TEST(with_a_quota_many_free_pages_make_views_expire),
         TEST(with_a_quota_free_pages_do_not_count),
         TEST(many_churning_prefixes_leave_room_for_a_quota),
         TEST(tenants_of_a_cluster_cannot_overlap_many_ranges),

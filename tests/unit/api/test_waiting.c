@@ -11,9 +11,6 @@ enum {
     UNCOUNTED_BYTES_MAX = 64 << 10,
 };
 
-/* AddressSanitizer defines this function, but gcc has no header for it. */
-size_t __sanitizer_get_current_allocated_bytes(void);
-
 static struct unread unread;
 static char large[LARGE_BYTES];
 
@@ -146,6 +143,25 @@ static void a_txn_counts_a_value_that_it_has_filtered_out(void **state)
     check_waits("/etcdserverpb.KV/Txn", &txn);
 }
 
+static void a_slice_counts_few_long_keys(void **state)
+{
+    enum { KEYS = 64 };
+    struct grpc_call c;
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    q.key = data_of("f");
+    q.range_end = data_of("g");
+    q.serializable = q.count_only = true;
+    for (int i = 0; i < KEYS; i++) {
+        put_long_key(arena_printf(&tx_arena, "f%04d", i));
+    }
+    uint64_t before = mvcc_work(fake.store.mvcc);
+    call_init(&c, "/etcdserverpb.KV/Range");
+    call_pb(&c, &q);
+    assert_in_range(mvcc_work(fake.store.mvcc) - before, 1,
+                    KEYS / 3 * LARGE_BYTES);
+    call_end(&c);
+}
+
 static void the_positions_of_streams_are_limited_for_each_tenant(void **state)
 {
     enum { COUNT = 30 };
@@ -178,6 +194,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(ranges_and_streams_count_what_they_keep),
         TEST(a_txn_counts_a_value_that_it_has_filtered_out),
+        TEST(a_slice_counts_few_long_keys),
         TEST(the_positions_of_streams_are_limited_for_each_tenant),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

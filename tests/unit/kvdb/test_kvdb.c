@@ -12,7 +12,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "kvdb/kvdb.h"
+#include "kvdb/internal.h"
 
 #define PATH "test.db"
 
@@ -362,6 +362,29 @@ static void test_read_beyond_the_end(void **state)
     kvdb_close(db);
 }
 
+/* Queued reads may each keep the transaction of another commit. */
+static void test_io_threads_leave_reader_slots(void **state)
+{
+    struct fatal f = {0};
+    struct kvdb *db = open_new(&f);
+    struct kvdb_read_txn *txns[KVDB_READERS_MAX + 1];
+    int count = 0;
+    while ((txns[count] = kvdb_read_txn_ref(db, 0))) {
+        count++;
+        kvdb_read_txns_renew(db);
+    }
+    assert_true(count >= KVDB_READERS_MAX / 2);
+    txns[count] = kvdb_read_txn_ref(db, KVDB_THREAD_LOOP);
+    assert_non_null(txns[count]);
+    for (int i = 0; i <= count; i++) {
+        kvdb_read_txn_unref(txns[i]);
+    }
+    txns[0] = kvdb_read_txn_ref(db, 0);
+    assert_non_null(txns[0]);
+    kvdb_read_txn_unref(txns[0]);
+    kvdb_close(db);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -375,6 +398,7 @@ int main(void)
         cmocka_unit_test(test_unborn),
         cmocka_unit_test(test_cut_file),
         cmocka_unit_test(test_read_beyond_the_end),
+        cmocka_unit_test(test_io_threads_leave_reader_slots),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
