@@ -29,7 +29,8 @@ struct websocket {
     struct frame_decoder decoder;
     struct grpc_partial partial; /* counts the decoder's message */
     struct buf line;             /* incomplete line of the response */
-    struct buf out;              /* unsent frames */
+    struct buf out; /* frames, of which `out_sent` bytes are sent */
+    size_t out_sent;
     struct unread_conn unread;
     uint64_t sent_bytes;
     uint8_t pong[FRAME_CONTROL_MAX], pong_size; /* only if `owes_pong` */
@@ -38,6 +39,11 @@ struct websocket {
     bool is_paused;
     bool is_closing;
 };
+
+static size_t websocket_unsent(const struct websocket *ws)
+{
+    return ws->out.size - ws->out_sent;
+}
 
 static void websocket_count_unread(struct websocket *ws)
 {
@@ -120,7 +126,7 @@ static void websocket_on_body(void *ctx, struct slice data)
         data = slice_from(data, end ? size + 1 : size);
     }
     if (!ws->is_paused &&
-        ws->out.size > admin_out_high(ws->gateway->config.unread)) {
+        websocket_unsent(ws) > admin_out_high(ws->gateway->config.unread)) {
         ws->is_paused = true;
         gateway_pause(ws->call, true);
     }
@@ -180,7 +186,7 @@ static void on_frame(struct websocket *ws, enum frame_kind kind,
         websocket_on_message(ws, payload);
         break;
     case FRAME_PING:
-        if (!ws->owes_pong && ws->out.size <= PONG_BACKLOG_BYTES) {
+        if (!ws->owes_pong && websocket_unsent(ws) <= PONG_BACKLOG_BYTES) {
             send_frame(ws, FRAME_OPCODE_PONG, payload);
         } else {
             ws->owes_pong = true;
@@ -229,9 +235,15 @@ static bool websocket_on_flush(void *ctx, struct buf *out)
 {
     struct websocket *ws = ctx;
     size_t most = conn_flush_bytes(ws->conn);
-    size_t size = ws->out.size < most ? ws->out.size : most;
-    buf_append(out, ws->out.data, size);
-    buf_consume(&ws->out, size);
+    struct slice rest = slice_from(buf_slice(&ws->out), ws->out_sent);
+    size_t size = rest.size < most ? rest.size : most;
+    buf_append(out, rest.data, size);
+    ws->out_sent += size;
+    /* Moving the rest after each flush would take quadratic time. */
+    if (ws->out_sent >= ws->out.size / 2) {
+        buf_consume(&ws->out, ws->out_sent);
+        ws->out_sent = 0;
+    }
     ws->sent_bytes += size;
     if (ws->owes_pong && !ws->is_closing) {
         ws->owes_pong = false;
@@ -242,7 +254,7 @@ static bool websocket_on_flush(void *ctx, struct buf *out)
         buf_release(&ws->out);
         websocket_count_unread(ws);
     }
-    if (ws->is_paused && ws->out.size <= ADMIN_OUT_LOW && ws->call) {
+    if (ws->is_paused && websocket_unsent(ws) <= ADMIN_OUT_LOW && ws->call) {
         ws->is_paused = false;
         gateway_pause(ws->call, false);
     }

@@ -12,6 +12,7 @@
 
 #include "base/err.h"
 #include "net/internal.h"
+#include "net/tls.h"
 
 enum {
     /* Flushes are small while the loop's backlogs, or its output in this pass,
@@ -223,6 +224,10 @@ static void conn_read(struct conn *c)
     bool has_requests = c->handler && c->handler->has_requests;
     size_t most =
         has_requests && c->loop->is_crowded ? NET_READ_CROWDED : NET_READ_BYTES;
+    if (c->handler && c->handler->forwards &&
+        c->loop->backlog_bytes >= BACKLOGS_BYTES_HIGH) {
+        most = TLS_RECORD_BYTES;
+    }
     ssize_t n = c->ops->recv(c, c->loop->read_buf, most, false);
     if (has_requests && n > 0) {
         net_queue_note(c, (size_t)n, most);
@@ -302,6 +307,9 @@ static void send_out(struct conn *c, const struct buf *out)
     if (n < 0) {
         conn_enter_broken(c, (int)n);
         return;
+    }
+    if (n > 0 && c->state == CONN_DRAINING) {
+        conn_extend_drain(c);
     }
     struct slice rest = slice_from(buf_slice(out), (size_t)n);
     if (rest.size) {

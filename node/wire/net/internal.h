@@ -36,7 +36,7 @@ struct loop {
     bool is_crowded;      /* see NET_READ_CROWDED */
     size_t read_bytes;    /* request bytes read in this pass */
     size_t flushed_bytes; /* output in this pass */
-    size_t backlog_bytes; /* the sum over all connections */
+    size_t backlog_bytes; /* of all connections and joins */
     uint64_t pass_ns;     /* see loop_pass_ns(); 0: not read yet */
     struct timer *reaper; /* closes the connections in `leaving` */
     struct list hooks;

@@ -2,7 +2,7 @@
  * Forwards bytes between two connections in both directions until either
  * closes: between a client and an endpoint, or between a TLS connection and a
  * plain socket. When one side does not read, reading from the other one stops:
- * at most JOIN_BYTES_HIGH and one read's bytes are buffered for each direction.
+ * at most conn_flush_bytes() and two reads are buffered for each direction.
  */
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -11,7 +11,6 @@
 #include "net/internal.h"
 
 enum {
-    JOIN_BYTES_HIGH = 256 << 10,
     /* Limits what a socket pair holds, which no limit can count. */
     PAIR_BYTES = 32 << 10,
 };
@@ -67,16 +66,23 @@ static void net_join_on_data(void *ctx, struct slice data)
         return;
     }
     buf_append_slice(&to->out, data);
+    to->conn->loop->backlog_bytes += data.size;
     conn_want_flush(to->conn);
     to->queued += data.size;
     if (to->limit) {
         net_join_count_unread(to);
     }
     if (net_join_unsent(to) >
-        (unread_has_room(to->limit) ? JOIN_BYTES_HIGH : 0)) {
+        (unread_has_room(to->limit) ? conn_flush_bytes(to->conn) : 0)) {
         s->is_paused = true;
         conn_pause(s->conn, true);
     }
+}
+
+static void net_join_release_out(struct side *s)
+{
+    s->conn->loop->backlog_bytes -= s->out.size;
+    buf_release(&s->out);
 }
 
 /* Sends the buffered bytes and resumes reading from the other side. If the
@@ -90,7 +96,7 @@ static bool net_join_on_flush(void *ctx, struct buf *out)
         return false;
     }
     buf_append_slice(out, buf_slice(&s->out));
-    buf_reset(&s->out, 0);
+    net_join_release_out(s);
     if (from->is_paused && from->conn) {
         from->is_paused = false;
         conn_pause(from->conn, false);
@@ -101,8 +107,8 @@ static bool net_join_on_flush(void *ctx, struct buf *out)
 static void net_join_on_closed(void *ctx, int err)
 {
     struct side *s = ctx, *other = s->other;
+    net_join_release_out(s);
     s->conn = NULL;
-    buf_release(&s->out);
     if (s->limit) {
         net_join_count_unread(s);
         timer_free(s->timer);
@@ -119,8 +125,8 @@ static struct join *net_join_new(struct conn *a, struct conn *b)
 {
     static const struct conn_handler handler = {.on_data = net_join_on_data,
                                                 .on_flush = net_join_on_flush,
-                                                .on_closed =
-                                                    net_join_on_closed};
+                                                .on_closed = net_join_on_closed,
+                                                .forwards = true};
     struct join *p = mem_zalloc(sizeof *p);
     struct conn *conns[2] = {a, b};
     for (int i = 0; i < 2; i++) {

@@ -143,6 +143,9 @@ struct conn_handler {
     /* The connection carries clients' requests. While earlier requests have
      * left work to do, fewer bytes are read at a time. */
     bool has_requests;
+    /* on_data keeps the bytes for another connection. While many sockets are
+     * full, fewer bytes are read at a time. */
+    bool forwards;
 };
 
 enum { NET_FLUSH_BYTES = 256 << 10, NET_DRAIN_MS = 3000 };

@@ -220,6 +220,47 @@ static void many_full_sockets_keep_little_output(void **state)
     assert_int_equal(conn_flush_bytes(other), NET_FLUSH_BYTES);
 }
 
+struct trickle {
+    int reader_fd;
+    uint64_t end_ms;
+    struct loop *loop;
+    bool is_over, is_closed;
+};
+
+static bool flush_a_byte(void *ctx, struct buf *out)
+{
+    struct trickle *t = ctx;
+    usleep(20000);
+    (void)!recv(t->reader_fd, &(char){0}, 1, MSG_DONTWAIT);
+    buf_append_byte(out, 'x');
+    t->is_over = loop_now_ms(t->loop) > t->end_ms;
+    return !t->is_over;
+}
+
+static void trickle_on_closed(void *ctx, int err)
+{
+    ((struct trickle *)ctx)->is_closed = true;
+}
+
+static void drains_for_as_long_as_the_socket_takes_output(void **state)
+{
+    static const struct conn_handler h = {.on_flush = flush_a_byte,
+                                          .on_closed = trickle_on_closed};
+    struct fixture *f = *state;
+    int fds[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
+    struct trickle t = {fds[1], loop_clock_ms(f->loop) + NET_DRAIN_MS * 2,
+                        f->loop};
+    struct conn *c = conn_adopt(f->loop, fds[0]);
+    conn_set_handler(c, &h, &t);
+    conn_close(c, true);
+    while (!t.is_closed) {
+        uv_run(loop_uv(f->loop), UV_RUN_ONCE);
+    }
+    assert_true(t.is_over);
+    close(fds[1]);
+}
+
 static void drains_to_a_slow_reader(void **state)
 {
     enum { PAUSE_MS = 500, PIECE_SIZE = 2 << 20 };
@@ -406,6 +447,7 @@ int main(void)
         TEST(knows_how_long_requests_wait),
         TEST(drains_before_it_closes),
         TEST(many_full_sockets_keep_little_output),
+        TEST(drains_for_as_long_as_the_socket_takes_output),
         TEST(drains_to_a_slow_reader),
         TEST(closes_others_in_the_same_pass),
         TEST(tells_why_a_dial_failed),

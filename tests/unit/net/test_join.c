@@ -95,11 +95,40 @@ static void test_a_slow_reader_gets_all(void **state)
     loop_free(loop);
 }
 
+static void test_many_stalled_joins_buffer_little(void **state)
+{
+    enum { COUNT = 200, ROUNDS = 100 };
+    static const char data[200 << 10];
+    int clients[COUNT], servers[COUNT];
+    assert_int_equal(loop_new(&loop), 0);
+    for (int i = 0; i < COUNT; i++) {
+        struct conn *a, *b;
+        clients[i] = end_of(&a);
+        servers[i] = end_of(&b);
+        conn_join(a, b);
+    }
+    size_t before = __sanitizer_get_current_allocated_bytes();
+    for (int round = 0; round < ROUNDS; round++) {
+        for (int i = 0; i < COUNT; i++) {
+            (void)!write(clients[i], data, sizeof data);
+        }
+        uv_run(loop_uv(loop), UV_RUN_NOWAIT);
+    }
+    assert_in_range(__sanitizer_get_current_allocated_bytes() - before, 1 << 20,
+                    32 << 20);
+    for (int i = 0; i < COUNT; i++) {
+        close(clients[i]);
+        close(servers[i]);
+    }
+    loop_free(loop);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_answer_before_a_reset_arrives),
         cmocka_unit_test(test_a_slow_reader_gets_all),
+        cmocka_unit_test(test_many_stalled_joins_buffer_little),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
