@@ -43,13 +43,17 @@ static struct relay_batch *grpc_front_batch(struct grpc_front *f)
     return f->out;
 }
 
+void grpc_front_count(struct grpc_front *f, size_t bytes)
+{
+    uint32_t count = (uint32_t)(1 + bytes / RELAY_REQUEST_BYTES);
+    grpc_front_batch(f)->request_count += count;
+    f->request_count += count;
+}
+
 static void grpc_front_add(struct relay_batch *b, const struct relay_request *r)
 {
     buf_append(&b->items, r, sizeof *r);
-    uint32_t count =
-        1 + (r->kind == RELAY_MESSAGE ? r->size / RELAY_REQUEST_BYTES : 0);
-    b->request_count += count;
-    b->front->request_count += count;
+    grpc_front_count(b->front, r->kind == RELAY_MESSAGE ? r->size : 0);
 }
 
 static void grpc_front_pass_on(struct grpc_call *c, enum relay_kind kind,

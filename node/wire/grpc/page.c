@@ -2,7 +2,7 @@
  * Detects plain HTTP/2 requests by their path and content type, and passes them
  * to the functions in the server's configuration (struct grpc_pages).
  */
-#include "grpc/internal.h"
+#include "grpc/relay.h"
 
 static bool grpc_page_is_call(const struct grpc_call *c)
 {
@@ -46,5 +46,8 @@ bool grpc_page_begin(struct grpc_call *c)
     };
     c->is_finished = true; /* no gRPC status will follow */
     c->page = pages->begin(pages->ctx, c->server->loop, &c->stream, &rq);
+    if (c->server->front) {
+        grpc_front_count(c->server->front, c->scratch.used);
+    }
     return true;
 }

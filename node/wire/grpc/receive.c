@@ -196,6 +196,9 @@ void grpc_receive_data(struct h2_stream *st, struct slice data)
     uint32_t max = c->server->config.message_bytes_max;
     if (c->page) {
         c->server->config.pages->on_data(c->page, data);
+        if (c->server->front) {
+            grpc_front_count(c->server->front, data.size);
+        }
         return;
     }
     if (c->is_held && !grpc_receive_is_single(c)) {

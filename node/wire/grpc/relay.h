@@ -152,6 +152,10 @@ struct relay_batch *grpc_batch_new(struct grpc_front *f);
 void grpc_batch_free(struct relay_batch *b);
 
 /* ---- front.c: on the front's thread ---- */
+/* Counts a request toward RELAY_REQUESTS_MAX until the server's thread takes
+ * this pass's batch. The handler of pages sends its own mail to that thread, so
+ * its heads and bodies count too. */
+void grpc_front_count(struct grpc_front *f, size_t bytes);
 /* Stops reading a connection if its front is too far ahead. */
 void grpc_front_check(struct grpc_conn *gc);
 int grpc_front_start(struct grpc_front *f, struct grpc_server *owner,
