@@ -57,6 +57,7 @@ $(BUILD)/san/tests/unit/server/test_move: private WRAPPED := replica_propose rep
 $(BUILD)/san/tests/unit/server/test_look_ahead: private WRAPPED := getrusage
 $(BUILD)/san/tests/unit/server/test_store_room: private WRAPPED := replica_status loop_now_ms
 $(BUILD)/san/tests/unit/sharing/test_calls: private WRAPPED := loop_now_ms
+$(BUILD)/san/tests/unit/grpc/test_pages: private WRAPPED := conn_is_tls
 $(BUILD)/san/tests/unit/kvdb/test_defrag: private WRAPPED := kvdb_find_map
 $(BUILD)/san/tests/unit/mvcc/test_longkey: private WRAPPED := qsort
 $(BUILD)/san/tests/unit/mvcc/test_packed: private WRAPPED := crc32c

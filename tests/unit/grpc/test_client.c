@@ -461,6 +461,46 @@ static void a_shared_answer_counts_until_its_last_reader_has_it(void **state)
     bytes_unref(shared_answer);
 }
 
+enum { STREAMS = 64 };
+static struct grpc_call *sharing_calls[STREAMS];
+
+/* The last call belongs to a tenant of its own. */
+static void send_shared_as_tenant(struct grpc_call *c, struct slice m)
+{
+    static char tenants[2];
+    int index = fixture->messages++;
+    sharing_calls[index] = c;
+    grpc_call_charge(c)->account = &tenants[index == STREAMS - 1];
+    grpc_call_charge(c)->bytes = 1 << 20;
+    grpc_send_bytes(c, slice_of("1", 1), shared_answer);
+}
+
+static void tenants_take_turns_copying_the_messages_of_streams(void **state)
+{
+    struct fixture *f = *state;
+    struct answer answers[STREAMS];
+    struct grpc_channel *ch = grpc_channel_new_local(f->loop, f->server);
+    custom = send_shared_as_tenant;
+    f->messages = 0;
+    shared_answer = bytes_new(1 << 20);
+    memset(shared_answer->data, 0, shared_answer->size);
+    for (int i = 0; i < STREAMS; i++) {
+        answers[i] = fresh(f);
+        grpc_client_send_bytes(start(ch, "/t.T/CustomStream", &answers[i], 0),
+                               slice_str(""));
+    }
+    WAIT_FOR(f, answers[STREAMS - 1].messages);
+    assert_int_equal(answers[STREAMS - 2].messages, 0);
+    for (int i = 0; i < STREAMS; i++) {
+        grpc_call_charge(sharing_calls[i])->account = NULL;
+    }
+    grpc_channel_free(ch);
+    for (int i = 0; i < STREAMS; i++) {
+        buf_release(&answers[i].got);
+    }
+    bytes_unref(shared_answer);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -479,6 +519,7 @@ int main(void)
         TEST(long_deadlines),
         TEST(shared_answers_do_not_wait_for_their_own_memory),
         TEST(a_shared_answer_counts_until_its_last_reader_has_it),
+        TEST(tenants_take_turns_copying_the_messages_of_streams),
     };
     return RUN_GROUP(tests);
 }
