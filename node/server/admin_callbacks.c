@@ -47,6 +47,7 @@ static bool admin_callbacks_lacks_store(void *ctx)
 struct probe {
     struct replica_read base;
     struct node *node;
+    void **handle;
     void (*done)(void *ctx, const char *error);
     void *ctx;
 };
@@ -70,11 +71,12 @@ static void admin_callbacks_probe_done(struct replica_read *rd, int err)
                         : err == ERR_LEADER_CHANGED ? PROTO_LEADER_CHANGED_TEXT
                         : err == ERR_CLOSED         ? PROTO_STOPPED_TEXT
                                                     : PROTO_TIMEOUT_TEXT;
+    *p->handle = NULL;
     p->done(p->ctx, error);
     free(p);
 }
 
-static void admin_callbacks_probe(void *ctx, bool linearizable,
+static void admin_callbacks_probe(void *ctx, bool linearizable, void **ret_read,
                                   void (*done)(void *done_ctx,
                                                const char *error),
                                   void *done_ctx)
@@ -89,7 +91,16 @@ static void admin_callbacks_probe(void *ctx, bool linearizable,
     p->node = n;
     p->done = done;
     p->ctx = done_ctx;
+    p->handle = ret_read;
+    *ret_read = p;
     replica_read(n->replica, &p->base);
+}
+
+static void admin_callbacks_cancel_probe(void *ctx, void *read)
+{
+    struct probe *p = read;
+    replica_read_cancel(p->node->replica, &p->base);
+    free(p);
 }
 
 static void admin_callbacks_metrics(void *ctx, struct buf *out)
@@ -132,6 +143,7 @@ int node_admin_start(struct node *n)
                 .alarm_no_space = admin_callbacks_has_nospace_alarm,
                 .alarm_corrupt = admin_callbacks_has_corrupt_alarm,
                 .read = admin_callbacks_probe,
+                .cancel_read = admin_callbacks_cancel_probe,
                 .version_json = node_version_json,
                 .metrics = admin_callbacks_metrics,
                 .vars_json = node_vars_json,

@@ -108,10 +108,12 @@ struct admin_callbacks {
     bool (*alarm_no_space)(void *ctx);
     bool (*alarm_corrupt)(void *ctx);
     /* Reads from the store; calls `done` once, with NULL or an error text that
-     * is valid during the call. */
-    void (*read)(void *ctx, bool linearizable,
+     * is valid during the call. Until then, *ret_read is a handle for
+     * cancel_read(), after which `done` is not called. */
+    void (*read)(void *ctx, bool linearizable, void **ret_read,
                  void (*done)(void *done_ctx, const char *error),
                  void *done_ctx);
+    void (*cancel_read)(void *ctx, void *read);
     void (*version_json)(void *ctx, struct buf *out);
     void (*metrics)(void *ctx, struct buf *out);
     void (*vars_json)(void *ctx, struct buf *out); /* /debug/vars */
@@ -206,6 +208,7 @@ struct admin_http2 {
     struct admin *const *admin;
     atomic_uint stream_count; /* also those whose response is not read yet */
     uint32_t streams_max;
+    atomic_size_t posted_bytes; /* of heads on their way to `loop` */
 };
 /* *admin is NULL while there is none. */
 void admin_http2_init(struct admin_http2 *server, struct loop *l,

@@ -110,7 +110,7 @@ static void run_checks(struct admin_request *rq)
             admin_checks_conclude(rq, check, NULL);
         } else {
             callbacks->read(callbacks->ctx, check == CHECK_LINEARIZABLE_READ,
-                            admin_checks_read_done, rq);
+                            &rq->read, admin_checks_read_done, rq);
             return;
         }
     }
@@ -201,8 +201,8 @@ static void admin_checks_health(struct admin_request *rq)
     } else if (!rq->serializable && !callbacks->has_leader(callbacks->ctx)) {
         admin_checks_answer_health(rq, "RAFT NO LEADER");
     } else {
-        callbacks->read(callbacks->ctx, !rq->serializable, health_read_done,
-                        rq);
+        callbacks->read(callbacks->ctx, !rq->serializable, &rq->read,
+                        health_read_done, rq);
     }
 }
 

@@ -23,6 +23,9 @@
 enum { UPLOAD_BYTES = 1 << 20 };
 /* A connection may have so many streams even if others use up the limit. */
 enum { FEW_STREAMS = 4 };
+/* While so many bytes of heads wait for admin's loop, long ones are rejected.
+ * No other limit counts the head of a request that was canceled meanwhile. */
+enum { POSTED_BYTES_MAX = 32 << 20 };
 
 struct http2_page {
     atomic_uint refs; /* the stream's, the request's, and one for each note */
@@ -31,6 +34,7 @@ struct http2_page {
     /* The method, the target and the client's address; then the headers. NULL:
      * the request was rejected on the stream's loop. */
     const char **texts;
+    size_t head_bytes;
     bool is_head;
 
     /* On the stream's loop: */
@@ -228,6 +232,7 @@ static void http2_take_head(struct http2_page *p, struct http2_note *n)
     static const struct admin_transport transport = {http2_respond, http2_write,
                                                      http2_end};
     struct admin *a = *p->server->admin;
+    p->server->posted_bytes -= p->head_bytes;
     if (a == NULL) {
         return;
     }
@@ -360,9 +365,14 @@ static void *http2_on_begin(void *ctx, struct loop *l, struct h2_stream *st,
     p->stream_loop = l;
     p->stream = st;
     p->is_head = slice_eq_str(rq->method, "HEAD");
-    if (atomic_fetch_add(&p->server->stream_count, 1) >=
-            p->server->streams_max &&
-        h2_conn_stream_count(st->conn) > FEW_STREAMS) {
+    p->head_bytes = rq->method.size + rq->path.size + rq->authority.size;
+    for (const struct grpc_header *h = rq->headers; h; h = h->next) {
+        p->head_bytes += sizeof *h + h->name.size + h->value.size;
+    }
+    bool is_crowded = p->server->stream_count++ >= p->server->streams_max;
+    if ((is_crowded && h2_conn_stream_count(st->conn) > FEW_STREAMS) ||
+        (p->head_bytes > ADMIN_SHORT_HEAD_BYTES &&
+         p->server->posted_bytes > POSTED_BYTES_MAX)) {
         h2_stream_reset(st, NGHTTP2_REFUSED_STREAM);
         return p;
     }
@@ -371,6 +381,7 @@ static void *http2_on_begin(void *ctx, struct loop *l, struct h2_stream *st,
         if (http2_expects_continue(p->texts + TEXT_HEADERS)) {
             h2_stream_continue(st);
         }
+        p->server->posted_bytes += p->head_bytes;
         http2_post(p->server->loop, (struct http2_note){p, http2_take_head});
     } else {
         nghttp2_nv nv = http2_field(":status", "400");

@@ -7,6 +7,7 @@
 #include "base/list.h"
 
 enum {
+    ADMIN_SHORT_HEAD_BYTES = 4 << 10, /* longer ones have common limits */
     ADMIN_EXCLUDES_MAX = 16,
     /* Headers of a response, with those of CORS. */
     ADMIN_HEADERS_MAX = ADMIN_ANSWER_HEADERS_MAX + 5,
@@ -82,6 +83,7 @@ struct admin_request {
     bool is_routed;          /* admin_answer() will be called */
 
     void *call; /* NULL: not for the API, or ended */
+    void *read; /* see admin_callbacks.read; NULL: none is pending */
     /* The API's head, until the body follows; NULL: none. */
     const char **answer_headers;
     int status;

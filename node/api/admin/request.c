@@ -60,13 +60,13 @@ void admin_count_long_head(struct admin *a, int64_t bytes)
 /* The API keeps several copies of a head, so long ones have a common limit. */
 static void admin_request_check_head(struct admin_request *rq)
 {
-    enum { SHORT_BYTES_MAX = 4 << 10, MEMORY_DIVISOR = 16 };
+    enum { MEMORY_DIVISOR = 16 };
     const struct admin *a = rq->admin;
     size_t bytes = strlen(rq->head.target);
     for (const char *const *h = rq->head.headers; *h; h++) {
         bytes += strlen(*h) + sizeof *h;
     }
-    if (bytes <= SHORT_BYTES_MAX) {
+    if (bytes <= ADMIN_SHORT_HEAD_BYTES) {
         return;
     }
     if (a->long_head_bytes > a->config.memory_bytes / MEMORY_DIVISOR) {
@@ -82,6 +82,10 @@ static void admin_request_free(struct admin_request *rq)
     admin_count_long_head(rq->admin, -rq->long_head_bytes);
     if (rq->call) {
         rq->admin->config.api->cancel(rq->call);
+    }
+    if (rq->read) {
+        rq->admin->callbacks.cancel_read(rq->admin->callbacks.ctx, rq->read);
+        buf_release(&rq->lines);
     }
     list_remove(&rq->link);
     arena_release(&rq->arena);
@@ -131,13 +135,6 @@ static void admin_request_finish(struct admin_request *rq, bool is_complete)
     }
 }
 
-void admin_reply(struct admin_request *rq, int status,
-                 const char *const *headers, struct slice body)
-{
-    admin_request_respond(rq, status, headers, &body);
-    admin_request_finish(rq, true);
-}
-
 /* Pages need no login, and may never be read. When responses have used up their
  * memory, a few large ones still pass, so that monitoring continues. */
 static bool admin_page_has_room(struct admin *a, size_t size)
@@ -152,14 +149,22 @@ static bool admin_page_has_room(struct admin *a, size_t size)
     return is_due;
 }
 
+void admin_reply(struct admin_request *rq, int status,
+                 const char *const *headers, struct slice body)
+{
+    static const char *const text[] = {"Content-Type", ADMIN_TEXT, NULL};
+    if (!admin_page_has_room(rq->admin, body.size)) {
+        status = 503;
+        headers = text;
+        body = slice_str("too many responses are unread; try again\n");
+    }
+    admin_request_respond(rq, status, headers, &body);
+    admin_request_finish(rq, true);
+}
+
 void admin_answer(struct admin_request *rq, int status,
                   const char *content_type, struct slice body)
 {
-    if (!admin_page_has_room(rq->admin, body.size)) {
-        status = 503;
-        content_type = ADMIN_TEXT;
-        body = slice_str("too many responses are unread; try again\n");
-    }
     const char *headers[7] = {"Content-Type", content_type};
     size_t n = 2;
     if (rq->no_sniff || (rq->admin->callbacks.route && status >= 400)) {
@@ -254,7 +259,7 @@ void admin_request_pause(struct admin_request *rq, bool paused)
 
 void admin_request_cancel(struct admin_request *rq)
 {
-    if (rq->is_routed) {
+    if (rq->is_routed && rq->read == NULL) {
         rq->transport = NULL; /* admin_answer() frees it */
     } else {
         admin_request_free(rq);

@@ -12,11 +12,15 @@
 
 #define FOLDER "/ui/"
 
-enum { STATUS_TIMEOUT_MS = 2000 };
+enum {
+    STATUS_TIMEOUT_MS = 2000,
+    QUERIES_MAX = 64, /* each takes a connection to another member */
+};
 
 struct console {
     struct node *node;
     struct recent *recent; /* NULL: --ui=off */
+    uint32_t query_count;
 };
 
 /* Only scripts of this node run, and they connect only to this node. */
@@ -87,7 +91,7 @@ static void console_answer_file(const struct console *c,
  * names that it cannot resolve. */
 
 struct console_query {
-    struct node *node;
+    struct console *console;
     struct admin_request *rq;
 };
 
@@ -103,14 +107,16 @@ static void console_on_status(void *ctx, int err, int status,
                               const char *cluster_id, struct slice body)
 {
     struct console_query *q = ctx;
-    if (!node_is_stopping(q->node)) {
+    q->console->query_count--;
+    if (!node_is_stopping(q->console->node)) {
         console_answer_json(q->rq, err == 0 && status == 200 ? 200 : 502, body);
     }
     free(q);
 }
 
-static void console_answer_status(struct node *n, struct admin_request *rq)
+static void console_answer_status(struct console *c, struct admin_request *rq)
 {
+    struct node *n = c->node;
     const char *member = admin_parameter(rq, "member");
     const char *token = admin_header(rq, "Authorization");
     uint64_t id = 0;
@@ -125,13 +131,17 @@ static void console_answer_status(struct node *n, struct admin_request *rq)
         node_status_json(n, &body);
         console_answer_json(rq, 200, buf_slice(&body));
         buf_release(&body);
+    } else if (c->query_count == QUERIES_MAX) {
+        console_answer_json(rq, 503, slice_of(NULL, 0));
     } else {
         struct console_query *q = mem_alloc(sizeof *q);
-        *q = (struct console_query){n, rq};
+        *q = (struct console_query){c, rq};
+        c->query_count++;
         if (!node_ask_member(n, members_find(node_members(n), id), "GET",
                              NODE_STATUS_PATH, NULL, slice_of(NULL, 0),
                              STATUS_TIMEOUT_MS, console_on_status, q)) {
             console_answer_json(rq, 404, slice_of(NULL, 0));
+            c->query_count--;
             free(q);
         }
     }
@@ -142,14 +152,14 @@ static void console_answer_status(struct node *n, struct admin_request *rq)
 static bool console_serve(void *state, struct admin_request *rq,
                           const char *method, const char *path)
 {
-    const struct console *c = state;
+    struct console *c = state;
     if (c->recent == NULL ||
         (strcmp(path, "/ui") != 0 &&
          !slice_starts(slice_str(path), slice_str(FOLDER)))) {
         return false;
     }
     if (strcmp(path, FOLDER "status") == 0) {
-        console_answer_status(c->node, rq);
+        console_answer_status(c, rq);
     } else if (strcmp(path, FOLDER "recent.json") != 0) {
         console_answer_file(c, rq, method, path);
     } else if (admin_require_get(rq)) {

@@ -142,27 +142,11 @@ static uint64_t grpc_front_backlog(const struct grpc_front *f)
            atomic_load_explicit(&f->handled_count, memory_order_relaxed);
 }
 
-void grpc_front_check(struct grpc_conn *gc)
+void grpc_front_check(struct grpc_front *f)
 {
-    struct grpc_front *f = gc->server->front;
     if (grpc_front_backlog(f) > RELAY_REQUESTS_MAX) {
         f->is_ahead = true;
-        gc->is_ahead = true;
-        conn_pause(gc->conn, true);
-    }
-}
-
-/* Resumes reading after the server's thread has caught up. */
-static void grpc_front_resume_reading(struct grpc_front *f)
-{
-    f->is_ahead = false;
-    list_each(it, safe, &f->server->conns)
-    {
-        struct grpc_conn *gc = container_of(it, struct grpc_conn, link);
-        if (gc->is_ahead) {
-            gc->is_ahead = false;
-            conn_pause(gc->conn, gc->is_paused);
-        }
+        loop_hold_requests(f->loop, true);
     }
 }
 
@@ -244,7 +228,8 @@ void grpc_front_take(struct grpc_front *f)
         grpc_front_take_batch(b);
     }
     if (f->is_ahead && grpc_front_backlog(f) < RELAY_REQUESTS_MAX / 2) {
-        grpc_front_resume_reading(f);
+        f->is_ahead = false;
+        loop_hold_requests(f->loop, false);
     }
 }
 

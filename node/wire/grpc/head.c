@@ -210,16 +210,19 @@ static void grpc_head_count(struct grpc_call *c)
         return;
     }
     struct grpc_server *s = c->server;
-    s->head_bytes -= c->head_bytes;
-    c->head_bytes = (c->arena.used - GRPC_LONG_HEAD_BYTES) *
-                    (grpc_head_may_be_page(c) ? PAGE_COPIES : 1);
-    grpc_call_count_partial(c);
-    s->head_bytes += c->head_bytes;
+    size_t bytes = (c->arena.used - GRPC_LONG_HEAD_BYTES) *
+                   (grpc_head_may_be_page(c) ? PAGE_COPIES : 1);
+    size_t more = bytes - c->head_bytes;
+    loop_count_request(s->loop, more);
     /* Heads cannot be evicted, so they leave half of the limit to messages. */
-    if (s->partial_bytes > s->partial_bytes_max ||
-        s->head_bytes > s->partial_bytes_max / 2) {
+    if (s->partial_bytes + more > s->partial_bytes_max ||
+        s->head_bytes + more > s->partial_bytes_max / 2) {
         h2_stream_reset(&c->stream, NGHTTP2_ENHANCE_YOUR_CALM);
+        return;
     }
+    c->head_bytes = bytes;
+    s->head_bytes += more;
+    grpc_call_count_partial(c);
 }
 
 void grpc_head_header(struct h2_stream *st, struct slice name,

@@ -22,6 +22,9 @@ enum {
      * of 4 KiB with one byte. With more memory it is that for unread responses.
      */
     GRPC_PARTIAL_BYTES_MIN = 128 << 20,
+    /* The memory of a call until the end of the pass, even if it is rejected.
+     */
+    GRPC_NEW_CALL_BYTES = 6 << 10,
     GRPC_LONG_HEAD_BYTES = 4 << 10,
     GRPC_CONNECTION_BYTES = 10 << 10, /* the memory of an idle connection */
     /* With a larger charge, a call stays charged until its I/O thread has
@@ -153,8 +156,6 @@ struct grpc_conn {
     bool is_pinging; /* our PING is not acknowledged yet */
     bool is_leaving;
     bool is_paused; /* reading is paused until the client reads responses */
-    /* Reading is paused until the server's thread catches up; see relay.h. */
-    bool is_ahead;
     bool has_pages; /* plain HTTP/2 requests are served */
 };
 

@@ -47,7 +47,7 @@ bool grpc_page_begin(struct grpc_call *c)
     c->is_finished = true; /* no gRPC status will follow */
     c->page = pages->begin(pages->ctx, c->server->loop, &c->stream, &rq);
     if (c->server->front) {
-        grpc_front_count(c->server->front, c->scratch.used);
+        grpc_front_count(c->server->front, c->arena.used);
     }
     return true;
 }

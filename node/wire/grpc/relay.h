@@ -156,8 +156,8 @@ void grpc_batch_free(struct relay_batch *b);
  * this pass's batch. The handler of pages sends its own mail to that thread, so
  * its heads and bodies count too. */
 void grpc_front_count(struct grpc_front *f, size_t bytes);
-/* Stops reading a connection if its front is too far ahead. */
-void grpc_front_check(struct grpc_conn *gc);
+/* Stops reading if the front is too far ahead. */
+void grpc_front_check(struct grpc_front *f);
 int grpc_front_start(struct grpc_front *f, struct grpc_server *owner,
                      uint32_t count);
 void grpc_front_take(struct grpc_front *f); /* takes the responses */

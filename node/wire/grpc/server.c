@@ -18,6 +18,7 @@ static struct h2_stream *grpc_server_on_begin(void *ctx, int32_t id)
         h2_conn_stream_count(gc->h2) >= GRPC_FEW_STREAMS) {
         return NULL;
     }
+    loop_count_request(s->loop, GRPC_NEW_CALL_BYTES);
     return &grpc_call_new(gc)->stream;
 }
 
@@ -131,7 +132,7 @@ static void grpc_server_on_data(void *ctx, struct slice data)
         conn_pause(gc->conn, true);
     }
     if (gc->server->front) {
-        grpc_front_check(gc);
+        grpc_front_check(gc->server->front);
     }
 }
 
@@ -142,7 +143,7 @@ static bool grpc_server_on_flush(void *ctx, struct buf *out)
     if (gc->is_paused &&
         h2_conn_frame_count(gc->h2) < GRPC_UNREAD_FRAMES_MAX / 2) {
         gc->is_paused = false;
-        conn_pause(gc->conn, gc->is_ahead);
+        conn_pause(gc->conn, false);
     }
     if (more) {
         return true;

@@ -37,7 +37,7 @@ static void conn_update_events(struct conn *c)
 {
     int events = c->backlog.size || c->is_shutting ? UV_WRITABLE : 0;
     bool reads = (c->state == CONN_OPEN && c->handler && !c->is_paused &&
-                  !c->is_resting) ||
+                  !c->is_resting && list_empty(&c->line_link)) ||
                  c->state == CONN_LINGERING;
     events |= reads ? UV_READABLE : 0;
     if (events == c->events || c->fd < 0 || c->is_broken) {
@@ -148,6 +148,7 @@ static void net_conn_free(struct conn *c)
         c->ops->free(c);
     }
     list_remove(&c->link);
+    list_remove(&c->line_link);
     list_remove(&c->dirty_link);
     list_remove(&c->leave_link);
     list_remove(&c->closed_link);
@@ -231,8 +232,7 @@ static void conn_read(struct conn *c)
     ssize_t n = c->ops->recv(c, c->loop->read_buf, most, false);
     if (has_requests && n > 0) {
         net_queue_note(c, (size_t)n, most);
-        c->loop->read_bytes += (size_t)n;
-        c->loop->is_crowded |= c->loop->read_bytes > NET_READ_PASS_BYTES;
+        loop_count_request(c->loop, (size_t)n);
     }
     if (n == ERR_AGAIN) {
         return;
@@ -244,6 +244,38 @@ static void conn_read(struct conn *c)
     }
     if (c->has_end) { /* the poll does not report it again */
         conn_enter_closed(c, c->end);
+    }
+}
+
+static bool conn_may_read_requests(const struct loop *l)
+{
+    return !l->holds_requests && l->read_bytes < NET_READ_PASS_BYTES_MAX;
+}
+
+/* The poll reports sockets in the same order each time, so without the line
+ * the last ones would starve. */
+static void conn_read_in_turn(struct conn *c)
+{
+    struct loop *l = c->loop;
+    if (c->state == CONN_OPEN && c->handler->has_requests &&
+        !(conn_may_read_requests(l) && list_empty(&l->line))) {
+        list_append(&l->line, &c->line_link);
+        conn_update_events(c);
+    } else {
+        conn_read(c);
+    }
+}
+
+void net_conn_serve_line(struct loop *l)
+{
+    while (!list_empty(&l->line) && conn_may_read_requests(l)) {
+        struct conn *c = container_of(l->line.next, struct conn, line_link);
+        list_remove(&c->line_link);
+        conn_update_events(c);
+        if (c->state == CONN_OPEN && !c->is_broken &&
+            (c->events & UV_READABLE) && c->handler->has_requests) {
+            conn_read(c);
+        }
     }
 }
 
@@ -399,7 +431,7 @@ static void on_poll(uv_poll_t *h, int status, int events)
     if (c->state == CONN_OPEN && c->handler->on_readable) {
         conn_call_on_readable(c);
     } else {
-        conn_read(c);
+        conn_read_in_turn(c);
     }
 }
 
@@ -490,6 +522,7 @@ struct conn *net_conn_new(struct loop *l, int fd)
     list_init(&c->dirty_link);
     list_init(&c->closed_link);
     list_init(&c->leave_link);
+    list_init(&c->line_link);
     int on = 1, idle_s = 30, interval_s = 10, probes = 3;
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);

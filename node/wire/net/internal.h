@@ -17,6 +17,8 @@ enum {
     /* The same applies after a pass has read so much, since thousands of
      * connections with full sockets would make it take seconds. */
     NET_READ_PASS_BYTES = 4 << 20,
+    /* Beyond this, such connections wait in line for the next pass. */
+    NET_READ_PASS_BYTES_MAX = 32 << 20,
     NET_QUEUE_SAMPLES_MAX = 64,
     NET_OUT_BYTES_MAX = 256 << 20, /* limit for one on_flush */
     NET_ACCEPT_BATCH = 64,
@@ -34,7 +36,9 @@ struct loop {
     uv_idle_t idle;       /* while active, the poll does not block */
     struct list soon;     /* timers with a delay of 0 */
     bool is_crowded;      /* see NET_READ_CROWDED */
-    size_t read_bytes;    /* request bytes read in this pass */
+    size_t read_bytes; /* of requests in this pass; see loop_count_request() */
+    bool holds_requests;  /* see loop_hold_requests() */
+    struct list line;     /* connections whose requests wait to be read */
     size_t flushed_bytes; /* output in this pass */
     size_t backlog_bytes; /* of all connections and joins */
     uint64_t pass_ns;     /* see loop_pass_ns(); 0: not read yet */
@@ -164,6 +168,7 @@ struct conn {
     struct list dirty_link;
     struct list closed_link;
     struct list leave_link;
+    struct list line_link;
     uint64_t leave_ms;
     bool is_overdue; /* `leave_ms` had passed at the last check */
     /* output in the kernel at the start of the current NET_DRAIN_MS */
@@ -183,6 +188,8 @@ void net_conn_make_plain(struct conn *c);
 /* Flushes connections with output and calls on_closed of closed ones; true if a
  * callback ran. */
 bool net_conn_pass(struct loop *l);
+/* Reads from the connections in line, until the pass has read enough. */
+void net_conn_serve_line(struct loop *l);
 void net_conn_reap(struct loop *l);
 void net_conn_free_all(struct loop *l);
 

@@ -150,6 +150,12 @@ struct conn_handler {
 
 enum { NET_FLUSH_BYTES = 256 << 10, NET_DRAIN_MS = 3000 };
 
+/* A few bytes on the wire can become a large request. Adds its memory to what
+ * this pass has read from connections with `has_requests`. */
+void loop_count_request(struct loop *l, size_t bytes);
+/* Stops or resumes reading from all connections with `has_requests`. */
+void loop_hold_requests(struct loop *l, bool holds);
+
 /* NULL: stops reading; no handler is called when the connection closes. */
 void conn_set_handler(struct conn *c, const struct conn_handler *h, void *ctx);
 /* Schedules a call of on_flush for the end of this pass. */
