@@ -97,7 +97,8 @@ void api_read(struct api_call *c, void (*proceed)(struct api_call *c));
  * later one. */
 bool api_call_pause(struct api_call *c, void (*proceed)(struct api_call *c));
 /* Whether the call may make a response of this size now, which counts as work.
- * If not, `retry` is called when there is memory for it. */
+ * If not, `retry` is called when there is memory for it, or the call has failed
+ * because of its tenant's other calls. */
 bool api_call_take_room(struct api_call *c, uint64_t bytes,
                         void (*retry)(struct api_call *c));
 /* Calls `poll` now and at each tick, until it returns true. */

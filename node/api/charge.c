@@ -80,6 +80,7 @@ void api_reply(struct grpc_call *call, const ProtobufCMessage *message)
     uint64_t used = grpc_call_arena(call)->used;
     uint64_t charged = grpc_call_charge(call)->bytes;
     if (used > charged && api_charge(call, used - charged) != 0) {
+        api_charge_add(call, used - charged); /* a failed call keeps it too */
         api_fail(call, API_OVER_LIMIT);
     } else {
         grpc_reply(call, message);

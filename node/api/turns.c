@@ -249,6 +249,11 @@ void api_call_await_slot(struct api_call *c, enum api_need need,
 bool api_call_take_room(struct api_call *c, uint64_t bytes,
                         void (*retry)(struct api_call *c))
 {
+    /* The responses of earlier calls may have grown since this one began. */
+    if (api_charge(c->call, 0) != 0) {
+        api_call_fail(c, API_OVER_LIMIT);
+        return false;
+    }
     if (!api_room_take(c->call, bytes)) {
         api_call_await(c, api_room_need(c->call), retry);
         return false;

@@ -3,6 +3,7 @@
     flood_clients.py pings PORT COUNT
     flood_clients.py events PORT COUNT COMMAND...
     flood_clients.py heads PORT COUNT
+    flood_clients.py cancels PORT COUNT TARGET FIELDS
     flood_clients.py pages PORT COUNT TARGET
     flood_clients.py unread PORT COUNT TARGET
     flood_clients.py uploads PORT COUNT
@@ -15,6 +16,7 @@ pings sends 1 MB of pings on each websocket, and reads nothing.
 events opens event streams for /kv/a/, runs the command, and reads until each stream has had an
 event or is closed. It prints the number of streams with an event.
 heads begins HTTP/2 requests with long URLs over TLS, and never sends their bodies.
+cancels sends GET requests with FIELDS headers of 3 kB over HTTP/2 and TLS, and resets each.
 pages sends GET requests over HTTP/2 and TLS, and grants no window for their responses.
 unread sends 12 GET requests on each HTTP/1.1 connection over TLS, and reads one byte.
 uploads leaves bodies unfinished, and checks that an idle websocket still works afterwards.
@@ -122,6 +124,24 @@ def heads(port, count):
         assert ping(connection), "the node has closed the connection"
 
 
+def cancels(port, count, target, fields):
+    # HPACK: GET, https and an authority. The first request adds the path and a header of
+    # 127 + 23 * 128 bytes to the table, so the others take a few bytes.
+    start = b"\x82\x87\x01\x01h"
+    first = start + b"\x44" + bytes([len(target)]) + target.encode()
+    first += b"\x40\x01x\x7f\x80\x17" + b"x" * (127 + 23 * 128)
+    head = start + b"\xbf" + b"\xbe" * int(fields)
+    burst = b"".join(
+        frame(1, 5, stream, first if stream == 1 else head) + frame(3, 0, stream, b"\0\0\0\x08")
+        for stream in range(1, 1800, 2)
+    )
+    connections = [connect_http2(port, b"") for _ in range(int(count) // 900)]
+    for connection in connections:
+        connection.sendall(burst)
+    for connection in connections:
+        assert ping(connection), "the node has closed the connection"
+
+
 def pages(port, count, target):
     # HPACK: GET, https, an authority, the path, and a header of 127 + 26 * 128 bytes.
     head = b"\x82\x87\x01\x01h\x04" + bytes([len(target)]) + target.encode()
@@ -202,5 +222,5 @@ def repeats(port, count, method, target):
 
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-KINDS = (pings, events, heads, pages, unread, uploads, upgrades, logins, waits, repeats)
+KINDS = (pings, events, heads, cancels, pages, unread, uploads, upgrades, logins, waits, repeats)
 {kind.__name__: kind for kind in KINDS}[sys.argv[1]](*sys.argv[2:])

@@ -53,6 +53,12 @@ put_escapes() { # KEY BYTES
     peak_is_below 300
 }
 
+@test "HTTP/2 requests that are canceled in the pass that reads them" {
+    flood cancels "$TLS_PORT" 18000 /kv/a 10
+    flood cancels "$TLS_PORT" 45000 /ui/words.js 0
+    peak_is_below 200
+}
+
 @test "requests that wait keep no bodies" {
     head -c 1400000 /dev/zero >"$DIR/value"
     flood waits "$(<"$DIR/1.client")" 200 curl -sf -T "$DIR/value" "$(node_url 1)/kv/b"

@@ -860,6 +860,25 @@ static void logins_take_turns_by_user_and_end_with_their_calls(void **state)
     end_calls();
 }
 
+static void
+no_response_is_built_once_others_use_the_tenants_memory(void **state)
+{
+    struct grpc_call first, second;
+    Pbe__LeaderRequest q = PBE__LEADER_REQUEST__INIT;
+    Pbe__LeaderResponse response = PBE__LEADER_RESPONSE__INIT;
+    q.name = data_of("e");
+    send_from(&first, "a", "/v3electionpb.Election/Leader", &q);
+    send_from(&second, "a", "/v3electionpb.Election/Leader", &q);
+    replica_read_cancel(NULL, &api_call_of(&first)->read);
+    arena_alloc(grpc_call_arena(&first), 2 * (size_t)unread.max);
+    api_reply(&first, &response.base);
+    confirm_reads(0);
+    assert_true(second.finished);
+    assert_int_equal(second.code, GRPC_RESOURCE_EXHAUSTED);
+    call_end(&first);
+    call_end(&second);
+}
+
 /* The first tenant's calls are large, and it abandons some of them. */
 static void proposals_beyond_the_window_take_turns(void **state)
 {
@@ -904,6 +923,7 @@ int main(void)
         TEST(the_keys_of_a_lease_wait_for_memory_in_turns),
         TEST(lists_of_leases_wait_for_memory_in_turns),
         TEST(open_calls_are_limited_for_each_tenant),
+        TEST(no_response_is_built_once_others_use_the_tenants_memory),
         TEST(proposals_beyond_the_window_take_turns),
         TEST(forwarded_renewals_take_turns),
         TEST(unanswered_renewals_are_limited_for_each_tenant),
