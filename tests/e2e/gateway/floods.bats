@@ -59,6 +59,18 @@ put_escapes() { # KEY BYTES
     peak_is_below 200
 }
 
+@test "canceled requests that wait for a member that does not respond" {
+    local port id
+    port=$(free_port)
+    background silent python3 -c "import socket, time
+with socket.create_server(('127.0.0.1', $port)): time.sleep(600)"
+    id=$(ctl member add other --peer-urls "http://127.0.0.1:$port" | awk '/^Member/ { print $2 }')
+    flood cancels "$TLS_PORT" 900 "/ui/status?member=$(printf %u "0x$id")" 0
+    (($(find "/proc/$(<"$DIR/1.pid")/fd" | wc -l) < 300))
+    flood cancels "$TLS_PORT" 27000 "/readyz?exclude=x" 0
+    (($(awk '/^RssAnon/ { print int($2 / 1024) }' "/proc/$(<"$DIR/1.pid")/status") < 40))
+}
+
 @test "requests that wait keep no bodies" {
     head -c 1400000 /dev/zero >"$DIR/value"
     flood waits "$(<"$DIR/1.client")" 200 curl -sf -T "$DIR/value" "$(node_url 1)/kv/b"
