@@ -67,8 +67,8 @@ with socket.create_server(('127.0.0.1', $port)): time.sleep(600)"
     id=$(ctl member add other --peer-urls "http://127.0.0.1:$port" | awk '/^Member/ { print $2 }')
     flood cancels "$TLS_PORT" 900 "/ui/status?member=$(printf %u "0x$id")" 0
     (($(find "/proc/$(<"$DIR/1.pid")/fd" | wc -l) < 300))
-    flood cancels "$TLS_PORT" 27000 "/readyz?exclude=x" 0
-    (($(awk '/^RssAnon/ { print int($2 / 1024) }' "/proc/$(<"$DIR/1.pid")/status") < 40))
+    flood cancels "$TLS_PORT" 54000 "/readyz?exclude=x" 0
+    (($(awk '/^RssAnon/ { print int($2 / 1024) }' "/proc/$(<"$DIR/1.pid")/status") < 20))
 }
 
 @test "requests that wait keep no bodies" {
