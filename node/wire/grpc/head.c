@@ -201,6 +201,17 @@ static bool grpc_head_may_be_page(const struct grpc_call *c)
     return c->conn->has_pages && !c->method;
 }
 
+/* A call lasts until its reset is sent, which its client can prevent. */
+static void grpc_head_drop(struct grpc_call *c)
+{
+    arena_reset(&c->arena);
+    c->head = (struct grpc_head){0};
+    c->metadata = NULL;
+    c->server->head_bytes -= c->head_bytes;
+    c->head_bytes = 0;
+    grpc_call_count_partial(c);
+}
+
 /* Limits the memory for headers: with HPACK a few bytes on the wire can expand
  * to many. The handlers of a page keep copies of its path and headers. */
 static void grpc_head_count(struct grpc_call *c)
@@ -218,6 +229,7 @@ static void grpc_head_count(struct grpc_call *c)
     if (s->partial_bytes + more > s->partial_bytes_max ||
         s->head_bytes + more > s->partial_bytes_max / 2) {
         h2_stream_reset(&c->stream, NGHTTP2_ENHANCE_YOUR_CALM);
+        grpc_head_drop(c);
         return;
     }
     c->head_bytes = bytes;

@@ -22,7 +22,7 @@ enum {
      * of 4 KiB with one byte. With more memory it is that for unread responses.
      */
     GRPC_PARTIAL_BYTES_MIN = 128 << 20,
-    /* The memory of a call until the end of the pass, even if it is rejected.
+    /* The memory of a call until its status is sent, even if it is rejected.
      */
     GRPC_NEW_CALL_BYTES = 6 << 10,
     GRPC_LONG_HEAD_BYTES = 4 << 10,
@@ -301,6 +301,8 @@ void grpc_server_release_if_unused(struct grpc_server *s);
 /* unread.c */
 /* Call it after output was queued: starts the checks if there is no room. */
 void grpc_unread_watch(struct grpc_server *s);
+/* Call after reading from a connection whose socket is full. It may pause. */
+void grpc_unread_note_backlog(struct grpc_conn *gc);
 void grpc_unread_check(void *server); /* the callback of unread_timer */
 
 /* deadline.c */

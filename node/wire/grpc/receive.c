@@ -193,9 +193,11 @@ static void grpc_receive_drop_buffers(struct grpc_call *c)
 void grpc_receive_data(struct h2_stream *st, struct slice data)
 {
     struct grpc_call *c = grpc_call_of(st);
+    enum { PAGE_FRAME_BYTES = 256 }; /* the handler's memory for each frame */
     uint32_t max = c->server->config.message_bytes_max;
     if (c->page) {
         c->server->config.pages->on_data(c->page, data);
+        loop_count_request(c->server->loop, PAGE_FRAME_BYTES);
         if (c->server->front) {
             grpc_front_count(c->server->front, data.size);
         }

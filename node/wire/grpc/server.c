@@ -125,11 +125,8 @@ static void grpc_server_on_data(void *ctx, struct slice data)
     gc->is_pinging = false;
     if (h2_conn_recv(gc->h2, data) != 0) {
         conn_close(gc->conn, true);
-    } else if (conn_backlog(gc->conn) &&
-               (h2_conn_frame_count(gc->h2) > GRPC_UNREAD_FRAMES_MAX ||
-                !unread_has_room(gc->server->config.unread))) {
-        gc->is_paused = true;
-        conn_pause(gc->conn, true);
+    } else if (conn_backlog(gc->conn)) {
+        grpc_unread_note_backlog(gc);
     }
     if (gc->server->front) {
         grpc_front_check(gc->server->front);
@@ -140,6 +137,7 @@ static bool grpc_server_on_flush(void *ctx, struct buf *out)
 {
     struct grpc_conn *gc = ctx;
     bool more = h2_conn_send(gc->h2, out, conn_flush_bytes(gc->conn));
+    h2_conn_count_frames(gc->h2, GRPC_NEW_CALL_BYTES);
     if (gc->is_paused &&
         h2_conn_frame_count(gc->h2) < GRPC_UNREAD_FRAMES_MAX / 2) {
         gc->is_paused = false;

@@ -14,6 +14,35 @@ void grpc_unread_watch(struct grpc_server *s)
     }
 }
 
+static void grpc_unread_check_backlog(struct grpc_conn *gc)
+{
+    /* A call that has ended keeps its memory until its last frame is sent. */
+    h2_conn_count_frames(gc->h2, GRPC_NEW_CALL_BYTES);
+    if (h2_conn_frame_count(gc->h2) > GRPC_UNREAD_FRAMES_MAX ||
+        !unread_has_room(gc->server->config.unread)) {
+        gc->is_paused = true;
+        conn_pause(gc->conn, true);
+    }
+}
+
+void grpc_unread_note_backlog(struct grpc_conn *gc)
+{
+    struct grpc_server *s = gc->server;
+    grpc_unread_check_backlog(gc);
+    grpc_unread_watch(s);
+    if (unread_has_room(s->config.unread)) {
+        return;
+    }
+    /* Otherwise each of them could add one more read's calls. */
+    list_each(it, safe, &s->conns)
+    {
+        struct grpc_conn *other = container_of(it, struct grpc_conn, link);
+        if (!other->is_paused && conn_backlog(other->conn)) {
+            grpc_unread_check_backlog(other);
+        }
+    }
+}
+
 void grpc_unread_check(void *server)
 {
     struct grpc_server *s = server;

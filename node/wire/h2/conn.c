@@ -292,6 +292,7 @@ void h2_conn_free(struct h2_conn *c)
         h2_conn_close_stream(
             c, container_of(c->streams.next, struct h2_stream, link), H2_LOST);
     }
+    c->own_unread.bytes -= c->frame_bytes;
     unread_report(c->unread, &c->own_unread);
     nghttp2_session_del(c->ng);
     free(c);
@@ -383,6 +384,16 @@ uint32_t h2_conn_stream_count(const struct h2_conn *c)
 size_t h2_conn_unread(const struct h2_conn *c)
 {
     return c->own_unread.bytes;
+}
+
+void h2_conn_count_frames(struct h2_conn *c, size_t bytes)
+{
+    size_t all = h2_conn_frame_count(c) * bytes;
+    if (c->unread && all != c->frame_bytes) {
+        c->own_unread.bytes += all - c->frame_bytes;
+        c->frame_bytes = all;
+        unread_report(c->unread, &c->own_unread);
+    }
 }
 
 bool h2_conn_is_stalled(struct h2_conn *c)

@@ -187,6 +187,8 @@ uint32_t h2_conn_sent_count(const struct h2_conn *c);
 /* The memory of the connection's output queues, counted only if
  * h2_config.unread is set. */
 size_t h2_conn_unread(const struct h2_conn *c);
+/* Counts so many bytes as unread for each frame that is queued now. */
+void h2_conn_count_frames(struct h2_conn *c, size_t bytes);
 /* Call every UNREAD_CHECK_MS while there is no room for responses. True: the
  * connection should be closed, see unread_is_stalled(). */
 bool h2_conn_is_stalled(struct h2_conn *c);

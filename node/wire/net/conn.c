@@ -220,19 +220,32 @@ static void conn_call_on_readable(struct conn *c)
     }
 }
 
+static size_t conn_read_bytes(const struct conn *c)
+{
+    const struct conn_handler *h = c->handler;
+    if (h && h->forwards && c->loop->backlog_bytes >= BACKLOGS_BYTES_HIGH) {
+        return TLS_RECORD_BYTES;
+    }
+    return h && h->has_requests && c->loop->is_crowded ? NET_READ_CROWDED
+                                                       : NET_READ_BYTES;
+}
+
+static void conn_deliver(struct conn *c, size_t size)
+{
+    struct loop *l = c->loop;
+    size_t before = l->read_bytes;
+    loop_count_request(l, c->handler->has_requests ? size : 0);
+    c->handler->on_data(c->ctx, slice_of(l->read_buf, size));
+    c->last_read_bytes = l->read_bytes - before;
+}
+
 static void conn_read(struct conn *c)
 {
     bool has_requests = c->handler && c->handler->has_requests;
-    size_t most =
-        has_requests && c->loop->is_crowded ? NET_READ_CROWDED : NET_READ_BYTES;
-    if (c->handler && c->handler->forwards &&
-        c->loop->backlog_bytes >= BACKLOGS_BYTES_HIGH) {
-        most = TLS_RECORD_BYTES;
-    }
+    size_t most = conn_read_bytes(c);
     ssize_t n = c->ops->recv(c, c->loop->read_buf, most, false);
     if (has_requests && n > 0) {
         net_queue_note(c, (size_t)n, most);
-        loop_count_request(c->loop, (size_t)n);
     }
     if (n == ERR_AGAIN) {
         return;
@@ -240,55 +253,23 @@ static void conn_read(struct conn *c)
     if (n <= 0) {
         conn_enter_closed(c, (int)n);
     } else if (c->state == CONN_OPEN) {
-        c->handler->on_data(c->ctx, slice_of(c->loop->read_buf, (size_t)n));
+        conn_deliver(c, (size_t)n);
     }
     if (c->has_end) { /* the poll does not report it again */
         conn_enter_closed(c, c->end);
     }
 }
 
-static bool conn_may_read_requests(const struct loop *l)
-{
-    return !l->holds_requests && l->read_bytes < NET_READ_PASS_BYTES_MAX;
-}
-
-/* The poll reports sockets in the same order each time, so without the line
- * the last ones would starve. */
-static void conn_read_in_turn(struct conn *c)
-{
-    struct loop *l = c->loop;
-    if (c->state == CONN_OPEN && c->handler->has_requests &&
-        !(conn_may_read_requests(l) && list_empty(&l->line))) {
-        list_append(&l->line, &c->line_link);
-        conn_update_events(c);
-    } else {
-        conn_read(c);
-    }
-}
-
-void net_conn_serve_line(struct loop *l)
-{
-    while (!list_empty(&l->line) && conn_may_read_requests(l)) {
-        struct conn *c = container_of(l->line.next, struct conn, line_link);
-        list_remove(&c->line_link);
-        conn_update_events(c);
-        if (c->state == CONN_OPEN && !c->is_broken &&
-            (c->events & UV_READABLE) && c->handler->has_requests) {
-            conn_read(c);
-        }
-    }
-}
-
 /* Reads the bytes that a broken connection received before the error, one piece
  * in each pass. */
-static void net_conn_read_rest(struct conn *c)
+static void net_conn_read_rest(struct conn *c, bool has_turn)
 {
     const struct conn_handler *h = c->handler;
     if (c->state != CONN_OPEN || h == NULL) {
         conn_enter_closed(c, c->err);
         return;
     }
-    if (c->is_paused) {
+    if (c->is_paused || (!has_turn && net_line_join(c))) {
         return;
     }
     if (h->on_readable) {
@@ -298,13 +279,24 @@ static void net_conn_read_rest(struct conn *c)
         }
         return;
     }
-    ssize_t n = c->ops->recv(c, c->loop->read_buf, NET_READ_BYTES, false);
+    ssize_t n = c->ops->recv(c, c->loop->read_buf, conn_read_bytes(c), false);
     if (n <= 0) {
         conn_enter_closed(c, c->err);
         return;
     }
-    h->on_data(c->ctx, slice_of(c->loop->read_buf, (size_t)n));
+    conn_deliver(c, (size_t)n);
     conn_want_flush(c);
+}
+
+void net_conn_take_turn(struct conn *c)
+{
+    conn_update_events(c);
+    if (c->is_broken) {
+        net_conn_read_rest(c, true);
+    } else if (c->state == CONN_OPEN && (c->events & UV_READABLE) &&
+               c->handler->has_requests) {
+        conn_read(c);
+    }
 }
 
 /* ---- writing ---- */
@@ -390,7 +382,7 @@ static void net_conn_flush(struct conn *c)
         conn_want_flush(c);
     }
     if (c->is_broken) {
-        net_conn_read_rest(c);
+        net_conn_read_rest(c, false);
         return;
     }
     if (c->state == CONN_DRAINING && !c->backlog.size && !c->wants_flush) {
@@ -430,8 +422,10 @@ static void on_poll(uv_poll_t *h, int status, int events)
     }
     if (c->state == CONN_OPEN && c->handler->on_readable) {
         conn_call_on_readable(c);
+    } else if (net_line_join(c)) {
+        conn_update_events(c);
     } else {
-        conn_read_in_turn(c);
+        conn_read(c);
     }
 }
 

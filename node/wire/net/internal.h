@@ -28,6 +28,9 @@ enum {
 
 enum { NET_REASONS = 16 };
 
+/* By the input that waits, unless the connection's last read was costly. */
+enum net_line { NET_LINE_SHORT, NET_LINE_LONG, NET_LINE_COSTLY, NET_LINES };
+
 struct loop {
     uv_loop_t uv;
     uv_check_t check;     /* after each poll: runs the pass */
@@ -37,12 +40,13 @@ struct loop {
     struct list soon;     /* timers with a delay of 0 */
     bool is_crowded;      /* see NET_READ_CROWDED */
     size_t read_bytes; /* of requests in this pass; see loop_count_request() */
-    bool holds_requests;  /* see loop_hold_requests() */
-    struct list line;     /* connections whose requests wait to be read */
-    size_t flushed_bytes; /* output in this pass */
-    size_t backlog_bytes; /* of all connections and joins */
-    uint64_t pass_ns;     /* see loop_pass_ns(); 0: not read yet */
-    struct timer *reaper; /* closes the connections in `leaving` */
+    bool holds_requests;          /* see loop_hold_requests() */
+    struct list lines[NET_LINES]; /* see line.c */
+    uint32_t line_at;             /* the line that had the last turn */
+    size_t flushed_bytes;         /* output in this pass */
+    size_t backlog_bytes;         /* of all connections and joins */
+    uint64_t pass_ns;             /* see loop_pass_ns(); 0: not read yet */
+    struct timer *reaper;         /* closes the connections in `leaving` */
     struct list hooks;
     struct list conns;  /* all */
     uint64_t ended;     /* see loop_closed_count() */
@@ -169,6 +173,7 @@ struct conn {
     struct list closed_link;
     struct list leave_link;
     struct list line_link;
+    size_t last_read_bytes; /* what its last read added to the loop's count */
     uint64_t leave_ms;
     bool is_overdue; /* `leave_ms` had passed at the last check */
     /* output in the kernel at the start of the current NET_DRAIN_MS */
@@ -188,8 +193,13 @@ void net_conn_make_plain(struct conn *c);
 /* Flushes connections with output and calls on_closed of closed ones; true if a
  * callback ran. */
 bool net_conn_pass(struct loop *l);
+/* Reads from a connection that has left its line. */
+void net_conn_take_turn(struct conn *c);
+/* False: the connection need not wait, and may be read now. */
+bool net_line_join(struct conn *c);
+bool net_line_is_empty(const struct loop *l);
 /* Reads from the connections in line, until the pass has read enough. */
-void net_conn_serve_line(struct loop *l);
+void net_line_serve(struct loop *l);
 void net_conn_reap(struct loop *l);
 void net_conn_free_all(struct loop *l);
 

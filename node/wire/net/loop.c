@@ -89,17 +89,6 @@ void timer_free(struct timer *t)
 
 /* ---- passes ---- */
 
-void loop_count_request(struct loop *l, size_t bytes)
-{
-    l->read_bytes += bytes;
-    l->is_crowded |= l->read_bytes > NET_READ_PASS_BYTES;
-}
-
-void loop_hold_requests(struct loop *l, bool holds)
-{
-    l->holds_requests = holds;
-}
-
 static bool net_loop_run_pass(struct loop *l)
 {
     list_each(it, safe, &l->hooks)
@@ -114,7 +103,7 @@ static bool net_loop_run_pass(struct loop *l)
 
 static void net_loop_on_check(uv_check_t *h)
 {
-    net_conn_serve_line(h->data);
+    net_line_serve(h->data);
     net_wakers_run(h->data);
     net_loop_run_immediate_timers(h->data);
     net_loop_run_pass(h->data);
@@ -127,7 +116,7 @@ static void net_loop_on_prepare(uv_prepare_t *h)
     struct loop *l = h->data;
     bool again = net_loop_run_pass(l);
     l->is_crowded = !list_empty(&l->dirty) || !list_empty(&l->soon) ||
-                    (!list_empty(&l->line) && !l->holds_requests);
+                    (!net_line_is_empty(l) && !l->holds_requests);
     l->read_bytes = l->flushed_bytes = 0;
     again |= l->is_crowded || !list_empty(&l->closed);
     if (again || !net_wakers_sleep(l)) {
@@ -159,7 +148,9 @@ int loop_new(struct loop **ret_loop)
     list_init(&l->soon);
     list_init(&l->conns);
     list_init(&l->dirty);
-    list_init(&l->line);
+    for (int i = 0; i < NET_LINES; i++) {
+        list_init(&l->lines[i]);
+    }
     list_init(&l->closed);
     list_init(&l->leaving);
     list_init(&l->handshakes);

@@ -85,6 +85,37 @@ a_stalled_client_is_closed_when_others_exceed_the_limit(void **state)
     buf_release(&x.body);
 }
 
+static void ended_calls_count_as_unread_behind_a_full_socket(void **state)
+{
+    /* Flow control lets each flood send 1 MiB, and together they fill the
+     * socket. */
+    enum { CALLS = 500, FLOODS = 15 };
+    static struct exchange x[CALLS], floods[FLOODS];
+    struct fixture *f = *state;
+    spin(f);
+    conn_pause(f->conn, true);
+    for (int i = 0; i < FLOODS; i++) {
+        begin(f, &floods[i], "/t.T/Flood");
+        message(&floods[i], 0, "m", 1);
+        done(&floods[i]);
+        spin(f);
+    }
+    int64_t before = unread_total(&unread);
+    for (int i = 0; i < CALLS; i++) {
+        begin(f, &x[i], "/t.T/Unknown");
+        done(&x[i]);
+    }
+    for (int i = 0; unread_total(&unread) - before < CALLS * (4 << 10); i++) {
+        assert_true(i < 1000);
+        spin(f);
+    }
+    conn_close(f->conn, false);
+    for (int i = 0; unread_total(&unread) != 0; i++) {
+        assert_true(i < 1000);
+        spin(f);
+    }
+}
+
 enum { BURST = 300, OTHERS = 300 };
 static atomic_int slice_count, slices_before_other;
 
@@ -137,6 +168,7 @@ int main(void)
         TEST(a_job_must_return_when_its_view_expires),
         TEST(another_tenant_passes_a_burst_of_first_slices),
         TEST(a_stalled_client_is_closed_when_others_exceed_the_limit),
+        TEST(ended_calls_count_as_unread_behind_a_full_socket),
     };
     io_threads = 1;
     server_unread = &unread;

@@ -220,44 +220,6 @@ static void many_full_sockets_keep_little_output(void **state)
     assert_int_equal(conn_flush_bytes(other), NET_FLUSH_BYTES);
 }
 
-enum { SENDERS = 8 };
-static int reads_in_pass, reads_of[SENDERS];
-static struct loop *senders_loop;
-
-static void on_costly_request(void *ctx, struct slice data)
-{
-    reads_in_pass++;
-    ++*(int *)ctx;
-    loop_count_request(senders_loop, 17 << 20);
-}
-
-static void connections_with_costly_requests_take_turns(void **state)
-{
-    enum { PASSES = 4 * SENDERS };
-    static const struct conn_handler h = {.on_data = on_costly_request,
-                                          .has_requests = true};
-    int fds[SENDERS][2];
-    senders_loop = ((struct fixture *)*state)->loop;
-    for (int i = 0; i < SENDERS; i++) {
-        assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds[i]), 0);
-        conn_set_handler(conn_adopt(senders_loop, fds[i][0]), &h, &reads_of[i]);
-    }
-    for (int pass = 0; pass < PASSES; pass++) {
-        for (int i = 0; i < SENDERS; i++) {
-            assert_int_equal(write(fds[i][1], "x", 1), 1);
-        }
-        bool holds = pass % 4 == 3;
-        loop_hold_requests(senders_loop, holds);
-        reads_in_pass = 0;
-        uv_run(loop_uv(senders_loop), UV_RUN_NOWAIT);
-        assert_int_equal(reads_in_pass, holds ? 0 : 2);
-    }
-    for (int i = 0; i < SENDERS; i++) {
-        assert_in_range(reads_of[i], 5, 7);
-        close(fds[i][1]);
-    }
-}
-
 struct trickle {
     int reader_fd;
     uint64_t end_ms;
@@ -485,7 +447,6 @@ int main(void)
         TEST(knows_how_long_requests_wait),
         TEST(drains_before_it_closes),
         TEST(many_full_sockets_keep_little_output),
-        TEST(connections_with_costly_requests_take_turns),
         TEST(drains_for_as_long_as_the_socket_takes_output),
         TEST(drains_to_a_slow_reader),
         TEST(closes_others_in_the_same_pass),

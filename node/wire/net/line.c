@@ -1,0 +1,75 @@
+/*
+ * Decides when a connection with clients' requests is read. Once a pass has
+ * read enough, connections wait in line. The poll reports sockets in the same
+ * order each time, so the last ones would starve otherwise.
+ *
+ * There are three lines, which take turns, so that a short request does not
+ * wait behind thousands of connections that each have a burst.
+ */
+#include <sys/ioctl.h>
+
+#include "net/internal.h"
+
+enum { SHORT_BYTES_MAX = 4 << 10, CHEAP_BYTES_MAX = 256 << 10 };
+
+void loop_count_request(struct loop *l, size_t bytes)
+{
+    l->read_bytes += bytes;
+    l->is_crowded |= l->read_bytes > NET_READ_PASS_BYTES;
+}
+
+void loop_hold_requests(struct loop *l, bool holds)
+{
+    l->holds_requests = holds;
+}
+
+bool net_line_is_empty(const struct loop *l)
+{
+    return list_empty(&l->lines[NET_LINE_SHORT]) &&
+           list_empty(&l->lines[NET_LINE_LONG]) &&
+           list_empty(&l->lines[NET_LINE_COSTLY]);
+}
+
+static bool net_line_may_read(const struct loop *l)
+{
+    return !l->holds_requests && l->read_bytes < NET_READ_PASS_BYTES_MAX;
+}
+
+static enum net_line net_line_of(const struct conn *c)
+{
+    int bytes = 0;
+    if (c->last_read_bytes > CHEAP_BYTES_MAX) {
+        return NET_LINE_COSTLY;
+    }
+    ioctl(c->fd, FIONREAD, &bytes);
+    return bytes <= SHORT_BYTES_MAX ? NET_LINE_SHORT : NET_LINE_LONG;
+}
+
+bool net_line_join(struct conn *c)
+{
+    struct loop *l = c->loop;
+    if (c->state != CONN_OPEN || !c->handler->has_requests ||
+        (net_line_may_read(l) && net_line_is_empty(l))) {
+        return false;
+    }
+    if (list_empty(&c->line_link)) {
+        list_append(&l->lines[net_line_of(c)], &c->line_link);
+    }
+    return true;
+}
+
+void net_line_serve(struct loop *l)
+{
+    while (!net_line_is_empty(l) && net_line_may_read(l)) {
+        l->line_at = (l->line_at + 1) % NET_LINES;
+        struct list *line = &l->lines[l->line_at];
+        /* A turn is many cheap reads, or one that is costly. */
+        size_t end = l->read_bytes + NET_READ_PASS_BYTES;
+        while (!list_empty(line) && net_line_may_read(l) &&
+               l->read_bytes < end) {
+            struct conn *c = container_of(line->next, struct conn, line_link);
+            list_remove(&c->line_link);
+            net_conn_take_turn(c);
+        }
+    }
+}
