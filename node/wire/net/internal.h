@@ -28,7 +28,8 @@ enum {
 
 enum { NET_REASONS = 16 };
 
-/* By the input that waits, unless the connection's last read was costly. */
+/* The amount of waiting input selects a connection's line, unless its last read
+ * was costly. */
 enum net_line { NET_LINE_SHORT, NET_LINE_LONG, NET_LINE_COSTLY, NET_LINES };
 
 struct loop {

@@ -63,7 +63,7 @@ void net_line_serve(struct loop *l)
     while (!net_line_is_empty(l) && net_line_may_read(l)) {
         l->line_at = (l->line_at + 1) % NET_LINES;
         struct list *line = &l->lines[l->line_at];
-        /* A turn is many cheap reads, or one that is costly. */
+        /* A turn is many cheap reads, or one costly read. */
         size_t end = l->read_bytes + NET_READ_PASS_BYTES;
         while (!list_empty(line) && net_line_may_read(l) &&
                l->read_bytes < end) {
