@@ -87,6 +87,19 @@ uint64_t conn_waited_ms(const struct conn *c)
     return 0;
 }
 
+void loop_count_request(struct loop *l, size_t bytes)
+{
+}
+
+void loop_hold_requests(struct loop *l, bool holds)
+{
+}
+
+size_t conn_flush_bytes(const struct conn *c)
+{
+    return NET_FLUSH_BYTES;
+}
+
 size_t conn_backlog(const struct conn *c)
 {
     return 0;
