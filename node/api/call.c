@@ -359,7 +359,7 @@ void api_propose_detached(struct api *a, const struct grpc_call *call,
         api_entry_keep(a, call, &o->entry, field, message.size, p->data,
                        &o->out);
     }
-    /* It must not wait for a turn: the later a canceled Lock's key is deleted,
+    /* This entry skips the turns: the later a canceled Lock's key is deleted,
      * the likelier it is that a retry on another member has adopted the key. */
     replica_propose(a->config.replica, p);
 }

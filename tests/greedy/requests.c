@@ -124,7 +124,7 @@ static void add_order(struct buf *b, struct rng *r)
 }
 
 /* With a filter that matches no key, much work yields a small response. */
-static void add_filter(struct buf *b, struct rng *r)
+static void add_revision_filter(struct buf *b, struct rng *r)
 {
     proto_add_u64(b, RANGE_REQUEST_MAX_MOD_REVISION, PICK(r, 0, 0, 1));
 }
@@ -320,7 +320,7 @@ void encode_scan(struct buf *b, struct rng *r, uint64_t index)
 {
     add_range(b, r, 0);
     add_order(b, r);
-    add_filter(b, r);
+    add_revision_filter(b, r);
 }
 
 /* RangeStream accepts a sort target, but neither a sort order nor a filter. */
@@ -330,7 +330,7 @@ void encode_stream_scan(struct buf *b, struct rng *r, uint64_t index)
     proto_add_u64(b, RANGE_REQUEST_SORT_TARGET, PICK(r, 0, 0, 0, 3, 4));
 }
 
-/* Its response is small, so no limit on memory ends it. */
+/* The Txn's response is small, so no memory limit ends the call. */
 void encode_scanning_txn(struct buf *b, struct rng *r, uint64_t index)
 {
     uint32_t field =

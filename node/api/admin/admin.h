@@ -208,7 +208,8 @@ struct admin_http2 {
     struct admin *const *admin;
     atomic_uint stream_count; /* also those whose response is not read yet */
     uint32_t streams_max;
-    atomic_size_t posted_bytes; /* of heads on their way to `loop` */
+    /* The total size of the request heads that `loop` has not taken yet. */
+    atomic_size_t posted_bytes;
 };
 /* *admin is NULL while there is none. */
 void admin_http2_init(struct admin_http2 *server, struct loop *l,

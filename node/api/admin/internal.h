@@ -7,7 +7,8 @@
 #include "base/list.h"
 
 enum {
-    ADMIN_SHORT_HEAD_BYTES = 4 << 10, /* longer ones have common limits */
+    /* Longer request heads count toward limits that all clients share. */
+    ADMIN_SHORT_HEAD_BYTES = 4 << 10,
     ADMIN_EXCLUDES_MAX = 16,
     /* Headers of a response, with those of CORS. */
     ADMIN_HEADERS_MAX = ADMIN_ANSWER_HEADERS_MAX + 5,

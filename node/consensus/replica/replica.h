@@ -191,7 +191,8 @@ struct replica_proposal {
     struct list link, in_window;
     uint64_t deadline_ms;
     uint64_t started_ms;
-    uint32_t size;     /* of the entry, even after `data` is released */
+    /* The entry's size stays known after `data` is released. */
+    uint32_t size;
     bool proposed;     /* Raft has accepted the entry */
     bool is_forwarded; /* to the leader; only set for conf changes */
     bool is_successor; /* see replica_propose_leave() */

@@ -8,7 +8,7 @@ enum {
      */
     CLOCK_BYTES = 1024,
     KEY_BYTES = 16,
-    /* Long keys are much work, even if they take little time. */
+    /* Long keys count as much work, even if they take little time. */
     SLICE_WORK_MAX = 16 << 20,
 };
 

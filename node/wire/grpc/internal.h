@@ -301,7 +301,8 @@ void grpc_server_release_if_unused(struct grpc_server *s);
 /* unread.c */
 /* Call it after output was queued: starts the checks if there is no room. */
 void grpc_unread_watch(struct grpc_server *s);
-/* Call after reading from a connection whose socket is full. It may pause. */
+/* Call after reading from a connection whose socket is full. Reading may be
+ * paused. */
 void grpc_unread_note_backlog(struct grpc_conn *gc);
 void grpc_unread_check(void *server); /* the callback of unread_timer */
 

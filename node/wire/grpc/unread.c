@@ -33,7 +33,8 @@ void grpc_unread_note_backlog(struct grpc_conn *gc)
     if (unread_has_room(s->config.unread)) {
         return;
     }
-    /* Otherwise each of them could add one more read's calls. */
+    /* Otherwise each connection with a full socket could open the calls of one
+     * more read. */
     list_each(it, safe, &s->conns)
     {
         struct grpc_conn *other = container_of(it, struct grpc_conn, link);

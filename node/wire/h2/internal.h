@@ -15,7 +15,8 @@ struct h2_conn {
     struct h2_stream *current; /* the last one looked up */
     struct unread *unread;     /* NULL: not counted */
     struct unread_conn own_unread;
-    size_t frame_bytes;    /* the part of that from h2_conn_count_frames() */
+    /* h2_conn_count_frames() has added this much to own_unread.bytes. */
+    size_t frame_bytes;
     uint64_t output_bytes; /* DATA that was sent, ever */
     uint64_t
         output_at_ping; /* the same when a held PING was last acknowledged */

@@ -161,7 +161,7 @@ static void net_conn_free(struct conn *c)
 /* ---- reading ---- */
 
 /* Bytes that were received and not read. */
-static int conn_received_bytes(const struct conn *c)
+int net_conn_received_bytes(const struct conn *c)
 {
     int bytes = 0;
     ioctl(c->fd, FIONREAD, &bytes);
@@ -201,12 +201,12 @@ static void conn_rest(struct conn *c)
 static void conn_call_on_readable(struct conn *c)
 {
     const struct conn_handler *h = c->handler;
-    int seen = conn_received_bytes(c), family = 0;
+    int seen = net_conn_received_bytes(c), family = 0;
     h->on_readable(c->ctx);
     if (c->state != CONN_OPEN || c->handler != h) {
         return;
     }
-    if (conn_has_peer_ended(c) && conn_received_bytes(c) == seen) {
+    if (conn_has_peer_ended(c) && net_conn_received_bytes(c) == seen) {
         conn_enter_closed(c, 0); /* the handler waits for more in vain */
         return;
     }

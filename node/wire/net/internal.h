@@ -40,14 +40,16 @@ struct loop {
     uv_idle_t idle;       /* while active, the poll does not block */
     struct list soon;     /* timers with a delay of 0 */
     bool is_crowded;      /* see NET_READ_CROWDED */
-    size_t read_bytes; /* of requests in this pass; see loop_count_request() */
+    /* The sum that loop_count_request() has counted in this pass. */
+    size_t read_bytes;
     bool holds_requests;          /* see loop_hold_requests() */
     struct list lines[NET_LINES]; /* see line.c */
     uint32_t line_at;             /* the line that had the last turn */
     size_t flushed_bytes;         /* output in this pass */
-    size_t backlog_bytes;         /* of all connections and joins */
-    uint64_t pass_ns;             /* see loop_pass_ns(); 0: not read yet */
-    struct timer *reaper;         /* closes the connections in `leaving` */
+    /* The unsent output that all connections and joins keep. */
+    size_t backlog_bytes;
+    uint64_t pass_ns;     /* see loop_pass_ns(); 0: not read yet */
+    struct timer *reaper; /* closes the connections in `leaving` */
     struct list hooks;
     struct list conns;  /* all */
     uint64_t ended;     /* see loop_closed_count() */
@@ -174,7 +176,8 @@ struct conn {
     struct list closed_link;
     struct list leave_link;
     struct list line_link;
-    size_t last_read_bytes; /* what its last read added to the loop's count */
+    /* The last read added this much to loop.read_bytes. */
+    size_t last_read_bytes;
     uint64_t leave_ms;
     bool is_overdue; /* `leave_ms` had passed at the last check */
     /* output in the kernel at the start of the current NET_DRAIN_MS */
@@ -194,6 +197,8 @@ void net_conn_make_plain(struct conn *c);
 /* Flushes connections with output and calls on_closed of closed ones; true if a
  * callback ran. */
 bool net_conn_pass(struct loop *l);
+/* Returns the number of bytes that wait in the socket. */
+int net_conn_received_bytes(const struct conn *c);
 /* Reads from a connection that has left its line. */
 void net_conn_take_turn(struct conn *c);
 /* False: the connection need not wait, and may be read now. */

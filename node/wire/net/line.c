@@ -6,8 +6,6 @@
  * There are three lines, which take turns, so that a short request does not
  * wait behind thousands of connections that each have a burst.
  */
-#include <sys/ioctl.h>
-
 #include "net/internal.h"
 
 enum { SHORT_BYTES_MAX = 4 << 10, CHEAP_BYTES_MAX = 256 << 10 };
@@ -37,12 +35,11 @@ static bool net_line_may_read(const struct loop *l)
 
 static enum net_line net_line_of(const struct conn *c)
 {
-    int bytes = 0;
     if (c->last_read_bytes > CHEAP_BYTES_MAX) {
         return NET_LINE_COSTLY;
     }
-    ioctl(c->fd, FIONREAD, &bytes);
-    return bytes <= SHORT_BYTES_MAX ? NET_LINE_SHORT : NET_LINE_LONG;
+    return net_conn_received_bytes(c) <= SHORT_BYTES_MAX ? NET_LINE_SHORT
+                                                         : NET_LINE_LONG;
 }
 
 bool net_line_join(struct conn *c)
