@@ -1,11 +1,12 @@
 /* Allocates memory, or terminates the process when there is none. */
 #include "mem.h"
 
-#include <malloc.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "heap.h"
 
 void *mem_check(void *p)
 {
@@ -16,19 +17,28 @@ void *mem_check(void *p)
     return p;
 }
 
+/* Returns the size to request from malloc. */
+static inline size_t mem_announce(size_t size)
+{
+    if (size >= HEAP_COUNTED_BYTES_MIN) {
+        heap_count(size);
+    }
+    return size ? size : 1;
+}
+
 void *mem_alloc(size_t size)
 {
-    return mem_check(malloc(size ? size : 1));
+    return mem_check(malloc(mem_announce(size)));
 }
 
 void *mem_zalloc(size_t size)
 {
-    return mem_check(calloc(1, size ? size : 1));
+    return mem_check(calloc(1, mem_announce(size)));
 }
 
 void *mem_realloc(void *old, size_t size)
 {
-    return mem_check(realloc(old, size ? size : 1));
+    return mem_check(realloc(old, mem_announce(size)));
 }
 
 void *mem_dup(const void *data, size_t size)
@@ -53,31 +63,4 @@ char *mem_printf(const char *format, ...)
     int n = vasprintf(&text, format, args);
     va_end(args);
     return n < 0 ? mem_check(NULL) : text;
-}
-
-enum {
-    /* Unused memory at the heap's end between trims. */
-    KEPT_BYTES_MAX = 64 << 20,
-    /* Larger allocations are mapped, and unmapped by free(). */
-    MAPPED_BYTES_MIN = 4 << 20,
-};
-
-void mem_keep_freed(void)
-{
-    /* One heap for all threads: malloc_trim() does not return the end of other
-     * heaps, which may be all of their memory. With one busy thread, puts and
-     * gets do not become slower. */
-    mallopt(M_ARENA_MAX, 1);
-    mallopt(M_TRIM_THRESHOLD, KEPT_BYTES_MAX);
-    mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
-}
-
-void mem_use_heaps(uint32_t count)
-{
-    mallopt(M_ARENA_MAX, (int)count);
-}
-
-void mem_trim(void)
-{
-    malloc_trim(0);
 }

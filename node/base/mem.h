@@ -20,14 +20,6 @@ char *mem_strdup(const char *text);
 /* Formats into allocated memory, which the caller frees with free(). */
 char *mem_printf(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* For servers: keeps freed memory for later requests, until mem_trim() returns
- * the unused part to the system. Any thread. */
-void mem_keep_freed(void);
-/* Sets the number of malloc's heaps, so that several busy threads do not wait
- * for each other. */
-void mem_use_heaps(uint32_t count);
-void mem_trim(void);
-
 #define container_of(ptr, type, member) \
     ((type *)((char *)(ptr)-offsetof(type, member)))
 

@@ -1,6 +1,7 @@
 /*
  * Creates the gRPC services and their server, and has the callbacks of both.
  */
+#include "base/heap.h"
 #include "base/log.h"
 #include "base/machine.h"
 #include "base/mem.h"
@@ -97,7 +98,7 @@ static int api_callbacks_start_io_threads(struct node *n)
         return 0;
     }
     /* one for each I/O thread, the loop, and all other threads */
-    mem_use_heaps(threads + 2);
+    heap_set_count(threads + 2);
     int err = grpc_server_spread(n->grpc, threads);
     if (err) {
         log_error("cannot start the I/O threads",

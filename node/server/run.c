@@ -1,6 +1,7 @@
 /* The start of a member, the callbacks of its event loop, and its end. */
 #include "base/bug.h"
 #include "base/err.h"
+#include "base/heap.h"
 #include "base/log.h"
 #include "internal.h"
 #include "logfile/logfile.h"
@@ -322,7 +323,10 @@ int server_run(struct config *c)
     }
     restart_prepare();
     list_init(&n.snapshots.retries);
-    mem_keep_freed();
+    if (!heap_keep_freed()) {
+        log_warn("cannot read /proc/self/statm; freed memory may make the "
+                 "node exceed its memory limit");
+    }
     log_detach();
     if (loop_new(&n.loop) != 0) {
         log_error("cannot create the event loop");

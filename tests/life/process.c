@@ -12,6 +12,7 @@
 #include <sanitizer/common_interface_defs.h>
 #endif
 
+#include "base/heap.h"
 #include "base/log.h"
 #include "base/machine.h"
 #include "life.h"
@@ -363,9 +364,10 @@ const struct kvdb_damage *__wrap_kvdb_damage(void)
 }
 
 /* With the node's settings of malloc() each start would clear megabytes. */
-REPLACES(mem_keep_freed);
-void __wrap_mem_keep_freed(void)
+REPLACES(heap_keep_freed);
+bool __wrap_heap_keep_freed(void)
 {
+    return true;
 }
 
 /* A run must not depend on the machine. */

@@ -4,8 +4,10 @@
  * again for each response costs more than the response itself. Allocations
  * block while memory is returned (4 ms for 50 MiB, measured), so under load
  * this is done every BUSY_TICKS_MAX intervals only, and not while a member with
- * ample memory divides its time among tenants.
+ * ample memory divides its time among tenants. Near the memory limit,
+ * base/heap.h does not wait for this.
  */
+#include "base/heap.h"
 #include "resources.h"
 #include "server/member/node.h"
 
@@ -39,7 +41,7 @@ static uint64_t memory_work_count(const struct node *n)
 
 static void memory_work(void *ctx)
 {
-    mem_trim();
+    heap_trim();
 }
 
 static void memory_done(void *ctx)

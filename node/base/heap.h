@@ -1,0 +1,29 @@
+/*
+ * Decides how much freed memory a server keeps. Reusing memory is much cheaper
+ * than requesting it from the system again, but freed memory still counts
+ * toward a container's limit, and no budget of the node includes it. So it is
+ * returned before the process gets near that limit.
+ */
+#ifndef BASE_HEAP_H
+#define BASE_HEAP_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Smaller allocations are not worth passing to heap_count(). */
+enum { HEAP_COUNTED_BYTES_MIN = 1 << 10 };
+
+/* Starts to keep freed memory. Call this before any other thread starts.
+ * Returns false if the resident size of the process cannot be read; only
+ * heap_trim() returns memory then. */
+bool heap_keep_freed(void);
+/* Sets the number of malloc's heaps, so that several busy threads do not wait
+ * for each other. */
+void heap_set_count(uint32_t count);
+/* Call before allocating `size` bytes. Any thread. */
+void heap_count(size_t size);
+/* Returns freed memory to the system. Any thread. */
+void heap_trim(void);
+
+#endif
