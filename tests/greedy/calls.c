@@ -1,8 +1,6 @@
-/* Single calls that must succeed, HTTP requests, and volleys of calls. */
-#include <arpa/inet.h>
+/* Single calls that must succeed, and volleys of calls. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/mem.h"
 #include "greedy.h"
@@ -27,9 +25,25 @@ uint64_t revision_of(struct slice response)
         .value;
 }
 
-static struct grpc_channel *channel_to_node(struct loop *l)
+const struct url *user_url(const struct user *u)
 {
-    return grpc_channel_new(l, &node_url.address, DEADLINE_MS);
+    return u->uses_tls ? &node_tls_url : &node_url;
+}
+
+static struct grpc_channel *channel_to_node(const struct user *u)
+{
+    static struct tls *tls; /* only the greedy tenant's thread uses it */
+    struct buf why = BUF_INIT(1000);
+    struct grpc_channel *ch =
+        grpc_channel_new(u->loop, &user_url(u)->address, DEADLINE_MS);
+    if (u->uses_tls) {
+        if (!tls &&
+            tls_new(&(struct tls_config){.skips_verify = true}, &tls, &why)) {
+            greedy_fail("cannot set up TLS: %s", buf_text(&why));
+        }
+        grpc_channel_use_tls(ch, tls);
+    }
+    return ch;
 }
 
 struct question {
@@ -81,57 +95,14 @@ struct slice user_ask(struct user *u, const char *path, struct buf *request)
 void user_log_in(struct user *u, struct loop *l, const char *name)
 {
     struct buf b = BUF_INIT(SIZE_MAX);
-    *u = (struct user){.loop = l, .channel = channel_to_node(l)};
+    *u = (struct user){.loop = l};
+    u->channel = channel_to_node(u);
     proto_add_bytes(&b, AUTHENTICATE_REQUEST_NAME, slice_str(name));
     proto_add_bytes(&b, AUTHENTICATE_REQUEST_PASSWORD, slice_str(name));
     struct slice response = user_ask(u, "/etcdserverpb.Auth/Authenticate", &b);
     struct slice token = field_of(response, AUTHENTICATE_RESPONSE_TOKEN).bytes;
     snprintf(u->token, sizeof u->token, "%.*s", (int)token.size,
              (const char *)token.data);
-}
-
-/* ---- HTTP ---- */
-
-int http_connect(void)
-{
-    struct sockaddr_in to = {.sin_family = AF_INET,
-                             .sin_port = htons(node_url.address.port),
-                             .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    struct timeval timeout = {.tv_sec = DEADLINE_MS / 1000};
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    if (connect(fd, (struct sockaddr *)&to, sizeof to) != 0) {
-        greedy_fail("cannot connect to the node");
-    }
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-    return fd;
-}
-
-int http_begin(const struct user *u, const char *path, size_t body_size)
-{
-    int fd = http_connect();
-    dprintf(fd,
-            "%s %s HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n"
-            "Authorization: %s\r\nContent-Length: %zu\r\n\r\n",
-            body_size ? "POST" : "GET", path, u->token, body_size);
-    return fd;
-}
-
-int http_ask(const struct user *u, const char *path, const char *json)
-{
-    int fd = http_begin(u, path, strlen(json));
-    dprintf(fd, "%s", json);
-    return fd;
-}
-
-bool http_finish(int fd, struct buf *text)
-{
-    char part[4096];
-    text->size = 0;
-    for (ssize_t n; (n = read(fd, part, sizeof part)) > 0;) {
-        buf_append(text, part, (size_t)n);
-    }
-    close(fd);
-    return strncmp(buf_text(text), "HTTP/1.1 200", 12) == 0;
 }
 
 /* ---- volleys ---- */
@@ -220,7 +191,7 @@ void volley_start(struct volley *v, struct rng *r)
         /* Only a channel that is connected can be paused. */
         struct user u = greedy;
         u.may_be_refused = true;
-        v->channels[i] = u.channel = channel_to_node(greedy.loop);
+        v->channels[i] = u.channel = channel_to_node(&u);
         user_ask(&u, "/etcdserverpb.Maintenance/Status", &empty);
     }
     v->timer = timer_new(greedy.loop, volley_tick, v);

@@ -1,6 +1,5 @@
 /* The kinds of episodes, and the data sets on which they run. */
 #include <stdio.h>
-#include <unistd.h>
 
 #include "greedy.h"
 
@@ -190,7 +189,7 @@ static uint64_t run_http(struct rng *r)
         {"/v3/kv/deleterange", "{" SPAN ",\"prev_kv\":true}"},
     };
     struct buf text = BUF_INIT(8192);
-    int sockets[64];
+    struct wire sockets[64];
     uint64_t count = PICK(r, 8, 24, 64), succeeded = 0;
     for (uint64_t i = 0; i < count; i++) {
         size_t at = i == 0 ? 0 : i == count - 1 ? 6 : 1 + rng_below(r, 5);
@@ -200,7 +199,7 @@ static uint64_t run_http(struct rng *r)
         if (i < 8) {
             succeeded += http_finish(sockets[i], &text);
         } else {
-            close(sockets[i]);
+            wire_close(sockets[i]);
         }
     }
     buf_release(&text);
@@ -213,17 +212,15 @@ static uint64_t run_http_watches(struct rng *r)
     enum { COUNT = 600, READ = 8 };
     static const uint8_t value[REQUEST_BYTES_MAX - 1000];
     struct buf b = BUF_INIT(SIZE_MAX);
-    int sockets[COUNT];
+    struct wire sockets[COUNT];
     char part[64 << 10];
     uint64_t succeeded = 0;
     for (int i = 0; i < COUNT; i++) {
         sockets[i] = http_ask(&greedy, "/v3/watch",
                               "{\"create_request\":{\"key\":\"L2Ix\"}}");
-        (void)!read(sockets[i], part, sizeof part); /* the watch exists */
+        wire_read(sockets[i], part, sizeof part); /* the watch exists */
     }
-    proto_add_bytes(
-        &b, PUT_REQUEST_KEY,
-        slice_str("/b1")); /* outside of the quota, which may be full */
+    proto_add_bytes(&b, PUT_REQUEST_KEY, slice_str(SINGLE_KEY));
     proto_add_bytes(
         &b, PUT_REQUEST_VALUE,
         slice_of(value, PICK(r, 15000, sizeof value, sizeof value)));
@@ -234,8 +231,8 @@ static uint64_t run_http_watches(struct rng *r)
     }
     quiet_await_round();
     for (int i = COUNT; i-- > 0;) {
-        succeeded += i < READ && read(sockets[i], part, sizeof part) > 0;
-        close(sockets[i]);
+        succeeded += i < READ && wire_read(sockets[i], part, sizeof part) > 0;
+        wire_close(sockets[i]);
     }
     buf_release(&b);
     return succeeded;
@@ -247,18 +244,18 @@ static uint64_t upload_around(struct rng *r, int count,
                               uint64_t (*meanwhile)(struct rng *r))
 {
     struct buf text = BUF_INIT(REQUEST_BYTES_MAX);
-    int sockets[UPLOADS_MAX];
+    struct wire sockets[UPLOADS_MAX];
     while (buf_append_byte(&text, ' ') == 0) {
     }
     for (int i = 0; i < count; i++) {
         sockets[i] =
             http_begin(&greedy, "/v3/maintenance/status", text.size + 2);
-        dprintf(sockets[i], "%.*s", (int)text.size, (const char *)text.data);
+        wire_send(sockets[i], buf_slice(&text));
     }
     uint64_t succeeded = meanwhile ? meanwhile(r) : 0;
     quiet_await_round();
     for (int i = 0; i < count; i++) {
-        dprintf(sockets[i], "{}");
+        wire_send(sockets[i], slice_str("{}"));
         succeeded += http_finish(sockets[i], &text);
     }
     buf_release(&text);
@@ -333,18 +330,21 @@ static uint64_t run_heads(struct rng *r)
 {
     enum { COUNT = 800 };
     struct buf text = BUF_INIT(8192);
-    int sockets[COUNT];
+    struct wire sockets[COUNT];
     uint64_t succeeded = 0;
     for (int i = 0; i < COUNT; i++) {
-        sockets[i] = http_connect();
-        dprintf(sockets[i],
-                "GET /version HTTP/1.1\r\nHost: 127.0.0.1\r\n"
-                "Connection: close\r\nPadding: %0*d\r\n",
-                (int)PICK(r, 30000, 900000, 900000, 900000), 0);
+        struct buf head = BUF_INIT(SIZE_MAX);
+        sockets[i] = wire_open(&greedy, false);
+        buf_printf(&head,
+                   "GET /version HTTP/1.1\r\nHost: 127.0.0.1\r\n"
+                   "Connection: close\r\nPadding: %0*d\r\n",
+                   (int)PICK(r, 30000, 900000, 900000, 900000), 0);
+        wire_send(sockets[i], buf_slice(&head));
+        buf_release(&head);
     }
     quiet_await_round();
     for (int i = 0; i < COUNT; i++) {
-        dprintf(sockets[i], "\r\n");
+        wire_send(sockets[i], slice_str("\r\n"));
         succeeded += http_finish(sockets[i], &text);
     }
     buf_release(&text);
@@ -409,6 +409,9 @@ const struct kind kinds[] = {
     {"reports", run_reports, ORDINARY_KEYS, 1},
     {"fan-out", run_fan_out, LARGE_VALUES, 1},
     {"mixes", mix_run, ANY_SHAPE, 1},
+    {"http1-floods", flood_with_http1, ORDINARY_KEYS, 1},
+    {"http2-floods", flood_with_http2, ORDINARY_KEYS, 1},
+    {"websocket-floods", flood_with_websockets, ORDINARY_KEYS, 1},
 };
 const size_t kind_count = sizeof kinds / sizeof *kinds;
 
@@ -438,9 +441,11 @@ uint64_t episode_run(const struct kind *k, uint64_t seed, struct rng *r)
                              .is_noise = PICK(r, 0, 1),
                              .is_leased = k->run == run_leases};
     draw_data_set(r, k->shape);
-    printf("episode %lu, %s: %lu keys padded by %lu + %lu, values of %lu%s\n",
+    greedy.uses_tls = PICK(r, 0, 1);
+    printf("episode %lu, %s: %lu keys padded by %lu + %lu, values of %lu%s%s\n",
            seed, k->name, data.count, data.shared_bytes, data.tail_bytes,
-           data.value_bytes, data.is_noise ? ", noise" : "");
+           data.value_bytes, data.is_noise ? ", noise" : "",
+           greedy.uses_tls ? ", TLS" : "");
     proto_add_u64(&b, LEASE_GRANT_REQUEST_TTL, 86400);
     struct slice granted = user_ask(&root, LEASE "LeaseGrant", &b);
     data.lease = field_of(granted, LEASE_GRANT_RESPONSE_ID).value;

@@ -5,10 +5,13 @@
  * main.c runs episodes and checks the node after each. An episode (episodes.c)
  * writes a data set and sends volleys of calls (calls.c), whose messages come
  * from requests.c. A mix (mixes.c) is an episode that sustains several loads at
- * once. The quiet tenant (quiet.c) has its own thread and loop.
+ * once, and a flood (floods.c) sends raw bytes (scripts.c). The quiet tenant
+ * (quiet.c) has its own thread and loop.
  */
 #ifndef GREEDY_H
 #define GREEDY_H
+
+#include <sys/types.h>
 
 #include "base/rng.h"
 #include "grpc/grpc.h"
@@ -19,6 +22,7 @@
 #define QUIET_PREFIX "/a/"
 #define GREEDY_PREFIX "/b/"
 #define GREEDY_END "/b0"
+#define SINGLE_KEY "/b1" /* outside of the quota, which may be full */
 #define KV "/etcdserverpb.KV/"
 #define LEASE "/etcdserverpb.Lease/"
 #define ELECTION "/v3electionpb.Election/"
@@ -43,7 +47,7 @@ static inline uint64_t at_most(uint64_t n, uint64_t max)
 }
 
 /* ---- main.c ---- */
-extern struct url node_url;
+extern struct url node_url, node_tls_url;
 /* Prints the message and how to repeat the episode, and exits. Any thread. */
 void greedy_fail(const char *format, ...)
     __attribute__((format(printf, 1, 2), noreturn));
@@ -54,9 +58,11 @@ struct user {
     struct grpc_channel *channel;
     char token[256];
     bool may_be_refused; /* its other calls may be using all of its memory */
+    bool uses_tls;       /* for new connections */
 };
 extern struct user root, greedy;
 
+const struct url *user_url(const struct user *u);
 /* The password is the name. */
 void user_log_in(struct user *u, struct loop *l, const char *name);
 /* Makes a call that must succeed, and empties `request`. The response is valid
@@ -69,15 +75,6 @@ void user_stream(struct user *u, const char *path, struct buf *request,
 struct proto_field field_of(struct slice message, uint32_t number);
 /* The revision in the header of a response. */
 uint64_t revision_of(struct slice response);
-/* Returns a blocking socket. */
-int http_connect(void);
-/* Sends the head of an HTTP request, and returns the socket. */
-int http_begin(const struct user *u, const char *path, size_t body_size);
-/* Sends an HTTP request, a GET if `json` is empty, and returns the socket. */
-int http_ask(const struct user *u, const char *path, const char *json);
-/* Reads the response, keeps its beginning in `text`, and closes the socket.
- * Returns whether the status is 200. */
-bool http_finish(int fd, struct buf *text);
 
 /* The first connection of a volley always reads promptly. */
 enum reader { READS_PROMPTLY, READS_SLOWLY, READS_NOTHING, ABANDONS_CALLS };
@@ -106,6 +103,29 @@ void volley_start(struct volley *v, struct rng *r);
 uint64_t volley_finish(struct volley *v);
 /* Closes the connections without waiting. */
 void volley_abandon(struct volley *v);
+
+/* ---- sockets.c ---- */
+struct wire {
+    int fd;
+    struct ssl_st *ssl; /* NULL: no TLS */
+};
+/* Returns a blocking connection. */
+struct wire wire_open(const struct user *u, bool is_http2);
+void wire_never_block(struct wire w);
+/* These return the number of bytes; 0: it would block; -1: it is closed. */
+ssize_t wire_read(struct wire w, void *to, size_t size);
+ssize_t wire_write(struct wire w, struct slice s);
+/* Writes everything, unless the node closes the connection. */
+void wire_send(struct wire w, struct slice s);
+void wire_close(struct wire w);
+/* Sends the head of an HTTP request. */
+struct wire http_begin(const struct user *u, const char *path,
+                       size_t body_size);
+/* Sends an HTTP request, a GET if `json` is empty. */
+struct wire http_ask(const struct user *u, const char *path, const char *json);
+/* Reads the response, keeps its beginning in `text`, and closes the connection.
+ * Returns whether the status is 200. */
+bool http_finish(struct wire w, struct buf *text);
 
 /* ---- requests.c ---- */
 /* The keys of an episode: the prefix, `id`, `shared_bytes` of padding, the
@@ -172,6 +192,23 @@ uint64_t episode_run(const struct kind *k, uint64_t seed, struct rng *r);
 /* ---- mixes.c ---- */
 /* Returns the number of successful writes. */
 uint64_t mix_run(struct rng *r);
+
+/* ---- scripts.c ---- */
+enum protocol { HTTP1, HTTP2, WEBSOCKET };
+
+struct script {
+    struct buf bytes;
+    size_t
+        opening_bytes; /* the preface or the upgrade at the start of `bytes` */
+};
+/* Repeats one request, until the script has about `bytes_max` at most. */
+void script_draw(struct script *s, struct rng *r, enum protocol protocol,
+                 size_t bytes_max);
+
+/* ---- floods.c ---- */
+uint64_t flood_with_http1(struct rng *r);
+uint64_t flood_with_http2(struct rng *r);
+uint64_t flood_with_websockets(struct rng *r);
 
 /* ---- memory.c ---- */
 /* Fails the run as soon as the process exceeds 512 MiB. */

@@ -13,17 +13,22 @@ ETCD=
 rmdir "$work"
 work=$(mktemp -d)
 ulimit -Sn "$(ulimit -Hn)"
+# The key of --auto-tls is too slow for thousands of handshakes.
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node \
+    -keyout "$work/node.key" -out "$work/node.crt" 2>"$work/openssl.txt"
 
 ctl() { "$BUILD/cofrectl" --endpoints "$urls" --command-timeout 300s "$@" >/dev/null; }
 
 set_up() { # THREADS
     local name
+    second_url=https://127.0.0.1:$(free_port)
     # The node uses half of this limit; memory.c checks what is resident.
     ulimit -S -d 1048576
     # The election timeout prolongs the node's timeout for requests, which a busy
     # machine must not reach.
     start cofre "$BUILD/cofre" 1 --io-threads "$1" --quota-backend-bytes $((1 << 30)) \
-        --bcrypt-cost 4 --auth-token-ttl 86400 --election-timeout 50000
+        --bcrypt-cost 4 --auth-token-ttl 86400 --election-timeout 50000 \
+        --cert-file "$work/node.crt" --key-file "$work/node.key"
     ulimit -S -d "$(ulimit -H -d)"
     for name in root quiet greedy; do
         ctl user add "$name:$name"
@@ -42,7 +47,7 @@ passed=0 failed=0
 for threads in ${THREADS:-1 2}; do
     echo "-- seed $1, --io-threads $threads"
     set_up "$threads"
-    if foreground "$BUILD/greedy" "$urls" "$threads" "$1" "$2" "${EPISODES:-0}" \
+    if foreground "$BUILD/greedy" "$urls" "$second_url" "$threads" "$1" "$2" "${EPISODES:-0}" \
         "${started[0]}" "${KIND:-}"; then
         passed=$((passed + 1))
     else

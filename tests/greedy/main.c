@@ -1,7 +1,7 @@
 /*
  * Runs episodes against a node that greedy.sh has set up, and checks it after
  * each:
- *   greedy URL THREADS SEED SECONDS EPISODES PID [KIND]
+ *   greedy URL TLS_URL THREADS SEED SECONDS EPISODES PID [KIND]
  * Episodes have consecutive seeds, and a seed selects the kind. EPISODES 0:
  * until the time is over and each kind has had enough successes. THREADS is
  * only for the command that repeats a failure.
@@ -22,10 +22,10 @@ enum {
     PASS_WORK_BYTES_MAX = 512 << 20,
     /* Episodes of a kind after the time is over, until it has succeeded. */
     ATTEMPTS_MAX = 10,
-    KINDS_MAX = 32,
+    KINDS_MAX = 64,
 };
 
-struct url node_url;
+struct url node_url, node_tls_url;
 static const char *threads, *only_kind = "";
 static uint64_t first_seed, scanned_keys, scanned_bytes;
 static atomic_ulong seed;
@@ -169,10 +169,12 @@ int main(int argc, char **argv)
 {
     uint64_t successes[KINDS_MAX] = {0}, attempts[KINDS_MAX] = {0};
     struct loop *l;
-    only_kind = argc > 7 ? argv[7] : "";
-    if (argc < 7 || url_parse(argv[1], &node_url) != 0 ||
+    only_kind = argc > 8 ? argv[8] : "";
+    if (argc < 8 || url_parse(argv[2], &node_tls_url) != 0 ||
+        url_parse(argv[1], &node_url) != 0 ||
         (*only_kind && strcmp(kind_of(0)->name, only_kind) != 0)) {
-        puts("usage: greedy URL THREADS SEED SECONDS EPISODES PID [KIND]; "
+        puts("usage: greedy URL TLS_URL THREADS SEED SECONDS EPISODES PID "
+             "[KIND]; "
              "kinds:");
         for (size_t i = 0; i < kind_count; i++) {
             printf("  %s\n", kinds[i].name);
@@ -181,14 +183,14 @@ int main(int argc, char **argv)
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGPIPE, SIG_IGN);
-    threads = argv[2];
-    seed = first_seed = strtoull(argv[3], NULL, 10);
+    threads = argv[3];
+    seed = first_seed = strtoull(argv[4], NULL, 10);
     loop_new(&l);
-    uint64_t end_ms = loop_clock_ms(l) + 1000 * strtoull(argv[4], NULL, 10);
-    uint64_t episodes = strtoull(argv[5], NULL, 10);
+    uint64_t end_ms = loop_clock_ms(l) + 1000 * strtoull(argv[5], NULL, 10);
+    uint64_t episodes = strtoull(argv[6], NULL, 10);
     user_log_in(&root, l, "root");
     user_log_in(&greedy, l, "greedy");
-    memory_watch(argv[6]);
+    memory_watch(argv[7]);
     quiet_start();
     /* The run ends when all kinds in a row were skipped. */
     for (size_t skipped = 0; skipped < kind_count; seed++) {

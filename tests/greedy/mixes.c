@@ -1,7 +1,6 @@
 /* Episodes in which several loads continue at the same time, while root
  * compacts. Reads that wait can then keep old states of the store alive. */
 #include <stdio.h>
-#include <unistd.h>
 
 #include "greedy.h"
 
@@ -80,7 +79,7 @@ uint64_t mix_run(struct rng *r)
 
     uint64_t compacted = quiet_await_round();
     quiet_set_resting(PICK(r, 0, 1, 1));
-    int lists[LISTS_MAX];
+    struct wire lists[LISTS_MAX];
     uint64_t list_count = PICK(r, 0, 0, 20, LISTS_MAX);
     for (uint64_t i = 0; i < list_count; i++) {
         lists[i] = http_ask(&greedy,
@@ -108,7 +107,7 @@ uint64_t mix_run(struct rng *r)
         volley_abandon(&volleys[i]);
     }
     for (uint64_t i = 0; i < list_count; i++) {
-        close(lists[i]);
+        wire_close(lists[i]);
     }
     return volleys[0].succeeded;
 }

@@ -30,6 +30,8 @@ foreground() {
 
 # With tls=1 the servers use TLS for clients and members, with self-signed certificates.
 tls=
+# A single server also listens for clients on this URL.
+second_url=
 scheme() {
     echo "http${tls:+s}"
 }
@@ -58,7 +60,7 @@ start() {
     urls=${urls#,}
     for ((i = 1; i <= n; i++)); do
         "$binary" --name "m$i" --data-dir "$work/$kind$n.$i" \
-            --listen-client-urls "$(scheme)://127.0.0.1:${client[i]}" \
+            --listen-client-urls "$(scheme)://127.0.0.1:${client[i]}${second_url:+,$second_url}" \
             --advertise-client-urls "$(scheme)://127.0.0.1:${client[i]}" \
             --listen-peer-urls "$(scheme)://127.0.0.1:${peer[i]}" \
             --initial-advertise-peer-urls "$(scheme)://127.0.0.1:${peer[i]}" \

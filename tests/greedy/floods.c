@@ -1,0 +1,173 @@
+/* Episodes in which many connections send the same script at the same time. */
+#include <nghttp2/nghttp2.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/endian.h"
+#include "base/mem.h"
+#include "greedy.h"
+
+enum {
+    FLOOD_BYTES_MAX = 1000 << 20,
+    SCRIPT_BYTES_MAX = 16 << 20,
+    FLOOD_MS = 2000,
+    STAGGERED_MS = 15000,
+    IDLE_MS = 700,
+    PART_BYTES = 64 << 10,
+    VALUE_BYTES_MAX = 100000,
+    /* This much of the responses is kept to check that they are successes. */
+    BEGINNING_BYTES = 512,
+};
+
+struct flooder {
+    struct wire wire;
+    size_t sent, received;
+    uint8_t beginning[BEGINNING_BYTES];
+};
+
+static void flooder_read(struct flooder *f)
+{
+    uint8_t part[PART_BYTES];
+    ssize_t n = wire_read(f->wire, part, sizeof part);
+    size_t size = n > 0 ? at_most((size_t)n, BEGINNING_BYTES - f->received) : 0;
+    memcpy(f->beginning + f->received, part, size);
+    f->received += size;
+}
+
+/* Returns whether anything was sent. */
+static bool flooder_write(struct flooder *f, struct slice script)
+{
+    size_t size = at_most(script.size - f->sent, PART_BYTES);
+    ssize_t n =
+        size ? wire_write(f->wire, slice_of(script.data + f->sent, size)) : 0;
+    f->sent = n < 0 ? script.size : f->sent + (size_t)n;
+    return n > 0;
+}
+
+/* The node may reject requests, but must not take them for malformed. */
+static bool flooder_has_succeeded(const struct flooder *f,
+                                  enum protocol protocol)
+{
+    enum { HEAD_BYTES = 9 };
+    struct slice text = slice_of(f->beginning, f->received);
+    if (protocol != HTTP2) {
+        if (slice_starts(text, slice_str("HTTP/1.1 400")) ||
+            slice_starts(text, slice_str("HTTP/1.1 401"))) {
+            greedy_fail("a script was not accepted as valid: %.*s",
+                        (int)text.size, text.data);
+        }
+        return slice_starts(
+            text,
+            slice_str(protocol == WEBSOCKET ? "HTTP/1.1 101" : "HTTP/1.1 200"));
+    }
+    for (size_t at = 0; at + HEAD_BYTES + 8 <= text.size;) {
+        const uint8_t *frame = text.data + at;
+        uint32_t error = get_be32(frame + HEAD_BYTES + 4);
+        if (frame[3] == NGHTTP2_GOAWAY &&
+            (error == NGHTTP2_PROTOCOL_ERROR ||
+             error == NGHTTP2_FLOW_CONTROL_ERROR ||
+             error == NGHTTP2_COMPRESSION_ERROR)) {
+            greedy_fail("a script was not accepted as valid: %s",
+                        nghttp2_http2_strerror(error));
+        }
+        if (frame[3] == NGHTTP2_HEADERS &&
+            !(frame[4] & NGHTTP2_FLAG_END_STREAM)) {
+            return true;
+        }
+        at += HEAD_BYTES + (get_be32(frame) >> 8);
+    }
+    return false;
+}
+
+/* A client sends its requests once the node has responded to its opening. */
+static void flooder_open(struct flooder *f, const struct script *s,
+                         enum protocol protocol)
+{
+    f->wire = wire_open(&greedy, protocol == HTTP2);
+    f->sent = s->opening_bytes;
+    if (f->sent) {
+        wire_send(f->wire, slice_of(s->bytes.data, f->sent));
+        flooder_read(f);
+    }
+    if (protocol == HTTP2) {
+        const uint8_t ack[9] = {0, 0, 0, NGHTTP2_SETTINGS, NGHTTP2_FLAG_ACK};
+        wire_send(f->wire, slice_of(ack, sizeof ack));
+    }
+    wire_never_block(f->wire);
+}
+
+/* Continues until nothing could be sent for a while. */
+static void flood_send(struct flooder *all, uint64_t count, uint64_t active_max,
+                       uint64_t reader_count, struct slice script)
+{
+    uint64_t now_ms = loop_clock_ms(greedy.loop), sent_ms = now_ms;
+    uint64_t end_ms = now_ms + (active_max < count ? STAGGERED_MS : FLOOD_MS);
+    while (now_ms < end_ms && now_ms < sent_ms + IDLE_MS) {
+        uint64_t active = 0;
+        for (uint64_t i = 0; i < count && active < active_max; i++) {
+            active += flooder_write(&all[i], script);
+            if (i < reader_count) {
+                flooder_read(&all[i]);
+            }
+        }
+        usleep(active ? 0 : 2000);
+        now_ms = loop_clock_ms(greedy.loop);
+        sent_ms = active ? now_ms : sent_ms;
+    }
+}
+
+static void flood_put_single_key(size_t value_bytes)
+{
+    static const uint8_t value[VALUE_BYTES_MAX];
+    struct buf b = BUF_INIT(SIZE_MAX);
+    proto_add_bytes(&b, PUT_REQUEST_KEY, slice_str(SINGLE_KEY));
+    proto_add_bytes(&b, PUT_REQUEST_VALUE, slice_of(value, value_bytes));
+    user_ask(&root, KV "Put", &b);
+}
+
+/* Returns the number of connections whose first response is a success. */
+static uint64_t flood(struct rng *r, enum protocol protocol)
+{
+    uint64_t most = protocol == HTTP1 ? 3900 : 1900; /* nearly the limits */
+    uint64_t count = PICK(r, 1, 8, 100, 600, most), succeeded = 0;
+    /* One at a time, each connection gets all that a tenant may use. */
+    uint64_t active_max = PICK(r, 1, count, count);
+    flood_put_single_key(PICK(r, 4000, 15000, 65000, VALUE_BYTES_MAX));
+    /* The first connection always reads. */
+    uint64_t reader_count = PICK(r, 1, 1, count);
+    struct script s;
+    script_draw(&s, r, protocol,
+                at_most(FLOOD_BYTES_MAX / count, SCRIPT_BYTES_MAX));
+    printf("    on %lu connections, %lu at a time, of which %lu read\n", count,
+           active_max, reader_count);
+    struct flooder *all = mem_zalloc(count * sizeof *all);
+    for (uint64_t i = 0; i < count; i++) {
+        flooder_open(&all[i], &s, protocol);
+    }
+    flood_send(all, count, active_max, reader_count, buf_slice(&s.bytes));
+    quiet_await_round();
+    for (uint64_t i = 0; i < count; i++) {
+        flooder_read(&all[i]);
+        succeeded += flooder_has_succeeded(&all[i], protocol);
+        wire_close(all[i].wire);
+    }
+    free(all);
+    buf_release(&s.bytes);
+    return succeeded;
+}
+
+uint64_t flood_with_http1(struct rng *r)
+{
+    return flood(r, HTTP1);
+}
+
+uint64_t flood_with_http2(struct rng *r)
+{
+    return flood(r, HTTP2);
+}
+
+uint64_t flood_with_websockets(struct rng *r)
+{
+    return flood(r, WEBSOCKET);
+}
