@@ -35,8 +35,9 @@ struct admin_exchange {
     bool is_paused;
     bool is_cut; /* the response is incomplete, which the client must notice */
     struct buf out;
-    size_t out_at; /* bytes at the front of `out` that are sent */
-    size_t sent;   /* bytes of the response that libmicrohttpd has taken */
+    size_t out_at;     /* bytes at the front of `out` that are sent */
+    size_t sent;       /* bytes of the response that libmicrohttpd has taken */
+    size_t lent_bytes; /* libmicrohttpd's copy of the response, or its buffer */
     struct unread_conn unread;
     char target[]; /* as received */
 };
@@ -65,7 +66,7 @@ static size_t exchange_unsent(const struct admin_exchange *x)
 
 static void exchange_count_unread(struct admin_exchange *x)
 {
-    x->unread.bytes = x->out.capacity;
+    x->unread.bytes = x->out.capacity + x->lent_bytes;
     unread_report(x->port->admin->config.unread, &x->unread);
 }
 
@@ -150,8 +151,11 @@ static void exchange_respond(void *ctx, int status, const char *const *headers,
             /* The limit keeps the buffer from growing beyond the body. */
             x->out.max = body->size;
             buf_append_slice(&x->out, *body);
-            exchange_count_unread(x);
         }
+    }
+    if (body) {
+        x->lent_bytes = body->size < BLOCK_BYTES ? body->size : BLOCK_BYTES;
+        exchange_count_unread(x);
     }
     for (; x->response && *headers; headers += 2) {
         MHD_add_response_header(x->response, headers[0], headers[1]);
@@ -322,6 +326,7 @@ void admin_on_completed(void *cls, struct MHD_Connection *conn, void **state,
         MHD_destroy_response(x->response);
     }
     admin_upgrade_fail(x->upgrade);
+    x->lent_bytes = 0;
     buf_release(&x->out);
     exchange_count_unread(x);
     list_remove(&x->link);

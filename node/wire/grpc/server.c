@@ -8,6 +8,9 @@
 #include "grpc/local.h"
 #include "grpc/relay.h"
 
+/* Visiting a stream takes about as long as reading this many bytes. */
+enum { STREAM_VISIT_BYTES = 16 };
+
 /* ---- events of a connection ---- */
 
 static struct h2_stream *grpc_server_on_begin(void *ctx, int32_t id)
@@ -128,6 +131,8 @@ static void grpc_server_on_data(void *ctx, struct slice data)
     } else if (conn_backlog(gc->conn)) {
         grpc_unread_note_backlog(gc);
     }
+    loop_count_request(gc->server->loop,
+                       h2_conn_visit_count(gc->h2) * STREAM_VISIT_BYTES);
     if (gc->server->front) {
         grpc_front_check(gc->server->front);
     }

@@ -16,6 +16,12 @@ enum {
     SETTINGS_MAX = 64, /* entries per frame */
     CONTINUATIONS_MAX = 64,
     SEND_HEAD_BYTES_MAX = 2 << 20,
+    /* One read may have this many frames that make nghttp2 visit all streams,
+     * and more while they visit at most VISITS_MAX in total. */
+    SCANS_FREE = 8,
+    VISITS_MAX = 1 << 20,
+    /* nghttp2's hash table and queue of streams never shrink. */
+    TABLE_BYTES_PER_STREAM = 48,
 };
 
 static struct h2_stream *h2_conn_find(struct h2_conn *c, int32_t id)
@@ -46,7 +52,9 @@ static int on_begin_headers(nghttp2_session *ng, const nghttp2_frame *f,
     st->conn = c;
     st->id = id;
     list_append(&c->streams, &st->link);
-    c->stream_count++;
+    if (++c->stream_count > c->stream_count_peak) {
+        c->stream_count_peak = c->stream_count;
+    }
     c->current = st;
     nghttp2_session_set_stream_user_data(ng, id, st);
     return 0;
@@ -107,6 +115,10 @@ static void on_stream_frame(struct h2_conn *c, const nghttp2_frame *f)
 static int on_frame_recv(nghttp2_session *ng, const nghttp2_frame *f, void *ctx)
 {
     struct h2_conn *c = ctx;
+    if ((f->hd.type == NGHTTP2_SETTINGS || f->hd.type == NGHTTP2_GOAWAY) &&
+        ++c->scan_count > SCANS_FREE && h2_conn_visit_count(c) > VISITS_MAX) {
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    }
     switch (f->hd.type) {
     case NGHTTP2_HEADERS:
         on_stream_frame(c, f);
@@ -302,9 +314,15 @@ void h2_conn_free(struct h2_conn *c)
 
 int h2_conn_recv(struct h2_conn *c, struct slice data)
 {
+    c->scan_count = 0;
     ssize_t n = nghttp2_session_mem_recv(c->ng, data.data, data.size);
     h2_conn_notify(c);
     return n < 0 ? ERR_PROTOCOL : 0;
+}
+
+size_t h2_conn_visit_count(const struct h2_conn *c)
+{
+    return (size_t)c->scan_count * c->stream_count_peak;
 }
 
 static bool h2_conn_report_drained(struct h2_conn *c)
@@ -389,6 +407,10 @@ size_t h2_conn_unread(const struct h2_conn *c)
 void h2_conn_count_frames(struct h2_conn *c, size_t bytes)
 {
     size_t all = h2_conn_frame_count(c) * bytes;
+    if (c->stream_count_peak > c->stream_count + H2_SPARE_STREAMS_FREE) {
+        all += (size_t)(c->stream_count_peak - c->stream_count) *
+               TABLE_BYTES_PER_STREAM;
+    }
     if (c->unread && all != c->frame_bytes) {
         c->own_unread.bytes += all - c->frame_bytes;
         c->frame_bytes = all;

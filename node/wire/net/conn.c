@@ -123,10 +123,12 @@ static void conn_finish_drain(struct conn *c)
 }
 
 /* Stops sending and polling; net_conn_flush() reads the bytes that arrived
- * before the error. */
+ * before the error. Requests are dropped instead, because no response could be
+ * sent. */
 static void conn_enter_broken(struct conn *c, int err)
 {
-    if (c->state != CONN_OPEN || c->handler == NULL || err == ERR_TLS) {
+    if (c->state != CONN_OPEN || c->handler == NULL ||
+        c->handler->has_requests || err == ERR_TLS) {
         conn_enter_closed(c, err);
         return;
     }
@@ -262,14 +264,14 @@ static void conn_read(struct conn *c)
 
 /* Reads the bytes that a broken connection received before the error, one piece
  * in each pass. */
-static void net_conn_read_rest(struct conn *c, bool has_turn)
+static void net_conn_read_rest(struct conn *c)
 {
     const struct conn_handler *h = c->handler;
     if (c->state != CONN_OPEN || h == NULL) {
         conn_enter_closed(c, c->err);
         return;
     }
-    if (c->is_paused || (!has_turn && net_line_join(c))) {
+    if (c->is_paused) {
         return;
     }
     if (h->on_readable) {
@@ -291,10 +293,8 @@ static void net_conn_read_rest(struct conn *c, bool has_turn)
 void net_conn_take_turn(struct conn *c)
 {
     conn_update_events(c);
-    if (c->is_broken) {
-        net_conn_read_rest(c, true);
-    } else if (c->state == CONN_OPEN && (c->events & UV_READABLE) &&
-               c->handler->has_requests) {
+    if (c->state == CONN_OPEN && (c->events & UV_READABLE) &&
+        c->handler->has_requests) {
         conn_read(c);
     }
 }
@@ -382,7 +382,7 @@ static void net_conn_flush(struct conn *c)
         conn_want_flush(c);
     }
     if (c->is_broken) {
-        net_conn_read_rest(c, false);
+        net_conn_read_rest(c);
         return;
     }
     if (c->state == CONN_DRAINING && !c->backlog.size && !c->wants_flush) {

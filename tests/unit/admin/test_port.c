@@ -33,6 +33,7 @@ struct fixture {
     struct admin_request *held[PLACES];
     int held_count;
     uint64_t started_ms;
+    struct unread unread;
 };
 
 static void route(void *ctx, struct admin_request *rq, const char *method,
@@ -68,6 +69,7 @@ static void start_with(struct fixture *f, uint64_t memory_bytes)
     struct admin_config config = {.callbacks = {.route = route, .ctx = f},
                                   .loop = f->loop,
                                   .api = &api,
+                                  .unread = &f->unread,
                                   .host_whitelist = "*",
                                   .memory_bytes = memory_bytes};
     assert_int_equal(admin_new(&config, &f->admin), 0);
@@ -265,6 +267,25 @@ static void test_few_connections_have_room_for_large_heads(void **state)
     stop(&f);
 }
 
+static void test_a_short_response_counts_until_it_is_sent(void **state)
+{
+    static const uint8_t body[60000];
+    struct fixture f;
+    start(&f);
+    int fd = connect_to(&f);
+    ask(fd, "GET", "/held");
+    while (f.held_count == 0) {
+        turn(&f);
+    }
+    admin_answer(f.held[0], 200, "text/plain", slice_of(body, sizeof body));
+    assert_int_equal(unread_total(&f.unread), sizeof body);
+    while (unread_total(&f.unread) != 0) {
+        turn(&f);
+    }
+    close(fd);
+    stop(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -272,6 +293,7 @@ int main(void)
         cmocka_unit_test(test_a_displaced_connection_is_closed_once),
         cmocka_unit_test(test_connections_are_divided_among_daemons),
         cmocka_unit_test(test_few_connections_have_room_for_large_heads),
+        cmocka_unit_test(test_a_short_response_counts_until_it_is_sent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

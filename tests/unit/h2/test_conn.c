@@ -404,6 +404,67 @@ static void many_streams(void **state)
     end_close(&s);
 }
 
+/* Opens and cancels so many streams at the same time. */
+static void leave_a_large_table(struct end *c, struct end *s, int count)
+{
+    end_open(c, true);
+    end_open(s, false);
+    pump(c, s, 1 << 20);
+    for (int i = 0; i < count; i++) {
+        ask(c, 0, false);
+    }
+    pump(c, s, 1 << 20);
+    list_each(it, safe, &c->streams)
+    {
+        h2_stream_reset(&container_of(it, struct stream, link)->h2,
+                        NGHTTP2_CANCEL);
+    }
+    pump(c, s, 1 << 20);
+}
+
+static void the_table_of_closed_streams_is_counted(void **state)
+{
+    struct end c, s;
+    for (int count = H2_SPARE_STREAMS_FREE; count <= 4096; count *= 8) {
+        leave_a_large_table(&c, &s, count);
+        h2_conn_count_frames(s.s, 1);
+        assert_int_equal(unread_total(&unread) >= count * 32, count == 4096);
+        end_close(&c);
+        end_close(&s);
+        assert_int_equal(unread_total(&unread), 0);
+    }
+}
+
+static void frames_that_visit_all_streams_have_a_limit(void **state)
+{
+    static const struct {
+        uint8_t bytes[17];
+        size_t size;
+    } frames[] = {
+        {{0, 0, 6, NGHTTP2_SETTINGS, 0, 0, 0, 0, 0, 0, 4, 0, 1}, 15},
+        {{0, 0, 8, NGHTTP2_GOAWAY}, 17},
+    };
+    for (size_t i = 0; i < sizeof frames / sizeof *frames; i++) {
+        struct end c, s;
+        struct buf b = BUF_INIT(1 << 20);
+        leave_a_large_table(&c, &s, 4096);
+        ask(&c, 0, false); /* keeps the connection open after a GOAWAY */
+        pump(&c, &s, 1 << 20);
+        for (int n = 0; n < 1000; n++) {
+            buf_append(&b, frames[i].bytes, frames[i].size);
+        }
+        for (int n = 0; n < 5; n++) {
+            struct slice some = slice_of(b.data, 100 * frames[i].size);
+            assert_int_equal(h2_conn_recv(s.s, some), 0);
+            assert_int_equal(h2_conn_visit_count(s.s), 100 * 4096);
+        }
+        assert_int_equal(h2_conn_recv(s.s, buf_slice(&b)), ERR_PROTOCOL);
+        buf_release(&b);
+        end_close(&c);
+        end_close(&s);
+    }
+}
+
 /* Common clients reset every call, so no limit may close the connection. */
 static void resets_are_no_crime(void **state)
 {
@@ -569,6 +630,8 @@ int main(void)
         cmocka_unit_test(long_answers_interleave),
         cmocka_unit_test(a_part_of_a_chunk_counts_as_reading),
         cmocka_unit_test(many_streams),
+        cmocka_unit_test(the_table_of_closed_streams_is_counted),
+        cmocka_unit_test(frames_that_visit_all_streams_have_a_limit),
         cmocka_unit_test(resets_are_no_crime),
         cmocka_unit_test(refusing_and_going),
         cmocka_unit_test(heads_have_a_limit),

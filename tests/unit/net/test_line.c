@@ -91,16 +91,19 @@ static void a_short_request_passes_costly_connections(void **state)
     assert_int_equal(senders[0].read_count, 1);
 }
 
-static void broken_connections_wait_in_line_too(void **state)
+static void requests_of_broken_connections_are_dropped(void **state)
 {
+    int total = 0;
     send_costly_requests(0);
     for (int i = 0; i < SENDERS; i++) {
         shutdown(senders[i].fd, SHUT_RD); /* The next flush fails. */
         conn_want_flush(senders[i].conn);
     }
-    for (int total = 0; total < SENDERS; total += reads_in_pass) {
-        assert_in_range(reads_of_a_pass(), 1, 4);
+    for (int pass = 0; pass < SENDERS; pass++) {
+        total += reads_of_a_pass();
     }
+    /* The first pass reads before it flushes. */
+    assert_in_range(total, 0, 2);
 }
 
 int main(void)
@@ -110,7 +113,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(costly_connections_take_turns),
         TEST(a_short_request_passes_costly_connections),
-        TEST(broken_connections_wait_in_line_too),
+        TEST(requests_of_broken_connections_are_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
