@@ -145,7 +145,6 @@ static uint64_t grpc_front_backlog(const struct grpc_front *f)
 void grpc_front_check(struct grpc_front *f)
 {
     if (grpc_front_backlog(f) > RELAY_REQUESTS_MAX) {
-        f->is_ahead = true;
         loop_hold_requests(f->loop, true);
     }
 }
@@ -227,8 +226,7 @@ void grpc_front_take(struct grpc_front *f)
         l = l->next;
         grpc_front_take_batch(b);
     }
-    if (f->is_ahead && grpc_front_backlog(f) < RELAY_REQUESTS_MAX / 2) {
-        f->is_ahead = false;
+    if (grpc_front_backlog(f) < RELAY_REQUESTS_MAX / 2) {
         loop_hold_requests(f->loop, false);
     }
 }
@@ -265,8 +263,8 @@ static void grpc_front_post(struct pass_hook *h)
         f->has_state_changed = false;
         b->closed_count = f->closed_count;
         b->is_drained = f->is_drained;
-        b->wants_answer =
-            f->is_ahead || grpc_front_backlog(f) > RELAY_REQUESTS_MAX / 2;
+        b->wants_answer = loop_holds_requests(f->loop) ||
+                          grpc_front_backlog(f) > RELAY_REQUESTS_MAX / 2;
         mailbox_post(&f->owner->relay->requests, &b->mail);
     }
 }

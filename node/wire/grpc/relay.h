@@ -116,8 +116,6 @@ struct grpc_front {
     uint32_t closed_count;
     bool is_drained;
     bool has_state_changed; /* `closed_count` or `is_drained` has changed */
-    /* More than RELAY_REQUESTS_MAX requests wait: reading has stopped. */
-    bool is_ahead;
     uint64_t request_count; /* requests sent to the server's thread, ever */
 
     /* Requests that the server's thread has handled. */

@@ -21,6 +21,11 @@ void loop_hold_requests(struct loop *l, bool holds)
     l->holds_requests = holds;
 }
 
+bool loop_holds_requests(const struct loop *l)
+{
+    return l->holds_requests;
+}
+
 bool net_line_is_empty(const struct loop *l)
 {
     return list_empty(&l->lines[NET_LINE_SHORT]) &&

@@ -155,6 +155,7 @@ enum { NET_FLUSH_BYTES = 256 << 10, NET_DRAIN_MS = 3000 };
 void loop_count_request(struct loop *l, size_t bytes);
 /* Stops or resumes reading from all connections with `has_requests`. */
 void loop_hold_requests(struct loop *l, bool holds);
+bool loop_holds_requests(const struct loop *l);
 
 /* NULL: stops reading; no handler is called when the connection closes. */
 void conn_set_handler(struct conn *c, const struct conn_handler *h, void *ctx);

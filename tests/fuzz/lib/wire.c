@@ -95,6 +95,11 @@ void loop_hold_requests(struct loop *l, bool holds)
 {
 }
 
+bool loop_holds_requests(const struct loop *l)
+{
+    return false;
+}
+
 size_t conn_flush_bytes(const struct conn *c)
 {
     return NET_FLUSH_BYTES;
