@@ -2,18 +2,20 @@
 #include "log.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "buf.h"
+#include "clock.h"
 #include "err.h"
 #include "log_writer.h"
 #include "mem.h"
 #include "text.h"
 
-enum { LINE_MAX_BYTES = 64 << 10 };
+enum { LINE_MAX_BYTES = 64 << 10, SITES_MAX = 127 };
 
 _Atomic enum log_level log_level_least = LOG_LEVEL_INFO;
 _Atomic enum log_level log_level_general = LOG_LEVEL_INFO;
@@ -304,10 +306,47 @@ static void log_format(struct buf *b, enum log_level level, const char *logger,
     buf_append_byte(b, '\n');
 }
 
+/* Returns how often this line of the source has logged in the current second.
+ * Lines that share a slot only reset each other's count. */
+static uint32_t log_count_repeat(const char *file, int line)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static struct log_site {
+        const char *file;
+        int line;
+        uint32_t count;
+        uint64_t second;
+    } sites[SITES_MAX];
+    uint64_t second = clock_rough_ms() / 1000;
+    pthread_mutex_lock(&lock);
+    struct log_site *s = &sites[((uintptr_t)file + (size_t)line) % SITES_MAX];
+    if (s->file != file || s->line != line || s->second != second) {
+        *s = (struct log_site){file, line, 0, second};
+    }
+    uint32_t count = ++s->count;
+    pthread_mutex_unlock(&lock);
+    return count;
+}
+
 void log_write(enum log_level level, const char *logger, const char *file,
                int line, const char *msg, const struct log_field *fields,
                int count)
 {
+    const struct log_field warning = LOG_STR("warning", msg);
+    /* A client can cause some warnings with every request, and would fill the
+     * disk. */
+    uint32_t repeats = level == LOG_LEVEL_WARN && log_writer_is_on()
+                           ? log_count_repeat(file, line)
+                           : 0;
+    if (repeats > LOG_REPEATS_MAX + 1) {
+        return;
+    }
+    if (repeats > LOG_REPEATS_MAX) {
+        msg = "a warning repeats too often; omitting it for the rest of this "
+              "second";
+        fields = &warning;
+        count = 1;
+    }
     struct buf b = BUF_INIT(LINE_MAX_BYTES);
     log_format(&b, level, logger, file, line, msg, fields, count);
     if (log_writer_is_on()) {

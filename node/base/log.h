@@ -100,6 +100,8 @@ void log_set_outputs(const struct log_output *outputs, int count);
  * log_set_outputs(). exit() waits for pending lines, for at most LOG_FLUSH_MS.
  */
 void log_detach(void);
+/* After log_detach(), each warning is logged at most this often in a second. */
+enum { LOG_REPEATS_MAX = 100 };
 /* Waits until all pending lines are written. Call it before _exit(), exec or a
  * signal that terminates the process: only exit() does it by itself. */
 enum { LOG_FLUSH_MS = 1000 };

@@ -4,6 +4,7 @@
 
 #include "../test.h"
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/log_writer.h"
@@ -70,11 +71,40 @@ static void a_blocked_output_delays_nobody(void **state)
     buf_release(&written);
 }
 
+static uint64_t count_in_log(const char *text)
+{
+    uint64_t count = 0;
+    for (const char *at = buf_text(&written); (at = strstr(at, text)); at++) {
+        count++;
+    }
+    return count;
+}
+
+static void a_flood_of_one_warning_is_cut_short(void **state)
+{
+    log_set_outputs(&(struct log_output){.write = write_when_free}, 1);
+    log_detach();
+    uint64_t first_second = clock_rough_ms() / 1000;
+    for (int i = 0; i < 20 * LOG_REPEATS_MAX; i++) {
+        log_warn("frequent");
+    }
+    log_warn("rare");
+    uint64_t seconds = clock_rough_ms() / 1000 - first_second + 1;
+    log_flush(60000);
+    assert_in_range(count_in_log("\"msg\":\"frequent\""), LOG_REPEATS_MAX,
+                    LOG_REPEATS_MAX * seconds);
+    assert_in_range(count_in_log("\"warning\":\"frequent\""), seconds < 20,
+                    seconds);
+    assert_int_equal(count_in_log("rare"), 1);
+    buf_release(&written);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(components_have_a_level_of_their_own),
         cmocka_unit_test(a_blocked_output_delays_nobody),
+        cmocka_unit_test(a_flood_of_one_warning_is_cut_short),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
