@@ -45,8 +45,10 @@ static void api_callbacks_warn_slow(struct node *n,
                                     const struct grpc_call *call,
                                     uint64_t took_ns)
 {
+    enum { KEY_BYTES_MAX = 512 };
     struct api_slow s;
     api_explain_slow(n->api, call, took_ns, &s);
+    s.key.size = s.key.size < KEY_BYTES_MAX ? s.key.size : KEY_BYTES_MAX;
     log_warn("request stats", LOG_DURATION("time spent", took_ns),
              LOG_STR("response type", grpc_call_method(call)->path),
              LOG_SLICE("client", s.client), LOG_SLICE("key", s.key),

@@ -273,7 +273,7 @@ static bool grpc_head_accept_type(struct grpc_call *c)
     if (mark != '+' && mark != ';') {
         return false;
     }
-    struct slice sub = slice_from(type, plain.size + 1);
+    struct slice sub = grpc_status_shorten(slice_from(type, plain.size + 1));
     if (sub.size == 0) {
         c->is_plain_type = true;
         return true;

@@ -26,6 +26,8 @@ enum {
      */
     GRPC_NEW_CALL_BYTES = 6 << 10,
     GRPC_LONG_HEAD_BYTES = 4 << 10,
+    /* A call is counted at a fixed size, which must include its error. */
+    GRPC_ECHOED_BYTES_MAX = 128,
     GRPC_CONNECTION_BYTES = 10 << 10, /* the memory of an idle connection */
     /* With a larger charge, a call stays charged until its I/O thread has
      * closed the stream, which costs one more message between the threads. */
@@ -316,7 +318,14 @@ void grpc_deadline_fire(void *ctx);
 struct slice grpc_status_encode(struct arena *a, const char *text);
 /* Decodes grpc-message in place; returns the new size. */
 size_t grpc_status_decode(char *text, size_t size);
-/* Quotes a string like Go's %q. */
+/* The part of a request's header that a response may repeat. */
+static inline struct slice grpc_status_shorten(struct slice s)
+{
+    return slice_of(s.data, s.size < GRPC_ECHOED_BYTES_MAX
+                                ? s.size
+                                : GRPC_ECHOED_BYTES_MAX);
+}
+/* Shortens a string, and quotes it like Go's %q. */
 const char *grpc_status_quote(struct arena *a, struct slice s);
 
 #endif

@@ -76,7 +76,8 @@ const char *grpc_methods_missing(const struct grpc_server *s, struct arena *a,
                             grpc_status_quote(a, path));
     }
     struct slice service = slice_of(path.data, (size_t)(slash - path.data));
-    struct slice name = slice_from(path, service.size + 1);
+    struct slice name = grpc_status_shorten(slice_from(path, service.size + 1));
+    service = grpc_status_shorten(service);
     if (has_service(s, service)) {
         return arena_printf(a, "unknown method %.*s for service %.*s",
                             (int)name.size, name.data, (int)service.size - 1,

@@ -28,36 +28,38 @@ const char *grpc_code_name(enum grpc_code code)
     return (unsigned)code <= GRPC_UNAUTHENTICATED ? names[code] : "Unknown";
 }
 
-static char *put_percent(char *at, const char *bytes, size_t size)
+static void put_percent(struct buf *to, struct slice bytes)
 {
     static const char hex[] = "0123456789ABCDEF";
-    for (size_t i = 0; i < size; i++) {
-        uint8_t b = (uint8_t)bytes[i];
-        *at++ = '%';
-        *at++ = hex[b >> 4];
-        *at++ = hex[b & 15];
+    for (size_t i = 0; i < bytes.size; i++) {
+        uint8_t b = bytes.data[i];
+        buf_append(to, (const char[]){'%', hex[b >> 4], hex[b & 15]}, 3);
     }
-    return at;
 }
 
 struct slice grpc_status_encode(struct arena *a, const char *text)
 {
+    struct buf encoded = BUF_INIT(SIZE_MAX);
     struct slice s = slice_str(text);
-    char *start = arena_alloc(a, 9 * s.size + 1), *at = start;
     while (s.size) {
-        size_t n = text_utf8_size(s);
-        if (n == 1 && s.data[0] >= 0x20 && s.data[0] <= 0x7e &&
-            s.data[0] != '%') {
-            *at++ = (char)s.data[0];
-        } else if (n) {
-            at = put_percent(at, (const char *)s.data, n);
+        size_t n = 0;
+        while (n < s.size && s.data[n] >= 0x20 && s.data[n] <= 0x7e &&
+               s.data[n] != '%') {
+            n++;
+        }
+        if (n) {
+            buf_append(&encoded, s.data, n);
+        } else if ((n = text_utf8_size(s))) {
+            put_percent(&encoded, slice_of(s.data, n));
         } else {
-            at = put_percent(at, "\xef\xbf\xbd", 3); /* U+FFFD */
+            put_percent(&encoded, slice_str("\xef\xbf\xbd")); /* U+FFFD */
             n = 1;
         }
         s = slice_from(s, n);
     }
-    return slice_of(start, (size_t)(at - start));
+    struct slice copy = arena_slice(a, buf_slice(&encoded));
+    buf_release(&encoded);
+    return copy;
 }
 
 size_t grpc_status_decode(char *text, size_t size)
@@ -79,7 +81,8 @@ size_t grpc_status_decode(char *text, size_t size)
 const char *grpc_status_quote(struct arena *a, struct slice s)
 {
     struct buf text = BUF_INIT(UINT32_MAX);
-    text_quote(&text, s);
+    text_quote(&text, grpc_status_shorten(s));
+    buf_append_str(&text, s.size > GRPC_ECHOED_BYTES_MAX ? "..." : "");
     buf_append_byte(&text, 0);
     const char *copy = arena_dup(a, text.data, text.size);
     buf_release(&text);

@@ -32,6 +32,25 @@ static void encodes_messages(void **state)
     arena_release(&a);
 }
 
+/* HPACK repeats a long header in one byte, and an unread error keeps its
+ * memory. */
+static void an_error_about_a_long_header_is_small(void **state)
+{
+    static const struct grpc_server no_methods;
+    uint8_t value[3000];
+    memset(value, 0xff, sizeof value);
+    for (size_t slash = 0; slash < sizeof value; slash += 1000) {
+        struct arena a;
+        arena_init(&a);
+        value[0] = value[slash] = '/';
+        const char *text = grpc_methods_missing(&no_methods, &a,
+                                                slice_of(value, sizeof value));
+        assert_in_range(grpc_status_encode(&a, text).size, 128, 1200);
+        assert_in_range(a.used, 128, GRPC_NEW_CALL_BYTES / 2);
+        arena_release(&a);
+    }
+}
+
 static void names_codes(void **state)
 {
     assert_string_equal(grpc_code_name(GRPC_OK), "OK");
@@ -112,6 +131,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(encodes_messages),
         cmocka_unit_test(names_codes),
+        cmocka_unit_test(an_error_about_a_long_header_is_small),
         cmocka_unit_test(gzip_there_and_back),
         cmocka_unit_test(gzip_bombs_are_cut_off),
         cmocka_unit_test(gzip_garbage_is_refused),
