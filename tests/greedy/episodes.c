@@ -409,16 +409,16 @@ const struct kind kinds[] = {
     {"reports", run_reports, ORDINARY_KEYS, 1},
     {"fan-out", run_fan_out, LARGE_VALUES, 1},
     {"mixes", mix_run, ANY_SHAPE, 1},
-    {"http1-floods", flood_with_http1, ORDINARY_KEYS, 1},
-    {"http2-floods", flood_with_http2, ORDINARY_KEYS, 1},
-    {"websocket-floods", flood_with_websockets, ORDINARY_KEYS, 1},
+    {"http1-floods", flood_with_http1, FEW_KEYS, 1},
+    {"http2-floods", flood_with_http2, FEW_KEYS, 1},
+    {"websocket-floods", flood_with_websockets, FEW_KEYS, 1},
 };
 const size_t kind_count = sizeof kinds / sizeof *kinds;
 
 static void draw_data_set(struct rng *r, enum shape shape)
 {
     shape = shape ? shape : TINY_KEYS + rng_below(r, 4);
-    uint64_t bytes = PICK(r, 10, 40, 140) * 1000000;
+    uint64_t bytes = (shape == FEW_KEYS ? 2 : PICK(r, 10, 40, 140)) * 1000000;
     if (shape == TINY_KEYS) {
         data.count = PICK(r, 30000, 200000, 700000);
         return;

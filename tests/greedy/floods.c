@@ -12,7 +12,8 @@ enum {
     FLOOD_BYTES_MAX = 1000 << 20,
     SCRIPT_BYTES_MAX = 16 << 20,
     FLOOD_MS = 2000,
-    STAGGERED_MS = 15000,
+    TURN_MS = 15, /* of one connection */
+    TURNS_MAX = 600,
     IDLE_MS = 700,
     PART_BYTES = 64 << 10,
     VALUE_BYTES_MAX = 100000,
@@ -97,23 +98,25 @@ static void flooder_open(struct flooder *f, const struct script *s,
     wire_never_block(f->wire);
 }
 
-/* Continues until nothing could be sent for a while. */
-static void flood_send(struct flooder *all, uint64_t count, uint64_t active_max,
-                       uint64_t reader_count, struct slice script)
+/* Continues until nothing could be sent for `idle_ms`. The first `reader_count`
+ * connections read while they send. */
+static void flood_send(struct flooder *all, uint64_t count,
+                       uint64_t reader_count, struct slice script,
+                       uint64_t duration_ms, uint64_t idle_ms)
 {
     uint64_t now_ms = loop_clock_ms(greedy.loop), sent_ms = now_ms;
-    uint64_t end_ms = now_ms + (active_max < count ? STAGGERED_MS : FLOOD_MS);
-    while (now_ms < end_ms && now_ms < sent_ms + IDLE_MS) {
-        uint64_t active = 0;
-        for (uint64_t i = 0; i < count && active < active_max; i++) {
-            active += flooder_write(&all[i], script);
+    uint64_t end_ms = now_ms + duration_ms;
+    while (now_ms < end_ms && now_ms < sent_ms + idle_ms) {
+        bool has_sent = false;
+        for (uint64_t i = 0; i < count; i++) {
+            has_sent |= flooder_write(&all[i], script);
             if (i < reader_count) {
                 flooder_read(&all[i]);
             }
         }
-        usleep(active ? 0 : 2000);
+        usleep(has_sent ? 0 : 500);
         now_ms = loop_clock_ms(greedy.loop);
-        sent_ms = active ? now_ms : sent_ms;
+        sent_ms = has_sent ? now_ms : sent_ms;
     }
 }
 
@@ -132,20 +135,24 @@ static uint64_t flood(struct rng *r, enum protocol protocol)
     uint64_t most = protocol == HTTP1 ? 3900 : 1900; /* nearly the limits */
     uint64_t count = PICK(r, 1, 8, 100, 600, most), succeeded = 0;
     /* One at a time, each connection gets all that a tenant may use. */
-    uint64_t active_max = PICK(r, 1, count, count);
+    bool takes_turns = PICK(r, 0, 0, 1);
     flood_put_single_key(PICK(r, 4000, 15000, 65000, VALUE_BYTES_MAX));
     /* The first connection always reads. */
     uint64_t reader_count = PICK(r, 1, 1, count);
     struct script s;
     script_draw(&s, r, protocol,
                 at_most(FLOOD_BYTES_MAX / count, SCRIPT_BYTES_MAX));
-    printf("    on %lu connections, %lu at a time, of which %lu read\n", count,
-           active_max, reader_count);
+    printf("    on %lu connections%s, of which %lu read\n", count,
+           takes_turns ? " in turn" : "", reader_count);
     struct flooder *all = mem_zalloc(count * sizeof *all);
     for (uint64_t i = 0; i < count; i++) {
         flooder_open(&all[i], &s, protocol);
     }
-    flood_send(all, count, active_max, reader_count, buf_slice(&s.bytes));
+    struct slice script = buf_slice(&s.bytes);
+    for (uint64_t i = 0; takes_turns && i < at_most(count, TURNS_MAX); i++) {
+        flood_send(&all[i], 1, i < reader_count, script, TURN_MS, TURN_MS / 2);
+    }
+    flood_send(all, count, reader_count, script, FLOOD_MS, IDLE_MS);
     quiet_await_round();
     for (uint64_t i = 0; i < count; i++) {
         flooder_read(&all[i]);

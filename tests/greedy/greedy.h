@@ -175,7 +175,14 @@ void encode_lease(struct buf *b, struct rng *r, uint64_t index);
 void encode_lock(struct buf *b, struct rng *r, uint64_t index);
 
 /* ---- episodes.c ---- */
-enum shape { ANY_SHAPE, TINY_KEYS, LONG_KEYS, LARGE_VALUES, ORDINARY_KEYS };
+enum shape {
+    ANY_SHAPE,
+    TINY_KEYS,
+    LONG_KEYS,
+    LARGE_VALUES,
+    ORDINARY_KEYS,
+    FEW_KEYS
+};
 
 struct kind {
     const char *name;
