@@ -295,6 +295,7 @@ static struct api_tenant *api_tenant_identify(struct api *a,
     *c = now;
     c->base.release = api_connection_release;
     c->tenant = t;
+    grpc_call_set_conn_owner(call, t);
     return t;
 }
 

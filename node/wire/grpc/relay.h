@@ -94,6 +94,7 @@ struct grpc_peer {
     struct slice address; /* the IP address in `remote` */
     /* Only the server's thread sets it, while it has a call of the client. */
     struct grpc_conn_state *state;
+    const void *_Atomic owner; /* see grpc_call_set_conn_owner() */
 };
 
 struct grpc_front {

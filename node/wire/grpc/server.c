@@ -8,9 +8,6 @@
 #include "grpc/local.h"
 #include "grpc/relay.h"
 
-/* Visiting a stream takes about as long as reading this many bytes. */
-enum { STREAM_VISIT_BYTES = 16 };
-
 /* ---- events of a connection ---- */
 
 static struct h2_stream *grpc_server_on_begin(void *ctx, int32_t id)
@@ -128,11 +125,11 @@ static void grpc_server_on_data(void *ctx, struct slice data)
     gc->is_pinging = false;
     if (h2_conn_recv(gc->h2, data) != 0) {
         conn_close(gc->conn, true);
+    } else if (!grpc_tables_count(gc)) {
+        conn_close(gc->conn, false);
     } else if (conn_backlog(gc->conn)) {
         grpc_unread_note_backlog(gc);
     }
-    loop_count_request(gc->server->loop,
-                       h2_conn_visit_count(gc->h2) * STREAM_VISIT_BYTES);
     if (gc->server->front) {
         grpc_front_check(gc->server->front);
     }
@@ -187,7 +184,8 @@ static void grpc_server_free_conn(struct grpc_conn *gc)
     grpc_peer_close(gc);
     list_remove(&gc->link);
     gc->server->stats.connection_count--;
-    unread_count_others(gc->server->config.unread, -GRPC_CONNECTION_BYTES);
+    unread_count_others(gc->server->config.unread,
+                        -GRPC_CONNECTION_BYTES - (int64_t)gc->table_bytes);
     gc->server->stats.closed_count++;
     free(gc);
 }

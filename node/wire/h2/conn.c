@@ -20,8 +20,6 @@ enum {
      * and more while they visit at most VISITS_MAX in total. */
     SCANS_FREE = 8,
     VISITS_MAX = 1 << 20,
-    /* nghttp2's hash table and queue of streams never shrink. */
-    TABLE_BYTES_PER_STREAM = 48,
 };
 
 static struct h2_stream *h2_conn_find(struct h2_conn *c, int32_t id)
@@ -44,6 +42,9 @@ static int on_begin_headers(nghttp2_session *ng, const nghttp2_frame *f,
         f->headers.cat != NGHTTP2_HCAT_REQUEST) {
         return 0;
     }
+    if (++c->table_count > c->table_count_peak) {
+        c->table_count_peak = c->table_count;
+    }
     struct h2_stream *st = c->events->on_begin(c->ctx, id);
     if (!st) {
         nghttp2_submit_rst_stream(ng, 0, id, NGHTTP2_REFUSED_STREAM);
@@ -52,9 +53,7 @@ static int on_begin_headers(nghttp2_session *ng, const nghttp2_frame *f,
     st->conn = c;
     st->id = id;
     list_append(&c->streams, &st->link);
-    if (++c->stream_count > c->stream_count_peak) {
-        c->stream_count_peak = c->stream_count;
-    }
+    c->stream_count++;
     c->current = st;
     nghttp2_session_set_stream_user_data(ng, id, st);
     return 0;
@@ -116,7 +115,8 @@ static int on_frame_recv(nghttp2_session *ng, const nghttp2_frame *f, void *ctx)
 {
     struct h2_conn *c = ctx;
     if ((f->hd.type == NGHTTP2_SETTINGS || f->hd.type == NGHTTP2_GOAWAY) &&
-        ++c->scan_count > SCANS_FREE && h2_conn_visit_count(c) > VISITS_MAX) {
+        ++c->scan_count > SCANS_FREE &&
+        (uint64_t)c->scan_count * c->table_count_peak > VISITS_MAX) {
         return NGHTTP2_ERR_CALLBACK_FAILURE;
     }
     switch (f->hd.type) {
@@ -198,6 +198,7 @@ static int on_stream_close(nghttp2_session *ng, int32_t id, uint32_t code,
 {
     struct h2_conn *c = ctx;
     struct h2_stream *st = h2_conn_find(c, id);
+    c->table_count -= c->table_count > 0;
     if (st) {
         h2_conn_close_stream(c, st,
                              st->is_unsent ? NGHTTP2_REFUSED_STREAM : code);
@@ -320,11 +321,6 @@ int h2_conn_recv(struct h2_conn *c, struct slice data)
     return n < 0 ? ERR_PROTOCOL : 0;
 }
 
-size_t h2_conn_visit_count(const struct h2_conn *c)
-{
-    return (size_t)c->scan_count * c->stream_count_peak;
-}
-
 static bool h2_conn_report_drained(struct h2_conn *c)
 {
     bool has_reported = false;
@@ -399,6 +395,11 @@ uint32_t h2_conn_stream_count(const struct h2_conn *c)
     return c->stream_count;
 }
 
+uint32_t h2_conn_stream_count_peak(const struct h2_conn *c)
+{
+    return c->table_count_peak;
+}
+
 size_t h2_conn_unread(const struct h2_conn *c)
 {
     return c->own_unread.bytes;
@@ -407,10 +408,6 @@ size_t h2_conn_unread(const struct h2_conn *c)
 void h2_conn_count_frames(struct h2_conn *c, size_t bytes)
 {
     size_t all = h2_conn_frame_count(c) * bytes;
-    if (c->stream_count_peak > c->stream_count + H2_SPARE_STREAMS_FREE) {
-        all += (size_t)(c->stream_count_peak - c->stream_count) *
-               TABLE_BYTES_PER_STREAM;
-    }
     if (c->unread && all != c->frame_bytes) {
         c->own_unread.bytes += all - c->frame_bytes;
         c->frame_bytes = all;

@@ -26,7 +26,6 @@
 enum {
     H2_STREAM_WINDOW_BYTES = 1 << 20,
     H2_CONN_WINDOW_BYTES = 16 << 20,
-    H2_SPARE_STREAMS_FREE = 512, /* see h2_conn_count_frames() */
     /* A header list, counted as in RFC 9113, section 6.5.2. */
     H2_HEAD_BYTES_MAX = 1 << 20,
     /* The limit in our SETTINGS. It is lower because nghttp2 closes the whole
@@ -166,9 +165,6 @@ void h2_conn_free(struct h2_conn *c);
 /* Processes received bytes. ERR_PROTOCOL: not HTTP/2, or a flood of frames;
  * then send the queued output and close. */
 int h2_conn_recv(struct h2_conn *c, struct slice data);
-/* How many streams the last h2_conn_recv() has visited for frames that concern
- * the whole connection. */
-size_t h2_conn_visit_count(const struct h2_conn *c);
 /* Appends about `room` bytes of frames; true when there may be more. */
 bool h2_conn_send(struct h2_conn *c, struct buf *out, size_t room);
 /* True if neither side will send anything more, so that the connection can be
@@ -182,6 +178,8 @@ void h2_conn_answer_ping(struct h2_conn *c);
 /* Sends GOAWAY, which rejects new streams; open ones continue. */
 void h2_conn_goaway(struct h2_conn *c, uint32_t code, const char *debug);
 uint32_t h2_conn_stream_count(const struct h2_conn *c);
+/* The most streams that the peer has had open at once, even if rejected. */
+uint32_t h2_conn_stream_count_peak(const struct h2_conn *c);
 /* Number of queued frames, without DATA. */
 size_t h2_conn_frame_count(const struct h2_conn *c);
 /* SETTINGS_MAX_HEADER_LIST_SIZE of the peer; UINT32_MAX: not announced. */
@@ -191,10 +189,7 @@ uint32_t h2_conn_sent_count(const struct h2_conn *c);
 /* The memory of the connection's output queues, counted only if
  * h2_config.unread is set. */
 size_t h2_conn_unread(const struct h2_conn *c);
-/* Counts so many bytes as unread for each frame that is queued now. The room
- * that closed streams have left in nghttp2's tables counts too, if they are
- * more than H2_SPARE_STREAMS_FREE, because only closing the connection frees
- * it. */
+/* Counts so many bytes as unread for each frame that is queued now. */
 void h2_conn_count_frames(struct h2_conn *c, size_t bytes);
 /* Call every UNREAD_CHECK_MS while there is no room for responses. True: the
  * connection should be closed, see unread_is_stalled(). */

@@ -21,7 +21,9 @@ struct h2_conn {
     uint64_t
         output_at_ping; /* the same when a held PING was last acknowledged */
     uint32_t stream_count;
-    uint32_t stream_count_peak; /* of streams that the peer has opened */
+    /* Streams that the peer has opened, including rejected ones whose reset has
+     * not been sent. */
+    uint32_t table_count, table_count_peak;
     uint32_t scan_count;  /* SETTINGS and GOAWAY frames in the last read */
     uint32_t early_count; /* streams with is_early */
     uint32_t sent_count;  /* see h2_conn_sent_count() */

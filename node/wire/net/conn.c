@@ -225,20 +225,28 @@ static void conn_call_on_readable(struct conn *c)
 static size_t conn_read_bytes(const struct conn *c)
 {
     const struct conn_handler *h = c->handler;
-    if (h && h->forwards && c->loop->backlog_bytes >= BACKLOGS_BYTES_HIGH) {
+    if (c->was_slow ||
+        (h && h->forwards && c->loop->backlog_bytes >= BACKLOGS_BYTES_HIGH)) {
         return TLS_RECORD_BYTES;
     }
-    return h && h->has_requests && c->loop->is_crowded ? NET_READ_CROWDED
-                                                       : NET_READ_BYTES;
+    return h && h->has_requests && (c->loop->is_crowded || c->reads_little)
+               ? NET_READ_CROWDED
+               : NET_READ_BYTES;
+}
+
+void conn_read_little(struct conn *c)
+{
+    c->reads_little = true;
 }
 
 static void conn_deliver(struct conn *c, size_t size)
 {
-    struct loop *l = c->loop;
-    size_t before = l->read_bytes;
-    loop_count_request(l, c->handler->has_requests ? size : 0);
-    c->handler->on_data(c->ctx, slice_of(l->read_buf, size));
-    c->last_read_bytes = l->read_bytes - before;
+    struct slice data = slice_of(c->loop->read_buf, size);
+    if (c->handler->has_requests) {
+        net_line_deliver(c, data);
+    } else {
+        c->handler->on_data(c->ctx, data);
+    }
 }
 
 static void conn_read(struct conn *c)

@@ -43,6 +43,7 @@ struct loop {
     /* The sum that loop_count_request() has counted in this pass. */
     size_t read_bytes;
     bool holds_requests;          /* see loop_hold_requests() */
+    uint64_t read_ms;             /* spent on reading requests in this pass */
     struct list lines[NET_LINES]; /* see line.c */
     uint32_t line_at;             /* the line that had the last turn */
     size_t flushed_bytes;         /* output in this pass */
@@ -178,6 +179,8 @@ struct conn {
     struct list line_link;
     /* The last read added this much to loop.read_bytes. */
     size_t last_read_bytes;
+    bool was_slow;     /* handling the last read took long */
+    bool reads_little; /* see conn_read_little() */
     uint64_t leave_ms;
     bool is_overdue; /* `leave_ms` had passed at the last check */
     /* output in the kernel at the start of the current NET_DRAIN_MS */
@@ -203,6 +206,8 @@ int net_conn_received_bytes(const struct conn *c);
 void net_conn_take_turn(struct conn *c);
 /* False: the connection need not wait, and may be read now. */
 bool net_line_join(struct conn *c);
+/* Passes requests to the handler, and counts what they cost. */
+void net_line_deliver(struct conn *c, struct slice data);
 bool net_line_is_empty(const struct loop *l);
 /* Reads from the connections in line, until the pass has read enough. */
 void net_line_serve(struct loop *l);

@@ -118,6 +118,7 @@ static void net_loop_on_prepare(uv_prepare_t *h)
     l->is_crowded = !list_empty(&l->dirty) || !list_empty(&l->soon) ||
                     (!net_line_is_empty(l) && !l->holds_requests);
     l->read_bytes = l->flushed_bytes = 0;
+    l->read_ms = 0;
     again |= l->is_crowded || !list_empty(&l->closed);
     if (again || !net_wakers_sleep(l)) {
         uv_idle_start(&l->idle, net_loop_on_idle);

@@ -156,6 +156,8 @@ void loop_count_request(struct loop *l, size_t bytes);
 /* Stops or resumes reading from all connections with `has_requests`. */
 void loop_hold_requests(struct loop *l, bool holds);
 bool loop_holds_requests(const struct loop *l);
+/* From now on, reads as few requests at a time as a busy loop does. */
+void conn_read_little(struct conn *c);
 
 /* NULL: stops reading; no handler is called when the connection closes. */
 void conn_set_handler(struct conn *c, const struct conn_handler *h, void *ctx);

@@ -95,6 +95,10 @@ void loop_hold_requests(struct loop *l, bool holds)
 {
 }
 
+void conn_read_little(struct conn *c)
+{
+}
+
 bool loop_holds_requests(const struct loop *l)
 {
     return false;

@@ -422,17 +422,21 @@ static void leave_a_large_table(struct end *c, struct end *s, int count)
     pump(c, s, 1 << 20);
 }
 
-static void the_table_of_closed_streams_is_counted(void **state)
+static void rejected_streams_count_toward_the_peak(void **state)
 {
     struct end c, s;
-    for (int count = H2_SPARE_STREAMS_FREE; count <= 4096; count *= 8) {
-        leave_a_large_table(&c, &s, count);
-        h2_conn_count_frames(s.s, 1);
-        assert_int_equal(unread_total(&unread) >= count * 32, count == 4096);
-        end_close(&c);
-        end_close(&s);
-        assert_int_equal(unread_total(&unread), 0);
+    leave_a_large_table(&c, &s, 100);
+    assert_int_equal(h2_conn_stream_count_peak(s.s), 100);
+    s.refuse = true;
+    for (int round = 0; round < 3; round++) {
+        for (int i = 0; i < 300; i++) {
+            ask(&c, 0, false);
+        }
+        pump(&c, &s, 1 << 20);
     }
+    assert_int_equal(h2_conn_stream_count_peak(s.s), 300);
+    end_close(&c);
+    end_close(&s);
 }
 
 static void frames_that_visit_all_streams_have_a_limit(void **state)
@@ -456,7 +460,6 @@ static void frames_that_visit_all_streams_have_a_limit(void **state)
         for (int n = 0; n < 5; n++) {
             struct slice some = slice_of(b.data, 100 * frames[i].size);
             assert_int_equal(h2_conn_recv(s.s, some), 0);
-            assert_int_equal(h2_conn_visit_count(s.s), 100 * 4096);
         }
         assert_int_equal(h2_conn_recv(s.s, buf_slice(&b)), ERR_PROTOCOL);
         buf_release(&b);
@@ -630,7 +633,7 @@ int main(void)
         cmocka_unit_test(long_answers_interleave),
         cmocka_unit_test(a_part_of_a_chunk_counts_as_reading),
         cmocka_unit_test(many_streams),
-        cmocka_unit_test(the_table_of_closed_streams_is_counted),
+        cmocka_unit_test(rejected_streams_count_toward_the_peak),
         cmocka_unit_test(frames_that_visit_all_streams_have_a_limit),
         cmocka_unit_test(resets_are_no_crime),
         cmocka_unit_test(refusing_and_going),

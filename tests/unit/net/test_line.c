@@ -6,7 +6,7 @@
 
 #include "net/net.h"
 
-enum { SENDERS = 16, COSTLY_BYTES = 17 << 20 };
+enum { SENDERS = 16, COSTLY_BYTES = 17 << 20, COSTLY_US = 65000 };
 
 static struct loop *loop;
 static struct sender {
@@ -19,6 +19,9 @@ static void sender_on_data(void *ctx, struct slice data)
 {
     reads_in_pass++;
     ((struct sender *)ctx)->read_count++;
+    if (data.data[0] == 't') {
+        usleep(COSTLY_US);
+    }
     loop_count_request(loop, data.data[0] == 'x' ? COSTLY_BYTES : 0);
 }
 
@@ -79,6 +82,17 @@ static void costly_connections_take_turns(void **state)
     }
 }
 
+/* A slower machine reads even fewer in a pass. */
+static void reads_that_take_long_end_the_pass(void **state)
+{
+    for (int i = 0; i < 6; i++) {
+        assert_int_equal(write(senders[i].fd, "t", 1), 1);
+    }
+    for (int total = 0; total < 6; total += reads_in_pass) {
+        assert_in_range(reads_of_a_pass(), 1, 2);
+    }
+}
+
 static void a_short_request_passes_costly_connections(void **state)
 {
     for (int pass = 0; pass < 2 * SENDERS; pass++) {
@@ -112,6 +126,7 @@ int main(void)
     cmocka_unit_test_setup_teardown(name, line_set_up, line_tear_down)
     const struct CMUnitTest tests[] = {
         TEST(costly_connections_take_turns),
+        TEST(reads_that_take_long_end_the_pass),
         TEST(a_short_request_passes_costly_connections),
         TEST(requests_of_broken_connections_are_dropped),
     };
