@@ -126,6 +126,8 @@ void gateway_turns_wait(struct gateway_call *c);
 void gateway_turns_leave(struct gateway_call *c);
 /* A hash of the user, or of the token if that belongs to none. */
 uint64_t gateway_hash_caller(const struct gateway_call *c);
+/* A hash of the user, or of the address if there is none. */
+uint64_t gateway_hash_client(const struct gateway_call *c);
 
 /* gateway.c */
 /* Sends what has arrived of a body under /v3/. If the body has ended, this may

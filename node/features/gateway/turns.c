@@ -41,13 +41,18 @@ uint64_t gateway_hash_caller(const struct gateway_call *c)
         user.size ? user : slice_str(gateway_turns_find(c, "authorization")));
 }
 
-static struct list *gateway_turns_queue_of(const struct gateway_call *c)
+uint64_t gateway_hash_client(const struct gateway_call *c)
 {
     const char *client = gateway_turns_find(c, GRPC_CLIENT_KEY);
     const char *port = strrchr(client, ':');
     struct slice address = slice_of(client, port ? (size_t)(port - client) : 0);
     struct slice user = gateway_turns_user(c);
-    uint64_t hash = table_hash(user.size ? user : address);
+    return table_hash(user.size ? user : address);
+}
+
+static struct list *gateway_turns_queue_of(const struct gateway_call *c)
+{
+    uint64_t hash = gateway_hash_client(c);
     return &c->gateway->turns.queues[hash % GATEWAY_TURN_QUEUES];
 }
 

@@ -290,6 +290,7 @@ static void websocket_begin(void *ctx, struct conn *conn, struct slice early)
     ws->conn = conn;
     list_append(&ws->gateway->websockets, &ws->link);
     conn_set_handler(ws->conn, &handler, ws);
+    conn_set_client(ws->conn, gateway_hash_client(ws->call));
     if (!gateway_wants_body(ws->call)) {
         websocket_end_body(ws);
     }

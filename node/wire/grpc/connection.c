@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/table.h"
 #include "grpc/local.h"
 #include "grpc/relay.h"
 
@@ -23,10 +24,19 @@ void grpc_peer_open(struct grpc_conn *gc)
     p->address = grpc_address_in(slice_str(p->remote));
     buf_init(&p->name, GRPC_COMMON_NAME_MAX);
     p->has_name = conn_common_name(gc->conn, &p->name);
+    atomic_init(&p->client, table_hash(p->address));
     gc->peer = p;
+    grpc_peer_change_client(gc);
     pthread_mutex_lock(&owner->peers_mutex);
     list_append(&owner->peers, &p->link);
     pthread_mutex_unlock(&owner->peers_mutex);
+}
+
+void grpc_peer_change_client(struct grpc_conn *gc)
+{
+    gc->client = atomic_load(&gc->peer->client);
+    conn_set_client(gc->conn, gc->client);
+    grpc_tables_enforce(gc);
 }
 
 void grpc_peer_close(struct grpc_conn *gc)
@@ -81,6 +91,14 @@ struct grpc_conn_state **grpc_call_conn_state(const struct grpc_call *c)
     }
     return c->front == NULL && c->local ? grpc_local_conn_state(c->local)
                                         : NULL;
+}
+
+void grpc_call_set_conn_owner(const struct grpc_call *c, const void *owner)
+{
+    struct grpc_peer *p = grpc_call_peer(c);
+    if (p) {
+        atomic_store(&p->client, (uintptr_t)owner);
+    }
 }
 
 void grpc_call_close_conn(struct grpc_call *c)

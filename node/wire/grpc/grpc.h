@@ -219,8 +219,9 @@ struct grpc_conn_state {
 /* The place for the state of the call's connection, where NULL is at first.
  * NULL: the call has no connection. */
 struct grpc_conn_state **grpc_call_conn_state(const struct grpc_call *c);
-/* Connections with the same owner, which is only compared, share the limit of
- * tables.c. Those without one share it with others from their address. */
+/* Connections with the same owner, which is only compared, take their turns at
+ * reading together, and share the limit of tables.c. Until they have an owner,
+ * their address stands in for it. */
 void grpc_call_set_conn_owner(const struct grpc_call *c, const void *owner);
 struct grpc_conn_info {
     const char *remote;

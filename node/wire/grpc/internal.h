@@ -154,6 +154,7 @@ struct grpc_conn {
     uint64_t ping_seen_ms; /* when the peer's last PING was received */
     uint32_t sent_at_ping; /* number of frames sent by then */
     struct grpc_peer *peer;
+    uint64_t client;    /* this thread's copy of peer->client */
     size_t table_bytes; /* see tables.c */
     uint8_t strikes;
     bool is_pinging; /* our PING is not acknowledged yet */
@@ -329,7 +330,10 @@ static inline struct slice grpc_status_shorten(struct slice s)
 /* Shortens a string, and quotes it like Go's %q. */
 const char *grpc_status_quote(struct arena *a, struct slice s);
 
-/* tables.c: call after each read. False: the connection must be closed. */
-bool grpc_tables_count(struct grpc_conn *gc);
+/* tables.c: call after each read. */
+void grpc_tables_count(struct grpc_conn *gc);
+/* Closes other connections of this one's client while it is above its limit. */
+void grpc_tables_enforce(struct grpc_conn *gc);
+void grpc_tables_forget(struct grpc_conn *gc);
 
 #endif

@@ -94,7 +94,8 @@ struct grpc_peer {
     struct slice address; /* the IP address in `remote` */
     /* Only the server's thread sets it, while it has a call of the client. */
     struct grpc_conn_state *state;
-    const void *_Atomic owner; /* see grpc_call_set_conn_owner() */
+    /* The owner from grpc_call_set_conn_owner(), or a hash of the address. */
+    atomic_uint_least64_t client;
 };
 
 struct grpc_front {
@@ -179,6 +180,8 @@ void grpc_jobs_end(struct grpc_front *f);
 /* Set and release gc->peer, on the connection's thread. */
 void grpc_peer_open(struct grpc_conn *gc);
 void grpc_peer_close(struct grpc_conn *gc);
+/* Call when gc->peer->client differs from gc->client. */
+void grpc_peer_change_client(struct grpc_conn *gc);
 void grpc_peer_unref(struct grpc_peer *p);
 /* NULL: the call has no connection. */
 struct grpc_peer *grpc_call_peer(const struct grpc_call *c);

@@ -125,11 +125,10 @@ static void grpc_server_on_data(void *ctx, struct slice data)
     gc->is_pinging = false;
     if (h2_conn_recv(gc->h2, data) != 0) {
         conn_close(gc->conn, true);
-    } else if (!grpc_tables_count(gc)) {
-        conn_close(gc->conn, false);
     } else if (conn_backlog(gc->conn)) {
         grpc_unread_note_backlog(gc);
     }
+    grpc_tables_count(gc);
     if (gc->server->front) {
         grpc_front_check(gc->server->front);
     }
@@ -138,6 +137,9 @@ static void grpc_server_on_data(void *ctx, struct slice data)
 static bool grpc_server_on_flush(void *ctx, struct buf *out)
 {
     struct grpc_conn *gc = ctx;
+    if (gc->client != atomic_load(&gc->peer->client)) {
+        grpc_peer_change_client(gc);
+    }
     bool more = h2_conn_send(gc->h2, out, conn_flush_bytes(gc->conn));
     h2_conn_count_frames(gc->h2, GRPC_NEW_CALL_BYTES);
     if (gc->is_paused &&
@@ -184,8 +186,8 @@ static void grpc_server_free_conn(struct grpc_conn *gc)
     grpc_peer_close(gc);
     list_remove(&gc->link);
     gc->server->stats.connection_count--;
-    unread_count_others(gc->server->config.unread,
-                        -GRPC_CONNECTION_BYTES - (int64_t)gc->table_bytes);
+    unread_count_others(gc->server->config.unread, -GRPC_CONNECTION_BYTES);
+    grpc_tables_forget(gc);
     gc->server->stats.closed_count++;
     free(gc);
 }

@@ -18,54 +18,55 @@ enum {
     LIMIT_DIVISOR = 4,
 };
 
-void grpc_call_set_conn_owner(const struct grpc_call *c, const void *owner)
+static void grpc_tables_set_bytes(struct grpc_conn *gc, size_t bytes)
 {
-    struct grpc_peer *p = grpc_call_peer(c);
-    if (p) {
-        atomic_store(&p->owner, owner);
-    }
+    unread_count_others(gc->server->config.unread,
+                        (int64_t)bytes - (int64_t)gc->table_bytes);
+    gc->table_bytes = bytes;
 }
 
-static size_t grpc_tables_bytes_of_client(const struct grpc_conn *gc)
+void grpc_tables_forget(struct grpc_conn *gc)
 {
-    const void *owner = atomic_load(&gc->peer->owner);
-    size_t bytes = 0;
-    list_each(it, next, &gc->server->conns)
-    {
-        const struct grpc_conn *other =
-            container_of(it, struct grpc_conn, link);
-        if (other->table_bytes && atomic_load(&other->peer->owner) == owner &&
-            (owner || slice_eq(other->peer->address, gc->peer->address))) {
-            bytes += other->table_bytes;
-        }
-    }
-    return bytes;
+    grpc_tables_set_bytes(gc, 0);
 }
 
-bool grpc_tables_count(struct grpc_conn *gc)
+/* The newest connections stay, because one that is still counted for its
+ * address may belong to a user who is not known yet. */
+void grpc_tables_enforce(struct grpc_conn *gc)
 {
     const struct grpc_server *s = gc->server;
-    uint32_t streams = h2_conn_stream_count_peak(gc->h2);
-    size_t bytes = (size_t)(streams - streams % COUNTED_STREAMS_MIN) *
-                   TABLE_BYTES_PER_STREAM;
-    struct unread *u = s->config.unread;
-    if (bytes == gc->table_bytes) {
-        return true;
-    }
-    unread_count_others(u, (int64_t)(bytes - gc->table_bytes));
-    gc->table_bytes = bytes;
-    if (streams >= SLOW_STREAMS_MIN) {
-        conn_read_little(gc->conn);
+    const struct unread *u = s->config.unread;
+    if (gc->table_bytes == 0 || u == NULL || u->max == 0) {
+        return;
     }
     /* Each thread sees only its own connections. */
     uint32_t threads = s->front ? s->front->relay->count : 1;
-    size_t total = grpc_tables_bytes_of_client(gc);
-    if (u == NULL || u->max == 0 || total == bytes ||
-        total <= (size_t)u->max / LIMIT_DIVISOR / threads) {
-        return true;
+    size_t most = (size_t)u->max / LIMIT_DIVISOR / threads;
+    size_t total = gc->table_bytes;
+    for (struct list *it = s->conns.prev; it != &s->conns; it = it->prev) {
+        struct grpc_conn *other = container_of(it, struct grpc_conn, link);
+        if (other != gc && other->table_bytes && other->client == gc->client &&
+            (total += other->table_bytes) > most) {
+            log_warn("closing a connection because its client has made bursts "
+                     "of thousands of concurrent calls on too many connections",
+                     LOG_STR("client", conn_remote(other->conn)));
+            grpc_tables_forget(other);
+            conn_close(other->conn, false);
+        }
     }
-    log_warn("closing a connection because its client has made bursts of "
-             "thousands of concurrent calls on too many connections",
-             LOG_STR("client", conn_remote(gc->conn)));
-    return false;
+}
+
+void grpc_tables_count(struct grpc_conn *gc)
+{
+    uint32_t streams = h2_conn_stream_count_peak(gc->h2);
+    size_t bytes = (size_t)(streams - streams % COUNTED_STREAMS_MIN) *
+                   TABLE_BYTES_PER_STREAM;
+    if (bytes == gc->table_bytes) {
+        return;
+    }
+    if (streams >= SLOW_STREAMS_MIN) {
+        conn_read_little(gc->conn);
+    }
+    grpc_tables_set_bytes(gc, bytes);
+    grpc_tables_enforce(gc);
 }

@@ -16,10 +16,10 @@ enum {
     SETTINGS_MAX = 64, /* entries per frame */
     CONTINUATIONS_MAX = 64,
     SEND_HEAD_BYTES_MAX = 2 << 20,
-    /* One read may have this many frames that make nghttp2 visit all streams,
-     * and more while they visit at most VISITS_MAX in total. */
-    SCANS_FREE = 8,
-    VISITS_MAX = 1 << 20,
+    /* A few bytes can stand for a long header, or make nghttp2 visit all
+     * streams. One read may cause this much of such work, in bytes. */
+    READ_WORK_MAX = 64 << 20,
+    VISIT_WORK = 64,
 };
 
 static struct h2_stream *h2_conn_find(struct h2_conn *c, int32_t id)
@@ -30,6 +30,14 @@ static struct h2_stream *h2_conn_find(struct h2_conn *c, int32_t id)
     return c->current;
 }
 
+/* The step that crosses the limit is still allowed, however large it is. */
+static bool h2_conn_may_work(struct h2_conn *c, uint64_t work)
+{
+    bool may = c->read_work <= READ_WORK_MAX;
+    c->read_work += work;
+    return may;
+}
+
 /* ---- events from nghttp2 ---- */
 
 static int on_begin_headers(nghttp2_session *ng, const nghttp2_frame *f,
@@ -37,6 +45,9 @@ static int on_begin_headers(nghttp2_session *ng, const nghttp2_frame *f,
 {
     struct h2_conn *c = ctx;
     int32_t id = f->hd.stream_id;
+    if (!h2_conn_may_work(c, c->head_bytes)) { /* of the previous block */
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    }
     c->head_bytes = 0;
     if (f->hd.type != NGHTTP2_HEADERS ||
         f->headers.cat != NGHTTP2_HCAT_REQUEST) {
@@ -115,8 +126,7 @@ static int on_frame_recv(nghttp2_session *ng, const nghttp2_frame *f, void *ctx)
 {
     struct h2_conn *c = ctx;
     if ((f->hd.type == NGHTTP2_SETTINGS || f->hd.type == NGHTTP2_GOAWAY) &&
-        ++c->scan_count > SCANS_FREE &&
-        (uint64_t)c->scan_count * c->table_count_peak > VISITS_MAX) {
+        !h2_conn_may_work(c, (uint64_t)c->table_count_peak * VISIT_WORK)) {
         return NGHTTP2_ERR_CALLBACK_FAILURE;
     }
     switch (f->hd.type) {
@@ -315,7 +325,7 @@ void h2_conn_free(struct h2_conn *c)
 
 int h2_conn_recv(struct h2_conn *c, struct slice data)
 {
-    c->scan_count = 0;
+    c->read_work = 0;
     ssize_t n = nghttp2_session_mem_recv(c->ng, data.data, data.size);
     h2_conn_notify(c);
     return n < 0 ? ERR_PROTOCOL : 0;

@@ -24,7 +24,7 @@ struct h2_conn {
     /* Streams that the peer has opened, including rejected ones whose reset has
      * not been sent. */
     uint32_t table_count, table_count_peak;
-    uint32_t scan_count;  /* SETTINGS and GOAWAY frames in the last read */
+    uint64_t read_work;   /* see READ_WORK_MAX */
     uint32_t early_count; /* streams with is_early */
     uint32_t sent_count;  /* see h2_conn_sent_count() */
     uint32_t head_bytes;  /* size of the header block that is being read */

@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
+#include "base/table.h"
 #include "net/net.h"
 
 enum {
@@ -28,10 +29,6 @@ enum {
 
 enum { NET_REASONS = 16 };
 
-/* The amount of waiting input selects a connection's line, unless its last read
- * was costly. */
-enum net_line { NET_LINE_SHORT, NET_LINE_LONG, NET_LINE_COSTLY, NET_LINES };
-
 struct loop {
     uv_loop_t uv;
     uv_check_t check;     /* after each poll: runs the pass */
@@ -42,11 +39,11 @@ struct loop {
     bool is_crowded;      /* see NET_READ_CROWDED */
     /* The sum that loop_count_request() has counted in this pass. */
     size_t read_bytes;
-    bool holds_requests;          /* see loop_hold_requests() */
-    uint64_t read_ms;             /* spent on reading requests in this pass */
-    struct list lines[NET_LINES]; /* see line.c */
-    uint32_t line_at;             /* the line that had the last turn */
-    size_t flushed_bytes;         /* output in this pass */
+    bool holds_requests; /* see loop_hold_requests() */
+    uint64_t read_ms;    /* spent on reading requests in this pass */
+    struct list lines;   /* see line.c; the first has the next turn */
+    struct table lines_by_client;
+    size_t flushed_bytes; /* output in this pass */
     /* The unsent output that all connections and joins keep. */
     size_t backlog_bytes;
     uint64_t pass_ns;     /* see loop_pass_ns(); 0: not read yet */
@@ -177,6 +174,7 @@ struct conn {
     struct list closed_link;
     struct list leave_link;
     struct list line_link;
+    uint64_t client; /* see conn_set_client() */
     /* The last read added this much to loop.read_bytes. */
     size_t last_read_bytes;
     bool was_slow;     /* handling the last read took long */
@@ -208,9 +206,10 @@ void net_conn_take_turn(struct conn *c);
 bool net_line_join(struct conn *c);
 /* Passes requests to the handler, and counts what they cost. */
 void net_line_deliver(struct conn *c, struct slice data);
-bool net_line_is_empty(const struct loop *l);
 /* Reads from the connections in line, until the pass has read enough. */
 void net_line_serve(struct loop *l);
+/* Call after all connections are freed. */
+void net_line_free_all(struct loop *l);
 void net_conn_reap(struct loop *l);
 void net_conn_free_all(struct loop *l);
 

@@ -3,9 +3,13 @@
  * read enough, connections wait in line. The poll reports sockets in the same
  * order each time, so the last ones would starve otherwise.
  *
- * There are three lines, which take turns, so that a short request does not
- * wait behind thousands of connections that each have a burst.
+ * Each client has its own lines, and all lines take turns, so a client with
+ * thousands of connections delays the others by only a few turns. A client has
+ * three lines, because many applications may share one user or address: a short
+ * request does not wait behind their bursts either.
  */
+#include <stdlib.h>
+
 #include "base/clock.h"
 #include "net/internal.h"
 
@@ -13,8 +17,18 @@ enum {
     SHORT_BYTES_MAX = 4 << 10,
     CHEAP_BYTES_MAX = 256 << 10,
     /* Time is limited too, because bytes do not show what every frame costs. */
-    CHEAP_MS_MAX = 20,
+    TURN_MS = 20,
     PASS_MS_MAX = 100,
+};
+
+enum net_line_kind { LINE_SHORT, LINE_LONG, LINE_COSTLY };
+
+/* A line whose connections have closed is freed at its next turn. */
+struct net_line {
+    struct list link; /* in loop.lines */
+    /* The hash stands for the client and the kind. */
+    struct table_link by_client;
+    struct list conns;
 };
 
 void loop_count_request(struct loop *l, size_t bytes)
@@ -32,7 +46,7 @@ void net_line_deliver(struct conn *c, struct slice data)
     c->handler->on_data(c->ctx, data);
     uint64_t took_ms = clock_rough_ms() - began_ms;
     l->read_ms += took_ms;
-    c->was_slow = took_ms > CHEAP_MS_MAX;
+    c->was_slow = took_ms > TURN_MS;
     c->last_read_bytes = l->read_bytes - bytes_before;
 }
 
@@ -46,11 +60,9 @@ bool loop_holds_requests(const struct loop *l)
     return l->holds_requests;
 }
 
-bool net_line_is_empty(const struct loop *l)
+void conn_set_client(struct conn *c, uint64_t client)
 {
-    return list_empty(&l->lines[NET_LINE_SHORT]) &&
-           list_empty(&l->lines[NET_LINE_LONG]) &&
-           list_empty(&l->lines[NET_LINE_COSTLY]);
+    c->client = client;
 }
 
 static bool net_line_may_read(const struct loop *l)
@@ -59,40 +71,83 @@ static bool net_line_may_read(const struct loop *l)
            l->read_ms < PASS_MS_MAX;
 }
 
-static enum net_line net_line_of(const struct conn *c)
+static enum net_line_kind net_line_kind_of(const struct conn *c)
 {
     if (c->was_slow || c->last_read_bytes > CHEAP_BYTES_MAX) {
-        return NET_LINE_COSTLY;
+        return LINE_COSTLY;
     }
-    return net_conn_received_bytes(c) <= SHORT_BYTES_MAX ? NET_LINE_SHORT
-                                                         : NET_LINE_LONG;
+    return net_conn_received_bytes(c) <= SHORT_BYTES_MAX ? LINE_SHORT
+                                                         : LINE_LONG;
+}
+
+static struct net_line *net_line_of(const struct conn *c)
+{
+    struct loop *l = c->loop;
+    uint64_t hash = table_hash_u64(c->client, net_line_kind_of(c));
+    struct table_link *found = table_find(&l->lines_by_client, hash);
+    if (found) {
+        return container_of(found, struct net_line, by_client);
+    }
+    struct net_line *line = mem_alloc(sizeof *line);
+    list_init(&line->conns);
+    list_append(&l->lines, &line->link);
+    table_add(&l->lines_by_client, &line->by_client, hash);
+    return line;
+}
+
+static void net_line_free(struct loop *l, struct net_line *line)
+{
+    table_remove(&l->lines_by_client, &line->by_client);
+    list_remove(&line->link);
+    free(line);
 }
 
 bool net_line_join(struct conn *c)
 {
     struct loop *l = c->loop;
     if (c->state != CONN_OPEN || !c->handler->has_requests ||
-        (net_line_may_read(l) && net_line_is_empty(l))) {
+        (net_line_may_read(l) && list_empty(&l->lines))) {
         return false;
     }
     if (list_empty(&c->line_link)) {
-        list_append(&l->lines[net_line_of(c)], &c->line_link);
+        list_append(&net_line_of(c)->conns, &c->line_link);
     }
     return true;
 }
 
+/* A turn is many cheap reads, or one costly read. */
+static void net_line_take_turn(struct loop *l, struct net_line *line)
+{
+    size_t end_bytes = l->read_bytes + NET_READ_PASS_BYTES;
+    uint64_t end_ms = l->read_ms + TURN_MS;
+    while (!list_empty(&line->conns) && net_line_may_read(l) &&
+           l->read_bytes < end_bytes && l->read_ms < end_ms) {
+        struct conn *c = container_of(line->conns.next, struct conn, line_link);
+        list_remove(&c->line_link);
+        net_conn_take_turn(c);
+    }
+}
+
 void net_line_serve(struct loop *l)
 {
-    while (!net_line_is_empty(l) && net_line_may_read(l)) {
-        l->line_at = (l->line_at + 1) % NET_LINES;
-        struct list *line = &l->lines[l->line_at];
-        /* A turn is many cheap reads, or one costly read. */
-        size_t end = l->read_bytes + NET_READ_PASS_BYTES;
-        while (!list_empty(line) && net_line_may_read(l) &&
-               l->read_bytes < end) {
-            struct conn *c = container_of(line->next, struct conn, line_link);
-            list_remove(&c->line_link);
-            net_conn_take_turn(c);
+    while (!list_empty(&l->lines) && net_line_may_read(l)) {
+        struct net_line *line =
+            container_of(l->lines.next, struct net_line, link);
+        net_line_take_turn(l, line);
+        if (list_empty(&line->conns)) {
+            net_line_free(l, line);
+        } else {
+            list_remove(&line->link);
+            list_append(&l->lines, &line->link);
         }
     }
+}
+
+void net_line_free_all(struct loop *l)
+{
+    list_each(it, next, &l->lines)
+    {
+        net_line_free(l, container_of(it, struct net_line, link));
+    }
+    table_release(&l->lines_by_client);
 }

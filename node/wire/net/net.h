@@ -158,6 +158,9 @@ void loop_hold_requests(struct loop *l, bool holds);
 bool loop_holds_requests(const struct loop *l);
 /* From now on, reads as few requests at a time as a busy loop does. */
 void conn_read_little(struct conn *c);
+/* While not all requests can be read, clients take turns. `client` is only
+ * compared, and is 0 at first. */
+void conn_set_client(struct conn *c, uint64_t client);
 
 /* NULL: stops reading; no handler is called when the connection closes. */
 void conn_set_handler(struct conn *c, const struct conn_handler *h, void *ctx);

@@ -95,6 +95,10 @@ void loop_hold_requests(struct loop *l, bool holds)
 {
 }
 
+void conn_set_client(struct conn *c, uint64_t client)
+{
+}
+
 void conn_read_little(struct conn *c)
 {
 }

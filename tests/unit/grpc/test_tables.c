@@ -18,49 +18,60 @@ static void drop_data(void *ctx, struct slice data)
 {
 }
 
-/* Makes a burst of calls on a new connection, and leaves it open. Returns
- * whether the server has kept it. */
-static bool burst_is_accepted(struct fixture *f, const void *owner)
+static void log_in_as(struct fixture *f, const void *owner)
+{
+    struct exchange x;
+    next_owner = owner;
+    if (owner) {
+        begin(f, &x, "/t.T/Custom");
+        message(&x, 0, "m", 1);
+        done(&x);
+        run(f);
+        expect_echo(&x, "m", 1);
+    }
+}
+
+/* Makes a burst of calls on a new connection, and leaves it open. Returns the
+ * number of such connections that the server has kept. */
+static uint64_t burst_between(struct fixture *f, const void *owner_before,
+                              const void *owner_after)
 {
     static const struct conn_handler idle = {.on_data = drop_data};
-    struct exchange *x = calloc(BURST + 1, sizeof *x);
-    next_owner = owner;
-    begin(f, &x[BURST], "/t.T/Custom");
-    message(&x[BURST], 0, "m", 1);
-    done(&x[BURST]);
-    run(f);
-    expect_echo(&x[BURST], "m", 1);
+    struct exchange *x = calloc(BURST, sizeof *x);
+    struct grpc_server_stats stats;
+    log_in_as(f, owner_before);
     for (int i = 0; i < BURST; i++) {
         begin(f, &x[i], "/t.T/Chat");
     }
     done(&x[BURST - 1]);
     WAIT_FOR(f, x[BURST - 1].closed);
-    bool is_kept = !f->lost;
-    if (is_kept) {
-        for (int i = 0; i < BURST - 1; i++) {
-            h2_stream_reset(&x[i].h2, NGHTTP2_CANCEL);
-        }
-        run(f);
-        spin(f);
-        h2_conn_free(f->h2);
-        conn_set_handler(f->conn, &idle, NULL);
-        f->conn = NULL;
+    assert_false(f->lost);
+    for (int i = 0; i < BURST - 1; i++) {
+        h2_stream_reset(&x[i].h2, NGHTTP2_CANCEL);
     }
+    run(f);
+    log_in_as(f, owner_after);
+    spin(f);
+    grpc_server_get_stats(f->server, &stats);
+    h2_conn_free(f->h2);
+    conn_set_handler(f->conn, &idle, NULL);
+    f->conn = NULL;
     free(x);
     connect_bare(f);
-    return is_kept;
+    return stats.connection_count;
 }
 
 static void each_client_has_its_own_limit(void **state)
 {
-    struct fixture *f = *state;
-    static const char greedy, quiet;
-    const void *const owners[] = {&greedy, NULL, &quiet};
+    static const char first, second, third;
+    const void *const owners[][2] = {
+        {&first, NULL}, {NULL, &second}, {&third, NULL}, {NULL, NULL}};
     custom = set_owner;
     for (size_t i = 0; i < sizeof owners / sizeof *owners; i++) {
-        assert_true(burst_is_accepted(f, owners[i]));
-        assert_true(burst_is_accepted(f, owners[i]));
-        assert_false(burst_is_accepted(f, owners[i]));
+        for (size_t n = 1; n <= 4; n++) {
+            assert_int_equal(burst_between(*state, owners[i][0], owners[i][1]),
+                             2 * i + (n < 2 ? n : 2));
+        }
     }
     assert_int_equal(unread_total(server_unread), 0);
 }

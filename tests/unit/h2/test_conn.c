@@ -468,6 +468,30 @@ static void frames_that_visit_all_streams_have_a_limit(void **state)
     }
 }
 
+/* HPACK repeats each header in one byte. */
+static void expanded_headers_have_a_limit_per_read(void **state)
+{
+    static uint8_t value[3000];
+    nghttp2_nv headers[22] = {NV(":method", "POST"), NV(":path", "/x")};
+    memset(value, 'x', sizeof value);
+    for (int i = 2; i < 22; i++) {
+        headers[i] = (nghttp2_nv){value, value, 1, sizeof value};
+    }
+    for (int count = 500; count <= 2000; count *= 4) {
+        struct end c, s;
+        leave_a_large_table(&c, &s, 0);
+        for (int i = 0; i < count; i++) {
+            h2_stream_request(&stream_new(&c)->h2, c.s, headers, 22);
+        }
+        while (h2_conn_send(c.s, &c.wire, 64 << 10)) {
+        }
+        assert_int_equal(h2_conn_recv(s.s, buf_slice(&c.wire)),
+                         count == 500 ? 0 : ERR_PROTOCOL);
+        end_close(&c);
+        end_close(&s);
+    }
+}
+
 /* Common clients reset every call, so no limit may close the connection. */
 static void resets_are_no_crime(void **state)
 {
@@ -633,6 +657,7 @@ int main(void)
         cmocka_unit_test(long_answers_interleave),
         cmocka_unit_test(a_part_of_a_chunk_counts_as_reading),
         cmocka_unit_test(many_streams),
+        cmocka_unit_test(expanded_headers_have_a_limit_per_read),
         cmocka_unit_test(rejected_streams_count_toward_the_peak),
         cmocka_unit_test(frames_that_visit_all_streams_have_a_limit),
         cmocka_unit_test(resets_are_no_crime),

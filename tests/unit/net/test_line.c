@@ -82,6 +82,17 @@ static void costly_connections_take_turns(void **state)
     }
 }
 
+static void
+a_client_does_not_wait_behind_the_connections_of_another(void **state)
+{
+    conn_set_client(senders[0].conn, 1);
+    for (int pass = 0; pass < 4 * SENDERS; pass++) {
+        send_costly_requests(0);
+        reads_of_a_pass();
+    }
+    assert_true(senders[0].read_count >= 2 * SENDERS);
+}
+
 /* A slower machine reads even fewer in a pass. */
 static void reads_that_take_long_end_the_pass(void **state)
 {
@@ -126,6 +137,7 @@ int main(void)
     cmocka_unit_test_setup_teardown(name, line_set_up, line_tear_down)
     const struct CMUnitTest tests[] = {
         TEST(costly_connections_take_turns),
+        TEST(a_client_does_not_wait_behind_the_connections_of_another),
         TEST(reads_that_take_long_end_the_pass),
         TEST(a_short_request_passes_costly_connections),
         TEST(requests_of_broken_connections_are_dropped),
