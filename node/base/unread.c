@@ -51,9 +51,14 @@ bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
     if (c->critical && c->stalled > 1) {
         return 2 * sum >= all;
     }
-    return sum >= all && (c->stalled >= UNREAD_CHECKS_MAX ||
-                          c->critical > UNREAD_CHECKS_MAX ||
-                          c->slow >= UNREAD_SLOW_CHECKS_MAX);
+    /* Streams that wait for memory may raise the average of `queued` with
+     * events that they share, and are never closed for it. */
+    int64_t used = atomic_load(&u->used);
+    bool is_large = sum >= all || (used > u->max &&
+                                   (int64_t)c->reported_own * holders >= used);
+    return is_large && (c->stalled >= UNREAD_CHECKS_MAX ||
+                        c->critical > UNREAD_CHECKS_MAX ||
+                        c->slow >= UNREAD_SLOW_CHECKS_MAX);
 }
 
 void unread_log_closed(const struct unread *u, const char *client, size_t bytes)

@@ -4,6 +4,7 @@
  * plain socket. When one side does not read, reading from the other one stops:
  * at most conn_flush_bytes() and two reads are buffered for each direction.
  */
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -23,8 +24,9 @@ struct side {
     /* Only for a client of conn_decrypt(): */
     struct unread *limit;
     struct unread_conn unread;
-    struct timer *timer; /* runs while `unread` has bytes */
-    uint64_t queued;     /* all bytes that were ever added to `out` */
+    struct timer *timer; /* see net_join_count_unread() */
+    bool is_checking;
+    uint64_t queued; /* all bytes that were ever added to `out` */
 };
 
 struct join {
@@ -38,22 +40,37 @@ static size_t net_join_unsent(const struct side *s)
 
 static void net_join_count_unread(struct side *s)
 {
-    bool was_counted = s->unread.bytes != 0;
     s->unread.bytes = net_join_unsent(s);
     unread_report(s->limit, &s->unread);
-    if (s->unread.bytes == 0) {
+    bool must_check = s->unread.bytes || s->is_paused || s->conn == NULL;
+    if (!must_check) {
         timer_stop(s->timer);
-    } else if (!was_counted) {
+    } else if (!s->is_checking) {
         timer_start(s->timer, UNREAD_CHECK_MS, UNREAD_CHECK_MS);
     }
+    s->is_checking = must_check;
 }
 
-static void net_join_check_unread(void *ctx)
+/* A connection that is paused is not polled. */
+static bool net_join_has_hung_up(const struct side *s)
+{
+    return s->is_paused &&
+           poll(&(struct pollfd){s->conn->fd, POLLRDHUP}, 1, 0) > 0;
+}
+
+static void net_join_check_client(void *ctx)
 {
     struct side *s = ctx;
     net_join_count_unread(s);
-    if (!unread_has_room(s->limit) &&
-        unread_is_stalled(s->limit, &s->unread, s->queued - s->unread.bytes)) {
+    if (s->conn == NULL) {
+        /* The server has had time for the client's last bytes. It may not read
+         * more until it has ended a response, which a watch never does. */
+        conn_close(s->other->conn, false);
+    } else if (net_join_has_hung_up(s)) {
+        conn_close(s->conn, false);
+    } else if (!unread_has_room(s->limit) &&
+               unread_is_stalled(s->limit, &s->unread,
+                                 s->queued - s->unread.bytes)) {
         unread_log_closed(s->limit, conn_remote(s->conn), s->unread.bytes);
         conn_close(s->conn, false);
     }
@@ -69,13 +86,13 @@ static void net_join_on_data(void *ctx, struct slice data)
     to->conn->loop->backlog_bytes += data.size;
     conn_want_flush(to->conn);
     to->queued += data.size;
-    if (to->limit) {
-        net_join_count_unread(to);
-    }
     if (net_join_unsent(to) >
         (unread_has_room(to->limit) ? conn_flush_bytes(to->conn) : 0)) {
         s->is_paused = true;
         conn_pause(s->conn, true);
+    }
+    if (to->timer || s->timer) {
+        net_join_count_unread(to->timer ? to : s);
     }
 }
 
@@ -109,14 +126,14 @@ static void net_join_on_closed(void *ctx, int err)
     struct side *s = ctx, *other = s->other;
     net_join_release_out(s);
     s->conn = NULL;
-    if (s->limit) {
+    if (s->timer) {
         net_join_count_unread(s);
-        timer_free(s->timer);
     }
     if (other->conn) {
         conn_want_flush(other->conn);
     } else {
         struct side *first = s < other ? s : other;
+        timer_free(first->timer);
         free(container_of(first, struct join, sides[0]));
     }
 }
@@ -163,10 +180,8 @@ struct conn *conn_decrypt(struct conn *c, struct unread *u)
         return NULL;
     }
     struct side *client = &net_join_new(c, inner)->sides[0];
-    if (u) {
-        client->limit = u;
-        client->timer = timer_new(c->loop, net_join_check_unread, client);
-    }
+    client->limit = u;
+    client->timer = timer_new(c->loop, net_join_check_client, client);
     setsockopt(fds[1], SOL_SOCKET, SO_SNDBUF, &(int){PAIR_BYTES}, sizeof(int));
     struct conn *plain = net_conn_new(c->loop, fds[1]);
     if (plain == NULL) {

@@ -197,7 +197,8 @@ struct conn *conn_adopt(struct loop *l, int fd);
 int conn_detach_fd(struct conn *c);
 /* Returns a connection without TLS that carries the plain bytes of `c`: `c`
  * itself, or one end of a socket pair. NULL: out of file descriptors; `c` is
- * closed. Output that the client has not read counts in `u`, which may be
+ * closed. Once `c` has closed, the pair soon does too, even if its last bytes
+ * are unread. Output that the client has not read counts in `u`, which may be
  * NULL. */
 struct conn *conn_decrypt(struct conn *c, struct unread *u);
 /* Moves a connection to another loop, whose thread then calls `arrived`. If

@@ -59,6 +59,20 @@ static void stalled(void **state)
     }
 }
 
+static void shared_events_do_not_hide_a_stalled_connection(void **state)
+{
+    struct unread u = {.max = MAX};
+    struct unread_conn own[2] = {{.bytes = MAX}, {.bytes = MAX}};
+    struct unread_conn waiting = {.bytes = 4 * MAX, .shared = 4 * MAX};
+    unread_report(&u, &own[0]);
+    unread_report(&u, &own[1]);
+    unread_report(&u, &waiting);
+    for (int i = 1; i <= UNREAD_CHECKS_MAX; i++) {
+        assert_int_equal(unread_is_stalled(&u, &own[0], 0),
+                         i == UNREAD_CHECKS_MAX);
+    }
+}
+
 /* Returns the number of checks until the connection is closed; 0: never. */
 static int checks_until_closed(uint64_t bytes_per_check, bool do_others_wait)
 {
@@ -125,6 +139,7 @@ int main(void)
         cmocka_unit_test(limits),
         cmocka_unit_test(reports),
         cmocka_unit_test(stalled),
+        cmocka_unit_test(shared_events_do_not_hide_a_stalled_connection),
         cmocka_unit_test(a_slow_reader_is_closed_only_while_others_wait),
         cmocka_unit_test(other_memory_counts_for_the_total),
         cmocka_unit_test(follows_memory),

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -307,6 +308,31 @@ static void test_an_end_right_behind_bytes_is_seen(void **state)
     assert_int_equal(far.heard, 2);
 }
 
+/* The server reads nothing while it streams a response, so pipelined requests
+ * fill every buffer. */
+static void test_a_server_that_does_not_read_sees_its_client_leave(void **state)
+{
+    const struct linger reset = {.l_onoff = 1};
+    connect_both();
+    int plain = conn_detach_fd(conn_decrypt(far.conn, NULL));
+    near.to_send = MUCH;
+    conn_want_flush(near.conn);
+    while (!far.conn->is_paused) {
+        uv_run(loop_uv(loop), UV_RUN_ONCE);
+    }
+    for (int i = 0; i < 100; i++) {
+        uv_run(loop_uv(loop), UV_RUN_NOWAIT);
+    }
+    setsockopt(near.conn->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+    conn_close(near.conn, false);
+    uint64_t end_ms = loop_clock_ms(loop) + HANG_MS;
+    while (poll(&(struct pollfd){plain, POLLRDHUP}, 1, 1) == 0) {
+        uv_run(loop_uv(loop), UV_RUN_NOWAIT);
+        assert_true(loop_clock_ms(loop) < end_ms);
+    }
+    close(plain);
+}
+
 /* No later byte arrives to reveal those that a session has read ahead. */
 static void test_no_record_stays_in_the_session(void **state)
 {
@@ -446,6 +472,7 @@ int main(void)
         TEST(test_a_port_may_take_both),
         TEST(test_a_port_agrees_on_what_it_speaks),
         TEST(test_an_end_right_behind_bytes_is_seen),
+        TEST(test_a_server_that_does_not_read_sees_its_client_leave),
         TEST(test_no_record_stays_in_the_session),
         TEST(test_bytes_before_a_reset_are_heard),
         TEST(test_the_end_waits_for_the_socket),
