@@ -64,11 +64,14 @@ void admin_daemon_wake(struct admin_daemon *d)
 
 /* ---- connections ---- */
 
+/* A connection with TLS needs half as much memory again. */
 static bool admin_port_has_room(const struct admin_port *port)
 {
     const struct admin *a = port->admin;
     uint32_t http2 = port->is_metrics_only ? 0 : a->http2_count;
     return port->connections + http2 < a->connections_max &&
+           port->connections + port->tls_count / 2 + http2 <
+               a->config.memory_bytes / ADMIN_MEMORY_PER_CONNECTION &&
            port->files < port->files_max;
 }
 
@@ -85,14 +88,15 @@ static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,
     struct admin_link *link = *context;
     int step = is_new ? 1 : -1;
     link->daemon->connections += step;
-    /* The buffers of TLS take about as much as the head. */
+    /* The buffers of TLS take about twice as much as the head. */
     unread_count_others(port->admin->config.unread,
-                        step * (link->is_tls ? 2 : 1) * ADMIN_HEAD_BYTES);
+                        step * (link->is_tls ? 3 : 1) * ADMIN_HEAD_BYTES);
     if (link->is_spare) {
         port->spares += step;
         list_remove(&link->in_spares);
     } else {
         port->connections += step;
+        port->tls_count += step * link->is_tls;
         port->files += step * (link->is_tls ? TLS_FILES : 1);
     }
     if (!is_new) {

@@ -25,6 +25,7 @@ struct admin_port {
     bool is_metrics_only;
     /* Connections within the limit, and their files. */
     uint32_t connections;
+    uint32_t tls_count; /* those of them with TLS */
     uint64_t files;
     uint64_t files_max; /* three quarters of the limit of open files */
     /* Later daemons may have this many connections for large heads. */

@@ -2,6 +2,7 @@
 #ifndef GATEWAY_INTERNAL_H
 #define GATEWAY_INTERNAL_H
 
+#include "base/rota.h"
 #include "gateway.h"
 #include "pbjson/pbjson.h"
 
@@ -11,7 +12,6 @@ enum {
     /* Limit for the JSON of one response: base64 of the largest message, and
      * field names. */
     GATEWAY_JSON_BYTES_MAX = INT32_MAX,
-    GATEWAY_TURN_QUEUES = 64,
 };
 
 /* A header without which nginx collects the parts of a stream. */
@@ -52,8 +52,7 @@ struct gateway_key;
 
 /* Calls whose bodies wait to be converted. */
 struct gateway_turns {
-    struct list queues[GATEWAY_TURN_QUEUES];
-    uint32_t next; /* the queue whose turn it is, modulo their number */
+    struct rota queues;
     uint32_t waiting_count;
     size_t spent_bytes;  /* converted in this pass */
     struct timer *timer; /* fires in the next pass */
@@ -85,7 +84,7 @@ struct gateway_call {
     bool has_body_ended; /* the body may still await conversion */
     bool is_body_complete;
     struct list in_turns;
-    struct list *queue; /* the client's queue; NULL: not chosen yet */
+    uint64_t client; /* gateway_hash_client(); 0: not computed yet */
     /* A stream has offered `pass_bytes` in the pass that began at `pass_ns`. */
     uint64_t pass_ns, pass_bytes;
     int open_watches;  /* /v3/watch: created and not canceled */

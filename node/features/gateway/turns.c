@@ -50,12 +50,6 @@ uint64_t gateway_hash_client(const struct gateway_call *c)
     return table_hash(user.size ? user : address);
 }
 
-static struct list *gateway_turns_queue_of(const struct gateway_call *c)
-{
-    uint64_t hash = gateway_hash_client(c);
-    return &c->gateway->turns.queues[hash % GATEWAY_TURN_QUEUES];
-}
-
 static void gateway_turns_hold(const struct gateway_call *c, bool is_held)
 {
     if (c->handler->hold) {
@@ -68,15 +62,12 @@ static void gateway_turns_on_pass(void *ctx)
     struct gateway_turns *t = ctx;
     t->spent_bytes = 0;
     while (t->waiting_count && t->spent_bytes < PASS_BYTES) {
-        struct list *queue = &t->queues[t->next++ % GATEWAY_TURN_QUEUES];
-        if (!list_empty(queue)) {
-            struct gateway_call *c =
-                container_of(queue->next, struct gateway_call, in_turns);
-            t->spent_bytes += c->body.size;
-            gateway_turns_leave(c);
-            gateway_turns_hold(c, false);
-            gateway_convert(c);
-        }
+        struct gateway_call *c = container_of(rota_next(&t->queues)->next,
+                                              struct gateway_call, in_turns);
+        t->spent_bytes += c->body.size;
+        gateway_turns_leave(c);
+        gateway_turns_hold(c, false);
+        gateway_convert(c);
     }
     if (t->spent_bytes) {
         timer_start(t->timer, 0, 0);
@@ -97,8 +88,8 @@ static bool gateway_turns_is_free(struct gateway_call *c)
 void gateway_turns_wait(struct gateway_call *c)
 {
     struct gateway_turns *t = &c->gateway->turns;
-    c->queue = c->queue ? c->queue : gateway_turns_queue_of(c);
-    list_append(c->queue, &c->in_turns);
+    c->client = c->client ? c->client : gateway_hash_client(c);
+    rota_add(&t->queues, c->client, &c->in_turns);
     t->waiting_count++;
     timer_start(t->timer, 0, 0);
     gateway_turns_hold(c, true);
@@ -132,8 +123,6 @@ void gateway_turns_leave(struct gateway_call *c)
 
 void gateway_turns_init(struct gateway_turns *t, struct loop *l)
 {
-    for (int i = 0; i < GATEWAY_TURN_QUEUES; i++) {
-        list_init(&t->queues[i]);
-    }
+    rota_init(&t->queues);
     t->timer = timer_new(l, gateway_turns_on_pass, t);
 }

@@ -23,9 +23,17 @@ static size_t grpc_partial_limit(const struct grpc_server *s, size_t sixteenths)
     return s->partial_bytes_max + s->partial_bytes_max / 16 * sixteenths;
 }
 
+/* While the node's memory is full, the limit is halved. */
+static bool grpc_partial_exceeds(const struct grpc_server *s, size_t sixteenths)
+{
+    size_t limit = grpc_partial_limit(s, sixteenths);
+    return s->partial_bytes > limit / 2 &&
+           (s->partial_bytes > limit || unread_is_full(s->config.unread));
+}
+
 static bool grpc_partial_is_crowded(const struct grpc_server *s)
 {
-    return s->partial_bytes > grpc_partial_limit(s, 2);
+    return grpc_partial_exceeds(s, 2);
 }
 
 static bool grpc_partial_exceeds_grant(const struct grpc_server *s)
@@ -62,10 +70,10 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
         grpc_partial_exceeds_grant(s) && unread_is_full(s->config.unread)) {
         return false;
     }
-    size_t sixteenths = bytes <= TINY_BYTES                 ? 4
-                        : bytes <= GRPC_PARTIAL_SMALL_BYTES ? 3
-                                                            : 0;
-    return s->partial_bytes <= grpc_partial_limit(s, sixteenths);
+    if (bytes <= TINY_BYTES || more <= 0) {
+        return s->partial_bytes <= grpc_partial_limit(s, 4);
+    }
+    return !grpc_partial_exceeds(s, bytes <= GRPC_PARTIAL_SMALL_BYTES ? 3 : 0);
 }
 
 /* The next request to reject; NULL: none. `has_waited`: another request has

@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
-#include "base/table.h"
+#include "base/rota.h"
 #include "net/net.h"
 
 enum {
@@ -39,10 +39,9 @@ struct loop {
     bool is_crowded;      /* see NET_READ_CROWDED */
     /* The sum that loop_count_request() has counted in this pass. */
     size_t read_bytes;
-    bool holds_requests; /* see loop_hold_requests() */
-    uint64_t read_ms;    /* spent on reading requests in this pass */
-    struct list lines;   /* see line.c; the first has the next turn */
-    struct table lines_by_client;
+    bool holds_requests;  /* see loop_hold_requests() */
+    uint64_t read_ms;     /* spent on reading requests in this pass */
+    struct rota lines;    /* see line.c */
     size_t flushed_bytes; /* output in this pass */
     /* The unsent output that all connections and joins keep. */
     size_t backlog_bytes;
@@ -208,8 +207,6 @@ bool net_line_join(struct conn *c);
 void net_line_deliver(struct conn *c, struct slice data);
 /* Reads from the connections in line, until the pass has read enough. */
 void net_line_serve(struct loop *l);
-/* Call after all connections are freed. */
-void net_line_free_all(struct loop *l);
 void net_conn_reap(struct loop *l);
 void net_conn_free_all(struct loop *l);
 

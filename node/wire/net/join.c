@@ -161,8 +161,20 @@ void conn_join(struct conn *a, struct conn *b)
     net_join_new(a, b);
 }
 
+static uint64_t net_join_hash_address(const char *remote)
+{
+    const char *port = strrchr(remote, ':');
+    return table_hash(slice_of(remote, port ? (size_t)(port - remote) : 0));
+}
+
 struct conn *conn_decrypt(struct conn *c, struct unread *u)
 {
+    static const struct conn_handler requests = {.on_data = net_join_on_data,
+                                                 .on_flush = net_join_on_flush,
+                                                 .on_closed =
+                                                     net_join_on_closed,
+                                                 .has_requests = true,
+                                                 .forwards = true};
     int fds[2];
     if (!conn_is_tls(c)) {
         return c;
@@ -180,6 +192,8 @@ struct conn *conn_decrypt(struct conn *c, struct unread *u)
         return NULL;
     }
     struct side *client = &net_join_new(c, inner)->sides[0];
+    conn_set_handler(c, &requests, client);
+    conn_set_client(c, net_join_hash_address(conn_remote(c)));
     client->limit = u;
     client->timer = timer_new(c->loop, net_join_check_client, client);
     setsockopt(fds[1], SOL_SOCKET, SO_SNDBUF, &(int){PAIR_BYTES}, sizeof(int));

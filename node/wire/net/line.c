@@ -8,8 +8,6 @@
  * three lines, because many applications may share one user or address: a short
  * request does not wait behind their bursts either.
  */
-#include <stdlib.h>
-
 #include "base/clock.h"
 #include "net/internal.h"
 
@@ -22,14 +20,6 @@ enum {
 };
 
 enum net_line_kind { LINE_SHORT, LINE_LONG, LINE_COSTLY };
-
-/* A line whose connections have closed is freed at its next turn. */
-struct net_line {
-    struct list link; /* in loop.lines */
-    /* The hash stands for the client and the kind. */
-    struct table_link by_client;
-    struct list conns;
-};
 
 void loop_count_request(struct loop *l, size_t bytes)
 {
@@ -80,49 +70,28 @@ static enum net_line_kind net_line_kind_of(const struct conn *c)
                                                          : LINE_LONG;
 }
 
-static struct net_line *net_line_of(const struct conn *c)
-{
-    struct loop *l = c->loop;
-    uint64_t hash = table_hash_u64(c->client, net_line_kind_of(c));
-    struct table_link *found = table_find(&l->lines_by_client, hash);
-    if (found) {
-        return container_of(found, struct net_line, by_client);
-    }
-    struct net_line *line = mem_alloc(sizeof *line);
-    list_init(&line->conns);
-    list_append(&l->lines, &line->link);
-    table_add(&l->lines_by_client, &line->by_client, hash);
-    return line;
-}
-
-static void net_line_free(struct loop *l, struct net_line *line)
-{
-    table_remove(&l->lines_by_client, &line->by_client);
-    list_remove(&line->link);
-    free(line);
-}
-
 bool net_line_join(struct conn *c)
 {
     struct loop *l = c->loop;
     if (c->state != CONN_OPEN || !c->handler->has_requests ||
-        (net_line_may_read(l) && list_empty(&l->lines))) {
+        (net_line_may_read(l) && rota_is_idle(&l->lines))) {
         return false;
     }
     if (list_empty(&c->line_link)) {
-        list_append(&net_line_of(c)->conns, &c->line_link);
+        rota_add(&l->lines, table_hash_u64(c->client, net_line_kind_of(c)),
+                 &c->line_link);
     }
     return true;
 }
 
 /* A turn is many cheap reads, or one costly read. */
-static void net_line_take_turn(struct loop *l, struct net_line *line)
+static void net_line_take_turn(struct loop *l, struct list *line)
 {
     size_t end_bytes = l->read_bytes + NET_READ_PASS_BYTES;
     uint64_t end_ms = l->read_ms + TURN_MS;
-    while (!list_empty(&line->conns) && net_line_may_read(l) &&
+    while (!list_empty(line) && net_line_may_read(l) &&
            l->read_bytes < end_bytes && l->read_ms < end_ms) {
-        struct conn *c = container_of(line->conns.next, struct conn, line_link);
+        struct conn *c = container_of(line->next, struct conn, line_link);
         list_remove(&c->line_link);
         net_conn_take_turn(c);
     }
@@ -130,24 +99,9 @@ static void net_line_take_turn(struct loop *l, struct net_line *line)
 
 void net_line_serve(struct loop *l)
 {
-    while (!list_empty(&l->lines) && net_line_may_read(l)) {
-        struct net_line *line =
-            container_of(l->lines.next, struct net_line, link);
+    struct list *line;
+    while (!rota_is_idle(&l->lines) && net_line_may_read(l) &&
+           (line = rota_next(&l->lines))) {
         net_line_take_turn(l, line);
-        if (list_empty(&line->conns)) {
-            net_line_free(l, line);
-        } else {
-            list_remove(&line->link);
-            list_append(&l->lines, &line->link);
-        }
     }
-}
-
-void net_line_free_all(struct loop *l)
-{
-    list_each(it, next, &l->lines)
-    {
-        net_line_free(l, container_of(it, struct net_line, link));
-    }
-    table_release(&l->lines_by_client);
 }

@@ -326,6 +326,30 @@ static void short_of_memory_stale_large_requests_are_evicted(void **state)
     s->config.unread = before;
 }
 
+static void small_requests_get_half_while_the_memory_is_full(void **state)
+{
+    enum { SIZE = 50000, MOST = 100 };
+    struct grpc_server *s = ((struct fixture *)*state)->server;
+    struct unread *before = s->config.unread, u = {.max = MOST * SIZE / 2};
+    struct grpc_partial p[MOST + 1] = {0};
+    int count = 0;
+    s->config.unread = &u;
+    s->partial_bytes_max = MOST * SIZE;
+    unread_count_others(&u, 4 * u.max);
+    while (grpc_server_count_partial(s, &p[count], SIZE, evict_nothing)) {
+        assert_true(++count < MOST);
+    }
+    assert_in_range(count, MOST / 2, MOST * 5 / 8);
+    assert_true(grpc_server_count_partial(s, &p[MOST], 1000, evict_nothing));
+    grpc_partial_evict(s);
+    assert_true(!p[0].bytes && p[MOST].bytes);
+    assert_true(grpc_server_count_partial(s, &p[0], SIZE, evict_nothing));
+    for (int i = 0; i <= MOST; i++) {
+        grpc_server_count_partial(s, &p[i], 0, NULL);
+    }
+    s->config.unread = before;
+}
+
 static void tiny_requests_have_room_until_the_eviction_runs(void **state)
 {
     enum { SIZE = 20000, MOST = 200 };
@@ -554,6 +578,7 @@ int main(void)
         TEST(partial_messages_are_bounded),
         TEST(short_of_memory_stale_large_requests_are_evicted),
         TEST(tiny_requests_have_room_until_the_eviction_runs),
+        TEST(small_requests_get_half_while_the_memory_is_full),
         TEST(idle_streams_are_bounded),
         TEST(small_messages_have_a_reserve),
         TEST(calls_without_a_message_count_as_unfinished),
