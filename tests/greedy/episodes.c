@@ -441,7 +441,7 @@ uint64_t episode_run(const struct kind *k, uint64_t seed, struct rng *r)
                              .is_noise = PICK(r, 0, 1),
                              .is_leased = k->run == run_leases};
     draw_data_set(r, k->shape);
-    greedy.uses_tls = PICK(r, 0, 1);
+    greedy.uses_tls = PICK(&(struct rng){~seed}, 0, 0, 1);
     printf("episode %lu, %s: %lu keys padded by %lu + %lu, values of %lu%s%s\n",
            seed, k->name, data.count, data.shared_bytes, data.tail_bytes,
            data.value_bytes, data.is_noise ? ", noise" : "",

@@ -245,9 +245,10 @@ void grpc_back_end_calls(struct grpc_relay *r)
         struct grpc_call *c = r->ending;
         r->ending = c->next_free;
         grpc_call_end(c);
-        c->awaits_close = c->charge.bytes + c->charge.response_bytes >
-                              GRPC_LARGE_CHARGE_BYTES &&
-                          !c->is_closed;
+        bool is_large = c->charge.bytes + c->charge.response_bytes >
+                        GRPC_LARGE_CHARGE_BYTES;
+        c->awaits_close =
+            !c->is_closed && (is_large || c->io_front->has_many_unsent);
         if (!c->awaits_close) {
             grpc_call_unref(c);
         }

@@ -120,6 +120,7 @@ static void grpc_front_on_half_close(struct grpc_call *c)
  * other request for it is in flight. */
 static void grpc_front_on_end(struct grpc_call *c)
 {
+    grpc_front_of(c)->unsent_count -= c->is_unsent;
     if (!c->is_released || c->method->kind != GRPC_UNARY) {
         bool has_answer = c->method->kind == GRPC_UNARY;
         grpc_call_ref(c);
@@ -196,6 +197,8 @@ static void grpc_front_take_answer(struct relay_answer *a)
         grpc_call_close_conn(c);
     }
     if (a->is_finished) {
+        c->is_unsent = !c->has_ended;
+        grpc_front_of(c)->unsent_count += c->is_unsent;
         grpc_finish(c, a->code, a->text);
     }
     if (a->work) {
@@ -220,6 +223,9 @@ static void grpc_front_take_batch(struct relay_batch *answers)
 void grpc_front_take(struct grpc_front *f)
 {
     struct mail *l = mailbox_take(&f->answers);
+    /* The responses of earlier passes have had their chance to leave. */
+    atomic_store_explicit(&f->has_many_unsent, f->unsent_count > GRPC_FEW_CALLS,
+                          memory_order_relaxed);
     grpc_jobs_begin_burst(f);
     while (l) {
         struct relay_batch *b = (struct relay_batch *)l;

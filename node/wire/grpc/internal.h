@@ -30,7 +30,8 @@ enum {
     GRPC_ECHOED_BYTES_MAX = 128,
     GRPC_CONNECTION_BYTES = 10 << 10, /* the memory of an idle connection */
     /* With a larger charge, a call stays charged until its I/O thread has
-     * closed the stream, which costs one more message between the threads. */
+     * closed the stream, which costs one more message between the threads.
+     * All calls do while over GRPC_FEW_CALLS responses cannot be sent. */
     GRPC_LARGE_CHARGE_BYTES = 16 << 10,
     /* Once a thread has one call for so many bytes of the limit for incomplete
      * messages, a connection with GRPC_FEW_STREAMS streams can open no more. */
@@ -117,6 +118,7 @@ struct grpc_call {
     /* For the server's thread: the stream is closed; the call has ended, and is
      * kept until then. */
     bool is_closed, awaits_close;
+    bool is_unsent;     /* on an I/O thread: finished, but the stream is open */
     uint8_t must_yield; /* enum grpc_yield */
     /* Served by its I/O thread; see grpc_call_hand_over(). */
     bool was_handed_over;

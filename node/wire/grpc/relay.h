@@ -118,10 +118,12 @@ struct grpc_front {
     uint32_t closed_count;
     bool is_drained;
     bool has_state_changed; /* `closed_count` or `is_drained` has changed */
+    uint32_t unsent_count;  /* calls with `is_unsent` */
     uint64_t request_count; /* requests sent to the server's thread, ever */
 
     /* Requests that the server's thread has handled. */
     atomic_uint_least64_t handled_count;
+    atomic_bool has_many_unsent; /* see GRPC_LARGE_CHARGE_BYTES */
 
     /* Fields of the server's thread: */
     struct relay_batch *replies;    /* responses of this pass; NULL: none */

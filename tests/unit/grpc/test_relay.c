@@ -73,10 +73,40 @@ static void one_pass_receives_few_large_requests(void **state)
     assert_in_range(most_in_pass, 1, MESSAGES * 3 / 4);
 }
 
+/* A call is charged to its tenant while the server's thread keeps it. */
+static void many_unsent_responses_keep_their_calls(void **state)
+{
+    enum { ROUND = 200, MOST = 100 * ROUND };
+    static const uint8_t word[2000];
+    struct fixture *f = *state;
+    struct exchange *x = calloc(MOST, sizeof *x);
+    int sent = 0;
+    spin(f);
+    conn_pause(f->conn, true);
+    while (f->server->call_count < 2 * ROUND) {
+        assert_true(sent < MOST);
+        for (int i = 0; i < ROUND; i++, sent++) {
+            begin(f, &x[sent], "/t.T/Echo");
+            message(&x[sent], 0, word, sizeof word);
+            done(&x[sent]);
+        }
+        WAIT_FOR(f, f->messages == sent);
+        spin(f);
+    }
+    conn_pause(f->conn, false);
+    run(f);
+    WAIT_FOR(f, f->server->call_count == 0);
+    for (int i = 0; i < sent; i++) {
+        expect_echo(&x[i], word, sizeof word);
+    }
+    free(x);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(one_pass_receives_few_large_requests),
+        TEST(many_unsent_responses_keep_their_calls),
     };
     io_threads = 1;
     return cmocka_run_group_tests(tests, NULL, NULL);
