@@ -248,6 +248,7 @@ struct api_connection {
     struct api_tenant *tenant;
     uint64_t auth_revision;
     uint64_t token_hash;
+    bool is_shared; /* it has had several users */
 };
 
 static void api_connection_release(struct grpc_conn_state *state)
@@ -287,6 +288,7 @@ static struct api_tenant *api_tenant_identify(struct api *a,
     }
     atomic_fetch_add(&t->refs, 1);
     if (c) {
+        now.is_shared = c->is_shared || (c->tenant != t && c->tenant->is_user);
         api_tenant_unref(c->tenant);
     } else {
         c = mem_alloc(sizeof *c);
@@ -295,7 +297,8 @@ static struct api_tenant *api_tenant_identify(struct api *a,
     *c = now;
     c->base.release = api_connection_release;
     c->tenant = t;
-    grpc_call_set_conn_owner(call, t);
+    /* Shared connections have a common owner, which is no tenant. */
+    grpc_call_set_conn_owner(call, c->is_shared ? (const void *)a : t);
     return t;
 }
 

@@ -132,7 +132,8 @@ static void flood_put_single_key(size_t value_bytes)
 /* Returns the number of connections whose first response is a success. */
 static uint64_t flood(struct rng *r, enum protocol protocol)
 {
-    uint64_t most = protocol == HTTP1 ? 3900 : 1900; /* nearly the limits */
+    /* Nearly the limit of the user, or of the port. */
+    uint64_t most = protocol != HTTP1 ? 1900 : greedy.uses_tls ? 2600 : 3900;
     uint64_t count = PICK(r, 1, 8, 100, 600, most), succeeded = 0;
     /* One at a time, each connection gets all that a tenant may use. */
     bool takes_turns = PICK(r, 0, 0, 1);

@@ -38,6 +38,7 @@ struct websocket {
     bool is_body_over;
     bool is_paused;
     bool is_closing;
+    bool closes_when_sent;
 };
 
 static size_t websocket_unsent(const struct websocket *ws)
@@ -92,7 +93,13 @@ static void send_close(struct websocket *ws, uint16_t reason)
     uint8_t code[2];
     put_be16(code, reason);
     send_frame(ws, FRAME_OPCODE_CLOSE, slice_of(code, sizeof code));
-    websocket_close(ws);
+    if (reason != FRAME_CLOSE_NORMAL) {
+        websocket_close(ws);
+    } else if (!ws->is_closing) {
+        /* Draining gives up after seconds without progress, which is too soon
+         * for a slow reader of a large response. */
+        ws->is_closing = ws->closes_when_sent = true;
+    }
 }
 
 static void websocket_evict(struct grpc_partial *p)
@@ -237,6 +244,10 @@ static bool websocket_on_flush(void *ctx, struct buf *out)
     size_t most = conn_flush_bytes(ws->conn);
     struct slice rest = slice_from(buf_slice(&ws->out), ws->out_sent);
     size_t size = rest.size < most ? rest.size : most;
+    if (ws->closes_when_sent && size == 0) {
+        ws->closes_when_sent = false;
+        conn_close(ws->conn, true);
+    }
     buf_append(out, rest.data, size);
     ws->out_sent += size;
     /* Moving the rest after each flush would take quadratic time. */
@@ -258,7 +269,7 @@ static bool websocket_on_flush(void *ctx, struct buf *out)
         ws->is_paused = false;
         gateway_pause(ws->call, false);
     }
-    return ws->out.size > 0;
+    return ws->out.size > 0 || ws->closes_when_sent;
 }
 
 static void end_websocket(struct websocket *ws)

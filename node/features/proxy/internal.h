@@ -3,6 +3,7 @@
 #define PROXY_INTERNAL_H
 
 #include "base/err.h"
+#include "base/rota.h"
 #include "base/unread.h"
 #include "cache.h"
 #include "config.h"
@@ -63,7 +64,7 @@ struct proxy {
     struct upstream *upstream;
     struct grpc_server *grpc;
     struct unread unread; /* room.c has this and the following two */
-    struct list waiting;
+    struct rota waiting;
     struct timer *room;
     struct admin_http2 pages;
     struct grpc_method methods[PROXY_METHODS_MAX];

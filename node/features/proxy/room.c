@@ -1,7 +1,8 @@
 /*
  * Holds calls for keys back while unread responses exceed their limit
  * (base/unread.h). The size of a response is unknown until a member has sent
- * it, so each call counts as PROXY_RESPONSE_BYTES until it ends.
+ * it, so each call counts as PROXY_RESPONSE_BYTES until it ends. Clients take
+ * turns. The proxy does not know users, so a client is a token or an address.
  */
 #include "internal.h"
 
@@ -16,6 +17,25 @@ static bool proxy_room_is_for(const struct grpc_call *call)
     return strncmp(grpc_call_method(call)->path, keys, sizeof keys - 1) == 0;
 }
 
+static uint64_t proxy_room_client_of(const struct grpc_call *call)
+{
+    struct slice token = grpc_call_metadata(call, "token");
+    token = token.size ? token : grpc_call_metadata(call, "authorization");
+    return table_hash(token.size ? token : grpc_call_address(call));
+}
+
+/* Removes the call whose turn it is; NULL: none waits. */
+static struct grpc_call *proxy_room_next(struct proxy *p)
+{
+    struct list *queue = rota_next(&p->waiting);
+    if (queue == NULL) {
+        return NULL;
+    }
+    struct room_wait *w = container_of(queue->next, struct room_wait, link);
+    list_remove(&w->link);
+    return w->call;
+}
+
 static void proxy_room_take(struct proxy *p, struct grpc_call *call)
 {
     grpc_call_set_meter(call, p); /* marks the call as counted */
@@ -28,13 +48,13 @@ bool proxy_room_intercept(void *ctx, struct grpc_call *call)
     if (!proxy_room_is_for(call)) {
         return true;
     }
-    if (list_empty(&p->waiting) && unread_may_begin(&p->unread)) {
+    if (rota_is_idle(&p->waiting) && unread_may_begin(&p->unread)) {
         proxy_room_take(p, call);
         return true;
     }
     struct room_wait *w = arena_zalloc(grpc_call_arena(call), sizeof *w);
     w->call = grpc_call_ref(call);
-    list_append(&p->waiting, &w->link);
+    rota_add(&p->waiting, proxy_room_client_of(call), &w->link);
     grpc_call_hold(call);
     timer_start(p->room, UNREAD_RETRY_MS, 0);
     return true;
@@ -51,18 +71,15 @@ void proxy_room_release(struct proxy *p, struct grpc_call *call)
 static void proxy_room_retry(void *ctx)
 {
     struct proxy *p = ctx;
-    while (!list_empty(&p->waiting) && unread_may_begin(&p->unread)) {
-        struct room_wait *w =
-            container_of(p->waiting.next, struct room_wait, link);
-        struct grpc_call *call = w->call;
-        list_remove(&w->link);
+    struct grpc_call *call;
+    while (unread_may_begin(&p->unread) && (call = proxy_room_next(p))) {
         if (grpc_call_alive(call)) {
             proxy_room_take(p, call);
             grpc_call_resume(call);
         }
         grpc_call_unref(call);
     }
-    if (!list_empty(&p->waiting)) {
+    if (!rota_is_idle(&p->waiting)) {
         timer_start(p->room, UNREAD_RETRY_MS, 0);
     }
 }
@@ -70,17 +87,15 @@ static void proxy_room_retry(void *ctx)
 void proxy_room_open(struct proxy *p)
 {
     unread_init(&p->unread);
-    list_init(&p->waiting);
+    rota_init(&p->waiting);
     p->room = timer_new(p->loop, proxy_room_retry, p);
 }
 
 void proxy_room_close(struct proxy *p)
 {
-    while (!list_empty(&p->waiting)) {
-        struct room_wait *w =
-            container_of(p->waiting.next, struct room_wait, link);
-        list_remove(&w->link);
-        grpc_call_unref(w->call);
+    for (struct grpc_call *call; (call = proxy_room_next(p));) {
+        grpc_call_unref(call);
     }
+    rota_release(&p->waiting);
     timer_free(p->room);
 }

@@ -193,3 +193,13 @@ sys.stdout.buffer.write((b"\x89\xfd\0\0\0\0" + b"p" * 125) * 1000000)' >&"$WS"
     node_start 1
     wait_for 15 node_healthy 1
 }
+
+@test "a large response is complete although its client pauses" {
+    local i
+    head -c 1000000 /dev/zero | tr '\0' x >"$DIR/value"
+    for i in $(seq 12); do ctl put "paused/$i" <"$DIR/value" >/dev/null; done
+    ws_open /v3/kv/range
+    ws_frame 81 "{\"key\":\"$(b64 paused/)\",\"range_end\":\"$(b64 paused0)\"}"
+    sleep 9 # three times as long as a closing connection waits for progress
+    has "$(ws_rest | tail -c 100)" '"count":"12"'
+}
