@@ -64,7 +64,7 @@ void admin_daemon_wake(struct admin_daemon *d)
 
 /* ---- connections ---- */
 
-/* A connection with TLS needs half as much memory again. */
+/* A connection with TLS needs 50% more memory. */
 static bool admin_port_has_room(const struct admin_port *port)
 {
     const struct admin *a = port->admin;

@@ -1,8 +1,9 @@
 /*
  * Holds calls for keys back while unread responses exceed their limit
  * (base/unread.h). The size of a response is unknown until a member has sent
- * it, so each call counts as PROXY_RESPONSE_BYTES until it ends. Clients take
- * turns. The proxy does not know users, so a client is a token or an address.
+ * it, so each call counts as PROXY_RESPONSE_BYTES until it ends or has to wait
+ * for its client. Clients take turns. The proxy does not know users, so a
+ * client is a token or an address.
  */
 #include "internal.h"
 

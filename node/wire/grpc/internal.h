@@ -31,7 +31,7 @@ enum {
     GRPC_CONNECTION_BYTES = 10 << 10, /* the memory of an idle connection */
     /* With a larger charge, a call stays charged until its I/O thread has
      * closed the stream, which costs one more message between the threads.
-     * All calls do while over GRPC_FEW_CALLS responses cannot be sent. */
+     * So does every call while over GRPC_FEW_CALLS responses wait there. */
     GRPC_LARGE_CHARGE_BYTES = 16 << 10,
     /* Once a thread has one call for so many bytes of the limit for incomplete
      * messages, a connection with GRPC_FEW_STREAMS streams can open no more. */

@@ -24,7 +24,7 @@ struct side {
     /* Only for a client of conn_decrypt(): */
     struct unread *limit;
     struct unread_conn unread;
-    struct timer *timer; /* see net_join_count_unread() */
+    struct timer *timer; /* runs net_join_check_client() */
     bool is_checking;
     uint64_t queued; /* all bytes that were ever added to `out` */
 };
