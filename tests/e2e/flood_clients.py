@@ -11,6 +11,7 @@
     flood_clients.py logins PORT COUNT
     flood_clients.py waits PORT COUNT COMMAND...
     flood_clients.py repeats PORT COUNT METHOD TARGET
+    flood_clients.py streams PORT COUNT COMMAND...
 
 pings sends 1 MB of pings on each websocket, and reads nothing.
 events opens event streams for /kv/a/, runs the command, and reads until each stream has had an
@@ -24,6 +25,8 @@ logins sends wrong passwords for root, and prints the first status other than 40
 upgrades opens websockets with long URLs, and prints how many were accepted.
 waits waits for a key with requests that have large bodies, and then runs the command.
 repeats sends one request on each connection, and prints the status of each response.
+streams opens 50 RangeStreams for the prefix a/ on each connection, grants no window, and then
+runs the command.
 """
 import base64
 import contextlib
@@ -142,6 +145,20 @@ def cancels(port, count, target, fields):
         assert ping(connection), "the node has closed the connection"
 
 
+def streams(port, count, *command):
+    # HPACK: POST, http, an authority, the path, and the content type.
+    path, kind = b"/etcdserverpb.KV/RangeStream", b"application/grpc"
+    head = b"\x83\x86\x01\x01h\x04" + bytes([len(path)]) + path + b"\x0f\x10" + bytes([len(kind)]) + kind
+    message = b"\0\0\0\0\x08\n\x02a/\x12\x02a0"
+    opening = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, b"\0\x04\0\0\0\0")
+    calls = b"".join(frame(1, 4, stream, head) + frame(0, 1, stream, message) for stream in range(1, 100, 2))
+    connections = [connect(port, "") for _ in range(int(count))]
+    for connection in connections:
+        connection.sendall(opening + calls)
+        ping(connection)
+    subprocess.run(command, check=True)
+
+
 def pages(port, count, target):
     # HPACK: GET, https, an authority, the path, and a header of 127 + 26 * 128 bytes.
     head = b"\x82\x87\x01\x01h\x04" + bytes([len(target)]) + target.encode()
@@ -222,5 +239,5 @@ def repeats(port, count, method, target):
 
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-KINDS = (pings, events, heads, cancels, pages, unread, uploads, upgrades, logins, waits, repeats)
+KINDS = (pings, events, heads, cancels, pages, unread, uploads, upgrades, logins, waits, repeats, streams)
 {kind.__name__: kind for kind in KINDS}[sys.argv[1]](*sys.argv[2:])
