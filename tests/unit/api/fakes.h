@@ -156,6 +156,9 @@ struct grpc_conn_state **grpc_call_conn_state(const struct grpc_call *c)
 {
     return c->conn;
 }
+void grpc_call_set_conn_owner(const struct grpc_call *c, const void *owner)
+{
+}
 void grpc_call_close_conn(struct grpc_call *c)
 {
     c->closes_conn = true;
