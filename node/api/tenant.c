@@ -248,7 +248,7 @@ struct api_connection {
     struct api_tenant *tenant;
     uint64_t auth_revision;
     uint64_t token_hash;
-    bool is_shared; /* it has had several users */
+    bool is_shared; /* The connection has had several users. */
 };
 
 static void api_connection_release(struct grpc_conn_state *state)

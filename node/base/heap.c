@@ -69,8 +69,8 @@ void heap_count(size_t size)
     unchecked_bytes = 0;
     uint64_t resident = heap_resident_bytes();
     uint64_t lowest = atomic_load(&lowest_bytes);
-    /* The budgets of unread.h end at 5/8, so this much includes freed memory.
-     */
+    /* The budgets of unread.h end at 5/8 of the memory, so a process above 3/4
+     * probably holds freed memory. */
     if (resident + size > memory_bytes / 4 * 3 &&
         resident + size > lowest + memory_bytes / GROWTH_DIVISOR) {
         heap_trim();

@@ -12,7 +12,8 @@ enum {
     FLOOD_BYTES_MAX = 1000 << 20,
     SCRIPT_BYTES_MAX = 16 << 20,
     FLOOD_MS = 2000,
-    TURN_MS = 15, /* of one connection */
+    /* When connections take turns, each one sends for this long. */
+    TURN_MS = 15,
     TURNS_MAX = 600,
     IDLE_MS = 700,
     PART_BYTES = 64 << 10,
@@ -130,9 +131,9 @@ static void flood_put_single_key(size_t value_bytes)
 }
 
 /* Returns the number of connections whose first response is a success. */
-static uint64_t flood(struct rng *r, enum protocol protocol)
+static uint64_t flood_with_protocol(struct rng *r, enum protocol protocol)
 {
-    /* Nearly the limit of the user, or of the port. */
+    /* These counts are just below the connection limit of the user or port. */
     uint64_t most = protocol != HTTP1 ? 1900 : greedy.uses_tls ? 2600 : 3900;
     uint64_t count = PICK(r, 1, 8, 100, 600, most), succeeded = 0;
     /* One at a time, each connection gets all that a tenant may use. */
@@ -167,15 +168,15 @@ static uint64_t flood(struct rng *r, enum protocol protocol)
 
 uint64_t flood_with_http1(struct rng *r)
 {
-    return flood(r, HTTP1);
+    return flood_with_protocol(r, HTTP1);
 }
 
 uint64_t flood_with_http2(struct rng *r)
 {
-    return flood(r, HTTP2);
+    return flood_with_protocol(r, HTTP2);
 }
 
 uint64_t flood_with_websockets(struct rng *r)
 {
-    return flood(r, WEBSOCKET);
+    return flood_with_protocol(r, WEBSOCKET);
 }

@@ -105,7 +105,8 @@ static void proxy_forward_on_message(void *ctx, struct slice answer)
     }
     if (grpc_call_method(f->call)->kind != GRPC_UNARY && !f->is_paused &&
         grpc_call_queued(f->call) > PROXY_STREAM_QUEUE_BYTES) {
-        /* Its responses now count as unread, which can close the connection. */
+        /* The stream's queued responses count as unread, so the stream needs no
+         * reservation. */
         proxy_room_release(f->proxy, f->call);
         f->is_paused = true;
         upstream_pause(f->up, true);

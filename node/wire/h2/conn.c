@@ -45,7 +45,8 @@ static int on_begin_headers(nghttp2_session *ng, const nghttp2_frame *f,
 {
     struct h2_conn *c = ctx;
     int32_t id = f->hd.stream_id;
-    if (!h2_conn_may_work(c, c->head_bytes)) { /* of the previous block */
+    /* `head_bytes` is still the size of the previous header block. */
+    if (!h2_conn_may_work(c, c->head_bytes)) {
         return NGHTTP2_ERR_CALLBACK_FAILURE;
     }
     c->head_bytes = 0;

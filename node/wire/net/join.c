@@ -63,8 +63,8 @@ static void net_join_check_client(void *ctx)
     struct side *s = ctx;
     net_join_count_unread(s);
     if (s->conn == NULL) {
-        /* The server has had time for the client's last bytes. It may not read
-         * more until it has ended a response, which a watch never does. */
+        /* The server has had time to read the client's last bytes. The server
+         * may not read more until its response ends, and a watch never ends. */
         conn_close(s->other->conn, false);
     } else if (net_join_has_hung_up(s)) {
         conn_close(s->conn, false);

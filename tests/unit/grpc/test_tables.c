@@ -14,7 +14,7 @@ static void set_owner(struct grpc_call *c, struct slice m)
     m_echo(c, m);
 }
 
-static void drop_data(void *ctx, struct slice data)
+static void idle_connection_on_data(void *ctx, struct slice data)
 {
 }
 
@@ -36,7 +36,8 @@ static void log_in_as(struct fixture *f, const void *owner)
 static uint64_t burst_between(struct fixture *f, const void *owner_before,
                               const void *owner_after)
 {
-    static const struct conn_handler idle = {.on_data = drop_data};
+    static const struct conn_handler idle = {.on_data =
+                                                 idle_connection_on_data};
     struct exchange *x = calloc(BURST, sizeof *x);
     struct grpc_server_stats stats;
     log_in_as(f, owner_before);
