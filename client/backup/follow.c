@@ -4,6 +4,7 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "history.h"
@@ -62,7 +63,7 @@ static void follow_begin_chain(struct follow *f, const struct recovery_point *p)
     f->has_chain = true;
     times_release(&f->arrivals);
     if (p->revision > 0) {
-        times_add(&f->arrivals, p->revision, 0, time(NULL));
+        times_add(&f->arrivals, p->revision, 0, clock_unix_s());
     }
 }
 
@@ -167,7 +168,8 @@ static bool follow_on_event(void *ctx, const Pb__Event *event)
     struct follow *f = ctx;
     change_writer_take(&f->writer, event);
     if (f->writer.newest > times_revision(&f->arrivals)) {
-        times_add(&f->arrivals, f->writer.newest, f->writer.until, time(NULL));
+        times_add(&f->arrivals, f->writer.newest, f->writer.until,
+                  clock_unix_s());
     }
     return !change_writer_are_many(&f->writer);
 }

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/mem.h"
@@ -126,7 +127,7 @@ static void leftovers_visit_notes(struct repository *d)
             fstat(fd, &st) == 0) {
             bool is_done = leftovers_read_note(d, fd, &b)
                                ? leftovers_remove(d, b.name, 0)
-                               : st.st_mtime < time(NULL) - NOTE_MAX_S;
+                               : st.st_mtime < clock_unix_s() - NOTE_MAX_S;
             if (is_done) {
                 unlinkat(dirfd(dir), e->d_name, 0);
             }
@@ -177,7 +178,7 @@ void leftovers_begin(struct leftovers_note *n, struct repository *d,
 {
     *n = (struct leftovers_note){.repository = d, .name = name, .fd = -1};
     leftovers_hurry(d, true);
-    leftovers_remove(d, NULL, time(NULL) - ABANDONED_S);
+    leftovers_remove(d, NULL, clock_unix_s() - ABANDONED_S);
     if (d->driver->abort_uploads) {
         leftovers_visit_notes(d);
         leftovers_write_note(n);

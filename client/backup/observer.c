@@ -1,4 +1,5 @@
 #include "observer.h"
+#include "base/clock.h"
 
 enum {
     PAUSE_S_MIN = 2,
@@ -88,7 +89,7 @@ static int observer_read_hash(struct observer *o, struct observation *now,
 int observer_step(struct observer *o, struct buf *why)
 {
     static const struct observation none;
-    struct observation now = {.time_s = time(NULL)};
+    struct observation now = {.time_s = clock_unix_s()};
     bool have_leases_changed = false;
     o->hash_wait_s -= o->pause_s;
     pthread_mutex_lock(&o->lock);

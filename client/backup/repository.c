@@ -7,6 +7,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/mem.h"
@@ -150,7 +151,7 @@ static void repository_add_file(void *ctx, const struct repository_file *f)
     if (repository_parse_name(f->name, &b)) {
         b.size = f->size;
         bool is_late = f->stored && f->stored < b.time;
-        bool is_unknown = !f->stored && b.time > time(NULL);
+        bool is_unknown = !f->stored && b.time > clock_unix_s();
         b.made = is_late ? f->stored : is_unknown ? 0 : b.time;
         list->all = repository_grow(list->all, list->count, sizeof *list->all);
         list->all[list->count++] = b;

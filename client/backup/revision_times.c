@@ -1,7 +1,6 @@
 #include "revision_times.h"
 
-#include <time.h>
-
+#include "base/clock.h"
 #include "proto/lineage.pb-c.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
@@ -40,7 +39,7 @@ int revision_times_query(struct cofre *c, int64_t after,
     Pbt__TimesRequest request = PBT__TIMES_REQUEST__INIT;
     struct cofre_reply *reply = NULL;
     request.after_revision = after;
-    *ret = (struct revision_times){.now_s = time(NULL)};
+    *ret = (struct revision_times){.now_s = clock_unix_s()};
     times_init(&ret->times);
     int code = cofre_call(c, RPC_PATH(Times, List), &request.base,
                           &pbt__times_response__descriptor, &reply);

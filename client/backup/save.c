@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -370,7 +371,7 @@ int save_backup(struct repository *d, struct source *source,
                      .result = ret,
                      .observe_why = BUF_INIT(REPOSITORY_WHY_MAX),
                      .why = BUF_INIT(REPOSITORY_WHY_MAX)};
-    time_t now = time(NULL);
+    time_t now = clock_unix_s();
     *ret = (struct save_result){
         .backup = {.time = now,
                    .made = now,

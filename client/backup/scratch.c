@@ -15,9 +15,9 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 
@@ -64,7 +64,7 @@ static bool scratch_is_abandoned(int directory, const char *name,
                                  const struct stat *st)
 {
     if (!S_ISDIR(st->st_mode) || !(st->st_mode & S_ISVTX)) {
-        return st->st_mtime < time(NULL) - ABANDONED_S;
+        return st->st_mtime < clock_unix_s() - ABANDONED_S;
     }
     int fd = openat(directory, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     bool is_unlocked = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0;

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 
 enum {
@@ -164,7 +165,7 @@ struct at at_read(const char *text, int64_t now_s)
 void at_check(const char *text)
 {
     if (*text) {
-        at_read(text, time(NULL));
+        at_read(text, clock_unix_s());
     }
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "backup.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "progress.h"
@@ -17,7 +18,7 @@ _Noreturn void backup_refuse(const struct buf *why)
 
 struct at backup_read_at(const char *text)
 {
-    time_t now = time(NULL);
+    time_t now = clock_unix_s();
     struct at at = at_read(text, now);
     at_resolve_age(&at, now);
     return at;

@@ -11,6 +11,7 @@
 #include "backup/metrics.h"
 #include "backup/retention.h"
 #include "backup/scratch.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -165,7 +166,7 @@ static bool backup_save_is_needed(void *ctx)
 static int backup_save_remove_old(struct save_job *s, const char *newest,
                                   struct buf *why)
 {
-    s->retention.now = time(NULL);
+    s->retention.now = clock_unix_s();
     s->retention.newest = newest;
     s->retention.yields = backup_save_is_needed;
     s->retention.ctx = s;
@@ -177,7 +178,7 @@ static int backup_save_remove_old(struct save_job *s, const char *newest,
 /* Prints the time of the next step, which follows in `wait_s` seconds. */
 static void backup_save_print_next(const char *what, int64_t wait_s)
 {
-    printf("%s at %s\n", what, backup_time_text(time(NULL) + wait_s).text);
+    printf("%s at %s\n", what, backup_time_text(clock_unix_s() + wait_s).text);
     fflush(stdout);
 }
 
@@ -201,7 +202,7 @@ static void note_newest(struct save_job *s, const struct repository_backup *b)
  */
 static int64_t seconds_until_due(const struct save_job *s, time_t last)
 {
-    int64_t wait = last + s->every_s - time(NULL);
+    int64_t wait = last + s->every_s - clock_unix_s();
     return wait < 0 ? 0 : wait > s->every_s ? s->every_s : wait;
 }
 
@@ -238,7 +239,7 @@ static void pause_s(int64_t seconds)
 static void backup_save_await_cluster(struct save_job *s, time_t deadline)
 {
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
-    for (size_t i = 0; time(NULL) < deadline; i++) {
+    for (size_t i = 0; clock_unix_s() < deadline; i++) {
         struct source *source =
             backup_save_connect(s->x, s->endpoints[i % s->endpoint_count]);
         struct source_state state;
@@ -265,7 +266,7 @@ _Noreturn static void save_at_intervals(struct save_job *s)
     if (wait > 0) {
         backup_save_print_next(
             "The latest backup is recent enough; next backup", wait);
-        time_t due = time(NULL) + wait;
+        time_t due = clock_unix_s() + wait;
         /* The thread that follows the changes reports its own failures. */
         if (s->follow) {
             backup_health_set(BACKUP_PART_FULL, true);
@@ -281,7 +282,7 @@ _Noreturn static void save_at_intervals(struct save_job *s)
         } else {
             pause_s(wait);
         }
-        time_t begin = time(NULL);
+        time_t begin = clock_unix_s();
         int err = backup_save_one(s, &r, &why);
         s->has_failed = err && (s->has_failed || r.stage > SAVE_CONNECTING);
         backup_health_set(BACKUP_PART_FULL, !err);

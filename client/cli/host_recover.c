@@ -14,9 +14,9 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/container.h"
 #include "base/file.h"
 #include "base/text.h"
@@ -334,7 +334,7 @@ static void recover_join(struct cli *x)
             h.data_dir);
         return;
     }
-    text_stamp(time(NULL), time_text);
+    text_stamp(clock_unix_s(), time_text);
     const char *backup = arena_printf(&x->flags.arena, "%s/separate-%s.db",
                                       h.data_dir, time_text);
     if (recover_save(x, backup)) {

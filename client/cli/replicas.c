@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "backup/http.h"
+#include "base/clock.h"
 #include "cli.h"
 
 enum { ANSWER_SIZE_MAX = 1 << 20, FILE_SIZE_MAX = 64 << 10, TIMEOUT_MS = 5000 };
@@ -94,12 +95,12 @@ static int replicas_send(struct cli *x, const struct http_request *request,
                          struct buf *answer)
 {
     time_t ends =
-        time(NULL) + cli_whole_seconds(pflag_int(&x->flags, "within"));
+        clock_unix_s() + cli_whole_seconds(pflag_int(&x->flags, "within"));
     for (;;) {
         answer->size = 0;
         int status = http_send(request, answer);
         if (status == 200 || (status >= 400 && status < 410) ||
-            time(NULL) >= ends) {
+            clock_unix_s() >= ends) {
             return status;
         }
         sleep(1);

@@ -6,9 +6,9 @@
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "auth/auth.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/text.h"
 #include "internal.h"
@@ -249,7 +249,7 @@ static void api_auth_sign(void *ctx)
 {
     struct login *l = ctx;
     l->sign_err = jwt_sign(l->signer, l->job.name, l->auth_revision,
-                           (uint64_t)time(NULL), &l->token);
+                           (uint64_t)clock_unix_s(), &l->token);
 }
 
 static void auth_signed(void *ctx)

@@ -4,9 +4,9 @@
  * members after the change.
  */
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/address.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "internal.h"
@@ -221,7 +221,7 @@ static bool member_take_urls(struct arena *arena, char **urls, size_t count,
 uint64_t api_new_member_id(const struct member *m)
 {
     char now[32];
-    snprintf(now, sizeof now, "%lld", (long long)time(NULL));
+    snprintf(now, sizeof now, "%lld", (long long)clock_unix_s());
     return member_id_of(m->peer_urls, m->peer_url_count, now);
 }
 

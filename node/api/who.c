@@ -5,9 +5,9 @@
  * the keys are accessed: by apply for entries, by the methods for reads.
  */
 #include <stdlib.h>
-#include <time.h>
 
 #include "auth/auth.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -55,8 +55,8 @@ static int auth_find_token_user(struct api *a, struct slice token,
                                 struct auth_caller *ret_who)
 {
     struct auth *auth = apply_auth(a->config.apply);
-    int err = auth_check_token(auth, token, api_now_ms(a), (uint64_t)time(NULL),
-                               ret_who);
+    int err = auth_check_token(auth, token, api_now_ms(a),
+                               (uint64_t)clock_unix_s(), ret_who);
     return err && !auth_signer(auth) && auth_token_is_ahead(a, token)
                ? ERR_AGAIN
                : err;

@@ -1,10 +1,19 @@
-/* Monotonic clocks for measuring durations. Code on the loop uses loop_now_ms()
- * and its relatives. */
+/* The time of day, and monotonic clocks for measuring durations. Code on the
+ * loop measures with loop_now_ms() and its relatives. */
 #ifndef BASE_CLOCK_H
 #define BASE_CLOCK_H
 
 #include <stdint.h>
 #include <time.h>
+
+/* Use this instead of time(), which on Linux still returns the previous second
+ * for some milliseconds after a new one has begun. */
+static inline time_t clock_unix_s(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_REALTIME, &t);
+    return t.tv_sec;
+}
 
 static inline uint64_t clock_now_ns(void)
 {

@@ -280,17 +280,10 @@ ssize_t __wrap_getrandom(void *to, size_t size, unsigned flags)
     return (ssize_t)size;
 }
 
-REPLACES(time);
-time_t __wrap_time(time_t *ret)
-{
-    time_t now = EPOCH_S + (time_t)(world.now_ms / SECOND);
-    return ret ? *ret = now : now;
-}
-
 REPLACES(clock_gettime);
 int __wrap_clock_gettime(clockid_t clock, struct timespec *ret)
 {
-    if (world.running == NULL) {
+    if (world.running == NULL && clock != CLOCK_REALTIME) {
         return __real_clock_gettime(clock, ret); /* threads of a restore */
     }
     *ret = (struct timespec){EPOCH_S + (time_t)(world.now_ms / SECOND),

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "base/http_date.h"
 #include "base/machine.h"
 #include "base/mem.h"
@@ -173,7 +174,7 @@ static void http2_respond(void *ctx, int status, const char *const *headers,
     const char *all[2 * (ADMIN_HEADERS_MAX + 3) + 1] = {":status", code, "date",
                                                         date};
     size_t count = 4;
-    time_t now = time(NULL);
+    time_t now = clock_unix_s();
     struct tm t;
     snprintf(code, sizeof code, "%d", status);
     strftime(date, sizeof date, HTTP_DATE_FORMAT, gmtime_r(&now, &t));

@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -98,7 +99,7 @@ static int logfile_reopen(struct logfile *f)
     unsigned seen = atomic_load(&hangups);
     int fd = logfile_open_path(f), number = errno;
     if (fd < 0) {
-        f->open_after_s = time(NULL) + RETRY_S;
+        f->open_after_s = clock_unix_s() + RETRY_S;
         return f->fd < 0 ? number : 0;
     }
     logfile_close_fd(f);
@@ -113,7 +114,7 @@ static int logfile_reopen(struct logfile *f)
 static bool logfile_must_reopen(const struct logfile *f, const struct stat *st)
 {
     return (f->hangups != atomic_load(&hangups) || st->st_nlink == 0) &&
-           time(NULL) >= f->open_after_s;
+           clock_unix_s() >= f->open_after_s;
 }
 
 /* Opens the file if needed. 0 or an errno. */
@@ -145,7 +146,7 @@ static bool is_same_day(const struct logfile *f, time_t a, time_t b)
 static bool logfile_must_rotate(const struct logfile *f, const struct stat *st,
                                 size_t line_size)
 {
-    time_t now = time(NULL);
+    time_t now = clock_unix_s();
     if (f->rules.bytes_max == 0 || !S_ISREG(st->st_mode) || st->st_size == 0 ||
         now < f->rotate_after_s) {
         return false;
@@ -174,7 +175,7 @@ static void logfile_rotate(struct logfile *f, const struct stat *st)
 {
     struct stat there;
     char *name = logfile_unused_name(f);
-    f->rotate_after_s = time(NULL) + RETRY_S;
+    f->rotate_after_s = clock_unix_s() + RETRY_S;
     bool is_ours = stat(f->path, &there) == 0 && there.st_ino == st->st_ino &&
                    there.st_dev == st->st_dev;
     /* If it is not ours, another program has renamed it and will send
@@ -372,7 +373,7 @@ static bool logfile_needs_keeper(struct logfile *f)
     bool is_old = false;
     if (pthread_mutex_trylock(&f->mutex) == 0) {
         is_old = f->hangups != atomic_load(&hangups) &&
-                 time(NULL) >= f->open_after_s;
+                 clock_unix_s() >= f->open_after_s;
         pthread_mutex_unlock(&f->mutex);
     }
     return is_old || atomic_load(&f->needs_cleanup);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/pem.h"
@@ -112,7 +113,7 @@ static int pki_make_set_serial(X509 *cert)
 static int pki_make_set_time(X509 *cert, uint32_t days, const X509 *ca,
                              struct buf *why)
 {
-    time_t now = time(NULL);
+    time_t now = clock_unix_s();
     if (days == 0 || days > DAYS_MAX) {
         buf_printf(why,
                    "certificate validity must be from 1 to %d days, not %u",

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "internal.h"
 
 enum { HEAD_SIZE = 100 };
@@ -33,7 +34,7 @@ static int syslog_connect(void)
 static void syslog_send_line(struct audit_output *o, struct slice line)
 {
     char head[HEAD_SIZE], day[32];
-    time_t now = time(NULL);
+    time_t now = clock_unix_s();
     struct tm tm;
     localtime_r(&now, &tm);
     strftime(day, sizeof day, "%b %e %H:%M:%S", &tm);

@@ -1,9 +1,9 @@
 /* Runs the gateway in a member, which also knows users, and the lineage and the
  * times of revisions. */
 #include <stdio.h>
-#include <time.h>
 
 #include "base/at_parse.h"
+#include "base/clock.h"
 #include "gateway.h"
 
 struct gateway_state {
@@ -22,7 +22,7 @@ static const char *moments_find(const struct times *times, int64_t at_s,
                                 int64_t *ret_revision)
 {
     struct times_state state;
-    if (at_s > time(NULL)) {
+    if (at_s > clock_unix_s()) {
         return "the requested time is in the future";
     }
     if (times == NULL) {
@@ -45,7 +45,7 @@ static const char *moments_revision_at(void *node, const char *moment,
     static char text[400];
     const char *why;
     struct at at;
-    int64_t now_s = time(NULL);
+    int64_t now_s = clock_unix_s();
     if (at_parse(moment, now_s, &at, &why) != 0) {
         snprintf(text, sizeof text, "\"%.80s\" %s", moment, why);
         return text;

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "base/http_date.h"
 #include "base/text.h"
 #include "key.h"
@@ -28,7 +29,7 @@ void key_add_revision(struct gateway_call *c, int64_t revision)
  * would then validate the old value. */
 static void key_add_time(struct gateway_call *c, int64_t time_s)
 {
-    time_t now = time(NULL), at = time_s < now ? time_s : now - 1;
+    time_t now = clock_unix_s(), at = time_s < now ? time_s : now - 1;
     char text[40];
     struct tm t;
     if (at &&

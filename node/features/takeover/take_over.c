@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/endian.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -293,7 +294,7 @@ static int make_member(struct taking *t)
     }
     struct restore_taken *taken = t->taken;
     char when[TEXT_STAMP_SIZE];
-    text_stamp(time(NULL), when);
+    text_stamp(clock_unix_s(), when);
     snprintf(taken->aside, sizeof taken->aside, "etcd-%s-%s",
              taken->version[0] ? taken->version : "old", when);
     return place_replace(&t->place, taken->aside);

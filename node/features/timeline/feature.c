@@ -10,8 +10,8 @@
  * since the last confirmation.
  */
 #include <stdlib.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "internal.h"
 #include "rpcs.h"
@@ -112,7 +112,7 @@ static void times_note(struct timeline *t, int64_t now_s, int64_t confirmed_s)
 static void times_on_read(struct replica_read *rd, int err)
 {
     struct timeline *t = container_of(rd, struct timeline, read);
-    int64_t now_s = time(NULL);
+    int64_t now_s = clock_unix_s();
     t->is_reading = false;
     t->is_current = err == 0 && now_s - t->asked_s <= PAUSE_S;
     if (err == 0) {
@@ -143,7 +143,7 @@ static bool times_is_current(struct timeline *t, int64_t now_s)
 static void timeline_tick(void *state)
 {
     struct timeline *t = state;
-    int64_t now_s = time(NULL);
+    int64_t now_s = clock_unix_s();
     if (!t->is_recording || node_is_stopping(t->node)) {
         return;
     }

@@ -5,8 +5,8 @@
  * ones.
  */
 #include <stdlib.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/http_date.h"
 #include "base/log.h"
@@ -62,7 +62,7 @@ static uint64_t hooks_retry_after_ms(const struct httpclient_response *r)
 {
     uint64_t seconds = 0;
     const char *text = httpclient_header(r, "Retry-After");
-    int64_t until_s, now_s = time(NULL);
+    int64_t until_s, now_s = clock_unix_s();
     if (http_date_parse(text, &until_s)) {
         http_date_parse(httpclient_header(r, "Date"), &now_s);
         seconds = until_s > now_s ? (uint64_t)(until_s - now_s) : 0;
@@ -235,11 +235,11 @@ static void webhooks_tick(void *state)
     }
     uint64_t now = loop_now_ms(node_loop(n));
     if (!hooks_is_leading(all) || node_is_stopping(n)) {
-        hooks_run(all->hooks, NULL, now, time(NULL));
+        hooks_run(all->hooks, NULL, now, clock_unix_s());
         all->term = replica_term(node_replica(n));
     }
     if (hooks_is_leading(all) && !node_is_stopping(n)) {
-        hooks_run(all->hooks, node_mvcc(n), now, time(NULL));
+        hooks_run(all->hooks, node_mvcc(n), now, clock_unix_s());
     }
 }
 

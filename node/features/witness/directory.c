@@ -29,10 +29,10 @@
 #include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/bug.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/rng.h"
@@ -89,7 +89,7 @@ static void directory_clean(int dir, const char *name)
 {
     struct stat st;
     if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
-        st.st_mtime + DIRECTORY_TEMPORARY_S < time(NULL)) {
+        st.st_mtime + DIRECTORY_TEMPORARY_S < clock_unix_s()) {
         unlinkat(dir, name, 0);
     }
 }

@@ -1,7 +1,7 @@
 /* The file with the newest state of the witness that this member has seen. */
 #include <stdlib.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "member.h"
 #include "notes/notes.h"
 
@@ -39,7 +39,7 @@ void witness_open_seen(struct witness_member *w)
 
 void witness_save_seen(struct witness_member *w)
 {
-    notes_save(w->seen, time(NULL));
+    notes_save(w->seen, clock_unix_s());
 }
 
 void witness_close_seen(struct witness_member *w)

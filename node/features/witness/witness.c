@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "internal.h"
 
@@ -331,7 +331,7 @@ static void witness_decide_request(struct witness *w,
     enum raft_witness_answer answer =
         raft_witness_decide(&w->next, &w->job.request);
     if (w->next.set_term != state->set_term) {
-        w->next.set_time_s = time(NULL);
+        w->next.set_time_s = clock_unix_s();
     }
     if (answer == RAFT_WITNESS_GRANTED &&
         memcmp(&w->next, state, sizeof *state) != 0) {

@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "aside_record.h"
 #include "base/bug.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -90,7 +90,7 @@ static int aside_rename(const char *from_dir, const char *from_name,
 static int aside_write(const struct node *n, struct aside_record *r)
 {
     struct buf content = BUF_INIT(FILE_BYTES_MAX);
-    r->time_s = time(NULL);
+    r->time_s = clock_unix_s();
     aside_record_encode(r, &content);
     int err = aside_put(n->paths.member, FORMER, buf_slice(&content));
     buf_release(&content);

@@ -1,7 +1,7 @@
 /* cofre.Times/List. Every build serves it, because backups distinguish clusters
  * by the lineage in its response. The times of revisions are optional. */
-#include <time.h>
 
+#include "base/clock.h"
 #include "features/feature.h"
 #include "history.h"
 #include "proto/lineage.pb-c.h"
@@ -63,7 +63,7 @@ static void times_serve(struct api_call *c)
     int64_t compacted = mvcc_compact_revision(node_mvcc(n));
     Pbt__TimesResponse r = PBT__TIMES_RESPONSE__INIT;
     r.header = api_new_header(q->call);
-    r.now_s = time(NULL);
+    r.now_s = clock_unix_s();
     r.compact_revision = compacted > 0 ? compacted : 0;
     if (times) {
         times_add_spans(times, first, arena, &r);

@@ -4,9 +4,9 @@
  */
 #include <inttypes.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "certificates.h"
@@ -200,7 +200,7 @@ struct node_certificate node_first_expiry(struct node *n)
 
 static void certificates_warn_expiry(const struct node_certificate *it)
 {
-    int64_t left_s = it->expiry_s - time(NULL);
+    int64_t left_s = it->expiry_s - clock_unix_s();
     if (left_s >= WARNING_DAYS * (int64_t)DAY_S) {
         return;
     }

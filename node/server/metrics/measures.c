@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/clock.h"
 #include "base/err.h"
@@ -179,7 +178,7 @@ void node_measure_store(struct node *n)
               LOG_DURATION("took", took_ns));
     /* The histogram counts in ms where others count in seconds. */
     histogram_observe(&m->compaction.times_ms, took_ns * 1000);
-    m->compaction.last_s = (int64_t)time(NULL);
+    m->compaction.last_s = (int64_t)clock_unix_s();
     m->compaction.revision = 0;
 }
 

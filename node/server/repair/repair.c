@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -200,7 +200,7 @@ void node_repair_tick(struct node *n)
         n->state.store_differs = false;
         node_state_save(n);
     }
-    n->repair.repaired_s = time(NULL);
+    n->repair.repaired_s = clock_unix_s();
     log_warn("the store has been repaired; check the disk",
              LOG_STR("path", n->paths.store),
              LOG_INT("revision", mvcc_revision(n->store.mvcc)),

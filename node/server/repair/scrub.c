@@ -10,8 +10,8 @@
  * restarted before that, it would have to be replaced (replace.h).
  */
 #include <stdlib.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "repair.h"
@@ -96,7 +96,7 @@ static void scrub_log_checked(void *ctx)
                  LOG_STR("error", s->log_error));
     } else if (n->repair.log_is_damaged) {
         n->repair.log_is_damaged = false;
-        n->repair.repaired_s = time(NULL);
+        n->repair.repaired_s = clock_unix_s();
         log_warn("the write-ahead log has been repaired; check the disk",
                  LOG_STR("path", n->paths.wal));
     }

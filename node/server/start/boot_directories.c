@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -31,7 +31,7 @@ static int boot_directories_rename(const char *path, const char *end)
 int boot_set_aside(struct node *n, const char *why)
 {
     char end[TEXT_STAMP_SIZE + 8] = "removed-";
-    text_stamp(time(NULL), end + strlen(end));
+    text_stamp(clock_unix_s(), end + strlen(end));
     int err = n->config->wal_dir[0] ? node_aside_keep_log(n, end) : 0;
     unlink(n->paths.early_state);
     err = err ? err : boot_directories_rename(n->paths.member, end);

@@ -2,10 +2,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
-#include <time.h>
 
 #include "base/address.h"
 #include "base/bug.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "records.h"
 #include "server/aside/aside.h"
@@ -49,7 +49,7 @@ static bool report_add_backups(struct survey_records *records,
     for (size_t i = 0; i < from->n_backups; i++) {
         has_new |=
             survey_backups_add(&records->backups, from->backups[i]->time_s,
-                               from->backups[i]->revision, time(NULL));
+                               from->backups[i]->revision, clock_unix_s());
     }
     return has_new;
 }
@@ -102,7 +102,7 @@ void report_merge(struct node *n, const Pbf__Report *other)
 void node_report_backup(void *ctx, int64_t revision)
 {
     struct node *n = ctx;
-    int64_t now_s = time(NULL);
+    int64_t now_s = clock_unix_s();
     if (n->survey) {
         struct survey_records *records = &n->survey->records;
         records->has_new_backups |=
@@ -427,7 +427,7 @@ void report_tick(struct node *n, uint64_t now_ms)
         loop_offload(n->loop, report_measure_disk, report_on_disk,
                      records->disk_job);
     }
-    notes_save(&records->backups_file, time(NULL));
+    notes_save(&records->backups_file, clock_unix_s());
 }
 
 void report_start(struct node *n)

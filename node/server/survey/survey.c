@@ -4,8 +4,8 @@
  * heartbeats, because they are needed most while there is no leader.
  */
 #include <stdlib.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/table.h"
 #include "records.h"
@@ -213,7 +213,7 @@ static const struct survey_view *survey_make_view(struct node *n,
     *view = (struct survey_view){.members = members,
                                  .member_count = ms->count,
                                  .own = report_own(n, arena),
-                                 .now_s = time(NULL)};
+                                 .now_s = clock_unix_s()};
     for (uint32_t i = 0; i < ms->count; i++) {
         members[i] = survey_member_of(n, &ms->list[i], view->own, arena);
     }

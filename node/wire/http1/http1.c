@@ -5,6 +5,7 @@
 
 #include <strings.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 
 static struct http1 *http1_of_parser(llhttp_t *parser)
@@ -217,7 +218,7 @@ void http1_date(struct buf *out)
     static const char *const months[] = {"Jan", "Feb", "Mar", "Apr",
                                          "May", "Jun", "Jul", "Aug",
                                          "Sep", "Oct", "Nov", "Dec"};
-    time_t now = time(NULL);
+    time_t now = clock_unix_s();
     struct tm t;
     gmtime_r(&now, &t);
     buf_printf(out, "Date: %s, %02d %s %d %02d:%02d:%02d GMT\r\n",

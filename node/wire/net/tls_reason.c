@@ -10,6 +10,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/pem.h"
 #include "net/tls.h"
@@ -28,7 +29,7 @@ static void net_tls_reason_append_time(const char *what, const ASN1_TIME *t,
                                        struct buf *why)
 {
     char then[40], now[40];
-    ASN1_TIME *clock = ASN1_TIME_set(NULL, time(NULL));
+    ASN1_TIME *clock = ASN1_TIME_set(NULL, clock_unix_s());
     tls_reason_time_text(t, then, sizeof then);
     tls_reason_time_text(clock, now, sizeof now);
     ASN1_TIME_free(clock);

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "base/address.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/mem.h"
@@ -203,7 +204,7 @@ int s3_credentials_find(const struct s3_profile *profile, const char *sts_url,
     if (err == ERR_NOT_FOUND) {
         err = s3_find_container(&c, why);
     }
-    s3_plan_renewal(&c, time(NULL), false);
+    s3_plan_renewal(&c, clock_unix_s(), false);
     if (err) {
         s3_credentials_release(&c);
     }

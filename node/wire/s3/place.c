@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/http_date.h"
 #include "base/mem.h"
@@ -304,7 +305,7 @@ int s3_place_read(const char *url, struct s3_place *ret, struct buf *why)
 
 int64_t s3_place_now(const struct s3_place *p)
 {
-    return time(NULL) + p->clock_offset_s;
+    return clock_unix_s() + p->clock_offset_s;
 }
 
 size_t s3_place_sign(const struct s3_place *p, struct s3_signed rq,
@@ -368,7 +369,7 @@ bool s3_place_adapt(struct s3_place *p, const struct s3_response *r)
     /* Servers have different codes for a wrong time, and HEAD has none. */
     if (http_date_parse(r->date, &date_s) &&
         llabs(date_s - s3_place_now(p)) > SKEW_S_MIN) {
-        p->clock_offset_s = date_s - time(NULL);
+        p->clock_offset_s = date_s - clock_unix_s();
         return true;
     }
     const struct s3_error e = s3_error_parse(r->body);

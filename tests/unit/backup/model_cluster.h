@@ -57,10 +57,14 @@ static int draw(int n)
     return (int)rng_below(&model.rng, (uint64_t)n);
 }
 
-time_t __wrap_time(time_t *ret);
-time_t __wrap_time(time_t *ret)
+__typeof__(clock_gettime) __wrap_clock_gettime, __real_clock_gettime;
+int __wrap_clock_gettime(clockid_t clock, struct timespec *ret)
 {
-    return model.job_clock_s;
+    if (clock != CLOCK_REALTIME) {
+        return __real_clock_gettime(clock, ret);
+    }
+    *ret = (struct timespec){.tv_sec = model.job_clock_s};
+    return 0;
 }
 
 /* ---- the store ---- */
