@@ -66,6 +66,20 @@ bool address_host_is_loopback(const char *host)
            (IN6_IS_ADDR_V4MAPPED(&ip) && ip.s6_addr[12] == IN_LOOPBACKNET);
 }
 
+struct slice address_strip_port(struct slice remote)
+{
+    size_t end = remote.size;
+    while (end > 0 && remote.data[end - 1] != ':') {
+        end--;
+    }
+    if (end == 0 || remote.data[0] == '/') {
+        return slice_of(remote.data, 0);
+    }
+    bool is_ipv6 = remote.data[0] == '[' && end > 2;
+    return is_ipv6 ? slice_of(remote.data + 1, end - 3)
+                   : slice_of(remote.data, end - 1);
+}
+
 /* ---- URLs ---- */
 
 const char *address_after_scheme(const char *url)

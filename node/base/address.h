@@ -12,11 +12,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "slice.h"
+
 /* Hosts have no brackets. */
 bool address_host_equal(const char *a, const char *b);
 /* Whether a listener on this host accepts connections to all addresses. */
 bool address_host_is_any(const char *host);
 bool address_host_is_loopback(const char *host);
+/* Returns the IP address in "10.0.0.1:4711" or "[fe80::1]:4711"; empty for a
+ * Unix socket's path. */
+struct slice address_strip_port(struct slice remote);
 
 /* Returns what follows "://", or the whole text if it has no scheme. */
 const char *address_after_scheme(const char *url);

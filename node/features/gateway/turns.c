@@ -4,6 +4,7 @@
  * Bodies above the limit wait, and their clients take turns. A client is known
  * by the hash of its user, or of its address if it has none.
  */
+#include "base/address.h"
 #include "base/table.h"
 #include "internal.h"
 
@@ -44,10 +45,8 @@ uint64_t gateway_hash_caller(const struct gateway_call *c)
 uint64_t gateway_hash_client(const struct gateway_call *c)
 {
     const char *client = gateway_turns_find(c, GRPC_CLIENT_KEY);
-    const char *port = strrchr(client, ':');
-    struct slice address = slice_of(client, port ? (size_t)(port - client) : 0);
     struct slice user = gateway_turns_user(c);
-    return table_hash(user.size ? user : address);
+    return table_hash(user.size ? user : address_strip_port(slice_str(client)));
 }
 
 static void gateway_turns_hold(const struct gateway_call *c, bool is_held)

@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/address.h"
 #include "grpc/local.h"
 #include "grpc/relay.h"
 
@@ -205,7 +206,7 @@ struct slice grpc_call_address(const struct grpc_call *c)
 {
     const struct grpc_peer *p = grpc_call_peer(c);
     if (c->local) {
-        return grpc_address_in(grpc_call_metadata(c, GRPC_CLIENT_KEY));
+        return address_strip_port(grpc_call_metadata(c, GRPC_CLIENT_KEY));
     }
     return p ? p->address : (struct slice){NULL, 0};
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/address.h"
 #include "base/table.h"
 #include "grpc/local.h"
 #include "grpc/relay.h"
@@ -21,7 +22,7 @@ void grpc_peer_open(struct grpc_conn *gc)
     p->refs = 1; /* reference of the connection */
     p->accepted_ms = loop_now_ms(gc->server->loop);
     snprintf(p->remote, sizeof p->remote, "%s", conn_remote(gc->conn));
-    p->address = grpc_address_in(slice_str(p->remote));
+    p->address = address_strip_port(slice_str(p->remote));
     buf_init(&p->name, GRPC_COMMON_NAME_MAX);
     p->has_name = conn_common_name(gc->conn, &p->name);
     atomic_init(&p->client, table_hash(p->address));

@@ -244,20 +244,6 @@ static void grpc_front_on_answers(void *ctx)
 
 /* ---- clients ---- */
 
-struct slice grpc_address_in(struct slice remote)
-{
-    size_t end = remote.size;
-    while (end > 0 && remote.data[end - 1] != ':') {
-        end--;
-    }
-    if (end == 0 || remote.data[0] == '/') {
-        return slice_of(remote.data, 0);
-    }
-    bool is_ipv6 = remote.data[0] == '[' && end > 2;
-    return is_ipv6 ? slice_of(remote.data + 1, end - 3)
-                   : slice_of(remote.data, end - 1);
-}
-
 /* ---- the thread ---- */
 
 static void grpc_front_post(struct pass_hook *h)

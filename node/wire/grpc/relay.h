@@ -166,9 +166,6 @@ void grpc_front_take(struct grpc_front *f); /* takes the responses */
 void grpc_front_on_drained(struct grpc_call *c);
 /* Ends grpc_call_offload(), which has added `queued` bytes to the stream. */
 void grpc_front_return_call(struct grpc_call *c, size_t queued);
-/* Returns the IP address in "10.0.0.1:4711" or "[fe80::1]:4711"; empty for a
- * Unix socket's path. */
-struct slice grpc_address_in(struct slice remote);
 
 /* ---- jobs.c: on the front's thread ---- */
 /* Precedes a series of grpc_jobs_start(), which share a limited time. */

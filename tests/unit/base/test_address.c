@@ -69,6 +69,19 @@ static void lists_match_in_any_order(void **state)
     assert_false(address_urls_match(first, 1, first, 2, address_url_equal));
 }
 
+static void assert_ip(const char *remote, const char *ip)
+{
+    assert_true(slice_eq_str(address_strip_port(slice_str(remote)), ip));
+}
+
+static void the_ip_address_of_a_client_has_no_port(void **state)
+{
+    assert_ip("10.0.0.1:4711", "10.0.0.1");
+    assert_ip("[fe80::1]:4711", "fe80::1");
+    assert_ip("/run/cofre:2379", "");
+    assert_ip("", "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -76,6 +89,7 @@ int main(void)
         cmocka_unit_test(every_spelling_of_an_address_is_equal),
         cmocka_unit_test(wildcards_and_loopback_have_several_spellings),
         cmocka_unit_test(lists_match_in_any_order),
+        cmocka_unit_test(the_ip_address_of_a_client_has_no_port),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
