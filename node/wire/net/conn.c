@@ -10,6 +10,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "net/internal.h"
 #include "net/tls.h"
@@ -36,9 +37,10 @@ static void on_poll(uv_poll_t *h, int status, int events);
 static void conn_update_events(struct conn *c)
 {
     int events = c->backlog.size || c->is_shutting ? UV_WRITABLE : 0;
-    bool reads = (c->state == CONN_OPEN && c->handler && !c->is_paused &&
-                  !c->is_resting && list_empty(&c->line_link)) ||
-                 c->state == CONN_LINGERING;
+    bool reads =
+        (c->state == CONN_OPEN && c->handler && !c->is_paused &&
+         !c->is_resting && !c->is_at_end && list_empty(&c->line_link)) ||
+        c->state == CONN_LINGERING;
     events |= reads ? UV_READABLE : 0;
     if (events == c->events || c->fd < 0 || c->is_broken) {
         return;
@@ -239,20 +241,33 @@ void conn_read_little(struct conn *c)
     c->reads_little = true;
 }
 
-static void conn_deliver(struct conn *c, size_t size)
+static void conn_deliver(struct conn *c, size_t size, uint64_t began_ms)
 {
     struct slice data = slice_of(c->loop->read_buf, size);
     if (c->handler->has_requests) {
-        net_line_deliver(c, data);
+        net_line_deliver(c, data, began_ms);
     } else {
         c->handler->on_data(c->ctx, data);
     }
+}
+
+/* `err` is 0 if the peer has ended its output. */
+static void conn_end_input(struct conn *c, int err)
+{
+    if (err || c->state != CONN_OPEN || !c->handler || !c->handler->on_end) {
+        conn_enter_closed(c, err);
+        return;
+    }
+    c->is_at_end = true;
+    conn_update_events(c);
+    c->handler->on_end(c->ctx);
 }
 
 static void conn_read(struct conn *c)
 {
     bool has_requests = c->handler && c->handler->has_requests;
     size_t most = conn_read_bytes(c);
+    uint64_t began_ms = has_requests ? clock_rough_ms() : 0;
     ssize_t n = c->ops->recv(c, c->loop->read_buf, most, false);
     if (has_requests && n > 0) {
         net_queue_note(c, (size_t)n, most);
@@ -261,12 +276,12 @@ static void conn_read(struct conn *c)
         return;
     }
     if (n <= 0) {
-        conn_enter_closed(c, (int)n);
+        conn_end_input(c, (int)n);
     } else if (c->state == CONN_OPEN) {
-        conn_deliver(c, (size_t)n);
+        conn_deliver(c, (size_t)n, began_ms);
     }
     if (c->has_end) { /* the poll does not report it again */
-        conn_enter_closed(c, c->end);
+        conn_end_input(c, c->end);
     }
 }
 
@@ -294,7 +309,7 @@ static void net_conn_read_rest(struct conn *c)
         conn_enter_closed(c, c->err);
         return;
     }
-    conn_deliver(c, (size_t)n);
+    conn_deliver(c, (size_t)n, clock_rough_ms());
     conn_want_flush(c);
 }
 

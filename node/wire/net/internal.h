@@ -160,6 +160,7 @@ struct conn {
     bool has_end; /* recv has returned bytes and also met the end of the stream
                      or an error */
     int end;      /* that result: 0 or ERR_* */
+    bool is_at_end; /* on_end was called */
     bool wants_flush;
     bool is_paused;
     bool is_resting;    /* not polled until `rest` fires */
@@ -203,8 +204,9 @@ int net_conn_received_bytes(const struct conn *c);
 void net_conn_take_turn(struct conn *c);
 /* False: the connection need not wait, and may be read now. */
 bool net_line_join(struct conn *c);
-/* Passes requests to the handler, and counts what they cost. */
-void net_line_deliver(struct conn *c, struct slice data);
+/* Passes requests to the handler, and counts what they cost. `began_ms` is
+ * clock_rough_ms() before they were read, so that decrypting counts too. */
+void net_line_deliver(struct conn *c, struct slice data, uint64_t began_ms);
 /* Reads from the connections in line, until the pass has read enough. */
 void net_line_serve(struct loop *l);
 void net_conn_reap(struct loop *l);

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "net/internal.h"
 
 enum {
@@ -42,7 +43,8 @@ static void net_join_count_unread(struct side *s)
 {
     s->unread.bytes = net_join_unsent(s);
     unread_report(s->limit, &s->unread);
-    bool must_check = s->unread.bytes || s->is_paused || s->conn == NULL;
+    bool must_check = s->unread.bytes || s->is_paused || s->conn == NULL ||
+                      (s->conn->is_at_end && net_join_unsent(s->other));
     if (!must_check) {
         timer_stop(s->timer);
     } else if (!s->is_checking) {
@@ -51,9 +53,13 @@ static void net_join_count_unread(struct side *s)
     s->is_checking = must_check;
 }
 
-/* A connection that is paused is not polled. */
+/* Whether the client has ended its output behind bytes that the server does not
+ * read. A connection that is paused is not polled. */
 static bool net_join_has_hung_up(const struct side *s)
 {
+    if (s->conn->is_at_end) {
+        return net_join_unsent(s->other) > 0;
+    }
     return s->is_paused &&
            poll(&(struct pollfd){s->conn->fd, POLLRDHUP}, 1, 0) > 0;
 }
@@ -96,6 +102,15 @@ static void net_join_on_data(void *ctx, struct slice data)
     }
 }
 
+static void net_join_on_end(void *ctx)
+{
+    struct side *s = ctx;
+    if (s->other->conn) {
+        conn_want_flush(s->other->conn);
+    }
+    net_join_count_unread(s);
+}
+
 static void net_join_release_out(struct side *s)
 {
     s->conn->loop->backlog_bytes -= s->out.size;
@@ -103,13 +118,18 @@ static void net_join_release_out(struct side *s)
 }
 
 /* Sends the buffered bytes and resumes reading from the other side. If the
- * other side has closed, this one is closed after the last byte, however slowly
- * it reads. */
+ * other side has closed or ended its output, this one does the same after the
+ * last byte, however slowly it reads. */
 static bool net_join_on_flush(void *ctx, struct buf *out)
 {
     struct side *s = ctx, *from = s->other;
-    if (from->conn == NULL && s->out.size == 0) {
-        conn_close(s->conn, true);
+    bool has_ended = from->conn == NULL || from->conn->is_at_end;
+    if (has_ended && s->out.size == 0) {
+        if (from->conn) {
+            shutdown(s->conn->fd, SHUT_WR);
+        } else {
+            conn_close(s->conn, true);
+        }
         return false;
     }
     buf_append_slice(out, buf_slice(&s->out));
@@ -118,7 +138,7 @@ static bool net_join_on_flush(void *ctx, struct buf *out)
         from->is_paused = false;
         conn_pause(from->conn, false);
     }
-    return from->conn == NULL;
+    return has_ended;
 }
 
 static void net_join_on_closed(void *ctx, int err)
@@ -161,16 +181,11 @@ void conn_join(struct conn *a, struct conn *b)
     net_join_new(a, b);
 }
 
-static uint64_t net_join_hash_address(const char *remote)
-{
-    const char *port = strrchr(remote, ':');
-    return table_hash(slice_of(remote, port ? (size_t)(port - remote) : 0));
-}
-
 struct conn *conn_decrypt(struct conn *c, struct unread *u)
 {
     static const struct conn_handler requests = {.on_data = net_join_on_data,
                                                  .on_flush = net_join_on_flush,
+                                                 .on_end = net_join_on_end,
                                                  .on_closed =
                                                      net_join_on_closed,
                                                  .has_requests = true,
@@ -193,7 +208,8 @@ struct conn *conn_decrypt(struct conn *c, struct unread *u)
     }
     struct side *client = &net_join_new(c, inner)->sides[0];
     conn_set_handler(c, &requests, client);
-    conn_set_client(c, net_join_hash_address(conn_remote(c)));
+    conn_set_client(c,
+                    table_hash(address_strip_port(slice_str(conn_remote(c)))));
     client->limit = u;
     client->timer = timer_new(c->loop, net_join_check_client, client);
     setsockopt(fds[1], SOL_SOCKET, SO_SNDBUF, &(int){PAIR_BYTES}, sizeof(int));

@@ -27,11 +27,10 @@ void loop_count_request(struct loop *l, size_t bytes)
     l->is_crowded |= l->read_bytes > NET_READ_PASS_BYTES;
 }
 
-void net_line_deliver(struct conn *c, struct slice data)
+void net_line_deliver(struct conn *c, struct slice data, uint64_t began_ms)
 {
     struct loop *l = c->loop;
     size_t bytes_before = l->read_bytes;
-    uint64_t began_ms = clock_rough_ms();
     loop_count_request(l, data.size);
     c->handler->on_data(c->ctx, data);
     uint64_t took_ms = clock_rough_ms() - began_ms;

@@ -136,6 +136,9 @@ struct conn_handler {
      * connection wants to flush and the socket takes bytes. Returns true when
      * there is more output; then it is called again. */
     bool (*on_flush)(void *ctx, struct buf *out);
+    /* The peer has ended its output, but may still read. NULL: the connection
+     * is closed instead. */
+    void (*on_end)(void *ctx);
     /* The connection is closed. `err` is 0 after an orderly close by the peer,
      * ERR_CLOSED after conn_close(), else ERR_IO or ERR_TIMEOUT. Called exactly
      * once, never from inside a conn_*() call; the conn is freed afterwards. */
@@ -197,9 +200,9 @@ struct conn *conn_adopt(struct loop *l, int fd);
 int conn_detach_fd(struct conn *c);
 /* Returns a connection without TLS that carries the plain bytes of `c`: `c`
  * itself, or one end of a socket pair. NULL: out of file descriptors; `c` is
- * closed. Once `c` has closed, the pair soon does too, even if its last bytes
- * are unread. Output that the client has not read counts in `u`, which may be
- * NULL. */
+ * closed. If the client ends its output, the pair does too. Once `c` has
+ * closed, the pair soon closes, even if its last bytes are unread. Output that
+ * the client has not read counts in `u`, which may be NULL. */
 struct conn *conn_decrypt(struct conn *c, struct unread *u);
 /* Moves a connection to another loop, whose thread then calls `arrived`. If
  * that is the connection's own loop, `arrived` runs immediately. Only on the
