@@ -813,6 +813,45 @@ static void enable_root_and_quiet(void)
     change_auth("/etcdserverpb.Auth/AuthEnable", &enable);
 }
 
+/* A new auth revision makes the node identify the connection's user again. */
+static const void *owner_after_call(struct grpc_conn_state **conn,
+                                    const char *user)
+{
+    static int role_count;
+    struct grpc_call c;
+    char role[16];
+    Pb__AuthRoleAddRequest add = PB__AUTH_ROLE_ADD_REQUEST__INIT;
+    snprintf(add.name = role, sizeof role, "r%d", role_count++);
+    call_init(&c, "/etcdserverpb.Auth/RoleAdd");
+    c.common_name = "root";
+    call_pb(&c, &add);
+    commit_all();
+    call_end(&c);
+    call_init(&c, "/etcdserverpb.KV/Range");
+    c.conn = conn;
+    c.common_name = user;
+    assert_true(api_intercept(fake.api, &c));
+    const void *owner = c.conn_owner;
+    call_end(&c);
+    assert_non_null(owner);
+    return owner;
+}
+
+/* Otherwise one user's limit on stream tables could close it. */
+static void a_connection_with_several_users_belongs_to_none(void **state)
+{
+    struct grpc_conn_state *own = NULL, *shared = NULL;
+    fake.api->config.knows_by_certificate = true;
+    enable_root_and_quiet();
+    const void *quiet = owner_after_call(&own, "quiet");
+    assert_ptr_equal(owner_after_call(&shared, "quiet"), quiet);
+    const void *nobody = owner_after_call(&shared, "root");
+    assert_ptr_not_equal(nobody, quiet);
+    assert_ptr_equal(owner_after_call(&shared, "quiet"), nobody);
+    own->release(own);
+    shared->release(shared);
+}
+
 /* Their memory is charged to the address, which other users may share. */
 static void among_tenants_the_waiting_logins_of_a_user_are_limited(void **state)
 {
@@ -949,6 +988,7 @@ int main(void)
         TEST(short_of_memory_an_observer_has_to_read_first),
         TEST(txns_with_many_operations_are_decoded_in_turns),
         TEST(logins_take_turns_by_user_and_end_with_their_calls),
+        TEST(a_connection_with_several_users_belongs_to_none),
         TEST(among_tenants_the_waiting_logins_of_a_user_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
