@@ -12,6 +12,7 @@
     flood_clients.py waits PORT COUNT COMMAND...
     flood_clients.py repeats PORT COUNT METHOD TARGET
     flood_clients.py streams PORT COUNT COMMAND...
+    flood_clients.py tails PORT COUNT
 
 pings sends 1 MB of pings on each websocket, and reads nothing.
 events opens event streams for /kv/a/, runs the command, and reads until each stream has had an
@@ -27,6 +28,7 @@ waits waits for a key with requests that have large bodies, and then runs the co
 repeats sends one request on each connection, and prints the status of each response.
 streams opens 50 RangeStreams for the prefix a/ on each connection, grants no window, and then
 runs the command.
+tails reads the prefix a/ over websockets, and leaves the last bytes of each response in the node.
 """
 import base64
 import contextlib
@@ -36,6 +38,7 @@ import socket
 import ssl
 import subprocess
 import sys
+import time
 
 HANG_SECONDS = 120
 WEBSOCKET = (
@@ -224,6 +227,26 @@ def upgrades(port, count):
     print(len(accepted))
 
 
+def queued_in_kernel(connection):
+    ends = {f":{port:04X}" for _, port in (connection.getsockname(), connection.getpeername())}
+    with open("/proc/net/tcp") as table:
+        rows = [row for row in map(str.split, table) if {row[1][-5:], row[2][-5:]} == ends]
+    return sum(int(size, 16) for row in rows for size in row[4].split(":"))
+
+
+def tails(port, count):
+    message = b'{"key": "YS8=", "range_end": "YTA="}'
+    connections = [connect(port, WEBSOCKET.replace("watch", "kv/range")) for _ in range(int(count))]
+    for connection in connections:
+        assert connection.recv(4096).startswith(b"HTTP/1.1 101")
+        connection.sendall(bytes([0x81, 0x80 | len(message), 0, 0, 0, 0]) + message)
+        response = connection.makefile("rb")
+        left = int.from_bytes(response.read(10)[2:], "big")
+        while (in_node := left - queued_in_kernel(connection)) > 240000:
+            left -= len(response.read(max(in_node // 2 - 500000, 32768)))
+            time.sleep(0.002)  # lets the node refill its socket
+
+
 def waits(port, count, *command):
     request = "GET /kv/a?wait HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\n" + "x" * 1000000
     connections = [connect(port, request) for _ in range(int(count))]
@@ -239,5 +262,5 @@ def repeats(port, count, method, target):
 
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-KINDS = (pings, events, heads, cancels, pages, unread, uploads, upgrades, logins, waits, repeats, streams)
+KINDS = (pings, events, heads, cancels, pages, unread, uploads, upgrades, logins, waits, repeats, streams, tails)
 {kind.__name__: kind for kind in KINDS}[sys.argv[1]](*sys.argv[2:])

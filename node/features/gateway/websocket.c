@@ -111,6 +111,12 @@ static void websocket_evict(struct grpc_partial *p)
 
 /* ---- the response of the gateway ---- */
 
+static void websocket_send_line(struct websocket *ws)
+{
+    send_frame(ws, FRAME_OPCODE_TEXT, buf_slice(&ws->line));
+    buf_release(&ws->line);
+}
+
 static void websocket_on_head(void *ctx, int status, const char *const *headers,
                               bool is_stream)
 {
@@ -127,8 +133,7 @@ static void websocket_on_body(void *ctx, struct slice data)
             return;
         }
         if (end) {
-            send_frame(ws, FRAME_OPCODE_TEXT, buf_slice(&ws->line));
-            buf_release(&ws->line);
+            websocket_send_line(ws);
         }
         data = slice_from(data, end ? size + 1 : size);
     }
@@ -153,7 +158,7 @@ static void websocket_on_end(void *ctx, bool is_complete)
     websocket_on_hold(ws, false);
     ws->call = NULL;
     if (ws->line.size) {
-        send_frame(ws, FRAME_OPCODE_TEXT, buf_slice(&ws->line));
+        websocket_send_line(ws);
     }
     send_close(ws, FRAME_CLOSE_NORMAL);
 }

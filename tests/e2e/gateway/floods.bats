@@ -132,6 +132,14 @@ with socket.create_server(('127.0.0.1', $port)): time.sleep(600)"
     peak_is_below 350
 }
 
+@test "websockets that leave the end of a large response unread" {
+    local i
+    # The node sends pieces of 256 KiB. With this size, the last one is nearly full.
+    for i in $(seq 6); do head -c 1014000 /dev/zero | tr '\0' x | ctl put "a/$i"; done >/dev/null
+    flood tails "$(<"$DIR/1.client")" 30
+    peak_is_below 100
+}
+
 @test "unfinished uploads do not end an idle websocket" {
     flood uploads "$(<"$DIR/1.client")" 3500
 }
