@@ -288,7 +288,8 @@ static struct api_tenant *api_tenant_identify(struct api *a,
     }
     atomic_fetch_add(&t->refs, 1);
     if (c) {
-        now.is_shared = c->is_shared || (c->tenant != t && c->tenant->is_user);
+        now.is_shared =
+            c->is_shared || (c->tenant != t && c->tenant->is_user && is_user);
         api_tenant_unref(c->tenant);
     } else {
         c = mem_alloc(sizeof *c);

@@ -837,6 +837,33 @@ static const void *owner_after_call(struct grpc_conn_state **conn,
     return owner;
 }
 
+static void switch_auth(struct grpc_conn_state **conn, const char *path,
+                        const void *request)
+{
+    struct grpc_call c;
+    call_init(&c, path);
+    c.common_name = "root";
+    call_pb(&c, request);
+    commit_all();
+    expect(&c, GRPC_OK, "");
+    call_end(&c);
+    owner_after_call(conn, "quiet");
+}
+
+static void a_connection_keeps_its_owner_when_auth_is_off_and_on(void **state)
+{
+    Pb__AuthDisableRequest disable = PB__AUTH_DISABLE_REQUEST__INIT;
+    Pb__AuthEnableRequest enable = PB__AUTH_ENABLE_REQUEST__INIT;
+    struct grpc_conn_state *conn = NULL;
+    fake.api->config.knows_by_certificate = true;
+    enable_root_and_quiet();
+    const void *quiet = owner_after_call(&conn, "quiet");
+    switch_auth(&conn, "/etcdserverpb.Auth/AuthDisable", &disable);
+    switch_auth(&conn, "/etcdserverpb.Auth/AuthEnable", &enable);
+    assert_ptr_equal(owner_after_call(&conn, "quiet"), quiet);
+    conn->release(conn);
+}
+
 /* Otherwise one user's limit on stream tables could close it. */
 static void a_connection_with_several_users_belongs_to_none(void **state)
 {
@@ -988,6 +1015,7 @@ int main(void)
         TEST(short_of_memory_an_observer_has_to_read_first),
         TEST(txns_with_many_operations_are_decoded_in_turns),
         TEST(logins_take_turns_by_user_and_end_with_their_calls),
+        TEST(a_connection_keeps_its_owner_when_auth_is_off_and_on),
         TEST(a_connection_with_several_users_belongs_to_none),
         TEST(among_tenants_the_waiting_logins_of_a_user_are_limited),
     };
