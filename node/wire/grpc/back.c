@@ -160,6 +160,10 @@ static void grpc_back_take_message(struct grpc_call *c, struct slice message)
     } else if (!c->is_finished) {
         grpc_back_hold_message(c, message);
     }
+    if (is_single && !c->is_begun) {
+        c->message = (struct slice){NULL, 0};
+        grpc_back_answer_of(c)->is_rejected = true;
+    }
 }
 
 static void grpc_back_close_call(struct grpc_call *c,

@@ -167,10 +167,8 @@ void grpc_front_return_call(struct grpc_call *c, size_t queued)
 static void grpc_front_take_answer(struct relay_answer *a)
 {
     struct grpc_call *c = a->call;
-    if (c->partial.bytes && !a->is_finished &&
-        c->method->kind != GRPC_BIDI_STREAM) {
-        c->is_delivered = true;
-        grpc_call_count_partial(c);
+    if (a->is_rejected) {
+        grpc_receive_drop_message(c);
     }
     for (struct h2_chunk *k = a->first; k; k = k->next) {
         unread_count_used(c->server->config.unread, -grpc_relayed_bytes(k));

@@ -124,8 +124,8 @@ struct grpc_call {
     bool was_handed_over;
     uint8_t code; /* status, once finished */
     bool has_message;
-    /* The server's thread has the only message, and its owner is responsible
-     * for the memory. */
+    /* The only message is complete. It counts toward the relay's backlog or the
+     * call's charge, and no longer as partial. */
     bool is_delivered;
     uint32_t refs;
     void *ctx;
@@ -190,6 +190,8 @@ struct grpc_server {
     uint32_t call_count; /* calls in use */
     size_t partial_bytes;
     size_t partial_bytes_max;
+    size_t
+        pinned_bytes; /* the part of `partial_bytes` that cannot be evicted */
     uint32_t waits_before; /* unread.waits at the last check */
     bool checks_stale;     /* `eviction_timer` runs, to find stale requests */
     struct list partials;  /* those that can be evicted, oldest first */
@@ -280,6 +282,8 @@ void grpc_partial_evict(void *server); /* the callback of eviction_timer */
 /* receive.c */
 /* Ends a call because there is no memory for its request. */
 void grpc_receive_refuse(struct grpc_call *c);
+/* Frees the last message, which the method does not need. */
+void grpc_receive_drop_message(struct grpc_call *c);
 /* Passes one message to the method. `is_lasting`: its memory lives as long as
  * the call. */
 void grpc_receive_message(struct grpc_call *c, struct slice message,

@@ -23,12 +23,16 @@ static size_t grpc_partial_limit(const struct grpc_server *s, size_t sixteenths)
     return s->partial_bytes_max + s->partial_bytes_max / 16 * sixteenths;
 }
 
-/* While the node's memory is full, the limit is halved. */
+/* While the node's memory is full, the limit is halved, as far as evictions can
+ * achieve that. */
 static bool grpc_partial_exceeds(const struct grpc_server *s, size_t sixteenths)
 {
     size_t limit = grpc_partial_limit(s, sixteenths);
-    return s->partial_bytes > limit / 2 &&
-           (s->partial_bytes > limit || unread_is_full(s->config.unread));
+    size_t reserve = limit - s->partial_bytes_max;
+    return s->partial_bytes > limit ||
+           (s->partial_bytes > limit / 2 &&
+            s->partial_bytes > s->pinned_bytes + reserve / 2 &&
+            unread_is_full(s->config.unread));
 }
 
 static bool grpc_partial_is_crowded(const struct grpc_server *s)
@@ -55,6 +59,7 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
     int64_t more = (int64_t)bytes - (int64_t)p->bytes;
     unread_count_others(s->is_freed ? NULL : s->config.unread, more);
     s->partial_bytes += (size_t)more;
+    s->pinned_bytes += (evict ? 0 : bytes) - (p->evict ? 0 : p->bytes);
     p->bytes = bytes;
     p->evict = evict;
     if (evict && grpc_partial_is_crowded(s) && !s->is_freed) {

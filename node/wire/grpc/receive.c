@@ -175,17 +175,20 @@ static void grpc_receive_deliver(struct grpc_call *c, uint8_t flag,
     }
 }
 
-/* After a message. The only one of a call stays in its buffer, unless it was
- * rejected. */
-static void grpc_receive_drop_buffers(struct grpc_call *c)
+void grpc_receive_drop_message(struct grpc_call *c)
 {
     enum { KEPT_BYTES = 1 << 10 };
-    if (grpc_receive_is_single(c) && c->is_begun) {
-        c->is_delivered = c->server->front == NULL;
-    } else {
-        c->message = (struct slice){NULL, 0};
-        buf_release(&c->inflated);
-        buf_reset(&c->reader.body, KEPT_BYTES);
+    c->message = (struct slice){NULL, 0};
+    buf_release(&c->inflated);
+    buf_reset(&c->reader.body, KEPT_BYTES);
+}
+
+/* The only message of a call stays in its buffer, unless it was rejected. */
+static void grpc_receive_end_message(struct grpc_call *c)
+{
+    c->is_delivered = grpc_receive_is_single(c) && c->is_begun;
+    if (!c->is_delivered) {
+        grpc_receive_drop_message(c);
     }
     grpc_call_count_partial(c);
 }
@@ -224,7 +227,7 @@ void grpc_receive_data(struct h2_stream *st, struct slice data)
             break;
         }
         grpc_receive_deliver(c, flag, message);
-        grpc_receive_drop_buffers(c);
+        grpc_receive_end_message(c);
         if (c->is_held && !grpc_receive_is_single(c) && data.size) {
             grpc_receive_buffer(c, data);
             return;

@@ -66,6 +66,7 @@ struct relay_answer {
     enum relay_flow flow;
     bool is_offloaded; /* by grpc_call_offload(): send RELAY_RETURNED */
     bool is_finished;
+    bool is_rejected; /* No method got the call's only message. */
     bool closes_conn; /* see grpc_call_close_conn() */
     uint8_t releases; /* number of references to the front's call to release */
 };

@@ -350,6 +350,26 @@ static void small_requests_get_half_while_the_memory_is_full(void **state)
     s->config.unread = before;
 }
 
+/* A large JSON body cannot be evicted while it waits for its conversion. */
+static void waiting_bodies_leave_the_reserve_when_memory_fills(void **state)
+{
+    enum { SIZE = 50000, MOST = 100 };
+    struct grpc_server *s = ((struct fixture *)*state)->server;
+    struct unread *before = s->config.unread, u = {.max = MOST * SIZE / 2};
+    struct grpc_partial waiting = {0}, small = {0};
+    s->config.unread = &u;
+    s->partial_bytes_max = MOST * SIZE;
+    assert_true(grpc_server_count_partial(s, &waiting, MOST * SIZE, NULL));
+    unread_count_others(&u, 4 * u.max);
+    assert_true(grpc_server_count_partial(s, &small, SIZE, evict_nothing));
+    grpc_partial_evict(s);
+    assert_int_equal(small.bytes, SIZE);
+    grpc_server_count_partial(s, &small, 0, NULL);
+    grpc_server_count_partial(s, &waiting, 0, NULL);
+    assert_int_equal(s->partial_bytes, 0);
+    s->config.unread = before;
+}
+
 static void tiny_requests_have_room_until_the_eviction_runs(void **state)
 {
     enum { SIZE = 20000, MOST = 200 };
@@ -579,6 +599,7 @@ int main(void)
         TEST(short_of_memory_stale_large_requests_are_evicted),
         TEST(tiny_requests_have_room_until_the_eviction_runs),
         TEST(small_requests_get_half_while_the_memory_is_full),
+        TEST(waiting_bodies_leave_the_reserve_when_memory_fills),
         TEST(idle_streams_are_bounded),
         TEST(small_messages_have_a_reserve),
         TEST(calls_without_a_message_count_as_unfinished),

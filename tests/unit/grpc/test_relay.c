@@ -102,12 +102,52 @@ static void many_unsent_responses_keep_their_calls(void **state)
     free(x);
 }
 
+static void send_large_request(struct fixture *f, struct exchange *x)
+{
+    static const uint8_t request[REQUEST_BYTES];
+    begin(f, x, "/t.T/Hold");
+    message(x, 0, request, sizeof request);
+    done(x);
+}
+
+/* It is charged to its tenant, and must not use up the room for others. */
+static void a_waiting_request_does_not_count_as_partial(void **state)
+{
+    struct fixture *f = *state;
+    struct exchange waiting, later;
+    send_large_request(f, &waiting);
+    begin(f, &later, "/t.T/Fail");
+    WAIT_FOR(f, f->messages == 1);
+    message(&later, 0, "m", 1);
+    done(&later);
+    WAIT_FOR(f, later.closed);
+    assert_in_range(server_unread->others, 0, REQUEST_BYTES / 2);
+    grpc_finish(f->held, GRPC_CANCELED, NULL);
+    run(f);
+}
+
+/* It is charged to nobody, and its call may wait for a full socket. */
+static void a_rejected_request_is_freed_before_its_call(void **state)
+{
+    struct fixture *f = *state;
+    struct exchange x;
+    f->refuse = f->hold = true;
+    send_large_request(f, &x);
+    run(f);
+    assert_in_range(f->held->front->reader.body.capacity, 0, 1 << 10);
+    grpc_call_unref(f->held);
+}
+
 int main(void)
 {
+    static struct unread unread;
     const struct CMUnitTest tests[] = {
         TEST(one_pass_receives_few_large_requests),
         TEST(many_unsent_responses_keep_their_calls),
+        TEST(a_waiting_request_does_not_count_as_partial),
+        TEST(a_rejected_request_is_freed_before_its_call),
     };
+    server_unread = &unread;
     io_threads = 1;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
