@@ -1,18 +1,21 @@
 """HTTP/1.1 clients with TLS.
 
     https_clients.py PORT half_close TARGET
-    https_clients.py PORT count_kept
+    https_clients.py PORT fill COMMAND...
 
 half_close sends a request and ends its output. It reads until the node closes the connection,
 and prints the status of the response, if there is one.
-count_kept opens connections until the node does not keep one alive, and prints their number.
+fill opens connections until the node does not keep one alive, and prints their number. It then
+starts a watch on each, and runs the command.
 """
 import resource
 import socket
 import ssl
+import subprocess
 import sys
 
 HANG_SECONDS = 120
+WATCH = b"GET /kv/a/ HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n"
 CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 CONTEXT.check_hostname = False
 CONTEXT.verify_mode = ssl.CERT_NONE
@@ -33,7 +36,7 @@ def half_close(port, target):
     print(connection.makefile().read()[9:12])
 
 
-def count_kept(port):
+def fill(port, *command):
     kept = []
     while True:
         connection = request(port, "/version")
@@ -41,8 +44,12 @@ def count_kept(port):
         if b"Connection: close" in connection.recv(4096):
             break
         kept.append(connection)
-    print(len(kept))
+    print(len(kept), flush=True)
+    for connection in kept:
+        connection.sendall(WATCH)
+        assert connection.recv(4096).startswith(b"HTTP/1.1 200")
+    sys.exit(subprocess.call(command))
 
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-{"half_close": half_close, "count_kept": count_kept}[sys.argv[2]](int(sys.argv[1]), *sys.argv[3:])
+{"half_close": half_close, "fill": fill}[sys.argv[2]](int(sys.argv[1]), *sys.argv[3:])

@@ -88,9 +88,9 @@ static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,
     struct admin_link *link = *context;
     int step = is_new ? 1 : -1;
     link->daemon->connections += step;
-    /* The buffers of TLS take about twice as much as the head. */
+    /* The buffers of TLS take about as much as the head. */
     unread_count_others(port->admin->config.unread,
-                        step * (link->is_tls ? 3 : 1) * ADMIN_HEAD_BYTES);
+                        step * (link->is_tls ? 2 : 1) * ADMIN_HEAD_BYTES);
     if (link->is_spare) {
         port->spares += step;
         list_remove(&link->in_spares);

@@ -27,7 +27,8 @@ struct side {
     struct unread_conn unread;
     struct timer *timer; /* runs net_join_check_client() */
     bool is_checking;
-    uint64_t queued; /* all bytes that were ever added to `out` */
+    size_t input_bytes; /* counted in `limit`: read, and not passed on yet */
+    uint64_t queued;    /* all bytes that were ever added to `out` */
 };
 
 struct join {
@@ -39,12 +40,20 @@ static size_t net_join_unsent(const struct side *s)
     return s->conn ? s->out.size + conn_backlog(s->conn) : 0;
 }
 
+static void net_join_count_input(struct side *s)
+{
+    size_t bytes = net_join_unsent(s->other);
+    unread_count_others(s->limit, (int64_t)bytes - (int64_t)s->input_bytes);
+    s->input_bytes = bytes;
+}
+
 static void net_join_count_unread(struct side *s)
 {
     s->unread.bytes = net_join_unsent(s);
     unread_report(s->limit, &s->unread);
-    bool must_check = s->unread.bytes || s->is_paused || s->conn == NULL ||
-                      (s->conn->is_at_end && net_join_unsent(s->other));
+    net_join_count_input(s);
+    bool must_check =
+        s->unread.bytes || s->input_bytes || s->is_paused || s->conn == NULL;
     if (!must_check) {
         timer_stop(s->timer);
     } else if (!s->is_checking) {
@@ -108,7 +117,6 @@ static void net_join_on_end(void *ctx)
     if (s->other->conn) {
         conn_want_flush(s->other->conn);
     }
-    net_join_count_unread(s);
 }
 
 static void net_join_release_out(struct side *s)
@@ -134,6 +142,7 @@ static bool net_join_on_flush(void *ctx, struct buf *out)
     }
     buf_append_slice(out, buf_slice(&s->out));
     net_join_release_out(s);
+    net_join_count_input(from); /* The timer counts what the socket leaves. */
     if (from->is_paused && from->conn) {
         from->is_paused = false;
         conn_pause(from->conn, false);
@@ -146,8 +155,8 @@ static void net_join_on_closed(void *ctx, int err)
     struct side *s = ctx, *other = s->other;
     net_join_release_out(s);
     s->conn = NULL;
-    if (s->timer) {
-        net_join_count_unread(s);
+    if (s->timer || other->timer) {
+        net_join_count_unread(s->timer ? s : other);
     }
     if (other->conn) {
         conn_want_flush(other->conn);

@@ -201,8 +201,8 @@ int conn_detach_fd(struct conn *c);
 /* Returns a connection without TLS that carries the plain bytes of `c`: `c`
  * itself, or one end of a socket pair. NULL: out of file descriptors; `c` is
  * closed. If the client ends its output, the pair does too. Once `c` has
- * closed, the pair soon closes, even if its last bytes are unread. Output that
- * the client has not read counts in `u`, which may be NULL. */
+ * closed, the pair soon closes, even if its last bytes are unread. Bytes that
+ * wait in either direction count in `u`, which may be NULL. */
 struct conn *conn_decrypt(struct conn *c, struct unread *u);
 /* Moves a connection to another loop, whose thread then calls `arrived`. If
  * that is the connection's own loop, `arrived` runs immediately. Only on the

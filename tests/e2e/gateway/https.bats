@@ -13,7 +13,7 @@ start_https() {
     cluster_start --listen-client-urls "$(node_url 1),https://127.0.0.1:$TLS_PORT" --auto-tls
 }
 
-https_client() { # COMMAND [ARGUMENT]
+https_client() { # COMMAND ARGUMENT...
     python3 "$ROOT/tests/e2e/https_clients.py" "$TLS_PORT" "$@"
 }
 
@@ -27,9 +27,10 @@ https_client() { # COMMAND [ARGUMENT]
     https_client half_close '/kv/a?wait'
 }
 
-@test "a connection counts as one and a half toward the limit" {
+@test "connections have a lower limit, at which idle watches leave room for requests" {
     ulimit -S -d 262144 # 128 MiB of memory, or 1,024 connections without TLS
     start_https
     ulimit -S -d "$(ulimit -H -d)"
-    is 683 "$(https_client count_kept)"
+    is $'683\nOK' "$(https_client fill "$COFRECTL" --endpoints "$(node_url 1)" \
+        --command-timeout 120s put large "$(printf %020000d 0)")"
 }
