@@ -58,7 +58,8 @@ static void journal_write(void *ctx, struct slice line)
 
 int journal_open(struct log_output *ret)
 {
-    const struct timeval patience = {.tv_sec = 1};
+    /* An exit must have time left to write the other lines elsewhere. */
+    const struct timeval patience = {.tv_usec = LOG_FLUSH_MS * 1000 / 4};
     *ret = (struct log_output){.write = journal_write};
     journal_fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (journal_fd < 0) {
