@@ -321,6 +321,12 @@ void admin_on_completed(void *cls, struct MHD_Connection *conn, void **state,
         return;
     }
     *state = NULL;
+    if (why != MHD_REQUEST_TERMINATED_COMPLETED_OK) {
+        /* libmicrohttpd may free a closed connection only when it looks for
+         * timeouts. Among those with the default timeout, it stops at the first
+         * open connection. */
+        MHD_set_connection_option(conn, MHD_CONNECTION_OPTION_TIMEOUT, 1u);
+    }
     exchange_cancel(x);
     if (x->response) {
         MHD_destroy_response(x->response);
@@ -349,8 +355,9 @@ bool admin_exchange_is_busy(const struct admin *a)
     return false;
 }
 
-/* libmicrohttpd does not poll suspended connections, so hangups are found here.
- * Paths other than the API's do not wait for long. */
+/* libmicrohttpd does not poll suspended connections, and misses a hangup that
+ * arrives together with a part of a request, so hangups are found here. Paths
+ * other than the API's do not wait for long. */
 void admin_exchange_find_hangups(struct admin *a)
 {
     enum { BATCH = 256 };
@@ -362,7 +369,7 @@ void admin_exchange_find_hangups(struct admin *a)
         for (; it != &a->exchanges && n < BATCH; it = it->next) {
             struct admin_exchange *x =
                 container_of(it, struct admin_exchange, link);
-            if (x->is_suspended && x->is_api) {
+            if (x->is_suspended ? x->is_api : !x->is_body_over) {
                 owners[n] = x;
                 fds[n++] = (struct pollfd){x->socket->fd, POLLRDHUP};
             }
@@ -371,9 +378,11 @@ void admin_exchange_find_hangups(struct admin *a)
             continue;
         }
         for (nfds_t i = 0; i < n; i++) {
-            if (fds[i].revents) {
+            if (fds[i].revents && owners[i]->is_suspended) {
                 exchange_cancel(owners[i]);
                 exchange_end(owners[i], false);
+            } else if (fds[i].revents) {
+                shutdown(fds[i].fd, SHUT_RD); /* makes it read again */
             }
         }
     }
