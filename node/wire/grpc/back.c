@@ -166,17 +166,22 @@ static void grpc_back_take_message(struct grpc_call *c, struct slice message)
     }
 }
 
+/* The front has finished the call before this pass began. */
+static void grpc_back_settle(struct grpc_call *c, enum grpc_code code)
+{
+    if (!c->is_finished) {
+        grpc_call_settle_at(c, code, loop_pass_ns(c->server->loop));
+        grpc_back_end_at_pass(c);
+    }
+}
+
 static void grpc_back_close_call(struct grpc_call *c,
                                  const struct relay_request *r)
 {
     if (r->size) {
         grpc_reply_count(c, 1, r->size);
     }
-    if (!c->is_finished) {
-        /* The front has ended the call before this pass began. */
-        grpc_call_settle_at(c, r->code, loop_pass_ns(c->server->loop));
-        grpc_back_end_at_pass(c);
-    }
+    grpc_back_settle(c, r->code);
     c->is_closed = true;
     if (c->awaits_close) {
         grpc_call_unref(c);
@@ -213,6 +218,9 @@ static void grpc_back_take_request(const struct relay_request *r,
         c->returned(c, c->returned_ctx);
         grpc_call_unref(c);   /* reference of grpc_call_offload() */
         grpc_back_release(c); /* the reference of this request */
+        break;
+    case RELAY_EXPIRED:
+        grpc_back_settle(c, r->code);
         break;
     case RELAY_CLOSE:
         grpc_back_close_call(c, r);

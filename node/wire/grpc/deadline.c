@@ -1,5 +1,5 @@
 /* Ends a server's calls whose deadline has passed. */
-#include "grpc/internal.h"
+#include "grpc/relay.h"
 
 static void grpc_deadline_arm(struct grpc_server *s)
 {
@@ -31,7 +31,11 @@ static void grpc_deadline_expire(struct grpc_call *c)
     grpc_call_ref(c);
     grpc_call_settle(c, GRPC_DEADLINE_EXCEEDED);
     h2_stream_reset(&c->stream, NGHTTP2_CANCEL);
-    grpc_call_end(c);
+    if (c->server->front) {
+        grpc_front_expire(c);
+    } else {
+        grpc_call_end(c);
+    }
     grpc_call_unref(c);
 }
 

@@ -89,12 +89,24 @@ static bool grpc_front_on_begin(void *ctx, struct grpc_call *c)
     return true;
 }
 
+/* A longer message stays out of the arena, so that a rejection can free it. */
+static struct slice grpc_front_keep_message(struct grpc_call *c)
+{
+    enum { SHORT_BYTES = 2 << 10 };
+    if (c->message_is_lasting || c->message.size <= SHORT_BYTES) {
+        return grpc_call_keep_message(c);
+    }
+    c->inflated.max = c->message.size;
+    buf_append_slice(&c->inflated, c->message);
+    return buf_slice(&c->inflated);
+}
+
 static void grpc_front_on_message(struct grpc_call *c, struct slice message)
 {
     static const uint8_t none[1];
     if (c->method->kind != GRPC_BIDI_STREAM) {
         grpc_front_share_call(c);
-        message = grpc_call_keep_message(c);
+        message = grpc_front_keep_message(c);
         grpc_front_pass_on(
             c, RELAY_MESSAGE,
             slice_of(message.size ? message.data : none, message.size));
@@ -116,12 +128,30 @@ static void grpc_front_on_half_close(struct grpc_call *c)
     grpc_front_pass_on(c, RELAY_HALF_CLOSE, nothing);
 }
 
-/* Sends the last request of a call. A completed unary call needs none, since no
- * other request for it is in flight. */
+/* The call has finished, but its status may wait behind a full socket. */
+static void grpc_front_count_unsent(struct grpc_call *c)
+{
+    if (!c->is_unsent && !c->has_ended) {
+        c->is_unsent = true;
+        grpc_front_of(c)->unsent_count++;
+    }
+}
+
+void grpc_front_expire(struct grpc_call *c)
+{
+    if (c->is_begun && !c->has_ended) {
+        c->has_expired = true;
+        grpc_front_count_unsent(c);
+        grpc_front_pass_on(c, RELAY_EXPIRED, nothing);
+    }
+}
+
+/* Sends the last request of a call. A unary call that was completed in time
+ * needs none, since no other request for it is in flight. */
 static void grpc_front_on_end(struct grpc_call *c)
 {
     grpc_front_of(c)->unsent_count -= c->is_unsent;
-    if (!c->is_released || c->method->kind != GRPC_UNARY) {
+    if (!c->is_released || c->has_expired || c->method->kind != GRPC_UNARY) {
         bool has_answer = c->method->kind == GRPC_UNARY;
         grpc_call_ref(c);
         grpc_front_pass_on(
@@ -195,8 +225,7 @@ static void grpc_front_take_answer(struct relay_answer *a)
         grpc_call_close_conn(c);
     }
     if (a->is_finished) {
-        c->is_unsent = !c->has_ended;
-        grpc_front_of(c)->unsent_count += c->is_unsent;
+        grpc_front_count_unsent(c);
         grpc_finish(c, a->code, a->text);
     }
     if (a->work) {

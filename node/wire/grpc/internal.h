@@ -73,8 +73,8 @@ struct grpc_head {
 struct grpc_call {
     struct h2_stream stream; /* first */
     struct grpc_head head;
-    size_t head_bytes; /* memory for headers beyond GRPC_LONG_HEAD_BYTES */
-    struct buf inflated;
+    size_t head_bytes;   /* memory for headers beyond GRPC_LONG_HEAD_BYTES */
+    struct buf inflated; /* also a copy that an I/O thread passes on */
     nghttp2_nv content_type;
     /* Result of grpc_pages.begin; NULL: a gRPC call. */
     void *page;
@@ -119,6 +119,7 @@ struct grpc_call {
      * kept until then. */
     bool is_closed, awaits_close;
     bool is_unsent;     /* on an I/O thread: finished, but the stream is open */
+    bool has_expired;   /* on an I/O thread: RELAY_EXPIRED was sent */
     uint8_t must_yield; /* enum grpc_yield */
     /* Served by its I/O thread; see grpc_call_hand_over(). */
     bool was_handed_over;

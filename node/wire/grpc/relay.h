@@ -32,6 +32,7 @@ enum relay_kind {
     RELAY_HALF_CLOSE, /* the client has half-closed the stream */
     RELAY_DRAINED, /* the queue has drained (see `low`), or a job has yielded */
     RELAY_RETURNED, /* the work of grpc_call_offload() has ended */
+    RELAY_EXPIRED,  /* the deadline has passed; the reset may not be sent yet */
     RELAY_CLOSE,    /* the stream is closed; the last request */
 };
 
@@ -45,7 +46,7 @@ struct relay_request {
      * prefixes. */
     uint32_t size;
     uint8_t kind;
-    uint8_t code; /* RELAY_CLOSE: the call's status */
+    uint8_t code; /* RELAY_EXPIRED, RELAY_CLOSE: the call's status */
 };
 
 /* Whether the front passes on the messages of a stream; grpc_call_hold(). */
@@ -165,6 +166,8 @@ int grpc_front_start(struct grpc_front *f, struct grpc_server *owner,
                      uint32_t count);
 void grpc_front_take(struct grpc_front *f); /* takes the responses */
 void grpc_front_on_drained(struct grpc_call *c);
+/* Reports that the call's deadline has passed. */
+void grpc_front_expire(struct grpc_call *c);
 /* Ends grpc_call_offload(), which has added `queued` bytes to the stream. */
 void grpc_front_return_call(struct grpc_call *c, size_t queued);
 

@@ -48,6 +48,10 @@ static void grpc_server_on_output(void *ctx)
 {
     struct grpc_conn *gc = ctx;
     conn_want_flush(gc->conn);
+    /* Behind a full socket there is no flush, which would count the frames. */
+    if (conn_backlog(gc->conn)) {
+        h2_conn_count_frames(gc->h2, GRPC_NEW_CALL_BYTES);
+    }
     grpc_unread_watch(gc->server);
 }
 

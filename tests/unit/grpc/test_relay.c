@@ -138,6 +138,83 @@ static void a_rejected_request_is_freed_before_its_call(void **state)
     grpc_call_unref(f->held);
 }
 
+static void charge_much(struct grpc_call *c, struct slice m)
+{
+    grpc_call_charge(c)->bytes = REQUEST_BYTES;
+}
+
+/* The I/O thread keeps the request until then, so its charge must stay. */
+static void an_expired_call_lasts_until_its_reset_is_sent(void **state)
+{
+    enum { MOST = 20 };
+    static const char *const headers[] = {
+        ":method",     "POST", ":authority",   "t",   ":path",
+        "/t.T/Custom", TYPE,   "grpc-timeout", "50m", NULL};
+    struct fixture *f = *state;
+    struct exchange floods[MOST], expiring[MOST];
+    int sent = 0;
+    custom = charge_much;
+    spin(f);
+    conn_pause(f->conn, true);
+    /* Each flood stays open, and fills more of the socket. */
+    while (f->server->call_count == (uint32_t)sent) {
+        assert_true(sent < MOST);
+        begin(f, &floods[sent], "/t.T/Flood");
+        message(&floods[sent], 0, "m", 1);
+        begin_with(f, &expiring[sent], headers);
+        message(&expiring[sent], 0, "m", 1);
+        sent++;
+        WAIT_FOR(f, f->ended == sent);
+        spin(f);
+    }
+    assert_int_equal(f->handled_code, GRPC_DEADLINE_EXCEEDED);
+    for (int i = 0; i < sent; i++) {
+        h2_stream_reset(&floods[i].h2, NGHTTP2_CANCEL);
+    }
+    conn_pause(f->conn, false);
+    run(f);
+    WAIT_FOR(f, f->server->call_count == 0);
+    for (int i = 0; i < sent; i++) {
+        buf_release(&floods[i].body);
+    }
+}
+
+static size_t unsent_frames(struct fixture *f)
+{
+    spin(f);
+    struct list *conns = &f->server->relay->fronts[0].server->conns;
+    return h2_conn_frame_count(
+        container_of(conns->next, struct grpc_conn, link)->h2);
+}
+
+static void statuses_after_the_last_read_count_as_unread(void **state)
+{
+    enum { ROUND = 100, MOST = 20 * ROUND };
+    struct fixture *f = *state;
+    struct exchange *x = calloc(MOST, sizeof *x);
+    int sent = 0, handled = 0;
+    spin(f);
+    conn_pause(f->conn, true);
+    while (unsent_frames(f) < ROUND / 2) {
+        assert_true(sent < MOST);
+        for (int i = 0; i < ROUND; i++, sent++) {
+            begin(f, &x[sent], i ? "/t.T/Fail" : "/t.T/Flood");
+            message(&x[sent], 0, "m", 1);
+            done(&x[sent]);
+        }
+        handled += ROUND - 1;
+        WAIT_FOR(f, f->handled == handled);
+    }
+    assert_true((size_t)server_unread->used + UNREAD_REPORT_BYTES >=
+                unsent_frames(f) * GRPC_NEW_CALL_BYTES);
+    conn_close(f->conn, false);
+    run(f);
+    for (int i = 0; i < sent; i++) {
+        buf_release(&x[i].body);
+    }
+    free(x);
+}
+
 int main(void)
 {
     static struct unread unread;
@@ -146,6 +223,8 @@ int main(void)
         TEST(many_unsent_responses_keep_their_calls),
         TEST(a_waiting_request_does_not_count_as_partial),
         TEST(a_rejected_request_is_freed_before_its_call),
+        TEST(an_expired_call_lasts_until_its_reset_is_sent),
+        TEST(statuses_after_the_last_read_count_as_unread),
     };
     server_unread = &unread;
     io_threads = 1;
