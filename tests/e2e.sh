@@ -8,8 +8,8 @@
 # FIRST=1 runs only the tests with the tag "first", the most common uses, and builds no other
 # programs. CHANGED=1 skips files that have passed with the same programs, SYSTEMS=0 the files
 # checkout/{systems,release}.bats. FREE_PORTS names files to which other suites write their range of ports
-# when they end; each allows one more parallel group of tests. SLOWEST=0 skips three files that
-# would take CI too close to its limit of an hour.
+# when they end; each allows one more parallel group of tests. SLOWEST=0 is for CI, which has 45
+# minutes: it skips the three slowest files, and runs only a third of those in ROTATING.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")/.." && pwd)
@@ -84,6 +84,21 @@ LONGEST=(checkout/{systems,release} compatibility/{mixed,upgrade,upgrade_history
     cofrectl/compare
     console/{pages,status} hosts/operations witness/faults chart/{values,pods} takeover/basic
     containers/{compose_tls,compose,image} backup/restore gateway/json)
+
+SLOWEST_FILES=(cluster/branches containers/walkthrough hosts/package)
+ROTATING=(containers/{heal,service,profiles} cofrectl/undo compatibility/upgrade_history
+    cluster/catchup chart/values cluster/members takeover/basic containers/compose_tls
+    chart/pods hosts/separate console/pages cofrectl/compare repair/disk_error)
+
+# The commit decides which third runs, so a second run on it repeats the same tests.
+files_skipped_in_ci() {
+    local i commit
+    commit=$(git -C "$here" rev-parse --short=7 HEAD 2>/dev/null) || commit=0
+    printf '%s\n' "${SLOWEST_FILES[@]}"
+    for i in "${!ROTATING[@]}"; do
+        (((16#$commit + i) % 3 == 0)) || echo "${ROTATING[i]}"
+    done
+}
 
 # Removes the first file from the queue and prints it; fails if the queue is empty.
 next_file() {
@@ -165,7 +180,7 @@ if [[ $# == 0 && ${SYSTEMS:-1} == 0 ]]; then
 fi
 [[ $# -gt 0 ]] || set -- "$here"/tests/e2e/*/*.bats
 if [[ $# -gt 1 && ${SLOWEST:-1} == 0 ]]; then
-    slowest='cluster/branches|containers/walkthrough|hosts/package'
+    slowest=$(files_skipped_in_ci | paste -sd'|')
     echo "left out: ${slowest//|/, }, which \`make proof\` runs"
     mapfile -t files < <(printf '%s\n' "$@" | grep -vE "/($slowest)\.bats")
     set -- "${files[@]}"
