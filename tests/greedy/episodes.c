@@ -334,7 +334,7 @@ static uint64_t run_heads(struct rng *r)
     uint64_t succeeded = 0;
     for (int i = 0; i < COUNT; i++) {
         struct buf head = BUF_INIT(SIZE_MAX);
-        sockets[i] = wire_open(&greedy, false);
+        sockets[i] = wire_open(&greedy, false, false);
         buf_printf(&head,
                    "GET /version HTTP/1.1\r\nHost: 127.0.0.1\r\n"
                    "Connection: close\r\nPadding: %0*d\r\n",
@@ -412,6 +412,7 @@ const struct kind kinds[] = {
     {"http1-floods", flood_with_http1, FEW_KEYS, 1},
     {"http2-floods", flood_with_http2, FEW_KEYS, 1},
     {"websocket-floods", flood_with_websockets, FEW_KEYS, 1},
+    {"full-sockets", flood_behind_full_sockets, FEW_KEYS, 1},
 };
 const size_t kind_count = sizeof kinds / sizeof *kinds;
 

@@ -86,7 +86,7 @@ static bool flooder_has_succeeded(const struct flooder *f,
 static void flooder_open(struct flooder *f, const struct script *s,
                          enum protocol protocol)
 {
-    f->wire = wire_open(&greedy, protocol == HTTP2);
+    f->wire = wire_open(&greedy, protocol == HTTP2, s->is_blocked);
     f->sent = s->opening_bytes;
     if (f->sent) {
         wire_send(f->wire, slice_of(s->bytes.data, f->sent));
@@ -130,27 +130,20 @@ static void flood_put_single_key(size_t value_bytes)
     user_ask(&root, KV "Put", &b);
 }
 
-/* Returns the number of connections whose first response is a success. */
-static uint64_t flood_with_protocol(struct rng *r, enum protocol protocol)
+/* Frees the script. Returns the number of connections whose first response is a
+ * success. */
+static uint64_t flood_run(struct script *s, enum protocol protocol,
+                          uint64_t count, uint64_t reader_count,
+                          bool takes_turns)
 {
-    /* These counts are just below the connection limit of the user or port. */
-    uint64_t most = protocol != HTTP1 ? 1900 : greedy.uses_tls ? 2600 : 3900;
-    uint64_t count = PICK(r, 1, 8, 100, 600, most), succeeded = 0;
-    /* One at a time, each connection gets all that a tenant may use. */
-    bool takes_turns = PICK(r, 0, 0, 1);
-    flood_put_single_key(PICK(r, 4000, 15000, 65000, VALUE_BYTES_MAX));
-    /* The first connection always reads. */
-    uint64_t reader_count = PICK(r, 1, 1, count);
-    struct script s;
-    script_draw(&s, r, protocol,
-                at_most(FLOOD_BYTES_MAX / count, SCRIPT_BYTES_MAX));
+    uint64_t succeeded = 0;
     printf("    on %lu connections%s, of which %lu read\n", count,
            takes_turns ? " in turn" : "", reader_count);
     struct flooder *all = mem_zalloc(count * sizeof *all);
     for (uint64_t i = 0; i < count; i++) {
-        flooder_open(&all[i], &s, protocol);
+        flooder_open(&all[i], s, protocol);
     }
-    struct slice script = buf_slice(&s.bytes);
+    struct slice script = buf_slice(&s->bytes);
     for (uint64_t i = 0; takes_turns && i < at_most(count, TURNS_MAX); i++) {
         flood_send(&all[i], 1, i < reader_count, script, TURN_MS, TURN_MS / 2);
     }
@@ -162,8 +155,32 @@ static uint64_t flood_with_protocol(struct rng *r, enum protocol protocol)
         wire_close(all[i].wire);
     }
     free(all);
-    buf_release(&s.bytes);
+    buf_release(&s->bytes);
     return succeeded;
+}
+
+static uint64_t flood_with_protocol(struct rng *r, enum protocol protocol)
+{
+    /* These counts are just below the connection limit of the user or port. */
+    uint64_t most = protocol != HTTP1 ? 1900 : greedy.uses_tls ? 2600 : 3900;
+    uint64_t count = PICK(r, 1, 8, 100, 600, most);
+    /* One at a time, each connection gets all that a tenant may use. */
+    bool takes_turns = PICK(r, 0, 0, 1);
+    flood_put_single_key(PICK(r, 4000, 15000, 65000, VALUE_BYTES_MAX));
+    /* The first connection always reads. */
+    uint64_t reader_count = PICK(r, 1, 1, count);
+    struct script s;
+    script_draw(&s, r, protocol,
+                at_most(FLOOD_BYTES_MAX / count, SCRIPT_BYTES_MAX));
+    return flood_run(&s, protocol, count, reader_count, takes_turns);
+}
+
+uint64_t flood_behind_full_sockets(struct rng *r)
+{
+    struct script s;
+    flood_put_single_key(VALUE_BYTES_MAX);
+    script_draw_blocked(&s, r);
+    return flood_run(&s, HTTP2, PICK(r, 60, 300, 300), 1, PICK(r, 0, 1));
 }
 
 uint64_t flood_with_http1(struct rng *r)

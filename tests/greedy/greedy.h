@@ -109,8 +109,9 @@ struct wire {
     int fd;
     struct ssl_st *ssl; /* NULL: no TLS */
 };
-/* Returns a blocking connection. */
-struct wire wire_open(const struct user *u, bool is_http2);
+/* Returns a blocking connection. If it is narrow, the kernel buffers only about
+ * 100 KB of its responses. */
+struct wire wire_open(const struct user *u, bool is_http2, bool is_narrow);
 void wire_never_block(struct wire w);
 /* These return the number of bytes; 0: it would block; -1: it is closed. */
 ssize_t wire_read(struct wire w, void *to, size_t size);
@@ -207,14 +208,19 @@ struct script {
     struct buf bytes;
     size_t
         opening_bytes; /* the preface or the upgrade at the start of `bytes` */
+    bool is_blocked;   /* see script_draw_blocked() */
 };
 /* Repeats one request, until the script has about `bytes_max` at most. */
 void script_draw(struct script *s, struct rng *r, enum protocol protocol,
                  size_t bytes_max);
+/* The opening of this HTTP/2 script fills a narrow socket with responses. One
+ * burst of gRPC calls follows, whose statuses cannot be sent. */
+void script_draw_blocked(struct script *s, struct rng *r);
 
 /* ---- floods.c ---- */
 uint64_t flood_with_http1(struct rng *r);
 uint64_t flood_with_http2(struct rng *r);
+uint64_t flood_behind_full_sockets(struct rng *r);
 uint64_t flood_with_websockets(struct rng *r);
 
 /* ---- memory.c ---- */

@@ -68,6 +68,7 @@ static const char *const ending_names[] = {"complete", "left open", "canceled",
 struct plan {
     const struct target *target;
     bool is_grpc;
+    bool expires;           /* its deadline passes after 40 ms */
     uint64_t padding_count; /* headers of PADDING_BYTES */
     uint64_t frame_bytes;
     enum ending ending;
@@ -139,7 +140,7 @@ static void scripts_add_headers(struct buf *b, const struct plan *p,
 {
     uint8_t block[FRAME_BYTES_MAX];
     char padding[PADDING_BYTES + 1] = "";
-    nghttp2_nv headers[6 + PADDING_COUNT_MAX] = {
+    nghttp2_nv headers[7 + PADDING_COUNT_MAX] = {
         scripts_header(":method", p->target->body ? "POST" : "GET"),
         scripts_header(":scheme", "https"),
         scripts_header(":path", p->target->path),
@@ -148,11 +149,15 @@ static void scripts_add_headers(struct buf *b, const struct plan *p,
                        p->is_grpc ? "application/grpc" : "application/json"),
         scripts_header(p->is_grpc ? "token" : "authorization", greedy.token)};
     memset(padding, 'x', PADDING_BYTES);
-    for (uint64_t i = 0; i < p->padding_count; i++) {
-        headers[6 + i] = scripts_header("padding", padding);
+    size_t count = 6;
+    if (p->expires) {
+        headers[count++] = scripts_header("grpc-timeout", "40m");
     }
-    ssize_t size = nghttp2_hd_deflate_hd(p->hpack, block, sizeof block, headers,
-                                         6 + p->padding_count);
+    for (uint64_t i = 0; i < p->padding_count; i++) {
+        headers[count++] = scripts_header("padding", padding);
+    }
+    ssize_t size =
+        nghttp2_hd_deflate_hd(p->hpack, block, sizeof block, headers, count);
     scripts_add_frame(b, NGHTTP2_HEADERS, flags | NGHTTP2_FLAG_END_HEADERS,
                       stream, slice_of(block, (size_t)size));
 }
@@ -291,6 +296,48 @@ void script_draw(struct script *s, struct rng *r, enum protocol protocol,
            sent, p.target->path, p.padding_count, p.body.size, p.frame_bytes,
            ending_names[p.ending],
            protocol == HTTP2 && !has_window ? ", without a window" : "");
+    nghttp2_hd_deflate_del(p.hpack);
+    buf_release(&p.body);
+}
+
+void script_draw_blocked(struct script *s, struct rng *r)
+{
+    enum { FILLING_COUNT = 2, BURST_BYTES_MAX = 3 << 20 };
+    static const struct target filling = {KV "Range", "\n\3" SINGLE_KEY};
+    static const struct target targets[] = {
+        {KV "Range", KEY_PROTO},
+        {"/v3electionpb.Election/Observe", KEY_PROTO}, /* waits */
+        {"/etcdserverpb.Maintenance/HashKV", ""},      /* is denied */
+    };
+    struct buf *b = &s->bytes;
+    struct plan p = {.target = &filling,
+                     .is_grpc = true,
+                     .frame_bytes = FRAME_BYTES_MAX,
+                     .body = BUF_INIT(SIZE_MAX)};
+    uint32_t sent = 0;
+    *s = (struct script){.bytes = BUF_INIT(SIZE_MAX), .is_blocked = true};
+    nghttp2_hd_deflate_new(&p.hpack, NGHTTP2_DEFAULT_HEADER_TABLE_SIZE);
+    scripts_make_body(&p, 0);
+    scripts_add_preface(b, true);
+    while (sent < FILLING_COUNT) {
+        scripts_add_stream(b, &p, 2 * sent++ + 1);
+    }
+    s->opening_bytes = b->size;
+    p.target = &targets[rng_below(r, sizeof targets / sizeof *targets)];
+    p.expires = PICK(r, 0, 1);
+    p.padding_count = PICK(r, 0, 1, 1);
+    p.ending = PICK(r, COMPLETE, COMPLETE, LEFT_OPEN);
+    p.body.size = 0;
+    if (p.ending == COMPLETE) {
+        scripts_make_body(&p, PICK(r, 0, 0, 16000, PADDING_MAX));
+    }
+    for (uint64_t count = PICK(r, 100, 500, 500);
+         sent < count && b->size + p.body.size < BURST_BYTES_MAX;) {
+        scripts_add_stream(b, &p, 2 * sent++ + 1);
+    }
+    printf("    %u times %s, with %lu long headers and %zu bytes, %s%s\n",
+           sent - FILLING_COUNT, p.target->path, p.padding_count, p.body.size,
+           ending_names[p.ending], p.expires ? ", with a short deadline" : "");
     nghttp2_hd_deflate_del(p.hpack);
     buf_release(&p.body);
 }

@@ -19,7 +19,7 @@ static void sockets_set_up_tls(void)
                      SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_RELEASE_BUFFERS);
 }
 
-struct wire wire_open(const struct user *u, bool is_http2)
+struct wire wire_open(const struct user *u, bool is_http2, bool is_narrow)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     struct sockaddr_in to = {.sin_family = AF_INET,
@@ -27,6 +27,10 @@ struct wire wire_open(const struct user *u, bool is_http2)
                              .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     struct timeval timeout = {.tv_sec = DEADLINE_MS / 1000};
     struct wire w = {socket(AF_INET, SOCK_STREAM, 0)};
+    if (is_narrow) {
+        setsockopt(w.fd, SOL_SOCKET, SO_RCVBUF, &(int){4096}, sizeof(int));
+        setsockopt(w.fd, IPPROTO_TCP, TCP_MAXSEG, &(int){1400}, sizeof(int));
+    }
     if (connect(w.fd, (struct sockaddr *)&to, sizeof to) != 0) {
         greedy_fail("cannot connect to the node");
     }
@@ -92,7 +96,7 @@ void wire_close(struct wire w)
 
 struct wire http_begin(const struct user *u, const char *path, size_t body_size)
 {
-    struct wire w = wire_open(u, false);
+    struct wire w = wire_open(u, false, false);
     struct buf b = BUF_INIT(SIZE_MAX);
     buf_printf(&b,
                "%s %s HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n"
