@@ -99,7 +99,9 @@ struct grpc_charge {
     uint64_t bytes;
     uint64_t
         response_bytes; /* besides `bytes`; set only while memory is short */
-    bool is_local;      /* the client is in this process */
+    /* Metadata that an I/O thread keeps, outside grpc_call_arena(). */
+    uint32_t metadata_bytes;
+    bool is_local; /* the client is in this process */
 };
 
 struct grpc_server_config {
@@ -288,7 +290,7 @@ void grpc_call_set_meter(struct grpc_call *c, void *meter);
 void *grpc_call_meter(const struct grpc_call *c);
 /* Another pointer for the service, which is NULL at first. */
 void **grpc_call_attachments(struct grpc_call *c);
-/* All zeros until the server's owner changes it. */
+/* The server's owner sets its account and bytes, which are zero at first. */
 struct grpc_charge *grpc_call_charge(struct grpc_call *c);
 /* Bytes that were sent but not yet passed to the socket, because of flow
  * control or a slow reader. */

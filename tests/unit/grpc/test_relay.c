@@ -179,6 +179,23 @@ static void an_expired_call_lasts_until_its_reset_is_sent(void **state)
     }
 }
 
+static void the_charge_of_a_call_includes_its_metadata(void **state)
+{
+    char trace[3000] = "";
+    const char *const headers[] = {
+        ":method",   "POST", ":authority", "t",   ":path",
+        "/t.T/Hold", TYPE,   "trace",      trace, NULL};
+    struct fixture *f = *state;
+    struct exchange x;
+    memset(trace, 't', sizeof trace - 1);
+    begin_with(f, &x, headers);
+    message(&x, 0, "m", 1);
+    WAIT_FOR(f, f->held);
+    assert_true(grpc_call_charge(f->held)->metadata_bytes >= sizeof trace);
+    grpc_finish(f->held, GRPC_CANCELED, NULL);
+    run(f);
+}
+
 static size_t unsent_frames(struct fixture *f)
 {
     spin(f);
@@ -224,6 +241,7 @@ int main(void)
         TEST(a_waiting_request_does_not_count_as_partial),
         TEST(a_rejected_request_is_freed_before_its_call),
         TEST(an_expired_call_lasts_until_its_reset_is_sent),
+        TEST(the_charge_of_a_call_includes_its_metadata),
         TEST(statuses_after_the_last_read_count_as_unread),
     };
     server_unread = &unread;
