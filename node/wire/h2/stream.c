@@ -54,9 +54,10 @@ void h2_stream_init(struct h2_stream *st)
 static void h2_stream_count_unread(const struct h2_stream *st,
                                    const struct h2_chunk *c)
 {
-    h2_chunk_count(c, &st->conn->own_unread);
-    if (h2_chunk_bytes(c) >= UNREAD_REPORT_BYTES) {
-        unread_report(st->conn->unread, &st->conn->own_unread);
+    struct unread_conn *own = &st->conn->own_unread;
+    h2_chunk_count(c, own);
+    if (own->bytes >= own->reported + UNREAD_REPORT_BYTES) {
+        unread_report(st->conn->unread, own);
     }
 }
 

@@ -358,6 +358,24 @@ static void a_part_of_a_chunk_counts_as_reading(void **state)
     end_close(&s);
 }
 
+/* Behind a full socket, h2_conn_send() is not called. */
+static void small_chunks_count_before_any_is_sent(void **state)
+{
+    enum { COUNT = 10000, BYTES = 50 };
+    struct end c, s;
+    end_open(&c, true);
+    end_open(&s, false);
+    ask(&c, 1, false);
+    pump(&c, &s, 1 << 20);
+    for (int i = 0; i < COUNT; i++) {
+        answer(last(&s), BYTES, NULL, false);
+    }
+    assert_true(unread_total(&unread) >= COUNT * BYTES);
+    end_close(&c);
+    end_close(&s);
+    assert_int_equal(unread_total(&unread), 0);
+}
+
 /* Two long answers take turns frame by frame. */
 static void long_answers_interleave(void **state)
 {
@@ -654,6 +672,7 @@ int main(void)
         cmocka_unit_test(bandwidth_ping_waits_for_enough_output),
         cmocka_unit_test(early_end_is_followed_by_reset),
         cmocka_unit_test(stalled_stream_blocks_no_other),
+        cmocka_unit_test(small_chunks_count_before_any_is_sent),
         cmocka_unit_test(long_answers_interleave),
         cmocka_unit_test(a_part_of_a_chunk_counts_as_reading),
         cmocka_unit_test(many_streams),
