@@ -136,13 +136,13 @@ struct conn_handler {
      * connection wants to flush and the socket takes bytes. Returns true when
      * there is more output; then it is called again. */
     bool (*on_flush)(void *ctx, struct buf *out);
-    /* The peer has ended its output, but may still read. NULL: the connection
-     * is closed instead. */
-    void (*on_end)(void *ctx);
     /* The connection is closed. `err` is 0 after an orderly close by the peer,
      * ERR_CLOSED after conn_close(), else ERR_IO or ERR_TIMEOUT. Called exactly
      * once, never from inside a conn_*() call; the conn is freed afterwards. */
     void (*on_closed)(void *ctx, int err);
+    /* The peer has ended its output, but may still read. NULL: the connection
+     * is closed instead. */
+    void (*on_end)(void *ctx);
     /* The connection carries clients' requests. While earlier requests have
      * left work to do, fewer bytes are read at a time. */
     bool has_requests;
