@@ -105,6 +105,7 @@ struct grpc_call {
     bool is_held;
     bool is_half_closed; /* half-closed while the call was held */
     struct buf held;     /* bidi stream: bytes received while held */
+    size_t held_at;      /* bytes at the front of `held` that are delivered */
     /* Other calls: the message received while held. */
     struct slice held_message;
     bool is_awaited; /* see grpc_call_await_message() */

@@ -51,14 +51,6 @@ void grpc_receive_refuse(struct grpc_call *c)
     grpc_call_count_partial(c);
 }
 
-static void grpc_receive_buffer(struct grpc_call *c, struct slice data)
-{
-    buf_append_slice(&c->held, data);
-    if (!grpc_call_count_partial(c)) {
-        grpc_receive_refuse(c);
-    }
-}
-
 /* Stops or resumes the flow of a stream's messages at its source. */
 static void grpc_receive_pause(struct grpc_call *c, bool paused)
 {
@@ -75,36 +67,6 @@ void grpc_call_hold(struct grpc_call *c)
     if (!grpc_receive_is_single(c)) {
         c->held.max = SIZE_MAX;
         grpc_receive_pause(c, true);
-    }
-}
-
-void grpc_call_resume(struct grpc_call *c)
-{
-    if (!c->is_held) {
-        return;
-    }
-    c->is_held = false;
-    if (c->is_finished) {
-        return;
-    }
-    if (grpc_receive_is_single(c)) {
-        c->message = c->held_message;
-        c->message_is_lasting = true;
-        grpc_receive_give(c);
-        return;
-    }
-    struct buf buffered = c->held;
-    c->held = (struct buf){0};
-    grpc_receive_data(&c->stream, buf_slice(&buffered));
-    buf_release(&buffered);
-    grpc_call_count_partial(c);
-    if (c->is_held) { /* again, by one of these messages */
-        return;
-    }
-    grpc_receive_pause(c, false);
-    if (c->is_half_closed) {
-        c->is_half_closed = false;
-        grpc_receive_end(&c->stream);
     }
 }
 
@@ -193,25 +155,17 @@ static void grpc_receive_end_message(struct grpc_call *c)
     grpc_call_count_partial(c);
 }
 
-void grpc_receive_data(struct h2_stream *st, struct slice data)
+/* Returns the bytes that have to wait, because the method has held its
+ * stream. */
+static struct slice grpc_receive_messages(struct grpc_call *c,
+                                          struct slice data)
 {
-    struct grpc_call *c = grpc_call_of(st);
-    enum { PAGE_FRAME_BYTES = 256 }; /* the handler's memory for each frame */
     uint32_t max = c->server->config.message_bytes_max;
-    if (c->page) {
-        c->server->config.pages->on_data(c->page, data);
-        loop_count_request(c->server->loop, PAGE_FRAME_BYTES);
-        if (c->server->front) {
-            grpc_front_count(c->server->front, data.size);
-        }
-        return;
-    }
-    if (c->is_held && !grpc_receive_is_single(c)) {
-        grpc_receive_buffer(c, data);
-        return;
-    }
     while (data.size && !c->is_finished && c->method &&
            !(c->has_message && grpc_receive_is_single(c))) {
+        if (c->is_held && !grpc_receive_is_single(c)) {
+            return data;
+        }
         uint8_t flag = 0;
         struct slice message;
         int rc = grpc_reader_next(&c->reader, &data, max, &flag, &message);
@@ -221,20 +175,84 @@ void grpc_receive_data(struct h2_stream *st, struct slice data)
                                      "grpc: received message larger than max "
                                      "(%u vs. %u)",
                                      c->reader.length, max));
-            return;
-        }
-        if (rc == 0) {
-            break;
-        }
-        grpc_receive_deliver(c, flag, message);
-        grpc_receive_end_message(c);
-        if (c->is_held && !grpc_receive_is_single(c) && data.size) {
-            grpc_receive_buffer(c, data);
-            return;
+        } else if (rc != 0) {
+            grpc_receive_deliver(c, flag, message);
+            grpc_receive_end_message(c);
         }
     }
-    if (!grpc_call_count_partial(c) && grpc_reader_is_cut(&c->reader)) {
+    return (struct slice){NULL, 0};
+}
+
+static void grpc_receive_check_room(struct grpc_call *c)
+{
+    if (!grpc_call_count_partial(c) &&
+        (grpc_reader_is_cut(&c->reader) || c->held.size)) {
         grpc_receive_refuse(c);
+    }
+}
+
+void grpc_receive_data(struct h2_stream *st, struct slice data)
+{
+    struct grpc_call *c = grpc_call_of(st);
+    enum { PAGE_FRAME_BYTES = 256 }; /* the handler's memory for each frame */
+    if (c->page) {
+        c->server->config.pages->on_data(c->page, data);
+        loop_count_request(c->server->loop, PAGE_FRAME_BYTES);
+        if (c->server->front) {
+            grpc_front_count(c->server->front, data.size);
+        }
+        return;
+    }
+    data = grpc_receive_messages(c, data);
+    if (data.size) {
+        buf_append_slice(&c->held, data);
+    }
+    grpc_receive_check_room(c);
+}
+
+/* Delivers a stream's buffered messages until it is held again. The rest moves
+ * only when it is the smaller part, because that may happen after each
+ * message. */
+static void grpc_receive_held(struct grpc_call *c)
+{
+    struct buf held = c->held;
+    struct slice rest = slice_from(buf_slice(&held), c->held_at);
+    c->held = (struct buf){.max = SIZE_MAX};
+    c->held_at = 0;
+    rest = grpc_receive_messages(c, rest);
+    if (rest.size > held.size / 2) {
+        c->held = held;
+        c->held_at = held.size - rest.size;
+    } else {
+        buf_append_slice(&c->held, rest);
+        buf_release(&held);
+    }
+    grpc_receive_check_room(c);
+}
+
+void grpc_call_resume(struct grpc_call *c)
+{
+    if (!c->is_held) {
+        return;
+    }
+    c->is_held = false;
+    if (c->is_finished) {
+        return;
+    }
+    if (grpc_receive_is_single(c)) {
+        c->message = c->held_message;
+        c->message_is_lasting = true;
+        grpc_receive_give(c);
+        return;
+    }
+    grpc_receive_held(c);
+    if (c->is_held) { /* again, by one of these messages */
+        return;
+    }
+    grpc_receive_pause(c, false);
+    if (c->is_half_closed) {
+        c->is_half_closed = false;
+        grpc_receive_end(&c->stream);
     }
 }
 

@@ -145,6 +145,39 @@ static void held_stream(void **state)
     expect(&x, 200, 0, "");
 }
 
+static void hold_always(struct grpc_call *c, struct slice m)
+{
+    assert_int_equal(m.data[0], (uint8_t)fixture->messages++);
+    fixture->held = c;
+    grpc_call_hold(c);
+}
+
+/* Copying the rest after each message would take quadratic time. */
+static void held_messages_stay_in_place(void **state)
+{
+    enum { N = 1000, BYTES = GRPC_PREFIX_BYTES + 1 };
+    struct fixture *f = *state;
+    struct exchange x;
+    int moves = 0;
+    custom = hold_always;
+    begin(f, &x, "/t.T/CustomStream");
+    for (int i = 0; i < N; i++) {
+        message(&x, 0, &(uint8_t){(uint8_t)i}, 1);
+    }
+    done(&x);
+    WAIT_FOR(f, f->held && f->held->held.size == (N - 1) * BYTES);
+    for (int i = 1; i < N; i++) {
+        size_t before = f->held->held.size;
+        grpc_call_resume(f->held);
+        assert_int_equal(f->messages, i + 1);
+        moves += f->held->held.size != before;
+    }
+    assert_in_range(moves, 1, 20);
+    grpc_call_resume(f->held);
+    run(f);
+    expect(&x, 200, 0, "");
+}
+
 static uint32_t connection_count(const struct fixture *f)
 {
     struct grpc_server_stats s;
@@ -588,6 +621,7 @@ int main(void)
         TEST(stalled_stream),
         TEST(many_streams),
         TEST(held_stream),
+        TEST(held_messages_stay_in_place),
         TEST(reset_storm),
         TEST(lost_while_flushing),
         TEST(unread_answers_are_bounded),
