@@ -94,7 +94,7 @@ int api_charge_begin(struct grpc_call *call, struct api_tenant *t)
     bool is_unary = grpc_call_method(call)->kind == GRPC_UNARY;
     return api_charge(call, (is_unary ? UNARY_BYTES : STREAM_BYTES) +
                                 grpc_call_arena(call)->used +
-                                grpc_call_charge(call)->metadata_bytes +
+                                grpc_call_charge(call)->relay_bytes +
                                 grpc_call_message(call).size);
 }
 

@@ -57,8 +57,8 @@ static void api_history_returned(struct grpc_call *call, void *ctx)
     struct api_stream *s = h->stream;
     watch_offload_end(h->offload);
     h->offload = NULL;
+    arena_release(&h->arena);
     if (s->state == NULL) {
-        arena_release(&h->arena);
         return;
     }
     API_CALL_HOOKS(s->api, stream_response, call, h->bytes,
@@ -79,7 +79,6 @@ static bool api_history_offload(struct api_wait *w)
     if (h->offload) {
         return true;
     }
-    arena_reset(&h->arena);
     h->view =
         mvcc_view_of_history(*a->mvcc, &h->arena, thread, a->config.unread);
     if (h->view) {
@@ -88,6 +87,7 @@ static bool api_history_offload(struct api_wait *w)
     }
     if (h->offload == NULL) {
         mvcc_view_free(h->view);
+        arena_release(&h->arena);
         return true;
     }
     h->bytes = h->event_count = 0;
@@ -118,8 +118,5 @@ void api_history_end(struct api_stream *s)
 {
     if (s->history) {
         list_remove(&s->history->wait.link);
-        if (s->history->offload == NULL) {
-            arena_release(&s->history->arena);
-        }
     }
 }

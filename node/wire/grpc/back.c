@@ -132,7 +132,7 @@ static void grpc_back_begin(struct grpc_call *c, struct grpc_call *front)
     c->server = f->owner;
     c->method = f->owner->config.methods + (front->method - f->methods);
     c->metadata = front->metadata;
-    c->charge.metadata_bytes = front->charge.metadata_bytes;
+    c->charge.relay_bytes = front->charge.relay_bytes;
     c->deadline_ns = front->deadline_ns;
     c->waited_ms = front->waited_ms;
     c->peer = front->peer;

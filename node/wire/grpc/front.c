@@ -76,7 +76,7 @@ static const struct slice nothing = {NULL, 0};
 static void grpc_front_share_call(struct grpc_call *c)
 {
     grpc_call_ref(c);
-    c->charge.metadata_bytes = (uint32_t)c->arena.used;
+    c->charge.relay_bytes = (uint32_t)(sizeof *c + c->arena.used);
     c->peer = c->conn->peer;
     c->peer->refs++;
 }

@@ -99,8 +99,9 @@ struct grpc_charge {
     uint64_t bytes;
     uint64_t
         response_bytes; /* besides `bytes`; set only while memory is short */
-    /* Metadata that an I/O thread keeps, outside grpc_call_arena(). */
-    uint32_t metadata_bytes;
+    /* The I/O thread's half of the call, with the metadata; 0: there is none.
+     */
+    uint32_t relay_bytes;
     bool is_local; /* the client is in this process */
 };
 

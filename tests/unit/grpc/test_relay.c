@@ -191,7 +191,7 @@ static void the_charge_of_a_call_includes_its_metadata(void **state)
     begin_with(f, &x, headers);
     message(&x, 0, "m", 1);
     WAIT_FOR(f, f->held);
-    assert_true(grpc_call_charge(f->held)->metadata_bytes >= sizeof trace);
+    assert_true(grpc_call_charge(f->held)->relay_bytes >= sizeof trace);
     grpc_finish(f->held, GRPC_CANCELED, NULL);
     run(f);
 }
