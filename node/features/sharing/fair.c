@@ -219,9 +219,7 @@ void fair_dispatch(struct fair *f, uint64_t now_ms,
         fair_refill(f, c, now_ms);
         for (enum fair_lane lane = 0; lane < FAIR_LANES; lane++) {
             struct list *queue = &c->buckets[lane].waiters;
-            /* A stream with more requests joins the queue again. */
-            for (size_t left = c->waiting_count; left && !list_empty(queue);
-                 left--) {
+            while (!list_empty(queue)) {
                 struct fair_waiter *w =
                     container_of(queue->next, struct fair_waiter, link);
                 if (!is_wanted(ctx, w)) {

@@ -156,7 +156,7 @@ static void grpc_back_hold_message(struct grpc_call *c, struct slice message)
 static void grpc_back_take_message(struct grpc_call *c, struct slice message)
 {
     bool is_single = c->method->kind != GRPC_BIDI_STREAM;
-    if (is_single || !(c->is_finished || c->is_held)) {
+    if (is_single || !(c->is_finished || c->is_paused)) {
         grpc_receive_message(c, message, is_single);
     } else if (!c->is_finished) {
         grpc_back_hold_message(c, message);

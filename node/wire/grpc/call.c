@@ -53,6 +53,7 @@ static void grpc_call_recycle(struct grpc_call *c)
     buf_release(&c->reader.body);
     buf_release(&c->inflated);
     buf_release(&c->held);
+    grpc_hold_forget(c);
     s->head_bytes -= c->head_bytes;
     c->head_bytes = 0;
     c->is_awaited = false;

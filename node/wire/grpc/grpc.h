@@ -254,7 +254,8 @@ void grpc_call_unref(struct grpc_call *c);
 /* Holds messages back from the method until grpc_call_resume(), and stops the
  * client by flow control. Inside `intercept`, which then returns true, and at
  * any time on a bidi stream. Take a reference until then, because the call may
- * end before. Only messages that were already received are buffered. */
+ * end before. Only messages that were already received are buffered. Those of a
+ * stream are delivered after grpc_call_resume() has returned. */
 void grpc_call_hold(struct grpc_call *c);
 void grpc_call_resume(struct grpc_call *c);
 /* Returns the current message in memory that lives as long as the call, to

@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 
+#include "base/rota.h"
 #include "grpc/grpc.h"
 #include "grpc/reader.h"
 #include "grpc/wheel.h"
@@ -103,9 +104,12 @@ struct grpc_call {
     /* It is in memory that lives as long as the call. */
     bool message_is_lasting;
     bool is_held;
-    bool is_half_closed; /* half-closed while the call was held */
-    struct buf held;     /* bidi stream: bytes received while held */
-    size_t held_at;      /* bytes at the front of `held` that are delivered */
+    bool is_paused;      /* bidi stream: held, or `held` is not delivered yet */
+    bool is_queued;      /* in the server's `resumed` */
+    bool is_half_closed; /* half-closed while the stream was paused */
+    struct buf held;     /* bidi stream: bytes received while paused */
+    struct list resumed_link;
+    size_t held_at; /* bytes at the front of `held` that are delivered */
     /* Other calls: the message received while held. */
     struct slice held_message;
     bool is_awaited; /* see grpc_call_await_message() */
@@ -198,6 +202,8 @@ struct grpc_server {
     bool checks_stale;     /* `eviction_timer` runs, to find stale requests */
     struct list partials;  /* those that can be evicted, oldest first */
     struct timer *eviction_timer;
+    struct rota resumed; /* streams whose buffered messages may be delivered */
+    struct timer *resume_timer;
     /* The work of gzip in the pass that began at this time. */
     size_t gzip_bytes;
     size_t swollen_bytes; /* see grpc_receive_inflate() */
@@ -281,7 +287,28 @@ bool grpc_call_count_partial(struct grpc_call *c);
 void grpc_call_await_message(struct grpc_call *c);
 void grpc_partial_evict(void *server); /* the callback of eviction_timer */
 
+/* hold.c */
+/* Removes the call from the queue of resumed streams. */
+void grpc_hold_forget(struct grpc_call *c);
+void grpc_hold_serve(void *server); /* the callback of resume_timer */
+void grpc_hold_release(struct grpc_server *s);
+
 /* receive.c */
+/* Passes the current message to the method or, while the call is held, keeps
+ * it. */
+void grpc_receive_give(struct grpc_call *c);
+/* The cost of all messages so far: their inflated bytes, and 256 for each. */
+static inline uint64_t grpc_receive_work(const struct grpc_server *s)
+{
+    return s->stats.bytes_received + 256 * s->stats.messages_received;
+}
+/* Delivers the messages in `data`, and returns the bytes that have to wait. A
+ * paused stream stops when it is held, or grpc_receive_work() is at `work_end`.
+ */
+struct slice grpc_receive_messages(struct grpc_call *c, struct slice data,
+                                   uint64_t work_end);
+/* Counts the call's buffers, and rejects it if they have no room. */
+void grpc_receive_check_room(struct grpc_call *c);
 /* Ends a call because there is no memory for its request. */
 void grpc_receive_refuse(struct grpc_call *c);
 /* Frees the last message, which the method does not need. */

@@ -7,9 +7,7 @@ static bool grpc_receive_is_single(const struct grpc_call *c)
     return c->method->kind != GRPC_BIDI_STREAM;
 }
 
-/* Passes the current message to the method or, while the call is held, keeps
- * it. */
-static void grpc_receive_give(struct grpc_call *c)
+void grpc_receive_give(struct grpc_call *c)
 {
     if (c->is_held) {
         c->held_message = grpc_call_keep_message(c);
@@ -49,25 +47,6 @@ void grpc_receive_refuse(struct grpc_call *c)
     buf_release(&c->reader.body);
     buf_release(&c->held);
     grpc_call_count_partial(c);
-}
-
-/* Stops or resumes the flow of a stream's messages at its source. */
-static void grpc_receive_pause(struct grpc_call *c, bool paused)
-{
-    if (c->front) {
-        grpc_back_pause(c, paused);
-    } else {
-        h2_stream_pause(&c->stream, paused);
-    }
-}
-
-void grpc_call_hold(struct grpc_call *c)
-{
-    c->is_held = true;
-    if (!grpc_receive_is_single(c)) {
-        c->held.max = SIZE_MAX;
-        grpc_receive_pause(c, true);
-    }
 }
 
 /* A pass reads a limited number of bytes, but these may inflate a thousandfold.
@@ -155,15 +134,14 @@ static void grpc_receive_end_message(struct grpc_call *c)
     grpc_call_count_partial(c);
 }
 
-/* Returns the bytes that have to wait, because the method has held its
- * stream. */
-static struct slice grpc_receive_messages(struct grpc_call *c,
-                                          struct slice data)
+struct slice grpc_receive_messages(struct grpc_call *c, struct slice data,
+                                   uint64_t work_end)
 {
     uint32_t max = c->server->config.message_bytes_max;
     while (data.size && !c->is_finished && c->method &&
            !(c->has_message && grpc_receive_is_single(c))) {
-        if (c->is_held && !grpc_receive_is_single(c)) {
+        if (c->is_paused &&
+            (c->is_held || grpc_receive_work(c->server) >= work_end)) {
             return data;
         }
         uint8_t flag = 0;
@@ -183,7 +161,7 @@ static struct slice grpc_receive_messages(struct grpc_call *c,
     return (struct slice){NULL, 0};
 }
 
-static void grpc_receive_check_room(struct grpc_call *c)
+void grpc_receive_check_room(struct grpc_call *c)
 {
     if (!grpc_call_count_partial(c) &&
         (grpc_reader_is_cut(&c->reader) || c->held.size)) {
@@ -203,57 +181,11 @@ void grpc_receive_data(struct h2_stream *st, struct slice data)
         }
         return;
     }
-    data = grpc_receive_messages(c, data);
+    data = grpc_receive_messages(c, data, 0);
     if (data.size) {
         buf_append_slice(&c->held, data);
     }
     grpc_receive_check_room(c);
-}
-
-/* Delivers a stream's buffered messages until it is held again. The rest moves
- * only when it is the smaller part, because that may happen after each
- * message. */
-static void grpc_receive_held(struct grpc_call *c)
-{
-    struct buf held = c->held;
-    struct slice rest = slice_from(buf_slice(&held), c->held_at);
-    c->held = (struct buf){.max = SIZE_MAX};
-    c->held_at = 0;
-    rest = grpc_receive_messages(c, rest);
-    if (rest.size > held.size / 2) {
-        c->held = held;
-        c->held_at = held.size - rest.size;
-    } else {
-        buf_append_slice(&c->held, rest);
-        buf_release(&held);
-    }
-    grpc_receive_check_room(c);
-}
-
-void grpc_call_resume(struct grpc_call *c)
-{
-    if (!c->is_held) {
-        return;
-    }
-    c->is_held = false;
-    if (c->is_finished) {
-        return;
-    }
-    if (grpc_receive_is_single(c)) {
-        c->message = c->held_message;
-        c->message_is_lasting = true;
-        grpc_receive_give(c);
-        return;
-    }
-    grpc_receive_held(c);
-    if (c->is_held) { /* again, by one of these messages */
-        return;
-    }
-    grpc_receive_pause(c, false);
-    if (c->is_half_closed) {
-        c->is_half_closed = false;
-        grpc_receive_end(&c->stream);
-    }
 }
 
 void grpc_receive_end(struct h2_stream *st)
@@ -266,7 +198,7 @@ void grpc_receive_end(struct h2_stream *st)
     if (c->is_finished || !c->method) {
         return;
     }
-    if (c->is_held && !grpc_receive_is_single(c)) {
+    if (c->is_paused) {
         c->is_half_closed = true;
         return;
     }

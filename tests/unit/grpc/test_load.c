@@ -169,11 +169,42 @@ static void held_messages_stay_in_place(void **state)
     for (int i = 1; i < N; i++) {
         size_t before = f->held->held.size;
         grpc_call_resume(f->held);
-        assert_int_equal(f->messages, i + 1);
+        WAIT_FOR(f, f->messages == i + 1);
         moves += f->held->held.size != before;
     }
     assert_in_range(moves, 1, 20);
     grpc_call_resume(f->held);
+    run(f);
+    expect(&x, 200, 0, "");
+}
+
+static void hold_at_first(struct grpc_call *c, struct slice m)
+{
+    assert_int_equal(m.data[0], (uint8_t)fixture->messages);
+    if (fixture->messages++ == 0) {
+        fixture->held = c;
+        grpc_call_hold(c);
+    }
+}
+
+static void a_resumed_stream_is_delivered_over_several_passes(void **state)
+{
+    enum { N = 60000 };
+    struct fixture *f = *state;
+    struct exchange x;
+    custom = hold_at_first;
+    begin(f, &x, "/t.T/CustomStream");
+    for (int i = 0; i < N; i++) {
+        message(&x, 0, &(uint8_t){(uint8_t)i}, 1);
+    }
+    done(&x);
+    WAIT_FOR(f, f->held && x.h2.queued == 0);
+    spin(f);
+    grpc_call_resume(f->held);
+    for (int before = 1; before < N; before = f->messages) {
+        WAIT_FOR(f, f->messages > before);
+        assert_in_range(f->messages - before, 1, N / 2);
+    }
     run(f);
     expect(&x, 200, 0, "");
 }
@@ -621,6 +652,7 @@ int main(void)
         TEST(stalled_stream),
         TEST(many_streams),
         TEST(held_stream),
+        TEST(a_resumed_stream_is_delivered_over_several_passes),
         TEST(held_messages_stay_in_place),
         TEST(reset_storm),
         TEST(lost_while_flushing),

@@ -293,35 +293,9 @@ static void beside_others_few_long_ranges_are_open(void **state)
     assert_int_equal(second->fair.open_range_count, 1000);
 }
 
-/* As a stream with more requests does. */
-static void wait_again(void *ctx, struct fair_waiter *waiter)
-{
-    int *runs = ctx;
-    if (++*runs < 1000) {
-        assert_true(fair_wait(&w.fair, waiter, 1));
-    }
-}
-
-static void a_dispatch_runs_each_waiting_stream_once(void **state)
-{
-    struct fair_client client;
-    struct fair_waiter streams[3];
-    int runs = 0;
-    fair_init(&w.fair, 0);
-    fair_client_init(&client);
-    for (int i = 0; i < 3; i++) {
-        streams[i] =
-            (struct fair_waiter){.client = &client, .lane = FAIR_WATCH};
-        assert_true(fair_wait(&w.fair, &streams[i], 1));
-    }
-    fair_dispatch(&w.fair, 2, is_wanted, wait_again, &runs);
-    assert_int_equal(runs, 3);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_dispatch_runs_each_waiting_stream_once),
         cmocka_unit_test(nobody_waits_alone_or_on_an_idle_member),
         cmocka_unit_test(greedy_clients_get_time_by_their_weights),
         cmocka_unit_test(light_clients_do_not_wait_behind_a_greedy_one),

@@ -1,0 +1,136 @@
+/*
+ * Holds a call's messages back from its method. A stream buffers what still
+ * arrives, up to its flow-control window. That can be hundreds of thousands of
+ * messages, so after a resume they are delivered over several passes, and
+ * clients take turns.
+ */
+#include "grpc/relay.h"
+
+enum {
+    /* In the units of grpc_receive_work(). */
+    TURN_WORK = 64 << 10,
+    PASS_WORK = 1 << 20,
+};
+
+/* Stops or resumes the flow of a stream's messages at its source. */
+static void grpc_hold_pause(struct grpc_call *c, bool paused)
+{
+    c->is_paused = paused;
+    if (c->front) {
+        grpc_back_pause(c, paused);
+    } else {
+        h2_stream_pause(&c->stream, paused);
+    }
+}
+
+void grpc_call_hold(struct grpc_call *c)
+{
+    c->is_held = true;
+    if (c->method->kind == GRPC_BIDI_STREAM) {
+        c->held.max = SIZE_MAX;
+        grpc_hold_pause(c, true);
+    }
+}
+
+void grpc_hold_forget(struct grpc_call *c)
+{
+    if (c->is_queued) {
+        c->is_queued = false;
+        list_remove(&c->resumed_link);
+    }
+}
+
+static void grpc_hold_enqueue(struct grpc_call *c)
+{
+    struct grpc_server *s = c->server;
+    uint64_t client = c->conn ? c->conn->client : (uintptr_t)c->charge.account;
+    if (!c->is_queued && !s->is_freed) {
+        c->is_queued = true;
+        rota_add(&s->resumed, table_hash_u64(client, 0), &c->resumed_link);
+        timer_start(s->resume_timer, 0, 0);
+    }
+}
+
+/* Lets the client continue once all buffered messages are delivered. */
+static void grpc_hold_continue(struct grpc_call *c)
+{
+    if (c->is_held || c->is_finished || !c->is_paused) {
+        return;
+    }
+    if (c->held.size) {
+        grpc_hold_enqueue(c);
+        return;
+    }
+    grpc_hold_pause(c, false);
+    if (c->is_half_closed) {
+        c->is_half_closed = false;
+        grpc_receive_end(&c->stream);
+    }
+}
+
+void grpc_call_resume(struct grpc_call *c)
+{
+    if (!c->is_held) {
+        return;
+    }
+    c->is_held = false;
+    if (c->method->kind == GRPC_BIDI_STREAM) {
+        grpc_hold_continue(c);
+    } else if (!c->is_finished) {
+        c->message = c->held_message;
+        c->message_is_lasting = true;
+        grpc_receive_give(c);
+    }
+}
+
+static void grpc_hold_take_turn(struct grpc_call *c)
+{
+    if (c->is_finished) {
+        return;
+    }
+    struct slice rest =
+        grpc_receive_messages(c, slice_from(buf_slice(&c->held), c->held_at),
+                              grpc_receive_work(c->server) + TURN_WORK);
+    c->held_at = c->held.size - rest.size;
+    if (rest.size == 0) {
+        buf_release(&c->held);
+        c->held_at = 0;
+    } else if (c->held_at >= rest.size) {
+        /* Moving the rest after each turn would take quadratic time. */
+        buf_consume(&c->held, c->held_at);
+        c->held_at = 0;
+    }
+    grpc_receive_check_room(c);
+    grpc_hold_continue(c);
+}
+
+void grpc_hold_serve(void *server)
+{
+    struct grpc_server *s = server;
+    uint64_t end = grpc_receive_work(s) + PASS_WORK;
+    /* grpc_front_take() starts the timer again. */
+    if (s->front && grpc_front_is_ahead(s->front)) {
+        return;
+    }
+    for (struct list *queue; (queue = rota_next(&s->resumed));) {
+        struct grpc_call *c = grpc_call_ref(
+            container_of(queue->next, struct grpc_call, resumed_link));
+        grpc_hold_forget(c);
+        grpc_hold_take_turn(c);
+        grpc_call_unref(c);
+        if (grpc_receive_work(s) >= end) {
+            timer_start(s->resume_timer, 0, 0);
+            return;
+        }
+    }
+}
+
+void grpc_hold_release(struct grpc_server *s)
+{
+    for (struct list *queue; (queue = rota_next(&s->resumed));) {
+        grpc_hold_forget(
+            container_of(queue->next, struct grpc_call, resumed_link));
+    }
+    rota_release(&s->resumed);
+    timer_free(s->resume_timer);
+}
