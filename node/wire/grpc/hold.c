@@ -4,13 +4,40 @@
  * messages, so after a resume they are delivered over several passes, and
  * clients take turns.
  */
+#include "base/clock.h"
 #include "grpc/relay.h"
 
 enum {
-    /* In the units of grpc_receive_work(). */
-    TURN_WORK = 64 << 10,
-    PASS_WORK = 1 << 20,
+    MESSAGE_BYTES = 256, /* A message counts as its inflated size plus this. */
+    TURN_BYTES = 64 << 10,
+    PASS_BYTES = 1 << 20,
+    /* Time is limited too, because a small message can be slow to inflate. */
+    TURN_MS = 5,
+    PASS_MS = 20,
 };
+
+struct hold_budget {
+    uint64_t end_bytes, end_ms;
+};
+
+static uint64_t grpc_hold_delivered_bytes(const struct grpc_server *s)
+{
+    return s->stats.bytes_received + MESSAGE_BYTES * s->stats.messages_received;
+}
+
+static struct hold_budget grpc_hold_budget(const struct grpc_server *s,
+                                           uint64_t bytes, uint64_t ms)
+{
+    return (struct hold_budget){grpc_hold_delivered_bytes(s) + bytes,
+                                clock_rough_ms() + ms};
+}
+
+static bool grpc_hold_is_spent(const struct grpc_server *s,
+                               struct hold_budget b)
+{
+    return grpc_hold_delivered_bytes(s) >= b.end_bytes ||
+           clock_rough_ms() >= b.end_ms;
+}
 
 /* Stops or resumes the flow of a stream's messages at its source. */
 static void grpc_hold_pause(struct grpc_call *c, bool paused)
@@ -88,9 +115,13 @@ static void grpc_hold_take_turn(struct grpc_call *c)
     if (c->is_finished) {
         return;
     }
-    struct slice rest =
-        grpc_receive_messages(c, slice_from(buf_slice(&c->held), c->held_at),
-                              grpc_receive_work(c->server) + TURN_WORK);
+    struct hold_budget turn = grpc_hold_budget(c->server, TURN_BYTES, TURN_MS);
+    struct slice rest = slice_from(buf_slice(&c->held), c->held_at);
+    for (bool has_time = true; has_time && rest.size && !c->is_held;
+         has_time = !grpc_hold_is_spent(c->server, turn)) {
+        grpc_receive_next(c, &rest);
+        rest.size = c->is_finished ? 0 : rest.size;
+    }
     c->held_at = c->held.size - rest.size;
     if (rest.size == 0) {
         buf_release(&c->held);
@@ -107,7 +138,7 @@ static void grpc_hold_take_turn(struct grpc_call *c)
 void grpc_hold_serve(void *server)
 {
     struct grpc_server *s = server;
-    uint64_t end = grpc_receive_work(s) + PASS_WORK;
+    struct hold_budget pass = grpc_hold_budget(s, PASS_BYTES, PASS_MS);
     /* grpc_front_take() starts the timer again. */
     if (s->front && grpc_front_is_ahead(s->front)) {
         return;
@@ -118,7 +149,7 @@ void grpc_hold_serve(void *server)
         grpc_hold_forget(c);
         grpc_hold_take_turn(c);
         grpc_call_unref(c);
-        if (grpc_receive_work(s) >= end) {
+        if (grpc_hold_is_spent(s, pass)) {
             timer_start(s->resume_timer, 0, 0);
             return;
         }

@@ -297,16 +297,8 @@ void grpc_hold_release(struct grpc_server *s);
 /* Passes the current message to the method or, while the call is held, keeps
  * it. */
 void grpc_receive_give(struct grpc_call *c);
-/* The cost of all messages so far: their inflated bytes, and 256 for each. */
-static inline uint64_t grpc_receive_work(const struct grpc_server *s)
-{
-    return s->stats.bytes_received + 256 * s->stats.messages_received;
-}
-/* Delivers the messages in `data`, and returns the bytes that have to wait. A
- * paused stream stops when it is held, or grpc_receive_work() is at `work_end`.
- */
-struct slice grpc_receive_messages(struct grpc_call *c, struct slice data,
-                                   uint64_t work_end);
+/* Consumes `data` up to the end of a message, and delivers that message. */
+void grpc_receive_next(struct grpc_call *c, struct slice *data);
 /* Counts the call's buffers, and rejects it if they have no room. */
 void grpc_receive_check_room(struct grpc_call *c);
 /* Ends a call because there is no memory for its request. */

@@ -134,31 +134,22 @@ static void grpc_receive_end_message(struct grpc_call *c)
     grpc_call_count_partial(c);
 }
 
-struct slice grpc_receive_messages(struct grpc_call *c, struct slice data,
-                                   uint64_t work_end)
+void grpc_receive_next(struct grpc_call *c, struct slice *data)
 {
     uint32_t max = c->server->config.message_bytes_max;
-    while (data.size && !c->is_finished && c->method &&
-           !(c->has_message && grpc_receive_is_single(c))) {
-        if (c->is_paused &&
-            (c->is_held || grpc_receive_work(c->server) >= work_end)) {
-            return data;
-        }
-        uint8_t flag = 0;
-        struct slice message;
-        int rc = grpc_reader_next(&c->reader, &data, max, &flag, &message);
-        if (rc == ERR_TOO_LARGE) {
-            grpc_finish(c, GRPC_RESOURCE_EXHAUSTED,
-                        arena_printf(&c->arena,
-                                     "grpc: received message larger than max "
-                                     "(%u vs. %u)",
-                                     c->reader.length, max));
-        } else if (rc != 0) {
-            grpc_receive_deliver(c, flag, message);
-            grpc_receive_end_message(c);
-        }
+    uint8_t flag = 0;
+    struct slice message;
+    int rc = grpc_reader_next(&c->reader, data, max, &flag, &message);
+    if (rc == ERR_TOO_LARGE) {
+        grpc_finish(c, GRPC_RESOURCE_EXHAUSTED,
+                    arena_printf(&c->arena,
+                                 "grpc: received message larger than max "
+                                 "(%u vs. %u)",
+                                 c->reader.length, max));
+    } else if (rc != 0) {
+        grpc_receive_deliver(c, flag, message);
+        grpc_receive_end_message(c);
     }
-    return (struct slice){NULL, 0};
 }
 
 void grpc_receive_check_room(struct grpc_call *c)
@@ -181,9 +172,13 @@ void grpc_receive_data(struct h2_stream *st, struct slice data)
         }
         return;
     }
-    data = grpc_receive_messages(c, data, 0);
-    if (data.size) {
-        buf_append_slice(&c->held, data);
+    while (data.size && !c->is_finished && c->method &&
+           !(c->has_message && grpc_receive_is_single(c))) {
+        if (c->is_paused) {
+            buf_append_slice(&c->held, data);
+            break;
+        }
+        grpc_receive_next(c, &data);
     }
     grpc_receive_check_room(c);
 }

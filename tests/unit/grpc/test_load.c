@@ -187,26 +187,42 @@ static void hold_at_first(struct grpc_call *c, struct slice m)
     }
 }
 
-static void a_resumed_stream_is_delivered_over_several_passes(void **state)
+static void hold_at_first_and_take_long(struct grpc_call *c, struct slice m)
 {
-    enum { N = 60000 };
-    struct fixture *f = *state;
+    hold_at_first(c, m);
+    usleep(1000);
+}
+
+static void expect_several_passes(struct fixture *f, int count)
+{
     struct exchange x;
-    custom = hold_at_first;
     begin(f, &x, "/t.T/CustomStream");
-    for (int i = 0; i < N; i++) {
+    for (int i = 0; i < count; i++) {
         message(&x, 0, &(uint8_t){(uint8_t)i}, 1);
     }
     done(&x);
     WAIT_FOR(f, f->held && x.h2.queued == 0);
     spin(f);
     grpc_call_resume(f->held);
-    for (int before = 1; before < N; before = f->messages) {
+    for (int before = 1; before < count; before = f->messages) {
         WAIT_FOR(f, f->messages > before);
-        assert_in_range(f->messages - before, 1, N / 2);
+        assert_in_range(f->messages - before, 1, count / 2);
     }
     run(f);
     expect(&x, 200, 0, "");
+}
+
+static void a_resumed_stream_is_delivered_over_several_passes(void **state)
+{
+    custom = hold_at_first;
+    expect_several_passes(*state, 60000);
+}
+
+static void
+slow_resumed_messages_are_delivered_over_several_passes(void **state)
+{
+    custom = hold_at_first_and_take_long;
+    expect_several_passes(*state, 200);
 }
 
 static uint32_t connection_count(const struct fixture *f)
@@ -666,6 +682,7 @@ int main(void)
         TEST(tiny_requests_have_room_until_the_eviction_runs),
         TEST(small_requests_get_half_while_the_memory_is_full),
         TEST(waiting_bodies_leave_the_reserve_when_memory_fills),
+        TEST(slow_resumed_messages_are_delivered_over_several_passes),
         TEST(idle_streams_are_bounded),
         TEST(small_messages_have_a_reserve),
         TEST(calls_without_a_message_count_as_unfinished),
