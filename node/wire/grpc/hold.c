@@ -43,6 +43,7 @@ static bool grpc_hold_is_spent(const struct grpc_server *s,
 static void grpc_hold_pause(struct grpc_call *c, bool paused)
 {
     c->is_paused = paused;
+    grpc_call_count_partial(c); /* An incomplete message changes its budget. */
     if (c->front) {
         grpc_back_pause(c, paused);
     } else {
@@ -70,10 +71,9 @@ void grpc_hold_forget(struct grpc_call *c)
 static void grpc_hold_enqueue(struct grpc_call *c)
 {
     struct grpc_server *s = c->server;
-    uint64_t client = c->conn ? c->conn->client : (uintptr_t)c->charge.account;
     if (!c->is_queued && !s->is_freed) {
         c->is_queued = true;
-        rota_add(&s->resumed, table_hash_u64(client, 0), &c->resumed_link);
+        rota_add(&s->resumed, grpc_backlog_client_of(c), &c->resumed_link);
         timer_start(s->resume_timer, 0, 0);
     }
 }

@@ -109,6 +109,8 @@ struct grpc_call {
     bool is_half_closed; /* half-closed while the stream was paused */
     struct buf held;     /* bidi stream: bytes received while paused */
     struct list resumed_link;
+    struct grpc_backlog *backlog; /* its client's; NULL: `backlog_bytes` is 0 */
+    size_t backlog_bytes;
     size_t held_at; /* bytes at the front of `held` that are delivered */
     /* Other calls: the message received while held. */
     struct slice held_message;
@@ -204,6 +206,8 @@ struct grpc_server {
     struct timer *eviction_timer;
     struct rota resumed; /* streams whose buffered messages may be delivered */
     struct timer *resume_timer;
+    struct table backlogs; /* struct grpc_backlog, by client */
+    size_t backlog_bytes;  /* the sum over all calls */
     /* The work of gzip in the pass that began at this time. */
     size_t gzip_bytes;
     size_t swollen_bytes; /* see grpc_receive_inflate() */
@@ -280,12 +284,19 @@ void grpc_head_done(struct h2_stream *st, bool is_trailers);
 bool grpc_page_begin(struct grpc_call *c);
 
 /* partial.c */
-/* grpc_server_count_partial() for the call's buffers. */
+/* Counts the call's buffers as partial or, while it is paused, as a backlog. */
 bool grpc_call_count_partial(struct grpc_call *c);
 /* Counts a call whose head is complete as a request that is still arriving,
  * until its message is there and its sender can be charged. */
 void grpc_call_await_message(struct grpc_call *c);
 void grpc_partial_evict(void *server); /* the callback of eviction_timer */
+
+/* backlog.c */
+/* A hash of the call's tenant or, if that is unknown, of its address. */
+uint64_t grpc_backlog_client_of(const struct grpc_call *c);
+/* Sets the memory of a paused stream's buffers. False: it has grown too much.
+ */
+bool grpc_backlog_count(struct grpc_call *c, size_t bytes);
 
 /* hold.c */
 /* Removes the call from the queue of resumed streams. */

@@ -149,17 +149,21 @@ static size_t grpc_call_awaited_bytes(const struct grpc_call *c)
 bool grpc_call_count_partial(struct grpc_call *c)
 {
     size_t body = c->reader.body.size ? c->reader.body.capacity : 0;
-    size_t bytes = (c->is_delivered ? 0 : body + c->inflated.capacity) +
-                   c->held.capacity + c->head_bytes;
+    size_t buffers = c->is_delivered ? 0 : body + c->inflated.capacity;
+    bool fits =
+        !(c->is_paused || c->backlog) ||
+        grpc_backlog_count(c, c->is_paused ? buffers + c->held.capacity : 0);
+    size_t bytes = (c->is_paused ? 0 : buffers) + c->head_bytes;
     bool is_awaited = c->is_awaited && !c->has_message && !c->is_finished;
     bytes += is_awaited ? grpc_call_awaited_bytes(c) : 0;
     if (bytes == 0 && c->partial.bytes == 0) {
-        return true;
+        return fits;
     }
     bool is_unfinished =
-        is_awaited || grpc_reader_is_cut(&c->reader) || c->held.size;
+        is_awaited || (grpc_reader_is_cut(&c->reader) && !c->is_paused);
     return grpc_server_count_partial(c->server, &c->partial, bytes,
-                                     is_unfinished ? grpc_call_evict : NULL);
+                                     is_unfinished ? grpc_call_evict : NULL) &&
+           fits;
 }
 
 void grpc_call_await_message(struct grpc_call *c)

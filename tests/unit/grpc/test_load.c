@@ -225,6 +225,61 @@ slow_resumed_messages_are_delivered_over_several_passes(void **state)
     expect_several_passes(*state, 200);
 }
 
+static void evict_nothing(struct grpc_partial *p)
+{
+}
+
+/* Returns once the server has buffered the stream's `count` small messages. */
+static void fill_paused_stream(struct fixture *f, struct exchange *x, int count)
+{
+    custom = hold_at_first;
+    begin(f, x, "/t.T/CustomStream");
+    for (int i = 0; i < count; i++) {
+        message(x, 0, &(uint8_t){(uint8_t)i}, 1);
+    }
+    done(x);
+    WAIT_FOR(f, x->closed || (f->held && f->held->is_half_closed));
+}
+
+static void partial_requests_do_not_displace_a_paused_stream(void **state)
+{
+    enum { N = 20000, SIZE = 20000, MOST = 200 };
+    struct fixture *f = *state;
+    struct grpc_server *s = f->server;
+    struct grpc_partial flood[MOST] = {0};
+    struct exchange x;
+    s->partial_bytes_max = 100 * SIZE;
+    fill_paused_stream(f, &x, N);
+    for (int i = 0; i < MOST; i++) {
+        grpc_server_count_partial(s, &flood[i], SIZE, evict_nothing);
+    }
+    grpc_partial_evict(s);
+    for (int i = 0; i < MOST; i++) {
+        grpc_server_count_partial(s, &flood[i], 0, NULL);
+    }
+    grpc_call_resume(f->held);
+    run(f);
+    expect(&x, 200, 0, "");
+    assert_int_equal(f->messages, N);
+}
+
+static void each_client_has_an_allowance_for_paused_streams(void **state)
+{
+    enum { MIB = 1 << 20 };
+    struct grpc_server *s = ((struct fixture *)*state)->server;
+    struct grpc_call greedy = {.server = s, .charge.account = &greedy};
+    struct grpc_call greedy_too = greedy;
+    struct grpc_call quiet = {.server = s, .charge.account = &quiet};
+    assert_true(grpc_backlog_count(&greedy, 32 * MIB));
+    assert_false(grpc_backlog_count(&greedy_too, 1000));
+    assert_true(grpc_backlog_count(&quiet, 4 * MIB));
+    assert_false(grpc_backlog_count(&quiet, 5 * MIB));
+    grpc_backlog_count(&greedy, 0);
+    grpc_backlog_count(&greedy_too, 0);
+    grpc_backlog_count(&quiet, 0);
+    assert_int_equal(s->backlog_bytes, 0);
+}
+
 static uint32_t connection_count(const struct fixture *f)
 {
     struct grpc_server_stats s;
@@ -361,10 +416,6 @@ static void old_unfinished_messages_give_up_the_reserve(void **state)
     }
     run(f);
     expect_echo(&x, value, SIZE);
-}
-
-static void evict_nothing(struct grpc_partial *p)
-{
 }
 
 static void short_of_memory_stale_large_requests_are_evicted(void **state)
@@ -683,6 +734,8 @@ int main(void)
         TEST(small_requests_get_half_while_the_memory_is_full),
         TEST(waiting_bodies_leave_the_reserve_when_memory_fills),
         TEST(slow_resumed_messages_are_delivered_over_several_passes),
+        TEST(partial_requests_do_not_displace_a_paused_stream),
+        TEST(each_client_has_an_allowance_for_paused_streams),
         TEST(idle_streams_are_bounded),
         TEST(small_messages_have_a_reserve),
         TEST(calls_without_a_message_count_as_unfinished),
