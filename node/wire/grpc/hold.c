@@ -43,11 +43,14 @@ static bool grpc_hold_is_spent(const struct grpc_server *s,
 static void grpc_hold_pause(struct grpc_call *c, bool paused)
 {
     c->is_paused = paused;
-    grpc_call_count_partial(c); /* An incomplete message changes its budget. */
     if (c->front) {
         grpc_back_pause(c, paused);
     } else {
         h2_stream_pause(&c->stream, paused);
+    }
+    /* An incomplete message moves to the other budget, and has to fit there. */
+    if (!grpc_call_count_partial(c) && grpc_reader_is_cut(&c->reader)) {
+        grpc_receive_refuse(c);
     }
 }
 

@@ -263,6 +263,27 @@ static void partial_requests_do_not_displace_a_paused_stream(void **state)
     assert_int_equal(f->messages, N);
 }
 
+static void an_incomplete_message_must_fit_when_its_stream_pauses(void **state)
+{
+    static const uint8_t beginning[1000] = {0, 0, 0, 0xff, 0xff};
+    struct fixture *f = *state;
+    struct exchange x;
+    f->server->partial_bytes_max = 1 << 20;
+    begin(f, &x, "/t.T/Chat");
+    message(&x, 0, "m", 1);
+    body(&x, beginning, sizeof beginning);
+    WAIT_FOR(f, f->held && grpc_reader_is_cut(&f->held->reader));
+    struct grpc_call other = {.server = f->server, .conn = f->held->conn};
+    grpc_backlog_count(&other, 5 << 20);
+    grpc_call_hold(f->held);
+    size_t bytes = f->server->backlog_bytes;
+    grpc_backlog_count(&other, 0);
+    assert_int_equal(bytes, 5 << 20);
+    run(f);
+    assert_int_equal(x.grpc_status, GRPC_RESOURCE_EXHAUSTED);
+    buf_release(&x.body);
+}
+
 static void each_client_has_an_allowance_for_paused_streams(void **state)
 {
     enum { MIB = 1 << 20 };
@@ -736,6 +757,7 @@ int main(void)
         TEST(slow_resumed_messages_are_delivered_over_several_passes),
         TEST(partial_requests_do_not_displace_a_paused_stream),
         TEST(each_client_has_an_allowance_for_paused_streams),
+        TEST(an_incomplete_message_must_fit_when_its_stream_pauses),
         TEST(idle_streams_are_bounded),
         TEST(small_messages_have_a_reserve),
         TEST(calls_without_a_message_count_as_unfinished),
