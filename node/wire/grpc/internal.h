@@ -108,10 +108,10 @@ struct grpc_call {
     bool is_queued;      /* in the server's `resumed` */
     bool is_half_closed; /* half-closed while the stream was paused */
     struct buf held;     /* bidi stream: bytes received while paused */
+    size_t held_at;      /* bytes at the front of `held` that are delivered */
     struct list resumed_link;
     struct grpc_backlog *backlog; /* its client's; NULL: `backlog_bytes` is 0 */
     size_t backlog_bytes;
-    size_t held_at; /* bytes at the front of `held` that are delivered */
     /* Other calls: the message received while held. */
     struct slice held_message;
     bool is_awaited; /* see grpc_call_await_message() */
@@ -198,8 +198,7 @@ struct grpc_server {
     uint32_t call_count; /* calls in use */
     size_t partial_bytes;
     size_t partial_bytes_max;
-    size_t
-        pinned_bytes; /* the part of `partial_bytes` that cannot be evicted */
+    size_t pinned_bytes;   /* partial bytes that cannot be evicted */
     uint32_t waits_before; /* unread.waits at the last check */
     bool checks_stale;     /* `eviction_timer` runs, to find stale requests */
     struct list partials;  /* those that can be evicted, oldest first */
@@ -294,8 +293,7 @@ void grpc_partial_evict(void *server); /* the callback of eviction_timer */
 /* backlog.c */
 /* A hash of the call's tenant or, if that is unknown, of its address. */
 uint64_t grpc_backlog_client_of(const struct grpc_call *c);
-/* Sets the memory of a paused stream's buffers. False: it has grown too much.
- */
+/* Sets the memory of a paused stream's buffers. False: they do not fit. */
 bool grpc_backlog_count(struct grpc_call *c, size_t bytes);
 
 /* hold.c */
