@@ -58,7 +58,7 @@ static void journal_write(void *ctx, struct slice line)
 
 int journal_open(struct log_output *ret)
 {
-    /* An exit must have time left to write the other lines elsewhere. */
+    /* An exiting node needs time to write the remaining lines to stderr. */
     const struct timeval patience = {.tv_usec = LOG_FLUSH_MS * 1000 / 4};
     *ret = (struct log_output){.write = journal_write};
     journal_fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);

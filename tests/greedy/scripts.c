@@ -68,7 +68,7 @@ static const char *const ending_names[] = {"complete", "left open", "canceled",
 struct plan {
     const struct target *target;
     bool is_grpc;
-    bool expires;           /* its deadline passes after 40 ms */
+    bool expires;           /* Each call has a deadline of 40 ms. */
     uint64_t padding_count; /* headers of PADDING_BYTES */
     uint64_t frame_bytes;
     enum ending ending;

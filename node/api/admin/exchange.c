@@ -382,7 +382,8 @@ void admin_exchange_find_hangups(struct admin *a)
                 exchange_cancel(owners[i]);
                 exchange_end(owners[i], false);
             } else if (fds[i].revents) {
-                shutdown(fds[i].fd, SHUT_RD); /* makes it read again */
+                /* This wakes libmicrohttpd, which then reads the EOF. */
+                shutdown(fds[i].fd, SHUT_RD);
             }
         }
     }

@@ -1,7 +1,8 @@
 /*
  * Limits the memory of messages that paused streams have buffered. These wait
  * for the node and not for their clients, so unlike partial requests they are
- * never evicted. Instead, a client that has much cannot add more.
+ * never evicted. Above the limit, a stream is rejected if its client has
+ * exceeded its allowance.
  */
 #include <stdlib.h>
 

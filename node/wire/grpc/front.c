@@ -90,7 +90,7 @@ static bool grpc_front_on_begin(void *ctx, struct grpc_call *c)
     return true;
 }
 
-/* A longer message stays out of the arena, so that a rejection can free it. */
+/* A long message stays out of the arena, so that a rejection can free it. */
 static struct slice grpc_front_keep_message(struct grpc_call *c)
 {
     enum { SHORT_BYTES = 2 << 10 };

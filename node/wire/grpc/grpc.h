@@ -99,8 +99,7 @@ struct grpc_charge {
     uint64_t bytes;
     uint64_t
         response_bytes; /* besides `bytes`; set only while memory is short */
-    /* The I/O thread's half of the call, with the metadata; 0: there is none.
-     */
+    /* This is the size of the call and its metadata on an I/O thread, or 0. */
     uint32_t relay_bytes;
     bool is_local; /* the client is in this process */
 };
@@ -292,7 +291,7 @@ void grpc_call_set_meter(struct grpc_call *c, void *meter);
 void *grpc_call_meter(const struct grpc_call *c);
 /* Another pointer for the service, which is NULL at first. */
 void **grpc_call_attachments(struct grpc_call *c);
-/* The server's owner sets its account and bytes, which are zero at first. */
+/* The server's owner sets `account` and `bytes`, which are zero at first. */
 struct grpc_charge *grpc_call_charge(struct grpc_call *c);
 /* Bytes that were sent but not yet passed to the socket, because of flow
  * control or a slow reader. */

@@ -74,8 +74,9 @@ struct grpc_head {
 struct grpc_call {
     struct h2_stream stream; /* first */
     struct grpc_head head;
-    size_t head_bytes;   /* memory for headers beyond GRPC_LONG_HEAD_BYTES */
-    struct buf inflated; /* also a copy that an I/O thread passes on */
+    size_t head_bytes; /* memory for headers beyond GRPC_LONG_HEAD_BYTES */
+    /* This holds a decompressed message, or an I/O thread's copy of one. */
+    struct buf inflated;
     nghttp2_nv content_type;
     /* Result of grpc_pages.begin; NULL: a gRPC call. */
     void *page;
@@ -105,12 +106,13 @@ struct grpc_call {
     bool message_is_lasting;
     bool is_held;
     bool is_paused;      /* bidi stream: held, or `held` is not delivered yet */
-    bool is_queued;      /* in the server's `resumed` */
+    bool is_queued;      /* The call is in its server's `resumed` queue. */
     bool is_half_closed; /* half-closed while the stream was paused */
     struct buf held;     /* bidi stream: bytes received while paused */
     size_t held_at;      /* bytes at the front of `held` that are delivered */
     struct list resumed_link;
-    struct grpc_backlog *backlog; /* its client's; NULL: `backlog_bytes` is 0 */
+    /* The client's total includes `backlog_bytes`; it is NULL if that is 0. */
+    struct grpc_backlog *backlog;
     size_t backlog_bytes;
     /* Other calls: the message received while held. */
     struct slice held_message;

@@ -142,7 +142,8 @@ static bool net_join_on_flush(void *ctx, struct buf *out)
     }
     buf_append_slice(out, buf_slice(&s->out));
     net_join_release_out(s);
-    net_join_count_input(from); /* The timer counts what the socket leaves. */
+    /* If the socket does not take all bytes, the timer counts the rest. */
+    net_join_count_input(from);
     if (from->is_paused && from->conn) {
         from->is_paused = false;
         conn_pause(from->conn, false);

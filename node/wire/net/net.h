@@ -140,7 +140,7 @@ struct conn_handler {
      * ERR_CLOSED after conn_close(), else ERR_IO or ERR_TIMEOUT. Called exactly
      * once, never from inside a conn_*() call; the conn is freed afterwards. */
     void (*on_closed)(void *ctx, int err);
-    /* The peer has ended its output, but may still read. NULL: the connection
+    /* The peer has half-closed the connection. NULL: the connection
      * is closed instead. */
     void (*on_end)(void *ctx);
     /* The connection carries clients' requests. While earlier requests have
@@ -200,7 +200,7 @@ struct conn *conn_adopt(struct loop *l, int fd);
 int conn_detach_fd(struct conn *c);
 /* Returns a connection without TLS that carries the plain bytes of `c`: `c`
  * itself, or one end of a socket pair. NULL: out of file descriptors; `c` is
- * closed. If the client ends its output, the pair does too. Once `c` has
+ * closed. A half-close by the client is forwarded. Once `c` has
  * closed, the pair soon closes, even if its last bytes are unread. Bytes that
  * wait in either direction count in `u`, which may be NULL. */
 struct conn *conn_decrypt(struct conn *c, struct unread *u);

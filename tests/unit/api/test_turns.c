@@ -864,7 +864,7 @@ static void a_connection_keeps_its_owner_when_auth_is_off_and_on(void **state)
     conn->release(conn);
 }
 
-/* Otherwise one user's limit on stream tables could close it. */
+/* Otherwise one user's limit on stream tables could close the connection. */
 static void a_connection_with_several_users_belongs_to_none(void **state)
 {
     struct grpc_conn_state *own = NULL, *shared = NULL;

@@ -110,7 +110,7 @@ static void send_large_request(struct fixture *f, struct exchange *x)
     done(x);
 }
 
-/* It is charged to its tenant, and must not use up the room for others. */
+/* The request is charged to its tenant, so it must not count twice. */
 static void a_waiting_request_does_not_count_as_partial(void **state)
 {
     struct fixture *f = *state;
@@ -126,7 +126,7 @@ static void a_waiting_request_does_not_count_as_partial(void **state)
     run(f);
 }
 
-/* It is charged to nobody, and its call may wait for a full socket. */
+/* Nobody is charged for the request, and its call may wait for the socket. */
 static void a_rejected_request_is_freed_before_its_call(void **state)
 {
     struct fixture *f = *state;
@@ -143,7 +143,7 @@ static void charge_much(struct grpc_call *c, struct slice m)
     grpc_call_charge(c)->bytes = REQUEST_BYTES;
 }
 
-/* The I/O thread keeps the request until then, so its charge must stay. */
+/* The charge must stay for as long as the I/O thread keeps the request. */
 static void an_expired_call_lasts_until_its_reset_is_sent(void **state)
 {
     enum { MOST = 20 };
