@@ -413,6 +413,7 @@ const struct kind kinds[] = {
     {"http2-floods", flood_with_http2, FEW_KEYS, 1},
     {"websocket-floods", flood_with_websockets, FEW_KEYS, 1},
     {"full-sockets", flood_behind_full_sockets, FEW_KEYS, 1},
+    {"paused-streams", flood_with_paused_streams, FEW_KEYS, 1},
 };
 const size_t kind_count = sizeof kinds / sizeof *kinds;
 

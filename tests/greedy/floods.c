@@ -18,6 +18,10 @@ enum {
     IDLE_MS = 700,
     PART_BYTES = 64 << 10,
     VALUE_BYTES_MAX = 100000,
+    SMALL_VALUE_BYTES = 800,
+    /* Either number of events exceeds the 1 MiB that a watch stream queues. */
+    LARGE_EVENTS = 15,
+    SMALL_EVENTS = 1500,
     /* This much of the responses is kept to check that they are successes. */
     BEGINNING_BYTES = 512,
 };
@@ -130,11 +134,31 @@ static void flood_put_single_key(size_t value_bytes)
     user_ask(&root, KV "Put", &b);
 }
 
+/* Sends events that the watchers do not read: many small ones, or enough large
+ * ones to pause their streams. */
+static void flood_send_events(struct rng *r)
+{
+    bool is_large = PICK(r, 0, 1);
+    printf("    after %s events\n", is_large ? "large" : "small");
+    for (int i = 0; i < (is_large ? LARGE_EVENTS : SMALL_EVENTS); i++) {
+        flood_put_single_key(is_large ? VALUE_BYTES_MAX : SMALL_VALUE_BYTES);
+    }
+}
+
+/* All connections read, so the node resumes their streams together. A
+ * connection that is still in the middle of its script first completes it. */
+static void flood_resume(struct flooder *all, uint64_t count, struct script *s)
+{
+    script_open_windows(&s->bytes);
+    flood_send(all, count, count, buf_slice(&s->bytes), FLOOD_MS, FLOOD_MS);
+    quiet_await_round();
+}
+
 /* Frees the script. Returns the number of connections whose first response is a
  * success. */
-static uint64_t flood_run(struct script *s, enum protocol protocol,
-                          uint64_t count, uint64_t reader_count,
-                          bool takes_turns)
+static uint64_t flood_run(struct script *s, struct rng *r,
+                          enum protocol protocol, uint64_t count,
+                          uint64_t reader_count, bool takes_turns)
 {
     uint64_t succeeded = 0;
     printf("    on %lu connections%s, of which %lu read\n", count,
@@ -143,12 +167,18 @@ static uint64_t flood_run(struct script *s, enum protocol protocol,
     for (uint64_t i = 0; i < count; i++) {
         flooder_open(&all[i], s, protocol);
     }
+    if (s->is_paused) {
+        flood_send_events(r);
+    }
     struct slice script = buf_slice(&s->bytes);
     for (uint64_t i = 0; takes_turns && i < at_most(count, TURNS_MAX); i++) {
         flood_send(&all[i], 1, i < reader_count, script, TURN_MS, TURN_MS / 2);
     }
     flood_send(all, count, reader_count, script, FLOOD_MS, IDLE_MS);
     quiet_await_round();
+    if (s->is_paused) {
+        flood_resume(all, count, s);
+    }
     for (uint64_t i = 0; i < count; i++) {
         flooder_read(&all[i]);
         succeeded += flooder_has_succeeded(&all[i], protocol);
@@ -172,7 +202,7 @@ static uint64_t flood_with_protocol(struct rng *r, enum protocol protocol)
     struct script s;
     script_draw(&s, r, protocol,
                 at_most(FLOOD_BYTES_MAX / count, SCRIPT_BYTES_MAX));
-    return flood_run(&s, protocol, count, reader_count, takes_turns);
+    return flood_run(&s, r, protocol, count, reader_count, takes_turns);
 }
 
 uint64_t flood_behind_full_sockets(struct rng *r)
@@ -180,7 +210,17 @@ uint64_t flood_behind_full_sockets(struct rng *r)
     struct script s;
     flood_put_single_key(VALUE_BYTES_MAX);
     script_draw_blocked(&s, r);
-    return flood_run(&s, HTTP2, PICK(r, 60, 300, 300), 1, PICK(r, 0, 1));
+    return flood_run(&s, r, HTTP2, PICK(r, 60, 300, 300), 1, PICK(r, 0, 1));
+}
+
+uint64_t flood_with_paused_streams(struct rng *r)
+{
+    struct script s;
+    uint64_t count = PICK(r, 8, 60, 300, 1500);
+    /* The script cannot wait for the node to extend the connection's window. */
+    script_draw_paused(
+        &s, r, at_most(FLOOD_BYTES_MAX / count, SCRIPT_BYTES_MAX - PART_BYTES));
+    return flood_run(&s, r, HTTP2, count, 1, PICK(r, 0, 0, 1));
 }
 
 uint64_t flood_with_http1(struct rng *r)

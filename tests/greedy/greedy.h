@@ -208,7 +208,8 @@ struct script {
     struct buf bytes;
     size_t
         opening_bytes; /* the preface or the upgrade at the start of `bytes` */
-    bool is_blocked;   /* see script_draw_blocked() */
+    bool is_blocked;   /* The socket is narrow. */
+    bool is_paused;    /* see script_draw_paused() */
 };
 /* Repeats one request, until the script has about `bytes_max` at most. */
 void script_draw(struct script *s, struct rng *r, enum protocol protocol,
@@ -216,11 +217,18 @@ void script_draw(struct script *s, struct rng *r, enum protocol protocol,
 /* The opening of this HTTP/2 script fills a narrow socket with responses. One
  * burst of gRPC calls follows, whose statuses cannot be sent. */
 void script_draw_blocked(struct script *s, struct rng *r);
+/* The opening of this HTTP/2 script starts streams that watch SINGLE_KEY or
+ * renew leases. Each then fills its flow-control window with messages, so a
+ * client that does not read makes the node pause the stream. */
+void script_draw_paused(struct script *s, struct rng *r, size_t bytes_max);
+/* Appends a frame that lets the node send all responses. */
+void script_open_windows(struct buf *b);
 
 /* ---- floods.c ---- */
 uint64_t flood_with_http1(struct rng *r);
 uint64_t flood_with_http2(struct rng *r);
 uint64_t flood_behind_full_sockets(struct rng *r);
+uint64_t flood_with_paused_streams(struct rng *r);
 uint64_t flood_with_websockets(struct rng *r);
 
 /* ---- memory.c ---- */

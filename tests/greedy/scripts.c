@@ -9,6 +9,7 @@
 
 enum {
     FRAME_BYTES_MAX = 16384, /* HTTP/2's default */
+    WINDOW_BYTES = 1 << 30,
     /* One such header fits into HPACK's table, so it is repeated in one byte.
      */
     PADDING_BYTES = 2900,
@@ -68,6 +69,7 @@ static const char *const ending_names[] = {"complete", "left open", "canceled",
 struct plan {
     const struct target *target;
     bool is_grpc;
+    bool is_gzip;
     bool expires;           /* Each call has a deadline of 40 ms. */
     uint64_t padding_count; /* headers of PADDING_BYTES */
     uint64_t frame_bytes;
@@ -116,15 +118,26 @@ static void scripts_add_frame(struct buf *b, uint8_t type, uint8_t flags,
     buf_append_slice(b, payload);
 }
 
+static void scripts_add_window(struct buf *b, uint32_t bytes)
+{
+    uint8_t setting[6] = {0, NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE};
+    put_be32(setting + 2, bytes);
+    scripts_add_frame(b, NGHTTP2_SETTINGS, 0, 0,
+                      slice_of(setting, sizeof setting));
+}
+
+void script_open_windows(struct buf *b)
+{
+    scripts_add_window(b, WINDOW_BYTES);
+}
+
 /* Without a window, the node must keep the body of every response. */
 static void scripts_add_preface(struct buf *b, bool has_window)
 {
-    uint8_t setting[6] = {0, NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE}, more[4];
-    put_be32(setting + 2, has_window ? 1 << 30 : 0);
-    put_be32(more, 1 << 30);
+    uint8_t more[4];
+    put_be32(more, WINDOW_BYTES);
     buf_append_str(b, NGHTTP2_CLIENT_MAGIC);
-    scripts_add_frame(b, NGHTTP2_SETTINGS, 0, 0,
-                      slice_of(setting, sizeof setting));
+    scripts_add_window(b, has_window ? WINDOW_BYTES : 0);
     scripts_add_frame(b, NGHTTP2_WINDOW_UPDATE, 0, 0,
                       slice_of(more, sizeof more));
 }
@@ -140,7 +153,7 @@ static void scripts_add_headers(struct buf *b, const struct plan *p,
 {
     uint8_t block[FRAME_BYTES_MAX];
     char padding[PADDING_BYTES + 1] = "";
-    nghttp2_nv headers[7 + PADDING_COUNT_MAX] = {
+    nghttp2_nv headers[8 + PADDING_COUNT_MAX] = {
         scripts_header(":method", p->target->body ? "POST" : "GET"),
         scripts_header(":scheme", "https"),
         scripts_header(":path", p->target->path),
@@ -150,6 +163,9 @@ static void scripts_add_headers(struct buf *b, const struct plan *p,
         scripts_header(p->is_grpc ? "token" : "authorization", greedy.token)};
     memset(padding, 'x', PADDING_BYTES);
     size_t count = 6;
+    if (p->is_gzip) {
+        headers[count++] = scripts_header("grpc-encoding", "gzip");
+    }
     if (p->expires) {
         headers[count++] = scripts_header("grpc-timeout", "40m");
     }
@@ -169,6 +185,17 @@ static void scripts_add_cancel(struct buf *b, uint32_t stream)
                       slice_of(code, sizeof code));
 }
 
+/* `end` holds the flags of the last frame. */
+static void scripts_add_body(struct buf *b, const struct plan *p,
+                             uint32_t stream, uint8_t end)
+{
+    for (size_t at = 0; at < p->body.size; at += p->frame_bytes) {
+        size_t size = at_most(p->body.size - at, p->frame_bytes);
+        scripts_add_frame(b, NGHTTP2_DATA, at + size == p->body.size ? end : 0,
+                          stream, slice_of(p->body.data + at, size));
+    }
+}
+
 static void scripts_add_stream(struct buf *b, const struct plan *p,
                                uint32_t stream)
 {
@@ -176,11 +203,7 @@ static void scripts_add_stream(struct buf *b, const struct plan *p,
                       ? NGHTTP2_FLAG_END_STREAM
                       : 0;
     scripts_add_headers(b, p, stream, p->body.size ? 0 : end);
-    for (size_t at = 0; at < p->body.size; at += p->frame_bytes) {
-        size_t size = at_most(p->body.size - at, p->frame_bytes);
-        scripts_add_frame(b, NGHTTP2_DATA, at + size == p->body.size ? end : 0,
-                          stream, slice_of(p->body.data + at, size));
-    }
+    scripts_add_body(b, p, stream, end);
     if (p->ending == CANCELED) {
         scripts_add_cancel(b, stream);
     }
@@ -338,6 +361,72 @@ void script_draw_blocked(struct script *s, struct rng *r)
     printf("    %u times %s, with %lu long headers and %zu bytes, %s%s\n",
            sent - FILLING_COUNT, p.target->path, p.padding_count, p.body.size,
            ending_names[p.ending], p.expires ? ", with a short deadline" : "");
+    nghttp2_hd_deflate_del(p.hpack);
+    buf_release(&p.body);
+}
+
+/* Replaces the body, which is one gRPC message, with `bytes` of its copies. The
+ * last copy may be incomplete. */
+static void scripts_repeat_message(struct plan *p, size_t bytes)
+{
+    struct buf message = BUF_INIT(SIZE_MAX), packed = BUF_INIT(SIZE_MAX);
+    struct slice payload = slice_from(buf_slice(&p->body), 5);
+    if (p->is_gzip) {
+        grpc_gzip_pack(&payload, 1, &packed);
+        payload = buf_slice(&packed);
+    }
+    uint8_t prefix[5] = {p->is_gzip};
+    put_be32(prefix + 1, (uint32_t)payload.size);
+    buf_append(&message, prefix, sizeof prefix);
+    buf_append_slice(&message, payload);
+    for (p->body.size = 0; p->body.size < bytes;) {
+        buf_append(&p->body, message.data,
+                   at_most(message.size, bytes - p->body.size));
+    }
+    buf_release(&message);
+    buf_release(&packed);
+}
+
+void script_draw_paused(struct script *s, struct rng *r, size_t bytes_max)
+{
+    /* The first message of each stream, and the one that it repeats. */
+    static const struct target targets[][2] = {
+        {{WATCH, "\n\5\n\3" SINGLE_KEY}, {WATCH, "\32\2\10\1"}}, /* progress */
+        {{LEASE "LeaseKeepAlive", ""}, {LEASE "LeaseKeepAlive", ""}},
+    };
+    const struct target *pair = targets[PICK(r, 0, 0, 1)];
+    struct buf *b = &s->bytes;
+    struct plan p = {.target = &pair[0],
+                     .is_grpc = true,
+                     .is_gzip = PICK(r, 0, 0, 1),
+                     .frame_bytes = FRAME_BYTES_MAX,
+                     .ending = LEFT_OPEN,
+                     .body = BUF_INIT(SIZE_MAX)};
+    uint32_t count = (uint32_t)PICK(r, 1, 4, 15, 50);
+    /* Either the socket or the window holds the responses back. */
+    bool has_window = PICK(r, 0, 1);
+    *s = (struct script){.bytes = BUF_INIT(SIZE_MAX),
+                         .is_blocked = has_window,
+                         .is_paused = true};
+    nghttp2_hd_deflate_new(&p.hpack, NGHTTP2_DEFAULT_HEADER_TABLE_SIZE);
+    scripts_add_preface(b, has_window);
+    scripts_make_body(&p, 0);
+    for (uint32_t i = 0; i < count; i++) {
+        scripts_add_stream(b, &p, 2 * i + 1);
+    }
+    s->opening_bytes = b->size;
+    uint64_t padding = PICK(r, 0, 0, 3000, 100000, REQUEST_BYTES_MAX);
+    p.target = &pair[1];
+    p.body.size = 0;
+    scripts_make_body(&p, padding);
+    scripts_repeat_message(&p, at_most(bytes_max / count, PADDING_MAX));
+    for (uint32_t i = 0; i < count; i++) {
+        scripts_add_body(b, &p, 2 * i + 1, 0);
+    }
+    printf("    %u streams of %s, each with %zu bytes of%s messages padded by "
+           "%lu%s\n",
+           count, p.target->path, p.body.size, p.is_gzip ? " compressed" : "",
+           padding, has_window ? "" : ", without a window");
     nghttp2_hd_deflate_del(p.hpack);
     buf_release(&p.body);
 }

@@ -15,8 +15,9 @@ static SSL_CTX *tls_clients;
 static void sockets_set_up_tls(void)
 {
     tls_clients = SSL_CTX_new(TLS_client_method());
-    SSL_CTX_set_mode(tls_clients,
-                     SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_RELEASE_BUFFERS);
+    SSL_CTX_set_mode(tls_clients, SSL_MODE_ENABLE_PARTIAL_WRITE |
+                                      SSL_MODE_RELEASE_BUFFERS |
+                                      SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
 }
 
 struct wire wire_open(const struct user *u, bool is_http2, bool is_narrow)
