@@ -3,7 +3,7 @@
     https_clients.py PORT half_close TARGET
     https_clients.py PORT fill COMMAND...
 
-half_close sends a request and ends its output. It reads until the node closes the connection,
+half_close sends a request and half-closes the connection. It reads until the node closes it,
 and prints the status of the response, if there is one.
 fill opens connections until the node does not keep one alive, and prints their number. It then
 starts a watch on each, and runs the command.

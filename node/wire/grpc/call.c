@@ -51,7 +51,7 @@ static void grpc_call_recycle(struct grpc_call *c)
     struct grpc_server *s = c->server;
     arena_release(&c->scratch);
     buf_release(&c->reader.body);
-    buf_release(&c->inflated);
+    buf_release(&c->copy);
     buf_release(&c->held);
     grpc_hold_forget(c);
     s->head_bytes -= c->head_bytes;

@@ -97,9 +97,9 @@ static struct slice grpc_front_keep_message(struct grpc_call *c)
     if (c->message_is_lasting || c->message.size <= SHORT_BYTES) {
         return grpc_call_keep_message(c);
     }
-    c->inflated.max = c->message.size;
-    buf_append_slice(&c->inflated, c->message);
-    return buf_slice(&c->inflated);
+    c->copy.max = c->message.size;
+    buf_append_slice(&c->copy, c->message);
+    return buf_slice(&c->copy);
 }
 
 static void grpc_front_on_message(struct grpc_call *c, struct slice message)
@@ -168,7 +168,7 @@ void grpc_front_on_drained(struct grpc_call *c)
 
 /* ---- flow control towards the server's thread ---- */
 
-static uint64_t grpc_front_backlog(const struct grpc_front *f)
+static uint64_t grpc_front_pending(const struct grpc_front *f)
 {
     return f->request_count -
            atomic_load_explicit(&f->handled_count, memory_order_relaxed);
@@ -176,7 +176,7 @@ static uint64_t grpc_front_backlog(const struct grpc_front *f)
 
 void grpc_front_check(struct grpc_front *f)
 {
-    if (grpc_front_backlog(f) > RELAY_REQUESTS_MAX) {
+    if (grpc_front_pending(f) > RELAY_REQUESTS_MAX) {
         loop_hold_requests(f->loop, true);
     }
 }
@@ -184,7 +184,7 @@ void grpc_front_check(struct grpc_front *f)
 bool grpc_front_is_ahead(const struct grpc_front *f)
 {
     return loop_holds_requests(f->loop) ||
-           grpc_front_backlog(f) > RELAY_REQUESTS_MAX;
+           grpc_front_pending(f) > RELAY_REQUESTS_MAX;
 }
 
 void grpc_front_return_call(struct grpc_call *c, size_t queued)
@@ -266,7 +266,7 @@ void grpc_front_take(struct grpc_front *f)
         l = l->next;
         grpc_front_take_batch(b);
     }
-    if (grpc_front_backlog(f) < RELAY_REQUESTS_MAX / 2) {
+    if (grpc_front_pending(f) < RELAY_REQUESTS_MAX / 2) {
         loop_hold_requests(f->loop, false);
     }
     if (!rota_is_idle(&f->server->resumed)) {
@@ -293,7 +293,7 @@ static void grpc_front_post(struct pass_hook *h)
         b->closed_count = f->closed_count;
         b->is_drained = f->is_drained;
         b->wants_answer = loop_holds_requests(f->loop) ||
-                          grpc_front_backlog(f) > RELAY_REQUESTS_MAX / 2;
+                          grpc_front_pending(f) > RELAY_REQUESTS_MAX / 2;
         mailbox_post(&f->owner->relay->requests, &b->mail);
     }
 }

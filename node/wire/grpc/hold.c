@@ -76,7 +76,7 @@ static void grpc_hold_enqueue(struct grpc_call *c)
     struct grpc_server *s = c->server;
     if (!c->is_queued && !s->is_freed) {
         c->is_queued = true;
-        rota_add(&s->resumed, grpc_backlog_client_of(c), &c->resumed_link);
+        rota_add(&s->resumed, grpc_buffered_client_of(c), &c->resumed_link);
         timer_start(s->resume_timer, 0, 0);
     }
 }

@@ -76,7 +76,7 @@ struct grpc_call {
     struct grpc_head head;
     size_t head_bytes; /* memory for headers beyond GRPC_LONG_HEAD_BYTES */
     /* This holds a decompressed message, or an I/O thread's copy of one. */
-    struct buf inflated;
+    struct buf copy;
     nghttp2_nv content_type;
     /* Result of grpc_pages.begin; NULL: a gRPC call. */
     void *page;
@@ -111,9 +111,9 @@ struct grpc_call {
     struct buf held;     /* bidi stream: bytes received while paused */
     size_t held_at;      /* bytes at the front of `held` that are delivered */
     struct list resumed_link;
-    /* The client's total includes `backlog_bytes`; it is NULL if that is 0. */
-    struct grpc_backlog *backlog;
-    size_t backlog_bytes;
+    /* The client's total includes `buffered_bytes`; it is NULL if that is 0. */
+    struct grpc_buffered *buffered;
+    size_t buffered_bytes;
     /* Other calls: the message received while held. */
     struct slice held_message;
     bool is_awaited; /* see grpc_call_await_message() */
@@ -134,8 +134,8 @@ struct grpc_call {
     bool was_handed_over;
     uint8_t code; /* status, once finished */
     bool has_message;
-    /* The only message is complete. It counts toward the relay's backlog or the
-     * call's charge, and no longer as partial. */
+    /* The only message is complete. It counts toward the relay's pending
+     * requests or the call's charge, and no longer as partial. */
     bool is_delivered;
     uint32_t refs;
     void *ctx;
@@ -207,8 +207,8 @@ struct grpc_server {
     struct timer *eviction_timer;
     struct rota resumed; /* streams whose buffered messages may be delivered */
     struct timer *resume_timer;
-    struct table backlogs; /* struct grpc_backlog, by client */
-    size_t backlog_bytes;  /* the sum over all calls */
+    struct table buffered; /* struct grpc_buffered, by client */
+    size_t buffered_bytes; /* the sum over all calls */
     /* The work of gzip in the pass that began at this time. */
     size_t gzip_bytes;
     size_t swollen_bytes; /* see grpc_receive_inflate() */
@@ -285,18 +285,18 @@ void grpc_head_done(struct h2_stream *st, bool is_trailers);
 bool grpc_page_begin(struct grpc_call *c);
 
 /* partial.c */
-/* Counts the call's buffers as partial or, while it is paused, as a backlog. */
+/* Counts the call's buffers as partial or, while it is paused, as buffered. */
 bool grpc_call_count_partial(struct grpc_call *c);
 /* Counts a call whose head is complete as a request that is still arriving,
  * until its message is there and its sender can be charged. */
 void grpc_call_await_message(struct grpc_call *c);
 void grpc_partial_evict(void *server); /* the callback of eviction_timer */
 
-/* backlog.c */
+/* buffered.c */
 /* A hash of the call's tenant or, if that is unknown, of its address. */
-uint64_t grpc_backlog_client_of(const struct grpc_call *c);
+uint64_t grpc_buffered_client_of(const struct grpc_call *c);
 /* Sets the memory of a paused stream's buffers. False: they do not fit. */
-bool grpc_backlog_count(struct grpc_call *c, size_t bytes);
+bool grpc_buffered_count(struct grpc_call *c, size_t bytes);
 
 /* hold.c */
 /* Removes the call from the queue of resumed streams. */

@@ -149,10 +149,10 @@ static size_t grpc_call_awaited_bytes(const struct grpc_call *c)
 bool grpc_call_count_partial(struct grpc_call *c)
 {
     size_t body = c->reader.body.size ? c->reader.body.capacity : 0;
-    size_t buffers = c->is_delivered ? 0 : body + c->inflated.capacity;
+    size_t buffers = c->is_delivered ? 0 : body + c->copy.capacity;
     bool fits =
-        !(c->is_paused || c->backlog) ||
-        grpc_backlog_count(c, c->is_paused ? buffers + c->held.capacity : 0);
+        !(c->is_paused || c->buffered) ||
+        grpc_buffered_count(c, c->is_paused ? buffers + c->held.capacity : 0);
     size_t bytes = (c->is_paused ? 0 : buffers) + c->head_bytes;
     bool is_awaited = c->is_awaited && !c->has_message && !c->is_finished;
     bytes += is_awaited ? grpc_call_awaited_bytes(c) : 0;

@@ -43,7 +43,7 @@ void grpc_receive_message(struct grpc_call *c, struct slice message,
 void grpc_receive_refuse(struct grpc_call *c)
 {
     grpc_finish(c, GRPC_RESOURCE_EXHAUSTED, GRPC_PARTIAL_TEXT);
-    buf_release(&c->inflated);
+    buf_release(&c->copy);
     buf_release(&c->reader.body);
     buf_release(&c->held);
     grpc_call_count_partial(c);
@@ -60,18 +60,17 @@ static void grpc_receive_inflate(struct grpc_call *c, struct slice message)
     size_t ordinary = RATIO * message.size + SMALL_BYTES;
     grpc_gzip_renew(s);
     bool is_rationed = s->swollen_bytes > SWOLLEN_BYTES_MAX && ordinary < max;
-    buf_release(&c->inflated);
-    c->inflated.max = is_rationed ? ordinary : max;
-    int err = grpc_gzip_unpack(message, &c->inflated, &why);
+    buf_release(&c->copy);
+    c->copy.max = is_rationed ? ordinary : max;
+    int err = grpc_gzip_unpack(message, &c->copy, &why);
     /* An open call is charged only for the size of its message. */
     buf_release(&c->reader.body);
-    if (c->inflated.size) {
-        buf_trim(&c->inflated);
+    if (c->copy.size) {
+        buf_trim(&c->copy);
     } else {
-        buf_release(&c->inflated);
+        buf_release(&c->copy);
     }
-    s->swollen_bytes +=
-        c->inflated.size > ordinary ? c->inflated.size - ordinary : 0;
+    s->swollen_bytes += c->copy.size > ordinary ? c->copy.size - ordinary : 0;
     if (err == ERR_TOO_LARGE && is_rationed) {
         grpc_finish(c, GRPC_RESOURCE_EXHAUSTED,
                     "grpc: too many highly compressed messages at once");
@@ -89,8 +88,7 @@ static void grpc_receive_inflate(struct grpc_call *c, struct slice message)
     } else if (!grpc_call_count_partial(c)) {
         grpc_receive_refuse(c);
     } else {
-        grpc_receive_message(c, buf_slice(&c->inflated),
-                             grpc_receive_is_single(c));
+        grpc_receive_message(c, buf_slice(&c->copy), grpc_receive_is_single(c));
     }
 }
 
@@ -120,7 +118,7 @@ void grpc_receive_drop_message(struct grpc_call *c)
 {
     enum { KEPT_BYTES = 1 << 10 };
     c->message = (struct slice){NULL, 0};
-    buf_release(&c->inflated);
+    buf_release(&c->copy);
     buf_reset(&c->reader.body, KEPT_BYTES);
 }
 

@@ -172,8 +172,8 @@ int net_conn_received_bytes(const struct conn *c)
     return bytes;
 }
 
-/* True if the peer has ended its output. */
-static bool conn_has_peer_ended(const struct conn *c)
+/* True if the peer has half-closed the connection. */
+static bool conn_is_half_closed(const struct conn *c)
 {
     struct pollfd p = {.fd = c->fd, .events = POLLRDHUP};
     return poll(&p, 1, 0) == 1;
@@ -210,7 +210,7 @@ static void conn_call_on_readable(struct conn *c)
     if (c->state != CONN_OPEN || c->handler != h) {
         return;
     }
-    if (conn_has_peer_ended(c) && net_conn_received_bytes(c) == seen) {
+    if (conn_is_half_closed(c) && net_conn_received_bytes(c) == seen) {
         conn_enter_closed(c, 0); /* the handler waits for more in vain */
         return;
     }
@@ -251,7 +251,7 @@ static void conn_deliver(struct conn *c, size_t size, uint64_t began_ms)
     }
 }
 
-/* `err` is 0 if the peer has ended its output. */
+/* `err` is 0 if the peer has half-closed the connection. */
 static void conn_end_input(struct conn *c, int err)
 {
     if (err || c->state != CONN_OPEN || !c->handler || !c->handler->on_end) {

@@ -62,7 +62,7 @@ static void net_join_count_unread(struct side *s)
     s->is_checking = must_check;
 }
 
-/* Whether the client has ended its output behind bytes that the server does not
+/* Whether the client has half-closed behind bytes that the server does not
  * read. A connection that is paused is not polled. */
 static bool net_join_has_hung_up(const struct side *s)
 {
@@ -126,7 +126,7 @@ static void net_join_release_out(struct side *s)
 }
 
 /* Sends the buffered bytes and resumes reading from the other side. If the
- * other side has closed or ended its output, this one does the same after the
+ * other side has closed or half-closed, this one does the same after the
  * last byte, however slowly it reads. */
 static bool net_join_on_flush(void *ctx, struct buf *out)
 {

@@ -17,12 +17,12 @@ https_client() { # COMMAND ARGUMENT...
     python3 "$ROOT/tests/e2e/https_clients.py" "$TLS_PORT" "$@"
 }
 
-@test "a client that ends its output after the request gets the response" {
+@test "a client that half-closes after the request gets the response" {
     start_https
     is 200 "$(https_client half_close /version)"
 }
 
-@test "a client that ends its output during a watch is disconnected" {
+@test "a client that half-closes during a watch is disconnected" {
     start_https
     https_client half_close '/kv/a?wait'
 }

@@ -274,10 +274,10 @@ static void an_incomplete_message_must_fit_when_its_stream_pauses(void **state)
     body(&x, beginning, sizeof beginning);
     WAIT_FOR(f, f->held && grpc_reader_is_cut(&f->held->reader));
     struct grpc_call other = {.server = f->server, .conn = f->held->conn};
-    grpc_backlog_count(&other, 5 << 20);
+    grpc_buffered_count(&other, 5 << 20);
     grpc_call_hold(f->held);
-    size_t bytes = f->server->backlog_bytes;
-    grpc_backlog_count(&other, 0);
+    size_t bytes = f->server->buffered_bytes;
+    grpc_buffered_count(&other, 0);
     assert_int_equal(bytes, 5 << 20);
     run(f);
     assert_int_equal(x.grpc_status, GRPC_RESOURCE_EXHAUSTED);
@@ -291,14 +291,14 @@ static void each_client_has_an_allowance_for_paused_streams(void **state)
     struct grpc_call greedy = {.server = s, .charge.account = &greedy};
     struct grpc_call greedy_too = greedy;
     struct grpc_call quiet = {.server = s, .charge.account = &quiet};
-    assert_true(grpc_backlog_count(&greedy, 32 * MIB));
-    assert_false(grpc_backlog_count(&greedy_too, 1000));
-    assert_true(grpc_backlog_count(&quiet, 4 * MIB));
-    assert_false(grpc_backlog_count(&quiet, 5 * MIB));
-    grpc_backlog_count(&greedy, 0);
-    grpc_backlog_count(&greedy_too, 0);
-    grpc_backlog_count(&quiet, 0);
-    assert_int_equal(s->backlog_bytes, 0);
+    assert_true(grpc_buffered_count(&greedy, 32 * MIB));
+    assert_false(grpc_buffered_count(&greedy_too, 1000));
+    assert_true(grpc_buffered_count(&quiet, 4 * MIB));
+    assert_false(grpc_buffered_count(&quiet, 5 * MIB));
+    grpc_buffered_count(&greedy, 0);
+    grpc_buffered_count(&greedy_too, 0);
+    grpc_buffered_count(&quiet, 0);
+    assert_int_equal(s->buffered_bytes, 0);
 }
 
 static uint32_t connection_count(const struct fixture *f)
@@ -614,7 +614,7 @@ static void only_small_responses_are_compressed(void **state)
 
 static void expect_only_the_message(struct grpc_call *c, struct slice m)
 {
-    assert_int_equal(c->reader.body.capacity + c->inflated.capacity, m.size);
+    assert_int_equal(c->reader.body.capacity + c->copy.capacity, m.size);
     grpc_send_bytes(c, m, NULL);
     grpc_finish(c, GRPC_OK, NULL);
 }
