@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/unread.h"
 #include "net/tls.h"
 
 enum { MUCH = 5 << 20, ROUNDS_MAX = 1000000 };
@@ -333,6 +334,24 @@ static void test_a_server_that_does_not_read_sees_its_client_leave(void **state)
     close(plain);
 }
 
+static void test_only_buffered_input_is_counted(void **state)
+{
+    struct unread u = {0};
+    connect_both();
+    int plain = conn_detach_fd(conn_decrypt(far.conn, &u));
+    uv_run(loop_uv(loop), UV_RUN_NOWAIT);
+    assert_int_equal(u.others, 0);
+    near.to_send = MUCH;
+    conn_want_flush(near.conn);
+    while (!far.conn->is_paused) {
+        uv_run(loop_uv(loop), UV_RUN_ONCE);
+    }
+    assert_in_range(u.others, 1, MUCH / 4);
+    close(plain);
+    turn_until(&near.closed);
+    assert_int_equal(u.others, 0);
+}
+
 /* No later byte arrives to reveal those that a session has read ahead. */
 static void test_no_record_stays_in_the_session(void **state)
 {
@@ -473,6 +492,7 @@ int main(void)
         TEST(test_a_port_agrees_on_what_it_speaks),
         TEST(test_an_end_right_behind_bytes_is_seen),
         TEST(test_a_server_that_does_not_read_sees_its_client_leave),
+        TEST(test_only_buffered_input_is_counted),
         TEST(test_no_record_stays_in_the_session),
         TEST(test_bytes_before_a_reset_are_heard),
         TEST(test_the_end_waits_for_the_socket),
