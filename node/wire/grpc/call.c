@@ -53,7 +53,6 @@ static void grpc_call_recycle(struct grpc_call *c)
     buf_release(&c->reader.body);
     buf_release(&c->copy);
     buf_release(&c->held);
-    grpc_hold_forget(c);
     s->head_bytes -= c->head_bytes;
     c->head_bytes = 0;
     c->is_awaited = false;
@@ -150,6 +149,7 @@ void grpc_call_settle(struct grpc_call *c, enum grpc_code code)
 
 void grpc_call_end(struct grpc_call *c)
 {
+    grpc_hold_forget(c);
     if (c->is_begun && !c->has_ended) {
         c->has_ended = true;
         if (c->method->on_end) {

@@ -181,12 +181,6 @@ void grpc_front_check(struct grpc_front *f)
     }
 }
 
-bool grpc_front_is_ahead(const struct grpc_front *f)
-{
-    return loop_holds_requests(f->loop) ||
-           grpc_front_pending(f) > RELAY_REQUESTS_MAX;
-}
-
 void grpc_front_return_call(struct grpc_call *c, size_t queued)
 {
     const struct relay_request r = {
@@ -268,9 +262,6 @@ void grpc_front_take(struct grpc_front *f)
     }
     if (grpc_front_pending(f) < RELAY_REQUESTS_MAX / 2) {
         loop_hold_requests(f->loop, false);
-    }
-    if (!rota_is_idle(&f->server->resumed)) {
-        timer_start(f->server->resume_timer, 0, 0);
     }
 }
 

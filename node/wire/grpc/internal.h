@@ -4,7 +4,7 @@
 
 #include <pthread.h>
 
-#include "base/rota.h"
+#include "base/table.h"
 #include "grpc/grpc.h"
 #include "grpc/reader.h"
 #include "grpc/wheel.h"
@@ -106,11 +106,11 @@ struct grpc_call {
     bool message_is_lasting;
     bool is_held;
     bool is_paused;      /* bidi stream: held, or `held` is not delivered yet */
-    bool is_queued;      /* The call is in its server's `resumed` queue. */
+    bool is_queued;      /* `turn` is in line. */
     bool is_half_closed; /* half-closed while the stream was paused */
     struct buf held;     /* bidi stream: bytes received while paused */
     size_t held_at;      /* bytes at the front of `held` that are delivered */
-    struct list resumed_link;
+    struct loop_turn turn;
     /* The client's total includes `buffered_bytes`; it is NULL if that is 0. */
     struct grpc_buffered *buffered;
     size_t buffered_bytes;
@@ -205,8 +205,6 @@ struct grpc_server {
     bool checks_stale;     /* `eviction_timer` runs, to find stale requests */
     struct list partials;  /* those that can be evicted, oldest first */
     struct timer *eviction_timer;
-    struct rota resumed; /* streams whose buffered messages may be delivered */
-    struct timer *resume_timer;
     struct table buffered; /* struct grpc_buffered, by client */
     size_t buffered_bytes; /* the sum over all calls */
     /* The work of gzip in the pass that began at this time. */
@@ -299,10 +297,8 @@ uint64_t grpc_buffered_client_of(const struct grpc_call *c);
 bool grpc_buffered_count(struct grpc_call *c, size_t bytes);
 
 /* hold.c */
-/* Removes the call from the queue of resumed streams. */
+/* Removes the call from the line in which resumed streams wait. */
 void grpc_hold_forget(struct grpc_call *c);
-void grpc_hold_serve(void *server); /* the callback of resume_timer */
-void grpc_hold_release(struct grpc_server *s);
 
 /* receive.c */
 /* Passes the current message to the method or, while the call is held, keeps

@@ -166,8 +166,6 @@ int grpc_front_start(struct grpc_front *f, struct grpc_server *owner,
                      uint32_t count);
 void grpc_front_take(struct grpc_front *f); /* takes the responses */
 void grpc_front_on_drained(struct grpc_call *c);
-/* Whether the server's thread must catch up before it gets more requests. */
-bool grpc_front_is_ahead(const struct grpc_front *f);
 /* Reports that the call's deadline has passed. */
 void grpc_front_expire(struct grpc_call *c);
 /* Ends grpc_call_offload(), which has added `queued` bytes to the stream. */

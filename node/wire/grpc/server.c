@@ -258,8 +258,6 @@ struct grpc_server *grpc_server_new(struct loop *l,
     list_init(&s->waiting_locals);
     list_init(&s->partials);
     s->eviction_timer = timer_new(l, grpc_partial_evict, s);
-    rota_init(&s->resumed);
-    s->resume_timer = timer_new(l, grpc_hold_serve, s);
     s->local_timer = timer_new(l, grpc_local_on_timer, s);
     wheel_init(&s->wheel, loop_now_ms(l));
     s->wheel_timer = timer_new(l, grpc_deadline_fire, s);
@@ -399,7 +397,6 @@ void grpc_server_free(struct grpc_server *s)
     grpc_local_close_all(s);
     timer_free(s->local_timer);
     timer_free(s->eviction_timer);
-    grpc_hold_release(s);
     s->is_freed = true; /* from now on calls are not recycled */
     grpc_call_trim(s, 0);
     timer_free(s->wheel_timer);

@@ -39,7 +39,7 @@ static void conn_update_events(struct conn *c)
     int events = c->backlog.size || c->is_shutting ? UV_WRITABLE : 0;
     bool reads =
         (c->state == CONN_OPEN && c->handler && !c->is_paused &&
-         !c->is_resting && !c->is_at_end && list_empty(&c->line_link)) ||
+         !c->is_resting && !c->is_at_end && list_empty(&c->turn.link)) ||
         c->state == CONN_LINGERING;
     events |= reads ? UV_READABLE : 0;
     if (events == c->events || c->fd < 0 || c->is_broken) {
@@ -152,7 +152,7 @@ static void net_conn_free(struct conn *c)
         c->ops->free(c);
     }
     list_remove(&c->link);
-    list_remove(&c->line_link);
+    list_remove(&c->turn.link);
     list_remove(&c->dirty_link);
     list_remove(&c->leave_link);
     list_remove(&c->closed_link);
@@ -313,8 +313,9 @@ static void net_conn_read_rest(struct conn *c)
     conn_want_flush(c);
 }
 
-void net_conn_take_turn(struct conn *c)
+void net_conn_take_turn(struct loop_turn *t)
 {
+    struct conn *c = container_of(t, struct conn, turn);
     conn_update_events(c);
     if (c->state == CONN_OPEN && (c->events & UV_READABLE) &&
         c->handler->has_requests) {
@@ -539,7 +540,7 @@ struct conn *net_conn_new(struct loop *l, int fd)
     list_init(&c->dirty_link);
     list_init(&c->closed_link);
     list_init(&c->leave_link);
-    list_init(&c->line_link);
+    list_init(&c->turn.link);
     int on = 1, idle_s = 30, interval_s = 10, probes = 3;
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);

@@ -173,7 +173,7 @@ struct conn {
     struct list dirty_link;
     struct list closed_link;
     struct list leave_link;
-    struct list line_link;
+    struct loop_turn turn;
     uint64_t client; /* see conn_set_client() */
     /* The last read added this much to loop.read_bytes. */
     size_t last_read_bytes;
@@ -201,7 +201,7 @@ bool net_conn_pass(struct loop *l);
 /* Returns the number of bytes that wait in the socket. */
 int net_conn_received_bytes(const struct conn *c);
 /* Reads from a connection that has left its line. */
-void net_conn_take_turn(struct conn *c);
+void net_conn_take_turn(struct loop_turn *t);
 /* False: the connection need not wait, and may be read now. */
 bool net_line_join(struct conn *c);
 /* Passes requests to the handler, and counts what they cost. `began_ms` is

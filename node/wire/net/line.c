@@ -5,8 +5,8 @@
  *
  * Each client has its own lines, and all lines take turns, so a client with
  * thousands of connections delays the others by only a few turns. A client has
- * three lines, because many applications may share one user or address: a short
- * request does not wait behind their bursts either.
+ * several lines, because many applications may share one user or address: a
+ * short request does not wait behind their bursts either.
  */
 #include "base/clock.h"
 #include "net/internal.h"
@@ -19,7 +19,7 @@ enum {
     PASS_MS_MAX = 100,
 };
 
-enum net_line_kind { LINE_SHORT, LINE_LONG, LINE_COSTLY };
+enum net_line_kind { LINE_SHORT, LINE_LONG, LINE_COSTLY, LINE_BUFFERED };
 
 void loop_count_request(struct loop *l, size_t bytes)
 {
@@ -76,23 +76,30 @@ bool net_line_join(struct conn *c)
         (net_line_may_read(l) && rota_is_idle(&l->lines))) {
         return false;
     }
-    if (list_empty(&c->line_link)) {
+    if (list_empty(&c->turn.link)) {
+        c->turn.take = net_conn_take_turn;
         rota_add(&l->lines, table_hash_u64(c->client, net_line_kind_of(c)),
-                 &c->line_link);
+                 &c->turn.link);
     }
     return true;
+}
+
+void loop_await_turn(struct loop *l, struct loop_turn *t, uint64_t client)
+{
+    rota_add(&l->lines, table_hash_u64(client, LINE_BUFFERED), &t->link);
 }
 
 /* A turn is many cheap reads, or one costly read. */
 static void net_line_take_turn(struct loop *l, struct list *line)
 {
     size_t end_bytes = l->read_bytes + NET_READ_PASS_BYTES;
-    uint64_t end_ms = l->read_ms + TURN_MS;
+    uint64_t spent_ms = l->read_ms, began_ms = clock_rough_ms();
     while (!list_empty(line) && net_line_may_read(l) &&
-           l->read_bytes < end_bytes && l->read_ms < end_ms) {
-        struct conn *c = container_of(line->next, struct conn, line_link);
-        list_remove(&c->line_link);
-        net_conn_take_turn(c);
+           l->read_bytes < end_bytes && l->read_ms < spent_ms + TURN_MS) {
+        struct loop_turn *t = container_of(line->next, struct loop_turn, link);
+        list_remove(&t->link);
+        t->take(t);
+        l->read_ms = spent_ms + (clock_rough_ms() - began_ms);
     }
 }
 

@@ -91,6 +91,12 @@ void loop_count_request(struct loop *l, size_t bytes)
 {
 }
 
+/* No target pauses a stream. */
+void loop_await_turn(struct loop *l, struct loop_turn *t, uint64_t client)
+{
+    abort();
+}
+
 void loop_hold_requests(struct loop *l, bool holds)
 {
 }

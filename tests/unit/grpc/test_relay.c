@@ -73,6 +73,78 @@ static void one_pass_receives_few_large_requests(void **state)
     assert_in_range(most_in_pass, 1, MESSAGES * 3 / 4);
 }
 
+static void hold_once_and_lag(struct grpc_call *c, struct slice m)
+{
+    if (count++ == 0) {
+        fixture->held = c;
+        grpc_call_hold(c);
+    } else if (count % 1000 == 0) {
+        usleep(2000);
+    }
+}
+
+static void count_status(void *ctx, enum grpc_code code, const char *text)
+{
+    assert_int_equal(code, GRPC_OK);
+    --*(int *)ctx;
+}
+
+static void echo_on_each(struct fixture *f, struct grpc_channel **channels,
+                         int n)
+{
+    static const struct grpc_client_handler handler = {sender_on_message,
+                                                       count_status};
+    int open_count = n;
+    for (int i = 0; i < n; i++) {
+        struct grpc_client_call *c = grpc_client_start(
+            channels[i], "/t.T/Echo", NULL, HANG_MS, &handler, &open_count);
+        grpc_client_send_bytes(c, slice_str("m"));
+        grpc_client_half_close(c);
+    }
+    WAIT_FOR(f, open_count == 0);
+}
+
+static void a_resumed_stream_does_not_starve_connections(void **state)
+{
+    enum { CHANNELS = 60, BUFFERED = 150000 };
+    struct fixture *f = *state;
+    struct net_address a = {.host = "127.0.0.1",
+                            .port = listener_port(f->listener)};
+    struct grpc_channel *channels[CHANNELS];
+    struct exchange x, last;
+    for (int i = 0; i < CHANNELS; i++) {
+        channels[i] = grpc_channel_new(f->loop, &a, HANG_MS);
+    }
+    count = 0;
+    custom = hold_once_and_lag;
+    begin(f, &x, "/t.T/CustomStream");
+    message(&x, 0, "m", 1);
+    WAIT_FOR(f, f->held);
+    /* The I/O thread pauses the stream before it sends these responses. */
+    echo_on_each(f, channels, CHANNELS);
+    for (int i = 0; i < BUFFERED; i++) {
+        message(&x, 0, "m", 1);
+    }
+    done(&x);
+    WAIT_FOR(f, x.h2.queued == 0);
+    /* This call arrives after the I/O thread has buffered all messages. */
+    int calls_before = f->messages;
+    begin(f, &last, "/t.T/Echo");
+    message(&last, 0, "m", 1);
+    done(&last);
+    WAIT_FOR(f, f->messages > calls_before);
+    grpc_call_resume(f->held);
+    WAIT_FOR(f, count > 1);
+    echo_on_each(f, channels, CHANNELS);
+    assert_in_range(count, 1, BUFFERED / 2);
+    run(f);
+    assert_int_equal(count, 1 + BUFFERED);
+    expect_echo(&last, "m", 1);
+    for (int i = 0; i < CHANNELS; i++) {
+        grpc_channel_free(channels[i]);
+    }
+}
+
 /* A call is charged to its tenant while the server's thread keeps it. */
 static void many_unsent_responses_keep_their_calls(void **state)
 {
@@ -237,6 +309,7 @@ int main(void)
     static struct unread unread;
     const struct CMUnitTest tests[] = {
         TEST(one_pass_receives_few_large_requests),
+        TEST(a_resumed_stream_does_not_starve_connections),
         TEST(many_unsent_responses_keep_their_calls),
         TEST(a_waiting_request_does_not_count_as_partial),
         TEST(a_rejected_request_is_freed_before_its_call),
