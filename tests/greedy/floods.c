@@ -101,6 +101,11 @@ static void flooder_open(struct flooder *f, const struct script *s,
         wire_send(f->wire, slice_of(ack, sizeof ack));
     }
     wire_never_block(f->wire);
+    if (s->is_paused) {
+        /* The unread messages can inflate to a terabyte, and would keep the
+         * node busy during later episodes. */
+        wire_never_linger(f->wire);
+    }
 }
 
 /* Continues until nothing could be sent for `idle_ms`. The first `reader_count`

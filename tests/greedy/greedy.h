@@ -119,6 +119,8 @@ ssize_t wire_write(struct wire w, struct slice s);
 /* Writes everything, unless the node closes the connection. */
 void wire_send(struct wire w, struct slice s);
 void wire_close(struct wire w);
+/* Makes wire_close() reset the connection, which discards unread requests. */
+void wire_never_linger(struct wire w);
 /* Sends the head of an HTTP request. */
 struct wire http_begin(const struct user *u, const char *path,
                        size_t body_size);

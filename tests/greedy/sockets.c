@@ -56,6 +56,12 @@ void wire_never_block(struct wire w)
     fcntl(w.fd, F_SETFL, O_NONBLOCK);
 }
 
+void wire_never_linger(struct wire w)
+{
+    const struct linger reset = {.l_onoff = 1};
+    setsockopt(w.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+}
+
 /* Converts the result of a read or write to that of wire_read(). */
 static ssize_t wire_result(struct wire w, ssize_t n)
 {
