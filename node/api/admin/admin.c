@@ -52,6 +52,7 @@ void admin_free(struct admin *a)
     if (a->config.api) {
         a->config.api->stop(a->config.api->ctx);
     }
+    admin_exchange_end_turns(a);
     admin_port_close(a->client);
     admin_port_close(a->metrics);
     buf_release(&a->metrics_text);

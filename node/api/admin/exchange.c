@@ -7,7 +7,9 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
+#include "base/address.h"
 #include "base/mem.h"
+#include "base/table.h"
 #include "port.h"
 
 enum {
@@ -15,6 +17,13 @@ enum {
      * each response, which it uses for a stream only with HTTP/1.0. */
     BLOCK_BYTES = 64 << 10,
     STREAM_BLOCK_BYTES = 2 << 10,
+    /* A piece of a body counts toward the limit of a pass as its size plus
+       this. */
+    PIECE_BYTES = 4 << 10,
+    /* A body needs no turn for this much, and gets TURN_BYTES with each turn.
+     */
+    FREE_BYTES = 16 << 10,
+    TURN_BYTES = 64 << 10,
 };
 
 struct admin_exchange {
@@ -39,6 +48,10 @@ struct admin_exchange {
     size_t sent;       /* bytes of the response that libmicrohttpd has taken */
     size_t lent_bytes; /* libmicrohttpd's copy of the response, or its buffer */
     struct unread_conn unread;
+    int64_t credit_bytes; /* The body may continue while this is positive. */
+    /* While this is in line, the connection is suspended without
+     * `is_suspended`. */
+    struct loop_turn turn;
     char target[]; /* as received */
 };
 
@@ -187,6 +200,47 @@ static void exchange_end(void *ctx, bool is_complete)
     admin_exchange_resume(x);
 }
 
+/* ---- turns for the body ---- */
+
+static void exchange_add_credit(struct admin_exchange *x)
+{
+    x->credit_bytes = TURN_BYTES;
+    loop_count_request(x->port->admin->config.loop, TURN_BYTES);
+}
+
+static void exchange_take_turn(struct loop_turn *t)
+{
+    struct admin_exchange *x = container_of(t, struct admin_exchange, turn);
+    exchange_add_credit(x);
+    MHD_resume_connection(x->conn);
+    admin_daemon_wake(x->socket->daemon);
+}
+
+static uint64_t exchange_client(const struct admin_exchange *x)
+{
+    return x->request && x->request->call
+               ? x->port->admin->config.api->client_of(x->request->call)
+               : table_hash(address_strip_port(slice_str(x->socket->remote)));
+}
+
+/* libmicrohttpd reads all ready connections in one run, so the limit of a pass
+ * is enforced here. False: the connection is suspended until its turn, and
+ * libmicrohttpd then offers the piece again. */
+static bool exchange_admit_piece(struct admin_exchange *x, size_t size)
+{
+    const struct admin *a = x->port->admin;
+    if (x->credit_bytes <= 0) {
+        if (!loop_has_room(a->config.loop) && !a->is_stopping) {
+            loop_await_turn(a->config.loop, &x->turn, exchange_client(x));
+            MHD_suspend_connection(x->conn);
+            return false;
+        }
+        exchange_add_credit(x);
+    }
+    x->credit_bytes -= (int64_t)size + PIECE_BYTES;
+    return true;
+}
+
 /* ---- the request ---- */
 
 void *admin_on_target(void *cls, const char *target,
@@ -198,6 +252,9 @@ void *admin_on_target(void *cls, const char *target,
     x->socket =
         MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
             ->socket_context;
+    x->credit_bytes = FREE_BYTES;
+    x->turn.take = exchange_take_turn;
+    list_init(&x->turn.link);
     strcpy(x->target, target);
     buf_init(&x->out, SIZE_MAX);
     list_append(&x->port->admin->exchanges, &x->link);
@@ -290,6 +347,9 @@ enum MHD_Result admin_on_request(void *cls, struct MHD_Connection *conn,
             return MHD_YES;
         }
     } else if (*body_size) {
+        if (!exchange_admit_piece(x, *body_size)) {
+            return MHD_YES;
+        }
         if (x->request) {
             admin_request_body(x->request, slice_of(body, *body_size));
         }
@@ -341,6 +401,19 @@ void admin_on_completed(void *cls, struct MHD_Connection *conn, void **state,
 }
 
 /* ---- all exchanges ---- */
+
+void admin_exchange_end_turns(struct admin *a)
+{
+    list_each(it, next, &a->exchanges)
+    {
+        struct admin_exchange *x =
+            container_of(it, struct admin_exchange, link);
+        if (!list_empty(&x->turn.link)) {
+            list_remove(&x->turn.link);
+            exchange_take_turn(&x->turn);
+        }
+    }
+}
 
 bool admin_exchange_is_busy(const struct admin *a)
 {

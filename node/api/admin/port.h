@@ -75,6 +75,8 @@ enum MHD_Result admin_on_request(void *cls, struct MHD_Connection *conn,
                                  size_t *body_size, void **state);
 void admin_on_completed(void *cls, struct MHD_Connection *conn, void **state,
                         enum MHD_RequestTerminationCode why);
+/* Resumes the connections whose bodies wait for a turn. */
+void admin_exchange_end_turns(struct admin *a);
 bool admin_exchange_is_busy(const struct admin *a);
 void admin_exchange_find_hangups(struct admin *a);
 /* Closes connections whose clients do not read, if there is no room for the

@@ -470,6 +470,11 @@ static void gateway_api_pause(void *call, bool is_paused)
     gateway_pause(call, is_paused);
 }
 
+static uint64_t gateway_api_client_of(void *call)
+{
+    return gateway_hash_client(call);
+}
+
 static void gateway_api_cancel(void *call)
 {
     gateway_cancel(call);
@@ -486,6 +491,7 @@ const struct admin_api *gateway_api(struct gateway *g)
         .body = gateway_api_body,
         .body_end = gateway_api_body_end,
         .pause = gateway_api_pause,
+        .client_of = gateway_api_client_of,
         .cancel = gateway_api_cancel,
         .upgrade = websocket_accept,
         .tick = websocket_check_unread,
@@ -584,15 +590,16 @@ static bool gateway_stream_end_if_unwatched(struct gateway_call *c)
 
 static void gateway_stream_body(struct gateway_call *c, bool is_end)
 {
-    enum { TURN_BYTES = 1 << 20 }; /* the most that a transport reads at once */
     struct buf why = BUF_INIT(64 << 10);
     struct slice rest = buf_slice(&c->body);
     int rc = 1;
     bool has_more = false;
     while (rc == 1 && !c->is_body_bad && !c->is_too_large && !has_more) {
+        size_t size = rest.size;
         rc = gateway_stream_send_next(c, &rest, is_end, &why);
-        has_more =
-            rc == 1 && rest.size && c->body.size - rest.size >= TURN_BYTES;
+        bool may_continue =
+            gateway_turns_count(c, rc == 1 ? size - rest.size : size);
+        has_more = rc == 1 && rest.size && !may_continue;
     }
     if (rest.size < c->body.size) {
         buf_consume(&c->body, c->body.size - rest.size);

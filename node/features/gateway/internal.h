@@ -85,7 +85,8 @@ struct gateway_call {
     bool is_body_complete;
     struct list in_turns;
     uint64_t client; /* gateway_hash_client(); 0: not computed yet */
-    /* A stream has offered `pass_bytes` in the pass that began at `pass_ns`. */
+    /* A stream has converted `pass_bytes` in the pass that began at `pass_ns`.
+     */
     uint64_t pass_ns, pass_bytes;
     int open_watches;  /* /v3/watch: created and not canceled */
     bool was_canceled; /* one of the watches was canceled */
@@ -120,13 +121,16 @@ void gateway_turns_init(struct gateway_turns *t, struct loop *l);
 /* Whether the body may be converted now. If not, gateway_convert() is called in
  * a later pass, unless the call leaves. */
 bool gateway_turns_take(struct gateway_call *c);
+/* Counts a stream's message, or the part that has arrived. False: its next
+ * message must wait. */
+bool gateway_turns_count(struct gateway_call *c, size_t bytes);
 /* Lets a call that does not wait yet go on in a later pass. */
 void gateway_turns_wait(struct gateway_call *c);
 void gateway_turns_leave(struct gateway_call *c);
 /* A hash of the user, or of the token if that belongs to none. */
 uint64_t gateway_hash_caller(const struct gateway_call *c);
 /* A hash of the user, or of the address if there is none. */
-uint64_t gateway_hash_client(const struct gateway_call *c);
+uint64_t gateway_hash_client(struct gateway_call *c);
 
 /* gateway.c */
 /* Sends what has arrived of a body under /v3/. If the body has ended, this may

@@ -14,6 +14,7 @@ enum {
        in a pass. */
     FREE_BODY_BYTES = 2 << 10,
     FREE_STREAM_BYTES = 256,
+    MESSAGE_BYTES = 128, /* A stream's message counts as its size plus this. */
 };
 
 static const char *gateway_turns_find(const struct gateway_call *c,
@@ -42,17 +43,37 @@ uint64_t gateway_hash_caller(const struct gateway_call *c)
         user.size ? user : slice_str(gateway_turns_find(c, "authorization")));
 }
 
-uint64_t gateway_hash_client(const struct gateway_call *c)
+uint64_t gateway_hash_client(struct gateway_call *c)
 {
-    const char *client = gateway_turns_find(c, GRPC_CLIENT_KEY);
-    struct slice user = gateway_turns_user(c);
-    return table_hash(user.size ? user : address_strip_port(slice_str(client)));
+    if (c->client == 0) {
+        const char *client = gateway_turns_find(c, GRPC_CLIENT_KEY);
+        struct slice user = gateway_turns_user(c);
+        c->client = table_hash(
+            user.size ? user : address_strip_port(slice_str(client)));
+    }
+    return c->client;
 }
 
 static void gateway_turns_hold(const struct gateway_call *c, bool is_held)
 {
     if (c->handler->hold) {
         c->handler->hold(c->ctx, is_held);
+    }
+}
+
+static void gateway_turns_spend(struct gateway_turns *t, size_t bytes)
+{
+    if (t->spent_bytes == 0) {
+        timer_start(t->timer, 0, 0);
+    }
+    t->spent_bytes += bytes;
+}
+
+/* A stream is counted message by message instead. */
+static void gateway_turns_count_body(struct gateway_call *c)
+{
+    if (!gateway_takes_many(c)) {
+        gateway_turns_spend(&c->gateway->turns, c->body.size);
     }
 }
 
@@ -63,32 +84,44 @@ static void gateway_turns_on_pass(void *ctx)
     while (t->waiting_count && t->spent_bytes < PASS_BYTES) {
         struct gateway_call *c = container_of(rota_next(&t->queues)->next,
                                               struct gateway_call, in_turns);
-        t->spent_bytes += c->body.size;
+        gateway_turns_count_body(c);
         gateway_turns_leave(c);
         gateway_turns_hold(c, false);
         gateway_convert(c);
     }
-    if (t->spent_bytes) {
-        timer_start(t->timer, 0, 0);
-    }
+}
+
+static uint64_t gateway_turns_pass_bytes(struct gateway_call *c)
+{
+    uint64_t pass_ns = loop_pass_ns(c->gateway->config.loop);
+    c->pass_bytes = c->pass_ns == pass_ns ? c->pass_bytes : 0;
+    c->pass_ns = pass_ns;
+    return c->pass_bytes;
 }
 
 static bool gateway_turns_is_free(struct gateway_call *c)
 {
-    if (!gateway_takes_many(c)) {
-        return c->body.size <= FREE_BODY_BYTES;
+    return gateway_takes_many(c)
+               ? gateway_turns_pass_bytes(c) + c->body.size <= FREE_STREAM_BYTES
+               : c->body.size <= FREE_BODY_BYTES;
+}
+
+bool gateway_turns_count(struct gateway_call *c, size_t bytes)
+{
+    struct gateway_turns *t = &c->gateway->turns;
+    size_t cost = bytes ? bytes + MESSAGE_BYTES : 0;
+    c->pass_bytes = gateway_turns_pass_bytes(c) + cost;
+    if (c->pass_bytes <= FREE_STREAM_BYTES) {
+        return true;
     }
-    uint64_t pass_ns = loop_pass_ns(c->gateway->config.loop);
-    c->pass_bytes = (c->pass_ns == pass_ns ? c->pass_bytes : 0) + c->body.size;
-    c->pass_ns = pass_ns;
-    return c->pass_bytes <= FREE_STREAM_BYTES;
+    gateway_turns_spend(t, cost);
+    return t->spent_bytes < PASS_BYTES;
 }
 
 void gateway_turns_wait(struct gateway_call *c)
 {
     struct gateway_turns *t = &c->gateway->turns;
-    c->client = c->client ? c->client : gateway_hash_client(c);
-    rota_add(&t->queues, c->client, &c->in_turns);
+    rota_add(&t->queues, gateway_hash_client(c), &c->in_turns);
     t->waiting_count++;
     timer_start(t->timer, 0, 0);
     gateway_turns_hold(c, true);
@@ -107,10 +140,7 @@ bool gateway_turns_take(struct gateway_call *c)
         gateway_turns_wait(c);
         return false;
     }
-    if (t->spent_bytes == 0) {
-        timer_start(t->timer, 0, 0);
-    }
-    t->spent_bytes += c->body.size;
+    gateway_turns_count_body(c);
     return true;
 }
 

@@ -60,6 +60,11 @@ static bool net_line_may_read(const struct loop *l)
            l->read_ms < PASS_MS_MAX;
 }
 
+bool loop_has_room(const struct loop *l)
+{
+    return net_line_may_read(l) && rota_is_idle(&l->lines);
+}
+
 static enum net_line_kind net_line_kind_of(const struct conn *c)
 {
     if (c->was_slow || c->last_read_bytes > CHEAP_BYTES_MAX) {
@@ -73,7 +78,7 @@ bool net_line_join(struct conn *c)
 {
     struct loop *l = c->loop;
     if (c->state != CONN_OPEN || !c->handler->has_requests ||
-        (net_line_may_read(l) && rota_is_idle(&l->lines))) {
+        loop_has_room(l)) {
         return false;
     }
     if (list_empty(&c->turn.link)) {

@@ -159,15 +159,17 @@ void loop_count_request(struct loop *l, size_t bytes);
 /* Stops or resumes reading from all connections with `has_requests`. */
 void loop_hold_requests(struct loop *l, bool holds);
 bool loop_holds_requests(const struct loop *l);
+/* False if this pass has read enough, or if others wait in line. */
+bool loop_has_room(const struct loop *l);
 /* A source of requests that waits for its client's turn. It can leave the line
  * early with list_remove(). */
 struct loop_turn {
     struct list link;
     void (*take)(struct loop_turn *t);
 };
-/* Lines up requests that were read earlier but are not handled yet. They share
- * the limits of a pass with the connections, so `take` must handle few of them
- * and call loop_count_request(). */
+/* Lines up requests that do not come straight from a connection of this loop.
+ * They share the limits of a pass with those that do, so `take` must admit few
+ * of them and call loop_count_request(). */
 void loop_await_turn(struct loop *l, struct loop_turn *t, uint64_t client);
 /* From now on, reads as few requests at a time as a busy loop does. */
 void conn_read_little(struct conn *c);

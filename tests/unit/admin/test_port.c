@@ -56,12 +56,41 @@ static void ignore(void *ctx)
 {
 }
 
+static int piece_count;
+
+static bool is_too_large(void *ctx, const char *path, uint64_t size)
+{
+    return false;
+}
+
+static void *start_call(void *ctx, const struct admin_head *head,
+                        const char *path, const struct admin_api_handler *h,
+                        void *handler_ctx)
+{
+    return handler_ctx;
+}
+
+static void count_piece(void *call, struct slice data)
+{
+    piece_count++;
+}
+
+static uint64_t client_of(void *call)
+{
+    return 1;
+}
+
 static void start_with(struct fixture *f, uint64_t memory_bytes)
 {
     *f = (struct fixture){0};
     static const struct admin_api api = {.prefix = "/v3/",
                                          .raw_prefix = "/kv/",
                                          .may_last = may_last,
+                                         .is_too_large = is_too_large,
+                                         .start = start_call,
+                                         .body = count_piece,
+                                         .client_of = client_of,
+                                         .cancel = ignore,
                                          .tick = ignore,
                                          .stop = ignore};
     assert_int_equal(loop_new(&f->loop), 0);
@@ -286,6 +315,59 @@ static void test_a_short_response_counts_until_it_is_sent(void **state)
     stop(&f);
 }
 
+enum { UPLOADS = 20, PIECES = 4000 };
+
+static void begin_uploads(struct fixture *f, int fds[UPLOADS])
+{
+    struct buf b = BUF_INIT(SIZE_MAX);
+    buf_append_str(&b, "POST /v3/watch HTTP/1.1\r\nHost: h\r\n"
+                       "Transfer-Encoding: chunked\r\n\r\n");
+    for (int i = 0; i < PIECES; i++) {
+        buf_append_str(&b, "1\r\n \r\n");
+    }
+    piece_count = 0;
+    start_with(f, UPLOADS * ADMIN_MEMORY_PER_CONNECTION);
+    for (int i = 0; i < UPLOADS; i++) {
+        fds[i] = connect_to(f);
+        assert_int_equal(write(fds[i], b.data, b.size), b.size);
+    }
+    buf_release(&b);
+}
+
+static void end_uploads(struct fixture *f, const int fds[UPLOADS])
+{
+    stop(f);
+    for (int i = 0; i < UPLOADS; i++) {
+        close(fds[i]);
+    }
+}
+
+static void test_a_pass_reads_few_pieces_of_bodies(void **state)
+{
+    struct fixture f;
+    int fds[UPLOADS];
+    begin_uploads(&f, fds);
+    while (piece_count < UPLOADS * PIECES) {
+        int before = piece_count;
+        turn(&f);
+        assert_in_range(piece_count - before, 0, UPLOADS * PIECES / 4);
+    }
+    assert_int_equal(piece_count, UPLOADS * PIECES);
+    end_uploads(&f, fds);
+}
+
+/* libmicrohttpd aborts if it is stopped with a suspended connection. */
+static void test_the_server_stops_while_bodies_wait(void **state)
+{
+    struct fixture f;
+    int fds[UPLOADS];
+    begin_uploads(&f, fds);
+    while (piece_count == 0 || loop_has_room(f.loop)) {
+        turn(&f);
+    }
+    end_uploads(&f, fds);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -294,6 +376,8 @@ int main(void)
         cmocka_unit_test(test_connections_are_divided_among_daemons),
         cmocka_unit_test(test_few_connections_have_room_for_large_heads),
         cmocka_unit_test(test_a_short_response_counts_until_it_is_sent),
+        cmocka_unit_test(test_a_pass_reads_few_pieces_of_bodies),
+        cmocka_unit_test(test_the_server_stops_while_bodies_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -217,6 +217,25 @@ static void many_small_messages_are_converted_in_turns(void **state)
     done(&a);
 }
 
+static void a_turn_converts_few_tiny_messages(void **state)
+{
+    enum { COUNT = 20000 };
+    static char text[2 * COUNT + 1];
+    struct answer a;
+    for (int i = 0; i < COUNT; i++) {
+        memcpy(text + 2 * i, "{}", 2);
+    }
+    begin(&a, "POST", "/v3/lease/keepalive", no_headers);
+    a.call->body.max = SIZE_MAX;
+    gateway_body(a.call, slice_str(text));
+    assert_in_range(a.call->body.size, COUNT, 2 * COUNT - 2);
+    gateway_body_end(a.call);
+    while (a.ends == 0) {
+        turn();
+    }
+    done(&a);
+}
+
 static void white_space_before_a_request_is_not_kept(void **state)
 {
     struct answer a;
@@ -250,6 +269,7 @@ int main(void)
         T(error_before_the_first_message),
         T(slow_reader),
         T(many_small_messages_are_converted_in_turns),
+        T(a_turn_converts_few_tiny_messages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
