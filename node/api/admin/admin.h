@@ -47,6 +47,7 @@ struct admin_head {
     const char *remote;         /* as from conn_remote() */
     bool is_tls;
     bool is_spare;        /* beyond the limit of connections, see port.c */
+    bool is_crowded;      /* an HTTP/2 request at over 3/4 of that limit */
     bool is_metrics_only; /* it has come to the port for metrics */
 };
 
@@ -63,8 +64,7 @@ struct admin_api_handler {
      * short, which the HTTP client must notice. */
     void (*end)(void *ctx, bool is_complete);
     /* True: what has arrived of the body waits to be converted, so the
-     * transport should stop reading. NULL: it cannot. May be called at any
-     * time. */
+     * transport should stop reading. May be called at any time. */
     void (*hold)(void *ctx, bool is_held);
 };
 

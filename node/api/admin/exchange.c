@@ -42,7 +42,8 @@ struct admin_exchange {
     bool is_suspended;
     bool is_stream;
     bool is_paused;
-    bool is_cut; /* the response is incomplete, which the client must notice */
+    bool is_held; /* The API wants no more of the body for now. */
+    bool is_cut;  /* the response is incomplete, which the client must notice */
     struct buf out;
     size_t out_at;     /* bytes at the front of `out` that are sent */
     size_t sent;       /* bytes of the response that libmicrohttpd has taken */
@@ -223,12 +224,25 @@ static uint64_t exchange_client(const struct admin_exchange *x)
                : table_hash(address_strip_port(slice_str(x->socket->remote)));
 }
 
+static void exchange_hold(void *ctx, bool is_held)
+{
+    struct admin_exchange *x = ctx;
+    if (x->is_held && !is_held && !x->is_body_over) {
+        admin_exchange_resume(x);
+    }
+    x->is_held = is_held;
+}
+
 /* libmicrohttpd reads all ready connections in one run, so the limit of a pass
- * is enforced here. False: the connection is suspended until its turn, and
+ * is enforced here. False: the connection is suspended for a while, and
  * libmicrohttpd then offers the piece again. */
 static bool exchange_admit_piece(struct admin_exchange *x, size_t size)
 {
     const struct admin *a = x->port->admin;
+    if (x->is_held && x->request) {
+        exchange_suspend(x);
+        return false;
+    }
     if (x->credit_bytes <= 0) {
         if (!loop_has_room(a->config.loop) && !a->is_stopping) {
             loop_await_turn(a->config.loop, &x->turn, exchange_client(x));
@@ -275,7 +289,7 @@ static enum MHD_Result exchange_on_header(void *cls, enum MHD_ValueKind kind,
 static void exchange_begin(struct admin_exchange *x, const char *method)
 {
     static const struct admin_transport transport = {
-        exchange_respond, exchange_write, exchange_end};
+        exchange_respond, exchange_write, exchange_end, exchange_hold};
     int count = MHD_get_connection_values(x->conn, MHD_HEADER_KIND, NULL, NULL);
     const char **end = mem_alloc((2 * (size_t)count + 1) * sizeof *end);
     x->headers = end;

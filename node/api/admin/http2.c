@@ -37,6 +37,7 @@ struct http2_page {
     const char **texts;
     size_t head_bytes;
     bool is_head;
+    struct unread *unread; /* set by admin's loop before it posts a response */
 
     /* On the stream's loop: */
     struct h2_stream *stream; /* NULL: closed */
@@ -48,6 +49,8 @@ struct http2_page {
     struct admin_request *request; /* NULL: not begun, or ended */
     struct list in_spares;         /* empty: the request is within the limit */
     size_t written;                /* bytes since the last pause */
+    bool is_held;          /* The API wants no more of the body for now. */
+    bool is_upload_paused; /* The stream waits for http2_resume_upload(). */
 };
 
 struct http2_note {
@@ -102,6 +105,9 @@ static nghttp2_nv http2_field(const char *name, const char *value)
 /* nghttp2 copies the headers, and converts their names to lower case. */
 static void http2_send(struct http2_page *p, struct http2_note *n)
 {
+    if (n->chunk) {
+        unread_count_used(p->unread, -(int64_t)n->chunk->size);
+    }
     if (p->stream == NULL || p->stream->is_ended) {
         return;
     }
@@ -159,10 +165,9 @@ static struct h2_chunk *http2_response_of(const struct http2_page *p,
     if (data.size == 0) {
         return NULL;
     }
-    struct h2_chunk *chunk = h2_chunk_new(NULL, 0);
-    struct bytes *copy = bytes_copy(data);
-    h2_chunk_set_tail(chunk, copy, p->admin->config.unread);
-    bytes_unref(copy);
+    struct h2_chunk *chunk = h2_chunk_new(NULL, data.size);
+    memcpy(chunk->data, data.data, data.size);
+    unread_count_used(p->unread, (int64_t)data.size);
     return chunk;
 }
 
@@ -226,19 +231,29 @@ static void http2_end(void *ctx, bool is_complete)
     http2_forget_request(p);
 }
 
+static void http2_hold(void *ctx, bool is_held)
+{
+    struct http2_page *p = ctx;
+    p->is_held = is_held;
+    if (p->is_upload_paused && !is_held) {
+        p->is_upload_paused = false;
+        http2_post(p->stream_loop, (struct http2_note){p, http2_resume_upload});
+    }
+}
+
 /* Each request counts as a connection. Without an admin the process stops, and
  * the stream's loop may not exist any more. */
 static void http2_take_head(struct http2_page *p, struct http2_note *n)
 {
     static const struct admin_transport transport = {http2_respond, http2_write,
-                                                     http2_end};
+                                                     http2_end, http2_hold};
     struct admin *a = *p->server->admin;
     p->server->posted_bytes -= p->head_bytes;
     if (a == NULL) {
         return;
     }
-    bool is_spare = a->http2_count + admin_port_connections(a->client) >=
-                    a->connections_max;
+    uint32_t count = a->http2_count + admin_port_connections(a->client);
+    bool is_spare = count >= a->connections_max;
     if (is_spare && a->http2_spare_count == ADMIN_SPARE_MAX) {
         struct http2_page *oldest =
             container_of(a->http2_spares.next, struct http2_page, in_spares);
@@ -258,9 +273,12 @@ static void http2_take_head(struct http2_page *p, struct http2_note *n)
                                     .remote = p->texts[TEXT_REMOTE],
                                     .headers = p->texts + TEXT_HEADERS,
                                     .is_tls = true,
-                                    .is_spare = is_spare};
+                                    .is_spare = is_spare,
+                                    .is_crowded =
+                                        count > a->connections_max / 4 * 3};
     atomic_fetch_add(&p->refs, 1);
     p->admin = a;
+    p->unread = a->config.unread;
     p->request = admin_request_new(a, &head, &transport, p);
 }
 
@@ -274,8 +292,9 @@ static void http2_take_body(struct http2_page *p, struct http2_note *n)
 
 static void http2_confirm_upload(struct http2_page *p, struct http2_note *n)
 {
+    p->is_upload_paused = true;
     if (p->request) {
-        http2_post(p->stream_loop, (struct http2_note){p, http2_resume_upload});
+        http2_hold(p, p->is_held);
     }
 }
 

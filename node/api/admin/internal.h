@@ -52,6 +52,7 @@ struct admin_transport {
     /* The request has been freed. False: the response is missing or cut short,
      * which the client must notice. */
     void (*end)(void *ctx, bool is_complete);
+    void (*hold)(void *ctx, bool is_held); /* as in struct admin_api_handler */
 };
 
 enum admin_access {

@@ -207,6 +207,12 @@ static void admin_request_on_end(void *ctx, bool is_complete)
     admin_request_finish(rq, is_complete);
 }
 
+static void admin_request_on_hold(void *ctx, bool is_held)
+{
+    struct admin_request *rq = ctx;
+    rq->transport->hold(rq->ctx, is_held);
+}
+
 /* ---- the request ---- */
 
 struct admin_request *admin_request_new(struct admin *a,
@@ -215,7 +221,8 @@ struct admin_request *admin_request_new(struct admin *a,
                                         void *ctx)
 {
     static const struct admin_api_handler handler = {
-        admin_request_on_head, admin_request_on_body, admin_request_on_end};
+        admin_request_on_head, admin_request_on_body, admin_request_on_end,
+        admin_request_on_hold};
     struct admin_request *rq = mem_zalloc(sizeof *rq);
     rq->admin = a;
     rq->head = *head;

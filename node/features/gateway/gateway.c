@@ -199,6 +199,13 @@ static int gateway_read_body(struct gateway_call *c, struct buf *wire,
     return rc == 1 ? pbjson_to_proto(c->route->request, value, wire, why) : rc;
 }
 
+static const char *gateway_too_large_text(struct gateway_call *c)
+{
+    return arena_printf(&c->metadata.arena,
+                        "grpc: received message larger than max (%u)",
+                        c->gateway->config.message_bytes_max);
+}
+
 static void gateway_send_unary(struct gateway_call *c)
 {
     struct gateway *g = c->gateway;
@@ -207,10 +214,7 @@ static void gateway_send_unary(struct gateway_call *c)
     int err = gateway_read_body(c, &g->wire, &why);
     if (err == ERR_TOO_LARGE) {
         gateway_call_fail(c, GRPC_RESOURCE_EXHAUSTED,
-                          arena_printf(&c->metadata.arena,
-                                       "grpc: received message larger than "
-                                       "max (%u)",
-                                       g->config.message_bytes_max));
+                          gateway_too_large_text(c));
     } else if (err) {
         gateway_call_fail(c, GRPC_INVALID_ARGUMENT, buf_text(&why));
     } else {
@@ -223,17 +227,22 @@ static void gateway_send_unary(struct gateway_call *c)
     buf_reset(&g->wire, GATEWAY_KEPT_BYTES);
 }
 
-static void gateway_refuse_body(struct grpc_partial *p)
+void gateway_reject(struct gateway_call *c, const char *text)
 {
-    struct gateway_call *c = container_of(p, struct gateway_call, partial);
     gateway_drop_body(c);
     c->early = GRPC_RESOURCE_EXHAUSTED;
-    c->early_text = GRPC_PARTIAL_TEXT;
+    c->early_text = text;
     if (c->rpc && !c->key) { /* a stream that has begun */
         grpc_client_cancel(c->rpc);
         c->rpc = NULL;
         gateway_stream_status(c, c->early, c->early_text);
     }
+}
+
+static void gateway_refuse_body(struct grpc_partial *p)
+{
+    gateway_reject(container_of(p, struct gateway_call, partial),
+                   GRPC_PARTIAL_TEXT);
 }
 
 /* White space between the messages of a stream must not count as an incomplete
@@ -267,10 +276,12 @@ static void gateway_count_body(struct gateway_call *c)
 
 void gateway_convert(struct gateway_call *c)
 {
+    if (!c->has_body_ended && !c->early) {
+        gateway_stream_body(c, false);
+    }
+    /* The transport continues only once the stream has caught up. */
+    c->handler->hold(c->ctx, !list_empty(&c->in_turns));
     if (!c->has_body_ended) {
-        if (!c->early) {
-            gateway_stream_body(c, false);
-        }
         gateway_count_body(c);
     } else if (c->early) {
         gateway_call_fail(c, c->early, c->early_text);
@@ -287,6 +298,10 @@ void gateway_body(struct gateway_call *c, struct slice data)
         return;
     }
     if (buf_append_slice(&c->body, data) != 0) {
+        if (gateway_takes_many(c)) {
+            gateway_reject(c, gateway_too_large_text(c));
+            return;
+        }
         gateway_drop_body(c);
         c->is_too_large = true;
     }
@@ -451,8 +466,10 @@ static void *gateway_api_start(void *g, const struct admin_head *head,
                                const char *path,
                                const struct admin_api_handler *h, void *ctx)
 {
-    return gateway_start(g, head->method, path, head->remote, head->headers, h,
-                         ctx);
+    struct gateway_call *c = gateway_start(g, head->method, path, head->remote,
+                                           head->headers, h, ctx);
+    c->is_crowded = head->is_crowded;
+    return c;
 }
 
 static void gateway_api_body(void *call, struct slice data)
@@ -594,7 +611,7 @@ static void gateway_stream_body(struct gateway_call *c, bool is_end)
     struct slice rest = buf_slice(&c->body);
     int rc = 1;
     bool has_more = false;
-    while (rc == 1 && !c->is_body_bad && !c->is_too_large && !has_more) {
+    while (rc == 1 && !c->is_body_bad && !has_more) {
         size_t size = rest.size;
         rc = gateway_stream_send_next(c, &rest, is_end, &why);
         bool may_continue =
@@ -607,7 +624,7 @@ static void gateway_stream_body(struct gateway_call *c, bool is_end)
     /* If the rest of the body is not JSON, a keep-alive ends as if the body
      * were complete. A watch continues with the earlier requests; without any
      * it is rejected, since it would wait forever. */
-    if (rc < 0 || (c->is_too_large && !c->is_body_bad)) {
+    if (rc < 0) {
         if (why.size == 0) {
             buf_append_str(&why, "the request is too large");
         }

@@ -83,6 +83,7 @@ struct gateway_call {
     bool is_body_bad;    /* a stream's body is not JSON; the rest is ignored */
     bool has_body_ended; /* the body may still await conversion */
     bool is_body_complete;
+    bool is_crowded; /* see struct admin_head */
     struct list in_turns;
     uint64_t client; /* gateway_hash_client(); 0: not computed yet */
     /* A stream has converted `pass_bytes` in the pass that began at `pass_ns`.
@@ -115,6 +116,10 @@ void gateway_queues_free(struct key_queues *all);
 /* key_login.c */
 struct key_logins *gateway_logins_new(void);
 void gateway_logins_free(struct key_logins *all);
+
+/* Fails the call with ResourceExhausted after its body has ended. A stream that
+ * has begun fails immediately, and is freed. */
+void gateway_reject(struct gateway_call *c, const char *text);
 
 /* turns.c */
 void gateway_turns_init(struct gateway_turns *t, struct loop *l);

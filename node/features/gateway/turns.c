@@ -15,6 +15,9 @@ enum {
     FREE_BODY_BYTES = 2 << 10,
     FREE_STREAM_BYTES = 256,
     MESSAGE_BYTES = 128, /* A stream's message counts as its size plus this. */
+    /* A client may have this many waiting bodies while the port is crowded.
+     * They occupy connections that no limit of a user counts yet. */
+    CROWDED_COUNT_MAX = 128,
 };
 
 static const char *gateway_turns_find(const struct gateway_call *c,
@@ -54,13 +57,6 @@ uint64_t gateway_hash_client(struct gateway_call *c)
     return c->client;
 }
 
-static void gateway_turns_hold(const struct gateway_call *c, bool is_held)
-{
-    if (c->handler->hold) {
-        c->handler->hold(c->ctx, is_held);
-    }
-}
-
 static void gateway_turns_spend(struct gateway_turns *t, size_t bytes)
 {
     if (t->spent_bytes == 0) {
@@ -86,7 +82,6 @@ static void gateway_turns_on_pass(void *ctx)
                                               struct gateway_call, in_turns);
         gateway_turns_count_body(c);
         gateway_turns_leave(c);
-        gateway_turns_hold(c, false);
         gateway_convert(c);
     }
 }
@@ -124,7 +119,7 @@ void gateway_turns_wait(struct gateway_call *c)
     rota_add(&t->queues, gateway_hash_client(c), &c->in_turns);
     t->waiting_count++;
     timer_start(t->timer, 0, 0);
-    gateway_turns_hold(c, true);
+    c->handler->hold(c->ctx, true);
 }
 
 bool gateway_turns_take(struct gateway_call *c)
@@ -134,6 +129,12 @@ bool gateway_turns_take(struct gateway_call *c)
         return false;
     }
     if (c->body.size == 0 || gateway_turns_is_free(c)) {
+        return true;
+    }
+    if (c->is_crowded && !c->was_sent &&
+        rota_has(&t->queues, gateway_hash_client(c), CROWDED_COUNT_MAX)) {
+        gateway_reject(
+            c, "cofre: too many HTTP requests of this client are waiting");
         return true;
     }
     if (t->waiting_count || t->spent_bytes >= PASS_BYTES) {

@@ -31,6 +31,7 @@ struct fixture {
 static struct fixture *fixture;
 
 struct answer {
+    bool is_held;
     struct gateway_call *call;
     int status;
     bool is_stream;
@@ -192,7 +193,13 @@ static void on_end(void *ctx, bool is_complete)
     uv_stop(loop_uv(fixture->loop));
 }
 
-static const struct admin_api_handler handler = {on_head, on_body, on_end};
+static void on_hold(void *ctx, bool is_held)
+{
+    ((struct answer *)ctx)->is_held = is_held;
+}
+
+static const struct admin_api_handler handler = {on_head, on_body, on_end,
+                                                 on_hold};
 
 /* ---- the tests' tools ---- */
 

@@ -243,14 +243,52 @@ static void large_bodies_are_converted_in_turns(void **state)
     free(body);
 }
 
+static void send_on_crowded_port(struct answer *a, const char *token,
+                                 const char *body)
+{
+    const char *const headers[] = {"Authorization", token, NULL};
+    begin(a, "POST", "/v3/kv/range", headers);
+    a->call->is_crowded = true;
+    gateway_body(a->call, slice_str(body));
+    gateway_body_end(a->call);
+}
+
+static void few_bodies_of_a_client_wait_on_a_crowded_port(void **state)
+{
+    enum { COUNT = 300 };
+    static struct answer answers[COUNT];
+    char *body = mem_printf("%*s", 5000, "{}");
+    int rejected_count = 0;
+    for (int i = 0; i < COUNT; i++) {
+        send_on_crowded_port(&answers[i], i < COUNT - 1 ? "greedy" : "quiet",
+                             body);
+    }
+    for (int i = 0; i < COUNT; i++) {
+        while (answers[i].ends == 0) {
+            turn();
+        }
+        rejected_count += answers[i].status == 429;
+        assert_true(answers[i].status == 200 || (i >= 128 && i < COUNT - 1));
+        done(&answers[i]);
+    }
+    assert_in_range(rejected_count, 100, COUNT - 128);
+    free(body);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(unary),           T(metadata),
-        T(many_headers),    T(statuses),
-        T(refused_at_once), T(unimplemented),
-        T(too_large),       T(deadline),
-        T(cancel_unary),    T(large_bodies_are_converted_in_turns),
+        T(unary),
+        T(metadata),
+        T(many_headers),
+        T(statuses),
+        T(refused_at_once),
+        T(unimplemented),
+        T(too_large),
+        T(deadline),
+        T(cancel_unary),
+        T(large_bodies_are_converted_in_turns),
+        T(few_bodies_of_a_client_wait_on_a_crowded_port),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

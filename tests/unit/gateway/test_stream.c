@@ -217,7 +217,7 @@ static void many_small_messages_are_converted_in_turns(void **state)
     done(&a);
 }
 
-static void a_turn_converts_few_tiny_messages(void **state)
+static void a_stream_is_held_while_its_messages_take_turns(void **state)
 {
     enum { COUNT = 20000 };
     static char text[2 * COUNT + 1];
@@ -229,11 +229,32 @@ static void a_turn_converts_few_tiny_messages(void **state)
     a.call->body.max = SIZE_MAX;
     gateway_body(a.call, slice_str(text));
     assert_in_range(a.call->body.size, COUNT, 2 * COUNT - 2);
+    while (a.call->body.size) {
+        assert_true(a.is_held);
+        turn();
+    }
+    assert_false(a.is_held);
     gateway_body_end(a.call);
     while (a.ends == 0) {
         turn();
     }
     done(&a);
+}
+
+static void a_message_above_the_limit_ends_a_watch(void **state)
+{
+    struct answer a;
+    char *huge = mem_printf("{%*s", 7 * MESSAGE_MAX, "}");
+    begin(&a, "POST", "/v3/watch", no_headers);
+    gateway_body(a.call, slice_str("{\"create_request\":{}}"));
+    while (a.body.size == 0) {
+        turn();
+    }
+    gateway_body(a.call, slice_str(huge));
+    assert_int_equal(a.ends, 1);
+    assert_non_null(strstr(buf_text(&a.body), "message larger than max"));
+    done(&a);
+    free(huge);
 }
 
 static void white_space_before_a_request_is_not_kept(void **state)
@@ -268,8 +289,9 @@ int main(void)
         T(keep_alive),
         T(error_before_the_first_message),
         T(slow_reader),
+        T(a_message_above_the_limit_ends_a_watch),
         T(many_small_messages_are_converted_in_turns),
-        T(a_turn_converts_few_tiny_messages),
+        T(a_stream_is_held_while_its_messages_take_turns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
