@@ -117,7 +117,7 @@ suite_diff() { make -s diff RUNS=80; }
 suite_tls() { make -s tls; }
 suite_weather() { tests/weather/weather.sh 3 1; }
 # One episode of each kind.
-suite_greedy() { THREADS=1 EPISODES=35 make -s greedy SEED=1; }
+suite_greedy() { THREADS=1 EPISODES=36 make -s greedy SEED=1; }
 suite_arm64() {
     if [[ ${SYSTEMS:-1} == 0 ]]; then
         echo "left out: all, which \`make proof\` runs"

@@ -414,6 +414,7 @@ const struct kind kinds[] = {
     {"websocket-floods", flood_with_websockets, FEW_KEYS, 1},
     {"full-sockets", flood_behind_full_sockets, FEW_KEYS, 1},
     {"paused-streams", flood_with_paused_streams, FEW_KEYS, 1},
+    {"http2-watches", flood_with_json_watches, FEW_KEYS, 1},
 };
 const size_t kind_count = sizeof kinds / sizeof *kinds;
 

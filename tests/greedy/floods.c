@@ -228,6 +228,15 @@ uint64_t flood_with_paused_streams(struct rng *r)
     return flood_run(&s, r, HTTP2, count, 1, PICK(r, 0, 0, 1));
 }
 
+uint64_t flood_with_json_watches(struct rng *r)
+{
+    struct script s;
+    greedy.uses_tls = true; /* The gateway needs it for HTTP/2. */
+    script_draw_json_watches(&s, r);
+    flood_put_single_key(VALUE_BYTES_MAX);
+    return flood_run(&s, r, HTTP2, PICK(r, 600, 1950, 1950), 1, false);
+}
+
 uint64_t flood_with_http1(struct rng *r)
 {
     return flood_with_protocol(r, HTTP1);

@@ -223,6 +223,9 @@ void script_draw_blocked(struct script *s, struct rng *r);
  * renew leases. Each then fills its flow-control window with messages, so a
  * client that does not read makes the node pause the stream. */
 void script_draw_paused(struct script *s, struct rng *r, size_t bytes_max);
+/* Opens a stream of the gateway with several watches on SINGLE_KEY, and grants
+ * no window. */
+void script_draw_json_watches(struct script *s, struct rng *r);
 /* Appends a frame that lets the node send all responses. */
 void script_open_windows(struct buf *b);
 
@@ -231,6 +234,7 @@ uint64_t flood_with_http1(struct rng *r);
 uint64_t flood_with_http2(struct rng *r);
 uint64_t flood_behind_full_sockets(struct rng *r);
 uint64_t flood_with_paused_streams(struct rng *r);
+uint64_t flood_with_json_watches(struct rng *r);
 uint64_t flood_with_websockets(struct rng *r);
 
 /* ---- memory.c ---- */

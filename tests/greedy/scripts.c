@@ -430,3 +430,26 @@ void script_draw_paused(struct script *s, struct rng *r, size_t bytes_max)
     nghttp2_hd_deflate_del(p.hpack);
     buf_release(&p.body);
 }
+
+void script_draw_json_watches(struct script *s, struct rng *r)
+{
+    static const struct target target = {
+        "/v3/watch",
+        "{\"create_request\":{\"key\":\"L2Ix\",\"prev_kv\":true}}"};
+    struct plan p = {.target = &target,
+                     .frame_bytes = FRAME_BYTES_MAX,
+                     .body = BUF_INIT(SIZE_MAX)};
+    uint64_t count = PICK(r, 4, 16, 16);
+    *s = (struct script){.bytes = BUF_INIT(SIZE_MAX), .is_paused = true};
+    nghttp2_hd_deflate_new(&p.hpack, NGHTTP2_DEFAULT_HEADER_TABLE_SIZE);
+    for (uint64_t i = 0; i < count; i++) {
+        scripts_make_body(&p, 0);
+    }
+    scripts_add_preface(&s->bytes, false);
+    scripts_add_stream(&s->bytes, &p, 1);
+    s->opening_bytes = s->bytes.size;
+    printf("    %lu watches on %s over TLS, without a window\n", count,
+           target.path);
+    nghttp2_hd_deflate_del(p.hpack);
+    buf_release(&p.body);
+}
