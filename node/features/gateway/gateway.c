@@ -10,12 +10,6 @@
 #include "internal.h"
 #include "proto/proto.h"
 
-static void gateway_stream_body(struct gateway_call *c, bool is_end);
-static void gateway_stream_message(struct gateway_call *c,
-                                   struct slice message);
-static void gateway_stream_status(struct gateway_call *c, enum grpc_code code,
-                                  const char *text);
-
 int gateway_http_status(enum grpc_code code)
 {
     static const int statuses[] = {200, 499, 500, 400, 504, 404, 409, 403, 429,
@@ -44,23 +38,10 @@ static void gateway_error_json(struct buf *out, enum grpc_code code,
     buf_append_byte(out, '}');
 }
 
-/* An error's body in a stream: an object "error", which has the code also as
- * "grpc_code" and "http_code", the names that older clients read. */
-static void gateway_stream_error_json(struct buf *out, enum grpc_code code,
-                                      const char *text)
-{
-    buf_printf(out, "{\"error\":{\"code\":%d,\"message\":", code);
-    text_json_string(out, slice_str(text));
-    buf_printf(out, ",\"grpc_code\":%d,\"http_code\":%d}}", code,
-               gateway_http_status(code));
-}
-
 /* ---- the response ---- */
 
-/* Sends the HTTP status that belongs to `code`, and the headers. */
-static void gateway_call_head(struct gateway_call *c, enum grpc_code code,
-                              const char *text, bool is_stream,
-                              bool has_content)
+void gateway_call_head(struct gateway_call *c, enum grpc_code code,
+                       const char *text, bool is_stream, bool has_content)
 {
     const char *headers[9] = {NULL};
     size_t n = 0;
@@ -117,9 +98,8 @@ void gateway_call_end(struct gateway_call *c, bool is_complete)
     h->end(ctx, is_complete);
 }
 
-/* Responds with an error and ends the call. Only before gateway_call_head(). */
-static void gateway_call_fail(struct gateway_call *c, enum grpc_code code,
-                              const char *text)
+void gateway_call_fail(struct gateway_call *c, enum grpc_code code,
+                       const char *text)
 {
     bool is_wrapped =
         c->route && c->route->method.kind != GRPC_UNARY && c->was_sent;
@@ -175,8 +155,7 @@ static void gateway_on_status(void *ctx, enum grpc_code code, const char *text)
     gateway_call_end(c, true);
 }
 
-/* Starts the gRPC call, without a message. */
-static void gateway_call_open(struct gateway_call *c)
+void gateway_call_open(struct gateway_call *c)
 {
     static const struct grpc_client_handler handler = {gateway_on_message,
                                                        gateway_on_status};
@@ -542,163 +521,4 @@ void gateway_free(struct gateway *g)
         gateway_logins_free(g->logins);
         free(g);
     }
-}
-
-/* ---- streaming calls, such as /v3/watch and /v3/maintenance/snapshot ---- */
-
-/* Whether the message has this field with a value other than 0. */
-static bool gateway_stream_has_field(struct slice message, uint32_t number)
-{
-    struct proto_field f;
-    while (proto_next(&message, &f) == 1) {
-        if (f.number == number) {
-            return f.wire != PROTO_VARINT || f.value != 0;
-        }
-    }
-    return false;
-}
-
-static bool gateway_stream_is_watch(const struct gateway_call *c)
-{
-    return strcmp(c->route->json_path, "/v3/watch") == 0;
-}
-
-/* Sends the first JSON value of `rest`, and removes it. 1: sent; 0: incomplete.
- */
-static int gateway_stream_send_next(struct gateway_call *c, struct slice *rest,
-                                    bool is_end, struct buf *why)
-{
-    struct slice value;
-    size_t next = 0;
-    struct buf *wire = &c->gateway->wire;
-    int rc = pbjson_scan_more(&c->scanner, *rest, is_end, &value, &next, why);
-    if (rc != 1) {
-        return rc;
-    }
-    wire->size = 0;
-    rc = pbjson_to_proto(c->route->request, value, wire, why);
-    if (rc < 0) {
-        return rc;
-    }
-    if (c->rpc == NULL) {
-        gateway_call_open(c);
-    }
-    c->open_watches +=
-        gateway_stream_is_watch(c) &&
-        gateway_stream_has_field(buf_slice(wire), WATCH_REQUEST_CREATE_REQUEST);
-    grpc_client_send_bytes(c->rpc, buf_slice(wire));
-    *rest = slice_from(*rest, next);
-    return 1;
-}
-
-/* Ends the response with its last watch. A client whose request is complete
- * could only wait in vain, after a compaction or a lost permission; now it
- * notices, and can watch again. True: the call is freed. */
-static bool gateway_stream_end_if_unwatched(struct gateway_call *c)
-{
-    if (!c->is_body_complete || !c->was_canceled || c->open_watches > 0) {
-        return false;
-    }
-    grpc_client_cancel(c->rpc);
-    c->rpc = NULL;
-    gateway_stream_status(c, GRPC_OK, "");
-    return true;
-}
-
-static void gateway_stream_body(struct gateway_call *c, bool is_end)
-{
-    struct buf why = BUF_INIT(64 << 10);
-    struct slice rest = buf_slice(&c->body);
-    int rc = 1;
-    bool has_more = false;
-    while (rc == 1 && !c->is_body_bad && !has_more) {
-        size_t size = rest.size;
-        rc = gateway_stream_send_next(c, &rest, is_end, &why);
-        bool may_continue =
-            gateway_turns_count(c, rc == 1 ? size - rest.size : size);
-        has_more = rc == 1 && rest.size && !may_continue;
-    }
-    if (rest.size < c->body.size) {
-        buf_consume(&c->body, c->body.size - rest.size);
-    }
-    /* If the rest of the body is not JSON, a keep-alive ends as if the body
-     * were complete. A watch continues with the earlier requests; without any
-     * it is rejected, since it would wait forever. */
-    if (rc < 0) {
-        if (why.size == 0) {
-            buf_append_str(&why, "the request is too large");
-        }
-        c->is_body_bad = true;
-        gateway_drop_body(c);
-        if (gateway_stream_is_watch(c) && c->rpc == NULL) {
-            c->early = GRPC_INVALID_ARGUMENT;
-            c->early_text = arena_strdup(&c->metadata.arena, buf_text(&why));
-        }
-    }
-    buf_release(&why);
-    if (has_more) {
-        gateway_turns_wait(c);
-    }
-    if (!is_end || has_more) {
-        return;
-    }
-    if (c->early) {
-        gateway_call_fail(c, c->early, c->early_text);
-        return;
-    }
-    if (c->rpc == NULL) {
-        gateway_call_open(c);
-    }
-    c->is_body_complete = true;
-    gateway_drop_body(c);
-    if (!gateway_stream_end_if_unwatched(c)) {
-        grpc_client_half_close(c->rpc); /* a watch goes on after it */
-    }
-}
-
-static void gateway_stream_message(struct gateway_call *c, struct slice message)
-{
-    struct buf *out = &c->answer;
-    out->size = 0;
-    buf_append_str(out, "{\"result\":");
-    int err = pbjson_from_proto(c->route->response, message, out);
-    if (err == 0) {
-        err = buf_append_str(out, "}\n");
-    }
-    if (err) {
-        grpc_client_cancel(c->rpc);
-        c->rpc = NULL;
-        gateway_stream_status(c, GRPC_INTERNAL,
-                              "the response could not be converted to JSON");
-        return;
-    }
-    if (!c->has_head) {
-        gateway_call_head(c, GRPC_OK, "", true, true);
-    }
-    c->handler->body(c->ctx, buf_slice(out));
-    buf_release(out);
-    if (gateway_stream_is_watch(c) &&
-        gateway_stream_has_field(message, WATCH_RESPONSE_CANCELED)) {
-        c->was_canceled = true;
-        c->open_watches--;
-        gateway_stream_end_if_unwatched(c);
-    }
-}
-
-static void gateway_stream_status(struct gateway_call *c, enum grpc_code code,
-                                  const char *text)
-{
-    if (!c->has_head && code != GRPC_OK) {
-        gateway_call_fail(c, code, text);
-        return;
-    }
-    if (!c->has_head) { /* ended with OK and without a message */
-        gateway_call_head(c, GRPC_OK, "", true, false);
-    } else if (code != GRPC_OK) {
-        c->answer.size = 0;
-        gateway_stream_error_json(&c->answer, code, text);
-        buf_append_byte(&c->answer, '\n');
-        c->handler->body(c->ctx, buf_slice(&c->answer));
-    }
-    gateway_call_end(c, true);
 }

@@ -117,9 +117,17 @@ void gateway_queues_free(struct key_queues *all);
 struct key_logins *gateway_logins_new(void);
 void gateway_logins_free(struct key_logins *all);
 
-/* Fails the call with ResourceExhausted after its body has ended. A stream that
- * has begun fails immediately, and is freed. */
-void gateway_reject(struct gateway_call *c, const char *text);
+/* stream.c */
+/* Sends the complete messages of the body, as far as the call's turn allows. */
+void gateway_stream_body(struct gateway_call *c, bool is_end);
+void gateway_stream_message(struct gateway_call *c, struct slice message);
+/* Ends the response, and frees the call. */
+void gateway_stream_status(struct gateway_call *c, enum grpc_code code,
+                           const char *text);
+/* An error's body in a stream: an object "error", which has the code also as
+ * "grpc_code" and "http_code", the names that older clients read. */
+void gateway_stream_error_json(struct buf *out, enum grpc_code code,
+                               const char *text);
 
 /* turns.c */
 void gateway_turns_init(struct gateway_turns *t, struct loop *l);
@@ -142,6 +150,17 @@ uint64_t gateway_hash_client(struct gateway_call *c);
  * free the call. */
 void gateway_convert(struct gateway_call *c);
 void gateway_drop_body(struct gateway_call *c);
+/* Sends the HTTP status that belongs to `code`, and the headers. */
+void gateway_call_head(struct gateway_call *c, enum grpc_code code,
+                       const char *text, bool is_stream, bool has_content);
+/* Responds with an error and ends the call. Only before gateway_call_head(). */
+void gateway_call_fail(struct gateway_call *c, enum grpc_code code,
+                       const char *text);
+/* Starts the gRPC call, without a message. */
+void gateway_call_open(struct gateway_call *c);
+/* Fails the call with ResourceExhausted after its body has ended. A stream that
+ * has begun fails immediately, and is freed. */
+void gateway_reject(struct gateway_call *c, const char *text);
 /* Calls handler->end; the call is freed. */
 void gateway_call_end(struct gateway_call *c, bool is_complete);
 
