@@ -7,10 +7,10 @@ teardown() {
     cluster_stop
 }
 
-start_https() {
+start_https() { # FLAG...
     cluster_init 1
     TLS_PORT=$(free_port)
-    cluster_start --listen-client-urls "$(node_url 1),https://127.0.0.1:$TLS_PORT" --auto-tls
+    cluster_start --listen-client-urls "$(node_url 1),https://127.0.0.1:$TLS_PORT" --auto-tls "$@"
 }
 
 https_client() { # COMMAND ARGUMENT...
@@ -33,4 +33,15 @@ https_client() { # COMMAND ARGUMENT...
     ulimit -S -d "$(ulimit -H -d)"
     is $'683\nOK' "$(https_client fill "$COFRECTL" --endpoints "$(node_url 1)" \
         --command-timeout 120s put large "$(printf %020000d 0)")"
+}
+
+@test "a stream that is much longer than its buffer loses no message" {
+    ETCD_IO_THREADS=2 start_https --max-request-bytes 10000
+    local url
+    yes "$(printf '{"ID":1%100s}' '')" | head -n 200000 >"$DIR/renewals"
+    # curl uses HTTP/2 with TLS, and HTTP/1.1 without it.
+    for url in "https://127.0.0.1:$TLS_PORT" "$(node_url 1)"; do
+        is 200000 "$(curl -sSk --data-binary "@$DIR/renewals" "$url/v3/lease/keepalive" |
+            grep -c '^{"result"')"
+    done
 }
