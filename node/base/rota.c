@@ -38,20 +38,6 @@ void rota_add(struct rota *r, uint64_t client, struct list *item)
     list_append(&q->items, item);
 }
 
-bool rota_has(const struct rota *r, uint64_t client, size_t count)
-{
-    struct table_link *found = table_find(&r->by_client, client);
-    if (found) {
-        const struct list *items =
-            &container_of(found, struct rota_queue, by_client)->items;
-        for (const struct list *it = items->next; it != items && count;
-             it = it->next) {
-            count--;
-        }
-    }
-    return count == 0;
-}
-
 struct list *rota_next(struct rota *r)
 {
     while (!list_empty(&r->queues)) {

@@ -18,8 +18,6 @@ void rota_init(struct rota *r);
 void rota_release(struct rota *r);
 /* `client` must be a hash, which alone identifies the queue. */
 void rota_add(struct rota *r, uint64_t client, struct list *item);
-/* Whether the client has at least `count` items. This visits that many. */
-bool rota_has(const struct rota *r, uint64_t client, size_t count);
 /* Returns the items of the client whose turn it is; NULL: nothing waits. The
  * list is valid until the next call. */
 struct list *rota_next(struct rota *r);

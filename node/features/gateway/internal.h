@@ -66,6 +66,7 @@ struct gateway {
     struct key_logins *logins;
     struct key_queues *queues;
     struct gateway_turns turns;
+    struct table waiting; /* struct gateway_waiting, by client */
 };
 
 struct gateway_call {
@@ -85,6 +86,7 @@ struct gateway_call {
     bool is_body_complete;
     bool is_crowded; /* see struct admin_head */
     struct list in_turns;
+    struct gateway_waiting *waiting; /* NULL: The call does not wait. */
     uint64_t client; /* gateway_hash_client(); 0: not computed yet */
     /* A stream has converted `pass_bytes` in the pass that began at `pass_ns`.
      */
@@ -128,6 +130,13 @@ void gateway_stream_status(struct gateway_call *c, enum grpc_code code,
  * "grpc_code" and "http_code", the names that older clients read. */
 void gateway_stream_error_json(struct buf *out, enum grpc_code code,
                                const char *text);
+
+/* waiting.c */
+/* False: the request must be rejected instead. */
+bool gateway_may_wait(struct gateway_call *c);
+void gateway_wait_begin(struct gateway_call *c);
+void gateway_wait_end(
+    struct gateway_call *c); /* The call need not be waiting. */
 
 /* turns.c */
 void gateway_turns_init(struct gateway_turns *t, struct loop *l);

@@ -35,16 +35,28 @@ static void key_on_status(void *ctx, enum grpc_code code, const char *text)
     }
 }
 
+static void key_count_answer(struct gateway_key *k, size_t bytes)
+{
+    unread_count_others(k->call->gateway->config.unread,
+                        (int64_t)bytes - (int64_t)k->kept_bytes);
+    k->kept_bytes = bytes;
+}
+
+void key_keep_answer(struct gateway_call *c)
+{
+    if (c->answer.size == 0) {
+        buf_release(&c->answer);
+    }
+    buf_trim(&c->answer);
+    key_count_answer(c->key, c->answer.capacity);
+}
+
 void key_call(struct gateway_call *c, const struct key_step *step)
 {
     static const struct grpc_client_handler handler = {key_on_message,
                                                        key_on_status};
     struct gateway *g = c->gateway;
-    /* The call may wait for long, and no limit counts this buffer. */
-    if (c->answer.size == 0) {
-        buf_release(&c->answer);
-    }
-    buf_trim(&c->answer);
+    key_keep_answer(c);
     c->key->step = step;
     c->rpc = grpc_client_start(c->channel, step->rpc, c->metadata.list,
                                c->deadline_ms, &handler, c);
@@ -245,6 +257,7 @@ void gateway_key_free(struct gateway_key *k)
     if (k) {
         key_interrupt(k->call);
         key_queue_leave(k);
+        key_count_answer(k, 0);
         buf_release(&k->next);
         free(k);
     }

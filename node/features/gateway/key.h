@@ -172,11 +172,12 @@ struct gateway_key {
     void (*on_first)(struct gateway_call *c);
 
     /* key_list.c */
-    struct buf next; /* the first key that is not listed yet */
-    uint8_t *end;    /* what key_folder_end() returns; NULL at first */
-    bool has_more;   /* keys follow those of the last response */
-    bool has_folder; /* `next` is past a folder, whose keys are skipped */
-    uint64_t names;  /* number of listed names */
+    struct buf next;   /* the first key that is not listed yet */
+    size_t kept_bytes; /* see key_keep_answer() */
+    uint8_t *end;      /* what key_folder_end() returns; NULL at first */
+    bool has_more;     /* keys follow those of the last response */
+    bool has_folder;   /* `next` is past a folder, whose keys are skipped */
+    uint64_t names;    /* number of listed names */
 
     /* key_watch.c */
     bool is_compacted; /* the changes after request.after are */
@@ -187,6 +188,8 @@ struct gateway_key {
 void key_call(struct gateway_call *c, const struct key_step *step);
 /* Cancels the gRPC calls and the timer of the request. */
 void key_interrupt(struct gateway_call *c);
+/* Trims the unsent response and counts its memory, before the request waits. */
+void key_keep_answer(struct gateway_call *c);
 /* Executes the request, after its login. Grants its lease first. */
 void key_act(struct gateway_call *c);
 struct buf *key_message(struct gateway_call *c); /* gateway->wire, emptied */

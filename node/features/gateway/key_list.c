@@ -12,6 +12,8 @@
 enum {
     /* A list that is shorter is one response with a length. */
     PART_BYTES = 64 << 10,
+    SHORT_PART_BYTES =
+        4 << 10, /* This applies instead while memory is short. */
     /* Keys in a Range, for an etcd member behind a proxy that has no
        RangeStream. */
     PAGE_KEYS = 1000,
@@ -140,6 +142,14 @@ static void key_list_take_keys(struct gateway_call *c, struct slice message)
             key_list_send_part(c);
         }
     }
+    /* The next message may take long, while thousands of lists wait. */
+    const struct unread *u = c->gateway->config.unread;
+    bool is_short = u && unread_spare(u) < u->max;
+    if (c->has_head ? c->answer.size > 0
+                    : is_short && c->answer.size > SHORT_PART_BYTES) {
+        key_list_send_part(c);
+    }
+    key_keep_answer(c);
 }
 
 static void key_list_finish(struct gateway_call *c)

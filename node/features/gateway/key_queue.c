@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "key.h"
+#include "proto/proto.h"
 
 struct key_queue {
     struct table_link link;
@@ -34,6 +35,17 @@ static void key_queue_on_timer(void *ctx)
     }
 }
 
+static void key_queue_wait(struct key_queue *t, struct gateway_call *c)
+{
+    if (!gateway_may_wait(c)) {
+        key_fail(c, GRPC_RESOURCE_EXHAUSTED, PROTO_TOO_MANY_REQUESTS_TEXT);
+        return;
+    }
+    gateway_wait_begin(c);
+    c->key->queue = t;
+    list_append(&t->requests, &c->key->queue_link);
+}
+
 void key_queue_enter(struct gateway_call *c, enum key_queue_kind kind,
                      struct slice name,
                      void (*on_first)(struct gateway_call *c))
@@ -47,8 +59,7 @@ void key_queue_enter(struct gateway_call *c, enum key_queue_kind kind,
         struct key_queue *t = container_of(it, struct key_queue, link);
         if (t->name[0] == kind &&
             slice_eq(slice_of(t->name + 1, t->size), name)) {
-            k->queue = t;
-            list_append(&t->requests, &k->queue_link);
+            key_queue_wait(t, c);
             return;
         }
     }
@@ -71,6 +82,7 @@ void key_queue_leave(struct gateway_key *k)
     }
     bool was_first = t->requests.next == &k->queue_link;
     k->queue = NULL;
+    gateway_wait_end(k->call);
     list_remove(&k->queue_link);
     list_remove(&k->ready_link);
     if (list_empty(&t->requests)) {

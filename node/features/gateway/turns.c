@@ -7,6 +7,7 @@
 #include "base/address.h"
 #include "base/table.h"
 #include "internal.h"
+#include "proto/proto.h"
 
 enum {
     PASS_BYTES = 256 << 10,
@@ -15,9 +16,6 @@ enum {
     FREE_BODY_BYTES = 2 << 10,
     FREE_STREAM_BYTES = 256,
     MESSAGE_BYTES = 128, /* A stream's message counts as its size plus this. */
-    /* A client may have this many waiting bodies while the port is crowded.
-     * They occupy connections that no limit of a user counts yet. */
-    CROWDED_COUNT_MAX = 128,
 };
 
 static const char *gateway_turns_find(const struct gateway_call *c,
@@ -118,6 +116,7 @@ void gateway_turns_wait(struct gateway_call *c)
     struct gateway_turns *t = &c->gateway->turns;
     rota_add(&t->queues, gateway_hash_client(c), &c->in_turns);
     t->waiting_count++;
+    gateway_wait_begin(c);
     timer_start(t->timer, 0, 0);
     c->handler->hold(c->ctx, true);
 }
@@ -131,10 +130,8 @@ bool gateway_turns_take(struct gateway_call *c)
     if (c->body.size == 0 || gateway_turns_is_free(c)) {
         return true;
     }
-    if (c->is_crowded && !c->was_sent &&
-        rota_has(&t->queues, gateway_hash_client(c), CROWDED_COUNT_MAX)) {
-        gateway_reject(
-            c, "cofre: too many HTTP requests of this client are waiting");
+    if (!c->was_sent && !gateway_may_wait(c)) {
+        gateway_reject(c, PROTO_TOO_MANY_REQUESTS_TEXT);
         return true;
     }
     if (t->waiting_count || t->spent_bytes >= PASS_BYTES) {
@@ -149,6 +146,7 @@ void gateway_turns_leave(struct gateway_call *c)
 {
     c->gateway->turns.waiting_count -= !list_empty(&c->in_turns);
     list_remove(&c->in_turns);
+    gateway_wait_end(c);
 }
 
 void gateway_turns_init(struct gateway_turns *t, struct loop *l)

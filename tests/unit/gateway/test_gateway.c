@@ -1,6 +1,9 @@
 /* The gateway against a gRPC server of a few methods, in one process. */
 #include "harness.h"
 
+#include "gateway/key.h"
+#include "proto/proto.h"
+
 #include "gateway/internal.h"
 
 static void unary(void **state)
@@ -275,6 +278,67 @@ static void few_bodies_of_a_client_wait_on_a_crowded_port(void **state)
     free(body);
 }
 
+static void few_increments_of_a_client_wait_on_a_crowded_port(void **state)
+{
+    enum { COUNT = 200, ADMITTED = 1 + 128 }; /* The first does not wait. */
+    static struct answer answers[COUNT];
+    for (int i = 0; i < COUNT; i++) {
+        begin(&answers[i], "POST", "/kv/n?increment", no_headers);
+        answers[i].call->is_crowded = true;
+        gateway_body_end(answers[i].call);
+        assert_int_equal(answers[i].status, i < ADMITTED ? 0 : 429);
+    }
+    for (int i = 0; i < COUNT; i++) {
+        if (i < ADMITTED) {
+            gateway_cancel(answers[i].call);
+        }
+        buf_release(&answers[i].body);
+    }
+    assert_int_equal(fixture->gateway->waiting.count, 0);
+}
+
+/* Passes one message of a RangeStream to a list. */
+static void list_one_key(struct gateway_call *c, const char *key,
+                         size_t value_bytes)
+{
+    struct buf b = BUF_INIT(SIZE_MAX);
+    char *value = mem_printf("%0*d", (int)value_bytes, 0);
+    size_t range, pair;
+    proto_begin(&b, RANGE_STREAM_RESPONSE_RANGE_RESPONSE, &range);
+    proto_begin(&b, RANGE_RESPONSE_KVS, &pair);
+    proto_add_bytes(&b, KEY_VALUE_KEY, slice_str(key));
+    proto_add_bytes(&b, KEY_VALUE_VALUE, slice_str(value));
+    proto_end(&b, pair);
+    proto_end(&b, range);
+    c->key->step->on_message(c, buf_slice(&b));
+    buf_release(&b);
+    free(value);
+}
+
+static void a_waiting_list_keeps_only_what_is_counted(void **state)
+{
+    struct unread u = {.max = 1 << 20};
+    struct answer a;
+    fixture->gateway->config.unread = &u;
+    begin(&a, "GET", "/kv/a/?recurse&values", no_headers);
+    key_list(a.call);
+    list_one_key(a.call, "a/1", 20000);
+    assert_int_equal(a.body.size, 0);
+    assert_int_equal(u.others, a.call->answer.capacity);
+    /* The response begins early when memory is short. */
+    u.used = 4 * u.max;
+    list_one_key(a.call, "a/2", 10);
+    assert_true(a.body.size > 20000);
+    u.used = 0;
+    list_one_key(a.call, "a/3", 20000);
+    assert_true(a.body.size > 40000);
+    assert_int_equal(a.call->answer.capacity, 0);
+    assert_int_equal(u.others, 0);
+    gateway_cancel(a.call);
+    buf_release(&a.body);
+    fixture->gateway->config.unread = NULL;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -289,6 +353,8 @@ int main(void)
         T(cancel_unary),
         T(large_bodies_are_converted_in_turns),
         T(few_bodies_of_a_client_wait_on_a_crowded_port),
+        T(few_increments_of_a_client_wait_on_a_crowded_port),
+        T(a_waiting_list_keeps_only_what_is_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

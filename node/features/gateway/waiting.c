@@ -1,0 +1,53 @@
+/*
+ * Counts each client's requests that wait in the gateway, for conversion or in
+ * a queue of key_queue.c. They occupy connections of the port, but have no gRPC
+ * call, so no limit of their user counts them.
+ */
+#include <stdlib.h>
+
+#include "internal.h"
+
+enum {
+    CROWDED_COUNT_MAX = 128
+}; /* for one client, while the port is crowded */
+
+struct gateway_waiting {
+    struct table_link by_client;
+    uint32_t count;
+};
+
+static struct gateway_waiting *gateway_waiting_find(struct gateway_call *c)
+{
+    struct table_link *found =
+        table_find(&c->gateway->waiting, gateway_hash_client(c));
+    return found ? container_of(found, struct gateway_waiting, by_client)
+                 : NULL;
+}
+
+bool gateway_may_wait(struct gateway_call *c)
+{
+    const struct gateway_waiting *w =
+        c->is_crowded ? gateway_waiting_find(c) : NULL;
+    return w == NULL || w->count < CROWDED_COUNT_MAX;
+}
+
+void gateway_wait_begin(struct gateway_call *c)
+{
+    struct gateway_waiting *w = gateway_waiting_find(c);
+    if (w == NULL) {
+        w = mem_zalloc(sizeof *w);
+        table_add(&c->gateway->waiting, &w->by_client, gateway_hash_client(c));
+    }
+    w->count++;
+    c->waiting = w;
+}
+
+void gateway_wait_end(struct gateway_call *c)
+{
+    struct gateway_waiting *w = c->waiting;
+    c->waiting = NULL;
+    if (w && --w->count == 0) {
+        table_remove(&c->gateway->waiting, &w->by_client);
+        free(w);
+    }
+}
