@@ -194,23 +194,39 @@ static bool grpc_local_is_reading(const struct grpc_local *l)
     return l->client->channel && !l->client->channel->is_paused;
 }
 
+/* Copies wait only for memory that closing stalled connections can free, and
+ * that happens only above the limit. Short messages still trickle through,
+ * because one tenant can keep the memory in use for long. */
+static bool grpc_local_find_memory(struct grpc_server *s, size_t bytes)
+{
+    enum { SHORT_BYTES = 256 << 10, TRICKLE_BYTES_PER_MS = 2 << 10 };
+    struct unread *u = s->config.unread;
+    if (u == NULL || unread_left(u) > u->max ||
+        atomic_load(&u->used) - s->local_bytes <= u->max) {
+        return true;
+    }
+    uint64_t now_ms = loop_now_ms(s->loop);
+    if (bytes > SHORT_BYTES || now_ms < s->next_trickle_ms) {
+        unread_note_wait(u);
+        return false;
+    }
+    s->next_trickle_ms = now_ms + 1 + bytes / TRICKLE_BYTES_PER_MS;
+    return true;
+}
+
 /* A message of a stream is counted once, even if many streams share it, but
  * each client here converts it to a copy of up to six times the size. False:
- * this one has to wait for time or memory. It does not wait for memory that
- * only such copies can free. */
+ * this one has to wait for time or memory. */
 static bool grpc_local_may_copy(struct grpc_local *l,
                                 const struct h2_chunk *chunk)
 {
     enum { SMALL_BYTES = 1 << 10, PASS_BYTES = 8 << 20 };
     struct grpc_server *s = l->server;
-    const struct unread *u = s->config.unread;
     size_t bytes = h2_chunk_bytes(chunk);
     if (bytes <= SMALL_BYTES || grpc_call_is_unary(l->call)) {
         return true;
     }
-    if (s->copied_bytes < PASS_BYTES &&
-        (u == NULL || unread_left(u) > u->max ||
-         atomic_load(&u->used) - s->local_bytes < u->max / 2)) {
+    if (s->copied_bytes < PASS_BYTES && grpc_local_find_memory(s, bytes)) {
         s->copied_bytes += bytes;
         s->last_copier = l->call->charge.account;
         return true;

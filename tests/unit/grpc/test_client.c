@@ -461,6 +461,37 @@ static void a_shared_answer_counts_until_its_last_reader_has_it(void **state)
     bytes_unref(shared_answer);
 }
 
+static void expect_shared_answer(struct fixture *f, struct unread *u,
+                                 size_t size)
+{
+    struct answer a = fresh(f);
+    struct grpc_channel *ch = grpc_channel_new_local(f->loop, f->server);
+    f->server->config.unread = u;
+    custom = send_shared;
+    shared_answer = bytes_new(size);
+    memset(shared_answer->data, 0, size);
+    ask(ch, "/t.T/CustomStream", &a, "");
+    WAIT_FOR(f, a.statuses);
+    assert_int_equal(a.messages, 1);
+    grpc_channel_free(ch);
+    buf_release(&a.got);
+    bytes_unref(shared_answer);
+}
+
+static void copies_do_not_wait_forever_for_the_memory_of_others(void **state)
+{
+    enum { MAX = 64 << 20 };
+    static struct unread unread = {.max = MAX, .others = 3 * MAX};
+    if (io_threads) {
+        return; /* they must not see the limit change */
+    }
+    /* No connection is closed below the limit. */
+    unread.used = MAX / 4 * 3;
+    expect_shared_answer(*state, &unread, 1 << 20);
+    unread.used = 2 * MAX;
+    expect_shared_answer(*state, &unread, 2000);
+}
+
 enum { STREAMS = 64 };
 static struct grpc_call *sharing_calls[STREAMS];
 
@@ -519,6 +550,7 @@ int main(void)
         TEST(long_deadlines),
         TEST(shared_answers_do_not_wait_for_their_own_memory),
         TEST(a_shared_answer_counts_until_its_last_reader_has_it),
+        TEST(copies_do_not_wait_forever_for_the_memory_of_others),
         TEST(tenants_take_turns_copying_the_messages_of_streams),
     };
     return RUN_GROUP(tests);
