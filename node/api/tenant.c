@@ -17,6 +17,10 @@ enum {
     MEMORY_PER_WATCH = 16 << 10,
     MEMORY_PER_LEASE = 2 << 10,
     MEMORY_PER_CONNECTION = 256 << 10,
+    /* With the user's connections, this stays below the limit of an HTTPS port.
+     */
+    MEMORY_PER_WAITING_REQUEST = 1 << 20,
+    WAITING_REQUESTS_MAX = 8192,
 };
 
 /* ---- the table ---- */
@@ -36,6 +40,14 @@ static int64_t api_tenant_default(const struct api *a, int64_t count,
     return affordable && affordable < count && limits_exist(a->tenants.limits)
                ? affordable
                : count;
+}
+
+uint64_t api_waiting_requests_max(const struct api *a)
+{
+    return limits_exist(a->tenants.limits)
+               ? (uint64_t)api_tenant_default(a, WAITING_REQUESTS_MAX,
+                                              MEMORY_PER_WAITING_REQUEST)
+               : 0;
 }
 
 struct limit_numbers api_tenant_limits(const struct api *a, struct slice name,

@@ -47,7 +47,6 @@ struct admin_head {
     const char *remote;         /* as from conn_remote() */
     bool is_tls;
     bool is_spare;        /* beyond the limit of connections, see port.c */
-    bool is_crowded;      /* an HTTP/2 request at over 3/4 of that limit */
     bool is_metrics_only; /* it has come to the port for metrics */
 };
 

@@ -252,8 +252,8 @@ static void http2_take_head(struct http2_page *p, struct http2_note *n)
     if (a == NULL) {
         return;
     }
-    uint32_t count = a->http2_count + admin_port_connections(a->client);
-    bool is_spare = count >= a->connections_max;
+    bool is_spare = a->http2_count + admin_port_connections(a->client) >=
+                    a->connections_max;
     if (is_spare && a->http2_spare_count == ADMIN_SPARE_MAX) {
         struct http2_page *oldest =
             container_of(a->http2_spares.next, struct http2_page, in_spares);
@@ -273,9 +273,7 @@ static void http2_take_head(struct http2_page *p, struct http2_note *n)
                                     .remote = p->texts[TEXT_REMOTE],
                                     .headers = p->texts + TEXT_HEADERS,
                                     .is_tls = true,
-                                    .is_spare = is_spare,
-                                    .is_crowded =
-                                        count > a->connections_max / 4 * 3};
+                                    .is_spare = is_spare};
     atomic_fetch_add(&p->refs, 1);
     p->admin = a;
     p->unread = a->config.unread;

@@ -445,10 +445,8 @@ static void *gateway_api_start(void *g, const struct admin_head *head,
                                const char *path,
                                const struct admin_api_handler *h, void *ctx)
 {
-    struct gateway_call *c = gateway_start(g, head->method, path, head->remote,
-                                           head->headers, h, ctx);
-    c->is_crowded = head->is_crowded;
-    return c;
+    return gateway_start(g, head->method, path, head->remote, head->headers, h,
+                         ctx);
 }
 
 static void gateway_api_body(void *call, struct slice data)

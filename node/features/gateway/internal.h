@@ -84,7 +84,6 @@ struct gateway_call {
     bool is_body_bad;    /* a stream's body is not JSON; the rest is ignored */
     bool has_body_ended; /* the body may still await conversion */
     bool is_body_complete;
-    bool is_crowded; /* see struct admin_head */
     struct list in_turns;
     struct gateway_waiting *waiting; /* NULL: The call does not wait. */
     uint64_t client; /* gateway_hash_client(); 0: not computed yet */

@@ -28,11 +28,18 @@ static const char *gateway_turns_find(const struct gateway_call *c,
     return found;
 }
 
+/* As in the API, `token` takes precedence. A login for Basic sets it. */
+static const char *gateway_turns_token(const struct gateway_call *c)
+{
+    const char *token = gateway_turns_find(c, "token");
+    return token[0] ? token : gateway_turns_find(c, "authorization");
+}
+
 /* The user of the token; a proxy knows only the token. Empty: there is none. */
 static struct slice gateway_turns_user(const struct gateway_call *c)
 {
     const struct gateway_config *config = &c->gateway->config;
-    const char *token = gateway_turns_find(c, "authorization");
+    const char *token = gateway_turns_token(c);
     return config->user_of && token[0] ? config->user_of(config->ctx, token)
                                        : slice_str(token);
 }
@@ -40,8 +47,7 @@ static struct slice gateway_turns_user(const struct gateway_call *c)
 uint64_t gateway_hash_caller(const struct gateway_call *c)
 {
     struct slice user = gateway_turns_user(c);
-    return table_hash(
-        user.size ? user : slice_str(gateway_turns_find(c, "authorization")));
+    return table_hash(user.size ? user : slice_str(gateway_turns_token(c)));
 }
 
 uint64_t gateway_hash_client(struct gateway_call *c)

@@ -7,10 +7,6 @@
 
 #include "internal.h"
 
-enum {
-    CROWDED_COUNT_MAX = 128
-}; /* for one client, while the port is crowded */
-
 struct gateway_waiting {
     struct table_link by_client;
     uint32_t count;
@@ -26,9 +22,10 @@ static struct gateway_waiting *gateway_waiting_find(struct gateway_call *c)
 
 bool gateway_may_wait(struct gateway_call *c)
 {
-    const struct gateway_waiting *w =
-        c->is_crowded ? gateway_waiting_find(c) : NULL;
-    return w == NULL || w->count < CROWDED_COUNT_MAX;
+    const struct gateway_config *config = &c->gateway->config;
+    uint64_t max = config->waiting_max ? config->waiting_max(config->ctx) : 0;
+    const struct gateway_waiting *w = max ? gateway_waiting_find(c) : NULL;
+    return w == NULL || w->count < max;
 }
 
 void gateway_wait_begin(struct gateway_call *c)

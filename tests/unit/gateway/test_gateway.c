@@ -246,25 +246,28 @@ static void large_bodies_are_converted_in_turns(void **state)
     free(body);
 }
 
-static void send_on_crowded_port(struct answer *a, const char *token,
-                                 const char *body)
+static uint64_t waiting_max(void *ctx)
+{
+    return 128;
+}
+
+static void send_as(struct answer *a, const char *token, const char *body)
 {
     const char *const headers[] = {"Authorization", token, NULL};
     begin(a, "POST", "/v3/kv/range", headers);
-    a->call->is_crowded = true;
     gateway_body(a->call, slice_str(body));
     gateway_body_end(a->call);
 }
 
-static void few_bodies_of_a_client_wait_on_a_crowded_port(void **state)
+static void few_bodies_of_a_client_may_wait(void **state)
 {
     enum { COUNT = 300 };
     static struct answer answers[COUNT];
     char *body = mem_printf("%*s", 5000, "{}");
     int rejected_count = 0;
+    fixture->gateway->config.waiting_max = waiting_max;
     for (int i = 0; i < COUNT; i++) {
-        send_on_crowded_port(&answers[i], i < COUNT - 1 ? "greedy" : "quiet",
-                             body);
+        send_as(&answers[i], i < COUNT - 1 ? "greedy" : "quiet", body);
     }
     for (int i = 0; i < COUNT; i++) {
         while (answers[i].ends == 0) {
@@ -278,13 +281,13 @@ static void few_bodies_of_a_client_wait_on_a_crowded_port(void **state)
     free(body);
 }
 
-static void few_increments_of_a_client_wait_on_a_crowded_port(void **state)
+static void few_increments_of_a_client_may_wait(void **state)
 {
     enum { COUNT = 200, ADMITTED = 1 + 128 }; /* The first does not wait. */
     static struct answer answers[COUNT];
+    fixture->gateway->config.waiting_max = waiting_max;
     for (int i = 0; i < COUNT; i++) {
         begin(&answers[i], "POST", "/kv/n?increment", no_headers);
-        answers[i].call->is_crowded = true;
         gateway_body_end(answers[i].call);
         assert_int_equal(answers[i].status, i < ADMITTED ? 0 : 429);
     }
@@ -295,6 +298,20 @@ static void few_increments_of_a_client_wait_on_a_crowded_port(void **state)
         buf_release(&answers[i].body);
     }
     assert_int_equal(fixture->gateway->waiting.count, 0);
+}
+
+static void a_request_belongs_to_the_user_of_its_basic_login(void **state)
+{
+    static const char *const basic[] = {"Authorization", "Basic YTpi", NULL};
+    static const char *const token[] = {"Authorization", "q1", NULL};
+    struct answer a, b;
+    fixture->gateway->config.user_of = user_of;
+    begin(&a, "POST", "/kv/n?increment", basic);
+    begin(&b, "POST", "/kv/n?increment", token);
+    gateway_metadata_set(&a.call->metadata, "token", "q2");
+    assert_int_equal(gateway_hash_client(a.call), gateway_hash_client(b.call));
+    gateway_cancel(a.call);
+    gateway_cancel(b.call);
 }
 
 /* Passes one message of a RangeStream to a list. */
@@ -352,8 +369,9 @@ int main(void)
         T(deadline),
         T(cancel_unary),
         T(large_bodies_are_converted_in_turns),
-        T(few_bodies_of_a_client_wait_on_a_crowded_port),
-        T(few_increments_of_a_client_wait_on_a_crowded_port),
+        T(few_bodies_of_a_client_may_wait),
+        T(few_increments_of_a_client_may_wait),
+        T(a_request_belongs_to_the_user_of_its_basic_login),
         T(a_waiting_list_keeps_only_what_is_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
