@@ -17,8 +17,8 @@ enum {
     MEMORY_PER_WATCH = 16 << 10,
     MEMORY_PER_LEASE = 2 << 10,
     MEMORY_PER_CONNECTION = 256 << 10,
-    /* With the user's connections, this stays below the limit of an HTTPS port.
-     */
+    /* A user's waiting requests and connections together stay below the
+       connection limit of an HTTPS port. */
     MEMORY_PER_WAITING_REQUEST = 1 << 20,
     WAITING_REQUESTS_MAX = 8192,
 };

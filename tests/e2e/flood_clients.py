@@ -5,6 +5,7 @@
     flood_clients.py heads PORT COUNT
     flood_clients.py cancels PORT COUNT TARGET FIELDS
     flood_clients.py pages PORT COUNT TARGET
+    flood_clients.py increments PORT COUNT
     flood_clients.py unread PORT COUNT TARGET
     flood_clients.py uploads PORT COUNT
     flood_clients.py upgrades PORT COUNT
@@ -20,6 +21,7 @@ event or is closed. It prints the number of streams with an event.
 heads begins HTTP/2 requests with long URLs over TLS, and never sends their bodies.
 cancels sends GET requests with FIELDS headers of 3 kB over HTTP/2 and TLS, and resets each.
 pages sends GET requests over HTTP/2 and TLS, and grants no window for their responses.
+increments sends them all at once over HTTP/2 and TLS, and prints how many were rejected.
 unread sends 12 GET requests on each HTTP/1.1 connection over TLS, and reads one byte.
 uploads leaves bodies unfinished, and checks that an idle websocket still works afterwards.
 logins sends wrong passwords for root, and prints the first status other than 401.
@@ -174,6 +176,19 @@ def pages(port, count, target):
                 break
 
 
+def increments(port, count):
+    # HPACK: POST, https, an authority and the path.
+    head = b"\x83\x87\x01\x01h\x04\x0f/kv/n?increment"
+    connection = connect_http2(port, b"")
+    connection.sendall(b"".join(frame(1, 5, 2 * i + 1, head) for i in range(int(count))))
+    responses, ended, rejected = connection.makefile("rb"), 0, 0
+    while ended < int(count):
+        prefix = responses.read(9)
+        rejected += b"too many requests" in responses.read(int.from_bytes(prefix[:3], "big"))
+        ended += prefix[3] in (0, 1) and prefix[4] & 1
+    print(rejected)
+
+
 def unread(port, count, target):
     tls, connections = tls_context("http/1.1"), []
     for _ in range(int(count)):
@@ -262,5 +277,6 @@ def repeats(port, count, method, target):
 
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-KINDS = (pings, events, heads, cancels, pages, unread, uploads, upgrades, logins, waits, repeats, streams, tails)
+KINDS = (pings, events, heads, cancels, pages, increments, unread, uploads, upgrades, logins, waits, repeats,
+         streams, tails)
 {kind.__name__: kind for kind in KINDS}[sys.argv[1]](*sys.argv[2:])

@@ -50,8 +50,8 @@ struct admin_exchange {
     size_t lent_bytes; /* libmicrohttpd's copy of the response, or its buffer */
     struct unread_conn unread;
     int64_t credit_bytes; /* The body may continue while this is positive. */
-    /* While this is in line, the connection is suspended without
-     * `is_suspended`. */
+    /* While `turn` is in line, the connection is suspended, but `is_suspended`
+     * is false, so that no response resumes it. */
     struct loop_turn turn;
     char target[]; /* as received */
 };

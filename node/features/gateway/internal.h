@@ -134,8 +134,8 @@ void gateway_stream_error_json(struct buf *out, enum grpc_code code,
 /* False: the request must be rejected instead. */
 bool gateway_may_wait(struct gateway_call *c);
 void gateway_wait_begin(struct gateway_call *c);
-void gateway_wait_end(
-    struct gateway_call *c); /* The call need not be waiting. */
+/* This does nothing if the call is not waiting. */
+void gateway_wait_end(struct gateway_call *c);
 
 /* turns.c */
 void gateway_turns_init(struct gateway_turns *t, struct loop *l);

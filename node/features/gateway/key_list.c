@@ -12,8 +12,8 @@
 enum {
     /* A list that is shorter is one response with a length. */
     PART_BYTES = 64 << 10,
-    SHORT_PART_BYTES =
-        4 << 10, /* This applies instead while memory is short. */
+    /* This size applies instead while memory is short. */
+    SHORT_PART_BYTES = 4 << 10,
     /* Keys in a Range, for an etcd member behind a proxy that has no
        RangeStream. */
     PAGE_KEYS = 1000,

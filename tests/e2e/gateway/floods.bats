@@ -53,6 +53,15 @@ put_escapes() { # KEY BYTES
     peak_is_below 300
 }
 
+@test "a client may queue 512 increments once a limit is set" {
+    local rejected
+    is 0 "$(flood increments "$TLS_PORT" 700)"
+    ctl quota set other/ --keys 1
+    rejected=$(flood increments "$TLS_PORT" 700)
+    ((rejected > 0 && rejected <= 700 - 513))
+    is $((1400 - rejected)) "$(ctl get n --print-value-only)"
+}
+
 @test "HTTP/2 requests that are canceled in the pass that reads them" {
     flood cancels "$TLS_PORT" 18000 /kv/a 10
     flood cancels "$TLS_PORT" 45000 /ui/words.js 0
