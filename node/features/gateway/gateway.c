@@ -206,14 +206,14 @@ static void gateway_send_unary(struct gateway_call *c)
     buf_reset(&g->wire, GATEWAY_KEPT_BYTES);
 }
 
-void gateway_reject(struct gateway_call *c, const char *text)
+/* A call fails after its body has ended. A stream's body may never end, so a
+ * stream fails immediately and is freed. */
+static void gateway_reject(struct gateway_call *c, const char *text)
 {
     gateway_drop_body(c);
     c->early = GRPC_RESOURCE_EXHAUSTED;
     c->early_text = text;
-    if (c->rpc && !c->key) { /* a stream that has begun */
-        grpc_client_cancel(c->rpc);
-        c->rpc = NULL;
+    if (gateway_takes_many(c)) {
         gateway_stream_status(c, c->early, c->early_text);
     }
 }
@@ -284,6 +284,10 @@ void gateway_body(struct gateway_call *c, struct slice data)
         gateway_drop_body(c);
         c->is_too_large = true;
     }
+    if (gateway_takes_many(c) && gateway_turns_is_full(c)) {
+        gateway_reject(c, PROTO_TOO_MANY_REQUESTS_TEXT);
+        return;
+    }
     if (gateway_takes_many(c) && gateway_turns_take(c)) {
         gateway_stream_body(c, false);
     }
@@ -303,6 +307,9 @@ void gateway_body_end(struct gateway_call *c)
     c->has_body_ended = true;
     if (c->key) {
         gateway_key_body_end(c);
+    } else if (gateway_turns_is_full(c)) {
+        gateway_call_fail(c, GRPC_RESOURCE_EXHAUSTED,
+                          PROTO_TOO_MANY_REQUESTS_TEXT);
     } else if (gateway_turns_take(c)) {
         gateway_convert(c);
     } else {

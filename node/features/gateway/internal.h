@@ -139,6 +139,9 @@ void gateway_wait_end(struct gateway_call *c);
 
 /* turns.c */
 void gateway_turns_init(struct gateway_turns *t, struct loop *l);
+/* Whether the call must be rejected, because too many of its client are
+ * waiting. */
+bool gateway_turns_is_full(struct gateway_call *c);
 /* Whether the body may be converted now. If not, gateway_convert() is called in
  * a later pass, unless the call leaves. */
 bool gateway_turns_take(struct gateway_call *c);
@@ -166,9 +169,6 @@ void gateway_call_fail(struct gateway_call *c, enum grpc_code code,
                        const char *text);
 /* Starts the gRPC call, without a message. */
 void gateway_call_open(struct gateway_call *c);
-/* Fails the call with ResourceExhausted after its body has ended. A stream that
- * has begun fails immediately, and is freed. */
-void gateway_reject(struct gateway_call *c, const char *text);
 /* Calls handler->end; the call is freed. */
 void gateway_call_end(struct gateway_call *c, bool is_complete);
 

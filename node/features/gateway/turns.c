@@ -7,12 +7,11 @@
 #include "base/address.h"
 #include "base/table.h"
 #include "internal.h"
-#include "proto/proto.h"
 
 enum {
     PASS_BYTES = 256 << 10,
-    /* A unary call with this much never waits, nor does a stream with this much
-       in a pass. */
+    /* A call that has not begun never waits with this much, nor does a running
+       stream with this much in a pass. */
     FREE_BODY_BYTES = 2 << 10,
     FREE_STREAM_BYTES = 256,
     MESSAGE_BYTES = 128, /* A stream's message counts as its size plus this. */
@@ -100,7 +99,7 @@ static uint64_t gateway_turns_pass_bytes(struct gateway_call *c)
 
 static bool gateway_turns_is_free(struct gateway_call *c)
 {
-    return gateway_takes_many(c)
+    return gateway_takes_many(c) && c->was_sent
                ? gateway_turns_pass_bytes(c) + c->body.size <= FREE_STREAM_BYTES
                : c->body.size <= FREE_BODY_BYTES;
 }
@@ -127,6 +126,12 @@ void gateway_turns_wait(struct gateway_call *c)
     c->handler->hold(c->ctx, true);
 }
 
+bool gateway_turns_is_full(struct gateway_call *c)
+{
+    return !c->was_sent && list_empty(&c->in_turns) &&
+           !gateway_turns_is_free(c) && !gateway_may_wait(c);
+}
+
 bool gateway_turns_take(struct gateway_call *c)
 {
     struct gateway_turns *t = &c->gateway->turns;
@@ -134,10 +139,6 @@ bool gateway_turns_take(struct gateway_call *c)
         return false;
     }
     if (c->body.size == 0 || gateway_turns_is_free(c)) {
-        return true;
-    }
-    if (!c->was_sent && !gateway_may_wait(c)) {
-        gateway_reject(c, PROTO_TOO_MANY_REQUESTS_TEXT);
         return true;
     }
     if (t->waiting_count || t->spent_bytes >= PASS_BYTES) {

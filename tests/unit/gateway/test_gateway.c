@@ -281,6 +281,30 @@ static void few_bodies_of_a_client_may_wait(void **state)
     free(body);
 }
 
+static void a_rejected_stream_fails_before_its_body_ends(void **state)
+{
+    enum { COUNT = 300 };
+    static struct answer answers[COUNT];
+    char *large = mem_printf("%*s", 5000, "{}");
+    char *small = mem_printf("%*s", 1000, "{}");
+    fixture->gateway->config.waiting_max = waiting_max;
+    for (int i = 0; i < COUNT; i++) {
+        begin(&answers[i], "POST", "/v3/watch", no_headers);
+        gateway_body(answers[i].call, slice_str(i < COUNT - 1 ? large : small));
+    }
+    assert_int_equal(answers[COUNT - 2].status, 429);
+    assert_int_equal(answers[COUNT - 2].ends, 1);
+    assert_true(answers[COUNT - 1].call->was_sent);
+    for (int i = 0; i < COUNT; i++) {
+        if (answers[i].ends == 0) {
+            gateway_cancel(answers[i].call);
+        }
+        buf_release(&answers[i].body);
+    }
+    free(large);
+    free(small);
+}
+
 static void few_increments_of_a_client_may_wait(void **state)
 {
     enum { COUNT = 200, ADMITTED = 1 + 128 }; /* The first does not wait. */
@@ -372,6 +396,7 @@ int main(void)
         T(few_bodies_of_a_client_may_wait),
         T(few_increments_of_a_client_may_wait),
         T(a_request_belongs_to_the_user_of_its_basic_login),
+        T(a_rejected_stream_fails_before_its_body_ends),
         T(a_waiting_list_keeps_only_what_is_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
