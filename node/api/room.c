@@ -13,6 +13,8 @@ enum {
     /* An allowance is this fraction of what is left below the ceiling. */
     ALLOWANCE_DIVISOR = 8,
     HTTP_BYTES_PER_MS = 1000,
+    /* Copies leave a tenant enough of its allowance for a RangeStream. */
+    COPY_BYTES_MAX = API_RESPONSE_BYTES_MIN / 4,
     /* This includes the watcher's group and its entries in the hub's tables. */
     WATCHER_BYTES = 300,
 };
@@ -116,6 +118,27 @@ bool api_room_take_alone(struct grpc_call *call, uint64_t bytes)
     return api_room_take(call, bytes > half ? bytes : half + 1);
 }
 
+static void api_room_count_http(const struct api *a, struct api_tenant *t,
+                                uint64_t bytes)
+{
+    uint64_t now_ms = api_now_ms(a);
+    t->http_until_ms = t->http_until_ms > now_ms ? t->http_until_ms : now_ms;
+    t->http_until_ms += bytes / HTTP_BYTES_PER_MS;
+}
+
+bool api_may_copy(struct grpc_call *call, size_t bytes)
+{
+    const struct api *a = api_of(call);
+    struct api_tenant *t = api_charged_tenant(call);
+    /* Open calls do not count, because their responses may wait for this copy.
+     */
+    if (api_room_held(a, t) - t->response_bytes + bytes > COPY_BYTES_MAX) {
+        return false;
+    }
+    api_room_count_http(a, t, bytes);
+    return true;
+}
+
 /* Over HTTP, a response may still be unread when its call is released. So while
  * memory is tight, its part of the allowance returns gradually. */
 void api_room_release(struct api *a, const struct grpc_charge *charge)
@@ -126,11 +149,11 @@ void api_room_release(struct api *a, const struct grpc_charge *charge)
     }
     t->response_bytes -= charge->response_bytes;
     const struct unread *u = a->config.unread;
-    if (charge->is_local && (unread_is_tight(u) || unread_left(u) <= 0)) {
-        uint64_t now_ms = api_now_ms(a);
-        t->http_until_ms =
-            t->http_until_ms > now_ms ? t->http_until_ms : now_ms;
-        t->http_until_ms += charge->response_bytes / HTTP_BYTES_PER_MS;
+    if (unread_is_tight(u) || unread_left(u) <= 0) {
+        api_room_count_http(a, t,
+                            charge->local_bytes < charge->response_bytes
+                                ? charge->local_bytes
+                                : charge->response_bytes);
     }
     api_write_wake(a);
 }

@@ -209,6 +209,7 @@ int node_services_start(struct node *n)
         .on_handled = on_rpc_handled,
         .on_grown = on_rpc_grown,
         .on_released = on_rpc_released,
+        .may_copy = api_may_copy,
         .intercept = on_intercept,
         .ctx = n,
         /* With --listen-client-http-urls, the client ports serve gRPC only. */

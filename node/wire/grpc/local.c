@@ -73,7 +73,6 @@ void grpc_local_open(struct grpc_client_call *client, const char *path,
     list_init(&l->ready_link);
     list_append(&s->locals, &l->link);
     client->local = c->local = l;
-    c->charge.is_local = true;
     client->is_open = true;
     c->method = grpc_methods_find(s, slice_str(path));
     if (deadline_ms) { /* the client's timer enforces it */
@@ -108,6 +107,7 @@ void grpc_local_write(struct grpc_local *l, struct h2_chunk *chunk)
     *l->last = chunk;
     l->last = &chunk->next;
     l->queued += h2_chunk_bytes(chunk);
+    l->call->charge.local_bytes += h2_chunk_bytes(chunk);
     h2_chunk_count(chunk, &l->unread);
     grpc_local_report(l);
     grpc_unread_watch(l->server);
@@ -195,23 +195,20 @@ static bool grpc_local_is_reading(const struct grpc_local *l)
 }
 
 /* Copies wait only for memory that closing stalled connections can free, and
- * that happens only above the limit. Short messages still trickle through,
- * because one tenant can keep the memory in use for long. */
-static bool grpc_local_find_memory(struct grpc_server *s, size_t bytes)
+ * that happens only above the limit. One tenant can keep that memory in use for
+ * long, so the server's owner may still grant a copy. */
+static bool grpc_local_find_memory(struct grpc_call *c, size_t bytes)
 {
-    enum { SHORT_BYTES = 256 << 10, TRICKLE_BYTES_PER_MS = 2 << 10 };
+    const struct grpc_server *s = c->server;
     struct unread *u = s->config.unread;
     if (u == NULL || unread_left(u) > u->max ||
-        atomic_load(&u->used) - s->local_bytes <= u->max) {
+        atomic_load(&u->used) - s->local_bytes <= u->max ||
+        (s->config.may_copy && c->charge.account &&
+         s->config.may_copy(c, bytes))) {
         return true;
     }
-    uint64_t now_ms = loop_now_ms(s->loop);
-    if (bytes > SHORT_BYTES || now_ms < s->next_trickle_ms) {
-        unread_note_wait(u);
-        return false;
-    }
-    s->next_trickle_ms = now_ms + 1 + bytes / TRICKLE_BYTES_PER_MS;
-    return true;
+    unread_note_wait(u);
+    return false;
 }
 
 /* A message of a stream is counted once, even if many streams share it, but
@@ -226,7 +223,8 @@ static bool grpc_local_may_copy(struct grpc_local *l,
     if (bytes <= SMALL_BYTES || grpc_call_is_unary(l->call)) {
         return true;
     }
-    if (s->copied_bytes < PASS_BYTES && grpc_local_find_memory(s, bytes)) {
+    if (s->copied_bytes < PASS_BYTES &&
+        grpc_local_find_memory(l->call, bytes)) {
         s->copied_bytes += bytes;
         s->last_copier = l->call->charge.account;
         return true;

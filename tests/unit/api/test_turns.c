@@ -188,7 +188,7 @@ static void check_served_in_a_shortage(const char *path, const void *request,
     unread.used = used;
     for (int i = 0; i < COUNT; i++) {
         send_from(&calls[i], "b", path, request);
-        calls[i].charge.is_local = is_over_http;
+        calls[i].charge.local_bytes = is_over_http ? UINT32_MAX : 0;
     }
     confirm_reads(0);
     bool has_ended[COUNT] = {0};
@@ -231,6 +231,43 @@ static void sorted_ranges_and_streams_are_served_during_a_shortage(void **state)
     q.limit = 1;
     check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, unread.max + 1,
                                false);
+}
+
+static void short_lists_over_http_do_not_use_up_the_allowance(void **state)
+{
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    put_small_keys("s/", 3);
+    q.key = data_of("s/");
+    q.range_end = data_of("s0");
+    q.serializable = true;
+    unread.used = 2 * unread.max + 1;
+    for (int i = 0; i < 10; i++) {
+        send_from(&calls[i], "b", "/etcdserverpb.KV/RangeStream", &q);
+        /* The clock stands still, so no allowance returns with time. */
+        for (int pass = 0; pass < 10 && !calls[i].finished; pass++) {
+            api_later_fire(fake.api);
+        }
+        assert_true(calls[i].finished);
+        calls[i].charge.local_bytes = 100;
+        call_end(&calls[i]);
+    }
+}
+
+static void each_tenant_may_copy_at_its_own_rate(void **state)
+{
+    enum { BYTES = 600000 };
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    q.key = data_of("e/1");
+    send_from(&calls[0], "a", "/etcdserverpb.KV/Range", &q);
+    send_from(&calls[1], "b", "/etcdserverpb.KV/Range", &q);
+    assert_true(api_may_copy(&calls[0], BYTES));
+    assert_false(api_may_copy(&calls[0], BYTES));
+    assert_true(api_may_copy(&calls[1], BYTES));
+    tick(BYTES / 1000);
+    assert_true(api_may_copy(&calls[0], BYTES));
+    confirm_reads(0);
+    call_end(&calls[0]);
+    call_end(&calls[1]);
 }
 
 /* The read has begun, on the loop or on an I/O thread, when memory gets short
@@ -997,6 +1034,8 @@ int main(void)
         TEST(a_follower_lists_the_keys_of_a_lease_itself),
         TEST(short_of_memory_streams_with_unread_responses_are_held),
         TEST(a_client_that_reads_is_served_during_a_shortage),
+        TEST(short_lists_over_http_do_not_use_up_the_allowance),
+        TEST(each_tenant_may_copy_at_its_own_rate),
         TEST(sorted_ranges_and_streams_are_served_during_a_shortage),
         TEST(small_reads_that_have_begun_go_on_during_a_shortage),
         TEST(views_of_unflushed_keys_count_as_memory_and_work),
