@@ -13,8 +13,10 @@ enum {
     /* An allowance is this fraction of what is left below the ceiling. */
     ALLOWANCE_DIVISOR = 8,
     HTTP_BYTES_PER_MS = 1000,
-    /* Copies leave a tenant enough of its allowance for a RangeStream. */
-    COPY_BYTES_MAX = API_RESPONSE_BYTES_MIN / 4,
+    COPY_BURST_MS = 1000,
+    /* A copy may be this many times the largest request, which covers any
+       message of a RangeStream. */
+    COPY_REQUESTS_MAX = 4,
     /* This includes the watcher's group and its entries in the hub's tables. */
     WATCHER_BYTES = 300,
 };
@@ -118,24 +120,26 @@ bool api_room_take_alone(struct grpc_call *call, uint64_t bytes)
     return api_room_take(call, bytes > half ? bytes : half + 1);
 }
 
-static void api_room_count_http(const struct api *a, struct api_tenant *t,
+static void api_room_count_http(const struct api *a, uint64_t *until_ms,
                                 uint64_t bytes)
 {
     uint64_t now_ms = api_now_ms(a);
-    t->http_until_ms = t->http_until_ms > now_ms ? t->http_until_ms : now_ms;
-    t->http_until_ms += bytes / HTTP_BYTES_PER_MS;
+    *until_ms =
+        (*until_ms > now_ms ? *until_ms : now_ms) + bytes / HTTP_BYTES_PER_MS;
 }
 
+/* Copies have a rate of their own, so that a tenant's reads and its streams
+ * cannot starve each other. */
 bool api_may_copy(struct grpc_call *call, size_t bytes)
 {
     const struct api *a = api_of(call);
     struct api_tenant *t = api_charged_tenant(call);
-    /* Open calls do not count, because their responses may wait for this copy.
-     */
-    if (api_room_held(a, t) - t->response_bytes + bytes > COPY_BYTES_MAX) {
+    if (t->copies_until_ms > api_now_ms(a) + COPY_BURST_MS ||
+        (bytes > API_RESPONSE_BYTES_MIN &&
+         bytes / COPY_REQUESTS_MAX > a->config.request_bytes_max)) {
         return false;
     }
-    api_room_count_http(a, t, bytes);
+    api_room_count_http(a, &t->copies_until_ms, bytes);
     return true;
 }
 
@@ -150,7 +154,7 @@ void api_room_release(struct api *a, const struct grpc_charge *charge)
     t->response_bytes -= charge->response_bytes;
     const struct unread *u = a->config.unread;
     if (unread_is_tight(u) || unread_left(u) <= 0) {
-        api_room_count_http(a, t,
+        api_room_count_http(a, &t->http_until_ms,
                             charge->local_bytes < charge->response_bytes
                                 ? charge->local_bytes
                                 : charge->response_bytes);

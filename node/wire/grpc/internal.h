@@ -191,6 +191,7 @@ struct grpc_server {
     struct list ready_locals;   /* those with something to hand over */
     struct list waiting_locals; /* see grpc_local_may_copy() */
     size_t copied_bytes;
+    uint64_t copies_end_ms;  /* No copy of this pass begins later. */
     const void *last_copier; /* the tenant that copied a message last */
     struct timer *local_timer;
     size_t head_bytes;   /* the sum over all calls */

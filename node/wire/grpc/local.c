@@ -10,6 +10,7 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "grpc/client.h"
 
 struct grpc_local {
@@ -217,13 +218,18 @@ static bool grpc_local_find_memory(struct grpc_call *c, size_t bytes)
 static bool grpc_local_may_copy(struct grpc_local *l,
                                 const struct h2_chunk *chunk)
 {
-    enum { SMALL_BYTES = 1 << 10, PASS_BYTES = 8 << 20 };
+    enum { SMALL_BYTES = 1 << 10, PASS_BYTES = 8 << 20, PASS_MS = 50 };
     struct grpc_server *s = l->server;
     size_t bytes = h2_chunk_bytes(chunk);
     if (bytes <= SMALL_BYTES || grpc_call_is_unary(l->call)) {
         return true;
     }
-    if (s->copied_bytes < PASS_BYTES &&
+    /* Time is limited too, because some bytes are much slower to convert. */
+    uint64_t now_ms = clock_rough_ms();
+    if (s->copied_bytes == 0) {
+        s->copies_end_ms = now_ms + PASS_MS;
+    }
+    if (s->copied_bytes < PASS_BYTES && now_ms < s->copies_end_ms &&
         grpc_local_find_memory(l->call, bytes)) {
         s->copied_bytes += bytes;
         s->last_copier = l->call->charge.account;

@@ -255,13 +255,16 @@ static void short_lists_over_http_do_not_use_up_the_allowance(void **state)
 
 static void each_tenant_may_copy_at_its_own_rate(void **state)
 {
-    enum { BYTES = 600000 };
+    enum { BYTES = 1500000 };
     Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
     q.key = data_of("e/1");
     send_from(&calls[0], "a", "/etcdserverpb.KV/Range", &q);
     send_from(&calls[1], "b", "/etcdserverpb.KV/Range", &q);
     assert_true(api_may_copy(&calls[0], BYTES));
     assert_false(api_may_copy(&calls[0], BYTES));
+    /* The tenant's reads have used up their own rate. */
+    api_charged_tenant(&calls[1])->http_until_ms = UINT32_MAX;
+    assert_false(api_may_copy(&calls[1], 100 * BYTES));
     assert_true(api_may_copy(&calls[1], BYTES));
     tick(BYTES / 1000);
     assert_true(api_may_copy(&calls[0], BYTES));

@@ -529,6 +529,39 @@ static void tenants_take_turns_copying_the_messages_of_streams(void **state)
     bytes_unref(shared_answer);
 }
 
+static void convert_slowly(void *ctx, struct slice message)
+{
+    usleep(30000);
+    ++*(int *)ctx;
+}
+
+static void ignore_status(void *ctx, enum grpc_code code, const char *text)
+{
+}
+
+static void slow_copies_are_spread_over_passes(void **state)
+{
+    enum { COUNT = 10 };
+    static const struct grpc_client_handler handler = {convert_slowly,
+                                                       ignore_status};
+    struct fixture *f = *state;
+    struct grpc_channel *ch = grpc_channel_new_local(f->loop, f->server);
+    int count = 0;
+    custom = send_shared;
+    shared_answer = bytes_new(2000);
+    memset(shared_answer->data, 0, shared_answer->size);
+    for (int i = 0; i < COUNT; i++) {
+        grpc_client_send_bytes(grpc_client_start(ch, "/t.T/CustomStream", NULL,
+                                                 0, &handler, &count),
+                               slice_str(""));
+    }
+    WAIT_FOR(f, count > 0);
+    assert_true(count < COUNT);
+    WAIT_FOR(f, count == COUNT);
+    grpc_channel_free(ch);
+    bytes_unref(shared_answer);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -548,6 +581,7 @@ int main(void)
         TEST(shared_answers_do_not_wait_for_their_own_memory),
         TEST(a_shared_answer_counts_until_its_last_reader_has_it),
         TEST(copies_do_not_wait_while_no_connection_would_be_closed),
+        TEST(slow_copies_are_spread_over_passes),
         TEST(tenants_take_turns_copying_the_messages_of_streams),
     };
     return RUN_GROUP(tests);
