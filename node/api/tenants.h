@@ -76,7 +76,9 @@ struct api_tenant {
     /* Of its allowance, its open calls have `response_bytes`, and responses
      * over HTTP have a part that is returned by `http_until_ms`. */
     uint64_t response_bytes, http_until_ms;
-    uint64_t copies_until_ms; /* see api_may_copy() */
+    /* The copies that api_may_copy() has granted use up its rate until this
+     * time. */
+    uint64_t copies_until_ms;
     struct table_link link;
     struct list in_all;
 };

@@ -231,7 +231,7 @@ uint64_t flood_with_paused_streams(struct rng *r)
 uint64_t flood_with_json_watches(struct rng *r)
 {
     struct script s;
-    greedy.uses_tls = true; /* The gateway needs it for HTTP/2. */
+    greedy.uses_tls = true; /* The gateway serves HTTP/2 only over TLS. */
     script_draw_json_watches(&s, r);
     flood_put_single_key(VALUE_BYTES_MAX);
     return flood_run(&s, r, HTTP2, PICK(r, 600, 1950, 1950), 1, false);

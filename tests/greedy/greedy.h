@@ -211,7 +211,7 @@ struct script {
     size_t
         opening_bytes; /* the preface or the upgrade at the start of `bytes` */
     bool is_blocked;   /* The socket is narrow. */
-    bool is_paused;    /* see script_draw_paused() */
+    bool is_paused;    /* The client reads only after the flood. */
 };
 /* Repeats one request, until the script has about `bytes_max` at most. */
 void script_draw(struct script *s, struct rng *r, enum protocol protocol,

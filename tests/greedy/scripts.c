@@ -389,7 +389,8 @@ static void scripts_repeat_message(struct plan *p, size_t bytes)
 
 void script_draw_paused(struct script *s, struct rng *r, size_t bytes_max)
 {
-    /* The first message of each stream, and the one that it repeats. */
+    /* Each pair has a stream's first message and the message that it repeats.
+     */
     static const struct target targets[][2] = {
         {{WATCH, "\n\5\n\3" SINGLE_KEY}, {WATCH, "\32\2\10\1"}}, /* progress */
         {{LEASE "LeaseKeepAlive", ""}, {LEASE "LeaseKeepAlive", ""}},

@@ -85,7 +85,7 @@ struct admin_api {
     void (*body)(void *call, struct slice data);
     void (*body_end)(void *call);
     void (*pause)(void *call, bool is_paused);
-    /* A hash of the client whose turns the call shares. */
+    /* Returns a hash of the client whose turns the call shares. */
     uint64_t (*client_of)(void *call);
     void (*cancel)(void *call); /* no callback follows */
     /* Responds to the handshake of a websocket under `prefix`, with

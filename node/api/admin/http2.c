@@ -37,7 +37,8 @@ struct http2_page {
     const char **texts;
     size_t head_bytes;
     bool is_head;
-    struct unread *unread; /* set by admin's loop before it posts a response */
+    /* The admin's loop sets this pointer before it posts a response. */
+    struct unread *unread;
 
     /* On the stream's loop: */
     struct h2_stream *stream; /* NULL: closed */

@@ -52,7 +52,8 @@ struct admin_transport {
     /* The request has been freed. False: the response is missing or cut short,
      * which the client must notice. */
     void (*end)(void *ctx, bool is_complete);
-    void (*hold)(void *ctx, bool is_held); /* as in struct admin_api_handler */
+    /* Stops or resumes reading the body; see struct admin_api_handler. */
+    void (*hold)(void *ctx, bool is_held);
 };
 
 enum admin_access {

@@ -66,7 +66,8 @@ struct gateway {
     struct key_logins *logins;
     struct key_queues *queues;
     struct gateway_turns turns;
-    struct table waiting; /* struct gateway_waiting, by client */
+    struct table
+        waiting; /* This maps each client to its struct gateway_waiting. */
 };
 
 struct gateway_call {
@@ -85,7 +86,7 @@ struct gateway_call {
     bool has_body_ended; /* the body may still await conversion */
     bool is_body_complete;
     struct list in_turns;
-    struct gateway_waiting *waiting; /* NULL: The call does not wait. */
+    struct gateway_waiting *waiting; /* This is NULL unless the call waits. */
     uint64_t client; /* gateway_hash_client(); 0: not computed yet */
     /* A stream has converted `pass_bytes` in the pass that began at `pass_ns`.
      */
@@ -125,13 +126,13 @@ void gateway_stream_message(struct gateway_call *c, struct slice message);
 /* Ends the response, and frees the call. */
 void gateway_stream_status(struct gateway_call *c, enum grpc_code code,
                            const char *text);
-/* An error's body in a stream: an object "error", which has the code also as
- * "grpc_code" and "http_code", the names that older clients read. */
+/* Writes a stream's error as an object "error", which repeats the code as
+ * "grpc_code" and "http_code" for older clients. */
 void gateway_stream_error_json(struct buf *out, enum grpc_code code,
                                const char *text);
 
 /* waiting.c */
-/* False: the request must be rejected instead. */
+/* Returns false if the client already has too many waiting requests. */
 bool gateway_may_wait(struct gateway_call *c);
 void gateway_wait_begin(struct gateway_call *c);
 /* This does nothing if the call is not waiting. */
@@ -139,14 +140,14 @@ void gateway_wait_end(struct gateway_call *c);
 
 /* turns.c */
 void gateway_turns_init(struct gateway_turns *t, struct loop *l);
-/* Whether the call must be rejected, because too many of its client are
- * waiting. */
+/* Returns true if the call must be rejected, because its client already has too
+ * many waiting requests. */
 bool gateway_turns_is_full(struct gateway_call *c);
 /* Whether the body may be converted now. If not, gateway_convert() is called in
  * a later pass, unless the call leaves. */
 bool gateway_turns_take(struct gateway_call *c);
-/* Counts a stream's message, or the part that has arrived. False: its next
- * message must wait. */
+/* Counts a stream's message, or the part that has arrived. Returns false if the
+ * stream's next message must wait. */
 bool gateway_turns_count(struct gateway_call *c, size_t bytes);
 /* Lets a call that does not wait yet go on in a later pass. */
 void gateway_turns_wait(struct gateway_call *c);
@@ -164,7 +165,8 @@ void gateway_drop_body(struct gateway_call *c);
 /* Sends the HTTP status that belongs to `code`, and the headers. */
 void gateway_call_head(struct gateway_call *c, enum grpc_code code,
                        const char *text, bool is_stream, bool has_content);
-/* Responds with an error and ends the call. Only before gateway_call_head(). */
+/* Responds with an error and ends the call. The head must not have been sent.
+ */
 void gateway_call_fail(struct gateway_call *c, enum grpc_code code,
                        const char *text);
 /* Starts the gRPC call, without a message. */

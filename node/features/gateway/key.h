@@ -172,12 +172,18 @@ struct gateway_key {
     void (*on_first)(struct gateway_call *c);
 
     /* key_list.c */
-    struct buf next;   /* the first key that is not listed yet */
-    size_t kept_bytes; /* see key_keep_answer() */
-    uint8_t *end;      /* what key_folder_end() returns; NULL at first */
-    bool has_more;     /* keys follow those of the last response */
-    bool has_folder;   /* `next` is past a folder, whose keys are skipped */
-    uint64_t names;    /* number of listed names */
+    /* The list continues at this key. */
+    struct buf next;
+    /* key_keep_answer() has counted this much memory for the response. */
+    size_t kept_bytes;
+    /* key_folder_end() caches its result here; this is NULL until then. */
+    uint8_t *end;
+    /* More keys follow those of the last response. */
+    bool has_more;
+    /* `next` is past a directory, whose keys are skipped. */
+    bool has_folder;
+    /* This many names have been listed. */
+    uint64_t names;
 
     /* key_watch.c */
     bool is_compacted; /* the changes after request.after are */

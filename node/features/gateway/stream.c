@@ -119,7 +119,8 @@ void gateway_stream_body(struct gateway_call *c, bool is_end)
     c->is_body_complete = true;
     gateway_drop_body(c);
     if (!gateway_stream_end_if_unwatched(c)) {
-        grpc_client_half_close(c->rpc); /* a watch goes on after it */
+        grpc_client_half_close(
+            c->rpc); /* A watch continues after the half-close. */
     }
 }
 
@@ -159,7 +160,7 @@ void gateway_stream_status(struct gateway_call *c, enum grpc_code code,
         gateway_call_fail(c, code, text);
         return;
     }
-    if (!c->has_head) { /* ended with OK and without a message */
+    if (!c->has_head) { /* The call has succeeded without a message. */
         gateway_call_head(c, GRPC_OK, "", true, false);
     } else if (code != GRPC_OK) {
         c->answer.size = 0;

@@ -27,7 +27,8 @@ static const char *gateway_turns_find(const struct gateway_call *c,
     return found;
 }
 
-/* As in the API, `token` takes precedence. A login for Basic sets it. */
+/* As in the API, the `token` entry takes precedence. Basic authentication sets
+ * that entry after the login. */
 static const char *gateway_turns_token(const struct gateway_call *c)
 {
     const char *token = gateway_turns_find(c, "token");

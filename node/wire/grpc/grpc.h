@@ -101,7 +101,8 @@ struct grpc_charge {
         response_bytes; /* besides `bytes`; set only while memory is short */
     /* This is the size of the call and its metadata on an I/O thread, or 0. */
     uint32_t relay_bytes;
-    uint64_t local_bytes; /* These were sent to a client in this process. */
+    /* This many bytes were sent to a client in this process. */
+    uint64_t local_bytes;
 };
 
 struct grpc_server_config {
@@ -122,8 +123,9 @@ struct grpc_server_config {
     /* The memory of a charged call is freed, which may be long after its end if
      * the client does not read the response. */
     void (*on_released)(void *ctx, const struct grpc_charge *charge);
-    /* Whether a charged call's client in this process may copy a message
-     * although memory is short. NULL: never. */
+    /* Returns whether a charged call's client in this process may copy a
+     * message although memory is short. If this function is NULL, the copy
+     * waits. */
     bool (*may_copy)(struct grpc_call *call, size_t bytes);
     /* Called for each call before its method (leader and learner checks).
      * false: it has responded with grpc_finish(). May be NULL. */

@@ -194,7 +194,7 @@ struct grpc_server {
     uint64_t copies_end_ms;  /* No copy of this pass begins later. */
     const void *last_copier; /* the tenant that copied a message last */
     struct timer *local_timer;
-    size_t head_bytes;   /* the sum over all calls */
+    size_t head_bytes;   /* This is the sum over all calls. */
     int64_t local_bytes; /* the part of unread.used that local calls hold */
     struct grpc_call *free_calls;
     uint32_t free_call_count;
@@ -206,8 +206,9 @@ struct grpc_server {
     bool checks_stale;     /* `eviction_timer` runs, to find stale requests */
     struct list partials;  /* those that can be evicted, oldest first */
     struct timer *eviction_timer;
-    struct table buffered; /* struct grpc_buffered, by client */
-    size_t buffered_bytes; /* the sum over all calls */
+    /* This maps each client to its struct grpc_buffered. */
+    struct table buffered;
+    size_t buffered_bytes; /* This is the sum over all calls. */
     /* The work of gzip in the pass that began at this time. */
     size_t gzip_bytes;
     size_t swollen_bytes; /* see grpc_receive_inflate() */

@@ -159,10 +159,11 @@ void loop_count_request(struct loop *l, size_t bytes);
 /* Stops or resumes reading from all connections with `has_requests`. */
 void loop_hold_requests(struct loop *l, bool holds);
 bool loop_holds_requests(const struct loop *l);
-/* False if this pass has read enough, or if others wait in line. */
+/* Returns false if this pass has read enough, or if any request waits in line.
+ */
 bool loop_has_room(const struct loop *l);
-/* A source of requests that waits for its client's turn. It can leave the line
- * early with list_remove(). */
+/* A source of requests waits for its client's turn with this struct, and can
+ * leave the line early with list_remove(). */
 struct loop_turn {
     struct list link;
     void (*take)(struct loop_turn *t);

@@ -58,7 +58,7 @@ static void ignore(void *ctx)
 
 static int piece_count;
 
-static bool is_too_large(void *ctx, const char *path, uint64_t size)
+static bool no_body_is_too_large(void *ctx, const char *path, uint64_t size)
 {
     return false;
 }
@@ -86,7 +86,7 @@ static void start_with(struct fixture *f, uint64_t memory_bytes)
     static const struct admin_api api = {.prefix = "/v3/",
                                          .raw_prefix = "/kv/",
                                          .may_last = may_last,
-                                         .is_too_large = is_too_large,
+                                         .is_too_large = no_body_is_too_large,
                                          .start = start_call,
                                          .body = count_piece,
                                          .client_of = client_of,
