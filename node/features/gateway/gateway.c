@@ -458,7 +458,9 @@ static void *gateway_api_start(void *g, const struct admin_head *head,
 
 static void gateway_api_body(void *call, struct slice data)
 {
-    gateway_body(call, data);
+    struct gateway_call *c = call;
+    grpc_server_make_room(c->gateway->config.server, &c->partial);
+    gateway_body(c, data);
 }
 
 static void gateway_api_body_end(void *call)

@@ -222,6 +222,7 @@ static void websocket_on_data(void *ctx, struct slice data)
 {
     struct websocket *ws = ctx;
     enum frame_kind kind = FRAME_MESSAGE;
+    grpc_server_make_room(ws->gateway->config.server, &ws->partial);
     while (kind != FRAME_NONE && !ws->is_closing) {
         struct slice payload;
         int err = frame_decode(&ws->decoder, &data, &kind, &payload);

@@ -182,11 +182,16 @@ struct grpc_partial {
     void (*evict)(struct grpc_partial *p);
 };
 /* Sets the bytes of the request. False: the limit is exceeded, and the request
- * must be rejected unless it is complete. `evict` may be called later from a
- * timer, and must then reject the request and free its bytes; NULL: never. */
+ * must be rejected unless it is complete. `evict` may be called later, and
+ * must then reject the request and free its bytes; NULL: never. */
 bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
                                size_t bytes,
                                void (*evict)(struct grpc_partial *p));
+/* Evicts the oldest requests, except `kept`, while the reserve is low. One pass
+ * can read enough to use up the reserve, so a transport calls this whenever a
+ * request grows. No other request may be in the middle of a callback. */
+void grpc_server_make_room(struct grpc_server *s,
+                           const struct grpc_partial *kept);
 /* Requests up to this size may use a reserve. */
 enum { GRPC_PARTIAL_SMALL_BYTES = 64 << 10 };
 #define GRPC_PARTIAL_TEXT "grpc: too many bytes of incomplete messages"

@@ -15,9 +15,8 @@ enum {
     GRANTED_DIVISOR = 8,
 };
 
-/* The reserve is 4/16 of the limit. Half of it starts the eviction, which runs
- * later, so the last quarter is for the tiny requests that arrive until then.
- */
+/* The reserve is 4/16 of the limit. Half of it starts the eviction. The last
+ * quarter is for tiny requests, in case an eviction cannot free enough. */
 static size_t grpc_partial_limit(const struct grpc_server *s, size_t sixteenths)
 {
     return s->partial_bytes_max + s->partial_bytes_max / 16 * sixteenths;
@@ -113,6 +112,19 @@ static void grpc_partial_reject(struct grpc_server *s, struct grpc_partial *p)
     evict(p);
 }
 
+void grpc_server_make_room(struct grpc_server *s,
+                           const struct grpc_partial *kept)
+{
+    while (grpc_partial_is_crowded(s)) {
+        struct list *oldest = s->partials.next;
+        oldest = oldest == &kept->link ? oldest->next : oldest;
+        if (oldest == &s->partials) {
+            break;
+        }
+        grpc_partial_reject(s, container_of(oldest, struct grpc_partial, link));
+    }
+}
+
 void grpc_partial_evict(void *server)
 {
     struct grpc_server *s = server;
@@ -168,13 +180,7 @@ bool grpc_call_count_partial(struct grpc_call *c)
 
 void grpc_call_await_message(struct grpc_call *c)
 {
-    struct grpc_server *s = c->server;
-    /* One pass can read enough heads to use up the reserve. No other request
-     * is in the middle of a callback here, so the oldest can go immediately. */
-    while (grpc_partial_is_crowded(s) && !list_empty(&s->partials)) {
-        grpc_partial_reject(
-            s, container_of(s->partials.next, struct grpc_partial, link));
-    }
+    grpc_server_make_room(c->server, &c->partial);
     c->is_awaited = true;
     if (!grpc_call_count_partial(c)) {
         grpc_receive_refuse(c);

@@ -178,6 +178,10 @@ void grpc_receive_data(struct h2_stream *st, struct slice data)
         }
         grpc_receive_next(c, &data);
     }
+    /* A local call runs on behalf of a gateway request, which must stay. */
+    if (grpc_reader_is_cut(&c->reader) && c->local == NULL) {
+        grpc_server_make_room(c->server, &c->partial);
+    }
     grpc_receive_check_room(c);
 }
 

@@ -2,6 +2,7 @@
 #include "harness.h"
 
 #include "gateway/key.h"
+#include "grpc/internal.h"
 #include "proto/proto.h"
 
 #include "gateway/internal.h"
@@ -380,6 +381,38 @@ static void a_waiting_list_keeps_only_what_is_counted(void **state)
     fixture->gateway->config.unread = NULL;
 }
 
+/* No timer runs in this test, as if all bodies arrived in one pass. */
+static void growing_bodies_leave_room_for_a_small_one(void **state)
+{
+    enum { COUNT = 200, PIECE_BYTES = 1000 };
+    const struct admin_api *api = gateway_api(fixture->gateway);
+    struct answer *flood = mem_alloc(COUNT * sizeof *flood), a;
+    char *piece = mem_printf("%*s", PIECE_BYTES, "");
+    fixture->server->partial_bytes_max = COUNT * PIECE_BYTES;
+    for (int i = 0; i < COUNT; i++) {
+        begin(&flood[i], "POST", "/v3/kv/range", no_headers);
+        api->body(flood[i].call, slice_str(piece));
+    }
+    for (int i = 0; i < COUNT; i++) {
+        api->body(flood[i].call, slice_str(piece));
+    }
+    begin(&a, "POST", "/v3/kv/range", no_headers);
+    api->body(a.call, slice_str("{\"key\":\"Zm9v\"}"));
+    api->body(a.call, slice_str(piece));
+    api->body(a.call, slice_str(piece));
+    api->body_end(a.call);
+    while (a.ends == 0) {
+        turn();
+    }
+    assert_int_equal(a.status, 200);
+    for (int i = 0; i < COUNT; i++) {
+        gateway_cancel(flood[i].call);
+    }
+    done(&a);
+    free(piece);
+    free(flood);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -393,6 +426,7 @@ int main(void)
         T(deadline),
         T(cancel_unary),
         T(large_bodies_are_converted_in_turns),
+        T(growing_bodies_leave_room_for_a_small_one),
         T(few_bodies_of_a_client_may_wait),
         T(few_increments_of_a_client_may_wait),
         T(a_request_belongs_to_the_user_of_its_basic_login),

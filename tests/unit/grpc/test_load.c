@@ -540,6 +540,40 @@ static void tiny_requests_have_room_until_the_eviction_runs(void **state)
     }
 }
 
+static void note_stream(struct grpc_call *c, struct slice m)
+{
+    fixture->held = c;
+}
+
+/* No timer runs between the flood and the message, as in a single pass. */
+static void an_incomplete_message_evicts_older_ones_immediately(void **state)
+{
+    enum { SIZE = 10000, MOST = 200 };
+    static const uint8_t beginning[] = {0, 0, 0, SIZE >> 8, SIZE & 255, 1};
+    struct fixture *f = *state;
+    struct grpc_server *s = f->server;
+    struct grpc_partial flood[MOST] = {0};
+    struct exchange x;
+    custom = note_stream;
+    begin(f, &x, "/t.T/CustomStream");
+    message(&x, 0, "", 0);
+    WAIT_FOR(f, f->held);
+    struct grpc_call *c = f->held;
+    s->partial_bytes_max = 100 * SIZE;
+    for (int i = 0; i < MOST; i++) {
+        grpc_server_count_partial(s, &flood[i], SIZE, evict_nothing);
+    }
+    grpc_receive_data(&c->stream, slice_of(beginning, sizeof beginning));
+    assert_false(c->is_finished);
+    assert_int_equal(flood[0].bytes, 0);
+    assert_int_equal(flood[MOST - 1].bytes, SIZE);
+    for (int i = 0; i < MOST; i++) {
+        grpc_server_count_partial(s, &flood[i], 0, NULL);
+    }
+    h2_stream_reset(&x.h2, NGHTTP2_CANCEL);
+    run(f);
+}
+
 static void calls_without_a_message_count_as_unfinished(void **state)
 {
     enum { N = 3 * GRPC_FEW_CALLS };
@@ -760,6 +794,7 @@ int main(void)
         TEST(an_incomplete_message_must_fit_when_its_stream_pauses),
         TEST(idle_streams_are_bounded),
         TEST(small_messages_have_a_reserve),
+        TEST(an_incomplete_message_evicts_older_ones_immediately),
         TEST(calls_without_a_message_count_as_unfinished),
         TEST(old_unfinished_messages_give_up_the_reserve),
         TEST(a_call_keeps_only_the_inflated_message),
