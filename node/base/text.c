@@ -47,40 +47,53 @@ bool text_is_utf8(struct slice s)
     return true;
 }
 
+/* Writes an ASCII character as JSON requires it, and returns the end. */
+static uint8_t *text_json_escape(uint8_t *to, uint8_t c)
+{
+    static const uint8_t letters[0x80] = {
+        ['"'] = '"', ['\\'] = '\\', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't'};
+    if (letters[c]) {
+        *to++ = '\\';
+        *to++ = letters[c];
+    } else if (c < 0x20) {
+        memcpy(to, "\\u00", 4);
+        to[4] = (uint8_t)('0' + (c >> 4));
+        to[5] = (uint8_t) "0123456789abcdef"[c & 15];
+        to += 6;
+    } else {
+        *to++ = c;
+    }
+    return to;
+}
+
+/* The text is collected in blocks, because an append for each escape sequence
+ * would make some values much slower to convert than others. */
 bool text_json_string(struct buf *b, struct slice s)
 {
+    enum { BLOCK_BYTES = 512, ESCAPE_BYTES = 6 };
     bool is_text = true;
     buf_append_byte(b, '"');
-    for (size_t i = 0; i < s.size;) {
-        size_t plain = text_json_plain(slice_from(s, i));
-        buf_append(b, s.data + i, plain);
-        i += plain;
-        if (i == s.size) {
-            break;
+    while (s.size) {
+        size_t plain = text_json_plain(s);
+        buf_append(b, s.data, plain);
+        s = slice_from(s, plain);
+        uint8_t block[BLOCK_BYTES + ESCAPE_BYTES], *to = block;
+        while (s.size && to < block + BLOCK_BYTES) {
+            size_t n = 1;
+            if (s.data[0] < 0x80) {
+                to = text_json_escape(to, s.data[0]);
+            } else if ((n = text_utf8_size(s)) != 0) {
+                memcpy(to, s.data, n);
+                to += n;
+            } else {
+                memcpy(to, "\\ufffd", ESCAPE_BYTES);
+                to += ESCAPE_BYTES;
+                is_text = false;
+                n = 1;
+            }
+            s = slice_from(s, n);
         }
-        uint8_t c = s.data[i];
-        size_t n = text_utf8_size(slice_from(s, i));
-        if (n == 0) {
-            buf_append_str(b, "\\ufffd");
-            is_text = false;
-            n = 1;
-        } else if (c == '"' || c == '\\') {
-            buf_append(b, (const uint8_t[]){'\\', c}, 2);
-        } else if (c == '\n') {
-            buf_append_str(b, "\\n");
-        } else if (c == '\r') {
-            buf_append_str(b, "\\r");
-        } else if (c == '\t') {
-            buf_append_str(b, "\\t");
-        } else if (c < 0x20) {
-            char escape[] = "\\u0000";
-            escape[4] = (char)('0' + (c >> 4));
-            escape[5] = "0123456789abcdef"[c & 15];
-            buf_append(b, escape, sizeof escape - 1);
-        } else {
-            buf_append(b, s.data + i, n);
-        }
-        i += n;
+        buf_append(b, block, (size_t)(to - block));
     }
     buf_append_byte(b, '"');
     return is_text;

@@ -1,5 +1,6 @@
 #include "../test.h"
 #include "base/err.h"
+#include "base/rng.h"
 #include "base/text.h"
 
 static void check_text(struct buf *b, const char *want)
@@ -83,6 +84,33 @@ static void json_strings_are_escaped_and_utf8(void **state)
     buf_release(&b);
 }
 
+static void a_long_json_string_is_the_same_as_its_pieces(void **state)
+{
+    static const char *const pieces[][2] = {
+        {"a", "a"},          {"\x1f", "\\u001f"},
+        {"\r", "\\r"},       {"\"", "\\\""},
+        {"\x7f", "\x7f"},    {"\u20ac", "\u20ac"},
+        {"\xff", "\\ufffd"}, {"\U0001f600", "\U0001f600"}};
+    struct rng r = {1};
+    for (int round = 0; round < 200; round++) {
+        struct buf in = BUF_INIT(SIZE_MAX), want = in, got = in;
+        bool is_text = true;
+        buf_append_byte(&want, '"');
+        for (uint64_t left = rng_below(&r, 1000); left; left--) {
+            uint64_t i = rng_below(&r, 1 + round % 8);
+            buf_append_str(&in, pieces[i][0]);
+            buf_append_str(&want, pieces[i][1]);
+            is_text &= strcmp(pieces[i][0], "\xff") != 0;
+        }
+        buf_append_byte(&want, '"');
+        assert_int_equal(text_json_string(&got, buf_slice(&in)), is_text);
+        assert_string_equal(buf_text(&got), buf_text(&want));
+        buf_release(&in);
+        buf_release(&want);
+        buf_release(&got);
+    }
+}
+
 static void utf8_has_one_spelling_for_each_character(void **state)
 {
     static const struct {
@@ -150,6 +178,7 @@ int main(void)
         cmocka_unit_test(bad_durations_are_refused),
         cmocka_unit_test(numbers_at_their_limits),
         cmocka_unit_test(json_strings_are_escaped_and_utf8),
+        cmocka_unit_test(a_long_json_string_is_the_same_as_its_pieces),
         cmocka_unit_test(utf8_has_one_spelling_for_each_character),
         cmocka_unit_test(base64_both_ways),
         cmocka_unit_test(ends_of_texts),
