@@ -523,7 +523,7 @@ void gateway_free(struct gateway *g)
     if (g) {
         timer_free(g->turns.timer);
         rota_release(&g->turns.queues);
-        table_release(&g->waiting);
+        tally_release(&g->waiting);
         gateway_queues_free(g->queues);
         buf_release(&g->wire);
         gateway_logins_free(g->logins);

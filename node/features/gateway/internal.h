@@ -3,6 +3,7 @@
 #define GATEWAY_INTERNAL_H
 
 #include "base/rota.h"
+#include "base/tally.h"
 #include "gateway.h"
 #include "pbjson/pbjson.h"
 
@@ -66,8 +67,7 @@ struct gateway {
     struct key_logins *logins;
     struct key_queues *queues;
     struct gateway_turns turns;
-    struct table
-        waiting; /* This maps each client to its struct gateway_waiting. */
+    struct tally waiting;
 };
 
 struct gateway_call {
@@ -86,8 +86,8 @@ struct gateway_call {
     bool has_body_ended; /* the body may still await conversion */
     bool is_body_complete;
     struct list in_turns;
-    struct gateway_waiting *waiting; /* This is NULL unless the call waits. */
-    uint64_t client; /* gateway_hash_client(); 0: not computed yet */
+    struct tally_part waiting; /* The amount is 1 while the call waits. */
+    uint64_t client;           /* gateway_hash_client(); 0: not computed yet */
     /* A stream has converted `pass_bytes` in the pass that began at `pass_ns`.
      */
     uint64_t pass_ns, pass_bytes;

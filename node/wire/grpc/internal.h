@@ -5,6 +5,7 @@
 #include <pthread.h>
 
 #include "base/table.h"
+#include "base/tally.h"
 #include "grpc/grpc.h"
 #include "grpc/reader.h"
 #include "grpc/wheel.h"
@@ -111,9 +112,7 @@ struct grpc_call {
     struct buf held;     /* bidi stream: bytes received while paused */
     size_t held_at;      /* bytes at the front of `held` that are delivered */
     struct loop_turn turn;
-    /* The client's total includes `buffered_bytes`; it is NULL if that is 0. */
-    struct grpc_buffered *buffered;
-    size_t buffered_bytes;
+    struct tally_part buffered; /* This is in bytes; see buffered.c. */
     /* Other calls: the message received while held. */
     struct slice held_message;
     bool is_awaited; /* see grpc_call_await_message() */
@@ -206,8 +205,7 @@ struct grpc_server {
     bool checks_stale;     /* `eviction_timer` runs, to find stale requests */
     struct list partials;  /* those that can be evicted, oldest first */
     struct timer *eviction_timer;
-    /* This maps each client to its struct grpc_buffered. */
-    struct table buffered;
+    struct tally buffered;
     size_t buffered_bytes; /* This is the sum over all calls. */
     /* The work of gzip in the pass that began at this time. */
     size_t gzip_bytes;

@@ -163,7 +163,7 @@ bool grpc_call_count_partial(struct grpc_call *c)
     size_t body = c->reader.body.size ? c->reader.body.capacity : 0;
     size_t buffers = c->is_delivered ? 0 : body + c->copy.capacity;
     bool fits =
-        !(c->is_paused || c->buffered) ||
+        !(c->is_paused || c->buffered.amount) ||
         grpc_buffered_count(c, c->is_paused ? buffers + c->held.capacity : 0);
     size_t bytes = (c->is_paused ? 0 : buffers) + c->head_bytes;
     bool is_awaited = c->is_awaited && !c->has_message && !c->is_finished;

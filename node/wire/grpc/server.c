@@ -371,7 +371,7 @@ void grpc_server_release_if_unused(struct grpc_server *s)
     }
     struct grpc_front *f = s->front;
     pthread_mutex_destroy(&s->peers_mutex);
-    table_release(&s->buffered);
+    tally_release(&s->buffered);
     free(s->slots);
     free(s->method_stats);
     free(s);

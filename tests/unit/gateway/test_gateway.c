@@ -322,7 +322,7 @@ static void few_increments_of_a_client_may_wait(void **state)
         }
         buf_release(&answers[i].body);
     }
-    assert_int_equal(fixture->gateway->waiting.count, 0);
+    assert_int_equal(fixture->gateway->waiting.by_client.count, 0);
 }
 
 static void a_request_belongs_to_the_user_of_its_basic_login(void **state)
