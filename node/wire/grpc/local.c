@@ -214,14 +214,22 @@ static bool grpc_local_find_memory(struct grpc_call *c, size_t bytes)
 
 /* A message of a stream is counted once, even if many streams share it, but
  * each client here converts it to a copy of up to six times the size. False:
- * this one has to wait for time or memory. */
+ * this one has to wait for time or memory. `is_first`: the call has had no
+ * message in this pass. Such a message never waits if it is small, so that
+ * lease renewals and occasional events are not delayed. */
 static bool grpc_local_may_copy(struct grpc_local *l,
-                                const struct h2_chunk *chunk)
+                                const struct h2_chunk *chunk, bool is_first)
 {
-    enum { SMALL_BYTES = 1 << 10, PASS_BYTES = 8 << 20, PASS_MS = 50 };
+    enum {
+        SMALL_BYTES = 1 << 10,
+        MESSAGE_BYTES = 1 << 10, /* A message counts as its size plus this. */
+        PASS_BYTES = 8 << 20,
+        PASS_MS = 50,
+    };
     struct grpc_server *s = l->server;
     size_t bytes = h2_chunk_bytes(chunk);
-    if (bytes <= SMALL_BYTES || grpc_call_is_unary(l->call)) {
+    bool is_small = bytes <= SMALL_BYTES;
+    if ((is_small && is_first) || grpc_call_is_unary(l->call)) {
         return true;
     }
     /* Time is limited too, because some bytes are much slower to convert. */
@@ -230,8 +238,8 @@ static bool grpc_local_may_copy(struct grpc_local *l,
         s->copies_end_ms = now_ms + PASS_MS;
     }
     if (s->copied_bytes < PASS_BYTES && now_ms < s->copies_end_ms &&
-        grpc_local_find_memory(l->call, bytes)) {
-        s->copied_bytes += bytes;
+        (is_small || grpc_local_find_memory(l->call, bytes))) {
+        s->copied_bytes += bytes + MESSAGE_BYTES;
         s->last_copier = l->call->charge.account;
         return true;
     }
@@ -245,8 +253,9 @@ static void grpc_local_pass_responses(struct grpc_local *l)
     struct grpc_call *c = l->call;
     struct grpc_client_call *client = l->client;
     bool was_above = l->queued > l->low;
+    uint64_t before = l->delivered;
     while (l->first && grpc_local_is_reading(l) &&
-           grpc_local_may_copy(l, l->first)) {
+           grpc_local_may_copy(l, l->first, l->delivered == before)) {
         struct h2_chunk *chunk = l->first;
         l->first = chunk->next;
         l->last = l->first ? l->last : &l->first;

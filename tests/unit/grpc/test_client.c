@@ -562,6 +562,42 @@ static void slow_copies_are_spread_over_passes(void **state)
     bytes_unref(shared_answer);
 }
 
+enum { SMALL_COUNT = 50000 };
+
+static void send_many_small(struct grpc_call *c, struct slice m)
+{
+    for (int i = 0; i < (m.size ? SMALL_COUNT : 1); i++) {
+        grpc_send_bytes(c, slice_of("1", 1), NULL);
+    }
+    grpc_finish(c, GRPC_OK, NULL);
+}
+
+static void count_message(void *ctx, struct slice message)
+{
+    ++*(int *)ctx;
+}
+
+/* The single message stands for a lease renewal, which must not wait. */
+static void many_small_messages_are_spread_over_passes(void **state)
+{
+    static const struct grpc_client_handler handler = {count_message,
+                                                       ignore_status};
+    struct fixture *f = *state;
+    struct grpc_channel *ch = grpc_channel_new_local(f->loop, f->server);
+    int many = 0, single = 0;
+    custom = send_many_small;
+    grpc_client_send_bytes(
+        grpc_client_start(ch, "/t.T/CustomStream", NULL, 0, &handler, &many),
+        slice_str("many"));
+    grpc_client_send_bytes(
+        grpc_client_start(ch, "/t.T/CustomStream", NULL, 0, &handler, &single),
+        slice_str(""));
+    WAIT_FOR(f, single == 1);
+    assert_in_range(many, 1, SMALL_COUNT - 1);
+    WAIT_FOR(f, many == SMALL_COUNT);
+    grpc_channel_free(ch);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -582,6 +618,7 @@ int main(void)
         TEST(a_shared_answer_counts_until_its_last_reader_has_it),
         TEST(copies_do_not_wait_while_no_connection_would_be_closed),
         TEST(slow_copies_are_spread_over_passes),
+        TEST(many_small_messages_are_spread_over_passes),
         TEST(tenants_take_turns_copying_the_messages_of_streams),
     };
     return RUN_GROUP(tests);
