@@ -109,7 +109,7 @@ struct ttl_call {
     struct lease_info info; /* as the leader has it */
 };
 
-/* The memory and the work for listing a lease or a key, besides the key. */
+/* A listed lease or key takes this much memory, besides the key itself. */
 enum { ROW_BYTES = 64 };
 
 static const struct lease_info lease_missing = {.remaining_s = -1};
@@ -122,6 +122,7 @@ static int lease_encode_keys(struct api *a, int64_t id, struct buf *body)
     if (err) {
         return err;
     }
+    api_room_spend(a, count * MVCC_ROW_WORK);
     for (size_t i = 0; i < count && err == 0; i++) {
         err =
             proto_add_message(body, LEASE_TIME_TO_LIVE_RESPONSE_KEYS, keys[i]);
@@ -283,6 +284,7 @@ static void lease_serve_list(struct api_call *c)
     api_body_begin(body);
     int64_t *ids;
     size_t count = lease_list(a->config.lessor, &ids);
+    api_room_spend(a, count * MVCC_ROW_WORK);
     struct auth_caller who;
     int err = count ? api_get_caller(a, call, &who) : 0;
     for (size_t i = 0; i < count && err == 0; i++) {

@@ -111,6 +111,17 @@ void text_json_field(struct buf *b, const char *name, struct slice bytes)
     }
 }
 
+int text_decimal(struct buf *b, uint64_t value)
+{
+    char digits[20];
+    size_t at = sizeof digits;
+    do {
+        digits[--at] = (char)('0' + value % 10);
+        value /= 10;
+    } while (value);
+    return buf_append(b, digits + at, sizeof digits - at);
+}
+
 /* Appends value / unit with up to `digits` decimals, without trailing zeros. */
 static void put_fraction(struct buf *b, uint64_t value, uint64_t unit,
                          int digits, const char *suffix)

@@ -55,17 +55,6 @@ void audit_time(char to[AUDIT_TIME_SIZE])
     snprintf(to + size, AUDIT_TIME_SIZE - size, ".%06ldZ", now.tv_nsec / 1000);
 }
 
-static void audit_line_put_number(struct buf *out, uint64_t value)
-{
-    char digits[20];
-    size_t at = sizeof digits;
-    do {
-        digits[--at] = (char)('0' + value % 10);
-        value /= 10;
-    } while (value);
-    audit_line_put(out, digits + at, sizeof digits - at);
-}
-
 /* ---- keys ---- */
 
 struct keys {
@@ -141,7 +130,7 @@ static void put_keys(const struct audit_event *e, size_t start,
     }
     if (k.left_out) {
         PUT(out, ",\"more_keys\":");
-        audit_line_put_number(out, k.left_out);
+        text_decimal(out, k.left_out);
     }
 }
 
@@ -208,7 +197,7 @@ void audit_put_line(const struct audit_event *e, const char *time,
     put_request(e, start + bytes_max / 4 * 3, out);
     if (e->revision) {
         PUT(out, ",\"revision\":");
-        audit_line_put_number(out, (uint64_t)e->revision);
+        text_decimal(out, (uint64_t)e->revision);
     }
     if (e->result == NULL) {
         PUT(out, ",\"result\":\"OK\"}\n");

@@ -30,6 +30,15 @@ static int pbjson_encode_put_base64(struct buf *out, struct slice s)
     return out->size - before == need ? 0 : ERR_TOO_LARGE;
 }
 
+static int pbjson_encode_put_quoted(struct buf *out, uint64_t value,
+                                    bool is_signed)
+{
+    bool is_negative = is_signed && (int64_t)value < 0;
+    int err = buf_append_str(out, is_negative ? "\"-" : "\"");
+    err = err ? err : text_decimal(out, is_negative ? -value : value);
+    return err ? err : buf_append_byte(out, '"');
+}
+
 static int pbjson_encode_put_value(const ProtobufCFieldDescriptor *f,
                                    const struct proto_field *v, struct buf *out,
                                    uint32_t depth)
@@ -42,9 +51,9 @@ static int pbjson_encode_put_value(const ProtobufCFieldDescriptor *f,
     case PROTOBUF_C_TYPE_UINT32:
         return buf_printf(out, "%" PRIu32, (uint32_t)v->value);
     case PROTOBUF_C_TYPE_INT64:
-        return buf_printf(out, "\"%" PRId64 "\"", (int64_t)v->value);
+        return pbjson_encode_put_quoted(out, v->value, true);
     case PROTOBUF_C_TYPE_UINT64:
-        return buf_printf(out, "\"%" PRIu64 "\"", v->value);
+        return pbjson_encode_put_quoted(out, v->value, false);
     case PROTOBUF_C_TYPE_ENUM: {
         const ProtobufCEnumValue *e =
             protobuf_c_enum_descriptor_get_value(f->descriptor, (int)v->value);
@@ -96,8 +105,12 @@ static int pbjson_encode_put_name(struct position *at,
     if (f->id < at->last) {
         return ERR_INVALID;
     }
-    int err = buf_printf(out, "%s%s\"%s\":%s", at->is_listed ? "]" : "",
-                         at->is_first ? "" : ",", f->name, is_list ? "[" : "");
+    /* A response may have millions of fields, too many for buf_printf(). */
+    int err = buf_append_str(out, at->is_first    ? "\""
+                                  : at->is_listed ? "],\""
+                                                  : ",\"");
+    err = err ? err : buf_append_str(out, f->name);
+    err = err ? err : buf_append_str(out, is_list ? "\":[" : "\":");
     *at = (struct position){.last = f->id, .is_listed = is_list};
     return err;
 }

@@ -56,6 +56,17 @@ static void end_calls(void)
     }
 }
 
+static void check_work_of_list(const char *path, const void *request)
+{
+    uint64_t before = api_room_work(fake.api);
+    send_from(&calls[0], "a", path, request);
+    confirm_reads(0);
+    assert_true(calls[0].finished && calls[0].code == GRPC_OK);
+    assert_true(api_room_work_since(fake.api, before) >=
+                LEASED_KEYS * MVCC_ROW_WORK);
+    call_end(&calls[0]);
+}
+
 /* Each response has about 1 MB. The second tenant asks last. */
 static void check_large_responses(const char *path, const void *request)
 {
@@ -96,6 +107,7 @@ static void the_keys_of_a_lease_wait_for_memory_in_turns(void **state)
         lease_attach(fake.lessor, 1, slice_of(&i, sizeof i));
     }
     check_large_responses("/etcdserverpb.Lease/LeaseTimeToLive", &q);
+    check_work_of_list("/etcdserverpb.Lease/LeaseTimeToLive", &q);
 }
 
 static void lists_of_leases_wait_for_memory_in_turns(void **state)
@@ -105,6 +117,7 @@ static void lists_of_leases_wait_for_memory_in_turns(void **state)
         assert_int_equal(lease_grant(fake.lessor, i, 60, 0, &(int64_t){0}), 0);
     }
     check_large_responses("/etcdserverpb.Lease/LeaseLeases", &q);
+    check_work_of_list("/etcdserverpb.Lease/LeaseLeases", &q);
 }
 
 static void open_calls_are_limited_for_each_tenant(void **state)

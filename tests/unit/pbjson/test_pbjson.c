@@ -410,6 +410,9 @@ static void out(void **state)
     h.hash = UINT32_MAX;
     h.compact_revision = -1;
     shows(&h.base, "{\"hash\":4294967295,\"compact_revision\":\"-1\"}");
+    h.compact_revision = INT64_MIN;
+    shows(&h.base, "{\"hash\":4294967295,\"compact_revision\":"
+                   "\"-9223372036854775808\"}");
 }
 
 static void bad_wire(void **state)
