@@ -51,20 +51,28 @@ void key_keep_answer(struct gateway_call *c)
     key_count_answer(c->key, c->answer.capacity);
 }
 
+struct grpc_client_call *
+key_start_rpc(struct gateway_call *c, const char *path,
+              const struct grpc_client_handler *handler)
+{
+    struct buf *wire = &c->gateway->wire;
+    struct grpc_client_call *rpc = grpc_client_start(
+        c->channel, path, c->metadata.list, c->deadline_ms, handler, c);
+    grpc_client_send_bytes(rpc, buf_slice(wire));
+    buf_reset(wire, GATEWAY_KEPT_BYTES);
+    return rpc;
+}
+
 void key_call(struct gateway_call *c, const struct key_step *step)
 {
     static const struct grpc_client_handler handler = {key_on_message,
                                                        key_on_status};
-    struct gateway *g = c->gateway;
     key_keep_answer(c);
     c->key->step = step;
-    c->rpc = grpc_client_start(c->channel, step->rpc, c->metadata.list,
-                               c->deadline_ms, &handler, c);
-    grpc_client_send_bytes(c->rpc, buf_slice(&g->wire));
+    c->rpc = key_start_rpc(c, step->rpc, &handler);
     if (!step->stays_open) {
         grpc_client_half_close(c->rpc);
     }
-    buf_reset(&g->wire, GATEWAY_KEPT_BYTES);
 }
 
 void key_interrupt(struct gateway_call *c)
@@ -73,11 +81,11 @@ void key_interrupt(struct gateway_call *c)
     if (c->rpc) {
         grpc_client_cancel(c->rpc);
     }
-    if (k->renewal) {
-        grpc_client_cancel(k->renewal);
+    if (k->lock) {
+        grpc_client_cancel(k->lock);
     }
     timer_free(k->timer);
-    c->rpc = k->renewal = NULL;
+    c->rpc = k->lock = NULL;
     k->timer = NULL;
 }
 

@@ -18,8 +18,8 @@
 #define KEY_MISSING "no such key"
 
 enum {
-    /* Logins of one request. Another one is needed if users or roles change
-     * between a login and the use of its token. */
+    /* Logins of one request in a row. Another one is needed if users or roles
+     * change between a login and the use of its token. */
     KEY_LOGINS_MAX = 4,
 };
 
@@ -146,14 +146,15 @@ struct gateway_key {
     const struct key_step *step;
 
     const char *token; /* obtained for request.basic; NULL: none */
-    int logins;        /* tokens that were tried */
+    int stale_tokens;  /* The server has rejected this many in a row. */
     int64_t lease;     /* lease granted for this request; 0: none */
     /* Continues after key_look_up(). */
     void (*on_looked_up)(struct gateway_call *c);
     /* Renews the lease of a lock that waits, or sends the heartbeat of an event
      * stream; NULL: neither. */
     struct timer *timer;
-    struct grpc_client_call *renewal; /* started by `timer`; NULL: none */
+    /* This Lock call waits while renewals and logins use gateway_call.rpc. */
+    struct grpc_client_call *lock;
 
     /* Read from responses of the server: */
     int64_t revision;       /* mod_revision; 0: the key does not exist */
@@ -190,6 +191,10 @@ struct gateway_key {
 };
 
 /* key.c */
+/* Starts a call, and sends the message in gateway->wire. */
+struct grpc_client_call *
+key_start_rpc(struct gateway_call *c, const char *path,
+              const struct grpc_client_handler *handler);
 /* Starts the call `step` with the message in gateway->wire. */
 void key_call(struct gateway_call *c, const struct key_step *step);
 /* Cancels the gRPC calls and the timer of the request. */
@@ -256,7 +261,11 @@ void key_begin_stream(struct gateway_call *c, const char *type);
 
 /* key_login.c: names and passwords become tokens. */
 void key_login(struct gateway_call *c);
-/* Replaces a token that the server has rejected. */
+bool key_may_login_again(const struct gateway_key *k);
+/* Returns whether the error is due to a token that a new login can replace. */
+bool key_needs_login(const struct gateway_key *k, enum grpc_code code,
+                     const char *text);
+/* Replaces a token that the server has rejected, and repeats key_act(). */
 void key_login_again(struct gateway_call *c);
 
 /* key_list.c */

@@ -114,6 +114,7 @@ void key_refuse(struct gateway_call *c, int status, const char *text)
     struct gateway_key *k = c->key;
     k->status = status;
     k->why = arena_strdup(&c->metadata.arena, text);
+    key_interrupt(c);
     if (k->lease == 0) {
         key_answer_error(c);
         return;
@@ -143,12 +144,6 @@ static int key_status_of(enum grpc_code code, const char *text)
 
 /* Whether another login may help. A JSON Web Token is outdated by each change
  * of users and roles, which the API reports by this text alone. */
-static bool key_is_token_old(enum grpc_code code, const char *text)
-{
-    return code == GRPC_UNAUTHENTICATED ||
-           strcmp(text, PROTO_OLD_RIGHTS_TEXT) == 0;
-}
-
 /* Ends a response that has begun. The cause is in its last line, because a
  * proxy may hide that the connection was closed early. */
 static void key_cut_short(struct gateway_call *c, int status, const char *text)
@@ -187,8 +182,7 @@ void key_fail(struct gateway_call *c, enum grpc_code code, const char *text)
     }
     if (c->has_head) {
         key_cut_short(c, status, text);
-    } else if (k->token && k->logins < KEY_LOGINS_MAX &&
-               key_is_token_old(code, text)) {
+    } else if (key_needs_login(k, code, text)) {
         key_login_again(c);
     } else {
         key_refuse(c, status, text);

@@ -91,40 +91,39 @@ static void key_locked(struct gateway_call *c)
 
 /* ---- waiting ---- */
 
-static void key_lock_on_renewal(void *ctx, struct slice message)
+/* If the lease has ended, the Lock service reports that. */
+static void key_lock_renewed(struct gateway_call *c)
 {
-    key_take_renewal(ctx, message);
+    c->key->stale_tokens = 0;
 }
 
-/* If the lease has ended, the Lock service reports that. */
-static void key_lock_on_renewal_status(void *ctx, enum grpc_code code,
-                                       const char *text)
+/* The Lock call continues during a login, so the request keeps its place. */
+static void key_lock_not_renewed(struct gateway_call *c, enum grpc_code code,
+                                 const char *text)
 {
-    struct gateway_call *c = ctx;
-    c->key->renewal = NULL;
-    if (code != GRPC_OK) {
+    if (key_needs_login(c->key, code, text)) {
+        key_login_again(c);
+    } else {
         key_fail(c, code, text);
     }
 }
 
-static void key_lock_on_timer(void *ctx)
+static void key_lock_renew(void *ctx)
 {
-    static const struct grpc_client_handler handler = {
-        key_lock_on_renewal, key_lock_on_renewal_status};
+    static const struct key_step step = {RPC_PATH(Lease, LeaseKeepAlive),
+                                         key_take_renewal, key_lock_renewed,
+                                         key_lock_not_renewed};
     struct gateway_call *c = ctx;
-    struct gateway_key *k = c->key;
-    if (k->renewal == NULL) {
-        k->renewal =
-            grpc_client_start(c->channel, RPC_PATH(Lease, LeaseKeepAlive),
-                              c->metadata.list, 0, &handler, c);
-        grpc_client_send_bytes(k->renewal,
-                               buf_slice(key_renewal_message(c, k->lease)));
-        grpc_client_half_close(k->renewal);
+    /* An earlier renewal or its login may still be in progress. */
+    if (c->rpc == NULL && c->key->queue == NULL) {
+        key_renewal_message(c, c->key->lease);
+        key_call(c, &step);
     }
 }
 
-static void key_take_lock(struct gateway_call *c, struct slice message)
+static void key_lock_on_message(void *ctx, struct slice message)
 {
+    struct gateway_call *c = ctx;
     struct proto_field f;
     while (proto_next(&message, &f) == 1) {
         if (f.number == LOCK_RESPONSE_HEADER) {
@@ -135,20 +134,43 @@ static void key_take_lock(struct gateway_call *c, struct slice message)
     }
 }
 
-static void key_lock_wait(struct gateway_call *c)
+static void key_lock_on_status(void *ctx, enum grpc_code code, const char *text)
 {
-    static const struct key_step step = {RPC_PATH(Lock, Lock), key_take_lock,
-                                         key_locked};
+    struct gateway_call *c = ctx;
+    c->key->lock = NULL;
+    if (code == GRPC_OK) {
+        key_queue_leave(c->key);
+        key_locked(c);
+    } else {
+        key_fail(c, code, text);
+    }
+}
+
+static void key_lock_ask(struct gateway_call *c)
+{
+    static const struct grpc_client_handler handler = {key_lock_on_message,
+                                                       key_lock_on_status};
     struct gateway_key *k = c->key;
     /* The lease was granted, so its seconds fit as milliseconds. */
     uint64_t ms = (uint64_t)k->request.ttl_s * 1000 / RENEWALS_PER_LIFETIME;
     ms = ms < RENEWAL_MS_MAX ? ms : RENEWAL_MS_MAX;
-    k->timer = timer_new(c->gateway->config.loop, key_lock_on_timer, c);
+    k->timer = timer_new(c->gateway->config.loop, key_lock_renew, c);
     timer_start(k->timer, ms, ms);
     struct buf *m = key_message(c);
     proto_add_bytes(m, LOCK_REQUEST_NAME, k->request.name);
     proto_add_u64(m, LOCK_REQUEST_LEASE, (uint64_t)k->lease);
-    key_call(c, &step);
+    k->lock = key_start_rpc(c, RPC_PATH(Lock, Lock), &handler);
+    grpc_client_half_close(k->lock);
+}
+
+static void key_lock_wait(struct gateway_call *c)
+{
+    if (c->key->lock == NULL) {
+        key_lock_ask(c);
+    }
+    if (c->key->stale_tokens) { /* A renewal may have failed. */
+        key_lock_renew(c);
+    }
 }
 
 /* ---- without waiting ---- */

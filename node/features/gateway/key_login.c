@@ -108,7 +108,6 @@ static void key_logged_in(struct gateway_call *c)
 {
     key_queue_leave(c->key);
     if (c->key->token) {
-        c->key->logins++;
         gateway_metadata_set(&c->metadata, "token", c->key->token);
         c->client = 0; /* The request now has a user. */
     }
@@ -119,7 +118,8 @@ static void key_login_failed(struct gateway_call *c, enum grpc_code code,
                              const char *text)
 {
     if (code == GRPC_FAILED_PRECONDITION) {
-        key_logged_in(c); /* the cluster has no users */
+        c->key->token = NULL; /* The cluster has no users. */
+        key_logged_in(c);
     } else if (code == GRPC_INVALID_ARGUMENT) {
         key_refuse(c, 401, text);
     } else {
@@ -176,6 +176,18 @@ void key_login(struct gateway_call *c)
     }
 }
 
+bool key_may_login_again(const struct gateway_key *k)
+{
+    return k->token && k->stale_tokens + 1 < KEY_LOGINS_MAX;
+}
+
+bool key_needs_login(const struct gateway_key *k, enum grpc_code code,
+                     const char *text)
+{
+    return key_may_login_again(k) && (code == GRPC_UNAUTHENTICATED ||
+                                      strcmp(text, PROTO_OLD_RIGHTS_TEXT) == 0);
+}
+
 void key_login_again(struct gateway_call *c)
 {
     struct key_login *l = key_login_find(c);
@@ -183,7 +195,7 @@ void key_login_again(struct gateway_call *c)
     if (l && strcmp(l->token, c->key->token) == 0) {
         key_login_drop(c->gateway->logins, l);
     }
-    c->key->token = NULL;
+    c->key->stale_tokens++;
     key_login(c);
 }
 

@@ -141,13 +141,15 @@ void key_write(struct gateway_call *c)
 {
     static const struct key_step step = {RPC_PATH(KV, Put), key_take_put,
                                          key_changed};
-    if (c->early) { /* the body was evicted during a login or a grant */
+    if (c->early) { /* the body was evicted during an earlier call */
         key_fail(c, c->early, c->early_text);
     } else if (key_has_conditions(&c->key->request.conditions)) {
         key_look_up(c, false, key_write_if);
     } else {
         key_add_put(key_message(c), c, buf_slice(&c->body));
-        gateway_drop_body(c);
+        if (!key_may_login_again(c->key)) { /* The Put cannot be repeated. */
+            gateway_drop_body(c);
+        }
         key_call(c, &step);
     }
 }

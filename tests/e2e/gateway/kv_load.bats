@@ -126,12 +126,16 @@ logins() {
     done
 }
 
-@test "a JSON Web Token is replaced after a change of the roles" {
-    local url
+start_with_jwt() {
     head -c 32 /dev/urandom | base64 >"$BATS_TEST_TMPDIR/key"
     cluster_init 1 --bcrypt-cost 4 --auth-token "jwt,sign-method=HS256,priv-key=$BATS_TEST_TMPDIR/key"
     cluster_start
     add_people
+}
+
+@test "a JSON Web Token is replaced after a change of the roles" {
+    local url
+    start_with_jwt
     url=$(node_url 1)/kv/app/n
     is " 204" "$(kv -u ann:ann-canary -d 1 "$url")"
     as_root role add one
@@ -140,6 +144,49 @@ logins() {
     is "2 200" "$(kv -u ann:ann-canary -X POST "$url?increment")"
     as_root role add three
     is "n 200" "$(kv -u ann:ann-canary "${url%n}")"
+    as_root role add four
+    is " 204" "$(kv -u ann:ann-canary -d plain "$url")"
+    is "plain 200" "$(kv -u ann:ann-canary "$url")"
+    as_root role add five
+    is " 204" "$(kv -u ann:ann-canary -d leased "$url?ttl=600")"
+    is "leased 200" "$(kv -u ann:ann-canary "$url")"
+    as_root role add six
+    is " 204" "$(kv -u ann:ann-canary -H 'If-Match: *' -d conditional "$url")"
+    is "conditional 200" "$(kv -u ann:ann-canary "$url")"
+}
+
+lock_queue() { # prints the create revisions of the holder and the waiters
+    as_root get --prefix app/job/ -w fields | awk '/CreateRevision/ { print $NF }'
+}
+
+has_waiter() {
+    [[ $(lock_queue | wc -l) == 2 ]]
+}
+
+renewals() {
+    metric 'grpc_server_handled_total{grpc_code="OK",grpc_method="LeaseKeepAlive"'
+}
+
+has_more_renewals() { # COUNT
+    (($(renewals) > $1))
+}
+
+@test "a request that waits for a lock keeps its place while its token is replaced" {
+    local url held queue i
+    start_with_jwt
+    url=$(node_url 1)/kv/app/job
+    held=$(curl -sf -u ann:ann-canary -X POST "$url?lock&ttl=600")
+    background waiter curl -s -u ann:ann-canary -X POST -w '%{http_code}\n' "$url?lock&ttl=9"
+    wait_for 60 has_waiter
+    queue=$(lock_queue)
+    # A request gives up after four logins in a row.
+    for i in 1 2 3 4; do
+        as_root role add "role$i"
+        wait_for 60 has_more_renewals "$(renewals)"
+    done
+    is "$queue" "$(lock_queue)"
+    is " 204" "$(kv -u ann:ann-canary -X DELETE "$(node_url 1)$held")"
+    wait_for 60 logged waiter '^200'
 }
 
 @test "increments with an invalid token do not delay those of a user" {
