@@ -63,6 +63,16 @@ struct api_status api_status_of(int err)
     return (struct api_status){GRPC_UNKNOWN, err_text(err)};
 }
 
+enum grpc_code api_code_of_text(const char *text)
+{
+    for (int err = API_OK + 1; err < API_ERROR_COUNT; err++) {
+        if (strcmp(table[err].text, text) == 0) {
+            return table[err].code;
+        }
+    }
+    return GRPC_UNKNOWN;
+}
+
 struct api_status api_status_now(struct api *a, int err)
 {
     struct api_status s = api_status_of(err);

@@ -141,6 +141,8 @@ struct api_status api_status_of(int err);
  * API_OVER_LIMIT then names the tenant and the limit. */
 struct api;
 struct api_status api_status_now(struct api *a, int err);
+/* Returns GRPC_UNKNOWN if the text is not in the table. */
+enum grpc_code api_code_of_text(const char *text);
 
 /* Ends the call with the status of an API_* or ERR_*. */
 void api_fail(struct grpc_call *call, int err);

@@ -70,6 +70,7 @@ void gateway_drop_body(struct gateway_call *c)
     buf_release(&c->body);
     free(c->scanner);
     c->scanner = NULL;
+    gateway_unpin_body(c);
     if (c->partial.bytes) {
         grpc_server_count_partial(c->gateway->config.server, &c->partial, 0,
                                   NULL);
@@ -294,15 +295,22 @@ void gateway_body(struct gateway_call *c, struct slice data)
     gateway_count_body(c);
 }
 
+/* A complete body only waits for the node. Beyond its client's allowance it can
+ * still be evicted, except for a large JSON body, which needs only a turn and
+ * cannot be using the reserve for small requests. */
+static void gateway_keep_body(struct gateway_call *c)
+{
+    bool stays = gateway_pin_body(c) ||
+                 (!c->key && c->body.size > GRPC_PARTIAL_SMALL_BYTES);
+    buf_trim(&c->body);
+    grpc_server_count_partial(c->gateway->config.server, &c->partial,
+                              c->body.size, stays ? NULL : gateway_refuse_body);
+}
+
 void gateway_body_end(struct gateway_call *c)
 {
-    /* A complete JSON body only waits for its turn. It can still be evicted if
-     * it may be using the reserve for small requests. */
-    if (c->partial.bytes && !c->key) {
-        bool is_small = c->body.size <= GRPC_PARTIAL_SMALL_BYTES;
-        grpc_server_count_partial(c->gateway->config.server, &c->partial,
-                                  c->body.size,
-                                  is_small ? gateway_refuse_body : NULL);
+    if (c->partial.bytes) {
+        gateway_keep_body(c);
     }
     c->has_body_ended = true;
     if (c->key) {
@@ -312,8 +320,6 @@ void gateway_body_end(struct gateway_call *c)
                           PROTO_TOO_MANY_REQUESTS_TEXT);
     } else if (gateway_turns_take(c)) {
         gateway_convert(c);
-    } else {
-        buf_trim(&c->body);
     }
 }
 
@@ -524,6 +530,7 @@ void gateway_free(struct gateway *g)
         timer_free(g->turns.timer);
         rota_release(&g->turns.queues);
         tally_release(&g->waiting);
+        tally_release(&g->pinned);
         gateway_queues_free(g->queues);
         buf_release(&g->wire);
         gateway_logins_free(g->logins);

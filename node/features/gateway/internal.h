@@ -68,6 +68,8 @@ struct gateway {
     struct key_queues *queues;
     struct gateway_turns turns;
     struct tally waiting;
+    struct tally pinned;
+    size_t pinned_bytes; /* This is the sum over all clients. */
 };
 
 struct gateway_call {
@@ -86,6 +88,7 @@ struct gateway_call {
     bool has_body_ended; /* the body may still await conversion */
     bool is_body_complete;
     struct list in_turns;
+    struct tally_part pinned;  /* This is in bytes; see gateway_pin_body(). */
     struct tally_part waiting; /* The amount is 1 while the call waits. */
     uint64_t client;           /* gateway_hash_client(); 0: not computed yet */
     /* A stream has converted `pass_bytes` in the pass that began at `pass_ns`.
@@ -137,6 +140,10 @@ bool gateway_may_wait(struct gateway_call *c);
 void gateway_wait_begin(struct gateway_call *c);
 /* This does nothing if the call is not waiting. */
 void gateway_wait_end(struct gateway_call *c);
+/* Charges a complete body to its client, which protects the body from eviction.
+ * Returns false if the client's allowance or the total is used up. */
+bool gateway_pin_body(struct gateway_call *c);
+void gateway_unpin_body(struct gateway_call *c);
 
 /* turns.c */
 void gateway_turns_init(struct gateway_turns *t, struct loop *l);

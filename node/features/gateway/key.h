@@ -153,6 +153,7 @@ struct gateway_key {
     /* Renews the lease of a lock that waits, or sends the heartbeat of an event
      * stream; NULL: neither. */
     struct timer *timer;
+    bool has_lock; /* Only the lock's final renewal remains. */
     /* This Lock call waits while renewals and logins use gateway_call.rpc. */
     struct grpc_client_call *lock;
 

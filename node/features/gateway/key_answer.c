@@ -142,8 +142,6 @@ static int key_status_of(enum grpc_code code, const char *text)
     return code == GRPC_RESOURCE_EXHAUSTED ? 507 : gateway_http_status(code);
 }
 
-/* Whether another login may help. A JSON Web Token is outdated by each change
- * of users and roles, which the API reports by this text alone. */
 /* Ends a response that has begun. The cause is in its last line, because a
  * proxy may hide that the connection was closed early. */
 static void key_cut_short(struct gateway_call *c, int status, const char *text)

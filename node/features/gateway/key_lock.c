@@ -85,6 +85,7 @@ static void key_locked(struct gateway_call *c)
     static const struct key_step step = {RPC_PATH(Lease, LeaseKeepAlive),
                                          key_take_renewal, key_answer_lock};
     key_interrupt(c);
+    c->key->has_lock = true;
     key_renewal_message(c, c->key->lease);
     key_call(c, &step);
 }
@@ -142,7 +143,8 @@ static void key_lock_on_status(void *ctx, enum grpc_code code, const char *text)
         key_queue_leave(c->key);
         key_locked(c);
     } else {
-        key_fail(c, code, text);
+        /* As in etcd, the Lock service drops the codes of most errors. */
+        key_fail(c, code == GRPC_UNKNOWN ? api_code_of_text(text) : code, text);
     }
 }
 
@@ -216,5 +218,11 @@ static void key_lock_try(struct gateway_call *c)
 
 void key_lock(struct gateway_call *c)
 {
-    (c->key->request.is_impatient ? key_lock_try : key_lock_wait)(c);
+    if (c->key->has_lock) {
+        key_locked(c);
+    } else if (c->key->request.is_impatient) {
+        key_lock_try(c);
+    } else {
+        key_lock_wait(c);
+    }
 }

@@ -178,21 +178,26 @@ void key_login(struct gateway_call *c)
 
 bool key_may_login_again(const struct gateway_key *k)
 {
-    return k->token && k->stale_tokens + 1 < KEY_LOGINS_MAX;
+    return k->request.basic && k->stale_tokens + 1 < KEY_LOGINS_MAX;
 }
 
+/* A JSON Web Token is outdated by each change of users and roles. A request has
+ * no token if it began before authentication was enabled. The API reports both
+ * only by their texts. */
 bool key_needs_login(const struct gateway_key *k, enum grpc_code code,
                      const char *text)
 {
-    return key_may_login_again(k) && (code == GRPC_UNAUTHENTICATED ||
-                                      strcmp(text, PROTO_OLD_RIGHTS_TEXT) == 0);
+    return key_may_login_again(k) &&
+           (code == GRPC_UNAUTHENTICATED ||
+            strcmp(text, PROTO_OLD_RIGHTS_TEXT) == 0 ||
+            strcmp(text, PROTO_USER_EMPTY_TEXT) == 0);
 }
 
 void key_login_again(struct gateway_call *c)
 {
     struct key_login *l = key_login_find(c);
     /* Another request may have replaced the token already. */
-    if (l && strcmp(l->token, c->key->token) == 0) {
+    if (l && c->key->token && strcmp(l->token, c->key->token) == 0) {
         key_login_drop(c->gateway->logins, l);
     }
     c->key->stale_tokens++;

@@ -1,9 +1,14 @@
 /*
  * Counts each client's requests that wait in the gateway, for conversion or in
- * a queue of key_queue.c. They occupy connections of the port, but have no gRPC
- * call, so no limit of their user counts them.
+ * a queue of key_queue.c, and the bodies that they keep. They occupy
+ * connections of the port, but have no gRPC call, so no limit of their user
+ * counts them.
  */
 #include "internal.h"
+
+/* Complete bodies up to these totals are never evicted. The second total is
+ * below the reserve that small incomplete requests need. */
+enum { CLIENT_PINNED_BYTES = 1 << 20, ALL_PINNED_BYTES = 8 << 20 };
 
 bool gateway_may_wait(struct gateway_call *c)
 {
@@ -22,5 +27,27 @@ void gateway_wait_end(struct gateway_call *c)
 {
     if (c->waiting.amount) {
         tally_set(&c->gateway->waiting, &c->waiting, 0, 0);
+    }
+}
+
+bool gateway_pin_body(struct gateway_call *c)
+{
+    struct gateway *g = c->gateway;
+    size_t bytes = c->body.size;
+    if (g->pinned_bytes + bytes > ALL_PINNED_BYTES ||
+        tally_get(&g->pinned, gateway_hash_client(c)) + bytes >
+            CLIENT_PINNED_BYTES) {
+        return false;
+    }
+    tally_set(&g->pinned, &c->pinned, gateway_hash_client(c), bytes);
+    g->pinned_bytes += bytes;
+    return true;
+}
+
+void gateway_unpin_body(struct gateway_call *c)
+{
+    if (c->pinned.amount) {
+        c->gateway->pinned_bytes -= c->pinned.amount;
+        tally_set(&c->gateway->pinned, &c->pinned, 0, 0);
     }
 }

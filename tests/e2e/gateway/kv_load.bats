@@ -155,6 +155,23 @@ start_with_jwt() {
     is "conditional 200" "$(kv -u ann:ann-canary "$url")"
 }
 
+has_watcher() {
+    (($(metric etcd_debugging_mvcc_watcher_total) > 0))
+}
+
+@test "a waiting request logs in when authentication is enabled" {
+    local url
+    cluster_init 1 --bcrypt-cost 4
+    cluster_start
+    url=$(node_url 1)/kv/app/color
+    background waiter curl -s -u ann:ann-canary -w ' %{http_code}\n' "$url?wait&after=1"
+    wait_for 60 has_watcher
+    add_people
+    as_root put app/color blue
+    wait_for 60 logged waiter ' [0-9][0-9][0-9]$'
+    is "blue 200" "$(<"$DIR/waiter.log")"
+}
+
 lock_queue() { # prints the create revisions of the holder and the waiters
     as_root get --prefix app/job/ -w fields | awk '/CreateRevision/ { print $NF }'
 }

@@ -208,6 +208,7 @@ teardown() {
     is "blue 200" "$(kv -u ann:ann-canary "$url")"
     has "$(kv -u ann:ann-canary "$(node_url 1)/kv/other")" "permission denied 403"
     has "$(kv -u ann:ann-canary "$(node_url 1)/kv/other?wait")" "permission denied 403"
+    has "$(kv -u ann:ann-canary -X POST "$(node_url 1)/kv/other?lock&ttl=60")" "permission denied 403"
     # The kept token ends with the password.
     echo new-canary | as_root user passwd ann --interactive=false
     has "$(kv -u ann:ann-canary "$url")" 401

@@ -413,6 +413,54 @@ static void growing_bodies_leave_room_for_a_small_one(void **state)
     free(flood);
 }
 
+static void begin_conditional_put(struct answer *a, const char *token,
+                                  size_t bytes)
+{
+    const char *const headers[] = {"If-Match", "*", "Authorization", token,
+                                   NULL};
+    char *value = mem_printf("%*s", (int)bytes, "");
+    begin(a, "PUT", "/kv/a", headers);
+    gateway_body(a->call, slice_str(value));
+    gateway_body_end(a->call);
+    free(value);
+}
+
+static void complete_bodies_within_an_allowance_are_not_evicted(void **state)
+{
+    enum { COUNT = 300, BYTES = 4000, KEPT = (1 << 20) / BYTES };
+    struct answer *flood = mem_alloc(COUNT * sizeof *flood), quiet;
+    for (int i = 0; i < COUNT; i++) {
+        begin_conditional_put(&flood[i], "greedy", BYTES);
+    }
+    begin_conditional_put(&quiet, "quiet", BYTES);
+    fixture->server->partial_bytes_max = BYTES;
+    grpc_partial_evict(fixture->server);
+    assert_int_equal(quiet.call->body.size, BYTES);
+    for (int i = 0; i < COUNT; i++) {
+        assert_int_equal(flood[i].call->body.size, i < KEPT ? BYTES : 0);
+        gateway_cancel(flood[i].call);
+    }
+    gateway_cancel(quiet.call);
+    assert_int_equal(fixture->server->partial_bytes, 0);
+    free(flood);
+}
+
+/* A second attempt would find the request's own key, and report a conflict. */
+static void an_acquired_lock_is_only_renewed_after_a_new_login(void **state)
+{
+    struct answer a;
+    begin(&a, "POST", "/kv/job?lock&ttl=5&wait=false", no_headers);
+    struct gateway_key *k = a.call->key;
+    k->lease = 1;
+    key_act(a.call);
+    k->succeeded = true;
+    k->step->then(a.call);
+    key_interrupt(a.call);
+    key_act(a.call);
+    assert_string_equal(k->step->rpc, RPC_PATH(Lease, LeaseKeepAlive));
+    gateway_cancel(a.call);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -427,6 +475,8 @@ int main(void)
         T(cancel_unary),
         T(large_bodies_are_converted_in_turns),
         T(growing_bodies_leave_room_for_a_small_one),
+        T(complete_bodies_within_an_allowance_are_not_evicted),
+        T(an_acquired_lock_is_only_renewed_after_a_new_login),
         T(few_bodies_of_a_client_may_wait),
         T(few_increments_of_a_client_may_wait),
         T(a_request_belongs_to_the_user_of_its_basic_login),
