@@ -298,8 +298,11 @@ void gateway_body(struct gateway_call *c, struct slice data)
 /* A complete body only waits for the node. Beyond its client's allowance it can
  * still be evicted, except for a large JSON body, which needs only a turn and
  * cannot be using the reserve for small requests. */
-static void gateway_keep_body(struct gateway_call *c)
+void gateway_keep_body(struct gateway_call *c)
 {
+    if (c->partial.bytes == 0) {
+        return;
+    }
     bool stays = gateway_pin_body(c) ||
                  (!c->key && c->body.size > GRPC_PARTIAL_SMALL_BYTES);
     buf_trim(&c->body);
@@ -309,9 +312,7 @@ static void gateway_keep_body(struct gateway_call *c)
 
 void gateway_body_end(struct gateway_call *c)
 {
-    if (c->partial.bytes) {
-        gateway_keep_body(c);
-    }
+    gateway_keep_body(c);
     c->has_body_ended = true;
     if (c->key) {
         gateway_key_body_end(c);

@@ -169,6 +169,8 @@ uint64_t gateway_hash_client(struct gateway_call *c);
  * free the call. */
 void gateway_convert(struct gateway_call *c);
 void gateway_drop_body(struct gateway_call *c);
+/* Counts the complete body, if there is one, for the call's current client. */
+void gateway_keep_body(struct gateway_call *c);
 /* Sends the HTTP status that belongs to `code`, and the headers. */
 void gateway_call_head(struct gateway_call *c, enum grpc_code code,
                        const char *text, bool is_stream, bool has_content);

@@ -110,6 +110,7 @@ static void key_logged_in(struct gateway_call *c)
     if (c->key->token) {
         gateway_metadata_set(&c->metadata, "token", c->key->token);
         c->client = 0; /* The request now has a user. */
+        gateway_keep_body(c);
     }
     key_act(c);
 }

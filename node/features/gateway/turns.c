@@ -17,14 +17,16 @@ enum {
     MESSAGE_BYTES = 128, /* A stream's message counts as its size plus this. */
 };
 
+/* As in the API, only the first value counts. A client can add further ones. */
 static const char *gateway_turns_find(const struct gateway_call *c,
                                       const char *name)
 {
-    const char *found = "";
     for (const char **it = c->metadata.list; it && *it; it += 2) {
-        found = strcmp(it[0], name) == 0 ? it[1] : found;
+        if (strcmp(it[0], name) == 0) {
+            return it[1];
+        }
     }
-    return found;
+    return "";
 }
 
 /* As in the API, the `token` entry takes precedence. Basic authentication sets

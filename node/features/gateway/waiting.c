@@ -9,6 +9,9 @@
 /* Complete bodies up to these totals are never evicted. The second total is
  * below the reserve that small incomplete requests need. */
 enum { CLIENT_PINNED_BYTES = 1 << 20, ALL_PINNED_BYTES = 8 << 20 };
+/* The limit on connections alone bounds the memory of bodies up to this size.
+ */
+enum { TINY_BODY_BYTES = 1 << 10 };
 
 bool gateway_may_wait(struct gateway_call *c)
 {
@@ -34,6 +37,10 @@ bool gateway_pin_body(struct gateway_call *c)
 {
     struct gateway *g = c->gateway;
     size_t bytes = c->body.size;
+    gateway_unpin_body(c);
+    if (bytes <= TINY_BODY_BYTES) {
+        return true;
+    }
     if (g->pinned_bytes + bytes > ALL_PINNED_BYTES ||
         tally_get(&g->pinned, gateway_hash_client(c)) + bytes >
             CLIENT_PINNED_BYTES) {

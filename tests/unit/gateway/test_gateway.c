@@ -339,6 +339,29 @@ static void a_request_belongs_to_the_user_of_its_basic_login(void **state)
     gateway_cancel(b.call);
 }
 
+static uint64_t client_with(const char *const *headers)
+{
+    struct answer a;
+    begin(&a, "POST", "/v3/kv/put", headers);
+    uint64_t client = gateway_hash_client(a.call);
+    gateway_cancel(a.call);
+    return client;
+}
+
+/* As in the API, only the first value of a name counts. */
+static void headers_cannot_choose_the_client_of_a_request(void **state)
+{
+    static const char *const forwarded[] = {"Grpc-Metadata-X-Forwarded-For",
+                                            "192.0.2.9:1", NULL};
+    static const char *const one[] = {"Authorization", "q1", NULL};
+    static const char *const two[] = {"Authorization", "q1", "Authorization",
+                                      "x", NULL};
+    fixture->gateway->config.user_of = user_of;
+    assert_int_equal(client_with(forwarded), client_with(no_headers));
+    assert_int_equal(client_with(two), client_with(one));
+    assert_int_not_equal(client_with(one), client_with(no_headers));
+}
+
 /* Passes one message of a RangeStream to a list. */
 static void list_one_key(struct gateway_call *c, const char *key,
                          size_t value_bytes)
@@ -428,14 +451,17 @@ static void begin_conditional_put(struct answer *a, const char *token,
 static void complete_bodies_within_an_allowance_are_not_evicted(void **state)
 {
     enum { COUNT = 300, BYTES = 4000, KEPT = (1 << 20) / BYTES };
-    struct answer *flood = mem_alloc(COUNT * sizeof *flood), quiet;
+    struct answer *flood = mem_alloc(COUNT * sizeof *flood), quiet, tiny;
     for (int i = 0; i < COUNT; i++) {
         begin_conditional_put(&flood[i], "greedy", BYTES);
     }
     begin_conditional_put(&quiet, "quiet", BYTES);
+    begin_conditional_put(&tiny, "greedy", 1000);
     fixture->server->partial_bytes_max = BYTES;
     grpc_partial_evict(fixture->server);
     assert_int_equal(quiet.call->body.size, BYTES);
+    assert_int_equal(tiny.call->body.size, 1000);
+    gateway_cancel(tiny.call);
     for (int i = 0; i < COUNT; i++) {
         assert_int_equal(flood[i].call->body.size, i < KEPT ? BYTES : 0);
         gateway_cancel(flood[i].call);
@@ -477,6 +503,7 @@ int main(void)
         T(growing_bodies_leave_room_for_a_small_one),
         T(complete_bodies_within_an_allowance_are_not_evicted),
         T(an_acquired_lock_is_only_renewed_after_a_new_login),
+        T(headers_cannot_choose_the_client_of_a_request),
         T(few_bodies_of_a_client_may_wait),
         T(few_increments_of_a_client_may_wait),
         T(a_request_belongs_to_the_user_of_its_basic_login),
