@@ -89,6 +89,35 @@ static void a_lock_keeps_no_value_while_it_waits_for_its_turn(void **state)
     call_end(&again);
 }
 
+static void cancel_lock_before_its_turn(void)
+{
+    struct grpc_call c;
+    Pbl__LockRequest q = PBL__LOCK_REQUEST__INIT;
+    q.name = data_of("l");
+    q.lease = 1;
+    call_init(&c, "/v3lockpb.Lock/Lock");
+    call_pb(&c, &q);
+    while (list_empty(&fake.proposals)) {
+        api_later_fire(fake.api);
+    }
+    commit();
+    assert_true(has_key("l/1") && !c.finished);
+    call_end(&c);
+    settle();
+}
+
+static void a_lock_canceled_before_its_turn_deletes_only_a_new_key(void **state)
+{
+    struct grpc_call holder;
+    grant(1);
+    cancel_lock_before_its_turn();
+    assert_false(has_key("l/1"));
+    lock_begin(&holder, "l", 1);
+    call_end(&holder);
+    cancel_lock_before_its_turn();
+    assert_true(has_key("l/1"));
+}
+
 static void the_log_fails(void **state)
 {
     Pbl__LockRequest q = PBL__LOCK_REQUEST__INIT;
@@ -323,6 +352,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_log_fails),
+        TEST(a_lock_canceled_before_its_turn_deletes_only_a_new_key),
         TEST(a_lock_keeps_no_value_while_it_waits_for_its_turn),
         TEST(the_read_after_the_wait_fails),
         TEST(a_canceled_lock_leaves_before_deferred_writes),
