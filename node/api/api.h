@@ -26,7 +26,8 @@ struct api_callbacks {
     /* LeaseKeepAlive and LeaseTimeToLive are served by the leader; on any
      * other member the server forwards them to the leader's peer URL. `done` is
      * called once: err 0 and the response, ERR_LEASE_NOT_FOUND, ERR_NO_LEADER,
-     * ERR_TIMEOUT or another ERR_*. */
+     * ERR_TIMEOUT, ERR_AGAIN if this member has become the leader, or another
+     * ERR_*. */
     void (*forward_keepalive)(void *ctx, int64_t lease,
                               void (*done)(void *done_ctx, int err,
                                            int64_t ttl),

@@ -175,6 +175,8 @@ static void lease_answer_with_own_keys(struct api_call *c)
     }
 }
 
+static void lease_serve_ttl(struct api_call *c);
+
 /* Only the times come from the leader. A follower lists the keys itself, since
  * it could not know beforehand how much memory the leader's list takes. */
 static void api_lease_forwarded(void *ctx, int err,
@@ -189,6 +191,8 @@ static void api_lease_forwarded(void *ctx, int err,
                                         .remaining_s = r->ttl};
     if (!grpc_call_alive(call)) {
         /* the client has gone */
+    } else if (err == ERR_AGAIN) { /* This member has become the leader. */
+        api_call_await(c, API_NEEDS_TIME, lease_serve_ttl);
     } else if (err && err != ERR_LEASE_NOT_FOUND) {
         api_fail(call, err);
     } else if (t->keys && t->info.ttl_s) {
@@ -213,7 +217,6 @@ static bool lease_is_known(const struct ttl_call *t)
 }
 
 static bool lease_poll_ttl(struct api_wait *w);
-static void lease_serve_ttl(struct api_call *c);
 
 static void lease_forward_ttl(struct api_call *c)
 {

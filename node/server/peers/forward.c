@@ -23,14 +23,13 @@ struct forward {
     uint64_t deadline_ms;
     bool is_repeated; /* not the first attempt */
     struct timer *pause;
-    bool had_leader;
+    struct peer_exchange *exchange; /* This is NULL between attempts. */
+    uint64_t leader; /* The last attempt went to this member; 0 means none. */
     void (*keepalive)(void *ctx, int err, int64_t ttl);
     void (*timetolive)(void *ctx, int err, Pb__LeaseTimeToLiveResponse *r);
     void (*promote)(void *ctx, int err);
     void *ctx;
 };
-
-static void forward_attempt(void *ctx);
 
 static void forward_conclude(struct forward *f, int err, int64_t ttl,
                              Pb__LeaseTimeToLiveResponse *r)
@@ -51,8 +50,7 @@ static void forward_conclude(struct forward *f, int err, int64_t ttl,
 static void forward_retry(struct forward *f)
 {
     if (loop_now_ms(f->node->loop) >= f->deadline_ms) {
-        forward_conclude(f, f->had_leader ? ERR_TIMEOUT : ERR_NO_LEADER, 0,
-                         NULL);
+        forward_conclude(f, f->leader ? ERR_TIMEOUT : ERR_NO_LEADER, 0, NULL);
     } else {
         timer_start(f->pause, ROUND_PAUSE_MS, 0);
     }
@@ -118,6 +116,7 @@ static void forward_answered(void *ctx, int err, int status,
                              const char *cluster_id, struct slice body)
 {
     struct forward *f = ctx;
+    f->exchange = NULL;
     if (f->node->stopping) {
         forward_conclude(f, ERR_CLOSED, 0, NULL);
     } else if (err == 0 && f->promote) {
@@ -133,15 +132,14 @@ static void forward_answered(void *ctx, int err, int status,
     }
 }
 
-static void forward_attempt(void *ctx)
+static void forward_attempt(struct forward *f)
 {
-    struct forward *f = ctx;
     struct node *n = f->node;
     const struct raft_status *now = replica_status(n->replica);
     const struct member *m = members_find(&n->members, now->leader);
     struct url url;
-    f->had_leader = m != NULL;
-    if (f->is_repeated && f->keepalive && now->leader == n->id) {
+    f->leader = m ? m->id : 0;
+    if (f->is_repeated && !f->promote && now->leader == n->id) {
         forward_conclude(f, ERR_AGAIN, 0, NULL);
         return;
     }
@@ -156,12 +154,28 @@ static void forward_attempt(void *ctx)
     }
     uint64_t now_ms = loop_now_ms(n->loop);
     uint64_t left = f->deadline_ms > now_ms ? f->deadline_ms - now_ms : 1;
-    struct peer_exchange *x = node_fetch(
-        n, &url, "POST", f->path, f->body ? "application/protobuf" : NULL,
-        bytes_slice(f->body), left, forward_answered, f);
+    f->exchange = node_fetch(n, &url, "POST", f->path,
+                             f->body ? "application/protobuf" : NULL,
+                             bytes_slice(f->body), left, forward_answered, f);
     if (f->token) {
-        peer_fetch_field(x, "Authorization", f->token);
+        peer_fetch_field(f->exchange, "Authorization", f->token);
     }
+    timer_start(f->pause, ROUND_PAUSE_MS, 0);
+}
+
+/* A frozen leader neither responds nor closes the connection, so an attempt is
+ * abandoned as soon as another leader is known. */
+static void forward_on_timer(void *ctx)
+{
+    struct forward *f = ctx;
+    uint64_t leader = replica_status(f->node->replica)->leader;
+    if (f->exchange && (leader == 0 || leader == f->leader)) {
+        timer_start(f->pause, ROUND_PAUSE_MS, 0);
+        return;
+    }
+    peer_fetch_cancel(f->exchange);
+    f->exchange = NULL;
+    forward_attempt(f);
 }
 
 static struct forward *forward_new(struct node *n, const char *path,
@@ -176,7 +190,7 @@ static struct forward *forward_new(struct node *n, const char *path,
     }
     f->deadline_ms =
         loop_now_ms(n->loop) + config_request_timeout_ms(n->config);
-    f->pause = timer_new(n->loop, forward_attempt, f);
+    f->pause = timer_new(n->loop, forward_on_timer, f);
     return f;
 }
 

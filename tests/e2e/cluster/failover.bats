@@ -170,3 +170,24 @@ verify_acked() {
     node_start 2
     wait_for 15 node_healthy 1
 }
+
+# One of the two followers becomes the leader, and the other has to ask it.
+@test "lease requests that were forwarded to a frozen leader go to its successor" {
+    local lead id i path
+    lead=$(leader)
+    id=$((16#$(ctl lease grant 600 | cut -d' ' -f2)))
+    node_signal "$lead" STOP
+    for i in $((lead % 3 + 1)) $(((lead + 1) % 3 + 1)); do
+        for path in keepalive timetolive; do
+            background "$path$i" curl -s -w '\nended\n' -d "{\"ID\":\"$id\"}" \
+                "$(node_url "$i")/v3/lease/$path"
+        done
+    done
+    for i in $((lead % 3 + 1)) $(((lead + 1) % 3 + 1)); do
+        for path in keepalive timetolive; do
+            wait_for 60 grep -q '^ended' "$DIR/$path$i.log"
+            has "$(<"$DIR/$path$i.log")" '"TTL":"'
+        done
+    done
+    node_signal "$lead" CONT
+}
