@@ -188,7 +188,7 @@ static void session_entered(struct api_call *c)
 {
     struct api_session *s = api_session_of(c);
     s->header_revision = s->create_revision = c->out.revision;
-    /* The call may end before its turn. An older key may be a held lock. */
+    /* The call may end before its turn. An existing key may hold a lock. */
     s->queued = api_txn_succeeded(c);
     if (!s->queued) {
         session_key_existed(s);

@@ -45,7 +45,8 @@ static inline size_t text_json_plain(struct slice s)
     return n;
 }
 
-/* Appends the number much faster than buf_printf(). ERR_TOO_LARGE. */
+/* Appends the number, much faster than buf_printf() does. Returns ERR_TOO_LARGE
+ * if the buffer is full. */
 int text_decimal(struct buf *b, uint64_t value);
 /* Appends nanoseconds in Go's format for durations: 0s, 1.5ms, 2m0.25s. */
 void text_duration(struct buf *b, int64_t ns);

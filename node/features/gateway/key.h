@@ -18,8 +18,8 @@
 #define KEY_MISSING "no such key"
 
 enum {
-    /* Logins of one request in a row. Another one is needed if users or roles
-     * change between a login and the use of its token. */
+    /* A request may log in this many times in a row. It needs another login if
+     * users or roles change between a login and the use of its token. */
     KEY_LOGINS_MAX = 4,
 };
 
@@ -146,7 +146,7 @@ struct gateway_key {
     const struct key_step *step;
 
     const char *token; /* obtained for request.basic; NULL: none */
-    int stale_tokens;  /* The server has rejected this many in a row. */
+    int stale_tokens;  /* This many tokens in a row were rejected. */
     int64_t lease;     /* lease granted for this request; 0: none */
     /* Continues after key_look_up(). */
     void (*on_looked_up)(struct gateway_call *c);

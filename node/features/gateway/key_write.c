@@ -141,7 +141,7 @@ void key_write(struct gateway_call *c)
 {
     static const struct key_step step = {RPC_PATH(KV, Put), key_take_put,
                                          key_changed};
-    if (c->early) { /* the body was evicted during an earlier call */
+    if (c->early) { /* The body was evicted during an earlier call. */
         key_fail(c, c->early, c->early_text);
     } else if (key_has_conditions(&c->key->request.conditions)) {
         key_look_up(c, false, key_write_if);

@@ -9,8 +9,7 @@
 /* Complete bodies up to these totals are never evicted. The second total is
  * below the reserve that small incomplete requests need. */
 enum { CLIENT_PINNED_BYTES = 1 << 20, ALL_PINNED_BYTES = 8 << 20 };
-/* The limit on connections alone bounds the memory of bodies up to this size.
- */
+/* The limit on connections is enough to bound bodies up to this size. */
 enum { TINY_BODY_BYTES = 1 << 10 };
 
 bool gateway_may_wait(struct gateway_call *c)
