@@ -188,7 +188,8 @@ static void session_entered(struct api_call *c)
 {
     struct api_session *s = api_session_of(c);
     s->header_revision = s->create_revision = c->out.revision;
-    /* The call may end before its turn. An existing key may hold a lock. */
+    /* A new key must be deleted if the call ends before its turn. An existing
+     * key stays, because its owner may hold the lock. */
     s->queued = api_txn_succeeded(c);
     if (!s->queued) {
         session_key_existed(s);

@@ -33,11 +33,13 @@ uint64_t tally_set(struct tally *t, struct tally_part *p, uint64_t client,
         total = mem_zalloc(sizeof *total);
         table_add(&t->by_client, &total->by_client, client);
     }
-    uint64_t sum = total->amount += amount - p->amount;
+    t->sum += amount - p->amount;
+    total->amount += amount - p->amount;
+    uint64_t client_sum = total->amount;
     *p = (struct tally_part){amount ? total : NULL, amount};
-    if (sum == 0) {
+    if (client_sum == 0) {
         table_remove(&t->by_client, &total->by_client);
         free(total);
     }
-    return sum;
+    return client_sum;
 }

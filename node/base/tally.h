@@ -10,6 +10,7 @@
 /* A tally begins as all zeros. */
 struct tally {
     struct table by_client;
+    uint64_t sum; /* This is the sum over all clients. */
 };
 
 /* A part begins as all zeros, and must end with an amount of 0. */

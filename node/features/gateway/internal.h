@@ -69,7 +69,6 @@ struct gateway {
     struct gateway_turns turns;
     struct tally waiting;
     struct tally pinned;
-    size_t pinned_bytes; /* This is the sum over all clients. */
 };
 
 struct gateway_call {

@@ -183,8 +183,8 @@ bool key_may_login_again(const struct gateway_key *k)
 }
 
 /* A JSON Web Token is outdated by each change of users and roles. A request has
- * no token if it began before authentication was enabled. The API reports both
- * only by their texts. */
+ * no token if it began before authentication was enabled. Only the error's
+ * text identifies these two cases. */
 bool key_needs_login(const struct gateway_key *k, enum grpc_code code,
                      const char *text)
 {

@@ -147,7 +147,8 @@ void key_write(struct gateway_call *c)
         key_look_up(c, false, key_write_if);
     } else {
         key_add_put(key_message(c), c, buf_slice(&c->body));
-        if (!key_may_login_again(c->key)) { /* The Put cannot be repeated. */
+        /* A new login repeats the Put, which then needs the body again. */
+        if (!key_may_login_again(c->key)) {
             gateway_drop_body(c);
         }
         key_call(c, &step);

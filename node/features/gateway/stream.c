@@ -119,8 +119,8 @@ void gateway_stream_body(struct gateway_call *c, bool is_end)
     c->is_body_complete = true;
     gateway_drop_body(c);
     if (!gateway_stream_end_if_unwatched(c)) {
-        grpc_client_half_close(
-            c->rpc); /* A watch continues after the half-close. */
+        /* A watch continues after the half-close. */
+        grpc_client_half_close(c->rpc);
     }
 }
 

@@ -17,7 +17,8 @@ enum {
     MESSAGE_BYTES = 128, /* A stream's message counts as its size plus this. */
 };
 
-/* As in the API, only the first value counts. A client can add further ones. */
+/* A client can repeat a metadata key. As in the API, only the first value
+ * counts. */
 static const char *gateway_turns_find(const struct gateway_call *c,
                                       const char *name)
 {

@@ -1,6 +1,6 @@
 /*
  * Counts each client's requests that wait in the gateway, for conversion or in
- * a queue of key_queue.c, and the bodies that they keep. They occupy
+ * a queue of key_queue.c, and the bodies of those requests. The requests occupy
  * connections of the port, but have no gRPC call, so no limit of their user
  * counts them.
  */
@@ -40,20 +40,18 @@ bool gateway_pin_body(struct gateway_call *c)
     if (bytes <= TINY_BODY_BYTES) {
         return true;
     }
-    if (g->pinned_bytes + bytes > ALL_PINNED_BYTES ||
+    if (g->pinned.sum + bytes > ALL_PINNED_BYTES ||
         tally_get(&g->pinned, gateway_hash_client(c)) + bytes >
             CLIENT_PINNED_BYTES) {
         return false;
     }
     tally_set(&g->pinned, &c->pinned, gateway_hash_client(c), bytes);
-    g->pinned_bytes += bytes;
     return true;
 }
 
 void gateway_unpin_body(struct gateway_call *c)
 {
     if (c->pinned.amount) {
-        c->gateway->pinned_bytes -= c->pinned.amount;
         tally_set(&c->gateway->pinned, &c->pinned, 0, 0);
     }
 }

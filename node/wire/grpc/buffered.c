@@ -26,9 +26,8 @@ static bool grpc_buffered_fits(const struct grpc_server *s,
 {
     size_t limit = s->partial_bytes_max / LIMIT_DIVISOR;
     return client_bytes <= ALLOWANCE_BYTES
-               ? s->buffered_bytes <= 2 * limit
-               : s->buffered_bytes <= limit &&
-                     !unread_is_full(s->config.unread);
+               ? s->buffered.sum <= 2 * limit
+               : s->buffered.sum <= limit && !unread_is_full(s->config.unread);
 }
 
 bool grpc_buffered_count(struct grpc_call *c, size_t bytes)
@@ -39,7 +38,6 @@ bool grpc_buffered_count(struct grpc_call *c, size_t bytes)
         return true;
     }
     unread_count_others(s->is_freed ? NULL : s->config.unread, more);
-    s->buffered_bytes += (size_t)more;
     uint64_t client_bytes = tally_set(&s->buffered, &c->buffered,
                                       grpc_buffered_client_of(c), bytes);
     return more < 0 || grpc_buffered_fits(s, client_bytes);

@@ -206,7 +206,6 @@ struct grpc_server {
     struct list partials;  /* those that can be evicted, oldest first */
     struct timer *eviction_timer;
     struct tally buffered;
-    size_t buffered_bytes; /* This is the sum over all calls. */
     /* The work of gzip in the pass that began at this time. */
     size_t gzip_bytes;
     size_t swollen_bytes; /* see grpc_receive_inflate() */

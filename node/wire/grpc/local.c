@@ -213,8 +213,9 @@ static bool grpc_local_find_memory(struct grpc_call *c, size_t bytes)
 }
 
 /* A message of a stream is counted once, even if many streams share it, but
- * each client here converts it to a copy of up to six times the size. False:
- * this one has to wait for time or memory. A call's first message in a pass
+ * each client here converts it to a copy of up to six times the size. Returns
+ * false if the message has to wait for time or memory. A call's first message
+ * in a pass
  * (`is_first`) never waits if it is small, so that lease renewals and
  * occasional events are not delayed. */
 static bool grpc_local_may_copy(struct grpc_local *l,

@@ -178,7 +178,7 @@ void grpc_receive_data(struct h2_stream *st, struct slice data)
         }
         grpc_receive_next(c, &data);
     }
-    /* A local call runs on behalf of a gateway request, which must stay. */
+    /* A local call must not evict the gateway request that has made it. */
     if (grpc_reader_is_cut(&c->reader) && c->local == NULL) {
         grpc_server_make_room(c->server, &c->partial);
     }

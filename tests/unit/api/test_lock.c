@@ -67,20 +67,26 @@ static void lock_begin(struct grpc_call *c, const char *name, int64_t lease)
     settle();
 }
 
-static void a_lock_keeps_no_value_while_it_waits_for_its_turn(void **state)
+/* Applies the Txn of a Lock, which then waits for its turn. */
+static void lock_until_its_turn(struct grpc_call *c)
 {
-    struct grpc_call first, again;
     Pbl__LockRequest q = PBL__LOCK_REQUEST__INIT;
-    grant(1);
-    lock_begin(&first, "l", 1);
     q.name = data_of("l");
     q.lease = 1;
-    call_init(&again, "/v3lockpb.Lock/Lock");
-    call_pb(&again, &q);
+    call_init(c, "/v3lockpb.Lock/Lock");
+    call_pb(c, &q);
     while (list_empty(&fake.proposals)) {
         api_later_fire(fake.api);
     }
     commit();
+}
+
+static void a_lock_keeps_no_value_while_it_waits_for_its_turn(void **state)
+{
+    struct grpc_call first, again;
+    grant(1);
+    lock_begin(&first, "l", 1);
+    lock_until_its_turn(&again);
     assert_false(again.finished);
     assert_int_equal(api_call_of(&again)->out.body.capacity, 0);
     settle();
@@ -92,15 +98,7 @@ static void a_lock_keeps_no_value_while_it_waits_for_its_turn(void **state)
 static void cancel_lock_before_its_turn(void)
 {
     struct grpc_call c;
-    Pbl__LockRequest q = PBL__LOCK_REQUEST__INIT;
-    q.name = data_of("l");
-    q.lease = 1;
-    call_init(&c, "/v3lockpb.Lock/Lock");
-    call_pb(&c, &q);
-    while (list_empty(&fake.proposals)) {
-        api_later_fire(fake.api);
-    }
-    commit();
+    lock_until_its_turn(&c);
     assert_true(has_key("l/1") && !c.finished);
     call_end(&c);
     settle();

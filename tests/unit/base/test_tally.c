@@ -11,6 +11,7 @@ static void each_client_has_the_sum_of_its_parts(void **state)
     assert_int_equal(tally_set(&t, &other, 2, 7), 7);
     assert_int_equal(tally_set(&t, &b, 1, 5), 15);
     assert_int_equal(tally_set(&t, &a, 1, 3), 8);
+    assert_int_equal(t.sum, 15);
     assert_int_equal(tally_set(&t, &a, 1, 0), 5);
     assert_int_equal(tally_set(&t, &b, 1, 0), 0);
     assert_int_equal(tally_get(&t, 1), 0);

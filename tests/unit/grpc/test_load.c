@@ -276,7 +276,7 @@ static void an_incomplete_message_must_fit_when_its_stream_pauses(void **state)
     struct grpc_call other = {.server = f->server, .conn = f->held->conn};
     grpc_buffered_count(&other, 5 << 20);
     grpc_call_hold(f->held);
-    size_t bytes = f->server->buffered_bytes;
+    size_t bytes = f->server->buffered.sum;
     grpc_buffered_count(&other, 0);
     assert_int_equal(bytes, 5 << 20);
     run(f);
@@ -298,7 +298,7 @@ static void each_client_has_an_allowance_for_paused_streams(void **state)
     grpc_buffered_count(&greedy, 0);
     grpc_buffered_count(&greedy_too, 0);
     grpc_buffered_count(&quiet, 0);
-    assert_int_equal(s->buffered_bytes, 0);
+    assert_int_equal(s->buffered.sum, 0);
 }
 
 static uint32_t connection_count(const struct fixture *f)
