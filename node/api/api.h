@@ -26,8 +26,8 @@ struct api_callbacks {
     /* LeaseKeepAlive and LeaseTimeToLive are served by the leader; on any
      * other member the server forwards them to the leader's peer URL. `done` is
      * called once: err 0 and the response, ERR_LEASE_NOT_FOUND, ERR_NO_LEADER,
-     * ERR_TIMEOUT, ERR_AGAIN if this member has become the leader, or another
-     * ERR_*. */
+     * ERR_TIMEOUT, ERR_LEADER_CHANGED if this member has become the leader, or
+     * another ERR_*. */
     void (*forward_keepalive)(void *ctx, int64_t lease,
                               void (*done)(void *done_ctx, int err,
                                            int64_t ttl),
@@ -37,7 +37,8 @@ struct api_callbacks {
                                             Pb__LeaseTimeToLiveResponse *r),
                                void *done_ctx);
     /* Forwards MemberPromote to the leader, which alone knows the learner's
-     * progress. Errors as of api_promote(). `token` is the client's auth token,
+     * progress. The errors are those of api_promote(), and ERR_LEADER_CHANGED
+     * as above. `token` is the client's auth token,
      * "" without one. */
     void (*forward_promote)(void *ctx, uint64_t member, const char *token,
                             void (*done)(void *done_ctx, int err),

@@ -201,7 +201,7 @@ static void keepalive_handle_queue(struct api_stream *s)
     struct keepalive *ka = s->state;
     while (!list_empty(&ka->queue) && grpc_call_alive(s->call)) {
         struct renewal *r = keepalive_first(ka);
-        if (r->is_answered && r->err != ERR_AGAIN) {
+        if (r->is_answered && r->err != ERR_LEADER_CHANGED) {
             keepalive_end_renewal(r, r->err, r->ttl_s);
             continue;
         }

@@ -105,7 +105,6 @@ struct ttl_call {
     struct api_call base;
     int64_t id;
     bool keys;
-    uint64_t deadline_ms;
     struct lease_info info; /* as the leader has it */
 };
 
@@ -191,10 +190,8 @@ static void api_lease_forwarded(void *ctx, int err,
                                         .remaining_s = r->ttl};
     if (!grpc_call_alive(call)) {
         /* the client has gone */
-    } else if (err == ERR_AGAIN) { /* This member has become the leader. */
-        api_call_await(c, API_NEEDS_TIME, lease_serve_ttl);
     } else if (err && err != ERR_LEASE_NOT_FOUND) {
-        api_fail(call, err);
+        api_call_fail(c, err);
     } else if (t->keys && t->info.ttl_s) {
         api_read(c, lease_answer_with_own_keys);
     } else {
@@ -202,21 +199,6 @@ static void api_lease_forwarded(void *ctx, int err,
     }
     grpc_call_unref(call);
 }
-
-/* The primary lessor knows a lease that it has, and that a lease is missing
- * once it has applied all committed entries. A leader becomes primary with its
- * first applied entry. A follower can always forward the request. */
-static bool lease_is_known(const struct ttl_call *t)
-{
-    const struct api *a = t->base.api;
-    const struct raft_status *s = replica_status(a->config.replica);
-    return lease_is_primary(a->config.lessor)
-               ? lease_exists(a->config.lessor, t->id) ||
-                     s->applied >= s->commit
-               : s->role != RAFT_LEADER;
-}
-
-static bool lease_poll_ttl(struct api_wait *w);
 
 static void lease_forward_ttl(struct api_call *c)
 {
@@ -232,33 +214,37 @@ static void lease_forward_ttl(struct api_call *c)
     }
 }
 
-static void lease_serve_ttl(struct api_call *c)
+static void lease_answer_as_leader(struct api_call *c)
 {
     struct ttl_call *t = container_of(c, struct ttl_call, base);
     struct api *a = c->api;
-    if (!lease_is_known(t)) {
-        t->deadline_ms = api_now_ms(a) + API_APPLIED_WAIT_MS;
-        api_wait_for(a, &c->wait, lease_poll_ttl);
-    } else if (!lease_is_primary(a->config.lessor)) {
-        api_call_await_slot(c, API_NEEDS_FORWARD, lease_forward_ttl);
-    } else if (lease_take_room(t, lease_serve_ttl)) {
+    if (!lease_is_primary(a->config.lessor)) {
+        api_call_await(c, API_NEEDS_TIME, lease_serve_ttl);
+    } else if (lease_take_room(t, lease_answer_as_leader)) {
         t->info = lease_missing;
         lease_get(a->config.lessor, t->id, api_now_ms(a), &t->info);
         lease_answer_ttl(t);
     }
 }
 
-static bool lease_poll_ttl(struct api_wait *w)
+/* A deposed leader knows neither the leases that its successor has granted nor
+ * their renewals, so a leader responds only after a read index. */
+static void lease_serve_ttl(struct api_call *c)
 {
-    struct ttl_call *t = container_of(w, struct ttl_call, base.wait);
-    if (lease_is_known(t)) {
-        api_call_take_turn(&t->base, lease_serve_ttl);
-    } else if (api_now_ms(t->base.api) < t->deadline_ms) {
-        return false;
+    if (api_is_leader(c->api)) {
+        api_read(c, lease_answer_as_leader);
     } else {
-        api_fail(t->base.call, API_TIMEOUT_APPLY);
+        api_call_await_slot(c, API_NEEDS_FORWARD, lease_forward_ttl);
     }
-    return true;
+}
+
+static void lease_ttl_failed(struct api_call *c, int err)
+{
+    if (err == ERR_LEADER_CHANGED) {
+        api_call_await(c, API_NEEDS_TIME, lease_serve_ttl);
+    } else {
+        api_fail(c->call, err);
+    }
 }
 
 void api_lease_time_to_live(struct grpc_call *call, struct slice message)
@@ -271,7 +257,8 @@ void api_lease_time_to_live(struct grpc_call *call, struct slice message)
     struct ttl_call *t = api_call_new_sized(call, sizeof *t);
     t->id = (int64_t)numbers[LEASE_TIME_TO_LIVE_REQUEST_ID];
     t->keys = numbers[LEASE_TIME_TO_LIVE_REQUEST_KEYS] != 0;
-    api_call_take_turn(&t->base, lease_serve_ttl);
+    t->base.failed = lease_ttl_failed;
+    lease_serve_ttl(&t->base);
 }
 
 /* ---- list ---- */

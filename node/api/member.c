@@ -305,7 +305,12 @@ static void promotion_done(void *ctx, int err)
 /* Result of forwarding the promotion to the leader. */
 static void api_member_forwarded(void *ctx, int err)
 {
-    promotion_done(ctx, err == ERR_NO_LEADER ? API_NO_LEADER : err);
+    struct reconfig_call *rc = container_of(ctx, struct reconfig_call, base);
+    if (err == ERR_LEADER_CHANGED && grpc_call_alive(rc->base.call)) {
+        api_promote(rc->base.api, rc->member, promotion_done, ctx);
+    } else {
+        promotion_done(ctx, err == ERR_NO_LEADER ? API_NO_LEADER : err);
+    }
 }
 
 void api_member_promote(struct grpc_call *call, struct slice message)

@@ -139,8 +139,8 @@ static void forward_attempt(struct forward *f)
     const struct member *m = members_find(&n->members, now->leader);
     struct url url;
     f->leader = m ? m->id : 0;
-    if (f->is_repeated && !f->promote && now->leader == n->id) {
-        forward_conclude(f, ERR_AGAIN, 0, NULL);
+    if (f->is_repeated && now->leader == n->id) {
+        forward_conclude(f, ERR_LEADER_CHANGED, 0, NULL);
         return;
     }
     f->is_repeated = true;

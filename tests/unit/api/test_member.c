@@ -145,6 +145,17 @@ static void promote_on_the_leader(void **state)
     call_end(&c);
 }
 
+static void promote_on_a_follower_that_is_elected(void **state)
+{
+    struct grpc_call c;
+    fake.status.role = RAFT_FOLLOWER;
+    begin_promote(&c, 99);
+    fake.status.role = RAFT_LEADER;
+    fake.promote_done(fake.done_ctx, ERR_LEADER_CHANGED);
+    confirm_reads(0);
+    refused(&c, 5, "etcdserver: member not found");
+}
+
 static void promote_on_a_follower(void **state)
 {
     struct grpc_call c;
@@ -178,6 +189,7 @@ int main(void)
         TEST(update),
         TEST(promote_on_the_leader),
         TEST(promote_on_a_follower),
+        TEST(promote_on_a_follower_that_is_elected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

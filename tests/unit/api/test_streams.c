@@ -340,7 +340,7 @@ static void keepalive_deposed(void **state)
     lease_promote(fake.lessor, fake.now_ms, 0);
     fake_renewed(0, 0, 44);
     kept(&c, 0, 5, 44);
-    fake_renewed(1, ERR_AGAIN, 0);
+    fake_renewed(1, ERR_LEADER_CHANGED, 0);
     assert_int_equal(c.count, 1);
     confirm_reads(ERR_TIMEOUT);
     assert_int_equal(c.code, 14);
