@@ -43,7 +43,8 @@ enum api_need {
 
 struct api_queue {
     struct list waits;
-    struct list link; /* in api_turns.queues, until `waits` is found empty */
+    struct list link;    /* in api_turns.queues, until `waits` is found empty */
+    uint32_t rest_count; /* The tenant skips this many turns. */
 };
 
 struct api_turns {
@@ -226,7 +227,8 @@ void api_turn_await(struct grpc_call *call, enum api_need need,
 /* The same in the queue of a given tenant. */
 void api_turn_await_as(struct api *a, struct api_tenant *t, enum api_need need,
                        struct api_wait *w, bool (*begin)(struct api_wait *w));
-/* Calls `begin` of the next tenant's first waiter. False: none waits. */
+/* Calls `begin` of the next tenant's first waiter. Returns false if none waits,
+ * or if that tenant rests in this pass. */
 bool api_turn_give(struct api *a, enum api_need need);
 /* Passes c->proposal to the replica, deferred until the tenant's turn if the
  * window is closed. */

@@ -4,6 +4,10 @@
  * tenant has its own queues, and the tenants take turns, so a call waits for
  * one turn of each other tenant at most. A turn is one call, but a turn of
  * API_NEEDS_TIME or API_NEEDS_WINDOW may include several light calls.
+ *
+ * Some reads cannot be divided into slices. A write needs several passes, and
+ * would wait for such a read in each of them. So after a long step, its tenant
+ * rests for as many passes as the slices would have taken.
  */
 #include "internal.h"
 
@@ -12,6 +16,8 @@ enum {
     CALL_WORK = 4 << 10,
     /* A tenant keeps its turn until it has done this much work. */
     TURN_WORK = 1 << 20,
+    /* A slice stays below this, even if its last row is large. */
+    LONG_STEP_WORK = 2 * API_PASS_WORK_MAX,
     /* Reads that begin in one pass after they have waited for memory. */
     MEMORY_TURNS_MAX = 16,
 };
@@ -59,16 +65,30 @@ void api_turn_await(struct grpc_call *call, enum api_need need,
     api_turn_await_as(api_of(call), api_charged_tenant(call), need, w, begin);
 }
 
-void api_turn_await_as(struct api *a, struct api_tenant *t, enum api_need need,
-                       struct api_wait *w, bool (*begin)(struct api_wait *w))
+static void api_turn_join(struct api *a, enum api_need need,
+                          struct api_queue *q)
 {
-    struct api_queue *q = &t->queues[need];
-    w->poll = begin;
-    list_append(&q->waits, &w->link);
     if (list_empty(&q->link)) {
         list_append(&a->turns.queues[need], &q->link);
     }
     api_later(a);
+}
+
+void api_turn_await_as(struct api *a, struct api_tenant *t, enum api_need need,
+                       struct api_wait *w, bool (*begin)(struct api_wait *w))
+{
+    w->poll = begin;
+    list_append(&t->queues[need].waits, &w->link);
+    api_turn_join(a, need, &t->queues[need]);
+}
+
+static void api_turn_rest(struct api *a, enum api_need need,
+                          struct api_queue *q, uint64_t work)
+{
+    if (work >= LONG_STEP_WORK) {
+        q->rest_count = (uint32_t)(work / API_PASS_WORK_MAX);
+        api_turn_join(a, need, q);
+    }
 }
 
 static void api_turn_extend(struct api *a, enum api_need need,
@@ -90,6 +110,11 @@ bool api_turn_give(struct api *a, enum api_need need)
         struct api_queue *q =
             container_of(queues->next, struct api_queue, link);
         list_remove(&q->link);
+        if (q->rest_count) {
+            q->rest_count--;
+            api_turn_join(a, need, q);
+            return false;
+        }
         if (list_empty(&q->waits)) {
             continue; /* its calls have ended */
         }
@@ -101,8 +126,12 @@ bool api_turn_give(struct api *a, enum api_need need)
         uint64_t before = api_room_work(a);
         api_room_spend(a, CALL_WORK);
         w->poll(w);
+        uint64_t work = api_room_work_since(a, before);
         if (need == API_NEEDS_TIME || need == API_NEEDS_WINDOW) {
-            api_turn_extend(a, need, q, api_room_work_since(a, before));
+            api_turn_extend(a, need, q, work);
+        }
+        if (need <= API_NEEDS_ALLOWANCE) {
+            api_turn_rest(a, need, q, work);
         }
         return true;
     }
@@ -119,14 +148,15 @@ static void api_turns_give_allowances(struct api *a)
         struct list *first = queues->next;
         const struct api_tenant *t = container_of(
             first, struct api_tenant, queues[API_NEEDS_ALLOWANCE].link);
-        if (list_empty(&t->queues[API_NEEDS_ALLOWANCE].waits)) {
+        const struct api_queue *q = &t->queues[API_NEEDS_ALLOWANCE];
+        if (q->rest_count == 0 && list_empty(&q->waits)) {
             list_remove(first);
-        } else if (unread_may_begin(a->config.unread) ||
-                   api_room_has_half(a, t)) {
-            api_turn_give(a, API_NEEDS_ALLOWANCE);
-        } else {
+        } else if (q->rest_count == 0 && !unread_may_begin(a->config.unread) &&
+                   !api_room_has_half(a, t)) {
             list_remove(first);
             list_append(queues, first);
+        } else if (!api_turn_give(a, API_NEEDS_ALLOWANCE)) {
+            return;
         }
     }
 }
@@ -229,11 +259,15 @@ void api_call_await(struct api_call *c, enum api_need need,
 
 void api_call_take_turn(struct api_call *c, void (*proceed)(struct api_call *c))
 {
-    if (api_turn_is_free(c->api)) {
-        proceed(c);
-    } else {
+    struct api *a = c->api;
+    if (!api_turn_is_free(a)) {
         api_call_await(c, API_NEEDS_TIME, proceed);
+        return;
     }
+    struct api_queue *q = &api_charged_tenant(c->call)->queues[API_NEEDS_TIME];
+    uint64_t before = api_room_work(a);
+    proceed(c);
+    api_turn_rest(a, API_NEEDS_TIME, q, api_room_work_since(a, before));
 }
 
 void api_call_await_slot(struct api_call *c, enum api_need need,

@@ -120,6 +120,31 @@ static void lists_of_leases_wait_for_memory_in_turns(void **state)
     check_work_of_list("/etcdserverpb.Lease/LeaseLeases", &q);
 }
 
+/* Each list counts as the work of three passes. */
+static void passes_without_reads_follow_a_long_step(void **state)
+{
+    enum { LEASES = 3 * API_PASS_WORK_MAX / MVCC_ROW_WORK, LISTS = 3 };
+    Pb__LeaseLeasesRequest q = PB__LEASE_LEASES_REQUEST__INIT;
+    unread.max = 1 << 30;
+    for (int i = 1; i <= LEASES; i++) {
+        assert_int_equal(lease_grant(fake.lessor, i, 60, 0, &(int64_t){0}), 0);
+    }
+    for (int i = 0; i < LISTS; i++) {
+        send_from(&calls[i], "a", "/etcdserverpb.Lease/LeaseLeases", &q);
+    }
+    for (int i = 1; i < LISTS; i++) {
+        int passes = 0;
+        while (!calls[i].finished && passes++ < 10) {
+            api_later_fire(fake.api);
+        }
+        assert_in_range(passes, 3, 4);
+    }
+    assert_int_equal(count_finished(GRPC_OK), LISTS);
+    for (int i = 0; i < LISTS; i++) {
+        call_end(&calls[i]);
+    }
+}
+
 static void open_calls_are_limited_for_each_tenant(void **state)
 {
     static const char path[] = "/v3electionpb.Election/Leader";
@@ -842,6 +867,31 @@ static void a_follower_lists_the_keys_of_a_lease_itself(void **state)
     call_end(&c);
 }
 
+static void a_deposed_leader_asks_its_successor_about_a_lease(void **state)
+{
+    struct grpc_call c;
+    Pb__LeaseTimeToLiveRequest q = PB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    Pb__LeaseTimeToLiveResponse r = PB__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
+    fake.api->config.callbacks.forward_timetolive = pass_ttl;
+    q.id = r.id = 7;
+    r.ttl = r.grantedttl = 60;
+    passed.count = 0;
+    call_init(&c, "/etcdserverpb.Lease/LeaseTimeToLive");
+    call_pb(&c, &q);
+    assert_false(c.finished);
+    fake.status.role = RAFT_FOLLOWER;
+    confirm_reads(ERR_LEADER_CHANGED);
+    lease_demote(fake.lessor);
+    api_later_fire(fake.api);
+    assert_int_equal(passed.count, 1);
+    passed.on_ttl(passed.contexts[0], 0, &r);
+    Pb__LeaseTimeToLiveResponse *got =
+        call_answer(&c, 0, &pb__lease_time_to_live_response__descriptor);
+    assert_int_equal(got->ttl, 60);
+    FREE(got);
+    call_end(&c);
+}
+
 static void change_auth(const char *path, const void *request)
 {
     struct grpc_call c;
@@ -1041,6 +1091,8 @@ int main(void)
         TEST(leaders_wait_for_memory_in_turns),
         TEST(the_keys_of_a_lease_wait_for_memory_in_turns),
         TEST(lists_of_leases_wait_for_memory_in_turns),
+        TEST(passes_without_reads_follow_a_long_step),
+        TEST(a_deposed_leader_asks_its_successor_about_a_lease),
         TEST(open_calls_are_limited_for_each_tenant),
         TEST(no_response_is_built_once_others_use_the_tenants_memory),
         TEST(proposals_beyond_the_window_take_turns),
