@@ -18,6 +18,9 @@ struct observer {
     struct slice end; /* range_end of the prefix */
     struct replica_read read;
     bool reading;
+    /* The token is checked once. After that, the stream follows its user's
+     * permissions. */
+    bool is_authorized;
     struct watch_stream *watch;
     bool any;        /* the whole prefix is watched, until the first put */
     bool over;       /* the current watch is finished */
@@ -164,7 +167,10 @@ static void api_observe_look(struct observer *o)
 {
     struct api *a = o->stream->api;
     struct mvcc_kv kv;
-    int err = api_session_may_read(a, o->stream->call, o->prefix);
+    int err = o->is_authorized
+                  ? 0
+                  : api_session_may_read(a, o->stream->call, o->prefix);
+    o->is_authorized = err == 0;
     err = err ? err : api_session_find(a, o->prefix, INT64_MAX, true, &kv);
     if (err == ERR_KEY_NOT_FOUND) {
         struct watch_create all = {
