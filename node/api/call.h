@@ -24,6 +24,10 @@ struct api_call;
  * warns that they have no effect. */
 void api_use_reserved_keys(struct api *a);
 
+/* This metadata marks a Range that finds the lease of a key in order to renew
+ * it. Such a call must not wait behind its tenant's other reads. */
+#define API_RENEWAL_KEY "cofre-renewal"
+
 /* ---- RPCs ---- */
 
 enum { API_RPCS_MAX = 64 };

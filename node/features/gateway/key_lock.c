@@ -56,6 +56,7 @@ static void key_renew_lease_of_key(struct gateway_call *c)
 
 void key_renew(struct gateway_call *c)
 {
+    gateway_metadata_set(&c->metadata, API_RENEWAL_KEY, "1");
     key_look_up(c, true, key_renew_lease_of_key);
 }
 
@@ -70,10 +71,15 @@ static void key_keep_lock_path(struct gateway_call *c, struct slice key)
     buf_append_byte(&c->answer, '\n');
 }
 
+static void key_refuse_expired_lock(struct gateway_call *c)
+{
+    key_refuse(c, 503, "the lock expired before it was granted; try again");
+}
+
 static void key_answer_lock(struct gateway_call *c)
 {
     if (c->key->renewed_s <= 0) {
-        key_refuse(c, 503, "the lock expired before it was granted; try again");
+        key_refuse_expired_lock(c);
         return;
     }
     key_add_revision(c, c->key->store_revision);
@@ -142,6 +148,9 @@ static void key_lock_on_status(void *ctx, enum grpc_code code, const char *text)
     if (code == GRPC_OK) {
         key_queue_leave(c->key);
         key_locked(c);
+    } else if (strcmp(text, api_status_of(API_SESSION_EXPIRED).text) == 0) {
+        key_queue_leave(c->key);
+        key_refuse_expired_lock(c);
     } else {
         /* As in etcd, the Lock service drops the codes of most errors. */
         key_fail(c, code == GRPC_UNKNOWN ? api_code_of_text(text) : code, text);

@@ -28,7 +28,14 @@
 
 #include "base/list.h"
 
-enum fair_lane { FAIR_READ, FAIR_RANGE, FAIR_WRITE, FAIR_WATCH, FAIR_LANES };
+enum fair_lane {
+    FAIR_READ,
+    FAIR_RANGE,
+    FAIR_WRITE,
+    FAIR_WATCH,
+    FAIR_RENEWAL,
+    FAIR_LANES
+};
 
 enum {
     /* The cost of a request in addition to the time that is measured for it:

@@ -20,7 +20,7 @@ enum {
      * waited. */
     DELAYED_MS = 10000,
     LANE_NONE = FAIR_LANES,             /* the call is never held */
-    LANE_BY_RANGE_END = FAIR_LANES + 1, /* FAIR_RANGE or FAIR_READ */
+    LANE_BY_RANGE_END = FAIR_LANES + 1, /* see sharing_lane_of_read() */
 };
 
 static const struct {
@@ -231,6 +231,17 @@ static uint64_t sharing_refuse_ms(const struct sharing *s,
 
 /* ---- the hooks ---- */
 
+/* Any client may name the lane for renewals, since all lanes have one share. */
+static enum fair_lane sharing_lane_of_read(const struct grpc_call *call,
+                                           bool is_range)
+{
+    if (is_range) {
+        return FAIR_RANGE;
+    }
+    return grpc_call_metadata(call, API_RENEWAL_KEY).data ? FAIR_RENEWAL
+                                                          : FAIR_READ;
+}
+
 static bool sharing_admit(void *state, struct grpc_call *call)
 {
     struct sharing *s = state;
@@ -242,11 +253,14 @@ static bool sharing_admit(void *state, struct grpc_call *call)
         return true;
     }
     struct slice message = grpc_call_message(call);
-    bool is_range = lane == LANE_BY_RANGE_END &&
-                    api_request_keys(call, message).end.size > 0;
     if (lane == LANE_BY_RANGE_END) {
-        lane = is_range ? FAIR_RANGE : FAIR_READ;
+        lane = sharing_lane_of_read(
+            call, api_request_keys(call, message).end.size > 0);
     }
+    /* A stream holds little memory, and stays open as long as its client likes.
+     */
+    bool is_range =
+        lane == FAIR_RANGE && grpc_call_method(call)->kind == GRPC_UNARY;
     struct fair_client *client = sharing_client_of(s, call);
     bool may_run =
         fair_admit(&s->fair, client, lane, message.size,
@@ -312,13 +326,14 @@ static void sharing_on_cost(void *state, const struct grpc_call *call,
 {
     struct sharing *s = state;
     uint8_t lane = s->lanes[api_rpc_index(call)];
+    if (lane == LANE_NONE || !limits_exist(s->limits)) {
+        return;
+    }
     if (lane == LANE_BY_RANGE_END) {
-        lane = cost->is_range ? FAIR_RANGE : FAIR_READ;
+        lane = sharing_lane_of_read(call, cost->is_range);
     }
-    if (lane != LANE_NONE && limits_exist(s->limits)) {
-        fair_measure(&s->fair, sharing_client_of(s, call), lane, cost->requests,
-                     cost->busy_ns, cost->bytes_out);
-    }
+    fair_measure(&s->fair, sharing_client_of(s, call), lane, cost->requests,
+                 cost->busy_ns, cost->bytes_out);
 }
 
 static void sharing_get_delays(void *state, struct api_tenant_name tenant,

@@ -44,12 +44,10 @@ struct answer {
 
 static void note_metadata(struct grpc_call *c)
 {
-    static const char *const keys[] = {"authorization",
-                                       "grpcgateway-accept",
-                                       "grpcgateway-authorization",
-                                       "x-y",
-                                       "te",
-                                       "host"};
+    static const char *const keys[] = {
+        "authorization", "grpcgateway-accept", "grpcgateway-authorization",
+        "x-y",           API_RENEWAL_KEY,      "te",
+        "host"};
     struct slice address = grpc_call_address(c);
     snprintf(fixture->address, sizeof fixture->address, "%.*s",
              (int)address.size, (const char *)address.data);

@@ -487,6 +487,14 @@ static void an_acquired_lock_is_only_renewed_after_a_new_login(void **state)
     gateway_cancel(a.call);
 }
 
+static void the_lookup_of_a_renewal_is_marked(void **state)
+{
+    struct answer a;
+    ask(&a, "/kv/a?renew", "", no_headers);
+    assert_string_equal(fixture->metadata, API_RENEWAL_KEY "=1;");
+    done(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -509,6 +517,7 @@ int main(void)
         T(a_request_belongs_to_the_user_of_its_basic_login),
         T(a_rejected_stream_fails_before_its_body_ends),
         T(a_waiting_list_keeps_only_what_is_counted),
+        T(the_lookup_of_a_renewal_is_marked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

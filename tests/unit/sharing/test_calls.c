@@ -117,10 +117,55 @@ static void only_the_work_of_the_greedy_client_waits(void **state)
     call_end(&expires);
 }
 
+static void activate_two_clients(void)
+{
+    fake.api->config.callbacks.busy_part = always_busy;
+    set_quota("z", 1);
+    for (int i = 0; i < 10; i++) {
+        assert_false(is_held("/etcdserverpb.KV/Put", "10.0.0.1"));
+        assert_false(is_held("/etcdserverpb.KV/Put", "10.0.0.2"));
+        pass(100);
+    }
+}
+
+static void a_renewal_does_not_wait_behind_reads(void **state)
+{
+    static const char path[] = "/etcdserverpb.KV/Range";
+    struct grpc_call c;
+    activate_two_clients();
+    for (int i = 0; !is_held(path, "10.0.0.1"); i++) {
+        assert_true(i < 100000);
+    }
+    call_init(&c, path);
+    c.address = "10.0.0.1";
+    c.metadata[0] = "cofre-renewal";
+    c.metadata[1] = "1";
+    assert_true(api_intercept(fake.api, &c));
+    assert_false(c.is_held);
+    arena_release(&c.arena);
+}
+
+static void lists_of_leases_count_as_open_ranges(void **state)
+{
+    static const char path[] = "/etcdserverpb.Lease/LeaseLeases";
+    enum { OPEN = 4 }; /* This many fit while their cost is unknown. */
+    struct grpc_call open[OPEN];
+    activate_two_clients();
+    for (int i = 0; i < OPEN; i++) {
+        assert_false(intercept(&open[i], path, "10.0.0.1"));
+    }
+    assert_true(is_held(path, "10.0.0.1"));
+    for (int i = 0; i < OPEN; i++) {
+        call_end(&open[i]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         FEATURE_TEST(only_the_work_of_the_greedy_client_waits),
+        FEATURE_TEST(a_renewal_does_not_wait_behind_reads),
+        FEATURE_TEST(lists_of_leases_count_as_open_ranges),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
