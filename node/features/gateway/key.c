@@ -143,8 +143,12 @@ static void key_execute(struct gateway_call *c)
     const struct key_request *r = &c->key->request;
     switch (r->action) {
     case KEY_READ:
-        key_look_up(c, !r->is_folder,
-                    r->is_folder ? key_list : key_answer_value);
+        if (c->key->next.size) {
+            key_list_continue(c);
+        } else {
+            key_look_up(c, !r->is_folder,
+                        r->is_folder ? key_list : key_answer_value);
+        }
         break;
     case KEY_WAIT:
     case KEY_FOLLOW:

@@ -272,6 +272,8 @@ void key_login_again(struct gateway_call *c);
 /* key_list.c */
 /* Lists a folder after key_look_up(). */
 void key_list(struct gateway_call *c);
+/* Lists the keys from `next` on, at the revision at which the list began. */
+void key_list_continue(struct gateway_call *c);
 /* The range of the keys that begin with the name of a folder. */
 struct slice key_folder_begin(struct gateway_call *c);
 struct slice key_folder_end(struct gateway_call *c);

@@ -106,6 +106,27 @@ static void key_not_revoked(struct gateway_call *c, enum grpc_code code,
     key_answer_error(c); /* the lease expires by itself */
 }
 
+/* Ends a response that has begun. The cause is in its last line, because a
+ * proxy may hide that the connection was closed early. */
+static void key_cut_short(struct gateway_call *c, int status, const char *text)
+{
+    struct buf *out = &c->answer;
+    out->size = 0;
+    if (c->key->request.action == KEY_FOLLOW) {
+        buf_printf(out,
+                   "event: error\ndata: {\"status\":%d,\"message\":", status);
+        text_json_string(out, slice_str(text));
+        buf_append_str(out, "}\n\n");
+    } else {
+        buf_append_str(out,
+                       c->key->request.is_json ? "\n# error: " : "# error: ");
+        key_put_value(out, slice_str(text));
+        buf_append_byte(out, '\n');
+    }
+    c->handler->body(c->ctx, buf_slice(out));
+    gateway_call_end(c, false);
+}
+
 void key_refuse(struct gateway_call *c, int status, const char *text)
 {
     static const struct key_step revoke = {RPC_PATH(Lease, LeaseRevoke),
@@ -115,6 +136,10 @@ void key_refuse(struct gateway_call *c, int status, const char *text)
     k->status = status;
     k->why = arena_strdup(&c->metadata.arena, text);
     key_interrupt(c);
+    if (c->has_head) {
+        key_cut_short(c, status, k->why);
+        return;
+    }
     if (k->lease == 0) {
         key_answer_error(c);
         return;
@@ -142,27 +167,6 @@ static int key_status_of(enum grpc_code code, const char *text)
     return code == GRPC_RESOURCE_EXHAUSTED ? 507 : gateway_http_status(code);
 }
 
-/* Ends a response that has begun. The cause is in its last line, because a
- * proxy may hide that the connection was closed early. */
-static void key_cut_short(struct gateway_call *c, int status, const char *text)
-{
-    struct buf *out = &c->answer;
-    out->size = 0;
-    if (c->key->request.action == KEY_FOLLOW) {
-        buf_printf(out,
-                   "event: error\ndata: {\"status\":%d,\"message\":", status);
-        text_json_string(out, slice_str(text));
-        buf_append_str(out, "}\n\n");
-    } else {
-        buf_append_str(out,
-                       c->key->request.is_json ? "\n# error: " : "# error: ");
-        key_put_value(out, slice_str(text));
-        buf_append_byte(out, '\n');
-    }
-    c->handler->body(c->ctx, buf_slice(out));
-    gateway_call_end(c, false);
-}
-
 void key_fail(struct gateway_call *c, enum grpc_code code, const char *text)
 {
     struct gateway_key *k = c->key;
@@ -178,9 +182,9 @@ void key_fail(struct gateway_call *c, enum grpc_code code, const char *text)
         k->request.is_resumed) {
         key_begin_stream(c, KEY_EVENTS);
     }
-    if (c->has_head) {
-        key_cut_short(c, status, text);
-    } else if (key_needs_login(k, code, text)) {
+    /* A list can continue after its response has begun. */
+    if ((!c->has_head || k->request.action == KEY_READ) &&
+        key_needs_login(k, code, text)) {
         key_login_again(c);
     } else {
         key_refuse(c, status, text);

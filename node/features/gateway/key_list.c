@@ -130,6 +130,7 @@ static void key_list_take_keys(struct gateway_call *c, struct slice message)
 {
     struct proto_field f;
     c->key->has_more = false;
+    c->key->stale_tokens = 0;
     while (proto_next(&message, &f) == 1) {
         struct key_pair pair;
         if (f.number == RANGE_RESPONSE_KVS &&
@@ -220,11 +221,16 @@ static void key_list_take_message(struct gateway_call *c, struct slice message)
     }
 }
 
-void key_list(struct gateway_call *c)
+void key_list_continue(struct gateway_call *c)
 {
     static const struct key_step step = {RPC_PATH(KV, RangeStream),
                                          key_list_take_message, key_list_finish,
                                          key_list_failed};
+    key_list_ask(c, &step, 0);
+}
+
+void key_list(struct gateway_call *c)
+{
     struct gateway_key *k = c->key;
     k->revision = k->request.revision ? k->request.revision : k->store_revision;
     enum key_verdict verdict =
@@ -235,8 +241,7 @@ void key_list(struct gateway_call *c)
     if (key_answer_verdict(c, verdict)) {
         return;
     }
-    c->answer.size = k->next.size = k->names = 0;
-    k->has_folder = false;
+    c->answer.size = 0;
     buf_append_slice(&k->next, key_folder_begin(c));
-    key_list_ask(c, &step, 0);
+    key_list_continue(c);
 }

@@ -155,6 +155,40 @@ start_with_jwt() {
     is "conditional 200" "$(kv -u ann:ann-canary "$url")"
 }
 
+# The list makes a call for each directory, and cannot end while its client reads nothing.
+@test "a list continues after its token has been replaced" {
+    local url name i
+    start_with_jwt
+    url=$(node_url 1)/kv/app/
+    name=$(head -c 20000 /dev/zero | tr '\0' n)
+    curl -sf -u ann:ann-canary -d v "${url}[1000-1999]$name/k" >/dev/null
+    curl -s -u ann:ann-canary "$url" | {
+        head -c 1 >/dev/null
+        for i in 1 2 3 4 5; do
+            as_root role add "role$i" >/dev/null
+            head -c 1000000 >/dev/null
+        done
+        tail -n 1 | cut -c 1-20
+    } >"$DIR/last"
+    is "1999${name:0:16}" "$(<"$DIR/last")"
+}
+
+@test "an observer of an election outlives its token" {
+    local token
+    start_with_jwt
+    as_root put app/e/1 first
+    as_root put app/e/2 second
+    token=$(curl -s "$(node_url 1)/v3/auth/authenticate" \
+        -d '{"name": "ann", "password": "ann-canary"}' | jq -r .token)
+    background observer curl -sN -H "Authorization: $token" -d '{"name": "YXBwL2U="}' \
+        "$(node_url 1)/v3/election/observe"
+    wait_for 60 logged observer "$(printf first | base64)"
+    as_root role add another
+    as_root del app/e/1
+    wait_for 60 logged observer "$(printf second | base64)\|error"
+    has "$(<"$DIR/observer.log")" "$(printf second | base64)"
+}
+
 has_watcher() {
     (($(metric etcd_debugging_mvcc_watcher_total) > 0))
 }
@@ -204,6 +238,19 @@ has_more_renewals() { # COUNT
     is "$queue" "$(lock_queue)"
     is " 204" "$(kv -u ann:ann-canary -X DELETE "$(node_url 1)$held")"
     wait_for 60 logged waiter '^200'
+}
+
+@test "a request whose lease ends while it waits for a lock gets 503" {
+    local url held
+    start_with_jwt
+    url=$(node_url 1)/kv/app/job
+    held=$(curl -sf -u ann:ann-canary -X POST "$url?lock&ttl=600")
+    background waiter curl -s -u ann:ann-canary -X POST -w '%{http_code}\n' "$url?lock&ttl=900"
+    wait_for 60 has_waiter
+    as_root lease revoke "$(as_root lease list | tail -n 1)"
+    is " 204" "$(kv -u ann:ann-canary -X DELETE "$(node_url 1)$held")"
+    wait_for 60 logged waiter '^[0-9][0-9][0-9]$'
+    has "$(<"$DIR/waiter.log")" 503
 }
 
 @test "increments with an invalid token do not delay those of a user" {
