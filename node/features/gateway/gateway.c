@@ -7,7 +7,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "internal.h"
+#include "key.h"
 #include "proto/proto.h"
 
 int gateway_http_status(enum grpc_code code)
@@ -442,10 +442,15 @@ struct gateway_call *gateway_start(struct gateway *g, const char *method,
     return c;
 }
 
+void gateway_update_pause(struct gateway_call *c)
+{
+    grpc_channel_pause(c->channel, c->is_paused && !(c->key && c->key->queue));
+}
+
 void gateway_pause(struct gateway_call *c, bool paused)
 {
     c->is_paused = paused;
-    grpc_channel_pause(c->channel, paused);
+    gateway_update_pause(c);
 }
 
 void gateway_cancel(struct gateway_call *c)

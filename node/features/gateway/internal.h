@@ -177,6 +177,9 @@ void gateway_call_head(struct gateway_call *c, enum grpc_code code,
  */
 void gateway_call_fail(struct gateway_call *c, enum grpc_code code,
                        const char *text);
+/* Pauses the gRPC calls while the client does not read. The request that is
+ * first in a queue is never paused, because other requests wait for it. */
+void gateway_update_pause(struct gateway_call *c);
 /* Starts the gRPC call, without a message. */
 void gateway_call_open(struct gateway_call *c);
 /* Calls handler->end; the call is freed. */

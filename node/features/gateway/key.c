@@ -56,6 +56,7 @@ key_start_rpc(struct gateway_call *c, const char *path,
               const struct grpc_client_handler *handler)
 {
     struct buf *wire = &c->gateway->wire;
+    gateway_update_pause(c);
     struct grpc_client_call *rpc = grpc_client_start(
         c->channel, path, c->metadata.list, c->deadline_ms, handler, c);
     grpc_client_send_bytes(rpc, buf_slice(wire));

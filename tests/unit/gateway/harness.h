@@ -140,6 +140,14 @@ static void m_snapshot(struct grpc_call *c, struct slice m)
     flood(c);
 }
 
+static void m_authenticate(struct grpc_call *c, struct slice m)
+{
+    Pb__AuthenticateResponse r = PB__AUTHENTICATE_RESPONSE__INIT;
+    char token[] = "token";
+    r.token = token;
+    grpc_reply(c, &r.base);
+}
+
 static void m_end(struct grpc_call *c)
 {
     fixture->ends++;
@@ -149,6 +157,8 @@ static void m_end(struct grpc_call *c)
 }
 
 static const struct grpc_method methods[] = {
+    {"/etcdserverpb.Auth/Authenticate", GRPC_UNARY, m_authenticate, NULL, m_end,
+     NULL},
     {"/etcdserverpb.KV/Range", GRPC_UNARY, m_range, NULL, m_end, NULL},
     {"/etcdserverpb.KV/Put", GRPC_UNARY, m_put, NULL, m_end, NULL},
     {"/etcdserverpb.KV/DeleteRange", GRPC_UNARY, m_delete, NULL, m_end, NULL},

@@ -495,6 +495,20 @@ static void the_lookup_of_a_renewal_is_marked(void **state)
     done(&a);
 }
 
+static void a_paused_request_does_not_block_a_login(void **state)
+{
+    static const char *const headers[] = {"Authorization", "Basic YTpi", NULL};
+    struct answer paused, other;
+    begin(&paused, "GET", "/kv/a", headers);
+    gateway_pause(paused.call, true);
+    gateway_body_end(paused.call);
+    ask(&other, "/kv/a?renew", "", headers);
+    assert_int_equal(other.status, 404);
+    assert_int_equal(paused.heads, 0);
+    gateway_cancel(paused.call);
+    done(&other);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -518,6 +532,7 @@ int main(void)
         T(a_rejected_stream_fails_before_its_body_ends),
         T(a_waiting_list_keeps_only_what_is_counted),
         T(the_lookup_of_a_renewal_is_marked),
+        T(a_paused_request_does_not_block_a_login),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
