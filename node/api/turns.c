@@ -62,7 +62,13 @@ bool api_turn_is_free(const struct api *a)
 void api_turn_await(struct grpc_call *call, enum api_need need,
                     struct api_wait *w, bool (*begin)(struct api_wait *w))
 {
-    api_turn_await_as(api_of(call), api_charged_tenant(call), need, w, begin);
+    struct api_tenant *t = api_charged_tenant(call);
+    api_turn_await_as(api_of(call), t, need, w, begin);
+    if (need == API_NEEDS_TIME &&
+        grpc_call_metadata(call, API_RENEWAL_KEY).data) {
+        list_remove(&w->link);
+        list_insert(&t->queues[need].waits, 0, &w->link);
+    }
 }
 
 static void api_turn_join(struct api *a, enum api_need need,

@@ -145,6 +145,31 @@ static void passes_without_reads_follow_a_long_step(void **state)
     }
 }
 
+static void a_renewal_precedes_the_reads_of_its_tenant(void **state)
+{
+    static const char path[] = "/etcdserverpb.KV/Range";
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    q.key = data_of("lock");
+    q.serializable = true;
+    /* Reads wait as long as any other one does. */
+    struct api_wait first = {0};
+    call_init(&calls[0], path);
+    assert_true(api_intercept(fake.api, &calls[0]));
+    api_turn_await(&calls[0], API_NEEDS_TIME, &first, NULL);
+    list_remove(&first.link);
+    for (int i = 1; i < CALLS; i++) {
+        call_init(&calls[i], path);
+        calls[i].address = "a";
+        calls[i].metadata[0] = i == CALLS - 1 ? API_RENEWAL_KEY : NULL;
+        calls[i].metadata[1] = "1";
+        call_pb(&calls[i], &q);
+    }
+    assert_true(api_turn_give(fake.api, API_NEEDS_TIME));
+    assert_int_equal(count_finished(GRPC_OK), 1);
+    assert_true(calls[CALLS - 1].finished);
+    end_calls();
+}
+
 static void open_calls_are_limited_for_each_tenant(void **state)
 {
     static const char path[] = "/v3electionpb.Election/Leader";
@@ -1092,6 +1117,7 @@ int main(void)
         TEST(the_keys_of_a_lease_wait_for_memory_in_turns),
         TEST(lists_of_leases_wait_for_memory_in_turns),
         TEST(passes_without_reads_follow_a_long_step),
+        TEST(a_renewal_precedes_the_reads_of_its_tenant),
         TEST(a_deposed_leader_asks_its_successor_about_a_lease),
         TEST(open_calls_are_limited_for_each_tenant),
         TEST(no_response_is_built_once_others_use_the_tenants_memory),
