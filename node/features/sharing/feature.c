@@ -20,14 +20,17 @@ enum {
      * waited. */
     DELAYED_MS = 10000,
     LANE_NONE = FAIR_LANES,             /* the call is never held */
-    LANE_BY_RANGE_END = FAIR_LANES + 1, /* see sharing_lane_of_read() */
+    LANE_BY_RANGE_END = FAIR_LANES + 1, /* see sharing_lane_of() */
+    /* This is FAIR_RANGE for a call that mostly waits for its client or for
+       other members, and therefore does not count as an open range. */
+    LANE_WAITING_RANGE = FAIR_LANES + 2,
 };
 
 static const struct {
     const char *start; /* a prefix of the RPC's name */
     uint8_t lane;
 } lanes[] = {
-    {"KV/RangeStream", FAIR_RANGE},
+    {"KV/RangeStream", LANE_WAITING_RANGE},
     {"KV/Range", LANE_BY_RANGE_END},
     {"KV/", FAIR_WRITE},
     {"Watch/", FAIR_WATCH},
@@ -38,7 +41,7 @@ static const struct {
     {"Lock/", FAIR_WRITE},
     {"Election/", FAIR_WRITE},
     {"Keys/", FAIR_RANGE},
-    {"Times/", FAIR_RANGE},
+    {"Times/", LANE_WAITING_RANGE},
     {"Limits/List", FAIR_READ},
     {"Auth/Authenticate", LANE_NONE},
     {"Auth/", FAIR_WRITE}, /* even reads go through the log */
@@ -231,11 +234,15 @@ static uint64_t sharing_refuse_ms(const struct sharing *s,
 
 /* ---- the hooks ---- */
 
-/* Any client may name the lane for renewals, since all lanes have one share. */
-static enum fair_lane sharing_lane_of_read(const struct grpc_call *call,
-                                           bool is_range)
+/* Resolves a value of the table `lanes`. Any client may name the lane for
+ * renewals, since all lanes have one share. */
+static enum fair_lane sharing_lane_of(const struct grpc_call *call,
+                                      uint8_t kind, bool has_range_end)
 {
-    if (is_range) {
+    if (kind < FAIR_LANES) {
+        return kind;
+    }
+    if (kind == LANE_WAITING_RANGE || has_range_end) {
         return FAIR_RANGE;
     }
     return grpc_call_metadata(call, API_RENEWAL_KEY).data ? FAIR_RENEWAL
@@ -248,19 +255,16 @@ static bool sharing_admit(void *state, struct grpc_call *call)
     if (!limits_exist(s->limits)) {
         return true;
     }
-    uint8_t lane = s->lanes[api_rpc_index(call)];
-    if (lane == LANE_NONE || lane == FAIR_WATCH) {
+    uint8_t kind = s->lanes[api_rpc_index(call)];
+    if (kind == LANE_NONE || kind == FAIR_WATCH) {
         return true;
     }
     struct slice message = grpc_call_message(call);
-    if (lane == LANE_BY_RANGE_END) {
-        lane = sharing_lane_of_read(
-            call, api_request_keys(call, message).end.size > 0);
-    }
-    /* A stream holds little memory, and stays open as long as its client likes.
-     */
-    bool is_range =
-        lane == FAIR_RANGE && grpc_call_method(call)->kind == GRPC_UNARY;
+    enum fair_lane lane =
+        sharing_lane_of(call, kind,
+                        kind == LANE_BY_RANGE_END &&
+                            api_request_keys(call, message).end.size > 0);
+    bool is_range = lane == FAIR_RANGE && kind != LANE_WAITING_RANGE;
     struct fair_client *client = sharing_client_of(s, call);
     bool may_run =
         fair_admit(&s->fair, client, lane, message.size,
@@ -325,15 +329,12 @@ static void sharing_on_cost(void *state, const struct grpc_call *call,
                             const struct api_cost *cost)
 {
     struct sharing *s = state;
-    uint8_t lane = s->lanes[api_rpc_index(call)];
-    if (lane == LANE_NONE || !limits_exist(s->limits)) {
-        return;
+    uint8_t kind = s->lanes[api_rpc_index(call)];
+    if (kind != LANE_NONE && limits_exist(s->limits)) {
+        fair_measure(&s->fair, sharing_client_of(s, call),
+                     sharing_lane_of(call, kind, cost->is_range),
+                     cost->requests, cost->busy_ns, cost->bytes_out);
     }
-    if (lane == LANE_BY_RANGE_END) {
-        lane = sharing_lane_of_read(call, cost->is_range);
-    }
-    fair_measure(&s->fair, sharing_client_of(s, call), lane, cost->requests,
-                 cost->busy_ns, cost->bytes_out);
 }
 
 static void sharing_get_delays(void *state, struct api_tenant_name tenant,

@@ -109,6 +109,8 @@ static inline void fake_member_answers(int at, struct slice body)
                         body.size ? 200 : 0, "", body);
 }
 
+static const struct api_rpc *rpcs_of_other_features;
+
 static inline int feature_begin(void **state)
 {
     const struct feature *f = &TESTED_FEATURE;
@@ -120,8 +122,11 @@ static inline int feature_begin(void **state)
     *(struct node **)node.state = &node;
     if (f->rpcs) {
         api_add_rpcs(fake.api, f->rpcs, node.state);
-        fake.methods = api_methods(fake.api, &fake.method_count);
     }
+    if (rpcs_of_other_features) {
+        api_add_rpcs(fake.api, rpcs_of_other_features, NULL);
+    }
+    fake.methods = api_methods(fake.api, &fake.method_count);
     return (f->open && f->open(node.state)) || f->start(node.state);
 }
 

@@ -160,12 +160,33 @@ static void lists_of_leases_count_as_open_ranges(void **state)
     }
 }
 
+static void calls_that_wait_for_others_are_not_open_ranges(void **state)
+{
+    static const char *const paths[] = {RPC_PATH(KV, RangeStream),
+                                        RPC_PATH(Times, History)};
+    enum { CALLS = 20 };
+    static struct grpc_call calls[CALLS];
+    activate_two_clients();
+    for (int i = 0; i < CALLS; i++) {
+        assert_false(intercept(&calls[i], paths[i % 2], "10.0.0.1"));
+    }
+    for (int i = 0; i < CALLS; i++) {
+        call_end(&calls[i]);
+    }
+}
+
 int main(void)
 {
+    static const struct api_rpc rpcs[] = {
+        {.name = "Times/History",
+         .method = {.path = RPC_PATH(Times, History), .kind = GRPC_UNARY}},
+        {0}};
+    rpcs_of_other_features = rpcs;
     const struct CMUnitTest tests[] = {
         FEATURE_TEST(only_the_work_of_the_greedy_client_waits),
         FEATURE_TEST(a_renewal_does_not_wait_behind_reads),
         FEATURE_TEST(lists_of_leases_count_as_open_ranges),
+        FEATURE_TEST(calls_that_wait_for_others_are_not_open_ranges),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
