@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "proto/proto.h"
+#include "proto/rpc.pb-c.h"
 
 /* ---- gRPC calls ---- */
 
@@ -125,6 +126,11 @@ void key_look_up(struct gateway_call *c, bool needs_value,
                     r->is_folder ? key_folder_begin(c) : r->name);
     proto_add_u64(m, RANGE_REQUEST_REVISION, (uint64_t)r->revision);
     proto_add_u64(m, RANGE_REQUEST_KEYS_ONLY, !needs_value);
+    if (r->action == KEY_RENEW) {
+        /* With any other target, keys_only omits the lease too. */
+        proto_add_u64(m, RANGE_REQUEST_SORT_TARGET,
+                      PB__RANGE_REQUEST__SORT_TARGET__VALUE);
+    }
     c->key->on_looked_up = then;
     key_call(c, &step);
 }

@@ -48,7 +48,6 @@ static void key_renew_lease_of_key(struct gateway_call *c)
     } else if (c->key->lease_of_key == 0) {
         key_refuse(c, 409, "the key has no TTL");
     } else {
-        c->answer.size = 0; /* only the lease was needed */
         key_renewal_message(c, c->key->lease_of_key);
         key_call(c, &step);
     }
@@ -57,7 +56,7 @@ static void key_renew_lease_of_key(struct gateway_call *c)
 void key_renew(struct gateway_call *c)
 {
     gateway_metadata_set(&c->metadata, API_RENEWAL_KEY, "1");
-    key_look_up(c, true, key_renew_lease_of_key);
+    key_look_up(c, false, key_renew_lease_of_key);
 }
 
 /* ---- the grant ---- */
