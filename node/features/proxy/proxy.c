@@ -120,10 +120,13 @@ static int proxy_open_listener(struct proxy *p, const struct net_address *a,
                   LOG_UINT("port", a->port),
                   LOG_STR("error", err == ERR_BUSY ? "address already in use"
                                                    : err_text(err)));
-    } else if (tls) {
+        return err;
+    }
+    listener_limit_unsent(*ret);
+    if (tls) {
         listener_use_tls(*ret, tls);
     }
-    return err;
+    return 0;
 }
 
 static void on_admin_timer(void *ctx)

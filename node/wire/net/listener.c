@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -21,6 +22,7 @@ enum {
      * tries again only after seconds. */
     LISTEN_BACKLOG = 65535,
     ACCEPT_RETRY_MS = 100,
+    UNSENT_BYTES_MAX = 256 << 10,
     WARN_INTERVAL_MS = 10000, /* minimum time between equal warnings */
 };
 
@@ -181,6 +183,14 @@ void listener_use_tls(struct listener *li, struct tls *t)
 void listener_set_protocols(struct listener *li, enum net_protocols which)
 {
     li->protocols = which;
+}
+
+/* Accepted sockets inherit the option. Unix sockets reject it, but their
+ * buffers are small anyway. */
+void listener_limit_unsent(struct listener *li)
+{
+    setsockopt(li->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_BYTES_MAX},
+               sizeof(int));
 }
 
 void listener_allow_plain(struct listener *li, bool allowed)

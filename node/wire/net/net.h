@@ -325,6 +325,10 @@ void listener_use_tls(struct listener *li, struct tls *t);
 /* Protocols that a TLS listener offers by ALPN; the default is both. */
 enum net_protocols { NET_HTTP1 = 1, NET_HTTP2 = 2 };
 void listener_set_protocols(struct listener *li, enum net_protocols which);
+/* Keeps little unsent output in the kernel, so that the progress of a slow
+ * reader is visible. By default, a full socket takes no more output until its
+ * client has read over a megabyte. */
+void listener_limit_unsent(struct listener *li);
 /* With TLS: also accepts clients without TLS, which are detected by their first
  * byte. */
 void listener_allow_plain(struct listener *li, bool allowed);

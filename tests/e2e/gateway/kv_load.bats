@@ -25,6 +25,48 @@ peak_kib() {
     wait "$job" && echo "$most"
 }
 
+unsent_bytes() { # prints the longest send queue of member 1's client port
+    local url most=0 queue
+    url=$(node_url 1)
+    for queue in $(awk -v port="$(printf ':%04X$' "${url##*:}")" \
+        '$2 ~ port { print substr($5, 1, 8) }' /proc/net/tcp /proc/net/tcp6); do
+        most=$((16#$queue > most ? 16#$queue : most))
+    done
+    echo "$most"
+}
+
+has_unsent_bytes() {
+    (($(unsent_bytes) > 100000))
+}
+
+start_with_large_values() {
+    cluster_init 1
+    cluster_start
+    head -c 1000000 /dev/urandom >"$DIR/value"
+    curl -sf --data-binary "@$DIR/value" "$(node_url 1)/kv/big/[1-9]?ttl=600"
+}
+
+@test "a renewal does not read the key's value" {
+    local before
+    start_with_large_values
+    before=$(metric etcd_network_client_grpc_sent_bytes_total)
+    is " 204" "$(kv -X POST "$(node_url 1)/kv/big/1?renew")"
+    (($(metric etcd_network_client_grpc_sent_bytes_total) - before < 10000))
+}
+
+# A node could not distinguish a slow reader from a stalled one if the kernel buffered megabytes.
+@test "the kernel holds little of an unread response" {
+    local url fd
+    start_with_large_values
+    url=$(node_url 1)
+    exec {fd}<>"/dev/tcp/127.0.0.1/${url##*:}"
+    printf 'GET /kv/big/?values HTTP/1.1\r\nHost: localhost\r\n\r\n' >&"$fd"
+    wait_for 60 has_unsent_bytes
+    sleep 0.3
+    (($(unsent_bytes) < 1000000))
+    exec {fd}>&-
+}
+
 @test "large values behind many small ones are read in parts" {
     local url peak
     cluster_init 1
