@@ -168,11 +168,11 @@ static bool sharing_is_wanted(void *ctx, struct fair_waiter *w)
     return false;
 }
 
-static void sharing_open(struct sharing_call *d)
+static void sharing_open(const struct sharing *s, struct sharing_call *d)
 {
     d->is_open = d->is_range;
     if (d->is_open) {
-        fair_open_range(d->waiter.client);
+        fair_open_range(d->waiter.client, sharing_now_ms(s));
     }
 }
 
@@ -180,7 +180,7 @@ static void sharing_run(void *ctx, struct fair_waiter *w)
 {
     struct sharing_call *d = container_of(w, struct sharing_call, waiter);
     struct grpc_call *call = d->refuse_ms ? d->call : grpc_call_ref(d->call);
-    sharing_open(d);
+    sharing_open(ctx, d);
     api_resume(call);
     grpc_call_unref(call);
 }
@@ -278,7 +278,7 @@ static bool sharing_admit(void *state, struct grpc_call *call)
     d->waiter.bytes = (uint32_t)message.size;
     d->is_range = is_range;
     if (may_run) {
-        sharing_open(d);
+        sharing_open(s, d);
         return true;
     }
     d->refuse_ms = sharing_refuse_ms(s, call);
