@@ -38,6 +38,8 @@ enum {
     /* Long reads that take turns. All others have run one slice at most,
      * because an unfinished response holds memory. */
     API_READS_OPEN_MAX = 8,
+    /* A response up to this size needs no allowance. */
+    API_ROOM_SMALL_BYTES = 16 << 10,
     /* Refcount header, see api_body_begin(). */
     API_BODY_ROOM = sizeof(struct bytes),
     API_STREAM_FIRST_KEYS = 10,       /* in the first RangeStreamResponse */

@@ -38,6 +38,7 @@ struct range_stream {
     int64_t paused_bytes;   /* see range_stream_set_paused() */
     size_t charged_bytes;   /* see range_stream_charge() */
     bool is_rationed;       /* limited by the tenant's allowance */
+    bool is_large;          /* The stream cannot begin without memory. */
     bool is_offloaded;      /* an I/O thread owns the fields below */
     bool is_gone;           /* the call ended while is_offloaded */
 
@@ -450,28 +451,73 @@ static void api_range_stream_schedule(struct range_stream *s)
     }
 }
 
-static bool api_range_stream_start(struct api_wait *w)
+/* Returns false if the call has failed. */
+static bool range_stream_begin(struct range_stream *s)
 {
-    struct range_stream *s = container_of(w, struct range_stream, wait);
     struct api *a = s->api;
-    if (!api_room_take_alone(s->call, 0)) {
-        api_turn_await(s->call, API_NEEDS_ALLOWANCE, w, api_range_stream_start);
-        return true;
-    }
     int err = api_authorize_read(a, s->call, s->range.key, s->range.end);
     s->auth_revision = api_auth_revision(a);
     err = err ? err : apply_range_begin(*a->mvcc, &s->range, &s->job);
     if (err) {
         api_fail(s->call, err);
-        return true;
+        return false;
     }
     s->has_job = true;
     s->revision = mvcc_revision(*a->mvcc);
     s->message_keys = API_STREAM_FIRST_KEYS;
     range_stream_begin_message(s);
-    if (!unread_may_begin(a->config.unread) || !api_room_in_pass(a) ||
-        !api_range_stream_next_slice(s)) {
-        api_range_stream_schedule(s);
+    return true;
+}
+
+/* Reads one slice on trial, because a stream cannot take back its messages. */
+static bool range_stream_is_small(const struct range_stream *s)
+{
+    struct mvcc *m = *s->api->mvcc;
+    struct apply_range_job job;
+    if (s->is_sorted ||
+        api_authorize_read(s->api, s->call, s->range.key, s->range.end) ||
+        apply_range_begin(m, &s->range, &job)) {
+        return false;
+    }
+    struct buf body = BUF_INIT(API_ROOM_SMALL_BYTES);
+    bool is_small = apply_range_step(m, &job, &body) == 0 && job.done;
+    apply_range_end(&job);
+    buf_release(&body);
+    return is_small && api_room_take(s->call, API_ROOM_SMALL_BYTES);
+}
+
+static bool api_range_stream_start(struct api_wait *w);
+
+/* Like a small Range, a small stream does not wait for memory. */
+static bool api_range_stream_try_small(struct api_wait *w)
+{
+    struct range_stream *s = container_of(w, struct range_stream, wait);
+    s->is_large = !range_stream_is_small(s);
+    if (s->is_large) {
+        return api_range_stream_start(w);
+    }
+    s->is_rationed = true;
+    if (range_stream_begin(s)) {
+        while (!api_range_stream_run(w)) {
+        }
+    }
+    return true;
+}
+
+static bool api_range_stream_start(struct api_wait *w)
+{
+    struct range_stream *s = container_of(w, struct range_stream, wait);
+    struct api *a = s->api;
+    if (api_room_take_alone(s->call, 0)) {
+        if (range_stream_begin(s) &&
+            (!unread_may_begin(a->config.unread) || !api_room_in_pass(a) ||
+             !api_range_stream_next_slice(s))) {
+            api_range_stream_schedule(s);
+        }
+    } else if (s->is_large) {
+        api_turn_await(s->call, API_NEEDS_ALLOWANCE, w, api_range_stream_start);
+    } else {
+        api_turn_await(s->call, API_NEEDS_TIME, w, api_range_stream_try_small);
     }
     return true;
 }

@@ -9,7 +9,6 @@
 #include "internal.h"
 
 enum {
-    SMALL_BYTES = 16 << 10,
     /* An allowance is this fraction of what is left below the ceiling. */
     ALLOWANCE_DIVISOR = 8,
     HTTP_BYTES_PER_MS = 1000,
@@ -96,7 +95,7 @@ bool api_room_take(struct grpc_call *call, uint64_t bytes)
     struct api_tenant *t = charge->account;
     const struct unread *u = a->config.unread;
     if (bytes == 0 || unread_may_begin(u) ||
-        (bytes <= SMALL_BYTES && unread_left(u) > 0)) {
+        (bytes <= API_ROOM_SMALL_BYTES && unread_left(u) > 0)) {
         bytes = 0;
     } else if (api_room_held(a, t) - charge->response_bytes + bytes >
                api_room_allowance(a)) {

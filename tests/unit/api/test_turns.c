@@ -533,6 +533,35 @@ static void a_large_read_does_not_hold_up_another_tenant(void **state)
     call_end(&small);
 }
 
+static void a_small_stream_does_not_wait_for_the_allowance(void **state)
+{
+    static const char path[] = "/etcdserverpb.KV/RangeStream";
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    mvcc_begin(fake.store.mvcc);
+    for (uint8_t i = 0; i < 50; i++) {
+        mvcc_put(fake.store.mvcc, slice_of((uint8_t[]){'s', i}, 2),
+                 slice_str("v"), 0, NULL);
+    }
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    unread.used = unread.max + 1;
+    q.serializable = true;
+    q.key = data_of("e/1");
+    for (int i = 0; i < CALLS - 2; i++) {
+        send_from(&calls[i], "a", "/etcdserverpb.KV/Range", &q);
+    }
+    send_from(&calls[CALLS - 2], "a", path, &q);
+    q.key = data_of("s");
+    q.range_end = data_of("t");
+    send_from(&calls[CALLS - 1], "a", path, &q);
+    for (int i = 0; i < CALLS; i++) {
+        api_later_fire(fake.api);
+    }
+    assert_false(calls[CALLS - 2].finished);
+    assert_true(calls[CALLS - 1].finished);
+    assert_int_equal(calls[CALLS - 1].code, GRPC_OK);
+    end_calls();
+}
+
 static void short_of_memory_streams_take_no_views(void **state)
 {
     Pb__RangeRequest q = small_keys();
@@ -1137,6 +1166,7 @@ int main(void)
         TEST(flushed_changes_count_while_a_view_keeps_them),
         TEST(a_replaced_pending_index_counts_while_a_view_keeps_it),
         TEST(a_large_read_does_not_hold_up_another_tenant),
+        TEST(a_small_stream_does_not_wait_for_the_allowance),
         TEST(short_of_memory_streams_take_no_views),
         TEST(a_stream_that_waits_for_its_client_counts_as_unread),
         TEST(unknown_fields_of_an_alarm_stay_out_of_the_log),
