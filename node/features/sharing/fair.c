@@ -6,8 +6,6 @@
 /* Sharing begins when the member is this busy, and aims at the second value. */
 #define FAIR_SATURATED 0.85
 #define FAIR_TARGET 0.95
-/* A member that is less busy than this is not working on any range. */
-#define FAIR_IDLE 0.5
 /* Bounds of the estimated capacity, in processors. */
 #define FAIR_CAPACITY_MIN 0.25
 #define FAIR_CAPACITY_MAX 64.0
@@ -87,23 +85,15 @@ static void fair_refill(const struct fair *f, struct fair_client *c,
     }
 }
 
-static bool fair_has_many_ranges(const struct fair *f,
-                                 const struct fair_client *c, uint64_t now_ms)
-{
-    uint64_t patience_ms =
-        FAIR_RANGE_PATIENCE_MS + FAIR_RANGE_PATIENCE * c->range_ns / 1000000;
-    bool may_be_working =
-        !c->are_ranges_waiting && now_ms < c->range_began_ms + patience_ms;
-    return f->active_count > 1 && c->open_range_count >= FAIR_OPEN_RANGES_MIN &&
-           c->open_range_count * c->range_ns >= FAIR_OPEN_RANGES_NS &&
-           may_be_working;
-}
-
 static bool fair_has_credit(const struct fair *f, const struct fair_client *c,
-                            enum fair_lane lane, uint64_t now_ms)
+                            enum fair_lane lane)
 {
+    bool has_many_ranges =
+        lane == FAIR_RANGE && f->active_count > 1 &&
+        c->open_range_count >= FAIR_OPEN_RANGES_MIN &&
+        c->open_range_count * c->range_ns >= FAIR_OPEN_RANGES_NS;
     return c->is_exempt ||
-           (!(lane == FAIR_RANGE && fair_has_many_ranges(f, c, now_ms)) &&
+           (!has_many_ranges &&
             (!f->is_sharing || c->buckets[lane].credit_ns >= 0));
 }
 
@@ -131,7 +121,7 @@ bool fair_admit_shared(struct fair *f, struct fair_client *c,
         fair_refill(f, c, now_ms);
     }
     if (!list_empty(&c->buckets[lane].waiters) ||
-        !fair_has_credit(f, c, lane, now_ms)) {
+        !fair_has_credit(f, c, lane)) {
         return false;
     }
     fair_charge(f, c, lane, cost_ns);
@@ -158,17 +148,20 @@ void fair_measure(const struct fair *f, struct fair_client *c,
     b->mean_ns = (uint64_t)(b->measured_ns / b->measured_count);
 }
 
-void fair_open_range(struct fair_client *c, uint64_t now_ms)
+void fair_open_range(struct fair_client *c)
 {
-    c->range_began_ms = now_ms;
     c->open_range_count++;
 }
 
-void fair_close_range(struct fair_client *c, uint64_t busy_ns,
-                      uint64_t bytes_out)
+void fair_close_range(struct fair_client *c)
+{
+    c->open_range_count--;
+}
+
+void fair_measure_range(struct fair_client *c, uint64_t busy_ns,
+                        uint64_t bytes_out)
 {
     uint64_t cost_ns = busy_ns + FAIR_BYTE_OUT_NS * bytes_out;
-    c->open_range_count--;
     c->range_ns = cost_ns > c->range_ns / 2 ? cost_ns : c->range_ns / 2;
 }
 
@@ -236,7 +229,7 @@ void fair_dispatch(struct fair *f, uint64_t now_ms,
                 if (!is_wanted(ctx, w)) {
                     continue;
                 }
-                if (!fair_has_credit(f, c, lane, now_ms)) {
+                if (!fair_has_credit(f, c, lane)) {
                     break;
                 }
                 fair_cancel(f, w);
@@ -352,9 +345,6 @@ void fair_tick(struct fair *f, uint64_t now_ms, double busy)
     {
         struct fair_client *c = container_of(it, struct fair_client, in_active);
         has_backlog |= fair_is_backlogged(f, c);
-        c->are_ranges_waiting = !f->is_sharing && busy < FAIR_IDLE &&
-                                c->open_range_count >= FAIR_OPEN_RANGES_MIN &&
-                                c->range_began_ms < f->tick_ms;
         fair_update_client(f, c, now_ms, part);
     }
     if (f->active_count < 2) {

@@ -17,9 +17,7 @@
  *
  * An admitted range cannot be slowed down any more, and holds its response in
  * memory. So beside other clients, one has only as many open ranges as cost
- * FAIR_OPEN_RANGES_NS. A range may also be open because it waits for memory or
- * for a slow reader, so that limit is lifted when the member stays idle, and
- * otherwise only delays further ranges.
+ * FAIR_OPEN_RANGES_NS; with that much work the member is not idle.
  *
  * Pure. feature.c passes each request, and resumes those that have waited.
  */
@@ -52,10 +50,6 @@ enum {
     FAIR_OPEN_RANGES_NS = 20000000,
     FAIR_OPEN_RANGES_MIN = 2,        /* open ranges allowed at any cost */
     FAIR_UNKNOWN_RANGE_NS = 5000000, /* the cost before the first has ended */
-    /* Another range begins after this time, plus this multiple of a range's
-       cost. */
-    FAIR_RANGE_PATIENCE_MS = 1000,
-    FAIR_RANGE_PATIENCE = 30,
     /* Limits of the waiting requests of one client. While all clients together
      * exceed FAIR_ALL_WAITING_BYTES_MAX, that for bytes is a sixteenth. */
     FAIR_WAITING_MAX = 10000,
@@ -87,9 +81,7 @@ struct fair_client {
     /* private to fair.c */
     struct list in_active, in_waiting;
     uint64_t cost_ns, request_count; /* since the last tick */
-    uint64_t active_ms, refilled_ms, range_began_ms;
-    /* The open ranges have left the member idle during the last tick. */
-    bool are_ranges_waiting;
+    uint64_t active_ms, refilled_ms;
     uint64_t range_ns; /* the last range's cost, but at least half of the
                           previous value */
     double usage;      /* cost for each unit of time */
@@ -169,10 +161,12 @@ void fair_measure(const struct fair *f, struct fair_client *c,
                   enum fair_lane lane, uint64_t count, uint64_t busy_ns,
                   uint64_t bytes_out);
 
-/* An admitted request of FAIR_RANGE has begun, or has ended. */
-void fair_open_range(struct fair_client *c, uint64_t now_ms);
-void fair_close_range(struct fair_client *c, uint64_t busy_ns,
-                      uint64_t bytes_out);
+/* An admitted request of FAIR_RANGE has begun, or has stopped working. */
+void fair_open_range(struct fair_client *c);
+void fair_close_range(struct fair_client *c);
+/* Records the cost of a range that has ended. */
+void fair_measure_range(struct fair_client *c, uint64_t busy_ns,
+                        uint64_t bytes_out);
 
 /* Computes the shares; call it about ten times a second. `busy`: the part of
  * the time since the last call in which the busiest resource was in use, from 0

@@ -19,6 +19,9 @@ enum {
     /* A tenant counts as delayed this long after one of its requests has
      * waited. */
     DELAYED_MS = 10000,
+    /* Ranges that do no work for this long are waiting for memory or for their
+       clients. */
+    RANGES_IDLE_MS = 50,
     LANE_NONE = FAIR_LANES,             /* the call is never held */
     LANE_BY_RANGE_END = FAIR_LANES + 1, /* see sharing_lane_of() */
     /* This is FAIR_RANGE for a call that mostly waits for its client or for
@@ -53,6 +56,10 @@ struct sharing_client {
     struct api_tenant_name tenant;
     struct table_link link;
     struct list in_all;
+    uint32_t range_count; /* This includes ranges that are no longer open. */
+    struct list open_ranges;
+    /* The work of `open_ranges` was last seen to change at `worked_ms`. */
+    uint64_t work_ns, worked_ms;
 };
 
 struct sharing {
@@ -73,7 +80,8 @@ struct sharing_call {
     struct fair_waiter waiter;
     struct grpc_call *call;
     uint64_t refuse_ms; /* when the call is rejected; 0: a stream waits */
-    bool is_range, is_open;
+    struct list in_open_ranges;
+    bool is_range, has_begun;
 };
 
 static uint64_t sharing_now_ms(const struct sharing *s)
@@ -120,6 +128,7 @@ static struct fair_client *sharing_client_of(struct sharing *s,
         c->tenant = tenant;
         c->tenant.name.data = (uint8_t *)(c + 1);
         fair_client_init(&c->fair);
+        list_init(&c->open_ranges);
         sharing_set_share(s, c);
         table_add(&s->by_name, &c->link, table_hash(tenant.name));
         list_append(&s->clients, &c->in_all);
@@ -140,12 +149,64 @@ static void sharing_sweep(struct sharing *s)
     {
         struct sharing_client *c =
             container_of(it, struct sharing_client, in_all);
-        if (fair_client_is_idle(&c->fair) && !sharing_is_delayed(s, &c->fair)) {
+        if (c->range_count == 0 && fair_client_is_idle(&c->fair) &&
+            !sharing_is_delayed(s, &c->fair)) {
             table_remove(&s->by_name, &c->link);
             list_remove(it);
             free(c);
         } else {
             sharing_set_share(s, c);
+        }
+    }
+}
+
+/* ---- open ranges ---- */
+
+static uint64_t sharing_work_ns(const struct grpc_call *call)
+{
+    const struct api_meter *m = grpc_call_meter(call);
+    return m ? api_meter_ns(m) : 0;
+}
+
+static void sharing_open_range(const struct sharing *s, struct sharing_call *d)
+{
+    struct sharing_client *c =
+        container_of(d->waiter.client, struct sharing_client, fair);
+    d->has_begun = true;
+    c->range_count++;
+    c->worked_ms = sharing_now_ms(s);
+    list_append(&c->open_ranges, &d->in_open_ranges);
+    fair_open_range(&c->fair);
+}
+
+static void sharing_close_range(struct sharing_call *d)
+{
+    if (!list_empty(&d->in_open_ranges)) {
+        list_remove(&d->in_open_ranges);
+        fair_close_range(d->waiter.client);
+    }
+}
+
+/* Ranges that only wait must not hold up their client's further ranges. */
+static void sharing_close_idle_ranges(const struct sharing *s,
+                                      struct fair_client *client)
+{
+    struct sharing_client *c =
+        container_of(client, struct sharing_client, fair);
+    uint64_t work_ns = 0;
+    list_each(it, next, &c->open_ranges)
+    {
+        work_ns += sharing_work_ns(
+            container_of(it, struct sharing_call, in_open_ranges)->call);
+    }
+    if (work_ns != c->work_ns) {
+        c->work_ns = work_ns;
+        c->worked_ms = sharing_now_ms(s);
+    } else if (sharing_now_ms(s) >= c->worked_ms + RANGES_IDLE_MS) {
+        list_each(it, next, &c->open_ranges)
+        {
+            sharing_close_range(
+                container_of(it, struct sharing_call, in_open_ranges));
         }
     }
 }
@@ -156,6 +217,9 @@ static bool sharing_is_wanted(void *ctx, struct fair_waiter *w)
 {
     struct sharing *s = ctx;
     struct sharing_call *d = container_of(w, struct sharing_call, waiter);
+    if (w->lane == FAIR_RANGE) {
+        sharing_close_idle_ranges(s, w->client);
+    }
     if (d->refuse_ms == 0 ||
         (grpc_call_alive(d->call) && sharing_now_ms(s) < d->refuse_ms)) {
         return true;
@@ -168,19 +232,13 @@ static bool sharing_is_wanted(void *ctx, struct fair_waiter *w)
     return false;
 }
 
-static void sharing_open(const struct sharing *s, struct sharing_call *d)
-{
-    d->is_open = d->is_range;
-    if (d->is_open) {
-        fair_open_range(d->waiter.client, sharing_now_ms(s));
-    }
-}
-
 static void sharing_run(void *ctx, struct fair_waiter *w)
 {
     struct sharing_call *d = container_of(w, struct sharing_call, waiter);
     struct grpc_call *call = d->refuse_ms ? d->call : grpc_call_ref(d->call);
-    sharing_open(ctx, d);
+    if (d->is_range) {
+        sharing_open_range(ctx, d);
+    }
     api_resume(call);
     grpc_call_unref(call);
 }
@@ -201,6 +259,7 @@ static struct sharing_call *sharing_attach(struct sharing *s,
     struct sharing_call *d = api_attach(call, s, sizeof *d);
     d->call = call;
     list_init(&d->waiter.link);
+    list_init(&d->in_open_ranges);
     return d;
 }
 
@@ -278,7 +337,7 @@ static bool sharing_admit(void *state, struct grpc_call *call)
     d->waiter.bytes = (uint32_t)message.size;
     d->is_range = is_range;
     if (may_run) {
-        sharing_open(s, d);
+        sharing_open_range(s, d);
         return true;
     }
     d->refuse_ms = sharing_refuse_ms(s, call);
@@ -316,10 +375,12 @@ static void sharing_on_ended(void *state, struct grpc_call *call,
 {
     struct sharing *s = state;
     struct sharing_call *d = api_attached(call, s);
-    if (d && d->is_open) {
-        const struct api_meter *m = grpc_call_meter(call);
-        fair_close_range(d->waiter.client, m ? api_meter_ns(m) : 0,
-                         grpc_call_sent(call));
+    if (d && d->has_begun) {
+        sharing_close_range(d);
+        fair_measure_range(d->waiter.client, sharing_work_ns(call),
+                           grpc_call_sent(call));
+        container_of(d->waiter.client, struct sharing_client, fair)
+            ->range_count--;
     } else if (d && d->waiter.lane == FAIR_WATCH) {
         fair_cancel(&s->fair, &d->waiter);
     }

@@ -160,6 +160,31 @@ static void lists_of_leases_count_as_open_ranges(void **state)
     }
 }
 
+static void ranges_that_do_no_work_stop_counting(void **state)
+{
+    static const char path[] = "/etcdserverpb.Lease/LeaseLeases";
+    enum { OPEN = 4 };
+    struct grpc_call open[OPEN], next;
+    struct api_meter meter = {0};
+    activate_two_clients();
+    for (int i = 0; i < OPEN; i++) {
+        assert_false(intercept(&open[i], path, "10.0.0.1"));
+    }
+    open[0].meter = &meter;
+    assert_true(intercept(&next, path, "10.0.0.1"));
+    for (int i = 0; i < 5; i++) {
+        meter.busy_ns++;
+        pass(100);
+        assert_true(next.is_held);
+    }
+    pass(100);
+    assert_false(next.is_held || next.finished);
+    call_end(&next);
+    for (int i = 0; i < OPEN; i++) {
+        call_end(&open[i]);
+    }
+}
+
 static void calls_that_wait_for_others_are_not_open_ranges(void **state)
 {
     static const char *const paths[] = {RPC_PATH(KV, RangeStream),
@@ -186,6 +211,7 @@ int main(void)
         FEATURE_TEST(only_the_work_of_the_greedy_client_waits),
         FEATURE_TEST(a_renewal_does_not_wait_behind_reads),
         FEATURE_TEST(lists_of_leases_count_as_open_ranges),
+        FEATURE_TEST(ranges_that_do_no_work_stop_counting),
         FEATURE_TEST(calls_that_wait_for_others_are_not_open_ranges),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -264,8 +264,8 @@ static void the_queue_of_a_client_is_bounded(void **state)
 static uint32_t open_ranges(struct client *c)
 {
     while (c->fair.open_range_count < 1000 &&
-           fair_admit(&w.fair, &c->fair, FAIR_RANGE, 0, w.now_ms)) {
-        fair_open_range(&c->fair, w.now_ms);
+           fair_admit(&w.fair, &c->fair, FAIR_RANGE, 0, 0)) {
+        fair_open_range(&c->fair);
     }
     return c->fair.open_range_count;
 }
@@ -273,7 +273,8 @@ static uint32_t open_ranges(struct client *c)
 static void close_ranges(struct client *c, uint64_t bytes)
 {
     while (c->fair.open_range_count) {
-        fair_close_range(&c->fair, 0, bytes);
+        fair_close_range(&c->fair);
+        fair_measure_range(&c->fair, 0, bytes);
     }
 }
 
@@ -293,39 +294,6 @@ static void beside_others_few_long_ranges_are_open(void **state)
     assert_int_equal(second->fair.open_range_count, 1000);
 }
 
-/* Returns a client with two open ranges, whose last ranges cost 100 ms each. */
-static struct client *add_lister(void)
-{
-    struct client *other = add(1, 0, 0), *c = add(1, 0, 0);
-    open_ranges(other);
-    open_ranges(c);
-    close_ranges(c, 100 * MS_NS);
-    assert_int_equal(open_ranges(c), 2);
-    return c;
-}
-
-static void ranges_that_wait_on_an_idle_member_hold_up_no_others(void **state)
-{
-    begin();
-    struct client *c = add_lister();
-    fair_tick(&w.fair, w.now_ms += 100, 0);
-    assert_int_equal(open_ranges(c), 2);
-    fair_tick(&w.fair, w.now_ms += 100, 0);
-    assert_int_equal(open_ranges(c), 1000);
-}
-
-static void on_a_busy_member_they_only_delay_others(void **state)
-{
-    begin();
-    struct client *c = add_lister();
-    for (int i = 0; i < 39; i++) {
-        fair_tick(&w.fair, w.now_ms += 100, 0.7);
-        assert_int_equal(open_ranges(c), 2);
-    }
-    fair_tick(&w.fair, w.now_ms += 100, 0.7);
-    assert_int_equal(open_ranges(c), 3);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -335,8 +303,6 @@ int main(void)
         cmocka_unit_test(a_cap_holds_and_root_never_waits),
         cmocka_unit_test(a_client_pays_what_its_requests_cost),
         cmocka_unit_test(beside_others_few_long_ranges_are_open),
-        cmocka_unit_test(ranges_that_wait_on_an_idle_member_hold_up_no_others),
-        cmocka_unit_test(on_a_busy_member_they_only_delay_others),
         cmocka_unit_test(the_queue_of_a_client_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
