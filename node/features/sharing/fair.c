@@ -6,6 +6,8 @@
 /* Sharing begins when the member is this busy, and aims at the second value. */
 #define FAIR_SATURATED 0.85
 #define FAIR_TARGET 0.95
+/* A member that is less busy than this counts as idle. */
+#define FAIR_IDLE 0.25
 /* Bounds of the estimated capacity, in processors. */
 #define FAIR_CAPACITY_MIN 0.25
 #define FAIR_CAPACITY_MAX 64.0
@@ -326,8 +328,12 @@ static void fair_update_client(struct fair *f, struct fair_client *c,
         c->usage = c->requests = 0;
     }
     c->cost_ns = c->request_count = 0;
-    /* A debt ends with the sharing. */
-    for (int i = 0; !f->is_sharing && i < FAIR_LANES; i++) {
+    /* A debt ends with the sharing. Waiting requests prolong the sharing, so a
+     * debt also ends when it only keeps the member idle. */
+    bool is_forgiven =
+        !f->is_sharing ||
+        (f->busy < FAIR_IDLE && !f->is_reserving && c->percent_max == 0);
+    for (int i = 0; is_forgiven && i < FAIR_LANES; i++) {
         c->buckets[i].credit_ns = fmax(c->buckets[i].credit_ns, 0);
         c->buckets[i].reserved_ns = 0;
     }

@@ -294,6 +294,37 @@ static void beside_others_few_long_ranges_are_open(void **state)
     assert_int_equal(second->fair.open_range_count, 1000);
 }
 
+/* Returns how long a request waits on an idle member after a costly burst. */
+static uint64_t wait_after_burst(uint32_t percent_max)
+{
+    begin();
+    struct client *other = add(1, 0, 0), *c = add(1, 0, 0);
+    c->fair.percent_max = percent_max;
+    while (!w.fair.is_sharing) {
+        fair_admit(&w.fair, &other->fair, FAIR_READ, 0, w.now_ms);
+        fair_admit(&w.fair, &c->fair, FAIR_READ, 0, w.now_ms);
+        fair_tick(&w.fair, w.now_ms += 100, 1);
+    }
+    fair_admit(&w.fair, &c->fair, FAIR_READ, 0, w.now_ms);
+    fair_measure(&w.fair, &c->fair, FAIR_READ, 1, 2000 * MS_NS, 0);
+    c->calls[0].waiter =
+        (struct fair_waiter){.client = &c->fair, .lane = FAIR_READ};
+    assert_true(fair_wait(&w.fair, &c->calls[0].waiter, w.now_ms));
+    uint64_t began_ms = w.now_ms;
+    while (w.fair.waiting_count) {
+        fair_admit(&w.fair, &other->fair, FAIR_READ, 0, w.now_ms);
+        fair_tick(&w.fair, w.now_ms += 100, 0);
+        fair_dispatch(&w.fair, w.now_ms, is_wanted, enqueue, NULL);
+    }
+    return w.now_ms - began_ms;
+}
+
+static void an_idle_member_forgives_a_debt_unless_there_is_a_cap(void **state)
+{
+    assert_in_range(wait_after_burst(0), 100, 600);
+    assert_in_range(wait_after_burst(10), 4000, 6000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -303,6 +334,7 @@ int main(void)
         cmocka_unit_test(a_cap_holds_and_root_never_waits),
         cmocka_unit_test(a_client_pays_what_its_requests_cost),
         cmocka_unit_test(beside_others_few_long_ranges_are_open),
+        cmocka_unit_test(an_idle_member_forgives_a_debt_unless_there_is_a_cap),
         cmocka_unit_test(the_queue_of_a_client_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
