@@ -38,8 +38,7 @@ struct api_callbacks {
                                void *done_ctx);
     /* Forwards MemberPromote to the leader, which alone knows the learner's
      * progress. The errors are those of api_promote(), and ERR_LEADER_CHANGED
-     * as above. `token` is the client's auth token,
-     * "" without one. */
+     * as above. `token` is the client's auth token, or "" without one. */
     void (*forward_promote)(void *ctx, uint64_t member, const char *token,
                             void (*done)(void *done_ctx, int err),
                             void *done_ctx);
