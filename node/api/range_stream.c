@@ -38,7 +38,7 @@ struct range_stream {
     int64_t paused_bytes;   /* see range_stream_set_paused() */
     size_t charged_bytes;   /* see range_stream_charge() */
     bool is_rationed;       /* limited by the tenant's allowance */
-    bool is_large;          /* The stream cannot begin without memory. */
+    bool is_large;          /* The stream must wait for its allowance. */
     bool is_offloaded;      /* an I/O thread owns the fields below */
     bool is_gone;           /* the call ended while is_offloaded */
 
@@ -469,7 +469,8 @@ static bool range_stream_begin(struct range_stream *s)
     return true;
 }
 
-/* Reads one slice on trial, because a stream cannot take back its messages. */
+/* Reads one slice and discards the result, because a stream cannot be restarted
+ * once it has sent a message. */
 static bool range_stream_is_small(const struct range_stream *s)
 {
     struct mvcc *m = *s->api->mvcc;

@@ -16,7 +16,8 @@ enum {
     CALL_WORK = 4 << 10,
     /* A tenant keeps its turn until it has done this much work. */
     TURN_WORK = 1 << 20,
-    /* A slice stays below this, even if its last row is large. */
+    /* The work of a slice stays below this limit, even with a large last row.
+     */
     LONG_STEP_WORK = 2 * API_PASS_WORK_MAX,
     /* Reads that begin in one pass after they have waited for memory. */
     MEMORY_TURNS_MAX = 16,

@@ -127,7 +127,7 @@ void key_look_up(struct gateway_call *c, bool needs_value,
     proto_add_u64(m, RANGE_REQUEST_REVISION, (uint64_t)r->revision);
     proto_add_u64(m, RANGE_REQUEST_KEYS_ONLY, !needs_value);
     if (r->action == KEY_RENEW) {
-        /* With any other target, keys_only omits the lease too. */
+        /* A keys_only Range returns the lease only if it is sorted by value. */
         proto_add_u64(m, RANGE_REQUEST_SORT_TARGET,
                       PB__RANGE_REQUEST__SORT_TARGET__VALUE);
     }

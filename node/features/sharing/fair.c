@@ -329,7 +329,7 @@ static void fair_update_client(struct fair *f, struct fair_client *c,
     }
     c->cost_ns = c->request_count = 0;
     /* A debt ends with the sharing. Waiting requests prolong the sharing, so a
-     * debt also ends when it only keeps the member idle. */
+     * debt is also dropped if the member would otherwise stay idle. */
     bool is_forgiven =
         !f->is_sharing ||
         (f->busy < FAIR_IDLE && !f->is_reserving && c->percent_max == 0);

@@ -23,7 +23,7 @@ enum {
        clients. */
     RANGES_IDLE_MS = 50,
     LANE_NONE = FAIR_LANES,             /* the call is never held */
-    LANE_BY_RANGE_END = FAIR_LANES + 1, /* see sharing_lane_of() */
+    LANE_BY_RANGE_END = FAIR_LANES + 1, /* The request selects the lane. */
     /* This is FAIR_RANGE for a call that mostly waits for its client or for
        other members, and therefore does not count as an open range. */
     LANE_WAITING_RANGE = FAIR_LANES + 2,
@@ -293,8 +293,8 @@ static uint64_t sharing_refuse_ms(const struct sharing *s,
 
 /* ---- the hooks ---- */
 
-/* Resolves a value of the table `lanes`. Any client may name the lane for
- * renewals, since all lanes have one share. */
+/* Resolves a value of the table `lanes`. Any client may send API_RENEWAL_KEY,
+ * because all of a client's lanes count toward the same share. */
 static enum fair_lane sharing_lane_of(const struct grpc_call *call,
                                       uint8_t kind, bool has_range_end)
 {

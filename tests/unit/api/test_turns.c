@@ -151,7 +151,7 @@ static void a_renewal_precedes_the_reads_of_its_tenant(void **state)
     Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
     q.key = data_of("lock");
     q.serializable = true;
-    /* Reads wait as long as any other one does. */
+    /* While any tenant has a queue, new reads wait for their turn. */
     struct api_wait first = {0};
     call_init(&calls[0], path);
     assert_true(api_intercept(fake.api, &calls[0]));
