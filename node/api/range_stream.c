@@ -10,6 +10,10 @@
  * messages but the last, in rounds. For each round the loop gives it a view of
  * the store from the next key on. There is no view while the client does not
  * read.
+ *
+ * While memory is short, a stream sends its first API_ROOM_SMALL_BYTES as
+ * freely as a small Range. It needs half of its tenant's allowance only for the
+ * rest.
  */
 #include <stdlib.h>
 
@@ -22,8 +26,9 @@ enum { CHARGE_BYTES_MIN = 1 << 10 };
 
 enum range_stream_step {
     STEP_MORE,
-    STEP_WAIT, /* for the client to read, or for a new view of the store */
-    STEP_LAST, /* the last message is complete, or an error occurred */
+    STEP_WAIT,     /* for the client to read, or for a new view of the store */
+    STEP_OUTGROWN, /* The next message needs an allowance. */
+    STEP_LAST,     /* the last message is complete, or an error occurred */
 };
 
 struct range_stream {
@@ -38,7 +43,8 @@ struct range_stream {
     int64_t paused_bytes;   /* see range_stream_set_paused() */
     size_t charged_bytes;   /* see range_stream_charge() */
     bool is_rationed;       /* limited by the tenant's allowance */
-    bool is_large;          /* The stream must wait for its allowance. */
+    bool is_small;          /* The next slice is made without an allowance. */
+    bool has_outgrown;      /* A slice has ended with STEP_OUTGROWN. */
     bool is_offloaded;      /* an I/O thread owns the fields below */
     bool is_gone;           /* the call ended while is_offloaded */
 
@@ -49,8 +55,9 @@ struct range_stream {
     struct apply_range_job job;
     struct mvcc_view *view; /* NULL: read the store itself */
     struct arena view_arena;
-    struct buf until;            /* end of the key range that `view` covers */
-    size_t offloaded_bytes;      /* bytes sent in this round */
+    struct buf until; /* end of the key range that `view` covers */
+    size_t sent_bytes;
+    size_t round_end_bytes;      /* `sent_bytes` at which an I/O thread stops */
     struct api_parts parts;      /* the current message */
     struct buf body;             /* the end of the current message */
     size_t message_bytes_target; /* target size of a message in bytes */
@@ -128,6 +135,14 @@ static int range_stream_send(struct range_stream *s, struct grpc_call *call,
     return err;
 }
 
+/* True if a slice without an allowance has shown that the stream needs one. */
+static bool range_stream_exceeds_small(const struct range_stream *s)
+{
+    return s->is_small &&
+           (s->is_sorted ? !s->is_read || s->sorted.size > API_ROOM_SMALL_BYTES
+                         : s->job.paused && range_stream_message_size(s) == 0);
+}
+
 /* Reads one slice. *ret_whole: a message is complete; *ret_last: it is the last
  * one. */
 static int range_stream_read(struct range_stream *s, struct mvcc *m,
@@ -135,6 +150,9 @@ static int range_stream_read(struct range_stream *s, struct mvcc *m,
 {
     int err = 0;
     if (!s->is_sorted) {
+        s->job.room_bytes =
+            s->is_small ? API_BODY_ROOM + API_ROOM_SMALL_BYTES - s->sent_bytes
+                        : 0;
         err = api_parts_step(m, &s->parts, &s->job, &s->body);
         *ret_last = s->job.done;
         *ret_whole = s->job.done || s->job.paused;
@@ -145,7 +163,7 @@ static int range_stream_read(struct range_stream *s, struct mvcc *m,
         s->is_read = err == 0 && s->job.done;
         s->unsent = buf_slice(&s->sorted);
     }
-    if (err == 0 && s->is_read) {
+    if (err == 0 && s->is_read && !range_stream_exceeds_small(s)) {
         err = range_stream_cut_sorted(s);
         *ret_whole = true;
         *ret_last = s->unsent.size == 0;
@@ -180,6 +198,9 @@ static enum range_stream_step api_range_stream_step(struct range_stream *s,
     if (s->err || is_last) {
         return STEP_LAST;
     }
+    if (range_stream_exceeds_small(s)) {
+        return STEP_OUTGROWN;
+    }
     if (!is_whole) {
         return s->job.is_short ? STEP_WAIT : STEP_MORE;
     }
@@ -190,7 +211,7 @@ static enum range_stream_step api_range_stream_step(struct range_stream *s,
     }
     range_stream_adapt_keys(s, size);
     range_stream_begin_message(s);
-    s->offloaded_bytes += size;
+    s->sent_bytes += size;
     s->err = range_stream_count(s);
     return s->err                           ? STEP_LAST
            : range_stream_is_ahead(s, call) ? STEP_WAIT
@@ -209,8 +230,7 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
         s->step = api_range_stream_step(
             s, call, s->view ? mvcc_view_store(s->view) : NULL);
     }
-    bool is_over =
-        s->step != STEP_MORE || s->offloaded_bytes > API_STREAM_OFFLOADED_BYTES;
+    bool is_over = s->step != STEP_MORE || s->sent_bytes > s->round_end_bytes;
     if (is_over) {
         mvcc_view_free(s->view);
         s->view = NULL;
@@ -220,8 +240,9 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
 }
 
 /* ---- the loop ---- */
-/* While a stream waits for its client, its memory counts as an unread response,
- * because only unread responses cause a stalled connection to be closed. */
+/* While a stream waits for its client or for an allowance, its memory counts as
+ * an unread response, because only unread responses cause a stalled connection
+ * to be closed. */
 static void range_stream_set_paused(struct range_stream *s, bool is_paused)
 {
     int64_t bytes = is_paused ? (int64_t)s->parts.unread_bytes : 0;
@@ -286,6 +307,35 @@ static void api_range_stream_finish(struct range_stream *s)
 }
 
 static void api_range_stream_schedule(struct range_stream *s);
+static bool api_range_stream_start(struct api_wait *w);
+
+static void api_range_stream_await_allowance(struct grpc_call *call)
+{
+    struct api_stream *stream = grpc_call_ctx(call);
+    struct range_stream *s = stream->state;
+    if (s && grpc_call_alive(call)) {
+        api_room_take(call, 0);
+        api_turn_await(call, API_NEEDS_ALLOWANCE, &s->wait,
+                       api_range_stream_start);
+    }
+}
+
+/* A stream waits for an allowance only while it holds no output, because
+ * waiting streams could otherwise use up that allowance themselves. If nothing
+ * has been sent, it begins again later, at a newer revision. */
+static void range_stream_await_room(struct range_stream *s)
+{
+    if (s->sent_bytes == 0) {
+        range_stream_release(s);
+        s->is_read = s->job.is_store_pinned = false;
+    }
+    range_stream_set_paused(s, true);
+    if (grpc_call_queued(s->call)) {
+        grpc_call_on_drain(s->call, 0, api_range_stream_await_allowance);
+    } else {
+        api_range_stream_await_allowance(s->call);
+    }
+}
 
 static void api_range_stream_drained(struct grpc_call *call)
 {
@@ -363,7 +413,7 @@ static bool api_range_stream_offload(struct range_stream *s)
         }
     }
     range_stream_count(s); /* the next slice reports any error */
-    s->offloaded_bytes = 0;
+    s->round_end_bytes = s->sent_bytes + API_STREAM_OFFLOADED_BYTES;
     s->is_offloaded = true;
     grpc_call_offload(s->call, api_range_stream_work, api_range_stream_returned,
                       s);
@@ -407,6 +457,11 @@ static bool api_range_stream_next_slice(struct range_stream *s)
         api_range_stream_finish(s);
         return true;
     }
+    if (step == STEP_OUTGROWN) {
+        s->has_outgrown = true;
+        range_stream_await_room(s);
+        return true;
+    }
     return step == STEP_WAIT && range_stream_wait_for_client(s);
 }
 
@@ -420,22 +475,48 @@ static bool api_range_stream_run(struct api_wait *w)
     return is_over;
 }
 
+static bool range_stream_may_be_small(const struct range_stream *s)
+{
+    size_t bytes =
+        s->sent_bytes + s->parts.size + s->body.size + s->sorted.size;
+    return !s->has_outgrown && !s->job.is_store_pinned &&
+           bytes < API_BODY_ROOM + API_ROOM_SMALL_BYTES;
+}
+
+/* Takes the memory for the next slice. False: the allowance is used up. */
+static bool range_stream_take_room(struct range_stream *s)
+{
+    bool is_short = !unread_may_begin(s->api->config.unread);
+    s->is_small = is_short && range_stream_may_be_small(s);
+    bool has_room =
+        s->is_small
+            ? api_room_take(s->call, API_ROOM_SMALL_BYTES)
+            : api_room_take_alone(s->call, s->parts.unread_bytes +
+                                               grpc_call_queued(s->call));
+    s->is_small &= has_room;
+    s->is_rationed = is_short && has_room;
+    return has_room;
+}
+
+/* Small streams reserve nothing, so each checks the memory again in its turn.
+ */
 static bool api_range_stream_run_rationed(struct api_wait *w)
 {
-    if (!api_range_stream_run(w)) {
-        api_range_stream_schedule(container_of(w, struct range_stream, wait));
+    struct range_stream *s = container_of(w, struct range_stream, wait);
+    if (s->is_small && !range_stream_take_room(s)) {
+        range_stream_await_room(s);
+    } else if (!api_range_stream_run(w)) {
+        api_range_stream_schedule(s);
     }
     return true;
 }
 
-/* While memory is short, only a stream within its tenant's allowance goes on.
- */
+/* While memory is short, only a stream that is small or within its tenant's
+ * allowance goes on. */
 static bool api_range_stream_ration(struct api_wait *w)
 {
     struct range_stream *s = container_of(w, struct range_stream, wait);
-    uint64_t bytes = s->parts.unread_bytes + grpc_call_queued(s->call);
-    s->is_rationed = api_room_take_alone(s->call, bytes) &&
-                     !unread_may_begin(s->api->config.unread);
+    range_stream_take_room(s);
     if (s->is_rationed) {
         api_turn_await(s->call, API_NEEDS_TIME, w,
                        api_range_stream_run_rationed);
@@ -469,56 +550,18 @@ static bool range_stream_begin(struct range_stream *s)
     return true;
 }
 
-/* Reads one slice and discards the result, because a stream cannot be restarted
- * once it has sent a message. */
-static bool range_stream_is_small(const struct range_stream *s)
-{
-    struct mvcc *m = *s->api->mvcc;
-    struct apply_range_job job;
-    if (s->is_sorted ||
-        api_authorize_read(s->api, s->call, s->range.key, s->range.end) ||
-        apply_range_begin(m, &s->range, &job)) {
-        return false;
-    }
-    struct buf body = BUF_INIT(API_ROOM_SMALL_BYTES);
-    bool is_small = apply_range_step(m, &job, &body) == 0 && job.done;
-    apply_range_end(&job);
-    buf_release(&body);
-    return is_small && api_room_take(s->call, API_ROOM_SMALL_BYTES);
-}
-
-static bool api_range_stream_start(struct api_wait *w);
-
-/* Like a small Range, a small stream does not wait for memory. */
-static bool api_range_stream_try_small(struct api_wait *w)
-{
-    struct range_stream *s = container_of(w, struct range_stream, wait);
-    s->is_large = !range_stream_is_small(s);
-    if (s->is_large) {
-        return api_range_stream_start(w);
-    }
-    s->is_rationed = true;
-    if (range_stream_begin(s)) {
-        while (!api_range_stream_run(w)) {
-        }
-    }
-    return true;
-}
-
 static bool api_range_stream_start(struct api_wait *w)
 {
     struct range_stream *s = container_of(w, struct range_stream, wait);
-    struct api *a = s->api;
-    if (api_room_take_alone(s->call, 0)) {
-        if (range_stream_begin(s) &&
-            (!unread_may_begin(a->config.unread) || !api_room_in_pass(a) ||
-             !api_range_stream_next_slice(s))) {
-            api_range_stream_schedule(s);
-        }
-    } else if (s->is_large) {
-        api_turn_await(s->call, API_NEEDS_ALLOWANCE, w, api_range_stream_start);
-    } else {
-        api_turn_await(s->call, API_NEEDS_TIME, w, api_range_stream_try_small);
+    if (!range_stream_take_room(s)) {
+        api_range_stream_await_allowance(s->call);
+        return true;
+    }
+    range_stream_set_paused(s, false);
+    if ((s->has_job || range_stream_begin(s)) &&
+        (s->is_rationed || !api_room_in_pass(s->api) ||
+         !api_range_stream_next_slice(s))) {
+        api_range_stream_schedule(s);
     }
     return true;
 }

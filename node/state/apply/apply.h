@@ -146,6 +146,9 @@ struct apply_range_job {
      * limits and there are further keys to add. 0: no limit. */
     int64_t pause_sent;
     size_t pause_bytes;
+    /* An unsorted Range also pauses before a key that might make the response
+     * larger than this. 0: no limit. */
+    size_t room_bytes;
     bool paused;
     /* The current store contains only keys before this one; empty: all keys. A
      * step that reaches it sets `is_short`, and the next step must get a store

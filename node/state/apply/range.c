@@ -5,7 +5,11 @@
 #include "base/err.h"
 #include "internal.h"
 
-enum { SORT_BY_VALUE = 4 };
+enum {
+    SORT_BY_VALUE = 4,
+    /* An upper bound for the tags, lengths and numbers of a KeyValue. */
+    KEY_OVERHEAD_BYTES = 64,
+};
 
 void apply_range_of(const Pb__RangeRequest *from, struct proto_range *ret)
 {
@@ -110,11 +114,15 @@ static bool apply_range_is_full(const struct apply_range_job *job)
 }
 
 /* True when the response has reached one of the caller's limits for a pause. */
-static bool apply_range_must_pause(const struct step *s)
+static bool apply_range_must_pause(const struct step *s,
+                                   const struct mvcc_kv *next)
 {
     const struct apply_range_job *job = s->job;
+    size_t bytes = job->range.keys_only ? next->key.size : next->encoded.size;
     return (job->pause_sent > 0 && job->sent >= job->pause_sent) ||
-           (job->pause_bytes > 0 && s->body->size >= job->pause_bytes);
+           (job->pause_bytes > 0 && s->body->size >= job->pause_bytes) ||
+           (job->room_bytes > 0 &&
+            s->body->size + bytes + KEY_OVERHEAD_BYTES > job->room_bytes);
 }
 
 static int apply_range_continue_at(struct buf *from, struct slice key)
@@ -158,7 +166,7 @@ static bool apply_range_visit(void *ctx, const struct mvcc_kv *kv)
     struct step *s = ctx;
     struct apply_range_job *job = s->job;
     bool passes = !s->filtered || apply_range_passes(&job->range, kv);
-    if (passes && !apply_range_is_full(job) && apply_range_must_pause(s)) {
+    if (passes && !apply_range_is_full(job) && apply_range_must_pause(s, kv)) {
         job->paused = true;
         return apply_range_stop_before(s, kv->key);
     }
@@ -266,7 +274,7 @@ int apply_range_step(struct mvcc *m, struct apply_range_job *job,
         job->is_short = true;
         return apply_range_continue_at(&job->from, job->until);
     }
-    if (err == 0 && (!s.cut || job->range.end.size == 0)) {
+    if (err == 0 && !job->paused && (!s.cut || job->range.end.size == 0)) {
         err = apply_range_finish(job, body);
     }
     return err;

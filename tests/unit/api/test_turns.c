@@ -533,33 +533,108 @@ static void a_large_read_does_not_hold_up_another_tenant(void **state)
     call_end(&small);
 }
 
-static void a_small_stream_does_not_wait_for_the_allowance(void **state)
+static const char stream_path[] = "/etcdserverpb.KV/RangeStream";
+
+/* Large reads take all of the allowance of tenant "a", and more of them wait.
+ */
+static void use_up_the_allowance(void)
 {
-    static const char path[] = "/etcdserverpb.KV/RangeStream";
     Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
-    mvcc_begin(fake.store.mvcc);
-    for (uint8_t i = 0; i < 50; i++) {
-        mvcc_put(fake.store.mvcc, slice_of((uint8_t[]){'s', i}, 2),
-                 slice_str("v"), 0, NULL);
-    }
-    mvcc_end(fake.store.mvcc, ++fake.index, 1);
-    unread.used = unread.max + 1;
     q.serializable = true;
     q.key = data_of("e/1");
-    for (int i = 0; i < CALLS - 2; i++) {
+    unread.used = unread.max + 1;
+    for (int i = 0; i < CALLS - 1; i++) {
         send_from(&calls[i], "a", "/etcdserverpb.KV/Range", &q);
     }
-    send_from(&calls[CALLS - 2], "a", path, &q);
-    q.key = data_of("s");
-    q.range_end = data_of("t");
-    send_from(&calls[CALLS - 1], "a", path, &q);
-    for (int i = 0; i < CALLS; i++) {
+    send_from(&calls[CALLS - 1], "a", stream_path, &q);
+}
+
+static void run_passes(void)
+{
+    for (int i = 0; i < 2 * CALLS; i++) {
         api_later_fire(fake.api);
     }
-    assert_false(calls[CALLS - 2].finished);
-    assert_true(calls[CALLS - 1].finished);
-    assert_int_equal(calls[CALLS - 1].code, GRPC_OK);
+}
+
+static void start_stream(struct grpc_call *c, const Pb__RangeRequest *q)
+{
+    call_init(c, stream_path);
+    c->address = "a";
+    assert_true(api_intercept(fake.api, c));
+    call_pb(c, q);
+    run_passes();
+}
+
+static void check_small_stream(const Pb__RangeRequest *q)
+{
+    struct grpc_call c;
+    start_stream(&c, q);
+    assert_false(calls[CALLS - 1].finished);
+    assert_true(c.finished);
+    assert_int_equal(c.code, GRPC_OK);
+    call_end(&c);
+}
+
+static void a_small_stream_does_not_wait_for_the_allowance(void **state)
+{
+    Pb__RangeRequest q = small_keys();
+    put_small_keys("s/", 50);
+    q.revision = mvcc_revision(fake.store.mvcc);
+    use_up_the_allowance();
+    check_small_stream(&q);
+    q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__MOD;
+    check_small_stream(&q);
+    /* It takes several slices to skip the keys of later revisions. */
+    q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__KEY;
+    put_small_keys("s/x", 5 * APPLY_STEP_KEYS);
+    check_small_stream(&q);
     end_calls();
+}
+
+static int count_streamed_keys(const struct grpc_call *c)
+{
+    int count = 0;
+    struct slice all = buf_slice(&c->sent);
+    for (struct proto_field part, f; proto_next(&all, &part) > 0;) {
+        while (proto_next(&part.bytes, &f) > 0) {
+            count += f.number == RANGE_RESPONSE_KVS;
+        }
+    }
+    return count;
+}
+
+static void check_large_stream(const Pb__RangeRequest *q, int key_count,
+                               size_t early_bytes_min)
+{
+    struct grpc_call c;
+    use_up_the_allowance();
+    start_stream(&c, q);
+    assert_false(c.finished);
+    assert_in_range(c.sent.size, early_bytes_min, API_ROOM_SMALL_BYTES);
+    assert_int_equal(unread.begun, 0);
+    unread.used -= unread.max + 1;
+    run_passes();
+    assert_true(c.finished && c.code == GRPC_OK);
+    assert_int_equal(count_streamed_keys(&c), key_count);
+    call_end(&c);
+    end_calls();
+}
+
+/* A list under /kv/ needs only the first keys of each subdirectory. */
+static void a_large_stream_sends_its_beginning_and_then_waits(void **state)
+{
+    enum { KEYS = APPLY_STEP_KEYS - 1 };
+    Pb__RangeRequest q = small_keys();
+    put_small_keys("s/", KEYS);
+    check_large_stream(&q, KEYS, API_ROOM_SMALL_BYTES / 2);
+    q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__MOD;
+    check_large_stream(&q, KEYS, 0);
+    put_small_keys("s/x", KEYS);
+    check_large_stream(&q, 2 * KEYS, 0);
+    q = small_keys();
+    q.key = data_of("e/1");
+    q.range_end.len = 0;
+    check_large_stream(&q, 1, 0);
 }
 
 static void short_of_memory_streams_take_no_views(void **state)
@@ -1167,6 +1242,7 @@ int main(void)
         TEST(a_replaced_pending_index_counts_while_a_view_keeps_it),
         TEST(a_large_read_does_not_hold_up_another_tenant),
         TEST(a_small_stream_does_not_wait_for_the_allowance),
+        TEST(a_large_stream_sends_its_beginning_and_then_waits),
         TEST(short_of_memory_streams_take_no_views),
         TEST(a_stream_that_waits_for_its_client_counts_as_unread),
         TEST(unknown_fields_of_an_alarm_stay_out_of_the_log),
