@@ -138,9 +138,14 @@ static int range_stream_send(struct range_stream *s, struct grpc_call *call,
 /* True if a slice without an allowance has shown that the stream needs one. */
 static bool range_stream_exceeds_small(const struct range_stream *s)
 {
-    return s->is_small &&
-           (s->is_sorted ? !s->is_read || s->sorted.size > API_ROOM_SMALL_BYTES
-                         : s->job.paused && range_stream_message_size(s) == 0);
+    if (!s->is_small) {
+        return false;
+    }
+    if (s->is_sorted) {
+        return !s->is_read || s->sorted.size > API_ROOM_SMALL_BYTES;
+    }
+    return s->job.paused && (range_stream_is_one_message(s) ||
+                             range_stream_message_size(s) == 0);
 }
 
 /* Reads one slice. *ret_whole: a message is complete; *ret_last: it is the last
@@ -240,9 +245,8 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
 }
 
 /* ---- the loop ---- */
-/* While a stream waits for its client or for an allowance, its memory counts as
- * an unread response, because only unread responses cause a stalled connection
- * to be closed. */
+/* While a stream waits for its client, its memory counts as an unread response,
+ * because only unread responses cause a stalled connection to be closed. */
 static void range_stream_set_paused(struct range_stream *s, bool is_paused)
 {
     int64_t bytes = is_paused ? (int64_t)s->parts.unread_bytes : 0;
@@ -321,15 +325,17 @@ static void api_range_stream_await_allowance(struct grpc_call *call)
 }
 
 /* A stream waits for an allowance only while it holds no output, because
- * waiting streams could otherwise use up that allowance themselves. If nothing
- * has been sent, it begins again later, at a newer revision. */
-static void range_stream_await_room(struct range_stream *s)
+ * waiting streams could otherwise use up that allowance, or keep memory short.
+ * Its next key is charged to its tenant. If the stream has sent nothing, it
+ * begins again later, at a newer revision. */
+static void range_stream_outgrow(struct range_stream *s)
 {
+    s->has_outgrown = true;
+    api_parts_release(&s->parts);
     if (s->sent_bytes == 0) {
         range_stream_release(s);
-        s->is_read = s->job.is_store_pinned = false;
+        s->is_read = false;
     }
-    range_stream_set_paused(s, true);
     if (grpc_call_queued(s->call)) {
         grpc_call_on_drain(s->call, 0, api_range_stream_await_allowance);
     } else {
@@ -421,7 +427,8 @@ static bool api_range_stream_offload(struct range_stream *s)
 }
 
 /* Reads on the loop. A sorted range needs a view, or must be read in one slice,
- * because the store may not change until it is complete. */
+ * because the store may not change until it is complete. A small one is sent in
+ * one step, so that it holds nothing while it has no allowance. */
 static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
 {
     struct api *a = s->api;
@@ -438,7 +445,8 @@ static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
     enum range_stream_step step;
     do {
         step = api_range_stream_step(s, s->call, m);
-    } while (is_held && s->view == NULL && step == STEP_MORE && !s->is_read);
+    } while (step == STEP_MORE &&
+             (s->is_read ? s->is_small : is_held && s->view == NULL));
     if (s->is_read || step == STEP_LAST) {
         mvcc_view_free(s->view);
         s->view = NULL;
@@ -458,8 +466,7 @@ static bool api_range_stream_next_slice(struct range_stream *s)
         return true;
     }
     if (step == STEP_OUTGROWN) {
-        s->has_outgrown = true;
-        range_stream_await_room(s);
+        range_stream_outgrow(s);
         return true;
     }
     return step == STEP_WAIT && range_stream_wait_for_client(s);
@@ -477,10 +484,10 @@ static bool api_range_stream_run(struct api_wait *w)
 
 static bool range_stream_may_be_small(const struct range_stream *s)
 {
-    size_t bytes =
-        s->sent_bytes + s->parts.size + s->body.size + s->sorted.size;
+    size_t bytes = s->is_sorted ? s->sorted.size
+                                : s->sent_bytes + s->parts.size + s->body.size;
     return !s->has_outgrown && !s->job.is_store_pinned &&
-           bytes < API_BODY_ROOM + API_ROOM_SMALL_BYTES;
+           bytes <= API_ROOM_SMALL_BYTES;
 }
 
 /* Takes the memory for the next slice. False: the allowance is used up. */
@@ -503,9 +510,8 @@ static bool range_stream_take_room(struct range_stream *s)
 static bool api_range_stream_run_rationed(struct api_wait *w)
 {
     struct range_stream *s = container_of(w, struct range_stream, wait);
-    if (s->is_small && !range_stream_take_room(s)) {
-        range_stream_await_room(s);
-    } else if (!api_range_stream_run(w)) {
+    if ((s->is_small && !range_stream_take_room(s)) ||
+        !api_range_stream_run(w)) {
         api_range_stream_schedule(s);
     }
     return true;
@@ -555,12 +561,9 @@ static bool api_range_stream_start(struct api_wait *w)
     struct range_stream *s = container_of(w, struct range_stream, wait);
     if (!range_stream_take_room(s)) {
         api_range_stream_await_allowance(s->call);
-        return true;
-    }
-    range_stream_set_paused(s, false);
-    if ((s->has_job || range_stream_begin(s)) &&
-        (s->is_rationed || !api_room_in_pass(s->api) ||
-         !api_range_stream_next_slice(s))) {
+    } else if ((s->has_job || range_stream_begin(s)) &&
+               (s->is_rationed || !api_room_in_pass(s->api) ||
+                !api_range_stream_next_slice(s))) {
         api_range_stream_schedule(s);
     }
     return true;

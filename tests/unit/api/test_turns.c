@@ -572,13 +572,15 @@ static void check_small_stream(const Pb__RangeRequest *q)
     assert_false(calls[CALLS - 1].finished);
     assert_true(c.finished);
     assert_int_equal(c.code, GRPC_OK);
+    assert_in_range(c.sent.size, API_ROOM_SMALL_BYTES * 3 / 4,
+                    API_ROOM_SMALL_BYTES);
     call_end(&c);
 }
 
 static void a_small_stream_does_not_wait_for_the_allowance(void **state)
 {
     Pb__RangeRequest q = small_keys();
-    put_small_keys("s/", 50);
+    put_small_keys("s/", 800);
     q.revision = mvcc_revision(fake.store.mvcc);
     use_up_the_allowance();
     check_small_stream(&q);
@@ -611,11 +613,13 @@ static void check_large_stream(const Pb__RangeRequest *q, int key_count,
     start_stream(&c, q);
     assert_false(c.finished);
     assert_in_range(c.sent.size, early_bytes_min, API_ROOM_SMALL_BYTES);
-    assert_int_equal(unread.begun, 0);
-    unread.used -= unread.max + 1;
+    /* No connection could be closed to free what a waiting stream holds. */
+    assert_int_equal(unread.begun + unread.used, unread.max + 1);
+    unread.used = 0;
     run_passes();
     assert_true(c.finished && c.code == GRPC_OK);
     assert_int_equal(count_streamed_keys(&c), key_count);
+    assert_true(q->limit >= 0 || c.count == 1);
     call_end(&c);
     end_calls();
 }
@@ -627,6 +631,9 @@ static void a_large_stream_sends_its_beginning_and_then_waits(void **state)
     Pb__RangeRequest q = small_keys();
     put_small_keys("s/", KEYS);
     check_large_stream(&q, KEYS, API_ROOM_SMALL_BYTES / 2);
+    q.limit = -1;
+    check_large_stream(&q, KEYS, 0);
+    q.limit = 0;
     q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__MOD;
     check_large_stream(&q, KEYS, 0);
     put_small_keys("s/x", KEYS);
