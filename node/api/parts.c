@@ -75,6 +75,17 @@ int api_parts_count(struct api_parts *p, size_t other_bytes)
                : 0;
 }
 
+int api_parts_charge(struct api_parts *p, struct grpc_call *call,
+                     size_t *charged_bytes)
+{
+    size_t more =
+        p->unread_bytes > *charged_bytes ? p->unread_bytes - *charged_bytes : 0;
+    unread_count_read(p->unread, -(int64_t)p->unread_bytes);
+    p->unread_bytes = 0;
+    *charged_bytes += more;
+    return more ? api_charge(call, more) : 0;
+}
+
 size_t api_body_bytes_max(const struct unread *u)
 {
     int64_t half = unread_left(u) / 2;

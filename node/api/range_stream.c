@@ -178,7 +178,7 @@ static int range_stream_read(struct range_stream *s, struct mvcc *m,
 
 static int range_stream_count(struct range_stream *s)
 {
-    return api_parts_count(&s->parts, s->body.size + s->sorted.size +
+    return api_parts_count(&s->parts, s->body.capacity + s->sorted.size +
                                           s->until.capacity +
                                           apply_range_held_bytes(&s->job) +
                                           mvcc_view_bytes(s->view));
@@ -256,11 +256,14 @@ static void range_stream_set_paused(struct range_stream *s, bool is_paused)
 }
 
 /* Any number of streams may be between two messages, so the key at which a
- * stream continues is charged to its tenant. False: s->err is set. */
+ * stream continues is charged to its tenant, and so is the message of a small
+ * stream. False: s->err is set. */
 static bool range_stream_charge(struct range_stream *s)
 {
     size_t bytes = s->job.from.capacity;
-    if (bytes > s->charged_bytes + CHARGE_BYTES_MIN) {
+    if (s->is_small) {
+        s->err = api_parts_charge(&s->parts, s->call, &s->charged_bytes);
+    } else if (bytes > s->charged_bytes + CHARGE_BYTES_MIN) {
         s->err = api_charge(s->call, bytes - s->charged_bytes);
         s->charged_bytes = bytes;
     }
@@ -326,17 +329,18 @@ static void api_range_stream_await_allowance(struct grpc_call *call)
 
 /* A stream waits for an allowance only while it holds no output, because
  * waiting streams could otherwise use up that allowance, or keep memory short.
- * Its next key is charged to its tenant. If the stream has sent nothing, it
+ * If the stream has sent nothing, it
  * begins again later, at a newer revision. */
 static void range_stream_outgrow(struct range_stream *s)
 {
     s->has_outgrown = true;
-    api_parts_release(&s->parts);
     if (s->sent_bytes == 0) {
         range_stream_release(s);
         s->is_read = false;
     }
-    if (grpc_call_queued(s->call)) {
+    if (!range_stream_charge(s)) {
+        api_range_stream_finish(s);
+    } else if (grpc_call_queued(s->call)) {
         grpc_call_on_drain(s->call, 0, api_range_stream_await_allowance);
     } else {
         api_range_stream_await_allowance(s->call);
@@ -461,12 +465,12 @@ static bool api_range_stream_next_slice(struct range_stream *s)
         return true;
     }
     enum range_stream_step step = range_stream_step_on_loop(s);
-    if (step == STEP_LAST || !range_stream_charge(s)) {
-        api_range_stream_finish(s);
-        return true;
-    }
     if (step == STEP_OUTGROWN) {
         range_stream_outgrow(s);
+        return true;
+    }
+    if (step == STEP_LAST || !range_stream_charge(s)) {
+        api_range_stream_finish(s);
         return true;
     }
     return step == STEP_WAIT && range_stream_wait_for_client(s);

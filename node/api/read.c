@@ -23,6 +23,7 @@ struct read_call {
     /* Each offer to an I/O thread uses the call's memory, so a read that begins
      * again stays on the loop. */
     bool was_offered;
+    size_t charged_bytes;      /* see api_parts_charge() */
     const Pb__TxnRequest *txn; /* NULL: the call is a Range */
     union {
         struct apply_compare_job compares;
@@ -155,18 +156,34 @@ static void api_read_again(struct grpc_call *call)
     api_call_await(c, API_NEEDS_TIME, api_read_begin);
 }
 
-/* False: the read is given up, and begins again when there is memory. A sorted
- * range also holds a copy of the delta. */
+static const struct apply_range_job *api_read_job(const struct read_call *r)
+{
+    const struct api_ranges *ranges = &r->ranges;
+    return ranges->at < ranges->count ? &ranges->jobs[ranges->at] : NULL;
+}
+
+/* A long sorted range also holds a copy of the delta. */
+static bool api_read_is_pinned(const struct read_call *r)
+{
+    return api_read_job(r) && api_read_job(r)->is_store_pinned;
+}
+
+static uint64_t api_read_held_bytes(const struct read_call *r)
+{
+    const struct apply_range_job *job = api_read_job(r);
+    if (!r->has_jobs) {
+        return r->txn ? r->compares.from.capacity : 0;
+    }
+    return r->ranges.parts.size + r->ranges.body->size +
+           (job ? apply_range_held_bytes(job) : 0);
+}
+
+/* False: the read is given up, and begins again when there is memory. */
 static bool api_read_fits_allowance(struct read_call *r)
 {
-    struct api_ranges *ranges = &r->ranges;
-    const struct apply_range_job *job =
-        ranges->at < ranges->count ? &ranges->jobs[ranges->at] : NULL;
-    uint64_t bytes = !r->has_jobs ? r->compares.from.capacity
-                                  : ranges->parts.size + ranges->body->size +
-                                        (job ? apply_range_held_bytes(job) : 0);
-    if (job && job->is_store_pinned ? api_room_take_alone(r->base.call, bytes)
-                                    : api_room_take(r->base.call, bytes)) {
+    uint64_t bytes = api_read_held_bytes(r);
+    if (api_read_is_pinned(r) ? api_room_take_alone(r->base.call, bytes)
+                              : api_room_take(r->base.call, bytes)) {
         return true;
     }
     api_read_keep_range(r);
@@ -260,10 +277,29 @@ static bool api_read_continue(struct api_wait *w)
     return is_over;
 }
 
+static void api_read_continue_rationed(struct api_call *c);
+
+static void api_read_await_rationed(struct read_call *r)
+{
+    int err = 0;
+    if (!api_read_is_pinned(r) &&
+        api_read_held_bytes(r) <= API_ROOM_SMALL_BYTES) {
+        buf_trim(r->ranges.body);
+        err =
+            api_parts_charge(&r->ranges.parts, r->base.call, &r->charged_bytes);
+    }
+    if (err) {
+        api_read_finish(r, err);
+    } else {
+        api_call_await(&r->base, API_NEEDS_TIME, api_read_continue_rationed);
+    }
+}
+
 static void api_read_continue_rationed(struct api_call *c)
 {
-    if (!api_read_next_slice(container_of(c, struct read_call, base))) {
-        api_call_await(c, API_NEEDS_TIME, api_read_continue_rationed);
+    struct read_call *r = container_of(c, struct read_call, base);
+    if (!api_read_next_slice(r)) {
+        api_read_await_rationed(r);
     }
 }
 
@@ -329,7 +365,7 @@ static void api_read_serve(struct api_call *c)
     }
     if (r->is_rationed) {
         buf_trim(body);
-        api_call_await(c, API_NEEDS_TIME, api_read_continue_rationed);
+        api_read_await_rationed(r);
         return;
     }
     /* A Range that has filled its short first slice gets a whole one

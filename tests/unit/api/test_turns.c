@@ -644,6 +644,41 @@ static void a_large_stream_sends_its_beginning_and_then_waits(void **state)
     check_large_stream(&q, 1, 0);
 }
 
+/* Each read has its only key after one slice, and then counts the others. */
+static void check_unfinished_small_reads(const char *path)
+{
+    enum { READS = 5, BYTES = 15000 };
+    Pb__RangeRequest q = small_keys();
+    q.limit = 1;
+    mvcc_begin(fake.store.mvcc);
+    mvcc_put(fake.store.mvcc, slice_str("s/"), slice_of(zeros, BYTES), 0, NULL);
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    unread.used = unread.max + 1;
+    for (int i = 0; i < READS; i++) {
+        send_from(&calls[i], "a", path, &q);
+    }
+    for (int i = 0; i < READS; i++) {
+        assert_true(api_turn_give(fake.api, API_NEEDS_TIME));
+    }
+    assert_int_equal(count_finished(GRPC_OK), 0);
+    assert_int_equal(unread.begun, 0);
+    assert_true(fake.api->tenants.call_bytes >= READS * BYTES);
+    while (api_turn_give(fake.api, API_NEEDS_TIME)) {
+    }
+    assert_int_equal(count_finished(GRPC_OK), READS);
+    for (int i = 0; i < READS; i++) {
+        call_end(&calls[i]);
+    }
+    memset(calls, 0, sizeof calls);
+}
+
+static void unfinished_small_reads_are_charged_to_their_tenant(void **state)
+{
+    put_small_keys("s/", 3 * APPLY_STEP_COUNTS);
+    check_unfinished_small_reads("/etcdserverpb.KV/Range");
+    check_unfinished_small_reads(stream_path);
+}
+
 static void short_of_memory_streams_take_no_views(void **state)
 {
     Pb__RangeRequest q = small_keys();
@@ -660,7 +695,7 @@ static void short_of_memory_streams_take_no_views(void **state)
         calls[i].work = NULL;
         calls[i].returned(&calls[i], calls[i].work_ctx);
     }
-    unread.begun += unread.max;
+    unread.begun += unread.max + 1;
     for (int i = 0; i < CALLS; i++) {
         calls[i].queued = 0;
         calls[i].resume(&calls[i]);
@@ -669,7 +704,7 @@ static void short_of_memory_streams_take_no_views(void **state)
         assert_true(pass < 10 * CALLS);
         api_later_fire(fake.api);
     }
-    unread.begun -= unread.max;
+    unread.begun -= unread.max + 1;
     end_calls();
 }
 
@@ -1250,6 +1285,7 @@ int main(void)
         TEST(a_large_read_does_not_hold_up_another_tenant),
         TEST(a_small_stream_does_not_wait_for_the_allowance),
         TEST(a_large_stream_sends_its_beginning_and_then_waits),
+        TEST(unfinished_small_reads_are_charged_to_their_tenant),
         TEST(short_of_memory_streams_take_no_views),
         TEST(a_stream_that_waits_for_its_client_counts_as_unread),
         TEST(unknown_fields_of_an_alarm_stay_out_of_the_log),
