@@ -133,6 +133,52 @@ static void a_range_that_its_thread_keeps_giving_back(void **state)
     call_end(&c);
 }
 
+/* Returns the memory of an idle watch that has read all old events. */
+static size_t bytes_of_caught_up_watch(int thread)
+{
+    struct grpc_call c;
+    Pb__WatchCreateRequest q = PB__WATCH_CREATE_REQUEST__INIT;
+    Pb__WatchRequest r = PB__WATCH_REQUEST__INIT;
+    q.key = data_of("w");
+    q.start_revision = 1;
+    r.request_union_case = PB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    r.create_request = &q;
+    call_init(&c, "/etcdserverpb.Watch/Watch");
+    c.thread = thread;
+    c.discards = true;
+    assert_true(api_intercept(fake.api, &c));
+    call_pb(&c, &r);
+    int round_count = 0;
+    for (int i = 0; i < 100; i++) {
+        api_later_fire(fake.api);
+        if (c.work) {
+            while (!c.work(&c, c.work_ctx)) {
+            }
+            c.work = NULL;
+            c.returned(&c, c.work_ctx);
+            round_count++;
+        }
+    }
+    assert_int_equal(round_count > 0, thread > 0);
+    size_t before = __sanitizer_get_current_allocated_bytes();
+    call_end(&c);
+    return before - __sanitizer_get_current_allocated_bytes();
+}
+
+static void a_watch_that_its_thread_has_brought_up_to_date(void **state)
+{
+    enum { REVISIONS = 3000, BOOKKEEPING_BYTES_MAX = 1 << 10 };
+    for (int i = 0; i < REVISIONS; i++) {
+        mvcc_begin(fake.store.mvcc);
+        mvcc_put(fake.store.mvcc, slice_str("w"), slice_str("v"), 0, NULL);
+        mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    }
+    store_flush(&fake.store);
+    size_t on_loop = bytes_of_caught_up_watch(0);
+    assert_in_range(bytes_of_caught_up_watch(1), 0,
+                    on_loop + BOOKKEEPING_BYTES_MAX);
+}
+
 int main(void)
 {
 #define TEST(name) \
@@ -143,6 +189,7 @@ int main(void)
         TEST(a_sorted_stream),
         TEST(a_txn_of_sorted_ranges),
         TEST(a_range_that_its_thread_keeps_giving_back),
+        TEST(a_watch_that_its_thread_has_brought_up_to_date),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
