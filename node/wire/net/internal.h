@@ -22,7 +22,6 @@ enum {
     NET_READ_PASS_BYTES_MAX = 32 << 20,
     NET_QUEUE_SAMPLES_MAX = 64,
     NET_OUT_BYTES_MAX = 256 << 20, /* limit for one on_flush */
-    NET_ACCEPT_BATCH = 64,
     NET_LINGER_MS = 1000,
     NET_REST_MS = 10,
 };

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "net/tls.h"
@@ -22,6 +23,10 @@ enum {
      * tries again only after seconds. */
     LISTEN_BACKLOG = 65535,
     ACCEPT_RETRY_MS = 100,
+    /* These limit the connections that one pass accepts. */
+    ACCEPT_BATCH_MIN = 64,
+    ACCEPT_BATCH_MAX = 1024,
+    ACCEPTS_PER_MS = 16,
     UNSENT_BYTES_MAX = 256 << 10,
     WARN_INTERVAL_MS = 10000, /* minimum time between equal warnings */
 };
@@ -43,7 +48,9 @@ struct listener {
     struct list handshakes; /* connections in the TLS handshake */
     int fd_end;             /* file descriptors from this one on are rejected */
     uint64_t warned_ms;     /* when the last warning was logged; 0: never */
-    uint64_t refused;       /* connections since `warned_ms` */
+    uint64_t
+        backlog_ms;   /* when a batch left connections waiting; 0: it did not */
+    uint64_t refused; /* connections since `warned_ms` */
 };
 
 static void listener_on_acceptable(uv_poll_t *h, int status, int events);
@@ -198,10 +205,22 @@ void listener_allow_plain(struct listener *li, bool allowed)
     li->takes_plain = allowed;
 }
 
+/* Tenants cannot take turns in the kernel's backlog. So that busy tenants do
+ * not delay new connections, a batch grows with the length of the previous
+ * pass. */
+static uint64_t listener_batch_size(const struct listener *li)
+{
+    uint64_t pass_ms = li->backlog_ms ? clock_rough_ms() - li->backlog_ms : 0;
+    uint64_t size = ACCEPT_BATCH_MIN + pass_ms * ACCEPTS_PER_MS;
+    return size < ACCEPT_BATCH_MAX ? size : ACCEPT_BATCH_MAX;
+}
+
 static void listener_on_acceptable(uv_poll_t *h, int status, int events)
 {
     struct listener *li = h->data;
-    for (int i = 0; i < NET_ACCEPT_BATCH; i++) {
+    uint64_t count = listener_batch_size(li);
+    li->backlog_ms = 0;
+    for (; count > 0; count--) {
         if (li->tls && !net_handshakes_have_room(li->loop)) {
             listener_pause_accepting(li);
             return;
@@ -237,6 +256,7 @@ static void listener_on_acceptable(uv_poll_t *h, int status, int events)
             return;
         }
     }
+    li->backlog_ms = clock_rough_ms();
 }
 
 static int listener_bind_error(int number)
