@@ -297,7 +297,11 @@ static void api_range_stream_finish(struct range_stream *s)
     struct api *a = s->api;
     uint8_t header[API_HEADER_BYTES_MAX];
     int err = s->err;
-    if (err == 0 && s->auth_revision != api_auth_revision(a)) {
+    /* A stream is harder to retry than a Range, so a change that leaves its
+     * user's permission intact does not end it. */
+    if (err == 0 && s->auth_revision != api_auth_revision(a) &&
+        api_stream_authorize(grpc_call_ctx(s->call), s->range.key,
+                             s->range.end)) {
         err = ERR_OLD_RIGHTS;
     }
     if (err == 0) {
@@ -553,6 +557,7 @@ static bool range_stream_begin(struct range_stream *s)
         api_fail(s->call, err);
         return false;
     }
+    api_stream_set_user(grpc_call_ctx(s->call));
     s->has_job = true;
     s->revision = mvcc_revision(*a->mvcc);
     s->message_keys = API_STREAM_FIRST_KEYS;

@@ -1087,6 +1087,58 @@ static void enable_root_and_quiet(void)
     change_auth("/etcdserverpb.Auth/AuthEnable", &enable);
 }
 
+static void ask_as_root(const char *path, const void *request)
+{
+    struct grpc_call c;
+    call_init(&c, path);
+    c.common_name = "root";
+    call_pb(&c, request);
+    commit_all();
+    assert_true(c.finished && c.code == GRPC_OK);
+    call_end(&c);
+}
+
+/* Root makes the request while a stream of the user "quiet" is paused. */
+static enum grpc_code code_of_stream_after(const char *path,
+                                           const void *request)
+{
+    struct grpc_call c;
+    Pb__RangeRequest q = small_keys();
+    call_init(&c, stream_path);
+    c.common_name = "quiet";
+    c.queued = API_STREAM_QUEUE_BYTES + 1;
+    assert_true(api_intercept(fake.api, &c));
+    call_pb(&c, &q);
+    ask_as_root(path, request);
+    c.queued = 0;
+    c.resume(&c);
+    run_passes();
+    assert_true(c.finished);
+    enum grpc_code code = c.code;
+    call_end(&c);
+    return code;
+}
+
+static void a_stream_fails_only_if_its_user_loses_the_permission(void **state)
+{
+    char root[] = "root", quiet[] = "quiet";
+    Pb__AuthUserGrantRoleRequest grant = PB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    Pb__AuthUserRevokeRoleRequest revoke =
+        PB__AUTH_USER_REVOKE_ROLE_REQUEST__INIT;
+    Pb__AuthRoleAddRequest add = PB__AUTH_ROLE_ADD_REQUEST__INIT;
+    grant.user = revoke.name = add.name = quiet;
+    grant.role = revoke.role = root;
+    fake.api->config.knows_by_certificate = true;
+    put_small_keys("s/", 100);
+    enable_root_and_quiet();
+    ask_as_root("/etcdserverpb.Auth/UserGrantRole", &grant);
+    assert_int_equal(code_of_stream_after("/etcdserverpb.Auth/RoleAdd", &add),
+                     GRPC_OK);
+    assert_int_equal(
+        code_of_stream_after("/etcdserverpb.Auth/UserRevokeRole", &revoke),
+        GRPC_INVALID_ARGUMENT);
+}
+
 /* A new auth revision makes the node identify the connection's user again. */
 static const void *owner_after_call(struct grpc_conn_state **conn,
                                     const char *user)
@@ -1096,11 +1148,7 @@ static const void *owner_after_call(struct grpc_conn_state **conn,
     char role[16];
     Pb__AuthRoleAddRequest add = PB__AUTH_ROLE_ADD_REQUEST__INIT;
     snprintf(add.name = role, sizeof role, "r%d", role_count++);
-    call_init(&c, "/etcdserverpb.Auth/RoleAdd");
-    c.common_name = "root";
-    call_pb(&c, &add);
-    commit_all();
-    call_end(&c);
+    ask_as_root("/etcdserverpb.Auth/RoleAdd", &add);
     call_init(&c, "/etcdserverpb.KV/Range");
     c.conn = conn;
     c.common_name = user;
@@ -1114,13 +1162,7 @@ static const void *owner_after_call(struct grpc_conn_state **conn,
 static void switch_auth(struct grpc_conn_state **conn, const char *path,
                         const void *request)
 {
-    struct grpc_call c;
-    call_init(&c, path);
-    c.common_name = "root";
-    call_pb(&c, request);
-    commit_all();
-    expect(&c, GRPC_OK, "");
-    call_end(&c);
+    ask_as_root(path, request);
     owner_after_call(conn, "quiet");
 }
 
@@ -1286,6 +1328,7 @@ int main(void)
         TEST(a_small_stream_does_not_wait_for_the_allowance),
         TEST(a_large_stream_sends_its_beginning_and_then_waits),
         TEST(unfinished_small_reads_are_charged_to_their_tenant),
+        TEST(a_stream_fails_only_if_its_user_loses_the_permission),
         TEST(short_of_memory_streams_take_no_views),
         TEST(a_stream_that_waits_for_its_client_counts_as_unread),
         TEST(unknown_fields_of_an_alarm_stay_out_of_the_log),
