@@ -20,6 +20,9 @@ struct read_call {
      * allowance.
      */
     bool is_rationed;
+    /* The read alone has exceeded the allowance, so it is not rationed again.
+     */
+    bool is_too_large;
     /* Each offer to an I/O thread uses the call's memory, so a read that begins
      * again stays on the loop. */
     bool was_offered;
@@ -189,7 +192,9 @@ static bool api_read_fits_allowance(struct read_call *r)
     api_read_keep_range(r);
     api_read_release(&r->base);
     buf_release(&r->base.out.body);
-    api_call_await(&r->base, api_room_need(r->base.call), api_read_begin);
+    enum api_need need = api_room_need(r->base.call);
+    r->is_too_large = need == API_NEEDS_MEMORY;
+    api_call_await(&r->base, need, api_read_begin);
     return false;
 }
 
@@ -306,7 +311,7 @@ static void api_read_continue_rationed(struct api_call *c)
 static bool api_read_ration(struct api_wait *w)
 {
     struct read_call *r = container_of(w, struct read_call, base.wait);
-    if (!api_ranges_are_small(&r->ranges)) {
+    if (r->is_too_large || !api_ranges_are_small(&r->ranges)) {
         return false;
     }
     r->is_rationed = true;

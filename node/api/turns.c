@@ -176,13 +176,14 @@ bool api_turns_need_memory(const struct api *a)
 
 bool api_turns_give(struct api *a)
 {
-    /* One read of each kind begins in any case, so none of them starves. */
-    while (api_turn_give(a, API_NEEDS_TIME) && api_room_in_pass(a)) {
-    }
+    /* One read of each kind begins in any case, so none of them starves. Reads
+     * that wait for memory go first, before new reads take it. */
     for (int i = 0; i < MEMORY_TURNS_MAX && (i == 0 || api_room_in_pass(a)) &&
                     unread_may_begin(a->config.unread) &&
                     api_turn_give(a, API_NEEDS_MEMORY);
          i++) {
+    }
+    while (api_turn_give(a, API_NEEDS_TIME) && api_room_in_pass(a)) {
     }
     api_turns_give_allowances(a);
     while (replica_window_is_open(a->config.replica) &&

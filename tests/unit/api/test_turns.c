@@ -533,6 +533,49 @@ static void a_large_read_does_not_hold_up_another_tenant(void **state)
     call_end(&small);
 }
 
+static bool take_the_free_memory(struct api_wait *w)
+{
+    unread.begun += unread.max + 1;
+    return true;
+}
+
+/* The read of tenant "a" exceeds its allowance, and the reads of "b" make
+ * memory short again as soon as there is room. */
+static void a_read_that_has_waited_for_memory_gets_it_first(void **state)
+{
+    enum { VALUES = 6 };
+    struct grpc_call large, first;
+    struct api_wait other;
+    Pb__RangeRequest q = small_keys();
+    mvcc_begin(fake.store.mvcc);
+    for (uint8_t i = 0; i < VALUES; i++) {
+        mvcc_put(fake.store.mvcc, slice_of((uint8_t[]){'l', i}, 2),
+                 slice_of(zeros, VALUE_BYTES), 0, NULL);
+    }
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    put_small_keys("s/", 20 * APPLY_STEP_KEYS);
+    send_from(&first, "b", "/etcdserverpb.KV/Range", &q);
+    q.key = data_of("l");
+    q.range_end = data_of("m");
+    unread.begun += unread.max + 1;
+    send_from(&large, "a", "/etcdserverpb.KV/Range", &q);
+    while (api_turn_give(fake.api, API_NEEDS_TIME)) {
+    }
+    assert_true(api_turns_need_memory(fake.api));
+
+    unread.begun -= unread.max + 1;
+    list_init(&other.link);
+    api_turn_await(&first, API_NEEDS_TIME, &other, take_the_free_memory);
+    for (int i = 0; i < CALLS; i++) {
+        api_later_fire(fake.api);
+    }
+    unread.begun -= unread.max + 1;
+    assert_true(large.finished);
+    assert_int_equal(large.code, GRPC_OK);
+    call_end(&large);
+    call_end(&first);
+}
+
 static const char stream_path[] = "/etcdserverpb.KV/RangeStream";
 
 /* Large reads take all of the allowance of tenant "a", and more of them wait.
@@ -1329,6 +1372,7 @@ int main(void)
         TEST(a_large_stream_sends_its_beginning_and_then_waits),
         TEST(unfinished_small_reads_are_charged_to_their_tenant),
         TEST(a_stream_fails_only_if_its_user_loses_the_permission),
+        TEST(a_read_that_has_waited_for_memory_gets_it_first),
         TEST(short_of_memory_streams_take_no_views),
         TEST(a_stream_that_waits_for_its_client_counts_as_unread),
         TEST(unknown_fields_of_an_alarm_stay_out_of_the_log),
