@@ -189,6 +189,10 @@ void admin_port_add(struct admin_port *port, struct admin_link *link,
                     struct conn *c)
 {
     bool is_spare = !admin_port_has_room(port);
+    if (is_spare) {
+        /* A large batch would displace its own connections unanswered. */
+        loop_accept_slowly(port->admin->config.loop);
+    }
     if (is_spare && port->spares >= ADMIN_SPARE_MAX &&
         !admin_port_displace_spare(port)) {
         conn_close(c, false);

@@ -44,8 +44,9 @@ struct loop {
     size_t flushed_bytes; /* output in this pass */
     /* The unsent output that all connections and joins keep. */
     size_t backlog_bytes;
-    uint64_t pass_ns;     /* see loop_pass_ns(); 0: not read yet */
-    struct timer *reaper; /* closes the connections in `leaving` */
+    uint64_t accepts_slowly_until_ms; /* by clock_rough_ms() */
+    uint64_t pass_ns;                 /* see loop_pass_ns(); 0: not read yet */
+    struct timer *reaper;             /* closes the connections in `leaving` */
     struct list hooks;
     struct list conns;  /* all */
     uint64_t ended;     /* see loop_closed_count() */

@@ -27,6 +27,7 @@ enum {
     ACCEPT_BATCH_MIN = 64,
     ACCEPT_BATCH_MAX = 1024,
     ACCEPTS_PER_MS = 16,
+    ACCEPT_SLOWLY_MS = 5000,
     UNSENT_BYTES_MAX = 256 << 10,
     WARN_INTERVAL_MS = 10000, /* minimum time between equal warnings */
 };
@@ -205,12 +206,21 @@ void listener_allow_plain(struct listener *li, bool allowed)
     li->takes_plain = allowed;
 }
 
+void loop_accept_slowly(struct loop *l)
+{
+    l->accepts_slowly_until_ms = clock_rough_ms() + ACCEPT_SLOWLY_MS;
+}
+
 /* Tenants cannot take turns in the kernel's backlog. So that busy tenants do
  * not delay new connections, a batch grows with the length of the previous
  * pass. */
 static uint64_t listener_batch_size(const struct listener *li)
 {
-    uint64_t pass_ms = li->backlog_ms ? clock_rough_ms() - li->backlog_ms : 0;
+    uint64_t now_ms = clock_rough_ms();
+    if (li->backlog_ms == 0 || now_ms < li->loop->accepts_slowly_until_ms) {
+        return ACCEPT_BATCH_MIN;
+    }
+    uint64_t pass_ms = now_ms - li->backlog_ms;
     uint64_t size = ACCEPT_BATCH_MIN + pass_ms * ACCEPTS_PER_MS;
     return size < ACCEPT_BATCH_MAX ? size : ACCEPT_BATCH_MAX;
 }

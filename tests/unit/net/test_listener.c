@@ -10,6 +10,7 @@ enum { CLIENTS = 400, PASS_US = 30000 };
 static struct loop *loop;
 static struct timer *work;
 static int accepted_count, pass_count;
+static bool is_port_full;
 
 static void on_accepted(void *ctx, struct conn *c)
 {
@@ -22,6 +23,9 @@ static void on_accepted(void *ctx, struct conn *c)
 static void work_for_a_pass(void *ctx)
 {
     usleep(PASS_US);
+    if (is_port_full) {
+        loop_accept_slowly(loop);
+    }
     pass_count += accepted_count > 0 && accepted_count < CLIENTS;
     timer_start(work, 0, 0);
 }
@@ -36,10 +40,11 @@ static void connect_and_close(const struct listener *li)
     close(fd);
 }
 
-static void long_passes_do_not_let_the_backlog_grow(void **state)
+static int count_passes(void)
 {
     const struct net_address a = {.host = "127.0.0.1"};
     struct listener *li;
+    accepted_count = pass_count = 0;
     assert_int_equal(loop_new(&loop), 0);
     assert_int_equal(listener_open(loop, &a, on_accepted, NULL, &li), 0);
     for (int i = 0; i < CLIENTS; i++) {
@@ -48,16 +53,29 @@ static void long_passes_do_not_let_the_backlog_grow(void **state)
     work = timer_new(loop, work_for_a_pass, NULL);
     timer_start(work, 0, 0);
     loop_run(loop);
-    assert_in_range(pass_count, 1, 2);
     timer_free(work);
     listener_close(li);
     loop_free(loop);
+    return pass_count;
+}
+
+static void long_passes_do_not_let_the_backlog_grow(void **state)
+{
+    assert_in_range(count_passes(), 1, 2);
+}
+
+static void batches_stay_small_while_a_port_is_full(void **state)
+{
+    is_port_full = true;
+    assert_true(count_passes() >= 6);
+    is_port_full = false;
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(long_passes_do_not_let_the_backlog_grow),
+        cmocka_unit_test(batches_stay_small_while_a_port_is_full),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
