@@ -292,18 +292,22 @@ static void range_stream_free(struct range_stream *s)
     free(s);
 }
 
+/* A stream is harder to retry than a Range, so a change that leaves its user's
+ * permission intact does not end it. */
+static int range_stream_check_rights(const struct range_stream *s)
+{
+    return s->auth_revision != api_auth_revision(s->api) &&
+                   api_stream_authorize(grpc_call_ctx(s->call), s->range.key,
+                                        s->range.end)
+               ? ERR_OLD_RIGHTS
+               : 0;
+}
+
 static void api_range_stream_finish(struct range_stream *s)
 {
     struct api *a = s->api;
     uint8_t header[API_HEADER_BYTES_MAX];
-    int err = s->err;
-    /* A stream is harder to retry than a Range, so a change that leaves its
-     * user's permission intact does not end it. */
-    if (err == 0 && s->auth_revision != api_auth_revision(a) &&
-        api_stream_authorize(grpc_call_ctx(s->call), s->range.key,
-                             s->range.end)) {
-        err = ERR_OLD_RIGHTS;
-    }
+    int err = s->err ? s->err : range_stream_check_rights(s);
     if (err == 0) {
         err = range_stream_send(
             s, s->call, slice_of(header, api_header(a, s->revision, header)));
@@ -465,10 +469,12 @@ static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
 
 static bool api_range_stream_next_slice(struct range_stream *s)
 {
-    if (api_range_stream_offload(s)) {
+    s->err = range_stream_check_rights(s);
+    if (s->err == 0 && api_range_stream_offload(s)) {
         return true;
     }
-    enum range_stream_step step = range_stream_step_on_loop(s);
+    enum range_stream_step step =
+        s->err ? STEP_LAST : range_stream_step_on_loop(s);
     if (step == STEP_OUTGROWN) {
         range_stream_outgrow(s);
         return true;

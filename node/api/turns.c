@@ -183,7 +183,11 @@ bool api_turns_give(struct api *a)
                     api_turn_give(a, API_NEEDS_MEMORY);
          i++) {
     }
-    while (api_turn_give(a, API_NEEDS_TIME) && api_room_in_pass(a)) {
+    /* A turn of light reads must not last for many passes. */
+    uint64_t before = api_room_work(a);
+    while (
+        api_turn_give(a, API_NEEDS_TIME) &&
+        (api_room_in_pass(a) || api_room_work_since(a, before) < TURN_WORK)) {
     }
     api_turns_give_allowances(a);
     while (replica_window_is_open(a->config.replica) &&

@@ -485,6 +485,24 @@ static void a_turn_has_room_for_many_small_reads(void **state)
     api_turns_give(fake.api);
 }
 
+static void reads_that_waited_for_memory_leave_time_for_others(void **state)
+{
+    struct api_wait heavy, light[CALLS];
+    struct api_tenant *t = api_tenant_get(fake.api, slice_str("a"), false);
+    /* Only a node with a loop limits its passes. */
+    assert_int_equal(loop_new(&fake.api->config.loop), 0);
+    list_init(&heavy.link);
+    api_turn_await_as(fake.api, t, API_NEEDS_MEMORY, &heavy, spend_a_pass);
+    for (int i = 0; i < CALLS; i++) {
+        list_init(&light[i].link);
+        api_turn_await_as(fake.api, t, API_NEEDS_TIME, &light[i],
+                          spend_nothing);
+    }
+    assert_false(api_turns_give(fake.api));
+    loop_free(fake.api->config.loop);
+    fake.api->config.loop = NULL;
+}
+
 static void flush_records(void)
 {
     int done = 0;
@@ -1158,6 +1176,7 @@ static enum grpc_code code_of_stream_after(const char *path,
     run_passes();
     assert_true(c.finished);
     enum grpc_code code = c.code;
+    assert_true(code == GRPC_OK || c.count == 1);
     call_end(&c);
     return code;
 }
@@ -1373,6 +1392,7 @@ int main(void)
         TEST(unfinished_small_reads_are_charged_to_their_tenant),
         TEST(a_stream_fails_only_if_its_user_loses_the_permission),
         TEST(a_read_that_has_waited_for_memory_gets_it_first),
+        TEST(reads_that_waited_for_memory_leave_time_for_others),
         TEST(short_of_memory_streams_take_no_views),
         TEST(a_stream_that_waits_for_its_client_counts_as_unread),
         TEST(unknown_fields_of_an_alarm_stay_out_of_the_log),
