@@ -30,7 +30,9 @@ struct bytes *api_body_detach(struct buf *body)
 {
     size_t size, capacity = body->capacity;
     uint8_t *data = buf_detach(body, &size);
-    if (capacity - size > size / 4) {
+    /* Spare capacity is not counted, and small responses are not rationed. */
+    if (capacity - size > size / 4 ||
+        size <= API_BODY_ROOM + API_ROOM_SMALL_BYTES) {
         data = mem_realloc(data, size);
     }
     return bytes_init(data, (uint32_t)(size - API_BODY_ROOM));

@@ -393,7 +393,6 @@ static struct mvcc_view *range_stream_new_view(struct range_stream *s,
         .resume_key = &s->until,
         .unread = s->api->config.unread,
     };
-    arena_reset(&s->view_arena);
     return mvcc_check_revision(m, of.revision) == 0
                ? mvcc_view_new(m, &s->view_arena, &of)
                : NULL;
@@ -405,6 +404,7 @@ static void api_range_stream_returned(struct grpc_call *call, void *ctx)
     s->is_offloaded = false;
     s->job.until = (struct slice){NULL, 0}; /* the end of the freed view */
     buf_release(&s->until);
+    arena_release(&s->view_arena);
     range_stream_count(s);
     if (s->is_gone) {
         range_stream_free(s);
@@ -427,6 +427,7 @@ static bool api_range_stream_offload(struct range_stream *s)
         s->job.until = s->view ? buf_slice(&s->until) : (struct slice){NULL, 0};
         if (s->view == NULL) {
             buf_release(&s->until);
+            arena_release(&s->view_arena);
             return false;
         }
     }
@@ -643,17 +644,16 @@ void api_kv_range_stream(struct grpc_call *call, struct slice message)
         return; /* a second request message is ignored */
     }
     struct proto_range range;
-    if (proto_decode_range(message, &range)) {
+    if (proto_decode_range(grpc_call_keep_message(call), &range)) {
         api_fail_unmarshal(call);
         return;
     }
     int err = api_range_stream_check(&range);
+    err = err ? err : api_charge(call, sizeof(struct range_stream));
     if (err) {
         api_fail(call, err);
         return;
     }
-    range.key = arena_slice(grpc_call_arena(call), range.key);
-    range.end = arena_slice(grpc_call_arena(call), range.end);
     struct range_stream *s = range_stream_new(stream, &range);
     stream->state = s;
     if (api_can_read_locally(stream->api, range.serializable)) {

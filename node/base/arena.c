@@ -8,8 +8,8 @@
 #include "mem.h"
 
 enum {
-    /* The first block is small, because a stream that stays open for days
-     * mostly needs no other. */
+    /* Blocks double from this size on, because a stream that stays open for
+     * days needs little, and is charged only for what it uses. */
     ARENA_FIRST_BLOCK = 512,
     ARENA_BLOCK = 4096 - 64,
     ARENA_ALIGN = 16,
@@ -48,7 +48,8 @@ void arena_reset(struct arena *a)
     struct arena_block *kept = NULL;
     for (struct arena_block *b = a->head, *older; b; b = older) {
         older = b->older;
-        if (kept == NULL && b->size <= ARENA_BLOCK) {
+        if (b->size <= ARENA_BLOCK && (kept == NULL || b->size > kept->size)) {
+            free(kept);
             kept = b;
             kept->older = NULL;
         } else {
@@ -63,11 +64,17 @@ void *arena_alloc(struct arena *a, size_t size)
 {
     size = (size + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1);
     if ((size_t)(a->end - a->next) < size) {
-        size_t least = a->head || size > ARENA_FIRST_BLOCK ? ARENA_BLOCK
-                                                           : ARENA_FIRST_BLOCK;
+        size_t least = a->head ? 2 * a->head->size : ARENA_FIRST_BLOCK;
+        least = least < ARENA_BLOCK ? least : ARENA_BLOCK;
         size_t block = size > least ? size : least;
         struct arena_block *b = mem_alloc(sizeof *b + block);
         b->size = block;
+        if (a->head && size > least) { /* The current block stays in use. */
+            b->older = a->head->older;
+            a->head->older = b;
+            a->used += size;
+            return b->data;
+        }
         b->older = a->head;
         arena_use_block(a, b);
     }

@@ -1,4 +1,6 @@
 /* Answers in several parts must be complete and in order. */
+#include <malloc.h>
+
 #include "fakes.h"
 
 enum { LARGE_KEYS = 700, LARGE_BYTES = 2000 };
@@ -203,6 +205,18 @@ static void its_client_leaves(void **state)
     call_end(&c);
 }
 
+/* Only its size counts as an unread response. */
+static void a_small_part_has_no_spare_capacity(void **state)
+{
+    static const uint8_t content[14000];
+    struct buf body = BUF_INIT(SIZE_MAX);
+    api_body_begin(&body);
+    buf_append(&body, content, sizeof content);
+    struct bytes *part = api_body_detach(&body);
+    assert_int_equal(malloc_usable_size(part), API_BODY_ROOM + sizeof content);
+    bytes_unref(part);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_new, world_free)
@@ -214,6 +228,7 @@ int main(void)
         TEST(another_thread_answers),
         TEST(one_key_in_memory),
         TEST(its_client_leaves),
+        TEST(a_small_part_has_no_spare_capacity),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -50,10 +50,30 @@ static void arena_stops_allocating_for_equal_calls(void **state)
     for (int call = 0; call < 4; call++) {
         first[call] = arena_alloc(&a, 300);
         char *second = arena_alloc(&a, 1000);
-        assert_true(call == 0 || second == (char *)first[call] + 304);
+        assert_true(call < 2 || second == (char *)first[call] + 304);
         arena_reset(&a);
     }
-    assert_ptr_equal(first[1], first[3]);
+    assert_ptr_equal(first[2], first[3]);
+    arena_release(&a);
+}
+
+/* A stream is charged for what its arena uses, not for the blocks. */
+static void arena_blocks_are_proportional_to_their_use(void **state)
+{
+    struct arena a;
+    arena_init(&a);
+    size_t before = __sanitizer_get_current_allocated_bytes();
+    while (a.used < 10000) {
+        arena_alloc(&a, 200);
+        assert_in_range(__sanitizer_get_current_allocated_bytes() - before,
+                        a.used, 3 * a.used);
+    }
+    arena_release(&a);
+    arena_alloc(&a, 200);
+    arena_alloc(&a, 2000);
+    arena_alloc(&a, 200);
+    assert_in_range(__sanitizer_get_current_allocated_bytes() - before, a.used,
+                    a.used + 500);
     arena_release(&a);
 }
 
@@ -226,6 +246,7 @@ int main(void)
         cmocka_unit_test(buf_keeps_its_maximum),
         cmocka_unit_test(buf_as_text),
         cmocka_unit_test(arena_stops_allocating_for_equal_calls),
+        cmocka_unit_test(arena_blocks_are_proportional_to_their_use),
         cmocka_unit_test(arena_hands_out_aligned_memory_that_stays),
         cmocka_unit_test(idmap_agrees_with_a_plain_array),
         cmocka_unit_test(ids_that_differ_in_their_high_bits_are_spread),
