@@ -164,6 +164,9 @@ static int range_stream_read(struct range_stream *s, struct mvcc *m,
         return err;
     }
     if (!s->is_read) {
+        /* Memory may have been freed while the stream waited. */
+        size_t max = api_body_bytes_max(s->parts.unread);
+        s->sorted.max = max > s->sorted.max ? max : s->sorted.max;
         err = apply_range_step(m, &s->job, &s->sorted);
         s->is_read = err == 0 && s->job.done;
         s->unsent = buf_slice(&s->sorted);
@@ -629,7 +632,7 @@ static struct range_stream *range_stream_new(struct api_stream *stream,
     s->is_sorted = !range->count_only &&
                    range->sort_target != PB__RANGE_REQUEST__SORT_TARGET__KEY;
     s->message_bytes_target = a->config.request_bytes_max;
-    buf_init(&s->sorted, api_body_bytes_max(a->config.unread));
+    buf_init(&s->sorted, 0);
     buf_init(&s->body, APPLY_BODY_BYTES_MAX);
     buf_init(&s->until, APPLY_BODY_BYTES_MAX);
     arena_init(&s->view_arena);

@@ -551,6 +551,18 @@ static void a_large_read_does_not_hold_up_another_tenant(void **state)
     call_end(&small);
 }
 
+/* The values under "l" exceed the smallest allowance. */
+static void put_large_values(void)
+{
+    enum { VALUES = 6 };
+    mvcc_begin(fake.store.mvcc);
+    for (uint8_t i = 0; i < VALUES; i++) {
+        mvcc_put(fake.store.mvcc, slice_of((uint8_t[]){'l', i}, 2),
+                 slice_of(zeros, VALUE_BYTES), 0, NULL);
+    }
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+}
+
 static bool take_the_free_memory(struct api_wait *w)
 {
     unread.begun += unread.max + 1;
@@ -561,16 +573,10 @@ static bool take_the_free_memory(struct api_wait *w)
  * memory short again as soon as there is room. */
 static void a_read_that_has_waited_for_memory_gets_it_first(void **state)
 {
-    enum { VALUES = 6 };
     struct grpc_call large, first;
     struct api_wait other;
     Pb__RangeRequest q = small_keys();
-    mvcc_begin(fake.store.mvcc);
-    for (uint8_t i = 0; i < VALUES; i++) {
-        mvcc_put(fake.store.mvcc, slice_of((uint8_t[]){'l', i}, 2),
-                 slice_of(zeros, VALUE_BYTES), 0, NULL);
-    }
-    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+    put_large_values();
     put_small_keys("s/", 20 * APPLY_STEP_KEYS);
     send_from(&first, "b", "/etcdserverpb.KV/Range", &q);
     q.key = data_of("l");
@@ -703,6 +709,23 @@ static void a_large_stream_sends_its_beginning_and_then_waits(void **state)
     q.key = data_of("e/1");
     q.range_end.len = 0;
     check_large_stream(&q, 1, 0);
+}
+
+static void a_sorted_stream_gets_the_memory_that_it_waited_for(void **state)
+{
+    struct grpc_call c;
+    Pb__RangeRequest q = small_keys();
+    q.key = data_of("l");
+    q.range_end = data_of("m");
+    q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__MOD;
+    put_large_values();
+    unread.used = 3 * unread.max;
+    send_from(&c, "a", stream_path, &q);
+    unread.used = 0;
+    run_passes();
+    assert_true(c.finished);
+    assert_int_equal(c.code, GRPC_OK);
+    call_end(&c);
 }
 
 /* Each read has its only key after one slice, and then counts the others. */
@@ -1393,6 +1416,7 @@ int main(void)
         TEST(a_stream_fails_only_if_its_user_loses_the_permission),
         TEST(a_read_that_has_waited_for_memory_gets_it_first),
         TEST(reads_that_waited_for_memory_leave_time_for_others),
+        TEST(a_sorted_stream_gets_the_memory_that_it_waited_for),
         TEST(short_of_memory_streams_take_no_views),
         TEST(a_stream_that_waits_for_its_client_counts_as_unread),
         TEST(unknown_fields_of_an_alarm_stay_out_of_the_log),
