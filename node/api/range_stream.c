@@ -523,8 +523,7 @@ static bool range_stream_take_room(struct range_stream *s)
     return has_room;
 }
 
-/* Small streams reserve nothing, so each checks the memory again in its turn.
- */
+/* A small stream reserves nothing, so it checks memory again in its turn. */
 static bool api_range_stream_run_rationed(struct api_wait *w)
 {
     struct range_stream *s = container_of(w, struct range_stream, wait);

@@ -23,7 +23,7 @@ enum {
      * tries again only after seconds. */
     LISTEN_BACKLOG = 65535,
     ACCEPT_RETRY_MS = 100,
-    /* These limit the connections that one pass accepts. */
+    /* These constants limit the connections that one pass accepts. */
     ACCEPT_BATCH_MIN = 64,
     ACCEPT_BATCH_MAX = 1024,
     ACCEPTS_PER_MS = 16,
@@ -49,9 +49,9 @@ struct listener {
     struct list handshakes; /* connections in the TLS handshake */
     int fd_end;             /* file descriptors from this one on are rejected */
     uint64_t warned_ms;     /* when the last warning was logged; 0: never */
-    uint64_t
-        backlog_ms;   /* when a batch left connections waiting; 0: it did not */
-    uint64_t refused; /* connections since `warned_ms` */
+    uint64_t refused;       /* connections since `warned_ms` */
+    /* The last batch was full and ended at this time; 0: it was not full. */
+    uint64_t backlog_ms;
 };
 
 static void listener_on_acceptable(uv_poll_t *h, int status, int events);

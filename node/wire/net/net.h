@@ -319,8 +319,7 @@ const char *listener_text(const struct listener *li);
 /* Keeps the last `count` file descriptors free: new connections that would take
  * one of them are closed immediately. The default is NET_FILES_RESERVED. */
 void listener_reserve(struct listener *li, uint32_t count);
-/* For a few seconds, the loop's listeners accept only 64 connections per pass.
- */
+/* For a few seconds, all listeners accept only 64 connections per pass. */
 void loop_accept_slowly(struct loop *l);
 /* From now on `accepted` gets connections after a successful TLS handshake;
  * others are closed. */
