@@ -71,8 +71,10 @@ image() {
 }
 
 users() {
-    "$BUILD/conformance/rights" cofre "$urls" | tail -n 1 | tee "$work/calls"
-    grep -q ', 0 failed$' "$work/calls"
+    "$BUILD/conformance/rights" cofre "$urls" >"$work/calls" || true
+    grep -A 6 '^not ok' "$work/calls" || true
+    tail -n 1 "$work/calls" | tee "$work/count"
+    grep -q ', 0 failed$' "$work/count"
 }
 
 end_all() {
