@@ -295,15 +295,10 @@ static void range_stream_free(struct range_stream *s)
     free(s);
 }
 
-/* A stream is harder to retry than a Range, so a change that leaves its user's
- * permission intact does not end it. */
+/* As in etcd, any change of users or roles ends the stream. */
 static int range_stream_check_rights(const struct range_stream *s)
 {
-    return s->auth_revision != api_auth_revision(s->api) &&
-                   api_stream_authorize(grpc_call_ctx(s->call), s->range.key,
-                                        s->range.end)
-               ? ERR_OLD_RIGHTS
-               : 0;
+    return s->auth_revision != api_auth_revision(s->api) ? ERR_OLD_RIGHTS : 0;
 }
 
 static void api_range_stream_finish(struct range_stream *s)
@@ -566,7 +561,6 @@ static bool range_stream_begin(struct range_stream *s)
         api_fail(s->call, err);
         return false;
     }
-    api_stream_set_user(grpc_call_ctx(s->call));
     s->has_job = true;
     s->revision = mvcc_revision(*a->mvcc);
     s->message_keys = API_STREAM_FIRST_KEYS;

@@ -1182,46 +1182,29 @@ static void ask_as_root(const char *path, const void *request)
     call_end(&c);
 }
 
-/* Root makes the request while a stream of the user "quiet" is paused. */
-static enum grpc_code code_of_stream_after(const char *path,
-                                           const void *request)
+static void a_stream_sends_no_keys_after_permissions_change(void **state)
 {
     struct grpc_call c;
+    char role[] = "late";
+    Pb__AuthRoleAddRequest add = PB__AUTH_ROLE_ADD_REQUEST__INIT;
     Pb__RangeRequest q = small_keys();
+    add.name = role;
+    fake.api->config.knows_by_certificate = true;
+    put_small_keys("s/", 100);
+    enable_root_and_quiet();
     call_init(&c, stream_path);
-    c.common_name = "quiet";
+    c.common_name = "root";
     c.queued = API_STREAM_QUEUE_BYTES + 1;
     assert_true(api_intercept(fake.api, &c));
     call_pb(&c, &q);
-    ask_as_root(path, request);
+    ask_as_root("/etcdserverpb.Auth/RoleAdd", &add);
     c.queued = 0;
     c.resume(&c);
     run_passes();
     assert_true(c.finished);
-    enum grpc_code code = c.code;
-    assert_true(code == GRPC_OK || c.count == 1);
+    assert_string_equal(c.text, PROTO_OLD_RIGHTS_TEXT);
+    assert_int_equal(c.count, 1);
     call_end(&c);
-    return code;
-}
-
-static void a_stream_fails_only_if_its_user_loses_the_permission(void **state)
-{
-    char root[] = "root", quiet[] = "quiet";
-    Pb__AuthUserGrantRoleRequest grant = PB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
-    Pb__AuthUserRevokeRoleRequest revoke =
-        PB__AUTH_USER_REVOKE_ROLE_REQUEST__INIT;
-    Pb__AuthRoleAddRequest add = PB__AUTH_ROLE_ADD_REQUEST__INIT;
-    grant.user = revoke.name = add.name = quiet;
-    grant.role = revoke.role = root;
-    fake.api->config.knows_by_certificate = true;
-    put_small_keys("s/", 100);
-    enable_root_and_quiet();
-    ask_as_root("/etcdserverpb.Auth/UserGrantRole", &grant);
-    assert_int_equal(code_of_stream_after("/etcdserverpb.Auth/RoleAdd", &add),
-                     GRPC_OK);
-    assert_int_equal(
-        code_of_stream_after("/etcdserverpb.Auth/UserRevokeRole", &revoke),
-        GRPC_INVALID_ARGUMENT);
 }
 
 /* A new auth revision makes the node identify the connection's user again. */
@@ -1413,7 +1396,7 @@ int main(void)
         TEST(a_small_stream_does_not_wait_for_the_allowance),
         TEST(a_large_stream_sends_its_beginning_and_then_waits),
         TEST(unfinished_small_reads_are_charged_to_their_tenant),
-        TEST(a_stream_fails_only_if_its_user_loses_the_permission),
+        TEST(a_stream_sends_no_keys_after_permissions_change),
         TEST(a_read_that_has_waited_for_memory_gets_it_first),
         TEST(reads_that_waited_for_memory_leave_time_for_others),
         TEST(a_sorted_stream_gets_the_memory_that_it_waited_for),
