@@ -42,10 +42,10 @@ void api_parts_send(struct api_parts *p, struct grpc_call *call,
  * `other_bytes`.
  * ERR_TOO_LARGE: the read must end, because responses exceed their ceiling. */
 int api_parts_count(struct api_parts *p, size_t other_bytes);
-/* Charges the counted bytes to the call's tenant instead, beyond the
- * *charged_bytes that it has paid already. This is for reads without an
- * allowance, because thousands of them could otherwise keep memory short
- * between their slices. API_OVER_LIMIT. */
+/* Charges the bytes of api_parts_count() to the call's tenant, and no longer
+ * counts them as a response. *charged_bytes is the amount charged so far.
+ * Without this charge, thousands of reads that need no allowance could keep
+ * memory short between their slices. Returns 0 or API_OVER_LIMIT. */
 int api_parts_charge(struct api_parts *p, struct grpc_call *call,
                      size_t *charged_bytes);
 /* The limit of a response that is made in one buffer, and then copied. */

@@ -57,7 +57,7 @@ struct range_stream {
     struct arena view_arena;
     struct buf until; /* end of the key range that `view` covers */
     size_t sent_bytes;
-    size_t round_end_bytes;      /* `sent_bytes` at which an I/O thread stops */
+    size_t round_end_bytes;      /* A round ends above this `sent_bytes`. */
     struct api_parts parts;      /* the current message */
     struct buf body;             /* the end of the current message */
     size_t message_bytes_target; /* target size of a message in bytes */
@@ -135,7 +135,7 @@ static int range_stream_send(struct range_stream *s, struct grpc_call *call,
     return err;
 }
 
-/* True if a slice without an allowance has shown that the stream needs one. */
+/* Returns true if a small stream now needs an allowance. */
 static bool range_stream_exceeds_small(const struct range_stream *s)
 {
     if (!s->is_small) {
@@ -335,8 +335,8 @@ static void api_range_stream_await_allowance(struct grpc_call *call)
 
 /* A stream waits for an allowance only while it holds no output, because
  * waiting streams could otherwise use up that allowance, or keep memory short.
- * If the stream has sent nothing, it
- * begins again later, at a newer revision. */
+ * If the stream has sent nothing, it begins again later, at a newer revision.
+ */
 static void range_stream_outgrow(struct range_stream *s)
 {
     s->has_outgrown = true;
@@ -438,8 +438,9 @@ static bool api_range_stream_offload(struct range_stream *s)
 }
 
 /* Reads on the loop. A sorted range needs a view, or must be read in one slice,
- * because the store may not change until it is complete. A small one is sent in
- * one step, so that it holds nothing while it has no allowance. */
+ * because the store may not change until it is complete. A small sorted range
+ * is sent in one step, so that the stream holds nothing without an allowance.
+ */
 static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
 {
     struct api *a = s->api;

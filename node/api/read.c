@@ -20,7 +20,7 @@ struct read_call {
      * allowance.
      */
     bool is_rationed;
-    /* The read has exceeded a free allowance, and is not rationed again. */
+    /* The read is too large for an allowance, so it is not rationed again. */
     bool is_too_large;
     /* Each offer to an I/O thread uses the call's memory, so a read that begins
      * again stays on the loop. */

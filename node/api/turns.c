@@ -177,7 +177,7 @@ bool api_turns_need_memory(const struct api *a)
 bool api_turns_give(struct api *a)
 {
     /* One read of each kind begins in any case, so none of them starves. Reads
-     * that wait for memory go first, before new reads take it. */
+     * that wait for memory go first, before new reads take that memory. */
     for (int i = 0; i < MEMORY_TURNS_MAX && (i == 0 || api_room_in_pass(a)) &&
                     unread_may_begin(a->config.unread) &&
                     api_turn_give(a, API_NEEDS_MEMORY);

@@ -190,7 +190,8 @@ void admin_port_add(struct admin_port *port, struct admin_link *link,
 {
     bool is_spare = !admin_port_has_room(port);
     if (is_spare) {
-        /* A large batch would displace its own connections unanswered. */
+        /* In a large batch, later connections would displace earlier ones
+         * before those are served. */
         loop_accept_slowly(port->admin->config.loop);
     }
     if (is_spare && port->spares >= ADMIN_SPARE_MAX &&

@@ -7,7 +7,7 @@
 
 enum {
     SORT_BY_VALUE = 4,
-    /* An upper bound for the tags, lengths and numbers of a KeyValue. */
+    /* The tags, lengths and numbers of a KeyValue take at most this size. */
     KEY_OVERHEAD_BYTES = 64,
 };
 

@@ -44,7 +44,7 @@ struct loop {
     size_t flushed_bytes; /* output in this pass */
     /* The unsent output that all connections and joins keep. */
     size_t backlog_bytes;
-    uint64_t accepts_slowly_until_ms; /* by clock_rough_ms() */
+    uint64_t accepts_slowly_until_ms; /* The clock is clock_rough_ms(). */
     uint64_t pass_ns;                 /* see loop_pass_ns(); 0: not read yet */
     struct timer *reaper;             /* closes the connections in `leaving` */
     struct list hooks;

@@ -205,7 +205,7 @@ static void its_client_leaves(void **state)
     call_end(&c);
 }
 
-/* Only its size counts as an unread response. */
+/* Only a part's size counts as unread, and not its capacity. */
 static void a_small_part_has_no_spare_capacity(void **state)
 {
     static const uint8_t content[14000];

@@ -623,7 +623,7 @@ static void run_passes(void)
     }
 }
 
-static void start_stream(struct grpc_call *c, const Pb__RangeRequest *q)
+static void run_range_stream(struct grpc_call *c, const Pb__RangeRequest *q)
 {
     call_init(c, stream_path);
     c->address = "a";
@@ -635,7 +635,7 @@ static void start_stream(struct grpc_call *c, const Pb__RangeRequest *q)
 static void check_small_stream(const Pb__RangeRequest *q)
 {
     struct grpc_call c;
-    start_stream(&c, q);
+    run_range_stream(&c, q);
     assert_false(calls[CALLS - 1].finished);
     assert_true(c.finished);
     assert_int_equal(c.code, GRPC_OK);
@@ -677,7 +677,7 @@ static void check_large_stream(const Pb__RangeRequest *q, int key_count,
 {
     struct grpc_call c;
     use_up_the_allowance();
-    start_stream(&c, q);
+    run_range_stream(&c, q);
     assert_false(c.finished);
     assert_in_range(c.sent.size, early_bytes_min, API_ROOM_SMALL_BYTES);
     /* No connection could be closed to free what a waiting stream holds. */
@@ -1178,7 +1178,7 @@ static void ask_as_root(const char *path, const void *request)
     c.common_name = "root";
     call_pb(&c, request);
     commit_all();
-    assert_true(c.finished && c.code == GRPC_OK);
+    expect(&c, GRPC_OK, "");
     call_end(&c);
 }
 

@@ -1,4 +1,5 @@
-/* How many connections a listener accepts in a pass of its loop. */
+/* A listener accepts more connections per pass when its loop's passes are long.
+ */
 #include <arpa/inet.h>
 #include <unistd.h>
 
@@ -12,7 +13,7 @@ static struct timer *work;
 static int accepted_count, pass_count;
 static bool is_port_full;
 
-static void on_accepted(void *ctx, struct conn *c)
+static void count_accepted(void *ctx, struct conn *c)
 {
     conn_set_handler(c, NULL, NULL);
     if (++accepted_count == CLIENTS) {
@@ -46,7 +47,7 @@ static int count_passes(void)
     struct listener *li;
     accepted_count = pass_count = 0;
     assert_int_equal(loop_new(&loop), 0);
-    assert_int_equal(listener_open(loop, &a, on_accepted, NULL, &li), 0);
+    assert_int_equal(listener_open(loop, &a, count_accepted, NULL, &li), 0);
     for (int i = 0; i < CLIENTS; i++) {
         connect_and_close(li);
     }
