@@ -27,6 +27,9 @@ void api_use_reserved_keys(struct api *a);
 /* This metadata marks a Range that finds the lease of a key in order to renew
  * it. Such a call must not wait behind its tenant's other reads. */
 #define API_RENEWAL_KEY "cofre-renewal"
+/* This metadata asks a RangeStream for the names in a directory; see
+ * `is_listing` in struct apply_range_job. */
+#define API_LISTING_KEY "cofre-listing"
 
 /* ---- RPCs ---- */
 

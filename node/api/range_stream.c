@@ -551,6 +551,13 @@ static void api_range_stream_schedule(struct range_stream *s)
     }
 }
 
+static bool range_stream_is_listing(const struct range_stream *s)
+{
+    return grpc_call_metadata(s->call, API_LISTING_KEY).data &&
+           s->range.end.size && s->range.limit == 0 && !s->range.count_only &&
+           !s->is_sorted;
+}
+
 /* Returns false if the call has failed. */
 static bool range_stream_begin(struct range_stream *s)
 {
@@ -563,6 +570,7 @@ static bool range_stream_begin(struct range_stream *s)
         return false;
     }
     s->has_job = true;
+    s->job.is_listing = range_stream_is_listing(s);
     s->revision = mvcc_revision(*a->mvcc);
     s->message_keys = API_STREAM_FIRST_KEYS;
     range_stream_begin_message(s);

@@ -182,8 +182,8 @@ struct gateway_key {
     uint8_t *end;
     /* More keys follow those of the last response. */
     bool has_more;
-    /* `next` is past a directory, whose keys are skipped. */
-    bool has_folder;
+    /* The last key was in a subdirectory that has been listed already. */
+    bool is_in_folder;
     /* This many names have been listed. */
     uint64_t names;
 

@@ -1,8 +1,9 @@
 /*
  * Lists the names under a folder, all at one revision. RangeStream limits each
  * of its messages in bytes, and pauses with the HTTP client. Without `recurse`
- * a name ends at its first slash, and the keys behind that slash are skipped:
- * another call begins after them.
+ * a name ends at its first slash, and the member skips the keys behind that
+ * slash. Behind a proxy, an etcd member or an older node sends those keys too,
+ * so another call begins after them.
  */
 #include "base/err.h"
 #include "base/text.h"
@@ -86,7 +87,8 @@ static void key_list_add(struct gateway_call *c, struct key_pair pair)
 {
     struct gateway_key *k = c->key;
     size_t above = k->request.name.size;
-    if (pair.key.size < above || slice_cmp(pair.key, buf_slice(&k->next)) < 0) {
+    k->is_in_folder = slice_cmp(pair.key, buf_slice(&k->next)) < 0;
+    if (pair.key.size < above || k->is_in_folder) {
         return; /* the key is in the folder that was listed last */
     }
     const uint8_t *slash =
@@ -100,7 +102,6 @@ static void key_list_add(struct gateway_call *c, struct key_pair pair)
     } else {
         key_list_begin_next(k, pair.key, 0);
     }
-    k->has_folder = slash != NULL;
     if (pair.key.size == above && !k->request.is_json) {
         return; /* no line can name the key that is equal to the folder */
     }
@@ -215,7 +216,7 @@ static void key_list_take_message(struct gateway_call *c, struct slice message)
         is_last =
             proto_next(&range, &f) == 1 && f.number == RANGE_RESPONSE_HEADER;
     }
-    if (c->key->has_folder && !is_last) {
+    if (c->key->is_in_folder && !is_last) {
         key_interrupt(c);
         key_list_ask(c, step, 0);
     }
@@ -240,6 +241,9 @@ void key_list(struct gateway_call *c)
     }
     if (key_answer_verdict(c, verdict)) {
         return;
+    }
+    if (!k->request.is_recursive) {
+        gateway_metadata_set(&c->metadata, API_LISTING_KEY, "1");
     }
     c->answer.size = 0;
     buf_append_slice(&k->next, key_folder_begin(c));

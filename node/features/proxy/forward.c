@@ -11,7 +11,8 @@ struct proxy *proxy_of(const struct grpc_call *call)
 void proxy_metadata_read(struct grpc_call *call, struct proxy_metadata *ret)
 {
     static const char *const names[PROXY_METADATA_MAX] = {
-        "token", "authorization", "hasleader", "client-api-version"};
+        "token", "authorization", "hasleader", "client-api-version",
+        API_LISTING_KEY};
     struct arena *a = grpc_call_arena(call);
     struct proxy_metadata m = {0};
     size_t n = 0;

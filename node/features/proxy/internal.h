@@ -34,7 +34,7 @@ enum {
     PROXY_STREAM_DRAINED_BYTES = 256 << 10,
     PROXY_METHODS_MAX = 64,
     PROXY_CODES = 17,
-    PROXY_METADATA_MAX = 4, /* metadata names that are forwarded */
+    PROXY_METADATA_MAX = 5, /* metadata names that are forwarded */
 };
 
 struct proxy;

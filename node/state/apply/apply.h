@@ -150,6 +150,11 @@ struct apply_range_job {
      * larger than this. 0: no limit. */
     size_t room_bytes;
     bool paused;
+    /* The Range lists a directory, whose name is as long as the end of the
+     * range. Each subdirectory is returned as one key that ends with a slash,
+     * and its keys are skipped. The Range must have an end, and no limit, order
+     * or filter. */
+    bool is_listing;
     /* The current store contains only keys before this one; empty: all keys. A
      * step that reaches it sets `is_short`, and the next step must get a store
      * that continues from there. */

@@ -9,6 +9,8 @@ enum {
     SORT_BY_VALUE = 4,
     /* The tags, lengths and numbers of a KeyValue take at most this size. */
     KEY_OVERHEAD_BYTES = 64,
+    /* A seek takes about as long as reading this many keys. */
+    SEEK_KEYS = 8,
 };
 
 void apply_range_of(const Pb__RangeRequest *from, struct proto_range *ret)
@@ -102,6 +104,7 @@ struct step {
     bool filtered;
     size_t body_max; /* the step ends when the response is larger */
     bool cut;        /* the step ended early; job->from is the next key */
+    bool seeks;      /* The step continues with a new scan at job->from. */
     int err;
 };
 
@@ -114,15 +117,13 @@ static bool apply_range_is_full(const struct apply_range_job *job)
 }
 
 /* True when the response has reached one of the caller's limits for a pause. */
-static bool apply_range_must_pause(const struct step *s,
-                                   const struct mvcc_kv *next)
+static bool apply_range_must_pause(const struct step *s, size_t next_bytes)
 {
     const struct apply_range_job *job = s->job;
-    size_t bytes = job->range.keys_only ? next->key.size : next->encoded.size;
     return (job->pause_sent > 0 && job->sent >= job->pause_sent) ||
            (job->pause_bytes > 0 && s->body->size >= job->pause_bytes) ||
            (job->room_bytes > 0 &&
-            s->body->size + bytes + KEY_OVERHEAD_BYTES > job->room_bytes);
+            s->body->size + next_bytes + KEY_OVERHEAD_BYTES > job->room_bytes);
 }
 
 static int apply_range_continue_at(struct buf *from, struct slice key)
@@ -166,7 +167,9 @@ static bool apply_range_visit(void *ctx, const struct mvcc_kv *kv)
     struct step *s = ctx;
     struct apply_range_job *job = s->job;
     bool passes = !s->filtered || apply_range_passes(&job->range, kv);
-    if (passes && !apply_range_is_full(job) && apply_range_must_pause(s, kv)) {
+    size_t bytes = job->range.keys_only ? kv->key.size : kv->encoded.size;
+    if (passes && !apply_range_is_full(job) &&
+        apply_range_must_pause(s, bytes)) {
         job->paused = true;
         return apply_range_stop_before(s, kv->key);
     }
@@ -192,6 +195,43 @@ static bool apply_range_visit(void *ctx, const struct mvcc_kv *kv)
                : true;
 }
 
+static bool apply_range_is_open_ended(const struct proto_range *r)
+{
+    return r->end.size == 1 && r->end.data[0] == 0;
+}
+
+static bool apply_range_visit_listing(void *ctx, const struct mvcc_kv *kv)
+{
+    struct step *s = ctx;
+    struct apply_range_job *job = s->job;
+    size_t above =
+        apply_range_is_open_ended(&job->range) ? 0 : job->range.end.size;
+    const uint8_t *slash =
+        kv->key.size > above
+            ? memchr(kv->key.data + above, '/', kv->key.size - above)
+            : NULL;
+    if (slash == NULL) {
+        return apply_range_visit(s, kv);
+    }
+    struct slice name =
+        slice_of(kv->key.data, (size_t)(slash + 1 - kv->key.data));
+    if (apply_range_must_pause(s, name.size)) {
+        job->paused = true;
+        return apply_range_stop_before(s, kv->key);
+    }
+    job->count++;
+    job->sent++;
+    job->seen += SEEK_KEYS;
+    s->err = apply_range_add_key(s->body, &(struct mvcc_kv){.key = name});
+    s->err = s->err ? s->err : apply_range_continue_at(&job->from, name);
+    if (s->err == 0) {
+        job->from.data[name.size - 1] = '/' + 1;
+    }
+    s->cut = true;
+    s->seeks = !apply_range_step_is_over(s, kv->encoded.size);
+    return false;
+}
+
 /* Called for keys that do not exist at this revision. They count towards the
  * step's limit, since reading them takes time, too. */
 static bool apply_range_skip(void *ctx, struct slice key)
@@ -214,8 +254,11 @@ static int apply_range_read(struct mvcc *m, struct step *s)
             apply_range_is_full(job) || apply_range_is_index_only(&job->range),
         .skip = apply_range_skip,
     };
-    s->cut = false;
-    int err = mvcc_range(m, &range, apply_range_visit, s, NULL);
+    s->cut = s->seeks = false;
+    int err = mvcc_range(m, &range,
+                         job->is_listing ? apply_range_visit_listing
+                                         : apply_range_visit,
+                         s, NULL);
     return err ? err : s->err;
 }
 
@@ -264,7 +307,9 @@ int apply_range_step(struct mvcc *m, struct apply_range_job *job,
         return err || !is_done ? err : apply_range_finish(job, body);
     }
     bool was_full = apply_range_is_full(job);
-    err = apply_range_read(m, &s);
+    do {
+        err = apply_range_read(m, &s);
+    } while (err == 0 && s.seeks);
     if (err == 0 && s.cut && !was_full && apply_range_is_full(job) &&
         job->range.end.size) {
         /* Counts the remaining keys in the same step. */
@@ -272,7 +317,10 @@ int apply_range_step(struct mvcc *m, struct apply_range_job *job,
     }
     if (err == 0 && !s.cut && job->until.size) {
         job->is_short = true;
-        return apply_range_continue_at(&job->from, job->until);
+        /* A skipped subdirectory may end after the store's last key. */
+        return slice_cmp(buf_slice(&job->from), job->until) < 0
+                   ? apply_range_continue_at(&job->from, job->until)
+                   : 0;
     }
     if (err == 0 && !job->paused && (!s.cut || job->range.end.size == 0)) {
         err = apply_range_finish(job, body);

@@ -198,6 +198,17 @@ teardown() {
     has "$(kv "$url?at=1h")" "a proxy does not record the times of changes; send this request to a member 400"
 }
 
+@test "a list of many subdirectories is one call, even through a proxy with a namespace" {
+    local url before calls='grpc_server_started_total{grpc_method="RangeStream"'
+    printf '%s: x\n' tree/{100..199}/{10..39} | ctl import - >/dev/null
+    proxy_start inside --namespace tree/
+    for url in "$(node_url 1)/kv/tree/" "http://$(address inside)/kv/"; do
+        before=$(metric "$calls")
+        is "$(printf '%s/\n' {100..199})" "$(curl -s "$url")"
+        is $((before + 1)) "$(metric "$calls")"
+    done
+}
+
 @test "users and passwords are those of the cluster" {
     local url
     url=$(node_url 1)/kv/app/color

@@ -275,6 +275,86 @@ static void offloaded_and_gone(void **state)
     }
 }
 
+static void begin_listing(struct grpc_call *c, const Pb__RangeRequest *q)
+{
+    call_init(c, "/etcdserverpb.KV/RangeStream");
+    c->metadata[0] = API_LISTING_KEY;
+    c->metadata[1] = "1";
+    c->thread = thread;
+    assert_true(api_intercept(fake.api, c));
+    call_pb(c, q);
+    run_slices(c);
+    assert_true(c->finished && c->code == GRPC_OK);
+}
+
+/* `expected` has each name, followed by a space. */
+static void check_listing(const Pb__RangeRequest *q, const char *expected)
+{
+    struct grpc_call c;
+    struct buf names = BUF_INIT(SIZE_MAX);
+    begin_listing(&c, q);
+    for (uint32_t n = 0; n < c.count; n++) {
+        Pb__RangeStreamResponse *r =
+            call_answer(&c, n, &pb__range_stream_response__descriptor);
+        for (size_t i = 0; i < r->range_response->n_kvs; i++) {
+            buf_append_slice(&names,
+                             proto_slice(r->range_response->kvs[i]->key));
+            buf_append_byte(&names, ' ');
+        }
+        FREE(r);
+    }
+    buf_append_byte(&names, 0);
+    assert_string_equal((char *)names.data, expected);
+    buf_release(&names);
+    call_end(&c);
+}
+
+static void a_listing_has_one_name_for_each_subdirectory(void **state)
+{
+    static const char *const keys[] = {"/x",    "d/",      "d//x",  "d/a",
+                                       "d/a.b", "d/a/",    "d/a/1", "d/a/2/3",
+                                       "d/a0",  "d/b/c/d", "d0"};
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        put_one(keys[i]);
+    }
+    Pb__RangeRequest q = all();
+    q.key = data_of("d/");
+    q.range_end = data_of("d0");
+    check_listing(&q, "d/ d// d/a d/a.b d/a/ d/a0 d/b/ ");
+    q.revision = 5;
+    check_listing(&q, "d/ d// d/a ");
+    q.revision = 0;
+    q.limit = 3; /* A stream with a limit ignores the metadata. */
+    check_listing(&q, "d/ d//x d/a ");
+    q.limit = 0;
+    q.key = q.range_end = (ProtobufCBinaryData){1, (uint8_t *)""};
+    check_listing(&q, "/ d/ d0 ");
+}
+
+/* There are so many recent changes that views end inside subdirectories. */
+static void a_listing_skips_the_keys_of_subdirectories(void **state)
+{
+    enum { DIRECTORIES = 300, KEYS = 70 };
+    struct buf expected = BUF_INIT(SIZE_MAX);
+    for (int i = 0; i < DIRECTORIES * KEYS; i++) {
+        char key[32];
+        snprintf(key, sizeof key, "k%03d/%02d", i / KEYS, i % KEYS);
+        put_one(key);
+        if (i % KEYS == 0) {
+            buf_printf(&expected, "%.5s ", key);
+        }
+    }
+    buf_append_byte(&expected, 0);
+    Pb__RangeRequest q = all();
+    check_listing(&q, (char *)expected.data);
+    store_flush(&fake.store);
+    uint64_t before = mvcc_work(fake.store.mvcc);
+    check_listing(&q, (char *)expected.data);
+    assert_in_range(mvcc_work(fake.store.mvcc) - before, 0,
+                    10 * DIRECTORIES * MVCC_ROW_WORK);
+    buf_release(&expected);
+}
+
 static int begin_offloaded(void **state)
 {
     thread = 1;
@@ -296,6 +376,12 @@ int main(void)
         OFFLOADED(store_is_replaced),
         OFFLOADED(offloaded_to_a_slow_reader),
         OFFLOADED(offloaded_and_gone),
+        OFFLOADED(a_listing_skips_the_keys_of_subdirectories),
+        cmocka_unit_test_setup_teardown(
+            a_listing_skips_the_keys_of_subdirectories, world_new, world_free),
+        cmocka_unit_test_setup_teardown(
+            a_listing_has_one_name_for_each_subdirectory, world_new,
+            world_free),
         cmocka_unit_test_setup_teardown(stream_waits_for_its_reader, world_new,
                                         world_free),
         cmocka_unit_test_setup_teardown(store_is_replaced, world_new,

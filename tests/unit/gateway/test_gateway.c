@@ -404,6 +404,23 @@ static void a_waiting_list_keeps_only_what_is_counted(void **state)
     fixture->gateway->config.unread = NULL;
 }
 
+/* An etcd member behind a proxy ignores API_LISTING_KEY. */
+static void a_list_calls_again_after_keys_that_were_not_skipped(void **state)
+{
+    struct answer a;
+    begin(&a, "GET", "/kv/a/", no_headers);
+    key_list(a.call);
+    uintptr_t first_call = (uintptr_t)a.call->rpc;
+    list_one_key(a.call, "a/b/", 1);
+    list_one_key(a.call, "a/c/1", 1);
+    assert_int_equal((uintptr_t)a.call->rpc, first_call);
+    list_one_key(a.call, "a/c/2", 1);
+    assert_int_not_equal((uintptr_t)a.call->rpc, first_call);
+    assert_true(slice_eq_str(buf_slice(&a.call->key->next), "a/c0"));
+    assert_true(slice_eq_str(buf_slice(&a.call->answer), "b/\nc/\n"));
+    gateway_cancel(a.call);
+}
+
 /* No timer runs in this test, as if all bodies arrived in one pass. */
 static void growing_bodies_leave_room_for_a_small_one(void **state)
 {
@@ -531,6 +548,7 @@ int main(void)
         T(a_request_belongs_to_the_user_of_its_basic_login),
         T(a_rejected_stream_fails_before_its_body_ends),
         T(a_waiting_list_keeps_only_what_is_counted),
+        T(a_list_calls_again_after_keys_that_were_not_skipped),
         T(the_lookup_of_a_renewal_is_marked),
         T(a_paused_request_does_not_block_a_login),
     };
