@@ -3,7 +3,8 @@
 # the number of passed and failed tests at the end.
 #   tests/unit.sh PROGRAM...
 # CHANGED=1 skips programs that have passed and are unchanged. SLOW may name a file to which the
-# duration in seconds and the name of each program are written.
+# duration in seconds and the name of each program are written. A program fails if it takes
+# longer than UNIT_LIMIT_S seconds.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")" && pwd)
@@ -11,12 +12,27 @@ BUILD=${BUILD:-$here/../build}
 # shellcheck source=tests/lib/passed.bash
 . "$here/lib/passed.bash"
 
+# The slowest program takes less than a minute on an idle machine.
+LIMIT_S=${UNIT_LIMIT_S:-900}
+
+# Runs a program. If it hangs, each of its processes prints a stack trace and exits.
+run_bounded() { # PROGRAM
+    local status=0
+    ASAN_OPTIONS=handle_abort=1:${ASAN_OPTIONS:-} \
+        timeout --signal=ABRT --kill-after=10 "$LIMIT_S" "$1" || status=$?
+    if [[ $status == 124 || $status == 137 ]]; then
+        echo "still running after $LIMIT_S s: $(grep -F '[ RUN ' log | tail -n 1)"
+    fi
+    return "$status"
+}
+
 # Prints the error messages and then the end of the output.
 cause() { # LOG
     {
-        grep -E '^\[ +(ERROR|LINE) +\]|runtime error:|Sanitizer: |Assert' "$1" |
-            head -n 10
-        grep -vE '^\[ +(OK|RUN|ERROR|LINE) +\]' "$1" | tail -n 8
+        sed -n '/^still running after /p' "$1"
+        grep -E '^\[ +(ERROR|LINE) +\]|runtime error:|Sanitizer: |Assert|^ +#[0-5] ' "$1" |
+            sed -n 1,16p
+        grep -vE '^\[ +(OK|RUN|ERROR|LINE) +\]|^still running' "$1" | tail -n 8
     } | cut -c1-300
 }
 
@@ -30,7 +46,7 @@ one() {
         return
     fi
     dir=$(mktemp -d)
-    (cd "$dir" && "$2" >"$dir/log" 2>&1) || failed=1
+    (cd "$dir" && run_bounded "$2" >"$dir/log" 2>&1) || failed=1
     (
         flock 9
         if [[ $failed == 1 ]]; then
