@@ -181,10 +181,25 @@ static void key_list_ask(struct gateway_call *c, const struct key_step *step,
     key_call(c, step);
 }
 
+/* If its revision is compacted before the response has begun, a list of the
+ * current keys begins again, as a Range does. */
+static void key_list_failed(struct gateway_call *c, enum grpc_code code,
+                            const char *text)
+{
+    if (strcmp(text, PROTO_COMPACTED_TEXT) == 0 &&
+        c->key->request.revision == 0 && !c->has_head) {
+        c->key->names = c->key->next.size = c->answer.size = 0;
+        key_look_up(c, false, key_list);
+    } else {
+        key_fail(c, code, text);
+    }
+}
+
 static void key_list_next_page(struct gateway_call *c)
 {
-    static const struct key_step step = {
-        RPC_PATH(KV, Range), key_list_take_keys, key_list_next_page};
+    static const struct key_step step = {RPC_PATH(KV, Range),
+                                         key_list_take_keys, key_list_next_page,
+                                         key_list_failed};
     if (c->key->has_more) {
         key_list_ask(c, &step,
                      c->key->request.has_values ? PAGE_KEYS_WITH_VALUES
@@ -194,14 +209,14 @@ static void key_list_next_page(struct gateway_call *c)
     }
 }
 
-static void key_list_failed(struct gateway_call *c, enum grpc_code code,
-                            const char *text)
+static void key_list_stream_failed(struct gateway_call *c, enum grpc_code code,
+                                   const char *text)
 {
     if (code == GRPC_UNIMPLEMENTED) {
         c->key->has_more = true;
         key_list_next_page(c);
     } else {
-        key_fail(c, code, text);
+        key_list_failed(c, code, text);
     }
 }
 
@@ -226,7 +241,7 @@ void key_list_continue(struct gateway_call *c)
 {
     static const struct key_step step = {RPC_PATH(KV, RangeStream),
                                          key_list_take_message, key_list_finish,
-                                         key_list_failed};
+                                         key_list_stream_failed};
     key_list_ask(c, &step, 0);
 }
 

@@ -421,6 +421,38 @@ static void a_list_calls_again_after_keys_that_were_not_skipped(void **state)
     gateway_cancel(a.call);
 }
 
+/* Returns the status of a list whose revision is compacted after one key. */
+static int status_after_compaction(const char *path, size_t value_bytes)
+{
+    struct answer a;
+    begin(&a, "GET", path, no_headers);
+    struct gateway_call *c = a.call;
+    key_list(c);
+    list_one_key(c, "a/1", value_bytes);
+    key_interrupt(c);
+    c->key->step->failed(c, GRPC_OUT_OF_RANGE, PROTO_COMPACTED_TEXT);
+    if (a.status == 0) {
+        assert_string_equal(c->key->step->rpc, RPC_PATH(KV, Range));
+        assert_int_equal(c->key->names, 0);
+        assert_int_equal(c->key->next.size, 0);
+    }
+    while (a.status && a.ends == 0) {
+        turn();
+    }
+    if (a.call) {
+        gateway_cancel(a.call);
+    }
+    done(&a);
+    return a.status;
+}
+
+static void a_list_that_has_sent_nothing_survives_a_compaction(void **state)
+{
+    assert_int_equal(status_after_compaction("/kv/a/?values", 1), 0);
+    assert_int_equal(status_after_compaction("/kv/a/?values&rev=5", 1), 410);
+    assert_int_equal(status_after_compaction("/kv/a/?values", 70000), 200);
+}
+
 /* No timer runs in this test, as if all bodies arrived in one pass. */
 static void growing_bodies_leave_room_for_a_small_one(void **state)
 {
@@ -548,6 +580,7 @@ int main(void)
         T(a_request_belongs_to_the_user_of_its_basic_login),
         T(a_rejected_stream_fails_before_its_body_ends),
         T(a_waiting_list_keeps_only_what_is_counted),
+        T(a_list_that_has_sent_nothing_survives_a_compaction),
         T(a_list_calls_again_after_keys_that_were_not_skipped),
         T(the_lookup_of_a_renewal_is_marked),
         T(a_paused_request_does_not_block_a_login),
