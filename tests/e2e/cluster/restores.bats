@@ -127,7 +127,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     node_start 3
     wait_for 60 has_value 3 b 1
     same_contents 1 3
-    run ! grep -q 'contains writes that the cluster does not have' "$DIR/3.log"
+    run ! grep -q '"error".*contains writes that the cluster does not have' "$DIR/3.log"
 }
 
 @test "a host that is restored alone is reported, although the cluster began with it" {

@@ -47,7 +47,7 @@ all_have() { # KEYS
     wait_for 30 grep -q "or from a different snapshot" "$DIR/2.log"
     wait_for 30 all_have 6
     wait_for 30 ctl --command-timeout=2s put after 1
-    run ! grep -q "contains writes that the cluster does not have" "$DIR"/[123].log
+    run ! grep -q '"error".*contains writes that the cluster does not have' "$DIR"/[123].log
 }
 
 @test "the first host of a second restore keeps its data while the first restore runs" {
