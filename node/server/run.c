@@ -296,6 +296,7 @@ static void run_close(struct node *n)
     node_survey_stop(n);
     node_release_certificates(n);
     jwt_unref(n->store.tokens.jwt);
+    peer_pool_close(&n->forward_pool);
     if (n->peers) {
         peers_free(n->peers);
         n->peers = NULL;
@@ -323,6 +324,7 @@ int server_run(struct config *c)
     }
     restart_prepare();
     list_init(&n.snapshots.retries);
+    peer_pool_init(&n.forward_pool);
     if (!heap_keep_freed()) {
         log_warn("cannot read /proc/self/statm; freed memory may make the "
                  "node exceed its memory limit");

@@ -132,9 +132,9 @@ static void net_on_request(void *ctx)
 }
 
 REPLACES(peer_fetch);
-struct peer_exchange *__wrap_peer_fetch(struct loop *l, const struct url *url,
-                                        struct tls *tls, const char *method,
-                                        const char *path,
+struct peer_exchange *__wrap_peer_fetch(struct loop *l, struct peer_pool *pool,
+                                        const struct url *url, struct tls *tls,
+                                        const char *method, const char *path,
                                         const char *content_type,
                                         struct slice body, uint64_t timeout_ms,
                                         peer_fetch_done *done, void *ctx)

@@ -212,6 +212,18 @@ struct peer_client *peer_client_new(struct loop *l, const struct url *url,
     return c;
 }
 
+void peer_client_hand_over(struct peer_client *c,
+                           const struct peer_client_events *events, void *ctx)
+{
+    c->events = events;
+    c->ctx = ctx;
+}
+
+const struct url *peer_client_url(const struct peer_client *c)
+{
+    return &c->url;
+}
+
 struct buf *peer_client_out(struct peer_client *c)
 {
     return &c->out;

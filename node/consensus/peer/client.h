@@ -33,6 +33,10 @@ struct peer_client *peer_client_new(struct loop *l, const struct url *url,
                                     void *ctx);
 /* Closes the client without calling any further event. `c` may be NULL. */
 void peer_client_close(struct peer_client *c);
+/* Passes a connected client to another owner, between two requests. */
+void peer_client_hand_over(struct peer_client *c,
+                           const struct peer_client_events *events, void *ctx);
+const struct url *peer_client_url(const struct peer_client *c);
 /* Closes the client with ERR_TIMEOUT when no byte is sent or received for this
  * time; 0: no limit. */
 void peer_client_limit(struct peer_client *c, uint64_t idle_ms);

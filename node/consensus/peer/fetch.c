@@ -1,4 +1,4 @@
-/* peer_fetch(): one HTTP request over a new connection. */
+/* peer_fetch(): one HTTP request and its response. */
 #include <stdlib.h>
 
 #include "base/err.h"
@@ -8,6 +8,8 @@
 
 struct peer_exchange {
     struct peer_client *client;
+    struct peer_pool *pool; /* NULL: the connection is used once */
+    bool is_sent;
     struct timer *timer;
     char *url; /* names the request in the log */
     char *method;
@@ -54,14 +56,25 @@ static void peer_fetch_on_connected(void *ctx)
 {
     struct peer_exchange *x = ctx;
     peer_client_start_request(x->client, x->method, x->path);
-    struct buf *out = peer_client_out(x->client);
+    peer_client_flush(x->client);
+}
+
+/* The caller may add fields until the loop runs again, so they are sent here.
+ */
+static bool peer_fetch_on_flush(void *ctx, struct buf *out)
+{
+    struct peer_exchange *x = ctx;
+    if (x->is_sent) {
+        return false;
+    }
+    x->is_sent = true;
     buf_append_slice(out, buf_slice(&x->fields));
     if (x->request.size || strcmp(x->method, "GET") != 0) {
         buf_printf(out, "Content-Length: %zu\r\n", x->request.size);
     }
-    buf_append_str(out, "Connection: close\r\n\r\n");
+    buf_append_str(out, x->pool ? "\r\n" : "Connection: close\r\n\r\n");
     buf_append_slice(out, buf_slice(&x->request));
-    peer_client_flush(x->client);
+    return false;
 }
 
 static int peer_fetch_on_head(void *ctx, const struct http1 *http)
@@ -85,7 +98,11 @@ static int peer_fetch_on_complete(void *ctx, bool keeps_alive)
     if (x->status >= 100 && x->status < 200) {
         return 0;
     }
-    peer_client_close(x->client);
+    if (x->pool && keeps_alive && x->is_sent) {
+        peer_pool_put(x->pool, x->client);
+    } else {
+        peer_client_close(x->client);
+    }
     x->client = NULL;
     peer_fetch_finish(x, 0);
     return 0;
@@ -100,6 +117,7 @@ static void peer_fetch_on_closed(void *ctx, int err)
 
 static const struct peer_client_events events = {
     .connected = peer_fetch_on_connected,
+    .flush = peer_fetch_on_flush,
     .head = peer_fetch_on_head,
     .body = peer_fetch_on_body,
     .complete = peer_fetch_on_complete,
@@ -123,9 +141,9 @@ int peer_fetch_field(struct peer_exchange *x, const char *name,
 }
 
 struct peer_exchange *
-peer_fetch(struct loop *l, const struct url *url, struct tls *tls,
-           const char *method, const char *path, const char *content_type,
-           struct slice body, uint64_t timeout_ms,
+peer_fetch(struct loop *l, struct peer_pool *pool, const struct url *url,
+           struct tls *tls, const char *method, const char *path,
+           const char *content_type, struct slice body, uint64_t timeout_ms,
            void (*done)(void *ctx, int err, int status, const char *cluster_id,
                         struct slice body),
            void *ctx)
@@ -145,7 +163,14 @@ peer_fetch(struct loop *l, const struct url *url, struct tls *tls,
     x->ctx = ctx;
     x->timer = timer_new(l, peer_fetch_on_timer, x);
     timer_start(x->timer, timeout_ms, 0);
-    x->client = peer_client_new(l, url, tls, timeout_ms, &events, x);
+    x->pool = pool;
+    x->client = pool ? peer_pool_take(pool, url) : NULL;
+    if (x->client) {
+        peer_client_hand_over(x->client, &events, x);
+        peer_fetch_on_connected(x);
+    } else {
+        x->client = peer_client_new(l, url, tls, timeout_ms, &events, x);
+    }
     return x;
 }
 

@@ -47,6 +47,14 @@ enum {
 
 struct peer_server; /* an accepted connection, server.c */
 
+/* ---- pool.c ---- */
+
+void peer_pool_put(struct peer_pool *pool, struct peer_client *c);
+/* NULL: no connection to `url` is idle. The caller must call
+ * peer_client_hand_over(). */
+struct peer_client *peer_pool_take(struct peer_pool *pool,
+                                   const struct url *url);
+
 /* ---- outgoing streams: opened by the peer, written by this member ---- */
 
 struct peer_queued {

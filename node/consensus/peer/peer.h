@@ -18,6 +18,7 @@
 
 #include "base/buf.h"
 #include "base/histogram.h"
+#include "base/list.h"
 #include "net/net.h"
 #include "raft/raft.h"
 #include "snapshot/snapshot.h"
@@ -155,18 +156,29 @@ static inline void peer_answer_text(struct peer_request *rq, int status,
 /* The request's Authorization field, "" when absent; borrowed. */
 const char *peer_request_authorization(const struct peer_request *rq);
 
-/* Sends one HTTP/1.1 request to a peer URL. `tls` is ignored unless the URL is
- * https. `done` is called once, never from inside this function. Its `status`
- * is 0 when there was no response, and `err` is the reason; `cluster_id` is the
- * response's X-Etcd-Cluster-ID, "" when absent. */
+/* A pool keeps connections open for a few seconds after their requests. It must
+ * outlive these requests. */
+struct peer_pool {
+    struct list idle;
+};
+void peer_pool_init(struct peer_pool *pool);
+/* Closes the idle connections. */
+void peer_pool_close(struct peer_pool *pool);
+
+/* Sends one HTTP/1.1 request to a peer URL. If `pool` is NULL, the request has
+ * a connection of its own. `tls` is ignored unless the URL is https. `done` is
+ * called once, never from inside this function. Its `status` is 0 when there
+ * was no response, and `err` is the reason; `cluster_id` is the response's
+ * X-Etcd-Cluster-ID, "" when absent. */
 struct peer_exchange;
 typedef void peer_fetch_done(void *ctx, int err, int status,
                              const char *cluster_id, struct slice body);
-struct peer_exchange *peer_fetch(struct loop *l, const struct url *url,
-                                 struct tls *tls, const char *method,
-                                 const char *path, const char *content_type,
-                                 struct slice body, uint64_t timeout_ms,
-                                 peer_fetch_done *done, void *ctx);
+struct peer_exchange *peer_fetch(struct loop *l, struct peer_pool *pool,
+                                 const struct url *url, struct tls *tls,
+                                 const char *method, const char *path,
+                                 const char *content_type, struct slice body,
+                                 uint64_t timeout_ms, peer_fetch_done *done,
+                                 void *ctx);
 void peer_fetch_cancel(struct peer_exchange *x);
 /* What the response to a request that every member serves, such as GET
  * /members, shows to be wrong with the URL; NULL: nothing. */

@@ -322,9 +322,26 @@ static const struct conn_handler handler = {
 
 /* ---- called by peers.c ---- */
 
+/* Closes a connection that is kept open between two requests. False: there is
+ * none. */
+static bool peer_server_close_an_idle_one(struct peers *peers)
+{
+    list_each(it, safe, &peers->servers)
+    {
+        struct peer_server *s = peer_server_of(it);
+        if (s->is_answered && !s->stream && !s->is_closing &&
+            s->out.size == 0 && conn_backlog(s->conn) == 0) {
+            peer_server_close(s);
+            return true;
+        }
+    }
+    return false;
+}
+
 void peers_accept(struct peers *peers, struct conn *c)
 {
-    if (peers->server_count == PEER_SERVERS_MAX) {
+    if (peers->server_count >= PEER_SERVERS_MAX &&
+        !peer_server_close_an_idle_one(peers)) {
         conn_close(c, false);
         return;
     }

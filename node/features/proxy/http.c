@@ -213,8 +213,8 @@ static void proxy_http_fetch(struct page *g, const struct url *from,
                                           struct slice body))
 {
     g->exchange =
-        peer_fetch(g->proxy->loop, from, g->proxy->secure.members_pages, "GET",
-                   path, NULL, slice_of(NULL, 0), within_ms, done, g);
+        peer_fetch(g->proxy->loop, NULL, from, g->proxy->secure.members_pages,
+                   "GET", path, NULL, slice_of(NULL, 0), within_ms, done, g);
 }
 
 static void on_member_health(void *ctx, int err, int status,

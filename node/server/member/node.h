@@ -98,6 +98,7 @@ struct node {
 
     /* The connections to other members, see peer_callbacks.c. */
     struct peers *peers;
+    struct peer_pool forward_pool;       /* see peers/forward.c */
     bool has_other_cluster[MEMBERS_MAX]; /* by index in `members` */
     bool was_accepted; /* a peer with the same cluster id has connected */
 

@@ -35,22 +35,33 @@ bool node_member_url(const struct node *n, const struct member *m,
     return count && url_parse(urls[0], ret) == 0;
 }
 
+struct peer_exchange *node_fetch_with(struct node *n, struct peer_pool *pool,
+                                      const struct url *url, const char *method,
+                                      const char *path,
+                                      const char *content_type,
+                                      struct slice body, uint64_t timeout_ms,
+                                      peer_fetch_done *done, void *ctx)
+{
+    char from[24];
+    struct url to = *url;
+    to.tls = to.tls && !node_dials_plaintext(n);
+    struct peer_exchange *x =
+        peer_fetch(n->loop, pool, &to, node_dial_tls(n, &to), method, path,
+                   content_type, body, timeout_ms, done, ctx);
+    snprintf(from, sizeof from, "%" PRIx64, n->id);
+    peer_fetch_field(x, PEER_FROM_FIELD, from);
+    peer_fetch_field(x, PEER_HISTORY_FIELD, node_history_text(n));
+    return x;
+}
+
 struct peer_exchange *node_fetch(struct node *n, const struct url *url,
                                  const char *method, const char *path,
                                  const char *content_type, struct slice body,
                                  uint64_t timeout_ms, peer_fetch_done *done,
                                  void *ctx)
 {
-    char from[24];
-    struct url to = *url;
-    to.tls = to.tls && !node_dials_plaintext(n);
-    struct peer_exchange *x =
-        peer_fetch(n->loop, &to, node_dial_tls(n, &to), method, path,
-                   content_type, body, timeout_ms, done, ctx);
-    snprintf(from, sizeof from, "%" PRIx64, n->id);
-    peer_fetch_field(x, PEER_FROM_FIELD, from);
-    peer_fetch_field(x, PEER_HISTORY_FIELD, node_history_text(n));
-    return x;
+    return node_fetch_with(n, NULL, url, method, path, content_type, body,
+                           timeout_ms, done, ctx);
 }
 
 bool node_get(struct node *n, const char *peer_url, const char *path,

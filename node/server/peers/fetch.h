@@ -17,6 +17,13 @@ bool node_member_url(const struct node *n, const struct member *m,
                      struct url *ret);
 
 /* See peer_fetch(). */
+struct peer_exchange *node_fetch_with(struct node *n, struct peer_pool *pool,
+                                      const struct url *url, const char *method,
+                                      const char *path,
+                                      const char *content_type,
+                                      struct slice body, uint64_t timeout_ms,
+                                      peer_fetch_done *done, void *ctx);
+/* The request has a connection of its own. */
 struct peer_exchange *node_fetch(struct node *n, const struct url *url,
                                  const char *method, const char *path,
                                  const char *content_type, struct slice body,

@@ -154,9 +154,10 @@ static void forward_attempt(struct forward *f)
     }
     uint64_t now_ms = loop_now_ms(n->loop);
     uint64_t left = f->deadline_ms > now_ms ? f->deadline_ms - now_ms : 1;
-    f->exchange = node_fetch(n, &url, "POST", f->path,
-                             f->body ? "application/protobuf" : NULL,
-                             bytes_slice(f->body), left, forward_answered, f);
+    f->exchange =
+        node_fetch_with(n, &n->forward_pool, &url, "POST", f->path,
+                        f->body ? "application/protobuf" : NULL,
+                        bytes_slice(f->body), left, forward_answered, f);
     if (f->token) {
         peer_fetch_field(f->exchange, "Authorization", f->token);
     }

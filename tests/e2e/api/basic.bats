@@ -127,6 +127,21 @@ no_key() {
     has "$output" "already expired"
 }
 
+# Counts the sockets of a member's peer port, including those that were closed recently.
+peer_sockets() { # NUMBER
+    grep -c "0100007F:$(printf %04X "$(<"$DIR/$1.peer")") " /proc/net/tcp
+}
+
+@test "a follower forwards lease requests without a connection for each" {
+    local id lead before
+    id=$((16#$(ctl lease grant 600 | awk '{ print $2 }')))
+    lead=$(leader)
+    before=$(peer_sockets "$lead")
+    is 500 "$(curl -s -d "{\"ID\":\"$id\"}" "$(node_url $((lead % 3 + 1)))/v3/lease/timetolive?[1-500]" |
+        grep -o '"grantedTTL":"600"' | wc -l)"
+    (($(peer_sockets "$lead") < before + 250))
+}
+
 compacting() {
     local revision
     "${CTL[@]}" put "${PREFIX}c" 1

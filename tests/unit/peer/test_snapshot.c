@@ -357,7 +357,7 @@ static void post_to(const void *body, size_t size, const char *hash_field,
     assert_int_equal(url_parse(b.url, &url), 0);
     is_answered = false;
     struct peer_exchange *x =
-        peer_fetch(loop, &url, NULL, "POST", "/raft/snapshot", "x/x",
+        peer_fetch(loop, NULL, &url, NULL, "POST", "/raft/snapshot", "x/x",
                    slice_of(body, size), PATIENCE_MS, on_answer, NULL);
     assert_int_equal(peer_fetch_field(x, "X-Server-From", "a"), 0);
     assert_int_equal(peer_fetch_field(x, "X-Server-Version", "3.7.1"), 0);
