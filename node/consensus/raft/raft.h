@@ -229,6 +229,9 @@ struct raft_config {
     /* Beyond this, entries after raft_waited_for() are dropped too, although a
      * follower needs them. At least log_bytes_max. */
     uint64_t log_bytes_waited_max;
+    /* Beyond this many entry bytes in memory, a follower ignores new entries
+     * until it has written and applied what it can. 0: no limit. */
+    uint64_t log_bytes_accepted_max;
     /* False: behaves as an etcd member, whose terms begin with an empty entry.
      */
     bool has_epochs;

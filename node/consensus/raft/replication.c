@@ -337,6 +337,16 @@ static void refuse_entries(struct raft *r, const struct raft_message *m,
     raft_message_send(r, &answer);
 }
 
+/* Entries that are durable but not committed never stop a follower, because it
+ * may need further entries to commit or replace them. */
+static bool raft_replication_is_full(const struct raft *r)
+{
+    const struct raft_log *l = &r->log;
+    uint64_t most = r->config.log_bytes_accepted_max;
+    return most && l->bytes > most &&
+           (l->stable < raft_log_last(l) || l->applied < l->commit);
+}
+
 int raft_replication_append(struct raft *r, struct raft_message *m,
                             uint64_t common)
 {
@@ -347,6 +357,9 @@ int raft_replication_append(struct raft *r, struct raft_message *m,
     if (m->index < r->log.commit) {
         acknowledge(r, m->from, r->log.commit);
         return 0;
+    }
+    if (m->entry_count && raft_replication_is_full(r)) {
+        return 0; /* The leader sends the entries again, as after a loss. */
     }
     if ((m->index > common ||
          !raft_log_matches(&r->log, m->index, m->log_term)) &&

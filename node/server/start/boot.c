@@ -369,6 +369,8 @@ int boot_start_replica(struct node *n, struct boot_log *log,
         rc.raft.log_bytes_waited_max =
             affordable > NODE_LOG_BYTES_MAX ? affordable : NODE_LOG_BYTES_MAX;
     }
+    rc.raft.log_bytes_accepted_max =
+        rc.raft.log_bytes_max + rc.raft.log_bytes_waited_max;
     get_callbacks(n, &callbacks);
     if (!n->repair.lacks_store) {
         node_measure_callbacks(n, &callbacks);

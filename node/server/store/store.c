@@ -21,6 +21,7 @@
 enum {
     PASS_WORK_MAX = 64 << 20, /* mvcc_work() for the entries of one pass */
     FLUSH_WAIT_MS = 2000,
+    FLUSH_TIMEOUTS_MAX = 4,
 };
 
 static int store_read_member(void *ctx, struct slice key, struct slice value)
@@ -421,9 +422,10 @@ static void store_on_next_pass(void *ctx)
 {
 }
 
-/* The delta may be as large as the unread responses. A flush that hangs must
- * not stop the member, so each wait ends after FLUSH_WAIT_MS, and allows
- * another quarter. A leader never waits: renewals of leases depend on it. */
+/* The delta may be as large as the unread responses. So that a slow flush does
+ * not stop the member for long, a wait ends after FLUSH_WAIT_MS and allows
+ * another quarter, until the delta has doubled. A leader never waits, because
+ * renewals of leases depend on it; see api_set_leader_flush_lag(). */
 static bool store_waits_for_flush(struct node *n)
 {
     struct store *s = &n->store;
@@ -437,7 +439,8 @@ static bool store_waits_for_flush(struct node *n)
     uint64_t now_ms = loop_now_ms(n->loop);
     if (s->flush_wait.until_ms == 0) {
         s->flush_wait.until_ms = now_ms + FLUSH_WAIT_MS;
-    } else if (now_ms >= s->flush_wait.until_ms) {
+    } else if (now_ms >= s->flush_wait.until_ms &&
+               s->flush_wait.count < FLUSH_TIMEOUTS_MAX) {
         s->flush_wait.until_ms = 0;
         s->flush_wait.count++;
         return false;

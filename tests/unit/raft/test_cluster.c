@@ -57,6 +57,52 @@ static void test_own_vote_waits(void **state)
     cluster_free(c);
 }
 
+static struct cluster *three_that_accept(uint64_t bytes)
+{
+    struct cluster *c = cluster_new();
+    struct raft_config config = cluster_config(0);
+    config.log_bytes_accepted_max = bytes;
+    cluster_bootstrap(c, 3, 0, &config);
+    cluster_elect(c, 1);
+    return c;
+}
+
+static void test_slow_follower_holds_few_entries(void **state)
+{
+    for (int is_store = 0; is_store < 2; is_store++) {
+        struct cluster *c = three_that_accept(25);
+        c->nodes[3].disk_held = !is_store;
+        raft_pause_apply(c->nodes[3].raft, is_store);
+        for (int i = 0; i < 10; i++) {
+            put(c, 1, "ten bytes.");
+            cluster_tick(c, 0, 5);
+        }
+        assert_int_equal(cluster_status(c, 1).commit, 11);
+        assert_int_equal(cluster_status(c, 3).leader, 1);
+        assert_int_equal(raft_log_bytes(c->nodes[3].raft), 30);
+
+        c->nodes[3].disk_held = false;
+        raft_pause_apply(c->nodes[3].raft, false);
+        cluster_tick(c, 0, 20);
+        assert_string_equal(cluster_applied(c, 3), cluster_applied(c, 1));
+        cluster_free(c);
+    }
+}
+
+static void test_full_follower_replaces_uncommitted_entries(void **state)
+{
+    struct cluster *c = three_that_accept(5);
+    cluster_isolate(c, 1);
+    put(c, 1, "never committed");
+    cluster_tick(c, 0, 60);
+    put(c, 2, "a");
+    cluster_heal(c);
+    cluster_tick(c, 0, 20);
+    assert_non_null(strstr(cluster_applied(c, 1), " a\n"));
+    assert_string_equal(cluster_applied(c, 1), cluster_applied(c, 2));
+    cluster_free(c);
+}
+
 static void test_replicate(void **state)
 {
     struct cluster *c = three();
@@ -440,6 +486,8 @@ int main(void)
         cmocka_unit_test(test_replicate),
         cmocka_unit_test(test_slow_leader_disk),
         cmocka_unit_test(test_slow_follower_disks),
+        cmocka_unit_test(test_slow_follower_holds_few_entries),
+        cmocka_unit_test(test_full_follower_replaces_uncommitted_entries),
         cmocka_unit_test(test_conflict),
         cmocka_unit_test(test_overwritten_write),
         cmocka_unit_test(test_pre_vote_keeps_term),

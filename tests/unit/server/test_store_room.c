@@ -37,6 +37,15 @@ static void a_hung_flush_stops_no_leader_and_a_follower_briefly(void **state)
     assert_true(node_store_has_room(&n, false));
     n.unread.max /= 2; /* as if the delta had doubled */
     assert_false(node_store_has_room(&n, false));
+    /* Twice the limit is never exceeded, however long the flush takes. */
+    n.unread.max--;
+    for (int i = 0; i < 10; i++) {
+        now_ms += 2000;
+        node_store_has_room(&n, true);
+        node_store_has_room(&n, true);
+    }
+    now_ms += 2000;
+    assert_false(node_store_has_room(&n, true));
     fx_stop(&f);
 }
 
