@@ -107,10 +107,10 @@ struct api_writes {
     /* These two are sums of api_reserved over all tenants. */
     uint64_t work;
     int64_t space;
-    struct list tenants;    /* tenants whose queue is not empty */
-    uint64_t flushed_index; /* the store's durable index after the last pass */
-    bool flush_lags;        /* the unflushed changes have reached their limit */
-    bool is_running;        /* `job` is scheduled */
+    struct list tenants; /* tenants whose queue is not empty */
+    uint64_t own_flush_lag, leader_flush_lag; /* see api_flush_lag() */
+    bool flush_lags;                          /* One of the two is not 0. */
+    bool is_running;                          /* `job` is scheduled */
     struct api_wait job;
 };
 

@@ -56,18 +56,36 @@ void api_write_wake(struct api *a)
     }
 }
 
-void api_write_set_flush_lags(struct api *a, bool lags)
+/* A lag that ends or changes means that a flush has ended, so each tenant may
+ * write a little more. */
+static void api_write_change_lag(struct api *a, uint64_t *lag, uint64_t value)
 {
-    uint64_t flushed = *a->mvcc ? mvcc_durable_index(*a->mvcc) : 0;
-    if (a->writes.flush_lags && (!lags || flushed != a->writes.flushed_index)) {
+    if (*lag && *lag != value) {
         list_each(it, safe, &a->tenants.all)
         {
             container_of(it, struct api_tenant, in_all)->writes.lag_work = 0;
         }
         api_write_wake(a);
     }
-    a->writes.flush_lags = lags;
-    a->writes.flushed_index = flushed;
+    *lag = value;
+    a->writes.flush_lags =
+        a->writes.own_flush_lag || a->writes.leader_flush_lag;
+}
+
+void api_write_set_flush_lags(struct api *a, bool lags)
+{
+    api_write_change_lag(a, &a->writes.own_flush_lag,
+                         lags ? mvcc_durable_index(*a->mvcc) + 1 : 0);
+}
+
+uint64_t api_flush_lag(const struct api *a)
+{
+    return a->writes.own_flush_lag;
+}
+
+void api_set_leader_flush_lag(struct api *a, uint64_t lag)
+{
+    api_write_change_lag(a, &a->writes.leader_flush_lag, lag);
 }
 
 void api_write_release(struct api *a, struct api_reserved *r)

@@ -53,6 +53,16 @@ static void run_tick_replica(struct node *n)
     }
 }
 
+static void run_exchange_flush_lags(struct node *n)
+{
+    struct health *h = replica_health(n->replica);
+    uint64_t id = replica_status(n->replica)->leader;
+    const struct health_member *leader =
+        id == n->id ? NULL : health_member(h, id);
+    health_set_flush_lag(h, api_flush_lag(n->api));
+    api_set_leader_flush_lag(n->api, leader ? leader->flush_lag : 0);
+}
+
 static void run_on_tick(void *ctx)
 {
     struct node *n = ctx;
@@ -61,6 +71,9 @@ static void run_on_tick(void *ctx)
     /* Before Raft's tick, which may change the heartbeat interval. */
     node_measure_tick(n);
     node_look_ahead_tick(n);
+    if (has_store) {
+        run_exchange_flush_lags(n);
+    }
     run_tick_replica(n);
     node_health_tick(n);
     node_witness_tick(n);

@@ -166,6 +166,14 @@ void health_synced(struct health *h, uint64_t now_ms, uint64_t took_us)
     h->was_writing = false;
 }
 
+void health_set_flush_lag(struct health *h, uint64_t flush_lag)
+{
+    if (flush_lag != h->own.flush_lag) {
+        h->own.flush_lag = flush_lag;
+        h->flush_lag_ms = h->now_ms;
+    }
+}
+
 /* A sync that has not returned is timed in ticks, so that a stall of the
  * process is not attributed to the disk. An idle disk is slow only if its last
  * three syncs were. */

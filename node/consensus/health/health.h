@@ -46,6 +46,9 @@ struct health_member {
     /* From the leader's heartbeat to this member's response; 0 for the leader.
      */
     uint32_t rtt_median_ms, rtt_worst_ms;
+    /* This is 0 unless the store's unflushed changes have reached their limit.
+     * It then has another value after each flush. */
+    uint64_t flush_lag;
 };
 
 enum health_cause {
@@ -103,6 +106,8 @@ void health_free(struct health *h);
 void health_tick(struct health *h, uint64_t now_ms, bool is_writing);
 /* A write of the log and its fdatasync have taken this long. */
 void health_synced(struct health *h, uint64_t now_ms, uint64_t took_us);
+/* Sets this member's `flush_lag`; see struct health_member. */
+void health_set_flush_lag(struct health *h, uint64_t flush_lag);
 /* Adds a report to an outgoing message if one is due. */
 void health_attach(struct health *h, uint64_t now_ms, struct raft_message *m);
 /* Reads the report of an incoming message, before raft_step(). An invalid

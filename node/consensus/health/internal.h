@@ -64,6 +64,7 @@ struct health {
     bool was_writing;           /* the same sync ran at the previous tick */
     uint64_t slow_since_ms;     /* 0: the disk is fast now */
     uint64_t fast_since_ms;     /* 0: the disk is slow now */
+    uint64_t flush_lag_ms;      /* `own.flush_lag` changed at this time. */
 
     struct health_peer *peers;
     uint32_t peer_count;

@@ -3,9 +3,11 @@
  * that has been fit for HEALTH_SUSTAINED_MS, in this order of precedence:
  *
  *   1. its own disk has not responded for STUCK_US: to any follower;
- *   2. an operator has chosen this leader within PIN_MS: to none;
- *   3. to a follower with a higher priority, unless that one's disk is slow;
- *   4. its own disk is slow: to a follower with the same priority whose disk is
+ *   2. its store has been full and without a flush for STUCK_US, so that writes
+ *      wait on all members: to any follower whose store is not full;
+ *   3. an operator has chosen this leader within PIN_MS: to none;
+ *   4. to a follower with a higher priority, unless that one's disk is slow;
+ *   5. its own disk is slow: to a follower with the same priority whose disk is
  *      GAIN times as fast.
  *
  * Each member counts the changes of the leader that it sees, whatever their
@@ -170,9 +172,14 @@ static enum health_reason leadership_reason(const struct health *h,
         (h->leadership.change_count == 0 || since_ms >= REST_MS_MIN)) {
         return HEALTH_REASON_DISK;
     }
-    if (h->now_ms < h->leadership.pinned_until_ms ||
-        (since_ms < health_leadership_rest_ms(h) &&
-         !HAS_BUG(MOVE_WITHOUT_REST))) {
+    if (to->flush_lag || (since_ms < health_leadership_rest_ms(h) &&
+                          !HAS_BUG(MOVE_WITHOUT_REST))) {
+        return HEALTH_REASON_OTHER;
+    }
+    if (own->flush_lag && h->now_ms - h->flush_lag_ms >= STUCK_US / 1000) {
+        return HEALTH_REASON_DISK;
+    }
+    if (h->now_ms < h->leadership.pinned_until_ms) {
         return HEALTH_REASON_OTHER;
     }
     if (to->priority > own->priority && (!to->is_disk_slow || is_gain)) {

@@ -9,7 +9,7 @@
 #include "internal.h"
 #include "proto/raft.pb-c.h"
 
-/* An entry of pbr.Health.members takes at most 60 bytes. */
+/* An entry of pbr.Health.members takes at most 71 bytes. */
 enum { REPORT_BYTES_MAX = 16384 };
 
 /* ---- sending ---- */
@@ -29,6 +29,7 @@ static Pbr__MemberHealth report_of_member(const struct health_member *m)
     REPORT_SET(stall_worst_ms);
     REPORT_SET(rtt_median_ms);
     REPORT_SET(rtt_worst_ms);
+    REPORT_SET(flush_lag);
 #undef REPORT_SET
     return to;
 }
@@ -121,6 +122,7 @@ static void report_read_member(const Pbr__MemberHealth *from, bool has_rtt,
     to->fsync_median_us = from->fsync_median_us;
     to->fsync_worst_us = from->fsync_worst_us;
     to->stall_worst_ms = from->stall_worst_ms;
+    to->flush_lag = from->flush_lag;
     if (has_rtt) {
         to->rtt_median_ms = from->rtt_median_ms;
         to->rtt_worst_ms = from->rtt_worst_ms;

@@ -83,10 +83,12 @@ static void node_health_log_transfer(struct node *n, const struct health *h)
 {
     const struct health_status *now = health_status(h);
     struct buf text = BUF_INIT(SIZE_MAX);
-    if (now->transfer_reason == HEALTH_REASON_DISK) {
-        node_health_describe(n, n->id, &text);
-    } else {
+    if (now->transfer_reason != HEALTH_REASON_DISK) {
         buf_append_str(&text, "the transferee has a higher --leader-priority");
+    } else if (health_member(h, n->id)->flush_lag) {
+        buf_append_str(&text, "the store's disk cannot keep up with writes");
+    } else {
+        node_health_describe(n, n->id, &text);
     }
     log_info("transferring leadership to a better-suited member",
              LOG_ID("transferee-member-id", now->transferee),

@@ -532,6 +532,40 @@ static void reads_of_empty_ranges_run_in_slices(void **state)
     expect_empty_ranges_in_slices(&txn);
 }
 
+static void heavy_writers_wait_for_the_flush_of_the_leader(void **state)
+{
+    enum { LIMIT = 4 << 20, SIZE = 2000 };
+    struct grpc_call heavy, light;
+    const char *value = arena_printf(&tx_arena, "%*d", SIZE, 1);
+    fake.api->config.write_work_max = LIMIT;
+    fake.api->config.request_bytes_max = 2 * SIZE;
+    api_set_leader_flush_lag(fake.api, 7);
+    for (int i = 0;; i++) {
+        assert_in_range(i, 0, LIMIT / 64 / SIZE);
+        SEND(&heavy, "a", put("a", value));
+        apply_all_writes();
+        if (!heavy.finished) {
+            break;
+        }
+        expect_and_end(&heavy, GRPC_OK);
+    }
+    SEND(&light, "b", put("b", value));
+    apply_all_writes();
+    expect_and_end(&light, GRPC_OK);
+
+    /* This member's flushes do not help the leader. */
+    store_flush(&fake.store);
+    api_room_end_pass(&fake.api->passes.hook);
+    api_set_leader_flush_lag(fake.api, 7);
+    apply_all_writes();
+    assert_false(heavy.finished);
+    assert_int_equal(api_flush_lag(fake.api), 0);
+
+    api_set_leader_flush_lag(fake.api, 8);
+    apply_all_writes();
+    expect_and_end(&heavy, GRPC_OK);
+}
+
 static void heavy_writers_wait_for_a_lagging_flush(void **state)
 {
     enum { LIMIT = 4 << 20, SIZE = 2000 };
@@ -659,6 +693,7 @@ int main(void)
         TEST(comparisons_of_empty_ranges_run_in_slices),
         TEST(reads_of_empty_ranges_run_in_slices),
         TEST(heavy_writers_wait_for_a_lagging_flush),
+        TEST(heavy_writers_wait_for_the_flush_of_the_leader),
         TEST(long_keys_at_the_end_of_a_range_count),
         TEST(a_txn_sorts_long_keys_once),
         TEST(passing_newer_versions_counts_as_work),

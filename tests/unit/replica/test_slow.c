@@ -421,6 +421,37 @@ static void a_disk_that_hangs_overrides_priority_and_operator(void **state)
     site_end();
 }
 
+static void set_flush_lag(const struct host *h, uint64_t lag)
+{
+    health_set_flush_lag(replica_health(h->replica), lag);
+}
+
+static void a_store_that_hangs_overrides_priority_and_operator(void **state)
+{
+    struct host *leader = start_led_by(3, prefer_host_3);
+    const struct health *follower = replica_health(host_of(1)->replica);
+    site_run(SECOND);
+    replica_move_leader(leader->replica, leader->id);
+    /* Flushes that end are no reason to move. */
+    for (uint64_t lag = 1; lag <= 5; lag++) {
+        set_flush_lag(leader, lag);
+        assert_no_election_for(4 * SECOND);
+        assert_int_equal(health_member(follower, leader->id)->flush_lag, lag);
+    }
+    set_flush_lag(leader, 6);
+    assert_in_range(site_run_until_replaced(leader, MINUTE), 4900, 6000);
+    assert_no_election_for(MINUTE);
+    set_flush_lag(leader, 0);
+    site_run(10 * SECOND);
+    assert_ptr_equal(site_leader(), leader);
+
+    for (int i = 0; i < HOSTS; i++) {
+        set_flush_lag(&site.hosts[i], 7);
+    }
+    assert_no_election_for(MINUTE);
+    site_end();
+}
+
 static void no_transfer_goes_to_an_etcd(void **state)
 {
     struct host *leader = start_led_by(1, make_host_3_an_etcd);
@@ -455,6 +486,7 @@ int main(void)
         cmocka_unit_test(priorities_that_exclude_all_count_as_equal),
         cmocka_unit_test(move_leader_holds_for_an_hour),
         cmocka_unit_test(a_disk_that_hangs_overrides_priority_and_operator),
+        cmocka_unit_test(a_store_that_hangs_overrides_priority_and_operator),
         cmocka_unit_test(no_transfer_goes_to_an_etcd),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
