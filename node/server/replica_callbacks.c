@@ -112,7 +112,8 @@ static void replica_callbacks_apply_one(void *ctx, const struct raft_entry *e,
         if (was_member && members_find(&n->members, n->id) == NULL) {
             node_removed_soon(n);
         }
-    } else if (replica_status(n->replica)->role == RAFT_LEADER) {
+    } else if (replica_status(n->replica)->role == RAFT_LEADER &&
+               replica_status(n->replica)->term == e->term) {
         /* The first entry of a new leader. Every earlier entry is applied, so
          * the leases' remaining times can start here. */
         lease_promote(n->store.lessor, loop_clock_ms(n->loop),

@@ -424,15 +424,17 @@ static void store_on_next_pass(void *ctx)
 
 /* The delta may be as large as the unread responses. So that a slow flush does
  * not stop the member for long, a wait ends after FLUSH_WAIT_MS and allows
- * another quarter, until the delta has doubled. A leader never waits, because
- * renewals of leases depend on it; see api_set_leader_flush_lag(). */
+ * another quarter, until the delta has doubled. A leader that has applied
+ * the entries of earlier terms never waits, because it expires leases and must
+ * be able to renew them. Writers wait instead; see api_set_leader_flush_lag().
+ */
 static bool store_waits_for_flush(struct node *n)
 {
     struct store *s = &n->store;
     uint64_t most = (uint64_t)n->unread.max;
     if (most == 0 ||
         mvcc_delta_bytes(s->mvcc) < most + most / 4 * s->flush_wait.count ||
-        replica_status(n->replica)->role == RAFT_LEADER) {
+        lease_is_primary(s->lessor)) {
         return false;
     }
     node_store_flush(n);

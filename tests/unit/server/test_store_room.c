@@ -3,14 +3,7 @@
 #include "server/member/node.h"
 #include "server/store/store.h"
 
-static struct raft_status status;
 static uint64_t now_ms = 1;
-
-const struct raft_status *__wrap_replica_status(struct replica *r);
-const struct raft_status *__wrap_replica_status(struct replica *r)
-{
-    return &status;
-}
 
 uint64_t __wrap_loop_now_ms(const struct loop *l);
 uint64_t __wrap_loop_now_ms(const struct loop *l)
@@ -24,11 +17,13 @@ static void a_hung_flush_stops_no_leader_and_a_follower_briefly(void **state)
     struct fixture f;
     fx_open(&f);
     fx_put(&f, "key", "value", 0);
-    n.store = (struct store){.mvcc = f.store.mvcc, .flushing = true};
+    n.store = (struct store){
+        .mvcc = f.store.mvcc, .lessor = f.lessor, .flushing = true};
     n.unread.max = (int64_t)mvcc_delta_bytes(f.store.mvcc);
-    status.role = RAFT_LEADER;
+    lease_promote(f.lessor, now_ms, 0);
     assert_true(node_store_has_room(&n, true));
-    status.role = RAFT_FOLLOWER;
+    /* This is a follower, or a new leader that is still catching up. */
+    lease_demote(f.lessor);
     assert_false(node_store_has_room(&n, true));
     now_ms += 1999;
     assert_false(node_store_has_room(&n, true));
