@@ -46,8 +46,8 @@ struct health_member {
     /* From the leader's heartbeat to this member's response; 0 for the leader.
      */
     uint32_t rtt_median_ms, rtt_worst_ms;
-    /* This is 0 unless the store's unflushed changes have reached their limit.
-     * It then has another value after each flush. */
+    /* This is 0 unless the store or the log has reached its limit on changes
+     * that are not durable. It then has another value after each flush. */
     uint64_t flush_lag;
 };
 

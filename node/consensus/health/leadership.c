@@ -3,8 +3,8 @@
  * that has been fit for HEALTH_SUSTAINED_MS, in this order of precedence:
  *
  *   1. its own disk has not responded for STUCK_US: to any follower;
- *   2. its store has been full and without a flush for STUCK_US, so that writes
- *      wait on all members: to any follower whose store is not full;
+ *   2. writes on all members have waited STUCK_US for one flush of its store or
+ *      log: to any follower;
  *   3. an operator has chosen this leader within PIN_MS: to none;
  *   4. to a follower with a higher priority, unless that one's disk is slow;
  *   5. its own disk is slow: to a follower with the same priority whose disk is
@@ -98,7 +98,8 @@ static bool leadership_is_fit(const struct health *h,
     bool is_up_to_date = progress->state == RAFT_REPLICATE &&
                          progress->match >= h->leadership.commits[1];
     return health_is_current(h, p) && p->report.can_lead &&
-           !progress->is_silent && (is_up_to_date || HAS_BUG(MOVE_TO_LAGGING));
+           p->report.flush_lag == 0 && !progress->is_silent &&
+           (is_up_to_date || HAS_BUG(MOVE_TO_LAGGING));
 }
 
 uint64_t health_fsync_us(const struct health_member *m)
@@ -172,8 +173,8 @@ static enum health_reason leadership_reason(const struct health *h,
         (h->leadership.change_count == 0 || since_ms >= REST_MS_MIN)) {
         return HEALTH_REASON_DISK;
     }
-    if (to->flush_lag || (since_ms < health_leadership_rest_ms(h) &&
-                          !HAS_BUG(MOVE_WITHOUT_REST))) {
+    if (since_ms < health_leadership_rest_ms(h) &&
+        !HAS_BUG(MOVE_WITHOUT_REST)) {
         return HEALTH_REASON_OTHER;
     }
     if (own->flush_lag && h->now_ms - h->flush_lag_ms >= STUCK_US / 1000) {

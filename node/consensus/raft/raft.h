@@ -546,6 +546,9 @@ void raft_add_entropy(struct raft *r, uint64_t random);
 
 /* Bytes of entry data held in memory. */
 uint64_t raft_log_bytes(const struct raft *r);
+/* True while committed entries are not applied because too much of the log is
+ * not durable; see raft_config.unstable_bytes_max. */
+bool raft_log_lags(const struct raft *r);
 
 /* The next log message about elections, leaders or members, in etcd's words ("a
  * became leader at term 3"). NULL when there is none; the caller frees it with

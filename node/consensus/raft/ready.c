@@ -53,6 +53,12 @@ void raft_ready_truncated(struct raft *r, uint64_t index)
     }
 }
 
+bool raft_log_lags(const struct raft *r)
+{
+    return r->write_bytes >= r->config.unstable_bytes_max &&
+           r->log.stable < r->log.commit;
+}
+
 /* The index up to which entries may be applied. Entries wait until they are
  * durable on this member in three cases. After a conf change: a crash must not
  * undo a configuration by which majorities were counted. After a snapshot: the
@@ -65,8 +71,7 @@ static uint64_t appliable(const struct raft *r)
         return l->applying;
     }
     bool waits_for_disk = l->last_conf_index > l->stable ||
-                          r->incoming.index != 0 ||
-                          r->write_bytes >= r->config.unstable_bytes_max;
+                          r->incoming.index != 0 || raft_log_lags(r);
     uint64_t index =
         waits_for_disk && l->stable < l->commit ? l->stable : l->commit;
     return index > l->applying ? index : l->applying;

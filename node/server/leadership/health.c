@@ -86,7 +86,7 @@ static void node_health_log_transfer(struct node *n, const struct health *h)
     if (now->transfer_reason != HEALTH_REASON_DISK) {
         buf_append_str(&text, "the transferee has a higher --leader-priority");
     } else if (health_member(h, n->id)->flush_lag) {
-        buf_append_str(&text, "the store's disk cannot keep up with writes");
+        buf_append_str(&text, "the disk cannot keep up with writes");
     } else {
         node_health_describe(n, n->id, &text);
     }

@@ -77,27 +77,35 @@ tolerates() { # NUMBER FAILURES
     for i in $(members); do wait_for 20 tolerates "$i" 1; done
 }
 
-@test "writers on a follower wait for the leader's store, and leadership leaves it" {
+# Writes 1 MB at a time through a follower, until leadership has left the slow leader.
+check_writers_wait() { # DELAY_MS MEMORY_MIB
     local old follower count=0
     use_slow_disks
-    # Each member has 256 MiB, of which unflushed writes may take 32.
-    sed -i '1a ulimit -d 524288' "$DIR/cofre"
+    sed -i "1a ulimit -d $(($2 * 2048))" "$DIR/cofre"
     cluster_start
     old=$(leader)
     follower=$((old % 3 + 1))
-    # A slow log alone does not override the operator's choice.
+    # A disk that is merely slow does not override the operator's choice.
     ctl_on "$old" move-leader "$(ctl member list | awk -F', ' -v name="m$old" '$3 == name { print $1 }')"
-    echo 2000 >"$DIR/$old.delay"
+    echo "$1" >"$DIR/$old.delay"
     head -c 1000000 /dev/urandom >"$DIR/value"
     has_moved() { [ "$(leader)" != "$old" ]; }
     until has_moved; do
-        ((++count < 100))
-        curl -s -T "$DIR/value" "$(node_url "$follower")/kv/large"
+        ((++count < 20))
+        curl -s -o /dev/null -T "$DIR/value" "$(node_url "$follower")/kv/large[1-5]" >/dev/null
     done
-    # On a busy machine, an election may come before the transfer.
-    logs_have "the store's disk cannot keep up" || run ! logs_have "to a better-suited member"
     rm "$DIR/$old.delay"
     wait_for 60 same_contents "$old" "$follower"
+}
+
+@test "writers on a follower wait for the leader's store, and leadership leaves it" {
+    check_writers_wait 2000 256
+    # On a busy machine, an election may come before the transfer.
+    logs_have "the disk cannot keep up" || run ! logs_have "to a better-suited member"
+}
+
+@test "writers on a follower wait for the leader's log" {
+    check_writers_wait 600000 1024
 }
 
 # It sends no measurements, so only the leader knows that it falls behind.

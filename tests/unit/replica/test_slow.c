@@ -330,8 +330,10 @@ static void unsynced_entries_are_applied_up_to_a_limit(void **state)
     uint64_t limit = (128 << 10) / (8 + sizeof(struct raft_entry));
     assert_in_range(replica_status(slow->replica)->applied - synced, limit - 10,
                     limit + 10);
+    assert_true(raft_log_lags(replica_raft(slow->replica)));
     slow->sync_ms = 2;
     site_run(SECOND);
+    assert_false(raft_log_lags(replica_raft(slow->replica)));
     assert_true(replica_status(slow->replica)->applied > synced + 20000);
     site_end();
 }
@@ -441,6 +443,11 @@ static void a_store_that_hangs_overrides_priority_and_operator(void **state)
     set_flush_lag(leader, 6);
     assert_in_range(site_run_until_replaced(leader, MINUTE), 4900, 6000);
     assert_no_election_for(MINUTE);
+    /* A member that catches up has no lag for a moment after each flush. */
+    for (uint64_t lag = 10; lag < 40; lag++) {
+        set_flush_lag(leader, lag % 2 ? lag : 0);
+        assert_no_election_for(SECOND / 2);
+    }
     set_flush_lag(leader, 0);
     site_run(10 * SECOND);
     assert_ptr_equal(site_leader(), leader);
