@@ -170,10 +170,9 @@ void api_tick(struct api *a, uint64_t now_ms);
 /* Returns 0 unless the store's unflushed changes have reached their limit. The
  * result then has another value after each flush. */
 uint64_t api_flush_lag(const struct api *a);
-/* A leader never waits for its disk, so writers on all members wait for its
- * flushes. `lag` is the leader's `flush_lag` in struct health_member, or 0 on
- * the leader itself. */
-void api_set_leader_flush_lag(struct api *a, uint64_t lag);
+/* Makes writers wait for the disks of other members in the same way. `lag` is
+ * the result of health_peer_flush_lag(). */
+void api_set_peer_flush_lag(struct api *a, uint64_t lag);
 /* Call after an entry was applied and before watch_notify(): cancels watches
  * whose users have lost the permission to read those keys. */
 void api_follow_rights(struct api *a);

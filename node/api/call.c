@@ -305,6 +305,11 @@ void api_propose(struct api_call *c, uint32_t field, struct slice message,
                  void (*proceed)(struct api_call *c))
 {
     int err = api_call_prepare(c->api, &c->proposal, field, message, c->call);
+    if (err == 0 && !api_write_may_propose(c, message.size)) {
+        bytes_unref(c->proposal.data);
+        c->proposal.data = NULL;
+        err = API_TOO_MANY_REQUESTS;
+    }
     if (err) {
         api_call_fail(c, err);
         return;

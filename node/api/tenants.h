@@ -70,6 +70,7 @@ struct api_tenant {
          * since no write was pending. */
         uint64_t work, added, largest;
         uint64_t lag_work;            /* admitted during the lagging flush */
+        uint64_t lag_bytes;           /* see api_write_may_propose() */
         uint64_t leased;              /* the sum of apply_shape.leased */
         struct list queue, in_queued; /* the link in api_writes.tenants */
         int64_t lease_count;          /* proposed grants */
@@ -108,9 +109,9 @@ struct api_writes {
     uint64_t work;
     int64_t space;
     struct list tenants; /* tenants whose queue is not empty */
-    uint64_t own_flush_lag, leader_flush_lag; /* see api_flush_lag() */
-    bool flush_lags;                          /* One of the two is not 0. */
-    bool is_running;                          /* `job` is scheduled */
+    uint64_t own_flush_lag, peer_flush_lag; /* see api_flush_lag() */
+    bool flush_lags;                        /* One of the two is not 0. */
+    bool is_running;                        /* `job` is scheduled */
     struct api_wait job;
 };
 
@@ -208,6 +209,9 @@ void api_write_release(struct api *a, struct api_reserved *r);
 /* Lets the writes that wait try again. */
 void api_write_wake(struct api *a);
 void api_write_set_flush_lags(struct api *a, bool lags);
+/* Counts an entry while another member's disk lags. False: the call's tenant
+ * has proposed too many bytes since that member's last flush. */
+bool api_write_may_propose(struct api_call *c, size_t bytes);
 
 /* ---- charge.c ---- */
 /* Charges a tenant for a new call until it is released. API_OVER_LIMIT. */

@@ -63,13 +63,13 @@ static void api_write_change_lag(struct api *a, uint64_t *lag, uint64_t value)
     if (*lag && *lag != value) {
         list_each(it, safe, &a->tenants.all)
         {
-            container_of(it, struct api_tenant, in_all)->writes.lag_work = 0;
+            struct api_tenant *t = container_of(it, struct api_tenant, in_all);
+            t->writes.lag_work = t->writes.lag_bytes = 0;
         }
         api_write_wake(a);
     }
     *lag = value;
-    a->writes.flush_lags =
-        a->writes.own_flush_lag || a->writes.leader_flush_lag;
+    a->writes.flush_lags = a->writes.own_flush_lag || a->writes.peer_flush_lag;
 }
 
 void api_write_set_flush_lags(struct api *a, bool lags)
@@ -83,9 +83,26 @@ uint64_t api_flush_lag(const struct api *a)
     return a->writes.own_flush_lag;
 }
 
-void api_set_leader_flush_lag(struct api *a, uint64_t lag)
+void api_set_peer_flush_lag(struct api *a, uint64_t lag)
 {
-    api_write_change_lag(a, &a->writes.leader_flush_lag, lag);
+    api_write_change_lag(a, &a->writes.peer_flush_lag, lag);
+}
+
+/* Entries that store nothing, such as denied writes, also fill the log. Writes
+ * that wait for the flush stay below half of this limit. */
+bool api_write_may_propose(struct api_call *c, size_t bytes)
+{
+    const struct api *a = c->api;
+    if (a->writes.peer_flush_lag == 0) {
+        return true;
+    }
+    uint64_t *sum = &api_charged_tenant(c->call)->writes.lag_bytes;
+    uint64_t after = *sum + bytes + sizeof(struct raft_entry);
+    if (after > 2 * (a->config.write_work_max / LIGHT_DIVISOR)) {
+        return false;
+    }
+    *sum = after;
+    return true;
 }
 
 void api_write_release(struct api *a, struct api_reserved *r)

@@ -56,15 +56,12 @@ static void run_tick_replica(struct node *n)
 static void run_exchange_flush_lags(struct node *n)
 {
     struct health *h = replica_health(n->replica);
-    uint64_t id = replica_status(n->replica)->leader;
-    const struct health_member *leader =
-        id == n->id ? NULL : health_member(h, id);
     uint64_t lag = api_flush_lag(n->api);
     if (lag == 0 && raft_log_lags(replica_raft(n->replica))) {
         lag = replica_status(n->replica)->durable_index + 1;
     }
     health_set_flush_lag(h, lag);
-    api_set_leader_flush_lag(n->api, leader ? leader->flush_lag : 0);
+    api_set_peer_flush_lag(n->api, health_peer_flush_lag(h));
 }
 
 static void run_on_tick(void *ctx)

@@ -174,6 +174,26 @@ void health_set_flush_lag(struct health *h, uint64_t flush_lag)
     }
 }
 
+uint64_t health_peer_flush_lag(const struct health *h)
+{
+    const struct raft_conf_state *conf = raft_conf(h->raft);
+    uint64_t sum = 0;
+    uint32_t ready_count = 0;
+    for (uint32_t i = 0; i < conf->voter_count; i++) {
+        const struct health_peer *p = health_find(h, conf->voters[i]);
+        if (p == NULL || !p->has_report) {
+            ready_count++; /* This is this member, or one without reports. */
+        } else if (health_is_current(h, p)) {
+            if (p->report.flush_lag && p->report.id == h->leader) {
+                return p->report.flush_lag;
+            }
+            sum += p->report.flush_lag;
+            ready_count += p->report.flush_lag == 0;
+        }
+    }
+    return ready_count > conf->voter_count / 2 ? 0 : sum;
+}
+
 /* A sync that has not returned is timed in ticks, so that a stall of the
  * process is not attributed to the disk. An idle disk is slow only if its last
  * three syncs were. */

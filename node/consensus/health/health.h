@@ -108,6 +108,10 @@ void health_tick(struct health *h, uint64_t now_ms, bool is_writing);
 void health_synced(struct health *h, uint64_t now_ms, uint64_t took_us);
 /* Sets this member's `flush_lag`; see struct health_member. */
 void health_set_flush_lag(struct health *h, uint64_t flush_lag);
+/* The lag of the other members that this member's writers have to wait for: the
+ * leader's, because a leader does not stop for its own disk, or that of the
+ * followers if no majority is without a lag. 0: none. */
+uint64_t health_peer_flush_lag(const struct health *h);
 /* Adds a report to an outgoing message if one is due. */
 void health_attach(struct health *h, uint64_t now_ms, struct raft_message *m);
 /* Reads the report of an incoming message, before raft_step(). An invalid

@@ -426,7 +426,7 @@ static void store_on_next_pass(void *ctx)
  * not stop the member for long, a wait ends after FLUSH_WAIT_MS and allows
  * another quarter, until the delta has doubled. A leader that has applied
  * the entries of earlier terms never waits, because it expires leases and must
- * be able to renew them. Writers wait instead; see api_set_leader_flush_lag().
+ * be able to renew them. Writers wait instead; see api_set_peer_flush_lag().
  */
 static bool store_waits_for_flush(struct node *n)
 {

@@ -539,7 +539,7 @@ static void heavy_writers_wait_for_the_flush_of_the_leader(void **state)
     const char *value = arena_printf(&tx_arena, "%*d", SIZE, 1);
     fake.api->config.write_work_max = LIMIT;
     fake.api->config.request_bytes_max = 2 * SIZE;
-    api_set_leader_flush_lag(fake.api, 7);
+    api_set_peer_flush_lag(fake.api, 7);
     for (int i = 0;; i++) {
         assert_in_range(i, 0, LIMIT / 64 / SIZE);
         SEND(&heavy, "a", put("a", value));
@@ -556,14 +556,47 @@ static void heavy_writers_wait_for_the_flush_of_the_leader(void **state)
     /* This member's flushes do not help the leader. */
     store_flush(&fake.store);
     api_room_end_pass(&fake.api->passes.hook);
-    api_set_leader_flush_lag(fake.api, 7);
+    api_set_peer_flush_lag(fake.api, 7);
     apply_all_writes();
     assert_false(heavy.finished);
     assert_int_equal(api_flush_lag(fake.api), 0);
 
-    api_set_leader_flush_lag(fake.api, 8);
+    api_set_peer_flush_lag(fake.api, 8);
     apply_all_writes();
     expect_and_end(&heavy, GRPC_OK);
+}
+
+static void add_role(struct grpc_call *c, const char *address, char *name)
+{
+    Pb__AuthRoleAddRequest q = PB__AUTH_ROLE_ADD_REQUEST__INIT;
+    q.name = name;
+    call_init(c, "/etcdserverpb.Auth/RoleAdd");
+    c->address = address;
+    call_pb(c, &q);
+    apply_all_writes();
+}
+
+static void other_entries_are_limited_while_the_leader_lags(void **state)
+{
+    enum { LIMIT = 4 << 20, SIZE = 500 };
+    struct grpc_call c;
+    char *name = arena_printf(&tx_arena, "%*d", SIZE, 1);
+    fake.api->config.write_work_max = LIMIT;
+    fake.api->config.request_bytes_max = 2 * SIZE;
+    api_set_peer_flush_lag(fake.api, 7);
+    int count = 0;
+    for (bool is_rejected = false; !is_rejected; count++) {
+        assert_in_range(count, 0, LIMIT / 32 / SIZE);
+        add_role(&c, "a", name);
+        is_rejected = c.code == GRPC_UNKNOWN;
+        call_end(&c);
+    }
+    assert_true(count > LIMIT / 64 / SIZE);
+    add_role(&c, "b", name);
+    expect_and_end(&c, GRPC_FAILED_PRECONDITION); /* The role exists. */
+    api_set_peer_flush_lag(fake.api, 8);
+    add_role(&c, "a", name);
+    expect_and_end(&c, GRPC_FAILED_PRECONDITION);
 }
 
 static void heavy_writers_wait_for_a_lagging_flush(void **state)
@@ -693,6 +726,7 @@ int main(void)
         TEST(comparisons_of_empty_ranges_run_in_slices),
         TEST(reads_of_empty_ranges_run_in_slices),
         TEST(heavy_writers_wait_for_a_lagging_flush),
+        TEST(other_entries_are_limited_while_the_leader_lags),
         TEST(heavy_writers_wait_for_the_flush_of_the_leader),
         TEST(long_keys_at_the_end_of_a_range_count),
         TEST(a_txn_sorts_long_keys_once),

@@ -459,6 +459,33 @@ static void a_store_that_hangs_overrides_priority_and_operator(void **state)
     site_end();
 }
 
+static uint64_t peer_flush_lag_of(uint64_t id)
+{
+    site_run(2 * SECOND);
+    return health_peer_flush_lag(replica_health(host_of(id)->replica));
+}
+
+static void writers_wait_for_the_leader_and_for_a_majority(void **state)
+{
+    start_led_by(1, NULL);
+    set_flush_lag(host_of(2), 10);
+    assert_int_equal(peer_flush_lag_of(1), 0);
+    assert_int_equal(peer_flush_lag_of(3), 0);
+
+    set_flush_lag(host_of(3), 10);
+    uint64_t both = peer_flush_lag_of(1);
+    assert_int_not_equal(both, 0);
+    set_flush_lag(host_of(3), 11);
+    assert_true(peer_flush_lag_of(1) > both);
+
+    set_flush_lag(host_of(3), 0);
+    set_flush_lag(host_of(2), 0);
+    set_flush_lag(host_of(1), 5);
+    assert_int_equal(peer_flush_lag_of(2), 5);
+    assert_int_equal(peer_flush_lag_of(1), 0);
+    site_end();
+}
+
 static void no_transfer_goes_to_an_etcd(void **state)
 {
     struct host *leader = start_led_by(1, make_host_3_an_etcd);
@@ -493,6 +520,7 @@ int main(void)
         cmocka_unit_test(priorities_that_exclude_all_count_as_equal),
         cmocka_unit_test(move_leader_holds_for_an_hour),
         cmocka_unit_test(a_disk_that_hangs_overrides_priority_and_operator),
+        cmocka_unit_test(writers_wait_for_the_leader_and_for_a_majority),
         cmocka_unit_test(a_store_that_hangs_overrides_priority_and_operator),
         cmocka_unit_test(no_transfer_goes_to_an_etcd),
     };
