@@ -110,7 +110,7 @@ struct api_writes {
     int64_t space;
     struct list tenants; /* tenants whose queue is not empty */
     uint64_t own_flush_lag, peer_flush_lag; /* see api_flush_lag() */
-    bool flush_lags;                        /* One of the two is not 0. */
+    bool flush_lags;                        /* Either lag is not 0. */
     bool is_running;                        /* `job` is scheduled */
     struct api_wait job;
 };

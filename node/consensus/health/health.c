@@ -182,7 +182,7 @@ uint64_t health_peer_flush_lag(const struct health *h)
     for (uint32_t i = 0; i < conf->voter_count; i++) {
         const struct health_peer *p = health_find(h, conf->voters[i]);
         if (p == NULL || !p->has_report) {
-            ready_count++; /* This is this member, or one without reports. */
+            ready_count++; /* The voter is this member, or sends no reports. */
         } else if (health_is_current(h, p)) {
             if (p->report.flush_lag && p->report.id == h->leader) {
                 return p->report.flush_lag;

@@ -59,8 +59,8 @@ static void peer_fetch_on_connected(void *ctx)
     peer_client_flush(x->client);
 }
 
-/* The caller may add fields until the loop runs again, so they are sent here.
- */
+/* Sends the header fields and the body. The caller of peer_fetch() may add
+ * fields until the loop runs again. */
 static bool peer_fetch_on_flush(void *ctx, struct buf *out)
 {
     struct peer_exchange *x = ctx;

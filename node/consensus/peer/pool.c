@@ -1,5 +1,5 @@
-/* Idle connections that peer_fetch() uses again, which saves a TLS handshake.
- */
+/* Keeps idle connections for peer_fetch(), so that requests need no new TLS
+ * handshake. */
 #include <stdlib.h>
 
 #include "base/err.h"
@@ -39,7 +39,7 @@ void peer_pool_put(struct peer_pool *pool, struct peer_client *c)
         .head = peer_pool_on_head, .closed = peer_pool_on_closed};
     struct pooled *p = mem_alloc(sizeof *p);
     p->client = c;
-    /* The newest one is taken first, so that surplus connections expire. */
+    /* The newest connection is taken first, so that the others can expire. */
     list_insert(&pool->idle, 0, &p->link);
     peer_client_hand_over(c, &events, p);
     peer_client_limit(c, PEER_POST_IDLE_MS);

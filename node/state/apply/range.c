@@ -9,7 +9,7 @@ enum {
     SORT_BY_VALUE = 4,
     /* The tags, lengths and numbers of a KeyValue take at most this size. */
     KEY_OVERHEAD_BYTES = 64,
-    /* A seek takes about as long as reading this many keys. */
+    /* A seek counts as this many keys toward the limit of a step. */
     SEEK_KEYS = 8,
 };
 
@@ -317,7 +317,7 @@ int apply_range_step(struct mvcc *m, struct apply_range_job *job,
     }
     if (err == 0 && !s.cut && job->until.size) {
         job->is_short = true;
-        /* A skipped subdirectory may end after the store's last key. */
+        /* A skipped subdirectory may end after `job->until`. */
         return slice_cmp(buf_slice(&job->from), job->until) < 0
                    ? apply_range_continue_at(&job->from, job->until)
                    : 0;

@@ -532,26 +532,36 @@ static void reads_of_empty_ranges_run_in_slices(void **state)
     expect_empty_ranges_in_slices(&txn);
 }
 
-static void heavy_writers_wait_for_the_flush_of_the_leader(void **state)
+/* Sends one tenant's writes until `heavy` waits for a flush, and checks that
+ * another tenant can still write. Returns the written value. */
+static const char *write_until_waiting(struct grpc_call *heavy)
 {
     enum { LIMIT = 4 << 20, SIZE = 2000 };
-    struct grpc_call heavy, light;
+    struct grpc_call light;
     const char *value = arena_printf(&tx_arena, "%*d", SIZE, 1);
     fake.api->config.write_work_max = LIMIT;
     fake.api->config.request_bytes_max = 2 * SIZE;
-    api_set_peer_flush_lag(fake.api, 7);
     for (int i = 0;; i++) {
         assert_in_range(i, 0, LIMIT / 64 / SIZE);
-        SEND(&heavy, "a", put("a", value));
+        SEND(heavy, "a", put("a", value));
         apply_all_writes();
-        if (!heavy.finished) {
+        if (!heavy->finished) {
             break;
         }
-        expect_and_end(&heavy, GRPC_OK);
+        expect_and_end(heavy, GRPC_OK);
     }
     SEND(&light, "b", put("b", value));
     apply_all_writes();
     expect_and_end(&light, GRPC_OK);
+    assert_false(heavy->finished);
+    return value;
+}
+
+static void heavy_writers_wait_for_the_flush_of_the_leader(void **state)
+{
+    struct grpc_call heavy;
+    api_set_peer_flush_lag(fake.api, 7);
+    write_until_waiting(&heavy);
 
     /* This member's flushes do not help the leader. */
     store_flush(&fake.store);
@@ -566,7 +576,7 @@ static void heavy_writers_wait_for_the_flush_of_the_leader(void **state)
     expect_and_end(&heavy, GRPC_OK);
 }
 
-static void add_role(struct grpc_call *c, const char *address, char *name)
+static void send_role_add(struct grpc_call *c, const char *address, char *name)
 {
     Pb__AuthRoleAddRequest q = PB__AUTH_ROLE_ADD_REQUEST__INIT;
     q.name = name;
@@ -587,40 +597,24 @@ static void other_entries_are_limited_while_the_leader_lags(void **state)
     int count = 0;
     for (bool is_rejected = false; !is_rejected; count++) {
         assert_in_range(count, 0, LIMIT / 32 / SIZE);
-        add_role(&c, "a", name);
+        send_role_add(&c, "a", name);
         is_rejected = c.code == GRPC_UNKNOWN;
         call_end(&c);
     }
     assert_true(count > LIMIT / 64 / SIZE);
-    add_role(&c, "b", name);
+    send_role_add(&c, "b", name);
     expect_and_end(&c, GRPC_FAILED_PRECONDITION); /* The role exists. */
     api_set_peer_flush_lag(fake.api, 8);
-    add_role(&c, "a", name);
+    send_role_add(&c, "a", name);
     expect_and_end(&c, GRPC_FAILED_PRECONDITION);
 }
 
 static void heavy_writers_wait_for_a_lagging_flush(void **state)
 {
-    enum { LIMIT = 4 << 20, SIZE = 2000 };
-    struct grpc_call heavy, light;
-    const char *value = arena_printf(&tx_arena, "%*d", SIZE, 1);
-    fake.api->config.write_work_max = LIMIT;
-    fake.api->config.request_bytes_max = 2 * SIZE;
+    struct grpc_call heavy;
     unread.max = (int64_t)mvcc_delta_bytes(fake.store.mvcc);
     api_room_end_pass(&fake.api->passes.hook);
-    for (int i = 0;; i++) {
-        assert_in_range(i, 0, LIMIT / 64 / SIZE);
-        SEND(&heavy, "a", put("a", value));
-        apply_all_writes();
-        if (!heavy.finished) {
-            break;
-        }
-        expect_and_end(&heavy, GRPC_OK);
-    }
-    SEND(&light, "b", put("b", value));
-    apply_all_writes();
-    expect_and_end(&light, GRPC_OK);
-    assert_false(heavy.finished);
+    const char *value = write_until_waiting(&heavy);
 
     /* Writes through other members can fill the delta again immediately. */
     store_flush(&fake.store);
