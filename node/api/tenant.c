@@ -104,6 +104,7 @@ struct api_tenant *api_tenant_get(struct api *a, struct slice name,
         api_queues_init(t->queues);
         list_init(&t->writes.queue);
         list_init(&t->writes.in_queued);
+        list_init(&t->writes.held);
         table_add(&a->tenants.by_name, &t->link, table_hash(name));
         list_append(&a->tenants.all, &t->in_all);
     }
@@ -178,8 +179,8 @@ static bool api_tenant_is_idle(const struct api_tenant *t)
 {
     return atomic_load(&t->refs) == 1 && t->call_count == 0 &&
            t->stream_count == 0 && t->writes.work == 0 &&
-           list_empty(&t->writes.queue) && t->writes.lease_count == 0 &&
-           api_queues_are_idle(t->queues);
+           list_empty(&t->writes.queue) && list_empty(&t->writes.held) &&
+           t->writes.lease_count == 0 && api_queues_are_idle(t->queues);
 }
 
 void api_tenants_tick(struct api *a, uint64_t now_ms)
@@ -200,7 +201,7 @@ void api_tenants_tick(struct api *a, uint64_t now_ms)
     }
     api_tenants_check_shares(a);
     api_space_tick(a, now_ms);
-    api_write_wake(a);
+    api_write_tick(a);
 }
 
 /* ---- rejections ---- */

@@ -73,7 +73,8 @@ struct api_tenant {
         uint64_t lag_bytes;           /* see api_write_may_propose() */
         uint64_t leased;              /* the sum of apply_shape.leased */
         struct list queue, in_queued; /* the link in api_writes.tenants */
-        int64_t lease_count;          /* proposed grants */
+        struct list held;    /* These wait for a flush, oldest first. */
+        int64_t lease_count; /* proposed grants */
     } writes;
     /* Of its allowance, its open calls have `response_bytes`, and responses
      * over HTTP have a part that is returned by `http_until_ms`. */
@@ -110,7 +111,6 @@ struct api_writes {
     int64_t space;
     struct list tenants; /* tenants whose queue is not empty */
     uint64_t own_flush_lag, peer_flush_lag; /* see api_flush_lag() */
-    bool flush_lags;                        /* Either lag is not 0. */
     bool is_running;                        /* `job` is scheduled */
     struct api_wait job;
 };
@@ -208,6 +208,8 @@ void api_write_reserve_lease(struct api_call *c);
 void api_write_release(struct api *a, struct api_reserved *r);
 /* Lets the writes that wait try again. */
 void api_write_wake(struct api *a);
+/* Also rejects the writes that have waited too long for a flush. */
+void api_write_tick(struct api *a);
 void api_write_set_flush_lags(struct api *a, bool lags);
 /* Counts an entry while another member's disk lags. False: the call's tenant
  * has proposed too many bytes since that member's last flush. */

@@ -10,7 +10,8 @@
  *
  * Applied writes stay in memory until the store flushes them, and a leader
  * cannot stop applying. So while the flush lags, each tenant may write only a
- * little during each flush.
+ * little during each flush. A write that would exceed this is held outside of
+ * the queue until the flush ends, so that lighter ones can pass.
  */
 #include <inttypes.h>
 
@@ -43,6 +44,16 @@ struct api_queued_write {
 
 enum write_progress { WRITE_LEFT, WRITE_WEIGHS, WRITE_WAITS };
 
+static struct api_queued_write *api_write_first(const struct list *writes)
+{
+    return container_of(writes->next, struct api_queued_write, link);
+}
+
+static bool api_write_flush_lags(const struct api *a)
+{
+    return a->writes.own_flush_lag || a->writes.peer_flush_lag;
+}
+
 /* ---- reservations ---- */
 
 static bool api_write_run(struct api_wait *w);
@@ -54,55 +65,6 @@ void api_write_wake(struct api *a)
         all->is_running = true;
         api_run_in_slices(a, &all->job, api_write_run);
     }
-}
-
-/* A lag that ends or changes means that a flush has ended, so each tenant may
- * write a little more. */
-static void api_write_change_lag(struct api *a, uint64_t *lag, uint64_t value)
-{
-    if (*lag && *lag != value) {
-        list_each(it, safe, &a->tenants.all)
-        {
-            struct api_tenant *t = container_of(it, struct api_tenant, in_all);
-            t->writes.lag_work = t->writes.lag_bytes = 0;
-        }
-        api_write_wake(a);
-    }
-    *lag = value;
-    a->writes.flush_lags = a->writes.own_flush_lag || a->writes.peer_flush_lag;
-}
-
-void api_write_set_flush_lags(struct api *a, bool lags)
-{
-    api_write_change_lag(a, &a->writes.own_flush_lag,
-                         lags ? mvcc_durable_index(*a->mvcc) + 1 : 0);
-}
-
-uint64_t api_flush_lag(const struct api *a)
-{
-    return a->writes.own_flush_lag;
-}
-
-void api_set_peer_flush_lag(struct api *a, uint64_t lag)
-{
-    api_write_change_lag(a, &a->writes.peer_flush_lag, lag);
-}
-
-/* Entries that store nothing, such as denied writes, also fill the log. Writes
- * that wait for the flush stay below half of this limit. */
-bool api_write_may_propose(struct api_call *c, size_t bytes)
-{
-    const struct api *a = c->api;
-    if (a->writes.peer_flush_lag == 0) {
-        return true;
-    }
-    uint64_t *sum = &api_charged_tenant(c->call)->writes.lag_bytes;
-    uint64_t after = *sum + bytes + sizeof(struct raft_entry);
-    if (after > 2 * (a->config.write_work_max / LIGHT_DIVISOR)) {
-        return false;
-    }
-    *sum = after;
-    return true;
 }
 
 void api_write_release(struct api *a, struct api_reserved *r)
@@ -242,6 +204,14 @@ static enum write_progress api_write_wait(struct api_queued_write *q)
                : api_write_reject(q, API_TOO_MANY_REQUESTS);
 }
 
+static enum write_progress api_write_hold(struct api_queued_write *q)
+{
+    api_write_dequeue(q->call);
+    q->call->queued = q;
+    list_append(&q->tenant->writes.held, &q->link);
+    return WRITE_LEFT;
+}
+
 static int api_write_explain_limit(struct api *a)
 {
     buf_printf(api_tenant_refusal(a, API_LIMIT_WORK),
@@ -318,9 +288,9 @@ static enum write_progress api_write_step(struct api_queued_write *q)
             g); /* All earlier writes are applied, so weigh again. */
         return WRITE_WEIGHS;
     }
-    if (a->writes.flush_lags &&
-        t->writes.lag_work + work > limit / LIGHT_DIVISOR) {
-        return api_write_wait(q);
+    bool lags = api_write_flush_lags(a);
+    if (lags && t->writes.lag_work + work > limit / LIGHT_DIVISOR) {
+        return api_write_hold(q);
     }
     bool has_memory = api_write_has_memory(a, work + g->bytes);
     bool fits = t->writes.work + work <= limit / LIGHT_DIVISOR ||
@@ -333,7 +303,7 @@ static enum write_progress api_write_step(struct api_queued_write *q)
         }
         return api_write_wait(q);
     }
-    t->writes.lag_work += a->writes.flush_lags ? work : 0;
+    t->writes.lag_work += lags ? work : 0;
     api_write_dequeue(c);
     /* The leases may have gained keys while the write was queued. */
     const struct apply_shape shape = apply_shape_of(a->config.apply, &q->write);
@@ -361,8 +331,7 @@ static bool api_write_run(struct api_wait *w)
         }
         list_remove(&t->writes.in_queued);
         list_append(tenants, &t->writes.in_queued);
-        struct api_queued_write *q =
-            container_of(t->writes.queue.next, struct api_queued_write, link);
+        struct api_queued_write *q = api_write_first(&t->writes.queue);
         bool is_work = api_work_begin(a, q->call->call);
         bool waits = api_write_step(q) == WRITE_WAITS;
         api_work_end(a, is_work);
@@ -420,7 +389,7 @@ void api_write(struct api_call *c, const struct apply_write *w,
     uint64_t worst =
         shape.work + (uint64_t)shape.value_count * a->config.request_bytes_max;
     if (!shape.needs_weighing && list_empty(&t->writes.queue) &&
-        !a->writes.flush_lags &&
+        !api_write_flush_lags(a) &&
         a->writes.work + worst <=
             a->config.write_work_max / UNWEIGHED_DIVISOR &&
         (shape.value_count == 0 || unread_may_begin(a->config.unread))) {
@@ -432,5 +401,89 @@ void api_write(struct api_call *c, const struct apply_write *w,
     } else {
         api_write_keep(c, w, proceed);
         api_write_enqueue(c, t, &shape);
+    }
+}
+
+/* ---- lagging flushes ---- */
+
+/* Returns the held writes to the front of the tenant's queue. */
+static void api_write_requeue(struct api *a, struct api_tenant *t)
+{
+    struct list *held = &t->writes.held, *queue = &t->writes.queue;
+    if (list_empty(held)) {
+        return;
+    }
+    if (list_empty(queue)) {
+        list_append(&a->writes.tenants, &t->writes.in_queued);
+    } else {
+        /* A weighing accounts only for writes that were proposed before it. */
+        apply_weigh_end(&api_write_first(queue)->weighing);
+    }
+    list_move_all(held, queue);
+    list_move_all(queue, held);
+}
+
+/* A lag that ends or changes means that a flush has ended, so each tenant may
+ * write a little more. */
+static void api_write_change_lag(struct api *a, uint64_t *lag, uint64_t value)
+{
+    if (*lag && *lag != value) {
+        list_each(it, safe, &a->tenants.all)
+        {
+            struct api_tenant *t = container_of(it, struct api_tenant, in_all);
+            t->writes.lag_work = t->writes.lag_bytes = 0;
+            api_write_requeue(a, t);
+        }
+        api_write_wake(a);
+    }
+    *lag = value;
+}
+
+void api_write_set_flush_lags(struct api *a, bool lags)
+{
+    api_write_change_lag(a, &a->writes.own_flush_lag,
+                         lags ? mvcc_durable_index(*a->mvcc) + 1 : 0);
+}
+
+uint64_t api_flush_lag(const struct api *a)
+{
+    return a->writes.own_flush_lag;
+}
+
+void api_set_peer_flush_lag(struct api *a, uint64_t lag)
+{
+    api_write_change_lag(a, &a->writes.peer_flush_lag, lag);
+}
+
+/* Entries that store nothing, such as denied writes, also fill the log. Writes
+ * that wait for the flush stay below half of this limit. */
+bool api_write_may_propose(struct api_call *c, size_t bytes)
+{
+    const struct api *a = c->api;
+    if (a->writes.peer_flush_lag == 0) {
+        return true;
+    }
+    uint64_t *sum = &api_charged_tenant(c->call)->writes.lag_bytes;
+    uint64_t after = *sum + bytes + sizeof(struct raft_entry);
+    if (after > 2 * (a->config.write_work_max / LIGHT_DIVISOR)) {
+        return false;
+    }
+    *sum = after;
+    return true;
+}
+
+void api_write_tick(struct api *a)
+{
+    api_write_wake(a);
+    if (!api_write_flush_lags(a)) {
+        return;
+    }
+    list_each(it, safe, &a->tenants.all)
+    {
+        struct list *held =
+            &container_of(it, struct api_tenant, in_all)->writes.held;
+        while (!list_empty(held) &&
+               api_write_wait(api_write_first(held)) == WRITE_LEFT) {
+        }
     }
 }

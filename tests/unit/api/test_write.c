@@ -576,6 +576,64 @@ static void heavy_writers_wait_for_the_flush_of_the_leader(void **state)
     expect_and_end(&heavy, GRPC_OK);
 }
 
+static void light_writes_pass_one_that_waits_for_a_flush(void **state)
+{
+    struct grpc_call heavy, gone, late, light;
+    fake.api->config.write_work_max = 16 * KEYS * ROW;
+    api_set_peer_flush_lag(fake.api, 7);
+    SEND(&late, "a", del("m", "n"));
+    tick(fake.api->config.request_timeout_ms / 2);
+    SEND(&gone, "a", del("m", "n"));
+    SEND(&heavy, "a", del("m", "n"));
+    for (uint64_t lag = 8; lag < 10; lag++) {
+        SEND(&light, "a", put("x", "1"));
+        apply_all_writes();
+        expect_and_end(&light, GRPC_OK);
+        api_set_peer_flush_lag(fake.api, lag);
+    }
+    apply_all_writes();
+    assert_false(late.finished || gone.finished || heavy.finished);
+    call_end(&gone);
+
+    tick(fake.api->config.request_timeout_ms / 2 + 1);
+    assert_string_equal(late.text, "etcdserver: too many requests");
+    call_end(&late);
+    assert_false(heavy.finished);
+    api_set_peer_flush_lag(fake.api, 0);
+    apply_all_writes();
+    expect_and_end(&heavy, GRPC_OK);
+}
+
+/* The later write has been weighed in part when the earlier write returns. */
+static void a_write_that_waited_for_a_flush_counts_for_later_ones(void **state)
+{
+    enum { LIMIT = 16 * KEYS * ROW, SIZE = LIMIT / 64 };
+    struct grpc_call held, later;
+    fake.api->config.write_work_max = LIMIT;
+    fake.api->config.request_bytes_max = 2 * SIZE;
+    Pb__RequestOp *all = get("m", "n", 0);
+    SEND(&later, "a", put("x", "1"), all, all);
+    weigh();
+    uint64_t alone = fake.api->writes.work;
+    commit();
+    expect_and_end(&later, GRPC_OK);
+
+    api_set_peer_flush_lag(fake.api, 7);
+    SEND(&held, "a", put("m", arena_printf(&tx_arena, "%*d", SIZE, 1)));
+    weigh();
+    SEND(&later, "a", put("x", "1"), all, all);
+    api_later_fire(fake.api);
+    assert_true(fake.api->writes.is_running);
+    api_set_peer_flush_lag(fake.api, 0);
+    weigh();
+    assert_int_equal(count_of(&fake.proposals), 2);
+    /* Both ranges return the held value. */
+    assert_true(api_call_of(&later)->reserved.work >= alone + 2 * SIZE);
+    commit();
+    expect_and_end(&held, GRPC_OK);
+    expect_and_end(&later, GRPC_OK);
+}
+
 static void send_role_add(struct grpc_call *c, const char *address, char *name)
 {
     Pb__AuthRoleAddRequest q = PB__AUTH_ROLE_ADD_REQUEST__INIT;
@@ -720,6 +778,8 @@ int main(void)
         TEST(comparisons_of_empty_ranges_run_in_slices),
         TEST(reads_of_empty_ranges_run_in_slices),
         TEST(heavy_writers_wait_for_a_lagging_flush),
+        TEST(light_writes_pass_one_that_waits_for_a_flush),
+        TEST(a_write_that_waited_for_a_flush_counts_for_later_ones),
         TEST(other_entries_are_limited_while_the_leader_lags),
         TEST(heavy_writers_wait_for_the_flush_of_the_leader),
         TEST(long_keys_at_the_end_of_a_range_count),
