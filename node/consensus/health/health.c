@@ -174,24 +174,33 @@ void health_set_flush_lag(struct health *h, uint64_t flush_lag)
     }
 }
 
-uint64_t health_peer_flush_lag(const struct health *h)
+/* Only the leader knows which voters respond, including those that send no
+ * reports. It does not wait for a silent one, which a witness may replace. */
+static uint64_t health_majority_lag(const struct health *h,
+                                    const struct health_voters *voters)
 {
-    const struct raft_conf_state *conf = raft_conf(h->raft);
     uint64_t sum = 0;
-    uint32_t ready_count = 0;
-    for (uint32_t i = 0; i < conf->voter_count; i++) {
-        const struct health_peer *p = health_find(h, conf->voters[i]);
-        if (p == NULL || !p->has_report) {
-            ready_count++; /* The voter is this member, or sends no reports. */
-        } else if (health_is_current(h, p)) {
-            if (p->report.flush_lag && p->report.id == h->leader) {
-                return p->report.flush_lag;
-            }
-            sum += p->report.flush_lag;
-            ready_count += p->report.flush_lag == 0;
+    uint32_t ready_count = 1;
+    for (uint32_t i = 0; i < voters->count; i++) {
+        const struct health_member *m = health_member(h, voters->list[i].id);
+        if (!voters->list[i].is_silent) {
+            sum += m ? m->flush_lag : 0;
+            ready_count += m == NULL || m->flush_lag == 0;
         }
     }
-    return ready_count > conf->voter_count / 2 ? 0 : sum;
+    return ready_count > (voters->count + 1) / 2 ? 0 : sum;
+}
+
+uint64_t health_peer_flush_lag(const struct health *h)
+{
+    if (h->leader == h->own.id) {
+        return h->majority_lag;
+    }
+    const struct health_member *leader = health_member(h, h->leader);
+    if (leader == NULL || h->order.leader != h->leader) {
+        return 0;
+    }
+    return leader->flush_lag ? leader->flush_lag : h->order.majority_lag;
 }
 
 /* A sync that has not returned is timed in ticks, so that a stall of the
@@ -267,6 +276,7 @@ void health_tick(struct health *h, uint64_t now_ms, bool is_writing)
             voters.list[voters.count++] = voters.list[i];
         }
     }
+    h->majority_lag = health_majority_lag(h, &voters);
     h->status.obstacles = 0;
     h->status.successor = 0;
     health_timing_tick(h, &now, &voters);

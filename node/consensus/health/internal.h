@@ -65,6 +65,7 @@ struct health {
     uint64_t slow_since_ms;     /* 0: the disk is fast now */
     uint64_t fast_since_ms;     /* 0: the disk is slow now */
     uint64_t flush_lag_ms;      /* `own.flush_lag` changed at this time. */
+    uint64_t majority_lag;      /* See pbr.Health. It is 0 on a follower. */
 
     struct health_peer *peers;
     uint32_t peer_count;
@@ -85,6 +86,7 @@ struct health {
         uint32_t rank;
         bool has_replicated_index;
         uint64_t replicated_index;
+        uint64_t majority_lag;
     } order;
 
     struct health_timing {

@@ -72,6 +72,8 @@ static struct bytes *report_for_heartbeat(struct health *h,
     report.has_sent_ms = report.has_election_ms = report.has_rank = true;
     report.replicated_index = raft_replicated_index(h->raft);
     report.has_replicated_index = true;
+    report.majority_lag = h->majority_lag;
+    report.has_majority_lag = h->majority_lag != 0;
     if (transfer->to == h->own.id) {
         report.reason = transfer->reason;
         report.predecessor = transfer->from;
@@ -170,6 +172,7 @@ static void report_read(struct health *h, const Pbr__Health *report,
             .rank = report->rank,
             .has_replicated_index = report->has_replicated_index,
             .replicated_index = report->replicated_index,
+            .majority_lag = report->majority_lag,
         };
         if (report->predecessor && h->leadership.transfer.term < m->term) {
             h->leadership.transfer = (struct health_transfer){

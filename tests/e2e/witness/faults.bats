@@ -150,6 +150,25 @@ revert_machine() { # member
     has_lines 2 started ctl member list
 }
 
+@test "heavy writers do not wait for a follower that the witness has replaced" {
+    local lead slow i
+    cluster_init 2 --witness "$SHARE"
+    use_slow_disks
+    sed -i "1a ulimit -d 1048576" "$DIR/cofre"
+    pair_start
+    lead=$(leader)
+    slow=$(other "$lead")
+    echo 600000 >"$DIR/$slow.delay"
+    wait_for 30 writes "$lead" a
+    head -c 1000000 /dev/urandom >"$DIR/value"
+    # The follower reports a lag once its log is 32 MiB behind.
+    for i in {1..70}; do
+        wait_for 30 curl -sf -T "$DIR/value" "$(node_url "$lead")/kv/large"
+    done
+    rm "$DIR/$slow.delay"
+    wait_for 60 same_contents "$lead" "$slow"
+}
+
 is_removal_held() { # member id
     has "$(ctl_on "$1" member remove "$2" --command-timeout=30s 2>&1)" 'timed out'
 }

@@ -486,6 +486,21 @@ static void writers_wait_for_the_leader_and_for_a_majority(void **state)
     site_end();
 }
 
+/* Neither an etcd member nor one that has never been up sends reports. */
+static void only_a_member_that_responds_counts_for_the_majority(void **state)
+{
+    start_led_by(1, make_host_3_an_etcd);
+    set_flush_lag(host_of(2), 10);
+    assert_int_equal(peer_flush_lag_of(1), 0);
+    assert_int_equal(peer_flush_lag_of(2), 0);
+    host_of(3)->frozen_until_ms = forever;
+    assert_int_not_equal(peer_flush_lag_of(1), 0);
+    assert_int_not_equal(peer_flush_lag_of(2), 0);
+    set_flush_lag(host_of(2), 0);
+    assert_int_equal(peer_flush_lag_of(2), 0);
+    site_end();
+}
+
 static void no_transfer_goes_to_an_etcd(void **state)
 {
     struct host *leader = start_led_by(1, make_host_3_an_etcd);
@@ -521,6 +536,7 @@ int main(void)
         cmocka_unit_test(move_leader_holds_for_an_hour),
         cmocka_unit_test(a_disk_that_hangs_overrides_priority_and_operator),
         cmocka_unit_test(writers_wait_for_the_leader_and_for_a_majority),
+        cmocka_unit_test(only_a_member_that_responds_counts_for_the_majority),
         cmocka_unit_test(a_store_that_hangs_overrides_priority_and_operator),
         cmocka_unit_test(no_transfer_goes_to_an_etcd),
     };
