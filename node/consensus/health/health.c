@@ -176,8 +176,8 @@ void health_set_flush_lag(struct health *h, uint64_t flush_lag)
 
 /* Only the leader knows which voters respond, including those that send no
  * reports. It does not wait for a silent one, which a witness may replace. */
-static uint64_t health_majority_lag(const struct health *h,
-                                    const struct health_voters *voters)
+static void health_follow_lags(struct health *h,
+                               const struct health_voters *voters)
 {
     uint64_t sum = 0;
     uint32_t ready_count = 1;
@@ -188,13 +188,21 @@ static uint64_t health_majority_lag(const struct health *h,
             ready_count += m == NULL || m->flush_lag == 0;
         }
     }
-    return ready_count > (voters->count + 1) / 2 ? 0 : sum;
+    sum = ready_count > (voters->count + 1) / 2 ? 0 : sum;
+    if (sum != h->majority.sum) {
+        h->majority.sum = sum;
+        h->majority.changed_ms = h->now_ms;
+    }
+    /* A follower whose store hangs counts as silent only once its log is full,
+     * which takes further writes. */
+    bool is_stuck = h->now_ms - h->majority.changed_ms >= HEALTH_STUCK_MS;
+    h->majority.lag = is_stuck && raft_conf(h->raft)->witness ? 0 : sum;
 }
 
 uint64_t health_peer_flush_lag(const struct health *h)
 {
     if (h->leader == h->own.id) {
-        return h->majority_lag;
+        return h->majority.lag;
     }
     const struct health_member *leader = health_member(h, h->leader);
     if (leader == NULL || h->order.leader != h->leader) {
@@ -276,7 +284,7 @@ void health_tick(struct health *h, uint64_t now_ms, bool is_writing)
             voters.list[voters.count++] = voters.list[i];
         }
     }
-    h->majority_lag = health_majority_lag(h, &voters);
+    health_follow_lags(h, &voters);
     h->status.obstacles = 0;
     h->status.successor = 0;
     health_timing_tick(h, &now, &voters);

@@ -14,6 +14,8 @@ enum {
      * exception. */
     HEALTH_SUSTAINED_MS = 2000,
     HEALTH_STALL_SLOW_MS = 500,
+    /* A sync or a flush that takes this long counts as hung. */
+    HEALTH_STUCK_MS = 5000,
 };
 
 /* The samples of the last minute, summarized for each second. */
@@ -65,7 +67,11 @@ struct health {
     uint64_t slow_since_ms;     /* 0: the disk is fast now */
     uint64_t fast_since_ms;     /* 0: the disk is slow now */
     uint64_t flush_lag_ms;      /* `own.flush_lag` changed at this time. */
-    uint64_t majority_lag;      /* See pbr.Health. It is 0 on a follower. */
+    /* On a follower, `sum` and `lag` are 0. */
+    struct {
+        uint64_t sum, changed_ms; /* of the lags that prevent a majority */
+        uint64_t lag;             /* pbr.Health.majority_lag */
+    } majority;
 
     struct health_peer *peers;
     uint32_t peer_count;

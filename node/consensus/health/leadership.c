@@ -2,8 +2,8 @@
  * Which member should lead. The leader transfers its leadership to a follower
  * that has been fit for HEALTH_SUSTAINED_MS, in this order of precedence:
  *
- *   1. its own disk has not responded for STUCK_US: to any follower;
- *   2. writes on all members have waited STUCK_US for one flush of its store or
+ *   1. its own disk has not responded for HEALTH_STUCK_MS: to any follower;
+ *   2. writes on all members have waited as long for one flush of its store or
  *      log: to any follower;
  *   3. an operator has chosen this leader within PIN_MS: to none;
  *   4. to a follower with a higher priority, unless that one's disk is slow;
@@ -19,7 +19,6 @@
 
 enum {
     GAIN = 4,
-    STUCK_US = 5000000,
     PIN_MS = 3600000,
     REST_MS_MIN = 10000,
     REST_DOUBLINGS_MAX = 6,
@@ -169,7 +168,7 @@ static enum health_reason leadership_reason(const struct health *h,
     bool is_gain = is_slow && to->fsync_worst_us != 0 &&
                    own->fsync_now_us >= GAIN * health_fsync_us(to) +
                                             1000 * (uint64_t)to->rtt_median_ms;
-    if (is_gain && own->fsync_now_us >= STUCK_US &&
+    if (is_gain && own->fsync_now_us >= HEALTH_STUCK_MS * 1000 &&
         (h->leadership.change_count == 0 || since_ms >= REST_MS_MIN)) {
         return HEALTH_REASON_DISK;
     }
@@ -177,7 +176,7 @@ static enum health_reason leadership_reason(const struct health *h,
         !HAS_BUG(MOVE_WITHOUT_REST)) {
         return HEALTH_REASON_OTHER;
     }
-    if (own->flush_lag && h->now_ms - h->flush_lag_ms >= STUCK_US / 1000) {
+    if (own->flush_lag && h->now_ms - h->flush_lag_ms >= HEALTH_STUCK_MS) {
         return HEALTH_REASON_DISK;
     }
     if (h->now_ms < h->leadership.pinned_until_ms) {

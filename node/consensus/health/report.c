@@ -72,8 +72,8 @@ static struct bytes *report_for_heartbeat(struct health *h,
     report.has_sent_ms = report.has_election_ms = report.has_rank = true;
     report.replicated_index = raft_replicated_index(h->raft);
     report.has_replicated_index = true;
-    report.majority_lag = h->majority_lag;
-    report.has_majority_lag = h->majority_lag != 0;
+    report.majority_lag = h->majority.lag;
+    report.has_majority_lag = h->majority.lag != 0;
     if (transfer->to == h->own.id) {
         report.reason = transfer->reason;
         report.predecessor = transfer->from;

@@ -41,6 +41,7 @@ static struct site {
     uint64_t now_ms;
     uint64_t delay_ms; /* one way */
     uint32_t loss_percent;
+    uint64_t witness;       /* Its id, or 0. It never responds. */
     uint64_t put_period_ms; /* 0: no puts */
     uint64_t puts, puts_done, puts_failed, put_ms_worst;
 } site;
@@ -248,7 +249,9 @@ static struct host *site_start(void)
 {
     const struct raft_restore restore = {
         .hard = {.term = 1},
-        .snapshot = {.conf = {.voter_count = HOSTS, .voters = {1, 2, 3}}},
+        .snapshot = {.conf = {.voter_count = HOSTS,
+                              .voters = {1, 2, 3},
+                              .witness = site.witness}},
     };
     for (struct host *h = site.hosts; h < site.hosts + HOSTS; h++) {
         const struct replica_callbacks callbacks = {

@@ -501,6 +501,28 @@ static void only_a_member_that_responds_counts_for_the_majority(void **state)
     site_end();
 }
 
+static void add_witness(void)
+{
+    site.witness = 99;
+}
+
+/* The follower's log then fills, and the witness takes its place. */
+static void with_a_witness_writers_stop_waiting_for_a_hung_store(void **state)
+{
+    for (int has_witness = 0; has_witness <= 1; has_witness++) {
+        start_led_by(1, has_witness ? add_witness : NULL);
+        set_flush_lag(host_of(2), 10);
+        set_flush_lag(host_of(3), 10);
+        assert_int_not_equal(peer_flush_lag_of(1), 0);
+        site_run(5 * SECOND);
+        assert_int_equal(peer_flush_lag_of(1) == 0, has_witness);
+        assert_int_equal(peer_flush_lag_of(2) == 0, has_witness);
+        set_flush_lag(host_of(2), 11);
+        assert_int_not_equal(peer_flush_lag_of(1), 0);
+        site_end();
+    }
+}
+
 static void no_transfer_goes_to_an_etcd(void **state)
 {
     struct host *leader = start_led_by(1, make_host_3_an_etcd);
@@ -537,6 +559,7 @@ int main(void)
         cmocka_unit_test(a_disk_that_hangs_overrides_priority_and_operator),
         cmocka_unit_test(writers_wait_for_the_leader_and_for_a_majority),
         cmocka_unit_test(only_a_member_that_responds_counts_for_the_majority),
+        cmocka_unit_test(with_a_witness_writers_stop_waiting_for_a_hung_store),
         cmocka_unit_test(a_store_that_hangs_overrides_priority_and_operator),
         cmocka_unit_test(no_transfer_goes_to_an_etcd),
     };
