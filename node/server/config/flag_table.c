@@ -54,7 +54,7 @@ static const struct flag core_flags[] = {
      AT(leader_priority), FLAG_UINT, FLAG_WORKS, 0, FLAGS_RAFT},
     {"initial-election-tick-advance", "true",
      "shorten the wait for the first election after startup",
-     AT(initial_election_tick_advance), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_RAFT},
+     AT(initial_election_tick_advance), FLAG_BOOL, FLAG_WARNS, 0},
     {"listen-peer-urls", CONFIG_PEER_URL, "URLs to listen on for peer traffic",
      AT(listen_peer_urls), FLAG_URLS, FLAG_WORKS, 0, FLAGS_LISTEN},
     {"listen-client-urls", "http://localhost:2379",
