@@ -53,14 +53,29 @@ static void run_tick_replica(struct node *n)
     }
 }
 
+/* See health_member.flush_lag. */
+static uint64_t run_flush_lag(const struct node *n)
+{
+    const struct raft *raft = replica_raft(n->replica);
+    enum raft_fill fill = raft_log_fill(raft);
+    if (fill >= RAFT_FILL_LOW_RESERVE) {
+        /* A flush may free nothing in the log, so it must not release more
+         * heavy writes. The rest of the reserve is for the other tenants. */
+        return 1;
+    }
+    if (api_flush_lag(n->api)) {
+        return api_flush_lag(n->api);
+    }
+    if (raft_log_lags(raft)) {
+        return replica_status(n->replica)->durable_index + 1;
+    }
+    return fill == RAFT_FILL_FULL ? mvcc_durable_index(n->store.mvcc) + 1 : 0;
+}
+
 static void run_exchange_flush_lags(struct node *n)
 {
     struct health *h = replica_health(n->replica);
-    uint64_t lag = api_flush_lag(n->api);
-    if (lag == 0 && raft_log_lags(replica_raft(n->replica))) {
-        lag = replica_status(n->replica)->durable_index + 1;
-    }
-    health_set_flush_lag(h, lag);
+    health_set_flush_lag(h, run_flush_lag(n));
     api_set_peer_flush_lag(n->api, health_peer_flush_lag(h));
 }
 

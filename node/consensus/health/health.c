@@ -285,6 +285,8 @@ void health_tick(struct health *h, uint64_t now_ms, bool is_writing)
         }
     }
     health_follow_lags(h, &voters);
+    raft_set_needed(h->raft,
+                    h->order.leader == now.leader && h->order.majority_lag);
     h->status.obstacles = 0;
     h->status.successor = 0;
     health_timing_tick(h, &now, &voters);

@@ -135,6 +135,7 @@ struct raft {
     uint32_t heartbeat_elapsed;
     uint32_t election_timeout; /* ticks; random, new for each election */
     struct rng rng;
+    bool is_needed; /* see raft_set_needed() */
 
     /* All members of `conf`. This member is missing if `conf` lacks it. */
     struct raft_peer *peers;

@@ -232,6 +232,8 @@ struct raft_config {
     /* Beyond this many entry bytes in memory, a follower ignores new entries
      * until it has written and applied what it can. 0: no limit. */
     uint64_t log_bytes_accepted_max;
+    /* It accepts this many more after raft_set_needed(). */
+    uint64_t log_bytes_reserve;
     /* False: behaves as an etcd member, whose terms begin with an empty entry.
      */
     bool has_epochs;
@@ -549,6 +551,17 @@ uint64_t raft_log_bytes(const struct raft *r);
 /* True while committed entries are not applied because too much of the log is
  * not durable; see raft_config.unstable_bytes_max. */
 bool raft_log_lags(const struct raft *r);
+
+/* How a follower's log compares with raft_config.log_bytes_accepted_max. */
+enum raft_fill {
+    RAFT_FILL_ROOM,
+    RAFT_FILL_FULL,
+    RAFT_FILL_LOW_RESERVE, /* Less than a third of the reserve is left. */
+    RAFT_FILL_NO_RESERVE,
+};
+enum raft_fill raft_log_fill(const struct raft *r);
+/* Says whether the leader has no quorum without members that lag. */
+void raft_set_needed(struct raft *r, bool is_needed);
 
 /* The next log message about elections, leaders or members, in etcd's words ("a
  * became leader at term 3"). NULL when there is none; the caller frees it with

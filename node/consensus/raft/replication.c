@@ -339,12 +339,23 @@ static void refuse_entries(struct raft *r, const struct raft_message *m,
 
 /* Entries that are durable but not committed never stop a follower, because it
  * may need further entries to commit or replace them. */
-static bool raft_replication_is_full(const struct raft *r)
+enum raft_fill raft_log_fill(const struct raft *r)
 {
     const struct raft_log *l = &r->log;
     uint64_t most = r->config.log_bytes_accepted_max;
-    return most && l->bytes > most &&
-           (l->stable < raft_log_last(l) || l->applied < l->commit);
+    uint64_t reserve = r->config.log_bytes_reserve;
+    if (most == 0 || l->bytes <= most || r->role == RAFT_LEADER ||
+        (l->stable >= raft_log_last(l) && l->applied >= l->commit)) {
+        return RAFT_FILL_ROOM;
+    }
+    return l->bytes > most + reserve           ? RAFT_FILL_NO_RESERVE
+           : l->bytes > most + reserve / 3 * 2 ? RAFT_FILL_LOW_RESERVE
+                                               : RAFT_FILL_FULL;
+}
+
+void raft_set_needed(struct raft *r, bool is_needed)
+{
+    r->is_needed = is_needed;
 }
 
 int raft_replication_append(struct raft *r, struct raft_message *m,
@@ -358,7 +369,9 @@ int raft_replication_append(struct raft *r, struct raft_message *m,
         acknowledge(r, m->from, r->log.commit);
         return 0;
     }
-    if (m->entry_count && raft_replication_is_full(r)) {
+    if (m->entry_count &&
+        raft_log_fill(r) >=
+            (r->is_needed ? RAFT_FILL_NO_RESERVE : RAFT_FILL_FULL)) {
         return 0; /* The leader sends the entries again, as after a loss. */
     }
     if ((m->index > common ||

@@ -357,20 +357,29 @@ int boot_open_store(struct node *n, bool had_log, struct boot_log *log)
     return err;
 }
 
+/* With little memory, a lagging follower receives a snapshot sooner. From
+ * 512 MiB on, the reserve has room for all that the leader keeps for a
+ * follower, and for the pending writes. */
+static void boot_limit_log(struct raft_config *c)
+{
+    uint64_t eighth = machine_memory_bytes() / 8;
+    uint64_t affordable = eighth > c->log_bytes_max ? eighth : c->log_bytes_max;
+    if (affordable < c->log_bytes_waited_max) {
+        c->log_bytes_waited_max = affordable;
+    }
+    c->log_bytes_accepted_max = c->log_bytes_max + affordable;
+    c->log_bytes_reserve =
+        (eighth < c->log_bytes_waited_max ? eighth : c->log_bytes_waited_max) /
+        2 * 3;
+}
+
 int boot_start_replica(struct node *n, struct boot_log *log,
                        boot_get_callbacks *get_callbacks)
 {
     struct replica_config rc;
     struct replica_callbacks callbacks;
     boot_replica_config(n, node_random(), &rc);
-    /* With little memory, a lagging follower receives a snapshot sooner. */
-    uint64_t affordable = machine_memory_bytes() / 8;
-    if (affordable < rc.raft.log_bytes_waited_max) {
-        rc.raft.log_bytes_waited_max =
-            affordable > NODE_LOG_BYTES_MAX ? affordable : NODE_LOG_BYTES_MAX;
-    }
-    rc.raft.log_bytes_accepted_max =
-        rc.raft.log_bytes_max + rc.raft.log_bytes_waited_max;
+    boot_limit_log(&rc.raft);
     get_callbacks(n, &callbacks);
     if (!n->repair.lacks_store) {
         node_measure_callbacks(n, &callbacks);

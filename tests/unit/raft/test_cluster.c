@@ -62,6 +62,7 @@ static struct cluster *three_that_accept(uint64_t bytes)
     struct cluster *c = cluster_new();
     struct raft_config config = cluster_config(0);
     config.log_bytes_accepted_max = bytes;
+    config.log_bytes_reserve = 45;
     cluster_bootstrap(c, 3, 0, &config);
     cluster_elect(c, 1);
     return c;
@@ -87,6 +88,29 @@ static void test_slow_follower_holds_few_entries(void **state)
         assert_string_equal(cluster_applied(c, 3), cluster_applied(c, 1));
         cluster_free(c);
     }
+}
+
+static void test_needed_follower_uses_its_reserve(void **state)
+{
+    struct cluster *c = three_that_accept(25);
+    struct raft *slow = c->nodes[3].raft;
+    raft_pause_apply(slow, true);
+    for (int i = 0; i < 4; i++) {
+        put(c, 1, "ten bytes.");
+        cluster_tick(c, 0, 5);
+    }
+    assert_int_equal(raft_log_fill(slow), RAFT_FILL_FULL);
+    cluster_isolate(c, 2);
+    raft_set_needed(slow, true);
+    for (int i = 4; i < 10; i++) {
+        cluster_tick(c, 0, 5);
+        assert_int_equal(cluster_status(c, 1).commit, 1 + (i < 8 ? i : 8));
+        assert_int_equal(raft_log_fill(slow), i < 6   ? RAFT_FILL_FULL
+                                              : i < 8 ? RAFT_FILL_LOW_RESERVE
+                                                      : RAFT_FILL_NO_RESERVE);
+        put(c, 1, "ten bytes.");
+    }
+    cluster_free(c);
 }
 
 static void test_full_follower_replaces_uncommitted_entries(void **state)
@@ -487,6 +511,7 @@ int main(void)
         cmocka_unit_test(test_slow_leader_disk),
         cmocka_unit_test(test_slow_follower_disks),
         cmocka_unit_test(test_slow_follower_holds_few_entries),
+        cmocka_unit_test(test_needed_follower_uses_its_reserve),
         cmocka_unit_test(test_full_follower_replaces_uncommitted_entries),
         cmocka_unit_test(test_conflict),
         cmocka_unit_test(test_overwritten_write),

@@ -23,7 +23,9 @@ struct host {
     /* Set before site_start(). */
     struct health_config health;
     bool is_etcd; /* sends and reads no reports */
+    uint64_t log_bytes_accepted_max;
     /* May change at any time. */
+    bool waits_for_flush;
     uint64_t sync_ms;
     uint64_t frozen_until_ms;
 
@@ -97,7 +99,8 @@ static void site_apply(void *ctx, const struct raft_entry *e,
 
 static bool site_may_apply(void *ctx, bool begins_pass)
 {
-    return true;
+    const struct host *h = ctx;
+    return !h->waits_for_flush;
 }
 
 static void site_applied(void *ctx)
@@ -274,6 +277,8 @@ static struct host *site_start(void)
                      .message_bytes_max = 1 << 20,
                      .inflight_max = 4096,
                      .unstable_bytes_max = 128 << 10,
+                     .log_bytes_accepted_max = h->log_bytes_accepted_max,
+                     .log_bytes_reserve = 1 << 20,
                      .seed = rng_below(&site.rng, UINT32_MAX)},
             .health = h->health,
             .tick_ms = 100,

@@ -501,6 +501,26 @@ static void only_a_member_that_responds_counts_for_the_majority(void **state)
     site_end();
 }
 
+static void limit_log_of_host_2(void)
+{
+    host_of(2)->log_bytes_accepted_max = 100;
+}
+
+static void a_full_follower_accepts_entries_once_it_is_needed(void **state)
+{
+    const struct host *leader = start_led_by(1, limit_log_of_host_2);
+    struct host *slow = host_of(2);
+    slow->waits_for_flush = true;
+    set_flush_lag(slow, 10);
+    site_run(3 * SECOND);
+    uint64_t commit = replica_status(leader->replica)->commit;
+    assert_true(replica_status(slow->replica)->durable_index < commit - 10);
+    host_of(3)->frozen_until_ms = forever;
+    site_run(3 * SECOND);
+    assert_true(replica_status(leader->replica)->commit > commit + 10);
+    site_end();
+}
+
 static void add_witness(void)
 {
     site.witness = 99;
@@ -560,6 +580,7 @@ int main(void)
         cmocka_unit_test(writers_wait_for_the_leader_and_for_a_majority),
         cmocka_unit_test(only_a_member_that_responds_counts_for_the_majority),
         cmocka_unit_test(with_a_witness_writers_stop_waiting_for_a_hung_store),
+        cmocka_unit_test(a_full_follower_accepts_entries_once_it_is_needed),
         cmocka_unit_test(a_store_that_hangs_overrides_priority_and_operator),
         cmocka_unit_test(no_transfer_goes_to_an_etcd),
     };
