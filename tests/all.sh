@@ -117,7 +117,15 @@ suite_diff() { make -s diff RUNS=80; }
 suite_tls() { make -s tls; }
 suite_weather() { tests/weather/weather.sh 3 1; }
 # One episode of each kind.
-suite_greedy() { THREADS=1 EPISODES=36 make -s greedy SEED=1; }
+suite_greedy() { THREADS=1 EPISODES=37 make -s greedy SEED=1; }
+# With this seed, one follower has a slow disk.
+suite_greedy-cluster() {
+    if "$BUILD/faults/slow_disk" /dev/null true; then
+        MEMBERS=3 THREADS=1 KIND=writers EPISODES=1 make -s greedy SEED=1009
+    else
+        echo "left out: all, because the kernel has no seccomp notifications"
+    fi
+}
 suite_arm64() {
     if [[ ${SYSTEMS:-1} == 0 ]]; then
         echo "left out: all, which \`make proof\` runs"
@@ -335,11 +343,12 @@ proof)
     # Two suites need the programs for arm64, and report it if these are missing.
     [[ ${SYSTEMS:-1} == 0 ]] || make -s arm64-programs >/dev/null 2>&1 || true
     lane 5000 lint crash unit sim life sim-bugs model fuzz arm64 &
-    lane 8500 weather conformance diff tls tsan instructions system-calls go greedy &
+    lane 8500 weather conformance diff tls tsan instructions system-calls go greedy \
+        greedy-cluster &
     FREE_PORTS="$work/free-5000 $work/free-8500" run_suite e2e &
     wait
     close lint unit crash sim life sim-bugs model fuzz arm64 weather conformance diff \
-        tls tsan instructions system-calls go greedy e2e
+        tls tsan instructions system-calls go greedy greedy-cluster e2e
     ;;
 *)
     echo "usage: tests/all.sh test|proof" >&2

@@ -260,7 +260,7 @@ weather: all $(BUILD)/faults/slow_disk $(BUILD)/weather/cofre $(BUILD)/weather/c
 # Runs the most expensive valid requests of one tenant next to a quiet tenant. make greedy TIME=seconds SEED=first; tests/greedy/greedy.sh has more variables.
 $(BUILD)/greedy: $(patsubst %.c,$(BUILD)/rel/%.o,$(wildcard tests/greedy/*.c)) $(call archives,rel,grpc proto)
 	$(call link,rel,$(CLIENT_LIBS))
-greedy: all $(BUILD)/greedy | packages-test
+greedy: all $(BUILD)/greedy $(BUILD)/faults/slow_disk | packages-test
 	@BUILD=$(abspath $(BUILD)) tests/greedy/greedy.sh $(SEED) $(or $(TIME),60)
 
 # Benchmark: programs and the script that runs them beside etcd.

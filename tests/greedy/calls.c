@@ -27,7 +27,7 @@ uint64_t revision_of(struct slice response)
 
 const struct url *user_url(const struct user *u)
 {
-    return u->uses_tls ? &node_tls_url : &node_url;
+    return u->uses_tls ? &node_tls_url : &nodes[u->node].url;
 }
 
 static struct grpc_channel *channel_to_node(const struct user *u)
@@ -49,18 +49,22 @@ static struct grpc_channel *channel_to_node(const struct user *u)
 struct question {
     struct user *user;
     const char *path;
+    bool must_repeat;
 };
+
+bool is_leader_change(const char *why)
+{
+    return node_count > 1 && why && strstr(why, "etcdserver: leader changed");
+}
 
 static void question_ended(void *ctx, enum grpc_code code, const char *why)
 {
     struct question *q = ctx;
-    if (code != GRPC_OK &&
+    q->must_repeat = is_leader_change(why);
+    if (code != GRPC_OK && !q->must_repeat &&
         !(code == GRPC_RESOURCE_EXHAUSTED && q->user->may_be_refused)) {
-        greedy_fail("%s of %s failed with %s: %s", q->path,
-                    q->user == &root             ? "root"
-                    : q->user->loop == root.loop ? "the greedy tenant"
-                                                 : "the quiet tenant",
-                    grpc_code_name(code), why);
+        greedy_fail("%s of the user %s failed with %s: %s", q->path,
+                    q->user->name, grpc_code_name(code), why);
     }
     loop_stop(q->user->loop);
 }
@@ -71,13 +75,15 @@ void user_stream(struct user *u, const char *path, struct buf *request,
     const struct grpc_client_handler handler = {on_message, question_ended};
     const char *metadata[] = {"token", u->token, NULL};
     struct question q = {u, path};
-    struct grpc_client_call *c =
-        grpc_client_start(u->channel, path, *u->token ? metadata : NULL,
-                          DEADLINE_MS, &handler, &q);
-    grpc_client_send_bytes(c, buf_slice(request));
-    grpc_client_half_close(c);
+    do {
+        struct grpc_client_call *c =
+            grpc_client_start(u->channel, path, *u->token ? metadata : NULL,
+                              DEADLINE_MS, &handler, &q);
+        grpc_client_send_bytes(c, buf_slice(request));
+        grpc_client_half_close(c);
+        loop_run(u->loop);
+    } while (q.must_repeat);
     buf_release(request);
-    loop_run(u->loop);
 }
 
 static void keep_response(void *ctx, struct slice message)
@@ -92,10 +98,10 @@ struct slice user_ask(struct user *u, const char *path, struct buf *request)
     return buf_slice(&last_response);
 }
 
-void user_log_in(struct user *u, struct loop *l, const char *name)
+void user_log_in(struct user *u, struct loop *l, size_t node, const char *name)
 {
     struct buf b = BUF_INIT(SIZE_MAX);
-    *u = (struct user){.loop = l};
+    *u = (struct user){.loop = l, .name = name, .node = node};
     u->channel = channel_to_node(u);
     proto_add_bytes(&b, AUTHENTICATE_REQUEST_NAME, slice_str(name));
     proto_add_bytes(&b, AUTHENTICATE_REQUEST_PASSWORD, slice_str(name));
@@ -124,8 +130,12 @@ static void volley_on_status(void *ctx, enum grpc_code code, const char *why)
     if (!v->timer) {
         return; /* volley_finish() is closing the connections */
     }
-    if (code == GRPC_PERMISSION_DENIED || code == GRPC_UNAUTHENTICATED ||
-        code == GRPC_INTERNAL || code == GRPC_UNIMPLEMENTED ||
+    if (code == GRPC_OK && v->is_denied) {
+        greedy_fail("%s succeeded without permission", v->path);
+    }
+    if ((code == GRPC_PERMISSION_DENIED && !v->is_denied) ||
+        code == GRPC_UNAUTHENTICATED || code == GRPC_INTERNAL ||
+        code == GRPC_UNIMPLEMENTED ||
         strcmp(why ? why : "", PROTO_TOO_MANY_OPS_TEXT) == 0) {
         greedy_fail("%s was not accepted as valid: %s", v->path, why);
     }
@@ -192,7 +202,7 @@ void volley_start(struct volley *v, struct rng *r)
         struct user u = greedy;
         u.may_be_refused = true;
         v->channels[i] = u.channel = channel_to_node(&u);
-        user_ask(&u, "/etcdserverpb.Maintenance/Status", &empty);
+        user_ask(&u, MAINTENANCE "Status", &empty);
     }
     v->timer = timer_new(greedy.loop, volley_tick, v);
     timer_start(v->timer, TICK_MS, TICK_MS);

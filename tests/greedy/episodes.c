@@ -371,7 +371,7 @@ static uint64_t run_reports(struct rng *r)
 {
     static const char *const paths[] = {
         "/cofre.Findings/List", "/cofre.Limits/List", "/cofre.Times/List",
-        "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Cluster/MemberList"};
+        MAINTENANCE "Status", "/etcdserverpb.Cluster/MemberList"};
     struct volley v = {paths[rng_below(r, sizeof paths / sizeof *paths)],
                        encode_nothing, .count = 60000};
     v.reader = PICK(r, READS_PROMPTLY, READS_SLOWLY, READS_NOTHING);
@@ -415,6 +415,7 @@ const struct kind kinds[] = {
     {"full-sockets", flood_behind_full_sockets, FEW_KEYS, 1},
     {"paused-streams", flood_with_paused_streams, FEW_KEYS, 1},
     {"http2-watches", flood_with_json_watches, FEW_KEYS, 1},
+    {"writers", mix_run_writers, ANY_SHAPE, 1},
 };
 const size_t kind_count = sizeof kinds / sizeof *kinds;
 
@@ -461,7 +462,9 @@ uint64_t episode_run(const struct kind *k, uint64_t seed, struct rng *r)
             return 0; /* successes on a few keys would prove nothing */
         }
     }
-    data.revision =
-        revision_of(user_ask(&root, "/etcdserverpb.Maintenance/Status", &b));
-    return k->run(r);
+    data.revision = revision_of(user_ask(&root, MAINTENANCE "Status", &b));
+    cluster_disturb(seed);
+    uint64_t succeeded = k->run(r);
+    cluster_restore();
+    return succeeded;
 }

@@ -6,7 +6,8 @@
  * writes a data set and sends volleys of calls (calls.c), whose messages come
  * from requests.c. A mix (mixes.c) is an episode that sustains several loads at
  * once, and a flood (floods.c) sends raw bytes (scripts.c). The quiet tenant
- * (quiet.c) has its own thread and loop.
+ * (quiet.c) has its own thread and loop. In a cluster (cluster.c), root and the
+ * greedy tenant use the first member, and the quiet tenant uses the second.
  */
 #ifndef GREEDY_H
 #define GREEDY_H
@@ -26,6 +27,7 @@
 #define KV "/etcdserverpb.KV/"
 #define LEASE "/etcdserverpb.Lease/"
 #define ELECTION "/v3electionpb.Election/"
+#define MAINTENANCE "/etcdserverpb.Maintenance/"
 #define WATCH "/etcdserverpb.Watch/Watch"
 #define PICK(rng, ...)                           \
     ((const uint64_t[]){__VA_ARGS__})[rng_below( \
@@ -47,7 +49,7 @@ static inline uint64_t at_most(uint64_t n, uint64_t max)
 }
 
 /* ---- main.c ---- */
-extern struct url node_url, node_tls_url;
+extern struct url node_tls_url; /* of the first member */
 /* Prints the message and how to repeat the episode, and exits. Any thread. */
 void greedy_fail(const char *format, ...)
     __attribute__((format(printf, 1, 2), noreturn));
@@ -56,6 +58,8 @@ void greedy_fail(const char *format, ...)
 struct user {
     struct loop *loop;
     struct grpc_channel *channel;
+    const char *name;
+    size_t node; /* an index in `nodes` */
     char token[256];
     bool may_be_refused; /* its other calls may be using all of its memory */
     bool uses_tls;       /* for new connections */
@@ -64,13 +68,16 @@ extern struct user root, greedy;
 
 const struct url *user_url(const struct user *u);
 /* The password is the name. */
-void user_log_in(struct user *u, struct loop *l, const char *name);
+void user_log_in(struct user *u, struct loop *l, size_t node, const char *name);
 /* Makes a call that must succeed, and empties `request`. The response is valid
  * until the next call of this thread. */
 struct slice user_ask(struct user *u, const char *path, struct buf *request);
 /* The same, but passes each message of the response to `on_message`. */
 void user_stream(struct user *u, const char *path, struct buf *request,
                  void (*on_message)(void *ctx, struct slice message));
+/* Whether a call failed because the leader changed. Clients retry such calls.
+ */
+bool is_leader_change(const char *why);
 /* The last field with this number; all zero if it is missing. */
 struct proto_field field_of(struct slice message, uint32_t number);
 /* The revision in the header of a response. */
@@ -89,6 +96,7 @@ struct volley {
     uint64_t watch_count;      /* requests on each stream; 0: unary calls */
     enum reader reader;
     bool is_patient; /* waits for all calls, however long they take */
+    bool is_denied;  /* The tenant has no permission for its keys. */
     bool is_uniform; /* all calls have the same random options */
     /* The rest is private. */
     struct rng rng, options;
@@ -103,6 +111,26 @@ void volley_start(struct volley *v, struct rng *r);
 uint64_t volley_finish(struct volley *v);
 /* Closes the connections without waiting. */
 void volley_abandon(struct volley *v);
+
+/* ---- cluster.c ---- */
+/* The quiet tenant's member keeps a fast disk, because the clients of a
+ * follower that falls behind may time out. */
+enum { NODES_MAX = 3, QUIET_NODE = 1 };
+struct node {
+    struct url url;
+    const char *process_id;
+    struct user root;
+};
+extern struct node nodes[NODES_MAX];
+extern size_t node_count;
+
+/* The lists are separated by commas. Each member's tests/faults/slow_disk.c
+ * reads a file in `directory`. False: a list is invalid. */
+bool cluster_parse(char *urls, char *process_ids, const char *directory);
+/* Chooses the leader, and slows down some disks until cluster_restore(). A
+ * single node is not affected. */
+void cluster_disturb(uint64_t seed);
+void cluster_restore(void);
 
 /* ---- sockets.c ---- */
 struct wire {
@@ -161,6 +189,7 @@ void encode_scanning_txn(struct buf *b, struct rng *r, uint64_t index);
 void encode_fill(struct buf *b, struct rng *r, uint64_t index);
 void encode_rewrite(struct buf *b, struct rng *r, uint64_t index);
 void encode_put(struct buf *b, struct rng *r, uint64_t index);
+void encode_denied_put(struct buf *b, struct rng *r, uint64_t index);
 void encode_range(struct buf *b, struct rng *r, uint64_t index);
 void encode_stream(struct buf *b, struct rng *r, uint64_t index);
 void encode_delete(struct buf *b, struct rng *r, uint64_t index);
@@ -200,8 +229,10 @@ extern const size_t kind_count;
 uint64_t episode_run(const struct kind *k, uint64_t seed, struct rng *r);
 
 /* ---- mixes.c ---- */
-/* Returns the number of successful writes. */
+/* These return the number of successful writes. */
 uint64_t mix_run(struct rng *r);
+/* No reads take the tenant's time, so the disks get the most work. */
+uint64_t mix_run_writers(struct rng *r);
 
 /* ---- scripts.c ---- */
 enum protocol { HTTP1, HTTP2, WEBSOCKET };
@@ -238,9 +269,9 @@ uint64_t flood_with_json_watches(struct rng *r);
 uint64_t flood_with_websockets(struct rng *r);
 
 /* ---- memory.c ---- */
-/* Fails the run as soon as the process exceeds 512 MiB. */
-void memory_watch(const char *process_id);
-/* Returns the peak memory in bytes since the last call. */
+/* Fails the run as soon as a member exceeds 512 MiB. */
+void memory_watch(void);
+/* Returns the peak memory of any member in bytes since the last call. */
 uint64_t memory_take_peak(void);
 
 /* ---- quiet.c ---- */

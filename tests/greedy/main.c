@@ -1,7 +1,7 @@
 /*
- * Runs episodes against a node that greedy.sh has set up, and checks it after
- * each:
- *   greedy URL TLS_URL THREADS SEED SECONDS EPISODES PID [KIND]
+ * Runs episodes against the members that greedy.sh has set up, and checks them
+ * after each:
+ *   greedy URLS TLS_URL THREADS SEED SECONDS EPISODES PIDS DIRECTORY [KIND]
  * Episodes have consecutive seeds, and a seed selects the kind. EPISODES 0:
  * until the time is over and each kind has had enough successes. THREADS is
  * only for the command that repeats a failure.
@@ -25,7 +25,7 @@ enum {
     KINDS_MAX = 64,
 };
 
-struct url node_url, node_tls_url;
+struct url node_tls_url;
 static const char *threads, *only_kind = "";
 static uint64_t first_seed, scanned_keys, scanned_bytes;
 static atomic_ulong seed;
@@ -48,12 +48,15 @@ void greedy_fail(const char *format, ...)
     flockfile(stdout);
     printf("FAILED: episode %lu, %s: ", episode, kind_of(episode)->name);
     vprintf(format, arguments);
-    printf("\n  the episode alone: make greedy THREADS=%s SEED=%lu EPISODES=1 "
+    printf("\n  the episode alone: make greedy MEMBERS=%zu THREADS=%s SEED=%lu "
+           "EPISODES=1 "
            "KIND=%s\n",
-           threads, episode, kind_of(episode)->name);
-    printf("  the whole run: make greedy THREADS=%s SEED=%lu EPISODES=%lu "
+           node_count, threads, episode, kind_of(episode)->name);
+    printf("  the whole run: make greedy MEMBERS=%zu THREADS=%s SEED=%lu "
+           "EPISODES=%lu "
            "KIND=%s\n",
-           threads, first_seed, episode - first_seed + 1, only_kind);
+           node_count, threads, first_seed, episode - first_seed + 1,
+           only_kind);
     _exit(1);
 }
 
@@ -74,10 +77,10 @@ static void count_scanned(void *ctx, struct slice message)
 
 /* Scans at the revision of the list, because the quiet tenant keeps writing and
  * an abandoned write may still be applied. */
-static void greedy_check_counts(void)
+static void greedy_check_counts(struct user *u)
 {
     struct buf b = BUF_INIT(SIZE_MAX);
-    struct slice response = user_ask(&root, "/cofre.Limits/List", &b);
+    struct slice response = user_ask(u, "/cofre.Limits/List", &b);
     Pblim__ListResponse *list =
         pblim__list_response__unpack(NULL, response.size, response.data);
     if (!list || list->n_quotas != 2) {
@@ -91,7 +94,7 @@ static void greedy_check_counts(void)
         proto_add_u64(&b, RANGE_REQUEST_REVISION,
                       (uint64_t)list->header->revision);
         scanned_keys = scanned_bytes = 0;
-        user_stream(&root, KV "RangeStream", &b, count_scanned);
+        user_stream(u, KV "RangeStream", &b, count_scanned);
         if ((uint64_t)q->keys != scanned_keys ||
             (uint64_t)q->bytes != scanned_bytes) {
             greedy_fail("%.*s is listed with %ld keys and %ld bytes, but has "
@@ -104,10 +107,10 @@ static void greedy_check_counts(void)
 }
 
 /* Returns the most work in one pass of the node's loop. */
-static uint64_t check_work_and_alarms(void)
+static uint64_t check_work_and_alarms(struct user *u)
 {
     struct buf b = BUF_INIT(1 << 24);
-    http_finish(http_ask(&root, "/metrics", ""), &b);
+    http_finish(http_ask(u, "/metrics", ""), &b);
     const char *line = strstr(buf_text(&b), WORK_METRIC);
     if (!line) {
         greedy_fail("the node does not report the work of a pass");
@@ -117,8 +120,7 @@ static uint64_t check_work_and_alarms(void)
         greedy_fail("one pass of the loop did %lu bytes of work", work);
     }
     b.size = 0;
-    struct slice alarms =
-        user_ask(&root, "/etcdserverpb.Maintenance/Alarm", &b);
+    struct slice alarms = user_ask(u, MAINTENANCE "Alarm", &b);
     if (field_of(alarms, ALARM_RESPONSE_ALARMS).number) {
         greedy_fail("the node has raised an alarm");
     }
@@ -154,10 +156,16 @@ static uint64_t run_and_check(const struct kind *k)
     uint64_t began_ms = loop_clock_ms(root.loop);
     uint64_t succeeded = episode_run(k, seed, &r);
     quiet_await_round();
-    uint64_t work = check_work_and_alarms();
-    greedy_check_counts();
+    for (size_t i = 0; i < node_count; i++) {
+        check_work_and_alarms(&nodes[i].root);
+        greedy_check_counts(&nodes[i].root);
+    }
     greedy_clean_up(compacts || succeeded == 0);
-    check_work_and_alarms();
+    uint64_t work = 0;
+    for (size_t i = 0; i < node_count; i++) {
+        uint64_t most = check_work_and_alarms(&nodes[i].root);
+        work = most > work ? most : work;
+    }
     printf("    %lu succeeded in %lu ms, with %lu MiB; most work in a pass: "
            "%lu MiB\n",
            succeeded, loop_clock_ms(root.loop) - began_ms,
@@ -169,13 +177,12 @@ int main(int argc, char **argv)
 {
     uint64_t successes[KINDS_MAX] = {0}, attempts[KINDS_MAX] = {0};
     struct loop *l;
-    only_kind = argc > 8 ? argv[8] : "";
-    if (argc < 8 || url_parse(argv[2], &node_tls_url) != 0 ||
-        url_parse(argv[1], &node_url) != 0 ||
+    only_kind = argc > 9 ? argv[9] : "";
+    if (argc < 9 || url_parse(argv[2], &node_tls_url) != 0 ||
+        !cluster_parse(argv[1], argv[7], argv[8]) ||
         (*only_kind && strcmp(kind_of(0)->name, only_kind) != 0)) {
-        puts("usage: greedy URL TLS_URL THREADS SEED SECONDS EPISODES PID "
-             "[KIND]; "
-             "kinds:");
+        puts("usage: greedy URLS TLS_URL THREADS SEED SECONDS EPISODES PIDS "
+             "DIRECTORY [KIND]; kinds:");
         for (size_t i = 0; i < kind_count; i++) {
             printf("  %s\n", kinds[i].name);
         }
@@ -188,9 +195,12 @@ int main(int argc, char **argv)
     loop_new(&l);
     uint64_t end_ms = loop_clock_ms(l) + 1000 * strtoull(argv[5], NULL, 10);
     uint64_t episodes = strtoull(argv[6], NULL, 10);
-    user_log_in(&root, l, "root");
-    user_log_in(&greedy, l, "greedy");
-    memory_watch(argv[7]);
+    for (size_t i = 0; i < node_count; i++) {
+        user_log_in(&nodes[i].root, l, i, "root");
+    }
+    root = nodes[0].root;
+    user_log_in(&greedy, l, 0, "greedy");
+    memory_watch();
     quiet_start();
     /* The run ends when all kinds in a row were skipped. */
     for (size_t skipped = 0; skipped < kind_count; seed++) {

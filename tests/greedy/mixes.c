@@ -18,6 +18,9 @@ static const struct load writers[] = {
     {"puts", {KV "Put", encode_put}},
 };
 
+static const struct load denied_puts = {
+    "denied-puts", {KV "Put", encode_denied_put, .is_denied = true}};
+
 static const struct load readers[] = {
     {"ranges", {KV "Range", encode_scan}, 100},
     {"streams", {KV "RangeStream", encode_stream_scan}, 100},
@@ -108,6 +111,26 @@ uint64_t mix_run(struct rng *r)
     }
     for (uint64_t i = 0; i < list_count; i++) {
         wire_close(lists[i]);
+    }
+    return volleys[0].succeeded;
+}
+
+uint64_t mix_run_writers(struct rng *r)
+{
+    struct volley volleys[2];
+    uint64_t count = PICK(r, 1, 2), compacted = quiet_await_round();
+    quiet_set_resting(PICK(r, 0, 1, 1));
+    for (uint64_t i = 0; i < count; i++) {
+        const struct load *l =
+            i ? &denied_puts
+              : &writers[rng_below(r, sizeof writers / sizeof *writers)];
+        mix_start(&volleys[i], r, l, PICK(r, 16, 200, 4000), READS_PROMPTLY);
+    }
+    compacted = mix_compact_for(PICK(r, 3000, 10000, 20000), compacted);
+    quiet_set_resting(false);
+    mix_compact_for(3000, compacted);
+    for (uint64_t i = 0; i < count; i++) {
+        volley_abandon(&volleys[i]);
     }
     return volleys[0].succeeded;
 }

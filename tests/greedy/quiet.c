@@ -131,7 +131,7 @@ static void quiet_on_read(void *ctx, struct slice response)
 static void quiet_on_read_end(void *ctx, enum grpc_code code, const char *why)
 {
     int *open_count = ctx;
-    if (code != GRPC_OK) {
+    if (code != GRPC_OK && !is_leader_change(why)) {
         greedy_fail("a read in the quiet tenant's burst failed with %s: %s",
                     grpc_code_name(code), why);
     }
@@ -167,7 +167,8 @@ static void quiet_burst(struct slice key)
 static void quiet_list_over_http(void)
 {
     struct buf text = BUF_INIT(8192);
-    if (!http_finish(http_ask(&quiet, "/kv/" QUIET_PREFIX, ""), &text)) {
+    if (!http_finish(http_ask(&quiet, "/kv/" QUIET_PREFIX, ""), &text) &&
+        !is_leader_change(buf_text(&text))) {
         greedy_fail("the quiet tenant's HTTP list failed: %s", buf_text(&text));
     }
     buf_release(&text);
@@ -178,7 +179,7 @@ static void *quiet_run(void *ctx)
     struct buf b = BUF_INIT(SIZE_MAX);
     struct loop *l;
     loop_new(&l);
-    user_log_in(&quiet, l, "quiet");
+    user_log_in(&quiet, l, node_count > 1 ? QUIET_NODE : 0, "quiet");
     proto_add_u64(&b, LEASE_GRANT_REQUEST_TTL, TTL_S);
     struct slice granted = user_ask(&quiet, LEASE "LeaseGrant", &b);
     uint64_t lease = field_of(granted, LEASE_GRANT_RESPONSE_ID).value;
@@ -250,7 +251,6 @@ uint64_t quiet_revision(void)
 {
     struct buf b = BUF_INIT(0);
     /* A watch that has no events to read is not affected by compactions. */
-    return is_resting ? revision_of(user_ask(
-                            &root, "/etcdserverpb.Maintenance/Status", &b))
+    return is_resting ? revision_of(user_ask(&root, MAINTENANCE "Status", &b))
                       : watched_revision;
 }

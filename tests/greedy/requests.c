@@ -303,6 +303,16 @@ void encode_put(struct buf *b, struct rng *r, uint64_t index)
     requests_add_put(b, index, ignores_value, PICK(r, 0, 1));
 }
 
+/* The key is the quiet tenant's, so the entry stores nothing. */
+void encode_denied_put(struct buf *b, struct rng *r, uint64_t index)
+{
+    size_t mark;
+    proto_add_bytes(b, PUT_REQUEST_KEY, slice_str(QUIET_PREFIX "denied"));
+    proto_begin(b, PUT_REQUEST_VALUE, &mark);
+    add_value(b, index);
+    proto_end(b, mark);
+}
+
 void encode_range(struct buf *b, struct rng *r, uint64_t index)
 {
     add_range(b, r, draw_shift(r));

@@ -30,7 +30,7 @@ foreground() {
 
 # With tls=1 the servers use TLS for clients and members, with self-signed certificates.
 tls=
-# A single server also listens for clients on this URL.
+# The first member also listens for clients on this URL.
 second_url=
 scheme() {
     echo "http${tls:+s}"
@@ -43,7 +43,7 @@ answers() { # client port
 # start KIND BINARY N [FLAG...]: starts a cluster of N members. Sets $urls to their client
 # URLs, separated by commas, and $started to their process ids.
 start() {
-    local kind=$1 binary=$2 n=$3 i deadline initial=
+    local kind=$1 binary=$2 n=$3 i deadline initial='' also=$second_url
     local client=() peer=() secure=() threads=()
     [ -z "$tls" ] || secure=(--auto-tls --peer-auto-tls)
     # A single node serves all connections on one thread; members of a cluster have I/O
@@ -60,7 +60,7 @@ start() {
     urls=${urls#,}
     for ((i = 1; i <= n; i++)); do
         "$binary" --name "m$i" --data-dir "$work/$kind$n.$i" \
-            --listen-client-urls "$(scheme)://127.0.0.1:${client[i]}${second_url:+,$second_url}" \
+            --listen-client-urls "$(scheme)://127.0.0.1:${client[i]}${also:+,$also}" \
             --advertise-client-urls "$(scheme)://127.0.0.1:${client[i]}" \
             --listen-peer-urls "$(scheme)://127.0.0.1:${peer[i]}" \
             --initial-advertise-peer-urls "$(scheme)://127.0.0.1:${peer[i]}" \
@@ -70,6 +70,7 @@ start() {
             >"$work/$kind$n.$i.log" 2>&1 </dev/null &
         pids+=($!)
         started+=($!)
+        also=
     done
     deadline=$((SECONDS + 60))
     for ((i = 1; i <= n; i++)); do

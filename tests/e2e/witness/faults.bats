@@ -151,7 +151,7 @@ revert_machine() { # member
 }
 
 @test "heavy writers do not wait for a follower that the witness has replaced" {
-    local lead slow i
+    local lead slow
     cluster_init 2 --witness "$SHARE"
     use_slow_disks
     sed -i "1a ulimit -d 1048576" "$DIR/cofre"
@@ -162,7 +162,7 @@ revert_machine() { # member
     wait_for 30 writes "$lead" a
     head -c 1000000 /dev/urandom >"$DIR/value"
     # The follower reports a lag once its log is 32 MiB behind.
-    for i in {1..70}; do
+    for _ in {1..70}; do
         wait_for 30 curl -sf -T "$DIR/value" "$(node_url "$lead")/kv/large"
     done
     rm "$DIR/$slow.delay"
