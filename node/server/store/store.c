@@ -21,7 +21,6 @@
 enum {
     PASS_WORK_MAX = 64 << 20, /* mvcc_work() for the entries of one pass */
     FLUSH_WAIT_MS = 2000,
-    FLUSH_TIMEOUTS_MAX = 4,
 };
 
 static int store_read_member(void *ctx, struct slice key, struct slice value)
@@ -431,20 +430,20 @@ static void store_on_next_pass(void *ctx)
 static bool store_waits_for_flush(struct node *n)
 {
     struct store *s = &n->store;
-    uint64_t most = (uint64_t)n->unread.max;
-    if (most == 0 ||
-        mvcc_delta_bytes(s->mvcc) < most + most / 4 * s->flush_wait.count ||
+    struct store_flush_wait *w = &s->flush_wait;
+    uint64_t most = (uint64_t)n->unread.max, bytes = mvcc_delta_bytes(s->mvcc);
+    if (most == 0 || bytes < most + w->extra_bytes ||
         lease_is_primary(s->lessor)) {
         return false;
     }
     node_store_flush(n);
     uint64_t now_ms = loop_now_ms(n->loop);
-    if (s->flush_wait.until_ms == 0) {
-        s->flush_wait.until_ms = now_ms + FLUSH_WAIT_MS;
-    } else if (now_ms >= s->flush_wait.until_ms &&
-               s->flush_wait.count < FLUSH_TIMEOUTS_MAX) {
-        s->flush_wait.until_ms = 0;
-        s->flush_wait.count++;
+    if (w->until_ms == 0) {
+        w->until_ms = now_ms + FLUSH_WAIT_MS;
+    } else if (now_ms >= w->until_ms && bytes < 2 * most) {
+        uint64_t extra = bytes - most + most / 4;
+        *w = (struct store_flush_wait){.extra_bytes =
+                                           extra < most ? extra : most};
         return false;
     }
     return s->flushing;

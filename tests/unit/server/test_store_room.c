@@ -36,11 +36,8 @@ static void a_hung_flush_stops_no_leader_and_a_follower_briefly(void **state)
     n.unread.max--;
     for (int i = 0; i < 10; i++) {
         now_ms += 2000;
-        node_store_has_room(&n, true);
-        node_store_has_room(&n, true);
+        assert_false(node_store_has_room(&n, true));
     }
-    now_ms += 2000;
-    assert_false(node_store_has_room(&n, true));
     fx_stop(&f);
 }
 
