@@ -180,7 +180,8 @@ static bool api_tenant_is_idle(const struct api_tenant *t)
     return atomic_load(&t->refs) == 1 && t->call_count == 0 &&
            t->stream_count == 0 && t->writes.work == 0 &&
            list_empty(&t->writes.queue) && list_empty(&t->writes.held) &&
-           t->writes.lease_count == 0 && api_queues_are_idle(t->queues);
+           t->writes.lease_count == 0 && t->writes.lag_work == 0 &&
+           t->writes.lag_bytes == 0 && api_queues_are_idle(t->queues);
 }
 
 void api_tenants_tick(struct api *a, uint64_t now_ms)

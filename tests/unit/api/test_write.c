@@ -576,6 +576,19 @@ static void heavy_writers_wait_for_the_flush_of_the_leader(void **state)
     expect_and_end(&heavy, GRPC_OK);
 }
 
+static void an_idle_tenant_gets_no_more_writes_before_a_flush(void **state)
+{
+    struct grpc_call heavy;
+    api_set_peer_flush_lag(fake.api, 7);
+    const char *value = write_until_waiting(&heavy);
+    call_end(&heavy);
+    tick(60000);
+    SEND(&heavy, "a", put("a", value));
+    apply_all_writes();
+    assert_false(heavy.finished);
+    call_end(&heavy);
+}
+
 static void light_writes_pass_one_that_waits_for_a_flush(void **state)
 {
     struct grpc_call heavy, gone, late, light;
@@ -778,6 +791,7 @@ int main(void)
         TEST(comparisons_of_empty_ranges_run_in_slices),
         TEST(reads_of_empty_ranges_run_in_slices),
         TEST(heavy_writers_wait_for_a_lagging_flush),
+        TEST(an_idle_tenant_gets_no_more_writes_before_a_flush),
         TEST(light_writes_pass_one_that_waits_for_a_flush),
         TEST(a_write_that_waited_for_a_flush_counts_for_later_ones),
         TEST(other_entries_are_limited_while_the_leader_lags),
