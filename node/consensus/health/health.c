@@ -10,6 +10,9 @@ enum {
     DISK_RECOVERY_MS = 10000,
     /* A follower gets the reports of other followers once a second. */
     REPORT_AGE_MS_MAX = 5000,
+    /* A voter that acknowledges no entry for this long is of no use for the
+     * quorum, even if it responds to heartbeats. */
+    UNACKNOWLEDGED_MS = 1000,
     /* With fewer seconds, the median would be that of a single stall. */
     RTT_SECONDS_MIN = 3,
 };
@@ -180,12 +183,16 @@ static void health_follow_lags(struct health *h,
                                const struct health_voters *voters)
 {
     uint64_t sum = 0;
-    uint32_t ready_count = 1;
+    uint32_t ready_count = h->own.fsync_now_us < UNACKNOWLEDGED_MS * 1000;
     for (uint32_t i = 0; i < voters->count; i++) {
-        const struct health_member *m = health_member(h, voters->list[i].id);
-        if (!voters->list[i].is_silent) {
-            sum += m ? m->flush_lag : 0;
-            ready_count += m == NULL || m->flush_lag == 0;
+        const struct raft_progress *p = &voters->list[i];
+        const struct health_member *m = health_member(h, p->id);
+        uint64_t lag = m ? m->flush_lag : 0;
+        uint64_t stalled_ms =
+            (uint64_t)p->stalled_ticks * h->status.heartbeat_ms;
+        if (!p->is_silent) {
+            sum += lag;
+            ready_count += lag == 0 && stalled_ms < UNACKNOWLEDGED_MS;
         }
     }
     sum = ready_count > (voters->count + 1) / 2 ? 0 : sum;

@@ -343,6 +343,8 @@ struct raft_progress {
     bool is_silent;
     bool is_stalled; /* no progress of `match`, with or without a witness */
     uint32_t silent_ticks; /* since the last response */
+    uint32_t
+        stalled_ticks; /* in which it lacked entries, since `match` advanced */
     bool is_learner;
 };
 

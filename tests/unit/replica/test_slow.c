@@ -508,17 +508,25 @@ static void limit_log_of_host_2(void)
 
 static void a_full_follower_accepts_entries_once_it_is_needed(void **state)
 {
-    const struct host *leader = start_led_by(1, limit_log_of_host_2);
-    struct host *slow = host_of(2);
-    slow->waits_for_flush = true;
-    set_flush_lag(slow, 10);
-    site_run(3 * SECOND);
-    uint64_t commit = replica_status(leader->replica)->commit;
-    assert_true(replica_status(slow->replica)->durable_index < commit - 10);
-    host_of(3)->frozen_until_ms = forever;
-    site_run(3 * SECOND);
-    assert_true(replica_status(leader->replica)->commit > commit + 10);
-    site_end();
+    enum { FOLLOWER_STOPS, FOLLOWER_DISK_HANGS, LEADER_DISK_HANGS };
+    for (int fault = 0; fault <= LEADER_DISK_HANGS; fault++) {
+        const struct host *leader = start_led_by(1, limit_log_of_host_2);
+        struct host *slow = host_of(2);
+        slow->waits_for_flush = true;
+        set_flush_lag(slow, 10);
+        site_run(3 * SECOND);
+        uint64_t commit = replica_status(leader->replica)->commit;
+        assert_true(replica_status(slow->replica)->durable_index < commit - 10);
+        /* A member whose disk hangs still responds to heartbeats. */
+        if (fault == FOLLOWER_STOPS) {
+            host_of(3)->frozen_until_ms = forever;
+        } else {
+            host_of(fault == LEADER_DISK_HANGS ? 1 : 3)->sync_ms = MINUTE;
+        }
+        site_run(2 * SECOND);
+        assert_true(replica_status(leader->replica)->commit > commit + 10);
+        site_end();
+    }
 }
 
 static void add_witness(void)
