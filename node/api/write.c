@@ -456,7 +456,8 @@ void api_set_peer_flush_lag(struct api *a, uint64_t lag)
 }
 
 /* Entries that store nothing, such as denied writes, also fill the log. Writes
- * that wait for the flush stay below half of this limit. */
+ * that wait for the flush stay below half of this limit, because their work is
+ * at least four times their size. */
 bool api_write_may_propose(struct api_call *c, size_t bytes)
 {
     const struct api *a = c->api;
@@ -465,7 +466,7 @@ bool api_write_may_propose(struct api_call *c, size_t bytes)
     }
     uint64_t *sum = &api_charged_tenant(c->call)->writes.lag_bytes;
     uint64_t after = *sum + bytes + sizeof(struct raft_entry);
-    if (after > 2 * (a->config.write_work_max / LIGHT_DIVISOR)) {
+    if (after > a->config.write_work_max / LIGHT_DIVISOR / 2) {
         return false;
     }
     *sum = after;

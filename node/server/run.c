@@ -57,19 +57,13 @@ static void run_tick_replica(struct node *n)
 static uint64_t run_flush_lag(const struct node *n)
 {
     const struct raft *raft = replica_raft(n->replica);
-    enum raft_fill fill = raft_log_fill(raft);
-    if (fill >= RAFT_FILL_LOW_RESERVE) {
-        /* A flush may free nothing in the log, so it must not release more
-         * heavy writes. The rest of the reserve is for the other tenants. */
-        return 1;
-    }
     if (api_flush_lag(n->api)) {
         return api_flush_lag(n->api);
     }
     if (raft_log_lags(raft)) {
         return replica_status(n->replica)->durable_index + 1;
     }
-    return fill == RAFT_FILL_FULL ? mvcc_durable_index(n->store.mvcc) + 1 : 0;
+    return raft_log_is_full(raft) ? mvcc_durable_index(n->store.mvcc) + 1 : 0;
 }
 
 static void run_exchange_flush_lags(struct node *n)

@@ -249,6 +249,7 @@ static int open_replica(struct sim *s, struct sim_member *m,
     rc.raft.inflight_bytes_max = s->seed % 13 ? 0 : 2000;
     rc.raft.unstable_bytes_max =
         s->seed % 19 < 3 ? s->seed % 19 * 1000 : rc.raft.unstable_bytes_max;
+    rc.raft.entry_overhead_bytes = s->seed % 3 * 20;
     rc.raft.log_bytes_reserve = s->seed % 2 * 1000;
     rc.raft.log_bytes_accepted_max = s->seed % 23 < 4 ? s->seed % 23 * 500 : 0;
     /* Every third member behaves as an etcd. */

@@ -47,8 +47,8 @@ struct health_member {
      */
     uint32_t rtt_median_ms, rtt_worst_ms;
     /* This is 0 unless the store or the log has reached its limit on changes
-     * that are not durable or not applied. It changes when a flush has made
-     * room. */
+     * that are not durable or not applied. It then has another value after
+     * each flush. */
     uint64_t flush_lag;
 };
 

@@ -234,6 +234,8 @@ struct raft_config {
     uint64_t log_bytes_accepted_max;
     /* It accepts this many more after raft_set_needed(). */
     uint64_t log_bytes_reserve;
+    /* The four limits on the log add this many bytes to each entry's data. */
+    uint32_t entry_overhead_bytes;
     /* False: behaves as an etcd member, whose terms begin with an empty entry.
      */
     bool has_epochs;
@@ -553,15 +555,9 @@ uint64_t raft_log_bytes(const struct raft *r);
 /* True while committed entries are not applied because too much of the log is
  * not durable; see raft_config.unstable_bytes_max. */
 bool raft_log_lags(const struct raft *r);
-
-/* How a follower's log compares with raft_config.log_bytes_accepted_max. */
-enum raft_fill {
-    RAFT_FILL_ROOM,
-    RAFT_FILL_FULL,
-    RAFT_FILL_LOW_RESERVE, /* Less than a third of the reserve is left. */
-    RAFT_FILL_NO_RESERVE,
-};
-enum raft_fill raft_log_fill(const struct raft *r);
+/* Whether this is a follower whose backlog exceeds
+ * raft_config.log_bytes_accepted_max. */
+bool raft_log_is_full(const struct raft *r);
 /* Says whether the leader has no quorum without members that lag. */
 void raft_set_needed(struct raft *r, bool is_needed);
 

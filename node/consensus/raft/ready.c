@@ -14,6 +14,10 @@
 
 #include "internal.h"
 
+/* The caller copies a ready's committed entries, and may pause after the first.
+ */
+enum { COMMITTED_MAX = 8192 };
+
 static struct raft_write *write_at(const struct raft *r, uint32_t i)
 {
     assert(i < r->write_count);
@@ -126,7 +130,8 @@ static void hand_out_entries(struct raft *r, struct raft_ready *ready)
         ready->entries = raft_log_at(l, l->persisting + 1);
         l->persisting = raft_log_last(l);
     }
-    ready->committed_count = appliable(r) - l->applying;
+    uint64_t count = appliable(r) - l->applying;
+    ready->committed_count = count < COMMITTED_MAX ? count : COMMITTED_MAX;
     if (ready->committed_count) {
         ready->committed = raft_log_at(l, l->applying + 1);
         l->applying += ready->committed_count;
@@ -248,13 +253,14 @@ uint64_t raft_replicated_index(const struct raft *r)
 }
 
 /* Drops entries up to `end`, oldest first, until at most `bytes_max` remain. */
-static void shrink_log(struct raft_log *l, uint64_t bytes_max, uint64_t end)
+static void shrink_log(struct raft *r, uint64_t bytes_max, uint64_t end)
 {
-    uint64_t bytes = l->bytes;
+    struct raft_log *l = &r->log;
+    uint64_t bytes = raft_log_memory(r);
     uint64_t drop = l->base_index;
     while (bytes > bytes_max && drop < end) {
         const struct bytes *data = raft_log_at(l, ++drop)->data;
-        bytes -= data ? data->size : 0;
+        bytes -= (data ? data->size : 0) + r->config.entry_overhead_bytes;
     }
     if (drop > l->base_index) {
         raft_log_compact(l, drop);
@@ -273,14 +279,14 @@ void raft_applied(struct raft *r, uint64_t index)
     if (r->incoming.index && index >= r->incoming.index) {
         r->incoming.index = 0;
     }
-    if (r->config.log_bytes_max == 0 || l->bytes <= r->config.log_bytes_max ||
-        r->incoming.index) {
+    if (r->config.log_bytes_max == 0 ||
+        raft_log_memory(r) <= r->config.log_bytes_max || r->incoming.index) {
         return;
     }
     uint64_t waited_for = raft_waited_for(r);
-    shrink_log(l, r->config.log_bytes_max,
+    shrink_log(r, r->config.log_bytes_max,
                waited_for < index ? waited_for : index);
-    shrink_log(l, r->config.log_bytes_waited_max, index);
+    shrink_log(r, r->config.log_bytes_waited_max, index);
 }
 
 void raft_pause_apply(struct raft *r, bool is_paused)

@@ -339,18 +339,17 @@ static void refuse_entries(struct raft *r, const struct raft_message *m,
 
 /* Entries that are durable but not committed never stop a follower, because it
  * may need further entries to commit or replace them. */
-enum raft_fill raft_log_fill(const struct raft *r)
+static bool raft_replication_exceeds(const struct raft *r, uint64_t reserve)
 {
     const struct raft_log *l = &r->log;
     uint64_t most = r->config.log_bytes_accepted_max;
-    uint64_t reserve = r->config.log_bytes_reserve;
-    if (most == 0 || l->bytes <= most || r->role == RAFT_LEADER ||
-        (l->stable >= raft_log_last(l) && l->applied >= l->commit)) {
-        return RAFT_FILL_ROOM;
-    }
-    return l->bytes > most + reserve           ? RAFT_FILL_NO_RESERVE
-           : l->bytes > most + reserve / 3 * 2 ? RAFT_FILL_LOW_RESERVE
-                                               : RAFT_FILL_FULL;
+    return most && raft_log_memory(r) > most + reserve &&
+           (l->stable < raft_log_last(l) || l->applied < l->commit);
+}
+
+bool raft_log_is_full(const struct raft *r)
+{
+    return r->role != RAFT_LEADER && raft_replication_exceeds(r, 0);
 }
 
 void raft_set_needed(struct raft *r, bool is_needed)
@@ -370,8 +369,8 @@ int raft_replication_append(struct raft *r, struct raft_message *m,
         return 0;
     }
     if (m->entry_count &&
-        raft_log_fill(r) >=
-            (r->is_needed ? RAFT_FILL_NO_RESERVE : RAFT_FILL_FULL)) {
+        raft_replication_exceeds(r, r->is_needed ? r->config.log_bytes_reserve
+                                                 : 0)) {
         return 0; /* The leader sends the entries again, as after a loss. */
     }
     if ((m->index > common ||

@@ -367,6 +367,9 @@ static void boot_limit_log(struct raft_config *c)
     if (affordable < c->log_bytes_waited_max) {
         c->log_bytes_waited_max = affordable;
     }
+    /* The array of entries is about three times as large as its contents, and
+     * an entry's data has a header and is allocated on its own. */
+    c->entry_overhead_bytes = 3 * sizeof(struct raft_entry) + 40;
     c->log_bytes_accepted_max = c->log_bytes_max + affordable;
     c->log_bytes_reserve =
         (eighth < c->log_bytes_waited_max ? eighth : c->log_bytes_waited_max) /

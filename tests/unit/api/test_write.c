@@ -667,12 +667,12 @@ static void other_entries_are_limited_while_the_leader_lags(void **state)
     api_set_peer_flush_lag(fake.api, 7);
     int count = 0;
     for (bool is_rejected = false; !is_rejected; count++) {
-        assert_in_range(count, 0, LIMIT / 32 / SIZE);
+        assert_in_range(count, 0, LIMIT / 128 / SIZE);
         send_role_add(&c, "a", name);
         is_rejected = c.code == GRPC_UNKNOWN;
         call_end(&c);
     }
-    assert_true(count > LIMIT / 64 / SIZE);
+    assert_true(count > LIMIT / 256 / SIZE);
     send_role_add(&c, "b", name);
     expect_and_end(&c, GRPC_FAILED_PRECONDITION); /* The role exists. */
     api_set_peer_flush_lag(fake.api, 8);

@@ -99,17 +99,34 @@ static void test_needed_follower_uses_its_reserve(void **state)
         put(c, 1, "ten bytes.");
         cluster_tick(c, 0, 5);
     }
-    assert_int_equal(raft_log_fill(slow), RAFT_FILL_FULL);
+    assert_true(raft_log_is_full(slow));
     cluster_isolate(c, 2);
     raft_set_needed(slow, true);
     for (int i = 4; i < 10; i++) {
         cluster_tick(c, 0, 5);
         assert_int_equal(cluster_status(c, 1).commit, 1 + (i < 8 ? i : 8));
-        assert_int_equal(raft_log_fill(slow), i < 6   ? RAFT_FILL_FULL
-                                              : i < 8 ? RAFT_FILL_LOW_RESERVE
-                                                      : RAFT_FILL_NO_RESERVE);
         put(c, 1, "ten bytes.");
     }
+    cluster_free(c);
+}
+
+static void test_tiny_entries_count_with_their_overhead(void **state)
+{
+    struct cluster *c = cluster_new();
+    struct raft_config config = cluster_config(0);
+    config.entry_overhead_bytes = 99;
+    config.log_bytes_max = config.log_bytes_waited_max = 500;
+    config.log_bytes_accepted_max = 1000;
+    cluster_bootstrap(c, 3, 0, &config);
+    cluster_elect(c, 1);
+    raft_pause_apply(c->nodes[3].raft, true);
+    for (int i = 0; i < 14; i++) {
+        put(c, 1, "x");
+        cluster_tick(c, 0, 5);
+    }
+    assert_int_equal(raft_log_bytes(c->nodes[1].raft), 5);
+    assert_true(raft_log_is_full(c->nodes[3].raft));
+    assert_in_range(raft_log_bytes(c->nodes[3].raft), 10, 11);
     cluster_free(c);
 }
 
@@ -512,6 +529,7 @@ int main(void)
         cmocka_unit_test(test_slow_follower_disks),
         cmocka_unit_test(test_slow_follower_holds_few_entries),
         cmocka_unit_test(test_needed_follower_uses_its_reserve),
+        cmocka_unit_test(test_tiny_entries_count_with_their_overhead),
         cmocka_unit_test(test_full_follower_replaces_uncommitted_entries),
         cmocka_unit_test(test_conflict),
         cmocka_unit_test(test_overwritten_write),
