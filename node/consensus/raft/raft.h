@@ -552,8 +552,8 @@ void raft_add_entropy(struct raft *r, uint64_t random);
 
 /* Bytes of entry data held in memory. */
 uint64_t raft_log_bytes(const struct raft *r);
-/* True while committed entries are not applied because too much of the log is
- * not durable; see raft_config.unstable_bytes_max. */
+/* True while committed entries are not applied because a conf change, or too
+ * much of the log, is not durable; see raft_config.unstable_bytes_max. */
 bool raft_log_lags(const struct raft *r);
 /* Whether this is a follower whose backlog exceeds
  * raft_config.log_bytes_accepted_max. */

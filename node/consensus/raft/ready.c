@@ -59,8 +59,10 @@ void raft_ready_truncated(struct raft *r, uint64_t index)
 
 bool raft_log_lags(const struct raft *r)
 {
-    return r->write_bytes >= r->config.unstable_bytes_max &&
-           r->log.stable < r->log.commit;
+    const struct raft_log *l = &r->log;
+    return l->stable < l->commit &&
+           (l->last_conf_index > l->stable ||
+            r->write_bytes >= r->config.unstable_bytes_max);
 }
 
 /* The index up to which entries may be applied. Entries wait until they are
@@ -74,8 +76,7 @@ static uint64_t appliable(const struct raft *r)
     if (r->is_apply_paused) {
         return l->applying;
     }
-    bool waits_for_disk = l->last_conf_index > l->stable ||
-                          r->incoming.index != 0 || raft_log_lags(r);
+    bool waits_for_disk = r->incoming.index != 0 || raft_log_lags(r);
     uint64_t index =
         waits_for_disk && l->stable < l->commit ? l->stable : l->commit;
     return index > l->applying ? index : l->applying;

@@ -494,6 +494,25 @@ static void test_leader_learns_newer_term(void **state)
     cluster_free(c);
 }
 
+static void test_unsynced_conf_change_is_a_lag(void **state)
+{
+    struct cluster *c = cluster_new();
+    struct raft_config config = cluster_config(0);
+    config.unstable_bytes_max = 1 << 20;
+    cluster_bootstrap(c, 3, 0, &config);
+    cluster_elect(c, 1);
+    c->nodes[1].disk_held = true;
+    put(c, 1, "a");
+    assert_false(raft_log_lags(c->nodes[1].raft));
+    assert_int_equal(cluster_propose_conf(c, 1, RAFT_CONF_ADD_LEARNER, 4), 0);
+    cluster_tick(c, 0, 2);
+    assert_true(raft_log_lags(c->nodes[1].raft));
+    c->nodes[1].disk_held = false;
+    cluster_tick(c, 0, 2);
+    assert_false(raft_log_lags(c->nodes[1].raft));
+    cluster_free(c);
+}
+
 static void test_one_conf_change_at_a_time(void **state)
 {
     struct cluster *c = three();
@@ -544,6 +563,7 @@ int main(void)
         cmocka_unit_test(test_read_waits_for_own_term),
         cmocka_unit_test(test_add_and_remove),
         cmocka_unit_test(test_leader_learns_newer_term),
+        cmocka_unit_test(test_unsynced_conf_change_is_a_lag),
         cmocka_unit_test(test_one_conf_change_at_a_time),
         cmocka_unit_test(test_last_voter_stays),
     };
