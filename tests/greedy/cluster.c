@@ -1,4 +1,5 @@
-/* The members, and in a cluster, the leader and the disks of an episode. */
+/* Lists the members. In a cluster, it also chooses each episode's leader and
+ * slow disks. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -49,7 +49,7 @@ static inline uint64_t at_most(uint64_t n, uint64_t max)
 }
 
 /* ---- main.c ---- */
-extern struct url node_tls_url; /* of the first member */
+extern struct url node_tls_url; /* Only the first member listens for TLS. */
 /* Prints the message and how to repeat the episode, and exits. Any thread. */
 void greedy_fail(const char *format, ...)
     __attribute__((format(printf, 1, 2), noreturn));
@@ -59,7 +59,7 @@ struct user {
     struct loop *loop;
     struct grpc_channel *channel;
     const char *name;
-    size_t node; /* an index in `nodes` */
+    size_t node; /* The user connects to nodes[node]. */
     char token[256];
     bool may_be_refused; /* its other calls may be using all of its memory */
     bool uses_tls;       /* for new connections */

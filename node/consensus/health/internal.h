@@ -69,8 +69,9 @@ struct health {
     uint64_t flush_lag_ms;      /* `own.flush_lag` changed at this time. */
     /* On a follower, `sum` and `lag` are 0. */
     struct {
-        uint64_t sum, changed_ms; /* of the lags that prevent a majority */
-        uint64_t lag;             /* pbr.Health.majority_lag */
+        uint64_t sum; /* This adds up the lags that prevent a majority. */
+        uint64_t changed_ms; /* `sum` changed at this time. */
+        uint64_t lag;        /* Heartbeats carry this as `majority_lag`. */
     } majority;
 
     struct health_peer *peers;

@@ -290,7 +290,7 @@ bool raft_progress_is_stalled(const struct raft *r, const struct raft_peer *p);
 bool raft_progress_has_failed(const struct raft *r, const struct raft_peer *p);
 struct raft_peer *raft_progress_find(const struct raft *r, uint64_t id);
 
-/* What the limits on the log count; see raft_config.entry_overhead_bytes. */
+/* Returns the size of the log, including each entry's overhead. */
 static inline uint64_t raft_log_memory(const struct raft *r)
 {
     return r->log.bytes + r->log.count * r->config.entry_overhead_bytes;

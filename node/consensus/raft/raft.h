@@ -232,7 +232,7 @@ struct raft_config {
     /* Beyond this many entry bytes in memory, a follower ignores new entries
      * until it has written and applied what it can. 0: no limit. */
     uint64_t log_bytes_accepted_max;
-    /* It accepts this many more after raft_set_needed(). */
+    /* A follower accepts this many more bytes after raft_set_needed(). */
     uint64_t log_bytes_reserve;
     /* The four limits on the log add this many bytes to each entry's data. */
     uint32_t entry_overhead_bytes;
@@ -345,8 +345,9 @@ struct raft_progress {
     bool is_silent;
     bool is_stalled; /* no progress of `match`, with or without a witness */
     uint32_t silent_ticks; /* since the last response */
-    uint32_t
-        stalled_ticks; /* in which it lacked entries, since `match` advanced */
+    /* The follower has lacked entries for this many ticks since `match` last
+     * advanced. */
+    uint32_t stalled_ticks;
     bool is_learner;
 };
 
@@ -558,7 +559,7 @@ bool raft_log_lags(const struct raft *r);
 /* Whether this is a follower whose backlog exceeds
  * raft_config.log_bytes_accepted_max. */
 bool raft_log_is_full(const struct raft *r);
-/* Says whether the leader has no quorum without members that lag. */
+/* Tells a follower whether the leader needs lagging members for a quorum. */
 void raft_set_needed(struct raft *r, bool is_needed);
 
 /* The next log message about elections, leaders or members, in etcd's words ("a

@@ -179,7 +179,7 @@ struct node_look_ahead {
 /* The waits for the running flush; see node_store_has_room(). */
 struct store_flush_wait {
     uint64_t until_ms;    /* 0: entries are being applied */
-    uint64_t extra_bytes; /* added to the limit by waits that have timed out */
+    uint64_t extra_bytes; /* Timeouts have raised the limit by this much. */
 };
 
 struct store {

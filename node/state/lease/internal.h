@@ -42,8 +42,8 @@ struct lessor {
     size_t checkpoint_at;   /* slot where lease_checkpoints_due() continues */
     bool primary;
     bool is_paused;
-    uint64_t paused_at_ms; /* the caller's time at the start of this pause */
-    uint64_t paused_ms;    /* the length of all earlier pauses */
+    uint64_t paused_at_ms; /* lease_set_paused() last ran at this time. */
+    uint64_t paused_ms;    /* Pauses took this long until `paused_at_ms`. */
     struct lease_stats stats;
 };
 

@@ -43,7 +43,7 @@ static struct site {
     uint64_t now_ms;
     uint64_t delay_ms; /* one way */
     uint32_t loss_percent;
-    uint64_t witness;       /* Its id, or 0. It never responds. */
+    uint64_t witness; /* A witness with this id never responds; 0: none. */
     uint64_t put_period_ms; /* 0: no puts */
     uint64_t puts, puts_done, puts_failed, put_ms_worst;
 } site;
